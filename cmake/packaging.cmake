@@ -19,7 +19,8 @@ install(DIRECTORY ${OUTRIDER_ROOT}/sql/ DESTINATION ${CMAKE_INSTALL_DATADIR}/out
 install(DIRECTORY ${OUTRIDER_ROOT}/monitoring/ DESTINATION ${CMAKE_INSTALL_DATADIR}/outrider/monitoring
         COMPONENT program FILES_MATCHING PATTERN "outrider*.yaml" PATTERN "outrider.json")
 install(DIRECTORY ${OUTRIDER_ROOT}/docs/ DESTINATION ${doc} COMPONENT program
-        FILES_MATCHING PATTERN "*.md" PATTERN "*.svg" PATTERN "adr" EXCLUDE)
+        FILES_MATCHING PATTERN "*.md" PATTERN "*.svg" PATTERN "adr" EXCLUDE
+        PATTERN "examples" EXCLUDE)
 install(FILES ${OUTRIDER_ROOT}/README.md DESTINATION ${doc} COMPONENT program)
 install(FILES ${OUTRIDER_ROOT}/LICENSE DESTINATION ${doc} COMPONENT program)
 install(FILES ${OUTRIDER_ROOT}/packaging/debian/copyright DESTINATION ${doc} COMPONENT program)
@@ -30,6 +31,24 @@ install(CODE "set(OUTRIDER_DATA \"${CMAKE_INSTALL_DATADIR}\")" COMPONENT program
 install(CODE "set(OUTRIDER_CHANGELOG \"${OUTRIDER_ROOT}/docs/CHANGELOG.md\")" COMPONENT program)
 install(SCRIPT ${OUTRIDER_ROOT}/packaging/install-generated.cmake COMPONENT program)
 
+# What applications compile against: headers alone, the same for every machine.
+string(REGEX MATCH "^[0-9.]+" numbers "${OUTRIDER_VERSION}")
+include(CMakePackageConfigHelpers)
+write_basic_package_version_file(${CMAKE_CURRENT_BINARY_DIR}/OutriderConfigVersion.cmake
+                                 VERSION ${numbers} COMPATIBILITY SameMinorVersion ARCH_INDEPENDENT)
+foreach(module outrider-emit outrider-inbox)
+  configure_file(${OUTRIDER_ROOT}/packaging/client/${module}.pc.in ${module}.pc @ONLY)
+  install(FILES ${CMAKE_CURRENT_BINARY_DIR}/${module}.pc
+          DESTINATION ${CMAKE_INSTALL_DATADIR}/pkgconfig COMPONENT dev)
+endforeach()
+install(FILES ${OUTRIDER_ROOT}/packaging/client/OutriderConfig.cmake
+              ${CMAKE_CURRENT_BINARY_DIR}/OutriderConfigVersion.cmake
+        DESTINATION ${CMAKE_INSTALL_DATADIR}/cmake/Outrider COMPONENT dev)
+install(DIRECTORY ${OUTRIDER_ROOT}/include/outrider/client DESTINATION include/outrider
+        COMPONENT dev)
+install(DIRECTORY ${OUTRIDER_ROOT}/docs/examples DESTINATION ${doc}-dev COMPONENT dev)
+install(FILES ${OUTRIDER_ROOT}/packaging/debian/copyright DESTINATION ${doc}-dev COMPONENT dev)
+
 if(NOT OUTRIDER_PACKAGE)
   set(outside EXCLUDE_FROM_ALL)
 endif()
@@ -38,29 +57,44 @@ install(FILES ${OUTRIDER_ROOT}/packaging/systemd/outrider@.service
 install(FILES ${OUTRIDER_ROOT}/packaging/example.yaml DESTINATION /etc/outrider COMPONENT service
         PERMISSIONS OWNER_READ OWNER_WRITE GROUP_READ WORLD_READ ${outside})
 
+# Two packages: outrider with the first two components, and outrider-dev.
 set(CPACK_GENERATOR DEB)
 set(CPACK_PACKAGE_NAME outrider)
 set(CPACK_PACKAGE_VERSION ${OUTRIDER_DEB_VERSION})
 set(CPACK_PACKAGE_CONTACT "The Outrider maintainers <maintainers@outrider.invalid>")
 set(CPACK_PACKAGING_INSTALL_PREFIX /usr)
 set(CPACK_SET_DESTDIR ON)
-set(CPACK_COMPONENTS_ALL program service)
-set(CPACK_COMPONENTS_GROUPING ALL_COMPONENTS_IN_ONE)
+set(CPACK_COMPONENTS_ALL program service dev)
+set(CPACK_COMPONENT_PROGRAM_GROUP relay)
+set(CPACK_COMPONENT_SERVICE_GROUP relay)
+set(CPACK_COMPONENT_DEV_GROUP dev)
+set(CPACK_COMPONENTS_GROUPING ONE_PER_GROUP)
 set(CPACK_DEB_COMPONENT_INSTALL ON)
 set(CPACK_DEBIAN_FILE_NAME DEB-DEFAULT)
-set(CPACK_DEBIAN_PACKAGE_SECTION database)
 set(CPACK_DEBIAN_PACKAGE_PRIORITY optional)
 set(CPACK_DEBIAN_COMPRESSION_TYPE gzip)
-set(CPACK_DEBIAN_PACKAGE_DESCRIPTION "relay of a PostgreSQL outbox table to Kafka
+set(CPACK_DEBIAN_PACKAGE_CONTROL_STRICT_PERMISSION ON)
+
+set(CPACK_DEBIAN_RELAY_PACKAGE_NAME outrider)
+set(CPACK_DEBIAN_RELAY_PACKAGE_SECTION database)
+set(CPACK_DEBIAN_RELAY_DESCRIPTION "relay of a PostgreSQL outbox table to Kafka
 Outrider reads PostgreSQL's write-ahead log through a logical replication slot
 and sends each committed row of an outbox table to a Kafka topic, in commit
 order, at least once or exactly once. A systemd unit runs one relay for each
 configuration in /etc/outrider.")
-set(CPACK_DEBIAN_PACKAGE_SHLIBDEPS ON)
-set(CPACK_DEBIAN_PACKAGE_DEPENDS "adduser")
-set(CPACK_DEBIAN_PACKAGE_SUGGESTS "postgresql-client, prometheus")
-set(CPACK_DEBIAN_PACKAGE_CONTROL_STRICT_PERMISSION ON)
+set(CPACK_DEBIAN_RELAY_PACKAGE_SHLIBDEPS ON)
+set(CPACK_DEBIAN_RELAY_PACKAGE_DEPENDS "adduser")
+set(CPACK_DEBIAN_RELAY_PACKAGE_SUGGESTS "postgresql-client, prometheus")
 foreach(script conffiles postinst prerm postrm)
-  list(APPEND CPACK_DEBIAN_PACKAGE_CONTROL_EXTRA ${OUTRIDER_ROOT}/packaging/debian/${script})
+  list(APPEND CPACK_DEBIAN_RELAY_PACKAGE_CONTROL_EXTRA ${OUTRIDER_ROOT}/packaging/debian/${script})
 endforeach()
+
+set(CPACK_DEBIAN_DEV_PACKAGE_NAME outrider-dev)
+set(CPACK_DEBIAN_DEV_PACKAGE_SECTION libdevel)
+set(CPACK_DEBIAN_DEV_PACKAGE_ARCHITECTURE all)
+set(CPACK_DEBIAN_DEV_DESCRIPTION "headers for services that write or consume outbox events
+An event in the transaction of a libpq connection, and a consumer of Kafka in
+which each event has its effect in PostgreSQL exactly once. Headers only, C++17,
+with a sample. The relay itself does not need this package.")
+set(CPACK_DEBIAN_DEV_PACKAGE_DEPENDS "libpq-dev, librdkafka-dev")
 include(CPack)

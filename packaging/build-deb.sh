@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Builds the release binary and its .deb on a clean Debian 12, as root: build-deb.sh OUTPUT_FOLDER
+# Builds the release binary and the .debs on a clean Debian 12, as root: build-deb.sh OUTPUT_FOLDER
 #
 # For the image (docker/Dockerfile) and for continuous integration; on a developer's machine
 # `./dev package` does the same and more. Installs the packages that the build needs.

@@ -1,8 +1,8 @@
 #!/usr/bin/env bash
-# Makes the .deb of a binary that was built: make-deb.sh BINARY OUTPUT_FOLDER
+# Makes the .deb of a binary that was built, and outrider-dev's: make-deb.sh BINARY OUTPUT_FOLDER
 #
 # Needs cmake, dpkg-dev, binutils and file. The same binary gives the same bytes: times are those of the last
-# commit (or of SOURCE_DATE_EPOCH). Prints the package's path.
+# commit (or of SOURCE_DATE_EPOCH). Prints the paths, the relay's last.
 . "$(dirname "${BASH_SOURCE[0]}")/common.sh"
 [[ $# == 2 ]] || die "usage: make-deb.sh BINARY OUTPUT_FOLDER"
 [[ -x $1 ]] || die "there is no binary \"$1\"; build it first"
@@ -23,5 +23,7 @@ cmake -S "$ROOT/packaging" -B "$work/build" -DCMAKE_INSTALL_PREFIX=/usr -DOUTRID
   -Wno-dev >"$work/cmake.log" 2>&1 || { cat "$work/cmake.log" >&2; die "cmake failed"; }
 (cd "$work/build" && cpack --config CPackConfig.cmake >"$work/cpack.log" 2>&1) ||
   { cat "$work/cpack.log" >&2; die "cpack failed"; }
-cp "$work"/build/*.deb "$output/"
-basename -a "$work"/build/*.deb | sed "s|^|$output/|"
+for package in "$work"/build/outrider-dev_*.deb "$work"/build/outrider_*.deb; do
+  cp "$package" "$output/"
+  echo "$output/$(basename "$package")"
+done

@@ -12,13 +12,18 @@
 SELECT 'CREATE SCHEMA outrider'
 WHERE NOT EXISTS (SELECT FROM pg_catalog.pg_namespace WHERE nspname = 'outrider') \gexec
 
+-- PostgreSQL 12 has no gen_random_uuid().
+SELECT CASE WHEN to_regproc('gen_random_uuid') IS NOT NULL THEN 'gen_random_uuid()'
+            ELSE 'md5(random()::text || random()::text || clock_timestamp()::text)::uuid'
+       END AS new_id \gset
+
 CREATE OR REPLACE FUNCTION outrider.emit_message(
   event_type     text,
   aggregate_id   text,
   payload        jsonb,
   headers        jsonb DEFAULT NULL,
   aggregate_type text  DEFAULT NULL,
-  id             uuid  DEFAULT gen_random_uuid()
+  id             uuid  DEFAULT :new_id
 ) RETURNS uuid
 LANGUAGE plpgsql AS $function$
 BEGIN

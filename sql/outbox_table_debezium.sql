@@ -12,8 +12,13 @@
 SELECT format('CREATE SCHEMA IF NOT EXISTS %I', :'schema')
 WHERE NOT EXISTS (SELECT FROM pg_catalog.pg_namespace WHERE nspname = :'schema') \gexec
 
+-- PostgreSQL 12 has no gen_random_uuid().
+SELECT CASE WHEN to_regproc('gen_random_uuid') IS NOT NULL THEN 'gen_random_uuid()'
+            ELSE 'md5(random()::text || random()::text || clock_timestamp()::text)::uuid'
+       END AS new_id \gset
+
 CREATE TABLE IF NOT EXISTS :"schema".:"table" (
-  id            uuid         PRIMARY KEY DEFAULT gen_random_uuid(),
+  id            uuid         PRIMARY KEY DEFAULT :new_id,
   aggregatetype varchar(255) NOT NULL,
   aggregateid   varchar(255) NOT NULL,
   type          varchar(255) NOT NULL,

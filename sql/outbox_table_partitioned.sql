@@ -19,8 +19,13 @@
 SELECT format('CREATE SCHEMA IF NOT EXISTS %I', :'schema')
 WHERE NOT EXISTS (SELECT FROM pg_catalog.pg_namespace WHERE nspname = :'schema') \gexec
 
+-- PostgreSQL 12 has no gen_random_uuid().
+SELECT CASE WHEN to_regproc('gen_random_uuid') IS NOT NULL THEN 'gen_random_uuid()'
+            ELSE 'md5(random()::text || random()::text || clock_timestamp()::text)::uuid'
+       END AS new_id \gset
+
 CREATE TABLE IF NOT EXISTS :"schema".:"table" (
-  id             uuid        NOT NULL DEFAULT gen_random_uuid(),
+  id             uuid        NOT NULL DEFAULT :new_id,
   aggregate_type text        NOT NULL,
   aggregate_id   text        NOT NULL,
   event_type     text        NOT NULL,
@@ -46,7 +51,9 @@ SELECT format('CREATE TRIGGER outrider_created_at_is_fixed BEFORE UPDATE ON %I.%
               :'schema', :'table', :'schema')
 WHERE NOT EXISTS (SELECT FROM pg_catalog.pg_trigger
                   WHERE tgname = 'outrider_created_at_is_fixed'
-                    AND tgrelid = format('%I.%I', :'schema', :'table')::regclass) \gexec
+                    AND tgrelid = format('%I.%I', :'schema', :'table')::regclass)
+  -- PostgreSQL 12 has no such triggers on partitioned tables, and is polled only.
+  AND current_setting('server_version_num')::integer >= 130000 \gexec
 
 SELECT format('CREATE TABLE IF NOT EXISTS %I.%I PARTITION OF %I.%I DEFAULT',
               :'schema', left(:'table', 54) || '_default', :'schema', :'table')

@@ -12,9 +12,11 @@
 \if :{?schema} \else \set schema public \endif
 \if :{?table} \else \set table outbox \endif
 
-SELECT format('CREATE PUBLICATION %I FOR TABLE %I.%I '
-              'WITH (publish = ''insert'', publish_via_partition_root = true)',
-              :'publication', :'schema', :'table')
+-- PostgreSQL 12 knows nothing of partition roots.
+SELECT format('CREATE PUBLICATION %I FOR TABLE %I.%I WITH (publish = ''insert''%s)',
+              :'publication', :'schema', :'table',
+              CASE WHEN current_setting('server_version_num')::integer >= 130000
+                   THEN ', publish_via_partition_root = true' END)
 WHERE NOT EXISTS (SELECT FROM pg_catalog.pg_publication WHERE pubname = :'publication') \gexec
 
 SELECT format('ALTER PUBLICATION %I ADD TABLE %I.%I', :'publication', :'schema', :'table')

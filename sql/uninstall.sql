@@ -1,16 +1,17 @@
 -- Removes what the other files made: slot, publication, functions, dead-letter table, role and, when
--- told to, the outbox table.
+-- told to, the outbox table and the inbox.
 --
 -- Who:   a superuser, or the owner of these objects with REPLICATION and CREATEROLE; after the relay
 --        was stopped (a slot in use is not dropped, and the script stops there).
 -- How:   psql -d app -f sql/uninstall.sql [-v slot=outrider] [-v publication=outrider]
 --        [-v role=outrider_relay] [-v schema=public] [-v table=outbox] [-v drop_table=off]
---        [-v drop_dead_letters=off]
+--        [-v drop_dead_letters=off] [-v drop_inbox=off]
 -- Again: does nothing.
 -- Cost:  events that were committed and not yet relayed are never relayed once the slot is gone.
 --        drop_table=on also deletes the rows; the default keeps them. A dead-letter table that holds
---        letters stays, unless drop_dead_letters=on: its rows were never delivered. Without the slot
---        the server keeps no more WAL.
+--        letters stays, unless drop_dead_letters=on: its rows were never delivered. So does an inbox
+--        with ids, unless drop_inbox=on: its consumers would process repeated events again. Without
+--        the slot the server keeps no more WAL.
 \set ON_ERROR_STOP on
 \if :{?slot} \else \set slot outrider \endif
 \if :{?publication} \else \set publication outrider \endif
@@ -19,6 +20,7 @@
 \if :{?table} \else \set table outbox \endif
 \if :{?drop_table} \else \set drop_table off \endif
 \if :{?drop_dead_letters} \else \set drop_dead_letters off \endif
+\if :{?drop_inbox} \else \set drop_inbox off \endif
 
 SELECT pg_catalog.pg_drop_replication_slot(slot_name) AS dropped
 FROM pg_catalog.pg_replication_slots
@@ -27,9 +29,49 @@ WHERE slot_name = :'slot' AND slot_type = 'logical' AND database = current_datab
 SELECT format('DROP PUBLICATION %I', :'publication')
 WHERE EXISTS (SELECT FROM pg_catalog.pg_publication WHERE pubname = :'publication') \gexec
 
+-- Of a table that stays and was polled.
+SELECT format('DROP TRIGGER outrider_wake ON %s', tgrelid::regclass)
+FROM pg_catalog.pg_trigger
+WHERE tgname = 'outrider_wake' AND tgrelid = to_regclass(format('%I.%I', :'schema', :'table')) \gexec
+SELECT format('REVOKE ALL ON %s FROM %I', to_regclass(format('%I.%I', :'schema', :'table')), :'role')
+WHERE to_regclass(format('%I.%I', :'schema', :'table')) IS NOT NULL
+  AND EXISTS (SELECT FROM pg_catalog.pg_roles WHERE rolname = :'role') \gexec
+
+-- In this order, for the table's ids may come from outrider.uuidv7(), and those of emit() with them.
+\if :drop_table
+SELECT format('DROP VIEW IF EXISTS %I.%I', :'schema', left(:'table', 50) || '_dead_letters') \gexec
+DROP TABLE IF EXISTS :"schema".:"table";
+\endif
 SELECT format('DROP FUNCTION %s', p.oid::regprocedure)
 FROM pg_catalog.pg_proc p JOIN pg_catalog.pg_namespace n ON n.oid = p.pronamespace
-WHERE n.nspname = 'outrider' AND p.proname IN ('emit_message', 'annotate') \gexec
+WHERE n.nspname = :'schema'
+  AND p.proname IN ('outrider_refuse_created_at_change', 'outrider_wake')
+  AND NOT EXISTS (SELECT FROM pg_catalog.pg_trigger t WHERE t.tgfoid = p.oid) \gexec
+
+SELECT format('DROP FUNCTION %s', p.oid::regprocedure)
+FROM pg_catalog.pg_proc p JOIN pg_catalog.pg_namespace n ON n.oid = p.pronamespace
+WHERE n.nspname = 'outrider' AND p.proname IN ('emit', 'emit_message', 'annotate') \gexec
+
+DROP TABLE IF EXISTS outrider.polling_refusals;
+
+-- A table that stays may still need it.
+SELECT 'DROP FUNCTION outrider.uuidv7()'
+WHERE EXISTS (SELECT FROM pg_catalog.pg_proc WHERE oid = to_regproc('outrider.uuidv7')
+              AND NOT EXISTS (SELECT FROM pg_catalog.pg_depend
+                              WHERE refclassid = 'pg_proc'::regclass AND refobjid = pg_proc.oid))
+\gexec
+
+SELECT to_regclass('outrider.processed_events') IS NOT NULL AS has_inbox \gset
+\if :has_inbox
+SELECT :'drop_inbox'::boolean OR NOT EXISTS (SELECT FROM outrider.processed_events)
+  AS drop_inbox \gset
+\if :drop_inbox
+DROP PROCEDURE outrider.prune_processed_events(interval, integer);
+DROP TABLE outrider.processed_events;
+\else
+\echo kept: outrider.processed_events holds ids that consumers need (drop_inbox=on drops them)
+\endif
+\endif
 
 SELECT count(*) > 0 AS has_dead_letters FROM pg_catalog.pg_class c
 JOIN pg_catalog.pg_namespace n ON n.oid = c.relnamespace
@@ -44,19 +86,23 @@ DROP VIEW IF EXISTS outrider.outbox_dead_letters;
 DROP TABLE outrider.dead_letters;
 DROP FUNCTION IF EXISTS outrider.utf8_or_null(bytea);
 DROP TABLE IF EXISTS outrider.schema_version;
--- Fails, and says why, if somebody put objects of another kind into the schema.
-DROP SCHEMA outrider;
 COMMIT;
 \else
 \echo kept: outrider.dead_letters holds letters that were never delivered (drop_dead_letters=on drops them)
+\endif
+\endif
+
+SELECT EXISTS (SELECT FROM pg_catalog.pg_namespace WHERE nspname = 'outrider') AS has_schema,
+       coalesce(to_regclass('outrider.dead_letters'), to_regclass('outrider.processed_events'),
+                to_regproc('outrider.uuidv7')::oid) IS NOT NULL AS keep_schema \gset
+\if :keep_schema
 SELECT format(statement, :'role')
-FROM (VALUES ('REVOKE ALL ON outrider.dead_letters FROM %I'),
-             ('REVOKE ALL ON outrider.schema_version FROM %I'),
+FROM (VALUES ('REVOKE ALL ON ALL TABLES IN SCHEMA outrider FROM %I'),
              ('REVOKE ALL ON SCHEMA outrider FROM %I')) AS revokes(statement)
 WHERE EXISTS (SELECT FROM pg_catalog.pg_roles WHERE rolname = :'role') \gexec
-\endif
-\else
-DROP SCHEMA IF EXISTS outrider;
+\elif :has_schema
+-- Fails, and says why, if somebody put objects of another kind into the schema.
+DROP SCHEMA outrider;
 \endif
 
 SELECT format('REVOKE ALL ON DATABASE %I FROM %I', current_database(), :'role')
@@ -66,11 +112,3 @@ WHERE EXISTS (SELECT FROM pg_catalog.pg_roles WHERE rolname = :'role') \gexec
 SELECT format('DROP ROLE %I', :'role')
 WHERE EXISTS (SELECT FROM pg_catalog.pg_roles WHERE rolname = :'role') \gexec
 
-\if :drop_table
-DROP TABLE IF EXISTS :"schema".:"table";
-SELECT format('DROP FUNCTION %I.outrider_refuse_created_at_change()', :'schema')
-WHERE EXISTS (SELECT FROM pg_catalog.pg_proc p
-              JOIN pg_catalog.pg_namespace n ON n.oid = p.pronamespace
-              WHERE n.nspname = :'schema' AND p.proname = 'outrider_refuse_created_at_change'
-                AND NOT EXISTS (SELECT FROM pg_catalog.pg_trigger t WHERE t.tgfoid = p.oid)) \gexec
-\endif

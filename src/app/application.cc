@@ -44,6 +44,12 @@ Result<std::unique_ptr<Application>> Application::create(const Config& config,
         std::make_unique<HttpRoutes>(*app->http_, config.http, log, clock, app->registry_);
   }
   for (const PipelineConfig& pipeline : config.pipelines) {
+    if (polls(pipeline) && (request.until.bound.lsn || request.until.bound.time)) {
+      return fail(ErrorKind::configuration,
+                  "pipeline \"" + pipeline.name +
+                      "\" polls its table, which does not tell when a row was committed",
+                  "use --until-idle in place of --until-lsn and --until-time");
+    }
     OUTRIDER_TRY(auto made, Pipeline::create(*app->loop_, log, clock, pipeline,
                                              request.dry_run ? stdout : nullptr));
     app->metrics_.add(*made);
@@ -156,7 +162,7 @@ std::optional<MonoTime> Application::next_deadline(Now now) const {
     }
   };
   for (const auto& pipeline : pipelines_) {
-    consider(pipeline->relay().deadline(now));
+    consider(pipeline->deadline(now));
   }
   for (const RunEnd& end : ends_) {
     consider(end.deadline());

@@ -46,6 +46,8 @@ class Application {
 
   /// Until every pipeline has stopped or a second signal comes.
   ExitCode run();
+  /// Somebody asked it to stop: what it was to reach may not be reached.
+  bool interrupted() const { return stop_signals_ > 0; }
 
  private:
   Application(Log& log, const Clock& clock)

@@ -1,5 +1,8 @@
 #include "app/arguments.h"
 
+#include <fcntl.h>
+#include <unistd.h>
+
 #include <algorithm>
 #include <cstring>
 #include <iterator>
@@ -49,6 +52,18 @@ std::vector<std::string> take_arguments(int argc, char** argv) {
     std::memset(argv[i + 1] + (size - tail), '*', tail);
   }
   return words;
+}
+
+void open_standard_descriptors() {
+  while (true) {
+    const int fd = open("/dev/null", O_RDWR | O_CLOEXEC);
+    if (fd < 0 || fd > STDERR_FILENO) {
+      if (fd >= 0) {
+        (void)close(fd);
+      }
+      return;
+    }
+  }
 }
 
 }  // namespace outrider

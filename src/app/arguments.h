@@ -17,4 +17,7 @@ std::vector<std::string> take_arguments(int argc, char** argv);
 /// How many of the last characters of a word are its value and may be secret.
 std::size_t secret_tail(std::string_view word, std::string_view word_before);
 
+/// A descriptor below 3 that is closed would become a socket's, and get what is meant for people.
+void open_standard_descriptors();
+
 }  // namespace outrider

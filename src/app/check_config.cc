@@ -6,13 +6,18 @@
 #include <string>
 #include <utility>
 
+#include "app/doctor_reader.h"
 #include "app/exit_code.h"
 #include "app/http_routes.h"
 #include "app/pipeline.h"
+#include "app/sql_session.h"
 #include "kafka/producer_config.h"
 #include "outrider/config/secrets.h"
+#include "outrider/debezium/outbox_columns.h"
+#include "outrider/route/outbox_layout.h"
 #include "outrider/route/record_mapper.h"
 #include "postgres/conninfo.h"
+#include "postgres/preflight_judge.h"
 
 namespace outrider {
 namespace {
@@ -146,6 +151,40 @@ void warn_missing(const Error& error) {
                error.message.c_str(), error.hint.c_str());
 }
 
+/// Whether the outbox tables have the columns that are named. Where nobody answers, nothing is
+/// wrong.
+Result<> look_at_tables(const PipelineConfig& config) {
+  const PipelineConfig pipeline = with_native_columns(config);
+  const Result<std::string> conninfo = resolve_conninfo(pipeline.source.dsn);
+  if (!conninfo) {
+    return {};  // Told as a missing secret.
+  }
+  auto session = SqlSession::open(*conninfo, {.application_name = "outrider_check"});
+  ServerFacts facts;
+  const Result<> read = session ? read_catalogue(**session, pipeline, facts)
+                                : Result<>(fail(std::move(session).error()));
+  if (!read) {
+    std::fprintf(stderr, "outrider: warning: the outbox tables were not looked at: %s\n",
+                 read.error().message.c_str());
+    return {};
+  }
+  std::vector<QualifiedName> wanted;
+  for (const std::string& text : pipeline.outbox.tables) {
+    OUTRIDER_TRY(QualifiedName name, parse_table_name(text));
+    if (std::any_of(facts.tables.begin(), facts.tables.end(),
+                    [&name](const OutboxFacts& table) { return table.name == name; })) {
+      wanted.push_back(std::move(name));
+    } else {
+      warn_missing({ErrorKind::configuration,
+                    "outbox table " + quote_table_name(name) + " does not exist",
+                    "correct its name, or let outrider init make it",
+                    {}});
+    }
+  }
+  OUTRIDER_TRY(check_tables({facts, pipeline.source, pipeline.outbox, pipeline.route, wanted}));
+  return {};
+}
+
 }  // namespace
 
 PipelineCheck check_pipeline(const PipelineConfig& config) { return PipelineChecker(config).run(); }
@@ -157,7 +196,7 @@ int report_error(const Error& error) {
   return exit_code_of(error);
 }
 
-int check_config_command(const LoadRequest& request, bool print) {
+int check_config_command(const LoadRequest& request, bool print, bool asks_database) {
   auto report = report_config(request);
   if (!report) {
     return report_error(report.error());
@@ -198,6 +237,11 @@ int check_config_command(const LoadRequest& request, bool print) {
   if (print) {
     std::fputs(effective_config_text(report->loaded).c_str(), stdout);
     return kExitOk;
+  }
+  for (const PipelineConfig& pipeline : report->loaded.config.pipelines) {
+    if (auto looked = asks_database ? look_at_tables(pipeline) : Result<>(); !looked) {
+      return report_error(looked.error());
+    }
   }
   std::printf("configuration is right: %zu pipeline(s)", report->loaded.config.pipelines.size());
   if (missing > 0) {

@@ -23,7 +23,8 @@ struct PipelineCheck {
 PipelineCheck check_pipeline(const PipelineConfig& config);
 
 /// The command; returns its exit code. `print`: show the effective values on standard output.
-int check_config_command(const LoadRequest& request, bool print);
+/// `asks_database`: look at the outbox tables too, if it can be reached.
+int check_config_command(const LoadRequest& request, bool print, bool asks_database);
 
 /// An error as every command tells it, on standard error; returns its exit code.
 int report_error(const Error& error);

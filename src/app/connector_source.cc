@@ -1,6 +1,8 @@
 #include "app/connector_source.h"
 
+#include <cstddef>
 #include <cstdio>
+#include <map>
 
 #include "app/check_config.h"
 #include "app/exit_code.h"
@@ -14,58 +16,33 @@ namespace {
 
 constexpr char kName[] = "outrider_import";
 
-/// PostgreSQL reads such patterns as Java does; both match the whole name here.
-std::string matches(const std::string& subject, const std::vector<std::string>& patterns) {
-  std::string any;
-  for (const std::string& pattern : patterns) {
-    any += (any.empty() ? "" : " OR ") + subject + " ~* " + quote_literal("^(?:" + pattern + ")$");
-  }
-  return "(" + any + ")";
-}
-
-std::string search_statement(const TableSearch& search) {
-  const std::string name = "n.nspname || '.' || c.relname";
+/// Every table with the columns, and for a partition each table above it in a row of its own.
+std::string search_statement(const std::vector<std::string>& wanted) {
   std::string columns;
-  for (const std::string& column : search.columns) {
+  for (const std::string& column : wanted) {
     columns += (columns.empty() ? "" : ", ") + quote_literal(column);
   }
-  std::string sql =
-      "SELECT n.nspname, c.relname FROM pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace "
-      "WHERE c.relkind IN ('r', 'p') AND n.nspname NOT IN ('pg_catalog', 'information_schema') "
-      "AND (SELECT count(DISTINCT attname) FROM pg_attribute WHERE attrelid = c.oid AND NOT "
-      "attisdropped AND attname IN (" +
-      columns + ")) = (SELECT count(DISTINCT x) FROM unnest(ARRAY[" + columns + "]) x)";
-  const auto add = [&sql](const std::string& condition) { sql += " AND " + condition; };
-  if (!search.include.empty()) add(matches("(" + name + ")", search.include));
-  if (!search.exclude.empty()) add("NOT " + matches("(" + name + ")", search.exclude));
-  if (!search.include_schemas.empty()) add(matches("n.nspname", search.include_schemas));
-  if (!search.exclude_schemas.empty()) add("NOT " + matches("n.nspname", search.exclude_schemas));
-  if (!search.topic_pattern.empty()) {
-    add("(" + quote_literal(search.topic_prefix + ".") + " || " + name + ")" +
-        (search.negate_topic ? " !~ " : " ~ ") +
-        quote_literal("^(?:" + search.topic_pattern + ")$"));
-  }
-  return sql;
+  return "SELECT n.nspname, c.relname, an.nspname, a.relname FROM pg_class c "
+         "JOIN pg_namespace n ON n.oid = c.relnamespace "
+         "LEFT JOIN LATERAL pg_partition_ancestors(c.oid) p(relid) ON p.relid <> c.oid "
+         "LEFT JOIN pg_class a ON a.oid = p.relid "
+         "LEFT JOIN pg_namespace an ON an.oid = a.relnamespace "
+         "WHERE c.relkind IN ('r', 'p') AND n.nspname NOT IN ('pg_catalog', 'information_schema') "
+         "AND (SELECT count(DISTINCT attname) FROM pg_attribute WHERE attrelid = c.oid AND NOT "
+         "attisdropped AND attname IN (" +
+         columns + ")) = (SELECT count(DISTINCT x) FROM unnest(ARRAY[" + columns +
+         "]) x) ORDER BY 1, 2";
 }
 
-/// A partition counts as a part of its table where that is captured too.
-std::string without_partitions(const std::string& search) {
-  return "WITH found AS (" + search +
-         ") SELECT nspname, relname FROM found f WHERE NOT EXISTS (SELECT FROM found g, "
-         "pg_partition_ancestors(format('%I.%I', f.nspname, f.relname)::regclass) a(relid) WHERE "
-         "a.relid "
-         "= format('%I.%I', g.nspname, g.relname)::regclass AND (g.nspname, g.relname) <> "
-         "(f.nspname, f.relname)) ORDER BY 1, 2";
-}
-
-Result<std::vector<std::string>> find_tables(const TableSearch& search) {
+Result<std::vector<FoundTable>> find_tables(const TableSearch& search) {
   OUTRIDER_TRY(const std::string conninfo, resolve_conninfo(search.dsn));
   OUTRIDER_TRY(const auto session, SqlSession::open(conninfo, {.application_name = kName}));
-  OUTRIDER_TRY(const QueryResult rows,
-               session->query(without_partitions(search_statement(search))));
-  std::vector<std::string> tables;
+  OUTRIDER_TRY(const QueryResult rows, session->query(search_statement(search.columns)));
+  std::vector<FoundTable> tables;
   for (const auto& row : rows.rows) {
-    tables.push_back(quote_table_name({row[0].value_or(""), row[1].value_or("")}));
+    const QualifiedName name{row[0].value_or(""), row[1].value_or("")};
+    if (tables.empty() || tables.back().name != name) tables.push_back({name, {}});
+    if (row[2]) tables.back().ancestors.push_back({*row[2], row[3].value_or("")});
   }
   return tables;
 }
@@ -77,7 +54,7 @@ ConnectorSource::ConnectorSource(const ConnectorFlags& flags) : path_(flags.path
   import_.bootstrap_servers = flags.bootstrap_servers;
   import_.tables = flags.tables;
   import_.resolve = resolve_secret;
-  import_.find_tables = [this](const TableSearch& search) -> Result<std::vector<std::string>> {
+  import_.find_tables = [this](const TableSearch& search) -> Result<std::vector<FoundTable>> {
     if (found_tables_.empty()) {
       OUTRIDER_TRY(found_tables_, find_tables(search));
     }
@@ -107,9 +84,24 @@ void ConnectorSource::print_keys() const {
 }
 
 void ConnectorSource::log_keys(Log& log) const {
+  std::map<KeyBin, std::size_t> counts;
+  std::string missed;
   for (const ImportedKey& key : last_.keys) {
-    log.write(LogLevel::info, std::string("connector key ") + to_string(key.bin),
+    ++counts[key.bin];
+    if (key.matters) {
+      missed += (missed.empty() ? "" : "; ") + key.key + ": " + key.note;
+    }
+    log.write(LogLevel::debug, std::string("connector key ") + to_string(key.bin),
               {{"key", key.key}, {"note", key.note}});
+  }
+  const auto count = [&counts](KeyBin bin) { return std::to_string(counts[bin]); };
+  log.write(LogLevel::info, "connector's keys taken over",
+            {{"honoured", count(KeyBin::honoured)},
+             {"mapped", count(KeyBin::mapped)},
+             {"ignored", count(KeyBin::ignored)}});
+  if (!missed.empty()) {
+    log.write(LogLevel::warn, "look at these keys of the connector",
+              {{"keys", missed}, {"hint", "outrider check-config --debezium tells of every key"}});
   }
   for (const std::string& notice : last_.notices) {
     log.write(LogLevel::warn, notice, {});

@@ -29,7 +29,8 @@ class ConnectorSource {
   /// Lets the request read the connector's file. This object has to outlive it.
   void add_to(LoadRequest& request);
 
-  /// The last import: one line a key, on standard output or in the log.
+  /// The last import. Printed with one line a key; logged as counts and what needs a look, with
+  /// the rest at debug level.
   void print_keys() const;
   void log_keys(Log& log) const;
   /// The configuration for people, without a secret; empty before an import.
@@ -41,7 +42,7 @@ class ConnectorSource {
   std::string path_;
   ImportRequest import_;
   ConnectorImport last_;
-  std::vector<std::string> found_tables_;
+  std::vector<FoundTable> found_tables_;
 };
 
 /// `outrider import-debezium`: the equivalent configuration on standard output. Returns the exit

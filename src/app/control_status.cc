@@ -30,11 +30,11 @@ constexpr CounterRow kCounters[] = {
     {"producer_restarts", &RelayCounters::sink_restarts},
 };
 
-const char* place_of(const DeadLetterConfig& config) {
-  if (!config.topic.empty()) {
+const char* place_of(const PipelineConfig& config) {
+  if (!config.dead_letters.topic.empty()) {
     return "topic";
   }
-  return needs_dead_letter_table(config) ? "table" : "none";
+  return polls(config) || needs_dead_letter_table(config) ? "table" : "none";
 }
 
 void append_error(JsonWriter& json, const Error& error) {
@@ -70,9 +70,11 @@ void PipelineTarget::append_status(JsonWriter& json, Now now) const {
   json.name("paused_by_operator").boolean(relay.paused_by_operator());
   json.name("guarantee")
       .text(config.delivery.guarantee == Delivery::exactly_once ? "exactly_once" : "at_least_once");
-  json.name("slot").text(config.source.slot);
+  const WalSource* wal = pipeline_.wal();
+  json.name("mode").text(wal != nullptr ? "wal" : "polling");
+  json.name("slot").text(wal != nullptr ? config.source.slot : std::string());
   json.name("plugin");
-  relay.ever_streamed() ? json.text(to_string(pipeline_.source().plan().plugin)) : json.null();
+  wal != nullptr&& relay.ever_streamed() ? json.text(to_string(wal->plan().plugin)) : json.null();
   append_positions(json);
   json.name("oldest_unconfirmed_age_s");
   const std::optional<WallTime> oldest = relay.tracker().oldest_commit_time();
@@ -123,7 +125,7 @@ void PipelineTarget::append_letters(JsonWriter& json, Now now) const {
   const RetryProgress& retry = pipeline_.relay().retry_progress();
   const DeadLetterPlace* place = pipeline_.dead_letters();
   json.name("dead_letters").open_object();
-  json.name("place").text(place_of(pipeline_.config().dead_letters));
+  json.name("place").text(place_of(pipeline_.config()));
   json.name("ready").boolean(place != nullptr && place->ready());
   json.name("trouble").text(place != nullptr ? place->trouble() : std::string());
   json.name("stored").number(pipeline_.relay().counters().dead_letters);
@@ -165,9 +167,20 @@ Error PipelineTarget::no_letters() const {
 }
 
 bool PipelineTarget::start_retry(const RetryRequest& request) {
+  if (PollingLetters* letters = pipeline_.polled_letters()) {
+    return letters->start_retry(request.filter);
+  }
   return pipeline_.relay().start_retry(request);
 }
 
-RetryProgress PipelineTarget::retry_progress() const { return pipeline_.relay().retry_progress(); }
+RetryProgress PipelineTarget::retry_progress() const {
+  if (const PollingLetters* letters = pipeline_.polled_letters()) {
+    RetryProgress progress;
+    progress.running = letters->retrying();
+    progress.queued = letters->retried();
+    return progress;
+  }
+  return pipeline_.relay().retry_progress();
+}
 
 }  // namespace outrider

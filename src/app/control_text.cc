@@ -351,6 +351,9 @@ int ControlText::letters_result(const JsonTree& tree) const {
   } else if (dry_run_ || command_ == "dead-letters.list") {
     std::fprintf(out, "%s%s\n", letters_counted(tree["matched"]).c_str(),
                  dry_run_ ? ", nothing was changed (--dry-run)" : "");
+  } else if (tree.has("queued")) {
+    std::fprintf(out, "%s stand at their first attempt again and are sent by polling\n",
+                 letters_counted(tree["queued"]).c_str());
   } else if (tree.has("discarded")) {
     std::fprintf(out, "discarded %s\n", letters_counted(tree["discarded"]).c_str());
   } else {

@@ -46,17 +46,25 @@ std::vector<CheckRow> all_checks() {
 }
 
 std::vector<Check> judge_all(const DoctorInput& input) {
+  // What these ask for, only a relay that reads the log needs. Number 42 would have rows deleted
+  // that nobody has published yet.
+  constexpr std::array<int, 22> kOfTheLog = {12, 13, 14, 15, 16, 17, 20, 21, 22, 30, 31,
+                                             32, 33, 34, 35, 41, 42, 50, 51, 66, 67, 68};
+  const bool polling = input.pipeline.source.mode == SourceMode::polling;
   std::vector<Check> checks;
   for (const CheckRow& row : all_checks()) {
-    checks.push_back({row.number, row.group, row.name, row.judge(input)});
+    const bool skip =
+        polling && std::find(kOfTheLog.begin(), kOfTheLog.end(), row.number) != kOfTheLog.end();
+    checks.push_back({row.number, row.group, row.name,
+                      skip ? skipped("source.mode is polling") : row.judge(input)});
   }
   return checks;
 }
 
 // The judges of preflight put the statement into a sentence; what follows it is one of these.
 std::string sql_of_hint(const std::string& hint) {
-  constexpr std::array<const char*, 4> kBegins = {"BEGIN; ", "ALTER ", "CREATE PUBLICATION ",
-                                                  "SELECT pg_"};
+  constexpr std::array<const char*, 6> kBegins = {
+      "BEGIN; ", "ALTER ", "CREATE PUBLICATION ", "SELECT pg_", "CREATE INDEX ", "GRANT "};
   constexpr std::array<const char*, 8> kEnds = {
       "; mind that", "; rows written", "; a new slot", " and restart",
       " (rows that", " (an empty",     ", or ",        ", and so",
@@ -87,7 +95,8 @@ Outcome failed(const Error& error) {
 }
 
 bool stores_positions(const PipelineConfig& pipeline) {
-  return pipeline.delivery.witness || pipeline.delivery.guarantee == Delivery::exactly_once;
+  return (pipeline.delivery.witness && pipeline.source.mode == SourceMode::wal) ||
+         pipeline.delivery.guarantee == Delivery::exactly_once;
 }
 
 std::string size_text(std::int64_t bytes) {

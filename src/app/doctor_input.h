@@ -47,6 +47,9 @@ struct DoctorInput {
   ServerFacts server;
   DoctorFacts more;
   std::vector<QualifiedName> wanted;
+  /// Of source.mode: polling; the first that is a fault, and the rest warnings.
+  std::optional<Error> polling_fault;
+  std::vector<Error> polling_warnings;
   bool walsender_asked = false;
   std::optional<Error> walsender_fault;
   std::int64_t clock_ahead_ms = 0;  ///< The server's clock against this machine's.

@@ -225,7 +225,9 @@ Outcome plugin_usable(const DoctorInput& in) {
     if (fault->code == "42501") outcome.fix.note.clear();
     return outcome;
   }
-  if (plan.plugin == Plugin::wal2json && !in.server.output_plugin_libraries &&
+  // With a slot the server has loaded the plugin before, and without one another takes its place.
+  const bool needs_leave = !in.server.slot && !plan.fallback_plugin;
+  if (plan.plugin == Plugin::wal2json && needs_leave && !in.server.output_plugin_libraries &&
       !in.more.sees_all_settings) {
     return {Verdict::warn,
             "the role cannot see whether output_plugin_libraries allows wal2json",
@@ -291,8 +293,23 @@ Outcome publication(const DoctorInput& in) {
                                        : " publishes the inserts of every outbox table"));
 }
 
+Outcome polled_table(const DoctorInput& in) {
+  if (in.pipeline.source.mode != SourceMode::polling) return skipped("source.mode is wal");
+  if (!in.has_server()) return skipped(kNoServer);
+  if (in.polling_fault) return failed(*in.polling_fault);
+  if (in.polling_warnings.empty()) {
+    return passed("it has the columns and indexes that polling needs, and the role may mark rows");
+  }
+  Outcome outcome = failed(in.polling_warnings.front());
+  outcome.verdict = Verdict::warn;
+  return outcome;
+}
+
 Outcome old_rows(const DoctorInput& in) {
   if (!in.has_server()) return skipped(kNoServer);
+  if (in.pipeline.cleanup.retention_ms > 0) {
+    return passed("the relay removes them; \"outrider cleanup --dry-run\" tells whether it can");
+  }
   std::string told;
   Outcome outcome;
   for (const TableUse& use : in.more.tables) {
@@ -362,7 +379,7 @@ Outcome dead_letter_place(const DoctorInput& in) {
   if (!in.pipeline.dead_letters.topic.empty()) {
     return passed("topic \"" + in.pipeline.dead_letters.topic + "\", see 62 and 63");
   }
-  if (!needs_dead_letter_table(in.pipeline.dead_letters)) {
+  if (!needs_dead_letter_table(in.pipeline)) {
     return skipped("dead_letters.on_poison is stop");
   }
   if (!in.letters) return skipped(kNoServer);
@@ -375,7 +392,7 @@ Outcome dead_letter_place(const DoctorInput& in) {
 }
 
 Outcome dead_letter_view(const DoctorInput& in) {
-  if (!needs_dead_letter_table(in.pipeline.dead_letters)) {
+  if (!needs_dead_letter_table(in.pipeline)) {
     return skipped("no dead-letter table is used");
   }
   if (!in.letters) return skipped(kNoServer);
@@ -406,6 +423,7 @@ constexpr std::array kOutboxRows = {
     CheckRow{40, kOutbox, "outbox tables", outbox_tables},
     CheckRow{41, kOutbox, "publication", publication},
     CheckRow{42, kOutbox, "old rows are removed", old_rows},
+    CheckRow{43, kOutbox, "table can be polled", polled_table},
     CheckRow{50, kLetters, "dead-letter place", dead_letter_place},
     CheckRow{51, kLetters, "dead-letter view", dead_letter_view},
 };

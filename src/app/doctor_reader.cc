@@ -8,6 +8,7 @@
 #include "app/pipeline.h"
 #include "app/sql_session.h"
 #include "outrider/config/secrets.h"
+#include "outrider/debezium/outbox_columns.h"
 #include "outrider/route/outbox_layout.h"
 #include "postgres/conninfo.h"
 #include "postgres/dead_letter_facts.h"
@@ -53,7 +54,7 @@ class Reader {
   using Take = void (*)(const QueryResult&, DoctorFacts&);
 
   void names();
-  Result<> catalogue(SqlSession& session);
+  Result<> polling(SqlSession& session);
   Result<> clock(SqlSession& session);
   Result<> more(SqlSession& session, const std::string& statement, Take take);
   void walsender(const std::string& conninfo);
@@ -73,16 +74,6 @@ void Reader::names() {
   }
 }
 
-Result<> Reader::catalogue(SqlSession& session) {
-  Preflight preflight(in_.pipeline.source, in_.pipeline.outbox, in_.pipeline.route);
-  while (const std::optional<std::string> statement = preflight.next_statement()) {
-    OUTRIDER_TRY(const QueryResult rows, session.query(*statement));
-    preflight.take(rows);
-    in_.server = preflight.facts();
-  }
-  return {};
-}
-
 // Halfway between sending and receiving is the best guess at when the server looked at its clock.
 Result<> Reader::clock(SqlSession& session) {
   const SystemClock here;
@@ -93,6 +84,24 @@ Result<> Reader::clock(SqlSession& session) {
   const auto middle = before.wall.time_since_epoch() + (after.mono - before.mono) / 2;
   in_.clock_ahead_ms =
       in_.more.clock_ms - std::chrono::duration_cast<std::chrono::milliseconds>(middle).count();
+  return {};
+}
+
+Result<> Reader::polling(SqlSession& session) {
+  if (!polls(in_.pipeline) || in_.wanted.empty()) return {};
+  OUTRIDER_TRY(QueryResult rows, session.query(paged_tables_sql({in_.wanted.front()})));
+  const PipelineConfig known = with_native_columns(in_.pipeline);
+  auto table = take_polled_table(rows, in_.wanted.front(), known.source, known.outbox, known.route);
+  if (!table) {
+    in_.polling_fault = std::move(table).error();
+    return {};
+  }
+  OUTRIDER_TRY(rows, session.query(polling_facts_sql(*table, known.source)));
+  const PollingFacts facts = take_polling_facts(rows);
+  if (auto judged = judge_polling(*table, facts, known.source); !judged) {
+    in_.polling_fault = std::move(judged).error();
+  }
+  in_.polling_warnings = polling_warnings(*table, facts, known.source);
   return {};
 }
 
@@ -122,7 +131,7 @@ void Reader::postgres() {
     if (!in_.pipeline.dead_letters.dsn.empty()) letters(nullptr);
     return;
   }
-  auto read = catalogue(**session);
+  auto read = read_catalogue(**session, in_.pipeline, in_.server);
   if (read) read = clock(**session);
   if (read) {
     read = more(**session, doctor_slot_statement(in_.server.version_num, in_.pipeline.source.slot),
@@ -131,6 +140,7 @@ void Reader::postgres() {
   if (read && !in_.wanted.empty()) {
     read = more(**session, doctor_tables_statement(in_.wanted), take_doctor_tables);
   }
+  if (read) read = polling(**session);
   if (!read) in_.server_fault = std::move(read).error();
   letters(session->get());
   if (in_.server_fault) return;
@@ -182,7 +192,7 @@ Result<> Reader::read_standby(SqlSession& session, StandbyFacts& facts) const {
 }
 
 void Reader::letters(SqlSession* of_source) {
-  if (!needs_dead_letter_table(in_.pipeline.dead_letters)) return;
+  if (!needs_dead_letter_table(in_.pipeline)) return;
   LetterFacts facts;
   std::unique_ptr<SqlSession> own;
   Result<> read;
@@ -252,6 +262,16 @@ void Reader::kafka() {
 }
 
 }  // namespace
+
+Result<> read_catalogue(SqlSession& session, const PipelineConfig& pipeline, ServerFacts& facts) {
+  Preflight preflight(pipeline.source, pipeline.outbox, pipeline.route);
+  while (const std::optional<std::string> statement = preflight.next_statement()) {
+    OUTRIDER_TRY(const QueryResult rows, session.query(*statement));
+    preflight.take(rows);
+    facts = preflight.facts();
+  }
+  return {};
+}
 
 std::string topic_prefix(const RouteConfig& route) {
   return route.replacement.substr(0, route.replacement.find_first_of("$\\"));

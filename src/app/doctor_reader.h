@@ -8,6 +8,7 @@
 #include <vector>
 
 #include "app/doctor_input.h"
+#include "app/sql_session.h"
 
 namespace outrider {
 
@@ -20,6 +21,9 @@ struct DoctorFlags {
 
 DoctorInput read_input(const Config& config, const PipelineConfig& pipeline,
                        const DoctorFlags& flags, std::vector<Error> problems);
+
+/// What preflight asks, for a pipeline with its native columns; `facts` has what was read so far.
+Result<> read_catalogue(SqlSession& session, const PipelineConfig& pipeline, ServerFacts& facts);
 
 /// The literal text that every routed topic begins with.
 std::string topic_prefix(const RouteConfig& route);

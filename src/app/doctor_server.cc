@@ -119,10 +119,11 @@ Outcome reachable(const DoctorInput& in) {
 Outcome version(const DoctorInput& in) {
   if (!in.has_server()) return skipped(kNoServer);
   const int major = in.server.version_num / 10000;
-  if (major < 14) {
+  const int oldest = in.pipeline.source.mode == SourceMode::polling ? 12 : 14;
+  if (major < oldest) {
     return {Verdict::fail,
             "PostgreSQL " + std::to_string(major) + " is too old",
-            {FixKind::none, {}, "use PostgreSQL 14 or later"}};
+            {FixKind::none, {}, "use PostgreSQL " + std::to_string(oldest) + " or later"}};
   }
   if (major > 18) {
     return {Verdict::warn,

@@ -16,7 +16,9 @@ namespace {
 
 constexpr char kName[] = "outrider_forget_position";
 
-Result<const PipelineConfig*> chosen(const Config& config, const std::string& name) {
+}  // namespace
+
+Result<const PipelineConfig*> pipeline_named(const Config& config, const std::string& name) {
   if (name.empty() && config.pipelines.size() == 1) {
     return &config.pipelines.front();
   }
@@ -30,6 +32,8 @@ Result<const PipelineConfig*> chosen(const Config& config, const std::string& na
   }
   return &*found;
 }
+
+namespace {
 
 Result<std::string> database_of(const PipelineConfig& pipeline, const ForgetFlags& flags) {
   if (!flags.database.empty()) {
@@ -79,7 +83,7 @@ Result<> check_slot_is_free(const PipelineConfig& pipeline) {
 
 Result<> forget_command(const LoadRequest& request, const ForgetFlags& flags) {
   OUTRIDER_TRY(const LoadedConfig loaded, load_config(request));
-  OUTRIDER_TRY(const PipelineConfig* pipeline, chosen(loaded.config, flags.pipeline));
+  OUTRIDER_TRY(const PipelineConfig* pipeline, pipeline_named(loaded.config, flags.pipeline));
   OUTRIDER_TRY(const ProducerSettings settings, producer_settings(*pipeline));
   SlotIdentity identity;
   OUTRIDER_TRY(identity.database, database_of(*pipeline, flags));

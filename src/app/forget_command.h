@@ -13,6 +13,9 @@ struct ForgetFlags {
   std::string database;  ///< Empty: the one that source.dsn names.
 };
 
+/// The only one, if `name` is empty.
+Result<const PipelineConfig*> pipeline_named(const Config& config, const std::string& name);
+
 /// Prints what was done.
 Result<> forget_command(const LoadRequest& request, const ForgetFlags& flags);
 

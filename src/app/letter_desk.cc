@@ -35,6 +35,14 @@ const std::vector<ParkedKey>& LetterDesk::Seat::parked_keys() const {
   return desk_.place_.parked_keys();
 }
 
+void LetterDesk::Seat::read_again(Now now) { desk_.place_.read_again(now); }
+
+void LetterDesk::Seat::set_storing(bool on) { desk_.place_.set_storing(on); }
+
+void LetterDesk::Seat::forget_stores() { desk_.place_.forget_stores(); }
+
+bool LetterDesk::Seat::names_rows() const { return desk_.place_.names_rows(); }
+
 Result<> LetterDesk::Seat::drive(Now now) {
   desk_.now_ = now;
   Result<> driven = desk_.place_.drive(now);

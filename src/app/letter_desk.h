@@ -32,6 +32,10 @@ class LetterDesk {
     void open(const SlotIdentity& identity, Now now) override;
     bool ready() const override;
     const std::vector<ParkedKey>& parked_keys() const override;
+    void read_again(Now now) override;
+    void set_storing(bool on) override;
+    void forget_stores() override;
+    bool names_rows() const override;
     Result<> drive(Now now) override;
     Result<ProduceStatus> store(const DeadLetter& letter, std::uint64_t sequence, Now now) override;
     bool next_stored(std::uint64_t& sequence) override;

@@ -276,6 +276,9 @@ class RetryJob final : public BaseJob {
     json.name("delivered").number(progress.delivered);
     json.name("refused").number(progress.refused);
     json.name("skipped").number(progress.skipped);
+    if (progress.queued > 0) {
+      json.name("queued").number(progress.queued);
+    }
   }
 
   void progress(JsonWriter& json) const override {

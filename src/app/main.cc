@@ -7,17 +7,18 @@
 #include <utility>
 #include <vector>
 
-#include <fcntl.h>
 #include <unistd.h>
 
 #include <CLI/CLI.hpp>
 
 #include "app/application.h"
 #include "app/arguments.h"
+#include "app/change_over.h"
 #include "app/check_config.h"
+#include "app/cleanup_command.h"
+#include "app/command_flags.h"
 #include "app/command_tree.h"
 #include "app/completion_script.h"
-#include "app/connector_source.h"
 #include "app/control_client.h"
 #include "app/doctor_command.h"
 #include "app/exit_code.h"
@@ -38,52 +39,6 @@ namespace outrider {
 namespace {
 
 constexpr char kDocumentation[] = "Documentation";
-
-struct ConfigFlags {
-  std::string path;
-  std::vector<std::string> sets;
-  ConnectorFlags connector;
-  std::optional<ConnectorSource> source;  ///< Outlives the requests that read through it.
-};
-
-void add_config_flags(CLI::App& command, ConfigFlags& flags) {
-  command.add_option("-c,--config", flags.path, "configuration file (YAML)");
-  command.add_option("--set", flags.sets,
-                     "one option, e.g. --set pipelines.0.source.slot=orders (may be repeated)");
-}
-
-void add_connector_details(CLI::App& command, ConnectorFlags& flags) {
-  command.add_option("--bootstrap-servers", flags.bootstrap_servers,
-                     "the brokers, HOST:PORT, which a connector's file does not name");
-}
-
-/// For commands that also take a connector's file.
-void add_connector_flags(CLI::App& command, ConfigFlags& flags) {
-  command
-      .add_option("--debezium", flags.connector.path,
-                  "a Debezium connector's JSON in place of a configuration")
-      ->excludes("--config");
-  add_connector_details(command, flags.connector);
-}
-
-void add_connector_tables(CLI::App& command, ConnectorFlags& flags) {
-  command.add_option("--table", flags.tables,
-                     "an outbox table, in place of the connector's patterns (may be repeated)");
-}
-
-LoadRequest request_of(ConfigFlags& flags) {
-  LoadRequest request;
-  if (!flags.connector.path.empty()) {
-    flags.source.emplace(flags.connector);
-    flags.source->add_to(request);
-  }
-  if (!flags.path.empty()) {
-    request.path = flags.path;
-  }
-  request.environment = environment_of(environ);
-  request.sets = flags.sets;
-  return request;
-}
 
 int run_command(ConfigFlags& flags, RunRequest request, const UntilFlags& until) {
   request.load = request_of(flags);
@@ -139,6 +94,8 @@ struct CommandLine {
   bool print = false;
   InitFlags init;
   ForgetFlags forget;
+  CleanupFlags cleanup;
+  ChangeOverFlags change_over;
   DoctorFlags doctor;
   TeardownFlags teardown;
   CommandFlags control;
@@ -174,7 +131,8 @@ void add_run(CLI::App& app, CommandLine& line) {
 
 void add_check_config(CLI::App& app, CommandLine& line) {
   CLI::App* check = app.add_subcommand(
-      "check-config", "check the configuration, connect to nothing (a missing secret: a warning)");
+      "check-config",
+      "check the configuration; connect to nothing, but with --debezium to the database");
   add_config_flags(*check, line.flags);
   add_connector_flags(*check, line.flags);
   add_connector_tables(*check, line.flags.connector);
@@ -183,7 +141,8 @@ void add_check_config(CLI::App& app, CommandLine& line) {
       "A variable or file that a secret refers to and that is not there is a warning here, since\n"
       "the machine that checks need not be the one that runs; run stops at it.\n");
   check->callback([&line] {
-    line.code = check_config_command(request_of(line.flags), line.print);
+    const LoadRequest request = request_of(line.flags);  // Makes the source.
+    line.code = check_config_command(request, line.print, line.flags.source.has_value());
     if (line.flags.source && !line.print) {
       line.flags.source->print_keys();
     }
@@ -228,7 +187,10 @@ void add_init(CLI::App& app, CommandLine& line) {
       "only bring Outrider's own schema to this release's version (prints; --apply runs)");
   init->footer(
       "A configuration is not needed, or may be incomplete: init looks at source and "
-      "outbox only.\n");
+      "outbox only.\n"
+      "For the application there is more, each a file for psql: sql/emit.sql (a function that "
+      "writes events), sql/inbox.sql (what its consumers have processed), sql/uuidv7.sql. See "
+      "docs/APPLICATIONS.md.\n");
   init->callback([&line] {
     line.flags.connector.tables = line.init.tables;
     line.flags.connector.needs_kafka = false;
@@ -292,6 +254,37 @@ void add_forget(CLI::App& app, CommandLine& line) {
   forget->callback([&line] {
     auto done = forget_command(request_of(line.flags), line.forget);
     line.code = done ? kExitOk : report_error(done.error());
+  });
+}
+
+void add_cleanup(CLI::App& app, CommandLine& line) {
+  CLI::App* cleanup = app.add_subcommand(
+      "cleanup", "tell which rows and partitions a relay with cleanup.retention_ms would remove");
+  add_config_flags(*cleanup, line.flags);
+  cleanup->add_option("--pipeline", line.cleanup.pipeline, "which one, if the file has several");
+  cleanup->add_flag("--dry-run")
+      ->description("changes nothing; what removes them is the running relay")
+      ->required();
+  cleanup->callback([&line] {
+    auto done = cleanup_command(request_of(line.flags), line.cleanup);
+    line.code = done ? kExitOk : report_error(done.error());
+  });
+}
+
+void add_change_over(CLI::App& app, CommandLine& line) {
+  CLI::App* change = app.add_subcommand(
+      "change-over", "go from polling the outbox table to reading the log, or back");
+  add_config_flags(*change, line.flags);
+  change->add_option("--to", line.change_over.to, "wal or polling")
+      ->required()
+      ->check(CLI::IsMember({"wal", "polling"}));
+  change->add_option("--pipeline", line.change_over.pipeline, "which one, if the file has several");
+  change->footer(
+      "Relays that poll may run on; stop those that read the log before --to polling.\n");
+  change->callback([&line] {
+    const auto code = change_over_command(request_of(line.flags), line.change_over);
+    line.code = code ? *code : report_error(code.error());
+    std::_Exit(line.code);  // As run_command() does, and for its reason.
   });
 }
 
@@ -428,6 +421,8 @@ void add_commands(CLI::App& app, CommandLine& line) {
   add_doctor(app, line);
   add_teardown(app, line);
   add_forget(app, line);
+  add_change_over(app, line);
+  add_cleanup(app, line);
   add_running(app, line);
 #ifdef OUTRIDER_DEMO
   CLI::App* demo = app.add_subcommand("demo", "show it all on a throw-away database and Kafka");
@@ -441,19 +436,6 @@ void add_commands(CLI::App& app, CommandLine& line) {
   add_page(app, "metrics-docs", "print docs/METRICS.md", metrics_markdown);
   add_page(app, "debezium-docs", "print docs/DEBEZIUM.md", debezium_markdown);
   add_generated(app);
-}
-
-/// A descriptor below 3 that is closed would become a socket's, and get what is meant for people.
-void open_standard_descriptors() {
-  while (true) {
-    const int fd = open("/dev/null", O_RDWR | O_CLOEXEC);
-    if (fd < 0 || fd > STDERR_FILENO) {
-      if (fd >= 0) {
-        (void)close(fd);
-      }
-      return;
-    }
-  }
 }
 
 int command_line(int argc, char** argv) {

@@ -242,17 +242,19 @@ void RelayFamilies::show(const Pipeline& pipeline, Now now) {
     role_.with({pipeline.name(), role}).set(std::string_view(pipeline.role()) == role ? 1 : 0);
   }
   operator_pause_.with(label).set(relay.paused_by_operator() ? 1 : 0);
-  received_lsn_.with(label).set(as_double(pipeline.at_server(tracker.received_lsn())));
-  flushed_lsn_.with(label).set(as_double(pipeline.at_server(tracker.flushed_lsn())));
-  confirmed_lsn_.with(label).set(as_double(pipeline.at_server(relay.confirmed_lsn())));
+  const PipelineMeter& meter = pipeline.meter();
+  if (pipeline.wal() != nullptr) {
+    received_lsn_.with(label).set(as_double(pipeline.at_server(tracker.received_lsn())));
+    flushed_lsn_.with(label).set(as_double(pipeline.at_server(tracker.flushed_lsn())));
+    confirmed_lsn_.with(label).set(as_double(pipeline.at_server(relay.confirmed_lsn())));
+    confirmed_age_.with(label).set(seconds(now.mono - meter.confirmed_at()));
+  }
   if (const SnapshotSource* snapshot = pipeline.snapshot()) {
     const SnapshotStatus status = snapshot->status();
     snapshot_running_.with(label).set(status.state == SnapshotStatus::State::reading ? 1 : 0);
     snapshot_rows_.with(label).set(static_cast<double>(status.rows));
     snapshot_total_.with(label).set(static_cast<double>(status.total.value_or(0)));
   }
-  const PipelineMeter& meter = pipeline.meter();
-  confirmed_age_.with(label).set(seconds(now.mono - meter.confirmed_at()));
   commit_to_ack_.with(label).set_totals(meter.commit_to_ack().counts(),
                                         meter.commit_to_ack().sum());
   batch_duration_.with(label).set_totals(meter.batch_duration().counts(),
@@ -302,8 +304,10 @@ void RelayFamilies::show_traffic(const Pipeline& pipeline) {
     received_records_.with({name, shown}).set_total(static_cast<double>(table.rows));
     received_bytes_.with({name, shown}).set_total(static_cast<double>(table.bytes));
   }
-  stage_seconds_.with({name, "receive"}).set_total(pipeline.source().receive_seconds());
-  stage_seconds_.with({name, "decode"}).set_total(pipeline.source().decode_seconds());
+  if (const WalSource* wal = pipeline.wal()) {
+    stage_seconds_.with({name, "receive"}).set_total(wal->receive_seconds());
+    stage_seconds_.with({name, "decode"}).set_total(wal->decode_seconds());
+  }
   if (pipeline.kafka() != nullptr) {
     const double produce = pipeline.kafka()->stats().produce_time.seconds();
     stage_seconds_.with({name, "produce"}).set_total(produce);
@@ -324,12 +328,15 @@ void RelayFamilies::show_errors(const Pipeline& pipeline) {
   side("database", meter.database_errors());
   side("row", meter.row_errors());
   side("stop", meter.stop_errors());
-  const WalSource& source = pipeline.source();
   const auto link = [&](const char* which, std::uint64_t count) {
     reconnects_.with({name, which}).set_total(static_cast<double>(count));
   };
-  link("stream", source.opens() > 0 ? source.opens() - 1 : 0);
-  link("control", source.control_reconnects());
+  if (const WalSource* wal = pipeline.wal()) {
+    link("stream", wal->opens() > 0 ? wal->opens() - 1 : 0);
+    link("control", wal->control_reconnects());
+  } else if (const std::uint64_t opens = pipeline.polling()->opens(); opens > 0) {
+    link("polling", opens - 1);
+  }
   if (const DeadLetterTable* table = pipeline.letter_table()) {
     link("dead_letters", table->reconnects());
   }

@@ -121,6 +121,17 @@ struct KafkaFamilies {
   GaugeFamily throttle_;
 };
 
+/// From the clean-up of the outbox tables.
+struct CleanupFamilies {
+  explicit CleanupFamilies(MetricsRegistry& registry);
+  void show(const Pipeline& pipeline, Now now);
+
+ private:
+  CounterFamily rows_;
+  CounterFamily partitions_;
+  GaugeFamily age_;
+};
+
 /// From the dead-letter table, over its own connection.
 struct LetterFamilies {
   explicit LetterFamilies(MetricsRegistry& registry);

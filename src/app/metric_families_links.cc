@@ -158,7 +158,7 @@ SlotFamilies::SlotFamilies(MetricsRegistry& registry) {
 
 void SlotFamilies::show(const Pipeline& pipeline, Now now) {
   const Labels label = {pipeline.name()};
-  const std::optional<SlotHealth>& health = pipeline.source().slot_health();
+  const std::optional<SlotHealth>& health = pipeline.slot_health();
   for (std::size_t i = 0; i < gauges_.size(); ++i) {
     set_or_clear(gauges_[i].with(label), health ? Row::all()[i].value(*health) : std::nullopt);
   }
@@ -299,14 +299,13 @@ void LetterFamilies::show(const Pipeline& pipeline, Now now) {
   retried_.with({pipeline.name(), "refused"})
       .set_total(static_cast<double>(meter.retried_refused()));
   parked_keys_.with(label).set(static_cast<double>(pipeline.relay().parked_keys()));
-  const DeadLetterTable* table = pipeline.letter_table();
-  if (table == nullptr) {
+  if (pipeline.letter_table() == nullptr && pipeline.polling() == nullptr) {
     return;
   }
-  const std::optional<LetterSummary>& summary = table->summary();
+  const LetterSummary* summary = pipeline.letter_summary();
   std::optional<double> stored;
   std::optional<double> age;
-  if (summary) {
+  if (summary != nullptr) {
     stored = static_cast<double>(summary->letters);
     if (summary->oldest) {
       const double since = std::chrono::duration<double>(now.wall - *summary->oldest).count();
@@ -315,8 +314,41 @@ void LetterFamilies::show(const Pipeline& pipeline, Now now) {
   }
   set_or_clear(stored_.with(label), stored);
   set_or_clear(oldest_age_.with(label), age);
-  if (table->summary_at() != MonoTime{}) {
-    seen_age_.with(label).set(seconds(now.mono - table->summary_at()));
+  if (const MonoTime at = pipeline.letter_summary_at(); at != MonoTime{}) {
+    seen_age_.with(label).set(seconds(now.mono - at));
+  }
+}
+
+// ---- clean-up --------------------------------------------------------------------------------
+
+CleanupFamilies::CleanupFamilies(MetricsRegistry& registry) {
+  rows_ = registry.counters("outbox_cleanup_removed_rows_total",
+                            "Published rows deleted from the outbox tables; those of partitions "
+                            "that went as a whole not counted",
+                            {"pipeline"});
+  partitions_ =
+      registry.counters("outbox_cleanup_partitions_total",
+                        "Partitions of the outbox tables by what was done: ended (dropped "
+                        "or detached), made",
+                        {"pipeline", "done"});
+  age_ = registry.gauges("outbox_cleanup_age_seconds",
+                         "Time since the clean-up last got through all tables; no line before, and "
+                         "without cleanup.retention_ms",
+                         {"pipeline"});
+}
+
+void CleanupFamilies::show(const Pipeline& pipeline, Now now) {
+  if (pipeline.cleaner() == nullptr) {
+    return;
+  }
+  const CleanupCounts& counts = pipeline.cleaner()->counts();
+  rows_.with({pipeline.name()}).set_total(static_cast<double>(counts.removed_rows));
+  partitions_.with({pipeline.name(), "ended"})
+      .set_total(static_cast<double>(counts.ended_partitions));
+  partitions_.with({pipeline.name(), "made"})
+      .set_total(static_cast<double>(counts.made_partitions));
+  if (counts.round_ended != MonoTime{}) {
+    age_.with({pipeline.name()}).set(seconds(now.mono - counts.round_ended));
   }
 }
 

@@ -16,12 +16,16 @@
 #include "app/relay_log.h"
 #include "app/republish.h"
 #include "kafka/producer.h"
+#include "outrider/base/thread_time.h"
 #include "outrider/config/config.h"
 #include "outrider/loop/event_loop.h"
 #include "outrider/observe/log.h"
 #include "outrider/relay/relay.h"
 #include "outrider/route/record_mapper.h"
 #include "postgres/dead_letter_table.h"
+#include "postgres/outbox_cleaner.h"
+#include "postgres/polling_letters.h"
+#include "postgres/polling_source.h"
 #include "postgres/snapshot_source.h"
 #include "postgres/wal_source.h"
 
@@ -36,8 +40,13 @@ Result<std::unique_ptr<RecordMapper>> make_mapper(const PipelineConfig& config, 
 /// What the Kafka side needs of a pipeline's configuration, secrets resolved.
 Result<ProducerSettings> producer_settings(const PipelineConfig& config);
 
-/// Whether the policy keeps dead letters in a table; else in a topic, or there are none.
-bool needs_dead_letter_table(const DeadLetterConfig& config);
+/// Whether the policy keeps dead letters in a table of their own; else in a topic, or in the outbox
+/// table itself (polling), or there are none.
+bool needs_dead_letter_table(const PipelineConfig& config);
+
+inline bool polls(const PipelineConfig& config) {
+  return config.source.mode == SourceMode::polling;
+}
 
 class Pipeline {
  public:
@@ -48,10 +57,12 @@ class Pipeline {
 
   /// Rows that are still in the tables, once more (app/republish.h).
   Result<std::unique_ptr<Republish>> republish(const RepublishOrder& order) const {
-    return Republish::create(loop_, log_, clock_, config_, order);
+    return Republish::create(loop_, log_, clock_, config_, *relay_, order);
   }
 
-  void turn(Now now) { relay_->turn(now); }
+  void turn(Now now);
+  /// When turn() wants to be called, at the latest.
+  std::optional<MonoTime> deadline(Now now) const;
 
   struct Readiness {
     bool ready = false;
@@ -68,7 +79,9 @@ class Pipeline {
   bool owes_progress(Now now) const;
 
   /// Nothing that lies behind the bound is relayed (app/run_end.h).
-  void stop_before(const StreamBound& bound) { source_->stop_before(bound); }
+  void stop_before(const StreamBound& bound);
+  /// Nothing that was committed before this moment is left to publish.
+  bool published_all_since(MonoTime since) const;
   /// From now on; what is in flight stays.
   void set_limits(const LimitConfig& limits);
 
@@ -76,7 +89,11 @@ class Pipeline {
   const PipelineConfig& config() const { return config_; }
   Relay& relay() { return *relay_; }
   const Relay& relay() const { return *relay_; }
-  const WalSource& source() const { return *source_; }
+  /// One of the two is null.
+  const WalSource* wal() const { return source_.get(); }
+  const PollingSource* polling() const { return polling_.get(); }
+  /// Nothing where there is no slot, or nobody to ask about it.
+  const std::optional<SlotHealth>& slot_health() const;
   /// Null with source.snapshot: never.
   const SnapshotSource* snapshot() const { return snapshot_.get(); }
   /// What the server knows of a position of the core's: rows of a snapshot lie below the slot's.
@@ -90,13 +107,24 @@ class Pipeline {
   const KafkaProducerSink* kafka() const { return kafka_; }
   /// Null where the policy needs no table.
   const DeadLetterTable* letter_table() const { return letters_.get(); }
-  /// The commands' seat at the table of dead letters (app/letter_desk.h); null: there is none.
-  DeadLetterPlace* dead_letters() { return desk_ ? &desk_->for_commands() : nullptr; }
+  /// Refused rows of a table that is polled; null for others.
+  PollingLetters* polled_letters() { return polled_letters_.get(); }
+  /// Null where nothing is removed.
+  const OutboxCleaner* cleaner() const { return cleaner_.get(); }
+  /// What was last counted, and when; null where nothing is counted, or not yet.
+  const LetterSummary* letter_summary() const;
+  MonoTime letter_summary_at() const;
+  /// The commands' seat at the dead letters (app/letter_desk.h); null: there are none.
+  DeadLetterPlace* dead_letters();
 
  private:
   Pipeline(EventLoop& loop, Log& log, const Clock& clock, PipelineConfig config)
       : loop_(loop), log_(log), clock_(clock), config_(std::move(config)) {}
   std::string snapshot_words() const;
+  Result<ChangeSource*> make_source(bool dry_run);
+  DsnProvider source_dsn() const;
+  NoteSink notes() const;
+  std::optional<Lsn> cleaned_until() const;
 
   EventLoop& loop_;
   Log& log_;
@@ -105,13 +133,16 @@ class Pipeline {
   std::unique_ptr<RelayLog> observer_;
   std::unique_ptr<PipelineMeter> meter_;
   std::unique_ptr<WalSource> source_;
+  std::unique_ptr<PollingSource> polling_;
   std::unique_ptr<SnapshotSource> snapshot_;
   std::unique_ptr<EventSink> sink_;
   const KafkaProducerSink* kafka_ = nullptr;  ///< `sink_`, if it is one.
   std::unique_ptr<RecordMapper> mapper_;
   std::unique_ptr<DeadLetterTable> letters_;
   std::unique_ptr<LetterDesk> desk_;
+  std::unique_ptr<PollingLetters> polled_letters_;
   std::unique_ptr<Relay> relay_;
+  std::unique_ptr<OutboxCleaner> cleaner_;
 };
 
 }  // namespace outrider

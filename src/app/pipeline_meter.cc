@@ -112,4 +112,12 @@ void PipelineMeter::note_turn(const std::optional<SlotHealth>& health, Lsn flush
   }
 }
 
+void PipelineMeter::note_empty(MonoTime at, Lsn flushed) {
+  if (at != health_at_) {
+    health_at_ = at;
+    age_.seen(at, flushed);
+    age_.published(flushed);
+  }
+}
+
 }  // namespace outrider

@@ -52,6 +52,9 @@ class PipelineMeter final : public RelayObserver {
   /// After each turn: what the server said last, if anything, and how far we have come.
   void note_turn(const std::optional<SlotHealth>& health, Lsn flushed, Lsn confirmed, Now now);
 
+  /// Polling: at that moment nothing was left to publish.
+  void note_empty(MonoTime at, Lsn flushed);
+
   using Counts = std::map<std::string, std::uint64_t, std::less<>>;
   /// Rows that could not be decoded, routed or sent.
   const Counts& failed_by_type() const { return failed_by_type_; }

@@ -12,7 +12,8 @@ PipelineMetrics::PipelineMetrics(MetricsRegistry& registry, const Clock& clock)
       loop_(std::make_unique<LoopFamilies>(registry)),
       slot_(std::make_unique<SlotFamilies>(registry)),
       kafka_(std::make_unique<KafkaFamilies>(registry)),
-      letters_(std::make_unique<LetterFamilies>(registry)) {
+      letters_(std::make_unique<LetterFamilies>(registry)),
+      cleanup_(std::make_unique<CleanupFamilies>(registry)) {
   registry.gauges("outbox_build_info", "1; the version, from git, is the label", {"version"})
       .with({kVersion})
       .set(1);
@@ -27,8 +28,11 @@ void PipelineMetrics::observe_turn(Now begin, Now end) {
   loop_->observe_turn(begin, end);
   for (Pipeline* pipeline : pipelines_) {
     const Relay& relay = pipeline->relay();
-    pipeline->meter().note_turn(pipeline->source().slot_health(), relay.tracker().flushed_lsn(),
+    pipeline->meter().note_turn(pipeline->slot_health(), relay.tracker().flushed_lsn(),
                                 relay.confirmed_lsn(), end);
+    if (const PollingSource* polling = pipeline->polling()) {
+      pipeline->meter().note_empty(polling->empty_at(), relay.tracker().flushed_lsn());
+    }
   }
 }
 
@@ -40,6 +44,7 @@ void PipelineMetrics::collect() {
     slot_->show(*pipeline, now);
     kafka_->show(*pipeline, now);
     letters_->show(*pipeline, now);
+    cleanup_->show(*pipeline, now);
   }
 }
 

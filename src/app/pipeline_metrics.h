@@ -19,6 +19,7 @@ struct LoopFamilies;
 struct SlotFamilies;
 struct KafkaFamilies;
 struct LetterFamilies;
+struct CleanupFamilies;
 
 class PipelineMetrics {
  public:
@@ -40,6 +41,7 @@ class PipelineMetrics {
   std::unique_ptr<SlotFamilies> slot_;
   std::unique_ptr<KafkaFamilies> kafka_;
   std::unique_ptr<LetterFamilies> letters_;
+  std::unique_ptr<CleanupFamilies> cleanup_;
   std::vector<Pipeline*> pipelines_;
   std::uint64_t callback_ = 0;
 };

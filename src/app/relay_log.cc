@@ -30,7 +30,9 @@ void RelayLog::on_source_lost(const Error& error, std::chrono::milliseconds dela
   source_trouble_ = describe(error);
   remember("database", error);
   log_.write_limited(LogLevel::warn, pipeline_ + "/source/" + error.code + error.message,
-                     clock_.now(), kRepeatInterval, "no link to the database, trying again",
+                     clock_.now(), kRepeatInterval,
+                     error.code == "HELD_TOO_LONG" ? "Kafka is slow, trying again"
+                                                   : "no link to the database, trying again",
                      {{"pipeline", pipeline_},
                       {"slot", slot_},
                       {"error", error.message},
@@ -83,24 +85,27 @@ void RelayLog::on_dead_letter(const OutboxEvent& event, const RowPlace& row,
   recent_.add_letter(event, reason, error, clock_.now().wall);
   // Followers of one parked key may be many; the first one says it.
   const bool follower = reason == DeadLetterReason::key_parked;
+  const bool polled = slot_.empty();  // Then the row stays where it is.
+  const char* what =
+      follower ? (polled ? "row waits behind a refused one of its key"
+                         : "row follows its parked key to the dead letters")
+               : (polled ? "row is refused, it is tried again later" : "row becomes a dead letter");
   const std::string line =
       follower ? "/follower/" + std::string(event.aggregate_id)
                : "/letter/" + row.commit_lsn.to_string() + "/" + std::to_string(row.index);
-  log_.write_limited(
-      LogLevel::warn, pipeline_ + line, clock_.now(), kRepeatInterval,
-      follower ? "row follows its parked key to the dead letters" : "row becomes a dead letter",
-      {{"pipeline", pipeline_},
-       {"slot", slot_},
-       {"reason", to_string(reason)},
-       {"table", event.table},
-       {"event_id", event.event_id},
-       {"event_type", event.event_type},
-       {"aggregate_id", event.aggregate_id},
-       {"commit_lsn", row.commit_lsn},
-       {"index", row.index},
-       {"error", error.message},
-       {"code", error.code},
-       {"hint", error.hint}});
+  log_.write_limited(LogLevel::warn, pipeline_ + line, clock_.now(), kRepeatInterval, what,
+                     {{"pipeline", pipeline_},
+                      {"slot", slot_},
+                      {"reason", to_string(reason)},
+                      {"table", event.table},
+                      {"event_id", event.event_id},
+                      {"event_type", event.event_type},
+                      {"aggregate_id", event.aggregate_id},
+                      {"commit_lsn", row.commit_lsn},
+                      {"index", row.index},
+                      {"error", error.message},
+                      {"code", error.code},
+                      {"hint", error.hint}});
 }
 
 void RelayLog::on_isolation(const Error& error, std::size_t suspects) {

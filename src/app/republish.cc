@@ -8,11 +8,13 @@
 #include "app/pipeline.h"
 #include "app/relay_log.h"
 #include "kafka/producer.h"
+#include "outrider/base/thread_time.h"
 #include "outrider/config/secrets.h"
 #include "outrider/debezium/outbox_columns.h"
 #include "outrider/relay/relay.h"
 #include "outrider/route/outbox_layout.h"
 #include "outrider/route/record_mapper.h"
+#include "postgres/snapshot_reader.h"
 #include "postgres/sql_text.h"
 #include "postgres/table_source.h"
 
@@ -60,8 +62,9 @@ const Column* column_named(const PagedTable& table, std::string_view name) {
   return found == table.columns.end() ? nullptr : &*found;
 }
 
-Result<std::string> condition_of(const PagedTable& table, const PipelineConfig& config,
-                                 const RepublishOrder& order) {
+Result<std::vector<std::string>> conditions_of(const PagedTable& table,
+                                               const PipelineConfig& config,
+                                               const RepublishOrder& order) {
   std::vector<std::string> conditions;
   if (!order.ids.empty()) {
     OUTRIDER_TRY(const OutboxLayout layout,
@@ -82,9 +85,9 @@ Result<std::string> condition_of(const PagedTable& table, const PipelineConfig& 
     conditions.push_back("created_at >= " + quote_literal(order.since));
   }
   if (!order.where.empty()) {
-    conditions.push_back("(" + order.where + "\n)");  // It may end with a comment.
+    conditions.push_back(order.where);
   }
-  return join(conditions, " AND ");
+  return conditions;
 }
 
 RelayOptions relay_options(const PipelineConfig& config) {
@@ -106,8 +109,9 @@ RelayOptions relay_options(const PipelineConfig& config) {
 }  // namespace
 
 struct Republish::Parts {
-  Parts(Log& log, const Clock& clock, const PipelineConfig& given, bool counts)
+  Parts(Log& log, const Clock& clock, const PipelineConfig& given, const Relay& beside, bool counts)
       : config(given),
+        live(beside),
         only_count(counts),
         observer(log, given.name + ", republish", given.source.slot, clock) {
     config.delivery.guarantee = Delivery::at_least_once;
@@ -115,6 +119,7 @@ struct Republish::Parts {
   }
 
   PipelineConfig config;
+  const Relay& live;
   const bool only_count;
   RelayLog observer;
   std::unique_ptr<TableSource> source;
@@ -131,20 +136,23 @@ Republish::Republish(std::unique_ptr<Parts> parts) : parts_(std::move(parts)) {}
 Republish::~Republish() = default;
 
 Result<std::unique_ptr<Republish>> Republish::create(EventLoop& loop, Log& log, const Clock& clock,
-                                                     const PipelineConfig& given,
+                                                     const PipelineConfig& given, const Relay& live,
                                                      const RepublishOrder& order) {
   const PipelineConfig config = with_native_columns(given);
-  auto parts = std::make_unique<Parts>(log, clock, config, order.dry_run);
+  auto parts = std::make_unique<Parts>(log, clock, config, live, order.dry_run);
   std::vector<QualifiedName> tables;
   for (const std::string& text : config.outbox.tables) {
     OUTRIDER_TRY(tables.emplace_back(), parse_table_name(text));
   }
   RelayLog& observer = parts->observer;
   parts->source = std::make_unique<TableSource>(
-      loop, config.source, config.route,
-      [dsn = config.source.dsn] { return resolve_conninfo(dsn); }, std::move(tables),
-      [&observer](const SourceNote& note) { observer.note(note.level, note.message, note.fields); },
-      [config, order](const PagedTable& table) { return condition_of(table, config, order); });
+      make_snapshot_reader(
+          loop, config.source, config.route,
+          [dsn = config.source.dsn] { return resolve_conninfo(dsn); }, std::move(tables),
+          [config, order](const PagedTable& table) { return conditions_of(table, config, order); }),
+      [&observer](const SourceNote& note) {
+        observer.note(note.level, note.message, note.fields);
+      });
   if (!order.dry_run) {
     OUTRIDER_TRY(parts->mapper, make_mapper(given, clock.now().wall));
     OUTRIDER_TRY(parts->sink, KafkaProducerSink::create(
@@ -170,7 +178,9 @@ void Republish::turn(Now now) {
     }
     return;
   }
+  parts.live.paused_by_operator() ? parts.relay->pause() : parts.relay->resume();
   parts.source->flushed(parts.relay->tracker().flushed_lsn());
+  parts.relay->note_work(thread_time());
   parts.relay->turn(now);
   if (parts.source->at_end() && parts.relay->tracker().idle() && !parts.relay->stopping()) {
     parts.relay->request_stop(now);

@@ -1,5 +1,6 @@
 #include "app/run_end.h"
 
+#include <algorithm>
 #include <cctype>
 #include <charconv>
 #include <ctime>
@@ -12,6 +13,8 @@ using std::chrono::seconds;
 constexpr seconds kLook{1};
 /// A commit's time is taken a moment before it is in the WAL.
 constexpr seconds kCommitDelay{1};
+/// The end of the year 9999, and as far back: sums with it do not run over.
+constexpr std::int64_t kSecondsMax = 253'402'300'799;
 
 tl::unexpected<Error> no_time(const std::string& text) {
   return fail(
@@ -50,7 +53,7 @@ Result<WallTime> parse_time(const std::string& text) {
     if (failed != std::errc{} || parsed != end) {
       return no_time(text);
     }
-    return WallTime(seconds(since_1970));
+    return WallTime(seconds(std::clamp(since_1970, -kSecondsMax, kSecondsMax)));
   }
   std::tm parts{};
   const char* rest = strptime(text.c_str(), "%Y-%m-%dT%H:%M:%S", &parts);
@@ -95,7 +98,8 @@ std::optional<std::string> RunEnd::reached(Now now) {
   if (pipeline_.snapshot() != nullptr && pipeline_.snapshot()->finished()) {
     return "the snapshot is published";
   }
-  if (pipeline_.source().bound_reached() || past_time(now)) {
+  const bool reached = pipeline_.wal() != nullptr && pipeline_.wal()->bound_reached();
+  if (reached || past_time(now)) {
     return "everything before the given end is published";
   }
   if (!until_.idle) {
@@ -104,23 +108,17 @@ std::optional<std::string> RunEnd::reached(Now now) {
   const RelayCounters& counters = pipeline_.relay().counters();
   const std::uint64_t events = counters.events + counters.dead_letters;
   const bool quiet = events == events_ && pipeline_.relay().pending_records() == 0 &&
-                     pipeline_.source().state() == SourceState::streaming;
+                     pipeline_.relay().source_state() == SourceState::streaming;
   events_ = events;
   if (!quiet) {
     quiet_since_.reset();
     return std::nullopt;
   }
   quiet_since_ = quiet_since_.value_or(now.mono);
-  if (now.mono - *quiet_since_ < *until_.idle || !published_all_since(*quiet_since_)) {
+  if (now.mono - *quiet_since_ < *until_.idle || !pipeline_.published_all_since(*quiet_since_)) {
     return std::nullopt;
   }
   return "no event came for " + std::to_string(until_.idle->count()) + " s";
-}
-
-bool RunEnd::published_all_since(MonoTime since) const {
-  const std::optional<SlotHealth>& health = pipeline_.source().slot_health();
-  return health && health->seen_at >= since &&
-         pipeline_.relay().tracker().flushed_lsn() >= health->wal_end;
 }
 
 /// With nothing committed behind the time, no transaction tells that it is over.
@@ -129,7 +127,8 @@ bool RunEnd::past_time(Now now) {
     return false;
   }
   past_since_ = past_since_.value_or(now.mono);
-  return pipeline_.source().state() == SourceState::streaming && published_all_since(*past_since_);
+  return pipeline_.relay().source_state() == SourceState::streaming &&
+         pipeline_.published_all_since(*past_since_);
 }
 
 std::optional<MonoTime> RunEnd::deadline() const {

@@ -44,7 +44,6 @@ class RunEnd {
 
  private:
   /// All that the server had written when it was asked, not before `since`, is published.
-  bool published_all_since(MonoTime since) const;
   bool past_time(Now now);
 
   Pipeline& pipeline_;

@@ -46,7 +46,7 @@ void append_counts(JsonWriter& json, const char* name, const LatencyCounts& late
 }  // namespace
 
 void append_slot_health(JsonWriter& json, const Pipeline& pipeline, Now now) {
-  const std::optional<SlotHealth>& health = pipeline.source().slot_health();
+  const std::optional<SlotHealth>& health = pipeline.slot_health();
   json.name("slot_health");
   if (health) {
     json.open_object();
@@ -70,7 +70,11 @@ void append_slot_health(JsonWriter& json, const Pipeline& pipeline, Now now) {
     json.null();
   }
   json.name("slot_verdicts").open_array();
-  for (const HealthVerdict& verdict : slot_verdicts(health)) {
+  const std::vector<HealthVerdict> verdicts =
+      pipeline.wal() != nullptr
+          ? slot_verdicts(health)
+          : std::vector<HealthVerdict>{{Concern::good, "there is no slot: the table is polled"}};
+  for (const HealthVerdict& verdict : verdicts) {
     json.open_object().name("concern").text(to_string(verdict.concern));
     json.name("text").text(verdict.text).close_object();
   }
@@ -78,9 +82,14 @@ void append_slot_health(JsonWriter& json, const Pipeline& pipeline, Now now) {
 }
 
 void append_catch_up(JsonWriter& json, const Pipeline& pipeline, Now now) {
-  const CatchUp::View view = pipeline.meter().catch_up().view();
-  const HealthVerdict verdict = catch_up_verdict(view);
-  const bool known = view.state != CatchUp::State::unknown;
+  CatchUp::View view = pipeline.meter().catch_up().view();
+  HealthVerdict verdict = catch_up_verdict(view);
+  if (const PollingSource* polling = pipeline.polling()) {
+    // How many rows wait would cost a look at all of them.
+    view.state = polling->caught_up() ? CatchUp::State::caught_up : CatchUp::State::catching_up;
+    verdict = {Concern::good, polling->caught_up() ? "caught up" : "publishing what there is"};
+  }
+  const bool known = view.state != CatchUp::State::unknown && pipeline.wal() != nullptr;
   json.name("catch_up").open_object().name("state").text(to_string(view.state));
   json.name("concern").text(to_string(verdict.concern)).name("text").text(verdict.text);
   number_or_null(json, "bytes_left", known ? std::optional(view.bytes_left) : std::nullopt);
@@ -159,9 +168,7 @@ void append_recent_errors(JsonWriter& json, const Pipeline& pipeline) {
 }
 
 void append_letter_summary(JsonWriter& json, const Pipeline& pipeline, Now now) {
-  const DeadLetterTable* table = pipeline.letter_table();
-  const LetterSummary* summary =
-      table != nullptr && table->summary() ? &*table->summary() : nullptr;
+  const LetterSummary* summary = pipeline.letter_summary();
   std::optional<double> age;
   if (summary != nullptr && summary->oldest) {
     age = std::max(0.0, std::chrono::duration<double>(now.wall - *summary->oldest).count());
@@ -170,7 +177,7 @@ void append_letter_summary(JsonWriter& json, const Pipeline& pipeline, Now now) 
                  summary != nullptr ? std::optional(summary->letters) : std::nullopt);
   whole_or_null(json, "oldest_age_s", age);
   json.name("seen_age_s");
-  summary != nullptr ? json.number(milliseconds_since(table->summary_at(), now) / 1'000)
+  summary != nullptr ? json.number(milliseconds_since(pipeline.letter_summary_at(), now) / 1'000)
                      : json.null();
   json.name("by_reason").open_object();
   if (summary != nullptr) {

@@ -14,6 +14,7 @@
 #include "outrider/config/secrets.h"
 #include "outrider/route/outbox_layout.h"
 #include "postgres/doctor_facts.h"
+#include "postgres/init_sql.h"
 #include "postgres/message_schema.h"
 #include "postgres/server_facts.h"
 #include "postgres/sql_text.h"
@@ -135,6 +136,11 @@ Result<> check_owner(SqlSession& session, const Found& found, const PipelineConf
       pipeline.source.slot));
 }
 
+/// What applications use there, sql/emit.sql and sql/inbox.sql, is not ours to drop.
+constexpr const char* kDropSchemaIfEmpty =
+    "; DO $$ BEGIN DROP SCHEMA outrider; EXCEPTION WHEN dependent_objects_still_exist THEN NULL; "
+    "END $$";
+
 // The slot first: it is what keeps WAL, and the rest is of no use without it.
 std::vector<Step> plan(const Found& found, const PipelineConfig& pipeline) {
   std::vector<Step> steps;
@@ -151,19 +157,21 @@ std::vector<Step> plan(const Found& found, const PipelineConfig& pipeline) {
   }
   for (const QualifiedName& table : found.tables) {
     steps.push_back({"table " + quote_table_name(table) + " with all its rows",
-                     "DROP TABLE IF EXISTS " + quote_table_name(table)});
+                     "DROP VIEW IF EXISTS " + quote_table_name(refused_view(table)) +
+                         "; DROP TABLE IF EXISTS " + quote_table_name(table)});
   }
   if (found.has_functions) {
     steps.push_back(
         {"functions outrider.emit_message and annotate, by which an application sends events",
-         drop_message_functions_sql() + (found.has_letters ? "" : "; DROP SCHEMA outrider")});
+         drop_message_functions_sql() + (found.has_letters ? "" : kDropSchemaIfEmpty)});
   }
   if (found.has_letters && !found.letters_wait) {
-    steps.push_back({"schema outrider with the dead-letter table, which is empty",
-                     "DROP VIEW IF EXISTS outrider.outbox_dead_letters; "
-                     "DROP TABLE outrider.dead_letters; "
-                     "DROP FUNCTION IF EXISTS outrider.utf8_or_null(bytea); "
-                     "DROP TABLE IF EXISTS outrider.schema_version; DROP SCHEMA outrider"});
+    steps.push_back({"table outrider.dead_letters, which is empty",
+                     std::string("DROP VIEW IF EXISTS outrider.outbox_dead_letters; ") +
+                         "DROP TABLE outrider.dead_letters; "
+                         "DROP FUNCTION IF EXISTS outrider.utf8_or_null(bytea); "
+                         "DROP TABLE IF EXISTS outrider.schema_version" +
+                         kDropSchemaIfEmpty});
   }
   return steps;
 }
@@ -171,11 +179,13 @@ std::vector<Step> plan(const Found& found, const PipelineConfig& pipeline) {
 void tell(const Found& found, const std::vector<Step>& steps, bool tables) {
   std::printf("In database \"%s\" this is dropped:\n", found.server.database.c_str());
   for (const Step& step : steps) std::printf("  - %s\n", step.purpose.c_str());
-  std::printf("What stays: the relay's role, the topics of Kafka%s%s\n",
-              tables ? "" : ", all tables (--tables drops them)",
-              found.letters_wait
-                  ? ", and outrider.dead_letters, which holds letters that were never delivered"
-                  : "");
+  std::printf(
+      "What stays: the relay's role, outrider.emit(), inboxes, the topics of Kafka (before a slot "
+      "of this name is made again, run outrider forget-position)%s%s\n",
+      tables ? "" : ", all tables (--tables drops them)",
+      found.letters_wait
+          ? ", and outrider.dead_letters, which holds letters that were never delivered"
+          : "");
   std::fflush(stdout);
 }
 

@@ -1,5 +1,6 @@
 #include "outrider/base/json_reader.h"
 
+#include <bit>
 #include <cstring>
 
 namespace outrider {
@@ -10,7 +11,8 @@ bool is_digit(char c) { return c >= '0' && c <= '9'; }
 bool is_special(char c) { return c == '"' || c == '\\' || static_cast<unsigned char>(c) < 0x20; }
 
 /// The first byte that ends a run of plain string bytes: quote, backslash or control character.
-/// Eight bytes at a time: a payload is mostly plain, and this is where the time goes.
+/// Eight bytes at a time: this is where the time goes. In each of the three masks the lowest mark
+/// is exact (a borrow only ever reaches the bytes above it), and the lowest of all is the answer.
 char* find_special(char* at, const char* end) {
   constexpr std::uint64_t kOnes = 0x0101010101010101;
   constexpr std::uint64_t kHighs = 0x8080808080808080;
@@ -21,7 +23,11 @@ char* find_special(char* at, const char* end) {
     std::uint64_t slashes = word ^ (kOnes * '\\');
     std::uint64_t found = ((quotes - kOnes) & ~quotes) | ((slashes - kOnes) & ~slashes) |
                           ((word - kOnes * 0x20) & ~word);
-    if ((found & kHighs) != 0) {
+    found &= kHighs;
+    if (found != 0) {
+      if constexpr (std::endian::native == std::endian::little) {
+        return at + std::countr_zero(found) / 8;
+      }
       break;
     }
     at += 8;

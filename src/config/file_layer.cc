@@ -54,23 +54,25 @@ std::string right_path_of(std::string_view section, const std::string& key) {
     return {};
   }
   std::vector<std::string> spellings;
-  std::map<std::string, std::string> paths;
+  std::vector<std::string_view> paths;
   const auto consider = [&](std::string_view spelling, std::string_view path) {
     if (std::count(spelling.begin(), spelling.end(), '.') == dots) {
       spellings.emplace_back(spelling);
-      paths.emplace(spelling, path);
+      paths.push_back(path);
     }
   };
+  const std::string here = std::string(section) + ".";
   for (const Option& option : options()) {
-    for (std::string_view prefix : {section, std::string_view("pipelines[]")}) {
-      if (!prefix.empty() && option.path.starts_with(std::string(prefix) + ".")) {
-        consider(option.path.substr(prefix.size() + 1), option.path);
+    for (std::string_view prefix : {std::string_view(here), std::string_view("pipelines[].")}) {
+      if (option.path.starts_with(prefix)) {
+        consider(option.path.substr(prefix.size()), option.path);
       }
     }
     consider(option.path, option.path);
   }
-  std::string near = nearest(key, spellings);
-  return near.empty() ? near : paths[near];
+  const auto near = std::find(spellings.begin(), spellings.end(), nearest(key, spellings));
+  const auto index = static_cast<std::size_t>(near - spellings.begin());
+  return index == paths.size() ? "" : std::string(paths[index]);
 }
 
 class FileLayer {

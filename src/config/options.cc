@@ -46,6 +46,12 @@ void add_source_options(std::vector<Option>& rows) {
                   "Name of the pipeline in logs, metrics and overrides: a-z, 0-9, _ and -. Must be "
                   "unique.",
                   {.required = true}});
+  rows.push_back({"pipelines[].source.mode",
+                  [](Scope s) -> Field { return word(s.pipeline->source.mode); },
+                  "How rows are found. wal: a replication slot streams them, in commit order. "
+                  "polling: they are selected from the table and marked there, which needs no "
+                  "right to replicate.",
+                  {.words = {"wal", "polling"}}});
   rows.push_back(
       {"pipelines[].source.dsn",
        [](Scope s) -> Field { return &s.pipeline->source.dsn; },
@@ -245,6 +251,7 @@ std::vector<Option> make_options() {
   add_source_options(rows);
   add_source_timing(rows);
   add_source_watches(rows);
+  add_polling_options(rows);
   add_outbox_options(rows);
   add_record_options(rows);
   add_route_options(rows);
@@ -252,6 +259,7 @@ std::vector<Option> make_options() {
   add_kafka_options(rows);
   add_delivery_options(rows);
   add_dead_letter_options(rows);
+  add_cleanup_options(rows);
   add_limit_options(rows);
   return rows;
 }
@@ -298,8 +306,12 @@ const std::vector<Section>& sections() {
       {"control", "How the commands that talk to a running relay find it."},
       {"pipelines[]",
        "A list, at least one. A pipeline is one database, one slot, one set of outbox tables and "
-       "one Kafka cluster; pipelines share nothing but the process."},
+       "one Kafka cluster; pipelines share nothing but the process, which ends with the first that "
+       "has to stop."},
       {"pipelines[].source", "The PostgreSQL side: connection, slot, plugin and timing."},
+      {"pipelines[].source.polling",
+       "Only for `source.mode: polling`. What the table needs, and what this mode promises: "
+       "[POLLING](POLLING.md)."},
       {"pipelines[].outbox", "Which tables are the outbox, and what else goes into a record."},
       {"pipelines[].outbox.columns",
        "Needed only where the table's columns have names that are not recognised."},
@@ -329,6 +341,9 @@ const std::vector<Section>& sections() {
        "large or ill-dated, or cannot be decoded; a topic is at fault when it is missing or "
        "forbidden, and that is not the row's fault. Letters are kept in a table that "
        "`outrider init` makes, or in a topic."},
+      {"pipelines[].cleanup",
+       "Whether the relay removes rows that it has published. Only those go of which that is "
+       "certain: [OPERATIONS](OPERATIONS.md#removing-old-rows)."},
       {"pipelines[].limits", "Bounds on memory and on the time to stop."},
   };
   return rows;

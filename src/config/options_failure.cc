@@ -100,7 +100,8 @@ void add_dead_letter_options(std::vector<Option>& rows) {
                   [](Scope s) -> Field { return word(s.pipeline->dead_letters.on_poison); },
                   "A row at fault. dead_letter: it leaves its place, later rows of its key go on. "
                   "park_key: they follow it, in order, until it is released or retried. stop: the "
-                  "relay ends with exit code 65.",
+                  "relay ends with exit code 65. A table that is polled keeps its refused rows: "
+                  "there `source.polling.ordering` decides, unless this is stop.",
                   {.words = {"dead_letter", "park_key", "stop"}}});
   rows.push_back({"pipelines[].dead_letters.on_topic_error",
                   [](Scope s) -> Field { return word(s.pipeline->dead_letters.on_topic_error); },

@@ -1,6 +1,7 @@
 #include "config/suggest.h"
 
 #include <algorithm>
+#include <array>
 
 namespace outrider {
 namespace {
@@ -11,11 +12,28 @@ std::size_t least(const std::vector<std::size_t>& row) {
   return *std::min_element(row.begin(), row.end());
 }
 
+// Never more than the edit distance, and far cheaper: the letters that only one of the two has.
+std::size_t letters_apart(std::string_view from, std::string_view to) {
+  std::array<int, 64> surplus{};
+  for (char letter : from) {
+    ++surplus[static_cast<unsigned char>(letter) % surplus.size()];
+  }
+  for (char letter : to) {
+    --surplus[static_cast<unsigned char>(letter) % surplus.size()];
+  }
+  int more = 0;
+  int fewer = 0;
+  for (int count : surplus) {
+    more += std::max(count, 0);
+    fewer += std::max(-count, 0);
+  }
+  return static_cast<std::size_t>(std::max(more, fewer));
+}
+
 }  // namespace
 
 std::size_t edit_distance(std::string_view from, std::string_view to, std::size_t limit) {
-  const std::size_t longer = std::max(from.size(), to.size());
-  if (longer - std::min(from.size(), to.size()) >= limit) {
+  if (letters_apart(from, to) >= limit) {
     return limit;
   }
   std::vector<std::size_t> before(to.size() + 1);

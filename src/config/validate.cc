@@ -147,6 +147,8 @@ class Validator {
     not_zero(".kafka.topics.replication_factor", config.kafka.topics.replication_factor);
     delivery(config);
     dead_letters(config);
+    polling(config);
+    cleanup(config);
     if (config.source.snapshot != SnapshotMode::never && !config.delivery.witness) {
       problem(at_ + ".source.snapshot",
               "how far a snapshot has come is kept in delivery.position_topic; set witness: true, "
@@ -171,6 +173,66 @@ class Validator {
                 "has no effect with route.router: debezium; say it in debezium.properties "
                 "by Debezium's name, or set route.router: native");
       }
+    }
+  }
+
+  // What a table that is polled cannot give; silence would promise it.
+  void polling(const PipelineConfig& config) {
+    if (config.source.mode != SourceMode::polling) {
+      return;
+    }
+    const std::string how = "; with source.mode: polling ";
+    if (config.delivery.guarantee == Delivery::exactly_once) {
+      problem(at_ + ".delivery.guarantee",
+              "exactly_once keeps the position in the log in the same transaction as the records" +
+                  how + "there is none, so a crash may repeat records: set at_least_once");
+    }
+    if (config.source.snapshot != SnapshotMode::never) {
+      problem(at_ + ".source.snapshot", "is for rows older than a slot" + how +
+                                            "all rows that are not processed are published: set "
+                                            "never");
+    }
+    if (config.outbox.tables.size() != 1) {
+      problem(at_ + ".outbox.tables", "found " + std::to_string(config.outbox.tables.size()) +
+                                          " tables" + how +
+                                          "it is exactly one: define a pipeline for each");
+    }
+    if (!config.outbox.messages.prefixes.empty()) {
+      problem(at_ + ".outbox.messages.prefixes",
+              "messages are in the log only" + how + "only rows are seen: remove it");
+    }
+    if (config.outbox.position_headers) {
+      problem(at_ + ".outbox.position_headers",
+              "positions are those of the log" + how + "there are none: set false");
+    }
+    if (config.route.router == RouterKind::debezium) {
+      problem(at_ + ".route.router",
+              "Debezium's router wants what only the log tells of a row" + how + "set native");
+    }
+    if (config.dead_letters.on_topic_error == OnTopicError::dead_letter) {
+      problem(at_ + ".dead_letters.on_topic_error", "a row is not at fault when its topic is" +
+                                                        how +
+                                                        "it waits in its table: set wait or stop");
+    }
+    if (!config.dead_letters.topic.empty() || !config.dead_letters.dsn.empty()) {
+      problem(
+          at_ + (config.dead_letters.topic.empty() ? ".dead_letters.dsn" : ".dead_letters.topic"),
+          "names a place for dead letters" + how + "they stay in the outbox table: remove it");
+    }
+  }
+
+  void cleanup(const PipelineConfig& config) {
+    if (config.cleanup.retention_ms == 0) {
+      return;
+    }
+    if (config.outbox.tables.empty()) {
+      problem(at_ + ".cleanup.retention_ms",
+              "there is no outbox table to clean up: remove it, or set outbox.tables");
+    }
+    if (config.source.mode == SourceMode::wal && !config.delivery.witness) {
+      problem(at_ + ".cleanup.retention_ms",
+              "which rows are certainly published is kept in delivery.position_topic; set witness: "
+              "true, or retention_ms: 0");
     }
   }
 
@@ -234,6 +296,12 @@ class Validator {
     const DeadLetterConfig& letters = config.dead_letters;
     ordered_pair(".dead_letters.retry_first_ms", letters.retry_first_ms,
                  ".dead_letters.retry_max_ms", letters.retry_max_ms);
+    if (!config.route.topic.empty() && config.route.topic == config.delivery.position_topic) {
+      problem(at_ + ".route.topic",
+              "\"" + config.route.topic +
+                  "\" is delivery.position_topic, which is compacted: events would be deleted; "
+                  "name another topic");
+    }
     if (letters.topic.empty()) {
       return;
     }

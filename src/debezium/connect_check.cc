@@ -76,19 +76,23 @@ bool fits_schema(const ConnectSchema& schema, const ConnectValue& value) {
 Result<> check_fits(const ConnectSchema& schema, const ConnectValue& value,
                     std::string_view field) {
   if (fits_schema(schema, value)) return {};
-  return fail(ErrorKind::poison,
-              "the value of field \"" + std::string(field) + "\" does not fit the field's schema",
-              "if the table or the payload's shape has changed, restart, as with Debezium");
+  return fail(
+      ErrorKind::poison,
+      "the value of field \"" + std::string(field) + "\" does not fit the field's schema",
+      "give the new shape of the payload another schema version, or restart, as with Debezium");
 }
 
 // Each type's number is that of an enum constant, which Java makes up at its start. Defaults and
 // parameters do not count here: what a payload is expanded to has none.
-std::uint32_t java_schema_hash(const ConnectSchema& schema) {
+std::uint32_t java_schema_hash(const ConnectSchema& schema, SchemaHashes* known) {
   static constexpr std::array<std::uint32_t, 12> kTypes = {
       0x05A9B3E1, 0x015CEF57, 0x214F652C, 0x47D02EA2, 0x3B518CEE, 0x58C61850,
       0x76524576, 0x0EC5DB80, 0x72A80963, 0x58FD664C, 0x46D5F7D8, 0x1978904F};
-  const auto of_schema = [](const ConnectSchemaPtr& part) {
-    return part == nullptr ? 0U : java_schema_hash(*part);
+  const auto of_schema = [known](const ConnectSchemaPtr& part) {
+    if (part == nullptr) return 0U;
+    if (known == nullptr || part->fields.empty()) return java_schema_hash(*part, known);
+    if (const auto found = known->find(part); found != known->end()) return found->second;
+    return known->emplace(part, java_schema_hash(*part, known)).first->second;
   };
   std::uint32_t fields = schema.type == ConnectType::structure ? 1 : 0;
   for (std::uint32_t i = 0; i < schema.fields.size(); ++i) {

@@ -5,6 +5,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <string_view>
+#include <unordered_map>
 
 #include "outrider/base/result.h"
 #include "outrider/debezium/connect_data.h"
@@ -18,7 +19,9 @@ Result<> check_fits(const ConnectSchema& schema, const ConnectValue& value, std:
 
 /// ConnectSchema.hashCode(). In Java it differs from start to start, by numbers that each type gets
 /// anew; here it is what one of those starts would have.
-std::uint32_t java_schema_hash(const ConnectSchema& schema);
+/// `known`: hashes of the structs within, remembered for whoever asks about each level of a tree.
+using SchemaHashes = std::unordered_map<ConnectSchemaPtr, std::uint32_t>;
+std::uint32_t java_schema_hash(const ConnectSchema& schema, SchemaHashes* known = nullptr);
 
 struct SchemaHash {
   std::size_t operator()(const ConnectSchemaPtr& schema) const {

@@ -21,8 +21,9 @@ outrider run --debezium connector.json --bootstrap-servers kafka:9092
 outrider import-debezium connector.json --bootstrap-servers kafka:9092 > outrider.yaml
 ```
 
-The first one tells what becomes of each key and connects to nothing but, perhaps, the database. The
-file is the JSON that Kafka Connect gets, flat or with `name` and `config`, or Debezium Server's
+The first one tells what becomes of each key. It connects to nothing but the database, and where
+that answers it looks whether the outbox tables have the columns that the file names. The file is
+the JSON that Kafka Connect gets, flat or with `name` and `config`, or Debezium Server's
 `application.properties`. `run --debezium` and `run -c` with the file that `import-debezium` prints
 do the same; the printed file can be changed, and is the better one to keep. `--set` and variables
 work with both, and `doctor` and `init` take `--debezium` too.
@@ -35,6 +36,8 @@ work with both, and `doctor` and `init` take `--debezium` too.
   them instead.
 - `${env:NAME}`, `${file:/path:key}` and `${dir:/path:key}` are resolved as Kafka's own providers do
   it. References to other providers (Kubernetes secrets) are refused: mount the secret as a file.
+- An envelope column whose type is altered ends Debezium's task until somebody restarts it. Here the
+  new type counts at once, with the bytes that Debezium would send after the restart.
 - `import-debezium` never prints a password. One that the file holds itself becomes a variable, such
   as `${env:DATABASE_PASSWORD}`.
 
@@ -42,7 +45,7 @@ work with both, and `doctor` and `init` take `--debezium` too.
 
 - **honoured**: means the same here.
 - **mapped**: has an equivalent under another name.
-- **ignored**: changes nothing that a consumer or an operator would miss.
+- **ignored**: is not needed here. `run` names those that somebody may miss all the same.
 - **rejected**: asks for something that is not done. The relay does not start, and says why.
 
 A key that is not listed is ignored, as Debezium does it, and named in the log. `*` stands for the
@@ -57,8 +60,30 @@ constexpr std::string_view kTransformsText =
     "| `RegexRouter` | after the router | renames its topics; before it, without effect; refused "
     "with a predicate |\n"
     "| any other | | refused, with the reason: it would change the router's records |\n\n"
-    "A predicate of the router itself is followed: `TopicNameMatches` chooses the outbox tables,\n"
-    "`RecordIsTombstone` has no effect, others are refused.\n";
+    "A predicate of the router is followed: `TopicNameMatches` chooses the outbox tables, a "
+    "negated\n"
+    "`RecordIsTombstone` has no effect, and all others are refused. So is one of the decoder, "
+    "where\n"
+    "`TopicNameMatches` has to let the topic of messages through, `<topic.prefix>.message`.\n"
+    "\n## Tracing\n\n"
+    "Debezium traces only where its Java process runs OpenTelemetry, which the connector's file "
+    "does\n"
+    "not tell. If yours did, add `\"otel.java.global-autoconfigure.enabled\": \"true\"` to the "
+    "file.\n"
+    "Then:\n\n"
+    "- The text in the column that `tracing.span.context.field` names (`tracingspancontext`) "
+    "becomes\n"
+    "  the headers `traceparent`, `tracestate` and `baggage`, at the place where Debezium has "
+    "them. A\n"
+    "  text without a valid `traceparent` gives none; Debezium would begin a new trace.\n"
+    "- No spans are made. Debezium puts its own between the application's and the consumer's, so "
+    "its\n"
+    "  `traceparent` names another span of the same trace; here the consumer's span is the child "
+    "of\n"
+    "  the application's. `tracing.operation.name` names such a span and has no effect.\n"
+    "- Rows without a context get no trace headers, also with `tracing.with.context.field.only:\n"
+    "  false`, by which Debezium begins a trace for each.\n\n"
+    "Without that line no trace headers are sent, as with a Java process without OpenTelemetry.\n";
 
 struct Difference {
   std::string_view what;

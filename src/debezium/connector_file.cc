@@ -1,6 +1,7 @@
 #include "debezium/connector_file.h"
 
 #include <algorithm>
+#include <cstddef>
 #include <optional>
 #include <string_view>
 #include <utility>
@@ -45,16 +46,28 @@ Error not_a_connector(const std::string& why) {
   return {ErrorKind::configuration, "this is no connector's configuration: " + why, kForms, {}};
 }
 
+/// "line 3, column 7", counted from 1.
+std::string place_in(std::string_view text, std::size_t byte) {
+  const std::string_view before = text.substr(0, byte);
+  const std::string_view line = before.substr(before.rfind('\n') + 1);
+  const auto characters = std::count_if(line.begin(), line.end(), [](char c) {
+    return (static_cast<unsigned char>(c) & 0xC0U) != 0x80U;
+  });
+  return "line " + std::to_string(std::count(before.begin(), before.end(), '\n') + 1) +
+         ", column " + std::to_string(characters + 1);
+}
+
 class JsonForm {
  public:
-  explicit JsonForm(std::string text) : text_(std::move(text)), json_(text_) {}
+  /// The reader writes into its text, so it has a copy.
+  explicit JsonForm(const std::string& text) : original_(text), text_(text), json_(text_) {}
 
   Result<std::vector<ConnectorSetting>> read() {
     object(true);
     json_.finish();
     if (!json_.ok()) {
       return fail(
-          not_a_connector(std::string(json_.why()) + " at byte " + std::to_string(json_.at())));
+          not_a_connector(std::string(json_.why()) + " at " + place_in(original_, json_.at())));
     }
     if (nested_) {
       return fail(not_a_connector("\"" + *nested_ + "\" is no text, number or boolean"));
@@ -98,6 +111,7 @@ class JsonForm {
     }
   }
 
+  const std::string& original_;
   std::string text_;
   JsonReader json_;
   std::vector<ConnectorSetting> settings_;

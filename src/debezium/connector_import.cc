@@ -49,6 +49,10 @@ class Importer {
       draft_.values[setting.key] = setting.value;
     }
     OUTRIDER_TRY(find_router(draft_));
+    for (ConnectorSetting& setting : settings_) {
+      OUTRIDER_TRY(setting.value, resolved(setting));
+      draft_.values[setting.key] = setting.value;
+    }
     draft_.yaml.order({"name", "source.dsn", "outbox", "route.router", "debezium",
                        "kafka.bootstrap_servers", "delivery", "dead_letters", "limits"});
     take_standards();
@@ -100,13 +104,15 @@ class Importer {
     if (found.rule == nullptr && is_transform_key(setting.key) && !is_of_router) {
       KeyVerdict verdict = take_transform_key(draft_, setting.key, setting.value);
       key.bin = verdict.bin;
+      key.matters = verdict.matters;
       key.note = std::move(verdict.note);
     } else if (found.rule == nullptr) {
       key.note = "is no key that Debezium's connector or this relay knows";
+      key.matters = true;
     } else {
-      OUTRIDER_TRY(const std::string value, value_for(*found.rule, setting));
-      KeyVerdict verdict = apply(*found.rule, found.key, value);
+      KeyVerdict verdict = apply(*found.rule, found.key, setting.value);
       key.bin = verdict.bin;
+      key.matters = verdict.matters;
       key.note = verdict.note.empty() ? note_of(*found.rule) : std::move(verdict.note);
       key.advice = advice_for(found.key);
     }
@@ -114,11 +120,17 @@ class Importer {
     return {};
   }
 
-  // Options that hold secrets resolve references at each use; for all others that is done now.
-  Result<std::string> value_for(const KeyRule& rule, const ConnectorSetting& setting) const {
-    const bool keeps = rule.form == KeyForm::secret || rule.form == KeyForm::client ||
-                       (rule.form == KeyForm::none && rule.take == nullptr);
-    if (keeps || !request_.resolve || !has_reference(setting.value)) {
+  // Options that hold secrets resolve references at each use, and those of keys that are not used
+  // may lead nowhere; for all others it is done now.
+  Result<std::string> resolved(const ConnectorSetting& setting) const {
+    const KeyRule* rule = find(setting.key).rule;
+    const bool is_used =
+        rule == nullptr ? is_transform_key(setting.key)
+                        : rule->bin == kHonoured || rule->bin == kMapped || rule->take != nullptr;
+    const bool is_secret =
+        rule != nullptr && (rule->form == KeyForm::secret || rule->form == KeyForm::client ||
+                            (rule->take == nullptr && setting.key.starts_with("database.")));
+    if (!is_used || is_secret || !request_.resolve || !has_reference(setting.value)) {
       return setting.value;
     }
     OUTRIDER_TRY(const NativeYaml::Secret secret, import_secret(setting.key, setting.value));

@@ -4,6 +4,7 @@
 #include <array>
 #include <chrono>
 #include <cstddef>
+#include <map>
 #include <optional>
 #include <random>
 #include <string_view>
@@ -112,7 +113,8 @@ class DebeziumMapper final : public RecordMapper {
                                              const Relation& relation) const;
   Result<MapOutcome> map_truncate(const RowChange& change, MappedRow& row);
   void note_update(const RowSchema& schema, const Insert& insert, OutboxChange& change);
-  Result<bool> send(OutboxChange change, const RowContext& context, KafkaRecord& record);
+  Result<bool> send(const OutboxChange& change, const RowContext& context, KafkaRecord& record);
+  Result<bool> try_to_send(OutboxChange change, const RowContext& context, KafkaRecord& record);
   Result<> convert(KafkaRecord& record);
 
   Parts parts_;
@@ -125,6 +127,8 @@ class DebeziumMapper final : public RecordMapper {
   const TablePlan* last_plan_ = nullptr;
 
   ConnectStruct row_;
+  /// By their names: schemas of the rows since which the transforms remember their own.
+  std::map<std::optional<std::string>, ConnectSchemaPtr> known_rows_;
   ConnectValue old_key_;
   std::vector<ConnectHeader> headers_;  ///< With the one for `old_key_`.
   RoutedRecord routed_;
@@ -293,9 +297,23 @@ Result<MapOutcome> DebeziumMapper::map_message(const LogicalMessage& message,
   return MapOutcome::event;
 }
 
-/// `row_` to a record; false if the change is none of an event.
-Result<bool> DebeziumMapper::send(OutboxChange change, const RowContext& context,
+// Debezium's router keeps the schema of the values that it made first. Once the table is altered
+// its task ends at a row that does not fit, and the restart takes the table as it is now. So does
+// this, without the end.
+Result<bool> DebeziumMapper::send(const OutboxChange& change, const RowContext& context,
                                   KafkaRecord& record) {
+  const auto known = known_rows_.try_emplace(row_.schema->name, row_.schema).first;
+  Result<bool> sent = try_to_send(change, context, record);
+  if (sent || equal_schemas(known->second, row_.schema)) return sent;
+  parts_.transforms.forget_schemas();
+  known_rows_.clear();
+  known_rows_.emplace(row_.schema->name, row_.schema);
+  return try_to_send(change, context, record);
+}
+
+/// `row_` to a record; false if the change is none of an event.
+Result<bool> DebeziumMapper::try_to_send(OutboxChange change, const RowContext& context,
+                                         KafkaRecord& record) {
   record.committed_ms =
       std::chrono::floor<std::chrono::milliseconds>(context.commit_time).time_since_epoch().count();
   change.after = &row_;
@@ -343,6 +361,28 @@ Result<std::vector<QualifiedName>> parse_tables(const OutboxConfig& outbox) {
   return tables;
 }
 
+/// What the connector's column lists hide is in no row.
+Result<> check_hidden(const std::vector<QualifiedName>& tables, const ColumnSettings& columns,
+                      const RouterOptions& options) {
+  std::vector<std::string> needed = {options.id, options.key, options.payload, options.route};
+  if (options.timestamp) needed.push_back(*options.timestamp);
+  for (const ColumnPlacement& placement : options.placements) {
+    if (options.missing_is_error) needed.push_back(placement.column);
+  }
+  for (const QualifiedName& table : tables) {
+    for (const std::string& column : needed) {
+      const std::string name = table.schema + "." + table.table + "." + column;
+      if (columns.wants_column && !columns.wants_column(name)) {
+        return fail(ErrorKind::configuration,
+                    "column.include.list or column.exclude.list leaves out " + name +
+                        ", which the outbox event router reads",
+                    "let the list have this column");
+      }
+    }
+  }
+  return {};
+}
+
 /// skipped.operations: letters between commas, t if it is not set.
 bool skips_truncates(const DebeziumProperties& properties) {
   const auto skipped = properties.find("skipped.operations");
@@ -367,6 +407,7 @@ Result<std::unique_ptr<RecordMapper>> make_debezium_mapper(const OutboxConfig& o
   OUTRIDER_TRY(std::vector<QualifiedName> tables, parse_tables(outbox));
   OUTRIDER_TRY(ColumnSettings columns, ColumnSettings::from(properties));
   OUTRIDER_TRY(TransformChain transforms, TransformChain::create(properties));
+  OUTRIDER_TRY(check_hidden(tables, columns, transforms.options()));
   auto context = std::make_unique<ContextHeaders>(properties, std::move(run_id), has_context);
   constexpr std::size_t kOthers = 5;  // The old key, the id, and three of a trace's context.
   const std::size_t headers =

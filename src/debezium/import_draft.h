@@ -19,7 +19,8 @@ namespace outrider {
 /// Which bin a value puts its key in, and why, where the rule's own word does not hold for it.
 struct KeyVerdict {
   KeyBin bin = KeyBin::honoured;
-  std::string note;  ///< Empty: the rule's.
+  std::string note;      ///< Empty: the rule's.
+  bool matters = false;  ///< ImportedKey::matters.
 };
 
 using KeyValues = std::map<std::string, std::string>;

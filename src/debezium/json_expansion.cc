@@ -1,5 +1,6 @@
 #include "debezium/json_expansion.h"
 
+#include <set>
 #include <unordered_map>
 #include <unordered_set>
 #include <utility>
@@ -97,10 +98,36 @@ tl::unexpected<Error> no_expansion(std::string reason) {
 constexpr std::size_t kExpandedBytesMax = 256UL * 1024 * 1024;
 constexpr std::size_t kNodeBytes = 64;
 
+/// Below, above or equal, as strcmp() says it. What is inferred has no parameters and no defaults.
+int compare_shapes(const ConnectSchemaPtr& left, const ConnectSchemaPtr& right) {
+  if (left == right) return 0;
+  if (left == nullptr || right == nullptr) return left == nullptr ? -1 : 1;
+  if (left->type != right->type) return left->type < right->type ? -1 : 1;
+  if (left->optional != right->optional) return left->optional ? 1 : -1;
+  if (left->name != right->name) return left->name < right->name ? -1 : 1;
+  if (left->fields.size() != right->fields.size()) {
+    return left->fields.size() < right->fields.size() ? -1 : 1;
+  }
+  for (std::size_t i = 0; i < left->fields.size(); ++i) {
+    const ConnectField& field = left->fields[i];
+    int order = field.name.compare(right->fields[i].name);
+    if (order == 0) order = compare_shapes(field.schema, right->fields[i].schema);
+    if (order != 0) return order;
+  }
+  return compare_shapes(left->value_schema, right->value_schema);
+}
+
+/// Not by Java's hashes: whoever writes the names can make them all alike, and then each shape
+/// would be compared with all others.
+struct ShapeOrder {
+  bool operator()(const ConnectSchemaPtr& left, const ConnectSchemaPtr& right) const {
+    return compare_shapes(left, right) < 0;
+  }
+};
+
 /// One struct for objects of several shapes: each member by the first shape that has it, but a
 /// member that was null there by the first that knows better. No longer optional.
 ConnectSchemaPtr merged(const std::vector<ConnectSchemaPtr>& shapes) {
-  if (shapes.size() == 1) return shapes.front();
   ConnectSchema all;
   all.type = ConnectType::structure;
   all.name = shapes.front()->name;
@@ -171,21 +198,26 @@ class Inference {
 
   /// Java keeps the shapes in a HashSet, and its order decides which one has the first word.
   Result<ConnectSchemaPtr> schema_of_members(const Name& name, const JsonNode& node) const {
-    std::unordered_set<ConnectSchemaPtr, SchemaHash, SchemaEqual> known;
+    std::set<ConnectSchemaPtr, ShapeOrder> known;
     std::vector<ConnectSchemaPtr> shapes;
-    std::vector<std::uint32_t> hashes;
     for (const JsonNode& item : node.items) {
       if (item.kind != Kind::object) continue;
       OUTRIDER_TRY(ConnectSchemaPtr shape, schema_of(name, item));
-      if (!known.insert(shape).second) continue;
-      hashes.push_back(java_schema_hash(*shape));
-      shapes.push_back(std::move(shape));
+      if (known.insert(shape).second) shapes.push_back(std::move(shape));
     }
-    std::vector<ConnectSchemaPtr> ordered;
-    for (std::size_t i : hash_order(hashes)) ordered.push_back(std::move(shapes[i]));
-    ConnectSchemaPtr all = merged(ordered);
+    const ConnectSchemaPtr all = shapes.size() == 1 ? shapes.front() : merged(in_order(shapes));
     OUTRIDER_TRY(spend(node.items.size() * all->fields.size() * kNodeBytes));
     return all;
+  }
+
+  std::vector<ConnectSchemaPtr> in_order(const std::vector<ConnectSchemaPtr>& shapes) const {
+    std::vector<std::uint32_t> hashes;
+    for (const ConnectSchemaPtr& shape : shapes) {
+      hashes.push_back(java_schema_hash(*shape, &hashes_));
+    }
+    std::vector<ConnectSchemaPtr> ordered;
+    for (std::size_t i : hash_order(hashes)) ordered.push_back(shapes[i]);
+    return ordered;
   }
 
   Result<> spend(std::size_t bytes) const {
@@ -213,6 +245,7 @@ class Inference {
 
   const JsonRules& rules_;
   mutable std::size_t spent_ = 0;
+  mutable SchemaHashes hashes_;
 };
 
 /// False where the value does not fit, which Java only finds out here.

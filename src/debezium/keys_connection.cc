@@ -1,5 +1,6 @@
 // How a connector reaches its database, its slot and its publication.
 #include "debezium/connector_keys.h"
+#include "debezium/property_word.h"
 
 namespace outrider {
 namespace {
@@ -70,13 +71,13 @@ KeyVerdict take_flush_mode(ImportDraft& draft, const std::string& value) {
 KeyVerdict take_snapshot(ImportDraft& draft, const std::string& value) {
   std::string_view mode = "initial";
   KeyVerdict verdict{kHonoured, "source.snapshot"};
-  if (value == "no_data" || value == "never") {
+  if (is_word(value, "no_data") || is_word(value, "never")) {
     mode = "never";
-  } else if (value == "initial_only") {
+  } else if (is_word(value, "initial_only")) {
     mode = "only";
-  } else if (value == "always" || value == "when_needed") {
+  } else if (is_word(value, "always") || is_word(value, "when_needed")) {
     verdict = {kMapped, "source.snapshot: initial, that is once, when the slot is made"};
-  } else if (value != "initial") {
+  } else if (!is_word(value, "initial")) {
     return {kRejected, "is a mode that runs code or conditions of its own; use initial or no_data"};
   }
   draft.yaml.set_text("source.snapshot", mode, "snapshot.mode");

@@ -35,14 +35,32 @@ KeyVerdict take_exactly_once(ImportDraft& draft, const std::string& value) {
   return {kMapped, "delivery.guarantee: exactly_once"};
 }
 
+bool beats(const ImportDraft& draft) {
+  const std::string interval = draft.value_of("heartbeat.interval.ms", "0");
+  return interval != "0";
+}
+
+// Its records tell of the connector and of no event, and their bytes depend on Debezium's version.
 KeyVerdict take_heartbeat(ImportDraft& draft, const std::string& value) {
-  if (draft.value_of("heartbeat.action.query").empty() || value == "0") {
+  if (!beats(draft)) {
+    return {KeyBin::ignored, "is off"};
+  }
+  if (draft.value_of("heartbeat.action.query").empty()) {
     return {KeyBin::ignored,
-            "nothing is written to the heartbeat topic, and positions are confirmed "
-            "without it; readers that want a sign of life: source.heartbeat_sql"};
+            "no record goes to the heartbeat topic, and positions are confirmed without it; for "
+            "readers that want a sign of life set source.heartbeat_sql",
+            true};
   }
   draft.yaml.set_plain("source.heartbeat_interval_ms", value, "heartbeat.interval.ms");
-  return {KeyBin::mapped, {}};
+  return {KeyBin::mapped, {}, true};
+}
+
+KeyVerdict take_heartbeat_query(ImportDraft& draft, const std::string& value) {
+  if (!beats(draft)) {
+    return {KeyBin::ignored, "heartbeat.interval.ms is 0, so that Debezium does not run it either"};
+  }
+  draft.yaml.set_text("source.heartbeat_sql", value, "heartbeat.action.query");
+  return {};
 }
 
 KeyVerdict take_queue_bytes(ImportDraft& draft, const std::string& value) {
@@ -194,11 +212,12 @@ constexpr KeyRule kOperationKeys[] = {
     {.key = "offsets.storage.topic", .bin = kIgnored, .note = kSlotKnows},
     {.key = "heartbeat.action.query",
      .bin = kHonoured,
-     .form = KeyForm::text,
-     .to = "source.heartbeat_sql"},
+     .note = "source.heartbeat_sql",
+     .take = take_heartbeat_query},
     {.key = "heartbeat.interval.ms",
      .bin = kMapped,
-     .note = "source.heartbeat_interval_ms, for heartbeat.action.query",
+     .note = "source.heartbeat_interval_ms, for heartbeat.action.query; no record goes to the "
+             "heartbeat topic",
      .take = take_heartbeat},
     {.key = "topic.heartbeat.*",
      .bin = kIgnored,

@@ -2,6 +2,8 @@
 #include <algorithm>
 
 #include "debezium/connector_keys.h"
+#include "debezium/import_transforms.h"
+#include "debezium/router_options.h"
 
 namespace outrider {
 namespace {
@@ -25,6 +27,15 @@ KeyVerdict take_skipped(ImportDraft& draft, const std::string& value) {
         "if the publication has them, and the one that the relay makes has inserts only");
   }
   return {};
+}
+
+KeyVerdict take_transaction_metadata(ImportDraft& /*draft*/, const std::string& value) {
+  return {kIgnored, {}, is_true(value)};
+}
+
+KeyVerdict take_untraced(ImportDraft& draft, const std::string& value) {
+  const bool is_missed = !is_true(value) && is_true(draft.value_of(kTelemetryKey));
+  return {kIgnored, {}, is_missed};
 }
 
 KeyVerdict take_server_name(ImportDraft& draft, const std::string& value) {
@@ -152,7 +163,12 @@ constexpr KeyRule kRecordKeys[] = {
     {.key = "provide.transaction.metadata",
      .bin = kIgnored,
      .note = "nothing is written to the topic of BEGIN and END; the router drops what else it "
-             "adds"},
+             "adds",
+     .take = take_transaction_metadata},
+    {.key = kTelemetryKey,
+     .bin = kHonoured,
+     .note = "add it with true if the Connect process ran OpenTelemetry; see Tracing",
+     .form = kProperty},
     {.key = "sourceinfo.struct.maker", .bin = kIgnored, .note = "no record carries it"},
     {.key = "unavailable.value.placeholder", .bin = kIgnored, .note = "an insert has every value"},
     {.key = "include.schema.*", .bin = kIgnored, .note = "no record carries it"},
@@ -169,9 +185,15 @@ constexpr KeyRule kRouterKeys[] = {
      .form = kProperty},
     {.key = "predicate",
      .bin = kMapped,
-     .note = "a TopicNameMatches chooses the outbox tables; a RecordIsTombstone has no effect; "
-             "others are refused"},
-    {.key = "negate", .bin = kMapped, .note = "turns the predicate round"},
+     .note = "a TopicNameMatches chooses the outbox tables; a negated RecordIsTombstone has no "
+             "effect; others are refused",
+     .take = [](ImportDraft& draft,
+                const std::string& /*value*/) { return take_predicate(draft, draft.router); }},
+    {.key = "negate",
+     .bin = kMapped,
+     .note = "turns the predicate round",
+     .take = [](ImportDraft& draft,
+                const std::string& /*value*/) { return take_negate(draft, draft.router); }},
     {.key = "table.op.invalid.behavior",
      .bin = kHonoured,
      .note = "an update is counted and dropped; with fatal it is a fault, if the publication has "
@@ -196,13 +218,13 @@ constexpr KeyRule kRouterKeys[] = {
     {.key = "route.tombstone.on.empty.payload", .bin = kHonoured, .form = kProperty},
     {.key = "tracing.span.context.field",
      .bin = kHonoured,
-     .note = "a row's trace context becomes headers if debezium.properties also has "
-             "otel.java.global-autoconfigure.enabled: true; no spans are made",
+     .note = "read only with otel.java.global-autoconfigure.enabled; see Tracing",
      .form = kProperty},
     {.key = "tracing.operation.name", .bin = kIgnored, .note = "names a span, and none are made"},
     {.key = "tracing.with.context.field.only",
      .bin = kIgnored,
-     .note = "a row without a trace context gets no trace headers either way"},
+     .note = "a row without a trace context gets no trace headers either way; see Tracing",
+     .take = take_untraced},
     {.key = "field.name.adjustment.mode", .bin = kHonoured, .form = kProperty},
     // What Debezium 3.6 does not read.
     {.key = "table.fields.additional.error.on.missing",

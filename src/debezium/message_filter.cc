@@ -3,24 +3,11 @@
 #include <string>
 #include <utility>
 
-#include "debezium/import_draft.h"
-
 namespace outrider {
 namespace {
 
 constexpr const char* kIncluded = "message.prefix.include.list";
 constexpr const char* kExcluded = "message.prefix.exclude.list";
-/// What a prefix that matches becomes: no prefix has such a byte.
-constexpr const char* kMatched = "\x01";
-
-Result<std::vector<TopicPattern>> patterns_of(const std::string& list) {
-  std::vector<TopicPattern> patterns;
-  for (const std::string& item : list_items(list)) {
-    OUTRIDER_TRY(TopicPattern pattern, TopicPattern::create("(?i)(?:" + item + ")", kMatched));
-    patterns.push_back(std::move(pattern));
-  }
-  return patterns;
-}
 
 }  // namespace
 
@@ -35,9 +22,9 @@ Result<MessageFilter> MessageFilter::create(const DebeziumProperties& properties
   }
   MessageFilter filter;
   if (included != properties.end()) {
-    OUTRIDER_TRY(filter.patterns_, patterns_of(included->second));
+    OUTRIDER_TRY(filter.patterns_, PatternList::create(kIncluded, included->second));
   } else if (excluded != properties.end()) {
-    OUTRIDER_TRY(filter.patterns_, patterns_of(excluded->second));
+    OUTRIDER_TRY(filter.patterns_, PatternList::create(kExcluded, excluded->second));
     filter.excludes_ = true;
   }
   return filter;
@@ -48,16 +35,7 @@ bool MessageFilter::takes(std::string_view prefix) {
   if (prefix == "outrider.left") {
     return false;
   }
-  if (patterns_.empty()) {
-    return true;
-  }
-  for (TopicPattern& pattern : patterns_) {
-    const Result<std::string_view> replaced = pattern.apply(prefix);
-    if (replaced && *replaced != prefix) {
-      return !excludes_;
-    }
-  }
-  return excludes_;
+  return patterns_.empty() || patterns_.matches(prefix) != excludes_;
 }
 
 }  // namespace outrider

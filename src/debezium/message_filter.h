@@ -9,8 +9,8 @@
 #include <vector>
 
 #include "debezium/converter.h"
+#include "debezium/pattern_list.h"
 #include "outrider/base/result.h"
-#include "outrider/route/topic_pattern.h"
 
 namespace outrider {
 
@@ -21,7 +21,7 @@ class MessageFilter {
   bool takes(std::string_view prefix);
 
  private:
-  std::vector<TopicPattern> patterns_;
+  PatternList patterns_;
   bool excludes_ = false;
 };
 

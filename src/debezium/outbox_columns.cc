@@ -1,29 +1,55 @@
 #include "outrider/debezium/outbox_columns.h"
 
+#include <algorithm>
 #include <string_view>
 
-#include "debezium/import_draft.h"
 #include "debezium/import_transforms.h"
+#include "debezium/router_options.h"
 
 namespace outrider {
 namespace {
 
-std::string property(const PipelineConfig& pipeline, const std::string& key, const char* standard) {
-  const KeyValues& properties = pipeline.debezium.properties;
+/// The router's own, without "transforms.ALIAS.".
+RouterOptions options_of(const KeyValues& properties) {
   const std::vector<std::string> aliases = router_aliases(properties);
-  const std::string alias = aliases.empty() ? "outbox" : aliases.front();
-  const auto found = properties.find("transforms." + alias + "." + key);
-  return found == properties.end() ? standard : found->second;
+  const std::string prefix =
+      "transforms." + (aliases.empty() ? std::string("outbox") : aliases.front()) + ".";
+  DebeziumProperties own;
+  for (const auto& [key, value] : properties) {
+    if (key.starts_with(prefix)) own.emplace(key.substr(prefix.size()), value);
+    if (key == kTelemetryKey) own.emplace(key, value);
+  }
+  const Result<RouterOptions> options = RouterOptions::from(own);
+  return options ? *options : RouterOptions{};
 }
 
-/// "column:placement[:alias], …"; the database has only the columns.
-void add_placed(const std::string& placements, OutboxConfig& outbox) {
-  for (const std::string& item : list_items(placements)) {
-    const std::vector<std::string> parts = list_items(item, ':');
-    if (parts.size() > 1) {
-      outbox.headers.push_back({parts.front(), {}});
-    }
+std::vector<RouterColumn> columns_of(const RouterOptions& options) {
+  using Use = RouterColumn::Kind;
+  using Where = ColumnPlacement::Where;
+  std::vector<RouterColumn> columns = {{options.id, "table.field.event.id"},
+                                       {options.route, "route.by.field", Use::text},
+                                       {options.key, "table.field.event.key"},
+                                       {options.type, "table.field.event.type", Use::text, true},
+                                       {options.payload, "table.field.event.payload"}};
+  if (options.timestamp) {
+    columns.push_back({*options.timestamp, "table.field.event.timestamp", Use::timestamp});
   }
+  const bool has_envelope =
+      std::any_of(options.placements.begin(), options.placements.end(),
+                  [](const ColumnPlacement& each) { return each.where == Where::envelope; });
+  if (options.schema_version) {
+    columns.push_back(
+        {*options.schema_version, "table.field.event.schema.version", Use::integer, !has_envelope});
+  }
+  if (options.trace) {
+    columns.push_back({*options.trace, "tracing.span.context.field", Use::text, true});
+  }
+  for (const ColumnPlacement& placement : options.placements) {
+    columns.push_back({placement.column, "table.fields.additional.placement",
+                       placement.where == Where::partition ? Use::integer : Use::any,
+                       !options.missing_is_error});
+  }
+  return columns;
 }
 
 }  // namespace
@@ -32,27 +58,22 @@ PipelineConfig with_native_columns(PipelineConfig pipeline) {
   if (pipeline.route.router != RouterKind::debezium) {
     return pipeline;
   }
+  const RouterOptions options = options_of(pipeline.debezium.properties);
   OutboxConfig& outbox = pipeline.outbox;
-  outbox.columns.id = property(pipeline, "table.field.event.id", "id");
-  outbox.columns.aggregate_id = property(pipeline, "table.field.event.key", "aggregateid");
-  outbox.columns.payload = property(pipeline, "table.field.event.payload", "payload");
-  // As a header: the native router takes types for a timestamp that Debezium's refuses.
-  for (const char* key : {"table.field.event.timestamp", "table.field.event.schema.version"}) {
-    if (std::string column = property(pipeline, key, ""); !column.empty()) {
-      outbox.headers.push_back({std::move(column), {}});
-    }
+  outbox.router_columns = columns_of(options);
+  if (decodes_messages(pipeline.debezium.properties)) {
+    // The members of messages, and not of any table.
+    for (RouterColumn& column : outbox.router_columns) column.may_miss = true;
   }
-  add_placed(property(pipeline, "table.fields.additional.placement", ""), outbox);
-  if (property(pipeline, "table.field.additional.missing", "error") == "ignore") {
-    outbox.missing_columns = MissingColumn::ignore;
-  }
+  outbox.columns.id = options.id;
+  outbox.columns.aggregate_id = options.key;
+  outbox.columns.payload = options.payload;
   RouteConfig& route = pipeline.route;
-  route.by = property(pipeline, "route.by.field", "aggregatetype");
+  route.by = options.route;
   // These two words mean a role, whose column may have any name.
   (route.by == "event_type" ? outbox.columns.event_type : outbox.columns.aggregate_type) = route.by;
-  route.pattern = property(pipeline, "route.topic.regex", "(?<routedByValue>.*)");
-  route.replacement =
-      property(pipeline, "route.topic.replacement", "outbox.event.${routedByValue}");
+  route.pattern = options.pattern;
+  route.replacement = options.replacement;
   return pipeline;
 }
 

@@ -5,6 +5,7 @@
 
 #include "debezium/connect_text.h"
 #include "debezium/json_document.h"
+#include "debezium/pattern_list.h"
 
 namespace outrider {
 namespace {
@@ -67,19 +68,8 @@ std::string envelope_name(const ConnectSchema& row, const std::string& routed) {
   return row.name->substr(0, last) + routed + "." + row.name->substr(last);
 }
 
-/// An error of the pattern, in the words of these properties.
 Error renamed(Error error) {
-  const std::pair<std::string_view, std::string_view> names[] = {
-      {"route.pattern", "route.topic.regex"}, {"route.replacement", "route.topic.replacement"}};
-  for (std::string* text : {&error.message, &error.hint}) {
-    for (const auto& [ours, theirs] : names) {
-      for (std::size_t at = text->find(ours); at != std::string::npos;
-           at = text->find(ours, at + theirs.size())) {
-        text->replace(at, ours.size(), theirs);
-      }
-    }
-  }
-  return error;
+  return in_words_of(std::move(error), "route.topic.regex", "route.topic.replacement");
 }
 
 }  // namespace
@@ -141,6 +131,12 @@ Result<bool> OutboxRouter::route(const OutboxChange& change, RoutedRecord& recor
   if (!topic) return fail(renamed(std::move(topic).error()));
   record.topic = *topic;
   return true;
+}
+
+void OutboxRouter::forget_schemas() {
+  by_payload_.clear();
+  by_version_.clear();
+  remembered_fields_ = 0;
 }
 
 void OutboxRouter::find_columns(const ConnectSchemaPtr& schema) {
@@ -252,9 +248,7 @@ Result<> OutboxRouter::put_in_envelope(const std::string& name, const ConnectVal
 Result<ConnectSchemaPtr> OutboxRouter::envelope_schema(const ConnectStruct& row,
                                                        const ConnectSchemaPtr& payload) {
   if (by_payload_.size() + by_version_.size() >= kSchemasMax || remembered_fields_ >= kFieldsMax) {
-    by_payload_.clear();
-    by_version_.clear();
-    remembered_fields_ = 0;
+    forget_schemas();
   }
   std::optional<std::int32_t> version;
   if (options_.schema_version) {

@@ -55,6 +55,9 @@ class OutboxRouter {
   /// False: the change is none of an event (an update, a delete).
   Result<bool> route(const OutboxChange& change, RoutedRecord& record);
 
+  /// Those of the values made so far.
+  void forget_schemas();
+
   const RouterOptions& options() const { return options_; }
 
  private:

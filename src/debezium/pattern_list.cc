@@ -31,13 +31,12 @@ std::vector<std::string> split(std::string_view list) {
 
 Result<PatternList> PatternList::create(const std::string& property, std::string_view list) {
   PatternList made;
+  const std::string found(1, kFound);
   for (const std::string& item : split(list)) {
-    auto pattern = TopicPattern::create("(?i)" + item, std::string(1, kFound));
-    if (!pattern) {
-      Error error = std::move(pattern).error();
-      error.message = "Debezium property " + property + ": " + error.message;
-      return fail(std::move(error));
-    }
+    // First as it stands, so that an error says the right place.
+    auto pattern = TopicPattern::create(item, found);
+    if (pattern) pattern = TopicPattern::create("(?i)" + item, found);
+    if (!pattern) return fail(in_words_of(std::move(pattern).error(), property));
     made.patterns_.push_back(std::move(*pattern));
   }
   return made;
@@ -48,6 +47,20 @@ bool PatternList::matches(std::string_view name) {
     const auto result = pattern.apply(name);
     return result && result->find(kFound) != std::string_view::npos;
   });
+}
+
+Error in_words_of(Error error, std::string_view pattern, std::string_view replacement) {
+  const std::pair<std::string_view, std::string_view> names[] = {
+      {"route.pattern", pattern}, {"route.replacement", replacement}};
+  for (std::string* text : {&error.message, &error.hint}) {
+    for (const auto& [ours, theirs] : names) {
+      for (std::size_t at = text->find(ours); at != std::string::npos;
+           at = text->find(ours, at + theirs.size())) {
+        text->replace(at, ours.size(), theirs);
+      }
+    }
+  }
+  return error;
 }
 
 }  // namespace outrider

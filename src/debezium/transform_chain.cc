@@ -3,6 +3,8 @@
 #include <string>
 #include <utility>
 
+#include "debezium/pattern_list.h"
+
 namespace outrider {
 namespace {
 
@@ -50,7 +52,10 @@ Result<TopicPattern> make_rename(const Transform& transform) {
                 "Debezium property transforms." + transform.name + " needs regex and replacement",
                 "set both, as Kafka's RegexRouter asks for them");
   }
-  return TopicPattern::create(regex->second, replacement->second);
+  Result<TopicPattern> rename = TopicPattern::create(regex->second, replacement->second);
+  if (rename) return rename;
+  const std::string prefix = "transforms." + transform.name + ".";
+  return fail(in_words_of(std::move(rename).error(), prefix + "regex", prefix + "replacement"));
 }
 
 }  // namespace
@@ -59,6 +64,12 @@ Result<TransformChain> TransformChain::create(const DebeziumProperties& properti
   std::optional<TransformChain> chain;
   std::optional<bool> decodes;
   for (const Transform& transform : list_transforms(properties)) {
+    if (transform.options.count("predicate") > 0) {
+      return fail(ErrorKind::configuration,
+                  "Debezium property transforms." + transform.name +
+                      ".predicate is followed only in a connector's own file",
+                  "leave it out, and name the outbox tables in outbox.tables");
+    }
     if (transform.type == kRouter && !chain) {
       OUTRIDER_TRY(OutboxRouter router, OutboxRouter::create(transform.options));
       chain = TransformChain(std::move(router));

@@ -24,6 +24,9 @@ class TransformChain {
   /// As OutboxRouter::route, with the topic's name as the whole chain leaves it.
   Result<bool> apply(const OutboxChange& change, RoutedRecord& record);
 
+  /// As after a restart of Debezium's task.
+  void forget_schemas() { router_.forget_schemas(); }
+
   const RouterOptions& options() const { return router_.options(); }
 
   /// Whether logical messages are events, and if so whether their null members count.

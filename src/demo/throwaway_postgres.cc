@@ -195,7 +195,7 @@ Result<ThrowawayPostgres> ThrowawayPostgres::start(const PostgresBinaries& binar
 }
 
 std::string ThrowawayPostgres::conninfo() const {
-  return "host=" + socket_directory_ + " user=postgres dbname=postgres";
+  return "host=" + socket_directory_ + " port=5432 user=postgres dbname=postgres";
 }
 
 void ThrowawayPostgres::stop() { server_.end(SIGQUIT, 8s); }

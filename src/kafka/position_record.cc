@@ -23,10 +23,13 @@ struct Members {
   std::optional<Lsn> partial_commit_lsn;
   std::optional<std::uint64_t> partial_rows;
   std::optional<std::uint64_t> retried_letter;
+  std::optional<Lsn> retried_commit_lsn;
+  std::optional<std::uint64_t> retried_index;
   std::optional<Lsn> flushed_lsn;
   std::optional<std::string> written_at;
   std::optional<std::string> writer;
   std::optional<std::string> snapshot;
+  std::optional<std::string> catalog;
 };
 
 bool take(const JsonValue& value, std::optional<std::string>& place) {
@@ -58,10 +61,13 @@ bool take_member(std::string_view name, const JsonValue& value, Members& members
   if (name == "partial_commit_lsn") return take(value, members.partial_commit_lsn);
   if (name == "partial_rows") return take(value, members.partial_rows);
   if (name == "retried_letter") return take(value, members.retried_letter);
+  if (name == "retried_commit_lsn") return take(value, members.retried_commit_lsn);
+  if (name == "retried_index") return take(value, members.retried_index);
   if (name == "flushed_lsn") return take(value, members.flushed_lsn);
   if (name == "written_at") return take(value, members.written_at);
   if (name == "writer") return take(value, members.writer);
   if (name == "snapshot") return take(value, members.snapshot);
+  if (name == "catalog") return take(value, members.catalog);
   return false;
 }
 
@@ -131,9 +137,14 @@ std::string encode_position(const StoredPosition& position, WallTime written_at)
   }
   if (position.point.retried_letter > 0) {
     json.name("retried_letter").number(position.point.retried_letter);
+    json.name("retried_commit_lsn").text(position.point.retried_row.commit_lsn.to_string());
+    json.name("retried_index").number(position.point.retried_row.index);
   }
   if (!position.point.snapshot.empty()) {
     json.name("snapshot").text(position.point.snapshot);
+  }
+  if (!position.catalog.empty()) {
+    json.name("catalog").text(position.catalog);
   }
   json.name("flushed_lsn").text(position.flushed.to_string());
   json.name("writer").text(position.writer);
@@ -172,11 +183,16 @@ Result<StoredPosition> decode_position(std::string_view value, const SlotIdentit
   }
   StoredPosition position;
   position.writer = members.writer.value_or("");
+  position.catalog = members.catalog.value_or("");
   position.identity = {*members.system_id, whose.database, whose.slot,
                        static_cast<std::uint32_t>(*members.timeline)};
   position.point = {
-      *members.lsn, members.partial_commit_lsn.value_or(Lsn{}), members.partial_rows.value_or(0),
-      static_cast<std::int64_t>(members.retried_letter.value_or(0)), members.snapshot.value_or("")};
+      *members.lsn,
+      members.partial_commit_lsn.value_or(Lsn{}),
+      members.partial_rows.value_or(0),
+      static_cast<std::int64_t>(members.retried_letter.value_or(0)),
+      members.snapshot.value_or(""),
+      {members.retried_commit_lsn.value_or(Lsn{}), members.retried_index.value_or(0)}};
   position.flushed = *members.flushed_lsn;
   position.exactly_once = *members.kind == "position";
   return position;

@@ -273,7 +273,7 @@ Result<bool> ProducerSink::expires(const KafkaRecord& record, const TopicLimits&
 Result<ProduceStatus> ProducerSink::produce(const KafkaRecord& record, std::uint64_t sequence,
                                             Now now) {
   now_ = now;
-  OUTRIDER_TRY(check_record(record));
+  OUTRIDER_TRY(check_record(record, settings_.delivery.position_topic));
   if (instance_ == nullptr || start_failure_ || loss_) return ProduceStatus::busy;
   if (exactly_once() && (!session_.open() || !transactions_.takes_records(now.mono))) {
     return ProduceStatus::busy;

@@ -46,6 +46,7 @@ class ProducerSink final : public KafkaProducerSink {
   void mark(const ResumePoint& point, bool whole, Now now) override;
   void stamp_expired(bool on) override { stamps_expired_ = on; }
   void note_snapshot(const std::string& snapshot, Now now) override;
+  void note_catalog(std::string_view catalog, Now now) override;
   void reserve(Lsn lsn, Now now) override;
   Lsn confirm_limit() const override;
   void reserve_exactly(Lsn lsn, Now now) override;
@@ -125,7 +126,8 @@ class ProducerSink final : public KafkaProducerSink {
 
   Session session_;
   WitnessBook witness_;
-  std::string snapshot_;  ///< Written beside each witness.
+  std::string snapshot_;        ///< Written beside each witness.
+  std::string source_catalog_;  ///< StoredPosition::catalog.
   Transactions transactions_;
   std::string transactional_id_;  ///< Known with the first session.
   bool client_used_ = false;      ///< A session was begun with this client.

@@ -54,6 +54,13 @@ void ProducerSink::note_snapshot(const std::string& snapshot, Now now) {
   transactions_.note_snapshot(snapshot);
 }
 
+void ProducerSink::note_catalog(std::string_view catalog, Now now) {
+  now_ = now;
+  if (catalog == source_catalog_) return;
+  source_catalog_ = catalog;
+  witness_.changed();
+}
+
 void ProducerSink::reserve(Lsn lsn, Now now) {
   now_ = now;
   if (exactly_once()) {
@@ -134,7 +141,8 @@ Result<> ProducerSink::drive_transactions() {
 
 // False: the queue is full, or the producer is lost.
 Result<bool> ProducerSink::write_position(const ResumePoint& point, Lsn flushed) {
-  const StoredPosition position{session_.identity(), point, flushed, exactly_once(), writer_};
+  const StoredPosition position{session_.identity(), point,   flushed,
+                                exactly_once(),      writer_, source_catalog_};
   const std::string key = encode_position_key(position.identity);
   const std::string value = encode_position(position, now_.wall);
   KafkaRecord record;

@@ -50,7 +50,13 @@ bool is_legal_topic(std::string_view topic) {
   return std::ranges::all_of(topic, is_topic_character);
 }
 
-Result<> check_record(const KafkaRecord& record) {
+Result<> check_record(const KafkaRecord& record, std::string_view position_topic) {
+  if (!position_topic.empty() && record.topic == position_topic) {
+    return fail(ErrorKind::poison,
+                "topic \"" + std::string(record.topic) +
+                    "\" is delivery.position_topic, which takes no events",
+                "route the event elsewhere, or give the positions another topic", "POSITION_TOPIC");
+  }
   if (!is_legal_topic(record.topic)) {
     return fail(ErrorKind::poison,
                 "topic name \"" + std::string(record.topic.substr(0, kTopicNameMax)) +

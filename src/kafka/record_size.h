@@ -19,6 +19,6 @@ std::int64_t lone_batch_bytes(const KafkaRecord& record);
 bool is_legal_topic(std::string_view topic);
 
 /// What can be refused without asking anybody; kind poison.
-Result<> check_record(const KafkaRecord& record);
+Result<> check_record(const KafkaRecord& record, std::string_view position_topic = {});
 
 }  // namespace outrider

@@ -74,11 +74,14 @@ Result<std::optional<ResumePoint>> Transactions::due(MonoTime now) {
     case Phase::ending:
       return point_;
     case Phase::idle:
-      if (!reserve_due(now)) return std::nullopt;
-      point_ = reserve_point();
-      reserved_at_ = now;
-      break;
     case Phase::filling:
+      // One whose first record the client refused was begun, and has none.
+      if (plan_.empty()) {
+        if (!reserve_due(now)) return std::nullopt;
+        point_ = reserve_point();
+        reserved_at_ = now;
+        break;
+      }
       switch (plan_.judge(now)) {
         case TransactionPlan::Verdict::go_on:
           return std::nullopt;
@@ -129,7 +132,8 @@ bool Transactions::reserve_due(MonoTime now) const {
 
 // Rows of a split transaction that are in stay known until its end is passed.
 ResumePoint Transactions::reserve_point() const {
-  ResumePoint point{wanted_, Lsn{}, 0, committed_.retried_letter, snapshot_};
+  ResumePoint point{
+      wanted_, Lsn{}, 0, committed_.retried_letter, snapshot_, committed_.retried_row};
   if (committed_.partial_rows > 0 && wanted_ <= committed_.partial_commit_lsn) {
     point.partial_commit_lsn = committed_.partial_commit_lsn;
     point.partial_rows = committed_.partial_rows;
@@ -162,6 +166,7 @@ std::optional<MonoTime> Transactions::deadline(bool waiting) const {
     case Phase::ending:
       return MonoTime::min();
     case Phase::filling: {
+      if (plan_.empty()) break;
       const std::optional<MonoTime> due = plan_.deadline();
       if (!waiting) return due;
       return due ? std::min(*due, probe_at_) : probe_at_;

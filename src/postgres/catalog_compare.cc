@@ -4,6 +4,7 @@
 #include <optional>
 #include <utility>
 
+#include "outrider/base/murmur2.h"
 #include "outrider/route/outbox_layout.h"
 
 namespace outrider {
@@ -269,6 +270,18 @@ Findings find_drift(const CatalogFacts& good, const CatalogFacts& seen, const Ca
     }
   }
   return found;
+}
+
+std::string identity_of(const CatalogFacts& seen) {
+  std::string all = seen.publication.oid + ' ' + std::to_string(seen.publication.xmin);
+  for (const CatalogTable& table : seen.tables) {
+    for (const std::string& part :
+         {table.oid, std::to_string(table.type_xmin), std::string(1, table.persistence),
+          table.member_oid, std::to_string(table.member_xmin), table.schema_member_oid}) {
+      all += ' ' + part;
+    }
+  }
+  return std::to_string(murmur2(all)) + '-' + std::to_string(seen.tables.size());
 }
 
 Findings find_remade(const CatalogFacts& seen, const CatalogRules& rules) {

@@ -38,6 +38,10 @@ std::vector<CatalogFinding> find_flaws(const CatalogFacts& seen, const CatalogRu
 std::vector<CatalogFinding> find_drift(const CatalogFacts& good, const CatalogFacts& seen,
                                        const CatalogRules& rules);
 
+/// In a few letters: the same as long as nobody has touched what decides whether rows are sent, and
+/// other after any change, also one that was undone.
+std::string identity_of(const CatalogFacts& seen);
+
 /// Made or changed by a transaction whose effect the slot has still to decode. Needs the slot's
 /// catalog_xmin.
 std::vector<CatalogFinding> find_remade(const CatalogFacts& seen, const CatalogRules& rules);

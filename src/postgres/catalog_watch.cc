@@ -19,9 +19,28 @@ Weight heaviest(const std::vector<CatalogFinding>& findings) {
   return weight;
 }
 
+/// Between identity, coverage's beginning and rows_after, none of which holds it.
+constexpr char kBetween = '@';
+/// Behind coverage's beginning.
+constexpr char kNoGap = '=';
+
 std::string xid_age(std::uint32_t xid) { return "age('" + std::to_string(xid) + "'::xid)"; }
 
 }  // namespace
+
+Coverage coverage_of(std::string_view seen) {
+  const std::size_t first = seen.find(kBetween);
+  const std::size_t second =
+      first == std::string_view::npos ? first : seen.find(kBetween, first + 1);
+  if (second == std::string_view::npos) {
+    return {};
+  }
+  std::string_view position = seen.substr(first + 1, second - first - 1);
+  const bool gap = !position.ends_with(kNoGap);
+  position.remove_suffix(gap ? 0 : 1);
+  const std::optional<Lsn> since = Lsn::parse(position);
+  return since ? Coverage{*since, std::string(seen.substr(second + 1)), gap} : Coverage{};
+}
 
 CatalogWatch::CatalogWatch(const SourceConfig& source, const OutboxConfig& outbox)
     : slot_(source.slot), rules_{Plugin::pgoutput, source.publication} {
@@ -39,6 +58,40 @@ void CatalogWatch::begin(const Stream& stream) {
   last_layout_ = 0;
   layouts_.clear();
   met_.clear();
+}
+
+// What was noted by somebody else counts only if it is the younger: a gap found since then is not
+// forgotten by it.
+void CatalogWatch::remember(std::string_view seen, bool unused, const Known& known) {
+  if (Coverage noted = coverage_of(seen); noted.since > coverage_.since) {
+    coverage_ = std::move(noted);
+    sign();
+  }
+  if (stream_.new_slot || stream_.confirmed > known.confirmed || stream_.restart > known.flushed ||
+      !coverage_.since.is_valid()) {
+    cover_from(stream_.confirmed, known.confirmed.is_valid() && coverage_.since.is_valid());
+  }
+  remembered_ = seen.substr(0, seen.find(kBetween));
+  stream_.new_slot = stream_.new_slot || unused;
+}
+
+/// Rows committed before may never have come; those behind it do, until a gap shows.
+void CatalogWatch::cover_from(Lsn since, bool gap) {
+  coverage_ = {since, {}, gap};
+  sign();
+}
+
+void CatalogWatch::note_rows_after(std::string created_at) {
+  coverage_.rows_after = std::move(created_at);
+  sign();
+}
+
+/// Nothing is said before the first look: what an earlier process has noted stays.
+void CatalogWatch::sign() {
+  if (!identity_.empty()) {
+    seen_ = identity_ + kBetween + coverage_.since.to_string() +
+            (coverage_.gap ? "" : std::string(1, kNoGap)) + kBetween + coverage_.rows_after;
+  }
 }
 
 std::string CatalogWatch::statement() const {
@@ -62,12 +115,22 @@ CatalogReport CatalogWatch::take(const QueryResult& rows) {
   if (seen.tables.empty()) {
     return {};
   }
+  const std::string before = identity_;
+  CatalogReport result = look(seen);
+  // After a change that missed no row another table may stand under the name, with rows of its own.
+  if (result.kind == CatalogReport::Kind::gap || (!before.empty() && before != identity_)) {
+    cover_from(seen.lsn, true);
+  }
+  return result;
+}
+
+CatalogReport CatalogWatch::look(const CatalogFacts& seen) {
   if (!good_) {
     return first_look(seen);
   }
   CatalogReport result = report(find_drift(*good_, seen, rules_), seen, floor_);
   if (result.kind != CatalogReport::Kind::drift) {
-    settle(std::move(seen));
+    settle(seen);
   }
   return result;
 }
@@ -81,6 +144,13 @@ CatalogReport CatalogWatch::first_look(const CatalogFacts& seen) {
   }
   floor_ = floor;
   settle(seen);
+  if (!remembered_.empty() && remembered_ == identity_) {
+    return {};
+  }
+  if (!stream_.new_slot) {
+    // A table may be new in the configuration, with rows that never came.
+    cover_from(seen.lsn, true);
+  }
   if (seen.slot_restart_lsn.is_valid()) {
     floor.lsn = std::min(floor.lsn, seen.slot_restart_lsn);
   }
@@ -91,6 +161,8 @@ void CatalogWatch::settle(CatalogFacts seen) {
   if (seen.settled) {
     floor_ = Floor{seen.lsn, seen.oldest_xid};
   }
+  identity_ = identity_of(seen);
+  sign();
   good_ = std::move(seen);
 }
 

@@ -13,6 +13,7 @@
 #include <optional>
 #include <set>
 #include <string>
+#include <string_view>
 #include <unordered_set>
 #include <vector>
 
@@ -35,6 +36,17 @@ struct CatalogReport {
   std::string hint;  ///< How to put it back and how to send the rows again.
 };
 
+/// Since when the slot has brought every row of the outbox tables: what their clean-up rests on.
+struct Coverage {
+  Lsn since;  ///< Invalid: not known yet.
+  /// No row with a later created_at was there at that time; empty until the clean-up has looked.
+  std::string rows_after;
+  /// It began anew because rows may have been passed by; else nothing is known against older ones.
+  bool gap = true;
+};
+/// What CatalogWatch::seen() holds of it.
+Coverage coverage_of(std::string_view seen);
+
 class CatalogWatch {
  public:
   /// Layouts remembered before they are all forgotten and met anew.
@@ -47,8 +59,25 @@ class CatalogWatch {
     int version_num = 0;
     Lsn from;
     bool new_slot = false;  ///< Nothing before it is owed.
+    Lsn confirmed = {};     ///< By the slot, when the stream began.
+    Lsn restart = {};       ///< The slot's restart_lsn then, if nobody has read from it yet.
   };
   void begin(const Stream& stream);
+
+  /// From an earlier process: what seen() was, or nothing. `unused`: no relay has read the slot
+  /// yet, so that none has passed a row by. A slot beyond what is `known` is another one.
+  /// Before the first look.
+  struct Known {
+    Lsn confirmed = {};  ///< Up to where we or that process may have confirmed.
+    Lsn flushed = {};    ///< What is known to be published: an old slot began to read before it.
+  };
+  void remember(std::string_view seen, bool unused, const Known& known);
+  /// The catalogue as it was last seen good, in a few letters, with the coverage; what cannot come
+  /// back is in it.
+  std::string_view seen() const { return seen_; }
+
+  void note_rows_after(std::string created_at);
+  const Coverage& coverage() const { return coverage_; }
 
   /// False: events come as messages only, which no change of the catalogue can hide.
   bool has_tables() const { return !tables_.empty(); }
@@ -69,19 +98,26 @@ class CatalogWatch {
     std::uint32_t xid = 0;  ///< Rows of older transactions have all been written.
   };
 
+  CatalogReport look(const CatalogFacts& seen);
   CatalogReport first_look(const CatalogFacts& seen);
   CatalogReport report(const std::vector<CatalogFinding>& findings, const CatalogFacts& seen,
                        const Floor& floor) const;
   std::string republish(const std::vector<CatalogFinding>& findings, const CatalogFacts& seen,
                         const Floor& floor) const;
   void settle(CatalogFacts seen);
+  void cover_from(Lsn since, bool gap);
+  void sign();
 
   std::string slot_;
   std::vector<QualifiedName> tables_;
   CatalogRules rules_;
   Stream stream_;
   std::optional<CatalogFacts> good_;
-  Floor floor_;  ///< Where the catalogue was last seen good and nobody was changing it.
+  std::string identity_;  ///< Of good_.
+  Coverage coverage_;
+  std::string seen_;        ///< Both.
+  std::string remembered_;  ///< The same from the process before.
+  Floor floor_;             ///< Where the catalogue was last seen good and nobody was changing it.
 
   std::uint64_t last_layout_ = 0;
   std::unordered_set<std::uint64_t> layouts_;

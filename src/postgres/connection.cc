@@ -62,46 +62,6 @@ ServerError server_error_of(const pg_result* result) {
   return error;
 }
 
-// As SELECT, not SET: one statement is all that a walsender before 15 takes, and a setting that
-// this version does not have drops out of the join instead of failing.
-std::string pin_settings_sql(const ConnectionOptions& options) {
-  std::vector<std::pair<const char*, std::string>> settings = {
-      {"datestyle", "ISO, MDY"},
-      {"intervalstyle", "postgres"},
-      {"timezone", "UTC"},
-      {"extra_float_digits", "3"},  // Shortest exact since 12; before that enough to round-trip.
-      {"bytea_output", "hex"},
-      {"lc_monetary", "C"},
-      {"quote_all_identifiers", "off"},  // Changes how regclass and its kin are printed.
-      {"search_path", "pg_catalog"},     // So does this.
-      {"standard_conforming_strings", "on"},
-      {"client_min_messages", "warning"},
-      {"statement_timeout", "0"},
-      {"transaction_timeout", "0"},
-      {"idle_in_transaction_session_timeout", "0"},
-      {"idle_session_timeout", "0"},
-      {"lock_timeout", std::to_string(options.lock_timeout.count())},
-      // A backend that waits for a lock notices that its client is gone, so that a slot half made
-      // by a killed relay does not come to life later.
-      {"client_connection_check_interval", "1000"},
-  };
-  if (options.replication && options.wal_sender_timeout.count() > 0) {
-    settings.emplace_back("wal_sender_timeout", std::to_string(options.wal_sender_timeout.count()));
-  }
-  if (options.durable_writes) {
-    settings.emplace_back("synchronous_commit", "on");
-  }
-  std::string sql = "SELECT pg_catalog.set_config(s.name, v.value, false) FROM (VALUES ";
-  for (const auto& [name, value] : settings) {
-    sql += (name == settings.front().first ? "('" : ", ('") + std::string(name) + "', '" + value +
-           "')";
-  }
-  sql +=
-      ") AS v(name, value) JOIN pg_catalog.pg_settings s "
-      "ON pg_catalog.lower(s.name) = v.name WHERE s.context = 'user'";
-  return sql;
-}
-
 Connection::Connection(EventLoop& loop, ConnectionOptions options)
     : loop_(loop), options_(std::move(options)) {}
 
@@ -246,6 +206,11 @@ Result<> Connection::on_connected(Now now) {
   if (PQsetnonblocking(conn_, 1) != 0) {
     return fail(lost("cannot connect to PostgreSQL"));
   }
+  if (!options_.pin_settings) {
+    state_ = State::idle;
+    deadline_.reset();
+    return {};
+  }
   pinning_ = true;
   return begin_statement(pin_settings_sql(options_), now, options_.connect_timeout);
 }
@@ -313,6 +278,15 @@ Result<> Connection::send_single(const std::string& sql, Now now,
   const int sent =
       PQsendQueryParams(conn_, sql.c_str(), 0, nullptr, nullptr, nullptr, nullptr, kText);
   return after_send(sent != 0, now, timeout);
+}
+
+bool Connection::take_notifications() {
+  bool any = false;
+  while (PGnotify* notification = conn_ == nullptr ? nullptr : PQnotifies(conn_)) {
+    PQfreemem(notification);
+    any = true;
+  }
+  return any;
 }
 
 std::optional<Answer> Connection::take_answer() { return std::exchange(answer_, std::nullopt); }

@@ -39,9 +39,16 @@ struct ConnectionOptions {
   std::chrono::milliseconds dead_after{30'000};  ///< For TCP keepalives and unsent bytes.
   std::chrono::milliseconds lock_timeout{10'000};
   std::chrono::milliseconds wal_sender_timeout{0};  ///< Replication only; zero: the server's.
+  /// False for a session that a pooler may share with others: nothing may be set for longer than a
+  /// transaction, so each begins with local_settings_sql().
+  bool pin_settings = true;
   bool durable_writes = false;  ///< synchronous_commit=on, and of several hosts one that writes.
   std::string dsn_name = "source.dsn";  ///< The option that holds the dsn, for messages.
 };
+
+/// For a session that may lead through a transaction pooler.
+ConnectionOptions pooled_connection(const SourceConfig& source, const DsnProvider& dsn,
+                                    std::string application_name);
 
 /// One parameter in binary form; the bytes must live until send() returns.
 struct SqlParameter {
@@ -83,6 +90,9 @@ class Connection {
 
   /// The answer to the last statement, once.
   std::optional<Answer> take_answer();
+
+  /// A NOTIFY came since the last call, of whatever the session listens to.
+  bool take_notifications();
 
   void close();
 
@@ -151,5 +161,10 @@ ServerError server_error_of(const pg_result* result);
 /// The statement that pins whatever changes the text of values, plus timeouts; settings that a
 /// server does not know are passed over.
 std::string pin_settings_sql(const ConnectionOptions& options);
+
+/// The same for one transaction, as its first statement; `idle_timeout`: after which the server
+/// ends a transaction that nobody goes on with.
+std::string local_settings_sql(const ConnectionOptions& options, int server_version,
+                               std::chrono::milliseconds idle_timeout);
 
 }  // namespace outrider

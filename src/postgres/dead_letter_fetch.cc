@@ -45,6 +45,16 @@ std::string conditions(Statement& statement, const DeadLetterFilter& filter) {
   if (!filter.event_ids.empty()) {
     sql += " AND d.event_id = ANY (" + bytea_list(statement, filter.event_ids) + ")";
   }
+  if (filter.rows_from) {
+    const auto lsn = [&](Lsn position) {
+      return statement.own(kPgLsnOid, binary_int8(static_cast<std::int64_t>(position.to_wire())));
+    };
+    sql +=
+        " AND (d.commit_lsn, d.index_in_transaction) >= (" + lsn(filter.rows_from->commit_lsn) +
+        ", " +
+        statement.own(kInt8Oid, binary_int8(static_cast<std::int64_t>(filter.rows_from->index))) +
+        ") AND d.commit_lsn < " + lsn(filter.rows_before);
+  }
   if (filter.older_than) {
     sql += " AND d.last_failure <= statement_timestamp() - " +
            statement.own(kTextOid, std::to_string(filter.older_than->count()) + " seconds") +
@@ -131,15 +141,19 @@ Statement fetch_statement(const SlotIdentity& identity, const LetterFetch& fetch
         " GROUP BY d.parked_key) AS waiting ON waiting.parked_key = d.parked_key";
     where += " AND " + due + " AND coalesce(d.number < waiting.number, true)";
   }
+  const std::string order =
+      fetch.filter.rows_from ? "d.commit_lsn, d.index_in_transaction, d.number" : "d.number";
   // Sizes are added up before any payload is read.
   statement.sql =
       std::string("SELECT ") + kFetchedColumns +
-      " FROM (SELECT number, sum(bytes) OVER (ORDER BY number) AS total, "
-      "row_number() OVER (ORDER BY number) AS place FROM (SELECT d.number, d.bytes FROM " +
-      from + " WHERE " + where + " ORDER BY d.number LIMIT " + std::to_string(fetch.count) +
+      " FROM (SELECT number, sum(bytes) OVER (ORDER BY place) AS total, place FROM (SELECT "
+      "d.number, d.bytes, row_number() OVER (ORDER BY " +
+      order + ") AS place FROM " + from + " WHERE " + where + " ORDER BY " + order + " LIMIT " +
+      std::to_string(fetch.count) +
       ") AS fitting) AS chosen JOIN outrider.dead_letters d ON d.number = chosen.number "
       "WHERE chosen.total <= " +
-      std::to_string(DeadLetterPlace::kFetchBytesMax) + " OR chosen.place = 1 ORDER BY d.number";
+      std::to_string(DeadLetterPlace::kFetchBytesMax) + " OR chosen.place = 1 ORDER BY " +
+      "chosen.place";
   return statement;
 }
 

@@ -206,11 +206,18 @@ std::optional<std::uint64_t> read_letters_count(const QueryResult& rows) {
   return number < 0 ? std::nullopt : std::optional(static_cast<std::uint64_t>(number));
 }
 
-Statement delete_statement(const SlotIdentity& identity, const std::vector<std::int64_t>& numbers) {
+Statement delete_statement(const SlotIdentity& identity, const std::vector<std::int64_t>& numbers,
+                           const RowPlace& row) {
   Statement statement;
   const std::string own = own_letters(statement, identity);
   statement.sql = "DELETE FROM outrider.dead_letters WHERE " + own + " AND number = ANY (" +
                   statement.own(kInt8ArrayOid, binary_int8_array(numbers)) + ")";
+  if (row.commit_lsn.is_valid()) {
+    const auto lsn = static_cast<std::int64_t>(row.commit_lsn.to_wire());
+    const auto index = static_cast<std::int64_t>(row.index);
+    statement.sql += " AND commit_lsn = " + statement.own(kPgLsnOid, binary_int8(lsn)) +
+                     " AND index_in_transaction = " + statement.own(kInt8Oid, binary_int8(index));
+  }
   return statement;
 }
 

@@ -89,7 +89,9 @@ Statement fetch_statement(const SlotIdentity& identity, const LetterFetch& fetch
 
 Result<std::vector<StoredLetter>> read_letters(const QueryResult& rows);
 
-Statement delete_statement(const SlotIdentity& identity, const std::vector<std::int64_t>& numbers);
+/// `row`: only the letter of this one, unless it is empty.
+Statement delete_statement(const SlotIdentity& identity, const std::vector<std::int64_t>& numbers,
+                           const RowPlace& row = {});
 
 /// `token` is kept with the letter: the same outcome sent twice counts as one attempt.
 Statement refusal_statement(const SlotIdentity& identity, const RetryOutcome& outcome,

@@ -22,6 +22,8 @@ constexpr std::chrono::seconds kStatementTimeout{60};
 constexpr std::uint64_t kSlowestBytesPerSecond = 256 * 1024;
 /// Counting the letters may take one part of so many of the session's time.
 constexpr int kSummaryCost = 50;
+/// Later than this it goes before the work.
+constexpr std::chrono::seconds kSummaryOverdue{30};
 
 ConnectionOptions connection_options(const DeadLetterTableOptions& options) {
   ConnectionOptions out;
@@ -99,6 +101,14 @@ void DeadLetterTable::open(const SlotIdentity& identity, Now now) {
   }
 }
 
+// What was under way is done once more, behind the reading.
+void DeadLetterTable::read_again(Now now) {
+  if (ready_) {
+    ready_ = false;
+    drop_connection(now);
+  }
+}
+
 Result<> DeadLetterTable::drive(Now now) {
   if (!identity_) {
     return {};
@@ -154,7 +164,8 @@ Result<> DeadLetterTable::ask(Now now) {
       statement = parked_keys_statement(*identity_, options_.parked_keys_max + 1);
       break;
     case Step::work:
-      return work_.empty() ? ask_summary(now) : send_work(now);
+      return !has_work() || now.mono >= next_summary_ + kSummaryOverdue ? ask_summary(now)
+                                                                        : send_work(now);
   }
   return send(statement, now);
 }
@@ -243,15 +254,22 @@ Result<bool> DeadLetterTable::judge_stored(const QueryResult& rows) {
 
 Statement DeadLetterTable::removals() {
   std::vector<std::int64_t> numbers;
+  RowPlace row;
   for (const Work& each : work_) {
     const auto* remove = std::get_if<Remove>(&each);
-    if (remove == nullptr || numbers.size() == kStatementRemovalsMax) {
+    const bool alone = remove != nullptr && remove->row.commit_lsn.is_valid();
+    if (remove == nullptr || numbers.size() == kStatementRemovalsMax ||
+        (alone && !numbers.empty())) {
       break;
     }
     numbers.push_back(remove->number);
+    row = remove->row;
+    if (alone) {
+      break;
+    }
   }
   under_way_ = numbers.size();
-  return delete_statement(*identity_, numbers);
+  return delete_statement(*identity_, numbers, row);
 }
 
 Result<> DeadLetterTable::on_answer(Answer answer, Now now) {
@@ -410,59 +428,6 @@ void DeadLetterTable::recovered() {
   }
 }
 
-Result<ProduceStatus> DeadLetterTable::store(const DeadLetter& letter, std::uint64_t sequence,
-                                             Now now) {
-  const std::uint64_t bytes = letter_bytes(letter);
-  if (bytes > kLetterBytesMax) {
-    return fail(
-        ErrorKind::fatal,
-        "a dead letter of " + std::to_string(bytes) + " bytes is larger than a row of PostgreSQL",
-        "set dead_letters.on_poison: stop and take the row out of the outbox");
-  }
-  const bool full = waiting_letters_ > 0 && (waiting_letters_ >= options_.waiting_letters_max ||
-                                             waiting_bytes_ + bytes > options_.waiting_bytes_max);
-  if (!ready_ || full) {
-    return ProduceStatus::busy;
-  }
-  work_.emplace_back(Store{encode_letter(letter), sequence, now.mono});
-  ++waiting_letters_;
-  waiting_bytes_ += bytes;
-  return ProduceStatus::accepted;
-}
-
-bool DeadLetterTable::next_stored(std::uint64_t& sequence) {
-  if (stored_.empty()) {
-    return false;
-  }
-  sequence = stored_.front();
-  stored_.pop_front();
-  return true;
-}
-
-void DeadLetterTable::fetch(const DeadLetterFilter& filter, std::int64_t after, std::uint32_t count,
-                            Now /*now*/) {
-  fetched_.reset();
-  work_.emplace_back(LetterFetch{filter, after, count, options_.attempts_max});
-}
-
-std::optional<std::vector<StoredLetter>> DeadLetterTable::take_fetched() {
-  return std::exchange(fetched_, std::nullopt);
-}
-
-void DeadLetterTable::resolve(const RetryOutcome& outcome, Now now) {
-  if (outcome.delivered) {
-    discard(outcome.number, now);
-    return;
-  }
-  ++unresolved_;
-  work_.emplace_back(Refuse{outcome, static_cast<std::int64_t>(tokens_())});
-}
-
-void DeadLetterTable::discard(std::int64_t number, Now /*now*/) {
-  ++unresolved_;
-  work_.emplace_back(Remove{number});
-}
-
 std::string DeadLetterTable::trouble() const {
   if (!trouble_.empty() || ready_) {
     return trouble_;
@@ -478,7 +443,7 @@ std::optional<MonoTime> DeadLetterTable::deadline() const {
     case Connection::State::closed:
       return next_try_;
     case Connection::State::idle:
-      return step_ == Step::work && work_.empty() ? std::max(next_try_, next_summary_) : next_try_;
+      return step_ == Step::work && !has_work() ? std::max(next_try_, next_summary_) : next_try_;
     default:
       break;
   }

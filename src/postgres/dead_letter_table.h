@@ -54,6 +54,10 @@ class DeadLetterTable final : public DeadLetterPlace {
   void open(const SlotIdentity& identity, Now now) override;
   bool ready() const override { return ready_; }
   const std::vector<ParkedKey>& parked_keys() const override { return parked_keys_; }
+  void read_again(Now now) override;
+  void set_storing(bool on) override { storing_ = on; }
+  void forget_stores() override;
+  bool names_rows() const override { return true; }
 
   Result<> drive(Now now) override;
 
@@ -90,6 +94,7 @@ class DeadLetterTable final : public DeadLetterPlace {
   };
   struct Remove {
     std::int64_t number = 0;
+    RowPlace row = {};  ///< Only if it is this row's; any, if that is empty.
   };
   struct Refuse {
     RetryOutcome outcome;
@@ -116,6 +121,7 @@ class DeadLetterTable final : public DeadLetterPlace {
   Result<> on_lost(Error error, Now now);
   Result<> back_off(const Error& error, Now now);
   Error named(Error error) const;
+  bool has_work() const;
   void finish(Work& work);
   void drop_connection(Now now);
   void recovered();
@@ -133,6 +139,7 @@ class DeadLetterTable final : public DeadLetterPlace {
   bool asking_ = false;
   bool summing_ = false;  ///< What was asked is the summary.
   bool ready_ = false;
+  bool storing_ = true;
   bool heavy_ = false;  ///< libpq keeps its largest buffer until the connection is closed.
   std::vector<ParkedKey> parked_keys_;
   std::deque<Work> work_;

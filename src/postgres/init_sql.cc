@@ -1,7 +1,9 @@
 #include "postgres/init_sql.h"
 
 #include <algorithm>
+#include <iterator>
 #include <set>
+#include <string_view>
 
 #include "outrider/route/outbox_layout.h"
 #include "postgres/dead_letter_schema.h"
@@ -26,15 +28,17 @@ std::string if_missing(const std::string& query, const std::string& statement) {
   return "  IF NOT EXISTS (" + query + ") THEN\n    " + statement + ";\n  END IF;\n";
 }
 
-std::string column_or(const std::string& mapped, const std::string& otherwise) {
-  return quote_identifier(mapped.empty() ? otherwise : mapped);
-}
-
-InitStatement create_role(const std::string& role) {
+InitStatement create_role(const std::string& role, bool replicates) {
   const std::string name = quote_identifier(role);
   std::string body =
       if_missing("SELECT FROM pg_catalog.pg_roles WHERE rolname = " + quote_literal(role),
                  "CREATE ROLE " + name + " LOGIN");
+  if (!replicates) {
+    return {InitPart::role, "role of the relay: may log in, nothing else (no password is set here)",
+            do_block(body),
+            "SELECT 1 FROM pg_catalog.pg_roles r WHERE r.rolname = " + quote_literal(role) +
+                " AND r.rolcanlogin"};
+  }
   // A hosted service may not give REPLICATION away, but a role that lends it.
   body +=
       "  IF EXISTS (SELECT FROM pg_catalog.pg_roles WHERE rolname = 'rds_replication') THEN\n"
@@ -66,26 +70,41 @@ InitStatement grant_connect(const InitOptions& options) {
   };
 }
 
-std::string create_table_sql(const QualifiedName& table, const PipelineConfig& pipeline) {
-  const OutboxConfig& outbox = pipeline.outbox;
+/// The columns of a new table, each once.
+class ColumnList {
+ public:
+  void add(const std::string& name, const std::string& definition) {
+    if (!name.empty() && names_.insert(name).second) {
+      sql_ += (sql_.empty() ? "  " : ",\n  ") + quote_identifier(name) + " " + definition;
+    }
+  }
+  const std::string& sql() const { return sql_; }
+
+ private:
+  std::set<std::string> names_;
+  std::string sql_;
+};
+
+constexpr char kId[] = "uuid PRIMARY KEY DEFAULT gen_random_uuid()";
+constexpr char kTextThere[] = "text NOT NULL";
+
+bool is_our_own(const std::string& column) {
+  return column == "created_at" || column == "attempts" || column == "processed_at";
+}
+
+void add_native_columns(const OutboxConfig& outbox, ColumnList& list) {
   const ColumnMapping& columns = outbox.columns;
-  // Applications that were written for Debezium fill the column by this name.
-  const char* event_type = pipeline.route.router == RouterKind::debezium ? "type" : "event_type";
-  std::string sql = "CREATE TABLE IF NOT EXISTS " + quote_table_name(table) + " (\n  " +
-                    column_or(columns.id, "id") +
-                    " uuid PRIMARY KEY DEFAULT gen_random_uuid(),\n  " +
-                    column_or(columns.aggregate_type, "aggregate_type") + " text NOT NULL,\n  " +
-                    column_or(columns.aggregate_id, "aggregate_id") + " text NOT NULL,\n  " +
-                    column_or(columns.event_type, event_type) + " text NOT NULL,\n  " +
-                    column_or(columns.payload, "payload") + " jsonb,\n";
-  std::set<std::string> taken = {columns.id,         columns.aggregate_type, columns.aggregate_id,
-                                 columns.event_type, columns.payload,        "id",
-                                 "aggregate_type",   "aggregate_id",         event_type,
-                                 "payload",          "created_at",           "attempts",
-                                 "processed_at"};
-  const auto add = [&](const std::string& column, const char* type) {
-    if (!column.empty() && taken.insert(column).second) {
-      sql += "  " + quote_identifier(column) + " " + type + ",\n";
+  const auto name_or = [](const std::string& mapped, const char* otherwise) {
+    return mapped.empty() ? std::string(otherwise) : mapped;
+  };
+  list.add(name_or(columns.id, "id"), kId);
+  list.add(name_or(columns.aggregate_type, "aggregate_type"), kTextThere);
+  list.add(name_or(columns.aggregate_id, "aggregate_id"), kTextThere);
+  list.add(name_or(columns.event_type, "event_type"), kTextThere);
+  list.add(name_or(columns.payload, "payload"), "jsonb");
+  const auto add = [&list](const std::string& column, const char* type) {
+    if (!is_our_own(column)) {
+      list.add(column, type);
     }
   };
   add(columns.timestamp, "timestamptz");
@@ -96,10 +115,55 @@ std::string create_table_sql(const QualifiedName& table, const PipelineConfig& p
       add(each.column, "text");
     }
   }
-  return sql +
-         "  created_at timestamptz NOT NULL DEFAULT now(),\n"
-         "  attempts integer NOT NULL DEFAULT 0,\n"
-         "  processed_at timestamptz\n)";
+}
+
+/// By the strictest of its uses.
+std::string router_column_type(const RouterColumn& column, const OutboxConfig& outbox) {
+  using Kind = RouterColumn::Kind;
+  Kind kind = column.kind;
+  for (const RouterColumn& other : outbox.router_columns) {
+    kind = other.column == column.column ? std::max(kind, other.kind) : kind;
+  }
+  if (kind == Kind::timestamp) {
+    return "timestamp DEFAULT (now() AT TIME ZONE 'UTC')";
+  }
+  if (kind == Kind::integer) {
+    return "integer";
+  }
+  return column.column == outbox.columns.payload ? "jsonb" : "text";
+}
+
+// With the types that Debezium's router asks for. Its applications fill the columns by their names.
+void add_router_columns(const OutboxConfig& outbox, ColumnList& list) {
+  constexpr std::string_view kAlwaysThere[] = {"route.by.field", "table.field.event.key",
+                                               "table.field.event.type"};
+  list.add(outbox.columns.id, kId);
+  for (const RouterColumn& each : outbox.router_columns) {
+    const std::string type = router_column_type(each, outbox);
+    const bool is_there = std::find(std::begin(kAlwaysThere), std::end(kAlwaysThere),
+                                    each.property) != std::end(kAlwaysThere);
+    if (type != "text" || !is_our_own(each.column)) {
+      list.add(each.column, type + (is_there ? " NOT NULL" : ""));
+    }
+  }
+}
+
+std::string create_table_sql(const QualifiedName& table, const PipelineConfig& pipeline) {
+  ColumnList list;
+  if (pipeline.route.router == RouterKind::debezium) {
+    add_router_columns(pipeline.outbox, list);
+  } else {
+    add_native_columns(pipeline.outbox, list);
+  }
+  list.add("created_at", "timestamptz NOT NULL DEFAULT now()");
+  list.add("attempts", "integer NOT NULL DEFAULT 0");
+  list.add("processed_at", "timestamptz");
+  if (pipeline.source.mode == SourceMode::polling) {
+    list.add(pipeline.source.polling.order_by, "bigint GENERATED ALWAYS AS IDENTITY (CACHE 1)");
+    list.add("retry_after", "timestamptz");
+    list.add("last_error", "text");
+  }
+  return "CREATE TABLE IF NOT EXISTS " + quote_table_name(table) + " (\n" + list.sql() + "\n)";
 }
 
 void add_tables(const PipelineConfig& pipeline, const std::vector<QualifiedName>& tables,
@@ -198,14 +262,20 @@ InitStatement create_slot(const SourceConfig& source, const InitOptions& options
           "SELECT 1 " + there, true};
 }
 
-InitStatement grant_select(const QualifiedName& table, const std::string& role) {
+/// `right`: SELECT, or DELETE, which is of no use without it.
+InitStatement grant_on(const QualifiedName& table, const std::string& role,
+                       const std::string& right) {
   const std::string name = quote_table_name(table);
-  return {InitPart::grant, "the role reads rows that are older than its slot from " + name,
-          "GRANT SELECT ON " + name + " TO " + quote_identifier(role),
+  const bool deletes = right == "DELETE";
+  return {InitPart::grant,
+          deletes ? "the role removes published rows from " + name
+                  : "the role reads rows that are older than its slot from " + name,
+          "GRANT " + (deletes ? "SELECT, " + right : right) + " ON " + name + " TO " +
+              quote_identifier(role),
           "SELECT 1 FROM pg_catalog.pg_roles r WHERE r.rolname = " + quote_literal(role) +
               " AND pg_catalog.to_regclass(" + quote_literal(name) +
               ") IS NOT NULL AND pg_catalog.has_table_privilege(r.oid, pg_catalog.to_regclass(" +
-              quote_literal(name) + "), 'SELECT')"};
+              quote_literal(name) + "), " + quote_literal(right) + ")"};
 }
 
 constexpr int kReplicationCanBeGiven = 160000;  ///< By others than superusers.
@@ -238,15 +308,32 @@ Result<std::vector<InitStatement>> init_statements(const PipelineConfig& pipelin
     return fail(ErrorKind::configuration, "no outbox table is configured",
                 "set outbox.tables to at least one table, or outbox.messages.prefixes");
   }
+  const bool polling = pipeline.source.mode == SourceMode::polling;
   std::vector<InitStatement> statements;
   if (!options.role.empty()) {
-    statements.push_back(create_role(options.role));
+    statements.push_back(create_role(options.role, !polling));
     if (!options.database.empty()) {
       statements.push_back(grant_connect(options));
     }
   }
   if (options.create_tables) {
     add_tables(pipeline, tables, statements);
+  }
+  if (polling) {
+    for (const QualifiedName& table : tables) {
+      add_polling_statements(table, pipeline, options.role, statements);
+    }
+    return statements;
+  }
+  const auto grant_on_tables = [&](const char* right) {
+    for (const QualifiedName& table : tables) {
+      if (!options.role.empty()) {
+        statements.push_back(grant_on(table, options.role, right));
+      }
+    }
+  };
+  if (pipeline.cleanup.retention_ms > 0) {
+    grant_on_tables("DELETE");
   }
   const bool functions = needs_message_functions(pipeline);
   if (functions || keeps_dead_letters_here(pipeline)) {
@@ -261,11 +348,7 @@ Result<std::vector<InitStatement>> init_statements(const PipelineConfig& pipelin
   statements.push_back(create_publication(pipeline.source, tables));
   if (pipeline.source.snapshot != SnapshotMode::never) {
     // The relay makes the slot itself, with the snapshot that belongs to it.
-    for (const QualifiedName& table : tables) {
-      if (!options.role.empty()) {
-        statements.push_back(grant_select(table, options.role));
-      }
-    }
+    grant_on_tables("SELECT");
   } else if (options.create_slot) {
     statements.push_back(create_slot(pipeline.source, options));
   }
@@ -276,7 +359,9 @@ Result<> check_init(const ServerFacts& facts, const std::vector<InitStatement>& 
   if (missing.empty()) {
     return {};
   }
-  OUTRIDER_TRY(check_wal_level(facts));
+  if (needs(missing, InitPart::publication) || needs(missing, InitPart::slot)) {
+    OUTRIDER_TRY(check_wal_level(facts));
+  }
   if (facts.is_superuser) {
     return {};
   }
@@ -311,7 +396,9 @@ Result<std::string> init_sql(const PipelineConfig& pipeline, const InitOptions& 
       "-- later) as the owner of the database with CREATEROLE and REPLICATION. Every statement "
       "can\n"
       "-- be run again.\n";
-  if (options.wal_level.empty() || options.wal_level == "logical") {
+  if (pipeline.source.mode == SourceMode::polling) {
+    script += "-- The table is polled: no slot is made, and wal_level does not matter.\n";
+  } else if (options.wal_level.empty() || options.wal_level == "logical") {
     script += "-- wal_level must be 'logical'.\n";
   } else {
     script += "-- wal_level is '" + options.wal_level +

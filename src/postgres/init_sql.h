@@ -56,6 +56,14 @@ struct InitStatement {
 Result<std::vector<InitStatement>> init_statements(const PipelineConfig& pipeline,
                                                    const InitOptions& options);
 
+/// The view of a polled table's dead rows.
+QualifiedName refused_view(const QualifiedName& table);
+
+/// What a table that is polled needs beside its columns: indexes, the view of dead rows, the role's
+/// rights (init_polling.cc).
+void add_polling_statements(const QualifiedName& table, const PipelineConfig& pipeline,
+                            const std::string& role, std::vector<InitStatement>& statements);
+
 /// Whether the server and the connected role can run `missing`, the statements that are needed,
 /// to the end. Asked before the first, so that nothing is half done.
 Result<> check_init(const ServerFacts& facts, const std::vector<InitStatement>& missing);

@@ -109,22 +109,33 @@ std::vector<std::string> event_columns(const OutboxFacts& table, const OutboxLay
   return names;
 }
 
+Error with_table(Error error, const QualifiedName& name) {
+  error.message = "outbox table " + quote_table_name(name) + ": " + error.message;
+  return error;
+}
+
 Result<OutboxTable> check_table(const Case& known, const QualifiedName& name) {
   const OutboxFacts* table = find_table(known.facts, name);
   if (table == nullptr) {
     return fail(missing_table(known, name));
   }
   OUTRIDER_TRY(check_storage(*table));
+  OutboxTable outbox{table, {}, {}};
   if (known.route.router == RouterKind::debezium) {
-    return OutboxTable{table, {}, {}};  // That router judges each row by its own settings.
+    auto columns = find_router_columns(table->columns, known.outbox);
+    if (!columns) {
+      return fail(with_table(std::move(columns).error(), name));
+    }
+    outbox.used_columns = std::move(*columns);
+  } else {
+    const Result<OutboxLayout> layout =
+        find_outbox_layout(table->columns, known.outbox, known.route);
+    if (!layout) {
+      return fail(with_table(layout.error(), name));
+    }
+    outbox.used_columns = used_columns(*table, *layout);
+    outbox.event_columns = event_columns(*table, *layout);
   }
-  Result<OutboxLayout> layout = find_outbox_layout(table->columns, known.outbox, known.route);
-  if (!layout) {
-    Error error = layout.error();
-    error.message = "outbox table " + quote_table_name(name) + ": " + error.message;
-    return fail(std::move(error));
-  }
-  OutboxTable outbox{table, used_columns(*table, *layout), event_columns(*table, *layout)};
   for (const Column& column : outbox.used_columns) {
     const auto generated = table->generated.find(column.name);
     if (generated != table->generated.end() && generated->second == 'v') {
@@ -194,8 +205,10 @@ std::optional<Error> pgoutput_obstacle(const Case& known, const std::vector<Outb
                      "column \"" + column.name + "\" of outbox table " +
                          quote_table_name(table.facts->name) +
                          " is a generated column, which pgoutput leaves out before PostgreSQL 18",
-                     change_plugin(known, "wal2json") +
-                         ", or make it an ordinary column that the application or a trigger fills",
+                     (known.route.router == RouterKind::debezium
+                          ? std::string()
+                          : change_plugin(known, "wal2json") + ", or ") +
+                         "make it an ordinary column that the application or a trigger fills",
                      {}};
       }
     }

@@ -131,6 +131,8 @@ Error explain_replication_error(const std::string& sqlstate, const std::string& 
                                 const std::string& server_hint, const SourceConfig& source,
                                 const StartPlan& plan);
 
+/// What source.snapshot: never finds stored.
+Error unfinished_snapshot();
 /// An error that ended a running stream, with what only the start's plan can add to it.
 Error explain_stream_error(Error error, const SourceConfig& source, const StartPlan& plan);
 

@@ -23,7 +23,7 @@ class ReadPacer {
   static constexpr std::chrono::microseconds kWindow{1'000};
   /// Less than this after a pause: the backlog is over.
   static constexpr std::size_t kTrickleBytes = 2 * 1024;
-  static constexpr std::chrono::microseconds kPauseMax{1'000};
+  static constexpr std::chrono::microseconds kPauseMax{100'000};
 
   explicit ReadPacer(std::chrono::microseconds pause)
       : pause_(std::clamp(pause, std::chrono::microseconds(0), kPauseMax)) {}

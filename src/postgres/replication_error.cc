@@ -172,6 +172,16 @@ Error explain_replication_error(const std::string& sqlstate, const std::string& 
   return explain_other(refusal);
 }
 
+Error unfinished_snapshot() {
+  return {
+      ErrorKind::configuration,
+      "a snapshot of the outbox tables is not finished, and source.snapshot is never: older rows "
+      "that it has not reached would not be published",
+      "run an interrupted \"outrider change-over --to wal\" again; or set source.snapshot: "
+      "initial, which goes on with it; or give those rows up with \"outrider forget-position\"",
+      "SNAPSHOT_UNFINISHED"};
+}
+
 Error explain_stream_error(Error error, const SourceConfig& source, const StartPlan& plan) {
   const std::string server_hint;
   const Refusal refusal{error.code, error.message, server_hint, source, plan};

@@ -50,6 +50,20 @@ bool read_tables(JsonReader& reader, std::vector<SnapshotTable>& tables) {
   return reader.ok();
 }
 
+/// One for each table, as they stand in `tables`.
+bool read_marks(JsonReader& reader, std::vector<SnapshotTable>& tables) {
+  bool first = true;
+  if (!reader.open('[')) return false;
+  for (std::size_t i = 0; reader.next_element(first); ++i) {
+    SnapshotKey texts;
+    bool inner = true;
+    if (i >= tables.size() || !reader.open('[') || !read_values(reader, inner, texts)) return false;
+    if (texts.size() != 3) return false;
+    tables[i].mark = {std::move(texts[0]), std::move(texts[1]), std::move(texts[2])};
+  }
+  return reader.ok();
+}
+
 bool read_number(const JsonValue& value, std::uint64_t& number) {
   const char* end = value.text.data() + value.text.size();
   const auto [parsed, failed] = std::from_chars(value.text.data(), end, number);
@@ -58,6 +72,7 @@ bool read_number(const JsonValue& value, std::uint64_t& number) {
 
 bool read_member(std::string_view name, JsonReader& reader, SnapshotProgress& progress) {
   if (name == "tables") return read_tables(reader, progress.tables);
+  if (name == "marks") return read_marks(reader, progress.tables);
   if (name == "after") {
     bool first = true;
     return reader.open('[') && read_values(reader, first, progress.after);
@@ -100,6 +115,12 @@ std::string encode_snapshot(const SnapshotProgress& progress) {
   for (const SnapshotTable& table : progress.tables) {
     json.open_array().text(table.name);
     write_values(json, table.until);
+    json.close_array();
+  }
+  json.close_array().name("marks").open_array();
+  for (const SnapshotTable& table : progress.tables) {
+    json.open_array();
+    write_values(json, {table.mark.newest, table.mark.files, table.mark.key});
     json.close_array();
   }
   json.close_array().close_object();

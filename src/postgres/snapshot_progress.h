@@ -15,6 +15,7 @@
 
 #include "outrider/base/lsn.h"
 #include "outrider/base/result.h"
+#include "postgres/table_marks.h"
 
 namespace outrider {
 
@@ -23,6 +24,7 @@ using SnapshotKey = std::vector<std::string>;
 struct SnapshotTable {
   std::string name;   ///< "schema.table" in SQL syntax.
   SnapshotKey until;  ///< The highest key when the slot was made; empty: the table held no row.
+  TableMark mark = {};
 
   bool operator==(const SnapshotTable&) const = default;
 };

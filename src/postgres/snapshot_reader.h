@@ -1,82 +1,69 @@
 // SnapshotReader: one database session that holds a snapshot and reads the outbox tables from it.
 //
-// Connects, looks whether the tables can be read, takes over an exported snapshot (or a new one),
-// notes the last key and the number of rows of each table, then gives pages as they are asked for.
-// Owns its connection. Outlived by the loop. Thread: loop; nothing blocks. Errors close it, and the
-// snapshot is gone with the connection. Limits: one page at a time; counting gives up after
-// kCountPatience. While it holds a snapshot the server cannot remove rows that died since (xmin).
+// Connects, looks whether the tables can be read and the conditions are any, takes over an exported
+// snapshot (or a new one), notes the last key and the number of rows of each table, then gives
+// pages as they are asked for. Tables are locked for the time of a page and no longer: each is read
+// within a savepoint that is undone. What an old snapshot cannot see after a TRUNCATE or a
+// rewriting ALTER is noticed with each page, and ends the snapshot (`transient`). Owns its
+// connection. Outlived by the loop. Thread: loop; nothing blocks. Limits: one page at a time;
+// counting gives up after kCountPatience. While it holds a snapshot the server cannot remove rows
+// that died since (xmin).
 #pragma once
 
 #include <chrono>
-#include <cstdint>
 #include <functional>
-#include <memory>
-#include <optional>
-#include <string>
 #include <utility>
-#include <vector>
 
-#include "outrider/base/result.h"
+#include "outrider/config/config.h"
 #include "outrider/loop/event_loop.h"
 #include "postgres/connection.h"
-#include "postgres/snapshot_progress.h"
-#include "postgres/table_pages.h"
+#include "postgres/row_reader.h"
 
 namespace outrider {
 
-/// Which rows of a table are wanted, in SQL; empty: all.
-using ConditionOf = std::function<Result<std::string>(const PagedTable&)>;
+/// Which rows of a table are wanted, in SQL: those for which all of these hold.
+using ConditionsOf = std::function<Result<std::vector<std::string>>(const PagedTable&)>;
 
-class SnapshotReader {
+class SnapshotReader final : public RowReader {
  public:
   static constexpr std::chrono::seconds kCountPatience{10};
 
   SnapshotReader(EventLoop& loop, ConnectionOptions options, std::vector<QualifiedName> tables,
-                 ConditionOf condition, bool with_facts)
+                 ConditionsOf conditions, bool with_facts, std::string order_by = {})
       : connection_(loop, std::move(options)),
         names_(std::move(tables)),
-        condition_(std::move(condition)),
-        with_facts_(with_facts) {}
+        conditions_of_(std::move(conditions)),
+        with_facts_(with_facts),
+        order_by_(std::move(order_by)) {}
 
-  /// Connect and look at the tables. Only when closed.
-  void open();
-  /// Take a snapshot: the exported one of that name, or a new one if it is empty. `from`: go on
-  /// there; with no tables: from the first row on. Opens first if that was not done.
-  void take(std::string exported, SnapshotProgress from);
-  Result<> drive(Now now);
-  void close();
-  /// While nobody drives it a snapshot is kept, and nothing wakes the loop. wake() closes it if the
-  /// server is gone.
-  void rest();
-  void wake();
+  void open() override;
+  void take(std::string exported, SnapshotProgress from) override;
+  Result<> drive(Now now) override;
+  void close() override;
+  void rest() override;
+  void wake() override;
 
-  bool closed() const { return step_ == Step::closed; }
-  /// The tables can be read.
-  bool looked() const { return step_ >= Step::looked; }
-  /// A snapshot is held, also if nothing can be read from it yet.
-  bool holds() const { return step_ > Step::taking; }
-  /// Pages can be asked for, and progress() and taken_at() are known.
-  bool ready() const { return step_ == Step::ready; }
+  bool closed() const override { return step_ == Step::closed; }
+  bool looked() const override { return step_ >= Step::looked; }
+  bool holds() const override { return step_ > Step::taking; }
+  bool ready() const override { return step_ == Step::ready; }
 
-  const std::vector<PagedTable>& tables() const { return tables_; }
-  /// What the catalogue knows of each table; nothing unless asked for at the start.
-  std::shared_ptr<const TableFacts> facts(std::size_t table) const {
+  const std::vector<PagedTable>& tables() const override { return tables_; }
+  std::shared_ptr<const TableFacts> facts(std::size_t table) const override {
     return table < facts_.size() ? facts_[table] : nullptr;
   }
-  const SnapshotProgress& progress() const { return progress_; }
-  /// Rows that were still to come when the last snapshot ended, and are not there any more.
-  std::uint64_t missing() const { return missing_; }
-  WallTime taken_at() const { return taken_at_; }
+  const SnapshotProgress& progress() const override { return progress_; }
+  std::uint64_t missing() const override { return missing_; }
+  const std::vector<std::string>& replaced() const override { return replaced_; }
+  WallTime taken_at() const override { return taken_at_; }
 
-  /// Only when ready and nothing is under way.
-  Result<> ask(std::size_t table, const PageRange& range, Now now);
-  std::optional<QueryResult> take_page();
-  bool asking() const { return asking_; }
-  bool has_page() const { return page_.has_value(); }
-  /// Whatever was asked is not wanted any more.
-  void forget_page();
+  Result<> ask(std::size_t table, const PageRange& range, Now now) override;
+  std::optional<QueryResult> take_page() override;
+  bool asking() const override { return asking_; }
+  bool has_page() const override { return page_.has_value(); }
+  void forget_page() override;
 
-  std::optional<MonoTime> deadline() const;
+  std::optional<MonoTime> deadline() const override;
 
  private:
   enum class Step : std::uint8_t {
@@ -84,10 +71,12 @@ class SnapshotReader {
     connecting,
     looking,
     describing,
+    judging,
     looked,
     taking,
     naming,
     bounding,
+    marking,
     limiting,
     counting,
     unlimiting,
@@ -96,26 +85,33 @@ class SnapshotReader {
 
   Result<bool> advance(Now now);
   Result<bool> on_answer(Answer answer, Now now);
-  Result<bool> begin_taking(Now now);
-  Result<bool> on_taken(const QueryResult& rows, Now now);
-  Result<bool> next_question(Now now);
-  void on_last_key(const QueryResult& rows);
-  Result<bool> begin_counting(Now now);
-  Result<bool> on_counted(const Answer& answer, Now now);
-  Result<bool> end_counting(Now now);
-  Error judged(const ServerError& error) const;
-  Result<> send(const std::string& sql, Now now);
   Result<bool> on_looked(const QueryResult& rows, Now now);
   Result<bool> ask_for_facts(Now now);
-  PageRange wanted(std::size_t table, PageRange range) const;
+  Result<bool> next_check(Now now);
+  Result<bool> begin_taking(Now now);
+  Result<bool> on_taken(const QueryResult& rows, Now now);
+  void on_last_key(const QueryResult& rows);
+  Result<bool> next_bound(Now now);
+  Result<bool> ask_for_marks(Now now);
+  Result<bool> on_marks(const QueryResult& rows, Now now);
+  Result<> compare(std::size_t table, const SeenTable& seen);
+  Result<bool> next_count(Now now);
+  Result<bool> on_counted(const Answer& answer, Now now);
+  Result<bool> end_counting(Now now);
   void finish_counting();
+  Result<bool> on_page(QueryResult rows, Now now);
+  Error judged(const ServerError& error) const;
+  Result<> send(const std::string& sql, Now now);
+  PageRange wanted(std::size_t table, PageRange range) const;
 
   Connection connection_;
   const std::vector<QualifiedName> names_;
-  const ConditionOf condition_;
+  const ConditionsOf conditions_of_;
   const bool with_facts_;
+  const std::string order_by_;  ///< Column that goes before those of the key; empty: none.
   std::vector<PagedTable> tables_;
-  std::vector<std::string> conditions_;  ///< As many, or none.
+  std::vector<std::vector<std::string>> conditions_;  ///< Of each table.
+  std::vector<std::string> checks_;                   ///< Of the conditions.
   std::vector<std::shared_ptr<const TableFacts>> facts_;
   Step step_ = Step::closed;
 
@@ -123,14 +119,23 @@ class SnapshotReader {
   std::string exported_;
   SnapshotProgress progress_;
   bool resumed_ = false;
-  std::size_t question_ = 0;  ///< The table being asked about.
+  std::size_t question_ = 0;  ///< The table being asked about, or the check.
   std::optional<std::uint64_t> left_;
   std::uint64_t missing_ = 0;
+  std::vector<std::string> replaced_;
   WallTime taken_at_{};
 
   bool asking_ = false;
-  bool unwanted_ = false;  ///< The page under way.
+  bool unwanted_ = false;     ///< The page under way.
+  std::size_t asked_of_ = 0;  ///< Its table.
+  std::optional<QueryResult> unchecked_;
   std::optional<QueryResult> page_;
 };
+
+/// As the options of a source say.
+std::unique_ptr<RowReader> make_snapshot_reader(EventLoop& loop, const SourceConfig& source,
+                                                const RouteConfig& route, const DsnProvider& dsn,
+                                                std::vector<QualifiedName> tables,
+                                                ConditionsOf conditions = {});
 
 }  // namespace outrider

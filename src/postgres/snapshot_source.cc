@@ -4,33 +4,37 @@
 #include <chrono>
 
 #include "outrider/route/outbox_layout.h"
+#include "postgres/snapshot_reader.h"
 
 namespace outrider {
 namespace {
 
 constexpr std::chrono::seconds kProgressInterval{5};
 
+/// What polling has published it has marked.
+ConditionsOf wanted_rows(const SourceConfig& source) {
+  if (!source.snapshot_after_polling) {
+    return {};
+  }
+  return [](const PagedTable&) -> Result<std::vector<std::string>> {
+    return std::vector<std::string>{"processed_at IS NULL"};
+  };
+}
+
 }  // namespace
 
 Result<std::unique_ptr<SnapshotSource>> SnapshotSource::create(
     EventLoop& loop, const SourceConfig& source, const OutboxConfig& outbox,
-    const RouteConfig& route, const DsnProvider& dsn, NoteSink note, WalSource& inner) {
+    const RouteConfig& route, const DsnProvider& dsn, const NoteSink& note, SlotSource& inner) {
   std::vector<QualifiedName> tables;
   for (const std::string& text : outbox.tables) {
     OUTRIDER_TRY(tables.emplace_back(), parse_table_name(text));
   }
-  return std::unique_ptr<SnapshotSource>(
-      new SnapshotSource(loop, source, route, tables, dsn, std::move(note), inner));
+  return std::make_unique<SnapshotSource>(
+      source.snapshot, source.slot,
+      make_snapshot_reader(loop, source, route, dsn, std::move(tables), wanted_rows(source)), note,
+      inner);
 }
-
-SnapshotSource::SnapshotSource(EventLoop& loop, const SourceConfig& source,
-                               const RouteConfig& route, const std::vector<QualifiedName>& tables,
-                               const DsnProvider& dsn, NoteSink note, WalSource& inner)
-    : mode_(source.snapshot),
-      slot_(source.slot),
-      note_(note),
-      inner_(inner),
-      rows_(loop, source, route, dsn, tables, std::move(note)) {}
 
 void SnapshotSource::note(LogLevel level, std::string message,
                           std::vector<std::pair<std::string, std::string>> fields) const {
@@ -63,7 +67,7 @@ Result<> SnapshotSource::drive(Now now) {
 
 // The tables are looked at before there is a slot, so that one without a key leaves nothing behind.
 Result<> SnapshotSource::drive_reader(Now now) {
-  SnapshotReader& reader = rows_.reader();
+  RowReader& reader = rows_.reader();
   if (inner_.state() == SourceState::waiting) {
     reader.close();  // Another relay reads them, or has.
     return {};
@@ -91,7 +95,7 @@ Result<> SnapshotSource::drive_reader(Now now) {
 }
 
 void SnapshotSource::close() {
-  started_ = false;
+  started_ = creation_allowed_ = false;  // Else it would seem to be opening for ever.
   inner_.close();
   rows_.reader().rest();
 }
@@ -133,6 +137,7 @@ std::optional<MonoTime> SnapshotSource::deadline() const {
 
 Result<> SnapshotSource::join(std::optional<StoredPosition>& stored, StreamStart& start,
                               Lsn flushed) {
+  inner_.watch_catalog(stored);
   const std::string text = stored ? stored->point.snapshot : std::string();
   const bool news = text != joined_text_;
   joined_text_ = text;
@@ -162,16 +167,21 @@ Result<> SnapshotSource::join(std::optional<StoredPosition>& stored, StreamStart
 /// The link was lost on the way. `news`: something else is stored than at the last join.
 Result<> SnapshotSource::go_on(std::optional<StoredPosition>& stored, StreamStart& start,
                                bool news) {
-  if (start.slot_confirmed_lsn > joint_ && joined_text_.empty()) {
-    stage_ = Stage::over;  // Another relay has finished it and gone on.
+  // Finished all the same: by another relay that has gone on, or by a Kafka transaction of ours
+  // whose outcome was not known.
+  const bool committed = stored && stored->exactly_once && stored->point.lsn >= joint_;
+  if (joined_text_.empty() && (start.slot_confirmed_lsn > joint_ || committed)) {
+    stage_ = Stage::over;
+    anew_ = true;  // The core may still count rows of it.
     rows_.reader().close();
+    apply_reading();
     return {};
   }
   SnapshotProgress from = rows_.progress();
   bool ours = true;
-  if (news && !joined_text_.empty() && joined_text_ != kSnapshotPending) {
+  if (!joined_text_.empty() && joined_text_ != kSnapshotPending) {
     OUTRIDER_TRY(SnapshotProgress last, decode_snapshot(joined_text_));
-    ours = last.id == from.id;
+    ours = !news || last.id == from.id;
     if (last.rows > from.rows) {
       from = std::move(last);
     }
@@ -190,7 +200,8 @@ Result<> SnapshotSource::go_on(std::optional<StoredPosition>& stored, StreamStar
 
 /// From a snapshot that the reader holds already, or from a new one.
 void SnapshotSource::begin(SnapshotProgress from, const StreamStart& start) {
-  joint_ = start.slot_confirmed_lsn;
+  // A server that crashed may have forgotten how far the slot was.
+  joint_ = std::max(joint_, start.slot_confirmed_lsn);
   made_ = false;
   stage_ = Stage::rows;
   rows_.begin(std::move(from), joint_);
@@ -201,10 +212,12 @@ void SnapshotSource::give_from_here(std::optional<StoredPosition>& stored, Strea
   start.confirmed_flush_lsn = start.slot_confirmed_lsn = rows_.next_position();
   if (stored) {
     const std::int64_t letter = stored->point.retried_letter;
+    const RowPlace row = stored->point.retried_row;
     const Result<SnapshotProgress> last = decode_snapshot(joined_text_);
     const std::optional<ResumePoint> known = last ? rows_.point_of(*last) : std::nullopt;
     stored->point = known.value_or(ResumePoint{rows_.next_position(), Lsn{}, 0, 0});
     stored->point.retried_letter = letter;
+    stored->point.retried_row = row;
   }
   apply_reading();
 }
@@ -276,7 +289,8 @@ void SnapshotSource::look_at_end() {
     return;
   }
   rows_.flushed(flushed_);
-  if (stage_ == Stage::confirming && flushed_ >= joint_ && rows_.all_flushed()) {
+  // Also when the link was lost behind the last row, and they would be given once more.
+  if (flushed_ >= joint_ && rows_.all_flushed()) {
     stage_ = Stage::over;
     rows_.reader().close();
     apply_reading();
@@ -296,8 +310,13 @@ ResumePoint SnapshotSource::written(const ResumePoint& point) const {
   if (!underway() || point.lsn >= joint_) {
     return point;
   }
-  return ResumePoint{joint_, Lsn{}, 0, point.retried_letter,
-                     encode_snapshot(rows_.progress_at(point))};
+  const SnapshotProgress progress = rows_.progress_at(point);
+  return ResumePoint{joint_,
+                     Lsn{},
+                     0,
+                     point.retried_letter,
+                     progress.tables.empty() ? kSnapshotPending : encode_snapshot(progress),
+                     point.retried_row};
 }
 
 const char* to_string(SnapshotStatus::State state) {

@@ -1,11 +1,11 @@
 // SnapshotSource: a replication slot whose stream begins with the rows that were there before it.
 //
-// Stands between the core and a WalSource. When the slot is made, its exported snapshot is read in
+// Stands between the core and the stream. When the slot is made, its exported snapshot is read in
 // the order of the primary keys, a page at a time, and each page is given as a transaction whose
 // positions lie below the slot's own; then the stream follows. So the core tracks, limits and
 // acknowledges those rows like any others, and the slot stays where it is until all are in Kafka.
 // How far they are goes with the stored position (written()), and another process goes on there
-// with a new snapshot (join()). Owns the reader's session; the WalSource outlives it. Thread: loop.
+// with a new snapshot (join()). Owns the reader's session; the stream outlives it. Thread: loop.
 // Limits: those of TableRows. Rules and reasons: docs/adr/0022.
 #pragma once
 
@@ -20,8 +20,8 @@
 #include "outrider/loop/event_loop.h"
 #include "outrider/relay/ports.h"
 #include "postgres/notes.h"
+#include "postgres/slot_source.h"
 #include "postgres/table_rows.h"
-#include "postgres/wal_source.h"
 
 namespace outrider {
 
@@ -42,8 +42,15 @@ class SnapshotSource final : public ChangeSource {
   static Result<std::unique_ptr<SnapshotSource>> create(EventLoop& loop, const SourceConfig& source,
                                                         const OutboxConfig& outbox,
                                                         const RouteConfig& route,
-                                                        const DsnProvider& dsn, NoteSink note,
-                                                        WalSource& inner);
+                                                        const DsnProvider& dsn,
+                                                        const NoteSink& note, SlotSource& inner);
+  SnapshotSource(SnapshotMode mode, std::string slot, std::unique_ptr<RowReader> reader,
+                 const NoteSink& note, SlotSource& inner)
+      : mode_(mode),
+        slot_(std::move(slot)),
+        note_(note),
+        inner_(inner),
+        rows_(std::move(reader), note) {}
 
   void open(std::optional<Lsn> resume_from, Now now) override;
   Result<> drive(Now now) override;
@@ -55,6 +62,7 @@ class SnapshotSource final : public ChangeSource {
   void close() override;
   ResumePoint written(const ResumePoint& point) const override;
   Result<> join(std::optional<StoredPosition>& stored, StreamStart& start, Lsn flushed) override;
+  std::string_view catalog() const override { return inner_.catalog(); }
   bool begins_anew() const override { return anew_; }
   bool gives_older_rows() const override { return stage_ == Stage::rows; }
   const SlotIdentity& identity() const override { return inner_.identity(); }
@@ -82,9 +90,6 @@ class SnapshotSource final : public ChangeSource {
     confirming,  ///< All were given, not all are in Kafka: some may have to be given again.
     over,        ///< There is none, or none any more.
   };
-  SnapshotSource(EventLoop& loop, const SourceConfig& source, const RouteConfig& route,
-                 const std::vector<QualifiedName>& tables, const DsnProvider& dsn, NoteSink note,
-                 WalSource& inner);
 
   bool underway() const { return stage_ == Stage::rows || stage_ == Stage::confirming; }
   Result<> drive_reader(Now now);
@@ -102,7 +107,7 @@ class SnapshotSource final : public ChangeSource {
   const SnapshotMode mode_;
   const std::string slot_;
   const NoteSink note_;
-  WalSource& inner_;
+  SlotSource& inner_;
   TableRows rows_;
 
   Stage stage_ = Stage::unknown;

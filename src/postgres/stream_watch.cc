@@ -171,9 +171,9 @@ Result<> StreamWatch::on_state(const QueryResult& rows, Now now) {
   return {};
 }
 
-void StreamWatch::watch_catalog(Now now) {
+void StreamWatch::watch_catalog() {
   if (catalog_.has_tables()) {
-    next_look_ = now.mono;
+    next_look_ = MonoTime{};  // At once.
   }
 }
 

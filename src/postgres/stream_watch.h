@@ -58,7 +58,7 @@ class StreamWatch {
   WalsenderActivity activity_since(MonoTime asked) const;
 
   /// Look at the catalogue from now on.
-  void watch_catalog(Now now);
+  void watch_catalog();
   /// Look as soon as the connection is free; `looked_since` tells when the answer is there.
   void look_now(Now now) { next_look_ = now.mono; }
   bool looked_since(MonoTime asked) const { return answered_look_at_ >= asked; }

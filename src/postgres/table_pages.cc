@@ -43,8 +43,8 @@ std::string where(const PagedTable& table, const PageRange& range) {
   if (!range.until.empty()) {
     conditions.push_back(key + " <= " + key_values(range.until));
   }
-  if (!range.condition.empty()) {
-    conditions.push_back("(" + range.condition + "\n)");  // It may end with a comment.
+  for (const std::string& condition : range.conditions) {
+    conditions.push_back("(" + condition + "\n)");  // It may end with a comment.
   }
   return conditions.empty() ? "" : " WHERE " + join(conditions, " AND ");
 }
@@ -174,6 +174,13 @@ std::string last_key_sql(const PagedTable& table) {
 
 std::string count_sql(const PagedTable& table, const PageRange& range) {
   return "SELECT pg_catalog.count(*) AS count" + from(table) + where(table, range);
+}
+
+// Whoever closes a bracket that is not his own closes the wrong kind in one of the two.
+std::vector<std::string> check_condition_sql(const PagedTable& table,
+                                             const std::string& condition) {
+  const std::string begin = "EXPLAIN SELECT" + from(table) + " WHERE (";
+  return {begin + condition + "\n)", begin + "ARRAY[" + condition + "\n]::boolean[])[1]"};
 }
 
 SnapshotKey key_of(const PagedTable& table, const QueryResult& page, std::size_t row) {

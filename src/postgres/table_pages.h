@@ -39,8 +39,13 @@ Result<std::vector<PagedTable>> take_paged_tables(const QueryResult& rows,
 struct PageRange {
   SnapshotKey after;
   SnapshotKey until;
-  std::string condition = {};  ///< In SQL; empty: none.
+  std::vector<std::string> conditions = {};  ///< In SQL, each one whole expression.
 };
+
+/// Statements that succeed only if the text is one whole condition over the table's columns: with
+/// brackets, quotes or comments that it does not close itself it could mean other rows than those
+/// of a page. They read no row.
+std::vector<std::string> check_condition_sql(const PagedTable& table, const std::string& condition);
 
 /// The values of all columns, c0, c1, …
 std::string page_sql(const PagedTable& table, const PageRange& range);

@@ -1,7 +1,6 @@
 #include "postgres/table_rows.h"
 
 #include <algorithm>
-#include <chrono>
 #include <utility>
 
 namespace outrider {
@@ -11,24 +10,7 @@ namespace {
 constexpr std::uint64_t kTableLayouts = 1ULL << 62;
 std::uint64_t next_layout = kTableLayouts;
 
-ConnectionOptions reader_options(const SourceConfig& source, const DsnProvider& dsn) {
-  ConnectionOptions options;
-  options.dsn = dsn;
-  options.application_name = "outrider_snapshot";
-  options.connect_timeout = std::chrono::milliseconds(source.connect_timeout_ms);
-  options.dead_after = std::chrono::milliseconds(2 * source.silence_probe_ms);
-  options.lock_timeout = std::chrono::milliseconds(source.lock_timeout_ms);
-  return options;
-}
-
 }  // namespace
-
-TableRows::TableRows(EventLoop& loop, const SourceConfig& source, const RouteConfig& route,
-                     const DsnProvider& dsn, std::vector<QualifiedName> tables, NoteSink note,
-                     ConditionOf condition)
-    : note_(std::move(note)),
-      reader_(loop, reader_options(source, dsn), std::move(tables), std::move(condition),
-              route.router == RouterKind::debezium) {}
 
 Lsn TableRows::position(std::uint64_t page) const {
   return Lsn::from_wire(end_.to_wire() - kPagesMax + page);
@@ -48,14 +30,14 @@ void TableRows::begin(SnapshotProgress from, Lsn end) {
   next_page_ = last_page_ + 1;
   hand_.reset();
   begun_ = false;
-  if (!reader_.holds()) {
-    reader_.take({}, at_);
+  if (!reader_->holds()) {
+    reader_->take({}, at_);
   }
 }
 
 void TableRows::pause(Lsn flushed_lsn) {
   hand_.reset();
-  reader_.forget_page();
+  reader_->forget_page();
   next_page_ = last_page_ + 1;  // Nothing is being given.
   flushed(flushed_lsn);
 }
@@ -63,7 +45,7 @@ void TableRows::pause(Lsn flushed_lsn) {
 void TableRows::rewind() { next_page_ = pages_.empty() ? last_page_ + 1 : pages_.front().number; }
 
 Result<TableRows::Given> TableRows::next(Change& change, Now now) {
-  if (!begun_ && reader_.ready()) {
+  if (!begun_ && reader_->ready()) {
     start_reading();
   }
   while (begun_ && !hand_) {
@@ -84,33 +66,40 @@ Result<TableRows::Given> TableRows::next(Change& change, Now now) {
 }
 
 void TableRows::start_reading() {
-  const SnapshotProgress& known = reader_.progress();
+  const SnapshotProgress& known = reader_->progress();
   at_.id = known.id;
   at_.tables = known.tables;
   at_.total = known.total;
   relations_.clear();
-  for (const PagedTable& table : reader_.tables()) {
+  for (const PagedTable& table : reader_->tables()) {
     relations_.push_back(
-        Relation{next_layout++, table.name, table.columns, reader_.facts(relations_.size())});
+        Relation{next_layout++, table.name, table.columns, reader_->facts(relations_.size())});
   }
   begun_ = true;
   note_({LogLevel::info,
          "publishing rows from the outbox tables",
          {{"published", std::to_string(at_.rows)},
           {"total", at_.total ? std::to_string(*at_.total) : "not counted"}}});
-  if (reader_.missing() > 0) {
+  if (reader_->missing() > 0) {
     note_({LogLevel::warn,
            "rows of the unfinished snapshot were deleted before they were published: they are not "
            "in Kafka",
-           {{"at_least", std::to_string(reader_.missing())}}});
+           {{"at_least", std::to_string(reader_->missing())}}});
+  }
+  for (const std::string& table : reader_->replaced()) {
+    note_({LogLevel::warn,
+           "a table was truncated, replaced or rewritten, or lost a partition, before its snapshot "
+           "was finished: rows that were still to come and are not in it any more are not in Kafka",
+           {{"table", table},
+            {"hint", "nothing is missing if it was VACUUM FULL, CLUSTER or an ALTER TABLE"}}});
   }
 }
 
 /// False: wait for the reader.
 Result<bool> TableRows::take_page(Now now) {
-  std::optional<QueryResult> rows = reader_.take_page();
+  std::optional<QueryResult> rows = reader_->take_page();
   if (!rows) {
-    if (!reader_.asking()) {
+    if (!reader_->asking()) {
       OUTRIDER_TRY(ask(now));
     }
     return false;
@@ -127,7 +116,7 @@ Result<bool> TableRows::take_page(Now now) {
           "the outbox tables have more than " + std::to_string(kPagesMax) + " pages of older rows",
           "delete what nobody needs, or publish a part with \"outrider republish\"");
     }
-    SnapshotKey last = key_of(reader_.tables()[table_], *rows, rows->rows.size() - 1);
+    SnapshotKey last = key_of(reader_->tables()[table_], *rows, rows->rows.size() - 1);
     pages_.push_back(Page{++last_page_, table_, {after_, last}, rows->rows.size(), rows_});
     rows_ += rows->rows.size();
     after_ = std::move(last);
@@ -139,13 +128,13 @@ Result<bool> TableRows::take_page(Now now) {
 
 Result<> TableRows::ask(Now now) {
   if (next_page_ <= last_page_) {
-    return reader_.ask(page(next_page_).table, page(next_page_).range, now);
+    return reader_->ask(page(next_page_).table, page(next_page_).range, now);
   }
   pass_empty_tables();
   if (table_ == relations_.size()) {
     return {};
   }
-  return reader_.ask(table_, PageRange{after_, at_.tables[table_].until}, now);
+  return reader_->ask(table_, PageRange{after_, at_.tables[table_].until}, now);
 }
 
 void TableRows::pass_empty_tables() {
@@ -158,12 +147,12 @@ void TableRows::give(Change& change) {
   Hand& hand = *hand_;
   const Lsn commit_lsn = position(hand.number);
   if (!std::exchange(hand.begun, true)) {
-    change = Begin{0, commit_lsn, reader_.taken_at()};
+    change = Begin{0, commit_lsn, reader_->taken_at()};
     return;
   }
   if (hand.next < hand.rows.rows.size()) {
     const std::size_t table = page(hand.number).table;
-    values_of(reader_.tables()[table], hand.rows, hand.next++, values_);
+    values_of(reader_->tables()[table], hand.rows, hand.next++, values_);
     change = Insert{&relations_[table], nullptr, values_};
     return;
   }
@@ -196,7 +185,7 @@ SnapshotProgress TableRows::progress_at(const ResumePoint& point) const {
     const Page& open = page(number);
     SnapshotProgress progress = behind(open);
     progress.row = point.partial_rows;
-    progress.after = key_of(reader_.tables()[open.table], hand_->rows, hand_->next - 1);
+    progress.after = key_of(reader_->tables()[open.table], hand_->rows, hand_->next - 1);
     progress.rows = open.before + hand_->next;
     return progress;
   }

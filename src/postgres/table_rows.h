@@ -10,15 +10,16 @@
 #include <cstddef>
 #include <cstdint>
 #include <deque>
+#include <memory>
 #include <optional>
 #include <string>
+#include <utility>
 #include <vector>
 
-#include "outrider/loop/event_loop.h"
 #include "outrider/model/change.h"
 #include "outrider/relay/position.h"
 #include "postgres/notes.h"
-#include "postgres/snapshot_reader.h"
+#include "postgres/row_reader.h"
 
 namespace outrider {
 
@@ -33,12 +34,11 @@ class TableRows {
     end,      ///< All were given.
   };
 
-  TableRows(EventLoop& loop, const SourceConfig& source, const RouteConfig& route,
-            const DsnProvider& dsn, std::vector<QualifiedName> tables, NoteSink note,
-            ConditionOf condition = {});
+  TableRows(std::unique_ptr<RowReader> reader, NoteSink note)
+      : note_(std::move(note)), reader_(std::move(reader)) {}
 
-  SnapshotReader& reader() { return reader_; }
-  const SnapshotReader& reader() const { return reader_; }
+  RowReader& reader() { return *reader_; }
+  const RowReader& reader() const { return *reader_; }
 
   /// Begin behind `from`, in the snapshot that the reader holds, or in a new one.
   void begin(SnapshotProgress from, Lsn end);
@@ -53,7 +53,7 @@ class TableRows {
   /// Of the next page.
   Lsn next_position() const { return position(next_page_); }
   bool all_flushed() const { return pages_.empty(); }
-  bool has_buffered() const { return hand_ || reader_.has_page(); }
+  bool has_buffered() const { return hand_ || reader_->has_page(); }
 
   /// How far what is flushed goes.
   const SnapshotProgress& progress() const { return at_; }
@@ -91,7 +91,7 @@ class TableRows {
   SnapshotProgress behind(const Page& page) const;
 
   const NoteSink note_;
-  SnapshotReader reader_;
+  const std::unique_ptr<RowReader> reader_;
   Lsn end_;
   bool begun_ = false;   ///< The reader was ready; relations_ are its tables.
   SnapshotProgress at_;  ///< What is flushed.

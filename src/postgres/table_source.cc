@@ -13,7 +13,7 @@ constexpr Lsn kEnd = Lsn::from_wire(std::uint64_t{1} << 40U);
 void TableSource::open(std::optional<Lsn> resume_from, Now) {
   started_ = at_end_ = false;
   state_ = SourceState::streaming;
-  SnapshotReader& reader = rows_.reader();
+  RowReader& reader = rows_.reader();
   reader.wake();
   if (!resume_from) {
     rows_.begin({}, kEnd);

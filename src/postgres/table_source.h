@@ -7,9 +7,10 @@
 #pragma once
 
 #include <cstdint>
+#include <memory>
 #include <optional>
 #include <string_view>
-#include <vector>
+#include <utility>
 
 #include "outrider/relay/ports.h"
 #include "postgres/table_rows.h"
@@ -18,10 +19,8 @@ namespace outrider {
 
 class TableSource final : public ChangeSource {
  public:
-  TableSource(EventLoop& loop, const SourceConfig& source, const RouteConfig& route,
-              const DsnProvider& dsn, std::vector<QualifiedName> tables, NoteSink note,
-              ConditionOf condition)
-      : rows_(loop, source, route, dsn, std::move(tables), std::move(note), std::move(condition)) {}
+  TableSource(std::unique_ptr<RowReader> reader, NoteSink note)
+      : rows_(std::move(reader), std::move(note)) {}
 
   void open(std::optional<Lsn> resume_from, Now now) override;
   Result<> drive(Now now) override;

@@ -16,8 +16,7 @@ using std::chrono::milliseconds;
 /// A server that shuts down asks for replies tens of thousands of times a second.
 constexpr milliseconds kReplyGap{5};
 constexpr milliseconds kSlotTimeout{30'000};
-/// So long a row waits for a look at the catalogue; then it goes on, and the look comes when it
-/// can.
+/// So long a row waits for a look at the catalogue; then it goes on without.
 constexpr milliseconds kLookPatience{2'000};
 
 ConnectionOptions connection_options(const SourceConfig& source, const DsnProvider& dsn,
@@ -52,9 +51,7 @@ Result<std::unique_ptr<WalSource>> WalSource::create(EventLoop& loop, const Sour
                                                      const DsnProvider& dsn, NoteSink note,
                                                      bool leave_nothing) {
   Result<PartitionMap> partitions = PartitionMap::create(source.former_partitions);
-  if (!partitions) {
-    return fail(std::move(partitions).error());
-  }
+  if (!partitions) return fail(std::move(partitions).error());
   return std::unique_ptr<WalSource>(new WalSource(loop, source, outbox, route, dsn, std::move(note),
                                                   std::move(*partitions), leave_nothing));
 }
@@ -137,9 +134,7 @@ Error WalSource::judge_repeated(Error error) {
 }
 
 Result<> WalSource::drive(Now now) {
-  if (step_ == Step::closed) {
-    return {};
-  }
+  if (step_ == Step::closed) return {};
   bool streams = step_ == Step::streaming || step_ == Step::finishing;
   if (Result<> driven = streams ? drive_streaming(now) : drive_opening(now); !driven) {
     Error error = std::move(driven).error();
@@ -210,8 +205,8 @@ Result<bool> WalSource::next(Change& change, Now now) {
   }
   if (start_pending_) {
     start_pending_ = false;
-    catalog_.begin({plan_.plugin, plan_.server_version_num, started_from_, slot_created_now_});
-    watch_.watch_catalog(now);
+    catalog_.begin({plan_.plugin, plan_.server_version_num, started_from_, slot_created_now_,
+                    plan_.confirmed_flush_lsn, slot_decoded_ ? Lsn() : slot_restart_lsn_});
     change = StreamStart{started_from_,    milliseconds(plan_.wal_sender_timeout_ms),
                          waited_,          slot_created_now_,
                          server_wal_end_,  plan_.confirmed_flush_lsn,
@@ -242,12 +237,17 @@ std::optional<Lsn> WalSource::fork_of(std::uint32_t timeline) const {
 
 void WalSource::allow_creation() { creation_allowed_ = true; }
 
+void WalSource::watch_catalog(const std::optional<StoredPosition>& stored) {
+  catalog_.remember(stored ? stored->catalog : std::string_view(), !stored && !slot_decoded_,
+                    {std::max(told_flushed_lsn_, stored ? stored->point.lsn : Lsn()),
+                     std::max(told_flushed_lsn_, stored ? stored->flushed : Lsn())});
+  watch_.watch_catalog();
+}
+
 Result<> WalSource::join(std::optional<StoredPosition>& stored, StreamStart&, Lsn) {
+  watch_catalog(stored);
   if (stored && !stored->point.snapshot.empty()) {
-    note(LogLevel::warn,
-         "a snapshot of the outbox tables was not finished and is given up, since source.snapshot "
-         "is never: older rows that it had not reached are not published",
-         {{"snapshot", stored->point.snapshot}});
+    return fail(unfinished_snapshot());
   }
   return {};
 }

@@ -28,6 +28,7 @@
 #include "postgres/replication_protocol.h"
 #include "postgres/replication_stream.h"
 #include "postgres/silence_judge.h"
+#include "postgres/slot_source.h"
 #include "postgres/slot_watch.h"
 #include "postgres/stream_watch.h"
 
@@ -43,7 +44,7 @@ struct StreamBound {
   }
 };
 
-class WalSource final : public ChangeSource {
+class WalSource final : public SlotSource {
  public:
   static constexpr int kSameErrorMax = 5;
 
@@ -66,6 +67,13 @@ class WalSource final : public ChangeSource {
   const SlotIdentity& identity() const override { return identity_; }
   std::optional<Lsn> fork_of(std::uint32_t timeline) const override;
   Result<> join(std::optional<StoredPosition>& stored, StreamStart& start, Lsn flushed) override;
+  /// What join() does for a stream behind a snapshot too: the catalogue is watched from here on.
+  void watch_catalog(const std::optional<StoredPosition>& stored) override;
+  std::string_view catalog() const override { return catalog_.seen(); }
+  /// Of the outbox tables by the slot, up to where the catalogue was last seen good.
+  const Coverage& coverage() const { return catalog_.coverage(); }
+  Lsn covered_until() const { return catalog_.last_good().value_or(Lsn()); }
+  void note_rows_after(std::string created_at) { catalog_.note_rows_after(std::move(created_at)); }
   Lsn wal_end() const override { return server_wal_end_; }
   void allow_creation() override;
   SourceState state() const override;
@@ -77,13 +85,10 @@ class WalSource final : public ChangeSource {
   /// Everything before the bound was given; for a time only if something came behind it.
   bool bound_reached() const { return bound_reached_; }
 
-  /// A slot was made and its snapshot is exported by this name, until snapshot_taken(); null: none
-  /// is on offer. Only where source.snapshot asks for one.
-  const std::string* exported_snapshot() const {
+  const std::string* exported_snapshot() const override {
     return step_ == Step::exporting ? &exported_snapshot_ : nullptr;
   }
-  /// Another connection has taken the snapshot over: the stream may start, which ends the export.
-  void snapshot_taken() { exported_snapshot_.clear(); }
+  void snapshot_taken() override { exported_snapshot_.clear(); }
 
   /// What the last successful preflight found; for logs, metrics and the witness.
   const StartPlan& plan() const { return plan_; }
@@ -200,6 +205,7 @@ class WalSource final : public ChangeSource {
   bool slot_asked_ = false;  ///< SlotWatch's question is under way while waiting.
   bool slot_created_ = false;
   bool slot_created_now_ = false;  ///< Since open().
+  bool slot_decoded_ = true;       ///< Some transaction was read from it, before this stream.
   bool creation_allowed_ = false;
   std::string exported_snapshot_;
   SlotIdentity identity_;

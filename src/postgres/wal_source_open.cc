@@ -81,9 +81,7 @@ Result<bool> WalSource::advance(Now now) {
 }
 
 Result<bool> WalSource::on_control_connected(Now now) {
-  if (control_.state() != Connection::State::idle) {
-    return false;
-  }
+  if (control_.state() != Connection::State::idle) return false;
   return begin_preflight(now);
 }
 
@@ -436,7 +434,9 @@ Result<bool> WalSource::on_rechecked(Now now) {
     recheck_sent_ = true;
     OUTRIDER_TRY(control_.send(
         "SELECT pg_catalog.current_setting('synchronous_standby_names') AS names, "
-        "s.confirmed_flush_lsn AS confirmed, s.restart_lsn AS restart "
+        "s.confirmed_flush_lsn AS confirmed, s.restart_lsn AS restart, "
+        "(SELECT t.total_txns > 0 FROM pg_catalog.pg_stat_replication_slots t"
+        " WHERE t.slot_name = s.slot_name) AS decoded "
         "FROM (SELECT 1) AS one LEFT JOIN pg_catalog.pg_replication_slots s ON s.slot_name = " +
             quote_literal(source_.slot),
         now, kQueryTimeout));
@@ -457,6 +457,7 @@ Result<bool> WalSource::on_rechecked(Now now) {
     plan_.confirmed_flush_lsn = std::max(plan_.confirmed_flush_lsn, *lsn);
   }
   slot_restart_lsn_ = Lsn::parse(answer->rows.text(0, "restart")).value_or(Lsn());
+  slot_decoded_ = answer->rows.text(0, "decoded") == "t";
   started_from_ = std::max(resume_from_.value_or(Lsn()), plan_.confirmed_flush_lsn);
   step_ = Step::starting;
   OUTRIDER_TRY(stream_.connection().send(start_replication_sql(source_.slot, started_from_, plan_),

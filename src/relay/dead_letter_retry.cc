@@ -17,14 +17,6 @@ constexpr std::size_t kLayoutsMax = 256;
 /// Layout ids of stored rows; the decoders count from 1.
 constexpr std::uint64_t kStoredLayouts = 1ULL << 63;
 
-milliseconds backoff(const DeadLetterConfig& config, std::uint32_t attempts) {
-  std::int64_t delay = config.retry_first_ms;
-  for (std::uint32_t i = 1; i < attempts && delay < config.retry_max_ms; ++i) {
-    delay *= 2;
-  }
-  return milliseconds(std::min(delay, config.retry_max_ms));
-}
-
 Result<> check_outcome(MapOutcome outcome, bool message) {
   if (outcome == MapOutcome::event) {
     return {};
@@ -78,7 +70,8 @@ void DeadLetterRetry::begin_job(Now now) {
   next_automatic_ = now.mono + kAutomaticInterval;
 }
 
-void DeadLetterRetry::drive(DeadLetterPlace& place, std::uint64_t letters_on_their_way, Now now) {
+void DeadLetterRetry::drive(DeadLetterPlace& place, std::uint64_t letters_on_their_way,
+                            bool may_begin, Now now) {
   if (fetching_) {
     auto fetched = place.take_fetched();
     if (!fetched) {
@@ -100,6 +93,9 @@ void DeadLetterRetry::drive(DeadLetterPlace& place, std::uint64_t letters_on_the
       }
       end_job(now);
     }
+  }
+  if (!may_begin) {
+    return;
   }
   if (!job_ && automatic_ && now.mono >= next_automatic_) {
     RetryRequest due;
@@ -215,12 +211,13 @@ void DeadLetterRetry::finish_letter(DeadLetterPlace& place, const Error* error, 
   rest_until_ = now.mono + kRest;
   RetryOutcome outcome;
   outcome.number = letter.number;
+  outcome.row = letter.row;
   outcome.delivered = error == nullptr;
   if (error != nullptr) {
     ++progress_.refused;
     outcome.code = error->code;
     outcome.message = error->message;
-    outcome.retry_after = backoff(config_, letter.attempts + 1);
+    outcome.retry_after = retry_delay(config_, letter.attempts + 1);
   }
   place.resolve(outcome, now);
   if (error != nullptr && letter.parked_key) {

@@ -11,6 +11,8 @@ namespace {
 
 constexpr std::chrono::milliseconds kTopicFirst{1'000};
 constexpr std::chrono::milliseconds kTopicMax{30'000};
+/// More than whole transactions need to be committed.
+constexpr std::chrono::milliseconds kWholePatience{1'000};
 
 bool may_follow(Phase from, Phase to) {
   switch (from) {
@@ -210,6 +212,8 @@ void Relay::drive_source(Now now) {
     lose_source(std::move(driven).error(), now);
   } else if (source_.state() == SourceState::asking) {
     ask_for_creation(now);
+  } else if (session_ready()) {
+    sink_.note_catalog(source_.catalog(), now);
   }
 }
 
@@ -286,13 +290,15 @@ bool Relay::pull_one(Now now) {
   return true;
 }
 
-/// While lost rows come again the span is theirs already; only what is under way counts. What a
-/// Kafka transaction has accepted takes no memory of ours but a few bytes.
+/// What is acknowledged behind an older record takes a few bytes, and comes twice after a crash: so
+/// kSpan times the limit bounds it. While lost rows come again the span is theirs already. What a
+/// Kafka transaction has accepted is committed before long.
 void Relay::update_gate() {
   const std::uint64_t letters = tracker_.in_flight(AckTracker::Place::dead_letters);
-  std::uint64_t records = tracker_.span();
+  std::uint64_t records = std::max(tracker_.in_flight_records(), tracker_.span() / kSpan);
   if (sink_.transactional()) {
-    records = unaccepted_ + letters;
+    // No position passes a letter that is not durable, so nothing is committed meanwhile.
+    records = letters > 0 ? tracker_.in_flight_records() : unaccepted_;
   } else if (tracker_.lost_records() > 0) {
     records = tracker_.in_flight_records();
   }
@@ -316,7 +322,24 @@ void Relay::advance_stop(Now now) {
   }
 }
 
+/// Of a transaction in which the relay stops readers may see nothing, if they see transactions at
+/// all. What was whole before it is committed within kWholePatience, or comes again.
+bool Relay::abandon_part(Now now) {
+  const bool part = stop_error_ && sink_.transactional() && tracker_.unfinished() &&
+                    tracker_.in_flight_records() > 0;
+  if (!part || now.mono < *stop_deadline_ - options_.shutdown_timeout + kWholePatience) {
+    return false;
+  }
+  sink_.restart(now);
+  source_.close();
+  enter(Phase::stopped);
+  return true;
+}
+
 void Relay::finish_or_stop(Now now) {
+  if (abandon_part(now)) {
+    return;
+  }
   const bool unread = tracker_.unfinished() && !stop_error_ && drain_;
   const bool drained = !unread && (!drain_ || tracker_.in_flight_records() == 0);
   if (!link_up_) {
@@ -413,7 +436,9 @@ std::optional<MonoTime> Relay::deadline(Now now) const {
   consider(stop_deadline_);
   if (place_ != nullptr) {
     consider(place_->deadline());
-    consider(retry_.deadline());
+    if (retry_may_begin()) {
+      consider(retry_.deadline());
+    }
   }
   if (held_ && held_until_ > now.mono) {
     consider(held_until_);

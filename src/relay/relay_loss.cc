@@ -8,13 +8,20 @@ namespace outrider {
 namespace {
 
 constexpr std::chrono::minutes kSinkLossWindow{1};
+/// A thread that works may get no more than a twentieth of a processor: a busy machine, a container
+/// that is throttled.
+constexpr int kSlowdownMax = 20;
 
 }  // namespace
 
 /// A process that stood still (SIGSTOP, a frozen machine) may have lost the slot to another relay
-/// without hearing of it: nothing of the old time goes out, and the slot is looked at again.
+/// without hearing of it: nothing of the old time goes out, and the slot is looked at again. The
+/// time that work took is none of that, or a row whose mapping takes long would begin anew for
+/// ever.
 void Relay::notice_freeze(Now now) {
-  if (!next_due_ || now.mono <= *next_due_ + options_.frozen_after || !link_up_ || stopping()) {
+  const auto allowed = options_.frozen_after + kSlowdownMax * (worked_ - worked_before_);
+  worked_before_ = worked_;
+  if (!next_due_ || now.mono - *next_due_ <= allowed || !link_up_ || stopping()) {
     return;
   }
   const auto late = std::chrono::duration_cast<std::chrono::seconds>(now.mono - *next_due_);

@@ -1,4 +1,5 @@
 // Logical messages as rows: events without a table, and annotations of their transaction.
+#include <optional>
 #include <utility>
 
 #include "outrider/relay/relay.h"
@@ -24,19 +25,19 @@ bool Relay::handle_message(const LogicalMessage& message, Now now) {
     return true;
   }
   context_.index_in_transaction = rows_in_transaction_;
-  return settle_message(message, now);
+  return settle_message(map_message(message), now);
 }
 
 /// A non-transactional one comes as soon as it is in the log, before the transaction that sent it
 /// and also when that one rolls back. If it is an event it is a transaction of its own: it is
 /// confirmed like one, and its position passes no row that is not acknowledged.
 bool Relay::handle_lone_message(const LogicalMessage& message, Now now) {
+  std::optional<Result<MapOutcome>> mapped;
   if (!tracker_.in_transaction()) {
     const Begin begin{0, name_of(message), now.wall};
-    const RowContext context{begin.xid, begin.commit_lsn, begin.commit_time, 0};
-    row_.event = OutboxEvent{};
-    if (auto mapped = mapper_.map_message(message, context, row_);
-        mapped && *mapped != MapOutcome::event) {
+    context_ = RowContext{begin.xid, begin.commit_lsn, begin.commit_time, 0};
+    mapped = map_message(message);
+    if (*mapped && **mapped != MapOutcome::event) {
       ++counters_.messages;
       return true;
     }
@@ -45,7 +46,8 @@ bool Relay::handle_lone_message(const LogicalMessage& message, Now now) {
     counters_.known_rows += settled_before_ ? 1 : 0;
   }
   if (lone_ == Lone::begun && tracker_.in_transaction()) {
-    if (!settle_message(message, now)) {
+    // One that waited is mapped anew: a dead letter may have been sent again meanwhile.
+    if (!settle_message(mapped ? std::move(*mapped) : map_message(message), now)) {
       return false;
     }
     lone_ = Lone::settled;
@@ -56,11 +58,15 @@ bool Relay::handle_lone_message(const LogicalMessage& message, Now now) {
   return handle_commit(Commit{name_of(message), message.lsn}, now);
 }
 
-bool Relay::settle_message(const LogicalMessage& message, Now now) {
+/// Into `row_`.
+Result<MapOutcome> Relay::map_message(const LogicalMessage& message) {
   row_.event = OutboxEvent{};
   raw_row_.clear();
   row_bytes_ = message.content.size();
-  auto mapped = mapper_.map_message(message, context_, row_);
+  return mapper_.map_message(message, context_, row_);
+}
+
+bool Relay::settle_message(const Result<MapOutcome>& mapped, Now now) {
   if (mapped && *mapped == MapOutcome::not_outbox) {
     ++counters_.messages;
     return true;

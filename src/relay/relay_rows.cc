@@ -37,13 +37,21 @@ bool Relay::settle_row(const AckTracker::Row& row, const Error* fault, Now now) 
   if (alone_) {
     return false;
   }
+  if (place_ != nullptr && !known_letters_.reached(row.place)) {
+    read_known_letters(now);
+    return false;
+  }
+  if (has_letter(row)) {
+    tracker_.take_row(0, AckTracker::Place::dead_letters,
+                      {0, now.mono, AckTracker::Partition::unknown, 0});
+    tracker_.acknowledge(row.sequence);
+    ++counters_.known_rows;
+    return true;
+  }
   if (fault == nullptr) {
     put_annotations(annotations_.headers(), row_.record.headers);
   } else if (!undecodable_) {
-    const auto* message = std::get_if<LogicalMessage>(&change_);
-    raw_row_ = message != nullptr
-                   ? encode_raw_row(*message, annotations_.headers())
-                   : encode_raw_row(std::get<Insert>(change_), annotations_.headers());
+    raw_row_ = raw_row();
   }
   if (follows_parked(row.place)) {
     const Error follows{ErrorKind::poison, "an earlier event of the key is parked", {}, {}};
@@ -170,94 +178,6 @@ std::string Relay::breaker_reason(const Error& error) const {
          error.message + code + "; find what they have in common (outrider dead-letters list)";
 }
 
-// ---- dead letters ------------------------------------------------------------------------------
-
-bool Relay::store_letter(const AckTracker::Row& row, DeadLetterReason reason, const Error& error,
-                         Now now) {
-  // Without a change `row_` still has the record of the row before.
-  const bool mapped = raw_row_.empty() && !undecodable_;
-  DeadLetter letter;
-  letter.row = row.place;
-  letter.xid = context_.xid;
-  letter.commit_time = context_.commit_time;
-  letter.event = row_.event;
-  letter.record = mapped ? &row_.record : nullptr;
-  letter.raw_row = raw_row_;
-  letter.reason = reason;
-  letter.code = error.code;
-  letter.message = error.message;
-  const bool follower = reason == DeadLetterReason::key_parked;
-  const bool topic_fault =
-      reason == DeadLetterReason::topic_missing || reason == DeadLetterReason::not_authorised;
-  letter.attempts = follower || topic_fault ? 0 : 1;
-  if (options_.dead_letters.on_poison == OnPoison::park_key && !row_.event.aggregate_id.empty()) {
-    letter.parked_key = row_.event.aggregate_id;
-  }
-  if (!(place_ != nullptr ? keep_letter(row, letter, now) : send_letter(row, letter, now))) {
-    return false;
-  }
-  if (stop_error_) {
-    return true;
-  }
-  if (letter.parked_key) {
-    parked_keys_.try_emplace(std::string(*letter.parked_key), row.place);
-    retry_.parked(*letter.parked_key);
-  }
-  if (!follower) {
-    breaker_.take();
-    ++counters_.refused;
-  } else {
-    ++counters_.followers;
-  }
-  ++counters_.dead_letters;
-  observer_.on_dead_letter(row_.event, row.place, reason, error);
-  raw_row_.clear();
-  return true;
-}
-
-bool Relay::keep_letter(const AckTracker::Row& row, const DeadLetter& letter, Now now) {
-  auto stored = place_->store(letter, row.sequence, now);
-  if (!stored) {
-    stop_with(std::move(stored).error(), now);
-    return true;
-  }
-  if (*stored == ProduceStatus::busy) {
-    return false;
-  }
-  const std::uint32_t size = letter.record != nullptr
-                                 ? in_flight_size(*letter.record)
-                                 : static_cast<std::uint32_t>(letter.raw_row.size());
-  tracker_.take_row(size, AckTracker::Place::dead_letters,
-                    {0, now.mono, AckTracker::Partition::unknown, 0});
-  return true;
-}
-
-/// To the dead-letter topic: alone, so that a refusal is its own.
-bool Relay::send_letter(const AckTracker::Row& row, const DeadLetter& letter, Now now) {
-  if (!nothing_unaccepted()) {
-    return false;
-  }
-  const KafkaRecord& record = letter_record_.make(letter, options_.dead_letters.topic, now.wall);
-  auto produced = sink_.produce(record, row.sequence, now);
-  if (!produced && produced.error().kind == ErrorKind::configuration) {
-    return hold(now.mono + kLookAgain * 10, "dead-letter topic: " + describe(produced.error()));
-  }
-  if (!produced) {
-    stop_with(place_failed(std::move(produced).error()), now);
-    return true;
-  }
-  if (*produced == ProduceStatus::busy) {
-    return false;
-  }
-  tracker_.take_row(in_flight_size(record), AckTracker::Place::sink,
-                    hand_over(record, options_.dead_letters.topic, now));
-  ++unaccepted_;
-  alone_ = row.sequence;
-  letters_at_sink_.push_back(row.sequence);
-  letter_alone_ = true;
-  return true;
-}
-
 /// `topic`: the record's, in the view whose address lasts.
 AckTracker::HandOver Relay::hand_over(const KafkaRecord& record, std::string_view topic, Now now) {
   AckTracker::HandOver with{traffic_.topic_number(topic), now.mono, AckTracker::Partition::unknown,
@@ -286,35 +206,6 @@ std::uint64_t Relay::pending_records() const {
   // While lost rows come again the one that waits is one of them.
   const std::uint64_t waiting = row_waits && tracker_.lost_records() == 0 ? 1 : 0;
   return tracker_.in_flight_records() + tracker_.lost_records() + waiting;
-}
-
-Error Relay::place_failed(Error error) const {
-  error.kind = ErrorKind::fatal;
-  error.message = "a dead letter cannot be kept, and nothing is dropped: " + error.message;
-  error.hint = "make room in topic \"" + options_.dead_letters.topic +
-               "\" (max.message.bytes), or keep dead letters in the table (empty "
-               "dead_letters.topic)";
-  return error;
-}
-
-void Relay::serve_place(Now now) {
-  if (place_ == nullptr || phase_ == Phase::stopped) {
-    return;
-  }
-  if (auto driven = place_->drive(now); !driven) {
-    stop_with(std::move(driven).error(), now);
-    drain_ = drain_ && tracker_.in_flight(AckTracker::Place::dead_letters) == 0;
-  }
-  std::uint64_t sequence = 0;
-  while (place_->next_stored(sequence)) {
-    if (tracker_.under_way(sequence, AckTracker::Place::dead_letters)) {
-      tracker_.acknowledge(sequence);
-    }
-  }
-  while (auto key = retry_.take_released_key()) {
-    parked_keys_.erase(*key);
-  }
-  settle(now);
 }
 
 // ---- refusals ----------------------------------------------------------------------------------
@@ -402,48 +293,6 @@ std::string Relay::trouble() const {
     return "dead letters: " + place_->trouble();
   }
   return held_why_;
-}
-
-// ---- sending dead letters again ----------------------------------------------------------------
-
-bool Relay::start_retry(RetryRequest request) {
-  return place_ != nullptr && retry_.start(std::move(request));
-}
-
-void Relay::serve_retry(Now now) {
-  retry_has_turn_ = false;
-  if (place_ == nullptr || !session_ready() || stopping()) {
-    return;
-  }
-  retry_.drive(*place_, tracker_.in_flight(AckTracker::Place::dead_letters), now);
-  if (!retry_.wants_turn(now) || isolating_) {
-    return;
-  }
-  // In a Kafka transaction of its own, so that rows and a letter never share an outcome.
-  retry_has_turn_ = !sink_.transactional() || !tracker_.in_transaction();
-  const bool quiet =
-      nothing_unaccepted() &&
-      (!sink_.transactional() || (retry_has_turn_ && tracker_.in_flight_records() == 0));
-  if (!quiet) {
-    return;
-  }
-  auto produced = sink_.produce(retry_.record(), retry_.sequence(), now);
-  if (!produced && produced.error().kind == ErrorKind::poison) {
-    observer_.on_retried(retry_.number(), retry_.event_id(), &produced.error());
-    retry_.refused(*place_, produced.error(), now);
-  } else if (!produced) {
-    retry_.give_up(produced.error(), now);
-  } else if (*produced == ProduceStatus::accepted) {
-    ++unaccepted_;
-    alone_ = retry_.sequence();
-    retry_.sent();
-    if (sink_.transactional()) {
-      ResumePoint point = marked_;
-      point.lsn = std::max(point.lsn, tracker_.flushed_lsn());
-      point.retried_letter = retry_.number();
-      sink_.mark(source_.written(point), true, now);
-    }
-  }
 }
 
 }  // namespace outrider

@@ -41,6 +41,9 @@ void Relay::handle_start(const StreamStart& start, Now now) {
   session_ = Session::opening;
   if (place_ != nullptr) {
     place_->open(source_.identity(), now);
+    if (ever_streamed_ && (start.after_standby || moved)) {
+      place_->read_again(now);
+    }
   }
   advance_session(now);
 }
@@ -84,6 +87,8 @@ void Relay::ask_for_creation(Now now) {
     sink_.reserve(before.lsn, now);
     return;
   }
+  // If the link is lost before we hear that the slot was made, only what was just written tells.
+  session_stale_ = session_stale_ || !before.snapshot.empty();
   tell(*verdict);
   source_.allow_creation();
   if (auto driven = source_.drive(now); !driven) {  // Nothing else would wake it.
@@ -153,8 +158,12 @@ Result<std::optional<StoredPosition>> Relay::stored_in_this_history() {
     OUTRIDER_TRY(const Lsn fork, fork_from(stored->identity.timeline));
     stored->flushed = std::min(stored->flushed, fork);
     if (stored->point.lsn > fork) {
-      stored->point =
-          ResumePoint{fork, Lsn{}, 0, stored->point.retried_letter, stored->point.snapshot};
+      stored->point = ResumePoint{fork,
+                                  Lsn{},
+                                  0,
+                                  stored->point.retried_letter,
+                                  stored->point.snapshot,
+                                  stored->point.retried_row};
     } else if (stored->point.partial_commit_lsn >= fork) {
       stored->point.partial_commit_lsn = Lsn{};
       stored->point.partial_rows = 0;
@@ -182,6 +191,9 @@ Result<> Relay::join_stream(Now now) {
   if (taken_over || source_.begins_anew()) {
     // What was in flight here, the other relay has relayed up to there, or it comes anew.
     tracker_.hand_over(start_.slot_confirmed_lsn);
+    if (place_ != nullptr) {
+      place_->forget_stores();
+    }
   }
   OUTRIDER_TRY(tracker_.stream_started(start_.confirmed_flush_lsn));
   // Ahead of the server's WAL a stream would be silent for ever.
@@ -199,15 +211,15 @@ Result<> Relay::join_stream(Now now) {
     // A commit whose outcome was not known when its producer was lost.
     counters_.acknowledged += tracker_.apply_stored(stored->point);
     marked_ = stored->point;
-    if (stored->point.retried_letter != 0 && place_ != nullptr) {
-      place_->resolve(RetryOutcome{stored->point.retried_letter, true, {}, {}, {}}, now);
+    if (stored->point.retried_row.commit_lsn.is_valid() && place_ != nullptr) {
+      RetryOutcome sent;
+      sent.number = stored->point.retried_letter;
+      sent.row = stored->point.retried_row;
+      sent.delivered = true;
+      place_->resolve(sent, now);
     }
   }
-  if (place_ != nullptr && first) {
-    for (const ParkedKey& parked : place_->parked_keys()) {
-      parked_keys_.emplace(parked.key, parked.first);
-    }
-  }
+  read_place(first, start_.after_standby || moved);
   session_fresh_ = false;
   observer_.on_stream_start(own_position(), ever_streamed_);
   if (first) {
@@ -217,6 +229,13 @@ Result<> Relay::join_stream(Now now) {
   joined_timeline_ = source_.identity().timeline;
   confirmed_lsn_ = std::max(confirmed_lsn_, start_.slot_confirmed_lsn);
   backoff_.reset();
+  // For whatever is written from here on, also at a stop before the first row: without it the rest
+  // of a snapshot would count as published. And never beside a position before the slot was made.
+  const ResumePoint own = source_.written(ResumePoint{tracker_.flushed_lsn(), {}, 0, 0});
+  sink_.note_snapshot(own.snapshot, now);
+  if (!own.snapshot.empty() || (stored && !stored->point.snapshot.empty())) {
+    sink_.reserve(own.lsn, now);
+  }
   settle(now);
   return {};
 }

@@ -6,6 +6,7 @@
 
 #include "route/ascii.h"
 #include "route/java_class.h"
+#include "route/java_place.h"
 #include "route/java_property.h"
 
 namespace outrider {
@@ -52,7 +53,9 @@ constexpr std::string_view kDot = "[^\\n\\r\\x{85}\\x{2028}\\x{2029}]";
 /// One pass from left to right; each function consumes one construct.
 class Translator {
  public:
-  explicit Translator(std::string_view pattern) : in_(pattern) {}
+  /// `is_original`: the text stands like that in the configuration, and so its places do.
+  Translator(std::string_view pattern, bool is_original)
+      : in_(pattern), is_original_(is_original) {}
 
   Result<JavaPattern> run();
 
@@ -93,11 +96,12 @@ class Translator {
   }
   tl::unexpected<Error> refuse(const std::string& reason) const {
     return fail(ErrorKind::configuration,
-                "route.pattern: " + reason + " at byte " + std::to_string(at_),
+                "route.pattern: " + reason + (is_original_ ? place_in(in_, at_) : ""),
                 "write the pattern in Java's regular expression syntax without this construct");
   }
 
   std::string_view in_;
+  bool is_original_;
   std::size_t at_ = 0;
   JavaPattern out_;
   bool in_class_ = false;
@@ -116,6 +120,9 @@ Result<JavaPattern> Translator::run() {
     at_ = 4;
   }
   while (at_ < in_.size()) {
+    if (is_original_) {
+      out_.places.emplace_back(out_.pcre2.size(), at_);
+    }
     if (comments_ && skip_comment()) {
       continue;
     }
@@ -486,7 +493,7 @@ Result<> Translator::put_property(std::string_view name, bool negated) {
 
 Result<JavaPattern> translate_java_pattern(std::string_view pattern) {
   const std::string unfolded = unfold_java_classes(pattern);
-  return Translator(unfolded).run();
+  return Translator(unfolded, unfolded == pattern).run();
 }
 
 }  // namespace outrider

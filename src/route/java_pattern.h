@@ -4,7 +4,7 @@
 // alike; this translates those that are spelt differently (\uXXXX, octal, POSIX and Is… properties,
 // back-references of several digits) and refuses those that PCRE2 would silently read otherwise
 // (verbs, flags d, u and U, and x but for a leading (?x)). Pure.
-// Errors: `configuration`, with the byte position. Limit: kJavaPatternBytesMax. Known difference:
+// Errors: `configuration`, with the place. Limit: kJavaPatternBytesMax. Known difference:
 // under (?i) the letters k and s also match U+212A and U+017F, and after (?s) U+000B and U+000C
 // end a line for "$", none of which a topic name can contain; \b sees ASCII words only, as Java
 // does since version 19.
@@ -15,6 +15,8 @@
 #include <map>
 #include <string>
 #include <string_view>
+#include <utility>
+#include <vector>
 
 #include "outrider/base/result.h"
 
@@ -26,6 +28,8 @@ struct JavaPattern {
   std::string pcre2;
   std::uint32_t groups = 0;  ///< Capturing groups, without group 0.
   std::map<std::string, std::uint32_t, std::less<>> names;
+  /// Where each construct begins: in `pcre2`, and in Java's text. Empty: not known.
+  std::vector<std::pair<std::size_t, std::size_t>> places;
 };
 
 Result<JavaPattern> translate_java_pattern(std::string_view pattern);

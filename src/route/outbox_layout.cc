@@ -136,6 +136,26 @@ Result<> check_types(std::span<const Column> columns, const OutboxConfig& outbox
   return {};
 }
 
+/// Columns of which Debezium's router makes nothing at all, in the words of its error.
+const char* unfit_for(RouterColumn::Kind kind, const Column& column) {
+  using Kind = RouterColumn::Kind;
+  const auto is = [&column](std::initializer_list<std::uint32_t> types) {
+    return std::find(types.begin(), types.end(), column.type_oid) != types.end();
+  };
+  if (kind == Kind::text && is({kBoolOid, kInt2Oid, kInt4Oid, kInt8Oid, kFloat4Oid, kFloat8Oid})) {
+    return "text";
+  }
+  if (kind == Kind::integer &&
+      is({kBoolOid, kInt2Oid, kInt8Oid, kTextOid, kVarcharOid, kUuidOid})) {
+    return "integer (int4)";
+  }
+  // A NULL in a column of another type is let through.
+  if (kind == Kind::timestamp && is({kTimestamptzOid, kTextOid, kVarcharOid})) {
+    return "timestamp without time zone";
+  }
+  return nullptr;
+}
+
 std::optional<std::size_t> find_route_column(std::span<const Column> columns,
                                              const NamedColumns& named, const std::string& by) {
   if (by == "event_type") {
@@ -208,6 +228,33 @@ Result<OutboxLayout> find_outbox_layout(std::span<const Column> columns, const O
   layout.aggregate_type = named.aggregate_type;
   OUTRIDER_TRY(check_types(columns, outbox, layout));
   return layout;
+}
+
+Result<std::vector<Column>> find_router_columns(std::span<const Column> columns,
+                                                const OutboxConfig& outbox) {
+  std::vector<Column> found;
+  Missing missing;
+  for (const RouterColumn& wanted : outbox.router_columns) {
+    const std::optional<std::size_t> index = find_column(columns, wanted.column);
+    if (wanted.may_miss) {
+      continue;
+    }
+    if (!index) {
+      missing.add_column(wanted.property, wanted.column);
+    } else if (const char* type = unfit_for(wanted.kind, columns[*index])) {
+      return fail(ErrorKind::configuration,
+                  "column \"" + wanted.column + "\" (" + wanted.property + ") is no " + type,
+                  "name a column of that type, or change the column");
+    } else {
+      found.push_back(columns[*index]);
+    }
+  }
+  if (!missing.text().empty()) {
+    return fail(ErrorKind::configuration, missing.text() + "; the columns are " + joined(columns),
+                "name columns that the table has, or add the columns; where rows can do without a "
+                "placed one, table.field.additional.missing: ignore");
+  }
+  return found;
 }
 
 std::vector<std::size_t> OutboxLayout::used() const {

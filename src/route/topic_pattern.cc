@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "route/java_pattern.h"
+#include "route/java_place.h"
 #include "route/java_replacement.h"
 
 #define PCRE2_CODE_UNIT_WIDTH 8
@@ -38,7 +39,20 @@ std::string text_of(int error) {
   return reinterpret_cast<const char*>(buffer);
 }
 
-Result<Handle<pcre2_code>> compile(const std::string& pattern, std::uint32_t anchors) {
+/// What stands in the configuration, for one that has many patterns.
+Error with_pattern(Error error, const std::string& pattern) {
+  constexpr std::string_view kOption = "route.pattern:";
+  constexpr std::size_t kShownMax = 200;
+  if (error.message.starts_with(kOption) && pattern.size() <= kShownMax) {
+    error.message.insert(kOption.size() - 1, " \"" + pattern + "\"");
+  }
+  return error;
+}
+
+/// `text`: the pattern as Java has it.
+Result<Handle<pcre2_code>> compile(const JavaPattern& java, std::string_view text,
+                                   std::uint32_t anchors) {
+  const std::string& pattern = java.pcre2;
   Handle<pcre2_compile_context> context(pcre2_compile_context_create(nullptr));
   pcre2_set_newline(context.get(), PCRE2_NEWLINE_ANY);
   pcre2_set_bsr(context.get(), PCRE2_BSR_UNICODE);
@@ -48,7 +62,8 @@ Result<Handle<pcre2_code>> compile(const std::string& pattern, std::uint32_t anc
                                         PCRE2_UTF | PCRE2_NEVER_BACKSLASH_C | anchors, &error, &at,
                                         context.get()));
   if (!code) {
-    return fail(ErrorKind::configuration, "route.pattern: " + text_of(error),
+    return fail(ErrorKind::configuration,
+                "route.pattern: " + text_of(error) + place_in_java(java, text, at),
                 "write a regular expression in Java's syntax that PCRE2 understands too");
   }
   // Where the system forbids executable memory the interpreter does the work.
@@ -95,16 +110,16 @@ struct TopicPattern::Compiled {
   Handle<pcre2_match_data> match;
   std::string topic;
 
-  Result<> build(const JavaPattern& pattern);
+  Result<> build(const JavaPattern& pattern, std::string_view text);
   Result<bool> matches(const pcre2_code* code, std::string_view value);
   std::string_view group(std::uint32_t number, std::string_view value) const;
   std::size_t find_end() const { return pcre2_get_ovector_pointer(match.get())[1]; }
   std::string_view replace(std::string_view value, std::size_t end);
 };
 
-Result<> TopicPattern::Compiled::build(const JavaPattern& pattern) {
-  OUTRIDER_TRY(find, compile(pattern.pcre2, PCRE2_ANCHORED));
-  OUTRIDER_TRY(whole, compile(pattern.pcre2, PCRE2_ANCHORED | PCRE2_ENDANCHORED));
+Result<> TopicPattern::Compiled::build(const JavaPattern& pattern, std::string_view text) {
+  OUTRIDER_TRY(find, compile(pattern, text, PCRE2_ANCHORED));
+  OUTRIDER_TRY(whole, compile(pattern, text, PCRE2_ANCHORED | PCRE2_ENDANCHORED));
   std::uint32_t groups = 0;
   pcre2_pattern_info(find.get(), PCRE2_INFO_CAPTURECOUNT, &groups);
   if (groups != pattern.groups) {
@@ -159,14 +174,17 @@ std::string_view TopicPattern::Compiled::replace(std::string_view value, std::si
 
 Result<TopicPattern> TopicPattern::create(const std::string& pattern,
                                           const std::string& replacement) {
-  OUTRIDER_TRY(JavaPattern java, translate_java_pattern(pattern));
+  Result<JavaPattern> java = translate_java_pattern(pattern);
+  if (!java) return fail(with_pattern(std::move(java).error(), pattern));
   auto compiled = std::make_unique<Compiled>();
   compiled->is_default = pattern == kDefaultPattern;
   if (!compiled->is_default) {
     // First: what is no pattern has no groups either, and the replacement would get the blame.
-    OUTRIDER_TRY(compiled->build(java));
+    if (auto built = compiled->build(*java, pattern); !built) {
+      return fail(with_pattern(std::move(built).error(), pattern));
+    }
   }
-  OUTRIDER_TRY(compiled->replacement, JavaReplacement::create(replacement, java));
+  OUTRIDER_TRY(compiled->replacement, JavaReplacement::create(replacement, *java));
   compiled->literal_text = compiled->replacement.literal_text();
   return TopicPattern(std::move(compiled));
 }

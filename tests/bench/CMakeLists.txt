@@ -7,10 +7,13 @@ add_executable(paced_reader paced_reader.cc)
 add_executable(probe probe.cc ledger.cc topic_reader.cc writers.cc)
 target_include_directories(probe PRIVATE ${CMAKE_CURRENT_SOURCE_DIR}/..)
 target_link_libraries(probe PRIVATE PkgConfig::bench_pq PkgConfig::bench_kafka Threads::Threads)
-foreach(program paced_reader probe)
+add_executable(producer_limit producer_limit.cc)
+target_link_libraries(producer_limit PRIVATE PkgConfig::bench_kafka)
+target_compile_options(producer_limit PRIVATE -Wno-old-style-cast)  # librdkafka's macros.
+foreach(program paced_reader probe producer_limit)
   target_compile_options(${program} PRIVATE -O2)
 endforeach()
-add_custom_target(bench_programs DEPENDS paced_reader probe)
+add_custom_target(bench_programs DEPENDS paced_reader probe producer_limit)
 
 # Micro-benchmarks of the hot path, where Google Benchmark is installed.
 find_package(benchmark QUIET)
@@ -21,4 +24,10 @@ if(benchmark_FOUND)
   target_compile_options(micro PRIVATE -O3)
   target_link_libraries(micro PRIVATE outrider_relay outrider_decode outrider_route outrider_base
                                       benchmark::benchmark_main)
+  if(OUTRIDER_TESTS AND NOT OUTRIDER_SANITIZE)
+    set_target_properties(micro PROPERTIES EXCLUDE_FROM_ALL OFF)
+    add_test(NAME micro_benchmarks COMMAND micro)
+    set_tests_properties(micro_benchmarks PROPERTIES LABELS unit TIMEOUT 60
+                         ENVIRONMENT BENCH_ROWS=1000)
+  endif()
 endif()

@@ -77,10 +77,10 @@ class Sampler(threading.Thread):
     kept. A relay that connects again has several walsenders.
     """
 
-    def __init__(self, leader, find_walsender):
+    def __init__(self, leader, find_walsenders):
         super().__init__(daemon=True)
         self._leader = leader
-        self._find_walsender = find_walsender
+        self._find_walsenders = find_walsenders
         self._relay = {leader: 0.0}
         self._walsenders = {}
         self._peaks = {}
@@ -98,8 +98,7 @@ class Sampler(threading.Thread):
             self._relay.update({pid: self._relay.get(pid, 0.0) for pid in _session(self._leader)})
         # Often until there is one: a backlog may be gone in a second.
         if not self._walsenders or self._turns % 10 == 0:
-            walsender = self._find_walsender()
-            if walsender:
+            for walsender in self._find_walsenders():
                 self._walsenders.setdefault(walsender, 0.0)
         self._turns += 1
         for used in (self._relay, self._walsenders):
@@ -149,7 +148,7 @@ def _session(leader):
 class Run:
     """One contestant at work. Use it in a with statement: nothing is left of it afterwards."""
 
-    def __init__(self, contestant, environment, find_walsender):
+    def __init__(self, contestant, environment, find_walsenders):
         self.contestant = contestant
         self.directory = cleanup.temporary_directory("outrider-bench-")
         self.log_path = os.path.join(self.directory, "log")
@@ -164,7 +163,7 @@ class Run:
                 [contestant.script, "start"], env=self._environment, cwd=self.directory,
                 stdin=subprocess.DEVNULL, stdout=subprocess.PIPE if reads else log, stderr=log,
                 start_new_session=True, preexec_fn=cleanup.child_setup())
-        self.sampler = Sampler(self.process.pid, find_walsender)
+        self.sampler = Sampler(self.process.pid, find_walsenders)
 
     def __enter__(self):
         return self

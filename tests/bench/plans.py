@@ -11,7 +11,7 @@ RELAYS = ("outrider-pgoutput", "debezium-tuned")
 ALL_RELAYS = ("outrider-pgoutput", "outrider-wal2json", "outrider-pgoutput-exactly-once",
               "outrider-wal2json-exactly-once", "debezium-tuned", "debezium-stock")
 EVERYBODY = ("paced-reader-pgoutput", "pg-recvlogical-pgoutput", "paced-reader-wal2json",
-             "pg-recvlogical-wal2json", *ALL_RELAYS)
+             "pg-recvlogical-wal2json", "paced-reader-two-slots", "kafka-client", *ALL_RELAYS)
 
 
 @dataclasses.dataclass(frozen=True)

@@ -37,7 +37,7 @@ class Scenario:
         prefix, topics = stage.topics(slot, message_bytes)
         try:
             with Run(contestant, stage.environment(contestant.plugin, slot, prefix),
-                     lambda: stage.walsender(slot)) as run:
+                     lambda: stage.walsenders(slot)) as run:
                 yield run, slot, topics
         finally:
             stage.remove(slot, [*topics, prefix + "positions"])

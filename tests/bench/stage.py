@@ -33,6 +33,10 @@ CREATE TABLE outbox (
   aggregateid varchar(255) NOT NULL, type varchar(255) NOT NULL, payload jsonb);
 CREATE TABLE orders (id bigint, customer text, note text);
 CREATE PUBLICATION outrider FOR TABLE outbox WITH (publish = 'insert');
+CREATE PUBLICATION outrider_even FOR TABLE outbox WHERE (aggregateid ~ '[02468]$')
+  WITH (publish = 'insert');
+CREATE PUBLICATION outrider_odd FOR TABLE outbox WHERE (aggregateid !~ '[02468]$')
+  WITH (publish = 'insert');
 CREATE FUNCTION row_of(i bigint, size int, OUT key text, OUT event text, OUT body jsonb)
 LANGUAGE sql IMMUTABLE AS $body$
   SELECT 'key-' || i % 1000,
@@ -100,7 +104,7 @@ class Stage:
         self._watch = self.cluster.connect()
         self._next_number = 1
         self._next_run = 1
-        self.first = self.rows = self.wal_bytes_per_row = 0
+        self.first = self.rows = self.payload_bytes = self.wal_bytes_per_row = 0
         self.end_lsn = None
 
     def __enter__(self):
@@ -125,6 +129,7 @@ class Stage:
         self.cluster.query("SELECT pg_create_logical_replication_slot(%s, 'pgoutput')",
                            (MASTER_SLOT,))
         self.first, self.rows = self.take_numbers(data.rows), data.rows
+        self.payload_bytes = data.payload_bytes
         began, before = time.monotonic(), self.cluster.current_lsn()
         self._fill(data)
         # Behind the last row, so that everybody sees that there is no more.
@@ -179,6 +184,8 @@ class Stage:
             "BENCH_DSN": self.cluster.dsn(), "BENCH_TABLE": TABLE, "BENCH_SLOT": slot,
             "BENCH_PUBLICATION": "outrider", "BENCH_BROKERS": self.kafka.bootstrap_servers,
             "BENCH_TOPIC_PREFIX": prefix, "BENCH_END_LSN": self.end_lsn or "0/0",
+            "BENCH_FIRST": str(self.first), "BENCH_ROWS": str(self.rows),
+            "BENCH_PAYLOAD_BYTES": str(self.payload_bytes),
             "BENCH_PLUGIN_OPTIONS": ", ".join(f"\"{name}\" '{value}'"
                                               for name, value in options.items()),
             "BENCH_PLUGIN_OPTION_LINES": "\n".join(f"{name}={value}"
@@ -209,22 +216,25 @@ class Stage:
         self._drop_slot(slot)
         self.kafka.delete_topics(*topics, missing_ok=True)
 
-    def walsender(self, slot):
-        """Process id of the server's side of the run, or None."""
+    def walsenders(self, slot):
+        """Process ids of the server's side of the run: a contestant may make {slot}_more."""
         # Asked often, also beside a run: by a connection that is there already.
         with self._watch.cursor() as cursor:
-            cursor.execute("SELECT active_pid FROM pg_replication_slots WHERE slot_name = %s",
-                           (slot,))
-            return (cursor.fetchone() or (None,))[0]
+            cursor.execute("SELECT active_pid FROM pg_replication_slots"
+                           " WHERE slot_name IN (%s, %s) AND active_pid IS NOT NULL",
+                           (slot, slot + "_more"))
+            return [pid for (pid,) in cursor.fetchall()]
 
     def _drop_slot(self, name):
         def dropped():
-            pid = self.walsender(name)
-            if pid:
-                self.cluster.query("SELECT pg_terminate_backend(%s)", (pid,))
+            pids = self.walsenders(name)
+            if pids:
+                self.cluster.query("SELECT pg_terminate_backend(pid) FROM unnest(%s) AS pid",
+                                   (pids,))
                 return False
             self.cluster.query("SELECT pg_drop_replication_slot(slot_name)"
-                               " FROM pg_replication_slots WHERE slot_name = %s", (name,))
+                               " FROM pg_replication_slots WHERE slot_name IN (%s, %s)",
+                               (name, name + "_more"))
             return True
 
         cleanup.wait_until(dropped, 30, f"slot {name} to be free")
@@ -234,7 +244,7 @@ class Stage:
     def wait_streaming(self, run, slot, timeout_s=90):
         """Until the contestant reads its slot."""
         deadline = time.monotonic() + timeout_s
-        while not self.walsender(slot):
+        while not self.walsenders(slot):
             run.check()
             if time.monotonic() > deadline:
                 raise BrokenContestant(f"does not read its slot: {run.log_end()}")

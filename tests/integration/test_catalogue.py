@@ -41,6 +41,9 @@ def test_table_taken_out_of_the_publication_and_added_again_is_not_passed_over(r
     r.insert("1")
     r.expect([1])
     looked(r)
+    # Keeps the server from moving the slot past the change on its own, as it does every 15 s.
+    older = r.cluster.connect(r.dbname, autocommit=False)
+    older.cursor().execute("SELECT pg_current_xact_id()")
     r.sql(f"ALTER PUBLICATION {r.slot} DROP TABLE outbox")
     r.insert("lost")
     r.sql(f"ALTER PUBLICATION {r.slot} ADD TABLE outbox")
@@ -49,6 +52,7 @@ def test_table_taken_out_of_the_publication_and_added_again_is_not_passed_over(r
     assert r.sql("SELECT %s::pg_lsn < %s::pg_lsn", (lower, upper)) == [(True,)]
     r.relay.start()
     r.relay.wait_for_log("rows may be missing")
+    older.close()
     r.insert("2")
     r.expect([1, 2])
 
@@ -205,6 +209,26 @@ def test_no_false_alarm_over_restarts_or_ordinary_changes(rig, plugin):
     r.expect(range(4))
     looked(r)
     assert "rows may be missing" not in r.relay.log_text()
+
+
+def test_no_false_alarm_because_another_slot_lags(rig):
+    """A new slot begins with the oldest catalog_xmin of all slots: that of a relay to be replaced,
+    for one. What made the outbox table and the publication is younger then."""
+    r = rig(over=FAST)
+    r.sql("SELECT pg_create_logical_replication_slot('laggard', 'pgoutput')")
+    try:
+        r.sql(f"CREATE PUBLICATION {r.slot} FOR TABLE outbox WITH (publish = 'insert')")
+        r.sql(f"SELECT pg_create_logical_replication_slot('{r.slot}', 'pgoutput')")
+        for turn in range(3):
+            r.relay.start()
+            r.insert(str(turn))
+            r.expect(range(turn + 1))
+            looked(r)
+            r.wait_confirmed()
+            assert r.relay.stop() == 0
+        assert "rows may be missing" not in r.relay.log_text()
+    finally:
+        r.sql("SELECT pg_drop_replication_slot('laggard')")
 
 
 def test_membership_made_anew_while_stopped_is_reported_at_the_start(rig):

@@ -4,6 +4,7 @@ The real DeadLetterTable is driven through tests/integration/dead_letter_driver.
 looked for in the build tree of OUTRIDER_BIN; OUTRIDER_DEAD_LETTER_DRIVER names another.
 """
 
+import contextlib
 import os
 import subprocess
 import threading
@@ -107,7 +108,8 @@ class Table:
         return {name: text.decode() for name, text in fields.items()}
 
     def close(self):
-        self.process.stdin.close()
+        with contextlib.suppress(BrokenPipeError):  # It may have ended with lines unread.
+            self.process.stdin.close()
         try:
             self.process.wait(10)
         finally:
@@ -233,9 +235,9 @@ def test_many_letters_share_a_statement_and_keep_their_order(postgres, prepared,
     table.stored(899)
     assert table.sequences() == list(range(900))
     assert postgres.query("SELECT bool_and(index_in_transaction = place - 1), count(DISTINCT"
-                          " first_failure) FROM (SELECT *, row_number() OVER (ORDER BY number) AS"
-                          " place FROM outrider.dead_letters) AS l", dbname=prepared)[0] == (
-                              True, 15)
+                          " written_by::text) FROM (SELECT index_in_transaction, xmin AS written_by,"
+                          " row_number() OVER (ORDER BY number) AS place"
+                          " FROM outrider.dead_letters) AS l", dbname=prepared)[0] == (True, 15)
 
 
 def test_what_waits_is_bounded_and_one_letter_is_always_taken(table):
@@ -413,8 +415,9 @@ def test_a_letter_that_is_kept_out_in_silence_is_never_called_stored(postgres, p
                    " FOR EACH ROW EXECUTE FUNCTION keep_out()",
         "rule": "CREATE RULE keep_out AS ON INSERT TO outrider.dead_letters DO INSTEAD NOTHING",
     }[obstacle], dbname=prepared)
-    table.store(1, topic="t")  # It is there, whatever keeps others out.
-    table.store(2, topic="t")
+    if obstacle == "trigger":
+        table.store(1, topic="t")  # It is there, whatever keeps others out.
+    table.store(2, topic="t")  # The server refuses our statement on a table with such a rule.
     failed = table.error()
     assert failed["kind"] == "configuration" and 2 not in table.sequences()
     if obstacle == "trigger":

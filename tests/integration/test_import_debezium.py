@@ -51,7 +51,8 @@ def test_the_file_and_what_is_printed_for_it_do_the_same(
     consumer.wait_for(f"{topic}.order", 1)
     assert relay.stop() == 0
     log = relay.log_text()
-    assert "connector key mapped" in log and "hunter2" not in log
+    assert log.count("connector") < 4, "a summary, not a line for each key"
+    assert "connector's keys taken over" in log and "hunter2" not in log
 
     path = tmp_path / "connector.json"
     path.write_text(json.dumps({"name": "shop", "config": settings}), encoding="utf-8")
@@ -94,3 +95,63 @@ def test_each_key_is_told_and_a_rejected_one_stops_the_start(postgres, database,
         assert refused.returncode == relays.EXIT_CONFIGURATION
         assert "transforms.mask.type: is a transform that is not done" in refused.stderr
         assert "hunter2" not in refused.stderr + refused.stdout
+
+
+def written(tmp_path, settings):
+    path = os.path.join(tmp_path, "connector.json")
+    with open(path, "w", encoding="utf-8") as out:
+        json.dump(settings, out)
+    return path
+
+
+def test_a_column_that_is_missing_is_told_before_the_first_row(postgres, kafka, database, unique,
+                                                               tmp_path):
+    postgres.psql(TABLE, database)
+    placement = "transforms.route.table.fields.additional.placement"
+    settings = connector(postgres, database, f"column_{unique}", **{
+        placement: "type:header,kind:envelope"})
+    servers = ["--bootstrap-servers", kafka.bootstrap_servers]
+    for command in ("check-config", "run", "doctor"):
+        refused = outrider(command, "--debezium", written(tmp_path, settings), *servers)
+        assert refused.returncode == (1 if command == "doctor" else relays.EXIT_CONFIGURATION)
+        told = " ".join((refused.stdout + refused.stderr).replace('\\"', '"').split())
+        assert 'no column "kind" (table.fields.additional.placement)' in told, command
+    settings["transforms.route.table.field.additional.missing"] = "ignore"
+    told = outrider("check-config", "--debezium", written(tmp_path, settings), *servers)
+    assert (told.returncode, told.stderr) == (0, "")
+    settings["table.include.list"] = "public.nonesuch"
+    told = outrider("check-config", "--debezium", written(tmp_path, settings), *servers)
+    assert told.returncode == 0 and "public.nonesuch does not exist" in told.stderr
+    settings["database.port"] = "1"
+    settings["table.include.list"] = "public.outbox"
+    told = outrider("check-config", "--debezium", written(tmp_path, settings), *servers)
+    assert told.returncode == 0 and "were not looked at" in told.stderr
+
+
+def test_init_makes_a_table_for_the_router_and_an_altered_column_is_followed(
+        kafka, postgres, database, consumer, relay_factory, unique, topic, tmp_path):
+    route = "transforms.route."
+    settings = connector(postgres, database, f"made_{unique}", **{
+        "table.include.list": "public.outbox",
+        "value.converter": "org.apache.kafka.connect.json.JsonConverter",
+        "value.converter.schemas.enable": "false",
+        route + "table.field.event.timestamp": "created_at",
+        route + "table.fields.additional.placement": "shard:partition,version:envelope",
+        route + "route.topic.replacement": topic + ".${routedByValue}"})
+    made = outrider("init", "--debezium", written(tmp_path, settings), "--apply", "--role", "")
+    assert made.returncode == 0, made.stderr
+    postgres.psql("ALTER TABLE outbox ALTER version TYPE integer USING 0", database)
+    relay = relay_factory(connector=settings,
+                          arguments=["--bootstrap-servers", kafka.bootstrap_servers])
+    relay.start()
+    insert = ("INSERT INTO outbox (aggregatetype, aggregateid, type, payload, shard, version,"
+              " created_at) VALUES ('order', 'k', 'Made', '{}', 0, %s, '2026-01-02 03:04:05')")
+    postgres.query(insert, (7,), database)
+    consumer.wait_for(f"{topic}.order", 1)
+    postgres.psql("ALTER TABLE outbox ALTER version TYPE bigint", database)
+    postgres.query(insert, (3_000_000_000,), database)
+    consumer.wait_for(f"{topic}.order", 2)
+    assert relay.stop() == 0
+    records = consumer.read(f"{topic}.order")
+    assert [json.loads(record.value)["version"] for record in records] == [7, 3_000_000_000]
+    assert {record.timestamp_ms for record in records} == {1_767_323_045_000}

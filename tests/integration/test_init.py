@@ -1,5 +1,6 @@
 """outrider init on a real server: who may run it, what it says, and that it does not stop halfway."""
 
+import json
 import os
 import subprocess
 
@@ -75,6 +76,22 @@ def test_an_owner_who_may_replicate_makes_what_needs_no_superuser(postgres, data
         postgres.query(f"ALTER DATABASE {database} OWNER TO {postgres.superuser}")
         postgres.query(f"DROP OWNED BY {owner} CASCADE", dbname=database)
         postgres.query(f"DROP ROLE {owner}")
+
+
+def test_doctor_has_nothing_to_say_about_a_fresh_set_up(postgres, kafka, database, fresh, role,
+                                                        unique):
+    done = init("--dsn", postgres.dsn(database), "--apply", *fresh)
+    assert done.returncode == 0, done.stderr
+    sets = ["name=fresh", f"source.dsn={postgres.dsn(database, user=role)}",
+            f"source.slot=init_{unique}", f"kafka.bootstrap_servers={kafka.bootstrap_servers}",
+            "kafka.topics.create=true"]
+    flags = [word for each in sets for word in ("--set", f"pipelines.0.{each}")]
+    told = outrider("doctor", "--json", *flags)
+    checks = json.loads(told.stdout)["checks"]
+    wrong = {one["number"]: one["found"] for one in checks if one["verdict"] in ("warn", "fail")}
+    # The server's own settings, and brokers that are not guarded.
+    assert set(wrong) <= {2, 20, 65}, wrong
+    assert (told.returncode, wrong.get(35)) == (0, None)
 
 
 def test_a_slot_of_another_database_is_not_taken_for_ours(postgres, database, fresh, unique):

@@ -47,6 +47,23 @@ def test_the_package_depends_on_the_libraries_the_binary_loads(package):
     assert "-dev" not in depends
 
 
+def test_what_applications_compile_against_is_a_package_of_its_own(package):
+    assert not [path for path in package.files() if path.startswith("/usr/include")]
+    fields = package.fields(package.dev)
+    assert (fields["Package"], fields["Architecture"]) == ("outrider-dev", "all")
+    assert fields["Depends"] == "libpq-dev, librdkafka-dev"
+    assert fields["Version"] == package.fields()["Version"]
+    files = package.files(package.dev)
+    assert {path for path in files if path.endswith(".h")} == {
+        "/usr/include/outrider/client/emit.h", "/usr/include/outrider/client/inbox.h"}
+    for path in ("/usr/share/cmake/Outrider/OutriderConfig.cmake", "/usr/share/pkgconfig/"
+                 "outrider-inbox.pc", "/usr/share/doc/outrider-dev/copyright",
+                 "/usr/share/doc/outrider-dev/examples/email-service/README.md"):
+        assert path in files, sorted(files)
+    assert not subprocess.run(["dpkg-deb", "--info", package.dev, "postinst"], capture_output=True,
+                              check=False).stdout
+
+
 def test_the_version_is_the_binarys_and_sorts_with_the_history(package):
     version = package.fields()["Version"]
     assert re.fullmatch(r"\d+\.\d+\.\d+([~+][A-Za-z0-9.+~]+)?", version), version

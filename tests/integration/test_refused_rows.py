@@ -3,8 +3,10 @@
 import pytest
 
 from support.cleanup import wait_until
+from support.consumer import Consumer
 from support.control import command, socket_in
 from support.field_faults import arrive
+from support.relay import EXIT_POISON
 from support.rig import first_appearances
 
 GUARANTEES = pytest.mark.parametrize("guarantee", ["at_least_once", "exactly_once"])
@@ -130,3 +132,102 @@ def test_five_kinds_of_poison_among_good_rows_are_kept_with_their_reasons(rig, v
     code, lines, errors = command(r.relay, "dead-letters", "discard", "--all")
     assert code == 0, (lines, errors)
     assert letters(r) == [], left
+
+
+@GUARANTEES
+def test_a_row_whose_letter_outlived_a_crash_is_not_sent_beside_it(rig, victim_kafka, guarantee):
+    """The relay dies between letter and position, and the cause is gone at the next start. Staged
+    with a second slot of the same age, to which the letter is given over."""
+    r = rig(create_topic=False, over={
+        "delivery": {"guarantee": guarantee},
+        "kafka": {"properties": {"compression.codec": "none"}}})
+    victim_kafka.create_topics(r.topic, partitions=1, config={"max.message.bytes": 5_000})
+    r.start()
+    r.insert("1")
+    r.wait_confirmed()
+    r.sql("SELECT pg_create_logical_replication_slot('after_the_crash', 'pgoutput')")
+    r.sql("INSERT INTO outbox (payload) SELECT CASE WHEN i = 3 THEN '3 ' || "
+          + RANDOM_TEXT.format(300) + " ELSE i::text END FROM generate_series(2, 4) AS i")
+    wait_for_letters(r, 1)
+    r.wait_confirmed()
+    assert r.relay.stop() == 0
+    victim_kafka.admin.alter_topic(r.topic, {"max.message.bytes": 1_000_000})
+    r.sql("UPDATE outrider.dead_letters SET slot = 'after_the_crash'")
+    r.pipeline["source"]["slot"] = "after_the_crash"
+    r.relay = r.another_relay()
+    with_socket(r).start()
+    r.insert("5")
+    arrive(r, [1, 2, 4, 2, 4, 5])
+    code, lines, errors = command(r.relay, "dead-letters", "retry", "--all")
+    assert code == 0, (lines, errors)
+    arrive(r, [1, 2, 4, 2, 4, 5, 3])
+    assert letters(r) == []
+    assert r.relay.stop() == 0
+    r.sql("SELECT pg_drop_replication_slot('after_the_crash')")
+
+
+def test_a_letter_is_not_taken_for_one_that_was_sent_from_another_table(rig, victim_kafka):
+    """Exactly once the last letter that was sent again is noted with the position; in a table that
+    is made anew its number comes again."""
+    r = with_socket(rig(create_topic=False, over={
+        "delivery": {"guarantee": "exactly_once"},
+        "kafka": {"properties": {"compression.codec": "none"}}}))
+    victim_kafka.create_topics(r.topic, partitions=1, config={"max.message.bytes": 5_000})
+    large = "INSERT INTO outbox (payload) VALUES (" + RANDOM_TEXT.format(300) + ")"
+    r.start()
+    r.sql(large)
+    wait_for_letters(r, 1)
+    r.relay.stop()
+    victim_kafka.admin.alter_topic(r.topic, {"max.message.bytes": 1_000_000})
+    r.start()
+    code, lines, errors = command(r.relay, "dead-letters", "retry", "--all")
+    assert code == 0 and letters(r) == [], (lines, errors)
+    r.relay.stop()
+    victim_kafka.admin.alter_topic(r.topic, {"max.message.bytes": 5_000})
+    r.sql("TRUNCATE outrider.dead_letters RESTART IDENTITY")
+    r.start()
+    r.sql(large)
+    found = wait_for_letters(r, 1)
+    r.wait_confirmed()
+    for _ in range(2):
+        assert r.relay.stop() == 0
+        r.start()
+        r.wait_confirmed()
+    assert letters(r) == found
+
+
+@GUARANTEES
+def test_a_letter_as_the_last_row_holds_up_neither_slot_nor_stop(rig, guarantee):
+    r = rig(over={"delivery": {"guarantee": guarantee}}).start()
+    r.insert("fine")
+    r.insert("x" * 1_500_000)
+    r.wait_confirmed()
+    assert r.sql("SELECT count(*) FROM outrider.dead_letters") == [(1,)]
+    assert r.relay.stop(timeout_s=10) == 0
+    r.expect(["fine"])
+
+
+def test_readers_see_nothing_of_a_transaction_in_which_the_relay_stops(rig, victim_kafka):
+    r = rig(over={"delivery": {"guarantee": "exactly_once"},
+                  "dead_letters": {"on_poison": "stop"}}).start()
+    r.insert("before")
+    r.wait_confirmed()
+    r.sql("BEGIN; INSERT INTO outbox (payload) SELECT 'part' FROM generate_series(1, 5);"
+          " INSERT INTO outbox (payload) VALUES (repeat('x', 2000000)); COMMIT")
+    assert r.relay.wait(8) == EXIT_POISON
+    seen = Consumer(victim_kafka.bootstrap_servers, read_committed=True).read(r.topic)
+    assert [record.value for record in seen] == [b"before"]
+
+
+def test_no_row_gets_into_the_topic_of_the_positions(rig):
+    positions = "outrider.own.positions"
+    r = rig(over={"delivery": {"position_topic": positions},
+                  "route": {"topic": "", "replacement": "${routedByValue}"}})
+    r.start()
+    r.sql("INSERT INTO outbox (event_type, payload) VALUES (%s, 'no'), (%s, 'yes')",
+          (positions, r.topic))
+    r.expect(["yes"])
+    wait_until(lambda: r.sql("SELECT code FROM outrider.dead_letters") == [("POSITION_TOPIC",)], 10,
+               "the dead letter")
+    assert r.relay.stop() == 0
+    r.start()

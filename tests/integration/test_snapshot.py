@@ -3,6 +3,7 @@
 The large cases, with kills and memory, are in tests/prove/snapshot.py.
 """
 
+import concurrent.futures
 import datetime
 import time
 
@@ -193,6 +194,66 @@ def test_rows_deleted_before_they_came_are_reported(rig):
     r.relay.wait_for_log("were deleted before they were published")
 
 
+def _paused_within(rig):
+    """A relay that holds still with most rows of its snapshot still to come."""
+    r = rig(over={**INITIAL, "limits": {"in_flight_records_max": 100}})
+    socket_in(r.relay)
+    r.numbers(40_000, filler=300)
+    r.start()
+    _wait_for_rows(r.relay)
+    obeyed(r.relay, "pause")
+    return r
+
+
+@pytest.mark.parametrize("statement", [
+    "ALTER TABLE outbox ADD note text",
+    "ALTER TABLE outbox ALTER payload TYPE varchar(1000)",
+    "ALTER TABLE outbox ADD stamp timestamptz DEFAULT clock_timestamp()",  # Writes it anew.
+    "VACUUM FULL outbox",
+])
+def test_a_table_may_be_altered_within_its_snapshot(rig, statement):
+    r = _paused_within(rig)
+    r.sql("SET lock_timeout = '2s'")
+    r.sql(statement)
+    r.insert("40001")
+    obeyed(r.relay, "resume")
+    r.relay.wait_for_log("all rows that are older than the slot are published", 60)
+    r.wait_confirmed()
+    assert {value.split()[0] for value in r.values()} == {str(i) for i in range(1, 40_002)}
+
+
+@pytest.mark.parametrize("killed", [False, True])
+@pytest.mark.parametrize("statement", [
+    "TRUNCATE outbox",
+    "ALTER TABLE outbox RENAME TO outbox_old; CREATE TABLE outbox (LIKE outbox_old INCLUDING ALL);"
+    "ALTER PUBLICATION {slot} ADD TABLE outbox",
+])
+def test_rows_that_went_with_their_table_are_reported(rig, statement, killed):
+    """Also when as many others came in their place."""
+    r = _paused_within(rig)
+    if killed:
+        time.sleep(1.2)  # The progress is stored once a second.
+        r.relay.kill()
+    r.sql("SET lock_timeout = '2s'")
+    r.sql(statement.format(slot=r.slot))
+    r.numbers(40_000, start=50_001)
+    if killed:
+        r.start()
+    else:
+        obeyed(r.relay, "resume")
+    r.relay.wait_for_log("a table was truncated, replaced or rewritten", 30)
+
+
+def test_another_key_is_no_order_to_go_on_in(rig):
+    r = _paused_within(rig)
+    time.sleep(1.2)
+    r.relay.kill()
+    r.sql("ALTER TABLE outbox DROP CONSTRAINT outbox_pkey, ADD other bigserial PRIMARY KEY")
+    r.relay.start(wait_ready=False)
+    assert r.relay.wait(30) == EXIT_CONFIGURATION, r.relay.log_text()[-3000:]
+    assert "when its snapshot began" in r.relay.log_text()
+
+
 # How a run ends -------------------------------------------------------------------------------
 
 
@@ -305,12 +366,11 @@ def test_republish_gives_the_servers_own_error_at_once(rig):
     r.start()
     r.numbers(3)
     r.wait_confirmed()
-    second = "true)); COMMIT; DELETE FROM public.outbox; SELECT ((true"
     for option, wrong, words in (
             ("--where", "event_type = 'OrderPaid", "unterminated quoted string"),
             ("--where", "event_type == 'OrderPaid'", "operator does not exist"),
             ("--where", "true; DELETE FROM public.outbox", "syntax error"),
-            ("--where", second, "multiple commands"),
+            ("--where", "true)); COMMIT; DELETE FROM public.outbox; SELECT ((true", "syntax error"),
             ("--where", "nothing = 1", "does not exist"),
             ("--where", "1 / (payload::int - 2) = 0", "division by zero"),
             ("--where", "1 = (SELECT generate_series(1, 2))", "more than one row"),
@@ -323,6 +383,43 @@ def test_republish_gives_the_servers_own_error_at_once(rig):
         assert outcomes[0][2] == outcomes[1][2], "a dry run says the same"
     assert r.sql("SELECT count(*) FROM outbox") == [(3,)]
     assert len(r.values()) == 3, "nothing was sent"
+
+
+@pytest.mark.parametrize("rows", [0, 2_500])
+def test_republish_takes_whole_conditions_only(rig, rows):
+    """Whatever closes a bracket of ours would be sent for ever, or beyond what else was asked."""
+    r = rig()
+    socket_in(r.relay)
+    r.start()
+    r.numbers(rows)
+    r.wait_confirmed()
+    for wrong in ("true)) OR ((true", "true) OR (true", "true]::boolean[])[1] OR (ARRAY[true",
+                  "true /*", "true /* ) */ ) OR (true", "$$", "$a$ $$ = '", "true) --", "(true",
+                  "true ORDER BY id", "true LIMIT 1", "true UNION SELECT", ""):
+        code, _lines, errors = command(r.relay, "republish", "--where", wrong or " ")
+        assert code == EXIT_CONFIGURATION and "one whole SQL condition" in errors, (wrong, errors)
+    code, _lines, errors = command(r.relay, "republish", "--where", "no_such_column = 1")
+    assert code == EXIT_CONFIGURATION and "does not exist" in errors
+    for right in ("true -- all", "payload <> ')' /* ( */", "payload <> $$)$$", "true OR false"):
+        done = obeyed(r.relay, "republish", "--where", right)
+        assert (done["sent"], done["delivered"]) == (rows, rows), right
+    assert len(r.values()) == 5 * rows
+
+
+def test_pause_holds_a_republish_too(rig):
+    r = rig()
+    socket_in(r.relay)
+    r.start()
+    r.numbers(3_000)
+    r.wait_confirmed()
+    obeyed(r.relay, "pause")
+    with concurrent.futures.ThreadPoolExecutor() as others:
+        again = others.submit(obeyed, r.relay, "republish", "--where", "true")
+        time.sleep(2)
+        assert not again.done() and len(r.values()) == 3_000
+        obeyed(r.relay, "resume")
+        assert again.result(30)["delivered"] == 3_000
+    assert len(r.values()) == 6_000
 
 
 def test_republish_does_not_count_for_long(rig):

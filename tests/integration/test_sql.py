@@ -1,7 +1,6 @@
-"""The files in sql/: each runs twice, the relay's role suffices, uninstall leaves no trace."""
+"""The files in sql/: each runs twice, the relay's role suffices. Without a trace: proof shipped-sql."""
 
 import os
-import subprocess
 import time
 
 import psycopg2
@@ -9,10 +8,8 @@ import psycopg2.errors
 import psycopg2.extras
 import pytest
 
-ROOT = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
-SQL = os.path.join(ROOT, "sql")
-TABLE_FILES = ["outbox_table.sql", "outbox_table_simple.sql", "outbox_table_debezium.sql",
-               "outbox_table_partitioned.sql"]
+from support.shipped_sql import SQL, TABLE_FILES, run_file, traces
+
 ODD = {"schema": "Sho.p", "table": 'Out,Box "q\''}
 
 
@@ -21,44 +18,6 @@ def _remove_role(postgres):
     """Roles belong to the postgres; this one goes after the database that grants it something."""
     yield
     postgres.query("DROP ROLE IF EXISTS outrider_relay")
-
-
-def run_file(postgres, database, file, **variables):
-    """Run one file as a user would; returns what psql said."""
-    command = [os.path.join(postgres.bin_dir, "psql"), "-X", "-q", "-d", postgres.dsn(database)]
-    for name, value in variables.items():
-        command += ["-v", f"{name}={value}"]
-    done = subprocess.run(command + ["-f", os.path.join(SQL, file)], capture_output=True,
-                          text=True, check=False)
-    assert done.returncode == 0 and "ERROR" not in done.stderr, done.stderr
-    return done.stdout + done.stderr
-
-
-def snapshot(postgres, database):
-    """Everything the scripts could leave behind."""
-    return {
-        "relations": postgres.query(
-            "SELECT n.nspname, c.relname, c.relkind FROM pg_class c JOIN pg_namespace n ON"
-            " n.oid = c.relnamespace WHERE n.nspname !~ '^pg_' AND n.nspname <>"
-            " 'information_schema' ORDER BY 1, 2", dbname=database),
-        "functions": postgres.query(
-            "SELECT n.nspname, p.proname FROM pg_proc p JOIN pg_namespace n ON n.oid ="
-            " p.pronamespace WHERE n.nspname !~ '^pg_' AND n.nspname <> 'information_schema'"
-            " ORDER BY 1, 2", dbname=database),
-        "triggers": postgres.query(
-            "SELECT tgrelid::regclass::text, tgname FROM pg_trigger ORDER BY 1, 2",
-            dbname=database),
-        "publications": postgres.query(
-            "SELECT pubname, schemaname, tablename FROM pg_publication_tables ORDER BY 1, 2, 3",
-            dbname=database),
-        "roles": postgres.query(
-            "SELECT rolname, rolcanlogin, rolreplication FROM pg_roles ORDER BY 1"),
-        "slots": postgres.query("SELECT slot_name FROM pg_replication_slots WHERE database = %s", (database,)),
-        "grants": postgres.query(
-            "SELECT a.grantee::regrole::text, a.privilege_type FROM pg_database d,"
-            " aclexplode(d.datacl) a WHERE d.datname = %s AND a.grantee <> 0"
-            " AND a.grantee <> d.datdba ORDER BY 1, 2", (database,)),
-    }
 
 
 def relay_connection(postgres, database):
@@ -85,10 +44,11 @@ def read_messages(cursor, wanted, seconds=10):
 @pytest.mark.parametrize("file", TABLE_FILES)
 def test_table_file_runs_twice_and_changes_nothing_then(postgres, database, file, variables):
     run_file(postgres, database, file, **variables)
-    first = snapshot(postgres, database)
-    assert any(row[1] == variables.get("table", "outbox") for row in first["relations"])
+    first = traces(postgres, database)
+    assert postgres.query("SELECT 1 FROM pg_class WHERE relname = %s",
+                          (variables.get("table", "outbox"),), database)
     run_file(postgres, database, file, **variables)
-    assert snapshot(postgres, database) == first
+    assert traces(postgres, database) == first
 
 
 @pytest.mark.parametrize("file, columns", [
@@ -106,11 +66,17 @@ def test_table_file_has_the_columns_of_its_layout(postgres, database, file, colu
     assert [row[0] for row in found] == columns
 
 
-def test_polling_index_is_made_when_asked_for(postgres, database):
+def test_table_for_polling_is_made_when_asked_for(postgres, database):
     for _ in range(2):
         run_file(postgres, database, "outbox_table.sql", polling="on")
-    assert postgres.scalar("SELECT indexdef FROM pg_indexes WHERE indexname = 'outbox_pending'",
-                          dbname=database).endswith("(created_at) WHERE (processed_at IS NULL)")
+    indexes = dict(postgres.query("SELECT indexname, indexdef FROM pg_indexes WHERE tablename ="
+                                  " 'outbox'", dbname=database))
+    assert indexes["outbox_pending"].endswith("(number) WHERE (processed_at IS NULL)")
+    assert indexes["outbox_refused"].endswith(
+        "(aggregate_id) WHERE ((processed_at IS NULL) AND (attempts > 0))")
+    assert postgres.query("SELECT seqcache FROM pg_sequence WHERE seqrelid ="
+                          " pg_get_serial_sequence('outbox', 'number')::regclass",
+                          dbname=database) == [(1,)]
 
 
 @pytest.mark.parametrize("variables", [{}, ODD], ids=["plain", "odd names"])
@@ -159,7 +125,7 @@ def test_least_privileged_role_can_do_nothing_else(postgres, database):
         " FROM pg_roles WHERE rolname = 'outrider_relay'") == [
             (False, False, False, False, True, True)]
     connection = postgres.connect(database, user="outrider_relay")
-    for statement in ("SELECT FROM outbox", "DELETE FROM outbox", "DROP TABLE outbox",
+    for statement in ("SELECT 1 FROM outbox", "DELETE FROM outbox", "DROP TABLE outbox",
                       "INSERT INTO outbox (payload) VALUES ('{}')", "CREATE SCHEMA mine",
                       "CREATE PUBLICATION p FOR TABLE outbox"):
         with connection.cursor() as cursor, pytest.raises(psycopg2.errors.InsufficientPrivilege):
@@ -192,22 +158,6 @@ def test_partitions_ahead_are_added_and_a_day_in_use_is_left_out(postgres, datab
     assert postgres.scalar("SELECT count(*) FROM outbox_default", dbname=database) == 2
 
 
-@pytest.mark.parametrize("file", TABLE_FILES)
-def test_uninstall_leaves_no_trace(postgres, database, file):
-    before = snapshot(postgres, database)
-    run_file(postgres, database, file)
-    run_file(postgres, database, "least_privilege_role.sql")
-    run_file(postgres, database, "dead_letters.sql")
-    run_file(postgres, database, "messages.sql", app="outrider_relay")
-    run_file(postgres, database, "publication.sql")
-    postgres.query("SELECT pg_create_logical_replication_slot('outrider', 'pgoutput')",
-                  dbname=database)
-    assert snapshot(postgres, database) != before
-    for _ in range(2):
-        run_file(postgres, database, "uninstall.sql", drop_table="on")
-    assert snapshot(postgres, database) == before
-
-
 def test_an_application_may_send_events_and_hears_of_its_mistakes(postgres, database):
     run_file(postgres, database, "least_privilege_role.sql")
     for _ in range(2):
@@ -224,7 +174,7 @@ def test_an_application_may_send_events_and_hears_of_its_mistakes(postgres, data
                 cursor.execute(f"SELECT outrider.{wrong}")
     connection.close()
     run_file(postgres, database, "uninstall.sql")
-    assert not postgres.query("SELECT FROM pg_namespace WHERE nspname = 'outrider'",
+    assert not postgres.query("SELECT 1 FROM pg_namespace WHERE nspname = 'outrider'",
                               dbname=database)
 
 
@@ -247,13 +197,13 @@ def test_uninstall_stops_at_a_slot_in_use(postgres, database):
         "proto_version": "1", "publication_names": "outrider"})
     with pytest.raises(AssertionError, match="is active"):
         run_file(postgres, database, "uninstall.sql")
-    assert snapshot(postgres, database)["publications"]
+    assert postgres.query("SELECT 1 FROM pg_publication", dbname=database)
     connection.close()
 
 
 def test_every_file_says_who_runs_it_how_and_what_it_costs():
     files = sorted(name for name in os.listdir(SQL) if name.endswith(".sql"))
-    assert len(files) >= 7
+    assert len(files) >= 13
     for name in files:
         with open(os.path.join(SQL, name), encoding="utf-8") as text:
             head = text.read().split("\\set", 1)[0]

@@ -8,6 +8,7 @@ import pytest
 
 from support.cleanup import wait_until
 from support.relay import binary, environment
+from support.shipped_sql import run_file
 
 TABLE = ("CREATE TABLE outbox (id uuid PRIMARY KEY, aggregate_type text, aggregate_id text,"
          " event_type text, payload jsonb)")
@@ -97,6 +98,19 @@ def test_tables_go_when_asked_for_but_not_letters_that_wait(postgres, database, 
     assert run_teardown(dsn, name, "--yes", "--tables").returncode == 0
     assert postgres.query("SELECT 1 FROM pg_namespace WHERE nspname = 'outrider'", None,
                           database) == []
+
+
+def test_what_applications_use_is_left_alone(postgres, database, made):
+    name, dsn = made
+    postgres.install_dead_letters(database)
+    run_file(postgres, database, "emit.sql")
+    run_file(postgres, database, "inbox.sql")
+    done = run_teardown(dsn, name, "--yes", "--tables")
+    assert done.returncode == 0, done.stderr
+    assert "outrider.emit(), inboxes" in done.stdout
+    assert postgres.query("SELECT to_regclass('outrider.processed_events') IS NOT NULL,"
+                          " to_regclass('outrider.dead_letters') IS NULL", None, database) == [
+                              (True, True)]
 
 
 def test_a_slot_that_is_read_is_left_alone(postgres, database, made):

@@ -1,17 +1,23 @@
 """22: every row of docs/FIELD_FAULTS.md: its id, the tests that prove it, and their results.
 
-All tests that the page names: pytest, GoogleTest (the programs of OUTRIDER_BUILD, of the build the
-binary is from, or of build/ci) and the short forms of proofs. The short form only looks whether
-each exists, which test_field_faults.py does as well.
+The long form reads them from the last `./dev test`, which runs all of them, and begins one if there
+is none newer than the binary. The short form only looks whether each test exists.
 """
 
+import glob
+import os
 import re
+import subprocess
+import xml.etree.ElementTree as ElementTree
+from collections import defaultdict
 
 from integration.test_field_faults import exists, rows
-from prove import run as proofs
 from prove.common import say
-from support.kafka_broker import KafkaBroker
-from support.named_tests import build_folder, run_googletests, run_pytest
+from support.relay import ROOT
+
+_RESULTS = os.path.join(ROOT, "build", "results")
+_BINARY = os.path.join(ROOT, "build", "ci", "src", "app", "outrider")  # The one that it tests.
+_CASE = re.compile(r"^\[ +(OK|SKIPPED|FAILED) +\] ([\w/]+\.\w+).* \(\d+ ms\)$", re.M)
 
 
 def prove(short):
@@ -25,33 +31,40 @@ def prove(short):
     assert not absent, f"named and not there: {absent}"
     assert len(table) > 100
     if short:
-        say("each named test exists; ./dev test runs them as tests, ./dev prove runs them here")
+        say("each named test exists; ./dev test runs them, and the long form tells their results")
         return
-    folder = build_folder()
-    assert folder, ("no build with its C++ tests: ./dev build ci, or set OUTRIDER_BUILD to the "
-                    "folder of one")
-    outcomes = _run(named, folder)
-    failed = _tell(table, outcomes)
+    failed = _tell(table, _results())
     assert not failed, f"not passed: {failed}"
 
 
-def _run(named, folder):
-    """{name on the page: [outcome of each of its cases]}."""
-    outcomes = {name: [] for name in named}
-    pytests = sorted(name for name in named if "::" in name)
-    for result in run_pytest(["integration/" + name for name in pytests], say):
-        outcomes[result.name.partition("[")[0]].append(result.outcome)
-    cases = {name for name in named if "::" not in name and not name.startswith("prove ")}
-    # Some of them are for a real broker, and are skipped without one.
-    with KafkaBroker(settings={"log.retention.ms": "604800000"}) as broker:
-        for result in run_googletests(folder, cases, say,
-                                      {"OUTRIDER_TEST_KAFKA": broker.bootstrap_servers}):
-            suite, name = result.name.split(".")
-            outcomes[suite.rpartition("/")[2] + "." + name.partition("/")[0]].append(result.outcome)
-    for name in sorted(named):
-        if name.startswith("prove "):
-            outcomes[name].append("passed" if proofs.run(name[6:], short=True) else "failed")
+def _results():
+    """{name as on the page: [outcome of each of its cases]} of the last whole test run."""
+    def reports():
+        return [path for path in glob.glob(os.path.join(_RESULTS, "*.xml"))
+                if os.path.getmtime(path) > os.path.getmtime(_BINARY)]
+
+    if not any("pytest-first" in path for path in reports()):
+        say("no results of a whole test run: ./dev test, about 25 minutes")
+        subprocess.run([os.path.join(ROOT, "dev"), "test"], check=False)
+    outcomes = defaultdict(list)
+    for path in reports():
+        for case in ElementTree.parse(path).iter("testcase"):
+            for outcome, name in _CASE.findall(case.findtext("system-out") or ""):
+                suite, _, name = name.partition(".")
+                name = f"{suite.rpartition('/')[2]}.{name.partition('/')[0]}"
+                outcomes[name].append("passed" if outcome == "OK" else outcome.lower())
+            if "pytest" in path:
+                _note_pytest(case, outcomes)
     return outcomes
+
+
+def _note_pytest(case, outcomes):
+    outcome = ("failed" if case.find("failure") is not None or case.find("error") is not None
+               else "skipped" if case.find("skipped") is not None else "passed")
+    name, _, parameters = case.get("name").partition("[")
+    if name == "test_proof_holds":
+        outcomes["prove " + parameters.rstrip("]")].append(outcome)
+    outcomes[case.get("classname").rpartition(".")[2] + ".py::" + name].append(outcome)
 
 
 def _tell(table, outcomes):
@@ -62,8 +75,8 @@ def _tell(table, outcomes):
         for name in names:
             seen = outcomes[name]
             passed = seen.count("passed")
-            verdict = ("NOT RUN" if not seen else
-                       "passed" if passed == len(seen) else "FAILED")
+            # Skipped without a broker, and run again with one, is passed.
+            verdict = "FAILED" if "failed" in seen else "passed" if passed else "NOT RUN"
             if verdict != "passed" and name not in failed:
                 failed.append(name)
             print(f"   {number:<3} | {name} | {verdict} ({passed} of {len(seen)} cases)",

@@ -23,10 +23,11 @@ _BUILD = os.path.join(ROOT, "build", "fuzz")
 # Freed memory of so many runs is kept: an input is a few KB, and a run outlives none of it.
 _SANITIZERS = {"ASAN_OPTIONS": "quarantine_size_mb=16:malloc_context_size=3",
                "UBSAN_OPTIONS": "print_stacktrace=1"}
-# A configuration costs with its length: the last share has room for the largest sample (915 bytes).
-_LENGTHS = {"config": (256, 256, 256, 256, 256, 256, 256, 1024)}
+# An input costs with its length: the last share has room for the largest sample, the others do not.
+_LENGTHS = {"config": (64, 64, 64, 64, 128, 128, 256, 1024),
+            "pgoutput": (512, 5120), "wal2json": (1024, 16384)}
 # The slow ones, in so many processes with seeds of their own.
-_SHARES = {"config": 8, "pgoutput": 2, "wal2json": 2}
+_SHARES = {name: len(lengths) for name, lengths in _LENGTHS.items()}
 
 
 def prove(short):
@@ -41,9 +42,12 @@ def prove(short):
     jobs = [(name, share) for name in targets for share in range(_SHARES.get(name, 1))]
     jobs.sort(key=lambda job: -_SHARES.get(job[0], 1))
     executed = collections.Counter()
-    with concurrent.futures.ThreadPoolExecutor(os.cpu_count()) as pool:
+    pool = concurrent.futures.ThreadPoolExecutor(os.cpu_count())
+    try:
         for name, count in pool.map(lambda job: _run(folder, *job), jobs):
             executed[name] += count
+    finally:  # A finding is told when it is found, not hours later.
+        pool.shutdown(cancel_futures=True)
     for name in targets:
         say(f"{name}: {executed[name]:,} executions, no finding")
         assert executed[name] >= EXECUTIONS, f"{name}: only {executed[name]:,} executions"

@@ -1,14 +1,15 @@
 # The simulator over the real core, and the same simulator over deliberately broken cores.
-set(sim_sources sim_main.cc sim_world.cc fake_source.cc fake_sink.cc
+set(sim_sources sim_main.cc sim_world.cc fake_source.cc fake_reader.cc fake_sink.cc
                 fake_place.cc invariants.cc)
 
 # Compiled once for the real core and for every mutant that changes no header.
 add_library(sim_objects OBJECT ${sim_sources})
 target_include_directories(sim_objects PRIVATE ${CMAKE_SOURCE_DIR}/tests)
-target_link_libraries(sim_objects PUBLIC outrider_relay)
+target_link_libraries(sim_objects PUBLIC outrider_relay outrider_postgres)
 
 add_executable(sim $<TARGET_OBJECTS:sim_objects>)
-target_link_libraries(sim PRIVATE outrider_relay outrider_decode outrider_route outrider_base)
+target_link_libraries(sim PRIVATE outrider_postgres outrider_relay outrider_decode outrider_route
+                                  outrider_base)
 add_test(NAME sim_seeds COMMAND sim --seeds 10000)
 set_tests_properties(sim_seeds PROPERTIES LABELS sim TIMEOUT 300)
 
@@ -40,8 +41,8 @@ function(outrider_mutant name file from to)
   add_executable(sim_${name} ${simulator} ${sources})
   target_include_directories(sim_${name} BEFORE PRIVATE ${dir}/include)
   target_include_directories(sim_${name} PRIVATE ${CMAKE_SOURCE_DIR}/tests)
-  target_link_libraries(sim_${name} PRIVATE outrider_relay outrider_decode outrider_route
-                                            outrider_base)
+  target_link_libraries(sim_${name} PRIVATE outrider_postgres outrider_relay outrider_decode
+                                            outrider_route outrider_base)
   add_dependencies(simulators sim_${name})
   add_test(NAME sim_catches_${name} COMMAND sim_${name} --seeds 3000 --expect-breach)
   set_tests_properties(sim_catches_${name} PROPERTIES LABELS sim TIMEOUT 300)
@@ -76,6 +77,9 @@ outrider_mutant(relay_that_keeps_the_tracker_over_a_new_producer src/relay/relay
   "  tracker_.producer_lost()" "  tracker_.link_lost()")
 outrider_mutant(relay_that_confirms_past_the_witness src/relay/relay_session.cc
   "std::min(tracker_.flushed_lsn(), sink_.confirm_limit())" "tracker_.flushed_lsn()")
+
+outrider_mutant(relay_that_sends_a_row_whose_letter_is_stored src/relay/relay_letters.cc
+  "letter->content == KnownLetters::digest(row_.event.event_id)" "false")
 
 # A core that forgets the order within a transaction: a row the sink cannot take now is set aside
 # and sent after the others, at the commit.

@@ -16,9 +16,16 @@ Result<ProduceStatus> FakePlace::store(const DeadLetter& letter, std::uint64_t s
   if (!ready() || pending_.size() >= 8 || happens(random_, 0.1)) {
     return ProduceStatus::busy;
   }
-  pending_.push_back(
-      {sequence, letter.row,
-       letter.parked_key ? std::optional<std::string>(*letter.parked_key) : std::nullopt});
+  StoredLetter stored;
+  stored.row = letter.row;
+  stored.commit_time = letter.commit_time;
+  stored.event_id = letter.event.event_id;
+  stored.mapped = letter.record != nullptr;
+  stored.raw_row = letter.raw_row;
+  if (letter.parked_key) {
+    stored.parked_key = *letter.parked_key;
+  }
+  pending_.push_back({sequence, std::move(stored)});
   return ProduceStatus::accepted;
 }
 
@@ -31,6 +38,23 @@ bool FakePlace::next_stored(std::uint64_t& sequence) {
   return true;
 }
 
+/// A page of two, so that pages end anywhere.
+std::optional<std::vector<StoredLetter>> FakePlace::take_fetched() {
+  if (!wish_ || !ready() || happens(random_, 0.3)) {
+    return std::nullopt;
+  }
+  std::vector<StoredLetter> page;
+  if (wish_->rows_from) {
+    for (auto at = table_.rows.lower_bound(*wish_->rows_from);
+         at != table_.rows.end() && at->first.commit_lsn < wish_->rows_before && page.size() < 2;
+         ++at) {
+      page.push_back(at->second);
+    }
+  }
+  wish_.reset();
+  return page;
+}
+
 void FakePlace::exchange(Now now) {
   up_ = now.mono >= table_.down_until;
   if (!up_) {
@@ -38,11 +62,12 @@ void FakePlace::exchange(Now now) {
   }
   for (std::uint64_t n = draw(random_, 0, pending_.size()); n > 0; --n) {
     const Pending& first = pending_.front();
-    table_.rows.insert(first.row);
-    if (first.key) {
-      table_.parked.try_emplace(*first.key, first.row);
+    const RowPlace row = first.letter.row;
+    if (first.letter.parked_key) {
+      table_.parked.try_emplace(*first.letter.parked_key, row);
     }
-    invariants_.dead_lettered(first.row);
+    table_.rows.try_emplace(row, first.letter);
+    invariants_.dead_lettered(row);
     stored_.push_back(first.sequence);
     pending_.pop_front();
   }

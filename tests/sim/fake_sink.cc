@@ -163,11 +163,13 @@ void FakeSink::mark(const ResumePoint& point, bool whole, Now) {
 void FakeSink::work_on_transaction() {
   if (!odds_.transactional) {
     if (exact_ && session_ == Session::open && happens(random_, 0.3)) {
-      store(ResumePoint{*exact_, {}, 0, 0}, *exact_);
+      store(ResumePoint{*exact_, {}, 0, 0, snapshot_}, *exact_);
       exact_.reset();
-    } else if (wanted_ && *wanted_ > limit_ && session_ == Session::open && happens(random_, 0.3)) {
+    } else if (wanted_ && (*wanted_ > limit_ || snapshot_changed_) && session_ == Session::open &&
+               happens(random_, 0.3)) {
       const Lsn ahead = Lsn::from_wire(wanted_->to_wire() + draw(random_, 0, 300));
-      store(ResumePoint{ahead, {}, 0, 0}, *wanted_);
+      snapshot_changed_ = false;
+      store(ResumePoint{ahead, {}, 0, 0, snapshot_}, *wanted_);
     }
     return;
   }
@@ -181,7 +183,7 @@ void FakeSink::work_on_transaction() {
       return;
     }
     if (wanted_ && *wanted_ > limit_) {
-      store(ResumePoint{*wanted_, {}, 0, 0}, *wanted_);
+      store(ResumePoint{*wanted_, {}, 0, 0, snapshot_}, *wanted_);
     }
   }
 }

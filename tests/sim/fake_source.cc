@@ -116,7 +116,7 @@ void FakeSource::open(std::optional<Lsn> resume_from, Now now) {
   state_ = SourceState::opening;
   resume_from_ = resume_from;
   ready_at_ = now.mono + milliseconds(draw(random_, 0, 30));
-  cut_ = false;
+  cut_ = creation_allowed_ = exporting_ = false;
   reading_ = true;
   arrived_ = 0;
   decoder_.reset();
@@ -127,13 +127,34 @@ Result<> FakeSource::drive(Now now) {
     close();
     return fail(link_error("the link was cut"));
   }
-  if (state_ != SourceState::opening || now.mono < ready_at_) {
+  if (creation_allowed_ && !db_.has_slot && happens(random_, 0.5)) {
+    make_slot();
+  }
+  if (state_ != SourceState::opening || now.mono < ready_at_ || exporting_ ||
+      (creation_allowed_ && !db_.has_slot)) {
     return {};
   }
   if (happens(random_, odds_.refuse_connection)) {
     close();
     return fail(link_error("the server refused the connection"));
   }
+  if (db_.has_slot) {
+    begin_stream(now);
+  } else {
+    state_ = SourceState::asking;
+  }
+  return {};
+}
+
+void FakeSource::make_slot() {
+  db_.has_slot = exporting_ = true;
+  db_.confirmed = db_.saved_confirmed = db_.wal_end;
+  db_.exported = db_.table.size();
+  invariants_.slot_made(db_.wal_end);
+}
+
+void FakeSource::begin_stream(Now now) {
+  db_.exported.reset();
   state_ = SourceState::streaming;
   start_ = std::max(resume_from_.value_or(Lsn{}), db_.confirmed);
   transaction_ = static_cast<std::size_t>(
@@ -145,7 +166,6 @@ Result<> FakeSource::drive(Now now) {
   start_pending_ = true;
   arrived_ = 1;
   invariants_.stream_started(now);
-  return {};
 }
 
 void FakeSource::exchange(Now) {
@@ -173,7 +193,7 @@ Result<bool> FakeSource::next(Change& change, Now) {
     change = StreamEnd{};
     return true;
   }
-  if (!reading_ && !start_pending_) {
+  if (state_ == SourceState::streaming && !reading_ && !start_pending_) {
     invariants_.breach("a change was pulled while reading was off");
   }
   if (state_ != SourceState::streaming || arrived_ == 0) {
@@ -256,7 +276,8 @@ void FakeSource::close() {
   deliver_statuses(draw(random_, 0, statuses_.size()));
   statuses_.clear();
   state_ = SourceState::closed;
-  cut_ = false;
+  cut_ = exporting_ = false;
+  db_.exported.reset();
 }
 
 }  // namespace outrider::sim

@@ -20,6 +20,15 @@ void Invariants::committed(const std::string& id, const std::string& topic, cons
   undelivered_.emplace(row.commit_lsn, id);
 }
 
+void Invariants::slot_made(Lsn lsn) {
+  std::multimap<Lsn, std::string> older;
+  for (auto& [commit, id] : undelivered_) {
+    events_[id].commit_lsn = lsn;
+    older.emplace(lsn, id);
+  }
+  undelivered_ = std::move(older);
+}
+
 void Invariants::bad_row(const std::string& id, bool poison) {
   events_[id].bad = true;
   events_[id].poison = poison;
@@ -28,6 +37,12 @@ void Invariants::bad_row(const std::string& id, bool poison) {
 bool Invariants::is_poison(const std::string& id) const {
   auto found = events_.find(id);
   return found != events_.end() && found->second.poison;
+}
+
+void Invariants::cure() {
+  for (auto& [id, event] : events_) {
+    event.poison = false;
+  }
 }
 
 void Invariants::settled(const Event& event, const std::string& id) {
@@ -71,6 +86,9 @@ void Invariants::appended(const std::string& id, const std::string& topic, const
   if (event.topic != topic || event.key != key || value != "{\"n\": " + id + "}" + event.note) {
     breach("record " + id + " has the wrong topic, key, value or note");
   }
+  if (event.dead) {
+    breach("row " + id + " has a dead letter and was sent too");
+  }
   trace(std::hash<std::string>{}(id));
   if (++event.appends > 1) {
     ++duplicates_;
@@ -86,11 +104,12 @@ void Invariants::appended(const std::string& id, const std::string& topic, const
   }
   settled(event, id);
   std::uint64_t& last = last_first_appearance_[topic + "/" + key];
-  if (event.number <= last) {
+  // A bad row had left its place, though the relay may have died before its letter was stored.
+  if (event.number <= last && ordered_ && !event.bad) {
     breach("key " + key + " of topic " + topic + ": event " + std::to_string(event.number) +
            " first appears after event " + std::to_string(last));
   }
-  last = event.number;
+  last = std::max(last, event.number);
 }
 
 void Invariants::status_sent(Lsn flushed, Now now) {
@@ -121,7 +140,7 @@ void Invariants::after_step(const Relay& relay, const RelayOptions& options, Now
   if (tracker.flushed_lsn() > tracker.received_lsn()) {
     breach("flushed is ahead of received");
   }
-  if (!transactional_ && tracker.span() > options.in_flight_records_max) {
+  if (!transactional_ && tracker.span() > Relay::kSpan * (options.in_flight_records_max + 1)) {
     breach("more records in flight than allowed");
   }
   constexpr std::uint64_t kOneRow = 2'000;

@@ -4,8 +4,9 @@
 // appended; first appearances of a key are in commit order; no status confirms an event that is not
 // durable; a process never sends a lower position, nor one that is not written down; only rows that
 // cannot be sent become dead letters (under park_key also those behind them, and nothing of such a
-// key is sent any more); duplicates only with an excuse; limits hold; a status goes out in time; at
-// the end nothing is missing. The first breach is kept as text.
+// key is sent any more); a row with a dead letter is not sent too; duplicates only with an excuse;
+// limits hold; a status goes out in time; at the end nothing is missing. The first breach is kept
+// as text.
 #pragma once
 
 #include <algorithm>
@@ -23,11 +24,17 @@ class Invariants {
  public:
   void committed(const std::string& id, const std::string& topic, const std::string& key,
                  std::uint64_t number, const RowPlace& row);
+  /// What was committed until now is older than the slot: its place is where the slot begins.
+  void slot_made(Lsn lsn);
+  /// Rows come by keys that say nothing about their age.
+  void expect_no_order() { ordered_ = false; }
   /// The record has to carry this note; empty: none.
   void annotated(const std::string& id, const std::string& note) { events_[id].note = note; }
   /// The row can never become a record; `poison`: because the broker refuses it.
   void bad_row(const std::string& id, bool poison);
   bool is_poison(const std::string& id) const;
+  /// The broker takes from now on what it refused.
+  void cure();
   void dead_lettered(const RowPlace& row);
   /// Later rows of a key with a dead letter follow it.
   void expect_followers(bool park_key) { park_key_ = park_key; }
@@ -71,6 +78,7 @@ class Invariants {
   std::map<std::string, std::uint64_t> first_dead_;  ///< By key: its first row that left.
   bool park_key_ = false;
   bool transactional_ = false;
+  bool ordered_ = true;
   Lsn stored_lsn_;
   /// Committed and not yet appended, by commit position: what no status may pass.
   std::multimap<Lsn, std::string> undelivered_;

@@ -17,10 +17,17 @@ SimWorld::SimWorld(std::uint64_t seed) : seed_(seed), random_(seed), key_numbers
   draw_odds();
   invariants_.expect_followers(odds_.park_key);
   invariants_.expect_transactions(odds_.transactional);
+  if (odds_.random_keys) {
+    invariants_.expect_no_order();
+  }
   decoder_ = make_pgoutput_decoder();
   OutboxConfig outbox;
   outbox.messages = {{"outrider"}, true};
   mapper_ = std::move(make_record_mapper(outbox, RouteConfig{}).value());
+  db_.has_slot = !odds_.snapshot;
+  for (std::uint64_t older = odds_.snapshot ? pick(0, 20) : 0; older > 0; --older) {
+    commit_transaction();
+  }
   start_relay();
 }
 
@@ -45,8 +52,11 @@ void SimWorld::draw_odds() {
   odds_.poison = sometimes(0.05);
   odds_.unroutable = sometimes(0.05);
   odds_.place_outage = sometimes(0.02);
+  odds_.cure = sometimes(0.5);
   odds_.transactional = chance(0.3);
   odds_.park_key = chance(0.3);
+  odds_.snapshot = chance(0.4);
+  odds_.random_keys = odds_.snapshot && chance(0.3);
   odds_.records_max = pick(2, 40);
   odds_.bytes_max = pick(1'000, 30'000);
   odds_.transactions = static_cast<int>(pick(5, 60));
@@ -77,7 +87,15 @@ void SimWorld::start_relay() {
   source_ = std::make_unique<FakeSource>(random_, db_, odds_, invariants_, *decoder_);
   sink_ = std::make_unique<FakeSink>(random_, broker_, odds_, invariants_);
   place_ = std::make_unique<FakePlace>(random_, letters_, invariants_);
-  relay_ = std::make_unique<Relay>(options_for(odds_, seed_), *source_, *sink_, *mapper_, *this,
+  ChangeSource* source = source_.get();
+  if (odds_.snapshot) {
+    snapshot_ = std::make_unique<SnapshotSource>(
+        SnapshotMode::initial, "slot",
+        std::make_unique<FakeReader>(random_, db_, odds_, invariants_), [](const SourceNote&) {},
+        *source_);
+    source = snapshot_.get();
+  }
+  relay_ = std::make_unique<Relay>(options_for(odds_, seed_), *source, *sink_, *mapper_, *this,
                                    place_.get());
   invariants_.process_started(now_);
 }
@@ -92,7 +110,11 @@ void SimWorld::stop_relay() {
     source_->close();
   }
   sink_->abandon();
+  if (chance(odds_.cure)) {
+    invariants_.cure();
+  }
   relay_.reset();
+  snapshot_.reset();
   start_relay();
 }
 
@@ -106,25 +128,31 @@ void SimWorld::commit_something() {
   if (chance(0.4)) {
     db_.wal_end = Lsn::from_wire(db_.wal_end.to_wire() + pick(1, 500));
   }
-  if (chance(0.15)) {
+  if (chance(0.15) && db_.has_slot) {
     commit_message();
   } else {
     commit_transaction();
   }
 }
 
+/// A dead letter is known by its place, and rows that a snapshot may show have several.
+bool SimWorld::rows_may_be_bad() const {
+  return !odds_.snapshot || (!odds_.random_keys && broker_.stored &&
+                             broker_.stored->point.snapshot != kSnapshotPending);
+}
+
 Row SimWorld::make_row() {
   Row row;
   row.outbox = chance(0.8);
-  row.message = chance(0.3);
+  row.message = chance(0.3) && db_.has_slot;
   row.id = std::to_string(next_id_++);
   const std::size_t key = pick(0, key_numbers_.size() - 1);
   row.key = "k" + std::to_string(key);
   row.topic = "t" + std::to_string(key % 2);
   if (row.outbox) {
     row.number = ++key_numbers_[key];
-    row.poison = chance(odds_.poison);
-    row.unroutable = !row.poison && chance(odds_.unroutable);
+    row.poison = chance(odds_.poison) && rows_may_be_bad();
+    row.unroutable = !row.poison && chance(odds_.unroutable) && rows_may_be_bad();
   }
   return row;
 }
@@ -146,7 +174,7 @@ void SimWorld::commit_transaction() {
   Transaction transaction;
   const std::uint64_t size = chance(0.1) ? pick(20, 80) : pick(0, 4);
   std::uint64_t position = db_.wal_end.to_wire();
-  if (size > 0 && chance(0.3)) {
+  if (size > 0 && chance(0.3) && rows_may_be_bad()) {  // A table knows no annotations.
     transaction.annotated_from = pick(0, size - 1);
   }
   for (std::uint64_t i = 0; i < size; ++i) {
@@ -175,6 +203,13 @@ void SimWorld::tell_committed(const Transaction& transaction) {
         invariants_.bad_row(row.id, row.poison);
       }
     }
+    if (row.outbox && !row.message && odds_.snapshot) {
+      const std::string id = std::string(8 - row.id.size(), '0') + row.id;
+      db_.table.push_back({(odds_.random_keys ? std::to_string(pick(10, 99)) : "") + id, row});
+    }
+    if (row.outbox && odds_.random_keys && db_.has_slot) {
+      invariants_.excuse(row.id);  // By the stream, and by a snapshot that goes on with a new one.
+    }
   }
 }
 
@@ -184,6 +219,7 @@ void SimWorld::faults() {
   }
   if (chance(odds_.restart_server)) {
     source_->cut();
+    ++db_.restarts;
     db_.confirmed = db_.saved_confirmed;
     db_.down_until = now_.mono + milliseconds(pick(0, 300));
   }
@@ -250,6 +286,8 @@ std::string SimWorld::run() {
       calm_ = true;
       odds_ = Odds{.transactional = odds_.transactional,
                    .park_key = odds_.park_key,
+                   .snapshot = odds_.snapshot,
+                   .random_keys = odds_.random_keys,
                    .records_max = odds_.records_max,
                    .bytes_max = odds_.bytes_max,
                    .transactions = odds_.transactions};
@@ -260,7 +298,8 @@ std::string SimWorld::run() {
     if (calm_ && ++calm_steps > kCalmStepsMax) {
       invariants_.breach("no end is reached although every fault is over: phase " +
                          std::string(to_string(relay_->phase())) + ", confirmed " +
-                         relay_->confirmed_lsn().to_string() + " of " + db_.wal_end.to_string());
+                         relay_->confirmed_lsn().to_string() + " of " + db_.wal_end.to_string() +
+                         ", last lost link: " + last_loss_);
     }
   }
   invariants_.at_end();
@@ -275,7 +314,8 @@ void SimWorld::on_phase(Phase, Phase to) {
 }
 
 void SimWorld::on_stream_start(Lsn from, bool) { invariants_.trace(from.to_wire()); }
-void SimWorld::on_source_lost(const Error&, std::chrono::milliseconds delay) {
+void SimWorld::on_source_lost(const Error& error, std::chrono::milliseconds delay) {
+  last_loss_ = error.message;
   invariants_.trace(static_cast<std::uint64_t>(delay.count()));
 }
 void SimWorld::on_sink_restart(const Error&, Lsn rewind_to) {

@@ -4,8 +4,9 @@
 // It plays the database (WAL, slot, walsender that can be cut, restarted, or forget its latest
 // confirmed position), the broker (partitions, refused batches, lost outcomes, fatal errors,
 // outages, late appends of purged records; or transactions whose commit may be in doubt), the
-// dead-letter table, and the supervisor (crashes, clean stops, restarts of the relay), one random
-// step at a time, and asks Invariants after each. The same seed gives the same trace.
+// dead-letter table, rows older than the slot with the snapshots that show them, and the supervisor
+// (crashes, clean stops, restarts of the relay), one random step at a time, and asks Invariants
+// after each. The same seed gives the same trace.
 #pragma once
 
 #include <cstdint>
@@ -16,10 +17,12 @@
 #include <random>
 #include <set>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "outrider/decode/decoder.h"
 #include "outrider/relay/relay.h"
+#include "postgres/snapshot_source.h"
 #include "sim/invariants.h"
 
 namespace outrider::sim {
@@ -50,18 +53,34 @@ struct Odds {
   double cut_link = 0, refuse_connection = 0, restart_server = 0, broker_outage = 0;
   double lose_outcome = 0, fatal_producer = 0, crash = 0, clean_stop = 0, busy = 0;
   double poison = 0, unroutable = 0, place_outage = 0;
+  double cure = 0;  ///< While no relay runs: what the broker refused it takes from now on.
   bool transactional = false, park_key = false;
+  /// The relay makes the slot and publishes first what was there before it.
+  bool snapshot = false;
+  /// Newer rows may have lower keys than older ones: no order by key holds then.
+  bool random_keys = false;
   std::uint64_t records_max = 16, bytes_max = 1 << 14;
   int transactions = 40;
 };
 
+struct TableRow {
+  std::string key;  ///< Of the table; texts of one length.
+  Row row;
+};
+
 /// The database: what is committed, and how far the slot is.
 struct Database {
+  static constexpr Lsn kBegin = Lsn::from_wire(0x1000'0000);
+
   std::vector<Transaction> wal;
-  Lsn wal_end = Lsn::from_wire(0x1000);
-  Lsn confirmed = Lsn::from_wire(0x1000);
-  Lsn saved_confirmed = Lsn::from_wire(0x1000);  ///< What a restart of the server brings back.
+  std::vector<TableRow> table;  ///< In commit order; a snapshot shows the first so many.
+  Lsn wal_end = kBegin;
+  Lsn confirmed = kBegin;
+  Lsn saved_confirmed = kBegin;  ///< What a restart of the server brings back.
   MonoTime down_until{};
+  int restarts = 0;
+  bool has_slot = true;
+  std::optional<std::size_t> exported;  ///< Rows in the snapshot that the slot was made with.
 };
 
 /// The broker, as far as it outlives the relay.
@@ -72,12 +91,12 @@ struct Broker {
 
 /// The dead-letter table.
 struct LetterTable {
-  std::set<RowPlace> rows;
+  std::map<RowPlace, StoredLetter> rows;
   std::map<std::string, RowPlace> parked;
   MonoTime down_until{};
 };
 
-class FakeSource final : public ChangeSource {
+class FakeSource final : public SlotSource {
  public:
   FakeSource(std::mt19937_64& random, Database& database, const Odds& odds, Invariants& invariants,
              Decoder& decoder)
@@ -95,7 +114,14 @@ class FakeSource final : public ChangeSource {
   const SlotIdentity& identity() const override { return identity_; }
   std::optional<Lsn> fork_of(std::uint32_t) const override { return std::nullopt; }
   Lsn wal_end() const override { return db_.wal_end; }
-  void allow_creation() override {}
+  void allow_creation() override {
+    creation_allowed_ = true;
+    state_ = SourceState::opening;
+  }
+  const std::string* exported_snapshot() const override {
+    return exporting_ ? &snapshot_name_ : nullptr;
+  }
+  void snapshot_taken() override { exporting_ = false; }
   bool has_buffered() const override { return state_ == SourceState::streaming && arrived_ > 0; }
   std::optional<MonoTime> deadline() const override { return ready_at_; }
 
@@ -104,6 +130,8 @@ class FakeSource final : public ChangeSource {
   void cut() { cut_ = state_ != SourceState::closed; }
 
  private:
+  void make_slot();
+  void begin_stream(Now now);
   Result<bool> next_message(Change& change);
   Result<bool> emit(Change& change, Lsn wal_start, std::string bytes);
   void deliver_statuses(std::size_t count);
@@ -119,6 +147,9 @@ class FakeSource final : public ChangeSource {
   MonoTime ready_at_{};
   bool reading_ = true;
   bool cut_ = false;
+  bool creation_allowed_ = false;
+  bool exporting_ = false;
+  const std::string snapshot_name_ = "exported";
   bool start_pending_ = false;
   bool relation_sent_ = false;
   Lsn start_;
@@ -129,6 +160,58 @@ class FakeSource final : public ChangeSource {
   bool annotated_ = false;
   std::string buffer_;
   std::deque<StandbyStatus> statuses_;
+};
+
+/// A session that reads pages of a few rows.
+class FakeReader final : public RowReader {
+ public:
+  FakeReader(std::mt19937_64& random, Database& database, const Odds& odds, Invariants& invariants);
+
+  void open() override;
+  void take(std::string exported, SnapshotProgress from) override;
+  Result<> drive(Now now) override;
+  void close() override;
+  void rest() override;
+  void wake() override;
+  bool closed() const override { return step_ == Step::closed; }
+  bool looked() const override { return step_ >= Step::looked; }
+  bool holds() const override { return step_ >= Step::holding; }
+  bool ready() const override { return step_ == Step::ready; }
+  const std::vector<PagedTable>& tables() const override { return tables_; }
+  std::shared_ptr<const TableFacts> facts(std::size_t) const override { return nullptr; }
+  const SnapshotProgress& progress() const override { return progress_; }
+  std::uint64_t missing() const override { return 0; }
+  const std::vector<std::string>& replaced() const override { return replaced_; }
+  WallTime taken_at() const override { return taken_at_; }
+  Result<> ask(std::size_t table, const PageRange& range, Now now) override;
+  std::optional<QueryResult> take_page() override { return std::exchange(page_, std::nullopt); }
+  bool asking() const override { return asked_.has_value(); }
+  bool has_page() const override { return page_.has_value(); }
+  void forget_page() override;
+  std::optional<MonoTime> deadline() const override { return std::nullopt; }
+
+ private:
+  enum class Step : std::uint8_t { closed, connecting, looked, holding, ready };
+  Result<> take_snapshot(Now now);
+  void read_page();
+  std::vector<const TableRow*> rows_within(const PageRange& range) const;
+
+  std::mt19937_64& random_;
+  Database& db_;
+  const Odds& odds_;
+  Invariants& invariants_;
+  std::vector<PagedTable> tables_;
+  const std::vector<std::string> replaced_;
+  Step step_ = Step::closed;
+  bool wanted_ = false;
+  std::string exported_;
+  SnapshotProgress progress_;
+  std::size_t rows_seen_ = 0;
+  int restarts_ = 0;
+  WallTime taken_at_{};
+  std::optional<PageRange> asked_;
+  bool unwanted_ = false;
+  std::optional<QueryResult> page_;
 };
 
 class FakeSink final : public EventSink {
@@ -149,6 +232,10 @@ class FakeSink final : public EventSink {
   bool session_open() const override { return session_ == Session::open; }
   std::optional<StoredPosition> stored() const override { return stored_; }
   void mark(const ResumePoint& point, bool whole, Now now) override;
+  void note_snapshot(const std::string& snapshot, Now) override {
+    snapshot_changed_ = snapshot_changed_ || snapshot != snapshot_;
+    snapshot_ = snapshot;
+  }
   void reserve(Lsn lsn, Now now) override;
   void reserve_exactly(Lsn lsn, Now now) override;
   Lsn confirm_limit() const override { return limit_; }
@@ -192,6 +279,8 @@ class FakeSink final : public EventSink {
   Lsn limit_;
   std::optional<Lsn> wanted_;  ///< The last position asked for by reserve().
   std::optional<Lsn> exact_;   ///< And by reserve_exactly().
+  std::string snapshot_;       ///< Stored beside them.
+  bool snapshot_changed_ = false;
 
   std::vector<Copy> transaction_;  ///< In the open Kafka transaction, accepted.
   std::optional<ResumePoint> committing_;
@@ -206,13 +295,14 @@ class FakePlace final : public DeadLetterPlace {
   void open(const SlotIdentity&, Now) override { open_ = true; }
   bool ready() const override { return open_ && up_; }
   const std::vector<ParkedKey>& parked_keys() const override;
+  bool names_rows() const override { return true; }
   Result<> drive(Now) override { return {}; }
   Result<ProduceStatus> store(const DeadLetter& letter, std::uint64_t sequence, Now now) override;
   bool next_stored(std::uint64_t& sequence) override;
-  void fetch(const DeadLetterFilter&, std::int64_t, std::uint32_t, Now) override {}
-  std::optional<std::vector<StoredLetter>> take_fetched() override {
-    return std::vector<StoredLetter>{};
+  void fetch(const DeadLetterFilter& filter, std::int64_t, std::uint32_t, Now) override {
+    wish_ = filter;
   }
+  std::optional<std::vector<StoredLetter>> take_fetched() override;
   void resolve(const RetryOutcome&, Now) override {}
   void discard(std::int64_t, Now) override {}
   std::size_t unresolved() const override { return 0; }
@@ -225,14 +315,14 @@ class FakePlace final : public DeadLetterPlace {
  private:
   struct Pending {
     std::uint64_t sequence;
-    RowPlace row;
-    std::optional<std::string> key;
+    StoredLetter letter;
   };
   std::mt19937_64& random_;
   LetterTable& table_;
   Invariants& invariants_;
   std::deque<Pending> pending_;
   std::deque<std::uint64_t> stored_;
+  std::optional<DeadLetterFilter> wish_;
   mutable std::vector<ParkedKey> parked_;
   bool open_ = false;
   bool up_ = true;
@@ -271,6 +361,7 @@ class SimWorld final : public RelayObserver {
   void commit_transaction();
   void commit_message();
   Row make_row();
+  bool rows_may_be_bad() const;
   void tell_committed(const Transaction& transaction);
   void faults();
   void step();
@@ -287,12 +378,14 @@ class SimWorld final : public RelayObserver {
   std::unique_ptr<RecordMapper> mapper_;
   std::unique_ptr<Decoder> decoder_;
   std::unique_ptr<FakeSource> source_;
+  std::unique_ptr<SnapshotSource> snapshot_;
   std::unique_ptr<FakeSink> sink_;
   std::unique_ptr<FakePlace> place_;
   std::unique_ptr<Relay> relay_;
   std::vector<std::uint64_t> key_numbers_;
   int committed_ = 0;
   std::uint64_t next_id_ = 1;
+  std::string last_loss_;
   bool calm_ = false;  ///< The last part of a run: no more faults, everything must arrive.
 };
 

@@ -14,7 +14,8 @@ WANTED = (
     "/usr/share/doc/outrider/copyright", "/usr/share/doc/outrider/changelog.gz",
     "/usr/share/doc/outrider/README.md", "/usr/share/doc/outrider/OPERATIONS.md",
     "/usr/share/doc/outrider/SECURITY.md", "/usr/share/outrider/sql/outbox_table.sql",
-    "/usr/share/outrider/sql/uninstall.sql",
+    "/usr/share/outrider/sql/uninstall.sql", "/usr/share/outrider/sql/emit.sql",
+    "/usr/share/outrider/sql/inbox.sql", "/usr/share/outrider/sql/queries.sql",
     "/usr/share/outrider/monitoring/prometheus/outrider-alerts.yaml",
     "/usr/share/outrider/monitoring/grafana/outrider.json")
 GENERATED = {("man",): "/usr/share/man/man1/outrider.1",
@@ -24,22 +25,22 @@ EXPOSURE_MAX = 2.0
 
 
 class DebianPackage:
-    """Made in `folder`; nothing is compiled."""
+    """Made in `folder`; nothing is compiled. `dev` is the path of outrider-dev's."""
 
     def __init__(self, folder):
         done = subprocess.run([os.path.join(ROOT, "packaging", "make-deb.sh"), binary(), folder],
                               capture_output=True, text=True, check=False)
         assert done.returncode == 0, done.stdout + done.stderr
-        self.path = done.stdout.strip().splitlines()[-1]
+        self.dev, self.path = done.stdout.split()
 
-    def fields(self):
-        text = _output("dpkg-deb", "--field", self.path)
+    def fields(self, path=None):
+        text = _output("dpkg-deb", "--field", path or self.path)
         return dict(re.findall(r"^([\w-]+): (.*)$", text, flags=re.M))
 
-    def files(self):
+    def files(self, path=None):
         """{path: (mode, owner)} as ls shows them."""
         found = {}
-        for line in _output("dpkg-deb", "--contents", self.path).splitlines():
+        for line in _output("dpkg-deb", "--contents", path or self.path).splitlines():
             mode, owner, _size, _date, _time, path = line.split(None, 5)
             found[path.split(" -> ")[0].lstrip(".").rstrip("/") or "/"] = (mode, owner)
         return found

@@ -67,9 +67,12 @@ class KafkaAdmin:
     """Owns one librdkafka handle. Thread: any one at a time."""
 
     TOPIC_EXISTS = 36
+    INVALID_REPLICATION_FACTOR = 38
     UNKNOWN_TOPIC = 3
-    # A topic made a moment ago: its partitions have no leader, or the client asks the wrong one.
-    _NO_LEADER_YET = (3, 5, 6)
+    # A topic made a moment ago, or a broker that was frozen and is still fenced: the partition has
+    # no leader (3, 5, 6; from the client itself -190, -188, -187), its leader does not know its end
+    # yet (78), or the connection was closed under the question (-195).
+    _NO_LEADER_YET = (3, 5, 6, -190, -188, -187, 78, -195)
 
     def __init__(self, bootstrap_servers, timeout_s=15):
         global _lib
@@ -170,6 +173,7 @@ class KafkaAdmin:
                 self._check(code)
                 return low.value, high.value
             time.sleep(0.05)
+            self.topics()  # Else the client answers from what it remembers.
 
     def _wait_topics(self, names):
         def complete():

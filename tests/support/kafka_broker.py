@@ -12,7 +12,7 @@ import subprocess
 import time
 
 from support import cleanup
-from support.kafka_admin import KafkaAdmin
+from support.kafka_admin import KafkaAdmin, KafkaError
 from support.maven import fetch_jars
 
 ROOT = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
@@ -133,7 +133,17 @@ class KafkaBroker:
         return self._admin
 
     def create_topics(self, *names, partitions=6, config=None, exist_ok=False):
-        self.admin.create_topics(names, partitions, 1, config, exist_ok)
+        """A broker that got no processor for a moment is fenced until it is heard of again."""
+        def created():
+            try:
+                self.admin.create_topics(names, partitions, 1, config, exist_ok)
+            except KafkaError as error:
+                if error.code != KafkaAdmin.INVALID_REPLICATION_FACTOR:
+                    raise
+                return False
+            return True
+
+        cleanup.wait_until(created, 30, "a broker that takes topics")
 
     def delete_topics(self, *names, missing_ok=False):
         self.admin.delete_topics(names, missing_ok)
@@ -183,6 +193,7 @@ class KafkaBroker:
             "offsets.topic.num.partitions": "4",
             "transaction.state.log.num.partitions": "4",
             "group.initial.rebalance.delay.ms": "0",
+            "group.min.session.timeout.ms": "1000",
             # Seven days of retention must not eat records that a test dates back.
             "log.retention.ms": "-1",
         }

@@ -1,13 +1,10 @@
-"""Tests run by name from a proof: pytest nodes, and GoogleTest cases of a build.
+"""Tests run by name from a proof.
 
 Each test is told with its result as it comes, and what takes longer is told every five seconds. A
 test that was skipped has shown nothing, so it does not count as passed.
 """
 
 import dataclasses
-import functools
-import glob
-import json
 import os
 import selectors
 import subprocess
@@ -25,16 +22,13 @@ _PROGRESS_INTERVAL_S = 5
 
 @dataclasses.dataclass
 class Result:
-    """One test that ran. output: what it printed, set-up and tear-down included (pytest only)."""
+    """One test that ran. output: what it printed, set-up and tear-down included."""
 
     name: str
     outcome: str  # passed, failed or skipped
     seconds: float
     output: str = ""
     message: str = ""
-
-
-# pytest -----------------------------------------------------------------------------------------
 
 
 def collected(nodes):
@@ -72,92 +66,14 @@ def _of_case(case):
                   case.findtext("system-out") or "", message)
 
 
-# GoogleTest -------------------------------------------------------------------------------------
-
-
-def build_folder():
-    """tests/ of the build that OUTRIDER_BUILD names, that the binary is from, or of preset ci."""
-    candidates = [os.environ.get("OUTRIDER_BUILD")]
-    binary = os.environ.get("OUTRIDER_BIN")
-    if binary:
-        candidates.append(os.path.dirname(os.path.dirname(os.path.dirname(
-            os.path.abspath(binary)))))
-    candidates.append(os.path.join(ROOT, "build", "ci"))
-    for build in filter(None, candidates):
-        folder = os.path.join(build, "tests")
-        if _programs(folder):
-            return folder
-    return None
-
-
-def _programs(folder):
-    found = glob.glob(os.path.join(folder, "unit_*"))
-    found += glob.glob(os.path.join(folder, "fault", "fault_*"))
-    return sorted(path for path in found if os.path.isfile(path) and os.access(path, os.X_OK))
-
-
-def run_googletests(folder, names, say, environment=None):
-    """Run the named cases (Suite.Name) of all programs there; returns a Result each."""
-    results = []
-    for program in _programs(folder):
-        cases = [case for case in _cases(program) if _plain(case) in names]
-        if cases:
-            results += _run_program(program, cases, say, environment or {})
-    return results
-
-
-def _plain(case):
-    """Suite.Name of a case that may be Prefix/Suite.Name/0."""
-    suite, _, name = case.partition(".")
-    return suite.rpartition("/")[2] + "." + name.partition("/")[0]
-
-
-@functools.lru_cache
-def _cases(program):
-    done = subprocess.run([program, "--gtest_list_tests"], capture_output=True, text=True,
-                          timeout=30, check=True)
-    cases, suite = [], ""
-    for line in done.stdout.splitlines():
-        word = line.split("#")[0].rstrip()
-        if word.startswith("  "):
-            cases.append(suite + word.strip())
-        elif word.endswith("."):
-            suite = word
-    return cases
-
-
-def _run_program(program, cases, say, environment):
-    with tempfile.TemporaryDirectory(prefix="outrider-tests-") as folder:
-        report = os.path.join(folder, "report.json")
-        code, text = _told([program, "--gtest_filter=" + ":".join(cases), "--gtest_color=no",
-                            "--gtest_output=json:" + report], say, "ms)",
-                           {**os.environ, **environment})
-        assert code in (0, 1), f"{program} ended with {code}\n{text[-3000:]}"
-        with open(report, encoding="utf-8") as file:
-            suites = json.load(file)["testsuites"]
-    results = []
-    for suite in suites:
-        for case in suite["testsuite"]:
-            skipped = case.get("result") == "SKIPPED" or case["status"] == "NOTRUN"
-            failures = case.get("failures", [])
-            results.append(Result(f"{suite['name']}.{case['name']}",
-                                  "skipped" if skipped else "failed" if failures else "passed",
-                                  float(case["time"].rstrip("s")),
-                                  message="\n".join(one["failure"] for one in failures)))
-    return results
-
-
-# Both -------------------------------------------------------------------------------------------
-
-
-def _told(command, say, mark, environment=None):
+def _told(command, say, mark):
     """Run a command and say its lines that hold the mark; returns (exit code, all it printed).
 
     While nothing comes, the line that it is at is said every five seconds.
     """
     process = subprocess.Popen(command, cwd=_TESTS, stdin=subprocess.DEVNULL,
                                stdout=subprocess.PIPE, stderr=subprocess.STDOUT,
-                               env=environment, preexec_fn=cleanup.child_setup(15))
+                               preexec_fn=cleanup.child_setup(15))
     cancel = cleanup.at_exit(process.terminate)
     text, pending, at, began = "", "", "starting", time.monotonic()
     try:

@@ -1,6 +1,7 @@
-"""What the kernel says of a running process: CPU time and memory."""
+"""Processes under test: killed, frozen, and what the kernel says of their time and memory."""
 
 import os
+import signal
 
 
 def cpu_seconds(pid):
@@ -25,3 +26,29 @@ def memory_kb(pid):
     except OSError:
         pass
     return sizes["VmRSS"], sizes["VmHWM"]
+
+
+class OwnedProcess:
+    """May be killed and frozen; whoever derives starts it: `_process`, and `log_path`."""
+
+    _process = None
+    log_path = None
+
+    def running(self):
+        return self._process is not None and self._process.poll() is None
+
+    def kill(self):
+        """SIGKILL."""
+        if self.running():
+            self._process.kill()
+            self._process.wait(20)
+
+    def freeze(self):
+        self._process.send_signal(signal.SIGSTOP)
+
+    def thaw(self):
+        self._process.send_signal(signal.SIGCONT)
+
+    def log_text(self):
+        with open(self.log_path, encoding="utf-8", errors="replace") as log:
+            return log.read()

@@ -15,6 +15,7 @@ import urllib.error
 import urllib.request
 
 from support import cleanup
+from support.process import OwnedProcess
 
 ROOT = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
 
@@ -69,7 +70,7 @@ def environment():
             if not name.startswith("OUTRIDER_")}
 
 
-class Relay:
+class Relay(OwnedProcess):
     """Owns the process and its files. start() may be called again after any end."""
 
     def __init__(self, *pipelines, log_level="info", log_format="text", config=None, env=None,
@@ -81,7 +82,6 @@ class Relay:
         self.http_port = cleanup.free_port()
         self._env = env or {}
         self._arguments = list(arguments)
-        self._process = None
         self._cpu_seconds = 0.0
         self._cancel_cleanup = cleanup.at_exit(self._destroy)
         self.config = {
@@ -128,9 +128,6 @@ class Relay:
     def pid(self):
         return self._process.pid
 
-    def running(self):
-        return self._process is not None and self._process.poll() is None
-
     def exit_code(self):
         """Exit code of the last process, or None while it runs; negative after a signal."""
         return None if self._process is None else self._process.poll()
@@ -157,17 +154,9 @@ class Relay:
                                + self._log_end()) from None
 
     def kill(self):
-        """SIGKILL."""
         if self.running():
             self._note_cpu()
-            self._process.kill()
-            self._process.wait(20)
-
-    def freeze(self):
-        self._process.send_signal(signal.SIGSTOP)
-
-    def thaw(self):
-        self._process.send_signal(signal.SIGCONT)
+            super().kill()
 
     def close(self):
         self._destroy()
@@ -238,10 +227,6 @@ class Relay:
         """User and system time of all processes this relay has had."""
         self._note_cpu()
         return self._cpu_seconds
-
-    def log_text(self):
-        with open(self.log_path, encoding="utf-8", errors="replace") as log:
-            return log.read()
 
     def wait_for_log(self, text, timeout_s=30, after=0):
         """Wait for text in the log beyond character `after`; returns the log's length then."""

@@ -85,10 +85,11 @@ class Rig:
             self.connection.close()
             if self.cluster.running():
                 self.drop_slot()
-                with self.cluster.connect() as last, last.cursor() as cursor:
-                    # The test may have asked for a standby that does not exist.
-                    cursor.execute("SET synchronous_commit = local")
-                    cursor.execute(f"DROP DATABASE {self.dbname} WITH (FORCE)")
+                last = self.cluster.connect()  # As a context it would be one transaction.
+                # The test may have asked for a standby that does not exist.
+                last.cursor().execute("SET synchronous_commit = local")
+                last.cursor().execute(f"DROP DATABASE {self.dbname} WITH (FORCE)")
+                last.close()
         except psycopg2.Error:
             pass
 

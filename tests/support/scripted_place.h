@@ -19,11 +19,13 @@ class ScriptedPlace final : public DeadLetterPlace {
   bool durable_at_once = true;
   std::vector<ParkedKey> parked;
   std::deque<std::uint64_t> stored;
-  std::vector<StoredLetter> letters;  ///< What fetch() gives, filtered by parked key and number.
+  std::vector<StoredLetter> letters;  ///< What fetch() gives, by parked key, number and row.
 
   void open(const SlotIdentity&, Now) override {}
   bool ready() const override { return is_ready; }
   const std::vector<ParkedKey>& parked_keys() const override { return parked; }
+  void read_again(Now) override { trace_.push_back("read again"); }
+  bool names_rows() const override { return true; }
   Result<> drive(Now) override { return {}; }
   Result<ProduceStatus> store(const DeadLetter& letter, std::uint64_t sequence, Now) override {
     trace_.push_back("store " + std::to_string(sequence) + " " +
@@ -44,7 +46,7 @@ class ScriptedPlace final : public DeadLetterPlace {
   void fetch(const DeadLetterFilter& filter, std::int64_t after, std::uint32_t, Now) override {
     fetched_.emplace();
     for (const StoredLetter& letter : letters) {
-      if (letter.number > after &&
+      if (letter.number > after && (!filter.rows_from || letter.row >= *filter.rows_from) &&
           (filter.parked_key.empty() || letter.parked_key == filter.parked_key)) {
         fetched_->push_back(letter);
       }

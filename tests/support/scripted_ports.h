@@ -244,6 +244,7 @@ class KeyMapper final : public RecordMapper {
   /// A message "key" of prefix "events" is a row of that one value; "headers" annotates.
   Result<MapOutcome> map_message(const LogicalMessage& message, const RowContext& context,
                                  MappedRow& row) override {
+    ++messages_mapped;
     if (message.prefix == "headers") {
       row.record.headers = {{"note", message.content}};
       return MapOutcome::annotation;
@@ -254,6 +255,8 @@ class KeyMapper final : public RecordMapper {
     const ColumnValue value{ColumnValue::State::text, message.content};
     return map(Insert{nullptr, nullptr, {&value, 1}}, context, row);
   }
+
+  int messages_mapped = 0;
 };
 
 class QuietObserver final : public RelayObserver {

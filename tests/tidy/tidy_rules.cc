@@ -36,6 +36,7 @@ const std::map<std::string, Room, std::less<>>& room_table() {
       {"observe", {{"loop"}, {}}},
       {"control", {{"model", "loop"}, {"relay/ports.h"}}},
       {"config", {}},
+      {"client", {}},
       {"app", {{}, {}, true}},
       {"demo", {{}, {}, true}},
   };
@@ -51,9 +52,9 @@ struct Library {
 const std::vector<Library>& libraries() {
   static const std::vector<Library> table = {
       {"tl/expected.hpp", {"base"}, false},
-      {"libpq-fe.h", {"postgres"}, false},
+      {"libpq-fe.h", {"postgres", "client"}, false},
       {"libpq/", {"postgres"}, true},
-      {"librdkafka/", {"kafka"}, false},
+      {"librdkafka/", {"kafka", "client"}, false},
       {"spdlog/", {"observe"}, true},
       {"prometheus/", {"observe"}, true},
       {"microhttpd.h", {"observe"}, true},

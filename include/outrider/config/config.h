@@ -28,11 +28,31 @@ enum class PluginChoice : std::uint8_t { automatic, wal2json, pgoutput };
 /// What becomes of the rows that are in the outbox tables before the slot is made.
 enum class SnapshotMode : std::uint8_t { never, initial, only };
 
+/// wal: what a replication slot streams. polling: rows that are selected from the outbox table.
+enum class SourceMode : std::uint8_t { wal, polling };
+/// per_key: no row passes an earlier one of its key. none: a row that waits holds up nobody.
+enum class PollingOrder : std::uint8_t { per_key, none };
+enum class OnPublished : std::uint8_t { mark, remove };
+
+struct PollingConfig {
+  PollingOrder ordering = PollingOrder::per_key;
+  OnPublished on_success = OnPublished::mark;
+  std::string order_by = "number";  ///< Column with the order of insertion.
+  std::int64_t batch_rows_max = 200;
+  std::int64_t batch_bytes_max = 1024 * 1024;
+  std::int64_t interval_ms = 5'000;   ///< Between two looks while nothing wakes the relay.
+  std::int64_t hold_max_ms = 10'000;  ///< Rows are locked no longer than this.
+};
+
 struct SourceConfig {
+  SourceMode mode = SourceMode::wal;
+  PollingConfig polling;
   SecretText dsn;  ///< libpq conninfo, URI or key=value; several hosts allowed.
   std::string slot = "outrider";
   bool create_slot = false;
   SnapshotMode snapshot = SnapshotMode::never;
+  /// Of the rows in the snapshot those that polling has left, in its order: `outrider change-over`.
+  bool snapshot_after_polling = false;
   PluginChoice plugin = PluginChoice::automatic;
   std::string publication = "outrider";
   bool create_publication = false;
@@ -49,7 +69,7 @@ struct SourceConfig {
   std::int64_t evict_holder_after_ms = 0;  ///< End a silent holder's backend; 0: never.
   std::int64_t watch_interval_ms = 1'000;  ///< How often sync_state is looked at while streaming.
   std::int64_t lock_timeout_ms = 10'000;   ///< For CREATE_REPLICATION_SLOT and CREATE PUBLICATION.
-  std::int64_t read_pause_us = 200;        ///< Longest pause between reads of a backlog; 0: none.
+  std::int64_t read_pause_us = 1'000;      ///< Longest pause between reads of a backlog; 0: none.
   std::string heartbeat_sql;               ///< Empty: none.
   std::int64_t heartbeat_interval_ms = 10'000;
   std::vector<std::string>
@@ -93,6 +113,18 @@ struct CloudEventsConfig {
   std::string content_type = "application/json";
 };
 
+/// A column that Debezium's router reads from each row.
+struct RouterColumn {
+  enum class Kind : std::uint8_t { any, text, integer, timestamp };
+
+  std::string column;
+  std::string property;  ///< That names it.
+  Kind kind = Kind::any;
+  bool may_miss = false;
+
+  bool operator==(const RouterColumn&) const = default;
+};
+
 struct OutboxConfig {
   std::vector<std::string> tables = {"public.outbox"};  ///< SQL identifiers, quoted as in SQL.
   ColumnMapping columns;
@@ -103,6 +135,8 @@ struct OutboxConfig {
   bool position_headers = false;
   CloudEventsConfig cloudevents;
   MessageConfig messages;
+  /// No option: what debezium.properties say, brought here by with_native_columns().
+  std::vector<RouterColumn> router_columns;
 };
 
 /// native: as OutboxConfig and RouteConfig say. debezium: as Debezium does it (DebeziumConfig).
@@ -188,6 +222,17 @@ struct LimitConfig {
   std::int64_t shutdown_timeout_ms = 30'000;
 };
 
+/// rows: one by one. The others end whole partitions of a table that is partitioned by time.
+enum class CleanupMethod : std::uint8_t { rows, drop_partitions, detach_partitions };
+
+struct CleanupConfig {
+  std::int64_t retention_ms = 0;  ///< 0: nothing is removed.
+  CleanupMethod method = CleanupMethod::rows;
+  std::string time_column = "created_at";
+  std::int64_t rows_per_second = 10'000;
+  std::int64_t days_ahead = 7;  ///< Partitions made before their day comes.
+};
+
 struct PipelineConfig {
   std::string name;
   SourceConfig source;
@@ -197,6 +242,7 @@ struct PipelineConfig {
   KafkaConfig kafka;
   DeliveryConfig delivery;
   DeadLetterConfig dead_letters;
+  CleanupConfig cleanup;
   LimitConfig limits;
 };
 

@@ -16,13 +16,14 @@
 
 #include "outrider/base/result.h"
 #include "outrider/config/config.h"
+#include "outrider/model/change.h"
 
 namespace outrider {
 
 enum class KeyBin : std::uint8_t {
   honoured,  ///< Means the same here.
   mapped,    ///< Has an equivalent under another name.
-  ignored,   ///< Changes nothing that a consumer or operator would miss.
+  ignored,   ///< Is not needed here; ImportedKey::matters where somebody may miss it.
   rejected,  ///< Asks for something that is not done: the relay does not start.
 };
 
@@ -31,30 +32,30 @@ const char* to_string(KeyBin bin);
 struct ImportedKey {
   std::string key;
   KeyBin bin = KeyBin::ignored;
-  std::string note;  ///< To what, or why. Never a value.
+  std::string note;      ///< To what, or why. Never a value.
+  bool matters = false;  ///< Somebody may miss what is not done of it.
   /// What to do about a rejected key that nobody can just remove.
   std::string_view advice = {};
 };
 
-/// Which tables a connector captures; its patterns can only be told by asking the database.
+/// What the database is asked where patterns say which tables are captured.
 struct TableSearch {
   SecretText dsn;
-  std::vector<std::string> include;  ///< Patterns over "schema.table", without case; empty: all.
-  std::vector<std::string> exclude;
-  std::vector<std::string> include_schemas;
-  std::vector<std::string> exclude_schemas;
-  std::string topic_prefix;
-  std::string topic_pattern;  ///< Over "prefix.schema.table", with case; empty: all.
-  bool negate_topic = false;
   std::vector<std::string> columns;  ///< What a table needs to be an outbox.
+};
+
+/// A table with these columns.
+struct FoundTable {
+  QualifiedName name;
+  std::vector<QualifiedName> ancestors;  ///< Of a partition: the partitioned tables above it.
 };
 
 struct ImportRequest {
   bool needs_kafka = true;          ///< False: only the database matters.
   std::string bootstrap_servers;    ///< Where the file names none.
   std::vector<std::string> tables;  ///< The outbox tables, in place of the file's patterns.
-  /// Names in SQL syntax, for patterns that are no plain names.
-  std::function<Result<std::vector<std::string>>(const TableSearch&)> find_tables;
+  /// For patterns that are no plain names.
+  std::function<Result<std::vector<FoundTable>>(const TableSearch&)> find_tables;
   /// For references (${env:…}) where a native option takes none.
   std::function<Result<std::string>(const SecretText&)> resolve;
 };

@@ -8,6 +8,7 @@
 // inside, without an end, and named by trouble().
 #pragma once
 
+#include <algorithm>
 #include <chrono>
 #include <cstdint>
 #include <optional>
@@ -17,6 +18,7 @@
 
 #include "outrider/base/clock.h"
 #include "outrider/base/result.h"
+#include "outrider/config/config.h"
 #include "outrider/model/dead_letter.h"
 #include "outrider/relay/ports.h"
 
@@ -32,6 +34,9 @@ struct DeadLetterFilter {
   std::vector<std::string> event_ids;
   std::optional<std::chrono::seconds> older_than;  ///< Since the last failure.
   bool due_only = false;  ///< Automatic retry: retry_after has passed, max_attempts not reached.
+  /// Letters of rows from here on, given in the order of the rows instead of the letters'.
+  std::optional<RowPlace> rows_from;
+  Lsn rows_before;  ///< With rows_from: of transactions that were committed before this.
 };
 
 /// What became of one letter that was sent again.
@@ -41,7 +46,18 @@ struct RetryOutcome {
   std::string code;        ///< Else: the new refusal; attempts grow by one.
   std::string message;
   std::chrono::milliseconds retry_after{0};  ///< Else: earliest next automatic attempt, from now.
+  RowPlace row = {};                         ///< Of the letter.
 };
+
+/// Until the next automatic attempt, after so many that were refused; doubles with each.
+inline std::chrono::milliseconds retry_delay(const DeadLetterConfig& config,
+                                             std::int64_t refusals) {
+  std::int64_t delay = config.retry_first_ms;
+  for (std::int64_t i = 1; i < refusals && delay < config.retry_max_ms; ++i) {
+    delay *= 2;
+  }
+  return std::chrono::milliseconds(std::min(delay, config.retry_max_ms));
+}
 
 /// Only rows behind the first parked one follow it: what lies before comes again after a crash and
 /// was sent.
@@ -63,6 +79,23 @@ class DeadLetterPlace {
 
   /// Keys that were parked when the place was opened; each once.
   virtual const std::vector<ParkedKey>& parked_keys() const = 0;
+
+  /// Another relay may have stored letters since: parked keys are read again, and ready() is false
+  /// until then.
+  virtual void read_again(Now /*now*/) {}
+
+  /// Off while the slot may be another relay's, which then decides about the rows: what was taken
+  /// waits. forget_stores() drops what waits, without a report.
+  virtual void set_storing(bool /*on*/) {}
+  virtual void forget_stores() {}
+
+  /// Letters lie apart from their rows and name them by their place in the WAL: a row that comes
+  /// again after a crash may have one.
+  virtual bool names_rows() const { return false; }
+
+  /// True once after the place itself began to hold back later rows of every key parked so far: the
+  /// core forgets them.
+  virtual bool takes_over_keys() { return false; }
 
   virtual Result<> drive(Now now) = 0;
 

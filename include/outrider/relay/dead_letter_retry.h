@@ -32,6 +32,7 @@ struct RetryProgress {
   bool running = false;
   std::uint64_t delivered = 0;
   std::uint64_t refused = 0;
+  std::uint64_t queued = 0;    ///< Polling: not sent here, the source gives them again.
   std::uint64_t skipped = 0;   ///< Behind a refused letter of the same key.
   std::optional<Error> error;  ///< Why the run ended early.
 };
@@ -48,13 +49,16 @@ class DeadLetterRetry {
   const RetryProgress& progress() const { return progress_; }
 
   /// Read what is to be sent next. `letters_on_their_way`: stores that are not durable yet.
-  void drive(DeadLetterPlace& place, std::uint64_t letters_on_their_way, Now now);
+  /// `may_begin`: else only what was asked for is taken.
+  void drive(DeadLetterPlace& place, std::uint64_t letters_on_their_way, bool may_begin, Now now);
+  bool reading() const { return fetching_; }
 
   /// A record waits to be sent alone, and rows have had their turn since the last one.
   bool wants_turn(Now now) const { return record_ && !sent_ && now.mono >= rest_until_; }
   const KafkaRecord& record() const { return *record_; }
   std::uint64_t sequence() const { return kSequenceBit | attempt_; }
   std::int64_t number() const { return letters_.front().number; }
+  const RowPlace& row() const { return letters_.front().row; }
   const std::string& event_id() const { return letters_.front().event_id; }
 
   void sent() { sent_ = true; }

@@ -83,6 +83,10 @@ class ChangeSource {
     return {};
   }
 
+  /// What the catalogue was like when it was last good, in the source's own words. It is kept with
+  /// the stored position, and join() gives it to the next process.
+  virtual std::string_view catalog() const { return {}; }
+
   /// From StreamStart on: what was given before and is still in flight cannot be given again as it
   /// was, so it is forgotten and comes anew.
   virtual bool begins_anew() const { return false; }
@@ -194,6 +198,11 @@ class EventSink {
   /// Written beside every position that is reserved from now on (ResumePoint::snapshot).
   virtual void note_snapshot(const std::string& snapshot, Now now) {
     static_cast<void>(snapshot);
+    static_cast<void>(now);
+  }
+  /// The same for StoredPosition::catalog.
+  virtual void note_catalog(std::string_view catalog, Now now) {
+    static_cast<void>(catalog);
     static_cast<void>(now);
   }
   /// The slot shall be confirmed up to `lsn`, which the relay has flushed, as soon as

@@ -12,6 +12,7 @@
 #include <string>
 
 #include "outrider/base/lsn.h"
+#include "outrider/model/dead_letter.h"
 
 namespace outrider {
 
@@ -37,6 +38,8 @@ struct ResumePoint {
   /// How far a snapshot has come that is published before the stream, in the source's own words;
   /// empty: none is under way (docs/adr/0022).
   std::string snapshot = {};
+  /// The row of `retried_letter`: numbers begin anew in another table.
+  RowPlace retried_row = {};
 
   bool operator==(const ResumePoint&) const = default;
 };
@@ -50,6 +53,8 @@ struct StoredPosition {
   Lsn flushed;        ///< What the relay had flushed when it wrote this: surely in Kafka.
   bool exactly_once = false;  ///< Written with the records; else a witness.
   std::string writer;         ///< The process that wrote it, by a random name.
+  /// What the source last knew about its catalogue, in its own words; empty: nothing.
+  std::string catalog = {};
 };
 
 }  // namespace outrider

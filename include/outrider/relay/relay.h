@@ -24,6 +24,7 @@
 #include "outrider/relay/dead_letter_record.h"
 #include "outrider/relay/dead_letter_retry.h"
 #include "outrider/relay/flow_gate.h"
+#include "outrider/relay/known_letters.h"
 #include "outrider/relay/ports.h"
 #include "outrider/relay/refusals.h"
 #include "outrider/relay/slot_judge.h"
@@ -45,7 +46,8 @@ struct RelayOptions {
   std::uint64_t random_seed = 0;
   /// False for a dry run: positions are tracked but never told to the server.
   bool confirm = true;
-  /// A turn so much later than it was asked for: the process stood still.
+  /// A turn so much later than it was asked for, while this thread did not work: the process stood
+  /// still.
   std::chrono::milliseconds frozen_after{5'000};
   SlotPolicy slot;
   DeadLetterConfig dead_letters;
@@ -84,6 +86,10 @@ class Relay {
 
   /// One turn: reports first (they free space), then changes up to the turn's budget, then status.
   void turn(Now now);
+
+  /// Before each turn: what this thread has computed since it began (base/thread_time.h). Tells a
+  /// process that worked from one that stood still.
+  void note_work(std::chrono::nanoseconds worked) { worked_ = worked; }
 
   /// SIGTERM: read to the end of the current transaction, wait for its acks, confirm, end.
   void request_stop(Now now);
@@ -133,10 +139,14 @@ class Relay {
 
   static constexpr std::uint32_t kTurnChangesMax = 2'000;
   static constexpr std::uint32_t kTurnReportsMax = 10'000;
+  /// From the oldest record without an acknowledgement to the newest there are at most so many
+  /// times in_flight_records_max (docs/adr/0004).
+  static constexpr std::uint64_t kSpan = 4;
 
  private:
   void enter(Phase phase);
   void stop_with(Error error, Now now);
+  bool abandon_part(Now now);
   void finish_or_stop(Now now);
   void lose_source(Error error, Now now);
   void lose_sink(Error error, Now now);
@@ -168,7 +178,8 @@ class Relay {
   // relay_messages.cc
   bool handle_message(const LogicalMessage& message, Now now);
   bool handle_lone_message(const LogicalMessage& message, Now now);
-  bool settle_message(const LogicalMessage& message, Now now);
+  Result<MapOutcome> map_message(const LogicalMessage& message);
+  bool settle_message(const Result<MapOutcome>& mapped, Now now);
 
   // relay_session.cc: from the slot in hand to the first row.
   void open_session(Now now);
@@ -182,8 +193,10 @@ class Relay {
   Lsn own_position() const;
   Lsn confirmable() const;
 
-  // relay_rows.cc: what becomes of a row.
+  // relay_rows.cc and relay_letters.cc: what becomes of a row.
   bool settle_row(const AckTracker::Row& row, const Error* fault, Now now);
+  std::string raw_row() const;
+  bool has_letter(const AckTracker::Row& row) const;
   bool follows_parked(const RowPlace& place) const;
   bool send_row(const AckTracker::Row& row, Now now);
   bool fault_of_topic(const AckTracker::Row& row, const Error& error, Now now);
@@ -202,7 +215,10 @@ class Relay {
   bool nothing_unaccepted() const { return unaccepted_ == 0 && !alone_; }
   bool rows_wait_for_operator() const;
   void note_held(const std::string& why);
+  void read_place(bool first, bool taken_over);
   void serve_place(Now now);
+  void read_known_letters(Now now);
+  bool retry_may_begin() const;
   void serve_retry(Now now);
   void accepted(std::uint64_t sequence);
   void mark(const ResumePoint& point, bool whole, Now now);
@@ -264,6 +280,7 @@ class Relay {
   std::map<std::string, RowPlace, std::less<>> parked_keys_;  ///< With the first parked row.
   DeadLetterRecord letter_record_;
   std::string raw_row_;
+  KnownLetters known_letters_;
   DeadLetterRetry retry_;
   bool retry_has_turn_ = false;
   std::optional<Error> undecodable_;  ///< Why `change_` is no change; raw_row_ has its bytes.
@@ -284,6 +301,8 @@ class Relay {
   bool reply_wanted_ = false;
 
   std::optional<MonoTime> next_due_;
+  std::chrono::nanoseconds worked_{0};
+  std::chrono::nanoseconds worked_before_{0};  ///< Until the last turn began.
   std::optional<MonoTime> settle_by_;
   std::optional<MonoTime> stop_deadline_;
   std::optional<Error> stop_error_;

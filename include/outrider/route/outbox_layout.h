@@ -39,6 +39,11 @@ struct OutboxLayout {
 Result<OutboxLayout> find_outbox_layout(std::span<const Column> columns, const OutboxConfig& outbox,
                                         const RouteConfig& route);
 
+/// The columns that Debezium's router reads (OutboxConfig::router_columns). Errors: as above, and
+/// for a type with which that router fails on every row. What may be missing is left out.
+Result<std::vector<Column>> find_router_columns(std::span<const Column> columns,
+                                                const OutboxConfig& outbox);
+
 /// The logical messages that the server is asked for. Debezium's router has filters of its own.
 struct WantedMessages {
   bool any = false;

@@ -3,6 +3,7 @@
 #include <cstdint>
 #include <deque>
 
+#include "micro/rows.h"
 #include "outrider/relay/ack_tracker.h"
 
 namespace outrider::bench {
@@ -35,7 +36,7 @@ void ack_one_row_transactions(benchmark::State& state) {
   }
   state.SetItemsProcessed(state.iterations());
 }
-BENCHMARK(ack_one_row_transactions);
+BENCHMARK(ack_one_row_transactions)->Apply(rows_wanted);
 
 }  // namespace
 }  // namespace outrider::bench

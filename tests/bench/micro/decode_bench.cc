@@ -3,6 +3,7 @@
 #include <span>
 #include <string>
 
+#include "micro/rows.h"
 #include "micro/stream_bytes.h"
 #include "outrider/decode/decoder.h"
 
@@ -31,12 +32,12 @@ void pgoutput_row(benchmark::State& state) {
   }
   decode(state, *decoder, pgoutput_insert());
 }
-BENCHMARK(pgoutput_row);
+BENCHMARK(pgoutput_row)->Apply(rows_wanted);
 
 void wal2json_row(benchmark::State& state) {
   decode(state, *make_wal2json_decoder(), wal2json_insert());
 }
-BENCHMARK(wal2json_row);
+BENCHMARK(wal2json_row)->Apply(rows_wanted);
 
 }  // namespace
 }  // namespace outrider::bench

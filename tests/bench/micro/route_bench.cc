@@ -3,6 +3,7 @@
 #include <string>
 #include <vector>
 
+#include "micro/rows.h"
 #include "micro/stream_bytes.h"
 #include "outrider/route/record_mapper.h"
 
@@ -37,7 +38,7 @@ void route_row(benchmark::State& state) {
   }
   state.SetItemsProcessed(state.iterations());
 }
-BENCHMARK(route_row);
+BENCHMARK(route_row)->Apply(rows_wanted);
 
 }  // namespace
 }  // namespace outrider::bench

@@ -190,6 +190,12 @@ const Fault kFaults[] = {
      }},
     {35, Verdict::fail, FixKind::sql, "output_plugin_libraries = 'test_decoding', 'pgoutput'",
      [](DoctorInput& in) { in.server.output_plugin_libraries = "test_decoding"; }},
+    {35, Verdict::warn, FixKind::sql, "GRANT pg_read_all_settings TO",
+     [](DoctorInput& in) {
+       in.pipeline.source.plugin = PluginChoice::wal2json;
+       in.server.slot.reset();
+       in.more.sees_all_settings = false;
+     }},
     {40, Verdict::fail, FixKind::sql, "ALTER TABLE public.outbox SET LOGGED",
      [](DoctorInput& in) { in.server.tables.front().persistence = 'u'; }},
     {41, Verdict::fail, FixKind::sql, "CREATE PUBLICATION outrider FOR TABLE public.outbox",

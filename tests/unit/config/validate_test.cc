@@ -191,6 +191,9 @@ TEST(Validate, TransactionTimesAreOrdered) {
 TEST(Validate, TopicsOfItsOwnHaveLegalNames) {
   EXPECT_THAT(problem_of(minimal_file("    delivery: {position_topic: \"a b\"}\n")),
               HasSubstr("pipelines[0].delivery.position_topic: found \"a b\"; allowed"));
+  EXPECT_THAT(problem_of(minimal_file("    route: {topic: outrider.positions}\n")),
+              HasSubstr("pipelines[0].route.topic: \"outrider.positions\" is "
+                        "delivery.position_topic"));
   EXPECT_THAT(problem_of(minimal_file("    dead_letters: {topic: \"..\"}\n")),
               HasSubstr("pipelines[0].dead_letters.topic: found \"..\""));
   EXPECT_THAT(

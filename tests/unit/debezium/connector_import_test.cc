@@ -90,6 +90,7 @@ TEST(ConnectorImport, ReadsBothJsonFormsAndServerProperties) {
 TEST(ConnectorImport, RefusesWhatIsNoConnectorWithTheRouter) {
   EXPECT_THAT(refused("[]"), HasSubstr("no \"connector.class\""));
   EXPECT_THAT(refused("{\"a\": "), HasSubstr("no connector's configuration"));
+  EXPECT_THAT(refused("{\n \"é\\n\": 1,\n  \"é\": x}"), HasSubstr("at line 3, column 8"));
   EXPECT_THAT(refused("{\"a\": {}}"), HasSubstr("\"a\" is no text"));
   EXPECT_THAT(refused("{\"connector.class\": \"x\"}"), HasSubstr("no transform"));
   std::string mysql = connector();
@@ -116,11 +117,15 @@ TEST(ConnectorImport, ShowsNoSecretAndLoadsEachOne) {
 
 TEST(ConnectorImport, BringsReferencesIntoOurForm) {
   ImportRequest how = request();
-  how.resolve = [](const SecretText& text) -> Result<std::string> { return "<" + text.raw + ">"; };
   std::string text = connector("\"slot.name\": \"${env:SLOT}\",");
   const std::string literal = "it's \\\\ ${x";
   text.replace(text.find(literal), literal.size(), "${file:/run/s:pw}${dir:/run:p}");
+  text.replace(text.find("public\\\\.outbox"), 15, "${env:TABLE}");
+  how.resolve = [](const SecretText& reference) -> Result<std::string> {
+    return reference.raw == "${env:TABLE}" ? "shop.events" : "<" + reference.raw + ">";
+  };
   const ConnectorImport import = imported(text, how);
+  EXPECT_THAT(import.yaml, HasSubstr("tables: [\"shop.events\"]"));
   EXPECT_THAT(import.yaml, HasSubstr("slot: \"<${env:SLOT}>\""));
   EXPECT_THAT(import.shown_yaml, HasSubstr("password='${file:/run/s:pw}${file:/run/p}'"));
   text.replace(text.find("${dir:"), 6, "${secrets:");
@@ -169,37 +174,109 @@ TEST(ConnectorImport, AdvisesToRemoveOnlyWhatCanBeMissed) {
   EXPECT_EQ(hint(mysql), "leave this connector to Debezium");
 }
 
-TEST(ConnectorImport, RefusesARegexRouterWithAPredicate) {
-  std::string chain = connector(
-      "\"transforms.rr.type\": \"org.apache.kafka.connect.transforms.RegexRouter\","
-      "\"transforms.rr.predicate\": \"p\",");
-  chain.replace(chain.find("\"route\""), 7, "\"route,rr\"");
-  EXPECT_THAT(refused(chain), HasSubstr("transforms.rr.predicate: only the"));
+/// With a chain, and a predicate "p" of this class: "\"key\": \"value\"," in front.
+std::string with_predicate(const std::string& chain, const std::string& type,
+                           const std::string& more) {
+  std::string text = connector(more + "\"predicates\": \"p\", \"predicates.p.type\": \"" + type +
+                               "\", \"predicates.p.pattern\": \"srv.public.outbox\",");
+  text.replace(text.find("\"transforms\": \"route\""), 21, "\"transforms\": \"" + chain + "\"");
+  return text;
 }
 
-TEST(ConnectorImport, AsksTheDatabaseOnlyForPatterns) {
-  ImportRequest how = request();
-  TableSearch asked;
-  how.find_tables = [&asked](const TableSearch& search) -> Result<std::vector<std::string>> {
-    asked = search;
-    return std::vector<std::string>{"public.\"Out Box\""};
+TEST(ConnectorImport, FollowsAPredicateOrRefusesIt) {
+  const std::string decoder =
+      "\"transforms.d.type\": "
+      "\"io.debezium.connector.postgresql.transforms.DecodeLogicalDecodingMessageContent\",";
+  const std::string regex =
+      "\"transforms.rr.type\": \"org.apache.kafka.connect.transforms.RegexRouter\",";
+  struct Row {
+    const char* chain;
+    const char* type;
+    std::string more;
+    const char* key;
+    const char* expected;
   };
-  imported(connector(), how);
-  EXPECT_TRUE(asked.include.empty());
-  std::string text = connector(
-      "\"transforms.route.predicate\": \"p\", \"transforms.route.negate\": \"true\","
-      "\"predicates\": \"p\", \"predicates.p.pattern\": \"srv.public.x\","
-      "\"predicates.p.type\": "
-      "\"org.apache.kafka.connect.transforms.predicates.TopicNameMatches\",");
-  const ConnectorImport import = imported(text, how);
-  EXPECT_THAT(import.yaml, HasSubstr("tables: [\"public.\\\"Out Box\\\"\"]"));
-  EXPECT_EQ(asked.include, std::vector<std::string>{"public\\.outbox"});
-  EXPECT_EQ(asked.topic_pattern, "srv.public.x");
-  EXPECT_TRUE(asked.negate_topic);
-  how.tables = {"a.b"};
-  EXPECT_THAT(imported(text, how).yaml, HasSubstr("tables: [\"a.b\"]"));
-  how = request();
-  EXPECT_THAT(refused(text, how), HasSubstr("said by patterns"));
+  const std::string on = "\"transforms.route.predicate\": \"p\",";
+  const std::string negate = "\"transforms.route.negate\": \"true\",";
+  for (const Row& row : std::vector<Row>{
+           {"route", "x.TopicNameMatches", on, "transforms.route.predicate", "mapped: outbox"},
+           {"route", "x.TopicNameMatches", on, "predicates.p.pattern", "mapped: see transforms.r"},
+           {"route", "x.RecordIsTombstone", on, "transforms.route.predicate", "rejected: lets"},
+           {"route", "x.RecordIsTombstone", on + negate, "transforms.route.predicate", "ignored"},
+           {"route", "x.HasHeaderKey", on, "transforms.route.predicate", "rejected: is a x.Has"},
+           {"route", "", on, "transforms.route.predicate", "rejected: names \"p\""},
+           {"route", "x.HasHeaderKey", "", "predicates.p.type", "ignored: no transform"},
+           {"route", "", negate, "transforms.route.negate", "rejected: there is no predicate"},
+           {"d,route", "x.TopicNameMatches", decoder + on, "transforms.route.predicate",
+            "rejected: keeps the topic of decoded messages, srv.message"},
+           {"d,route", "x.TopicNameMatches", decoder + "\"transforms.d.predicate\": \"p\",",
+            "transforms.d.predicate", "rejected: keeps the topic of messages"},
+           {"d,route", "x.TopicNameMatches",
+            decoder + "\"transforms.d.predicate\": \"p\",\"transforms.d.negate\": \"true\",",
+            "transforms.d.predicate", "ignored: the transform sees srv.message"},
+           {"route,rr", "x.TopicNameMatches", regex + "\"transforms.rr.predicate\": \"p\",",
+            "transforms.rr.predicate", "rejected: only the"},
+           {"route,rr", "", regex + "\"transforms.rr.regexp\": \"p\",", "transforms.rr.regexp",
+            "ignored: is no key that this transform knows"},
+           {"route,no", "", "", "transforms", "rejected: names \"no\""},
+           {"route", "", "\"transforms.x.type\": \"Mask\",", "transforms.x.type",
+            "ignored: `transforms` does not list it"},
+       }) {
+    const std::string text = with_predicate(row.chain, row.type, row.more);
+    EXPECT_THAT(bin_of(imported(text), row.key), HasSubstr(row.expected)) << row.key;
+  }
+}
+
+TEST(ConnectorImport, NamesKeyPatternAndPlaceOfABadPattern) {
+  const std::string on = "\"transforms.route.predicate\": \"p\",";
+  std::string predicate = with_predicate("route", "x.TopicNameMatches", on);
+  predicate.replace(predicate.find("srv.public.outbox"), 17, "srv.(public");
+  EXPECT_THAT(refused(predicate), AllOf(HasSubstr("predicates.p.pattern \"srv.(public\": missing"),
+                                        HasSubstr("at its end")));
+  for (const char* key :
+       {"table.include.list", "table.exclude.list", "schema.include.list", "schema.exclude.list"}) {
+    std::string text = connector();
+    const std::string setting = std::string("\"") + key + "\": \"a, b*+*c\"";
+    const std::string old = "\"table.include.list\": \"public\\\\.outbox\"";
+    text.replace(text.find(old), old.size(), setting);
+    EXPECT_THAT(refused(text), AllOf(HasSubstr(std::string(key) + " \"b*+*c\": quantifier"),
+                                     HasSubstr("at character 4")));
+  }
+}
+
+TEST(ConnectorImport, FindsTheTablesThatDebeziumsPatternsMatch) {
+  ImportRequest how = request();
+  int asked = 0;
+  how.find_tables = [&asked](const TableSearch& search) -> Result<std::vector<FoundTable>> {
+    ++asked;
+    EXPECT_EQ(search.columns.size(), 4U);
+    const QualifiedName root{"shop", "outbox"};
+    return std::vector<FoundTable>{{{"other", "outbox"}, {}},
+                                   {{"shop", "Out Box"}, {}},
+                                   {root, {}},
+                                   {{"shop", "outbox_1"}, {root}}};
+  };
+  const std::string old = "\"table.include.list\": \"public\\\\.outbox\"";
+  const auto tables = [&](const std::string& settings) {
+    std::string text = connector();
+    text.replace(text.find(old), old.size(), settings);
+    const std::string yaml = imported(text, how).yaml;
+    const std::size_t begin = yaml.find("tables: ") + 8;
+    return yaml.substr(begin, yaml.find('\n', begin) - begin);
+  };
+  EXPECT_EQ(tables("\"table.include.list\": \"SHOP.out.*\""),
+            "[\"shop.\\\"Out Box\\\"\", \"shop.outbox\"]");
+  EXPECT_EQ(tables("\"schema.exclude.list\": \"\\\\w{4}\""), "[\"other.outbox\"]");
+  EXPECT_EQ(tables("\"table.include.list\": \"shop.outbox_\\\\d\""), "[\"shop.outbox_1\"]");
+  EXPECT_EQ(asked, 3);
+  EXPECT_EQ(tables("\"table.include.list\": \"a.b, c.d\", \"schema.exclude.list\": \"c\""),
+            "[\"a.b\"]");
+  EXPECT_EQ(asked, 3) << "names need no database";
+  how.tables = {"x.y"};
+  EXPECT_EQ(tables("\"table.include.list\": \".*\""), "[\"x.y\"]");
+  std::string text = connector();
+  text.replace(text.find(old), old.size(), "\"table.include.list\": \".*\"");
+  EXPECT_THAT(refused(text), HasSubstr("said by patterns"));
 }
 
 TEST(ConnectorImport, PutsEachValueInItsBin) {
@@ -231,6 +308,10 @@ TEST(ConnectorImport, PutsEachValueInItsBin) {
            Row{"producer.override.ssl.truststore.type", "JKS", "rejected: only PEM"},
            Row{"topic.creation.default.cleanup.policy", "compact", "honoured"},
            Row{"internal.whatever", "1", "ignored"},
+           Row{"heartbeat.interval.ms", "5000", "ignored: no record goes to the heartbeat topic"},
+           Row{"heartbeat.interval.ms", "0", "ignored: is off"},
+           Row{"heartbeat.action.query", "SELECT 1", "ignored: heartbeat.interval.ms is 0"},
+           Row{"otel.java.global-autoconfigure.enabled", "true", "honoured"},
            Row{"slot.nmae", "x", "ignored: is no key"},
        }) {
     const std::string setting = std::string("\"") + row.key + "\": \"" + row.value + "\", ";

@@ -2,6 +2,7 @@
 
 #include <gtest/gtest.h>
 
+#include <algorithm>
 #include <map>
 #include <utility>
 #include <vector>
@@ -66,6 +67,36 @@ class DebeziumMapperTest : public testing::Test {
 
   Result<MapOutcome> map() { return mapper->map(Insert{&relation, nullptr, values}, context, row); }
 
+  /// ALTER TABLE: the column gets this type, or is there from now on.
+  void set_column(const char* name, std::uint32_t oid, const char* type, const char* value) {
+    auto facts = std::make_shared<TableFacts>(*relation.facts);
+    std::size_t at = 0;
+    while (at < relation.columns.size() && relation.columns[at].name != name) ++at;
+    relation.columns.resize(std::max(relation.columns.size(), at + 1));
+    relation.columns[at] = {name, oid};
+    facts->columns.resize(relation.columns.size());
+    facts->columns[at] = facts_of(oid, type, false);
+    relation.facts = std::move(facts);
+    ++relation.layout_id;
+    values.resize(relation.columns.size());
+    values[at] = text(value);
+  }
+
+  void drop_column() {
+    auto facts = std::make_shared<TableFacts>(*relation.facts);
+    facts->columns.pop_back();
+    relation.facts = std::move(facts);
+    relation.columns.pop_back();
+    values.pop_back();
+    ++relation.layout_id;
+  }
+
+  std::string value_of_row() {
+    const Result<MapOutcome> mapped = map();
+    if (!mapped) return mapped.error().message;
+    return std::string(row.record.value.value_or("NULL"));
+  }
+
   OutboxConfig outbox;
   Relation relation;
   std::vector<ColumnValue> values;
@@ -105,6 +136,29 @@ TEST_F(DebeziumMapperTest, KeepsTopicsAtTheirAddress) {
   values[1] = text("User");
   ASSERT_TRUE(map());
   EXPECT_EQ(row.record.topic.data(), address);
+}
+
+TEST_F(DebeziumMapperTest, FollowsAnEnvelopeColumnThatIsAltered) {
+  const std::string router = "transforms.outbox.";
+  for (const char* version : {"", "v"}) {
+    Properties properties = {
+        {"value.converter", "org.apache.kafka.connect.json.JsonConverter"},
+        {router + "table.fields.additional.placement", "n:envelope,later:envelope"},
+        {router + "table.field.additional.missing", "ignore"}};
+    if (*version != '\0') properties[router + "table.field.event.schema.version"] = version;
+    make(properties);
+    set_column("v", kInt4Oid, "int4", "1");
+    set_column("n", kInt4Oid, "int4", "7");
+    EXPECT_NE(value_of_row().find(R"("int32","optional":true,"field":"n"})"), std::string::npos);
+    set_column("n", kInt8Oid, "int8", "3000000000");
+    EXPECT_NE(value_of_row().find(R"("int64","optional":true,"field":"n"})"), std::string::npos);
+    EXPECT_NE(value_of_row().find(R"("n":3000000000)"), std::string::npos);
+    set_column("n", kVarcharOid, "varchar", "many");
+    EXPECT_NE(value_of_row().find(R"("n":"many")"), std::string::npos);
+    set_column("later", kVarcharOid, "varchar", "new");
+    EXPECT_NE(value_of_row().find(R"("later":"new")"), std::string::npos);
+    drop_column();
+  }
 }
 
 TEST_F(DebeziumMapperTest, LeavesOtherTablesAlone) {
@@ -195,6 +249,33 @@ TEST_F(DebeziumMapperTest, HasTheConvertersOfAWorkerWhereTheConnectorNamesNone) 
   ASSERT_TRUE(map());
   EXPECT_EQ(row.record.key,
             R"({"schema":{"type":"string","optional":false},"payload":"10711fa5"})");
+}
+
+TEST_F(DebeziumMapperTest, NamesKeyAndPatternWhereOneIsWrong) {
+  const std::string regex_router = "org.apache.kafka.connect.transforms.RegexRouter";
+  const auto refusal = [this](const Properties& changed) {
+    DebeziumConfig config{defaults()};
+    for (const auto& [key, value] : changed) config.properties[key] = value;
+    const auto made = make_debezium_mapper(outbox, {}, config, "run");
+    return made ? std::string() : made.error().message;
+  };
+  for (const char* key : {"column.include.list", "column.exclude.list",
+                          "message.prefix.include.list", "message.prefix.exclude.list"}) {
+    EXPECT_EQ(refusal({{key, "a, (b"}}),
+              std::string(key) + " \"(b\": missing closing parenthesis at its end");
+  }
+  EXPECT_EQ(
+      refusal({{"transforms.outbox.route.topic.regex", "a**"}}),
+      "route.topic.regex \"a**\": quantifier does not follow a repeatable item at character 3");
+  EXPECT_EQ(refusal({{"transforms", "outbox,rr"},
+                     {"transforms.rr.type", regex_router},
+                     {"transforms.rr.regex", "[x"},
+                     {"transforms.rr.replacement", "y"}}),
+            "transforms.rr.regex \"[x\": missing terminating ] for character class at its end");
+  EXPECT_NE(refusal({{"column.exclude.list", ".*\\.payload"}}).find("leaves out public.outbox.pay"),
+            std::string::npos);
+  EXPECT_NE(refusal({{"transforms.outbox.predicate", "p"}}).find("transforms.outbox.predicate"),
+            std::string::npos);
 }
 
 TEST_F(DebeziumMapperTest, RefusesAnIncompleteConnector) {

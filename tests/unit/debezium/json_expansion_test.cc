@@ -2,6 +2,7 @@
 
 #include <gtest/gtest.h>
 
+#include <ctime>
 #include <random>
 
 #include "debezium/connect_json.h"
@@ -71,6 +72,43 @@ TEST(JsonExpansion, TakesManyMembersInTime) {
   for (int i = 0; i < 50'000; ++i) text += "\"m" + std::to_string(i) + "\":[{\"x\":1}],";
   text += "\"m0\":0}";
   EXPECT_EQ(expanded(text).substr(0, 21), R"({"m0":0,"m1":[{"x":1})");
+}
+
+/// "Aa" and "BB" have one hash in Java, and so has every text made of them.
+std::string colliding_name(std::size_t number, std::size_t pairs) {
+  std::string name;
+  for (std::size_t bit = 0; bit < pairs; ++bit) name += (number >> bit & 1U) != 0 ? "Aa" : "BB";
+  return name;
+}
+
+TEST(JsonExpansion, TakesShapesOfOneJavaHashInTime) {
+  constexpr std::size_t kPairs = 11;
+  constexpr std::size_t kShapes = std::size_t{1} << kPairs;
+  // Alike up to their last members, so that each comparison takes long.
+  std::string head;
+  for (int i = 0; i < 100; ++i) head += "\"same" + std::to_string(i) + "\":1,";
+  std::string items;
+  for (std::size_t i = 0; i < kShapes; ++i) {
+    items += (i == 0 ? "{" : ",{") + head + "\"" + colliding_name(i, kPairs) + "\":1}";
+  }
+  const std::clock_t began = std::clock();
+  const auto made = expand_json("{\"items\":[" + items + "]}", "payload", JsonRules{});
+  EXPECT_LT(std::clock() - began, 2 * CLOCKS_PER_SEC);
+  ASSERT_FALSE(made);  // 2,048 items of 2,148 members each.
+  EXPECT_EQ(made.error().code, kJsonTooLarge);
+}
+
+TEST(JsonExpansion, TakesShapesWithinShapesInTime) {
+  std::string wide = "{\"m\":1";
+  for (int i = 0; i < 50'000; ++i) wide += ",\"" + std::to_string(i) + "\":1";
+  const std::size_t depth = 400;
+  const std::string text =
+      "{\"a\":" + repeated("[{\"a\":", depth) + wide + "}" + repeated("},{\"b\":1}]", depth) + "}";
+  const std::clock_t began = std::clock();
+  const auto made = expand_json(text, "p", JsonRules{});
+  EXPECT_LT(std::clock() - began, 2 * CLOCKS_PER_SEC);
+  ASSERT_TRUE(made);
+  EXPECT_TRUE(made->value);
 }
 
 // Whatever a text column holds: cut, changed and spliced documents, bytes that are no UTF-8.

@@ -19,6 +19,7 @@ StoredPosition split_position() {
   position.point.partial_rows = 100'001;
   position.point.retried_letter = 42;
   position.point.snapshot = R"({"after":["17"]})";
+  position.catalog = "5 of 2 tables";
   position.flushed = Lsn::from_wire(0x16B374D000);
   position.exactly_once = true;
   return position;

@@ -327,6 +327,80 @@ TEST_F(CatalogWatchTest, WarnsAtTheStartOfAMembershipYoungerThanTheSlotsCatalogu
   EXPECT_EQ(look(row).kind, Kind::nothing);
 }
 
+// The number that the slot begins with may be an older slot's (its catalog_xmin is the least of
+// all).
+TEST_F(CatalogWatchTest, DoesNotWarnOfWhatTheProcessBeforeHasSeenGood) {
+  Row row = healthy();
+  row["catalog_xmin"] = "705";
+  EXPECT_EQ(look(row).kind, Kind::gap);
+  const std::string seen(watch_.seen());
+  EXPECT_FALSE(seen.empty());
+
+  watch_ = CatalogWatch(source_config(), outbox_config());
+  begin(Plugin::pgoutput);
+  watch_.remember(seen, false, {});
+  EXPECT_EQ(look(row).kind, Kind::nothing);
+
+  watch_ = CatalogWatch(source_config(), outbox_config());
+  begin(Plugin::pgoutput);
+  watch_.remember(seen, false, {});
+  row["member"] = "16502";  // Out and back, while no relay ran.
+  row["member_xmin"] = "720";
+  EXPECT_EQ(look(row).kind, Kind::gap);
+  EXPECT_NE(watch_.seen(), seen);
+}
+
+TEST_F(CatalogWatchTest, CoversRowsFromWhereTheSlotBeganUntilAGap) {
+  const Lsn begin = Lsn::from_wire(0x600);
+  const CatalogWatch::Stream fresh{Plugin::pgoutput, 150020, begin, true, begin};
+  const CatalogWatch::Stream known{Plugin::pgoutput, 150020, begin, false, begin};
+  watch_.begin(fresh);
+  watch_.remember("", true, {});
+  look(healthy());
+  watch_.note_rows_after("2026-02-03 04:05:06+00");
+  EXPECT_EQ(watch_.coverage().since, begin);
+  const std::string seen(watch_.seen());
+
+  // The next process goes on with it, and so does the next stream of the same one.
+  for (int stream = 0; stream < 2; ++stream) {
+    watch_.begin(known);
+    watch_.remember(seen, false, {begin, begin});
+    look(healthy());
+    EXPECT_EQ(watch_.seen(), seen);
+    EXPECT_EQ(coverage_of(watch_.seen()).rows_after, "2026-02-03 04:05:06+00");
+  }
+  watch_ = CatalogWatch(source_config(), outbox_config());
+  watch_.begin(known);
+  watch_.remember(seen, false, {begin, begin});
+  look(healthy());
+  EXPECT_EQ(watch_.seen(), seen);
+
+  // A slot beyond what anybody can have confirmed is another one.
+  CatalogWatch::Stream moved = known;
+  moved.confirmed = Lsn::from_wire(0x700);
+  watch_.begin(moved);
+  watch_.remember(seen, false, {begin, begin});
+  EXPECT_EQ(watch_.coverage().since, moved.confirmed);
+  EXPECT_EQ(watch_.coverage().rows_after, "");
+
+  // So is the beginning after a gap, whatever is still noted elsewhere.
+  watch_ = CatalogWatch(source_config(), outbox_config());
+  watch_.begin(known);
+  watch_.remember(seen, false, {begin, begin});
+  Row row = healthy();
+  row["member"] = "16502";
+  look(row);
+  EXPECT_EQ(watch_.coverage().since, Lsn::from_wire(0x1000));
+  watch_.remember(seen, false, {begin, begin});
+  EXPECT_EQ(watch_.coverage().since, Lsn::from_wire(0x1000));
+}
+
+TEST_F(CatalogWatchTest, OwesNothingThatLiesBeforeASlotsFirstUse) {
+  watch_.remember("", true, {});
+  EXPECT_THAT(watch_.statement(), Not(HasSubstr("slot_name")));
+  EXPECT_EQ(look(healthy()).kind, Kind::nothing);
+}
+
 TEST_F(CatalogWatchTest, DoesNotWarnOfATableThatJoinedAtItsBirth) {
   Row row = healthy();
   row["catalog_xmin"] = "705";

@@ -68,8 +68,12 @@ TEST(InitSql, MakesTheFunctionsThatSendEventsWhereTheyAreUsed) {
   ASSERT_TRUE(script.has_value());
   EXPECT_THAT(*script, HasSubstr(message_functions_sql()));
   EXPECT_THAT(*script, HasSubstr("CREATE PUBLICATION outrider WITH"));
-  EXPECT_THAT(file_text("../sql/messages.sql"), HasSubstr(message_functions_sql()))
-      << "the file makes the same functions";
+  // The file is for PostgreSQL 12 too, which has to be asked for its random ids.
+  std::string file = file_text("../sql/messages.sql");
+  const std::string variable = ":new_id";
+  ASSERT_NE(file.find(variable), std::string::npos);
+  file.replace(file.find(variable), variable.size(), "gen_random_uuid()");
+  EXPECT_THAT(file, HasSubstr(message_functions_sql())) << "the file makes the same functions";
 }
 
 TEST(InitSql, MakesTheSlotLastAndAlone) {
@@ -107,12 +111,30 @@ TEST(InitSql, NamesColumnsAsTheMappingDoesAndAddsHeaderColumns) {
   EXPECT_EQ(sql.find("event_type text"), sql.rfind("event_type text"));
 }
 
-TEST(InitSql, NamesTheTypeAsApplicationsOfDebeziumDo) {
+TEST(InitSql, GivesDebeziumsRouterTheTypesThatItAsksFor) {
+  using Kind = RouterColumn::Kind;
   PipelineConfig pipeline;
   pipeline.route.router = RouterKind::debezium;
+  pipeline.outbox.columns.id = "id";
+  pipeline.outbox.columns.payload = "body";
+  pipeline.outbox.router_columns = {{"id", "table.field.event.id"},
+                                    {"aggregatetype", "route.by.field", Kind::text},
+                                    {"aggregateid", "table.field.event.key"},
+                                    {"type", "table.field.event.type", Kind::text, true},
+                                    {"body", "table.field.event.payload"},
+                                    {"created_at", "table.field.event.timestamp", Kind::timestamp},
+                                    {"shard", "table.fields.additional.placement"},
+                                    {"shard", "table.fields.additional.placement", Kind::integer},
+                                    {"tenant", "table.fields.additional.placement"}};
   const std::string sql = statements_of(pipeline, {.role = ""}).front().sql;
-  EXPECT_THAT(sql, HasSubstr("  type text NOT NULL"));
-  EXPECT_EQ(sql.find("event_type"), std::string::npos);
+  for (const char* column :
+       {"  id uuid PRIMARY KEY", "  aggregatetype text NOT NULL,", "  aggregateid text NOT NULL,",
+        "  type text NOT NULL,", "  body jsonb,", "  created_at timestamp DEFAULT",
+        "  shard integer,", "  tenant text,", "  processed_at timestamptz\n"}) {
+    EXPECT_EQ(sql.find(column), sql.rfind(column)) << column;
+    EXPECT_THAT(sql, HasSubstr(column));
+  }
+  EXPECT_THAT(sql, Not(HasSubstr("timestamptz NOT NULL")));
 }
 
 TEST(InitSql, LeavesOutWhatIsNotWanted) {

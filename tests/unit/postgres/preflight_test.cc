@@ -202,6 +202,45 @@ const std::vector<RefusalCase>& table_cases() {
   return cases;
 }
 
+/// With Debezium's router, which reads this column too.
+void read_by_router(FakeSetup& setup, const RouterColumn& column) {
+  setup.route.router = RouterKind::debezium;
+  setup.outbox.router_columns = {{"id", "table.field.event.id"}, column};
+}
+
+const std::vector<RefusalCase>& router_cases() {
+  using Kind = RouterColumn::Kind;
+  static const std::vector<RefusalCase> cases = {
+      {"PlacedColumnMissing",
+       [](FakeSetup& s) {
+         read_by_router(s, {"kind", "table.fields.additional.placement"});
+       },
+       kConfiguration,
+       "public.outbox: no column \"kind\" (table.fields.additional.placement); the columns are",
+       "table.field.additional.missing: ignore"},
+      {"PartitionColumnOfText",
+       [](FakeSetup& s) {
+         read_by_router(s, {"type", "table.fields.additional.placement", Kind::integer});
+       },
+       kConfiguration, "column \"type\" (table.fields.additional.placement) is no integer", ""},
+      {"PlacedColumnNotPublished",
+       [](FakeSetup& s) {
+         read_by_router(s, {"type", "table.fields.additional.placement"});
+         s.catalog.have_publication();
+         s.catalog.published.erase(s.catalog.published.begin() + 3);
+       },
+       kConfiguration, "has a column list without column \"type\"", "ALTER PUBLICATION"},
+      {"PlacedColumnGenerated",
+       [](FakeSetup& s) {
+         read_by_router(s, {"type", "table.fields.additional.placement"});
+         s.catalog.tables[0].columns[3].generated = "s";
+       },
+       kConfiguration, "is a generated column, which pgoutput leaves out",
+       "make it an ordinary column"},
+  };
+  return cases;
+}
+
 const std::vector<RefusalCase>& column_cases() {
   static const std::vector<RefusalCase> cases = {
       {"ColumnMissing", [](FakeSetup& s) { s.outbox.columns.payload = "body"; }, kConfiguration,
@@ -365,6 +404,7 @@ INSTANTIATE_TEST_SUITE_P(Slot, PreflightRefusal, ::testing::ValuesIn(slot_cases(
 INSTANTIATE_TEST_SUITE_P(Invalidated, PreflightRefusal, ::testing::ValuesIn(invalidation_cases()),
                          case_name);
 INSTANTIATE_TEST_SUITE_P(Table, PreflightRefusal, ::testing::ValuesIn(table_cases()), case_name);
+INSTANTIATE_TEST_SUITE_P(Router, PreflightRefusal, ::testing::ValuesIn(router_cases()), case_name);
 INSTANTIATE_TEST_SUITE_P(Column, PreflightRefusal, ::testing::ValuesIn(column_cases()), case_name);
 INSTANTIATE_TEST_SUITE_P(Publication, PreflightRefusal, ::testing::ValuesIn(publication_cases()),
                          case_name);
@@ -372,8 +412,8 @@ INSTANTIATE_TEST_SUITE_P(Published, PreflightRefusal, ::testing::ValuesIn(publis
                          case_name);
 
 std::vector<const std::vector<RefusalCase>*> all_cases() {
-  return {&server_cases(), &slot_cases(),        &invalidation_cases(), &table_cases(),
-          &column_cases(), &publication_cases(), &published_cases()};
+  return {&server_cases(), &slot_cases(),   &invalidation_cases(), &table_cases(),
+          &router_cases(), &column_cases(), &publication_cases(),  &published_cases()};
 }
 
 TEST(Preflight, GivesEachCauseAMessageOfItsOwn) {

@@ -14,7 +14,9 @@ SnapshotProgress sample() {
   progress.id = "1700000000000000-42";
   progress.page = 7;
   progress.row = 1'000;
-  progress.tables = {{"public.outbox", {"900", "2026-02-03 04:05:06+00"}}, {"public.empty", {}}};
+  progress.tables = {{"public.outbox", {"900", "2026-02-03 04:05:06+00"},
+                      {"16400", "-42", "id 20, day 1184"}},
+                     {"public.empty", {}}};
   progress.after = {"17", "it's \"this\"\n\\ \xC3\xA9"};
   progress.rows = 6'500;
   progress.total = 500'000;
@@ -44,7 +46,8 @@ TEST(SnapshotProgress, RefusesWhatItDoesNotKnow) {
        {std::string("pending"), std::string("{}x"), good.substr(0, good.size() - 1),
         "{\"more\":1," + good.substr(1), std::string("{\"table\":1}"),
         std::string("{\"slot\":\"nowhere\"}"), std::string("{\"after\":[1]}"),
-        std::string("{\"tables\":[[]]}")}) {
+        std::string("{\"tables\":[[]]}"),
+        std::string("{\"marks\":[[\"1\",\"2\",\"3\"]]}")}) {
     const auto read = decode_snapshot(text);
     ASSERT_FALSE(read) << text;
     EXPECT_EQ(read.error().kind, ErrorKind::configuration);

@@ -41,7 +41,15 @@ TEST(TablePages, LeavesOutWhatHasNoBound) {
   EXPECT_EQ(last_key_sql(days),
             "SELECT \"Day \"\"x\"\"\" AS k0, \"id\" AS k1 FROM public.outbox ORDER BY "
             "\"outbox\".\"Day \"\"x\"\"\" DESC, \"outbox\".\"id\" DESC LIMIT 1");
-  EXPECT_THAT(page_sql(days, {{}, {}, "id = 1 -- one"}), HasSubstr("WHERE (id = 1 -- one\n)"));
+  EXPECT_THAT(page_sql(days, {{}, {}, {"id = 1 -- one", "true"}}),
+              HasSubstr("WHERE (id = 1 -- one\n) AND (true\n)"));
+}
+
+TEST(TablePages, AsksWhetherAConditionIsWholeWithinTwoKindsOfBrackets) {
+  EXPECT_THAT(check_condition_sql(outbox(), "true -- all"),
+              ElementsAre("EXPLAIN SELECT FROM ONLY public.outbox WHERE (true -- all\n)",
+                          "EXPLAIN SELECT FROM ONLY public.outbox WHERE (ARRAY[true -- all\n]"
+                          "::boolean[])[1]"));
 }
 
 TEST(TablePages, TakesColumnsAndKeyFromTheCatalogue) {

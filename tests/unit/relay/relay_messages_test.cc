@@ -62,6 +62,17 @@ TEST_F(RelayMessagesTest, ANonTransactionalEventConfirmsNoRowThatIsNotAcknowledg
   EXPECT_EQ(relay_->confirmed_lsn(), at(300)) << "the end of its record";
 }
 
+TEST_F(RelayMessagesTest, AMessageIsMappedOnce) {
+  queue_message(false, 300, "events", "m");
+  queue_message(false, 400, "noise", "x");
+  source_.changes.push_back(Begin{1, at(500), now_.wall});
+  queue_message(true, 490, "events", "n");
+  source_.changes.push_back(Commit{at(500), at(510)});
+  settle();
+  EXPECT_THAT(trace_, Contains("produce 2 n"));
+  EXPECT_EQ(mapper_.messages_mapped, 3);
+}
+
 TEST_F(RelayMessagesTest, ATransactionThatCommitsWhereAMessageEndsIsAnotherOne) {
   queue_message(false, 300, "events", "m");
   queue_transaction(300, {"a"});

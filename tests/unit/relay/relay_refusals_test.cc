@@ -235,6 +235,54 @@ TEST_F(RelayRefusalsTest, AReleaseStopsAtTheFirstLetterThatIsRefusedAgain) {
   EXPECT_EQ(relay_->parked_keys(), 0U) << "nothing of the key is left";
 }
 
+TEST_F(RelayRefusalsTest, WhatAnotherRelayParkedMeanwhileIsReadAtATakeOver) {
+  RelayOptions options;
+  options.dead_letters.on_poison = OnPoison::park_key;
+  options.dead_letters.automatic_retry = AutomaticRetry::off;
+  place_.parked = {{"old", RowPlace{at(50), 0}}};
+  remake(options);
+  sink_.acknowledge_at_once = true;
+  settle();
+  place_.parked = {{"a", RowPlace{at(950), 0}}};
+  source_.next_error = Error{ErrorKind::transient, "cut", "", ""};
+  source_.connects = false;
+  for (int i = 0; i < 100; ++i) {
+    turn();
+  }
+  source_.set_state(SourceState::streaming);
+  source_.changes = {
+      StreamStart{at(900), milliseconds(0), true, false, at(5'000), at(900), at(100)}};
+  queue_transaction(1'000, {"a", "old"});
+  settle();
+  EXPECT_THAT(trace_, Contains("read again"));
+  EXPECT_THAT(trace_, Contains("letter a key_parked"));
+  EXPECT_THAT(trace_, Contains("produce 2 old")) << "released by the other relay";
+}
+
+TEST_F(RelayRefusalsTest, ARowWhoseLetterWasStoredBeforeACrashIsNotSentBesideIt) {
+  sink_.acknowledge_at_once = true;
+  const WallTime committed = now_.wall;
+  place_.letters = {letter(7, "b", false), letter(8, "x", false)};
+  place_.letters[0].row = {at(200), 1};
+  place_.letters[1].row = {at(200), 2};  // Of another row: the outbox tables were changed since.
+  place_.letters[0].commit_time = place_.letters[1].commit_time = committed;
+  source_.changes.push_back(Begin{1, at(200), committed});
+  for (const char* key : {"a", "b", "c"}) {
+    queue_row(key);
+  }
+  RetryRequest all;
+  ASSERT_TRUE(relay_->start_retry(all));
+  settle();
+  EXPECT_EQ(count("produce 1 a"), 1);
+  EXPECT_EQ(count("produce 2 b"), 0);
+  EXPECT_EQ(count("produce 3 c"), 1);
+  EXPECT_EQ(count("resolve 7"), 0) << "the position is still before its row";
+  source_.changes.push_back(Commit{at(200), at(210)});
+  settle();
+  EXPECT_THAT(trace_, Contains("status 0/D2"));
+  EXPECT_EQ(count("resolve 7"), 1);
+}
+
 TEST_F(RelayRefusalsTest, APauseOfTheOperatorTakesNoRowAndKeepsTheLink) {
   sink_.acknowledge_at_once = true;
   settle();

@@ -11,6 +11,7 @@ namespace {
 
 using testing::at;
 using ::testing::Contains;
+using ::testing::IsSupersetOf;
 using ::testing::Not;
 
 class RelaySnapshotTest : public testing::RelayFixture {
@@ -47,6 +48,13 @@ TEST_F(RelaySnapshotTest, WhatIsStoredIsTheSlotsPositionWithTheProgressBesideIt)
   const auto noted = std::find(trace_.begin(), trace_.end(), "snapshot up to 0/1FE");
   ASSERT_NE(noted, trace_.end());
   EXPECT_EQ(*(noted + 1), "reserve 0/3E8");
+}
+
+/// Whatever this process writes, and if it is only at its end, does not say that nothing is left.
+TEST_F(RelaySnapshotTest, WhatIsUnderWayIsKnownToTheSinkBeforeTheFirstRow) {
+  turn();
+  turn();
+  EXPECT_THAT(trace_, IsSupersetOf({"snapshot up to 0/1F4", "reserve 0/3E8"}));
 }
 
 TEST_F(RelaySnapshotTest, ALostLinkGoesOnWhereTheRowsWere) {

@@ -133,6 +133,19 @@ TEST_F(RelayTest, ReconnectsWithGrowingCappedDelays) {
   }
 }
 
+TEST_F(RelayTest, AProcessThatStoodStillBeginsAnewAndOneThatWorkedGoesOn) {
+  queue_transaction(200, {"a"});
+  settle();
+  ASSERT_TRUE(traced("produce 1 a"));
+  relay_->note_work(std::chrono::seconds(7));  // A row that takes long to map, on a busy machine.
+  turn(std::chrono::seconds(20));
+  settle();
+  EXPECT_EQ(relay_->counters().source_losses, 0U);
+  turn(std::chrono::seconds(7));
+  EXPECT_EQ(relay_->counters().source_losses, 1U) << "it stood still";
+  EXPECT_TRUE(traced("restart"));
+}
+
 TEST_F(RelayTest, AnUnknownOutcomeRewindsToTheFlushedPosition) {
   queue_transaction(200, {"a"});
   queue_transaction(300, {"b"});

@@ -1,0 +1,99 @@
+-- outrider.emit(): writes one event into the outbox table, from any language and from triggers.
+--
+-- Who:   the owner of the outbox table, with CREATE on the database; once, after the table was made.
+-- How:   psql -d app -f sql/emit.sql [-v schema=public] [-v table=outbox] [-v app=ROLE], where ROLE
+--        is what the application connects as: it may then call the function and insert rows
+-- Again: replaces the function. Do so after the table got another default for its id.
+-- Cost:  some microseconds more than the INSERT that it runs; the event is a row like any other.
+-- Call it in the transaction that the event tells of; arguments as in outrider.emit_message():
+--   SELECT outrider.emit('OrderPlaced', '17', '{"total": 4990}', aggregate_type => 'order');
+-- It returns the event's id. An event type that cannot be part of a topic's name, and a missing key,
+-- are refused here, where the mistake is, and not as a dead letter later. aggregate_type matters only
+-- to a relay with route.by: aggregate_type. Each header goes into the table's column of that name,
+-- which the relay has to know from outbox.headers. All three shipped layouts are understood. The
+-- function has the rights of its caller.
+\set ON_ERROR_STOP on
+\if :{?schema} \else \set schema public \endif
+\if :{?table} \else \set table outbox \endif
+
+SELECT 'CREATE SCHEMA outrider'
+WHERE NOT EXISTS (SELECT FROM pg_catalog.pg_namespace WHERE nspname = 'outrider') \gexec
+
+-- Which column takes which argument, and how the table makes an id.
+SELECT string_agg(quote_ident(attname), ', ' ORDER BY place) AS columns,
+       string_agg(value || '::' || format_type(atttypid, NULL), ', ' ORDER BY place) AS arguments,
+       string_agg('$' || place, ', ' ORDER BY place) AS places,
+       array_agg(attname) AS taken,
+       coalesce(max(pg_get_expr(adbin, adrelid)) FILTER (WHERE place = 2), 'NULL') AS new_id,
+       count(*) FILTER (WHERE place <> 6) < 4 AS incomplete
+FROM (VALUES (2, 'id', '{id}'),
+             (3, 'event_type', '{event_type,type,eventtype}'),
+             (4, 'aggregate_id', '{aggregate_id,aggregateid}'),
+             (5, 'payload', '{payload}'),
+             (6, 'coalesce(aggregate_type, '''')', '{aggregate_type,aggregatetype}'))
+       AS argument(place, value, names)
+JOIN pg_catalog.pg_attribute a ON attname = ANY (names::name[]) AND attnum > 0
+  AND attrelid = format('%I.%I', :'schema', :'table')::regclass
+LEFT JOIN pg_catalog.pg_attrdef ON adrelid = attrelid AND adnum = attnum \gset
+
+\if :incomplete
+DO $$ BEGIN
+  RAISE EXCEPTION 'the outbox table has none of the three shipped layouts'
+    USING HINT = 'insert into it directly, or copy this function and change its columns';
+END $$;
+\endif
+
+SELECT format($create$
+CREATE OR REPLACE FUNCTION outrider.emit(
+  event_type     text,
+  aggregate_id   text,
+  payload        jsonb,
+  headers        jsonb DEFAULT NULL,
+  aggregate_type text  DEFAULT NULL,
+  id             uuid  DEFAULT %1$s
+) RETURNS uuid
+LANGUAGE plpgsql AS $function$
+DECLARE
+  columns text;
+  lacking text;
+BEGIN
+  IF event_type IS NULL OR event_type !~ '^[A-Za-z0-9._-]{1,236}$' THEN
+    RAISE EXCEPTION 'an event type is 1 to 236 of the characters a-z, A-Z, 0-9, ".", "_" and "-"'
+      USING ERRCODE = 'invalid_parameter_value', HINT = 'it becomes part of a topic''s name';
+  ELSIF aggregate_id IS NULL OR aggregate_id = '' THEN
+    RAISE EXCEPTION 'an event needs an aggregate_id'
+      USING ERRCODE = 'invalid_parameter_value',
+            HINT = 'it becomes the record''s key, which keeps the events of one thing in order';
+  ELSIF id IS NULL OR jsonb_typeof(headers) <> 'object' OR headers ? 'id' THEN
+    RAISE EXCEPTION 'an event needs an id, and headers that are an object without "id"'
+      USING ERRCODE = 'invalid_parameter_value';
+  ELSIF headers IS NULL OR headers = '{}' THEN
+    INSERT INTO %2$s (%3$s) VALUES (%4$s);
+    RETURN id;
+  END IF;
+
+  SELECT string_agg(quote_ident(header), ', '), min(header) FILTER (WHERE attname IS NULL)
+  INTO columns, lacking
+  FROM jsonb_object_keys(headers) AS header
+  LEFT JOIN pg_catalog.pg_attribute ON attrelid = %5$L::regclass AND attname = header
+    AND attnum > 0 AND attname <> ALL (%6$L::name[]);
+  IF lacking IS NOT NULL THEN
+    RAISE EXCEPTION 'the outbox table has no column for header "%%"', lacking
+      USING ERRCODE = 'invalid_parameter_value',
+            HINT = 'add a column of that name, and name it in outbox.headers of the relay';
+  END IF;
+  EXECUTE %7$L || columns || %8$L || columns || %9$L USING headers, %4$s;
+  RETURN id;
+END
+$function$
+$create$,
+  :'new_id', outbox, :'columns', :'arguments', outbox,
+  :'taken'::name[] || '{created_at,attempts,processed_at,number,retry_after,last_error}'::name[],
+  'INSERT INTO ' || outbox || ' (' || :'columns' || ', ', ') SELECT ' || :'places' || ', ',
+  ' FROM jsonb_populate_record(NULL::' || outbox || ', $1)')
+FROM format('%I.%I', :'schema', :'table') AS outbox \gexec
+
+\if :{?app}
+GRANT USAGE ON SCHEMA outrider TO :"app";
+GRANT INSERT ON :"schema".:"table" TO :"app";
+\endif

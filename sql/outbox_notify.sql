@@ -1,0 +1,25 @@
+-- A trigger that wakes the relays when rows come into an outbox table that is polled.
+--
+-- Who:   the owner of the outbox table; optional, only with source.mode: polling.
+-- How:   psql -d app -f sql/outbox_notify.sql [-v schema=public] [-v table=outbox]
+-- Again: does nothing.
+-- Cost:  one notification a transaction, without payload. PostgreSQL lets transactions that notify
+--        commit one after the other, in the whole server, and refuses PREPARE TRANSACTION for them.
+--        Without the trigger a relay looks every source.polling.interval_ms.
+\set ON_ERROR_STOP on
+\if :{?schema} \else \set schema public \endif
+\if :{?table} \else \set table outbox \endif
+
+CREATE OR REPLACE FUNCTION :"schema".outrider_wake() RETURNS trigger
+LANGUAGE plpgsql AS $function$
+BEGIN
+  PERFORM pg_catalog.pg_notify('outrider', '');
+  RETURN NULL;
+END
+$function$;
+
+SELECT format('CREATE TRIGGER outrider_wake AFTER INSERT ON %I.%I FOR EACH STATEMENT '
+              'EXECUTE FUNCTION %I.outrider_wake()', :'schema', :'table', :'schema')
+WHERE NOT EXISTS (SELECT FROM pg_catalog.pg_trigger
+                  WHERE tgname = 'outrider_wake'
+                    AND tgrelid = format('%I.%I', :'schema', :'table')::regclass) \gexec

@@ -1,0 +1,31 @@
+-- A table for refused rows, where an outbox table that is polled has no columns for them.
+--
+-- Who:   the owner of the database, or a role with CREATE on it; only with source.mode: polling, and
+--        only for a table without "attempts", "retry_after" and "last_error".
+-- How:   psql -d app -f sql/polling_refusals.sql [-v role=outrider_relay]
+-- Again: does nothing, except that a role that exists by then gets its rights.
+-- Cost:  one look-up a row that is taken. An entry whose row was removed by hand stays. Delete it:
+--        clean-up (cleanup.retention_ms) would keep the row that gets its place.
+\set ON_ERROR_STOP on
+\if :{?role} \else \set role outrider_relay \endif
+
+CREATE SCHEMA IF NOT EXISTS outrider;
+
+CREATE TABLE IF NOT EXISTS outrider.polling_refusals (
+  relation    oid         NOT NULL,
+  tid         tid         NOT NULL,
+  event_id    text        NOT NULL,
+  attempts    integer     NOT NULL,
+  retry_after timestamptz NOT NULL,
+  last_error  text        NOT NULL,
+  PRIMARY KEY (relation, tid)
+);
+
+COMMENT ON TABLE outrider.polling_refusals IS
+  'Rows that Kafka refused, by table and place. retry_after is infinity for those that were given up.';
+
+SELECT format(statement, :'role')
+FROM (VALUES ('GRANT USAGE ON SCHEMA outrider TO %I'),
+             ('GRANT SELECT, INSERT, UPDATE, DELETE ON outrider.polling_refusals TO %I'))
+  AS grants(statement)
+WHERE EXISTS (SELECT FROM pg_catalog.pg_roles WHERE rolname = :'role') \gexec

@@ -1,0 +1,25 @@
+// `outrider change-over`: from polling the outbox table to reading the log, and back.
+//
+// Both ways there is one moment that every row is before or after: the consistent point of a
+// replication slot, with the snapshot that the server exports there. What is before it is published
+// the old way, what is after it the new way, so nothing is lost, doubled or out of order. The
+// slot's existence says who is in charge, so relays that poll may run on: they wait while there is
+// one. Each step can be repeated after a crash. Blocks until it is done; SIGINT and SIGTERM end it.
+#pragma once
+
+#include <string>
+
+#include "outrider/base/result.h"
+#include "outrider/config/load.h"
+
+namespace outrider {
+
+struct ChangeOverFlags {
+  std::string to;        ///< "wal" or "polling".
+  std::string pipeline;  ///< Needed if the configuration has several.
+};
+
+/// The process's exit code, unless it failed before anything was published.
+Result<int> change_over_command(const LoadRequest& request, const ChangeOverFlags& flags);
+
+}  // namespace outrider

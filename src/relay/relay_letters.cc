@@ -1,0 +1,238 @@
+// Dead letters: rows that leave their place, rows that left it before, and the way back.
+#include <algorithm>
+#include <utility>
+#include <variant>
+
+#include "outrider/relay/relay.h"
+
+namespace outrider {
+namespace {
+
+constexpr std::chrono::milliseconds kTopicPause{1'000};
+
+}  // namespace
+
+bool Relay::store_letter(const AckTracker::Row& row, DeadLetterReason reason, const Error& error,
+                         Now now) {
+  // Without a change `row_` still has the record of the row before.
+  const bool mapped = raw_row_.empty() && !undecodable_;
+  DeadLetter letter;
+  letter.row = row.place;
+  letter.xid = context_.xid;
+  letter.commit_time = context_.commit_time;
+  letter.event = row_.event;
+  letter.record = mapped ? &row_.record : nullptr;
+  letter.raw_row = raw_row_;
+  letter.reason = reason;
+  letter.code = error.code;
+  letter.message = error.message;
+  const bool follower = reason == DeadLetterReason::key_parked;
+  const bool topic_fault =
+      reason == DeadLetterReason::topic_missing || reason == DeadLetterReason::not_authorised;
+  letter.attempts = follower || topic_fault ? 0 : 1;
+  // A follower is one of its key's letters, whatever the policy is by now.
+  const bool parks = options_.dead_letters.on_poison == OnPoison::park_key || follower;
+  if (parks && !row_.event.aggregate_id.empty()) {
+    letter.parked_key = row_.event.aggregate_id;
+  }
+  if (!(place_ != nullptr ? keep_letter(row, letter, now) : send_letter(row, letter, now))) {
+    return false;
+  }
+  if (stop_error_) {
+    return true;
+  }
+  if (letter.parked_key) {
+    parked_keys_.try_emplace(std::string(*letter.parked_key), row.place);
+    retry_.parked(*letter.parked_key);
+  }
+  if (!follower) {
+    breaker_.take();
+    ++counters_.refused;
+  } else {
+    ++counters_.followers;
+  }
+  ++counters_.dead_letters;
+  observer_.on_dead_letter(row_.event, row.place, reason, error);
+  raw_row_.clear();
+  return true;
+}
+
+bool Relay::keep_letter(const AckTracker::Row& row, const DeadLetter& letter, Now now) {
+  auto stored = place_->store(letter, row.sequence, now);
+  if (!stored) {
+    stop_with(std::move(stored).error(), now);
+    return true;
+  }
+  if (*stored == ProduceStatus::busy) {
+    return false;
+  }
+  const std::uint32_t size = letter.record != nullptr
+                                 ? in_flight_size(*letter.record)
+                                 : static_cast<std::uint32_t>(letter.raw_row.size());
+  tracker_.take_row(size, AckTracker::Place::dead_letters,
+                    {0, now.mono, AckTracker::Partition::unknown, 0});
+  return true;
+}
+
+/// To the dead-letter topic: alone, so that a refusal is its own.
+bool Relay::send_letter(const AckTracker::Row& row, const DeadLetter& letter, Now now) {
+  if (!nothing_unaccepted()) {
+    return false;
+  }
+  const KafkaRecord& record = letter_record_.make(letter, options_.dead_letters.topic, now.wall);
+  auto produced = sink_.produce(record, row.sequence, now);
+  if (!produced && produced.error().kind == ErrorKind::configuration) {
+    return hold(now.mono + kTopicPause, "dead-letter topic: " + describe(produced.error()));
+  }
+  if (!produced) {
+    stop_with(place_failed(std::move(produced).error()), now);
+    return true;
+  }
+  if (*produced == ProduceStatus::busy) {
+    return false;
+  }
+  tracker_.take_row(in_flight_size(record), AckTracker::Place::sink,
+                    hand_over(record, options_.dead_letters.topic, now));
+  ++unaccepted_;
+  alone_ = row.sequence;
+  letters_at_sink_.push_back(row.sequence);
+  letter_alone_ = true;
+  return true;
+}
+
+Error Relay::place_failed(Error error) const {
+  error.kind = ErrorKind::fatal;
+  error.message = "a dead letter cannot be kept, and nothing is dropped: " + error.message;
+  error.hint = "make room in topic \"" + options_.dead_letters.topic +
+               "\" (max.message.bytes), or keep dead letters in the table (empty "
+               "dead_letters.topic)";
+  return error;
+}
+
+// ---- letters of before -------------------------------------------------------------------------
+
+/// A stream begins: what is parked, and which rows to come have a letter already.
+void Relay::read_place(bool first, bool taken_over) {
+  if (place_ == nullptr || !(first || taken_over)) {
+    return;
+  }
+  if (tracker_.in_flight(AckTracker::Place::dead_letters) == 0) {
+    parked_keys_.clear();
+  }
+  const Lsn end = start_.server_wal_end;
+  const bool exact = end.is_valid() && !start_.after_standby;  // Else it may be long ago.
+  for (const ParkedKey& parked : place_->parked_keys()) {
+    // A place beyond the WAL is of another history, and all rows of this one come after it.
+    const bool ahead = exact && parked.first.commit_lsn >= end;
+    parked_keys_.emplace(parked.key, ahead ? RowPlace{} : parked.first);
+  }
+  if (place_->names_rows()) {
+    known_letters_.read(start_.slot_confirmed_lsn, exact ? end : Lsn::max());
+  }
+}
+
+/// The place does one fetch at a time.
+void Relay::read_known_letters(Now now) {
+  if (!retry_.reading()) {
+    known_letters_.drive(*place_, tracker_.flushed_lsn(), now);
+  }
+}
+
+/// The columns of `change_` as they came.
+std::string Relay::raw_row() const {
+  const auto* message = std::get_if<LogicalMessage>(&change_);
+  return message != nullptr ? encode_raw_row(*message, annotations_.headers())
+                            : encode_raw_row(std::get<Insert>(change_), annotations_.headers());
+}
+
+/// It was stored before a crash, and the position was not. Another row may stand at its place by
+/// now, when the outbox tables were changed in between: that one is not left out.
+bool Relay::has_letter(const AckTracker::Row& row) const {
+  const auto* letter = known_letters_.find(
+      row.place, lone_ == Lone::no ? std::optional(context_.commit_time) : std::nullopt);
+  if (letter == nullptr) {
+    return false;
+  }
+  if (letter->mapped) {
+    return letter->content == KnownLetters::digest(row_.event.event_id);
+  }
+  return letter->content == KnownLetters::digest(undecodable_ ? raw_row_ : raw_row());
+}
+
+void Relay::serve_place(Now now) {
+  if (place_ == nullptr || phase_ == Phase::stopped) {
+    return;
+  }
+  place_->set_storing(session_ready() || stopping());
+  if (auto driven = place_->drive(now); !driven) {
+    stop_with(std::move(driven).error(), now);
+    drain_ = drain_ && tracker_.in_flight(AckTracker::Place::dead_letters) == 0;
+  }
+  std::uint64_t sequence = 0;
+  while (place_->next_stored(sequence)) {
+    if (tracker_.under_way(sequence, AckTracker::Place::dead_letters)) {
+      tracker_.acknowledge(sequence);
+    }
+  }
+  read_known_letters(now);
+  if (place_->takes_over_keys()) {
+    parked_keys_.clear();
+  }
+  settle(now);
+}
+
+// ---- sending letters again ---------------------------------------------------------------------
+
+bool Relay::start_retry(RetryRequest request) {
+  return place_ != nullptr && retry_.start(std::move(request));
+}
+
+/// Not before the rows of all letters have come: one whose letter is gone would be sent.
+bool Relay::retry_may_begin() const {
+  return session_ready() && !stopping() && known_letters_.passed(tracker_.flushed_lsn());
+}
+
+void Relay::serve_retry(Now now) {
+  retry_has_turn_ = false;
+  if (place_ == nullptr) {
+    return;
+  }
+  const bool may_begin = retry_may_begin();
+  retry_.drive(*place_, tracker_.in_flight(AckTracker::Place::dead_letters), may_begin, now);
+  while (auto key = retry_.take_released_key()) {  // Before another row of it is parked.
+    parked_keys_.erase(*key);
+  }
+  if (!may_begin || !retry_.wants_turn(now) || isolating_) {
+    return;
+  }
+  // In a Kafka transaction of its own, so that rows and a letter never share an outcome.
+  // A row that is held for room among the parked keys may wait for this very letter.
+  retry_has_turn_ = !sink_.transactional() || !tracker_.in_transaction() ||
+                    (held_ && tracker_.in_flight_records() == 0);
+  const bool quiet =
+      nothing_unaccepted() &&
+      (!sink_.transactional() || (retry_has_turn_ && tracker_.in_flight_records() == 0));
+  if (!quiet) {
+    return;
+  }
+  auto produced = sink_.produce(retry_.record(), retry_.sequence(), now);
+  if (!produced && produced.error().kind == ErrorKind::poison) {
+    observer_.on_retried(retry_.number(), retry_.event_id(), &produced.error());
+    retry_.refused(*place_, produced.error(), now);
+  } else if (!produced) {
+    retry_.give_up(produced.error(), now);
+  } else if (*produced == ProduceStatus::accepted) {
+    ++unaccepted_;
+    alone_ = retry_.sequence();
+    retry_.sent();
+    if (sink_.transactional()) {
+      ResumePoint point = marked_;
+      point.lsn = std::max(point.lsn, tracker_.flushed_lsn());
+      point.retried_letter = retry_.number();
+      point.retried_row = retry_.row();
+      sink_.mark(source_.written(point), true, now);
+    }
+  }
+}
+
+}  // namespace outrider

@@ -1,0 +1,67 @@
+"""`outrider change-over` that is interrupted, and what must not pass for done."""
+
+import signal
+import subprocess
+
+import pytest
+
+from support.cleanup import wait_until
+from support.polled import PolledRig
+from support.relay import binary, environment
+
+ROWS = 20_000
+
+
+@pytest.fixture
+def r(victim_postgres, victim_kafka):
+    made = PolledRig(victim_postgres, victim_kafka, tell=True)
+    yield made
+    made.close()
+
+
+def change_over(rig, to):
+    return subprocess.Popen([binary(), "change-over", "--to", to, "-c", rig.relay.config_path],
+                            stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True,
+                            env=environment())
+
+
+def interrupted(rig, to, number):
+    process = change_over(rig, to)
+    wait_until(lambda: rig.kafka.count(rig.topic) > 0, 60, "some records", 0.002)
+    process.send_signal(number)
+    output = process.communicate(timeout=60)[0]
+    assert len(set(rig.values())) < ROWS, "the signal came too late to tell anything"
+    assert process.returncode == 75 and "done:" not in output, output
+
+
+def done(rig, to):
+    process = change_over(rig, to)
+    output = process.communicate(timeout=120)[0]
+    assert process.returncode == 0 and "done:" in output, output
+
+
+def test_an_interrupted_way_to_the_log_goes_on_and_no_relay_passes_the_rest_over(r):
+    r.numbers(ROWS, keys=50, filler=500)
+    interrupted(r, "wal", signal.SIGTERM)
+    r.pipeline["source"]["mode"] = "wal"
+    by_log = r.another_relay()
+    by_log.start(wait_ready=False)
+    assert by_log.wait() == 78
+    assert "SNAPSHOT_UNFINISHED" in by_log.log_text()
+    done(r, "wal")
+    assert len(set(r.values())) == ROWS
+    by_log.start()
+    r.insert("after")
+    r.consumer.wait_for(r.topic, ROWS + 1, 60)
+    assert by_log.stop() == 0
+    by_log.close()
+
+
+def test_an_interrupted_way_back_loses_nothing(r):
+    done(r, "wal")
+    for start in range(1, ROWS, 200):
+        r.numbers(200, start=start, keys=50, filler=500)
+    interrupted(r, "polling", signal.SIGINT)
+    done(r, "polling")
+    assert len(set(r.values())) == ROWS
+    assert r.pending() == 0 and r.slot_state() is None

@@ -1,0 +1,182 @@
+"""What others compile against: installed, found by a separate project, and its sample at work."""
+
+import http.server
+import os
+import subprocess
+import threading
+import time
+import urllib.parse
+
+import pytest
+
+from support import cleanup
+from support.cleanup import wait_until
+from support.relay import ROOT, binary, pipeline
+from support.shipped_sql import run_file
+
+EXAMPLE = os.path.join(ROOT, "docs", "examples", "email-service")
+
+
+def run(*command, **options):
+    done = subprocess.run(command, capture_output=True, text=True, check=False, **options)
+    assert done.returncode == 0, done.stdout + done.stderr
+    return done.stdout
+
+
+@pytest.fixture(scope="module")
+def prefix(tmp_path_factory):
+    """The component dev alone, below a prefix."""
+    folder = tmp_path_factory.mktemp("client")
+    run("cmake", "-S", os.path.join(ROOT, "packaging"), "-B", f"{folder}/build",
+        f"-DOUTRIDER_PROGRAM={binary()}", "-DOUTRIDER_PLAIN=ON")
+    run("cmake", "--install", f"{folder}/build", "--component", "dev", "--prefix",
+        f"{folder}/prefix")
+    assert not os.path.exists(f"{folder}/prefix/bin")
+    return f"{folder}/prefix"
+
+
+@pytest.fixture(scope="module")
+def sample(prefix, tmp_path_factory):
+    """The folder with the sample's two programs."""
+    folder = str(tmp_path_factory.mktemp("sample"))
+    run("cmake", "-G", "Ninja", "-S", EXAMPLE, "-B", folder, f"-DCMAKE_PREFIX_PATH={prefix}",
+        "-DCMAKE_CXX_FLAGS=-Wall -Wextra -Werror")
+    run("cmake", "--build", folder)
+    return folder
+
+
+WRITER = """
+#include <cstdio>
+#include <outrider/client/emit.h>
+
+int main(int, char** arguments) {
+  PGconn* database = PQconnectdb(arguments[1]);
+  try {
+    outrider::emit(database, {"OrderPaid", "17", "{}"});
+  } catch (const std::logic_error& error) {
+    std::puts(error.what());
+  }
+  outrider::run_sql(database, "BEGIN");
+  std::puts(outrider::emit(database, {"OrderPaid", "17", std::nullopt}).c_str());
+  outrider::run_sql(database, "COMMIT");
+  outrider::run_sql(database, "BEGIN");
+  outrider::emit(database, {"OrderPaid", "18", "{}", "{}", "order"});
+  try {
+    outrider::emit(database, {"Order paid", "18", "{}"});
+  } catch (const outrider::SqlError& error) {
+    std::printf("%s %s\\n", error.sqlstate().c_str(), error.what());
+  }
+  PQfinish(database);
+}
+"""
+
+
+def test_a_program_of_one_file_emits_in_its_transaction(prefix, tmp_path, postgres, database):
+    run_file(postgres, database, "outbox_table.sql")
+    run_file(postgres, database, "emit.sql")
+    (tmp_path / "writer.cc").write_text(WRITER)
+    environment = {**os.environ, "PKG_CONFIG_PATH": f"{prefix}/share/pkgconfig"}
+    flags = run("pkg-config", "--cflags", "--libs", "outrider-emit", env=environment).split()
+    assert "-lrdkafka" not in flags
+    assert "-lrdkafka" in run("pkg-config", "--libs", "outrider-inbox", env=environment)
+    run("g++", "-std=c++17", "writer.cc", "-o", "writer", *flags, cwd=tmp_path)
+    outside, event, refused = run("./writer", postgres.dsn(database), cwd=tmp_path).splitlines()
+    assert "BEGIN first" in outside
+    assert refused.startswith("22023 an event type is")
+    assert postgres.query("SELECT id::text, aggregate_id, payload FROM outbox", dbname=database) == [
+        (event, "17", None)]
+
+
+class Provider:
+    """Takes mails by HTTP as send-mail.sh sends them, and delivers each idempotency key once."""
+
+    def __init__(self):
+        self.requests, self.delivered, self.silent = [], {}, False
+        provider = self
+
+        class Handler(http.server.BaseHTTPRequestHandler):
+            def do_POST(self):
+                text = self.rfile.read(int(self.headers["Content-Length"])).decode()
+                key = self.headers["Idempotency-Key"]
+                provider.requests.append(key)
+                provider.delivered.setdefault(key, dict(urllib.parse.parse_qsl(text)))
+                while provider.silent:
+                    time.sleep(0.05)
+                try:
+                    self.send_response(200)
+                    self.end_headers()
+                except OSError:
+                    pass  # The sender was killed.
+
+            def log_message(self, *_arguments):
+                pass
+
+        self._server = http.server.ThreadingHTTPServer(("127.0.0.1", 0), Handler)
+        self.url = f"http://127.0.0.1:{self._server.server_address[1]}/send"
+        threading.Thread(target=self._server.serve_forever, daemon=True).start()
+
+    def close(self):
+        self.silent = False
+        self._server.shutdown()
+
+
+@pytest.fixture
+def provider():
+    made = Provider()
+    yield made
+    made.close()
+
+
+class Service:
+    def __init__(self, sample, *arguments, **environment):
+        self._command = [f"{sample}/email_service", *arguments]
+        self._environment = {**os.environ, **environment}
+        self._process = None
+
+    def start(self):
+        self._process = subprocess.Popen(self._command, env=self._environment, cwd=EXAMPLE,
+                                         preexec_fn=cleanup.child_setup())
+
+    def kill(self):
+        self._process.kill()
+        self._process.wait(20)
+
+    def stop(self):
+        self._process.terminate()
+        return self._process.wait(30)
+
+
+def test_each_order_has_one_mail_also_when_the_service_dies_after_sending(
+        sample, provider, postgres, database, kafka, topic, relay_factory):
+    for file in ("outbox_table.sql", "emit.sql", "inbox.sql", "dead_letters.sql"):
+        run_file(postgres, database, file)
+    with open(os.path.join(EXAMPLE, "schema.sql"), encoding="utf-8") as schema:
+        postgres.psql(schema.read(), database)
+    dsn = postgres.dsn(database)
+    kafka.create_topics(topic, partitions=1)
+    relay = relay_factory(pipeline(dsn, kafka.bootstrap_servers, slot=database, topic=topic)).start()
+    service = Service(sample, dsn, kafka.bootstrap_servers, topic, "./send-mail.sh",
+                      MAIL_URL=provider.url)
+    service.start()
+    events = [run(f"{sample}/place_order", dsn, f"{name}@example.com", "4990").strip()
+              for name in ("anna", "bob's")]
+
+    def sent(count):
+        wait_until(lambda: postgres.scalar("SELECT count(*) FROM mails WHERE sent_at IS NOT NULL",
+                                           dbname=database) == count, 30, f"{count} mails")
+
+    sent(2)
+    provider.silent = True
+    events.append(run(f"{sample}/place_order", dsn, "carl@example.com", "1").strip())
+    wait_until(lambda: events[2] in provider.requests, 20, "the third mail at the provider")
+    service.kill()
+    provider.silent = False
+    service.start()
+    sent(3)
+    assert provider.requests.count(events[2]) == 2
+    assert [provider.delivered[event]["to"] for event in events] == [
+        "anna@example.com", "bob's@example.com", "carl@example.com"]
+    assert provider.delivered[events[0]]["text"] == "Thank you. You pay 4990."
+    assert len(provider.delivered) == 3
+    assert service.stop() == 0
+    relay.stop()

@@ -1,0 +1,170 @@
+"""Every crash point from the application's transaction to the effect in a consumer: exactly once.
+
+docs/DELIVERY.md has a row for each test. An event goes from outrider.emit() through a relay and a topic
+to a consumer with an inbox, whose effect is a row without a unique column.
+"""
+
+import os
+import re
+
+import psycopg2
+import pytest
+
+from support.cleanup import wait_until
+from support.inbox import EFFECTS, ROOT, InboxConsumer
+from support.polled import POLLING
+from support.shipped_sql import run_file
+
+#: What the relay's configuration says in each mode.
+MODES = {"wal": {}, "polling": POLLING["source"]}
+
+
+class Walk:
+    """One rig with the shipped tables, and a consumer."""
+
+    def __init__(self, rig, mode):
+        self.mode = mode
+        self.r = rig(table=None, over={"source": MODES[mode]})
+        for file in ("outbox_table.sql", "emit.sql", "inbox.sql"):
+            run_file(self.r.cluster, self.r.dbname, file, polling="on")
+        if mode == "polling":
+            run_file(self.r.cluster, self.r.dbname, "outbox_notify.sql")
+        self.r.sql(EFFECTS)
+        self.consumer = InboxConsumer(
+            self.r.cluster.dsn(self.r.dbname), self.r.kafka.bootstrap_servers, self.r.topic,
+            consumer=self.r.topic, auto_commit_interval_ms=600_000)
+
+    def emit(self, number, connection=None):
+        """In a transaction of its own, unless a connection is in one."""
+        with (connection or self.r.connection).cursor() as cursor:
+            cursor.execute("SELECT outrider.emit('made', 'k', %s::jsonb)::text", (str(number),))
+            return cursor.fetchone()[0]
+
+    def delay_what_follows_the_record(self):
+        """The relay has a record acknowledged for seconds before it confirms or marks that."""
+        if self.mode == "wal":
+            self.r.pipeline["source"]["confirm_interval_ms"] = 5_000
+            self.r.relay.write_config()
+        else:
+            self.r.sql("CREATE FUNCTION wait() RETURNS trigger LANGUAGE plpgsql AS"
+                       " $$ BEGIN PERFORM pg_sleep(2); RETURN NEW; END $$; CREATE TRIGGER wait"
+                       " BEFORE UPDATE ON outbox FOR EACH ROW EXECUTE FUNCTION wait()")
+
+    def effects(self):
+        return [int(payload) for (payload,) in
+                self.r.sql("SELECT payload FROM effects ORDER BY number")]
+
+    def expect(self, *numbers):
+        """These effects and no other, in order; then one event more, behind which no repeat can hide."""
+        last = max(numbers, default=0) + 1_000
+        self.emit(last)
+        try:
+            wait_until(lambda: last in self.effects(), 40, f"the effect of {last}")
+        except TimeoutError as error:
+            raise TimeoutError(f"{error}: {self.effects()}\n{self.r.relay.log_text()[-2000:]}\n"
+                               + self.consumer.log_text()) from None
+        assert self.effects() == [*numbers, last]
+
+
+@pytest.fixture(params=MODES)
+def walk(request, rig):
+    made = []
+
+    def make():
+        made.append(Walk(rig, request.param))
+        return made[-1]
+
+    yield make
+    for one in made:
+        one.consumer.kill()
+
+
+def test_application_dies_before_its_commit(walk):
+    w = walk()
+    w.r.start()
+    w.consumer.start()
+    application = w.r.cluster.connect(w.r.dbname, autocommit=False)
+    w.emit(1, application)
+    w.r.sql("SELECT pg_terminate_backend(%s)", (application.get_backend_pid(),))
+    with pytest.raises(psycopg2.Error):
+        application.commit()
+    w.emit(2)
+    w.expect(2)
+
+
+def test_application_and_server_die_after_the_commit_before_the_relay_has_it(walk):
+    w = walk()
+    w.r.start()
+    w.r.relay.kill()
+    w.emit(1)
+    w.r.cluster.kill()
+    w.r.cluster.start()
+    w.r.reconnect()
+    w.r.relay.start()
+    w.consumer.start()
+    w.expect(1)
+
+
+def test_relay_dies_after_the_record_is_in_kafka_before_it_is_noted(walk):
+    w = walk()
+    w.delay_what_follows_the_record()
+    w.consumer.start()
+    w.r.start()
+    event = w.emit(1)
+    w.r.records(1)
+    w.r.relay.kill()
+    w.r.relay.start()
+    w.expect(1)
+    ids = [record.header("id").decode() for record in w.r.records()]
+    assert ids.count(event) == 2, "the crash point was missed: nothing was repeated"
+
+
+def test_broker_dies_and_comes_back(walk):
+    w = walk()
+    w.r.start()
+    w.consumer.start()
+    w.emit(1)
+    w.r.records(1)
+    w.r.kafka.kill()
+    w.emit(2)
+    w.emit(3)
+    w.r.kafka.start()
+    w.expect(1, 2, 3)
+
+
+def test_consumer_dies_in_the_middle_of_its_work(walk):
+    w = walk()
+    w.r.start()
+    w.consumer.start()
+    with w.r.cluster.connect(w.r.dbname, autocommit=False) as held, held.cursor() as cursor:
+        cursor.execute("LOCK TABLE effects IN SHARE MODE")
+        w.emit(1)
+        wait_until(lambda: w.r.sql("SELECT 1 FROM pg_locks WHERE NOT granted"), 20,
+                   "the consumer in the middle of event 1")
+        w.consumer.kill()
+    held.close()
+    w.consumer.start()
+    w.expect(1)
+
+
+def test_consumer_dies_after_its_effect_before_its_offset(walk):
+    w = walk()
+    w.r.start()
+    w.consumer.start()
+    first, second = w.emit(1), w.emit(2)
+    wait_until(lambda: w.effects() == [1, 2], 20, "both effects")
+    w.consumer.kill()
+    # The record does come again: without its id in the inbox it has its effect once more.
+    w.r.sql("DELETE FROM outrider.processed_events WHERE event_id = %s", (second,))
+    w.consumer.start()
+    w.expect(1, 2, 2)
+    assert first != second
+
+
+def test_every_crash_point_has_its_row_in_the_documentation():
+    with open(os.path.join(ROOT, "docs", "DELIVERY.md"), encoding="utf-8") as page:
+        section = page.read().partition("## Every crash point")[2].partition("\n## ")[0]
+    rows = re.findall(r"\| `(\w+)` \|$", section, flags=re.M)
+    assert sorted(rows) == sorted(name[5:] for name, test in globals().items()
+                                  if name.startswith("test_") and "walk" in
+                                  test.__code__.co_varnames)
