@@ -98,7 +98,7 @@ class Stage:
         self._say = say
         self.cluster = PostgresCluster(settings={"max_wal_size": "8GB", "checkpoint_timeout": "1h",
                                                  "max_slot_wal_keep_size": "-1"})
-        self.kafka = KafkaBroker(log_append_time=True, heap="1g",
+        self.kafka = KafkaBroker(log_append_time=True, heap="1g", measured=True,
                                  settings={"log.segment.delete.delay.ms": "1000"})
         self.cluster.query(_TABLES)
         self._watch = self.cluster.connect()

@@ -45,7 +45,8 @@ DO $body$ BEGIN FOR i IN {first}..{last} LOOP
 
 def prove(short):
     rows, rounds, seconds = (20_000, 1, 4) if short else (200_000, 3, 20)
-    with KafkaBroker(log_append_time=True, heap="768m") as kafka, PostgresCluster() as cluster:
+    with KafkaBroker(log_append_time=True, heap="768m", measured=True) as kafka, \
+            PostgresCluster() as cluster:
         cluster.query(OUTBOX)
         # All slots are older than the backlog, so each relay reads the same WAL.
         drains = [_Run(kafka, cluster, guarantee, number)

@@ -25,7 +25,8 @@ _SANITIZERS = {"ASAN_OPTIONS": "quarantine_size_mb=16:malloc_context_size=3",
                "UBSAN_OPTIONS": "print_stacktrace=1"}
 # An input costs with its length: the last share has room for the largest sample, the others do not.
 _LENGTHS = {"config": (64, 64, 64, 64, 128, 128, 256, 1024),
-            "pgoutput": (512, 5120), "wal2json": (1024, 16384)}
+            "pgoutput": (512, 512, 512, 5120), "wal2json": (1024, 1024, 1024, 16384),
+            "conninfo": (128, 128, 128, 4096), "topic_pattern": (128, 128, 128, 4096)}
 # The slow ones, in so many processes with seeds of their own.
 _SHARES = {name: len(lengths) for name, lengths in _LENGTHS.items()}
 

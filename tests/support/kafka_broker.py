@@ -20,6 +20,11 @@ _POM = os.path.join(ROOT, "tests", "support", "pom.xml")
 _LIBS = os.path.join(ROOT, "build", "kafka", "libs")
 START_TIMEOUT_S = 90
 
+# Most brokers live for seconds. On two cores the optimising compiler and the concurrent collector
+# cost more in that time than they save, and take it from the relay.
+_SHORT_LIVED = ("-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-XX:-UsePerfData",
+                "-XX:+UnlockDiagnosticVMOptions", "-XX:-BytecodeVerificationRemote")
+
 _LOG4J = """\
 status = error
 appender.out.type = Console
@@ -39,15 +44,19 @@ def fetch_libs():
 
 
 class KafkaBroker:
-    """Owns one broker process, its data directory and its two ports."""
+    """Owns one broker process, its data directory and its two ports.
+
+    `measured`: speed is measured against it, so its Java runs as in production.
+    """
 
     def __init__(self, *, auto_create=False, log_append_time=False, message_max_bytes=None,
-                 settings=None, heap="512m", start=True):
+                 settings=None, heap="512m", start=True, measured=False):
         self.host = "127.0.0.1"
         self.port = cleanup.free_port()
         self.bootstrap_servers = f"{self.host}:{self.port}"
         self._controller_port = cleanup.free_port()
         self._heap = heap
+        self._java_options = () if measured else _SHORT_LIVED
         self._libs = fetch_libs()
         self.directory = cleanup.temporary_directory("outrider-kafka-")
         self.log_path = os.path.join(self.directory, "server.log")
@@ -170,6 +179,7 @@ class KafkaBroker:
 
     def _java(self, main, *arguments, heap="256m"):
         return ["java", f"-Xmx{heap}", "-Xms64m", "-XX:+ExitOnOutOfMemoryError",
+                *self._java_options,
                 f"-Dlog4j2.configurationFile={self._path('log4j2.properties')}",
                 f"-Dkafka.logs.dir={self.directory}", "-cp", self._libs + "/*", main, *arguments]
 
@@ -192,6 +202,7 @@ class KafkaBroker:
             "share.coordinator.state.topic.min.isr": "1",
             "offsets.topic.num.partitions": "4",
             "transaction.state.log.num.partitions": "4",
+            "log.cleaner.dedupe.buffer.size": str(8 << 20),  # 128 MB are zeroed at each start.
             "group.initial.rebalance.delay.ms": "0",
             "group.min.session.timeout.ms": "1000",
             # Seven days of retention must not eat records that a test dates back.
