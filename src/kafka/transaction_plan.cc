@@ -29,7 +29,9 @@ void TransactionPlan::mark(const ResumePoint& point, bool whole) {
 TransactionPlan::Verdict TransactionPlan::judge(MonoTime now) const {
   if (empty()) return Verdict::go_on;
   if (covered_ && whole_) {
-    const bool full = all_.records >= config_.transaction_records_max ||
+    // A dead letter goes alone: the mark of a row behind it would not name it.
+    const bool full = point_.retried_letter != 0 ||
+                      all_.records >= config_.transaction_records_max ||
                       all_.bytes >= config_.transaction_bytes_max ||
                       now - all_.begun >= milliseconds(config_.transaction_ms);
     return full ? Verdict::commit : Verdict::go_on;
@@ -56,7 +58,9 @@ void TransactionPlan::clear() {
 
 std::optional<MonoTime> TransactionPlan::deadline() const {
   if (empty()) return std::nullopt;
-  if (covered_ && whole_) return all_.begun + milliseconds(config_.transaction_ms);
+  if (covered_ && whole_) {
+    return all_.begun + milliseconds(point_.retried_letter != 0 ? 0 : config_.transaction_ms);
+  }
   // Past that time without a mark nothing changes until there is one.
   if (!covered_ && config_.on_large_transaction == OnLargeTransaction::split) return std::nullopt;
   return since_whole_.begun + milliseconds(config_.transaction_max_ms);

@@ -58,7 +58,7 @@ bool DeadLetterRetry::start(RetryRequest request) {
   return true;
 }
 
-void DeadLetterRetry::begin_job(Now now) {
+void DeadLetterRetry::end_job(Now now) {
   if (!waiting_.empty()) {
     const bool automatic = job_ && job_->automatic;
     job_ = Job{std::move(waiting_.front()), automatic, 0};
@@ -70,8 +70,7 @@ void DeadLetterRetry::begin_job(Now now) {
   next_automatic_ = now.mono + kAutomaticInterval;
 }
 
-void DeadLetterRetry::drive(DeadLetterPlace& place, std::uint64_t letters_on_their_way,
-                            bool may_begin, Now now) {
+void DeadLetterRetry::drive(DeadLetterPlace& place, bool may_begin, Now now) {
   if (fetching_) {
     auto fetched = place.take_fetched();
     if (!fetched) {
@@ -83,11 +82,8 @@ void DeadLetterRetry::drive(DeadLetterPlace& place, std::uint64_t letters_on_the
     }
     const bool none_left = fetched->empty();
     take_batch(std::move(*fetched));
-    if (none_left) {
-      // A row may have been parked since the question was asked: then it is asked again.
-      if (job_->request.release_key && (key_grew_ || letters_on_their_way > 0)) {
-        return;
-      }
+    // A row may have been parked since the question was asked: then it is asked again.
+    if (none_left && !(job_->request.release_key && key_grew_)) {
       if (job_->request.release_key) {
         released_.push_back(job_->request.filter.parked_key);
       }
@@ -103,7 +99,7 @@ void DeadLetterRetry::drive(DeadLetterPlace& place, std::uint64_t letters_on_the
     job_ = Job{std::move(due), true, 0};
   }
   if (job_ && letters_.empty() && place.unresolved() == 0) {
-    key_grew_ = letters_on_their_way > 0;
+    key_grew_ = false;  // The place answers after it has stored what it took before.
     place.fetch(job_->request.filter, job_->after, kBatch, now);
     fetching_ = true;
     return;
@@ -195,6 +191,9 @@ void DeadLetterRetry::lost() {
 
 void DeadLetterRetry::delivered(DeadLetterPlace& place, Now now) {
   ++progress_.delivered;
+  if (catching_up()) {
+    --job_->owed;
+  }
   finish_letter(place, nullptr, now);
 }
 
@@ -208,7 +207,7 @@ void DeadLetterRetry::finish_letter(DeadLetterPlace& place, const Error* error, 
   record_.reset();
   raw_.reset();
   sent_ = false;
-  rest_until_ = now.mono + kRest;
+  rest_until_ = catching_up() ? now.mono : now.mono + kRest;
   RetryOutcome outcome;
   outcome.number = letter.number;
   outcome.row = letter.row;
@@ -237,8 +236,6 @@ void DeadLetterRetry::give_up(const Error& error, Now now) {
   end_job(now);
 }
 
-void DeadLetterRetry::end_job(Now now) { begin_job(now); }
-
 std::optional<std::string> DeadLetterRetry::take_released_key() {
   if (released_.empty()) {
     return std::nullopt;
@@ -251,6 +248,7 @@ std::optional<std::string> DeadLetterRetry::take_released_key() {
 void DeadLetterRetry::parked(std::string_view key) {
   if (job_ && job_->request.release_key && job_->request.filter.parked_key == key) {
     key_grew_ = true;
+    job_->owed += 2;
   }
 }
 

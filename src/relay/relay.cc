@@ -226,7 +226,7 @@ bool Relay::may_pull() const {
       return !link_up_;  // Up to StreamStart; then the session is opened first.
     case Phase::streaming:
     case Phase::paused:
-      return session_ready() && gate_.open() && !rows_wait_for_operator() && !retry_has_turn_;
+      return session_ready() && gate_.open() && !rows_wait_for_operator() && !rows_wait_for_retry();
     case Phase::draining:
       // To the end of the transaction and no further.
       return drain_ && gate_.open() && (!link_up_ || (session_ready() && tracker_.unfinished()));
@@ -252,7 +252,7 @@ void Relay::pull_changes(Now now) {
     }
     update_gate();
   }
-  if (!held_) {
+  if (!held_ && !stopping()) {
     note_held({});
   }
   const bool blocked = held_ || !gate_.open() || rows_wait_for_operator();
@@ -363,7 +363,10 @@ void Relay::finish_or_stop(Now now) {
     }
     return;
   }
-  if (!drained) {
+  // A letter that is sent and stays in the table would be sent again.
+  const bool letter_open = drain_ && !stop_error_ && place_ != nullptr && place_->healthy() &&
+                           (alone_ || place_->unresolved() > 0);
+  if (!drained || letter_open) {
     return;
   }
   if (!position_settled(now)) {
@@ -437,7 +440,9 @@ std::optional<MonoTime> Relay::deadline(Now now) const {
   if (place_ != nullptr) {
     consider(place_->deadline());
     if (retry_may_begin()) {
-      consider(retry_.deadline());
+      // A letter whose time has come waits for an answer, and that wakes us.
+      const bool waits = retry_.wants_turn(now) && retry_has_turn_;
+      consider(waits ? std::nullopt : retry_.deadline());
     }
   }
   if (held_ && held_until_ > now.mono) {

@@ -33,6 +33,10 @@ bool Relay::store_letter(const AckTracker::Row& row, DeadLetterReason reason, co
   // A follower is one of its key's letters, whatever the policy is by now.
   const bool parks = options_.dead_letters.on_poison == OnPoison::park_key || follower;
   if (parks && !row_.event.aggregate_id.empty()) {
+    // An earlier row of the key may still be refused, and has to be its first letter then.
+    if (!follower && !nothing_unaccepted()) {
+      return false;
+    }
     letter.parked_key = row_.event.aggregate_id;
   }
   if (!(place_ != nullptr ? keep_letter(row, letter, now) : send_letter(row, letter, now))) {
@@ -42,7 +46,10 @@ bool Relay::store_letter(const AckTracker::Row& row, DeadLetterReason reason, co
     return true;
   }
   if (letter.parked_key) {
-    parked_keys_.try_emplace(std::string(*letter.parked_key), row.place);
+    // A resumed snapshot may bring the same row at a lower place.
+    RowPlace& first =
+        parked_keys_.try_emplace(std::string(*letter.parked_key), row.place).first->second;
+    first = std::min(first, row.place);
     retry_.parked(*letter.parked_key);
   }
   if (!follower) {
@@ -120,7 +127,7 @@ void Relay::read_place(bool first, bool taken_over) {
     parked_keys_.clear();
   }
   const Lsn end = start_.server_wal_end;
-  const bool exact = end.is_valid() && !start_.after_standby;  // Else it may be long ago.
+  const bool exact = end.is_valid();
   for (const ParkedKey& parked : place_->parked_keys()) {
     // A place beyond the WAL is of another history, and all rows of this one come after it.
     const bool ahead = exact && parked.first.commit_lsn >= end;
@@ -188,8 +195,18 @@ bool Relay::start_retry(RetryRequest request) {
 }
 
 /// Not before the rows of all letters have come: one whose letter is gone would be sent.
+/// Nor while lost rows come again, exactly once, unless one of them waits for it: the position
+/// beside the letter would lie before its row.
 bool Relay::retry_may_begin() const {
-  return session_ready() && !stopping() && known_letters_.passed(tracker_.flushed_lsn());
+  const bool rewound = sink_.transactional() && tracker_.lost_records() > 0 && held_why_.empty();
+  return session_ready() && !stopping() && !rewound &&
+         known_letters_.passed(tracker_.flushed_lsn());
+}
+
+/// Exactly once a letter is sent only between two transactions, so an open one is read to its end.
+bool Relay::rows_wait_for_retry() const {
+  return retry_has_turn_ || (retry_.catching_up() && retry_may_begin() &&
+                             !(sink_.transactional() && tracker_.in_transaction()));
 }
 
 void Relay::serve_retry(Now now) {
@@ -198,9 +215,15 @@ void Relay::serve_retry(Now now) {
     return;
   }
   const bool may_begin = retry_may_begin();
-  retry_.drive(*place_, tracker_.in_flight(AckTracker::Place::dead_letters), may_begin, now);
+  retry_.drive(*place_, may_begin, now);
   while (auto key = retry_.take_released_key()) {  // Before another row of it is parked.
     parked_keys_.erase(*key);
+  }
+  if (sink_.transactional() && place_->unresolved() > 0) {
+    // Until the letter that was sent is removed, only the stored position says that it was: no
+    // other may take its place.
+    retry_has_turn_ = true;
+    return;
   }
   if (!may_begin || !retry_.wants_turn(now) || isolating_) {
     return;
@@ -215,7 +238,10 @@ void Relay::serve_retry(Now now) {
   if (!quiet) {
     return;
   }
+  // Its only other copy goes when it is acknowledged, so it must not be too old to stay.
+  sink_.stamp_expired(true);
   auto produced = sink_.produce(retry_.record(), retry_.sequence(), now);
+  sink_.stamp_expired(source_.gives_older_rows());
   if (!produced && produced.error().kind == ErrorKind::poison) {
     observer_.on_retried(retry_.number(), retry_.event_id(), &produced.error());
     retry_.refused(*place_, produced.error(), now);
@@ -226,6 +252,11 @@ void Relay::serve_retry(Now now) {
     alone_ = retry_.sequence();
     retry_.sent();
     if (sink_.transactional()) {
+      // Rows of the open transaction that became letters have no mark yet; this may be one's.
+      if (tracker_.in_transaction() && rows_in_transaction_ > 0) {
+        mark(ResumePoint{context_.commit_lsn, context_.commit_lsn, rows_in_transaction_, 0}, false,
+             now);
+      }
       ResumePoint point = marked_;
       point.lsn = std::max(point.lsn, tracker_.flushed_lsn());
       point.retried_letter = retry_.number();

@@ -163,10 +163,13 @@ bool Relay::fault_of_row(const AckTracker::Row& row, DeadLetterReason reason, co
       options_.dead_letters.on_poison == OnPoison::park_key && !row_.event.aggregate_id.empty();
   if (parks &&
       parked_keys_.size() >= static_cast<std::size_t>(options_.dead_letters.parked_keys_max)) {
+    // No letter is sent while the row of one is still to come.
+    const char* way_out = known_letters_.passed(tracker_.flushed_lsn())
+                              ? "release some (outrider dead-letters release KEY), or raise it"
+                              : "raise it and restart; none can be released before this row";
     return hold(now.mono + kLookAgain,
                 std::to_string(parked_keys_.size()) +
-                    " keys are parked, which is dead_letters.parked_keys_max: release some "
-                    "(outrider dead-letters release KEY), or raise it");
+                    " keys are parked, which is dead_letters.parked_keys_max: " + way_out);
   }
   return store_letter(row, reason, error, now);
 }

@@ -29,9 +29,14 @@ void Relay::handle_start(const StreamStart& start, Now now) {
   // A slot that moved without us was held by another relay: what it stored is not read yet.
   const bool moved = ever_streamed_ && start.slot_confirmed_lsn > own_position();
   if ((start.after_standby || moved || source_.begins_anew()) &&
-      tracker_.in_flight(AckTracker::Place::sink) > 0) {
-    // Another relay may have relayed what is under way here.
+      (tracker_.in_flight(AckTracker::Place::sink) > 0 || retry_.has_letter())) {
+    // Another relay may have relayed what is under way here, and sent the letters that were read.
     new_producer(now);
+    if (retry_.has_letter()) {
+      retry_.give_up({ErrorKind::transient, "another relay may have held the slot meanwhile",
+                      "give the command again", ""},
+                     now);
+    }
   }
   const bool promoted = ever_streamed_ && source_.identity().timeline != joined_timeline_;
   if (session_stale_ || promoted || start.after_standby || moved || source_.begins_anew() ||
@@ -115,6 +120,9 @@ void Relay::advance_session(Now now) {
       return;
     }
   }  // Else only the producer is new, and nothing was under way with the old one.
+  if (const auto stored = sink_.stored(); stored && retry_.awaits_sending(stored->point)) {
+    retry_.delivered(*place_, now);  // The producer was lost, and its commit had got through.
+  }
   start_pending_ = false;
   session_ = Session::open;
   if (phase_ == Phase::starting) {

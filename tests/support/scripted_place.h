@@ -17,6 +17,7 @@ class ScriptedPlace final : public DeadLetterPlace {
 
   bool is_ready = true;
   bool durable_at_once = true;
+  std::size_t removals = 0;  ///< That are not durable yet.
   std::vector<ParkedKey> parked;
   std::deque<std::uint64_t> stored;
   std::vector<StoredLetter> letters;  ///< What fetch() gives, by parked key, number and row.
@@ -46,7 +47,9 @@ class ScriptedPlace final : public DeadLetterPlace {
   void fetch(const DeadLetterFilter& filter, std::int64_t after, std::uint32_t, Now) override {
     fetched_.emplace();
     for (const StoredLetter& letter : letters) {
-      if (letter.number > after && (!filter.rows_from || letter.row >= *filter.rows_from) &&
+      const bool in_range = !filter.rows_from || (letter.row >= *filter.rows_from &&
+                                                  letter.row.commit_lsn < filter.rows_before);
+      if (letter.number > after && in_range &&
           (filter.parked_key.empty() || letter.parked_key == filter.parked_key)) {
         fetched_->push_back(letter);
       }
@@ -63,7 +66,7 @@ class ScriptedPlace final : public DeadLetterPlace {
     }
   }
   void discard(std::int64_t, Now) override {}
-  std::size_t unresolved() const override { return 0; }
+  std::size_t unresolved() const override { return removals; }
   bool healthy() const override { return true; }
   std::string trouble() const override { return {}; }
   std::optional<MonoTime> deadline() const override { return std::nullopt; }

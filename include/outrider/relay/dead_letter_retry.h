@@ -48,18 +48,27 @@ class DeadLetterRetry {
   bool start(RetryRequest request);
   const RetryProgress& progress() const { return progress_; }
 
-  /// Read what is to be sent next. `letters_on_their_way`: stores that are not durable yet.
-  /// `may_begin`: else only what was asked for is taken.
-  void drive(DeadLetterPlace& place, std::uint64_t letters_on_their_way, bool may_begin, Now now);
+  /// Read what is to be sent next. `may_begin`: else only what was asked for is taken.
+  void drive(DeadLetterPlace& place, bool may_begin, Now now);
   bool reading() const { return fetching_; }
 
   /// A record waits to be sent alone, and rows have had their turn since the last one.
   bool wants_turn(Now now) const { return record_ && !sent_ && now.mono >= rest_until_; }
+  /// The key that is being released has got new letters: rows should wait until twice as many have
+  /// left, or a key that is written faster than letters are sent would never be free.
+  bool catching_up() const { return job_ && job_->owed > 0; }
+  /// A letter is at hand, sent or not; the five below are of that one.
+  bool has_letter() const { return record_.has_value(); }
   const KafkaRecord& record() const { return *record_; }
   std::uint64_t sequence() const { return kSequenceBit | attempt_; }
   std::int64_t number() const { return letters_.front().number; }
   const RowPlace& row() const { return letters_.front().row; }
   const std::string& event_id() const { return letters_.front().event_id; }
+
+  /// The letter that `point` names is the one to be sent next.
+  bool awaits_sending(const ResumePoint& point) const {
+    return record_ && !sent_ && point.retried_letter == number() && point.retried_row == row();
+  }
 
   void sent() { sent_ = true; }
   /// The producer was replaced: what was sent is sent again.
@@ -81,9 +90,9 @@ class DeadLetterRetry {
     RetryRequest request;
     bool automatic = false;
     std::int64_t after = 0;
+    std::uint64_t owed = 0;  ///< Letters to deliver before rows go on.
   };
 
-  void begin_job(Now now);
   void take_batch(std::vector<StoredLetter> letters);
   void prepare(DeadLetterPlace& place, Now now);
   Result<> build(const StoredLetter& letter);

@@ -35,7 +35,7 @@ namespace outrider {
 
 struct RelayOptions {
   std::uint64_t in_flight_records_max = 20'000;
-  std::uint64_t in_flight_bytes_max = 16 * 1024 * 1024;
+  std::uint64_t in_flight_bytes_max = 12 * 1024 * 1024;
   std::chrono::milliseconds status_interval{5'000};
   std::chrono::milliseconds confirm_interval{5};
   std::chrono::milliseconds reconnect_first{100};
@@ -219,6 +219,7 @@ class Relay {
   void serve_place(Now now);
   void read_known_letters(Now now);
   bool retry_may_begin() const;
+  bool rows_wait_for_retry() const;
   void serve_retry(Now now);
   void accepted(std::uint64_t sequence);
   void mark(const ResumePoint& point, bool whole, Now now);

@@ -37,6 +37,16 @@ TEST(TransactionPlan, EmptyOneIsNeverCommitted) {
   EXPECT_FALSE(plan.deadline());
 }
 
+TEST(TransactionPlan, ADeadLetterIsCommittedAtOnce) {
+  TransactionPlan plan(small());
+  plan.produced(10, kStart);
+  ResumePoint letter = point(7);
+  letter.retried_letter = 3;
+  plan.mark(letter, true);
+  EXPECT_EQ(plan.judge(kStart), Verdict::commit);
+  EXPECT_EQ(plan.deadline(), kStart);
+}
+
 TEST(TransactionPlan, CommitsAtAWholeMarkOnceTimeIsUp) {
   TransactionPlan plan(small());
   plan.produced(10, kStart);

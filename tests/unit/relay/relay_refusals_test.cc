@@ -207,6 +207,84 @@ TEST_F(RelayRefusalsTest, ARetrySendsEachLetterAloneAndRemovesIt) {
   EXPECT_FALSE(relay_->retry_progress().running);
 }
 
+TEST_F(RelayRefusalsTest, ACleanStopWaitsUntilALetterThatWasSentIsRemoved) {
+  settle();
+  place_.removals = 1;
+  relay_->request_stop(now_);
+  settle();
+  EXPECT_EQ(relay_->phase(), Phase::draining);
+  place_.removals = 0;
+  settle();
+  EXPECT_NE(relay_->phase(), Phase::draining);
+}
+
+TEST_F(RelayRefusalsTest, ALetterThatWaitsForAnAcknowledgementAsksForNoTurns) {
+  queue_transaction(200, {"a"});
+  settle();
+  place_.letters = {letter(7, "x", false)};
+  ASSERT_TRUE(relay_->start_retry(RetryRequest{}));
+  settle();
+  EXPECT_GT(relay_->deadline(now_), now_.mono);
+}
+
+class LetterUnderWayTest : public RelayRefusalsTest {
+ protected:
+  LetterUnderWayTest() {
+    settle();
+    place_.letters = {letter(7, "x", false)};
+    place_.letters[0].row = {at(50), 0};
+    relay_->start_retry(RetryRequest{});
+    settle();
+  }
+
+  /// How often the letter was sent, after the link was lost and is back.
+  long sent_after_reconnect() {
+    source_.next_error = Error{ErrorKind::transient, "cut", "", ""};
+    source_.connects = true;
+    for (int i = 0; i < 100; ++i) {
+      turn();
+    }
+    return std::count_if(trace_.begin(), trace_.end(),
+                         [](const std::string& line) { return line.starts_with("produce"); });
+  }
+};
+
+TEST_F(LetterUnderWayTest, IsNotSentAgainWhenTheCommitOfTheLostProducerGotThrough) {
+  sink_.position.emplace().identity = source_.identity();
+  sink_.position->point.retried_letter = 7;
+  sink_.position->point.retried_row = {at(50), 0};
+  source_.on_open = [this] {
+    sink_.reports.push_back(SinkLost{Error{ErrorKind::transient, "timed out", "", ""}});
+    place_.is_ready = false;  // So that the session opens after the loss.
+  };
+  sent_after_reconnect();
+  source_.on_open = nullptr;
+  place_.is_ready = true;
+  EXPECT_EQ(sent_after_reconnect(), 1);
+  EXPECT_EQ(relay_->retry_progress().delivered, 1U);
+}
+
+TEST_F(LetterUnderWayTest, IsGivenUpWhenAnotherRelayMayHaveSentIt) {
+  source_.after_standby = true;
+  EXPECT_EQ(sent_after_reconnect(), 1);
+  EXPECT_FALSE(relay_->retry_progress().running);
+  EXPECT_TRUE(relay_->retry_progress().error);
+}
+
+TEST_F(RelayRefusalsTest, AKeyIsReleasedWhileALetterOfAnotherOneIsOnItsWay) {
+  place_.parked = {{"x", RowPlace{at(50), 0}}, {"y", RowPlace{at(60), 0}}};
+  place_.durable_at_once = false;
+  queue_transaction(200, {"y"});
+  settle();
+  RetryRequest request;
+  request.filter.parked_key = "x";
+  request.release_key = true;
+  ASSERT_TRUE(relay_->start_retry(request));
+  settle();
+  EXPECT_THAT(trace_, Contains("letter y key_parked"));
+  EXPECT_EQ(relay_->parked_keys(), 1U);
+}
+
 TEST_F(RelayRefusalsTest, AReleaseStopsAtTheFirstLetterThatIsRefusedAgain) {
   RelayOptions options;
   options.dead_letters.on_poison = OnPoison::park_key;
@@ -257,6 +335,25 @@ TEST_F(RelayRefusalsTest, WhatAnotherRelayParkedMeanwhileIsReadAtATakeOver) {
   EXPECT_THAT(trace_, Contains("read again"));
   EXPECT_THAT(trace_, Contains("letter a key_parked"));
   EXPECT_THAT(trace_, Contains("produce 2 old")) << "released by the other relay";
+}
+
+TEST_F(RelayRefusalsTest, AKeyParkedInAnotherHistoryOfTheServerStaysParkedAtATakeOver) {
+  RelayOptions options;
+  options.dead_letters.on_poison = OnPoison::park_key;
+  options.dead_letters.automatic_retry = AutomaticRetry::off;
+  place_.parked = {{"a", RowPlace{at(9'000), 0}}};
+  place_.letters = {letter(7, "a", true)};
+  place_.letters[0].row = {at(9'000), 0};
+  source_.after_standby = true;
+  source_.server_end = at(5'000);
+  remake(options);
+  sink_.acknowledge_at_once = true;
+  queue_transaction(1'000, {"a"});
+  settle();
+  EXPECT_THAT(trace_, Contains("letter a key_parked"));
+  ASSERT_TRUE(relay_->start_retry(RetryRequest{}));
+  settle();
+  EXPECT_THAT(trace_, Contains("resolve 7")) << "its row will never come";
 }
 
 TEST_F(RelayRefusalsTest, ARowWhoseLetterWasStoredBeforeACrashIsNotSentBesideIt) {
