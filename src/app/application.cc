@@ -256,7 +256,7 @@ std::string_view Application::farewell(const Relay& relay) const {
     return "stopped because of the error above";
   }
   if (!relay.ever_streamed()) {
-    return "stopped, this process never held the slot";
+    return "stopped, this process never relayed anything";
   }
   return relay.confirmed_all() ? "stopped, everything confirmed"
                                : "stopped before everything was confirmed: nothing is lost, "

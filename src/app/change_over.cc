@@ -8,11 +8,13 @@
 #include "app/application.h"
 #include "app/cleanup_command.h"
 #include "app/forget_command.h"
+#include "app/pipeline.h"
 #include "app/sql_session.h"
 #include "outrider/config/secrets.h"
 #include "outrider/debezium/outbox_columns.h"
 #include "outrider/route/outbox_layout.h"
 #include "postgres/cleanup_sql.h"
+#include "postgres/dead_letter_facts.h"
 #include "postgres/polling_sql.h"
 #include "postgres/preflight.h"
 #include "postgres/server_facts.h"
@@ -44,6 +46,7 @@ class ChangeOver {
 
   Result<int> to_wal() {
     OUTRIDER_TRY(open());
+    OUTRIDER_TRY(check_dead_letter_table());
     OUTRIDER_TRY(const bool was_there, slot_exists());
     OUTRIDER_TRY(session_->query(std::string("BEGIN; SET LOCAL lock_timeout = '") + kPatience +
                                  "'; " + pause_polling_sql(table_)));
@@ -58,6 +61,9 @@ class ChangeOver {
     if (code == kExitOk) {
       tell("done: relays that poll wait now; start relays with source.mode: wal");
     }
+    if (code != kExitOk && slot_exists().value_or(true)) {
+      tell("NOTHING IS PUBLISHED while the slot exists and nobody reads it: run the command again");
+    }
     if (code == kExitOk && was_there) {
       tell(
           "if the slot was made without this command, rows from before it were left out: send them "
@@ -66,7 +72,7 @@ class ChangeOver {
     return code;
   }
 
-  Result<int> to_polling() {
+  Result<int> to_polling(bool gap_is_filled) {
     OUTRIDER_TRY(open());
     OUTRIDER_TRY(const bool there, slot_exists());
     if (!there) {
@@ -74,7 +80,7 @@ class ChangeOver {
       return kExitOk;
     }
     OUTRIDER_TRY(check_slot());
-    OUTRIDER_TRY(const Lsn point, remember_rows());
+    OUTRIDER_TRY(const Lsn point, remember_rows(gap_is_filled));
     tell("publishing from the log what was committed before " + point.to_string());
     RunUntil until;
     until.bound.lsn = point;
@@ -103,6 +109,24 @@ class ChangeOver {
     return {};
   }
 
+  /// A relay looks for it only when it holds the slot, and with the slot polling has ended.
+  Result<> check_dead_letter_table() {
+    const PipelineConfig& pipeline = config_.pipelines.front();
+    if (!needs_dead_letter_table(pipeline)) {
+      return {};
+    }
+    const bool own_dsn = !pipeline.dead_letters.dsn.empty();
+    OUTRIDER_TRY(const std::string conninfo,
+                 resolve_conninfo(own_dsn ? pipeline.dead_letters.dsn : pipeline.source.dsn));
+    OUTRIDER_TRY(const auto session, SqlSession::open(conninfo, {.application_name = kName}));
+    OUTRIDER_TRY(const QueryResult facts, session->query(dead_letter_facts_sql()));
+    Result<> judged = judge_dead_letter_facts(facts, own_dsn);
+    if (!judged) {
+      judged.error().hint += "; init needs a file with source.mode: wal; polling goes on meanwhile";
+    }
+    return judged;
+  }
+
   Result<bool> slot_exists() {
     OUTRIDER_TRY(const QueryResult rows,
                  session_->query("SELECT FROM pg_catalog.pg_replication_slots WHERE slot_name = " +
@@ -123,7 +147,7 @@ class ChangeOver {
   }
 
   /// The rows that were committed before the point that is returned.
-  Result<Lsn> remember_rows() {
+  Result<Lsn> remember_rows(bool gap_is_filled) {
     OUTRIDER_TRY(const auto sender,
                  SqlSession::open(conninfo_, {.application_name = kName, .replication = true}));
     OUTRIDER_TRY(QueryResult rows, session_->query(server_statement(kName)));
@@ -140,7 +164,15 @@ class ChangeOver {
     }
     // Where the slot is known not to have brought older rows they are polled, some perhaps again.
     OUTRIDER_TRY(const Coverage coverage, noted_coverage(config_.pipelines.front(), *session_));
-    const NotedTime latest = coverage.gap ? take_noted_time(coverage.rows_after) : NotedTime{};
+    const bool gap = coverage.gap && coverage.since.is_valid() && !gap_is_filled;
+    const NotedTime latest = gap ? take_noted_time(coverage.rows_after) : NotedTime{};
+    if (gap && latest.time.empty()) {
+      return fail(ErrorKind::configuration,
+                  "slot \"" + source().slot + "\" may have missed rows before " +
+                      coverage.since.to_string() + ", and they would be marked as processed",
+                  "send them with outrider republish, if nobody has, then run the command again "
+                  "with --gap-is-filled");
+    }
     const std::string covered = latest.time.empty() ? std::string()
                                                     : " AND " + quote_always(latest.column) +
                                                           " > " + quote_literal(latest.time);
@@ -208,7 +240,7 @@ Result<int> change_over_command(const LoadRequest& request, const ChangeOverFlag
   if (flags.to == "wal") {
     return change.to_wal();
   }
-  OUTRIDER_TRY(const int code, change.to_polling());
+  OUTRIDER_TRY(const int code, change.to_polling(flags.gap_is_filled));
   if (code == kExitOk) {
     OUTRIDER_TRY(forget_command(request, {flags.pipeline, {}}));
     tell("done: relays with source.mode: polling go on by themselves");

@@ -15,8 +15,9 @@
 namespace outrider {
 
 struct ChangeOverFlags {
-  std::string to;        ///< "wal" or "polling".
-  std::string pipeline;  ///< Needed if the configuration has several.
+  std::string to;              ///< "wal" or "polling".
+  std::string pipeline;        ///< Needed if the configuration has several.
+  bool gap_is_filled = false;  ///< Rows that the slot has missed were sent another way.
 };
 
 /// The process's exit code, unless it failed before anything was published.

@@ -95,7 +95,7 @@ std::string health_text(const JsonTree& pipeline) {
 std::string letters_text(const JsonTree& letters) {
   std::string out = letters["place"].text;
   if (!letters["in_table"].text.empty()) {
-    out += ", " + letters["in_table"].text + " there now";
+    out += ", " + letters["in_table"].text + " at the last count";
   }
   for (const JsonTree& reason : letters["by_reason"].members) {
     out += ", " + reason.text + " " + shown_text(reason.name);
@@ -113,13 +113,17 @@ std::string pipeline_text(const JsonTree& pipeline) {
   if (pipeline["paused_by_operator"].is_true()) {
     out += line_of("paused", "by an operator, until: outrider resume");
   }
-  out += line_of("role", pipeline["role"].text + ", slot " + shown_text(pipeline["slot"].text) +
-                             (pipeline["plugin"].text.empty() ? std::string()
-                                                              : ", " + pipeline["plugin"].text) +
-                             ", " + pipeline["guarantee"].text);
-  out += line_of("positions", "received " + pipeline["received_lsn"].text + ", flushed " +
-                                  pipeline["flushed_lsn"].text + ", confirmed " +
-                                  pipeline["confirmed_lsn"].text);
+  const std::string& slot = pipeline["slot"].text;
+  out += line_of(
+      "role",
+      pipeline["role"].text + (slot.empty() ? ", polling" : ", slot " + shown_text(slot)) +
+          (pipeline["plugin"].text.empty() ? std::string() : ", " + pipeline["plugin"].text) +
+          ", " + pipeline["guarantee"].text);
+  if (!slot.empty()) {
+    out += line_of("positions", "received " + pipeline["received_lsn"].text + ", flushed " +
+                                    pipeline["flushed_lsn"].text + ", confirmed " +
+                                    pipeline["confirmed_lsn"].text);
+  }
   out += line_of("in flight", counted(pipeline["in_flight_records"], "record", "records") + ", " +
                                   counted(pipeline["in_flight_bytes"], "byte", "bytes") +
                                   ", oldest " + pipeline["oldest_unconfirmed_age_s"].text + " s");
@@ -352,7 +356,7 @@ int ControlText::letters_result(const JsonTree& tree) const {
     std::fprintf(out, "%s%s\n", letters_counted(tree["matched"]).c_str(),
                  dry_run_ ? ", nothing was changed (--dry-run)" : "");
   } else if (tree.has("queued")) {
-    std::fprintf(out, "%s stand at their first attempt again and are sent by polling\n",
+    std::fprintf(out, "%s back at the first attempt, to be sent by polling\n",
                  letters_counted(tree["queued"]).c_str());
   } else if (tree.has("discarded")) {
     std::fprintf(out, "discarded %s\n", letters_counted(tree["discarded"]).c_str());
@@ -360,6 +364,9 @@ int ControlText::letters_result(const JsonTree& tree) const {
     std::fprintf(out, "sent %s: %s delivered, %s refused, %s left behind a refused one\n",
                  letters_counted(tree["sent"]).c_str(), tree["delivered"].text.c_str(),
                  tree["refused"].text.c_str(), tree["skipped"].text.c_str());
+    if (code == kExitPoison) {
+      std::fputs("outrider dead-letters show NUMBER says why\n", out);
+    }
   }
   return code;
 }

@@ -3,6 +3,7 @@
 #include <array>
 #include <cmath>
 #include <cstdio>
+#include <cstdlib>
 
 #include "app/doctor_check.h"
 #include "app/doctor_input.h"
@@ -86,7 +87,11 @@ std::string value_of(const DoctorInput& in, const char* name, const char* otherw
 std::string first_of(const std::string& list) { return list.substr(0, list.find(',')); }
 
 std::string where(const DoctorInput& in) {
-  return first_of(value_of(in, "host", "localhost")) + ":" + first_of(value_of(in, "port", "5432"));
+  const auto value = [&in](const char* name, const char* variable, const char* otherwise) {
+    const char* set = std::getenv(variable);  // Where libpq looks next.
+    return first_of(value_of(in, name, set != nullptr ? set : otherwise));
+  };
+  return value("host", "PGHOST", "localhost") + ":" + value("port", "PGPORT", "5432");
 }
 
 /// What the server shows as its certificate, into the file that has the wrong one.

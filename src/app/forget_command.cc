@@ -92,7 +92,8 @@ Result<> forget_command(const LoadRequest& request, const ForgetFlags& flags) {
   OUTRIDER_TRY(forget_position(settings, identity));
   std::printf(
       "the position of slot \"%s\" in database \"%s\" is forgotten: the next start adopts the slot "
-      "as it is, and rows it has passed are not looked for\n",
+      "as it is, and rows it has passed, or the rest of an unfinished snapshot, are not looked "
+      "for\n",
       identity.slot.c_str(), identity.database.c_str());
   return {};
 }

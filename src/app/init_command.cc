@@ -10,6 +10,7 @@
 #include "app/sql_session.h"
 #include "outrider/config/secrets.h"
 #include "outrider/debezium/outbox_columns.h"
+#include "outrider/route/outbox_layout.h"
 #include "postgres/dead_letter_facts.h"
 #include "postgres/init_sql.h"
 #include "postgres/preflight_judge.h"
@@ -187,6 +188,16 @@ Result<> apply(SqlSession& session, const PipelineConfig& pipeline, const InitOp
   return {};
 }
 
+/// A slot ends polling, and does not see what polling has left.
+Result<bool> comes_from_polling(SqlSession& session, const PipelineConfig& pipeline) {
+  if (pipeline.source.mode == SourceMode::polling || pipeline.outbox.tables.size() != 1) {
+    return false;
+  }
+  OUTRIDER_TRY(const QualifiedName table, parse_table_name(pipeline.outbox.tables.front()));
+  OUTRIDER_TRY(const QueryResult rows, session.query(polled_present_sql(table)));
+  return !rows.rows.empty();
+}
+
 /// The version of schema outrider; nothing: there is none.
 Result<std::optional<int>> schema_version(SqlSession& session) {
   OUTRIDER_TRY(const QueryResult there, session.query(schema_present_sql()));
@@ -284,6 +295,15 @@ Result<> init_command(const LoadRequest& request, const InitFlags& flags) {
     if (session) return upgrade(*session, facts, flags);
     return fail(ErrorKind::configuration, "--upgrade needs a database to connect to",
                 "give --dsn, or -c with a file whose pipeline has source.dsn");
+  }
+  if (session) {
+    OUTRIDER_TRY(const bool polled, comes_from_polling(*session, pipeline));
+    if (polled) {
+      options.create_slot = false;
+      std::printf(
+          "-- The table is set up for polling: its slot is left to outrider change-over --to "
+          "wal.\n");
+    }
   }
   if (!flags.apply) {
     OUTRIDER_TRY(std::string script, init_sql(pipeline, options));

@@ -279,6 +279,8 @@ void add_change_over(CLI::App& app, CommandLine& line) {
       ->required()
       ->check(CLI::IsMember({"wal", "polling"}));
   change->add_option("--pipeline", line.change_over.pipeline, "which one, if the file has several");
+  change->add_flag("--gap-is-filled", line.change_over.gap_is_filled,
+                   "--to polling: rows that the slot once missed have been sent since");
   change->footer(
       "Relays that poll may run on; stop those that read the log before --to polling.\n");
   change->callback([&line] {
@@ -338,7 +340,8 @@ void add_dead_letters(CLI::App& app, CommandLine& line) {
   add_filters(*retry, flags);
   add_dry_run(*retry, flags);
   retry->add_flag("--all", flags.all, "every letter of the pipeline");
-  retry->add_option("--topic", flags.topic, "send to this topic in place of their own");
+  retry->add_option("--topic", flags.topic,
+                    "send to this topic in place of their own (not for reason unroutable)");
   CLI::App* discard =
       add_control(*group, line, "discard", "remove letters for good", "dead-letters.discard");
   add_filters(*discard, flags);

@@ -85,11 +85,11 @@ void RelayLog::on_dead_letter(const OutboxEvent& event, const RowPlace& row,
   recent_.add_letter(event, reason, error, clock_.now().wall);
   // Followers of one parked key may be many; the first one says it.
   const bool follower = reason == DeadLetterReason::key_parked;
-  const bool polled = slot_.empty();  // Then the row stays where it is.
+  const bool stays = slot_.empty();  // It was read from its table: polled, or republished.
   const char* what =
-      follower ? (polled ? "row waits behind a refused one of its key"
-                         : "row follows its parked key to the dead letters")
-               : (polled ? "row is refused, it is tried again later" : "row becomes a dead letter");
+      follower ? (stays ? "row waits behind a refused one of its key"
+                        : "row follows its parked key to the dead letters")
+               : (stays ? "row is refused and stays in its table" : "row becomes a dead letter");
   const std::string line =
       follower ? "/follower/" + std::string(event.aggregate_id)
                : "/letter/" + row.commit_lsn.to_string() + "/" + std::to_string(row.index);

@@ -113,7 +113,7 @@ struct Republish::Parts {
       : config(given),
         live(beside),
         only_count(counts),
-        observer(log, given.name + ", republish", given.source.slot, clock) {
+        observer(log, given.name + ", republish", std::string(), clock) {
     config.delivery.guarantee = Delivery::at_least_once;
     config.delivery.witness = false;
   }

@@ -73,7 +73,8 @@ void append_slot_health(JsonWriter& json, const Pipeline& pipeline, Now now) {
   const std::vector<HealthVerdict> verdicts =
       pipeline.wal() != nullptr
           ? slot_verdicts(health)
-          : std::vector<HealthVerdict>{{Concern::good, "there is no slot: the table is polled"}};
+          : std::vector<HealthVerdict>{
+                {Concern::good, "this relay polls the table and reads no slot"}};
   for (const HealthVerdict& verdict : verdicts) {
     json.open_object().name("concern").text(to_string(verdict.concern));
     json.name("text").text(verdict.text).close_object();

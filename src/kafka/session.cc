@@ -61,9 +61,11 @@ void Session::enter(State state, Now now) {
   since_ = now.mono;
   due_ = now.mono;
   delay_ = milliseconds(0);
+  entered_ = true;
 }
 
 Result<> Session::drive(bool connected, Now now) {
+  entered_ = false;
   if (catalog_) {
     catalog_->drive(now, connected);
     if (catalog_->failure()) return fail(*catalog_->failure());
@@ -226,7 +228,8 @@ std::string Session::trouble(Now now) const {
 
 std::optional<MonoTime> Session::deadline() const {
   std::optional<MonoTime> due = catalog_ ? catalog_->deadline() : std::nullopt;
-  const bool waits = state_ == State::initialising ||
+  const bool waits = (state_ == State::finding_topic && entered_) ||
+                     state_ == State::initialising ||
                      (state_ == State::reading && (reader_ == nullptr || reader_->has_more()));
   if (waits) due = due ? std::min(*due, due_) : due_;
   if (state_ == State::reading && reader_ != nullptr && !reader_->held_up()) {

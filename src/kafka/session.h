@@ -80,6 +80,7 @@ class Session {
   SlotIdentity identity_;
   std::optional<StoredPosition> stored_;
   State state_ = State::closed;
+  bool entered_ = false;  ///< Nothing was asked in this state yet, so no answer will wake us.
   MonoTime since_{};
   MonoTime due_{};
   std::chrono::milliseconds delay_{};

@@ -29,18 +29,22 @@ QualifiedName refused_view(const QualifiedName& table) {
   return {table.schema, table.table.substr(0, kStemBytesMax) + "_dead_letters"};
 }
 
+std::string polled_present_sql(const QualifiedName& table) {
+  return relation_present(table.schema, table.table.substr(0, kStemBytesMax) + "_pending");
+}
+
 void add_polling_statements(const QualifiedName& table, const PipelineConfig& pipeline,
                             const std::string& role, std::vector<InitStatement>& statements) {
   const std::string name = quote_table_name(table);
   const std::string stem = table.table.substr(0, kStemBytesMax);
   const std::string& mapped = pipeline.outbox.columns.aggregate_id;
   const auto index = [&](const char* suffix, const std::string& column, const char* condition) {
-    statements.push_back({InitPart::table, "index of the rows that wait in " + name,
-                          "CREATE INDEX IF NOT EXISTS " + quote_identifier(stem + suffix) + " ON " +
-                              name + " (" + quote_identifier(column) +
-                              ") WHERE processed_at IS NULL" + condition,
-                          relation_present(table.schema, stem + suffix) +
-                              (*condition != '\0' ? refusal_columns_missing(name) : "")});
+    statements.push_back(
+        {InitPart::table, "index " + stem + suffix + " of rows that wait in " + name,
+         "CREATE INDEX IF NOT EXISTS " + quote_identifier(stem + suffix) + " ON " + name + " (" +
+             quote_identifier(column) + ") WHERE processed_at IS NULL" + condition,
+         relation_present(table.schema, stem + suffix) +
+             (*condition != '\0' ? refusal_columns_missing(name) : "")});
   };
   index("_pending", pipeline.source.polling.order_by, "");
   index("_refused", mapped.empty() ? "aggregate_id" : mapped, " AND attempts > 0");

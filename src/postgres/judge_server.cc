@@ -1,4 +1,6 @@
 // Server-wide rules: version, settings, role, slot, capacity.
+#include <algorithm>
+
 #include "postgres/preflight_judge.h"
 #include "postgres/sql_text.h"
 
@@ -93,6 +95,19 @@ Result<> check_slot_health(const SlotFacts& slot, const Case& known) {
                 "remove it and let it be made again: " + drop_slot_sql(known.source.slot));
   }
   return {};
+}
+
+/// Every shipped layout may have processed_at; the two others come only with polling.
+bool may_be_polled(const Case& known) {
+  const auto polled = [&known](const OutboxFacts& table) {
+    const auto has = [&table](std::string_view name) {
+      return std::any_of(table.columns.begin(), table.columns.end(),
+                         [name](const Column& column) { return column.name == name; });
+    };
+    return std::find(known.wanted.begin(), known.wanted.end(), table.name) != known.wanted.end() &&
+           has("processed_at") && (has("number") || has("retry_after"));
+  };
+  return std::any_of(known.facts.tables.begin(), known.facts.tables.end(), polled);
 }
 
 }  // namespace
@@ -199,6 +214,12 @@ void add_warnings(const Case& known, StartPlan& plan) {
     plan.warnings.push_back(
         "max_slot_wal_keep_size is unlimited: while the relay is down its slot keeps WAL until the "
         "disk is full; set a limit above the longest outage you want to survive");
+  }
+  if (!facts.slot && known.source.snapshot == SnapshotMode::never && may_be_polled(known)) {
+    plan.warnings.push_back(
+        "the outbox table has the columns of one that is polled, and a new slot does not see rows "
+        "that polling has left: make the slot with outrider change-over --to wal, or send them "
+        "with outrider republish --where \"processed_at IS NULL\"");
   }
   if (facts.slot && facts.slot->wal_status == "unreserved") {
     plan.warnings.push_back("replication slot \"" + known.source.slot +

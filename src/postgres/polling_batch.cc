@@ -13,8 +13,8 @@ using std::chrono::milliseconds;
 
 /// After rows were given back, or while somebody changes over to the log.
 constexpr milliseconds kPause{1'000};
-/// Rows that others have locked are looked past as far as so many batches reach.
-constexpr std::uint32_t kWidenMax = 64;
+/// So many keys with a row that others have locked are looked past, each for about kPause.
+constexpr std::size_t kHeldUpMax = 20'000;
 /// The figures about refused rows are not older than this.
 constexpr std::chrono::seconds kLookEvery{10};
 
@@ -79,9 +79,12 @@ void PollingSource::rest(Now now, milliseconds pause) {
 Result<> PollingSource::take(const std::string& before, Now now) {
   asked_at_ = now.mono;
   work_ = false;
+  if (now.mono >= held_up_at_ + kPause) {
+    held_up_.clear();
+  }
   return send(before + begin_ +
                   sql_->take(static_cast<std::uint32_t>(random_() % kLanes),
-                             backlog_ ? kLanesOfOne : kLanes, widen_),
+                             backlog_ ? kLanesOfOne : kLanes, held_up_),
               Step::taking, now);
 }
 
@@ -90,7 +93,6 @@ Result<bool> PollingSource::on_taken(QueryResult rows, Now now) {
   page_ = std::move(rows);
   choose_rows(now);
   const bool found = page_.value(0, kPolledFound).has_value();
-  widen_ = found && rows_.empty() ? std::min(2 * widen_, kWidenMax) : std::max(widen_ / 2, 1U);
   backlog_ = found && page_.rows.size() >= static_cast<std::size_t>(source_.polling.batch_rows_max);
   step_ = Step::holding;
   held_since_ = now.mono;
@@ -103,7 +105,10 @@ Result<bool> PollingSource::on_taken(QueryResult rows, Now now) {
   if (gate.paused || gate.by_log) {
     rest(now, kPause);
     looked_at_ = MonoTime{};  // So that it is looked for why.
-  } else if (gate.missed > 0 || found) {
+  } else if (found && held_up_.size() < kHeldUpMax) {
+    work_ = true;  // Without the keys that are held up.
+  } else if (gate.missed > 0 || !held_up_.empty()) {
+    held_up_.clear();
     rest(now, crowd_.next());  // Others hold what there is.
   } else {
     empty_at_ = asked_at_;
@@ -122,12 +127,15 @@ void PollingSource::choose_rows(Now now) {
   std::set<std::string> passed;
   const bool in_order = source_.polling.ordering == PollingOrder::per_key;
   for (std::size_t i = 0; i < page_.rows.size() && page_.value(i, kPolledFound); ++i) {
-    const std::string key = page_.text(i, kPolledKey);
+    const std::string queue = page_.text(i, kPolledQueue);
     if (!page_.value(i, kPolledLocked)) {
-      passed.insert(key);
+      if (passed.insert(queue).second && held_up_.size() < kHeldUpMax) {
+        held_up_at_ = now.mono;
+        held_up_.push_back(queue);
+      }
       continue;
     }
-    if (in_order && !key.empty() && passed.count(key) > 0) {
+    if (in_order && passed.count(queue) > 0) {
       continue;
     }
     const std::optional<std::int64_t> since = page_.number(i, kPolledSince);

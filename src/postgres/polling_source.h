@@ -153,9 +153,10 @@ class PollingSource final : public ChangeSource {
   std::uint64_t opens_ = 0;
   std::uint64_t answers_ = 0;
 
-  bool work_ = false;        ///< Something is expected to be there.
-  bool backlog_ = false;     ///< The last batch was full.
-  std::uint32_t widen_ = 1;  ///< Others hold the oldest rows: look so many times further.
+  bool work_ = false;                 ///< Something is expected to be there.
+  bool backlog_ = false;              ///< The last batch was full.
+  std::vector<std::string> held_up_;  ///< Queues with a row that somebody else has locked.
+  MonoTime held_up_at_{};             ///< When the last of them was found.
   MonoTime wake_at_{};
   std::optional<MonoTime> next_retry_;  ///< Of the refused row whose pause ends first.
   PollingLook look_;

@@ -81,6 +81,10 @@ std::string PollingSql::lane() const {
   return "(pg_catalog.hashtext(" + key_ + ") & " + std::to_string(kLanes - 1) + ")";
 }
 
+std::string PollingSql::queue() const {
+  return "pg_catalog.hashtext(coalesce(nullif(" + key_ + ", ''), o.ctid::text))";
+}
+
 std::string PollingSql::look() const {
   return "SELECT EXISTS (SELECT" + from_ + " o WHERE " + open(false) +
          ") AS work, EXISTS (SELECT FROM pg_catalog.pg_replication_slots WHERE slot_name = " +
@@ -94,7 +98,8 @@ std::string PollingSql::look() const {
 // The lanes are chosen among those of the oldest rows, each once, and only then locked. CASE sees
 // to it that the slot is looked for after the shared lock is held: whoever makes the slot holds
 // that lock alone meanwhile.
-std::string PollingSql::gate(std::uint32_t turn, std::uint32_t lanes_max) const {
+std::string PollingSql::gate(std::uint32_t turn, std::uint32_t lanes_max,
+                             const std::string& wanted) const {
   std::string lanes = "'*/0'";
   if (polling_.ordering == PollingOrder::per_key) {
     const std::string window = std::to_string(4 * polling_.batch_rows_max);
@@ -103,7 +108,7 @@ std::string PollingSql::gate(std::uint32_t turn, std::uint32_t lanes_max) const 
         "|| '/' || pg_catalog.count(*) FILTER (WHERE NOT t.mine) FROM (SELECT w.lane, "
         "pg_catalog.pg_try_advisory_xact_lock(" +
         lock_class_ + ", w.lane) AS mine FROM (SELECT f.lane FROM (SELECT " + lane() + " AS lane" +
-        from_ + " o WHERE " + open(true) + " ORDER BY " + order_ + " LIMIT " + window +
+        from_ + " o WHERE " + wanted + " ORDER BY " + order_ + " LIMIT " + window +
         ") f GROUP BY f.lane ORDER BY (f.lane + " + std::to_string(turn) + ") % " +
         std::to_string(kLanes) + " LIMIT " + std::to_string(lanes_max) + ") w OFFSET 0) t)";
   }
@@ -120,7 +125,10 @@ std::string PollingSql::gate(std::uint32_t turn, std::uint32_t lanes_max) const 
 // missing, and later ones of its key can be left out. A statement of its own has a snapshot of its
 // own: it sees what the lanes' holder before has committed.
 std::string PollingSql::take(std::uint32_t turn, std::uint32_t lanes_max,
-                             std::uint32_t widen) const {
+                             const std::vector<std::string>& held_up) const {
+  const std::string wanted =
+      open(true) + (held_up.empty() ? std::string()
+                                    : " AND " + queue() + " NOT IN (" + join(held_up, ",") + ")");
   const std::vector<Column>& columns = table_.table.columns;
   std::vector<std::string> sizes;
   std::vector<std::string> inner;
@@ -143,23 +151,23 @@ std::string PollingSql::take(std::uint32_t turn, std::uint32_t lanes_max,
   // A mark changes no key, so rows that refer to this one may come meanwhile.
   const std::string lock =
       polling_.on_success == OnPublished::mark ? " FOR NO KEY UPDATE" : " FOR UPDATE";
-  return gate(turn, lanes_max) +
-         "; WITH chosen AS MATERIALIZED (SELECT p.place, p.relation, p.tid, p.key FROM (SELECT "
+  return gate(turn, lanes_max, wanted) +
+         "; WITH chosen AS MATERIALIZED (SELECT p.place, p.relation, p.tid, p.queue FROM (SELECT "
          "q.*, "
          "pg_catalog.sum(q.size) OVER (ORDER BY q.place ROWS BETWEEN UNBOUNDED PRECEDING AND 1 "
          "PRECEDING) AS before FROM (SELECT pg_catalog.row_number() OVER () AS place, s.* FROM "
          "(SELECT o.tableoid AS relation, o.ctid AS tid, " +
-         key_ + " AS key, " + join(sizes, " + ") + " AS size" + from_ + " o WHERE (SELECT " + mine +
-         " NOT IN ('', 'paused', 'log')) AND " + open(true) +
+         queue() + " AS queue, " + join(sizes, " + ") + " AS size" + from_ + " o WHERE (SELECT " +
+         mine + " NOT IN ('', 'paused', 'log')) AND " + wanted +
          (in_lanes ? " AND " + lane() + " = ANY ((SELECT pg_catalog.string_to_array(" + mine +
                          ", ','))::integer[])"
                    : std::string()) +
-         " ORDER BY " + order_ + " LIMIT " + std::to_string(widen * polling_.batch_rows_max) +
+         " ORDER BY " + order_ + " LIMIT " + std::to_string(polling_.batch_rows_max) +
          (in_lanes ? std::string() : lock + " SKIP LOCKED") +
          ") s) q) p WHERE coalesce(p.before, 0) < " + std::to_string(polling_.batch_bytes_max) +
          ") SELECT " + join(outer, ", ") +
          ", g.state, c.place AS found, l.locked, c.relation::pg_catalog.regclass::text AS "
-         "relation, l.tid, c.key, l.attempts_so_far, l.since FROM (SELECT "
+         "relation, l.tid, c.queue, l.attempts_so_far, l.since FROM (SELECT "
          "pg_catalog.current_setting('outrider.lanes') AS state) g LEFT JOIN chosen c ON true LEFT "
          "JOIN LATERAL (SELECT true AS locked, o.ctid::text AS tid, " +
          "coalesce(" +

@@ -31,9 +31,10 @@ class PollingSql {
   std::string look() const;
 
   /// Within a transaction: take lanes, then lock and read the oldest rows of theirs. `turn`: where
-  /// to begin among the lanes; `lanes_max`: how many to take; `widen`: so many times the usual rows
-  /// are looked at, where others hold the oldest ones.
-  std::string take(std::uint32_t turn, std::uint32_t lanes_max, std::uint32_t widen = 1) const;
+  /// to begin among the lanes; `lanes_max`: how many to take; `held_up`: values of kPolledQueue
+  /// whose rows are left out.
+  std::string take(std::uint32_t turn, std::uint32_t lanes_max,
+                   const std::vector<std::string>& held_up = {}) const;
 
   /// Rows of one table or partition that are published.
   std::string publish(const std::string& relation, const std::vector<std::string>& tids) const;
@@ -65,7 +66,8 @@ class PollingSql {
   std::string meant(const DeadLetterFilter& filter) const;
   std::string open(bool with_key) const;
   std::string lane() const;
-  std::string gate(std::uint32_t turn, std::uint32_t lanes_max) const;
+  std::string queue() const;
+  std::string gate(std::uint32_t turn, std::uint32_t lanes_max, const std::string& wanted) const;
 
   PolledTable table_;
   PollingConfig polling_;
@@ -103,7 +105,8 @@ inline constexpr char kPolledFound[] = "found";    ///< NULL: no row at all.
 inline constexpr char kPolledLocked[] = "locked";  ///< NULL: somebody else holds the row.
 inline constexpr char kPolledRelation[] = "relation";
 inline constexpr char kPolledTid[] = "tid";
-inline constexpr char kPolledKey[] = "key";
+/// A number that rows of one key share; a row without a key has its own.
+inline constexpr char kPolledQueue[] = "queue";
 inline constexpr char kPolledAttempts[] = "attempts_so_far";
 inline constexpr char kPolledSince[] = "since";  ///< Microseconds since 1970.
 

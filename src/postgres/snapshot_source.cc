@@ -101,6 +101,9 @@ void SnapshotSource::close() {
 }
 
 void SnapshotSource::finish() {
+  if (underway()) {
+    note(LogLevel::info, "the snapshot is not finished: the next start goes on with it", {});
+  }
   inner_.finish();
   rows_.reader().close();
 }

@@ -6,6 +6,7 @@ import subprocess
 import pytest
 
 from support.cleanup import wait_until
+from support.field_faults import relayed
 from support.polled import PolledRig
 from support.relay import binary, environment
 
@@ -19,8 +20,9 @@ def r(victim_postgres, victim_kafka):
     made.close()
 
 
-def change_over(rig, to):
-    return subprocess.Popen([binary(), "change-over", "--to", to, "-c", rig.relay.config_path],
+def change_over(rig, to, *more):
+    return subprocess.Popen([binary(), "change-over", "--to", to, "-c", rig.relay.config_path,
+                             *more],
                             stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True,
                             env=environment())
 
@@ -34,8 +36,16 @@ def interrupted(rig, to, number):
     assert process.returncode == 75 and "done:" not in output, output
 
 
-def done(rig, to):
+def refused(rig, to):
+    """What it says."""
     process = change_over(rig, to)
+    output = process.communicate(timeout=120)[0]
+    assert process.returncode == 78, output
+    return output
+
+
+def done(rig, to, *more):
+    process = change_over(rig, to, *more)
     output = process.communicate(timeout=120)[0]
     assert process.returncode == 0 and "done:" in output, output
 
@@ -65,3 +75,37 @@ def test_an_interrupted_way_back_loses_nothing(r):
     done(r, "polling")
     assert len(set(r.values())) == ROWS
     assert r.pending() == 0 and r.slot_state() is None
+
+
+def test_a_slot_made_without_the_command_warns_of_what_polling_has_left(r):
+    r.insert("left")
+    r.pipeline["source"]["mode"] = "wal"
+    r.relay = r.another_relay()
+    r.start()
+    assert "outrider change-over --to wal" in r.relay.log_text()
+
+
+def test_polling_goes_on_until_init_has_made_all_that_the_log_needs_but_the_slot(r):
+    r.sql("DROP SCHEMA outrider CASCADE")
+    r.insert("left")
+    assert "dead-letter table" in refused(r, "wal")
+    assert r.slot_state() is None
+    subprocess.run([binary(), "init", "--apply", "--role", "", "-c", r.relay.config_path, "--set",
+                    "pipelines.0.source.mode=wal"], check=True, env=environment())
+    assert r.slot_state() is None
+    done(r, "wal")
+    r.expect(["left"])
+
+
+def test_rows_that_a_lost_slot_has_missed_are_not_marked_unasked(r):
+    r.pipeline["source"]["mode"] = "wal"
+    r.pipeline.setdefault("delivery", {})["on_slot_lost"] = "recreate"
+    r.relay = r.another_relay()
+    relayed(r)
+    r.drop_slot()
+    r.insert("missed")
+    relayed(r)
+    assert "--gap-is-filled" in refused(r, "polling")
+    assert r.pending() == 3
+    done(r, "polling", "--gap-is-filled")
+    assert r.pending() == 0

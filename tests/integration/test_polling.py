@@ -101,6 +101,18 @@ def test_locked_rows_at_the_head_hold_up_no_other_key(polled, ordering):
     r.consumer.wait_for(r.topic, 51, 60)
 
 
+def test_more_bytes_than_a_batch_behind_a_locked_row_hold_up_no_other_key(polled):
+    r = polled(over={"source": {"polling": {"batch_bytes_max": 1_024}}})
+    r.numbers(300, filler=1_000)
+    r.insert("other", key="b")
+    with r.cluster.connect(r.dbname) as other, other.cursor() as cursor:
+        cursor.execute("BEGIN; SELECT FROM outbox WHERE number = 1 FOR UPDATE")
+        r.start()
+        r.expect(["other"])
+        cursor.execute("COMMIT")
+    r.expect(["other", *range(1, 301)], 60)
+
+
 def test_marks_that_are_refused_end_the_relay_instead_of_a_flood(polled):
     r = polled()
     r.sql("CREATE FUNCTION no() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN RAISE ''not here''; END';"

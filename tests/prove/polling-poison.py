@@ -8,7 +8,7 @@ later rows of its key wait for it, with none they pass. An outage uses up no att
 
 import time
 
-from prove.common import say, stop_cleanly
+from prove.common import say, sleep_with_progress, stop_cleanly
 from support.cleanup import wait_until
 from support.control import command, socket_in
 from support.kafka_broker import KafkaBroker
@@ -105,7 +105,7 @@ class _Case:
         r.kafka.kill()
         r.numbers(1_000, keys=50)
         say(f"{self.ordering}: the broker is away for {seconds} s with 1,000 rows waiting")
-        time.sleep(seconds)
+        sleep_with_progress(seconds, "outage")
         r.kafka.start()
         wait_until(lambda: r.sql("SELECT count(*) FROM outbox WHERE aggregate_id LIKE 'k%%'"
                                  " AND processed_at IS NULL") == [(0,)], 60, "the rows")

@@ -2,8 +2,8 @@
 
 Eight writers lock the aggregate's row first, some hold their transaction open for up to half a
 second, so rows with low numbers commit late. A kill may repeat the batch that the relay had at hand
-and no more; a broker that is away for a minute loses and repeats no more than one batch a relay. The
-long form also sets throughput and latency beside those of the log.
+and no more; a broker that is away for a minute loses and repeats no more than one batch a relay. Throughput
+and latency beside those of the log: polling-cost.
 """
 
 import random
@@ -14,9 +14,8 @@ from prove.common import EVENT_TYPES, Progress, audit_topics, say, stop_cleanly
 from support import audit as audits
 from support.cleanup import wait_until
 from support.kafka_broker import KafkaBroker
-from support.polled import PolledRig, latencies, loaded
+from support.polled import PolledRig, loaded
 from support.postgres_cluster import PostgresCluster
-from support.rig import Rig
 
 RELAYS = 3
 BATCH = 200  # source.polling.batch_rows_max
@@ -25,8 +24,6 @@ BATCH = 200  # source.polling.batch_rows_max
 def prove(short):
     with PostgresCluster() as cluster, KafkaBroker() as kafka:
         _Shared(cluster, kafka, *((1_500, 2, 0) if short else (200_000, 20, 60))).run()
-        if not short:
-            _compare(cluster, kafka)
 
 
 class LongTransactions:
@@ -138,31 +135,3 @@ class _Shared:
         say(f"the outage repeated {result.duplicates - before:,} records and burnt {attempts} "
             f"attempts; rows were locked for at most {longest:.1f} s at a time")
         assert attempts == 0 and longest < 12
-
-
-def _compare(cluster, kafka):
-    """Throughput of a backlog, and latency at 500 events a second."""
-    say("                          rows/s   p50 ms   p99 ms   (commit to consumer at 500/s)")
-    for name, relays, make in (("log", 1, Rig), ("polling, 1 relay", 1, PolledRig),
-                               (f"polling, {RELAYS} relays", RELAYS, PolledRig)):
-        rig = make(cluster, kafka, partitions=6)
-        others = [rig.another_relay() for _ in range(relays - 1)]
-        try:
-            if make is Rig:
-                rig.start()  # The slot sees what is written after it was made.
-                rig.relay.stop()
-            rig.numbers(100_000, keys=1_000, filler=200)
-            rig.sql("ANALYZE outbox")
-            began = time.monotonic()
-            for relay in [rig.relay] + others:
-                relay.start(wait_ready=False)
-            rig.consumer.wait_for(rig.topic, 100_000, 300)
-            rate = 100_000 / (time.monotonic() - began)
-            delays = latencies(rig, 500, 5)
-            say(f"{name:<22}{rate:>10,.0f}{delays[len(delays) // 2]:>9.1f}"
-                f"{delays[len(delays) * 99 // 100]:>9.1f}")
-        finally:
-            for relay in others:
-                relay.close()
-            rig.close()
-
