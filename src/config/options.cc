@@ -152,8 +152,8 @@ void add_source_watches(std::vector<Option>& rows) {
                   {.min = 1, .max = kHourMs}});
   rows.push_back({"pipelines[].source.read_pause_us",
                   [](Scope s) -> Field { return &s.pipeline->source.read_pause_us; },
-                  "Longest pause, in microseconds, between two reads of a backlog; it lets the "
-                  "server send more at once. 0: never pause.",
+                  "Longest pause, in microseconds, between two reads of a dense stream (from about "
+                  "3,000 events a second on); it saves wake-ups. 0: never pause.",
                   {.min = 0, .max = 100'000}});
   rows.push_back({"pipelines[].source.heartbeat_sql",
                   [](Scope s) -> Field { return &s.pipeline->source.heartbeat_sql; },

@@ -22,18 +22,10 @@ HeadersHandle make_headers(const KafkaRecord& record) {
   return headers;
 }
 
-rd_kafka_vu_t tagged(rd_kafka_vtype_t type) {
-  rd_kafka_vu_t value{};
-  value.vtype = type;
-  return value;
-}
-
-rd_kafka_vu_t bytes(rd_kafka_vtype_t type, const std::optional<std::string_view>& content) {
-  rd_kafka_vu_t value = tagged(type);
+void set_bytes(rd_kafka_vu_t& value, const std::optional<std::string_view>& content) {
   // The library copies from here (RD_KAFKA_MSG_F_COPY) and does not write.
   value.u.mem.ptr = content ? const_cast<void*>(bytes_of(*content)) : nullptr;
   value.u.mem.size = content ? content->size() : 0;
-  return value;
 }
 
 }  // namespace
@@ -41,20 +33,22 @@ rd_kafka_vu_t bytes(rd_kafka_vtype_t type, const std::optional<std::string_view>
 ErrorHandle hand_over(rd_kafka_t* client, rd_kafka_topic_t* topic, const KafkaRecord& record,
                       std::uintptr_t opaque) {
   HeadersHandle headers = make_headers(record);
-  std::array<rd_kafka_vu_t, 8> fields{};
-  fields[0] = tagged(RD_KAFKA_VTYPE_RKT);
+  std::array<rd_kafka_vu_t, 8> fields;  // Not zeroed: 576 bytes a record, of which few are read.
+  fields[0].vtype = RD_KAFKA_VTYPE_RKT;
   fields[0].u.rkt = topic;
-  fields[1] = tagged(RD_KAFKA_VTYPE_PARTITION);
+  fields[1].vtype = RD_KAFKA_VTYPE_PARTITION;
   fields[1].u.i32 = record.partition.value_or(RD_KAFKA_PARTITION_UA);
-  fields[2] = bytes(RD_KAFKA_VTYPE_KEY, record.key);
-  fields[3] = bytes(RD_KAFKA_VTYPE_VALUE, record.value);
-  fields[4] = tagged(RD_KAFKA_VTYPE_TIMESTAMP);
+  fields[2].vtype = RD_KAFKA_VTYPE_KEY;
+  set_bytes(fields[2], record.key);
+  fields[3].vtype = RD_KAFKA_VTYPE_VALUE;
+  set_bytes(fields[3], record.value);
+  fields[4].vtype = RD_KAFKA_VTYPE_TIMESTAMP;
   fields[4].u.i64 = record.timestamp_ms;
-  fields[5] = tagged(RD_KAFKA_VTYPE_MSGFLAGS);
+  fields[5].vtype = RD_KAFKA_VTYPE_MSGFLAGS;
   fields[5].u.i = RD_KAFKA_MSG_F_COPY;
-  fields[6] = tagged(RD_KAFKA_VTYPE_OPAQUE);
+  fields[6].vtype = RD_KAFKA_VTYPE_OPAQUE;
   fields[6].u.ptr = reinterpret_cast<void*>(opaque);
-  fields[7] = tagged(RD_KAFKA_VTYPE_HEADERS);
+  fields[7].vtype = RD_KAFKA_VTYPE_HEADERS;
   fields[7].u.headers = headers.get();
   ErrorHandle error(rd_kafka_produceva(client, fields.data(), fields.size()));
   if (error == nullptr) static_cast<void>(headers.release());  // The library's, only on success.

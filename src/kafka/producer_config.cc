@@ -24,10 +24,13 @@ struct Setting {
 constexpr Setting kDefaults[] = {
     {"client.id", "outrider"},
     {"partitioner", "murmur2_random"},  // The Java client's choice of partition.
+    {"message.max.bytes", "1048576"},   // And its largest record, which a stock broker takes.
     {"compression.codec", "lz4"},
     // Waiting fills no batches that a backlog does not fill by itself: 2 ms cost each record of a
     // quiet stream 2 ms, and drained no faster (./dev bench).
     {"linger.ms", "0"},
+    // Or a request waits until the one before it is acknowledged.
+    {"socket.nagle.disable", "true"},
     {"max.in.flight.requests.per.connection", "5"},
     // An outage of minutes must not cost another ten seconds after its end. The library asks for a
     // producer id twice a second while it has no connection, and each time the pause begins anew:

@@ -15,7 +15,8 @@ using std::chrono::milliseconds;
 
 constexpr int kRequestTimeoutMs = 5'000;
 constexpr milliseconds kFirstDelay{1'000};
-constexpr milliseconds kCreatedDelay{100};
+constexpr milliseconds kCreatedDelay{25};
+constexpr milliseconds kProbeDelay{100};
 constexpr milliseconds kDelayMax{5'000};
 /// A try to write to a forbidden topic costs a producer, so they get rarer.
 constexpr milliseconds kDenialFirst{1'000};
@@ -154,7 +155,7 @@ void TopicCatalog::drive(Now now, bool connected) {
   const bool open = topic.state == State::describing ||
                     (topic.state == State::unchecked && topic.due <= now.mono);
   if (unanswered && open && !probe(name, topic, now)) {
-    asked_->since = now.mono - kDescribePatience + kCreatedDelay;  // It is still under way.
+    asked_->since = now.mono - kDescribePatience + kProbeDelay;  // It is still under way.
   }
 }
 
@@ -229,7 +230,7 @@ bool TopicCatalog::take_description(rd_kafka_event_t* event, Now now) {
   } else if (is_missing_topic(answer.code)) {
     not_found(name, topic, now);
   } else if (answer.answered && kafka_error(answer.code, {}).kind == ErrorKind::configuration) {
-    if (!probe(name, topic, now)) ask_again(topic, kCreatedDelay, now);
+    if (!probe(name, topic, now)) ask_again(topic, kProbeDelay, now);
   } else {
     ask_again(topic, kFirstDelay, now);
   }

@@ -1,15 +1,16 @@
 // ReadPacer: when the walsender's socket is worth a read.
 //
-// The walsender writes each message with its own send; a reader that is always waiting makes every
-// one of them cross the whole stack and wake a process. So while a backlog flows, reads are spaced
-// by a pause and each takes much; a read that brings little ends that at once, and then a message
-// is read as soon as it is there (docs/adr, measured figures). Pure: time comes from the caller.
-// Limits: no read is put off by more than the pause; a pause of zero never paces.
+// The walsender writes each message with its own send; a reader that is always waiting is woken for
+// each, and wakes the Kafka client for each. So a dense stream is read after the pause in which
+// kGatherBytes come together, and a thin one as soon as a message is there (docs/adr/0027). Pure:
+// time comes from the caller. Limits: no read is put off by more than `pause_max`, and none while
+// bytes are known to wait; zero never pauses.
 #pragma once
 
 #include <algorithm>
 #include <chrono>
 #include <cstddef>
+#include <cstdint>
 #include <optional>
 
 #include "outrider/base/clock.h"
@@ -18,57 +19,57 @@ namespace outrider {
 
 class ReadPacer {
  public:
-  /// So much within `kWindow` is a backlog.
-  static constexpr std::size_t kBacklogBytes = 8 * 1024;
-  static constexpr std::chrono::microseconds kWindow{1'000};
-  /// Less than this after a pause: the backlog is over.
-  static constexpr std::size_t kTrickleBytes = 2 * 1024;
-  static constexpr std::chrono::microseconds kPauseMax{100'000};
+  /// The rate is that of the last such time.
+  static constexpr std::chrono::microseconds kWindow{20'000};
+  /// From so many bytes a millisecond on a stream is dense: about three small events.
+  static constexpr std::int64_t kDenseBytesPerMs = 1'200;
+  static constexpr std::int64_t kGatherBytes = 4 * 1024;
+  /// libpq takes at least so much in one read; of more, some may be left.
+  static constexpr std::size_t kOneReadBytes = 8 * 1024;
 
-  explicit ReadPacer(std::chrono::microseconds pause)
-      : pause_(std::clamp(pause, std::chrono::microseconds(0), kPauseMax)) {}
+  explicit ReadPacer(std::chrono::microseconds pause_max) : pause_max_(pause_max) {}
 
   /// Plain: read when the socket is ready. Paced: read when the pause is over, ready or not.
-  bool may_read(MonoTime now, bool ready) const { return paced_ ? now >= next_read_ : ready; }
+  bool may_read(MonoTime now, bool ready) const { return next_read_ ? now >= *next_read_ : ready; }
 
   /// While paced the socket's readiness must not wake anybody.
-  bool wants_readiness() const { return !paced_; }
+  bool wants_readiness() const { return !next_read_; }
 
-  std::optional<MonoTime> deadline() const {
-    return paced_ ? std::optional<MonoTime>(next_read_) : std::nullopt;
-  }
+  std::optional<MonoTime> deadline() const { return next_read_; }
 
-  /// A read brought `bytes`.
+  /// A read found `bytes` waiting.
   void on_read(MonoTime now, std::size_t bytes) {
-    if (pause_.count() == 0) {
-      return;
-    }
-    if (now - window_start_ > kWindow) {
-      window_start_ = now;
-      window_bytes_ = 0;
-    }
-    window_bytes_ += bytes;
-    if (paced_ ? bytes >= kTrickleBytes : window_bytes_ >= kBacklogBytes) {
-      paced_ = true;
+    measure(now, bytes);
+    if (bytes > kOneReadBytes) {
+      next_read_ = now;
+    } else if (bytes > 0 && pause_.count() > 0) {
       next_read_ = now + pause_;
-      return;
-    }
-    if (paced_) {
+    } else {
       reset();
     }
   }
 
-  void reset() {
-    paced_ = false;
-    window_bytes_ = 0;
-  }
+  void reset() { next_read_.reset(); }
 
  private:
-  std::chrono::microseconds pause_;
-  bool paced_ = false;
-  MonoTime next_read_{};
+  void measure(MonoTime now, std::size_t bytes) {
+    const auto passed = std::chrono::duration_cast<std::chrono::microseconds>(now - window_start_);
+    if (passed >= kWindow) {
+      const std::int64_t per_ms = window_bytes_ * 1'000 / passed.count();
+      pause_ = per_ms < kDenseBytesPerMs
+                   ? std::chrono::microseconds(0)
+                   : std::min(pause_max_, std::chrono::microseconds(kGatherBytes * 1'000 / per_ms));
+      window_start_ = now;
+      window_bytes_ = 0;
+    }
+    window_bytes_ += static_cast<std::int64_t>(bytes);
+  }
+
+  std::chrono::microseconds pause_max_;
+  std::chrono::microseconds pause_{0};
+  std::optional<MonoTime> next_read_;
   MonoTime window_start_{};
-  std::size_t window_bytes_ = 0;
+  std::int64_t window_bytes_ = 0;
 };
 
 }  // namespace outrider

@@ -45,8 +45,8 @@ void ReplicationStream::update_interest() {
 }
 
 void ReplicationStream::set_reading(bool on) {
-  reading_ = on;
-  if (connection_.state() == Connection::State::copy_both) {
+  // Said in every turn: only a change may end a pause.
+  if (std::exchange(reading_, on) != on && connection_.state() == Connection::State::copy_both) {
     pacer_.reset();
     update_interest();
   }

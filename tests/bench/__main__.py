@@ -31,7 +31,8 @@ def parser():
     add("what", nargs="?", default="quick", choices=["quick", "full", "list", "report", "docs"],
         help="quick (default): what must hold, at most 20 minutes; full: everything, for hours, and"
              " goes on where it was ended; list: scenarios and contestants; report: the last quick"
-             " session again; docs: docs/PERFORMANCE.md from it")
+             " session again; docs: docs/PERFORMANCE.md from it, with the other scenarios of a"
+             " full one")
     add("--scenario", type=_names, default=[], metavar="NAME,…")
     add("--contestant", type=_names, default=[], metavar="NAME,…")
     add("--script", action="append", default=[], metavar="PATH",
@@ -71,7 +72,9 @@ def session(arguments, asked, outrider):
         asked = {**asked, "binary": hashlib.sha256(program.read()).hexdigest()[:16]}
     path = os.path.join(STATE, asked["profile"] + ".json")
     old = State.read(path)
-    if old and old.data["asked"] == asked and not old.data["complete"] and not arguments.again:
+    # The full one may be put together from parts (--scenario, --contestant).
+    goes_on = old and (asked["profile"] == "full" or not old.data["complete"])
+    if goes_on and old.data["asked"] == asked and not arguments.again:
         say(f"going on with the session of {old.data['facts'].get('date')}: {len(old.runs)} runs "
             "are done (--again begins anew)")
         return old
@@ -84,7 +87,8 @@ def measure(arguments, items, asked, found):
     state = session(arguments, asked, outrider)
     state.data["facts"].update(date=today(), machine=machine(), versions=versions(outrider),
                                settings=SETTINGS, sizes=f"{asked['rows']:,} rows of backlog, "
-                               f"{asked['seconds']} s of steady load")
+                               f"{plans.steady_seconds(asked['profile'], asked['seconds'])} s of "
+                               "steady load")
     for name in ("date", "machine", "versions", "settings", "sizes"):
         say(f"{name}: {state.data['facts'][name]}")
     if asked["profile"] == "quick":
@@ -126,7 +130,9 @@ def main():
         if why:
             print(f"not written: {why} (--anyway writes it)", file=sys.stderr)
             return NOT_MEASURED
-        print("written: " + ", ".join(docs.write(state.data if state else None, titles)))
+        full = State.read(os.path.join(STATE, "full.json"))
+        written = docs.write(state and state.data, titles, full and full.data)
+        print("written: " + ", ".join(written))
         return 0
     if state is None:
         print(f"nothing is measured yet: ./dev bench {arguments.source}", file=sys.stderr)

@@ -73,16 +73,18 @@ def find(extra_scripts=()):
 class Sampler(threading.Thread):
     """CPU time and memory of a relay's processes and of its walsenders, ten times a second.
 
-    `series` is [(monotonic, relay CPU s, walsender CPU s)]; what a process used before it ended is
-    kept. A relay that connects again has several walsenders.
+    `series` is [(monotonic, CPU s of relay, walsender, broker)]; what a process used before it
+    ended is kept. A relay that connects again has several walsenders.
     """
 
-    def __init__(self, leader, find_walsenders):
+    def __init__(self, leader, find_walsenders, broker):
         super().__init__(daemon=True)
         self._leader = leader
         self._find_walsenders = find_walsenders
         self._relay = {leader: 0.0}
         self._walsenders = {}
+        self._broker = {broker: cpu_seconds(broker)}
+        self._before = (0, 0.0, 0.0, self._broker[broker])
         self._peaks = {}
         self._end = threading.Event()
         self._turns = 0
@@ -101,13 +103,13 @@ class Sampler(threading.Thread):
             for walsender in self._find_walsenders():
                 self._walsenders.setdefault(walsender, 0.0)
         self._turns += 1
-        for used in (self._relay, self._walsenders):
+        parties = (self._relay, self._walsenders, self._broker)
+        for used in parties:
             for pid in used:
                 used[pid] = max(used[pid], cpu_seconds(pid))
         for pid in self._relay:
             self._peaks[pid] = max(self._peaks.get(pid, 0), memory_kb(pid)[1])
-        self.series.append((time.monotonic(), sum(self._relay.values()),
-                            sum(self._walsenders.values())))
+        self.series.append((time.monotonic(), *(sum(used.values()) for used in parties)))
 
     def end(self):
         """Take a last sample, while the processes still live."""
@@ -117,10 +119,10 @@ class Sampler(threading.Thread):
             self.sample()
 
     def used(self, since=None, until=None):
-        """CPU seconds of (relay, walsenders) between two moments."""
-        first = self._at(since) if since else (0, 0.0, 0.0)
+        """CPU seconds of (relay, walsenders, broker) between two moments."""
+        first = self._at(since) if since else self._before
         last = self._at(until) if until else self.series[-1]
-        return last[1] - first[1], last[2] - first[2]
+        return tuple(end - begin for begin, end in zip(first[1:], last[1:]))
 
     def peak_kb(self):
         """Largest resident size of the relay's processes together."""
@@ -129,7 +131,7 @@ class Sampler(threading.Thread):
     def _at(self, moment):
         """The last sample before that moment, so that nothing after it is left out."""
         return next((sample for sample in reversed(self.series) if sample[0] <= moment),
-                    (moment, 0.0, 0.0))
+                    self._before)
 
 
 def _session(leader):
@@ -148,7 +150,7 @@ def _session(leader):
 class Run:
     """One contestant at work. Use it in a with statement: nothing is left of it afterwards."""
 
-    def __init__(self, contestant, environment, find_walsenders):
+    def __init__(self, contestant, environment, find_walsenders, broker):
         self.contestant = contestant
         self.directory = cleanup.temporary_directory("outrider-bench-")
         self.log_path = os.path.join(self.directory, "log")
@@ -163,7 +165,7 @@ class Run:
                 [contestant.script, "start"], env=self._environment, cwd=self.directory,
                 stdin=subprocess.DEVNULL, stdout=subprocess.PIPE if reads else log, stderr=log,
                 start_new_session=True, preexec_fn=cleanup.child_setup())
-        self.sampler = Sampler(self.process.pid, find_walsenders)
+        self.sampler = Sampler(self.process.pid, find_walsenders, broker)
 
     def __enter__(self):
         return self

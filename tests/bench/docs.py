@@ -3,7 +3,7 @@
 import os
 
 from audit.report import markdown
-from bench import goals, plots, report
+from bench import goals, plans, plots, report
 from bench.runner import QUIET_LOAD
 
 ROOT = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
@@ -26,23 +26,38 @@ def unfit(data, sizes):
     return None
 
 
-def results(data, titles):
-    """The part of the page that is measured."""
-    parts = ["\n".join(f"- {line}" for line in report.facts(data)) + "\n",
-             "### What has to hold\n", markdown(report.goal_rows(data["runs"])) + "\n"]
+def results(data, titles, full=None):
+    """The part of the page that is measured; of `full` the scenarios that `data` has not."""
+    more = [run for run in full["runs"] if run["scenario"] not in titles] if full else []
+    parts = [_facts(data), "### What has to hold\n",
+             markdown(report.goal_rows(data["runs"] + more)) + "\n"]
     for name, (scenario, figure, title) in plots.PLOTS.items():
         if plots.draw(data["runs"], scenario, figure, title):
             parts.append(f"![{title}](images/{name}.svg)\n")
+    parts += _tables(data, titles) + capacity(data["runs"] + more)
+    if more:
+        others = {item.scenario.name: item.scenario.title
+                  for item in plans.full(*plans.SIZES["full"])}
+        parts += ["## The other scenarios\n", "From `./dev bench full`, a session of its own:\n",
+                  _facts(full), *_tables({**full, "runs": more}, others)]
+    return "\n".join(parts)
+
+
+def _facts(data):
+    return "\n".join(f"- {line}" for line in report.facts(data)) + "\n"
+
+
+def _tables(data, titles):
+    parts = []
     for scenario, title in titles.items():
         table = report.rows(data["runs"], scenario)
         if table:
             parts += [f"### {title[0].upper()}{title[1:]}\n", markdown(table) + "\n"]
-    parts += capacity(data["runs"])
     failures = report.failures(data)
     if failures:
         parts += ["### Without a figure\n",
                   "\n".join(f"- {line.splitlines()[0]}" for line in failures) + "\n"]
-    return "\n".join(parts)
+    return parts
 
 
 def capacity(runs):
@@ -60,13 +75,13 @@ def capacity(runs):
     return ["### What a steady rate costs\n", markdown(lines) + "\n"] if len(lines) > 1 else []
 
 
-def write(data, titles):
+def write(data, titles, full=None):
     """Write page and pictures; `data` is a session's, or None. Returns the paths."""
     with open(_TEMPLATE, encoding="utf-8") as file:
         text = file.read()
     written = [PATH]
     with open(os.path.join(ROOT, PATH), "w", encoding="utf-8") as out:
-        out.write(text.replace(_MARK, results(data, titles) if data else _NOTHING))
+        out.write(text.replace(_MARK, results(data, titles, full) if data else _NOTHING))
     for name, (scenario, figure, title) in plots.PLOTS.items():
         picture = plots.draw(data["runs"] if data else [], scenario, figure, title)
         if picture:

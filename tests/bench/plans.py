@@ -39,8 +39,14 @@ def quick(rows, seconds):
     ]
 
 
+def steady_seconds(profile, seconds):
+    """How long a steady load is timed, for --seconds."""
+    return seconds * (6 if profile == "full" else 1)
+
+
 def full(rows, seconds):
     """Everything, for a night: continue it whenever you like."""
+    steady = steady_seconds("full", seconds)
     drains = [
         Drain("single", "backlog of one-row transactions, 200 B", DataSet(rows)),
         Drain("single-2k", "backlog of one-row transactions, 2 kB", DataSet(rows, 1, 2_000)),
@@ -50,14 +56,14 @@ def full(rows, seconds):
         Drain("foreign", "1 % outbox rows among other tables", DataSet(rows // 100, 1, 160, 99)),
         Drain("megabyte", "payloads of 1 MB", DataSet(max(20, rows // 2_000), 1, 1_000_000)),
     ]
-    rates = [Live(f"live-{rate // 1000}k", f"{rate:,} events a second", rate, seconds * 6)
+    rates = [Live(f"live-{rate // 1000}k", f"{rate:,} events a second", rate, steady)
              for rate in (1_000, 5_000, 10_000)]
     return [
         *(Item(scenario, EVERYBODY) for scenario in drains),
         *(Item(scenario, ALL_RELAYS) for scenario in rates),
         Item(Ceiling("ceiling", "highest steady rate with p99 under 100 ms", 10), ALL_RELAYS),
         Item(Start("start", "from start to the first record"), ALL_RELAYS),
-        Item(Idle("idle", "nothing to do", seconds * 6), ALL_RELAYS),
+        Item(Idle("idle", "nothing to do", steady), ALL_RELAYS),
         Item(Outage("outage", "the broker is away, 1,000 events a second", 1_000, seconds * 60),
              ALL_RELAYS, 1),
     ]

@@ -25,11 +25,12 @@ constexpr char kId[] = "5eed0001-c0ff-4eee-8000-000000000000";
 constexpr std::size_t kIdBytes = sizeof kId - 1;
 
 // As src/kafka/producer_config.cc has them.
-constexpr std::array<std::pair<const char*, const char*>, 6> kSettings = {
+constexpr std::array<std::pair<const char*, const char*>, 7> kSettings = {
     {{"enable.idempotence", "true"},
      {"acks", "all"},
      {"compression.codec", "lz4"},
      {"linger.ms", "0"},
+     {"socket.nagle.disable", "true"},
      {"partitioner", "murmur2_random"},
      {"queue.buffering.max.messages", "20000"}}};
 

@@ -12,6 +12,7 @@ FIGURES = {
     "catch_up_s": ("caught up after s", 1), "cpu_percent": ("CPU %", 2),
     "walsender_percent": ("walsender CPU %", 2),
     "cpu_s_per_million": ("CPU s / M", 1), "walsender_s_per_million": ("walsender CPU s / M", 1),
+    "broker_s_per_million": ("broker CPU s / M", 1),
     "peak_mb": ("peak MB", 0), "duplicates": ("repeated", 0),
 }
 # The figure that a scenario is about, and whether more of it is better.

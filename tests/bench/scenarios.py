@@ -37,7 +37,7 @@ class Scenario:
         prefix, topics = stage.topics(slot, message_bytes)
         try:
             with Run(contestant, stage.environment(contestant.plugin, slot, prefix),
-                     lambda: stage.walsenders(slot)) as run:
+                     lambda: stage.walsenders(slot), stage.kafka.pid) as run:
                 yield run, slot, topics
         finally:
             stage.remove(slot, [*topics, prefix + "positions"])
@@ -59,17 +59,18 @@ class Drain(Scenario):
             stage.wait_records(run, topics, stage.rows)
             run.sampler.end()
             found = stage.audit(stage.first, stage.rows, topics)
-        relay, _walsender = run.sampler.used(monotonic(found["first_ms"]))
-        _relay, walsender = run.sampler.used()
+        relay, _walsender, broker = run.sampler.used(monotonic(found["first_ms"]))
+        walsender = run.sampler.used()[1]
         seconds = max(1, found["last_ms"] - found["first_ms"]) / 1000
         return {**self._figures(seconds, relay, walsender, run.sampler.peak_kb()),
+                "broker_s_per_million": broker * 1e6 / stage.rows,
                 "start_s": found["first_ms"] / 1000 - run.started_at,
                 "middle_per_s": 0.8 * stage.rows / max(0.001, found["middle_ms"] / 1000),
                 "duplicates": found["duplicates"], "wal_bytes": stage.wal_bytes_per_row}
 
     def _read(self, run):
         first, last, said = run.throw_away()
-        relay, walsender = run.sampler.used()
+        relay, walsender, _broker = run.sampler.used()
         if said[-2:-1] == ["rows"] and int(said[-1]) != self.data.rows:
             raise BrokenContestant(f"read {said[-1]} rows of {self.data.rows}")
         return self._figures(max(0.001, last - first), relay, walsender, run.sampler.peak_kb())
@@ -95,10 +96,11 @@ class Live(Scenario):
             ended = time.monotonic()
             run.check()
             run.sampler.end()
-            relay, walsender = run.sampler.used(ended - self.seconds, ended)
+            relay, walsender, broker = run.sampler.used(ended - self.seconds, ended)
             events = self.rate * self.seconds
             return {**latency(found), "cpu_s_per_million": relay / events * 1e6,
                     "walsender_s_per_million": walsender / events * 1e6,
+                    "broker_s_per_million": broker / events * 1e6,
                     "peak_mb": run.sampler.peak_kb() / 1024}
 
 
@@ -169,7 +171,7 @@ class Idle(Scenario):
             time.sleep(self.seconds)
             run.check()
             run.sampler.end()
-            relay, walsender = run.sampler.used(began)
+            relay, walsender, _broker = run.sampler.used(began)
             return {"cpu_percent": 100 * relay / self.seconds,
                     "walsender_percent": 100 * walsender / self.seconds,
                     "peak_mb": run.sampler.peak_kb() / 1024}
@@ -187,9 +189,13 @@ class Outage(Scenario):
         with self.contestant(stage, contestant, False) as (run, slot, topics):
             stage.wait_streaming(run, slot)
             first = stage.take_numbers(count)
+            # A relay that does not know its topics yet would hold one row, not all that it can.
+            known = len(topics)
+            stage.probe("write", first, known, topics, rate=self.rate)
+            stage.wait_records(run, topics, known)
             stage.kafka.stop()
             try:
-                stage.probe("write", first, count, topics, rate=self.rate)
+                stage.probe("write", first + known, count - known, topics, rate=self.rate)
                 during = run.sampler.peak_kb() / 1024
             finally:
                 stage.kafka.start()

@@ -68,6 +68,9 @@ def test_page_and_pictures_come_from_the_figures():
     live = run("outrider-pgoutput", scenario="live-1k", cpu_s_per_million=20.0, p99_ms=5.0,
                walsender_s_per_million=10.0)
     assert "| 1,000 | 2 % | 1 % | 5.0 |" in "".join(docs.capacity([live]))
+    full = {**data, "runs": [run("outrider-pgoutput", scenario="megabyte", rows_per_s=9, peak_mb=41)]}
+    text = docs.results(data, {"single": "backlog"}, full)
+    assert "### Payloads of 1 MB" in text and "41.0 MB (megabyte, outrider-pgoutput) | NO" in text
     picture = xml.fromstring(plots.draw(data["runs"], *plots.PLOTS["bench-drain"]))
     assert sum(part.get("class") == "ours" for part in picture.iter()) == 1
 

@@ -1,5 +1,9 @@
 """Rows that Kafka refuses, on a real broker: who leaves, who stays, in which order."""
 
+import contextlib
+import threading
+import time
+
 import pytest
 
 from support.cleanup import wait_until
@@ -95,6 +99,57 @@ def test_with_park_key_the_followers_wait_and_a_release_brings_all_back(rig, vic
     r.insert("7", key="a")
     arrive(r, [1, 4, 2, 3, 5, 6, 7])
     assert letters(r) == []
+
+
+def test_exactly_once_a_letter_that_was_sent_and_not_yet_removed_is_not_sent_again(rig,
+                                                                                  victim_kafka):
+    """The removal waits for a lock, more letters and rows want to go, and the relay is killed."""
+    r = with_socket(rig(create_topic=False, over={
+        "delivery": {"guarantee": "exactly_once"},
+        "kafka": {"properties": {"compression.codec": "none"}}}))
+    victim_kafka.create_topics(r.topic, partitions=1, config={"max.message.bytes": 5_000})
+    r.start()
+    r.numbers(3, filler=10_000)
+    wait_for_letters(r, 3)
+    r.wait_confirmed()
+    r.relay.stop()
+    victim_kafka.admin.alter_topic(r.topic, {"max.message.bytes": 1_000_000})
+    r.start()
+    r.wait_confirmed()
+    with contextlib.closing(r.cluster.connect(r.dbname)) as holder:
+        holder.cursor().execute("BEGIN; LOCK outrider.dead_letters IN SHARE MODE")
+        retry = threading.Thread(target=command, args=(r.relay, "dead-letters", "retry", "--all"))
+        retry.start()
+        waiting = "FROM pg_locks WHERE NOT granted"
+        wait_until(lambda: r.sql("SELECT pid " + waiting), 30, "the removal")
+        r.insert("4")
+        time.sleep(1)  # Time for what must not happen.
+        r.relay.kill()
+        retry.join()
+        r.sql("SELECT pg_terminate_backend(pid, 10000) " + waiting)
+    r.start()
+    r.wait_confirmed(60)
+    assert command(r.relay, "dead-letters", "retry", "--all")[0] == 0
+    arrive(r, [1, 4, 2, 3])
+
+
+def test_a_letter_older_than_the_retention_is_sent_with_the_present_time(rig, victim_kafka):
+    """With its own time Kafka would delete the record, and the relay the letter."""
+    r = with_socket(rig(create_topic=False,
+                        over={"kafka": {"properties": {"compression.codec": "none"}}}))
+    victim_kafka.create_topics(r.topic, partitions=1, config={"max.message.bytes": 5_000})
+    r.start()
+    r.insert("x" * 10_000)
+    wait_for_letters(r, 1)
+    r.relay.stop()
+    ((month_ago,),) = r.sql("UPDATE outrider.dead_letters SET timestamp_ms = timestamp_ms"
+                            " - 30 * 86400000::bigint RETURNING timestamp_ms")
+    victim_kafka.admin.alter_topic(r.topic, {"retention.ms": 86_400_000})
+    r.start()
+    assert command(r.relay, "dead-letters", "retry", "--all")[0] == 0
+    (record,) = r.records(1)
+    assert record.timestamp_ms > (time.time() - 600) * 1000
+    assert record.header("outrider.original_timestamp") == str(month_ago).encode()
 
 
 def test_five_kinds_of_poison_among_good_rows_are_kept_with_their_reasons(rig, victim_kafka):
@@ -217,6 +272,12 @@ def test_readers_see_nothing_of_a_transaction_in_which_the_relay_stops(rig, vict
     assert r.relay.wait(8) == EXIT_POISON
     seen = Consumer(victim_kafka.bootstrap_servers, read_committed=True).read(r.topic)
     assert [record.value for record in seen] == [b"before"]
+
+
+def test_a_record_as_large_as_the_java_client_sends_is_no_dead_letter(rig):
+    r = rig(over={"kafka": {"properties": {"compression.codec": "none"}}}).start()
+    r.numbers(3, filler=1_040_000)
+    r.expect([1, 2, 3])
 
 
 def test_no_row_gets_into_the_topic_of_the_positions(rig):

@@ -128,6 +128,10 @@ class KafkaBroker:
     def running(self):
         return self._process is not None and self._process.poll() is None
 
+    @property
+    def pid(self):
+        return self._process.pid
+
     def close(self):
         self._destroy()
         self._cancel_cleanup()

@@ -7,58 +7,54 @@ namespace {
 
 using std::chrono::microseconds;
 
+constexpr int kEnd = 100'000;
+
 MonoTime at(int micros) { return MonoTime(std::chrono::seconds(100)) + microseconds(micros); }
 
-TEST(ReadPacer, ReadsAtOnceWhenThereIsNoBacklog) {
-  ReadPacer pacer(microseconds(200));
-  for (int i = 0; i < 50; ++i) {  // 5,000 small reads a second.
-    EXPECT_TRUE(pacer.may_read(at(i * 200), true));
-    EXPECT_FALSE(pacer.may_read(at(i * 200), false));
-    pacer.on_read(at(i * 200), 400);
-    EXPECT_TRUE(pacer.wants_readiness());
-    EXPECT_FALSE(pacer.deadline());
+/// After events of 400 bytes, one every `gap` microseconds, up to kEnd.
+ReadPacer after_events(int gap, microseconds pause_max = microseconds(1'000)) {
+  ReadPacer pacer(pause_max);
+  for (int now = 0; now <= kEnd; now += gap) {
+    pacer.on_read(at(now), 400);
   }
+  return pacer;
 }
 
-TEST(ReadPacer, PausesAfterOneLargeRead) {
-  ReadPacer pacer(microseconds(200));
-  pacer.on_read(at(0), 16 * 1024);
-  EXPECT_FALSE(pacer.wants_readiness());
-  EXPECT_EQ(pacer.deadline(), at(200));
-  EXPECT_FALSE(pacer.may_read(at(199), true));
-  EXPECT_TRUE(pacer.may_read(at(200), false));
-}
-
-TEST(ReadPacer, SeesABacklogInManySmallReads) {
-  ReadPacer pacer(microseconds(200));
-  for (int i = 0; i < 100 && pacer.wants_readiness(); ++i) {
-    pacer.on_read(at(i * 6), 120);
-  }
-  EXPECT_FALSE(pacer.wants_readiness());
-}
-
-TEST(ReadPacer, StopsAtTheFirstReadThatBringsLittle) {
-  ReadPacer pacer(microseconds(200));
-  pacer.on_read(at(0), 16 * 1024);
-  pacer.on_read(at(200), 10 * 1024);
-  EXPECT_EQ(pacer.deadline(), at(400));
-  pacer.on_read(at(400), 100);
+TEST(ReadPacer, ReadsAThinStreamAtOnce) {
+  const ReadPacer pacer = after_events(500);
   EXPECT_TRUE(pacer.wants_readiness());
+  EXPECT_TRUE(pacer.may_read(at(kEnd), true));
+  EXPECT_FALSE(pacer.may_read(at(kEnd), false));
   EXPECT_FALSE(pacer.deadline());
-  pacer.on_read(at(410), 100);
+}
+
+TEST(ReadPacer, PausesInADenseStreamAndNoLongerThanAllowed) {
+  const ReadPacer pacer = after_events(200);
+  EXPECT_FALSE(pacer.wants_readiness());
+  EXPECT_FALSE(pacer.may_read(at(kEnd + 999), true));
+  EXPECT_TRUE(pacer.may_read(at(kEnd + 1'000), false));
+}
+
+TEST(ReadPacer, PausesTheShorterTheFasterBytesCome) {
+  EXPECT_EQ(after_events(10).deadline(), at(kEnd + 102));
+}
+
+TEST(ReadPacer, DoesNotPauseWhileBytesWait) {
+  ReadPacer pacer = after_events(200);
+  pacer.on_read(at(kEnd + 1'000), 1 << 20);
+  EXPECT_TRUE(pacer.may_read(at(kEnd + 1'000), false));
+}
+
+TEST(ReadPacer, StopsAtTheFirstReadThatFindsNothing) {
+  ReadPacer pacer = after_events(200);
+  pacer.on_read(at(kEnd + 1'000), 0);
+  EXPECT_TRUE(pacer.wants_readiness());
+  pacer.on_read(at(2 * kEnd), 400);
   EXPECT_TRUE(pacer.wants_readiness());
 }
 
-TEST(ReadPacer, NeverPacesWithoutAPause) {
-  ReadPacer pacer(microseconds(0));
-  pacer.on_read(at(0), 1 << 20);
-  EXPECT_TRUE(pacer.wants_readiness());
-}
-
-TEST(ReadPacer, BoundsThePause) {
-  ReadPacer pacer(std::chrono::seconds(5));
-  pacer.on_read(at(0), 1 << 20);
-  EXPECT_EQ(pacer.deadline(), at(0) + ReadPacer::kPauseMax);
+TEST(ReadPacer, NeverPausesWhereNoneIsAllowed) {
+  EXPECT_TRUE(after_events(10, microseconds(0)).wants_readiness());
 }
 
 }  // namespace
