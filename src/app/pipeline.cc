@@ -238,7 +238,8 @@ bool Pipeline::published_all_since(MonoTime since) const {
     return polling_->empty_at() >= since;
   }
   const std::optional<SlotHealth>& health = slot_health();
-  return health && health->seen_at >= since && relay_->tracker().flushed_lsn() >= health->wal_end;
+  return health && health->seen_at >= since + health->write_delay &&
+         relay_->tracker().flushed_lsn() >= health->wal_end;
 }
 
 const LetterSummary* Pipeline::letter_summary() const {

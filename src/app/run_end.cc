@@ -123,7 +123,9 @@ std::optional<std::string> RunEnd::reached(Now now) {
 
 /// With nothing committed behind the time, no transaction tells that it is over.
 bool RunEnd::past_time(Now now) {
-  if (!until_.bound.time || now.wall < *until_.bound.time + kCommitDelay) {
+  const std::optional<SlotHealth>& server = pipeline_.slot_health();
+  if (!until_.bound.time || !server ||
+      now.wall + server->clock_ahead < *until_.bound.time + kCommitDelay) {
     return false;
   }
   past_since_ = past_since_.value_or(now.mono);

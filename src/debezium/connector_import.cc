@@ -81,6 +81,9 @@ class Importer {
   std::string router_prefix() const { return "transforms." + draft_.router + "."; }
 
   Found find(const std::string& key) const {
+    if (is_unread_converter_key(key)) {
+      return {};
+    }
     const std::string prefix = router_prefix();
     if (key.starts_with(prefix)) {
       return {find_rule(router_keys(), key.substr(prefix.size())), key};
@@ -107,7 +110,9 @@ class Importer {
       key.matters = verdict.matters;
       key.note = std::move(verdict.note);
     } else if (found.rule == nullptr) {
-      key.note = "is no key that Debezium's connector or this relay knows";
+      key.note = is_unread_converter_key(setting.key)
+                     ? "is read by no converter of this relay"
+                     : "is no key that Debezium's connector or this relay knows";
       key.matters = true;
     } else {
       KeyVerdict verdict = apply(*found.rule, found.key, setting.value);

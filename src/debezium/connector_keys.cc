@@ -22,6 +22,15 @@ std::span<const KeySection> key_sections() {
   return kSections;
 }
 
+bool is_unread_converter_key(std::string_view key) {
+  const KeyRule* rule = find_rule(record_keys(), key);
+  const auto read = {".schemas.enable", ".replace.null.with.default", ".decimal.format",
+                     ".delegate.converter.type"};
+  return rule != nullptr && rule->key.ends_with(".converter.*") &&
+         std::none_of(read.begin(), read.end(),
+                      [key](const char* end) { return key.ends_with(end); });
+}
+
 const KeyRule* find_rule(std::span<const KeyRule> rules, std::string_view key) {
   const auto found = std::find_if(rules.begin(), rules.end(), [key](const KeyRule& rule) {
     return rule.key.ends_with('*') ? key.starts_with(rule.key.substr(0, rule.key.size() - 1))

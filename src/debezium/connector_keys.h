@@ -62,6 +62,10 @@ std::span<const KeyRule> producer_keys();
 /// alias that the file gives it.
 std::span<const KeySection> key_sections();
 
+/// A converter's setting that none of ours reads. Those of a schema registry hold passwords, so
+/// they are neither resolved nor passed on.
+bool is_unread_converter_key(std::string_view key);
+
 /// The rule for a key without its section's prefix, or null.
 const KeyRule* find_rule(std::span<const KeyRule> rules, std::string_view key);
 

@@ -40,6 +40,9 @@ std::string slot_health_sql(const std::string& slot, int server_version) {
   sql += std::string(kWalEndSql) + " AS wal_end, ";
   sql += std::string(since(kHasWalStatus, "s.wal_status")) + " AS wal_status, ";
   sql += std::string(since(kHasWalStatus, "s.safe_wal_size")) + " AS safe_wal_size, ";
+  sql +=
+      "(EXTRACT(EPOCH FROM pg_catalog.now()) * 1000)::bigint AS now_ms, (EXTRACT(EPOCH FROM "
+      "pg_catalog.current_setting('wal_writer_delay')::interval) * 3000)::bigint AS delay_ms, ";
   sql += reason + " AS reason, ";
   sql += std::string(since(kHasSlotStatistics, "t.spill_txns")) + " AS spill_txns, ";
   sql += std::string(since(kHasSlotStatistics, "t.spill_bytes")) + " AS spill_bytes, ";
@@ -61,6 +64,11 @@ std::optional<SlotHealth> read_slot_health(const QueryResult& rows, Now asked) {
   SlotHealth health;
   health.seen_at = asked.mono;
   health.seen_at_wall = asked.wall;
+  if (const std::optional<std::int64_t> now_ms = rows.number(0, "now_ms")) {
+    health.clock_ahead = std::chrono::duration_cast<std::chrono::milliseconds>(
+        WallTime(std::chrono::milliseconds(*now_ms)) - asked.wall);
+  }
+  health.write_delay = std::chrono::milliseconds(rows.number(0, "delay_ms").value_or(0));
   health.exists = rows.text(0, "found") == "t";
   health.active = rows.text(0, "active") == "t";
   health.server_in_recovery = rows.text(0, "recovery") == "t";

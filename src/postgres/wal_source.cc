@@ -312,12 +312,15 @@ bool WalSource::on_keepalive(const PrimaryKeepalive& keepalive, Change& change, 
 }
 
 Result<bool> WalSource::on_change(Change& change, Now now) {
+  if (bound_.passed_by(change)) {
+    bound_reached_ = true;
+    apply_reading();
+    return false;
+  }
   if (const auto* begin = std::get_if<Begin>(&change)) {
     transaction_ = begin->commit_lsn;
     in_transaction_ = true;
-    bound_reached_ = bound_.passed_by(*begin);
-    apply_reading();
-    return !bound_reached_;
+    return true;
   }
   in_transaction_ = in_transaction_ && !std::holds_alternative<Commit>(change);
   auto* insert = std::get_if<Insert>(&change);

@@ -39,8 +39,12 @@ struct StreamBound {
   std::optional<Lsn> lsn;
   std::optional<WallTime> time;
 
-  bool passed_by(const Begin& begin) const {
-    return (lsn && begin.commit_lsn >= *lsn) || (time && begin.commit_time >= *time);
+  bool passed_by(const Change& change) const {
+    if (const auto* begin = std::get_if<Begin>(&change)) {
+      return (lsn && begin->commit_lsn >= *lsn) || (time && begin->commit_time >= *time);
+    }
+    const auto* message = std::get_if<LogicalMessage>(&change);  // Alone it has no time.
+    return message != nullptr && !message->transactional && lsn && message->lsn > *lsn;
   }
 };
 

@@ -13,6 +13,9 @@ Result<> Annotations::add(std::span<const RecordHeader> headers) {
       known = all.insert(all.end(), Header{header.name, std::nullopt});
     }
     known->second = header.value ? std::optional(std::string(*header.value)) : std::nullopt;
+    if (all.size() > kHeadersMax) {
+      break;  // Each further name would be looked for among ever more.
+    }
   }
   std::size_t bytes = 0;
   for (const Header& header : all) {
@@ -20,9 +23,9 @@ Result<> Annotations::add(std::span<const RecordHeader> headers) {
   }
   if (all.size() > kHeadersMax || bytes > kBytesMax) {
     return fail(ErrorKind::poison,
-                "a transaction is annotated with " + std::to_string(all.size()) + " headers of " +
-                    std::to_string(bytes) + " bytes, more than " + std::to_string(kHeadersMax) +
-                    " or " + std::to_string(kBytesMax),
+                "a transaction is annotated with at least " + std::to_string(all.size()) +
+                    " headers of " + std::to_string(bytes) + " bytes, more than " +
+                    std::to_string(kHeadersMax) + " or " + std::to_string(kBytesMax),
                 "annotate with less, and put the rest into the events' payloads");
   }
   owned_ = std::move(all);

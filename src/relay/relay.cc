@@ -440,8 +440,10 @@ std::optional<MonoTime> Relay::deadline(Now now) const {
   if (place_ != nullptr) {
     consider(place_->deadline());
     if (retry_may_begin()) {
-      // A letter whose time has come waits for an answer, and that wakes us.
-      const bool waits = retry_.wants_turn(now) && retry_has_turn_;
+      // A letter whose time has come waits for an answer or a commit, and that wakes us.
+      const bool waits =
+          retry_.wants_turn(now) &&
+          (retry_has_turn_ || isolating_ || (sink_.transactional() && tracker_.in_transaction()));
       consider(waits ? std::nullopt : retry_.deadline());
     }
   }

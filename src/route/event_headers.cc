@@ -1,5 +1,7 @@
 #include "route/event_headers.h"
 
+#include <algorithm>
+
 #include "outrider/base/timestamp_text.h"
 
 namespace outrider {
@@ -32,20 +34,27 @@ Result<> EventHeaders::add_cloudevent(const OutboxEvent& event, KafkaRecord& rec
                     ", and a CloudEvent needs one",
                 "write it into the row, or remove outbox.cloudevents.source");
   }
+  // What the event says itself counts more.
+  const auto put = [&headers = record.headers](std::string_view name, std::string_view value) {
+    if (std::none_of(headers.begin(), headers.end(),
+                     [name](const RecordHeader& own) { return own.name == name; })) {
+      headers.push_back({name, value});
+    }
+  };
   time_ = rfc3339_text(record.timestamp_ms);
-  record.headers.push_back({"ce_specversion", "1.0"});
-  record.headers.push_back({"ce_id", event.event_id});
-  record.headers.push_back({"ce_type", event.event_type});
-  record.headers.push_back({"ce_source", cloudevents_.source});
+  put("ce_specversion", "1.0");
+  put("ce_id", event.event_id);
+  put("ce_type", event.event_type);
+  put("ce_source", cloudevents_.source);
   if (time_) {
-    record.headers.push_back({"ce_time", *time_});
+    put("ce_time", *time_);
   }
   if (!event.aggregate_id.empty()) {
-    record.headers.push_back({"ce_subject", event.aggregate_id});
+    put("ce_subject", event.aggregate_id);
   }
   // A tombstone has no data, and its type would be a claim about nothing.
   if (record.value) {
-    record.headers.push_back({"content-type", cloudevents_.content_type});
+    put("content-type", cloudevents_.content_type);
   }
   return {};
 }

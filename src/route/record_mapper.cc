@@ -305,6 +305,10 @@ Result<> OutboxRecordMapper::fill_from_message(const RowContext& context, Mapped
       return fail(ErrorKind::poison, "has a header \"id\", which carries the event's id",
                   "give the header another name");
     }
+    if (header.name.find('\0') != std::string_view::npos) {  // Clients in C would cut it there.
+      return fail(ErrorKind::poison, "has a header with a zero byte in its name",
+                  "give the header another name");
+    }
     record.headers.push_back(header);
   }
   stamp(context, record);

@@ -37,8 +37,8 @@ CREATE PUBLICATION outrider_even FOR TABLE outbox WHERE (aggregateid ~ '[02468]$
   WITH (publish = 'insert');
 CREATE PUBLICATION outrider_odd FOR TABLE outbox WHERE (aggregateid !~ '[02468]$')
   WITH (publish = 'insert');
-CREATE FUNCTION row_of(i bigint, size int, OUT key text, OUT event text, OUT body jsonb)
-LANGUAGE sql IMMUTABLE AS $body$
+CREATE FUNCTION row_of(i bigint, size int) RETURNS TABLE (key text, event text, body jsonb)
+LANGUAGE sql STABLE AS $body$
   SELECT 'key-' || i % 1000,
          (ARRAY['OrderPlaced', 'OrderPaid', 'OrderShipped'])[1 + i % 3],
          jsonb_build_object('n', i, 'note',
@@ -153,7 +153,8 @@ class Stage:
         connection = self.cluster.connect()
         try:
             with connection.cursor() as cursor:
-                cursor.execute("SET synchronous_commit = off")
+                cursor.execute("SET synchronous_commit = off;"
+                               " SET plan_cache_mode = force_generic_plan")
                 if data.per_transaction == 0:
                     cursor.execute(_AT_ONCE.format(first=self.first, last=last, **values))
                     return

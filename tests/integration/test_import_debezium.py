@@ -155,3 +155,16 @@ def test_init_makes_a_table_for_the_router_and_an_altered_column_is_followed(
     records = consumer.read(f"{topic}.order")
     assert [json.loads(record.value)["version"] for record in records] == [7, 3_000_000_000]
     assert {record.timestamp_ms for record in records} == {1_767_323_045_000}
+
+
+def test_secrets_of_a_schema_registry_are_not_printed(postgres, database, tmp_path):
+    postgres.psql(TABLE, database)
+    path = tmp_path / "connector.json"
+    path.write_text(json.dumps(connector(postgres, database, "unused", **{
+        "value.converter.basic.auth.user.info": "${env:REGISTRY}",
+        "key.converter.schema.registry.url": "https://me:hunter3@registry.internal"})))
+    for words in (["import-debezium"], ["check-config", "--debezium"],
+                  ["check-config", "--print", "--debezium"]):
+        done = outrider(*words, str(path), "--bootstrap-servers", "127.0.0.1:1",
+                        env={"REGISTRY": "me:hunter4"})
+        assert done.returncode == 0 and "hunter" not in done.stdout + done.stderr, done

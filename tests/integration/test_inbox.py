@@ -133,6 +133,17 @@ def test_a_handler_that_commits_itself_has_its_effect_once(stage):
         assert "the handler ended the transaction" in consumer.log_text()
 
 
+def test_the_lock_of_a_migration_uses_up_no_attempt(stage):
+    stage.sql(f"ALTER DATABASE {stage.database} SET lock_timeout = 20")
+    with stage.consumer() as consumer:
+        with stage.postgres.connect(stage.database) as other, other.cursor() as cursor:
+            cursor.execute("BEGIN; SET LOCAL lock_timeout = 0; LOCK effects")
+            stage.send(1)
+            wait_until(lambda: consumer.log_text().count("lock timeout") > 3, 30, "four tries")
+            cursor.execute("COMMIT")
+        assert stage.effects(1) == [1]
+
+
 def test_an_outage_of_the_database_and_a_missing_table_use_up_no_attempt(stage):
     with stage.consumer() as consumer:
         stage.send(1)

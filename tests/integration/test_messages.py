@@ -203,3 +203,26 @@ def test_rows_and_messages_of_a_parked_key_wait_together(rig):
           + event("follows", event_type=r.topic) + event(2, event_type=r.topic, aggregate_id="x"))
     r.expect([1, 2])
     assert [reason for reason, *_ in letters(r, 3)] == ["unroutable", "key_parked", "key_parked"]
+
+
+@PLUGINS
+def test_a_run_until_a_position_sends_no_lone_message_from_behind_it(rig, plugin):
+    r = rig(plugin=plugin, over=messages(non_transactional=True)).start()
+    r.relay.stop()
+    r.sql(event(1))
+    ((end,),) = r.sql(event(2, False))
+    r.sql(event(3, False))
+    r.insert("4")
+    assert r.another_relay(arguments=["--until-lsn", end]).start(wait_ready=False).wait() == EXIT_OK
+    r.expect([1, 2])
+    r.start().expect([1, 2, 3, 4])
+
+
+def test_no_header_of_a_message_stands_beside_one_of_the_same_name(rig):
+    over = messages()
+    over["outbox"]["cloudevents"] = {"source": "/shop"}
+    r = rig(over=over).start()
+    r.sql(event(1, headers={"id\0": "forged"}) + event(2, headers={"content-type": "text/xml"}))
+    (record,) = r.records(1)
+    assert [value for name, value in record.headers if name == "content-type"] == [b"text/xml"]
+    assert "zero byte" in letters(r, 1)[0][2]

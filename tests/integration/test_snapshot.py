@@ -447,3 +447,16 @@ def test_a_relay_that_nobody_asks_anything_makes_its_slot(rig):
             cursor.execute("COMMIT")
         assert r.relay.wait() == EXIT_OK
         r.expect([1])
+
+
+def test_a_run_until_idle_waits_for_asynchronous_commits(rig):
+    r = rig(over={"source": {"watch_interval_ms": 200}}).start()
+    r.relay.stop()
+    r.cluster.query("ALTER SYSTEM SET wal_writer_delay = '3s'")
+    r.cluster.reload()
+    r.sql("SET synchronous_commit = off")
+    for payload in ("1", "2"):
+        time.sleep(0.3)  # The first may wake the WAL writer, which then sleeps over the second.
+        r.insert(payload)
+    run_to_end(r, "--until-idle", "1")
+    assert r.values() == ["1", "2"]

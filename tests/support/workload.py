@@ -67,13 +67,16 @@ BEGIN
   END IF;
 END $body$;
 
-CREATE FUNCTION workload.size(o jsonb) RETURNS int LANGUAGE sql VOLATILE AS $body$
-  SELECT CASE WHEN r < (o->>'huge')::float THEN (o->>'bytes_max')::int
+-- Not LANGUAGE sql, which is parsed and planned anew in each transaction.
+CREATE FUNCTION workload.size(o jsonb) RETURNS int LANGUAGE plpgsql AS $body$
+DECLARE
+  r float := random();
+BEGIN
+  RETURN CASE WHEN r < (o->>'huge')::float THEN (o->>'bytes_max')::int
               WHEN r < (o->>'large')::float
                 THEN (o->>'bytes')::int + (random() * least(30000, (o->>'bytes_max')::int))::int
-              ELSE (o->>'bytes')::int / 2 + (random() * (o->>'bytes')::int)::int END
-  FROM (SELECT random() AS r) AS dice
-$body$;
+              ELSE (o->>'bytes')::int / 2 + (random() * (o->>'bytes')::int)::int END;
+END $body$;
 
 CREATE PROCEDURE workload.run(writer int, until bigint, o jsonb) LANGUAGE plpgsql AS $body$
 DECLARE

@@ -99,15 +99,17 @@ class Inbox {
   Inbox& operator=(const Inbox&) = delete;
   ~Inbox() { close(); }
 
-  /// Process the next event, and those whose retry is due; wait at most that long for one. Call it
+  /// Process the next event, and one whose retry is due; wait at most that long for one. Call it
   /// again and again: a process that does not for max.poll.interval.ms loses its partitions. True
   /// if a record came.
   bool work(std::chrono::milliseconds wait) {
+    if (!consumer_) throw std::logic_error("the inbox is closed");
     const Time now = Clock::now();
-    for (auto next = partitions_.begin(); next != partitions_.end();) {
-      const auto partition = next++;
-      if (partition->second.due <= now) serve(partition);
-    }
+    // One a call: each may take seconds, and Kafka waits for our poll.
+    const auto first = std::min_element(
+        partitions_.begin(), partitions_.end(),
+        [](const auto& one, const auto& other) { return one.second.due < other.second.due; });
+    if (first != partitions_.end() && first->second.due <= now) serve(first);
     for (const auto& [place, partition] : partitions_) {
       wait = std::min(wait, std::chrono::ceil<std::chrono::milliseconds>(partition.due - now));
     }
@@ -220,7 +222,7 @@ class Inbox {
     const auto* sql = dynamic_cast<const SqlError*>(&error);
     if (sql == nullptr) return false;
     const std::string& state = sql->sqlstate();
-    for (const char* kind : {"08", "25006", "40", "42", "53", "55000", "57P"}) {
+    for (const char* kind : {"08", "25006", "40", "42", "53", "55000", "55P03", "57P", "58"}) {
       if (state.compare(0, std::strlen(kind), kind) == 0) return true;
     }
     return false;
@@ -282,9 +284,11 @@ class Inbox {
       throw SqlError(PQerrorMessage(database_.get()), "");
     }
     // Else a crash of the server could take back what Kafka believes to be done.
-    run_sql(database_.get(),
+    auto unready = std::move(database_);  // Not kept if this fails.
+    run_sql(unready.get(),
             "SELECT set_config('synchronous_commit', 'on', false) "
             "WHERE current_setting('synchronous_commit') = 'off'");
+    database_ = std::move(unready);
   }
 
   // Kafka --------------------------------------------------------------------------------------

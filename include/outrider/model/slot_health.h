@@ -7,6 +7,7 @@
 // that the server's version lacks, or that does not apply, has no value.
 #pragma once
 
+#include <chrono>
 #include <cstdint>
 #include <optional>
 #include <string>
@@ -19,6 +20,9 @@ namespace outrider {
 struct SlotHealth {
   MonoTime seen_at{};  ///< When it was asked: the answer is at least as new.
   WallTime seen_at_wall{};
+  std::chrono::milliseconds clock_ahead{0};  ///< The server's, of ours.
+  /// So long an asynchronous commit may lie behind wal_end (manual, "Asynchronous Commit").
+  std::chrono::milliseconds write_delay{0};
   bool exists = false;
   bool active = false;
   bool server_in_recovery = false;

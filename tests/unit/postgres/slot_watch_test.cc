@@ -20,10 +20,14 @@ Answer answer() {
   Answer given;
   given.rows.columns = {"found",      "active",      "confirmed",  "restart",       "recovery",
                         "wal_end",    "xmin_age",    "wal_status", "safe_wal_size", "reason",
-                        "spill_txns", "spill_bytes", "total_txns"};
+                        "spill_txns", "spill_bytes", "total_txns", "now_ms",        "delay_ms"};
   given.rows.rows = {{"t", "t", "0/200", "0/100", "f", "0/300", "42", "extended", "-8",
-                      std::nullopt, "3", "4096", "1000"}};
+                      std::nullopt, "3", "4096", "1000", "5000", "600"}};
   return given;
+}
+
+TEST(SlotHealthSql, TellsHowFarTheServersClockIsFromOurs) {
+  EXPECT_EQ(read_slot_health(answer().rows, at(7'000))->clock_ahead, milliseconds(-2'000));
 }
 
 TEST(SlotHealthSql, AsksOnlyForColumnsOfTheServersVersion) {

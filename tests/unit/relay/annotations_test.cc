@@ -43,6 +43,9 @@ TEST(Annotations, AreBoundedAndKeepWhatTheyHadWhenTheyRefuse) {
   EXPECT_EQ(many.error().kind, ErrorKind::poison);
   EXPECT_EQ(annotations.headers().size(), Annotations::kHeadersMax);
 
+  const Result<> more = annotations.add(std::vector<RecordHeader>{{"x", {}}, {"y", {}}});
+  EXPECT_NE(more.error().message.find("at least 65 "), std::string::npos) << "looked no further";
+
   annotations.clear();
   const std::string value(Annotations::kBytesMax - 1, 'x');
   ASSERT_TRUE(annotations.add(std::vector<RecordHeader>{{"a", value}}));
