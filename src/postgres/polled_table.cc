@@ -101,7 +101,10 @@ std::string polling_facts_sql(const PolledTable& table, const SourceConfig& sour
                          ? "any_column_privilege(c.oid, 'UPDATE')"
                          : "table_privilege(c.oid, 'DELETE')") +
          " AS may_mark, " + index("NOT LIKE '%attempts%'") + " AS has_index, " +
-         index("LIKE '%attempts > 0%'") +
+         index(
+             "LIKE '%attempts > 0%' AND pg_catalog.pg_get_indexdef(i.indexrelid, 1, true) = "
+             "pg_catalog.quote_ident(" +
+             quote_literal(table.table.columns[table.key].name) + ")") +
          " AS has_refused, EXISTS (SELECT FROM pg_catalog.pg_trigger t JOIN pg_catalog.pg_proc p "
          "ON p.oid = t.tgfoid WHERE t.tgrelid = c.oid AND t.tgenabled IN ('O', 'A') AND p.proname "
          "= 'outrider_wake') AS is_notified, "

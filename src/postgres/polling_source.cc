@@ -225,6 +225,9 @@ Result<bool> PollingSource::on_columns(const QueryResult& rows, Now now) {
 Result<bool> PollingSource::on_facts(const QueryResult& rows, Now now) {
   const PollingFacts facts = take_polling_facts(rows);
   OUTRIDER_TRY(judge_polling(sql_->table(), facts, source_));
+  if (facts.has_refused) {
+    sql_->use_index_of_refused();
+  }
   const bool pooled = facts.backend_pid != connection_.backend_pid();
   if (!std::exchange(told_, true)) {
     for (const Error& warning : polling_warnings(sql_->table(), facts, source_)) {

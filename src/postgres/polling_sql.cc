@@ -42,10 +42,11 @@ PollingSql::PollingSql(const PolledTable& table, const SourceConfig& source,
 
 std::string PollingSql::plan_settings() {
   return "SET LOCAL enable_seqscan = off; SET LOCAL enable_bitmapscan = off; SET LOCAL jit = off; "
-         "SET LOCAL row_security = off";
+         "SET LOCAL enable_sort = off; SET LOCAL row_security = off";
 }
 
-// By its place and its id: one that was changed since begins anew.
+// By its place and its id: one that was changed since begins anew. IS NULL would let the
+// planner begin with all rows that wait: see key_is_free().
 std::string PollingSql::refused_rows(const std::string& name) const {
   if (table_.notes_refusals) {
     return from_ + " " + name + " WHERE " + name + ".processed_at IS NULL AND " + name +
@@ -54,7 +55,8 @@ std::string PollingSql::refused_rows(const std::string& name) const {
   return " FROM (SELECT q.*, x.attempts, x.retry_after, x.last_error, x.relation AS refused_in, "
          "x.tid AS refused_at FROM outrider.polling_refusals x JOIN" +
          from_.substr(5) + " q ON q.tableoid = x.relation AND q.ctid = x.tid AND q." + id_ +
-         "::text = x.event_id WHERE q.processed_at IS NULL) " + name + " WHERE true";
+         "::text = x.event_id WHERE pg_catalog.num_nulls(q.processed_at) = 1) " + name +
+         " WHERE true";
 }
 
 std::string PollingSql::refusal_aside() const {
@@ -70,11 +72,20 @@ std::string PollingSql::open(bool with_key) const {
              ? due("o")
              : "NOT EXISTS (SELECT" + refusal_aside() + " AND x.retry_after > pg_catalog.now())";
   if (with_key && polling_.ordering == PollingOrder::per_key) {
-    const std::string column = quote_always(table_.table.columns[table_.key].name);
-    sql += " AND (" + key_ + " = '' OR NOT EXISTS (SELECT" + refused_rows("r") + " AND r." +
-           column + " = o." + column + " AND NOT " + due("r") + "))";
+    sql += " AND (" + key_ + " = '' OR " + key_is_free() + ")";
   }
   return sql;
+}
+
+// Statistics of quiet times say that no row waits, so the planner would as soon look for refused
+// rows among all that do: the whole backlog for each batch. An order that only the index of the
+// refused ones has leaves it no choice; with "=" it would drop that order.
+std::string PollingSql::key_is_free() const {
+  const std::string key = quote_always(table_.table.columns[table_.key].name);
+  const std::string waiting = refused_rows("r") + " AND NOT " + due("r") + " AND r." + key;
+  return refused_by_key_ ? "(SELECT 1" + waiting + " BETWEEN o." + key + " AND o." + key +
+                               " ORDER BY r." + key + " LIMIT 1) IS NULL"
+                         : "NOT EXISTS (SELECT" + waiting + " = o." + key + ")";
 }
 
 std::string PollingSql::lane() const {

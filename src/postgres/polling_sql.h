@@ -54,6 +54,9 @@ class PollingSql {
   std::string retry(const DeadLetterFilter& filter) const;
   std::string discard(const DeadLetterFilter& filter) const;
 
+  /// An index finds the refused rows by their key (PollingFacts::has_refused).
+  void use_index_of_refused() { refused_by_key_ = table_.notes_refusals; }
+
   const PolledTable& table() const { return table_; }
 
  private:
@@ -65,12 +68,14 @@ class PollingSql {
   std::string number() const;
   std::string meant(const DeadLetterFilter& filter) const;
   std::string open(bool with_key) const;
+  std::string key_is_free() const;
   std::string lane() const;
   std::string queue() const;
   std::string gate(std::uint32_t turn, std::uint32_t lanes_max, const std::string& wanted) const;
 
   PolledTable table_;
   PollingConfig polling_;
+  bool refused_by_key_ = false;
   std::string slot_;
   std::string attempts_max_;
   std::string from_;  ///< " FROM ONLY …", without an alias.

@@ -113,6 +113,29 @@ def test_more_bytes_than_a_batch_behind_a_locked_row_hold_up_no_other_key(polled
     r.expect(["other", *range(1, 301)], 60)
 
 
+@pytest.mark.parametrize("side_table", [False, True])
+def test_a_backlog_after_quiet_times_is_not_read_whole_for_each_batch(polled, side_table):
+    """The server's statistics say that no row waits."""
+    rows = 20_000
+    r = polled()
+    r.sql("ALTER TABLE outbox SET (autovacuum_enabled = off)")
+    if side_table:
+        r.sql("ALTER TABLE outbox DROP attempts CASCADE, DROP retry_after, DROP last_error")
+        run_file(r.cluster, r.dbname, "polling_refusals.sql")
+    r.sql("INSERT INTO outbox (aggregate_id, processed_at) SELECT i, now()"
+          " FROM generate_series(1, %s) AS i; ANALYZE outbox", (rows,))
+    r.insert("x" * 2_000_000, key="refused")
+    r.numbers(rows, keys=500)
+    r.start()
+    r.consumer.wait_for(r.topic, rows, 120)
+    assert r.relay.stop() == 0
+    wait_until(lambda: not r.sql("SELECT FROM pg_stat_activity WHERE datname = current_database()"
+                                 " AND application_name LIKE 'outrider%'"), 10, "its statistics")
+    ((read,),) = r.sql("SELECT idx_tup_fetch + seq_tup_read FROM pg_stat_user_tables"
+                       " WHERE relname = 'outbox'")
+    assert rows <= read < 30 * rows
+
+
 def test_marks_that_are_refused_end_the_relay_instead_of_a_flood(polled):
     r = polled()
     r.sql("CREATE FUNCTION no() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN RAISE ''not here''; END';"
