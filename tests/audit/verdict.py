@@ -38,6 +38,10 @@ class FaultWindow:
     duplicates: int = 0
     silence_ms: int = 0
 
+    def forgets_position(self):
+        """Server and relay died together: what earlier faults had left confirmed comes again."""
+        return self.relay_too and self.kind in ("walsender_kill", "postgres_immediate")
+
 
 class Ledger:
     """All committed events of a database: id -> key, number, type, size and digest."""
@@ -167,7 +171,7 @@ def _duplicate(result, ledger, row, record, windows, starts):
     result.note("duplicates", _where(record))
     at = bisect.bisect_right(starts, now + SLACK_MS) - 1
     if at >= 0 and windows[at].end_ms + SLACK_MS >= before:
-        while (at > 0 and not windows[at].settled
+        while (at > 0 and not windows[at].settled and not windows[at].forgets_position()
                and windows[at - 1].end_ms + SLACK_MS >= before):
             at -= 1
         windows[at].duplicates += 1

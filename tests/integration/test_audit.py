@@ -107,6 +107,14 @@ def test_a_fault_amid_a_replay_is_not_blamed_for_it(settled, blamed):
     assert [window.duplicates for window in windows] == blamed
 
 
+def test_what_a_double_death_repeats_is_not_laid_on_the_fault_before_it():
+    windows = [FaultWindow("relay_rolling", 4_500, resumed_ms=4_600, end_ms=4_600),
+               FaultWindow("postgres_immediate", 4_700, resumed_ms=4_800, end_ms=4_800,
+                           settled=False, relay_too=True)]
+    judged(good() + [record(4, 4_600), record(2, 5_000), record(3, 5_000)], windows)
+    assert [window.duplicates for window in windows] == [1, 2]
+
+
 def test_a_duplicate_without_a_fault_between_its_copies_is_never_right():
     windows = [FaultWindow("relay_kill", 1_500, resumed_ms=1_600, end_ms=1_600)]
     result = judged([*good()[:3], record(3, 3_200), good()[3]], windows)
