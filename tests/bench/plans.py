@@ -25,17 +25,21 @@ class Item:
 
 
 def quick(rows, seconds):
-    """The lines that must hold, within 20 minutes on a quiet machine."""
+    """The lines that must hold, within 20 minutes on a quiet machine.
+
+    Steady loads come first: they have a warm-up, and a backlog of a few seconds would share the
+    processor with the compiler of a broker that has just started.
+    """
     few = tuple(name for name in EVERYBODY if name != "outrider-wal2json-exactly-once")
     return [
+        Item(Live("live-1k", "1,000 events a second", 1_000, seconds), RELAYS, 3, 3),
+        Item(Live("live-5k", "5,000 events a second", 5_000, seconds), RELAYS, 3, 3),
+        Item(Start("start", "from start to the first record"), RELAYS, 3, 1),
+        Item(Ceiling("ceiling", "highest steady rate with p99 under 100 ms", 4), RELAYS, 1, 2.5),
         Item(Drain("single", "backlog of one-row transactions, 200 B", DataSet(rows)), few, 3, 6.5),
         Item(Drain("ten", "backlog of ten-row transactions, 200 B", DataSet(rows, 10)),
              PGOUTPUT + WAL2JSON, 3, 2),
         Item(Drain("huge", "one huge transaction", DataSet(rows, 0)), PGOUTPUT + WAL2JSON, 3, 2),
-        Item(Live("live-1k", "1,000 events a second", 1_000, seconds), RELAYS, 3, 2.5),
-        Item(Live("live-5k", "5,000 events a second", 5_000, seconds), RELAYS, 3, 2.5),
-        Item(Start("start", "from start to the first record"), RELAYS, 3, 1),
-        Item(Ceiling("ceiling", "highest steady rate with p99 under 100 ms", 4), RELAYS, 1, 2.5),
     ]
 
 
