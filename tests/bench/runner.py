@@ -104,7 +104,8 @@ class Runner:
             for item in self._items:
                 self._item(stage, item)
             self._state.data["complete"] = True
-            self._state.data["facts"]["minutes"] = round((time.monotonic() - began) / 60, 1)
+            facts = self._state.data["facts"]  # Of a session that went on: all its parts.
+            facts["minutes"] = round(facts.get("minutes", 0) + (time.monotonic() - began) / 60, 1)
             self._state.save()
 
     def _check(self, stage):

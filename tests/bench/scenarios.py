@@ -114,6 +114,7 @@ class Ceiling(Scenario):
         best = {"ceiling_per_s": 0}
         with self.contestant(stage, contestant, False) as (run, slot, topics):
             stage.wait_streaming(run, slot)
+            measure(stage, topics, CEILING_RATES[0], WARM_UP_S, WARM_UP_S)  # Not counted.
             for rate in CEILING_RATES:
                 found = latency(measure(stage, topics, rate, self.seconds, STEP_WARM_UP_S))
                 # The machine cannot write so much: that says nothing of the relay.
