@@ -148,8 +148,9 @@ CatalogReport CatalogWatch::first_look(const CatalogFacts& seen) {
     return {};
   }
   if (!stream_.new_slot) {
-    // A table may be new in the configuration, with rows that never came.
-    cover_from(seen.lsn, true);
+    // A table may be new in the configuration, with rows that never came. A run that ended before
+    // its first look has noted nothing, and that says nothing against older rows.
+    cover_from(seen.lsn, coverage_.gap || !remembered_.empty());
   }
   if (seen.slot_restart_lsn.is_valid()) {
     floor.lsn = std::min(floor.lsn, seen.slot_restart_lsn);

@@ -276,6 +276,9 @@ bool Relay::position_settled(Now now) {
     settle_by_ = now.mono + kSettlePatience;
   }
   if (open) {
+    // An empty snapshot ends where the slot stands: no position has moved to tell of that.
+    sink_.note_snapshot(source_.written(ResumePoint{tracker_.flushed_lsn(), {}, 0, 0}).snapshot,
+                        now);
     sink_.reserve_exactly(flushed, now);
   }
   const bool may_come = open && sink_.healthy() && now.mono < *settle_by_;
