@@ -33,7 +33,8 @@ std::size_t letters_apart(std::string_view from, std::string_view to) {
 }  // namespace
 
 std::size_t edit_distance(std::string_view from, std::string_view to, std::size_t limit) {
-  if (letters_apart(from, to) >= limit) {
+  const std::size_t longer_by = std::max(from.size(), to.size()) - std::min(from.size(), to.size());
+  if (longer_by >= limit || letters_apart(from, to) >= limit) {
     return limit;
   }
   std::vector<std::size_t> before(to.size() + 1);
