@@ -158,7 +158,7 @@ std::optional<CatalogFinding> table_flaw(const Look& look) {
   return flaw ? flaw : membership_flaw(look);
 }
 
-// An ALTER PUBLICATION that only sets what was set before looks like one that was undone.
+// Only the last ALTER PUBLICATION can be seen: it may have undone another that left inserts out.
 Findings publication_changes(const CatalogFacts& good, const CatalogFacts& seen,
                              const CatalogRules& rules) {
   const CatalogPublication& before = good.publication;
@@ -173,10 +173,8 @@ Findings publication_changes(const CatalogFacts& good, const CatalogFacts& seen,
   if (before.xmin == after.xmin) {
     return {};
   }
-  if (before.rest != after.rest || before.via_root != after.via_root) {
-    return {{Weight::harmless, title + " was altered in what does not matter here", "", {}}};
-  }
-  return {{Weight::gap, title + " was altered and is as it was", "", {}}};
+  return {
+      {Weight::gap, title + " was altered, and what it published meanwhile is not known", "", {}}};
 }
 
 CatalogFinding replaced(const Look& look, const CatalogTable& before, bool covered) {
@@ -213,7 +211,9 @@ Findings table_changes(const Look& look, const CatalogTable& before, const Catal
     found.push_back(
         look.finding(Weight::drift, look.title() + " had another name or schema for a while"));
   } else if (before.owner != after.owner) {
-    found.push_back(look.finding(Weight::harmless, look.title() + " has another owner"));
+    found.push_back(look.finding(
+        Weight::gap,
+        look.title() + " has another owner, which would hide it if it had another name meanwhile"));
   }
   if (before.leaves != after.leaves) {
     found.push_back(look.finding(
@@ -303,13 +303,14 @@ Findings find_remade(const CatalogFacts& seen, const CatalogRules& rules) {
   }
   for (const CatalogTable& table : seen.tables) {
     const Look look{seen, table, rules};
-    if (look.is_pgoutput() && (covered_whole(seen, table) || joined_at_birth(table))) {
+    if (look.is_pgoutput() && joined_at_birth(table)) {
       continue;
     }
-    if (look.is_pgoutput() && since(table.member_xmin)) {
+    const std::uint32_t joined =
+        covered_whole(seen, table) ? table.schema_member_xmin : table.member_xmin;
+    if (look.is_pgoutput() && since(joined)) {
       found.push_back(look.finding(Weight::gap, look.title() + " was added to " +
-                                                    look.publication() +
-                                                    by_transaction(table.member_xmin)));
+                                                    look.publication() + by_transaction(joined)));
     } else if (since(table.type_xmin)) {
       found.push_back(look.finding(
           Weight::gap, look.title() + " was created, renamed, moved or given to another owner" +

@@ -60,7 +60,7 @@ constexpr const char* kLeaves =
     "FROM tree JOIN pg_catalog.pg_class lc ON lc.oid = tree.relid "
     "JOIN pg_catalog.pg_namespace ln ON ln.oid = lc.relnamespace) l ON true ";
 
-// Filters, column lists and schemas as members came with 15, a choice of generated columns with 18.
+// Filters, column lists and schemas as members came with 15.
 std::string facts_columns(int version_num) {
   const bool since_15 = version_num >= 150000;
   return std::string(
@@ -69,14 +69,14 @@ std::string facts_columns(int version_num) {
              "c.relpersistence, "
              "c.relispartition, ty.xmin AS type_xmin, p.oid AS publication, "
              "p.xmin AS publication_xmin, p.puballtables, p.pubinsert, p.pubviaroot, "
-             "pg_catalog.concat_ws(',', p.pubowner, p.pubupdate, p.pubdelete, p.pubtruncate") +
-         (version_num >= 180000 ? ", p.pubgencols" : "") +
-         ") AS publication_rest, pr.oid AS member, pr.xmin AS member_xmin, " +
-         (since_15 ? "pn.oid AS schema_member, pr.prqual IS NOT NULL AS has_filter, "
+             "pr.oid AS member, pr.xmin AS member_xmin, ") +
+         (since_15 ? "pn.oid AS schema_member, pn.xmin AS schema_member_xmin, "
+                     "pr.prqual IS NOT NULL AS has_filter, "
                      "(SELECT pg_catalog.string_agg(a.attname::text, ', ' ORDER BY a.attnum)"
                      " FROM pg_catalog.pg_attribute a WHERE a.attrelid = c.oid"
                      " AND a.attnum = ANY (pr.prattrs::pg_catalog.int2[])) AS column_list, "
-                   : "NULL AS schema_member, false AS has_filter, NULL AS column_list, ") +
+                   : "NULL AS schema_member, NULL AS schema_member_xmin, "
+                     "false AS has_filter, NULL AS column_list, ") +
          "l.leaves, l.bad_leaf, "
          "kn.nspname AS moved_schema, k.relname AS moved_table, "
          "pg_catalog.concat_ws(',', c.xmax, ty.xmax, n.xmax, p.xmax, pr.xmax" +
@@ -145,7 +145,6 @@ CatalogFacts take_catalog(const QueryResult& rows) {
         .all_tables = flag("puballtables"),
         .publishes_insert = flag("pubinsert"),
         .via_root = flag("pubviaroot"),
-        .rest = rows.text(row, "publication_rest"),
     };
     facts.tables.push_back(CatalogTable{
         .name = {rows.text(row, "schema_name"), rows.text(row, "table_name")},
@@ -158,6 +157,7 @@ CatalogFacts take_catalog(const QueryResult& rows) {
         .member_oid = rows.text(row, "member"),
         .member_xmin = xid("member_xmin"),
         .schema_member_oid = rows.text(row, "schema_member"),
+        .schema_member_xmin = xid("schema_member_xmin"),
         .has_filter = flag("has_filter"),
         .column_list = rows.text(row, "column_list"),
         .leaves = rows.text(row, "leaves"),

@@ -28,7 +28,6 @@ struct CatalogPublication {
   bool all_tables = false;
   bool publishes_insert = false;
   bool via_root = false;
-  std::string rest;  ///< What else its row holds and does not matter, to explain a new xmin.
 };
 
 struct CatalogTable {
@@ -42,6 +41,7 @@ struct CatalogTable {
   std::string member_oid;       ///< In pg_publication_rel; empty: not a member by itself.
   std::uint32_t member_xmin = 0;
   std::string schema_member_oid;  ///< In pg_publication_namespace (15 and later).
+  std::uint32_t schema_member_xmin = 0;
   bool has_filter = false;
   std::string column_list;  ///< Empty: all columns.
   std::string leaves;       ///< Number of partitions and a digest of their OIDs.

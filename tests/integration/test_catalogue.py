@@ -253,6 +253,38 @@ def test_membership_made_anew_while_stopped_is_reported_at_the_start(rig):
     wait_until(lambda: "lost" in r.values(), 15, "the lost row")
 
 
+AWAY_AND_BACK = "ALTER TABLE outbox RENAME TO events; ALTER TABLE events RENAME TO outbox;"
+
+
+@pytest.mark.parametrize("statements", [
+    "ALTER PUBLICATION {slot} SET (publish = 'update'); INSERT INTO outbox (payload) VALUES ('');"
+    "ALTER PUBLICATION {slot} SET (publish = 'insert, update')",
+    AWAY_AND_BACK + "ALTER TABLE outbox OWNER TO pg_monitor",
+], ids=["publish", "owner"])
+def test_a_harmless_change_does_not_cover_one_that_hid_rows(rig, statements):
+    r = rig(over=FAST).start()
+    looked(r)
+    r.sql(statements.format(slot=r.slot))
+    r.relay.wait_for_log("rows may be missing")
+
+
+@pytest.mark.parametrize("members, statements", [
+    ("ALL TABLES", AWAY_AND_BACK),
+    ("TABLES IN SCHEMA public", "ALTER PUBLICATION {slot} DROP TABLES IN SCHEMA public;"
+                                "ALTER PUBLICATION {slot} ADD TABLES IN SCHEMA public"),
+], ids=["renamed", "schema"])
+def test_a_change_while_stopped_is_reported_under_a_wide_publication_too(rig, members, statements):
+    r = rig(over=FAST)
+    r.sql(f"CREATE PUBLICATION {r.slot} FOR {members} WITH (publish = 'insert')")
+    r.start()
+    r.insert("1")
+    r.wait_confirmed()
+    assert r.relay.stop() == 0 and "rows may be missing" not in r.relay.log_text()
+    r.sql(statements.format(slot=r.slot))
+    r.relay.start()
+    r.relay.wait_for_log("rows may be missing")
+
+
 # How to do it right (docs/OPERATIONS.md, "Change an outbox table safely") ---------------------
 
 

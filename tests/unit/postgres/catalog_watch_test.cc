@@ -32,10 +32,10 @@ Row healthy() {
           {"puballtables", "f"},
           {"pubinsert", "t"},
           {"pubviaroot", "t"},
-          {"publication_rest", "10,f,f,f"},
           {"member", "16501"},
           {"member_xmin", "710"},
           {"schema_member", std::nullopt},
+          {"schema_member_xmin", std::nullopt},
           {"has_filter", "f"},
           {"column_list", std::nullopt},
           {"leaves", std::nullopt},
@@ -218,11 +218,11 @@ TEST_F(CatalogWatchTest, Wal2jsonDoesNotCareForPublications) {
   EXPECT_EQ(then(row).kind, Kind::nothing);
 }
 
-TEST_F(CatalogWatchTest, AnotherOwnerIsNoDrift) {
+TEST_F(CatalogWatchTest, AnotherOwnerIsNoDriftButMayCoverARename) {
   Row row = healthy();
   row["owner"] = "11";
   row["type_xmin"] = "940";
-  EXPECT_EQ(then(row).kind, Kind::changed);
+  EXPECT_EQ(then(row).kind, Kind::gap);
 }
 
 TEST_F(CatalogWatchTest, AnAttachedPartitionIsNoDriftButAnUnloggedOneIs) {
@@ -242,7 +242,7 @@ TEST_F(CatalogWatchTest, FlippingTheRootMattersForPartitionedTablesOnly) {
   Row row = healthy();
   row["pubviaroot"] = "f";
   row["publication_xmin"] = "940";
-  EXPECT_EQ(then(row).kind, Kind::changed);
+  EXPECT_EQ(then(row).kind, Kind::gap);
   row["relkind"] = "p";
   CatalogReport report = look(row);
   EXPECT_EQ(report.kind, Kind::drift);
@@ -459,7 +459,7 @@ TEST_F(CatalogWatchTest, AsksFourteenOnlyForWhatItHas) {
   EXPECT_THAT(watch_.statement(), Not(HasSubstr("prqual")));
   EXPECT_THAT(watch_.statement(), Not(HasSubstr("pg_publication_namespace")));
   watch_.begin({Plugin::pgoutput, 180000, Lsn(), false});
-  EXPECT_THAT(watch_.statement(), HasSubstr("pubgencols"));
+  EXPECT_THAT(watch_.statement(), HasSubstr("pg_publication_namespace"));
 }
 
 // Rows that call for a look -------------------------------------------------------------------
