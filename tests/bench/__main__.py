@@ -31,8 +31,8 @@ def parser():
     add("what", nargs="?", default="quick", choices=["quick", "full", "list", "report", "docs"],
         help="quick (default): what must hold, at most 20 minutes; full: everything, for hours, and"
              " goes on where it was ended; list: scenarios and contestants; report: the last quick"
-             " session again; docs: docs/PERFORMANCE.md from it, with the other scenarios of a"
-             " full one")
+             " session again; docs: docs/PERFORMANCE.md from it, and from as much of a full"
+             " one as there is")
     add("--scenario", type=_names, default=[], metavar="NAME,…")
     add("--contestant", type=_names, default=[], metavar="NAME,…")
     add("--script", action="append", default=[], metavar="PATH",
@@ -93,7 +93,7 @@ def measure(arguments, items, asked, found):
         say(f"{name}: {state.data['facts'][name]}")
     if asked["profile"] == "quick":
         say("on a quiet machine this takes at most 20 minutes")
-    Runner(state, items, found, programs, outrider).run()
+    Runner(state, items, found, programs, outrider).run(plans.warm_up(asked["rows"]))
     return state
 
 

@@ -11,7 +11,8 @@ RELAYS = ("outrider-pgoutput", "debezium-tuned")
 ALL_RELAYS = ("outrider-pgoutput", "outrider-wal2json", "outrider-pgoutput-exactly-once",
               "outrider-wal2json-exactly-once", "debezium-tuned", "debezium-stock")
 EVERYBODY = ("paced-reader-pgoutput", "pg-recvlogical-pgoutput", "paced-reader-wal2json",
-             "pg-recvlogical-wal2json", "paced-reader-two-slots", "kafka-client", *ALL_RELAYS)
+             "pg-recvlogical-wal2json", "paced-reader-two-slots", "kafka-client",
+             "outrider-pgoutput-unpaced", *ALL_RELAYS)
 
 
 @dataclasses.dataclass(frozen=True)
@@ -24,12 +25,15 @@ class Item:
     minutes: float = 60 * 24
 
 
-def quick(rows, seconds):
-    """The lines that must hold, within 20 minutes on a quiet machine.
+def warm_up(rows):
+    """[(scenario, how often)] that nobody measures: a broker that has just started spends half the
+    machine on compiling itself, at the cost of whoever comes first."""
+    return [(Live("warm-live", "warming the broker with a steady load", 5_000, 10), 2),
+            (Drain("warm-drain", "warming the broker with a backlog", DataSet(min(rows, 200_000))), 5)]
 
-    Steady loads come first: they have a warm-up, and a backlog of a few seconds would share the
-    processor with the compiler of a broker that has just started.
-    """
+
+def quick(rows, seconds):
+    """The lines that must hold, within 20 minutes on a quiet machine."""
     few = tuple(name for name in EVERYBODY if name != "outrider-wal2json-exactly-once")
     return [
         Item(Live("live-1k", "1,000 events a second", 1_000, seconds), RELAYS, 3, 3),
@@ -64,7 +68,7 @@ def full(rows, seconds):
              for rate in (1_000, 5_000, 10_000)]
     return [
         *(Item(scenario, EVERYBODY) for scenario in drains),
-        *(Item(scenario, ALL_RELAYS) for scenario in rates),
+        *(Item(scenario, (*ALL_RELAYS, "debezium-eager")) for scenario in rates),
         Item(Ceiling("ceiling", "highest steady rate with p99 under 100 ms", 10), ALL_RELAYS),
         Item(Start("start", "from start to the first record"), ALL_RELAYS),
         Item(Idle("idle", "nothing to do", steady), ALL_RELAYS),

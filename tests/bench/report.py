@@ -9,6 +9,7 @@ FIGURES = {
     "rows_per_s": ("rows/s", 0), "start_s": ("first record after s", 1),
     "p50_ms": ("p50 ms", 2), "p95_ms": ("p95 ms", 1), "p99_ms": ("p99 ms", 1),
     "p999_ms": ("p99.9 ms", 1), "ceiling_per_s": ("events/s", 0), "start_ms": ("ms", 0),
+    "next_written_per_s": ("next step: written/s", 0), "next_p99_ms": ("next step: p99 ms", 0),
     "catch_up_s": ("caught up after s", 1), "cpu_percent": ("CPU %", 2),
     "walsender_percent": ("walsender CPU %", 2),
     "cpu_s_per_million": ("CPU s / M", 1), "walsender_s_per_million": ("walsender CPU s / M", 1),
@@ -48,24 +49,19 @@ def rows(runs, scenario):
     if main is None:
         return []
     shown = [name for name in FIGURES if any(name in row for row in table.values())]
-    readers = any(name.startswith(goals.READERS) for name in table)
+    reader = next((one for one in goals.READERS for name in table if name.startswith(one)), None)
     beside = goals.TUNED in table
-    head = ["", *(["of the reader"] if readers else []), *(["× Debezium"] if beside else []),
+    head = ["", *([f"of {reader}"] if reader else []), *(["× Debezium"] if beside else []),
             *(FIGURES[name][0] for name in shown), "rounds"]
     lines = [head]
     for name, row in sorted(table.items(), key=lambda item: item[1].get(main, 0), reverse=more):
-        cells = [_ratio(row, table.get(_reader(name, table)), main, more)] if readers else []
+        plugin = "wal2json" if "wal2json" in name else "pgoutput"
+        cells = [_ratio(row, table.get(f"{reader}-{plugin}"), main, more)] if reader else []
         cells += [_ratio(row, table[goals.TUNED], main, more)] if beside else []
         cells += [f"{row[figure]:,.{FIGURES[figure][1]}f}" if figure in row else ""
                   for figure in shown]
         lines.append([name, *cells, str(row["rounds"])])
     return lines
-
-
-def _reader(name, table):
-    plugin = "wal2json" if "wal2json" in name else "pgoutput"
-    return next((f"{reader}-{plugin}" for reader in goals.READERS
-                 if f"{reader}-{plugin}" in table), None)
 
 
 def _ratio(row, other, main, more):

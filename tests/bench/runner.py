@@ -10,6 +10,7 @@ import os
 import threading
 import time
 
+from bench.goals import OURS
 from bench.stage import Stage
 
 QUIET_LOAD = 0.7
@@ -92,7 +93,8 @@ class Runner:
         self._outrider = outrider
         self._able = {}
 
-    def run(self):
+    def run(self, warm_up=()):
+        """`warm_up` as plans.warm_up gives it."""
         began = time.monotonic()
         load = os.getloadavg()[0]
         if load > QUIET_LOAD * os.cpu_count():
@@ -101,6 +103,11 @@ class Runner:
         with Stage(self._programs, self._outrider, say) as stage:
             say(f"servers ready after {time.monotonic() - began:.0f} s")
             self._check(stage)
+            for scenario, times in warm_up:
+                with progress(scenario.title):
+                    if scenario.prepare(stage) is None:
+                        for _ in range(times):
+                            scenario.run(stage, self._contestants[OURS])
             for item in self._items:
                 self._item(stage, item)
             self._state.data["complete"] = True

@@ -120,7 +120,8 @@ class Ceiling(Scenario):
                 # The machine cannot write so much: that says nothing of the relay.
                 reached = found["written_per_s"] >= 0.95 * rate
                 if not reached or found["p99_ms"] >= CEILING_P99_MS:
-                    best["ended_by"] = "latency" if reached else "the writers"
+                    best.update(next_written_per_s=found["written_per_s"],
+                                next_p99_ms=found["p99_ms"])
                     break
                 best = {"ceiling_per_s": rate, "p99_ms": found["p99_ms"]}
             return {**best, "peak_mb": run.sampler.peak_kb() / 1024}

@@ -35,7 +35,7 @@ def test_a_run_with_a_fault_has_no_figure(fault):
 
 def test_ratios_are_of_medians():
     table = report.rows(some_runs(), "single")
-    assert table[0][:3] == ["", "of the reader", "× Debezium"]
+    assert table[0][:3] == ["", "of paced-reader", "× Debezium"]
     assert [row[:3] for row in table[1:]] == [
         ["paced-reader-pgoutput", "1.00", "3.33"], ["outrider-pgoutput", "0.90", "3.00"],
         ["debezium-tuned", "0.30", "1.00"]]
@@ -70,7 +70,7 @@ def test_page_and_pictures_come_from_the_figures():
     assert "| 1,000 | 2 % | 1 % | 5.0 |" in "".join(docs.capacity([live]))
     full = {**data, "runs": [run("outrider-pgoutput", scenario="megabyte", rows_per_s=9, peak_mb=41)]}
     text = docs.results(data, {"single": "backlog"}, full)
-    assert "### Payloads of 1 MB" in text and "41.0 MB (megabyte, outrider-pgoutput) | NO" in text
+    assert "### Payloads of 1 MB" in text and "41.0 MB (full, megabyte, outrider-pgoutput) | NO" in text
     picture = xml.fromstring(plots.draw(data["runs"], *plots.PLOTS["bench-drain"]))
     assert sum(part.get("class") == "ours" for part in picture.iter()) == 1
 

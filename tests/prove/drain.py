@@ -24,7 +24,7 @@ def prove(short):
     state = State(os.path.join(ROOT, "build", "bench", "drain.json"), {"rows": size})
     drain = Drain("single", "backlog of one-row transactions", DataSet(size))
     Runner(state, [plans.Item(drain, CONTESTANTS, rounds)], contestants.find(),
-           programs_folder(binary()), binary()).run()
+           programs_folder(binary()), binary()).run(() if short else plans.warm_up(size))
     print(plain(rows(state.runs, drain.name)), flush=True)
     assert not failures(state.data), "\n".join(failures(state.data))
     # A short run is mostly starting up: it shows that the bench works, not how fast.

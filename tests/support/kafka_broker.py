@@ -24,6 +24,9 @@ START_TIMEOUT_S = 90
 # cost more in that time than they save, and take it from the relay.
 _SHORT_LIVED = ("-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-XX:-UsePerfData",
                 "-XX:+UnlockDiagnosticVMOptions", "-XX:-BytecodeVerificationRemote")
+# As Kafka's own start script has it; and the heap is touched, as that of a broker at work long is.
+_PRODUCTION = ("-XX:+UseG1GC", "-XX:MaxGCPauseMillis=20", "-XX:InitiatingHeapOccupancyPercent=35",
+               "-XX:+AlwaysPreTouch")
 
 _LOG4J = """\
 status = error
@@ -56,7 +59,7 @@ class KafkaBroker:
         self.bootstrap_servers = f"{self.host}:{self.port}"
         self._controller_port = cleanup.free_port()
         self._heap = heap
-        self._java_options = () if measured else _SHORT_LIVED
+        self._measured = measured
         self._libs = fetch_libs()
         self.directory = cleanup.temporary_directory("outrider-kafka-")
         self.log_path = os.path.join(self.directory, "server.log")
@@ -182,8 +185,8 @@ class KafkaBroker:
         return os.path.join(self.directory, name)
 
     def _java(self, main, *arguments, heap="256m"):
-        return ["java", f"-Xmx{heap}", "-Xms64m", "-XX:+ExitOnOutOfMemoryError",
-                *self._java_options,
+        options = (f"-Xms{heap}", *_PRODUCTION) if self._measured else ("-Xms64m", *_SHORT_LIVED)
+        return ["java", f"-Xmx{heap}", "-XX:+ExitOnOutOfMemoryError", *options,
                 f"-Dlog4j2.configurationFile={self._path('log4j2.properties')}",
                 f"-Dkafka.logs.dir={self.directory}", "-cp", self._libs + "/*", main, *arguments]
 
