@@ -22,3 +22,8 @@ target_link_libraries(outrider PRIVATE outrider_app CLI11::CLI11)
 if(TARGET outrider_demo)
   target_link_libraries(outrider PRIVATE outrider_demo)
 endif()
+# malloc for the whole process, the libraries included (docs/adr/0028). Sanitizers bring their own.
+if(NOT OUTRIDER_SANITIZE)
+  find_library(OUTRIDER_MIMALLOC mimalloc REQUIRED)
+  target_link_libraries(outrider PRIVATE ${OUTRIDER_MIMALLOC})
+endif()

@@ -173,6 +173,8 @@ bool PipelineTarget::start_retry(const RetryRequest& request) {
   return pipeline_.relay().start_retry(request);
 }
 
+bool PipelineTarget::hold_retries(bool on) { return pipeline_.relay().hold_retries(on); }
+
 RetryProgress PipelineTarget::retry_progress() const {
   if (const PollingLetters* letters = pipeline_.polled_letters()) {
     RetryProgress progress;

@@ -33,6 +33,7 @@ class PipelineTarget final : public ControlTarget {
     return pipeline_.republish(order);
   }
   bool start_retry(const RetryRequest& request) override;
+  bool hold_retries(bool on) override;
   RetryProgress retry_progress() const override;
 
  private:

@@ -38,6 +38,8 @@ class ControlTarget {
   }
 
   virtual bool start_retry(const RetryRequest& request) = 0;
+  /// While on, no letter is sent again. True as soon as none is on its way.
+  virtual bool hold_retries(bool on) = 0;
   virtual RetryProgress retry_progress() const = 0;
 };
 

@@ -168,6 +168,11 @@ class ListJob final : public BaseJob {
 class DiscardJob final : public BaseJob {
  public:
   using BaseJob::BaseJob;
+  ~DiscardJob() override {
+    if (holds_) {
+      target_.hold_retries(false);
+    }
+  }
 
  private:
   void advance(Now now) override {
@@ -177,6 +182,11 @@ class DiscardJob final : public BaseJob {
       return;
     }
     DeadLetterPlace& place = *target_.letters();
+    holds_ = true;
+    // A letter that was just delivered is in the table until its outcome is written.
+    if (!target_.hold_retries(true) || (discarded_ == 0 && place.unresolved() > 0)) {
+      return;
+    }
     while (!all_read_ && place.unresolved() < kUnresolvedMax) {
       const LetterCursor::State state = cursor_.look(now);
       if (state == LetterCursor::State::waiting) {
@@ -200,6 +210,7 @@ class DiscardJob final : public BaseJob {
 
   std::uint64_t discarded_ = 0;
   bool all_read_ = false;
+  bool holds_ = false;
 };
 
 /// retry and release: count what is meant, then let the core send it.

@@ -7,6 +7,7 @@
 #include <utility>
 #include <vector>
 
+#include <sys/prctl.h>
 #include <unistd.h>
 
 #include <CLI/CLI.hpp>
@@ -469,6 +470,8 @@ int command_line(int argc, char** argv) {
 }  // namespace outrider
 
 int main(int argc, char** argv) {
+  // Best effort. Where huge pages are the default, each touched part of the heap would take 2 MiB.
+  (void)prctl(PR_SET_THP_DISABLE, 1UL, 0UL, 0UL, 0UL);
   outrider::open_standard_descriptors();
   return outrider::command_line(argc, argv);
 }

@@ -174,7 +174,11 @@ NoteSink Pipeline::notes() const {
 }
 
 void Pipeline::turn(Now now) {
-  relay_->note_work(thread_time());
+  // It takes a system call, and only a turn that is late needs to know.
+  if (now.mono - work_noted_at_ >= std::chrono::milliseconds(10)) {
+    work_noted_at_ = now.mono;
+    relay_->note_work(thread_time());
+  }
   relay_->turn(now);
   if (cleaner_) {
     cleaner_->drive(now, cleaned_until());

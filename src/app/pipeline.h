@@ -143,6 +143,7 @@ class Pipeline {
   std::unique_ptr<PollingLetters> polled_letters_;
   std::unique_ptr<Relay> relay_;
   std::unique_ptr<OutboxCleaner> cleaner_;
+  MonoTime work_noted_at_{};
 };
 
 }  // namespace outrider

@@ -153,7 +153,8 @@ void add_source_watches(std::vector<Option>& rows) {
   rows.push_back({"pipelines[].source.read_pause_us",
                   [](Scope s) -> Field { return &s.pipeline->source.read_pause_us; },
                   "Longest pause, in microseconds, between two reads of a dense stream (from about "
-                  "3,000 events a second on); it saves wake-ups. 0: never pause.",
+                  "3,000 events a second on); it saves wake-ups. A backlog from a server on this "
+                  "host has pauses of up to 20 ms. 0: neither.",
                   {.min = 0, .max = 100'000}});
   rows.push_back({"pipelines[].source.heartbeat_sql",
                   [](Scope s) -> Field { return &s.pipeline->source.heartbeat_sql; },

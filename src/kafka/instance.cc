@@ -82,7 +82,14 @@ ClientInstance::~ClientInstance() {
   close(wake_fd_);
 }
 
+// The eventfd keeps what is written meanwhile, so nothing is missed when waking begins again.
+void ClientInstance::set_waking(bool on) {
+  waking_ = on;
+  watch_->set_interest(on, false);
+}
+
 bool ClientInstance::take_wake() {
+  if (!waking_) return true;
   if (!watch_->readable()) return false;
   watch_->clear();
   std::uint64_t count = 0;

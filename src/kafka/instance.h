@@ -29,8 +29,11 @@ class ClientInstance {
   rd_kafka_t* client() const { return client_.get(); }
   rd_kafka_queue_t* queue() const { return queue_.get(); }
 
-  /// True if the queue went from empty to non-empty since the last call: drain it until null.
+  /// True if the queue may have become non-empty since the last call: drain it until null.
   bool take_wake();
+
+  /// While off, events do not end the loop's wait, and take_wake() is always true.
+  void set_waking(bool on);
 
   /// The next event, without waiting; null if there is none. A client that asks for a token gets
   /// it here.
@@ -44,6 +47,7 @@ class ClientInstance {
   KafkaHandle client_;
   QueueHandle queue_;
   std::unique_ptr<FdWatch> watch_;
+  bool waking_ = true;
 };
 
 }  // namespace outrider

@@ -22,6 +22,7 @@ struct Members {
   std::optional<Lsn> lsn;
   std::optional<Lsn> partial_commit_lsn;
   std::optional<std::uint64_t> partial_rows;
+  std::optional<std::uint64_t> partial_digest;
   std::optional<std::uint64_t> retried_letter;
   std::optional<Lsn> retried_commit_lsn;
   std::optional<std::uint64_t> retried_index;
@@ -60,6 +61,7 @@ bool take_member(std::string_view name, const JsonValue& value, Members& members
   if (name == "lsn") return take(value, members.lsn);
   if (name == "partial_commit_lsn") return take(value, members.partial_commit_lsn);
   if (name == "partial_rows") return take(value, members.partial_rows);
+  if (name == "partial_digest") return take(value, members.partial_digest);
   if (name == "retried_letter") return take(value, members.retried_letter);
   if (name == "retried_commit_lsn") return take(value, members.retried_commit_lsn);
   if (name == "retried_index") return take(value, members.retried_index);
@@ -134,6 +136,9 @@ std::string encode_position(const StoredPosition& position, WallTime written_at)
   if (position.point.partial_rows > 0) {
     json.name("partial_commit_lsn").text(position.point.partial_commit_lsn.to_string());
     json.name("partial_rows").number(position.point.partial_rows);
+    if (position.point.partial_digest != 0) {
+      json.name("partial_digest").number(position.point.partial_digest);
+    }
   }
   if (position.point.retried_letter > 0) {
     json.name("retried_letter").number(position.point.retried_letter);
@@ -186,13 +191,13 @@ Result<StoredPosition> decode_position(std::string_view value, const SlotIdentit
   position.catalog = members.catalog.value_or("");
   position.identity = {*members.system_id, whose.database, whose.slot,
                        static_cast<std::uint32_t>(*members.timeline)};
-  position.point = {
-      *members.lsn,
-      members.partial_commit_lsn.value_or(Lsn{}),
-      members.partial_rows.value_or(0),
-      static_cast<std::int64_t>(members.retried_letter.value_or(0)),
-      members.snapshot.value_or(""),
-      {members.retried_commit_lsn.value_or(Lsn{}), members.retried_index.value_or(0)}};
+  position.point = {*members.lsn,
+                    members.partial_commit_lsn.value_or(Lsn{}),
+                    members.partial_rows.value_or(0),
+                    static_cast<std::int64_t>(members.retried_letter.value_or(0)),
+                    members.snapshot.value_or(""),
+                    {members.retried_commit_lsn.value_or(Lsn{}), members.retried_index.value_or(0)},
+                    members.partial_digest.value_or(0)};
   position.flushed = *members.flushed_lsn;
   position.exactly_once = *members.kind == "position";
   return position;

@@ -45,6 +45,9 @@ class ProducerSink final : public KafkaProducerSink {
   std::optional<StoredPosition> stored() const override { return session_.stored(); }
   void mark(const ResumePoint& point, bool whole, Now now) override;
   void stamp_expired(bool on) override { stamps_expired_ = on; }
+  void set_waking(bool on) override {
+    if (instance_ != nullptr) instance_->set_waking(on);
+  }
   void note_snapshot(const std::string& snapshot, Now now) override;
   void note_catalog(std::string_view catalog, Now now) override;
   void reserve(Lsn lsn, Now now) override;

@@ -137,6 +137,7 @@ ResumePoint Transactions::reserve_point() const {
   if (committed_.partial_rows > 0 && wanted_ <= committed_.partial_commit_lsn) {
     point.partial_commit_lsn = committed_.partial_commit_lsn;
     point.partial_rows = committed_.partial_rows;
+    point.partial_digest = committed_.partial_digest;
   }
   return point;
 }
@@ -145,7 +146,10 @@ Error Transactions::too_large(MonoTime now) const {
   const std::string option = std::string("delivery.") + plan_.passed_limit(now);
   return Error{ErrorKind::configuration,
                "a PostgreSQL transaction passes " + option + " and may not be split",
-               "raise " + option + ", or set delivery.on_large_transaction: split",
+               "raise " + option + ", or set delivery.on_large_transaction: split" +
+                   (option.ends_with("_ms") ? "; the time in which its rows waited counts, so mend "
+                                              "first what they waited for, if the log says so"
+                                            : ""),
                "TRANSACTION_TOO_LARGE"};
 }
 

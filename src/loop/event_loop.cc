@@ -14,6 +14,7 @@
 #include <climits>
 #include <cstring>
 #include <string>
+#include <utility>
 
 #include "outrider/base/check.h"
 
@@ -161,6 +162,7 @@ void EventLoop::wait(std::optional<MonoTime> deadline) {
   // A stopped and continued process, or a debugger, interrupts the call without any of our signals.
   while (wait_once(deadline) < 0) {
   }
+  waited_ = true;
 }
 
 /// How many events were dispatched; negative when the call has to be made again.
@@ -224,7 +226,9 @@ void EventLoop::drain_signals() {
 }
 
 EventLoop::Signals EventLoop::take_signals() {
-  drain_signals();
+  if (!std::exchange(waited_, false)) {  // A wait has looked already.
+    drain_signals();
+  }
   Signals taken = signals_;
   signals_ = Signals{};
   return taken;

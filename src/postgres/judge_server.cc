@@ -73,7 +73,8 @@ Result<> check_slot_health(const SlotFacts& slot, const Case& known) {
     return fail(ErrorKind::fatal,
                 name + " was invalidated by the server (" + why + "); rows committed between " +
                     slot.confirmed_flush_lsn.to_string() + " and " +
-                    slot.server_wal_end.to_string() + " may be missing in Kafka",
+                    slot.server_wal_end.to_string() +
+                    " may be missing in Kafka, and all later ones until there is a new slot",
                 "look into the table for events that were not relayed, then make the slot anew: " +
                     drop_slot_sql(known.source.slot) + ", and so that it does not happen again " +
                     prevention(why),

@@ -49,6 +49,11 @@ class ReadPacer {
     }
   }
 
+  bool pauses() const { return pause_max_.count() > 0; }
+
+  /// For a reason of the caller's, and so not bound by `pause_max`.
+  void rest_until(MonoTime time) { next_read_ = time; }
+
   void reset() { next_read_.reset(); }
 
  private:

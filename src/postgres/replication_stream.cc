@@ -1,13 +1,27 @@
 #include "postgres/replication_stream.h"
 
 #include <libpq-fe.h>
+#include <sys/socket.h>
 
+#include <string_view>
 #include <utility>
 
 #include "outrider/base/check.h"
 #include "postgres/replication_protocol.h"
 
 namespace outrider {
+namespace {
+
+/// False, and nothing is changed, unless the link is TCP over loopback: with a round trip to wait
+/// for, a fixed window would be a limit on throughput.
+bool fix_receive_window(PGconn* conn) {
+  const std::string_view address = PQhostaddr(conn);
+  const int bytes = BacklogRest::kReceiveBufferBytes;
+  return (address.starts_with("127.") || address == "::1") &&
+         setsockopt(PQsocket(conn), SOL_SOCKET, SO_RCVBUF, &bytes, sizeof(bytes)) == 0;
+}
+
+}  // namespace
 
 void ReplicationStream::FreeBuffer::operator()(char* buffer) const { PQfreemem(buffer); }
 
@@ -22,6 +36,10 @@ void ReplicationStream::begin(Now now) {
   last_heard_ = now.mono;
   buffered_ = true;  // What came behind the answer is in libpq's buffer already.
   pacer_.reset();
+  rest_.reset();
+  if (pacer_.pauses() && fix_receive_window(connection_.raw())) {
+    rest_.emplace();
+  }
   update_interest();
 }
 
@@ -159,6 +177,12 @@ void ReplicationStream::read(Now now) {
     last_heard_ = now.mono;
   }
   pacer_.on_read(now.mono, read.bytes);
+  if (rest_ && !finish_wanted_) {
+    const auto rest = rest_->on_read(now.mono, read.bytes, std::exchange(taken_bytes_, 0));
+    if (rest.count() > 0) {
+      pacer_.rest_until(now.mono + rest);
+    }
+  }
   update_interest();
 }
 
@@ -175,6 +199,7 @@ Result<ReplicationStream::Pulled> ReplicationStream::pull(Now now) {
     int size = PQgetCopyData(connection_.raw(), &raw, 1);
     if (size > 0) {
       buffer_.reset(raw);
+      taken_bytes_ += static_cast<std::size_t>(size);
       if (finish_wanted_) {
         continue;
       }

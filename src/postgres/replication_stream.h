@@ -4,7 +4,7 @@
 // stream, sends statuses and ends the copy in order. Knows the frame of a message, not its content.
 // Always a fresh connection: after the end of a copy a second START_REPLICATION on it would hang.
 // Thread: loop. Errors close the connection. Limits: one read of libpq's buffer (16 KiB, or one
-// message) a turn; while a backlog flows ReadPacer spaces the reads.
+// message) a turn; ReadPacer spaces the reads of a dense stream, BacklogRest those of a backlog.
 #pragma once
 
 #include <chrono>
@@ -17,6 +17,7 @@
 #include "outrider/base/clock.h"
 #include "outrider/base/result.h"
 #include "outrider/relay/ports.h"
+#include "postgres/backlog_rest.h"
 #include "postgres/connection.h"
 #include "postgres/read_pacer.h"
 
@@ -46,6 +47,11 @@ class ReplicationStream {
 
   void set_reading(bool on);
 
+  /// A transaction begins; both times are by the server's clock.
+  void note_transaction(WallTime committed, WallTime sent) {
+    if (rest_) rest_->on_transaction(committed, sent);
+  }
+
   /// Queue a status. When the socket is full the newest one replaces the one that waits.
   Result<> send_status(const StandbyStatus& status, bool reply_requested, Now now);
 
@@ -73,6 +79,8 @@ class ReplicationStream {
 
   Connection connection_;
   ReadPacer pacer_;
+  std::optional<BacklogRest> rest_;  ///< Only for a server on this host.
+  std::size_t taken_bytes_ = 0;      ///< Of the messages since the last read.
   std::unique_ptr<char, FreeBuffer> buffer_;
   std::optional<std::string> pending_status_;
   MonoTime last_heard_{};

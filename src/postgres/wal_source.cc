@@ -292,6 +292,9 @@ Result<bool> WalSource::on_message(std::span<char> message, Change& change, Now 
     return fail(std::move(decoded).error());
   }
   change = *decoded;
+  if (const auto* begin = std::get_if<Begin>(&change)) {
+    stream_.note_transaction(begin->commit_time, data.sent_at);
+  }
   return on_change(change, now);
 }
 
@@ -368,9 +371,7 @@ void WalSource::hold(const Insert& insert) {
 // The facts may be newer than the row: so they are for whoever reads pgoutput.
 Result<bool> WalSource::on_facts(Change& change, Now now) {
   std::optional<QueryResult> rows = watch_.take_lookup();
-  if (!rows) {
-    return false;
-  }
+  if (!rows) return false;
   held_for_facts_ = false;
   change = *std::exchange(held_, std::nullopt);
   const Relation& relation = *std::get<Insert>(change).relation;
@@ -397,9 +398,7 @@ Result<bool> WalSource::on_held(Change& change, Now now) {
 
 Result<bool> WalSource::on_lookup(Change& change) {
   std::optional<QueryResult> rows = watch_.take_lookup();
-  if (!rows) {
-    return false;
-  }
+  if (!rows) return false;
   Insert insert = *std::exchange(held_, std::nullopt);
   apply_reading();
   Result<PartitionMap::Place> place = partitions_.learn(*insert.relation, *rows, transaction_);

@@ -318,10 +318,10 @@ Result<bool> WalSource::begin_slot(Now now) {
                 "slot \"" + source_.slot +
                     "\" is gone while the relay runs; rows committed between " +
                     resume_from_->to_string() + " and " + server_wal_end_.to_string() +
-                    " may be missing in Kafka",
+                    " may be missing in Kafka, and all later ones until there is a new slot",
                 "find out who dropped it (a failover slot that was still temporary goes at a "
                 "promotion), start once with delivery.on_slot_lost: recreate, and only when it "
-                "streams write the rows between the two positions again",
+                "streams send the rows of the whole gap again (\"outrider republish\")",
                 "SLOT_MISSING");
   }
   step_ = Step::asking;

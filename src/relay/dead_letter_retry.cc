@@ -13,6 +13,8 @@ using std::chrono::milliseconds;
 /// Rows get at least so long between two retries.
 constexpr milliseconds kRest{5};
 constexpr milliseconds kAutomaticInterval{1'000};
+/// Letters of a topic that is away stay due, and each run reads them all.
+constexpr milliseconds kTopicAwayInterval{10'000};
 constexpr std::size_t kLayoutsMax = 256;
 /// Layout ids of stored rows; the decoders count from 1.
 constexpr std::uint64_t kStoredLayouts = 1ULL << 63;
@@ -42,7 +44,8 @@ DeadLetterRetry::DeadLetterRetry(RecordMapper& mapper, const DeadLetterConfig& c
                 config.on_poison == OnPoison::park_key);
 }
 
-bool DeadLetterRetry::start(RetryRequest request) {
+/// True: no run is left.
+bool DeadLetterRetry::end_automatic_run() {
   if (job_ && !job_->automatic) {
     return false;
   }
@@ -52,6 +55,20 @@ bool DeadLetterRetry::start(RetryRequest request) {
   letters_.clear();
   record_.reset();
   waiting_.clear();
+  topics_away_.clear();
+  job_.reset();
+  return true;
+}
+
+bool DeadLetterRetry::hold(bool on) {
+  held_ = on;
+  return on && end_automatic_run();
+}
+
+bool DeadLetterRetry::start(RetryRequest request) {
+  if (held_ || !end_automatic_run()) {
+    return false;
+  }
   progress_ = RetryProgress{};
   progress_.running = true;
   job_ = Job{std::move(request), false, 0};
@@ -67,10 +84,12 @@ void DeadLetterRetry::end_job(Now now) {
   }
   job_.reset();
   progress_.running = false;
-  next_automatic_ = now.mono + kAutomaticInterval;
+  next_automatic_ = now.mono + (topics_away_.empty() ? kAutomaticInterval : kTopicAwayInterval);
+  topics_away_.clear();
 }
 
 void DeadLetterRetry::drive(DeadLetterPlace& place, bool may_begin, Now now) {
+  left_one_ = false;
   if (fetching_) {
     auto fetched = place.take_fetched();
     if (!fetched) {
@@ -90,7 +109,7 @@ void DeadLetterRetry::drive(DeadLetterPlace& place, bool may_begin, Now now) {
       end_job(now);
     }
   }
-  if (!may_begin) {
+  if (!may_begin || held_) {
     return;
   }
   if (!job_ && automatic_ && now.mono >= next_automatic_) {
@@ -136,6 +155,10 @@ void DeadLetterRetry::prepare(DeadLetterPlace& place, Now now) {
   if (auto built = build(letters_.front()); !built) {
     const Error error = built.error();
     finish_letter(place, &error, now);
+  } else if (topics_away_.contains(
+                 record_->topic)) {  // Were it back by now, this one would overtake.
+    left_one_ = true;
+    put_down(true, now);
   }
 }
 
@@ -202,11 +225,7 @@ void DeadLetterRetry::refused(DeadLetterPlace& place, const Error& error, Now no
 }
 
 void DeadLetterRetry::finish_letter(DeadLetterPlace& place, const Error* error, Now now) {
-  StoredLetter letter = std::move(letters_.front());
-  letters_.pop_front();
-  record_.reset();
-  raw_.reset();
-  sent_ = false;
+  const StoredLetter& letter = letters_.front();
   rest_until_ = catching_up() ? now.mono : now.mono + kRest;
   RetryOutcome outcome;
   outcome.number = letter.number;
@@ -219,7 +238,17 @@ void DeadLetterRetry::finish_letter(DeadLetterPlace& place, const Error* error, 
     outcome.retry_after = retry_delay(config_, letter.attempts + 1);
   }
   place.resolve(outcome, now);
-  if (error != nullptr && letter.parked_key) {
+  put_down(error != nullptr, now);
+}
+
+/// This run is done with the letter at hand.
+void DeadLetterRetry::put_down(bool with_followers, Now now) {
+  const bool parked = letters_.front().parked_key.has_value();
+  record_.reset();
+  raw_.reset();
+  letters_.pop_front();
+  sent_ = false;
+  if (with_followers && parked) {
     progress_.skipped += letters_.size();
     letters_.clear();
     end_job(now);
@@ -228,12 +257,9 @@ void DeadLetterRetry::finish_letter(DeadLetterPlace& place, const Error* error, 
 
 void DeadLetterRetry::give_up(const Error& error, Now now) {
   progress_.error = error;
-  letters_.clear();
-  record_.reset();
-  raw_.reset();
-  sent_ = false;
-  waiting_.clear();
-  end_job(now);
+  topics_away_.emplace(record_->topic);
+  left_one_ = true;
+  put_down(true, now);
 }
 
 std::optional<std::string> DeadLetterRetry::take_released_key() {
@@ -253,7 +279,10 @@ void DeadLetterRetry::parked(std::string_view key) {
 }
 
 std::optional<MonoTime> DeadLetterRetry::deadline() const {
-  if (record_ && !sent_) {
+  if (held_) {
+    return std::nullopt;
+  }
+  if (left_one_ || (record_ && !sent_)) {
     return rest_until_;
   }
   if (job_ || !automatic_) {

@@ -13,6 +13,8 @@ constexpr std::chrono::milliseconds kTopicFirst{1'000};
 constexpr std::chrono::milliseconds kTopicMax{30'000};
 /// More than whole transactions need to be committed.
 constexpr std::chrono::milliseconds kWholePatience{1'000};
+/// So long a report may wait for a turn that comes anyway.
+constexpr std::chrono::milliseconds kReportPatience{2};
 
 bool may_follow(Phase from, Phase to) {
   switch (from) {
@@ -93,6 +95,7 @@ void Relay::turn(Now now) {
   advance_stop(now);
   send_status_if_due(now);
   update_reading();
+  update_waking(now);
   next_due_ = deadline(now);
   if (next_due_) {
     next_due_ = std::max(*next_due_, now.mono);
@@ -187,7 +190,7 @@ void Relay::settle(Now now) {
     observer_.on_group_acked(since, transactions, now);
   }
   if (tracker_.flushed_lsn() > confirmed_lsn_ && session_ready()) {
-    const ResumePoint flushed = source_.written(ResumePoint{tracker_.flushed_lsn(), {}, 0, 0});
+    const ResumePoint flushed = own_point();
     sink_.note_snapshot(flushed.snapshot, now);
     sink_.reserve(flushed.lsn, now);
   }
@@ -418,6 +421,14 @@ void Relay::update_reading() {
   if (source_.state() != SourceState::closed) {
     source_.set_reading(may_pull() && !held_);
   }
+}
+
+/// A dense stream is read by the clock, and a turn for each ack between two reads would double the
+/// wake-ups (docs/adr/0027). Where rows wait for an ack, it wakes at once.
+void Relay::update_waking(Now now) {
+  const std::optional<MonoTime> read =
+      phase_ == Phase::streaming ? source_.deadline() : std::nullopt;
+  sink_.set_waking(!read || *read > now.mono + kReportPatience);
 }
 
 std::optional<MonoTime> Relay::deadline(Now now) const {

@@ -5,6 +5,7 @@
 #include <variant>
 
 #include "outrider/base/check.h"
+#include "outrider/base/murmur2.h"
 #include "outrider/relay/relay.h"
 
 namespace outrider {
@@ -19,6 +20,12 @@ std::uint64_t bytes_of(const Insert& insert) {
     bytes += value.text.size();
   }
   return bytes;
+}
+
+/// Stored with positions, so it must never change. The factor is FNV's prime.
+std::uint64_t digest_with(std::uint64_t digest, const OutboxEvent& event) {
+  return digest * 0x100000001b3U +
+         (std::uint64_t{murmur2(event.table)} << 32U | murmur2(event.event_id));
 }
 
 }  // namespace
@@ -70,7 +77,7 @@ bool Relay::handle_begin(const Begin& begin, Now now) {
     return true;
   }
   settled_before_ = *settled;
-  rows_in_transaction_ = 0;
+  rows_in_transaction_ = rows_digest_ = 0;
   lone_ = Lone::no;
   annotations_.clear();
   context_ = RowContext{begin.xid, begin.commit_lsn, begin.commit_time, 0};
@@ -135,11 +142,33 @@ bool Relay::handle_row(const Error* fault, Now now) {
     note_received(*row);
   }
   ++rows_in_transaction_;
-  if (tracker_.at_newest() && tracker_.in_flight(AckTracker::Place::dead_letters) == 0) {
-    mark(ResumePoint{context_.commit_lsn, context_.commit_lsn, rows_in_transaction_, 0}, false,
-         now);
+  if (sink_.transactional() || resumes_split()) {
+    rows_digest_ = digest_with(rows_digest_, row_.event);
+  }
+  if (resumes_split() && rows_in_transaction_ == resumed_.partial_rows &&
+      rows_digest_ != resumed_.partial_digest) {
+    stop_with(split_differs(), now);
+  } else if (tracker_.at_newest() && tracker_.in_flight(AckTracker::Place::dead_letters) == 0) {
+    mark_row(now);
   }
   return true;
+}
+
+/// The first rows of the open transaction are passed by, because they are in Kafka already.
+bool Relay::resumes_split() const {
+  return resumed_.partial_digest != 0 && context_.commit_lsn == resumed_.partial_commit_lsn;
+}
+
+Error Relay::split_differs() const {
+  return Error{
+      ErrorKind::configuration,
+      "the first " + std::to_string(resumed_.partial_rows) + " rows of transaction " +
+          context_.commit_lsn.to_string() +
+          " are in Kafka, but it begins with other rows now: the outbox tables, message prefixes, "
+          "publication or id column were changed in its middle",
+      "start with the earlier settings until this transaction is through; or run \"outrider "
+      "forget-position\", and what the slot has not confirmed is sent again, some of it twice",
+      "SPLIT_TRANSACTION_DIFFERS"};
 }
 
 bool Relay::handle_commit(const Commit& commit, Now now) {
@@ -150,6 +179,10 @@ bool Relay::handle_commit(const Commit& commit, Now now) {
   }
   if (sink_.transactional() && tracker_.in_flight(AckTracker::Place::dead_letters) > 0) {
     return false;  // A position that covers a dead letter must not be stored before it is durable.
+  }
+  if (resumes_split() && rows_in_transaction_ > 0 && rows_in_transaction_ < resumed_.partial_rows) {
+    stop_with(split_differs(), now);
+    return true;
   }
   if (!settled_before_) {
     ++(rows_in_transaction_ > 0 ? counters_.transactions : counters_.empty_transactions);
@@ -176,6 +209,13 @@ void Relay::mark(const ResumePoint& point, bool whole, Now now) {
   const ResumePoint written = source_.written(point);
   // The rows of a snapshot belong to no transaction: it may be cut at each of them.
   sink_.mark(written, whole || !written.snapshot.empty(), now);
+}
+
+/// Behind the rows that the open transaction has brought so far.
+void Relay::mark_row(Now now) {
+  ResumePoint point{context_.commit_lsn, context_.commit_lsn, rows_in_transaction_};
+  point.partial_digest = rows_digest_;
+  mark(point, false, now);
 }
 
 void Relay::handle_skipped(const Skipped& skipped) {

@@ -9,6 +9,10 @@ namespace outrider {
 namespace {
 
 constexpr std::chrono::milliseconds kTopicPause{1'000};
+/// Rows are counted anew when the outbox tables change, so the letter of another row may have a
+/// row's place. With the same time as well, the second would be taken for a repeat and not be
+/// stored.
+constexpr std::chrono::microseconds kLetterShift{1};
 
 }  // namespace
 
@@ -20,6 +24,9 @@ bool Relay::store_letter(const AckTracker::Row& row, DeadLetterReason reason, co
   letter.row = row.place;
   letter.xid = context_.xid;
   letter.commit_time = context_.commit_time;
+  while (known_letters_.find(row.place, letter.commit_time) != nullptr) {
+    letter.commit_time += kLetterShift;
+  }
   letter.event = row_.event;
   letter.record = mapped ? &row_.record : nullptr;
   letter.raw_row = raw_row_;
@@ -155,15 +162,19 @@ std::string Relay::raw_row() const {
 /// It was stored before a crash, and the position was not. Another row may stand at its place by
 /// now, when the outbox tables were changed in between: that one is not left out.
 bool Relay::has_letter(const AckTracker::Row& row) const {
-  const auto* letter = known_letters_.find(
-      row.place, lone_ == Lone::no ? std::optional(context_.commit_time) : std::nullopt);
-  if (letter == nullptr) {
-    return false;
+  const bool timed = lone_ == Lone::no;
+  for (WallTime time = context_.commit_time;; time += kLetterShift) {
+    const auto* letter = known_letters_.find(row.place, timed ? std::optional(time) : std::nullopt);
+    if (letter == nullptr) {
+      return false;
+    }
+    const bool own = letter->content ==
+                     (letter->mapped ? KnownLetters::digest(row_.event.event_id)
+                                     : KnownLetters::digest(undecodable_ ? raw_row_ : raw_row()));
+    if (own || !timed) {
+      return own;
+    }
   }
-  if (letter->mapped) {
-    return letter->content == KnownLetters::digest(row_.event.event_id);
-  }
-  return letter->content == KnownLetters::digest(undecodable_ ? raw_row_ : raw_row());
 }
 
 void Relay::serve_place(Now now) {
@@ -254,8 +265,7 @@ void Relay::serve_retry(Now now) {
     if (sink_.transactional()) {
       // Rows of the open transaction that became letters have no mark yet; this may be one's.
       if (tracker_.in_transaction() && rows_in_transaction_ > 0) {
-        mark(ResumePoint{context_.commit_lsn, context_.commit_lsn, rows_in_transaction_, 0}, false,
-             now);
+        mark_row(now);
       }
       ResumePoint point = marked_;
       point.lsn = std::max(point.lsn, tracker_.flushed_lsn());

@@ -92,7 +92,7 @@ void Relay::lose_sink(Error error, Now now) {
     return;
   }
   replace_producer(now);
-  observer_.on_sink_restart(error, own_position());
+  observer_.on_sink_restart(error, own_point().lsn);
 }
 
 /// What was under way with the old one is wanted again.

@@ -27,7 +27,7 @@ void Relay::handle_start(const StreamStart& start, Now now) {
   last_status_at_ = now.mono;
   reply_wanted_ = true;
   // A slot that moved without us was held by another relay: what it stored is not read yet.
-  const bool moved = ever_streamed_ && start.slot_confirmed_lsn > own_position();
+  const bool moved = ever_streamed_ && start.slot_confirmed_lsn > own_point().lsn;
   if ((start.after_standby || moved || source_.begins_anew()) &&
       (tracker_.in_flight(AckTracker::Place::sink) > 0 || retry_.has_letter())) {
     // Another relay may have relayed what is under way here, and sent the letters that were read.
@@ -183,11 +183,11 @@ Result<std::optional<StoredPosition>> Relay::stored_in_this_history() {
 Result<> Relay::join_stream(Now now) {
   const bool first = !ever_streamed_;
   OUTRIDER_TRY(std::optional<StoredPosition> stored, stored_in_this_history());
-  const bool moved = !first && start_.slot_confirmed_lsn > own_position();
+  const bool moved = !first && start_.slot_confirmed_lsn > own_point().lsn;
   if (first || moved) {
     OUTRIDER_TRY(const SlotVerdict verdict,
                  judge_slot(source_.identity(), start_, stored, options_.slot));
-    if (!start_.created && (first || !verdict.warnings.empty())) {  // Else told when missing.
+    if ((first && !start_.created) || !verdict.warnings.empty()) {  // Else told when missing.
       tell(verdict);
     }
   }
@@ -218,7 +218,7 @@ Result<> Relay::join_stream(Now now) {
   if (session_fresh_ && stored && stored->exactly_once) {
     // A commit whose outcome was not known when its producer was lost.
     counters_.acknowledged += tracker_.apply_stored(stored->point);
-    marked_ = stored->point;
+    marked_ = resumed_ = stored->point;
     if (stored->point.retried_row.commit_lsn.is_valid() && place_ != nullptr) {
       RetryOutcome sent;
       sent.number = stored->point.retried_letter;
@@ -229,7 +229,7 @@ Result<> Relay::join_stream(Now now) {
   }
   read_place(first, start_.after_standby || moved);
   session_fresh_ = false;
-  observer_.on_stream_start(own_position(), ever_streamed_);
+  observer_.on_stream_start(own_point().lsn, ever_streamed_);
   if (first) {
     start_lsn_ = start_.confirmed_flush_lsn;
   }
@@ -239,7 +239,7 @@ Result<> Relay::join_stream(Now now) {
   backoff_.reset();
   // For whatever is written from here on, also at a stop before the first row: without it the rest
   // of a snapshot would count as published. And never beside a position before the slot was made.
-  const ResumePoint own = source_.written(ResumePoint{tracker_.flushed_lsn(), {}, 0, 0});
+  const ResumePoint own = own_point();
   sink_.note_snapshot(own.snapshot, now);
   if (!own.snapshot.empty() || (stored && !stored->point.snapshot.empty())) {
     sink_.reserve(own.lsn, now);
@@ -249,8 +249,8 @@ Result<> Relay::join_stream(Now now) {
 }
 
 /// What the slot knows of our position.
-Lsn Relay::own_position() const {
-  return source_.written(ResumePoint{tracker_.flushed_lsn(), {}, 0, 0}).lsn;
+ResumePoint Relay::own_point() const {
+  return source_.written(ResumePoint{tracker_.flushed_lsn(), {}, 0, 0});
 }
 
 void Relay::tell(const SlotVerdict& verdict) {
@@ -264,7 +264,7 @@ bool Relay::session_ready() const { return session_ == Session::open && sink_.se
 /// Before the last status: exactly this position is written down, so that after a clean stop a slot
 /// that was advanced shows. With no broker at hand the reservation ahead of it has to do.
 bool Relay::position_settled(Now now) {
-  const Lsn flushed = own_position();
+  const Lsn flushed = own_point().lsn;
   if (!options_.confirm || !drain_) {
     return true;
   }
@@ -277,8 +277,7 @@ bool Relay::position_settled(Now now) {
   }
   if (open) {
     // An empty snapshot ends where the slot stands: no position has moved to tell of that.
-    sink_.note_snapshot(source_.written(ResumePoint{tracker_.flushed_lsn(), {}, 0, 0}).snapshot,
-                        now);
+    sink_.note_snapshot(own_point().snapshot, now);
     sink_.reserve_exactly(flushed, now);
   }
   const bool may_come = open && sink_.healthy() && now.mono < *settle_by_;

@@ -12,8 +12,8 @@ std::string between(Lsn from, Lsn to) {
 // The slot first: what is written again before there is one to see it would be lost a second time.
 constexpr const char* kRepublishHint =
     "start once with delivery.on_slot_lost: recreate, so that a slot is there and goes on; only "
-    "when it streams, write the rows between the two positions again from the outbox table or a "
-    "copy of it (docs/OPERATIONS.md, \"A slot that is lost\")";
+    "when it streams, send the rows of the whole gap again (\"outrider republish\", "
+    "docs/OPERATIONS.md, \"A slot that is lost\")";
 
 /// A position of another server, or of a history that this server does not have.
 Result<> judge_server(const SlotIdentity& identity, Lsn wal_end, const StoredPosition& stored) {
@@ -89,7 +89,7 @@ Result<SlotVerdict> judge_missing_slot(const SlotIdentity& identity, Lsn wal_end
       named(identity) + " is missing, but was used before: it was dropped" +
       (identity.timeline > stored->identity.timeline ? ", or the server was promoted without it"
                                                      : "") +
-      "; " + gap + " may be missing in Kafka";
+      "; " + gap + " may be missing in Kafka, and all later ones until there is a new slot";
   if (policy.on_slot_lost == OnSlotLost::stop) {
     return fail(ErrorKind::fatal, message, kRepublishHint, "SLOT_MISSING");
   }
@@ -114,8 +114,14 @@ Result<SlotVerdict> judge_slot(const SlotIdentity& identity, const StreamStart& 
   if (identity.timeline > stored->identity.timeline) {
     verdict.warnings.push_back(promotion_warning(identity, start.slot_confirmed_lsn, *stored));
   }
-  if (start.created || start.slot_confirmed_lsn <= stored->point.lsn) {
-    return verdict;  // A new one was judged when it was missing.
+  if (start.created) {  // It was judged when it was missing, but only now has the gap an end.
+    verdict.warnings.push_back("the gap ends where the new " + named(identity) +
+                               " begins: " + between(stored->flushed, start.slot_confirmed_lsn) +
+                               " may be missing in Kafka");
+    return verdict;
+  }
+  if (start.slot_confirmed_lsn <= stored->point.lsn) {
+    return verdict;
   }
   const bool made_anew = start.slot_restart_lsn > stored->point.lsn;
   const std::string what =

@@ -89,8 +89,8 @@ Result<std::string_view> TopicSet::add(std::string_view topic) {
   }
   if (std::string fault = topic_name_fault(topic); !fault.empty()) {
     return fail(ErrorKind::poison, "\"" + shown(topic) + "\" is no topic name: " + fault,
-                "correct the row's route column, or make route.pattern and route.replacement give "
-                "a name that Kafka allows");
+                "make route.pattern and route.replacement give a name that Kafka allows, or write "
+                "the event anew with another value");
   }
   std::string fold = folded(topic);
   if (auto other = by_folded_.find(fold); other != by_folded_.end()) {

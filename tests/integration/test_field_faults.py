@@ -5,6 +5,7 @@ test_field_faults_delivery.py has rows, topics and Kafka. The numbers in the doc
 of that table.
 """
 
+import contextlib
 import functools
 import glob
 import os
@@ -188,6 +189,21 @@ def test_small_gap_after_a_clean_stop_is_noticed(rig, how):
     r.relay.start(wait_ready=False)
     assert r.relay.wait(20) == 69, r.relay.log_text()
     assert "may be missing in Kafka" in r.relay.log_text()
+
+
+def test_gap_of_a_missing_slot_is_told_up_to_where_the_new_one_begins(rig):
+    r = rig(over={"delivery": {"on_slot_lost": "recreate"}})
+    relayed(r)
+    r.drop_slot()
+    with contextlib.closing(r.cluster.connect(r.dbname, autocommit=False)) as late:
+        late.cursor().execute("INSERT INTO outbox (payload) VALUES ('the new slot waits for it')")
+        r.relay.start(wait_ready=False)
+        r.relay.wait_for_log("a new slot is made")
+        position = r.cluster.scalar("SELECT pg_logical_emit_message(false, 'test', '')::text")
+        late.commit()
+    r.relay.wait_for_log("the gap ends")
+    end = re.findall(rf"and ({LSN}) may be missing", r.relay.log_text())[-1]
+    assert r.sql("SELECT %s::pg_lsn < %s::pg_lsn", (position, end)) == [(True,)]
 
 
 @GUARANTEES

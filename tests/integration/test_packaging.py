@@ -41,6 +41,7 @@ def test_the_package_holds_what_it_should(package):
 def test_the_package_depends_on_the_libraries_the_binary_loads(package):
     depends = package.fields()["Depends"]
     for library in ("libc6", "libpq5", "librdkafka1", "libspdlog1.10", "libyaml-cpp0.7",
+                    "libmimalloc2.0",
                     "libmicrohttpd12", "libpcre2-8-0", "adduser"):
         entry = rf"(^|, ){re.escape(library)}(-fmt[0-9]+)?( \(>= [^)]+\))?(,|$)"
         assert re.search(entry, depends), f"{library}: {depends}"

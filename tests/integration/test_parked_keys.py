@@ -115,3 +115,38 @@ def test_followers_stay_behind_when_a_resumed_snapshot_has_fewer_rows_before_the
     r.start()
     r.wait_confirmed(60)
     assert first_appearances(r.values()) == [str(number) for number in range(1, 101)]
+
+
+AUTOMATIC = {"automatic_retry": "on", "retry_first_ms": 200, "retry_max_ms": 500,
+             "max_attempts": 1_000}
+
+
+def test_a_letter_is_sent_by_itself_or_discarded_and_never_both(parking):
+    r = parking(EXACTLY_ONCE).start()
+    r.insert("0" + TOO_LARGE, key="k0")
+    r.numbers(999)
+    r.wait_confirmed(60)
+    r.pipeline["dead_letters"].update(AUTOMATIC)
+    r.relay.write_config()
+    repair(r)
+    wait_until(lambda: len(r.sql(LETTERS)) < 1_000, 60, "the retry to begin")
+    discarded = obeyed(r.relay, "dead-letters", "discard", "--all")["discarded"]
+    assert discarded > 0
+    # It follows whatever the retry still has in hand, and shows that retries go on.
+    r.insert("1000", key="k0")
+    wait_until(lambda: "1000" in r.values(), 60, "the next row of the key")
+    arrive(r, [*range(1_000 - discarded), 1_000])
+
+
+@pytest.mark.parametrize("on_poison", ["park_key", "dead_letter"])
+def test_a_letter_whose_topic_is_missing_does_not_hold_up_those_of_other_keys(parking, on_poison):
+    r = parking({"dead_letters": {**AUTOMATIC, "on_poison": on_poison,
+                                  "on_topic_error": "dead_letter"}}).start()
+    r.sql("INSERT INTO outbox (aggregate_id, event_type, payload)"
+          " VALUES ('a', 'never-made', '0'), ('a', 'never-made', '0')")
+    r.insert("1" + TOO_LARGE, key="b")
+    letters(r, 3)
+    repair(r)
+    arrive(r, [1])
+    letters(r, 2)
+    assert r.sql("SELECT max(attempts) FROM outrider.dead_letters") == [(0,)]

@@ -79,7 +79,7 @@ outrider_mutant(relay_that_confirms_past_the_witness src/relay/relay_session.cc
   "std::min(tracker_.flushed_lsn(), sink_.confirm_limit())" "tracker_.flushed_lsn()")
 
 outrider_mutant(relay_that_sends_a_row_whose_letter_is_stored src/relay/relay_letters.cc
-  "letter->content == KnownLetters::digest(row_.event.event_id)" "false")
+  "return own" "return own && !letter->mapped")
 
 # A core that forgets the order within a transaction: a row the sink cannot take now is set aside
 # and sent after the others, at the commit.

@@ -135,7 +135,8 @@ class ScriptedSource final : public ChangeSource {
   }
   SourceState state() const override { return state_; }
   bool has_buffered() const override { return !changes.empty(); }
-  std::optional<MonoTime> deadline() const override { return std::nullopt; }
+  std::optional<MonoTime> deadline() const override { return next_read; }
+  std::optional<MonoTime> next_read;
 
   void set_state(SourceState state) { state_ = state; }
   bool reading = true;
@@ -215,6 +216,8 @@ class ScriptedSink final : public EventSink {
   std::string snapshot_;
 
  public:
+  void set_waking(bool on) override { waking = on; }
+  bool waking = true;
   bool healthy() const override { return true; }
   std::string trouble() const override { return {}; }
   std::optional<MonoTime> deadline() const override { return std::nullopt; }

@@ -69,7 +69,7 @@ struct SourceConfig {
   std::int64_t evict_holder_after_ms = 0;  ///< End a silent holder's backend; 0: never.
   std::int64_t watch_interval_ms = 1'000;  ///< How often sync_state is looked at while streaming.
   std::int64_t lock_timeout_ms = 10'000;   ///< For CREATE_REPLICATION_SLOT and CREATE PUBLICATION.
-  std::int64_t read_pause_us = 1'000;      ///< Longest pause between two reads; 0: none.
+  std::int64_t read_pause_us = 2'000;      ///< Longest pause between two reads; 0: none.
   std::string heartbeat_sql;               ///< Empty: none.
   std::int64_t heartbeat_interval_ms = 10'000;
   std::vector<std::string>
@@ -218,7 +218,7 @@ struct DeliveryConfig {
 
 struct LimitConfig {
   std::int64_t in_flight_records_max = 20'000;
-  std::int64_t in_flight_bytes_max = 12 * 1024 * 1024;
+  std::int64_t in_flight_bytes_max = 8 * 1024 * 1024;
   std::int64_t shutdown_timeout_ms = 30'000;
 };
 

@@ -74,7 +74,7 @@ class EventLoop {
   /// no epoll_pwait2 (before Linux 5.11, or hidden by a container's filter).
   void wait(std::optional<MonoTime> deadline);
 
-  /// Signals since the last call.
+  /// Signals since the last call; after a wait(), those up to its end.
   struct Signals {
     std::uint32_t stop = 0;    ///< SIGTERM and SIGINT
     std::uint32_t reload = 0;  ///< SIGHUP
@@ -93,6 +93,7 @@ class EventLoop {
   int epoll_fd_;
   int signal_fd_;
   bool nanoseconds_ = true;
+  bool waited_ = false;  ///< Since take_signals().
   std::uint32_t next_generation_ = 0;
   std::unordered_map<int, FdWatch*> watches_;  ///< By descriptor; the living owner of each.
   Signals signals_;

@@ -3,8 +3,9 @@
 // Reads letters from the place in batches, in the order they were stored, and offers one record at
 // a time; the relay sends it alone, so a refusal is this letter's own. Letters of a parked key go
 // in order and stop at the first that is refused; when none is left the key is released. Only a
-// refusal of the record counts as an attempt; a topic or broker that is away ends the run and burns
-// none. Owns the letters being sent (bounded by the place's fetch limits). Thread: loop. Pure.
+// refusal of the record counts as an attempt; a topic that is away burns none, and the run goes on
+// without its letters and their parked keys. Owns the letters being sent (bounded by the place's
+// fetch limits). Thread: loop. Pure.
 #pragma once
 
 #include <cstdint>
@@ -12,6 +13,7 @@
 #include <map>
 #include <memory>
 #include <optional>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -34,7 +36,7 @@ struct RetryProgress {
   std::uint64_t refused = 0;
   std::uint64_t queued = 0;    ///< Polling: not sent here, the source gives them again.
   std::uint64_t skipped = 0;   ///< Behind a refused letter of the same key.
-  std::optional<Error> error;  ///< Why the run ended early.
+  std::optional<Error> error;  ///< Why letters were not tried.
 };
 
 class DeadLetterRetry {
@@ -48,12 +50,16 @@ class DeadLetterRetry {
   bool start(RetryRequest request);
   const RetryProgress& progress() const { return progress_; }
 
+  /// While on, no run begins and an automatic one is ended, so that letters can be removed without
+  /// being sent. True as soon as none is on its way; ask again until then.
+  bool hold(bool on);
+
   /// Read what is to be sent next. `may_begin`: else only what was asked for is taken.
   void drive(DeadLetterPlace& place, bool may_begin, Now now);
   bool reading() const { return fetching_; }
 
   /// A record waits to be sent alone, and rows have had their turn since the last one.
-  bool wants_turn(Now now) const { return record_ && !sent_ && now.mono >= rest_until_; }
+  bool wants_turn(Now now) const { return record_ && !sent_ && !held_ && now.mono >= rest_until_; }
   /// The key that is being released has got new letters: rows should wait until twice as many have
   /// left, or a key that is written faster than letters are sent would never be free.
   bool catching_up() const { return job_ && job_->owed > 0; }
@@ -75,7 +81,7 @@ class DeadLetterRetry {
   void lost();
   void delivered(DeadLetterPlace& place, Now now);
   void refused(DeadLetterPlace& place, const Error& error, Now now);
-  /// Topic or broker is away: the run ends, no attempt is burnt.
+  /// Its topic is away: the letter is left for another run, no attempt is burnt.
   void give_up(const Error& error, Now now);
 
   /// A key of which no letter is left.
@@ -98,13 +104,18 @@ class DeadLetterRetry {
   Result<> build(const StoredLetter& letter);
   void finish_letter(DeadLetterPlace& place, const Error* error, Now now);
   void end_job(Now now);
+  bool end_automatic_run();
+  void put_down(bool with_followers, Now now);
   std::uint64_t layout_of(const Relation& relation);
 
   RecordMapper& mapper_;
   const DeadLetterConfig config_;
   bool automatic_ = false;
   std::optional<Job> job_;
-  std::deque<RetryRequest> waiting_;  ///< Keys to release, in this run.
+  std::deque<RetryRequest> waiting_;                ///< Keys to release, in this run.
+  std::set<std::string, std::less<>> topics_away_;  ///< In this run.
+  bool held_ = false;
+  bool left_one_ = false;  ///< Since the last drive(): no answer will wake us for the next letter.
   RetryProgress progress_;
   std::deque<StoredLetter> letters_;
   bool fetching_ = false;

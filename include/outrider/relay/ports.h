@@ -163,6 +163,9 @@ class EventSink {
   /// is to stop the relay.
   virtual void stamp_expired(bool on) { static_cast<void>(on); }
 
+  /// While off, a report wakes nobody: the caller has a turn soon anyway, and finds it then.
+  virtual void set_waking(bool on) { static_cast<void>(on); }
+
   /// Take one report; false when there is none.
   virtual bool next_report(SinkReport& report) = 0;
 

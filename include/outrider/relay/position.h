@@ -40,6 +40,9 @@ struct ResumePoint {
   std::string snapshot = {};
   /// The row of `retried_letter`: numbers begin anew in another table.
   RowPlace retried_row = {};
+  /// Of the tables and ids of those `partial_rows`: under other settings the same count names other
+  /// rows. 0: not known.
+  std::uint64_t partial_digest = 0;
 
   bool operator==(const ResumePoint&) const = default;
 };

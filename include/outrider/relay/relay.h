@@ -35,7 +35,7 @@ namespace outrider {
 
 struct RelayOptions {
   std::uint64_t in_flight_records_max = 20'000;
-  std::uint64_t in_flight_bytes_max = 12 * 1024 * 1024;
+  std::uint64_t in_flight_bytes_max = 8 * 1024 * 1024;
   std::chrono::milliseconds status_interval{5'000};
   std::chrono::milliseconds confirm_interval{5};
   std::chrono::milliseconds reconnect_first{100};
@@ -87,8 +87,8 @@ class Relay {
   /// One turn: reports first (they free space), then changes up to the turn's budget, then status.
   void turn(Now now);
 
-  /// Before each turn: what this thread has computed since it began (base/thread_time.h). Tells a
-  /// process that worked from one that stood still.
+  /// Before each turn that may be late: what this thread has computed since it began
+  /// (base/thread_time.h). Tells a process that worked from one that stood still.
   void note_work(std::chrono::nanoseconds worked) { worked_ = worked; }
 
   /// SIGTERM: read to the end of the current transaction, wait for its acks, confirm, end.
@@ -109,6 +109,8 @@ class Relay {
   /// Send dead letters again; false when a retry asked for by a command is under way.
   bool start_retry(RetryRequest request);
   const RetryProgress& retry_progress() const { return retry_.progress(); }
+  /// See DeadLetterRetry::hold().
+  bool hold_retries(bool on) { return retry_.hold(on); }
 
   /// Why rows wait although both links are up; empty when they do not.
   std::string trouble() const;
@@ -164,6 +166,7 @@ class Relay {
   void send_status_if_due(Now now);
   bool may_pull() const;
   void update_reading();
+  void update_waking(Now now);
 
   /// False: the change could not be taken now (sink busy) and is held.
   bool handle(const Change& change, Now now);
@@ -190,7 +193,7 @@ class Relay {
   void tell(const SlotVerdict& verdict);
   bool session_ready() const;
   bool position_settled(Now now);
-  Lsn own_position() const;
+  ResumePoint own_point() const;
   Lsn confirmable() const;
 
   // relay_rows.cc and relay_letters.cc: what becomes of a row.
@@ -223,6 +226,9 @@ class Relay {
   void serve_retry(Now now);
   void accepted(std::uint64_t sequence);
   void mark(const ResumePoint& point, bool whole, Now now);
+  void mark_row(Now now);
+  bool resumes_split() const;
+  Error split_differs() const;
   bool hold(MonoTime until, const std::string& why);
   AckTracker::HandOver hand_over(const KafkaRecord& record, std::string_view topic, Now now);
   void note_received(const AckTracker::Row& row);
@@ -250,6 +256,7 @@ class Relay {
   RowContext context_;
   bool settled_before_ = false;  ///< The open transaction was settled before: leave it out.
   std::uint64_t rows_in_transaction_ = 0;
+  std::uint64_t rows_digest_ = 0;  ///< Of these, as in ResumePoint::partial_digest.
   enum class Lone : std::uint8_t { no, begun, settled };
   Lone lone_ = Lone::no;     ///< The open transaction is one non-transactional message.
   Annotations annotations_;  ///< Of the open transaction.
@@ -264,6 +271,7 @@ class Relay {
   StreamStart start_;
   bool start_pending_ = false;  ///< The stream of `start_` is not joined yet.
   ResumePoint marked_;
+  ResumePoint resumed_;                ///< The stored position from which this process went on.
   std::uint32_t joined_timeline_ = 0;  ///< Of the stream joined last.
 
   // Refused rows and dead letters.

@@ -112,6 +112,7 @@ class FakeTarget final : public ControlTarget {
     progress.running = true;
     return true;
   }
+  bool hold_retries(bool on) override { return on; }
   RetryProgress retry_progress() const override { return progress; }
 
   FakePlace place;

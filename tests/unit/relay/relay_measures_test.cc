@@ -64,6 +64,22 @@ TEST_F(RelayMeasuresTest, RowsOfALostProducerStayPendingAndAreReceivedOnce) {
   EXPECT_EQ(received(), 2U);
 }
 
+TEST_F(RelayMeasuresTest, AcksWakeUnlessAReadIsDueSoonAndNoRowWaits) {
+  settle();
+  EXPECT_TRUE(sink_.waking);
+  source_.next_read = now_.mono + milliseconds(100);
+  relay_->turn(now_);
+  EXPECT_TRUE(sink_.waking);
+  source_.next_read = now_.mono + milliseconds(1);
+  relay_->turn(now_);
+  EXPECT_FALSE(sink_.waking);
+  EXPECT_EQ(relay_->deadline(now_), source_.next_read);
+  sink_.busy = true;
+  queue_transaction(200, {"a"});
+  relay_->turn(now_);
+  EXPECT_TRUE(sink_.waking);
+}
+
 TEST_F(RelayMeasuresTest, TrafficCountsTheBytesOfTheValues) {
   queue_transaction(200, {"abc", "de"});
   settle();

@@ -65,8 +65,8 @@ TEST(SlotJudge, EachDisagreementHasItsOwnVerdictAndNamesTheBounds) {
       << missing.error().message;
   // Rows written again before there is a slot would be lost a second time.
   for (const Error& error : {missing.error(), advanced.error()}) {
-    EXPECT_LT(error.hint.find("recreate"), error.hint.find("write the rows")) << error.hint;
-    EXPECT_NE(error.hint.find("write the rows"), std::string::npos) << error.hint;
+    EXPECT_LT(error.hint.find("recreate"), error.hint.find("send the rows")) << error.hint;
+    EXPECT_NE(error.hint.find("send the rows"), std::string::npos) << error.hint;
   }
   SlotIdentity other = kSlot;
   other.system_id = "99";

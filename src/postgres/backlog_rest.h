@@ -1,0 +1,59 @@
+// BacklogRest: when to leave a walsender that works off a backlog alone for a moment.
+//
+// While our receive window is open each of its messages is a packet, which costs it more than the
+// decoding does. While the window is full the kernel merges them. So when the reader has caught up
+// with a server that is itself behind, it rests until a queue has formed again (docs/adr/0027).
+// Pure: time comes from the caller. Limits: one rest for kQueueBytes at most, none above kRestMax.
+#pragma once
+
+#include <algorithm>
+#include <chrono>
+#include <cstddef>
+#include <cstdint>
+
+#include "outrider/base/clock.h"
+
+namespace outrider {
+
+class BacklogRest {
+ public:
+  /// For SO_RCVBUF, and what Linux grants by default. A buffer that grows by itself is never full.
+  static constexpr int kReceiveBufferBytes = 208 * 1024;
+  /// A rest lasts until so much has come: well above the window, and below what Linux lets a sender
+  /// queue on loopback (2.5 MB), so that the server never waits.
+  static constexpr std::int64_t kQueueBytes = 1024 * 1024;
+  static constexpr std::chrono::microseconds kRestMax{20'000};
+  /// Events that are so old when they are sent are a backlog: a rest hardly adds to their age.
+  static constexpr std::chrono::seconds kBehind{1};
+  /// So many reads in a row that leave nothing behind: the server has no queue either.
+  static constexpr int kShortReads = 4;
+  static constexpr std::size_t kShortReadBytes = 16 * 1024;
+
+  /// A transaction begins; both times are by the server's clock.
+  void on_transaction(WallTime committed, WallTime sent) {
+    behind_ = sent > WallTime{} && committed < sent - kBehind;
+  }
+
+  /// A read found `waiting` bytes, and messages of `taken` bytes were handed on since the last one.
+  /// How long to rest; zero: not at all.
+  std::chrono::microseconds on_read(MonoTime now, std::size_t waiting, std::size_t taken) {
+    bytes_ += static_cast<std::int64_t>(taken);
+    short_reads_ = waiting > kShortReadBytes ? 0 : std::min(short_reads_ + 1, kShortReads);
+    if (!behind_ || short_reads_ < kShortReads || bytes_ < kQueueBytes) {
+      return {};
+    }
+    const auto rest = std::chrono::duration_cast<std::chrono::microseconds>(
+        (now - rested_at_) * (double{kQueueBytes} / static_cast<double>(bytes_)));
+    rested_at_ = now;
+    bytes_ = short_reads_ = 0;
+    return std::min(rest, kRestMax);
+  }
+
+ private:
+  bool behind_ = false;
+  int short_reads_ = 0;
+  MonoTime rested_at_{};
+  std::int64_t bytes_ = 0;  ///< Since then.
+};
+
+}  // namespace outrider
