@@ -30,7 +30,10 @@ function(outrider_wrong_build name file)
     return()
   endif()
   set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS ${source})
-  # Of the library the linker then takes all files but the one that has this one's symbols.
+  # Of the library the linker then takes all files but the one that has this one's symbols; so
+  # that one must not be compiled in a piece with others.
+  get_filename_component(room ${source} DIRECTORY)
+  set_source_files_properties(${source} DIRECTORY ${room} PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
   get_filename_component(base ${file} NAME)
   set(changed ${CMAKE_CURRENT_BINARY_DIR}/wrong_builds/${name}/${base})
   outrider_write(${changed} "${text}")
