@@ -218,7 +218,7 @@ struct DeliveryConfig {
 
 struct LimitConfig {
   std::int64_t in_flight_records_max = 20'000;
-  std::int64_t in_flight_bytes_max = 8 * 1024 * 1024;
+  std::int64_t in_flight_bytes_max = 5 * 1024 * 1024;
   std::int64_t shutdown_timeout_ms = 30'000;
 };
 

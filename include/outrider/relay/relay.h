@@ -35,7 +35,7 @@ namespace outrider {
 
 struct RelayOptions {
   std::uint64_t in_flight_records_max = 20'000;
-  std::uint64_t in_flight_bytes_max = 8 * 1024 * 1024;
+  std::uint64_t in_flight_bytes_max = 5 * 1024 * 1024;
   std::chrono::milliseconds status_interval{5'000};
   std::chrono::milliseconds confirm_interval{5};
   std::chrono::milliseconds reconnect_first{100};
