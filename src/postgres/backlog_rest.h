@@ -1,7 +1,7 @@
 // BacklogRest: when to leave a walsender that works off a backlog alone for a moment.
 //
-// While our receive window is open each of its messages is a packet, which costs it more than the
-// decoding does. While the window is full the kernel merges them. So when the reader has caught up
+// While our receive window is open each of its messages is a packet, and it pays for every
+// packet. While the window is full the kernel merges them. So when the reader has caught up
 // with a server that is itself behind, it rests until a queue has formed again (docs/adr/0027).
 // Pure: time comes from the caller. Limits: one rest for kQueueBytes at most, none above kRestMax.
 #pragma once
@@ -20,7 +20,7 @@ class BacklogRest {
   /// For SO_RCVBUF, and what Linux grants by default. A buffer that grows by itself is never full.
   static constexpr int kReceiveBufferBytes = 208 * 1024;
   /// A rest lasts until so much has come: well above the window, and below what Linux lets a sender
-  /// queue on loopback (2.5 MB), so that the server never waits.
+  /// queue by default (net.ipv4.tcp_wmem), so that the server need not wait.
   static constexpr std::int64_t kQueueBytes = 1024 * 1024;
   static constexpr std::chrono::microseconds kRestMax{20'000};
   /// Events that are so old when they are sent are a backlog: a rest hardly adds to their age.

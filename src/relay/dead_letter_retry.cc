@@ -155,8 +155,8 @@ void DeadLetterRetry::prepare(DeadLetterPlace& place, Now now) {
   if (auto built = build(letters_.front()); !built) {
     const Error error = built.error();
     finish_letter(place, &error, now);
-  } else if (topics_away_.contains(
-                 record_->topic)) {  // Were it back by now, this one would overtake.
+  } else if (topics_away_.contains(record_->topic)) {
+    // Were it back by now, this one would overtake.
     left_one_ = true;
     put_down(true, now);
   }

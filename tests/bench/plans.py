@@ -26,8 +26,8 @@ class Item:
 
 
 def warm_up(rows):
-    """[(scenario, how often)] that nobody measures: a broker that has just started spends half the
-    machine on compiling itself, at the cost of whoever comes first."""
+    """[(scenario, how often)] that nobody measures: a broker that has just started is still
+    compiling itself, at the cost of whoever comes first."""
     return [(Live("warm-live", "warming the broker with a steady load", 5_000, 10), 2),
             (Drain("warm-drain", "warming the broker with a backlog", DataSet(min(rows, 200_000))), 5)]
 

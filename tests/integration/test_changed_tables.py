@@ -1,11 +1,10 @@
 """outbox.tables changes while a transaction is half relayed: its rows have other numbers then."""
 
-import subprocess
-
 import pytest
 
+from support.control import forget_position
 from support.field_faults import EXACTLY_ONCE, arrive, letters
-from support.relay import EXIT_CONFIGURATION, EXIT_OK, EXIT_POISON, binary, environment
+from support.relay import EXIT_CONFIGURATION, EXIT_OK, EXIT_POISON
 from support.rig import merged
 
 BOTH = ["public.outbox", "public.second"]
@@ -44,8 +43,7 @@ def test_a_split_transaction_does_not_go_on_at_the_number_of_another_row(rig, la
         start_with(r, BOTH)
         arrive(r, range(1, last + 1))
     else:
-        assert subprocess.run([binary(), "forget-position", "-c", r.relay.config_path],
-                              env=environment(), timeout=60, check=False).returncode == EXIT_OK
+        assert forget_position(r.relay).returncode == EXIT_OK
         start_with(r, BOTH[:1])
         arrive(r, [*range(1, 12), *range(13, last + 1)])
 

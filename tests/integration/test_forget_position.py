@@ -1,15 +1,8 @@
 """outrider forget-position: after a planned move the slot is adopted; never beside a relay."""
 
-import subprocess
-
+from support.control import forget_position
 from support.field_faults import GUARANTEES, arrive, relayed
-from support.relay import EXIT_FATAL, EXIT_OK, binary, environment
-
-
-def forget(relay):
-    return subprocess.run([binary(), "forget-position", "-c", relay.config_path],
-                          capture_output=True, text=True, timeout=60, check=False,
-                          env=environment())
+from support.relay import EXIT_FATAL, EXIT_OK
 
 
 @GUARANTEES
@@ -21,7 +14,7 @@ def test_an_advanced_slot_is_adopted_once_its_position_is_forgotten(rig, deliver
     r.sql("SELECT pg_replication_slot_advance(%s, pg_current_wal_insert_lsn())", (r.slot,))
     r.relay.start(wait_ready=False)
     assert r.relay.wait() == EXIT_FATAL
-    done = forget(r.relay)
+    done = forget_position(r.relay)
     assert done.returncode == EXIT_OK and "is forgotten" in done.stdout, done.stderr
     r.relay.start()
     r.insert("2")
@@ -31,7 +24,7 @@ def test_an_advanced_slot_is_adopted_once_its_position_is_forgotten(rig, deliver
 
 def test_nothing_is_forgotten_while_a_relay_reads_the_slot(rig):
     r = rig().start()
-    refused = forget(r.relay)
+    refused = forget_position(r.relay)
     assert refused.returncode == 78 and "nothing was forgotten" in refused.stderr
     assert "stop every relay" in refused.stderr
     assert r.relay.stop() == EXIT_OK
@@ -41,7 +34,7 @@ def test_a_database_that_is_away_is_said_and_stops_nothing(rig):
     r = rig()
     relayed(r)
     r.cluster.stop()
-    done = forget(r.relay)
+    done = forget_position(r.relay)
     assert done.returncode == EXIT_OK and "nobody could look" in done.stderr, done.stderr
     r.cluster.start()
     r.reconnect()

@@ -30,3 +30,10 @@ def obeyed(relay, *words):
     code, lines, errors = command(relay, *words)
     assert code == 0, f"outrider {' '.join(words)} ended with {code}: {errors}{lines}"
     return lines[-1] if lines else {}
+
+
+def forget_position(relay):
+    """The finished `outrider forget-position` for that relay's configuration."""
+    return subprocess.run([binary(), "forget-position", "-c", relay.config_path],
+                          capture_output=True, text=True, timeout=60, check=False,
+                          env=environment())
