@@ -10,6 +10,7 @@
 #include <string>
 #include <vector>
 
+#include "fault/silent_listener.h"
 #include "fault/sink_driver.h"
 
 namespace outrider {
@@ -208,7 +209,8 @@ TEST(KafkaFault, EndsWithinTwoSecondsWithBrokersDown) {
 }
 
 TEST(KafkaFault, EndsWithinTwoSecondsWithBrokersUnreachable) {
-  SinkDriver driver("192.0.2.1:9092,127.0.0.1:1");
+  const test::SilentListener silent;
+  SinkDriver driver(silent.address() + ",127.0.0.1:1");
   driver.turn_until([] { return false; }, 300ms);
   EXPECT_FALSE(driver.sink().healthy());
   EXPECT_EQ(driver.try_produce(0).value(), ProduceStatus::busy);
