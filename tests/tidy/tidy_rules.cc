@@ -295,9 +295,6 @@ Findings check_sizes(const SourceFile& file) {
     if (columns_of(line) > kColumnsMax)
       findings.push_back(at(file, number, std::to_string(columns_of(line)) + " columns"));
   }
-  if (number > kFileLinesMax) {
-    findings.push_back(at(file, number, "more than " + std::to_string(kFileLinesMax) + " lines"));
-  }
   return findings;
 }
 

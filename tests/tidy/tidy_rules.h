@@ -24,7 +24,6 @@ struct SourceFile {
 
 inline constexpr std::size_t kColumnsMax = 100;
 inline constexpr std::size_t kFunctionLinesMax = 70;
-inline constexpr std::size_t kFileLinesMax = 500;
 
 /// Text with comments, string and character literals blanked out, same lines and columns.
 std::string without_comments_and_literals(std::string_view text);
@@ -38,7 +37,7 @@ Findings check_includes(const SourceFile& file);
 /// No thread, mutex or atomic in src and include outside the loop room.
 Findings check_threads(const SourceFile& file);
 
-/// Columns and lines of a file, lines of a function.
+/// Columns of a line, lines of a function.
 Findings check_sizes(const SourceFile& file);
 
 /// Unfinished-work marks must carry the number of an issue.

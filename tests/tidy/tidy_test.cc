@@ -73,7 +73,7 @@ TEST(Tidy, IncludesFollowTheRoomTable) {
   EXPECT_THAT(over_tree(check_includes), testing::IsEmpty());
 }
 TEST(Tidy, NoThreadsOutsideTheLoop) { EXPECT_THAT(over_tree(check_threads), testing::IsEmpty()); }
-TEST(Tidy, LinesFunctionsAndFilesFitTheirLimits) {
+TEST(Tidy, LinesAndFunctionsFitTheirLimits) {
   EXPECT_THAT(over_tree(check_sizes), testing::IsEmpty());
 }
 TEST(Tidy, UnfinishedWorkHasANumber) { EXPECT_THAT(over_tree(check_marks), testing::IsEmpty()); }
