@@ -5,6 +5,8 @@ import os
 import shutil
 import subprocess
 
+_SETTINGS = os.path.join(os.path.dirname(os.path.abspath(__file__)), "maven_settings.xml")
+
 
 def fetch_jars(pom, folder, what):
     """Bring all that the pom depends on into the folder unless it is there; returns the folder."""
@@ -15,7 +17,7 @@ def fetch_jars(pom, folder, what):
     fresh = f"{folder}.{os.getpid()}"
     shutil.rmtree(fresh, ignore_errors=True)
     done = subprocess.run(
-        ["mvn", "-q", "-B", "-f", pom, "dependency:copy-dependencies",
+        ["mvn", "-q", "-B", "-gs", _SETTINGS, "-f", pom, "dependency:copy-dependencies",
          "-DincludeScope=runtime", f"-DoutputDirectory={fresh}"],
         capture_output=True, text=True, check=False)
     if done.returncode != 0:
