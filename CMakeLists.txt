@@ -16,7 +16,8 @@ set(OUTRIDER_SANITIZE "" CACHE STRING "Sanitizers, e.g. address,undefined")
 
 find_program(OUTRIDER_CCACHE ccache)
 if(OUTRIDER_CCACHE)
-  set(CMAKE_CXX_COMPILER_LAUNCHER ${OUTRIDER_CCACHE})
+  # Relative paths, so that checkouts in different folders share the cache.
+  set(CMAKE_CXX_COMPILER_LAUNCHER env CCACHE_BASEDIR=${CMAKE_SOURCE_DIR} ${OUTRIDER_CCACHE})
 endif()
 
 add_compile_options(-Wall -Wextra -Wpedantic -Wconversion -Wshadow -Wnon-virtual-dtor

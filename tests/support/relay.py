@@ -111,12 +111,13 @@ class Relay(OwnedProcess):
 
     # Life of the process ----------------------------------------------------------------------
 
-    def start(self, wait_ready=True, timeout_s=30):
+    def start(self, wait_ready=True, timeout_s=30, program=None):
+        """program: another binary than the one under test, such as the released one."""
         if self.running():
             raise RuntimeError("the relay runs already")
         with open(self.log_path, "ab") as log:
             self._process = subprocess.Popen(
-                [binary(), "run", self._config_flag, self.config_path, *self._arguments],
+                [program or binary(), "run", self._config_flag, self.config_path, *self._arguments],
                 stdin=subprocess.DEVNULL, stdout=log, stderr=log, cwd=self.directory,
                 start_new_session=True, env={**environment(), **self._env},
                 preexec_fn=cleanup.child_setup())

@@ -1,0 +1,52 @@
+"""The released relay, built once from this repository's history into build/released.
+
+Upgrade tests let it write what the current build has to pick up. They take the unoptimised build,
+which compiles in a fraction of the time; the benchmark takes the optimised one.
+"""
+
+import fcntl
+import shutil
+import subprocess
+import sys
+from pathlib import Path
+
+REVISION = "4cbaf54"
+_ROOT = Path(__file__).resolve().parents[2]
+_FOLDER = _ROOT / "build" / "released"
+
+
+def binary(optimised=False):
+    """The path of the released binary, which is built if it is not there."""
+    fast = _FOLDER / f"outrider-{REVISION}"
+    path = fast if optimised or fast.exists() else _FOLDER / f"outrider-{REVISION}-O0"
+    _FOLDER.mkdir(parents=True, exist_ok=True)
+    with open(_FOLDER / "lock", "w", encoding="ascii") as lock:
+        fcntl.flock(lock, fcntl.LOCK_EX)
+        if not path.exists():
+            _build(path, "-O3" if optimised else "-O0")
+    return str(path)
+
+
+def _build(path, level):
+    archive = subprocess.run(
+        ["git", "-C", _ROOT, "archive", REVISION], capture_output=True, check=False
+    )
+    if archive.returncode != 0:
+        raise RuntimeError(f"this clone lacks commit {REVISION}: run git fetch --unshallow")
+    source = _FOLDER / "source"
+    shutil.rmtree(source, ignore_errors=True)
+    source.mkdir()
+    subprocess.run(["tar", "-x", "-C", source], input=archive.stdout, check=True)
+    (source / "VERSION").write_text(f"0.1.0-{REVISION}\n")
+    flags = f"-DCMAKE_CXX_FLAGS_RELEASE={level} -DNDEBUG"
+    for arguments in (
+        ["--preset", "release", "-Wno-dev", "--log-level=WARNING", flags],
+        ["--build", "build/release", "--target", "outrider"],
+    ):
+        subprocess.run(["cmake", *arguments], cwd=source, stdout=sys.stderr, check=True)
+    (source / "build/release/src/app/outrider").rename(path)
+    shutil.rmtree(source)
+
+
+if __name__ == "__main__":
+    print(binary(optimised="--optimised" in sys.argv))
