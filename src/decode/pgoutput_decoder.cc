@@ -249,6 +249,7 @@ Result<Change> PgoutputDecoder::decode_relation(ByteReader& reader) {
   if (!known || known->name != incoming_.name || known->columns != incoming_.columns) {
     last_relation_ = nullptr;
     incoming_.layout_id = ++last_layout_id_;
+    incoming_.oid = relation_oid;
     known = std::make_unique<Relation>(std::move(incoming_));
     incoming_ = {};
   } else {

@@ -67,6 +67,7 @@ struct Relation {
   std::vector<Column> columns;
   /// Hung on by the source before a row is passed on, where the router needs them; else nothing.
   mutable std::shared_ptr<const TableFacts> facts = nullptr;
+  std::uint32_t oid = 0;  ///< Survives a rename. Zero where the plugin gives none (wal2json).
 };
 
 struct ColumnValue {
@@ -111,7 +112,7 @@ struct RowChange {
 
 struct Insert {
   const Relation* relation = nullptr;
-  /// The outbox table when `relation` is a partition of it; null when it stands for itself.
+  /// The outbox table when `relation` is its partition, its child, or itself under another name.
   const QualifiedName* root = nullptr;
   std::span<const ColumnValue> values;  ///< As many as `relation->columns`; none of a truncate.
   /// Null for an insert; else only from a source that was asked for other changes too.
