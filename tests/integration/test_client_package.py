@@ -87,6 +87,59 @@ def test_a_program_of_one_file_emits_in_its_transaction(prefix, tmp_path, postgr
         (event, "17", None)]
 
 
+NUL_BYTES = r"""
+#include <outrider/client/inbox.h>
+
+int main(int, char** arguments) {
+  const std::string tail("\0cd", 3);
+  PGconn* database = PQconnectdb(arguments[1]);
+  for (int i = 0; i < 5; ++i) {
+    outrider::NewEvent event{"OrderPaid", "ab", "{}", "{}", "order"};
+    std::string* texts[] = {&event.event_type, &event.aggregate_id, &*event.payload,
+                            &*event.headers, &*event.aggregate_type};
+    *texts[i] += tail;
+    outrider::run_sql(database, "BEGIN");
+    try {
+      outrider::emit(database, event);
+    } catch (const outrider::SqlError& error) {
+      std::printf("%s %s ", error.sqlstate().c_str(), error.what());
+    }
+    std::puts(PQcmdStatus(outrider::run_sql(database, "COMMIT").get()));
+  }
+  PQfinish(database);
+  for (int i = 0; i < 6; ++i) {
+    outrider::InboxOptions options{arguments[1], "mail", {"t"}, {{"bootstrap.servers", ""}}, "dead"};
+    std::string name = "client.id", value = "mail";
+    std::string* texts[] = {&options.dsn, &options.consumer, &options.topics[0],
+                            &options.dead_letter_topic, &name, &value};
+    *texts[i] += tail;
+    options.kafka[name] = value;
+    try {
+      outrider::Inbox inbox(options, [](PGconn*, const outrider::InboxEvent&) {});
+    } catch (const std::invalid_argument& error) {
+      std::puts(error.what());
+    }
+  }
+}
+"""
+
+
+def test_no_argument_is_cut_at_a_nul_byte(prefix, tmp_path, postgres, database):
+    run_file(postgres, database, "outbox_table.sql")
+    run_file(postgres, database, "emit.sql")
+    (tmp_path / "nul.cc").write_text(NUL_BYTES)
+    environment = {**os.environ, "PKG_CONFIG_PATH": f"{prefix}/share/pkgconfig"}
+    flags = run("pkg-config", "--cflags", "--libs", "outrider-inbox", env=environment).split()
+    run("g++", "-std=c++17", "nul.cc", "-o", "nul", *flags, cwd=tmp_path)
+    lines = run("./nul", postgres.dsn(database), cwd=tmp_path).splitlines()
+    assert postgres.query("SELECT aggregate_id FROM outbox", dbname=database) == []
+    for number, line in enumerate(lines[:5], 1):
+        assert line.startswith(f"22021 parameter ${number} contains a NUL byte")
+        assert line.endswith("ROLLBACK"), "the change must not commit without its event"
+    assert [line.split('"')[1] for line in lines[5:]] == [
+        "dsn", "consumer", "topics", "dead_letter_topic", "kafka", "kafka"]
+
+
 class Provider:
     """Takes mails by HTTP as send-mail.sh sends them, and delivers each idempotency key once."""
 

@@ -35,11 +35,24 @@ using SqlResult = std::unique_ptr<PGresult, decltype(&PQclear)>;
 /// Text, or nothing for NULL.
 using SqlValue = std::optional<std::string>;
 
-/// Run one statement with parameters $1, $2, … and return its result; throws SqlError.
+/// Run one statement with parameters $1, $2, … and return its result; throws SqlError. A value with
+/// a NUL byte, which no PostgreSQL text can hold, fails like any invalid text: SQLSTATE 22021, and
+/// the transaction can only be rolled back.
 inline SqlResult run_sql(PGconn* connection, const char* sql,
                          std::initializer_list<SqlValue> values = {}) {
   std::vector<const char*> texts;
-  for (const SqlValue& value : values) texts.push_back(value ? value->c_str() : nullptr);
+  for (const SqlValue& value : values) {
+    if (value && value->find('\0') != std::string::npos) {
+      // libpq would cut the value there. The server has to fail too, or a caller that swallows the
+      // exception could commit its change without the event.
+      PQclear(PQexec(connection,
+                     "SELECT pg_catalog.convert_from(pg_catalog.decode('00', 'hex'), 'UTF8')"));
+      throw SqlError("parameter $" + std::to_string(texts.size() + 1) +
+                         " contains a NUL byte: remove it, or encode the value (hex, base64)",
+                     "22021");
+    }
+    texts.push_back(value ? value->c_str() : nullptr);
+  }
   SqlResult result(PQexecParams(connection, sql, static_cast<int>(texts.size()), nullptr,
                                 texts.data(), nullptr, nullptr, 0),
                    &PQclear);

@@ -93,6 +93,11 @@ class Inbox {
       throw std::invalid_argument(
           "an inbox needs dsn, consumer, topics, kafka[\"bootstrap.servers\"] and a handler");
     }
+    reject_nul("dsn", options_.dsn);
+    reject_nul("consumer", options_.consumer);
+    reject_nul("dead_letter_topic", options_.dead_letter_topic);
+    for (const std::string& topic : options_.topics) reject_nul("topics", topic);
+    for (const auto& [name, value] : options_.kafka) reject_nul("kafka", name + value);
     open_consumer();
   }
   Inbox(const Inbox&) = delete;
@@ -162,6 +167,13 @@ class Inbox {
     bool paused = false;
   };
   using Partitions = std::map<std::pair<std::string, std::int32_t>, Partition>;
+
+  /// libpq and librdkafka would cut the text there, and use another name than was given.
+  static void reject_nul(const std::string& option, const std::string& text) {
+    if (text.find('\0') != std::string::npos) {
+      throw std::invalid_argument("inbox option \"" + option + "\" contains a NUL byte: remove it");
+    }
+  }
 
   // One partition ------------------------------------------------------------------------------
 
@@ -244,8 +256,9 @@ class Inbox {
     connect();
     PGconn* database = database_.get();
     const Rollback unless_committed{database};
-    if (event.id.empty() || event.id.find('\0') != std::string::npos) {
-      throw std::runtime_error("the record has no header \"id\"");
+    if (event.id.empty()) throw std::runtime_error("the record has no header \"id\"");
+    if (event.id.find('\0') != std::string::npos) {
+      throw std::runtime_error("the record's header \"id\" contains a NUL byte");
     }
     run_sql(database, "BEGIN");
     const SqlResult noted = run_sql(database,
@@ -383,7 +396,8 @@ class Inbox {
 
   static std::string place_of(const InboxEvent& event) {
     return std::string(event.topic) + "/" + std::to_string(event.partition) + "/" +
-           std::to_string(event.offset) + " (event " + event.id + ")";
+           std::to_string(event.offset) + " (event " + event.id.substr(0, event.id.find('\0')) +
+           ")";
   }
 
   static InboxEvent event_of(const rd_kafka_message_t& message) {
