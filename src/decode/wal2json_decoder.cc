@@ -17,7 +17,7 @@ namespace outrider {
 //    "columns":[{"name":S,"typeoid":N,"value":V},...]}                              insert
 //   {"action":"U" or "D", as insert, "identity":[...]}  {"action":"T","schema","table"}
 //   {"action":"M","timestamp":T or null,"lsn":L,"transactional":bool,"prefix":S,"content":S}
-// xid only with include-xids, which is asked for where headers tell it.
+// xid only with include-xids, which is asked for where headers tell it; null outside a transaction.
 struct Wal2jsonDecoder::Message {
   std::optional<std::string_view> action;
   std::optional<std::string_view> timestamp;
@@ -189,7 +189,7 @@ Result<void> Wal2jsonDecoder::read_message(JsonReader& reader, Message& message)
       message.transactional = value.truth;
       continue;
     }
-    if (key == "xid" && !parse_number(value, message.xid)) {
+    if (key == "xid" && value.kind != JsonValue::Kind::null && !parse_number(value, message.xid)) {
       return malformed(reader, "its \"xid\" is not a transaction id");
     }
     for (const TextField& field : kTextFields) {

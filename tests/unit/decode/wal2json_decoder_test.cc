@@ -70,6 +70,14 @@ TEST(Wal2jsonDecoder, ReadsBegin) {
   EXPECT_EQ(expect_change<Begin>(session.decode(with_xid)).xid, 4294967295);
 }
 
+TEST(Wal2jsonDecoder, AMessageOutsideATransactionHasANullXid) {
+  Session session = new_session();
+  const auto message = expect_change<LogicalMessage>(
+      session.decode(R"({"action":"M","xid":null,"timestamp":null,"lsn":"0/1",)"
+                     R"("transactional":false,"prefix":"p","content":"c"})"));
+  EXPECT_FALSE(message.transactional);
+}
+
 TEST(Wal2jsonDecoder, ReadsBothPositionsOfCommit) {
   Session session = new_session();
   Commit commit = expect_change<Commit>(session.decode(kCommit));
