@@ -1,5 +1,7 @@
 #include "kafka/position_record.h"
 
+#include <algorithm>
+#include <array>
 #include <charconv>
 #include <ctime>
 #include <vector>
@@ -7,6 +9,7 @@
 #include "outrider/base/json_reader.h"
 #include "outrider/base/json_writer.h"
 #include "outrider/base/parse_number.h"
+#include "outrider/base/timestamp_text.h"
 
 namespace outrider {
 namespace {
@@ -117,6 +120,45 @@ std::string utc_text(WallTime time) {
   return text;
 }
 
+std::optional<WallTime> parse_utc(std::string text) {
+  if (text.size() != sizeof("2023-11-14T22:13:20Z") - 1 || text.back() != 'Z') return std::nullopt;
+  text.pop_back();
+  std::replace(text.begin(), text.end(), 'T', ' ');
+  return parse_timestamp(text);
+}
+
+/// In the order of HistoryMark::Kind.
+constexpr std::array<std::string_view, 5> kMarkKinds = {"", "start", "commit", "before",
+                                                        "split_before"};
+
+/// The mark follows the writer's name, since released readers refuse a member they do not know.
+std::string signature(const StoredPosition& position) {
+  const HistoryMark& mark = position.point.history;
+  if (mark.kind == HistoryMark::Kind::none) return position.writer;
+  return position.writer + ";" + std::string(kMarkKinds.at(static_cast<std::size_t>(mark.kind))) +
+         ";" + mark.lsn.to_string() + ";" + std::to_string(mark.xid) + ";" +
+         std::to_string(mark.time.time_since_epoch().count());
+}
+
+/// Further fields are left to later versions.
+bool read_signature(std::string_view text, StoredPosition& position) {
+  const auto field = [&text] {
+    const std::string_view first = text.substr(0, text.find(';'));
+    text.remove_prefix(std::min(text.size(), first.size() + 1));
+    return first;
+  };
+  position.writer = field();
+  if (text.empty()) return true;
+  const auto* kind = std::find(kMarkKinds.begin() + 1, kMarkKinds.end(), field());
+  const std::optional<Lsn> lsn = Lsn::parse(field());
+  const auto xid = parse_number<std::uint32_t>(field());
+  const auto time = parse_number(field());
+  if (kind == kMarkKinds.end() || !lsn || *lsn == Lsn::max() || !xid || !time) return false;
+  position.point.history = {static_cast<HistoryMark::Kind>(kind - kMarkKinds.begin()), *lsn, *xid,
+                            WallTime(std::chrono::microseconds(*time))};
+  return true;
+}
+
 }  // namespace
 
 std::string encode_position_key(const SlotIdentity& identity) {
@@ -152,7 +194,7 @@ std::string encode_position(const StoredPosition& position, WallTime written_at)
     json.name("catalog").text(position.catalog);
   }
   json.name("flushed_lsn").text(position.flushed.to_string());
-  json.name("writer").text(position.writer);
+  json.name("writer").text(signature(position));
   json.name("written_at").text(utc_text(written_at)).close_object();
   return json.json();
 }
@@ -187,7 +229,7 @@ Result<StoredPosition> decode_position(std::string_view value, const SlotIdentit
     return unreadable(whose, "it names half of a split transaction's position");
   }
   StoredPosition position;
-  position.writer = members.writer.value_or("");
+  position.written_at = parse_utc(members.written_at.value_or(""));
   position.catalog = members.catalog.value_or("");
   position.identity = {*members.system_id, whose.database, whose.slot,
                        static_cast<std::uint32_t>(*members.timeline)};
@@ -198,6 +240,9 @@ Result<StoredPosition> decode_position(std::string_view value, const SlotIdentit
                     members.snapshot.value_or(""),
                     {members.retried_commit_lsn.value_or(Lsn{}), members.retried_index.value_or(0)},
                     members.partial_digest.value_or(0)};
+  if (!read_signature(members.writer.value_or(""), position)) {
+    return unreadable(whose, "the transaction behind its writer's name is malformed");
+  }
   position.flushed = *members.flushed_lsn;
   position.exactly_once = *members.kind == "position";
   return position;

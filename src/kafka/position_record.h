@@ -4,7 +4,8 @@
 // "timeline":…,"lsn":…,"flushed_lsn":…,"writer":…,"written_at":…}, within a split transaction
 // "partial_commit_lsn" and "partial_rows", with a dead letter that was sent again "retried_letter",
 // "retried_commit_lsn" and "retried_index",
-// while a snapshot is published "snapshot" (docs/adr/0022).
+// while a snapshot is published "snapshot" (docs/adr/0022). The HistoryMark stands in "writer",
+// as name;kind;lsn;xid;microseconds.
 // The system is not in the key, so that a record of another system is found and judged. Reading is
 // strict; another version is a configuration error. Pure. Format and reasons:
 // docs/adr/0013-witness-and-stored-position.md.

@@ -49,6 +49,7 @@ class ProducerSink final : public KafkaProducerSink {
     if (instance_ != nullptr) instance_->set_waking(on);
   }
   void note_snapshot(const std::string& snapshot, Now now) override;
+  void note_history(const HistoryMark& mark) override { transactions_.note_history(mark); }
   void note_catalog(std::string_view catalog, Now now) override;
   void reserve(Lsn lsn, Now now) override;
   Lsn confirm_limit() const override;

@@ -134,10 +134,12 @@ bool Transactions::reserve_due(MonoTime now) const {
 ResumePoint Transactions::reserve_point() const {
   ResumePoint point{
       wanted_, Lsn{}, 0, committed_.retried_letter, snapshot_, committed_.retried_row};
+  point.history = history_;
   if (committed_.partial_rows > 0 && wanted_ <= committed_.partial_commit_lsn) {
     point.partial_commit_lsn = committed_.partial_commit_lsn;
     point.partial_rows = committed_.partial_rows;
     point.partial_digest = committed_.partial_digest;
+    point.history = committed_.history;
   }
   return point;
 }

@@ -47,6 +47,7 @@ class Transactions {
   void reserve(Lsn lsn) { wanted_ = std::max(wanted_, lsn); }
   /// Goes with what is reserved; a mark brings its own.
   void note_snapshot(const std::string& snapshot) { snapshot_ = snapshot; }
+  void note_history(const HistoryMark& mark) { history_ = mark; }
 
   /// The position to write now, if any; answer with position_written(), or be asked again.
   Result<std::optional<ResumePoint>> due(MonoTime now);
@@ -89,6 +90,7 @@ class Transactions {
   ResumePoint committed_;
   Lsn wanted_;
   std::string snapshot_;
+  HistoryMark history_;
   std::optional<MonoTime> reserved_at_;
   std::vector<std::uint64_t> sequences_;
   std::deque<std::uint64_t> finished_;

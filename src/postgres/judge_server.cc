@@ -1,6 +1,7 @@
 // Server-wide rules: version, settings, role, slot, capacity.
 #include <algorithm>
 
+#include "postgres/message_encoding.h"
 #include "postgres/preflight_judge.h"
 #include "postgres/sql_text.h"
 
@@ -9,6 +10,7 @@ namespace outrider {
 namespace {
 
 constexpr int kOldestServer = 140000;
+constexpr int kDecodesPrepared = 150000;
 constexpr int kDecodesOnStandby = 160000;
 
 std::string drop_slot_sql(const std::string& slot) {
@@ -46,6 +48,16 @@ Result<> check_slot_fit(const SlotFacts& slot, const Case& known) {
                 "set source.plugin: " + slot.plugin +
                     ", or choose another source.slot for the other plugin (events not yet relayed "
                     "through this slot stay behind in it)");
+  }
+  // wal2json and the pgoutput of 14 cannot decode at PREPARE, so the server ignores the flag.
+  if (slot.two_phase && slot.plugin == "pgoutput" && known.facts.version_num >= kDecodesPrepared) {
+    return fail(ErrorKind::configuration,
+                name +
+                    " was made with two_phase: it sends the rows of a prepared transaction "
+                    "before it is known to commit",
+                "choose another source.slot, made without two_phase, send what this one still "
+                "holds with \"outrider republish\", and remove it: " +
+                    drop);
   }
   return {};
 }
@@ -221,6 +233,10 @@ void add_warnings(const Case& known, StartPlan& plan) {
         "the outbox table has the columns of one that is polled, and a new slot does not see rows "
         "that polling has left: make the slot with outrider change-over --to wal, or send them "
         "with outrider republish --where \"processed_at IS NULL\"");
+  }
+  if (MessageEncoding(facts.encoding, known.outbox, known.route).unsupported()) {
+    plan.warnings.push_back("this system cannot convert messages from encoding " + facts.encoding +
+                            ": run sql/messages.sql again, whose functions write UTF-8");
   }
   if (facts.slot && facts.slot->wal_status == "unreserved") {
     plan.warnings.push_back("replication slot \"" + known.source.slot +

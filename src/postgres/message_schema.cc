@@ -17,9 +17,9 @@ BEGIN
     RAISE EXCEPTION 'an event needs a type, an id, and headers that are an object without "id"'
       USING ERRCODE = 'invalid_parameter_value';
   END IF;
-  PERFORM pg_logical_emit_message(true, 'outrider', json_build_object(
+  PERFORM pg_logical_emit_message(true, 'outrider', convert_to(json_build_object(
     'id', id, 'event_type', event_type, 'aggregate_type', aggregate_type,
-    'aggregate_id', aggregate_id, 'payload', payload::text, 'headers', headers)::text);
+    'aggregate_id', aggregate_id, 'payload', payload::text, 'headers', headers)::text, 'UTF8'));
   RETURN id;
 END
 $function$;
@@ -32,7 +32,7 @@ BEGIN
       USING ERRCODE = 'invalid_parameter_value';
   END IF;
   PERFORM pg_logical_emit_message(true, 'outrider',
-                                  json_build_object('annotate', headers)::text);
+                                  convert_to(json_build_object('annotate', headers)::text, 'UTF8'));
 END
 $function$)sql";
 }

@@ -6,6 +6,7 @@
 // and, later, `outrider doctor`. Pure: no I/O. Thread: any, no state but its own.
 #pragma once
 
+#include <chrono>
 #include <cstdint>
 #include <map>
 #include <memory>
@@ -36,6 +37,8 @@ struct StartPlan {
   int server_version_num = 0;
   std::string system_identifier;
   std::uint32_t timeline = 0;
+  std::string encoding;                      ///< Of the database.
+  std::chrono::microseconds clock_ahead{0};  ///< The server's, of ours, when the stream starts.
   Plugin plugin = Plugin::pgoutput;
   std::string plugin_reason;  ///< Why this one, for the log.
   /// The plugin to plan again with, by `judge(fallback_plugin)`, when creating the slot fails as

@@ -206,6 +206,7 @@ Result<StartPlan> judge_case(const Case& known, std::optional<Plugin> instead) {
   plan.server_version_num = known.facts.version_num;
   plan.system_identifier = known.facts.system_identifier;
   plan.timeline = known.facts.timeline;
+  plan.encoding = known.facts.encoding;
   plan.output_plugin_libraries = known.facts.output_plugin_libraries;
   OUTRIDER_TRY(check_server(known));
   OUTRIDER_TRY(check_synchronous(known));

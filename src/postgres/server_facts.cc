@@ -126,6 +126,7 @@ std::string slot_statement(int version_num, const std::string& slot) {
   }
   return "SELECT plugin, slot_type, database, temporary, active, active_pid, confirmed_flush_lsn, "
          "wal_status, " +
+         std::string(version_num >= 140000 ? "two_phase" : "false") + " AS two_phase, " +
          std::string(kWalEndSql) + " AS server_wal_end, " + invalidation +
          " AS invalidation_reason, " + (version_num >= 170000 ? "synced" : "false") +
          " AS synced FROM pg_catalog.pg_replication_slots WHERE slot_name = " + quote_literal(slot);
@@ -141,6 +142,7 @@ void take_slot(const QueryResult& rows, ServerFacts& facts) {
   slot.type = rows.text(0, "slot_type");
   slot.database = rows.text(0, "database");
   slot.temporary = flag(rows, 0, "temporary");
+  slot.two_phase = flag(rows, 0, "two_phase");
   slot.active = flag(rows, 0, "active");
   slot.active_pid = number<int>(rows, 0, "active_pid");
   slot.confirmed_flush_lsn = Lsn::parse(rows.text(0, "confirmed_flush_lsn")).value_or(Lsn());

@@ -23,6 +23,7 @@ struct SlotFacts {
   std::string type;
   std::string database;
   bool temporary = false;
+  bool two_phase = false;
   bool active = false;
   int active_pid = 0;
   Lsn confirmed_flush_lsn;

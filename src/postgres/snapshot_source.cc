@@ -159,6 +159,15 @@ Result<> SnapshotSource::join(std::optional<StoredPosition>& stored, StreamStart
   SnapshotProgress from;
   if (!made_ && text != kSnapshotPending) {
     OUTRIDER_TRY(from, decode_snapshot(text));
+  }
+  // A slot does not move while its snapshot is read, so this is the progress of another one.
+  if (from.slot > start.slot_confirmed_lsn) {
+    note(LogLevel::warn,
+         "the stored snapshot belongs to a later slot (of a clone, or from before a restore): no "
+         "row is skipped by it, and the tables are published from their first row",
+         {{"stored", from.slot.to_string()}, {"slot", start.slot_confirmed_lsn.to_string()}});
+    from = SnapshotProgress{};
+  } else if (!from.tables.empty()) {
     note(LogLevel::info, "an unfinished snapshot goes on behind the last key that is in Kafka",
          {{"rows", std::to_string(from.rows)}});
   }
@@ -185,7 +194,7 @@ Result<> SnapshotSource::go_on(std::optional<StoredPosition>& stored, StreamStar
   if (!joined_text_.empty() && joined_text_ != kSnapshotPending) {
     OUTRIDER_TRY(SnapshotProgress last, decode_snapshot(joined_text_));
     ours = !news || last.id == from.id;
-    if (last.rows > from.rows) {
+    if (last.rows > from.rows && last.slot <= std::max(joint_, start.slot_confirmed_lsn)) {
       from = std::move(last);
     }
   }

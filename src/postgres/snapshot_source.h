@@ -53,6 +53,9 @@ class SnapshotSource final : public ChangeSource {
         rows_(std::move(reader), note) {}
 
   void open(std::optional<Lsn> resume_from, Now now) override;
+  bool replays() const override { return inner_.replays(); }
+  void replay_from(Lsn lsn) override { inner_.replay_from(underway() ? joint_ : lsn); }
+  std::chrono::microseconds clock_ahead() const override { return inner_.clock_ahead(); }
   Result<> drive(Now now) override;
   Result<bool> next(Change& change, Now now) override;
   std::string_view refused_bytes() const override { return inner_.refused_bytes(); }

@@ -294,6 +294,8 @@ Result<bool> WalSource::on_message(std::span<char> message, Change& change, Now 
   change = *decoded;
   if (const auto* begin = std::get_if<Begin>(&change)) {
     stream_.note_transaction(begin->commit_time, data.sent_at);
+  } else if (auto* logical = std::get_if<LogicalMessage>(&change)) {
+    message_encoding_.to_utf8(*logical);
   }
   return on_change(change, now);
 }
@@ -421,8 +423,8 @@ void WalSource::apply_reading() { stream_.set_reading(reading_ && !held_ && !bou
 
 Result<> WalSource::send_status(const StandbyStatus& status, Now now) {
   OUTRIDER_CHECK(step_ == Step::streaming, "a status needs a stream");
-  OUTRIDER_CHECK(status.flushed_lsn >= told_flushed_lsn_, "a confirmed position never goes back");
-  told_flushed_lsn_ = status.flushed_lsn;
+  OUTRIDER_CHECK(status.flushed_lsn >= last_status_.flushed_lsn, "a status never goes back");
+  told_flushed_lsn_ = std::max(told_flushed_lsn_, status.flushed_lsn);
   last_status_ = status;
   if (Result<> sent = stream_.send_status(status, false, now); !sent) {
     return close_with(std::move(sent).error());

@@ -22,6 +22,7 @@
 #include "postgres/catalog_watch.h"
 #include "postgres/connection.h"
 #include "postgres/login_patience.h"
+#include "postgres/message_encoding.h"
 #include "postgres/notes.h"
 #include "postgres/partition_map.h"
 #include "postgres/preflight.h"
@@ -61,6 +62,9 @@ class WalSource final : public SlotSource {
                                                    NoteSink note, bool leave_nothing = false);
 
   void open(std::optional<Lsn> resume_from, Now now) override;
+  bool replays() const override { return true; }
+  void replay_from(Lsn lsn) override { replay_from_ = lsn; }
+  std::chrono::microseconds clock_ahead() const override { return plan_.clock_ahead; }
   Result<> drive(Now now) override;
   Result<bool> next(Change& change, Now now) override;
   std::string_view refused_bytes() const override { return refused_bytes_; }
@@ -196,6 +200,7 @@ class WalSource final : public SlotSource {
   LoginPatience login_;
 
   Step step_ = Step::closed;
+  Lsn replay_from_ = Lsn::max();
   std::optional<Lsn> resume_from_;
   std::unique_ptr<Preflight> preflight_;
   StartPlan plan_;
@@ -219,6 +224,7 @@ class WalSource final : public SlotSource {
   Lsn server_wal_end_;  ///< When the stream's connection was made.
 
   // The stream.
+  MessageEncoding message_encoding_;
   std::unique_ptr<Decoder> decoder_;
   StageTimer receive_time_;
   StageTimer decode_time_;

@@ -165,6 +165,7 @@ Result<> WalSource::choose_decoder() {
                 "find out who dropped and made the slot anew, then start the relay again");
   }
   decoder_->reset();
+  message_encoding_ = MessageEncoding(plan_.encoding, outbox_, route_);
   return {};
 }
 
@@ -435,6 +436,7 @@ Result<bool> WalSource::on_rechecked(Now now) {
     OUTRIDER_TRY(control_.send(
         "SELECT pg_catalog.current_setting('synchronous_standby_names') AS names, "
         "s.confirmed_flush_lsn AS confirmed, s.restart_lsn AS restart, "
+        "(EXTRACT(EPOCH FROM pg_catalog.clock_timestamp()) * 1000000)::bigint AS clock, "
         "(SELECT t.total_txns > 0 FROM pg_catalog.pg_stat_replication_slots t"
         " WHERE t.slot_name = s.slot_name) AS decoded "
         "FROM (SELECT 1) AS one LEFT JOIN pg_catalog.pg_replication_slots s ON s.slot_name = " +
@@ -458,7 +460,10 @@ Result<bool> WalSource::on_rechecked(Now now) {
   }
   slot_restart_lsn_ = Lsn::parse(answer->rows.text(0, "restart")).value_or(Lsn());
   slot_decoded_ = answer->rows.text(0, "decoded") == "t";
-  started_from_ = std::max(resume_from_.value_or(Lsn()), plan_.confirmed_flush_lsn);
+  plan_.clock_ahead =
+      WallTime(std::chrono::microseconds(answer->rows.number(0, "clock").value_or(0))) - now.wall;
+  started_from_ =
+      std::max(std::min(resume_from_.value_or(Lsn()), replay_from_), plan_.confirmed_flush_lsn);
   step_ = Step::starting;
   OUTRIDER_TRY(stream_.connection().send(start_replication_sql(source_.slot, started_from_, plan_),
                                          now, kStartTimeout));
@@ -488,7 +493,7 @@ Result<bool> WalSource::on_started(Now now) {
   watch_.begin(walsender_pid_, application_name_, now);
   silence_.restart(now.mono);
   start_pending_ = true;
-  last_status_ = StandbyStatus{started_from_, started_from_};
+  last_status_ = StandbyStatus{};
   note(LogLevel::info, "streaming",
        {{"slot", source_.slot},
         {"plugin", to_string(plan_.plugin)},

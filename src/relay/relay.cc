@@ -153,7 +153,7 @@ void Relay::serve_reports(Now now) {
         retry_.delivered(*place_, now);
       } else {
         tracker_.acknowledge(delivered->sequence);
-        const bool letter = std::erase(letters_at_sink_, delivered->sequence) > 0;
+        const bool letter = producer_.isolator.delivered(delivered->sequence);
         ++(letter ? counters_.letters_acknowledged : counters_.acknowledged);
       }
       continue;
@@ -189,10 +189,9 @@ void Relay::settle(Now now) {
   if (since != MonoTime{}) {
     observer_.on_group_acked(since, transactions, now);
   }
+  history_.forget_before(tracker_.flushed_lsn());
   if (tracker_.flushed_lsn() > confirmed_lsn_ && session_ready()) {
-    const ResumePoint flushed = own_point();
-    sink_.note_snapshot(flushed.snapshot, now);
-    sink_.reserve(flushed.lsn, now);
+    sink_.reserve(note_position(now), now);
   }
 }
 
@@ -206,6 +205,7 @@ void Relay::drive_source(Now now) {
     if (phase_ == Phase::backing_off) {
       enter(Phase::starting);
     }
+    source_.replay_from(history_.replay_from());
     source_.open(ever_streamed_ ? std::optional(tracker_.flushed_lsn()) : std::nullopt, now);
   }
   if (source_.state() == SourceState::closed) {
@@ -231,8 +231,10 @@ bool Relay::may_pull() const {
     case Phase::paused:
       return session_ready() && gate_.open() && !rows_wait_for_operator() && !rows_wait_for_retry();
     case Phase::draining:
-      // To the end of the transaction and no further.
-      return drain_ && gate_.open() && (!link_up_ || (session_ready() && tracker_.unfinished()));
+      // To the end of the transaction, or of what has to be checked, and no further.
+      return drain_ && gate_.open() &&
+             (!link_up_ || (session_ready() && (tracker_.unfinished() ||
+                                                history_.verified() < tracker_.flushed_lsn())));
     case Phase::finishing:
       return true;
     case Phase::backing_off:
@@ -301,7 +303,7 @@ void Relay::update_gate() {
   std::uint64_t records = std::max(tracker_.in_flight_records(), tracker_.span() / kSpan);
   if (sink_.transactional()) {
     // No position passes a letter that is not durable, so nothing is committed meanwhile.
-    records = letters > 0 ? tracker_.in_flight_records() : unaccepted_;
+    records = letters > 0 ? tracker_.in_flight_records() : producer_.isolator.unaccepted();
   } else if (tracker_.lost_records() > 0) {
     records = tracker_.in_flight_records();
   }
@@ -368,14 +370,14 @@ void Relay::finish_or_stop(Now now) {
   }
   // A letter that is sent and stays in the table would be sent again.
   const bool letter_open = drain_ && !stop_error_ && place_ != nullptr && place_->healthy() &&
-                           (alone_ || place_->unresolved() > 0);
+                           (producer_.isolator.one_alone() || place_->unresolved() > 0);
   if (!drained || letter_open) {
     return;
   }
   if (!position_settled(now)) {
     return;
   }
-  StandbyStatus status{tracker_.received_lsn(), confirmable()};
+  const StandbyStatus status = current_status();
   if (options_.confirm) {
     if (auto sent = source_.send_status(status, now); !sent) {
       lose_source(std::move(sent).error(), now);
@@ -403,7 +405,7 @@ void Relay::send_status_if_due(Now now) {
       !(moved && since >= options_.confirm_interval)) {
     return;
   }
-  StandbyStatus status{tracker_.received_lsn(), confirmable()};
+  StandbyStatus status = current_status();
   if (!options_.confirm) {
     status = StandbyStatus{start_lsn_, start_lsn_};
   }
@@ -454,7 +456,7 @@ std::optional<MonoTime> Relay::deadline(Now now) const {
       // A letter whose time has come waits for an answer or a commit, and that wakes us.
       const bool waits =
           retry_.wants_turn(now) &&
-          (retry_has_turn_ || isolating_ || (sink_.transactional() && tracker_.in_transaction()));
+          (retry_has_turn_ || producer_.isolator.isolating() || retry_awaits_commit());
       consider(waits ? std::nullopt : retry_.deadline());
     }
   }

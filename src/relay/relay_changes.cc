@@ -45,12 +45,15 @@ bool Relay::handle(const Change& change, Now now) {
     return handle_insert(*insert, now);
   }
   if (const auto* begin = std::get_if<Begin>(&change)) {
-    return handle_begin(*begin, now);
+    return handle_begin(*begin, *begin, now);
   }
   if (const auto* commit = std::get_if<Commit>(&change)) {
     return handle_commit(*commit, now);
   }
   if (const auto* keepalive = std::get_if<Keepalive>(&change)) {
+    if (!tracker_.in_transaction() && !same_history(history_.passed(keepalive->wal_end), now)) {
+      return true;
+    }
     tracker_.server_sent_all_before(keepalive->wal_end);
     reply_wanted_ = reply_wanted_ || keepalive->reply_requested;
   } else if (const auto* skipped = std::get_if<Skipped>(&change)) {
@@ -70,7 +73,11 @@ bool Relay::handle(const Change& change, Now now) {
   return true;
 }
 
-bool Relay::handle_begin(const Begin& begin, Now now) {
+/// `in_wal`: by what the transaction is recognised when it comes again.
+bool Relay::handle_begin(const Begin& begin, const Begin& in_wal, Now now) {
+  if (!same_history(history_.begin(in_wal), now)) {
+    return true;
+  }
   auto settled = tracker_.begin(begin.commit_lsn, begin.commit_time);
   if (!settled) {
     lose_source(std::move(settled).error(), now);
@@ -92,8 +99,7 @@ bool Relay::handle_insert(const Insert& insert, Now now) {
     return true;
   }
   if (settled_before_) {
-    ++counters_.known_rows;
-    return true;
+    return skip_settled(mapper_.map(insert, context_, row_) != MapOutcome::not_outbox, now);
   }
   context_.index_in_transaction = rows_in_transaction_;
   row_.event = OutboxEvent{};
@@ -112,10 +118,16 @@ bool Relay::handle_insert(const Insert& insert, Now now) {
   return handle_row(mapped ? nullptr : &mapped.error(), now);
 }
 
+bool Relay::skip_settled(bool is_event, Now now) {
+  if (!is_event || same_history(history_.event(), now)) {
+    ++counters_.known_rows;
+  }
+  return true;
+}
+
 bool Relay::handle_undecodable(Now now) {
   if (settled_before_) {
-    ++counters_.known_rows;
-    return true;
+    return skip_settled(true, now);
   }
   row_.event = OutboxEvent{};
   row_bytes_ = raw_row_.size();
@@ -124,6 +136,9 @@ bool Relay::handle_undecodable(Now now) {
 
 /// `change_` is a row, or `undecodable_`; `fault`: why it is no record.
 bool Relay::handle_row(const Error* fault, Now now) {
+  if (rows_in_transaction_ == 0 && !same_history(history_.event(), now)) {
+    return true;
+  }
   auto row = tracker_.next_row();
   if (!row) {
     lose_source(std::move(row).error(), now);
@@ -184,6 +199,9 @@ bool Relay::handle_commit(const Commit& commit, Now now) {
     stop_with(split_differs(), now);
     return true;
   }
+  if (!same_history(history_.passed(commit.commit_end_lsn), now)) {
+    return true;
+  }
   if (!settled_before_) {
     ++(rows_in_transaction_ > 0 ? counters_.transactions : counters_.empty_transactions);
   }
@@ -191,6 +209,10 @@ bool Relay::handle_commit(const Commit& commit, Now now) {
   if (auto committed = tracker_.commit(commit.commit_end_lsn); !committed) {
     lose_source(std::move(committed).error(), now);
     return true;
+  }
+  if (settled_before_) {
+    // A stored position is applied only up to the start of its last commit record.
+    tracker_.server_sent_all_before(commit.commit_end_lsn);
   }
   if (newest) {
     mark(ResumePoint{commit.commit_end_lsn, Lsn{}, 0, 0}, true, now);
@@ -201,12 +223,13 @@ bool Relay::handle_commit(const Commit& commit, Now now) {
 
 /// Positions only grow; what comes again after a lost link was marked before.
 void Relay::mark(const ResumePoint& point, bool whole, Now now) {
-  if (!sink_.transactional() || point.lsn < marked_.lsn ||
-      (point.lsn == marked_.lsn && point.partial_rows <= marked_.partial_rows)) {
+  if (!sink_.transactional() || point.lsn < producer_.marked.lsn ||
+      (point.lsn == producer_.marked.lsn && point.partial_rows <= producer_.marked.partial_rows)) {
     return;
   }
-  marked_ = point;
-  const ResumePoint written = source_.written(point);
+  producer_.marked = point;
+  ResumePoint written = source_.written(point);
+  written.history = history_.mark_of(written);
   // The rows of a snapshot belong to no transaction: it may be cut at each of them.
   sink_.mark(written, whole || !written.snapshot.empty(), now);
 }

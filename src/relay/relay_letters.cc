@@ -41,7 +41,7 @@ bool Relay::store_letter(const AckTracker::Row& row, DeadLetterReason reason, co
   const bool parks = options_.dead_letters.on_poison == OnPoison::park_key || follower;
   if (parks && !row_.event.aggregate_id.empty()) {
     // An earlier row of the key may still be refused, and has to be its first letter then.
-    if (!follower && !nothing_unaccepted()) {
+    if (!follower && !producer_.isolator.quiet()) {
       return false;
     }
     letter.parked_key = row_.event.aggregate_id;
@@ -90,7 +90,7 @@ bool Relay::keep_letter(const AckTracker::Row& row, const DeadLetter& letter, No
 
 /// To the dead-letter topic: alone, so that a refusal is its own.
 bool Relay::send_letter(const AckTracker::Row& row, const DeadLetter& letter, Now now) {
-  if (!nothing_unaccepted()) {
+  if (!producer_.isolator.quiet()) {
     return false;
   }
   const KafkaRecord& record = letter_record_.make(letter, options_.dead_letters.topic, now.wall);
@@ -107,10 +107,7 @@ bool Relay::send_letter(const AckTracker::Row& row, const DeadLetter& letter, No
   }
   tracker_.take_row(in_flight_size(record), AckTracker::Place::sink,
                     hand_over(record, options_.dead_letters.topic, now));
-  ++unaccepted_;
-  alone_ = row.sequence;
-  letters_at_sink_.push_back(row.sequence);
-  letter_alone_ = true;
+  producer_.isolator.sent(row.sequence, PoisonIsolator::Sent::as_dead_letter);
   return true;
 }
 
@@ -206,18 +203,23 @@ bool Relay::start_retry(RetryRequest request) {
 }
 
 /// Not before the rows of all letters have come: one whose letter is gone would be sent.
-/// Nor while lost rows come again, exactly once, unless one of them waits for it: the position
-/// beside the letter would lie before its row.
+/// Nor while lost rows come again, unless one of them may be waiting for it: the letter would
+/// overtake them.
 bool Relay::retry_may_begin() const {
-  const bool rewound = sink_.transactional() && tracker_.lost_records() > 0 && held_why_.empty();
+  const bool rewound = tracker_.lost_records() > 0 && held_why_.empty();
   return session_ready() && !stopping() && !rewound &&
+         history_.vouches_for(tracker_.flushed_lsn()) &&
          known_letters_.passed(tracker_.flushed_lsn());
 }
 
 /// Exactly once a letter is sent only between two transactions, so an open one is read to its end.
+/// That includes one whose link was lost half-way: its rows keep a Kafka transaction open.
+bool Relay::retry_awaits_commit() const {
+  return sink_.transactional() && (tracker_.in_transaction() || tracker_.has_partial());
+}
+
 bool Relay::rows_wait_for_retry() const {
-  return retry_has_turn_ || (retry_.catching_up() && retry_may_begin() &&
-                             !(sink_.transactional() && tracker_.in_transaction()));
+  return retry_has_turn_ || (retry_.catching_up() && retry_may_begin() && !retry_awaits_commit());
 }
 
 void Relay::serve_retry(Now now) {
@@ -236,15 +238,20 @@ void Relay::serve_retry(Now now) {
     retry_has_turn_ = true;
     return;
   }
-  if (!may_begin || !retry_.wants_turn(now) || isolating_) {
+  if (!may_begin || !retry_.wants_turn(now) || producer_.isolator.isolating()) {
+    return;
+  }
+  if (tracker_.lost_records() > 0 && tracker_.front()->row < retry_.row()) {
+    retry_.give_up({ErrorKind::transient, "earlier rows are still waiting: " + held_why_,
+                    "give the command again when they are published", ""},
+                   now);
     return;
   }
   // In a Kafka transaction of its own, so that rows and a letter never share an outcome.
   // A row that is held for room among the parked keys may wait for this very letter.
-  retry_has_turn_ = !sink_.transactional() || !tracker_.in_transaction() ||
-                    (held_ && tracker_.in_flight_records() == 0);
+  retry_has_turn_ = !retry_awaits_commit() || (held_ && tracker_.in_flight_records() == 0);
   const bool quiet =
-      nothing_unaccepted() &&
+      producer_.isolator.quiet() &&
       (!sink_.transactional() || (retry_has_turn_ && tracker_.in_flight_records() == 0));
   if (!quiet) {
     return;
@@ -259,18 +266,18 @@ void Relay::serve_retry(Now now) {
   } else if (!produced) {
     retry_.give_up(produced.error(), now);
   } else if (*produced == ProduceStatus::accepted) {
-    ++unaccepted_;
-    alone_ = retry_.sequence();
+    producer_.isolator.sent(retry_.sequence(), PoisonIsolator::Sent::alone);
     retry_.sent();
     if (sink_.transactional()) {
       // Rows of the open transaction that became letters have no mark yet; this may be one's.
       if (tracker_.in_transaction() && rows_in_transaction_ > 0) {
         mark_row(now);
       }
-      ResumePoint point = marked_;
+      ResumePoint point = producer_.marked;
       point.lsn = std::max(point.lsn, tracker_.flushed_lsn());
       point.retried_letter = retry_.number();
       point.retried_row = retry_.row();
+      point.history = history_.mark_of(point);
       sink_.mark(source_.written(point), true, now);
     }
   }

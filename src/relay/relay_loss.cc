@@ -28,7 +28,7 @@ void Relay::notice_freeze(Now now) {
   Error error{ErrorKind::transient,
               "this process stood still for " + std::to_string(late.count()) + " s",
               "find out what stopped it; another relay may have taken over meanwhile", ""};
-  if (tracker_.in_flight(AckTracker::Place::sink) > 0 || alone_) {
+  if (tracker_.in_flight(AckTracker::Place::sink) > 0 || producer_.isolator.one_alone()) {
     replace_producer(now);
   }
   session_stale_ = true;
@@ -65,7 +65,7 @@ void Relay::lose_sink(Error error, Now now) {
   if (phase_ == Phase::stopped) {
     return;
   }
-  if (isolating_) {
+  if (producer_.isolator.isolating()) {
     isolate(std::move(error), now);
     return;
   }
@@ -97,14 +97,10 @@ void Relay::lose_sink(Error error, Now now) {
 
 /// What was under way with the old one is wanted again.
 void Relay::new_producer(Now now) {
-  unaccepted_ = 0;
-  alone_.reset();
-  isolating_ = false;
-  letters_at_sink_.clear();
+  producer_ = PerProducer{};
   retry_.lost();
   sink_.restart(now);
   tracker_.producer_lost();
-  marked_ = ResumePoint{};
 }
 
 /// A new producer in mid-stream; the stream comes again only if it has to.

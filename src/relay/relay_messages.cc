@@ -2,6 +2,7 @@
 #include <optional>
 #include <utility>
 
+#include "outrider/base/murmur2.h"
 #include "outrider/relay/relay.h"
 
 namespace outrider {
@@ -21,8 +22,8 @@ bool Relay::handle_message(const LogicalMessage& message, Now now) {
     return handle_lone_message(message, now);
   }
   if (settled_before_) {
-    ++counters_.known_rows;
-    return true;
+    const Result<MapOutcome> mapped = map_message(message);
+    return skip_settled(!mapped || *mapped == MapOutcome::event, now);
   }
   context_.index_in_transaction = rows_in_transaction_;
   return settle_message(map_message(message), now);
@@ -41,9 +42,11 @@ bool Relay::handle_lone_message(const LogicalMessage& message, Now now) {
       ++counters_.messages;
       return true;
     }
-    handle_begin(begin, now);
+    handle_begin(begin, Begin{murmur2(message.content), begin.commit_lsn, WallTime{}}, now);
     lone_ = settled_before_ ? Lone::settled : Lone::begun;
-    counters_.known_rows += settled_before_ ? 1 : 0;
+    if (settled_before_ && tracker_.in_transaction()) {
+      skip_settled(true, now);
+    }
   }
   if (lone_ == Lone::begun && tracker_.in_transaction()) {
     // One that waited is mapped anew: a dead letter may have been sent again meanwhile.

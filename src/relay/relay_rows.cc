@@ -3,12 +3,13 @@
 #include <utility>
 #include <variant>
 
-#include "outrider/base/check.h"
 #include "outrider/base/murmur2.h"
 #include "outrider/relay/relay.h"
 
 namespace outrider {
 namespace {
+
+using Sent = PoisonIsolator::Sent;
 
 constexpr std::chrono::milliseconds kTopicMemory{10'000};
 /// Something that no descriptor tells of is looked at again this often.
@@ -34,8 +35,11 @@ DeadLetterReason topic_reason_of(const Error& error) {
 
 /// True: the row is done with here, or the relay stops because of it. False: it is held.
 bool Relay::settle_row(const AckTracker::Row& row, const Error* fault, Now now) {
-  if (alone_) {
+  if (producer_.isolator.one_alone()) {
     return false;
+  }
+  if (place_ != nullptr && sink_.transactional() && place_->unresolved() > 0) {
+    return false;  // The next position would no longer name the dead letter that was sent.
   }
   if (place_ != nullptr && !known_letters_.reached(row.place)) {
     read_known_letters(now);
@@ -82,7 +86,7 @@ bool Relay::send_row(const AckTracker::Row& row, Now now) {
     return fault_of_topic(row, topic_error_, now);
   }
   const bool suspect = refusals_.is_suspect(row.place);
-  if (suspect && !nothing_unaccepted()) {
+  if (suspect && !producer_.isolator.quiet()) {
     return false;
   }
   auto produced = sink_.produce(row_.record, row.sequence, now);
@@ -104,10 +108,7 @@ bool Relay::send_row(const AckTracker::Row& row, Now now) {
   }
   const std::uint32_t size = in_flight_size(row_.record);
   tracker_.take_row(size, AckTracker::Place::sink, hand_over(row_.record, topic, now));
-  ++unaccepted_;
-  if (suspect) {
-    alone_ = row.sequence;
-  }
+  producer_.isolator.sent(row.sequence, suspect ? Sent::alone : Sent::in_batch);
   ++counters_.events;
   counters_.bytes += size - kRecordOverheadBytes;
   note_held({});
@@ -214,13 +215,9 @@ std::uint64_t Relay::pending_records() const {
 // ---- refusals ----------------------------------------------------------------------------------
 
 void Relay::accepted(std::uint64_t sequence) {
-  OUTRIDER_CHECK(unaccepted_ > 0, "a record is accepted once");
-  --unaccepted_;
-  if (alone_ != sequence) {
+  if (producer_.isolator.accepted(sequence) == Sent::in_batch) {
     return;
   }
-  alone_.reset();
-  letter_alone_ = false;
   if ((sequence & DeadLetterRetry::kSequenceBit) == 0 &&
       tracker_.under_way(sequence, AckTracker::Place::sink)) {
     refusals_.acquit(tracker_.place_of(sequence));
@@ -237,7 +234,7 @@ void Relay::take_refused(Refused refused, Now now) {
     lose_sink(std::move(refused.error), now);
     return;
   }
-  isolating_ = true;
+  const Sent how = producer_.isolator.refused(refused.sequence);
   const bool row_fault = refused.error.kind == ErrorKind::poison;
   if ((refused.sequence & DeadLetterRetry::kSequenceBit) != 0) {
     if (row_fault) {
@@ -250,10 +247,10 @@ void Relay::take_refused(Refused refused, Now now) {
   }
   const RowPlace place = tracker_.place_of(refused.sequence);
   refusals_.suspect(place);
-  if (alone_ != refused.sequence) {
+  if (how == Sent::in_batch) {
     return;
   }
-  if (letter_alone_) {
+  if (how == Sent::as_dead_letter) {
     stop_with(place_failed(std::move(refused.error)), now);
   } else if (row_fault) {
     refusals_.condemn(place, std::move(refused.error));
@@ -263,11 +260,10 @@ void Relay::take_refused(Refused refused, Now now) {
 }
 
 void Relay::isolate(Error error, Now now) {
-  if (!alone_) {
+  if (!producer_.isolator.one_alone()) {
     ++counters_.isolations;
     observer_.on_isolation(error, refusals_.suspects());
   }
-  letter_alone_ = false;
   replace_producer(now);
 }
 

@@ -24,6 +24,10 @@ void Relay::handle_start(const StreamStart& start, Now now) {
   slot_missed_before_ = false;
   start_ = start;
   start_pending_ = true;
+  if (source_.replays()) {
+    // A slot that went back may be that of a restored copy, with other rows up to our position.
+    confirmed_lsn_ = std::min(confirmed_lsn_, start.slot_confirmed_lsn);
+  }
   last_status_at_ = now.mono;
   reply_wanted_ = true;
   // A slot that moved without us was held by another relay: what it stored is not read yet.
@@ -102,6 +106,9 @@ void Relay::ask_for_creation(Now now) {
 }
 
 void Relay::advance_session(Now now) {
+  if (auto warning = history_.take_warning()) {
+    tell(SlotVerdict{false, {std::move(*warning)}});
+  }
   if (session_ == Session::open && link_up_ && source_.state() == SourceState::streaming &&
       source_.identity().timeline != joined_timeline_) {
     // A standby was promoted under the stream: what is stored is signed with its new timeline.
@@ -165,6 +172,7 @@ Result<std::optional<StoredPosition>> Relay::stored_in_this_history() {
   if (stored && !other_system && stored->identity.timeline < identity.timeline) {
     OUTRIDER_TRY(const Lsn fork, fork_from(stored->identity.timeline));
     stored->flushed = std::min(stored->flushed, fork);
+    const HistoryMark mark = stored->point.history;
     if (stored->point.lsn > fork) {
       stored->point = ResumePoint{fork,
                                   Lsn{},
@@ -176,6 +184,7 @@ Result<std::optional<StoredPosition>> Relay::stored_in_this_history() {
       stored->point.partial_commit_lsn = Lsn{};
       stored->point.partial_rows = 0;
     }
+    stored->point.history = mark.lsn < fork ? mark : HistoryMark{};
   }
   return stored;
 }
@@ -195,7 +204,11 @@ Result<> Relay::join_stream(Now now) {
   // no relay that moved the slot, and the tracker says so.
   const bool taken_over =
       moved && (start_.after_standby || (stored && stored->writer != sink_.writer()));
+  const StreamStart in_wal = start_;
   OUTRIDER_TRY(source_.join(stored, start_, tracker_.flushed_lsn()));
+  if (source_.replays() && (first || taken_over || source_.begins_anew())) {
+    history_.reset(in_wal.slot_confirmed_lsn, now.wall + source_.clock_ahead());
+  }
   if (taken_over || source_.begins_anew()) {
     // What was in flight here, the other relay has relayed up to there, or it comes anew.
     tracker_.hand_over(start_.slot_confirmed_lsn);
@@ -216,17 +229,10 @@ Result<> Relay::join_stream(Now now) {
                 "SERVER_RESTORED");
   }
   if (session_fresh_ && stored && stored->exactly_once) {
-    // A commit whose outcome was not known when its producer was lost.
-    counters_.acknowledged += tracker_.apply_stored(stored->point);
-    marked_ = resumed_ = stored->point;
-    if (stored->point.retried_row.commit_lsn.is_valid() && place_ != nullptr) {
-      RetryOutcome sent;
-      sent.number = stored->point.retried_letter;
-      sent.row = stored->point.retried_row;
-      sent.delivered = true;
-      place_->resolve(sent, now);
-    }
+    OUTRIDER_TRY(apply_stored(*stored));
   }
+  history_.stream_started(in_wal);
+  remove_retried(now);
   read_place(first, start_.after_standby || moved);
   session_fresh_ = false;
   observer_.on_stream_start(own_point().lsn, ever_streamed_);
@@ -239,13 +245,56 @@ Result<> Relay::join_stream(Now now) {
   backoff_.reset();
   // For whatever is written from here on, also at a stop before the first row: without it the rest
   // of a snapshot would count as published. And never beside a position before the slot was made.
-  const ResumePoint own = own_point();
-  sink_.note_snapshot(own.snapshot, now);
-  if (!own.snapshot.empty() || (stored && !stored->point.snapshot.empty())) {
-    sink_.reserve(own.lsn, now);
+  const Lsn own = note_position(now);
+  if (!own_point().snapshot.empty() || (stored && !stored->point.snapshot.empty())) {
+    sink_.reserve(own, now);
   }
   settle(now);
   return {};
+}
+
+Result<> Relay::apply_stored(const StoredPosition& stored) {
+  ResumePoint point = stored.point;
+  if (!source_.gives_older_rows()) {  // Else the source has put a page of its own there.
+    OUTRIDER_TRY(point, history_.adopt(stored, source_.clock_ahead()));
+  }
+  // A commit whose outcome was not known when its producer was lost.
+  counters_.acknowledged += tracker_.apply_stored(point);
+  producer_.marked = resumed_ = point;
+  return {};
+}
+
+/// The dead letter that the stored position names was sent, if that position is of this history.
+void Relay::remove_retried(Now now) {
+  if (!resumed_.retried_row.commit_lsn.is_valid() || place_ == nullptr ||
+      !history_.vouches_for(resumed_.lsn)) {
+    return;
+  }
+  RetryOutcome sent;
+  sent.number = resumed_.retried_letter;
+  sent.row = std::exchange(resumed_.retried_row, RowPlace{});
+  sent.delivered = true;
+  place_->resolve(sent, now);
+}
+
+/// False: the stream is of another history, and is closed.
+bool Relay::same_history(Result<> checked, Now now) {
+  if (!checked) {
+    lose_source(std::move(checked).error(), now);
+    return false;
+  }
+  remove_retried(now);
+  return true;
+}
+
+/// Tells the sink what is stored beside the flushed position, which is returned.
+Lsn Relay::note_position(Now now) {
+  const ResumePoint own = own_point();
+  sink_.note_snapshot(own.snapshot, now);
+  if (sink_.transactional()) {
+    sink_.note_history(history_.mark_of(own));
+  }
+  return own.lsn;
 }
 
 /// What the slot knows of our position.
@@ -269,6 +318,11 @@ bool Relay::position_settled(Now now) {
     return true;
   }
   const bool open = session_ready();
+  if (open && history_.verified() < tracker_.flushed_lsn()) {
+    // Exactly once the next start repeats nothing, however far the check has come.
+    settle_by_ = settle_by_.value_or(now.mono + kSettlePatience);
+    return stop_error_ || (sink_.transactional() && now.mono >= *settle_by_);
+  }
   if (open && (sink_.confirm_limit() == Lsn::max() || sink_.confirm_limit() == flushed)) {
     return true;
   }
@@ -277,8 +331,7 @@ bool Relay::position_settled(Now now) {
   }
   if (open) {
     // An empty snapshot ends where the slot stands: no position has moved to tell of that.
-    sink_.note_snapshot(own_point().snapshot, now);
-    sink_.reserve_exactly(flushed, now);
+    sink_.reserve_exactly(note_position(now), now);
   }
   const bool may_come = open && sink_.healthy() && now.mono < *settle_by_;
   return confirmable() >= tracker_.flushed_lsn() && !may_come;
@@ -289,7 +342,15 @@ Lsn Relay::confirmable() const {
   if (session_ != Session::open) {
     return confirmed_lsn_;
   }
-  return std::max(confirmed_lsn_, std::min(tracker_.flushed_lsn(), sink_.confirm_limit()));
+  const Lsn durable = std::min(tracker_.flushed_lsn(), sink_.confirm_limit());
+  return std::max(confirmed_lsn_, std::min(durable, history_.verified()));
+}
+
+/// An idle server says how far it has read only to a client that has received less, and a check of
+/// the history may be waiting for just that.
+StandbyStatus Relay::current_status() const {
+  const bool unchecked = source_.replays() && (start_pending_ || history_.checking());
+  return {unchecked ? confirmable() : tracker_.received_lsn(), confirmable()};
 }
 
 }  // namespace outrider

@@ -34,6 +34,7 @@ outrider_fuzz(config config)
 outrider_fuzz(conninfo config)
 outrider_fuzz(topic_pattern route)
 outrider_fuzz(message route)
+outrider_fuzz(position_record kafka)
 outrider_fuzz(replication_protocol postgres)
 
 if(OUTRIDER_FUZZ)

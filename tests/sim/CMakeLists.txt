@@ -105,8 +105,24 @@ outrider_mutant(relay_that_forgets_the_order_within_a_transaction src/relay/rela
     late.value = aside[2];
     late.headers.push_back({\"id\", aside[3]});
     while (*sink_.produce(late, row.sequence - 1, now) == ProduceStatus::busy) {}
-    ++unaccepted_;
+    producer_.isolator.sent(row.sequence - 1, Sent::in_batch);
     aside[0].clear();
   }")
 outrider_mutant(relay_that_sends_a_held_row_after_the_last_status src/relay/relay.cc
   "held_ = false;\n  source_.finish();" "source_.finish();")
+
+outrider_mutant(relay_that_remembers_a_dead_letter_of_a_lost_producer src/relay/relay_rows.cc
+  "  if (how == Sent::as_dead_letter) {"
+  "  if (!options_.dead_letters.topic.empty() && !sink_.transactional() &&
+      counters_.dead_letters > counters_.letters_acknowledged) {")
+outrider_mutant(relay_that_keeps_its_isolator_over_a_new_producer src/relay/relay_loss.cc
+  "producer_ = PerProducer{}" "producer_.marked = ResumePoint{}")
+outrider_mutant(relay_without_a_breaker src/relay/relay_letters.cc "breaker_.take();" "")
+outrider_mutant(relay_that_confirms_an_unchecked_position src/relay/relay_session.cc
+  "std::min(durable, history_.verified())" "durable")
+outrider_mutant(relay_that_reconnects_behind_its_last_commit src/relay/relay.cc
+  "source_.replay_from(history_.replay_from());" "")
+outrider_mutant(history_that_knows_a_commit_by_its_position_alone src/relay/wal_history.cc
+  "!matches(marks_[expected_], open_)" "false")
+outrider_mutant(history_that_skips_by_an_idle_position src/relay/wal_history.cc
+  "point.lsn = std::min(point.lsn, end_of(mark));" "")

@@ -1,12 +1,21 @@
 // The dead-letter table as the relay sees it: durable after a while, away now and then.
+#include <algorithm>
+
 #include "sim/chance.h"
 #include "sim/sim_world.h"
 
 namespace outrider::sim {
 
 const std::vector<ParkedKey>& FakePlace::parked_keys() const {
+  std::map<std::string, RowPlace> keys;
+  for (const auto& [number, letter] : table_.rows) {
+    if (letter.parked_key) {
+      RowPlace& first = keys.try_emplace(*letter.parked_key, letter.row).first->second;
+      first = std::min(first, letter.row);
+    }
+  }
   parked_.clear();
-  for (const auto& [key, first] : table_.parked) {
+  for (const auto& [key, first] : keys) {
     parked_.push_back({key, first});
   }
   return parked_;
@@ -22,6 +31,15 @@ Result<ProduceStatus> FakePlace::store(const DeadLetter& letter, std::uint64_t s
   stored.event_id = letter.event.event_id;
   stored.mapped = letter.record != nullptr;
   stored.raw_row = letter.raw_row;
+  stored.attempts = letter.attempts;
+  if (letter.record != nullptr) {
+    stored.topic = letter.record->topic;
+    stored.key = letter.record->key;
+    stored.value = letter.record->value;
+    for (const RecordHeader& header : letter.record->headers) {
+      stored.headers.emplace_back(header.name, header.value);
+    }
+  }
   if (letter.parked_key) {
     stored.parked_key = *letter.parked_key;
   }
@@ -39,20 +57,56 @@ bool FakePlace::next_stored(std::uint64_t& sequence) {
 }
 
 /// A page of two, so that pages end anywhere.
-std::optional<std::vector<StoredLetter>> FakePlace::take_fetched() {
-  if (!wish_ || !ready() || happens(random_, 0.3)) {
-    return std::nullopt;
-  }
+std::vector<StoredLetter> FakePlace::select(const DeadLetterFilter& filter, Now now) const {
   std::vector<StoredLetter> page;
-  if (wish_->rows_from) {
-    for (auto at = table_.rows.lower_bound(*wish_->rows_from);
-         at != table_.rows.end() && at->first.commit_lsn < wish_->rows_before && page.size() < 2;
-         ++at) {
-      page.push_back(at->second);
+  std::set<std::string> waiting_keys;
+  for (const auto& [number, letter] : table_.rows) {
+    const bool due = letter.retry_after <= now.wall && letter.attempts < policy_.max_attempts &&
+                     !waiting_keys.contains(letter.parked_key.value_or(""));
+    if (!due && letter.parked_key) {
+      waiting_keys.insert(*letter.parked_key);
+    }
+    const bool in_range = !filter.rows_from || (letter.row >= *filter.rows_from &&
+                                                letter.row.commit_lsn < filter.rows_before);
+    if (number > after_ && in_range && (due || !filter.due_only) &&
+        (filter.parked_key.empty() || letter.parked_key == filter.parked_key)) {
+      page.push_back(letter);
     }
   }
-  wish_.reset();
+  if (filter.rows_from) {
+    std::stable_sort(page.begin(), page.end(),
+                     [](const StoredLetter& a, const StoredLetter& b) { return a.row < b.row; });
+  }
+  page.resize(std::min<std::size_t>(page.size(), 2));
   return page;
+}
+
+void FakePlace::insert(StoredLetter letter, Now now) {
+  for (const auto& [number, stored] : table_.rows) {
+    if (stored.row == letter.row && stored.commit_time == letter.commit_time) {
+      return;
+    }
+  }
+  letter.number = ++table_.last_number;
+  if (letter.attempts > 0) {
+    letter.retry_after = now.wall + retry_delay(policy_, 1);
+  }
+  invariants_.dead_lettered(letter.event_id, letter.row);
+  table_.rows.emplace(table_.last_number, std::move(letter));
+}
+
+void FakePlace::apply(const RetryOutcome& outcome, Now now) {
+  const auto found = table_.rows.find(outcome.number);
+  if (found == table_.rows.end()) {
+    return;
+  }
+  if (outcome.delivered) {
+    invariants_.letter_removed(found->second.event_id);
+    table_.rows.erase(found);
+  } else {
+    ++found->second.attempts;
+    found->second.retry_after = now.wall + outcome.retry_after;
+  }
 }
 
 void FakePlace::exchange(Now now) {
@@ -61,15 +115,16 @@ void FakePlace::exchange(Now now) {
     return;
   }
   for (std::uint64_t n = draw(random_, 0, pending_.size()); n > 0; --n) {
-    const Pending& first = pending_.front();
-    const RowPlace row = first.letter.row;
-    if (first.letter.parked_key) {
-      table_.parked.try_emplace(*first.letter.parked_key, row);
-    }
-    table_.rows.try_emplace(row, first.letter);
-    invariants_.dead_lettered(row);
-    stored_.push_back(first.sequence);
+    insert(std::move(pending_.front().letter), now);
+    stored_.push_back(pending_.front().sequence);
     pending_.pop_front();
+  }
+  for (std::uint64_t n = draw(random_, 0, outcomes_.size()); n > 0; --n) {
+    apply(outcomes_.front(), now);
+    outcomes_.pop_front();
+  }
+  if (wish_ && pending_.empty() && outcomes_.empty() && happens(random_, 0.7)) {
+    page_ = select(*std::exchange(wish_, std::nullopt), now);
   }
 }
 

@@ -11,7 +11,25 @@ namespace {
 
 Error link_error(const char* what) { return Error{ErrorKind::transient, what, "", ""}; }
 
+Error topic_error() {
+  return Error{ErrorKind::configuration, "the topic is away", "", "TOPIC_AUTHORIZATION_FAILED"};
+}
+
+std::string header(const KafkaRecord& record, std::string_view name) {
+  for (const RecordHeader& each : record.headers) {
+    if (each.name == name) {
+      return std::string(each.value.value());
+    }
+  }
+  return {};
+}
+
 }  // namespace
+
+bool FakeSink::topic_down(const std::string& topic) const {
+  const auto found = broker_.topic_down_until.find(topic);
+  return found != broker_.topic_down_until.end() && now_.mono < found->second;
+}
 
 Result<ProduceStatus> FakeSink::produce(const KafkaRecord& record, std::uint64_t sequence, Now) {
   if (no_more_) {
@@ -23,20 +41,34 @@ Result<ProduceStatus> FakeSink::produce(const KafkaRecord& record, std::uint64_t
   if (fatal_ || committing_ || happens(random_, odds_.busy)) {
     return ProduceStatus::busy;
   }
-  tail_.reset();
-  std::string key(record.key.value_or(""));
-  std::size_t partition = std::hash<std::string>{}(key) % partitions_.size();
-  std::string value(record.value.value_or(""));
-  if (record.headers.back().name == "note") {
-    value += record.headers.back().value.value();
+  Copy copy{sequence,
+            header(record, "id"),
+            std::string(record.key.value_or("")),
+            std::string(record.topic),
+            std::string(record.value.value_or("")) + header(record, "note"),
+            {}};
+  if (copy.topic == odds_.policy.topic) {
+    copy.id = header(record, "outrider.dead_letter.event_id");
+    copy.letter_of = RowPlace{Lsn::parse(header(record, "outrider.dead_letter.commit_lsn")).value(),
+                              std::stoull(header(record, "outrider.dead_letter.index"))};
   }
-  partitions_[partition].push_back(Copy{sequence, std::string(record.headers.at(0).value.value()),
-                                        key, std::string(record.topic), value});
+  // The client knows of some faults; of the others only the broker does.
+  if (topic_down(copy.topic) && (copy.letter_of || happens(random_, 0.2))) {
+    return fail(topic_error());
+  }
+  tail_.reset();
+  const std::size_t partition = std::hash<std::string>{}(copy.key) % partitions_.size();
+  partitions_[partition].push_back(std::move(copy));
   return ProduceStatus::accepted;
 }
 
 void FakeSink::append(const Copy& copy) {
-  invariants_.appended(copy.id, copy.topic, copy.key, copy.value);
+  if (copy.letter_of) {
+    invariants_.dead_lettered(copy.id, *copy.letter_of);
+  } else {
+    invariants_.appended(copy.id, copy.topic, copy.key, copy.value,
+                         (copy.sequence & DeadLetterRetry::kSequenceBit) != 0);
+  }
 }
 
 void FakeSink::accept(Copy copy, std::size_t partition) {
@@ -53,14 +85,17 @@ void FakeSink::accept(Copy copy, std::size_t partition) {
 bool FakeSink::refuse_batch(std::size_t partition, std::size_t size) {
   auto& queue = partitions_[partition];
   const auto end = queue.begin() + static_cast<std::ptrdiff_t>(size);
-  if (std::none_of(queue.begin(), end,
-                   [this](const Copy& copy) { return invariants_.is_poison(copy.id); })) {
+  const auto culprit = std::find_if(queue.begin(), end, [this](const Copy& copy) {
+    return !copy.letter_of && (topic_down(copy.topic) || invariants_.is_poison(copy.id));
+  });
+  if (culprit == end) {
     return false;
   }
+  const Error error = topic_down(culprit->topic)
+                          ? topic_error()
+                          : Error{ErrorKind::poison, "refused", "", "MSG_SIZE_TOO_LARGE"};
   for (auto copy = queue.begin(); copy != end; ++copy) {
-    reports_.push_back(Refused{copy->sequence,
-                               Error{ErrorKind::poison, "refused", "", "MSG_SIZE_TOO_LARGE"},
-                               copy->id, copy->topic});
+    reports_.push_back(Refused{copy->sequence, error, copy->id, copy->topic});
   }
   queue.erase(queue.begin(), end);
   // What else was under way gets its real outcome first.
@@ -88,6 +123,7 @@ void FakeSink::take_batch(std::size_t partition) {
 }
 
 void FakeSink::exchange(Now now) {
+  now_ = now;
   if (!late_.empty() && happens(random_, 0.3)) {
     append(late_.front());
     late_.pop_front();
@@ -135,6 +171,7 @@ void FakeSink::open_session(const SlotIdentity& identity, Now) {
 
 void FakeSink::store(const ResumePoint& point, Lsn flushed) {
   broker_.stored = StoredPosition{identity_, point, flushed, odds_.transactional, {}};
+  broker_.stored->written_at = std::chrono::floor<std::chrono::seconds>(now_.wall);
   invariants_.position_stored(point.lsn);
   limit_ = point.lsn;
 }
@@ -148,14 +185,15 @@ void FakeSink::mark(const ResumePoint& point, bool whole, Now) {
   if (committing_ || fatal_) {
     return;
   }
-  if (whole) {
-    tail_ = point;
-  }
+  tail_ = point;
   std::size_t open = transaction_.size();
   for (const auto& queue : partitions_) {
     open += queue.size();
   }
-  if (happens(random_, whole ? 0.4 : (open > 10 ? 0.1 : 0.0))) {
+  if (open == 0) {
+    return;  // As TransactionPlan: without a record there is no transaction to end.
+  }
+  if (point.retried_letter != 0 || happens(random_, whole ? 0.4 : (open > 10 ? 0.1 : 0.0))) {
     committing_ = point;
   }
 }
@@ -179,11 +217,16 @@ void FakeSink::work_on_transaction() {
     commit();
   } else if (!committing_ && empty && session_ == Session::open && happens(random_, 0.2)) {
     if (!transaction_.empty()) {
-      committing_ = tail_;
+      // transaction_max_ms splits a transaction whose next row waits.
+      if (tail_ && (tail_->partial_rows == 0 || happens(random_, 0.1))) {
+        committing_ = tail_;
+      }
       return;
     }
     if (wanted_ && *wanted_ > limit_) {
-      store(ResumePoint{*wanted_, {}, 0, 0, snapshot_}, *wanted_);
+      const ResumePoint last = broker_.stored ? broker_.stored->point : ResumePoint{};
+      store({*wanted_, {}, 0, last.retried_letter, snapshot_, last.retried_row, 0, history_},
+            *wanted_);
     }
   }
 }

@@ -156,7 +156,7 @@ void FakeSource::make_slot() {
 void FakeSource::begin_stream(Now now) {
   db_.exported.reset();
   state_ = SourceState::streaming;
-  start_ = std::max(resume_from_.value_or(Lsn{}), db_.confirmed);
+  start_ = std::max(std::min(resume_from_.value_or(Lsn{}), replay_from_), db_.confirmed);
   transaction_ = static_cast<std::size_t>(
       std::find_if(db_.wal.begin(), db_.wal.end(),
                    [this](const Transaction& t) { return t.commit_lsn >= start_; }) -
@@ -165,7 +165,7 @@ void FakeSource::begin_stream(Now now) {
   begun_ = relation_sent_ = false;
   start_pending_ = true;
   arrived_ = 1;
-  invariants_.stream_started(now);
+  invariants_.stream_started(db_.confirmed, now);
 }
 
 void FakeSource::exchange(Now) {

@@ -15,8 +15,8 @@ void Invariants::committed(const std::string& id, const std::string& topic, cons
   event.key = key;
   event.number = number;
   event.commit_lsn = row.commit_lsn;
+  event.place = row;
   events_[id] = event;
-  by_place_[row] = id;
   undelivered_.emplace(row.commit_lsn, id);
 }
 
@@ -55,28 +55,70 @@ void Invariants::settled(const Event& event, const std::string& id) {
   }
 }
 
-void Invariants::dead_lettered(const RowPlace& row) {
-  auto found = by_place_.find(row);
-  if (found == by_place_.end()) {
+void Invariants::restored(Lsn slot, Lsn end) {
+  undelivered_.erase(undelivered_.lower_bound(end), undelivered_.end());
+  for (auto& [id, event] : events_) {
+    event.excused = event.excused || event.commit_lsn >= slot;
+    event.phantom = event.phantom || event.commit_lsn >= end;
+  }
+}
+
+void Invariants::left(const std::string& id, bool follower, Now now) {
+  events_[id].left = true;
+  left_since_start_ += follower ? 0 : 1;
+  const std::int64_t earned =
+      (now.mono - started_at_) * policy_.per_minute / std::chrono::minutes(1);
+  if (left_since_start_ > policy_.burst + earned) {
+    breach("rows leave faster than the breaker allows");
+  }
+}
+
+/// Of a row with a dead letter. The relay cannot read a dead-letter topic back.
+bool Invariants::may_come_again(const Event& event) const {
+  return event.excused || (!policy_.topic.empty() && excuses_ != event.excuses_at_letter);
+}
+
+void Invariants::dead_lettered(const std::string& id, const RowPlace& row) {
+  auto found = events_.find(id);
+  if (found == events_.end() || found->second.place != row) {
     breach("a dead letter names no row: " + row.commit_lsn.to_string() + "/" +
            std::to_string(row.index));
     return;
   }
-  const std::string& id = found->second;
-  Event& event = events_[id];
-  auto [first, is_first] = first_dead_.try_emplace(event.key, event.number);
-  if (!event.bad && (!park_key_ || event.number <= first->second)) {
-    breach("row " + id + " can be sent and became a dead letter");
+  Event& event = found->second;
+  const bool parks = policy_.on_poison == OnPoison::park_key;
+  std::uint64_t& first = first_dead_.try_emplace(event.key, event.number).first->second;
+  first = std::min(first, event.number);
+  const bool of_row = event.bad && policy_.on_poison != OnPoison::stop;
+  const bool of_topic =
+      policy_.on_topic_error == OnTopicError::dead_letter && failed_topics_.contains(event.topic);
+  if (!of_row && !of_topic && !(parks && event.number > first)) {
+    breach("row " + id + " became a dead letter against the policy");
   }
-  if (event.bad && is_first && event.appends == 0) {
-    first->second = event.number;
+  if (event.dead && !may_come_again(event)) {
+    breach("row " + id + " has two dead letters");
+  }
+  if (event.appends > 0 && excuses_ == event.excuses_at_first && !event.excused) {
+    breach("row " + id + " was sent and became a dead letter too");
+  }
+  if (parks && event.appends == 0) {
+    parked_[event.key].insert(event.number);
   }
   event.dead = true;
+  event.excuses_at_letter = excuses_;
   settled(event, id);
 }
 
+void Invariants::letter_removed(const std::string& id) {
+  Event& event = events_[id];
+  if (event.appends == 0) {
+    breach("the dead letter of row " + id + " was removed, and its record is not in");
+  }
+  event.dead = false;
+}
+
 void Invariants::appended(const std::string& id, const std::string& topic, const std::string& key,
-                          const std::string& value) {
+                          const std::string& value, bool retried) {
   auto found = events_.find(id);
   if (found == events_.end()) {
     breach("a record was appended for id " + id + ", which was never committed");
@@ -86,7 +128,7 @@ void Invariants::appended(const std::string& id, const std::string& topic, const
   if (event.topic != topic || event.key != key || value != "{\"n\": " + id + "}" + event.note) {
     breach("record " + id + " has the wrong topic, key, value or note");
   }
-  if (event.dead) {
+  if (event.dead && !retried && !may_come_again(event)) {
     breach("row " + id + " has a dead letter and was sent too");
   }
   trace(std::hash<std::string>{}(id));
@@ -98,14 +140,16 @@ void Invariants::appended(const std::string& id, const std::string& topic, const
     return;
   }
   event.excuses_at_first = excuses_;
-  auto parked = first_dead_.find(key);
-  if (park_key_ && parked != first_dead_.end() && event.number > parked->second) {
+  std::set<std::uint64_t>& parked = parked_[key];
+  parked.erase(event.number);
+  if (!parked.empty() && event.number > *parked.begin()) {
     breach("row " + id + " passed a parked row of its key");
   }
   settled(event, id);
   std::uint64_t& last = last_first_appearance_[topic + "/" + key];
-  // A bad row had left its place, though the relay may have died before its letter was stored.
-  if (event.number <= last && ordered_ && !event.bad) {
+  // A row had left its place, though the relay may have died before its letter was stored.
+  const bool may_be_late = event.phantom || (event.left && policy_.on_poison != OnPoison::park_key);
+  if (event.number <= last && ordered_ && !may_be_late) {
     breach("key " + key + " of topic " + topic + ": event " + std::to_string(event.number) +
            " first appears after event " + std::to_string(last));
   }
@@ -130,7 +174,10 @@ void Invariants::status_sent(Lsn flushed, Now now) {
   }
 }
 
-void Invariants::process_started(Now now) {
+void Invariants::process_started(const DeadLetterConfig& policy, Now now) {
+  policy_ = policy;
+  started_at_ = now.mono;
+  left_since_start_ = 0;
   last_flushed_ = Lsn{};
   last_status_ = now.mono;
 }

@@ -4,14 +4,15 @@
 // appended; first appearances of a key are in commit order; no status confirms an event that is not
 // durable; a process never sends a lower position, nor one that is not written down; only rows that
 // cannot be sent become dead letters (under park_key also those behind them, and nothing of such a
-// key is sent any more); a row with a dead letter is not sent too; duplicates only with an excuse;
-// limits hold; a status goes out in time; at the end nothing is missing. The first breach is kept
-// as text.
+// key is sent any more); a row with a dead letter is not sent too; a letter is removed only when
+// its record is in; the breaker holds; duplicates only with an excuse; limits hold; a status goes
+// out in time; at the end nothing is missing. The first breach is kept as text.
 #pragma once
 
 #include <algorithm>
 #include <cstdint>
 #include <map>
+#include <set>
 #include <string>
 #include <unordered_map>
 
@@ -35,23 +36,32 @@ class Invariants {
   bool is_poison(const std::string& id) const;
   /// The broker takes from now on what it refused.
   void cure();
-  void dead_lettered(const RowPlace& row);
-  /// Later rows of a key with a dead letter follow it.
-  void expect_followers(bool park_key) { park_key_ = park_key; }
+  /// From now on the relay may take this topic for faulty.
+  void topic_failed(const std::string& topic) { failed_topics_.insert(topic); }
+  /// The relay has decided on a dead letter, which is not durable yet.
+  void left(const std::string& id, bool follower, Now now);
+  void dead_lettered(const std::string& id, const RowPlace& row);
+  void letter_removed(const std::string& id);
+  /// The WAL from `end` on is gone, and the slot is back at `slot`.
+  void restored(Lsn slot, Lsn end);
   /// Records become visible by transactions: never twice, whatever happens.
   void expect_transactions(bool transactional) { transactional_ = transactional; }
   void position_stored(Lsn lsn) { stored_lsn_ = std::max(stored_lsn_, lsn); }
   /// `value`: with the note behind it.
   void appended(const std::string& id, const std::string& topic, const std::string& key,
-                const std::string& value);
+                const std::string& value, bool retried);
   void status_sent(Lsn flushed, Now now);
   /// A relay process begins its life.
-  void process_started(Now now);
+  void process_started(const DeadLetterConfig& policy, Now now);
   /// From here on what is not confirmed may come twice.
   void excuse_duplicates() { ++excuses_; }
   /// The fate of this record was unknown when its producer was given up.
   void excuse(const std::string& id) { events_[id].excused = true; }
-  void stream_started(Now now) { last_status_ = now.mono; }
+  /// A slot that went back is confirmed again from where it stands.
+  void stream_started(Lsn slot, Now now) {
+    last_flushed_ = std::min(last_flushed_, slot);
+    last_status_ = now.mono;
+  }
   void after_step(const Relay& relay, const RelayOptions& options, Now now);
   void at_end();
   void breach(const std::string& what);
@@ -71,12 +81,20 @@ class Invariants {
     std::uint64_t excuses_at_first = 0;
     bool excused = false;
     bool bad = false, poison = false, dead = false;
+    bool left = false;
+    bool phantom = false;  ///< A restore took it from the database.
+    RowPlace place;
+    std::uint64_t excuses_at_letter = 0;
   };
+  bool may_come_again(const Event& event) const;
   void settled(const Event& event, const std::string& id);
   std::unordered_map<std::string, Event> events_;
-  std::map<RowPlace, std::string> by_place_;
-  std::map<std::string, std::uint64_t> first_dead_;  ///< By key: its first row that left.
-  bool park_key_ = false;
+  std::map<std::string, std::uint64_t> first_dead_;        ///< By key: its first row that left.
+  std::map<std::string, std::set<std::uint64_t>> parked_;  ///< By key: rows that are only letters.
+  std::set<std::string> failed_topics_;
+  DeadLetterConfig policy_;
+  MonoTime started_at_{};
+  std::int64_t left_since_start_ = 0;
   bool transactional_ = false;
   bool ordered_ = true;
   Lsn stored_lsn_;

@@ -1,5 +1,6 @@
 #include "sim/sim_world.h"
 
+#include <array>
 #include <utility>
 
 #include "sim/chance.h"
@@ -15,7 +16,6 @@ using std::chrono::milliseconds;
 SimWorld::SimWorld(std::uint64_t seed) : seed_(seed), random_(seed), key_numbers_(7, 0) {
   now_ = Now{MonoTime{} + std::chrono::hours(1), WallTime{microseconds{1'800'000'000'000'000}}};
   draw_odds();
-  invariants_.expect_followers(odds_.park_key);
   invariants_.expect_transactions(odds_.transactional);
   if (odds_.random_keys) {
     invariants_.expect_no_order();
@@ -54,12 +54,47 @@ void SimWorld::draw_odds() {
   odds_.place_outage = sometimes(0.02);
   odds_.cure = sometimes(0.5);
   odds_.transactional = chance(0.3);
-  odds_.park_key = chance(0.3);
   odds_.snapshot = chance(0.4);
   odds_.random_keys = odds_.snapshot && chance(0.3);
   odds_.records_max = pick(2, 40);
   odds_.bytes_max = pick(1'000, 30'000);
   odds_.transactions = static_cast<int>(pick(5, 60));
+  draw_policy();
+  odds_.retry_command = sometimes(0.02);
+  // As in rows_may_be_bad(): no dead letters of rows that a snapshot may show.
+  if (!odds_.snapshot || odds_.policy.on_topic_error != OnTopicError::dead_letter) {
+    odds_.topic_outage = sometimes(0.02);
+  }
+  // The letters outlive a restore here, and no order is defined between two histories.
+  if (!odds_.snapshot && odds_.policy.on_poison != OnPoison::park_key && chance(0.4)) {
+    odds_.restore = 0.02;
+  } else {
+    odds_.unmarked_position = sometimes(0.5);
+  }
+}
+
+void SimWorld::draw_policy() {
+  const auto number = [this](std::uint64_t from, std::uint64_t to) {
+    return static_cast<std::int64_t>(pick(from, to));
+  };
+  DeadLetterConfig& policy = odds_.policy;
+  policy.on_poison =
+      std::array{OnPoison::dead_letter, OnPoison::park_key, OnPoison::stop}[pick(0, 4) / 2];
+  policy.on_topic_error =
+      std::array{OnTopicError::dead_letter, OnTopicError::wait, OnTopicError::stop}[pick(0, 4) / 2];
+  policy.automatic_retry =
+      std::array{AutomaticRetry::automatic, AutomaticRetry::on, AutomaticRetry::off}[pick(0, 2)];
+  if (policy.on_poison != OnPoison::park_key && chance(0.4)) {
+    policy.topic = "dead";
+  }
+  policy.burst = chance(0.5) ? number(1, 4) : 1'000'000;
+  policy.per_minute = number(300, 3'000);
+  if (chance(0.3)) {
+    policy.parked_keys_max = number(1, 3);
+  }
+  policy.max_attempts = number(1, 5);
+  policy.retry_first_ms = number(1, 300);
+  policy.retry_max_ms = policy.retry_first_ms * number(1, 8);
 }
 
 namespace {
@@ -75,9 +110,7 @@ RelayOptions options_for(const Odds& odds, std::uint64_t seed) {
   options.shutdown_timeout = milliseconds(60'000);
   options.sink_losses_max = 1'000'000;
   options.random_seed = seed;
-  options.dead_letters.burst = 1'000'000;
-  options.dead_letters.on_poison = odds.park_key ? OnPoison::park_key : OnPoison::dead_letter;
-  options.dead_letters.automatic_retry = AutomaticRetry::off;
+  options.dead_letters = odds.policy;
   return options;
 }
 
@@ -86,7 +119,7 @@ RelayOptions options_for(const Odds& odds, std::uint64_t seed) {
 void SimWorld::start_relay() {
   source_ = std::make_unique<FakeSource>(random_, db_, odds_, invariants_, *decoder_);
   sink_ = std::make_unique<FakeSink>(random_, broker_, odds_, invariants_);
-  place_ = std::make_unique<FakePlace>(random_, letters_, invariants_);
+  place_ = std::make_unique<FakePlace>(random_, letters_, odds_.policy, invariants_);
   ChangeSource* source = source_.get();
   if (odds_.snapshot) {
     snapshot_ = std::make_unique<SnapshotSource>(
@@ -96,8 +129,8 @@ void SimWorld::start_relay() {
     source = snapshot_.get();
   }
   relay_ = std::make_unique<Relay>(options_for(odds_, seed_), *source, *sink_, *mapper_, *this,
-                                   place_.get());
-  invariants_.process_started(now_);
+                                   odds_.policy.topic.empty() ? place_.get() : nullptr);
+  invariants_.process_started(odds_.policy, now_);
 }
 
 void SimWorld::stop_relay() {
@@ -113,9 +146,83 @@ void SimWorld::stop_relay() {
   if (chance(odds_.cure)) {
     invariants_.cure();
   }
+  if (broker_.stored && chance(odds_.unmarked_position)) {
+    broker_.stored->point.history = {};
+  }
+  if (relay_->stop_error()) {
+    answer_stop(*relay_->stop_error());
+  }
   relay_.reset();
   snapshot_.reset();
   start_relay();
+}
+
+bool SimWorld::policy_stops_for(const Error& error) const {
+  return (error.kind == ErrorKind::poison && odds_.policy.on_poison == OnPoison::stop) ||
+         (error.code == "TOPIC_AUTHORIZATION_FAILED" && error.kind == ErrorKind::configuration &&
+          odds_.policy.on_topic_error == OnTopicError::stop);
+}
+
+/// What an operator does before the next start; now and then nothing.
+void SimWorld::answer_stop(const Error& error) {
+  if (error.code == "SERVER_RESTORED" && chance(0.7)) {
+    broker_.stored.reset();
+    restored_ = false;
+  } else if (error.kind == ErrorKind::poison && chance(0.4)) {
+    odds_.policy.on_poison = OnPoison::dead_letter;
+  }
+}
+
+/// The first call takes the backup. The restored server may be far ahead before a relay sees it.
+void SimWorld::restore_backup() {
+  if (!backup_) {
+    backup_ = db_;
+    return;
+  }
+  source_->cut_for_good();
+  const Database lost = std::exchange(db_, *std::exchange(backup_, std::nullopt));
+  db_.saved_confirmed = db_.confirmed;
+  invariants_.restored(db_.confirmed, db_.wal_end);
+  restored_ = true;
+  odds_.restore = 0;
+  now_.wall += std::chrono::seconds(2);
+  if (chance(0.5)) {  // The same work again: other transactions at the very same positions.
+    for (std::size_t i = db_.wal.size(); i < lost.wal.size(); ++i) {
+      Transaction twin = lost.wal[i];
+      twin.commit_time = now_.wall;
+      twin.annotated_from.reset();
+      for (Row& row : twin.rows) {
+        row = make_row();
+        row.message = row.message || twin.alone;
+      }
+      db_.wal_end = twin.commit_end_lsn;
+      tell_committed(twin);
+      db_.wal.push_back(std::move(twin));
+    }
+  }
+  for (std::uint64_t n = pick(0, 3); n > 0; --n) {
+    commit_transaction();
+  }
+  if (chance(0.8)) {
+    db_.wal_end = std::max(db_.wal_end, lost.wal_end);
+  }
+}
+
+/// No more faults, and room for every key that has to be parked.
+void SimWorld::calm_down() {
+  calm_ = true;
+  odds_ = Odds{.transactional = odds_.transactional,
+               .policy = odds_.policy,
+               .snapshot = odds_.snapshot,
+               .random_keys = odds_.random_keys,
+               .records_max = odds_.records_max,
+               .bytes_max = odds_.bytes_max,
+               .transactions = odds_.transactions};
+  const std::int64_t room = DeadLetterConfig{}.parked_keys_max;
+  if (odds_.policy.on_poison == OnPoison::park_key &&
+      std::exchange(odds_.policy.parked_keys_max, room) < room) {
+    stop_relay();
+  }
 }
 
 void SimWorld::commit_something() {
@@ -232,6 +339,20 @@ void SimWorld::faults() {
   if (chance(odds_.place_outage)) {
     letters_.down_until = now_.mono + milliseconds(pick(0, 500));
   }
+  if (chance(odds_.topic_outage)) {
+    const char* topic = std::array{"outbox.event.t0", "outbox.event.t1", "dead"}[pick(0, 2)];
+    broker_.topic_down_until[topic] = now_.mono + milliseconds(pick(0, 1'500));
+    invariants_.topic_failed(topic);
+  }
+  if (chance(odds_.retry_command)) {
+    if (chance(0.3)) {
+      invariants_.cure();
+    }
+    relay_->start_retry({});
+  }
+  if (chance(odds_.restore)) {
+    restore_backup();
+  }
   if (chance(odds_.crash)) {
     stop_relay();
   } else if (chance(odds_.clean_stop)) {
@@ -252,9 +373,6 @@ void SimWorld::step() {
   }
   invariants_.after_step(*relay_, options_for(odds_, seed_), now_);
   if (relay_->phase() == Phase::stopped) {
-    if (relay_->stop_error()) {
-      invariants_.breach("the relay stopped: " + describe(*relay_->stop_error()));
-    }
     // A server that forgets confirmed positions while no relay lives makes honest repeats.
     if (db_.confirmed > db_.saved_confirmed && chance(odds_.restart_server)) {
       if (!odds_.transactional) {
@@ -283,14 +401,7 @@ std::string SimWorld::run() {
   for (int steps = 0; steps < kStepsMax && invariants_.first_breach().empty(); ++steps) {
     step();
     if (!calm_ && committed_ >= odds_.transactions && steps > odds_.transactions * 8) {
-      calm_ = true;
-      odds_ = Odds{.transactional = odds_.transactional,
-                   .park_key = odds_.park_key,
-                   .snapshot = odds_.snapshot,
-                   .random_keys = odds_.random_keys,
-                   .records_max = odds_.records_max,
-                   .bytes_max = odds_.bytes_max,
-                   .transactions = odds_.transactions};
+      calm_down();
     }
     if (finished()) {
       break;
@@ -299,7 +410,7 @@ std::string SimWorld::run() {
       invariants_.breach("no end is reached although every fault is over: phase " +
                          std::string(to_string(relay_->phase())) + ", confirmed " +
                          relay_->confirmed_lsn().to_string() + " of " + db_.wal_end.to_string() +
-                         ", last lost link: " + last_loss_);
+                         ", waiting for: " + relay_->trouble() + ", last lost link: " + last_loss_);
     }
   }
   invariants_.at_end();
@@ -322,17 +433,22 @@ void SimWorld::on_sink_restart(const Error&, Lsn rewind_to) {
   invariants_.trace(rewind_to.to_wire());
 }
 void SimWorld::on_row_refused(const OutboxEvent&, Lsn, const Error& error) {
-  invariants_.breach("a row was refused: " + describe(error));
+  if (!policy_stops_for(error)) {
+    invariants_.breach("a row was refused: " + describe(error));
+  }
 }
-void SimWorld::on_dead_letter(const OutboxEvent&, const RowPlace& row, DeadLetterReason,
-                              const Error&) {
+void SimWorld::on_dead_letter(const OutboxEvent& event, const RowPlace& row,
+                              DeadLetterReason reason, const Error&) {
+  invariants_.left(std::string(event.event_id), reason == DeadLetterReason::key_parked, now_);
   invariants_.trace(row.commit_lsn.to_wire() + row.index);
 }
 void SimWorld::on_transaction_acked(WallTime, std::uint64_t records, Now) {
   invariants_.trace(records);
 }
 void SimWorld::on_stop_reason(const Error& error) {
-  invariants_.breach("the relay wants to stop: " + describe(error));
+  if (!policy_stops_for(error) && !(restored_ && error.code == "SERVER_RESTORED")) {
+    invariants_.breach("the relay wants to stop: " + describe(error));
+  }
 }
 
 }  // namespace outrider::sim

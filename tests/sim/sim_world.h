@@ -5,8 +5,9 @@
 // confirmed position), the broker (partitions, refused batches, lost outcomes, fatal errors,
 // outages, late appends of purged records; or transactions whose commit may be in doubt), the
 // dead-letter table, rows older than the slot with the snapshots that show them, and the supervisor
-// (crashes, clean stops, restarts of the relay), one random step at a time, and asks Invariants
-// after each. The same seed gives the same trace.
+// (crashes, clean stops, restarts of the relay) with an operator (retries, repairs, a restored
+// backup), under a failure policy drawn for each seed, one random step at a time, and asks
+// Invariants after each. The same seed gives the same trace.
 #pragma once
 
 #include <cstdint>
@@ -54,7 +55,11 @@ struct Odds {
   double lose_outcome = 0, fatal_producer = 0, crash = 0, clean_stop = 0, busy = 0;
   double poison = 0, unroutable = 0, place_outage = 0;
   double cure = 0;  ///< While no relay runs: what the broker refused it takes from now on.
-  bool transactional = false, park_key = false;
+  double topic_outage = 0, retry_command = 0, restore = 0;
+  /// A stored position loses its history mark, as if the released relay had written it.
+  double unmarked_position = 0;
+  bool transactional = false;
+  DeadLetterConfig policy = {};
   /// The relay makes the slot and publishes first what was there before it.
   bool snapshot = false;
   /// Newer rows may have lower keys than older ones: no order by key holds then.
@@ -87,12 +92,13 @@ struct Database {
 struct Broker {
   MonoTime down_until{};
   std::optional<StoredPosition> stored;
+  std::map<std::string, MonoTime> topic_down_until;
 };
 
 /// The dead-letter table.
 struct LetterTable {
-  std::map<RowPlace, StoredLetter> rows;
-  std::map<std::string, RowPlace> parked;
+  std::map<std::int64_t, StoredLetter> rows;  ///< By number.
+  std::int64_t last_number = 0;
   MonoTime down_until{};
 };
 
@@ -103,6 +109,8 @@ class FakeSource final : public SlotSource {
       : random_(random), db_(database), odds_(odds), invariants_(invariants), decoder_(decoder) {}
 
   void open(std::optional<Lsn> resume_from, Now now) override;
+  bool replays() const override { return true; }
+  void replay_from(Lsn lsn) override { replay_from_ = lsn; }
   Result<> drive(Now now) override;
   Result<bool> next(Change& change, Now now) override;
   std::string_view refused_bytes() const override { return {}; }  // It damages no bytes.
@@ -127,6 +135,11 @@ class FakeSource final : public SlotSource {
 
   /// The network: some bytes arrive, some statuses reach the server.
   void exchange(Now now);
+  /// Statuses on the way reach no server either.
+  void cut_for_good() {
+    cut();
+    statuses_.clear();
+  }
   void cut() { cut_ = state_ != SourceState::closed; }
 
  private:
@@ -144,6 +157,7 @@ class FakeSource final : public SlotSource {
   const SlotIdentity identity_{"1", "app", "slot", 1};
   SourceState state_ = SourceState::closed;
   std::optional<Lsn> resume_from_;
+  Lsn replay_from_ = Lsn::max();
   MonoTime ready_at_{};
   bool reading_ = true;
   bool cut_ = false;
@@ -236,6 +250,7 @@ class FakeSink final : public EventSink {
     snapshot_changed_ = snapshot_changed_ || snapshot != snapshot_;
     snapshot_ = snapshot;
   }
+  void note_history(const HistoryMark& mark) override { history_ = mark; }
   void reserve(Lsn lsn, Now now) override;
   void reserve_exactly(Lsn lsn, Now now) override;
   Lsn confirm_limit() const override { return limit_; }
@@ -252,7 +267,9 @@ class FakeSink final : public EventSink {
   struct Copy {
     std::uint64_t sequence;
     std::string id, key, topic, value;
+    std::optional<RowPlace> letter_of;  ///< In the dead-letter topic.
   };
+  bool topic_down(const std::string& topic) const;
   void append(const Copy& copy);
   void purge();
   void take_batch(std::size_t partition);
@@ -272,6 +289,7 @@ class FakeSink final : public EventSink {
   std::deque<SinkReport> reports_;
   bool fatal_ = false;
   bool no_more_ = false;
+  Now now_;
 
   Session session_ = Session::none;
   SlotIdentity identity_;
@@ -280,6 +298,7 @@ class FakeSink final : public EventSink {
   std::optional<Lsn> wanted_;  ///< The last position asked for by reserve().
   std::optional<Lsn> exact_;   ///< And by reserve_exactly().
   std::string snapshot_;       ///< Stored beside them.
+  HistoryMark history_;
   bool snapshot_changed_ = false;
 
   std::vector<Copy> transaction_;  ///< In the open Kafka transaction, accepted.
@@ -289,8 +308,9 @@ class FakeSink final : public EventSink {
 
 class FakePlace final : public DeadLetterPlace {
  public:
-  FakePlace(std::mt19937_64& random, LetterTable& table, Invariants& invariants)
-      : random_(random), table_(table), invariants_(invariants) {}
+  FakePlace(std::mt19937_64& random, LetterTable& table, const DeadLetterConfig& policy,
+            Invariants& invariants)
+      : random_(random), table_(table), policy_(policy), invariants_(invariants) {}
 
   void open(const SlotIdentity&, Now) override { open_ = true; }
   bool ready() const override { return open_ && up_; }
@@ -299,13 +319,17 @@ class FakePlace final : public DeadLetterPlace {
   Result<> drive(Now) override { return {}; }
   Result<ProduceStatus> store(const DeadLetter& letter, std::uint64_t sequence, Now now) override;
   bool next_stored(std::uint64_t& sequence) override;
-  void fetch(const DeadLetterFilter& filter, std::int64_t, std::uint32_t, Now) override {
+  void fetch(const DeadLetterFilter& filter, std::int64_t after, std::uint32_t, Now) override {
     wish_ = filter;
+    after_ = after;
+    page_.reset();
   }
-  std::optional<std::vector<StoredLetter>> take_fetched() override;
-  void resolve(const RetryOutcome&, Now) override {}
+  std::optional<std::vector<StoredLetter>> take_fetched() override {
+    return std::exchange(page_, std::nullopt);
+  }
+  void resolve(const RetryOutcome& outcome, Now) override { outcomes_.push_back(outcome); }
   void discard(std::int64_t, Now) override {}
-  std::size_t unresolved() const override { return 0; }
+  std::size_t unresolved() const override { return outcomes_.size(); }
   bool healthy() const override { return true; }
   std::string trouble() const override { return {}; }
   std::optional<MonoTime> deadline() const override { return std::nullopt; }
@@ -317,12 +341,20 @@ class FakePlace final : public DeadLetterPlace {
     std::uint64_t sequence;
     StoredLetter letter;
   };
+  void insert(StoredLetter letter, Now now);
+  void apply(const RetryOutcome& outcome, Now now);
+  std::vector<StoredLetter> select(const DeadLetterFilter& filter, Now now) const;
+
   std::mt19937_64& random_;
   LetterTable& table_;
+  const DeadLetterConfig policy_;
   Invariants& invariants_;
   std::deque<Pending> pending_;
   std::deque<std::uint64_t> stored_;
+  std::deque<RetryOutcome> outcomes_;
   std::optional<DeadLetterFilter> wish_;
+  std::int64_t after_ = 0;
+  std::optional<std::vector<StoredLetter>> page_;
   mutable std::vector<ParkedKey> parked_;
   bool open_ = false;
   bool up_ = true;
@@ -344,7 +376,7 @@ class SimWorld final : public RelayObserver {
   void on_row_refused(const OutboxEvent& event, Lsn commit_lsn, const Error& error) override;
   void on_transaction_acked(WallTime commit_time, std::uint64_t records, Now now) override;
   void on_stop_reason(const Error& error) override;
-  void on_dead_letter(const OutboxEvent&, const RowPlace& row, DeadLetterReason reason,
+  void on_dead_letter(const OutboxEvent& event, const RowPlace& row, DeadLetterReason reason,
                       const Error&) override;
   void on_isolation(const Error&, std::size_t suspects) override { invariants_.trace(suspects); }
   void on_rows_held(const std::string&) override {}
@@ -355,6 +387,11 @@ class SimWorld final : public RelayObserver {
   bool chance(double probability);
   std::uint64_t pick(std::uint64_t from, std::uint64_t to);
   void draw_odds();
+  void draw_policy();
+  void restore_backup();
+  bool policy_stops_for(const Error& error) const;
+  void answer_stop(const Error& error);
+  void calm_down();
   void start_relay();
   void stop_relay();
   void commit_something();
@@ -372,6 +409,8 @@ class SimWorld final : public RelayObserver {
   Odds odds_;
   Now now_;
   Database db_;
+  std::optional<Database> backup_;
+  bool restored_ = false;  ///< And no operator has had the position forgotten since.
   Broker broker_;
   LetterTable letters_;
   Invariants invariants_;

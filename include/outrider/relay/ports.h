@@ -46,6 +46,14 @@ class ChangeSource {
   /// flushed position); nothing: from the slot's confirmed position. Only in state closed.
   virtual void open(std::optional<Lsn> resume_from, Now now) = 0;
 
+  /// The changes come from a WAL, which gives a transaction again exactly as it was.
+  virtual bool replays() const { return false; }
+  /// Before open(): where the slot still allows it, stream from `lsn` although `resume_from` lies
+  /// behind it, so that the relay can check that the WAL is the one it knows.
+  virtual void replay_from(Lsn lsn) { static_cast<void>(lsn); }
+  /// From StreamStart on: how far the server's clock is ahead of ours.
+  virtual std::chrono::microseconds clock_ahead() const { return {}; }
+
   /// Make progress with whatever is under way: connecting, checks, unsent bytes. Each turn.
   /// An error means the source is closed now; its kind says what to do.
   virtual Result<> drive(Now now) = 0;
@@ -203,6 +211,8 @@ class EventSink {
     static_cast<void>(snapshot);
     static_cast<void>(now);
   }
+  /// The same for ResumePoint::history; a witness needs none, since nothing is skipped by it.
+  virtual void note_history(const HistoryMark& mark) { static_cast<void>(mark); }
   /// The same for StoredPosition::catalog.
   virtual void note_catalog(std::string_view catalog, Now now) {
     static_cast<void>(catalog);

@@ -26,6 +26,25 @@ struct SlotIdentity {
   bool operator==(const SlotIdentity&) const = default;
 };
 
+/// Ties a position to one history of the WAL: a restored copy or a clone has the same system
+/// identifier and timeline, and other transactions at the same positions. No event was published
+/// between the mark and the position that carries it.
+struct HistoryMark {
+  enum class Kind : std::uint8_t {
+    none,          ///< The writer stored no mark.
+    start,         ///< The relay began at `lsn`, before `time`, and has published nothing since.
+    commit,        ///< The last transaction with events: its commit record, xid and commit time.
+    before,        ///< Events before `lsn` are published; all were committed before `time`.
+    split_before,  ///< The same, and a partly published transaction commits at `lsn`.
+  };
+  Kind kind = Kind::none;
+  Lsn lsn;
+  std::uint32_t xid = 0;  ///< 0: unknown. Of a non-transactional message: a hash of its content.
+  WallTime time{};        ///< By the server's clock.
+
+  bool operator==(const HistoryMark&) const = default;
+};
+
 /// From where a stream goes on: everything committed before `lsn` is in, and the first
 /// `partial_rows` outbox rows of the transaction whose commit record starts at `partial_commit_lsn`
 /// (at or after `lsn`; only when a transaction had to be split).
@@ -43,6 +62,7 @@ struct ResumePoint {
   /// Of the tables and ids of those `partial_rows`: under other settings the same count names other
   /// rows. 0: not known.
   std::uint64_t partial_digest = 0;
+  HistoryMark history = {};
 
   bool operator==(const ResumePoint&) const = default;
 };
@@ -58,6 +78,8 @@ struct StoredPosition {
   std::string writer;         ///< The process that wrote it, by a random name.
   /// What the source last knew about its catalogue, in its own words; empty: nothing.
   std::string catalog = {};
+  /// By the writer's clock, cut to whole seconds; only of a record that was read.
+  std::optional<WallTime> written_at = {};
 };
 
 }  // namespace outrider

@@ -25,10 +25,12 @@
 #include "outrider/relay/dead_letter_retry.h"
 #include "outrider/relay/flow_gate.h"
 #include "outrider/relay/known_letters.h"
+#include "outrider/relay/poison_isolator.h"
 #include "outrider/relay/ports.h"
 #include "outrider/relay/refusals.h"
 #include "outrider/relay/slot_judge.h"
 #include "outrider/relay/traffic.h"
+#include "outrider/relay/wal_history.h"
 #include "outrider/route/record_mapper.h"
 
 namespace outrider {
@@ -171,7 +173,8 @@ class Relay {
   /// False: the change could not be taken now (sink busy) and is held.
   bool handle(const Change& change, Now now);
   void handle_start(const StreamStart& start, Now now);
-  bool handle_begin(const Begin& begin, Now now);
+  bool handle_begin(const Begin& begin, const Begin& in_wal, Now now);
+  bool skip_settled(bool is_event, Now now);
   bool handle_insert(const Insert& insert, Now now);
   bool handle_row(const Error* fault, Now now);
   bool handle_commit(const Commit& commit, Now now);
@@ -190,6 +193,11 @@ class Relay {
   void advance_session(Now now);
   Result<std::optional<StoredPosition>> stored_in_this_history();
   Result<> join_stream(Now now);
+  Result<> apply_stored(const StoredPosition& stored);
+  void remove_retried(Now now);
+  bool same_history(Result<> checked, Now now);
+  Lsn note_position(Now now);
+  StandbyStatus current_status() const;
   void tell(const SlotVerdict& verdict);
   bool session_ready() const;
   bool position_settled(Now now);
@@ -215,13 +223,13 @@ class Relay {
   bool handle_undecodable(Now now);
   void take_refused(Refused refused, Now now);
   void isolate(Error error, Now now);
-  bool nothing_unaccepted() const { return unaccepted_ == 0 && !alone_; }
   bool rows_wait_for_operator() const;
   void note_held(const std::string& why);
   void read_place(bool first, bool taken_over);
   void serve_place(Now now);
   void read_known_letters(Now now);
   bool retry_may_begin() const;
+  bool retry_awaits_commit() const;
   bool rows_wait_for_retry() const;
   void serve_retry(Now now);
   void accepted(std::uint64_t sequence);
@@ -270,18 +278,20 @@ class Relay {
   bool session_fresh_ = false;       ///< Opened since the last stream was joined.
   StreamStart start_;
   bool start_pending_ = false;  ///< The stream of `start_` is not joined yet.
-  ResumePoint marked_;
+  WalHistory history_;
   ResumePoint resumed_;                ///< The stored position from which this process went on.
   std::uint32_t joined_timeline_ = 0;  ///< Of the stream joined last.
+
+  /// All that ends with a producer; new_producer() replaces it whole.
+  struct PerProducer {
+    PoisonIsolator isolator;
+    ResumePoint marked;
+  };
+  PerProducer producer_;
 
   // Refused rows and dead letters.
   RefusalBook refusals_;
   Breaker breaker_;
-  std::uint64_t unaccepted_ = 0;                ///< Handed to the sink, not known to be in its log.
-  std::optional<std::uint64_t> alone_;          ///< The sequence that is sent alone.
-  bool letter_alone_ = false;                   ///< That is a dead letter on its way to its topic.
-  std::vector<std::uint64_t> letters_at_sink_;  ///< Dead letters not yet acknowledged there.
-  bool isolating_ = false;                      ///< Refused seen, SinkLost to come.
   std::string faulty_topic_;
   Error topic_error_;
   MonoTime topic_fault_until_{};

@@ -54,6 +54,21 @@ TEST(PositionRecord, WhatIsWrittenIsReadBack) {
   EXPECT_TRUE(decoded->exactly_once);
 }
 
+TEST(PositionRecord, TheHistoryMarkNeedsNoNewMember) {
+  StoredPosition position = split_position();
+  position.writer = "5eed";
+  position.point.history = {HistoryMark::Kind::commit, Lsn::from_wire(0x16B374E000), 731, kTime};
+  std::string text = encode_position(position, kTime);
+  EXPECT_THAT(text, HasSubstr(R"("writer":"5eed;commit;16/B374E000;731;1700000000000000")"));
+  const auto decoded = decode_position(text, kIdentity);
+  ASSERT_TRUE(decoded) << decoded.error().message;
+  EXPECT_EQ(decoded->point, position.point);
+  EXPECT_EQ(decoded->writer, "5eed");
+  EXPECT_EQ(decoded->written_at, kTime);
+  text.replace(text.find(";731;"), 5, ";x;");
+  EXPECT_THAT(refused(text).message, HasSubstr("malformed"));
+}
+
 TEST(PositionRecord, KeyTellsOursFromOthersAndStrangers) {
   const auto judge = [](std::string_view key) {
     return judge_position_key(key, kIdentity).value();

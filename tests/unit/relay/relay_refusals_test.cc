@@ -52,6 +52,36 @@ class RelayRefusalsTest : public testing::RelayFixture {
   }
 };
 
+TEST_F(RelayRefusalsTest, ADeadLetterLostWithItsProducerIsNotBlamedForTheNextRefusal) {
+  RelayOptions options;
+  options.dead_letters.topic = "dead";
+  options.dead_letters.on_topic_error = OnTopicError::dead_letter;
+  with_place_ = false;
+  remake(options);
+  server_has(200, {"a"});
+  const SinkLost lost{Error{ErrorKind::transient, "lost", "", ""}};
+  const auto refuse = [&] {
+    const Error denied{ErrorKind::configuration, "denied", "", "TOPIC_AUTHORIZATION_FAILED"};
+    sink_.reports = {Refused{1, denied, "a", "t"}, lost};
+    settle();
+  };
+  settle();
+  refuse();  // In a batch,
+  refuse();  // and alone.
+  ASSERT_EQ(count("letter a not_authorised"), 1);
+  for (int second = 0; second < 11; ++second) {  // Until the topic is tried again.
+    turn(milliseconds(1'000));
+  }
+  sink_.reports = {lost};
+  settle();
+  refuse();
+  ASSERT_FALSE(relay_->stop_error()) << relay_->stop_error()->message;
+  EXPECT_EQ(count("letter a not_authorised"), 2);
+  sink_.reports = {Delivered{1}};
+  settle();
+  EXPECT_EQ(relay_->confirmed_lsn(), at(210));
+}
+
 TEST_F(RelayRefusalsTest, ABatchThatIsRefusedGoesAgainRowByRowAndOnlyTheCulpritLeaves) {
   server_has(200, {"a", "b", "c", "d"});
   settle();  // All four are under way.

@@ -1,0 +1,72 @@
+// PoisonIsolator: what is in flight with the current producer, as far as it decides who is to blame
+// for a refusal.
+//
+// A broker refuses a batch, so only a record that was sent alone can be blamed. All of this ends
+// with its producer, and the relay replaces the value whole; what has to outlive a producer belongs
+// in RefusalBook. Thread: loop. Pure. Rules: docs/adr/0018-refused-records-and-dead-letters.md.
+#pragma once
+
+#include <cstdint>
+#include <optional>
+#include <vector>
+
+#include "outrider/base/check.h"
+
+namespace outrider {
+
+class PoisonIsolator {
+ public:
+  enum class Sent : std::uint8_t {
+    in_batch,
+    alone,
+    as_dead_letter,  ///< Alone, to the dead-letter topic.
+  };
+
+  void sent(std::uint64_t sequence, Sent how) {
+    ++unaccepted_;
+    if (how != Sent::in_batch) alone_ = Alone{sequence, how};
+    if (how == Sent::as_dead_letter) dead_letters_.push_back(sequence);
+  }
+
+  /// The broker has the record in its log. Returns how it was sent.
+  Sent accepted(std::uint64_t sequence) {
+    OUTRIDER_CHECK(unaccepted_ > 0, "a record is accepted once");
+    --unaccepted_;
+    const Sent how = how_sent(sequence);
+    if (how != Sent::in_batch) alone_.reset();
+    return how;
+  }
+
+  /// The loss of the producer follows. Returns how the record was sent.
+  Sent refused(std::uint64_t sequence) {
+    isolating_ = true;
+    return how_sent(sequence);
+  }
+
+  /// True if the record was a dead letter.
+  bool delivered(std::uint64_t sequence) { return std::erase(dead_letters_, sequence) > 0; }
+
+  std::uint64_t unaccepted() const { return unaccepted_; }
+  /// A record that is sent now is alone.
+  bool quiet() const { return unaccepted_ == 0; }
+  /// Nothing may be sent until that record has its answer.
+  bool one_alone() const { return alone_.has_value(); }
+  bool isolating() const { return isolating_; }
+
+ private:
+  struct Alone {
+    std::uint64_t sequence;
+    Sent how;
+  };
+
+  Sent how_sent(std::uint64_t sequence) const {
+    return alone_ && alone_->sequence == sequence ? alone_->how : Sent::in_batch;
+  }
+
+  std::uint64_t unaccepted_ = 0;
+  std::optional<Alone> alone_;
+  std::vector<std::uint64_t> dead_letters_;
+  bool isolating_ = false;
+};
+
+}  // namespace outrider

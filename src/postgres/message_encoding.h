@@ -1,0 +1,41 @@
+// MessageEncoding: converts event messages from the database's encoding to UTF-8.
+//
+// pgoutput converts columns, but a logical message is bytes to it, so one that was emitted as text
+// arrives in the database's encoding. Content that is valid UTF-8 stays as it is: that is what
+// outrider.emit_message() writes. Owns the converted copy of one message. Thread: loop.
+#pragma once
+
+#include <memory>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "outrider/config/config.h"
+#include "outrider/model/change.h"
+
+namespace outrider {
+
+class MessageEncoding {
+ public:
+  MessageEncoding() = default;
+  /// `encoding`: PostgreSQL's name for it.
+  MessageEncoding(std::string_view encoding, const OutboxConfig& outbox, const RouteConfig& route);
+
+  /// Messages may need conversion, and the C library has no converter for the encoding.
+  bool unsupported() const { return !prefixes_.empty() && converter_ == nullptr; }
+
+  /// The new content is valid until the next call. Bytes that are no text in the database's
+  /// encoding either are left alone.
+  void to_utf8(LogicalMessage& message);
+
+ private:
+  struct Close {
+    void operator()(void* converter) const;
+  };
+
+  std::vector<std::string> prefixes_;
+  std::unique_ptr<void, Close> converter_;
+  std::string converted_;
+};
+
+}  // namespace outrider

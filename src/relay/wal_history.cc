@@ -1,0 +1,186 @@
+#include "outrider/relay/wal_history.h"
+
+#include <algorithm>
+#include <utility>
+
+namespace outrider {
+namespace {
+
+using MarkKind = HistoryMark::Kind;
+
+/// `written_at` is cut to seconds, and the server's clock is read with some delay.
+constexpr std::chrono::milliseconds kClockTolerance{1'250};
+
+bool names_commit(const HistoryMark& mark) {
+  return mark.kind == MarkKind::commit || mark.kind == MarkKind::split_before;
+}
+
+/// The first position about which the mark says "no events".
+Lsn end_of(const HistoryMark& mark) {
+  return names_commit(mark) ? Lsn::from_wire(mark.lsn.to_wire() + 1) : mark.lsn;
+}
+
+/// wal2json sends xids only on request.
+bool matches(const HistoryMark& mark, const HistoryMark& commit) {
+  if (mark.kind != MarkKind::commit) return commit.time <= mark.time;
+  return mark.time == commit.time && (mark.xid == commit.xid || mark.xid == 0 || commit.xid == 0);
+}
+
+/// Without a mark this much is known: whatever a position covers was committed before it was
+/// written.
+HistoryMark stored_mark(const StoredPosition& stored, std::chrono::microseconds clock_ahead) {
+  const ResumePoint& point = stored.point;
+  if (point.history.kind != MarkKind::none) return point.history;
+  const auto tolerance = kClockTolerance + std::max(clock_ahead, std::chrono::microseconds(0));
+  const WallTime limit = stored.written_at ? *stored.written_at + tolerance : WallTime::max();
+  if (point.partial_rows > 0 && point.partial_commit_lsn >= point.lsn) {
+    return {MarkKind::split_before, point.partial_commit_lsn, 0, limit};
+  }
+  return {MarkKind::before, point.lsn, 0, limit};
+}
+
+}  // namespace
+
+void WalHistory::reset(Lsn slot, WallTime server_now) {
+  marks_ = {HistoryMark{MarkKind::start, slot, 0, server_now + kClockTolerance}};
+  known_until_ = slot;
+  stored_ = Lsn{};
+  checking_ = false;
+}
+
+Result<ResumePoint> WalHistory::adopt(const StoredPosition& stored,
+                                      std::chrono::microseconds clock_ahead) {
+  ResumePoint point = stored.point;
+  if (marks_.empty()) return point;
+  stored_ = point.lsn;
+  const HistoryMark mark = stored_mark(stored, clock_ahead);
+  if (mark.kind == MarkKind::start) {
+    point.lsn = std::min(point.lsn, marks_.front().lsn);
+    return point;
+  }
+  const auto same = [&mark](const HistoryMark& own) {
+    return own.lsn == mark.lsn && matches(own, mark);
+  };
+  if (marks_.back().kind == MarkKind::start || end_of(mark) > end_of(marks_.back())) {
+    marks_ = {mark};
+  } else if (mark.kind == MarkKind::commit && mark.lsn >= marks_.front().lsn &&
+             std::none_of(marks_.begin(), marks_.end(), same)) {
+    return diverged("the position in Kafka names a transaction at " + mark.lsn.to_string() +
+                    " that this server has not sent");
+  }
+  known_until_ = std::max(known_until_, end_of(mark));
+  point.lsn = std::min(point.lsn, end_of(mark));
+  return point;
+}
+
+Lsn WalHistory::replay_from() const {
+  return !marks_.empty() && marks_.front().kind == MarkKind::commit ? marks_.front().lsn : Lsn{};
+}
+
+void WalHistory::stream_started(const StreamStart& start) {
+  verified_ = start.slot_confirmed_lsn;
+  checking_ = !marks_.empty() && verified_ < std::max(known_until_, stored_);
+  expected_ = 0;
+  while (expected_ < marks_.size() && end_of(marks_[expected_]) <= start.confirmed_flush_lsn) {
+    ++expected_;
+  }
+}
+
+Result<> WalHistory::check_begin() {
+  OUTRIDER_TRY(passed(open_.lsn));
+  if (!checking_ || expected_ == marks_.size() || marks_[expected_].lsn != open_.lsn) return {};
+  if (!matches(marks_[expected_], open_)) {
+    return diverged("the transaction at " + open_.lsn.to_string() +
+                    " is not the one that was published (another xid or commit time)");
+  }
+  marks_[expected_++] = open_;
+  verified_ = open_.lsn;
+  return {};
+}
+
+Result<> WalHistory::event() {
+  if (marks_.empty()) return {};
+  if (open_.lsn >= known_until_) {
+    marks_.push_back(open_);
+    known_until_ = end_of(open_);
+    checking_ = false;
+    return {};
+  }
+  // The pages of a snapshot lie below the slot.
+  if (!checking_ || open_.lsn < verified_) return {};
+  if (expected_ > 0) {
+    if (open_.lsn < end_of(marks_[expected_ - 1])) return {};
+    return diverged("the transaction at " + open_.lsn.to_string() +
+                    " has events, and none were there when that position was passed");
+  }
+  const HistoryMark& first = marks_.front();
+  if (first.kind == MarkKind::commit) return {};
+  if (!matches(first, open_)) {
+    return diverged("the transaction at " + open_.lsn.to_string() +
+                    " was committed after position " + first.lsn.to_string() + " had been passed");
+  }
+  if (first.kind == MarkKind::before && !skipped_by_time_.is_valid()) skipped_by_time_ = open_.lsn;
+  return {};
+}
+
+Result<> WalHistory::passed(Lsn lsn) {
+  if (checking_ && expected_ < marks_.size() && end_of(marks_[expected_]) <= lsn) {
+    if (names_commit(marks_[expected_])) {
+      return diverged("the transaction that was published at " + marks_[expected_].lsn.to_string() +
+                      " is not in it");
+    }
+    ++expected_;
+    return passed(lsn);
+  }
+  if (checking_ && expected_ > 0) {
+    verified_ = std::max(verified_, lsn);
+    checking_ = verified_ < std::max(known_until_, stored_);
+  }
+  diverged_before_ = diverged_before_ && checking_;
+  known_until_ = std::max(known_until_, lsn);
+  return {};
+}
+
+void WalHistory::forget_before(Lsn flushed) {
+  while (marks_.size() > 1 && marks_[1].lsn < flushed && (!checking_ || expected_ > 1)) {
+    marks_.pop_front();
+    expected_ -= checking_ ? 1 : 0;
+  }
+}
+
+bool WalHistory::vouches_for(Lsn flushed) const {
+  return !checking_ || (expected_ > 0 && verified_ >= std::max(flushed, stored_));
+}
+
+HistoryMark WalHistory::mark_of(const ResumePoint& point) const {
+  if (marks_.empty()) return {};
+  const auto covered = [&point](const HistoryMark& mark) {
+    return mark.lsn < point.lsn || (point.partial_rows > 0 && mark.lsn <= point.partial_commit_lsn);
+  };
+  if (covered(marks_.back())) return marks_.back();
+  return *(std::partition_point(marks_.begin() + 1, marks_.end(), covered) - 1);
+}
+
+std::optional<std::string> WalHistory::take_warning() {
+  if (checking_ || !skipped_by_time_.is_valid()) return std::nullopt;
+  return "events from " + std::exchange(skipped_by_time_, Lsn{}).to_string() +
+         " on were skipped as published, by a stored position that names no transaction and could "
+         "be checked by its time only; if a clone of this database has used the position topic, "
+         "run \"outrider verify\"";
+}
+
+/// Another relay may have moved the slot between our look at it and the start of the stream, which
+/// then lacks a transaction for a harmless reason: so only the second stream counts.
+tl::unexpected<Error> WalHistory::diverged(const std::string& how) {
+  const std::string message = "the server's WAL is not the one that was relayed: " + how;
+  if (!std::exchange(diverged_before_, true)) {
+    return fail(ErrorKind::transient, message + "; checking once more");
+  }
+  return fail(
+      ErrorKind::fatal, message + "; the slot still holds every unpublished row",
+      "the server was restored from a copy, or a clone shares delivery.position_topic (give "
+      "it its own); if source.dsn is right, run \"outrider forget-position\" and start again",
+      "SERVER_RESTORED");
+}
+
+}  // namespace outrider
