@@ -162,6 +162,18 @@ class PostgresCluster:
         cleanup.wait_until(lambda: not any(os.path.exists(f"/proc/{pid}") for pid in children), 20,
                            "backends to end")
 
+    def switch_copy(self, name):
+        """Restart on the named copy of the data directory; a new name copies the present state.
+
+        The original is called "data". All copies have one system identifier and timeline.
+        """
+        self.stop()
+        target = os.path.join(self.directory, name)
+        if not os.path.exists(target):
+            subprocess.run(["cp", "-a", self.data_dir, target], check=True)
+        self.data_dir = target
+        return self.start()
+
     def reload(self):
         self._process.send_signal(signal.SIGHUP)
 

@@ -1,0 +1,71 @@
+"""Stored positions and slots that disagree with them, for the restore and upgrade tests."""
+
+import json
+from pathlib import Path
+
+from support.cleanup import wait_until
+from support.consumer import Consumer
+from support.relay import EXIT_POISON
+
+# Kafka transactions of 11 rows, and a relay that ends at a row without an id.
+SPLITTING = {
+    "delivery": {"guarantee": "exactly_once", "transaction_records_max": 10},
+    "dead_letters": {"on_poison": "stop"},
+}
+
+
+def committed(rig, topic=None):
+    return Consumer(rig.kafka.bootstrap_servers, read_committed=True).read(topic or rig.topic)
+
+
+def stored_position(rig):
+    """The newest position record of the rig's slot; empty if there is none."""
+    values = [
+        record.value
+        for record in committed(rig, "outrider.positions")
+        if json.loads(record.key)["slot"] == rig.slot
+    ]
+    return json.loads(values[-1]) if values else {}
+
+
+def stop_in_split_transaction(rig):
+    """Commit rows 1 to 30, of which a running SPLITTING relay publishes 11 before it ends."""
+    rig.sql("ALTER TABLE outbox DROP CONSTRAINT outbox_pkey, ALTER id DROP NOT NULL")
+    rig.sql(
+        "INSERT INTO outbox (payload) SELECT generate_series(1, 12);"
+        "INSERT INTO outbox (id, payload) VALUES (NULL, 'bad');"
+        "INSERT INTO outbox (payload) SELECT generate_series(13, 30)"
+    )
+    assert rig.relay.wait(90) == EXIT_POISON
+    assert stored_position(rig)["partial_rows"] == 11
+    rig.pipeline["dead_letters"]["on_poison"] = "dead_letter"
+    rig.relay.write_config()
+
+
+def save_slot(rig):
+    """Returns a function that takes the slot back to here, as a crash of the server may."""
+    holder = f"{rig.slot}_holder"  # Keeps the WAL and the catalog rows of the older state.
+    rig.sql("SELECT pg_copy_logical_replication_slot(%s, %s)", (rig.slot, holder))
+    state = Path(rig.cluster.data_dir, "pg_replslot", rig.slot, "state")
+    saved = state.read_bytes()
+
+    def rewind():
+        before = rig.slot_state()["confirmed_flush_lsn"]
+        rig.cluster.stop()
+        state.write_bytes(saved)
+        rig.cluster.start()
+        rig.reconnect()
+        rig.sql("SELECT pg_drop_replication_slot(%s)", (holder,))
+        assert rig.relay.running() or rig.slot_state()["confirmed_flush_lsn"] != before
+
+    return rewind
+
+
+def pass_idle_wal(rig):
+    """Let the position move over WAL without events."""
+    rig.sql("SELECT pg_logical_emit_message(true, 'noise', repeat('x', 200000))")
+    rig.wait_confirmed(60)
+
+
+def wait_slot_free(rig):
+    wait_until(lambda: not rig.slot_state()["active"], 30, "the slot to be free")
