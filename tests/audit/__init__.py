@@ -3,4 +3,6 @@
 plan.py turns a seed into episodes, stage.py owns the servers, faults.py hurts them, episode.py runs
 one episode, verdict.py compares, report.py tells. relays.py is the relay under test, which may be
 any program. The judge knows nothing of the relay's inside.
+
+The cluster_*.py files, protocol_faults.py and partitioning.py add what differs on three brokers.
 """

@@ -18,7 +18,11 @@ HOLDS, DOES_NOT_HOLD, NOT_CARRIED_OUT = 0, 1, 2
 # What shapes the plan; the rest may differ when a run is taken up again.
 _ASKED = ("seed", "kills", "guarantee", "plugin", "only", "without", "per_episode", "bulk_share",
           "rate", "id_header", "relay_command", "ignore", "no_standby", "no_walsender",
-          "duplicates_per_kill")
+          "duplicates_per_kill", "cluster_faults")
+# Any of these asks for the crash audit on one broker.
+_ONE_BROKER = ("kills", "bulk_share", "duplicates_per_kill", "no_disk_full", "relay_command",
+               "id_header", "no_standby", "no_walsender")
+_CLUSTER_DEFAULTS = {"cluster_faults": 30, "plugin": "all", "rate": 200}
 
 
 def _names(text):
@@ -28,14 +32,19 @@ def _names(text):
 def parser():
     made = argparse.ArgumentParser(
         prog="./dev audit", description=__doc__.splitlines()[0],
-        epilog="kinds of fault: " + ", ".join(plan.KINDS))
+        epilog=f"kinds of fault on three brokers: {', '.join(plan.CLUSTER_KINDS)}; "
+               f"on one broker: {', '.join(plan.KINDS)}")
     add = made.add_argument
+    add("--cluster-faults", type=int, metavar="N",
+        help="three brokers, the default: so many cluster faults in all (default 30)")
     add("--kills", type=int, default=60, metavar="N",
-        help="kills for each guarantee, shared by the plugins (default 60)")
+        help="one broker: kills for each guarantee, shared by the plugins (default 60)")
     add("--seed", type=int, default=1)
     add("--guarantee", choices=[*plan.GUARANTEES, "both"], default=plan.AT_LEAST_ONCE)
-    add("--plugin", choices=[*plan.PLUGINS, "both"], default="both")
-    add("--rate", type=int, default=1_000, help="committed events a second (default 1000)")
+    add("--plugin", choices=[*plan.PLUGINS, "both", plan.POLLING, "all"], default="both",
+        help="polling and all, the default there, need three brokers")
+    add("--rate", type=int, default=1_000,
+        help="committed events a second (default 200 on three brokers, 1000 on one)")
     add("--only", type=_names, default=[], metavar="KIND,…", help="only these kinds of fault")
     add("--without", type=_names, default=[], metavar="KIND,…")
     add("--bulk-share", type=float, metavar="0…1",
@@ -63,15 +72,48 @@ def parser():
     return made
 
 
+def parse(made, words):
+    """The arguments, with the defaults of the audit that they ask for."""
+    arguments = made.parse_args(words)
+    unset = argparse.Namespace(**dict.fromkeys(vars(arguments)))
+    given = {name for name, value in vars(made.parse_args(words, unset)).items()
+             if value is not None}
+    named = arguments.only + arguments.without
+    one_broker = given.intersection(_ONE_BROKER) or set(named).intersection(plan.KINDS)
+    if arguments.resume and os.path.exists(arguments.resume):
+        one_broker = one_broker or not State.load(arguments.resume).asked.get("cluster_faults")
+    if not one_broker:
+        vars(arguments).update({name: value for name, value in _CLUSTER_DEFAULTS.items()
+                                if name not in given})
+        if arguments.cluster_faults < 1:
+            made.error("--cluster-faults must be at least 1")
+    elif "cluster_faults" in given or arguments.plugin in (plan.POLLING, "all"):
+        made.error("--cluster-faults and polling need three brokers, but another option (such as "
+                   "--kills), a kind of fault or the state file is for one broker; make two runs")
+    kinds = plan.KINDS if one_broker else plan.CLUSTER_KINDS
+    for name in named:
+        if name not in kinds:
+            made.error(f'no kind of fault "{name}"; there are {", ".join(kinds)}')
+    try:
+        _plans(vars(arguments))
+    except ValueError as error:
+        made.error(str(error))
+    return arguments
+
+
 def _plans(asked):
     without = list(asked["without"])
     if asked["no_standby"]:
         without += [name for name, kind in plan.KINDS.items() if kind.standby]
     if asked["no_walsender"]:
         without += [name for name in plan.KINDS if name.startswith(("walsender", "link"))]
-    plugins = plan.PLUGINS if asked["plugin"] == "both" else (asked["plugin"],)
+    plugins = {"both": plan.PLUGINS, "all": (*plan.PLUGINS, plan.POLLING)}.get(
+        asked["plugin"], (asked["plugin"],))
     both = asked["guarantee"] == "both"
     guarantees = plan.GUARANTEES if both else (asked["guarantee"],)
+    if asked.get("cluster_faults"):
+        return plan.make_cluster(asked["seed"], asked["cluster_faults"], plugins, guarantees,
+                                 asked["only"], without, asked["per_episode"])
     return plan.make(asked["seed"], asked["kills"] * len(guarantees), plugins, guarantees,
                      asked["only"], without, asked["per_episode"], asked["bulk_share"])
 
@@ -92,10 +134,13 @@ def _state(arguments, made):
 def command_of(asked):
     """The command that repeats a run."""
     defaults = vars(parser().parse_args([]))
+    size = "cluster_faults" if asked.get("cluster_faults") else "kills"
+    if size == "cluster_faults":
+        defaults.update(_CLUSTER_DEFAULTS)
     words = ["./dev", "audit"]
     for name in _ASKED:
-        value = asked[name]
-        if name in ("kills", "seed", "guarantee") or value != defaults[name]:
+        value = asked.get(name)
+        if name in (size, "seed", "guarantee") or value != defaults[name]:
             option = "--" + name.replace("_", "-")
             if value is True:
                 words.append(option)
@@ -133,7 +178,7 @@ def finish(states, write):
 
 def main(words=None):
     made = parser()
-    arguments = made.parse_args(words)
+    arguments = parse(made, words)
     if arguments.report:
         states = [State.load(path) for path in arguments.report]
         for state in states:
@@ -143,9 +188,6 @@ def main(words=None):
         if missing > 0:
             print(f"NOT CARRIED OUT  {missing} episodes are not done yet")
         return NOT_CARRIED_OUT if missing > 0 and code == HOLDS else code
-    for name in arguments.only + arguments.without:
-        if name not in plan.KINDS:
-            made.error(f'no kind of fault "{name}"; there are {", ".join(plan.KINDS)}')
     if arguments.binary:
         os.environ["OUTRIDER_BIN"] = os.path.abspath(arguments.binary)
     state = _state(arguments, made)

@@ -13,7 +13,7 @@ import psycopg2
 
 from audit import faults
 from audit.load import AuditLoad
-from audit.plan import BULK_ROWS, EXACTLY_ONCE, KINDS
+from audit.plan import ALL_KINDS, BULK_ROWS, EXACTLY_ONCE
 from audit.relays import CommandRelay, OutriderRelay, RelaySettings
 from audit.stage import PATIENCE_S, Flow
 from audit.verdict import FaultWindow, Ledger, judge
@@ -64,6 +64,7 @@ class Episode:
         self.exits = collections.Counter()
         self.skipped = collections.Counter()
         self.crashes = 0
+        self.flow = None
         self.load = None
         self.relay = None
         self.spare = None
@@ -77,7 +78,6 @@ class Episode:
 
     def run(self):
         began = time.monotonic()
-        self.flow = Flow(self.stage.kafka.bootstrap_servers, self.topics, self._look)
         try:
             self._set_up()
             for step in self.plan.steps:
@@ -91,7 +91,8 @@ class Episode:
                 relay.close()
             if self.load is not None:
                 self.load.stop()
-            self.flow.close()
+            if self.flow is not None:
+                self.flow.close()
         self.stage.remove(self.name, self.topics)
         return {
             "index": self.plan.index, "plugin": self.plan.plugin,
@@ -147,19 +148,23 @@ class Episode:
 
     # Inside -----------------------------------------------------------------------------------
 
-    def _new_relay(self):
-        settings = RelaySettings(
+    def _relay_settings(self):
+        return RelaySettings(
             dsn=self.stage.cluster.dsn(self.name).replace(f"port={self.stage.cluster.port}",
                                                           f"port={self.stage.proxy.port}"),
             slot=self.name, publication=self.name, table="public.outbox",
             bootstrap_servers=self.stage.kafka.bootstrap_servers, topic_prefix=self.topic_prefix,
             topics=self.topics, plugin=self.plan.plugin, guarantee=self.plan.guarantee)
+
+    def _new_relay(self):
+        settings = self._relay_settings()
         command = self.options.relay_command
         relay = CommandRelay(command, settings) if command else OutriderRelay(settings)
         self._made.append(relay)
         return relay
 
     def _set_up(self):
+        self.flow = Flow(self.stage.kafka.bootstrap_servers, self.topics, self._look)
         cluster = self.stage.cluster
         cluster.query(f"CREATE DATABASE {self.name}")
         self.load = AuditLoad(cluster, self.name, self.options.rate)
@@ -266,4 +271,4 @@ class Episode:
 
 def kills_of(result):
     """Forced ends and freezes in a result, the relay's within an outage of others included."""
-    return sum(KINDS[fault["kind"]].kill + fault["relay_too"] for fault in result["faults"])
+    return sum(ALL_KINDS[fault["kind"]].kill + fault["relay_too"] for fault in result["faults"])

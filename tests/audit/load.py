@@ -38,8 +38,8 @@ class AuditLoad(Workload):
 
     SYNCHRONOUS_COMMIT = "on"  # As an application commits: rows come one by one.
 
-    def __init__(self, cluster, dbname, rate):
-        super().__init__(cluster, dbname, rate=rate, keys=400)
+    def __init__(self, cluster, dbname, rate, keys=400, **options):
+        super().__init__(cluster, dbname, rate=rate, keys=keys, **options)
         connection = self._connection()
         with connection.cursor() as cursor:
             cursor.execute(_TABLES)

@@ -5,9 +5,11 @@ seed: the machine is real.
 """
 
 import dataclasses
+import math
 import random
 
 PLUGINS = ("pgoutput", "wal2json")
+POLLING = "polling"  # Takes the place of a plugin in a plan.
 AT_LEAST_ONCE = "at_least_once"
 EXACTLY_ONCE = "exactly_once"
 GUARANTEES = (AT_LEAST_ONCE, EXACTLY_ONCE)
@@ -25,6 +27,8 @@ class Kind:
     standby: bool = False  # Needs a second relay.
     in_bulk: bool = True  # May come in the middle of a large transaction.
     relay_too: bool = False  # In some of them the relay is killed during the outage.
+    cluster: bool = False  # Counts as a cluster fault.
+    not_with: str = ""  # A plugin or guarantee that it cannot be had with.
 
 
 KINDS = {
@@ -54,6 +58,32 @@ KINDS = {
     "disk_full": Kind(10, False, "the broker's disk is full", (0.0, 0.5), in_bulk=False),
 }
 
+# On three brokers. Weights are per thousand cluster faults.
+CLUSTER_KINDS = {
+    "leader_election": Kind(350, False, "leader election", cluster=True),
+    "reassignment": Kind(150, False, "reassignment: leaders lose their replica, copy it, lead again",
+                         cluster=True),
+    "leader_kill": Kind(50, True, "SIGKILL of a leader's broker", (0.0, 1.0), relay_too=True,
+                        cluster=True),
+    "leader_freeze": Kind(25, True, "SIGSTOP of a leader's broker until it is replaced", (0.0, 1.0),
+                          cluster=True),
+    "rolling_restart": Kind(25, False, "rolling restart of all three brokers", cluster=True),
+    "new_topic": Kind(200, False, "a new event type and its topic", cluster=True),
+    "new_partitions": Kind(75, False, "a topic gains partitions", cluster=True),
+    "expiry_by_quiet": Kind(50, False, "producer state expires by quiet", cluster=True),
+    # An open transaction keeps the state, and its commit marker carries the broker's time.
+    "expiry_by_timestamp": Kind(75, False, "producer state expires by old record timestamps",
+                                (1.0, 3.0), cluster=True, not_with=EXACTLY_ONCE),
+    "old_timestamps": Kind(25, False, "old record timestamps in transactions", (1.0, 2.0),
+                           not_with=AT_LEAST_ONCE),
+    "relay_crash": Kind(75, True, "SIGKILL of the relay"),
+    "relay_restart": Kind(25, False, "SIGTERM of the relay, and start", (0.0, 1.0)),
+    "ddl_column": Kind(50, False, "DDL: an indexed column is added and dropped", (0.1, 0.5)),
+    "ddl_rewrite": Kind(25, False, "DDL: the outbox is rewritten"),
+    "ddl_swap": Kind(25, False, "DDL: the outbox is swapped for a new table", not_with=POLLING),
+}
+ALL_KINDS = {**KINDS, **CLUSTER_KINDS}
+
 
 @dataclasses.dataclass
 class Step:
@@ -79,10 +109,11 @@ class EpisodePlan:
     plugin: str
     guarantee: str
     steps: list
+    cluster_seed: str = ""  # On three brokers: draws the protocol faults and what a fault hits.
 
     @property
     def kills(self):
-        return sum(KINDS[step.kind].kill for step in self.steps)
+        return sum(ALL_KINDS[step.kind].kill for step in self.steps)
 
 
 def make(seed, kills, plugins=PLUGINS, guarantees=(AT_LEAST_ONCE,), only=(), without=(),
@@ -105,6 +136,32 @@ def make(seed, kills, plugins=PLUGINS, guarantees=(AT_LEAST_ONCE,), only=(), wit
         for first in range(0, len(steps), size):
             part = _zombie_last(steps[first:first + size])
             episodes.append(EpisodePlan(len(episodes), plugin, guarantee, part))
+    return episodes
+
+
+def make_cluster(seed, faults, plugins, guarantees, only=(), without=(), per_episode=25):
+    """Episodes on three brokers with `faults` cluster faults in all, and others beside them."""
+    groups = [(plugin, guarantee) for guarantee in guarantees for plugin in plugins
+              if (plugin, guarantee) != (POLLING, EXACTLY_ONCE)]
+    episodes = []
+    for number, group in enumerate(groups):
+        share = faults // len(groups) + (number < faults % len(groups))
+        name = f"{seed} {' '.join(group)}"
+        dice = random.Random(name)
+        kinds = {n: kind for n, kind in CLUSTER_KINDS.items()
+                 if (not only or n in only) and n not in without and kind.not_with not in group}
+        names = _shares(dice, {n: k.weight for n, k in kinds.items() if k.cluster}, share)
+        others = {n: kind.weight for n, kind in kinds.items() if not kind.cluster}
+        count = round(share * sum(others.values()) / 1000) if names else share
+        names += _shares(dice, others, max(count, len(others) if only else 0))
+        dice.shuffle(names)
+        steps = [dataclasses.replace(_step(dice, n, kinds[n], False), settle=dice.random() < 0.25)
+                 for n in names]
+        parts = math.ceil(min(share, len(steps)) / per_episode)
+        for part in range(parts):
+            episodes.append(EpisodePlan(len(episodes), *group, steps[part::parts], f"{name} {part}"))
+    if not episodes:
+        raise ValueError("no kind of fault is left for this plugin and guarantee")
     return episodes
 
 

@@ -15,6 +15,7 @@ import subprocess
 from audit.plan import EXACTLY_ONCE
 from support import cleanup
 from support.relay import Relay, pipeline
+from support.rig import merged
 
 # How the audit shortens what a production default would wait for: a run has to see many faults.
 _SOURCE = {"reconnect_first_ms": 20, "reconnect_max_ms": 500, "silence_probe_ms": 1_000,
@@ -45,14 +46,15 @@ class RelaySettings:
 class OutriderRelay:
     """`outrider run` of the binary that OUTRIDER_BIN names."""
 
-    def __init__(self, settings):
+    def __init__(self, settings, over=None, log_path=None):
         extra = {}
         if settings.guarantee == EXACTLY_ONCE:
             extra["delivery"] = {"guarantee": EXACTLY_ONCE}
         one = pipeline(settings.dsn, settings.bootstrap_servers, name="audit", slot=settings.slot,
                        plugin=settings.plugin, tables=[settings.table], source=_SOURCE,
                        route={"replacement": settings.topic_prefix + "${routedByValue}"})
-        self._relay = Relay({**one, **extra})
+        self._relay = Relay(merged({**one, **extra}, over or {}))
+        self._relay.log_path = log_path or self._relay.log_path
 
     def start(self):
         self._relay.start(wait_ready=False)
@@ -71,6 +73,9 @@ class OutriderRelay:
 
     def is_up(self):
         return self._relay.running()
+
+    def is_ready(self):
+        return self._relay.ready()
 
     def exit_code(self):
         return self._relay.exit_code()

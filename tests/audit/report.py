@@ -7,8 +7,9 @@ import platform
 import re
 import subprocess
 
+from audit import cluster_report
 from audit.episode import kills_of
-from audit.plan import EXACTLY_ONCE, KINDS
+from audit.plan import ALL_KINDS, EXACTLY_ONCE, KINDS
 from audit.verdict import COUNTS, NEVER
 
 DUPLICATES_PER_KILL_MAX = 10.0
@@ -33,10 +34,11 @@ class Group:
         self.guarantee = guarantee
         self.broken = [result for result in results if "error" in result or "stuck" in result]
         self.results = [result for result in results if result not in self.broken]
+        self.on_cluster = any("protocol" in result for result in results)
         self.faults = [fault for result in self.results for fault in result["faults"]]
         self.alone = [fault for result in self.results for fault in _alone(result["faults"])]
         self.kills = sum(kills_of(result) for result in self.results)
-        self.bulk_kills = sum(KINDS[fault["kind"]].kill and fault["in_bulk"]
+        self.bulk_kills = sum(ALL_KINDS[fault["kind"]].kill and fault["in_bulk"]
                               for fault in self.faults)
         self.crashes = sum(result["crashes"] for result in self.results)
         self.peak_kb = max([result["peak_kb"] for result in self.results] or [0])
@@ -71,6 +73,9 @@ class Group:
             found.append(f"the relay crashed {self.crashes} times")
         found += [f"episode {result['index']}: no records came again: {result['stuck']}"
                   for result in self.broken if "stuck" in result]
+        if self.on_cluster and "exits" not in ignore:
+            found += [f"episode {result['index']}: the relay exited: {result['exits']}"
+                      for result in self.results if cluster_report.own_exits(result)]
         if self.guarantee == EXACTLY_ONCE:
             found += [f"{getattr(self, name):,} {name}, e.g. {self._example(name)}"
                       for name in ("duplicates", "stale") if getattr(self, name)]
@@ -84,7 +89,8 @@ class Group:
             found.append(f"{after_term} duplicates after SIGTERM")
         for result in self.results:
             kinds = {fault["kind"] for fault in result["faults"]}
-            if result["stale"] and not kinds.intersection(_MAY_END_STALE):
+            # The proxy may deliver a killed relay's last request late.
+            if result["stale"] and not self.on_cluster and not kinds.intersection(_MAY_END_STALE):
                 found.append(f"{result['stale']} keys end with an old record, e.g. "
                              f"{result['examples']['stale']}")
         return [f"{self.title}: {text}" for text in found]
@@ -162,6 +168,13 @@ def kind_rows(group):
     return rows
 
 
+def tables(all_groups):
+    """The tables that sum up a run."""
+    if any(group.on_cluster for group in all_groups):
+        return cluster_report.tables(all_groups)
+    return [summary_rows(all_groups)]
+
+
 def plain(rows):
     """Rows as aligned text."""
     widths = [max(len(row[i]) for row in rows) for i in range(len(rows[0]))]
@@ -181,9 +194,9 @@ def markdown(rows):
 def terminal(results):
     """The whole report as text."""
     all_groups = groups(results)
-    parts = [plain(summary_rows(all_groups))]
+    parts = [plain(rows) for rows in tables(all_groups)]
     for group in all_groups:
-        parts.append(f"{group.title}\n{plain(kind_rows(group))}")
+        parts.append(group.title + ("" if group.on_cluster else f"\n{plain(kind_rows(group))}"))
         notes = collections.Counter()
         for result in group.results:
             notes.update({f"exit code {code}": n for code, n in result["exits"].items()})

@@ -12,8 +12,7 @@ import subprocess
 import sys
 import time
 
-from audit.episode import kills_of
-from audit.plan import KINDS
+from audit.plan import ALL_KINDS
 from support import cleanup
 
 TESTS = os.path.dirname(os.path.dirname(os.path.abspath(__file__)))
@@ -70,26 +69,24 @@ class _Worker:
 
 
 class _Progress:
-    """Kills done and to do, and the time they take."""
+    """Faults done and to do, and the time they take."""
 
     def __init__(self, state, plans, say):
         self._say = say
         self._state = state
-        self._total = sum(plan.kills + sum(step.relay_too for step in plan.steps)
-                          for plan in plans)
+        self._total = sum(len(plan.steps) for plan in plans)
         self._running = {}
         self._began = time.monotonic()
         self._next = self._began + _PROGRESS_S
         self._at_start = self._done()
 
     def _done(self):
-        done = sum(kills_of(result) for result in self._state.results.values()
+        done = sum(len(result["faults"]) for result in self._state.results.values()
                    if "faults" in result)
         return done + sum(self._running.values())
 
     def fault(self, fault):
-        kills = KINDS[fault["kind"]].kill + fault["relay_too"]
-        self._running[fault["index"]] = self._running.get(fault["index"], 0) + kills
+        self._running[fault["index"]] = self._running.get(fault["index"], 0) + 1
         now = time.monotonic()
         if now < self._next:
             return
@@ -97,8 +94,8 @@ class _Progress:
         done = self._done()
         pace = (now - self._began) / max(1, done - self._at_start)
         left = max(0, self._total - done) * pace
-        self._say(f"… {done:,} of {self._total:,} kills, about {_duration(left)} left; last: "
-                  f"{KINDS[fault['kind']].text}, records again after "
+        self._say(f"… {done:,} of {self._total:,} faults, about {_duration(left)} left; last: "
+                  f"{ALL_KINDS[fault['kind']].text}, records again after "
                   f"{(fault['resumed_ms'] or fault['end_ms']) - fault['start_ms']:,} ms")
 
     def result(self, result):
@@ -110,7 +107,7 @@ class _Progress:
         counts = ", ".join(f"{result[word]:,} {text}" for word, text in (
             ("committed", "rows"), ("lost", "lost"), ("duplicates", "duplicates"),
             ("inversions", "inversions"), ("stale", "stale")))
-        self._say(f"{name}: {kills_of(result)} kills in {result['seconds']:.0f} s, {counts}")
+        self._say(f"{name}: {len(result['faults'])} faults in {result['seconds']:.0f} s, {counts}")
 
 
 def _duration(seconds):

@@ -14,6 +14,7 @@ import psycopg2
 from support import cleanup
 from support.kafka_admin import KafkaAdmin, KafkaError
 from support.kafka_broker import KafkaBroker
+from support.kafka_cluster import KafkaCluster
 from support.postgres_cluster import PostgresCluster
 from support.tcp_proxy import TcpProxy
 
@@ -27,6 +28,15 @@ _BROKER = {
     "log.segment.bytes": str(16 * 1024 * 1024), "log.index.size.max.bytes": "65536",
     "log.cleaner.dedupe.buffer.size": "4194304", "file.delete.delay.ms": "1000",
     "log.segment.delete.delay.ms": "1000", "initial.broker.registration.timeout.ms": "120000",
+}
+PRODUCER_EXPIRY_S = 5
+_CLUSTER = {
+    **_BROKER, "broker.session.timeout.ms": "3000", "broker.heartbeat.interval.ms": "300",
+    "producer.id.expiration.ms": str(PRODUCER_EXPIRY_S * 1000),
+    "producer.id.expiration.check.interval.ms": "100",
+    # Followers pick up a new leader or partition this soon.
+    "replica.fetch.backoff.ms": "100", "replica.fetch.wait.max.ms": "100",
+    "auto.leader.rebalance.enable": "false",
 }
 
 
@@ -78,13 +88,16 @@ class Stage:
 
     def __init__(self, disk=True):
         self.disk = small_disk() if disk else None
-        settings = dict(_BROKER)
-        if self.disk:
-            settings["log.dirs"] = os.path.join(self.disk.directory, "log")
-        self.kafka = KafkaBroker(log_append_time=True, settings=settings)
+        self.kafka = self._new_kafka()
         self.cluster = PostgresCluster(settings={"max_wal_size": "1GB"})
         self.proxy = TcpProxy(self.cluster.port)
         self._numbers = 0
+
+    def _new_kafka(self):
+        settings = dict(_BROKER)
+        if self.disk:
+            settings["log.dirs"] = os.path.join(self.disk.directory, "log")
+        return KafkaBroker(log_append_time=True, settings=settings)
 
     def close(self):
         self.proxy.close()
@@ -152,6 +165,16 @@ class Stage:
             except psycopg2.Error:
                 return False
         return True
+
+
+class ClusterStage(Stage):
+    """Three brokers. They keep the producer's timestamps, by which its state expires."""
+
+    def __init__(self):
+        super().__init__(disk=False)
+
+    def _new_kafka(self):
+        return KafkaCluster(_CLUSTER)
 
 
 class Flow:

@@ -95,6 +95,7 @@ class Verdict:
     def __init__(self):
         for name in COUNTS:
             setattr(self, name, 0)
+        self.in_transit = 0
         self.examples = {}
 
     def note(self, name, example):
@@ -102,15 +103,20 @@ class Verdict:
         self.examples.setdefault(name, example)
 
     def as_dict(self):
-        return {**{name: getattr(self, name) for name in COUNTS}, "examples": self.examples}
+        return {**{name: getattr(self, name) for name in COUNTS}, "examples": self.examples,
+                "in_transit": self.in_transit}
 
 
-def judge(ledger, records, windows, topic_prefix, id_header="id"):
-    """Compare. windows (in order of time) get their duplicates and longest silence."""
+def judge(ledger, records, windows, topic_prefix, id_header="id", partitioning=None):
+    """Compare. windows (in order of time) get their duplicates and longest silence.
+
+    windows is None where faults never pause: duplicates are then only counted. With a partitioning
+    keys may move as it allows, and order is judged within each partition.
+    """
     result = Verdict()
     result.committed = len(ledger.numbers)
-    starts = [window.start_ms for window in windows]
-    places = {}  # (topic, key): [partition, highest number, last number]
+    starts = [window.start_ms for window in windows or ()]
+    places = {}  # (topic, key[, partition]): [partition, highest number, last number]
     instants = set()
     for record in records:
         result.records += 1
@@ -124,12 +130,15 @@ def judge(ledger, records, windows, topic_prefix, id_header="id"):
             result.note("phantoms", f"{raw_id.decode(errors='replace')} at {_where(record)}")
             continue
         _content(result, ledger, row, record, topic_prefix)
-        _order(result, ledger, row, record, places)
+        if partitioning:
+            _order_in_partition(result, ledger, row, record, places, partitioning)
+        else:
+            _order(result, ledger, row, record, places, (record.topic, ledger.keys[row]))
         if ledger.seen_ms[row]:
             _duplicate(result, ledger, row, record, windows, starts)
         ledger.seen_ms[row] = record.timestamp_ms
     _at_the_end(result, ledger, places)
-    _silences(windows, sorted(instants))
+    _silences(windows or (), sorted(instants))
     return result
 
 
@@ -150,9 +159,19 @@ def _content(result, ledger, row, record, topic_prefix):
         result.note("wrong_topic", f"{_where(record)}, not {topic}")
 
 
-def _order(result, ledger, row, record, places):
+def _order_in_partition(result, ledger, row, record, places, partitioning):
+    key = ledger.names[ledger.keys[row]]
+    if not partitioning.allows(record.topic, key, record.partition):
+        result.note("split_keys", f"{key} does not belong in {_where(record)}")
+    if partitioning.in_transit(record.topic, key, ledger.numbers[row]):
+        result.in_transit += not ledger.seen_ms[row]
+    else:
+        place = (record.topic, ledger.keys[row], record.partition)
+        _order(result, ledger, row, record, places, place)
+
+
+def _order(result, ledger, row, record, places, place):
     number = ledger.numbers[row]
-    place = (record.topic, ledger.keys[row])
     state = places.get(place)
     if state is None:
         places[place] = [record.partition, number, number]
@@ -169,6 +188,8 @@ def _order(result, ledger, row, record, places):
 def _duplicate(result, ledger, row, record, windows, starts):
     before, now = ledger.seen_ms[row], record.timestamp_ms
     result.note("duplicates", _where(record))
+    if windows is None:
+        return
     at = bisect.bisect_right(starts, now + SLACK_MS) - 1
     if at >= 0 and windows[at].end_ms + SLACK_MS >= before:
         while (at > 0 and not windows[at].settled and not windows[at].forgets_position()
@@ -185,7 +206,7 @@ def _at_the_end(result, ledger, places):
         if not ledger.seen_ms[row]:
             result.note("lost", f"{row_id} ({ledger.names[ledger.keys[row]]} number "
                         f"{ledger.numbers[row]})")
-    for (topic, key), (_partition, highest, last) in places.items():
+    for (topic, key, *_), (_partition, highest, last) in places.items():
         if last != highest:
             result.note("stale", f"{ledger.names[key]} in {topic} ends with {last}, newest is "
                         f"{highest}")

@@ -8,9 +8,10 @@ import json
 import sys
 import traceback
 
+from audit.cluster_episode import ClusterEpisode
 from audit.episode import CannotRun, Episode, Options
 from audit.plan import EpisodePlan, Step
-from audit.stage import Stage
+from audit.stage import ClusterStage, Stage
 
 
 def _say(**what):
@@ -26,7 +27,8 @@ def run_episode(stage, plan, options):
     """The result of one episode; (result, whether the stage is still good)."""
     empty = {"index": plan.index, "plugin": plan.plugin, "guarantee": plan.guarantee}
     try:
-        episode = Episode(stage, plan, options, lambda window: _say(
+        kind = ClusterEpisode if plan.cluster_seed else Episode
+        episode = kind(stage, plan, options, lambda window: _say(
             progress={"index": plan.index, **dataclasses.asdict(window)}))
         return episode.run(), True
     except CannotRun as error:
@@ -42,7 +44,7 @@ def main(options):
     for line in sys.stdin:
         plan = plan_from(json.loads(line))
         if stage is None:
-            stage = Stage(disk=options.disk)
+            stage = ClusterStage() if plan.cluster_seed else Stage(disk=options.disk)
         result, good = run_episode(stage, plan, options)
         _say(result=result)
         if not good:

@@ -5,6 +5,7 @@ ports survive stop, start and kill; everything is removed at exit.
 """
 
 import base64
+import collections
 import os
 import shutil
 import signal
@@ -46,6 +47,15 @@ def fetch_libs():
     return fetch_jars(_POM, _LIBS, "the test broker")
 
 
+#: What the nodes of one cluster share; controller_ports is {node id: port}.
+Quorum = collections.namedtuple("Quorum", "cluster_id controller_ports")
+
+
+def new_cluster_id():
+    # A leading letter keeps the id from looking like an option.
+    return "O" + base64.urlsafe_b64encode(os.urandom(16)).decode().rstrip("=")[1:]
+
+
 class KafkaBroker:
     """Owns one broker process, its data directory and its two ports.
 
@@ -53,11 +63,13 @@ class KafkaBroker:
     """
 
     def __init__(self, *, auto_create=False, log_append_time=False, message_max_bytes=None,
-                 settings=None, heap="512m", start=True, measured=False):
+                 settings=None, heap="512m", start=True, measured=False, node_id=1, quorum=None):
         self.host = "127.0.0.1"
         self.port = cleanup.free_port()
         self.bootstrap_servers = f"{self.host}:{self.port}"
-        self._controller_port = cleanup.free_port()
+        self._node_id = node_id
+        self._quorum = quorum
+        self._controller_port = quorum.controller_ports[node_id] if quorum else cleanup.free_port()
         self._heap = heap
         self._measured = measured
         self._libs = fetch_libs()
@@ -84,12 +96,19 @@ class KafkaBroker:
         """Start and return when the broker answers a metadata request."""
         if self.running():
             return self
+        self.launch()
+        return self.wait_started(timeout_s)
+
+    def launch(self):
+        """Start without waiting: a node of a cluster comes up only together with others."""
         self._log_mark = os.path.getsize(self.log_path) if os.path.exists(self.log_path) else 0
         with open(self.log_path, "ab") as log:
             self._process = subprocess.Popen(
                 self._java("kafka.Kafka", self._path("server.properties"), heap=self._heap),
                 stdin=subprocess.DEVNULL, stdout=log, stderr=log, cwd=self.directory,
                 start_new_session=True, preexec_fn=cleanup.child_setup())
+
+    def wait_started(self, timeout_s):
         deadline = time.monotonic() + timeout_s
         while "Kafka Server started" not in self.log_text()[self._log_mark:]:
             if self._process.poll() is not None or time.monotonic() > deadline:
@@ -192,7 +211,7 @@ class KafkaBroker:
 
     def _write_files(self, auto_create, log_append_time, message_max_bytes, extra):
         settings = {
-            "process.roles": "broker,controller", "node.id": "1",
+            "process.roles": "broker,controller", "node.id": self._node_id,
             "controller.quorum.bootstrap.servers": f"{self.host}:{self._controller_port}",
             "listeners": f"PLAINTEXT://{self.bootstrap_servers},"
                          f"CONTROLLER://{self.host}:{self._controller_port}",
@@ -215,6 +234,11 @@ class KafkaBroker:
             # Seven days of retention must not eat records that a test dates back.
             "log.retention.ms": "-1",
         }
+        if self._quorum:
+            del settings["controller.quorum.bootstrap.servers"]
+            settings["controller.quorum.voters"] = ",".join(
+                f"{node}@{self.host}:{port}"
+                for node, port in self._quorum.controller_ports.items())
         if log_append_time:
             settings["log.message.timestamp.type"] = "LogAppendTime"
         if message_max_bytes:
@@ -226,10 +250,10 @@ class KafkaBroker:
             out.write(_LOG4J)
 
     def _format(self):
-        # A leading letter keeps the id from looking like an option.
-        cluster_id = "O" + base64.urlsafe_b64encode(os.urandom(16)).decode().rstrip("=")[1:]
+        cluster = (("-t", self._quorum.cluster_id) if self._quorum
+                   else ("--standalone", "-t", new_cluster_id()))
         done = subprocess.run(
-            self._java("kafka.tools.StorageTool", "format", "--standalone", "-t", cluster_id, "-c",
+            self._java("kafka.tools.StorageTool", "format", *cluster, "-c",
                        self._path("server.properties")),
             capture_output=True, text=True, check=False)
         if done.returncode != 0:

@@ -21,6 +21,16 @@ class Error(enum.IntEnum):
     KAFKA_STORAGE_ERROR = 56
 
 
+def has_error(part):
+    """Whether a response, or a part of one, reports an error anywhere."""
+    if isinstance(part, dict):
+        return any(
+            value if name.endswith("ErrorCode") else has_error(value)
+            for name, value in part.items()
+        )
+    return isinstance(part, list) and any(map(has_error, part))
+
+
 def error_response(api, request, code, real=None):
     """The body that fails every part of `request`. Metadata needs the broker's `real` response."""
     failed = {"ErrorCode": code, "ErrorMessage": None}

@@ -21,7 +21,7 @@ import struct
 import threading
 
 from support import cleanup, kafka_wire
-from support.kafka_errors import error_response
+from support.kafka_errors import error_response, has_error
 
 _HOST = "127.0.0.1"
 _WITH_ADDRESSES = ("Metadata", "FindCoordinator", "DescribeCluster", "Produce", "Fetch")
@@ -168,21 +168,25 @@ class KafkaProxy:
             if request.api == "Produce" and request.body["Acks"] == 0:
                 kafka_wire.send_frame(link.broker, request.frame)
             else:
-                link.responses.put((request, action, self._response(link, request, action)))
+                link.responses.put((request, *self._response(link, request, action)))
 
     def _response(self, link, request, action):
+        """(the action as it was applied, the frame for the client)."""
         api, version, body = request.api, request.version, None
         code = action.refuse or action.fail
         if not action.refuse or api == "Metadata":
             kafka_wire.send_frame(link.broker, request.frame)
             frame = kafka_wire.receive_frame(link.broker)
-            if api in _WITH_ADDRESSES:
+            if api in _WITH_ADDRESSES or action.fail:
                 body = kafka_wire.decode(api, version, "Response", frame)[1]
+            if action.fail and has_error(body):
+                # "Appended, but..." would be a lie: the broker's own error stands.
+                action, code = dataclasses.replace(action, fail=0), 0
             if not (body and self._redirect(body)) and not code:
-                return frame
+                return action, frame
         if code:
             body = error_response(api, request.body, code, body)
-        return kafka_wire.encode(api, version, "Response", request.correlation_id, body)
+        return action, kafka_wire.encode(api, version, "Response", request.correlation_id, body)
 
     def _redirect(self, body):
         """Point the body's broker addresses at the proxy; whether it has any."""

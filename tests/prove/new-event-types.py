@@ -1,0 +1,88 @@
+"""The README's steps on three brokers, with 20 new event types under load: Kafka holds every event.
+
+No fault is injected. A new topic is enough: its leader may refuse the first batch while it still
+opens the partition. The configuration is the README's own text with local addresses.
+"""
+
+import re
+import subprocess
+import time
+from pathlib import Path
+
+from audit.cluster_load import SteeredLoad
+from prove.common import Progress, audit_topics, say, stop_cleanly, wait_caught_up
+from support.audit import by_event_type
+from support.kafka_cluster import KafkaCluster
+from support.postgres_cluster import PostgresCluster
+from support.relay import ROOT, Relay, binary, environment
+
+EVENT_TYPES = [f"Event{number}" for number in range(1, 21)]
+RATE = 300
+SECRET = {"RELAY_PASSWORD": "only-for-this-proof"}
+
+
+def prove(short):
+    with (
+        PostgresCluster(auth="scram-sha-256", dead_letters=False) as cluster,
+        KafkaCluster() as kafka,
+        Relay(env=SECRET) as relay,
+    ):
+        _outrider("init", "--dsn", cluster.dsn(), "--apply")
+        cluster.query("ALTER ROLE outrider_relay PASSWORD %(RELAY_PASSWORD)s", SECRET)
+        Path(relay.config_path).write_text(_configuration(cluster, kafka, relay))
+        _outrider("doctor", "-c", relay.config_path)
+        relay.start(timeout_s=120)
+        _write(cluster, seconds_per_type=0.3 if short else 3)
+        wait_caught_up(cluster, "outrider", relay=relay)
+        stop_cleanly(relay)
+
+        topics = [f"outbox.event.{name}" for name in EVENT_TYPES]
+        partitions = kafka.partitions(topics)
+        assert {topic for topic, _index in partitions} == set(topics)
+        assert all(len(one["ReplicaNodes"]) == 3 for one in partitions.values())
+        say(f"the relay created {len(topics)} topics: {len(partitions)} partitions of 3 replicas")
+        audit_topics(
+            cluster,
+            kafka.bootstrap_servers,
+            topics,
+            title=f"{len(topics)} new event types",
+            topic_of=by_event_type(),
+        )
+
+
+def _outrider(*arguments):
+    done = subprocess.run(
+        [binary(), *arguments], env={**environment(), **SECRET}, capture_output=True, text=True
+    )
+    assert done.returncode == 0, f"outrider {arguments[0]}:\n{done.stdout}{done.stderr}"
+    say(f"outrider {arguments[0]}: exit code 0")
+
+
+def _configuration(cluster, kafka, relay):
+    readme = Path(ROOT, "README.md").read_text()
+    text = re.search(r"<<'YAML'.*?\n(.*?)^YAML$", readme, re.S | re.M).group(1)
+    for example, local in (
+        ("db.internal/shop", f"{cluster.host}:{cluster.port}/postgres"),
+        ("kafka.internal:9092", kafka.bootstrap_servers),
+    ):
+        assert example in text, f"the README's configuration no longer names {example}"
+        text = text.replace(example, local)
+    return text + f"http:\n  listen: 127.0.0.1:{relay.http_port}\n"
+
+
+def _write(cluster, seconds_per_type):
+    """Half of the events go to the newest type, the others to all types so far."""
+    load = SteeredLoad(cluster, "postgres", RATE)
+    progress = Progress("event types", len(EVENT_TYPES))
+    try:
+        for count, name in enumerate(EVENT_TYPES, 1):
+            load.set_event_types([one for old in EVENT_TYPES[:count] for one in (old, name)])
+            if not load.running():
+                load.start_load()
+            until = load.committed() + RATE * seconds_per_type
+            while load.committed() < until:
+                load.check()
+                time.sleep(0.1)
+            progress(count)
+    finally:
+        load.stop()
