@@ -61,7 +61,7 @@ KINDS = {
 # On three brokers. Weights are per thousand cluster faults.
 CLUSTER_KINDS = {
     "leader_election": Kind(350, False, "leader election", cluster=True),
-    "reassignment": Kind(150, False, "reassignment: leaders lose their replica, copy it, lead again",
+    "reassignment": Kind(150, False, "reassignment: replicas are dropped, copied and elected",
                          cluster=True),
     "leader_kill": Kind(50, True, "SIGKILL of a leader's broker", (0.0, 1.0), relay_too=True,
                         cluster=True),
@@ -159,7 +159,8 @@ def make_cluster(seed, faults, plugins, guarantees, only=(), without=(), per_epi
                  for n in names]
         parts = math.ceil(min(share, len(steps)) / per_episode)
         for part in range(parts):
-            episodes.append(EpisodePlan(len(episodes), *group, steps[part::parts], f"{name} {part}"))
+            episodes.append(
+                EpisodePlan(len(episodes), *group, steps[part::parts], f"{name} {part}"))
     if not episodes:
         raise ValueError("no kind of fault is left for this plugin and guarantee")
     return episodes

@@ -9,7 +9,7 @@ import random
 import time
 
 from support.kafka_errors import Error
-from support.kafka_proxy import Action
+from support.kafka_proxy import PASS, Action
 
 _PARTITION = (Error.NOT_LEADER_OR_FOLLOWER, Error.KAFKA_STORAGE_ERROR)
 _COORDINATOR_GONE = (Error.NOT_COORDINATOR, Error.COORDINATOR_NOT_AVAILABLE)
@@ -44,15 +44,15 @@ _FAILURES = {
 }
 # Frequent requests get a small share, or nothing would get through.
 _SHARES = {
-    "Produce": 0.03,
+    "Produce": 0.05,
     "ApiVersions": 0.05,
     "Metadata": 0.08,
-    "AddPartitionsToTxn": 0.08,
-    "EndTxn": 0.15,
+    "AddPartitionsToTxn": 0.12,
+    "EndTxn": 0.2,
 }
 _RARE_SHARE = 0.25
 _QUIET_S = 2
-_NEW_TOPIC_S = 2  # For so long a broker may not have heard of a new topic.
+_NEW_TOPIC_S = 2
 _WAIT_MAX_S = 0.25
 EFFECTS = ("refuse", "fail", "drop_request", "drop_response", "delay", "hold")
 
@@ -71,13 +71,17 @@ class ProtocolFaults:
         self._ordinals = collections.Counter()
         self._last_batch = {}
         self._created = {}
+        self._shown = set()  # (broker, topic)
 
     def __call__(self, request):
+        action = self._draw(request)
+        self._observe(request, action or PASS)
+        return action
+
+    def _draw(self, request):
         self._ordinals[request.api] += 1
         dice = random.Random(f"{self._seed} {request.api} {self._ordinals[request.api]}")
-        share = self._share(request)
-        self._observe(request)
-        if dice.random() >= share:
+        if dice.random() >= self._share(request):
             return None
         refusals, failures = self.errors(request)
         weights = (6 * bool(refusals), 3 * bool(failures), 0.5, 0.5, 3, 3)
@@ -101,9 +105,13 @@ class ProtocolFaults:
         if request.api == "Metadata" and not topics:
             return (), ()
         refusals = _REFUSALS.get(request.api, ())
-        if topics and all(_since(self._created, topic) < _NEW_TOPIC_S for topic in topics):
+        if topics and all(self._may_lag(request.broker_port, topic) for topic in topics):
             refusals += (Error.UNKNOWN_TOPIC_OR_PARTITION,)
         return refusals, _FAILURES.get(request.api, ())
+
+    def _may_lag(self, broker, topic):
+        """A broker may not have heard of a new topic yet, but it never forgets one."""
+        return _since(self._created, topic) < _NEW_TOPIC_S and (broker, topic) not in self._shown
 
     def _share(self, request):
         # A producer's first batch to a partition, or its first after a pause, is a rare request.
@@ -111,7 +119,11 @@ class ProtocolFaults:
             return _RARE_SHARE
         return _SHARES.get(request.api, _RARE_SHARE)
 
-    def _observe(self, request):
+    def _observe(self, request, action):
+        if action.refuse != Error.UNKNOWN_TOPIC_OR_PARTITION:
+            everything = request.api == "Metadata" and request.body["Topics"] is None
+            shown = self._created.keys() & (self._created if everything else _topics(request))
+            self._shown.update((request.broker_port, topic) for topic in shown)
         if request.api == "Produce":
             self._last_batch[_writer(request)] = time.monotonic()
             self.producer_of[request.topic, request.partition] = request.producer_id
