@@ -102,48 +102,16 @@ void read_brokers(JsonReader& json, ClientStatistics& out) {
       });
 }
 
-/// Partition -1 is librdkafka's place for records that have none yet.
-std::int32_t count_partitions(JsonReader& json) {
-  std::int32_t count = 0;
-  walk(
-      json, [](std::string_view, const JsonValue&) {},
-      [&](std::string_view id) {
-        count += id.starts_with("-") ? 0 : 1;
-        return false;
-      });
-  return count;
-}
-
-void read_topics(JsonReader& json, ClientStatistics& out) {
-  const auto read_topic = [&](std::string_view topic) {
-    walk(
-        json, [](std::string_view, const JsonValue&) {},
-        [&](std::string_view name) {
-          if (name != "partitions") return false;
-          out.partitions[std::string(topic)] = count_partitions(json);
-          return true;
-        });
-    return true;
-  };
-  walk(
-      json, [](std::string_view, const JsonValue&) {}, read_topic);
-}
-
 }  // namespace
 
 std::optional<ClientStatistics> read_client_statistics(std::string json) {
-  const bool with_topics = json.size() <= ClientStatistics::kTopicsBytesMax;
   JsonReader reader(std::span<char>(json.data(), json.size()));
   ClientStatistics out;
   if (!reader.open('{')) return std::nullopt;
   bool first = true;
   std::string_view name;
   while (reader.ok() && reader.next_member(first, name)) {
-    if (name == "topics" && !with_topics) return out;
-    if (name == "topics" && reader.at_bracket('{')) {
-      read_topics(reader, out);
-      continue;
-    }
+    if (name == "topics") return out;
     if (name == "brokers" && reader.at_bracket('{')) {
       read_brokers(reader, out);
       continue;

@@ -4,6 +4,7 @@
 #include <string>
 
 #include "kafka/client_conf.h"
+#include "kafka/delivery_reports.h"
 #include "kafka/errors.h"
 #include "kafka/handles.h"
 #include "kafka/position_record.h"
@@ -14,6 +15,7 @@ namespace {
 /// What became of the one record, told by the delivery report.
 struct Outcome {
   bool reported = false;
+  bool unknown = false;
   rd_kafka_resp_err_t code = RD_KAFKA_RESP_ERR_NO_ERROR;
 };
 
@@ -21,10 +23,12 @@ Outcome wait_for_report(rd_kafka_t* client) {
   const QueueHandle queue(rd_kafka_queue_get_main(client));
   Outcome outcome;
   for (int waited = 0; waited < kForgetTimeoutMs && !outcome.reported; waited += 100) {
-    const EventHandle event(rd_kafka_queue_poll(queue.get(), 100));
+    EventHandle event(rd_kafka_queue_poll(queue.get(), 100));
     if (event == nullptr || rd_kafka_event_type(event.get()) != RD_KAFKA_EVENT_DR) continue;
-    while (const rd_kafka_message_t* message = rd_kafka_event_message_next(event.get())) {
+    DeliveryReports reports(std::move(event));
+    while (const rd_kafka_message_t* message = reports.next()) {
       outcome.reported = true;
+      outcome.unknown = reports.outcome_unknown();
       outcome.code = message->err;
     }
   }
@@ -64,6 +68,10 @@ Result<> forget_position(const ProducerSettings& settings, const SlotIdentity& i
         rd_kafka_purge(client.get(), RD_KAFKA_PURGE_F_QUEUE | RD_KAFKA_PURGE_F_INFLIGHT));
     return fail(ErrorKind::transient, what + ": no broker answered within 30 s",
                 "see that kafka.bootstrap_servers can be reached, then run the command again");
+  }
+  if (outcome.unknown) {
+    return fail(ErrorKind::transient, what + ": the broker named no offset for the record",
+                "run the command again");
   }
   if (outcome.code != RD_KAFKA_RESP_ERR_NO_ERROR) return fail(kafka_error(outcome.code, what));
   return {};

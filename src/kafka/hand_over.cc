@@ -28,16 +28,13 @@ void set_bytes(rd_kafka_vu_t& value, const std::optional<std::string_view>& cont
   value.u.mem.size = content ? content->size() : 0;
 }
 
-}  // namespace
-
-ErrorHandle hand_over(rd_kafka_t* client, rd_kafka_topic_t* topic, const KafkaRecord& record,
-                      std::uintptr_t opaque) {
-  HeadersHandle headers = make_headers(record);
+ErrorHandle produce_with(rd_kafka_t* client, rd_kafka_topic_t* topic, std::int32_t partition,
+                         const KafkaRecord& record, HeadersHandle& headers, std::uintptr_t opaque) {
   std::array<rd_kafka_vu_t, 8> fields;  // Not zeroed: 576 bytes a record, of which few are read.
   fields[0].vtype = RD_KAFKA_VTYPE_RKT;
   fields[0].u.rkt = topic;
   fields[1].vtype = RD_KAFKA_VTYPE_PARTITION;
-  fields[1].u.i32 = record.partition.value_or(RD_KAFKA_PARTITION_UA);
+  fields[1].u.i32 = partition;
   fields[2].vtype = RD_KAFKA_VTYPE_KEY;
   set_bytes(fields[2], record.key);
   fields[3].vtype = RD_KAFKA_VTYPE_VALUE;
@@ -53,6 +50,33 @@ ErrorHandle hand_over(rd_kafka_t* client, rd_kafka_topic_t* topic, const KafkaRe
   ErrorHandle error(rd_kafka_produceva(client, fields.data(), fields.size()));
   if (error == nullptr) static_cast<void>(headers.release());  // The library's, only on success.
   return error;
+}
+
+}  // namespace
+
+ErrorHandle hand_over(rd_kafka_t* client, rd_kafka_topic_t* topic, std::int32_t partition,
+                      const KafkaRecord& record, std::uintptr_t opaque) {
+  HeadersHandle headers = make_headers(record);
+  return produce_with(client, topic, partition, record, headers, opaque);
+}
+
+RecordCopy::RecordCopy(const KafkaRecord& record)
+    : headers_(make_headers(record)), timestamp_ms_(record.timestamp_ms) {
+  const std::string_view key = record.key.value_or("");
+  const std::string_view value = record.value.value_or("");
+  bytes_ = std::make_unique_for_overwrite<char[]>(key.size() + value.size());
+  char* const value_at = bytes_.get() + key.size();
+  if (record.key) key_.emplace(bytes_.get(), key.copy(bytes_.get(), key.size()));
+  if (record.value) value_.emplace(value_at, value.copy(value_at, value.size()));
+}
+
+ErrorHandle RecordCopy::hand_over(rd_kafka_t* client, rd_kafka_topic_t* topic,
+                                  std::int32_t partition, std::uintptr_t opaque) {
+  KafkaRecord record;
+  record.key = key_;
+  record.value = value_;
+  record.timestamp_ms = timestamp_ms_;
+  return produce_with(client, topic, partition, record, headers_, opaque);
 }
 
 }  // namespace outrider

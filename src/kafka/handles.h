@@ -38,6 +38,8 @@ using NewTopicHandle =
     std::unique_ptr<rd_kafka_NewTopic_t, KafkaRelease<rd_kafka_NewTopic_destroy>>;
 using PartitionHandle =
     std::unique_ptr<rd_kafka_topic_partition_t, KafkaRelease<rd_kafka_topic_partition_destroy>>;
+using PartitionListHandle = std::unique_ptr<rd_kafka_topic_partition_list_t,
+                                            KafkaRelease<rd_kafka_topic_partition_list_destroy>>;
 using ConfigResourceHandle =
     std::unique_ptr<rd_kafka_ConfigResource_t, KafkaRelease<rd_kafka_ConfigResource_destroy>>;
 

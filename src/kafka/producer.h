@@ -13,6 +13,7 @@
 #include <memory>
 #include <optional>
 #include <string_view>
+#include <vector>
 
 #include "kafka/producer_config.h"
 #include "kafka/sink_stats.h"
@@ -30,6 +31,11 @@ using LogFunction = std::function<void(LogLevel, std::string_view)>;
 /// rotated secret is picked up.
 using SettingsProvider = std::function<Result<ProducerSettings>()>;
 
+struct TopicPartitions {
+  std::int32_t count = 0;
+  std::vector<std::int32_t> with_leader;
+};
+
 /// What a topic's settings say about records; empty where the broker did not tell.
 struct TopicLimits {
   std::optional<std::int64_t> message_bytes_max;  ///< A batch, as compressed.
@@ -39,6 +45,7 @@ struct TopicLimits {
   bool log_append_time = false;
   std::optional<bool> compacts;  ///< cleanup.policy has "compact".
   bool deletes = true;           ///< cleanup.policy has "delete".
+  TopicPartitions partitions = {};
 };
 
 class KafkaProducerSink : public EventSink {

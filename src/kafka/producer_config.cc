@@ -31,6 +31,7 @@ constexpr Setting kDefaults[] = {
     {"linger.ms", "0"},
     // Or a request waits until the one before it is acknowledged.
     {"socket.nagle.disable", "true"},
+    {"max.in.flight.requests.per.connection", "5"},
     // An outage of minutes must not cost another ten seconds after its end. The library asks for a
     // producer id twice a second while it has no connection, and each time the pause begins anew:
     // a shorter first one would be ten attempts a second at a broker that refuses us.
@@ -49,8 +50,6 @@ constexpr Setting kDefaults[] = {
 constexpr Setting kContract[] = {
     {"enable.idempotence", "true"},
     {"acks", "all"},
-    // A broker without state for this producer takes a second batch although the first one failed.
-    {"max.in.flight.requests.per.connection", "1"},
     // A refused batch stops the producer instead of letting later records of a key overtake it.
     {"enable.gapless.guarantee", "true"},
     {"message.timeout.ms", "0"},  // No local expiry: the backlog waits in the WAL.

@@ -46,7 +46,7 @@ std::string event_id_of(const rd_kafka_message_t& message) {
 }
 
 std::uint64_t sequence_of(const rd_kafka_message_t& message) {
-  return reinterpret_cast<std::uintptr_t>(message._private) >> 1;
+  return reinterpret_cast<std::uintptr_t>(message._private);
 }
 
 std::string_view topic_of(const rd_kafka_message_t& message) {
@@ -86,8 +86,12 @@ Result<> ProducerSink::start() {
     OUTRIDER_TRY(set_property(conf.get(), "batch.size", std::to_string(batch_bytes_)));
   }
   compressed_ = get_property(conf.get(), "compression.codec") != "none";
-  murmur2_ = get_property(conf.get(), "partitioner").starts_with("murmur2");
+  const std::string partitioner = get_property(conf.get(), "partitioner");
+  const milliseconds sticky_for(get_number(conf.get(), "sticky.partitioning.linger.ms"));
+  murmur2_ = partitioner.starts_with("murmur2");
   OUTRIDER_TRY(instance_, ClientInstance::create(loop_, std::move(conf), settings_.oauth));
+  queues_.emplace(instance_->client(), Partitioner(partitioner, sticky_for));
+  refresh_.emplace(instance_->client());
   credentials_ = Credentials(settings_);
   catalog_.attach(instance_->client(), instance_->queue());
   session_.attach(instance_->client(), instance_->queue());
@@ -98,6 +102,8 @@ Result<> ProducerSink::start() {
 
 void ProducerSink::drop_instance() {
   if (instance_ != nullptr) abort_open_transaction();
+  refresh_.reset();
+  queues_.reset();
   catalog_.detach();
   session_.detach();
   reports_.reset();
@@ -153,10 +159,15 @@ Result<> ProducerSink::drive(Now now) {
   now_ = now;
   if (start_failure_) return fail(*start_failure_);
   if (instance_->take_wake()) more_ = true;
-  if (reports_ == nullptr && more_) pump();
+  if (!reports_ && more_) pump();
+  send_batches();
   link_.drive(instance_->client(), now.mono);
   look_for_new_login();
   catalog_.drive(now, link_.connected());
+  if (!loss_) {
+    auto refreshed = refresh_->drive(catalog_, *queues_, link_.connected(), now.mono);
+    if (!refreshed) lose(std::move(refreshed).error());
+  }
   if (catalog_.failure()) return fail(*catalog_.failure());
   if (auto refused = link_.refused(milliseconds(settings_.login_patience_ms), now.mono)) {
     return fail(std::move(*refused));
@@ -164,8 +175,22 @@ Result<> ProducerSink::drive(Now now) {
   return drive_session();
 }
 
+void ProducerSink::send_batches() {
+  if (loss_) return;
+  const ErrorHandle failure = queues_->send_batches(now_.mono);
+  if (failure == nullptr) return;
+  // The rows come again, and the next producer meets a lasting fault with the row at hand.
+  Error error = kafka_error(rd_kafka_error_code(failure.get()), "cannot send queued records");
+  error.kind = ErrorKind::transient;
+  if (!exactly_once()) {
+    if (!note_fatal_error()) lose(std::move(error));
+    return;
+  }
+  lose_transaction(abort_reason(instance_->client()).value_or(std::move(error)));
+}
+
 void ProducerSink::pump() {
-  for (int i = 0; i < kEventsPerTurnMax && reports_ == nullptr; ++i) {
+  for (int i = 0; i < kEventsPerTurnMax && !reports_; ++i) {
     EventHandle event = instance_->poll();
     if (event == nullptr) {
       more_ = false;
@@ -178,7 +203,7 @@ void ProducerSink::pump() {
 void ProducerSink::take_event(EventHandle event) {
   switch (rd_kafka_event_type(event.get())) {
     case RD_KAFKA_EVENT_DR:
-      reports_ = std::move(event);
+      reports_.emplace(std::move(event));
       break;
     case RD_KAFKA_EVENT_ERROR:
       stats_.failed(rd_kafka_err2name(rd_kafka_event_error(event.get())));
@@ -218,7 +243,17 @@ bool ProducerSink::note_fatal_error() {
 void ProducerSink::lose(Error error) {
   if (loss_) return;
   loss_ = Loss{std::move(error), now_.mono};
+  open_ -= queues_->queued();
   static_cast<void>(rd_kafka_purge(instance_->client(), kPurgeUnsent));
+}
+
+// The record is never reported, so it is sent again; an open Kafka transaction is aborted.
+void ProducerSink::lose_unknown_outcome(const rd_kafka_message_t& message) {
+  Error error = kafka_error(RD_KAFKA_RESP_ERR__INCONSISTENT, {});
+  error.message = "a record for " + quoted_topic(topic_of(message)) +
+                  " was reported as delivered without an offset: its outcome is unknown";
+  stats_.failed(error.code.c_str());
+  lose(std::move(error));
 }
 
 // What can be refused before the library sees it; false: wait.
@@ -280,9 +315,14 @@ Result<ProduceStatus> ProducerSink::produce(const KafkaRecord& record, std::uint
   }
   OUTRIDER_TRY(rd_kafka_topic_t* const topic, catalog_.use(record.topic, now, link_.connected()));
   if (topic == nullptr) return ProduceStatus::busy;
-  static const TopicLimits kUnknown;
-  const TopicLimits* known = catalog_.limits(record.topic);
-  const TopicLimits& limits = known == nullptr ? kUnknown : *known;
+  const TopicLimits& limits = *catalog_.limits(record.topic);
+  if (record.partition && *record.partition >= limits.partitions.count) {
+    if (catalog_.look_again(record.topic, now)) return ProduceStatus::busy;
+    Error error = kafka_error(RD_KAFKA_RESP_ERR__UNKNOWN_PARTITION, {});
+    error.message = "partition " + std::to_string(*record.partition) + " of " +
+                    quoted_topic(record.topic) + " does not exist";
+    return fail(std::move(error));
+  }
   const Result<bool> fitting = fits(record, limits);
   if (!fitting) {
     if (catalog_.look_again(record.topic, now)) return ProduceStatus::busy;
@@ -291,13 +331,13 @@ Result<ProduceStatus> ProducerSink::produce(const KafkaRecord& record, std::uint
   if (!*fitting) return ProduceStatus::busy;
   OUTRIDER_TRY(const bool expired, expires(record, limits));
   if (expired && (stamps_expired_ || settings_.delivery.on_expired == OnExpired::stamp_now)) {
-    return enqueue_stamped_now(record, sequence, topic);
+    return enqueue_stamped_now(record, sequence, topic, limits.partitions);
   }
   if (Result<> timely = check_time(record, limits, wall_ms(now)); !timely) {
     if (catalog_.look_again(record.topic, now)) return ProduceStatus::busy;
     return fail(std::move(timely).error());
   }
-  OUTRIDER_TRY(const ProduceStatus status, enqueue(record, sequence, topic));
+  OUTRIDER_TRY(const ProduceStatus status, enqueue(record, sequence, topic, limits.partitions));
   if (expired && status == ProduceStatus::accepted) {
     ++expired_;
     link_.warn("expired " + std::string(record.topic),
@@ -308,30 +348,30 @@ Result<ProduceStatus> ProducerSink::produce(const KafkaRecord& record, std::uint
 
 Result<ProduceStatus> ProducerSink::enqueue_stamped_now(const KafkaRecord& record,
                                                         std::uint64_t sequence,
-                                                        rd_kafka_topic_t* topic) {
+                                                        rd_kafka_topic_t* topic,
+                                                        const TopicPartitions& partitions) {
   const std::string original = std::to_string(record.timestamp_ms);
   KafkaRecord stamped = record;
   stamped.timestamp_ms = wall_ms(now_);
   stamped.headers.push_back({kOriginalTimestamp, original});
-  OUTRIDER_TRY(const ProduceStatus status, enqueue(stamped, sequence, topic));
+  OUTRIDER_TRY(const ProduceStatus status, enqueue(stamped, sequence, topic, partitions));
   if (status == ProduceStatus::accepted) ++expired_;
   return status;
 }
 
 Result<ProduceStatus> ProducerSink::enqueue(const KafkaRecord& record, std::uint64_t sequence,
-                                            rd_kafka_topic_t* topic) {
+                                            rd_kafka_topic_t* topic,
+                                            const TopicPartitions& partitions) {
   if (exactly_once()) {
     if (auto begun = transactions_.begin(instance_->client(), now_.mono); !begun) {
       lose_transaction(std::move(begun).error());
       return ProduceStatus::busy;
     }
   }
-  // A number in a pointer's clothes: nothing to free, nothing to dangle. The lowest bit says
-  // whether the row named its partition; in a report that cannot be seen any more.
-  const std::uintptr_t opaque = sequence << 1 | (record.partition ? 1U : 0U);
-  const ErrorHandle failure = stats_.produce_time.run(
-      [&] { return hand_over(instance_->client(), topic, record, opaque); });
-  if (failure != nullptr) return not_enqueued(failure.get(), record);
+  const auto added = stats_.produce_time.run(
+      [&] { return queues_->add(topic, partitions, record, sequence, now_.mono); });
+  if (!added) return not_enqueued(added.error().get(), record);
+  if (!*added) return ProduceStatus::busy;
   ++open_;
   if (exactly_once()) {
     transactions_.produced(sequence, static_cast<std::uint64_t>(lone_batch_bytes(record)),
@@ -354,11 +394,7 @@ Result<ProduceStatus> ProducerSink::not_enqueued(const rd_kafka_error_t* failure
   }
   if (note_fatal_error()) return ProduceStatus::busy;
   Error error = kafka_error(code, "cannot send to " + quoted_topic(record.topic));
-  if (code == RD_KAFKA_RESP_ERR__UNKNOWN_PARTITION) {
-    if (!record.partition) error.kind = ErrorKind::transient;
-    error.message = "partition " + std::to_string(record.partition.value_or(-1)) + " of " +
-                    quoted_topic(record.topic) + " does not exist";
-  }
+  if (code == RD_KAFKA_RESP_ERR__UNKNOWN_PARTITION) error.kind = ErrorKind::transient;
   if (error.kind == ErrorKind::poison || error.kind == ErrorKind::configuration) {
     return fail(std::move(error));
   }
@@ -375,13 +411,14 @@ bool ProducerSink::next_report(SinkReport& report) {
     return true;
   }
   while (true) {
-    if (reports_ == nullptr) {
+    if (!reports_) {
       if (more_) pump();
-      if (reports_ == nullptr) return take_loss(report);
+      if (!reports_) return take_loss(report);
     }
-    const rd_kafka_message_t* message = rd_kafka_event_message_next(reports_.get());
+    const rd_kafka_message_t* message = reports_->next();
     if (message == nullptr) {
       reports_.reset();
+      queues_->room_freed();
     } else if (take_report(*message, report)) {
       return true;
     }
@@ -396,6 +433,11 @@ bool ProducerSink::take_report(const rd_kafka_message_t& message, SinkReport& re
   OUTRIDER_CHECK(open_ > 0, "a report comes once, and only for a record handed over");
   --open_;
   if (message.err != RD_KAFKA_RESP_ERR_NO_ERROR) return take_failure(message, report);
+  if (reports_->outcome_unknown()) {
+    lose_unknown_outcome(message);
+    return false;
+  }
+  queues_->acknowledged(message, now_.mono);
   link_.note_acknowledgement();
   count_delivery(message);
   if (catalog_.denies()) catalog_.allow(topic_of(message));
@@ -438,14 +480,9 @@ Refused ProducerSink::refusal(const rd_kafka_message_t& message) {
   stats_.failed(rd_kafka_err2name(message.err));
   Error error = kafka_error(message.err, "cannot send to " + topic);
   if (message.err == RD_KAFKA_RESP_ERR__UNKNOWN_PARTITION) {
-    if ((reinterpret_cast<std::uintptr_t>(message._private) & 1) == 0) {
-      // Our own choice: the topic was deleted, or made anew with fewer partitions.
-      error.kind = ErrorKind::transient;
-      error.hint = "nothing to do if the topic is made again: the relay looks it up anew";
-    } else {
-      error.message =
-          "partition " + std::to_string(message.partition) + " of " + topic + " does not exist";
-    }
+    // It existed when the record was taken: the topic was deleted, or recreated smaller.
+    error.kind = ErrorKind::transient;
+    error.hint = "nothing to do if the topic is made again: the relay looks it up anew";
   }
   if (error.kind == ErrorKind::configuration) catalog_.deny(topic_of(message), error, now_);
   if (first_cause_.empty()) first_cause_ = error.message;
@@ -481,7 +518,7 @@ std::string ProducerSink::trouble() const {
 }
 
 std::optional<MonoTime> ProducerSink::deadline() const {
-  if (start_failure_ || reports_ != nullptr || more_) return now_.mono;
+  if (start_failure_ || reports_ || more_) return now_.mono;
   std::optional<MonoTime> due = catalog_.deadline();
   const auto consider = [&due](std::optional<MonoTime> time) {
     if (time) due = due ? std::min(*due, *time) : *time;
@@ -489,11 +526,16 @@ std::optional<MonoTime> ProducerSink::deadline() const {
   consider(link_.deadline(milliseconds(settings_.login_patience_ms), now_.mono));
   if (loss_ && !loss_->told) consider(loss_->since + kLossDelay);
   if (loss_) return due;
+  if (queues_->batches_due()) return now_.mono;
   if (!link_.trouble(now_.mono).empty()) consider(login_look_at_);
+  consider(refresh_->deadline(open_ > 0));
   consider(session_.deadline());
-  if (session_.open())
-    consider(exactly_once() ? transactions_.deadline(open_ + positions_open_ > 0)
-                            : witness_.deadline());
+  if (!session_.open()) return due;
+  if (exactly_once()) {
+    consider(transactions_.deadline(open_ + positions_open_ > 0));
+  } else if (positions_open_ == 0) {
+    consider(witness_.deadline());
+  }
   return due;
 }
 

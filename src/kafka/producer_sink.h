@@ -13,8 +13,11 @@
 #include <string>
 
 #include "kafka/credentials.h"
+#include "kafka/delivery_reports.h"
 #include "kafka/instance.h"
 #include "kafka/link_watch.h"
+#include "kafka/metadata_refresh.h"
+#include "kafka/partition_queues.h"
 #include "kafka/producer.h"
 #include "kafka/session.h"
 #include "kafka/topic_catalog.h"
@@ -46,7 +49,8 @@ class ProducerSink final : public KafkaProducerSink {
   void mark(const ResumePoint& point, bool whole, Now now) override;
   void stamp_expired(bool on) override { stamps_expired_ = on; }
   void set_waking(bool on) override {
-    if (instance_ != nullptr) instance_->set_waking(on);
+    // Queued records wait for a report.
+    if (instance_ != nullptr) instance_->set_waking(on || queues_->queued() > 0);
   }
   void note_snapshot(const std::string& snapshot, Now now) override;
   void note_history(const HistoryMark& mark) override { transactions_.note_history(mark); }
@@ -77,6 +81,7 @@ class ProducerSink final : public KafkaProducerSink {
   void read_settings_again();
   void look_for_new_login();
   bool can_start(const ProducerSettings& fresh);
+  void send_batches();
   void pump();
   void take_event(EventHandle event);
   void take_statistics(rd_kafka_event_t* event);
@@ -88,13 +93,15 @@ class ProducerSink final : public KafkaProducerSink {
   bool take_loss(SinkReport& report);
   bool note_fatal_error();
   void lose(Error error);
+  void lose_unknown_outcome(const rd_kafka_message_t& message);
   Result<bool> fits(const KafkaRecord& record, const TopicLimits& limits);
   void cap_batches(std::string_view topic, std::int64_t bytes);
   Result<bool> expires(const KafkaRecord& record, const TopicLimits& limits);
   Result<ProduceStatus> enqueue(const KafkaRecord& record, std::uint64_t sequence,
-                                rd_kafka_topic_t* topic);
+                                rd_kafka_topic_t* topic, const TopicPartitions& partitions);
   Result<ProduceStatus> enqueue_stamped_now(const KafkaRecord& record, std::uint64_t sequence,
-                                            rd_kafka_topic_t* topic);
+                                            rd_kafka_topic_t* topic,
+                                            const TopicPartitions& partitions);
   Result<ProduceStatus> not_enqueued(const rd_kafka_error_t* failure, const KafkaRecord& record);
 
   bool exactly_once() const { return settings_.delivery.guarantee == Delivery::exactly_once; }
@@ -117,7 +124,9 @@ class ProducerSink final : public KafkaProducerSink {
   TopicCatalog catalog_;
   LinkWatch link_;
   std::unique_ptr<ClientInstance> instance_;
-  EventHandle reports_;  ///< The delivery event whose messages are being taken.
+  std::optional<PartitionQueues> queues_;
+  std::optional<MetadataRefresh> refresh_;
+  std::optional<DeliveryReports> reports_;  ///< The delivery event whose messages are being taken.
   bool more_ = true;
   Now now_{};
   std::uint64_t open_ = 0;  ///< Records handed over and not reported.

@@ -107,7 +107,8 @@ Result<> ProducerSink::drive_session() {
 }
 
 Result<> ProducerSink::drive_witness() {
-  if (!settings_.delivery.witness) return {};
+  // One at a time, also across sessions: a report must not be taken for that of a later position.
+  if (!settings_.delivery.witness || positions_open_ > 0) return {};
   const std::optional<Lsn> lsn = witness_.due(now_.mono);
   if (!lsn) return {};
   OUTRIDER_TRY(const bool written,
@@ -151,9 +152,8 @@ Result<bool> ProducerSink::write_position(const ResumePoint& point, Lsn flushed)
   record.value = value;
   record.timestamp_ms =
       std::chrono::duration_cast<milliseconds>(now_.wall.time_since_epoch()).count();
-  record.partition = 0;
   const ErrorHandle failure =
-      hand_over(instance_->client(), session_.topic(), record, kPositionOpaque);
+      hand_over(instance_->client(), session_.topic(), 0, record, kPositionOpaque);
   if (failure == nullptr) {
     ++positions_open_;
     return true;
@@ -169,6 +169,10 @@ Result<bool> ProducerSink::write_position(const ResumePoint& point, Lsn flushed)
 void ProducerSink::take_position_report(const rd_kafka_message_t& message) {
   --positions_open_;
   transactions_.wake();
+  if (reports_->outcome_unknown()) {
+    lose_unknown_outcome(message);
+    return;
+  }
   if (message.err == RD_KAFKA_RESP_ERR_NO_ERROR) {
     link_.note_acknowledgement();
     if (!exactly_once()) witness_.durable();

@@ -23,11 +23,9 @@ void ProducerSink::count_delivery(const rd_kafka_message_t& message) {
 
 std::optional<std::int32_t> ProducerSink::partition_of(std::string_view topic,
                                                        std::uint32_t key_hash) const {
-  if (!murmur2_ || !stats_.statistics()) return std::nullopt;
-  const auto& partitions = stats_.statistics()->partitions;
-  const auto known = partitions.find(topic);
-  if (known == partitions.end() || known->second <= 0) return std::nullopt;
-  return murmur2_partition(key_hash, known->second);
+  const TopicLimits* limits = catalog_.limits(topic);
+  if (!murmur2_ || limits == nullptr) return std::nullopt;
+  return murmur2_partition(key_hash, limits->partitions.count);
 }
 
 }  // namespace outrider

@@ -16,7 +16,6 @@ using std::chrono::milliseconds;
 constexpr int kRequestTimeoutMs = 5'000;
 constexpr milliseconds kFirstDelay{1'000};
 constexpr milliseconds kCreatedDelay{25};
-constexpr milliseconds kProbeDelay{100};
 constexpr milliseconds kDelayMax{5'000};
 /// A try to write to a forbidden topic costs a producer, so they get rarer.
 constexpr milliseconds kDenialFirst{1'000};
@@ -24,8 +23,20 @@ constexpr milliseconds kDenialMax{15'000};
 /// So long an answer may take before it is called trouble.
 constexpr milliseconds kPatience{2'000};
 
-TopicLimits read_limits(const rd_kafka_ConfigResource_t* resource) {
+TopicPartitions read_partitions(const rd_kafka_metadata_topic_t& topic) {
+  TopicPartitions partitions{topic.partition_cnt, {}};
+  for (int i = 0; i < topic.partition_cnt; ++i) {
+    const rd_kafka_metadata_partition_t& partition = topic.partitions[i];
+    if (partition.leader >= 0 && partition.id >= 0 && partition.id < partitions.count) {
+      partitions.with_leader.push_back(partition.id);
+    }
+  }
+  return partitions;
+}
+
+TopicLimits read_limits(const rd_kafka_ConfigResource_t* resource, TopicPartitions partitions) {
   TopicLimits limits;
+  limits.partitions = std::move(partitions);
   std::size_t count = 0;
   const rd_kafka_ConfigEntry_t** entries = rd_kafka_ConfigResource_configs(resource, &count);
   for (std::size_t i = 0; i < count; ++i) {
@@ -90,6 +101,7 @@ void TopicCatalog::attach(rd_kafka_t* client, rd_kafka_queue_t* queue) {
 }
 
 void TopicCatalog::detach() {
+  probe_.reset();
   topics_.clear();
   wanted_.clear();
   asked_.reset();
@@ -136,6 +148,12 @@ void TopicCatalog::allow(std::string_view topic) {
 }
 
 void TopicCatalog::drive(Now now, bool connected) {
+  if (probe_) {
+    if (const auto answer = probe_->poll(now.mono)) {
+      take_probe(*answer, now);
+      probe_.reset();
+    }
+  }
   if (client_ == nullptr || wanted_.empty()) return;
   const std::string name = wanted_;
   Topic& topic = topics_.find(name)->second;
@@ -154,8 +172,12 @@ void TopicCatalog::drive(Now now, bool connected) {
   const bool unanswered = asked_ && now.mono - asked_->since >= kDescribePatience;
   const bool open = topic.state == State::describing ||
                     (topic.state == State::unchecked && topic.due <= now.mono);
-  if (unanswered && open && !probe(name, topic, now)) {
-    asked_->since = now.mono - kDescribePatience + kProbeDelay;  // It is still under way.
+  if (unanswered && open) topic.state = State::probing;
+  if (topic.state == State::probing && !probe_) {
+    probed_ = name;
+    topic.handle.reset(rd_kafka_topic_new(client_, name.c_str(), nullptr));
+    probe_ = request_metadata(client_, topic.handle.get(), milliseconds(topic.probe_timeout_ms),
+                              now.mono);
   }
 }
 
@@ -224,13 +246,13 @@ bool TopicCatalog::take_description(rd_kafka_event_t* event, Now now) {
   if (topic.state != State::describing) {
     take_late_description(event, now);
   } else if (answer.resource != nullptr) {
-    topic.limits = read_limits(answer.resource);
-    topic.limits_read_at = now.mono;
-    found(name, topic);
+    topic.limits = read_limits(answer.resource, {});
+    topic.described = true;
+    topic.state = State::probing;
   } else if (is_missing_topic(answer.code)) {
     not_found(name, topic, now);
   } else if (answer.answered && kafka_error(answer.code, {}).kind == ErrorKind::configuration) {
-    if (!probe(name, topic, now)) ask_again(topic, kProbeDelay, now);
+    topic.state = State::probing;
   } else {
     ask_again(topic, kFirstDelay, now);
   }
@@ -243,7 +265,7 @@ void TopicCatalog::take_late_description(rd_kafka_event_t* event, Now now) {
   if (answer.resource == nullptr) return;
   const auto place = topics_.find(rd_kafka_ConfigResource_name(answer.resource));
   if (place == topics_.end()) return;
-  place->second.limits = read_limits(answer.resource);
+  place->second.limits = read_limits(answer.resource, place->second.limits.partitions);
   place->second.limits_read_at = now.mono;
 }
 
@@ -287,24 +309,24 @@ void TopicCatalog::take_creation(rd_kafka_event_t* event, Now now) {
   ask_again(topic, kFirstDelay, now);
 }
 
-// The broker has just answered another question, so this one is mostly answered within a round
-// trip; false if it was not.
-bool TopicCatalog::probe(const std::string& name, Topic& topic, Now now) {
-  const TopicHandle handle(rd_kafka_topic_new(client_, name.c_str(), nullptr));
-  const rd_kafka_metadata_t* answer = nullptr;
-  rd_kafka_resp_err_t code =
-      rd_kafka_metadata(client_, 0, handle.get(), &answer, topic.probe_timeout_ms);
-  const MetadataHandle metadata(answer);
-  const bool answered = code == RD_KAFKA_RESP_ERR_NO_ERROR;
-  if (answered && answer->topic_cnt == 1) code = answer->topics[0].err;
+void TopicCatalog::take_probe(const MetadataAnswer& answer, Now now) {
+  const std::string& name = probed_;
+  Topic& topic = topics_.find(name)->second;
+  const bool described = std::exchange(topic.described, false);
+  const bool answered = answer.metadata != nullptr && answer.metadata->topic_cnt == 1;
+  const rd_kafka_resp_err_t code = answered ? answer.metadata->topics[0].err : answer.code;
   if (code == RD_KAFKA_RESP_ERR__TIMED_OUT) {
     topic.probe_timeout_ms = std::min(topic.probe_timeout_ms * 2, kProbeTimeoutMaxMs);
-    return false;
-  }
-  if (code == RD_KAFKA_RESP_ERR_NO_ERROR || code == RD_KAFKA_RESP_ERR_LEADER_NOT_AVAILABLE) {
+    topic.described = described;
+  } else if (answered && code == RD_KAFKA_RESP_ERR_NO_ERROR &&
+             answer.metadata->topics[0].partition_cnt > 0) {
+    topic.limits.partitions = read_partitions(answer.metadata->topics[0]);
+    topic.limits_read_at = now.mono;
     found(name, topic);
-  } else if (is_missing_topic(code)) {
+  } else if (is_missing_topic(code) && !described) {
     not_found(name, topic, now);
+  } else if (kafka_error(code, {}).kind == ErrorKind::transient) {
+    ask_again(topic, kCreatedDelay, now);
   } else {
     Error error = kafka_error(code, "cannot use " + quoted(name));
     const bool of_topic = answered && code != RD_KAFKA_RESP_ERR_CLUSTER_AUTHORIZATION_FAILED;
@@ -317,7 +339,25 @@ bool TopicCatalog::probe(const std::string& name, Topic& topic, Now now) {
     }
     ask_again(topic, kFirstDelay, now);
   }
-  return true;
+}
+
+const rd_kafka_topic_t* TopicCatalog::update(const rd_kafka_metadata_topic_t& metadata) {
+  const auto place = topics_.find(metadata.topic);
+  if (place == topics_.end()) return nullptr;
+  Topic& topic = place->second;
+  if (topic.state == State::ready) {
+    topic.limits.partitions = read_partitions(metadata);
+    if (metadata.partition_cnt == 0) topic.state = State::unchecked;
+  }
+  return topic.handle.get();
+}
+
+bool TopicCatalog::lacks_leaders() const {
+  return std::ranges::any_of(topics_, [](const auto& topic) {
+    const TopicPartitions& partitions = topic.second.limits.partitions;
+    return topic.second.state == State::ready &&
+           std::ssize(partitions.with_leader) < partitions.count;
+  });
 }
 
 void TopicCatalog::blame(Topic& topic, Error error) {
@@ -329,9 +369,9 @@ void TopicCatalog::blame(Topic& topic, Error error) {
 
 void TopicCatalog::found(const std::string& name, Topic& topic) {
   if (topic.missing) log_(LogLevel::info, quoted(name) + " exists now");
-  topic.handle.reset(rd_kafka_topic_new(client_, name.c_str(), nullptr));
   topic.missing = false;
   topic.fault.reset();
+  topic.created = false;
   topic.state = State::ready;
   if (wanted_ == name && !denied_.contains(name)) wanted_.clear();
 }
@@ -392,6 +432,7 @@ std::string TopicCatalog::trouble(Now now) const {
 }
 
 std::optional<MonoTime> TopicCatalog::deadline() const {
+  if (probe_) return probe_->deadline();
   if (wanted_.empty()) return std::nullopt;
   const Topic& topic = topics_.find(wanted_)->second;
   const auto denial = denied_.find(wanted_);
@@ -399,7 +440,7 @@ std::optional<MonoTime> TopicCatalog::deadline() const {
     return denial == denied_.end() ? std::nullopt : std::optional(denial->second.until);
   }
   if (topic.state == State::creating || !connected_) return std::nullopt;
-  if (!asked_) return topic.due;
+  if (!asked_ || topic.state == State::probing) return topic.due;
   return std::max(topic.due, asked_->since + kDescribePatience);
 }
 

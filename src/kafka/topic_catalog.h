@@ -2,9 +2,8 @@
 //
 // Before the first record of a topic goes out the broker is asked for the topic's settings
 // (DescribeConfigs, asynchronous). A missing topic is created if that is configured, else asked for
-// again every 1 to 5 s. Where that question is not allowed, not known or not answered in
-// kDescribePatience, a metadata request stands in for it, which blocks: for kProbeTimeoutFirstMs,
-// and twice as long after each try that was too short; librdkafka 2.0.2 has no other way to ask.
+// again every 1 to 5 s. A metadata request for its partitions follows; it also stands in for the
+// first question where that is not allowed, not known or not answered in kDescribePatience.
 // One question at a time: the relay holds the row while its topic is looked up. None while no
 // broker is connected: for a question that waits the library tries to connect thousands of times a
 // second. What is wrong with one topic (missing, forbidden, cannot be created) is that topic's
@@ -23,6 +22,7 @@
 #include <string_view>
 
 #include "kafka/handles.h"
+#include "kafka/metadata_request.h"
 #include "kafka/producer.h"
 #include "outrider/base/clock.h"
 #include "outrider/config/config.h"
@@ -30,8 +30,8 @@
 namespace outrider {
 
 /// Of the first try and of the last: a slow link is only known by trying.
-constexpr int kProbeTimeoutFirstMs = 50;
-constexpr int kProbeTimeoutMaxMs = 1'000;
+constexpr int kProbeTimeoutFirstMs = 500;
+constexpr int kProbeTimeoutMaxMs = 4'000;
 constexpr std::chrono::milliseconds kDescribePatience{500};
 /// So long a topic's settings are relied on to refuse a record: somebody may have changed them.
 constexpr std::chrono::milliseconds kLimitsFresh{2'000};
@@ -70,6 +70,12 @@ class TopicCatalog {
   /// the topic is looked up again, and use() gives nothing until that is answered.
   bool look_again(std::string_view topic, Now now);
 
+  /// Take newer metadata of a topic in use and return its handle; null for any other topic. One
+  /// that has no partitions any more is looked up again before its next record.
+  const rd_kafka_topic_t* update(const rd_kafka_metadata_topic_t& metadata);
+  /// Some partition of a topic in use had no leader when last seen.
+  bool lacks_leaders() const;
+
   /// A broker's refusal that only people can resolve, whatever the topic.
   const std::optional<Error>& failure() const { return failure_; }
 
@@ -83,13 +89,15 @@ class TopicCatalog {
     unchecked,  ///< To be asked about at `due`.
     describing,
     creating,
+    probing,  ///< Its metadata is asked for, or will be after that of another topic.
     ready,
   };
 
   struct Topic {
     State state = State::unchecked;
-    bool missing = false;  ///< The last answer was that it does not exist.
-    bool created = false;  ///< We created it; brokers may not know it yet.
+    bool missing = false;    ///< The last answer was that it does not exist.
+    bool created = false;    ///< We created it; brokers may not know it yet.
+    bool described = false;  ///< The last description found it; other brokers may lag.
     MonoTime due{};
     MonoTime waiting_since{};
     std::chrono::milliseconds delay{};
@@ -119,7 +127,7 @@ class TopicCatalog {
   bool take_description(rd_kafka_event_t* event, Now now);
   void take_creation(rd_kafka_event_t* event, Now now);
   void take_late_description(rd_kafka_event_t* event, Now now);
-  bool probe(const std::string& name, Topic& topic, Now now);
+  void take_probe(const MetadataAnswer& answer, Now now);
   void found(const std::string& name, Topic& topic);
   void not_found(const std::string& name, Topic& topic, Now now);
   void blame(Topic& topic, Error error);
@@ -134,6 +142,8 @@ class TopicCatalog {
   std::string wanted_;             ///< The topic that use() could not give.
   bool connected_ = false;         ///< When last driven.
   std::optional<Question> asked_;  ///< The question under way.
+  std::optional<MetadataRequest> probe_;
+  std::string probed_;  ///< The topic of `probe_`.
   std::uintptr_t questions_;
   std::optional<Error> failure_;
 };

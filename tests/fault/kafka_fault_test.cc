@@ -88,9 +88,7 @@ TEST(KafkaFault, IdleSinkSeesTheEndOfAnOutageByItself) {
 TEST(KafkaFault, TooFewReplicasAreRetriedInOrder) {
   MockBroker broker;
   broker.create_topic(kTopic, 1);
-  // One request at a time: a mock broker checks no sequence numbers. It would take the second
-  // request after it has refused the first, and the client would hold both for stored.
-  SinkDriver driver(broker.bootstrap_servers(), {{"max.in.flight", "1"}});
+  SinkDriver driver(broker.bootstrap_servers());
   broker.push_errors(test::kProduceRequest,
                      std::vector<rd_kafka_resp_err_t>(6, RD_KAFKA_RESP_ERR_NOT_ENOUGH_REPLICAS));
   ASSERT_TRUE(driver.produce_all(0, 10));

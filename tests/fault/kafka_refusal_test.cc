@@ -26,11 +26,13 @@ TEST(KafkaRefusal, ClientSideRefusalIsFollowedByTheLossAndNothingLaterGetsIn) {
         [&] { return driver.try_produce(0, topic).value() == ProduceStatus::accepted; }));
   }
   ASSERT_TRUE(driver.turn_until([&] { return driver.delivered_.size() == 2; }));
-  for (std::uint64_t i = 1; i < 10; ++i) static_cast<void>(driver.try_produce(i, kTopic));
+  ASSERT_EQ(driver.try_produce(1, kTopic).value(), ProduceStatus::accepted);
+  driver.turn(0ms);
+  for (std::uint64_t i = 2; i < 10; ++i) static_cast<void>(driver.try_produce(i, kTopic));
   for (std::uint64_t i = 10; i < 20; ++i) static_cast<void>(driver.try_produce(i, "other"));
   broker.set_topic_error(kTopic, RD_KAFKA_RESP_ERR_UNKNOWN_TOPIC_OR_PART);
   ASSERT_TRUE(driver.turn_until([&] { return !driver.lost_.empty(); }));
-  ASSERT_EQ(driver.refused_.size(), 9u);
+  ASSERT_EQ(driver.refused_.size(), 1u) << "the others were queued behind it";
   EXPECT_EQ(driver.refused_[0].error.kind, ErrorKind::transient);
   EXPECT_EQ(driver.lost_[0].kind, ErrorKind::transient);
   EXPECT_THAT(driver.lost_[0].message, HasSubstr(kTopic));

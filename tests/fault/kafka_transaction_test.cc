@@ -165,13 +165,18 @@ TEST_F(KafkaTransaction, TransactionThatTheBrokerTimedOutIsBegunAnew) {
 TEST_F(KafkaTransaction, TopicThatMayNotEnterIsRefusedWithEverySuspect) {
   auto driver = make_driver();
   ASSERT_TRUE(driver->open_session());
+  broker_.create_topic("spread", 3);
+  broker_.set_round_trip(50ms);
   broker_.push_errors(test::kAddPartitionsToTxnRequest,
                       {RD_KAFKA_RESP_ERR_TOPIC_AUTHORIZATION_FAILED});
-  ASSERT_TRUE(driver->produce_all(0, 3));
+  for (std::uint16_t i = 0; i < 3; ++i) {
+    ASSERT_TRUE(driver->turn_until(
+        [&] { return driver->try_produce(i, "spread", i).value() == ProduceStatus::accepted; }));
+  }
   ASSERT_TRUE(driver->turn_until([&] { return !driver->lost_.empty(); })) << "without any mark";
   ASSERT_EQ(driver->refused_.size(), 3u);
   EXPECT_EQ(driver->refused_[0].error.kind, ErrorKind::configuration);
-  EXPECT_EQ(driver->refused_[0].topic, kTopic);
+  EXPECT_EQ(driver->refused_[0].topic, "spread");
   EXPECT_EQ(driver->lost_[0].kind, ErrorKind::transient);
 }
 

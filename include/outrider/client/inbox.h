@@ -430,7 +430,10 @@ class Inbox {
       set(conf.get(), "message.timeout.ms", "10000");
       rd_kafka_conf_set_dr_msg_cb(
           conf.get(), [](rd_kafka_t*, const rd_kafka_message_t* report, void*) {
-            *static_cast<rd_kafka_resp_err_t*>(report->_private) = report->err;
+            // Success without an offset is the client's guess, not the broker's word.
+            const bool guessed = report->err == RD_KAFKA_RESP_ERR_NO_ERROR && report->offset < 0;
+            *static_cast<rd_kafka_resp_err_t*>(report->_private) =
+                guessed ? RD_KAFKA_RESP_ERR__INCONSISTENT : report->err;
           });
       producer_ = make_client(RD_KAFKA_PRODUCER, std::move(conf));
     }

@@ -40,8 +40,6 @@ TEST(ClientStatistics, ReadsQueueBrokersAndTotals) {
   EXPECT_DOUBLE_EQ(read->brokers[0].rtt_p99_s, 0.003391);
   EXPECT_DOUBLE_EQ(read->brokers[0].throttle_avg_s, 0.02);
   EXPECT_FALSE(read->brokers[1].up);
-  ASSERT_EQ(read->partitions.size(), 1U);
-  EXPECT_EQ(read->partitions.at("t"), 2) << "without -1";
 }
 
 TEST(ClientStatistics, WhatIsNoDocumentIsNothing) {
@@ -52,11 +50,10 @@ TEST(ClientStatistics, WhatIsNoDocumentIsNothing) {
 
 TEST(ClientStatistics, TopicsOfALongDocumentAreLeftOut) {
   std::string text = R"({"msg_cnt":1,"topics":{"t":{"partitions":{"0":{}},"x":")";
-  text += std::string(ClientStatistics::kTopicsBytesMax, 'x') + "\"}}}";
+  text += std::string(512 * 1024, 'x') + "\"}}}";
   const auto read = read_client_statistics(text);
   ASSERT_TRUE(read);
   EXPECT_EQ(read->queue_records, 1U);
-  EXPECT_TRUE(read->partitions.empty());
 }
 
 TEST(ClientStatistics, BrokersHaveALimit) {

@@ -31,7 +31,7 @@ TEST(ProducerConfig, SetsTheDeliveryContract) {
   EXPECT_EQ(effective(settings, "partitioner"), "murmur2_random");
   EXPECT_EQ(effective(settings, "allow.auto.create.topics"), "false");
   EXPECT_EQ(effective(settings, "log.queue"), "true");
-  EXPECT_EQ(effective(settings, "max.in.flight.requests.per.connection"), "1");
+  EXPECT_EQ(effective(settings, "max.in.flight.requests.per.connection"), "5");
   EXPECT_EQ(effective(settings, "compression.codec"), "lz4");
   EXPECT_EQ(effective(settings, "bootstrap.servers"), "127.0.0.1:9092");
 }

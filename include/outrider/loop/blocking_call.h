@@ -1,0 +1,43 @@
+// BlockingCall: runs a library call that can only block on a thread of its own; the loop polls it.
+//
+// The call must end by a timeout of its own and touch nothing that the loop changes. Destruction
+// waits for it. Thread: loop.
+#pragma once
+
+#include <chrono>
+#include <future>
+#include <optional>
+#include <utility>
+
+#include "outrider/base/clock.h"
+
+namespace outrider {
+
+template <typename T>
+class BlockingCall {
+ public:
+  // With both launch policies, a process that may start no more threads makes the call in poll().
+  template <typename Call>
+  BlockingCall(Call call, MonoTime now)
+      : begun_at_(now),
+        poll_at_(now),
+        result_(std::async(std::launch::async | std::launch::deferred, std::move(call))) {}
+
+  /// The result, once; nothing while it is pending.
+  std::optional<T> poll(MonoTime now) {
+    if (result_.wait_for(std::chrono::seconds(0)) != std::future_status::timeout) {
+      return result_.get();
+    }
+    poll_at_ = now + std::chrono::microseconds(500) + (now - begun_at_) / 4;
+    return std::nullopt;
+  }
+
+  MonoTime deadline() const { return poll_at_; }
+
+ private:
+  MonoTime begun_at_;
+  MonoTime poll_at_;
+  std::future<T> result_;
+};
+
+}  // namespace outrider
