@@ -16,12 +16,12 @@ from support.kafka_cluster import KafkaCluster
 from support.postgres_cluster import PostgresCluster
 from support.relay import ROOT, Relay, binary, environment
 
-EVENT_TYPES = [f"Event{number}" for number in range(1, 21)]
 RATE = 300
 SECRET = {"RELAY_PASSWORD": "only-for-this-proof"}
 
 
 def prove(short):
+    event_types = [f"Event{number}" for number in range(5 if short else 20)]
     with (
         PostgresCluster(auth="scram-sha-256", dead_letters=False) as cluster,
         KafkaCluster() as kafka,
@@ -32,11 +32,11 @@ def prove(short):
         Path(relay.config_path).write_text(_configuration(cluster, kafka, relay))
         _outrider("doctor", "-c", relay.config_path)
         relay.start(timeout_s=120)
-        _write(cluster, seconds_per_type=0.3 if short else 3)
+        _write(cluster, event_types, seconds_per_type=0.5 if short else 3)
         wait_caught_up(cluster, "outrider", relay=relay)
         stop_cleanly(relay)
 
-        topics = [f"outbox.event.{name}" for name in EVENT_TYPES]
+        topics = [f"outbox.event.{name}" for name in event_types]
         partitions = kafka.partitions(topics)
         assert {topic for topic, _index in partitions} == set(topics)
         assert all(len(one["ReplicaNodes"]) == 3 for one in partitions.values())
@@ -70,13 +70,13 @@ def _configuration(cluster, kafka, relay):
     return text + f"http:\n  listen: 127.0.0.1:{relay.http_port}\n"
 
 
-def _write(cluster, seconds_per_type):
+def _write(cluster, event_types, seconds_per_type):
     """Half of the events go to the newest type, the others to all types so far."""
     load = SteeredLoad(cluster, "postgres", RATE)
-    progress = Progress("event types", len(EVENT_TYPES))
+    progress = Progress("event types", len(event_types))
     try:
-        for count, name in enumerate(EVENT_TYPES, 1):
-            load.set_event_types([one for old in EVENT_TYPES[:count] for one in (old, name)])
+        for count, name in enumerate(event_types, 1):
+            load.set_event_types([one for old in event_types[:count] for one in (old, name)])
             if not load.running():
                 load.start_load()
             until = load.committed() + RATE * seconds_per_type
