@@ -57,7 +57,8 @@ function(outrider_room name)
   endif()
 endfunction()
 
-foreach(room base decode route debezium relay loop config control observe kafka postgres demo app)
+foreach(room base decode route debezium relay loop config control observe kafka postgres demo verify
+             app)
   if(EXISTS ${CMAKE_SOURCE_DIR}/src/${room}/CMakeLists.txt)
     add_subdirectory(src/${room})
   endif()

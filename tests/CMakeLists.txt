@@ -26,7 +26,8 @@ function(outrider_unit_tests room)
                        WORKING_DIRECTORY ${CMAKE_CURRENT_SOURCE_DIR})
 endfunction()
 
-foreach(room base decode route debezium relay loop config control observe kafka postgres demo app)
+foreach(room base decode route debezium relay loop config control observe kafka postgres demo verify
+             app)
   outrider_unit_tests(${room})
 endforeach()
 foreach(kind sim fault fuzz tidy integration prove bench)

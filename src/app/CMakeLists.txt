@@ -18,7 +18,7 @@ target_link_libraries(outrider_app PRIVATE CLI11::CLI11)
 
 add_executable(outrider main.cc)
 target_include_directories(outrider PRIVATE ${CMAKE_CURRENT_BINARY_DIR}/generated)
-target_link_libraries(outrider PRIVATE outrider_app CLI11::CLI11)
+target_link_libraries(outrider PRIVATE outrider_verify outrider_app CLI11::CLI11)
 if(TARGET outrider_demo)
   target_link_libraries(outrider PRIVATE outrider_demo)
 endif()

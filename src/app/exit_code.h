@@ -12,12 +12,14 @@ namespace outrider {
 enum ExitCode : int {
   kExitOk = 0,
   kExitChecksFailed = 1,
+  kExitIncomplete = 2,
   kExitUsage = 64,
   kExitPoison = 65,
   kExitFatal = 69,
   kExitUnconfirmed = 75,
   kExitFenced = 76,
   kExitConfiguration = 78,
+  kExitInterrupted = 130,
 };
 
 struct ExitCodeHelp {
@@ -25,9 +27,10 @@ struct ExitCodeHelp {
   const char* meaning;
 };
 
-inline constexpr std::array<ExitCodeHelp, 9> kExitCodes = {{
+inline constexpr std::array<ExitCodeHelp, 11> kExitCodes = {{
     {kExitOk, "done; after a stop: every record is acknowledged and its position confirmed"},
-    {kExitChecksFailed, "doctor only: a check failed"},
+    {kExitChecksFailed, "doctor and verify only: a check failed"},
+    {kExitIncomplete, "verify only: some events are not yet relayed, dead-lettered or undecidable"},
     {kExitUsage, "the command line is wrong"},
     {kExitPoison, "a row cannot be decoded, routed or sent; nothing after it was confirmed"},
     {kExitFatal, "slot, catalogue or server state is wrong; an operator has to decide"},
@@ -37,6 +40,7 @@ inline constexpr std::array<ExitCodeHelp, 9> kExitCodes = {{
     {kExitFenced,
      "exactly once: another relay took over the slot's transactions; restart it as a standby"},
     {kExitConfiguration, "a setting, a grant or an object has to be changed first"},
+    {kExitInterrupted, "verify was interrupted"},
     {134, "a bug was caught (SIGABRT); a restart continues from the confirmed position"},
 }};
 

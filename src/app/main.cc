@@ -32,6 +32,7 @@
 #include "app/version.h"
 #include "outrider/config/docs.h"
 #include "outrider/config/load.h"
+#include "verify/command.h"
 #ifdef OUTRIDER_DEMO
 #include "demo/demo.h"
 #endif
@@ -98,6 +99,7 @@ struct CommandLine {
   CleanupFlags cleanup;
   ChangeOverFlags change_over;
   DoctorFlags doctor;
+  verify::Options verify;
   TeardownFlags teardown;
   CommandFlags control;
 #ifdef OUTRIDER_DEMO
@@ -216,6 +218,44 @@ void add_doctor(CLI::App& app, CommandLine& line) {
       "Changes nothing on any server. Exit code 0: nothing failed (there may be warnings). 1: a\n"
       "check failed; each says what to run. 78: the configuration cannot be read at all.\n");
   doctor->callback([&line] { line.code = doctor_command(request_of(line.flags), line.doctor); });
+}
+
+void add_verify(CLI::App& app, CommandLine& line) {
+  CLI::App* check = app.add_subcommand(
+      "verify", "compare the rows in the outbox tables with Kafka; republish what is missing");
+  verify::Options& flags = line.verify;
+  add_config_flags(*check, line.flags);
+  add_connector_flags(*check, line.flags);
+  add_connector_tables(*check, line.flags.connector);
+  check->add_option("--pipeline", flags.pipeline, "this one only, if the file has several");
+  check->add_option("--since", flags.since, "rows from this time on, such as 2026-02-03T04:05:06Z");
+  check->add_option("--until", flags.until, "rows before this time");
+  check->add_option("--time-column", flags.time_column,
+                    "the column with a row's time of insertion (default: cleanup.time_column)");
+  check->add_flag("--json", flags.json, "JSON lines for programs in place of text for people");
+  check->add_flag("--quiet", flags.quiet, "no progress on standard error");
+  check->add_option("--wait", flags.wait_seconds)
+      ->description("seconds for a running relay to catch up, and for open Kafka transactions")
+      ->capture_default_str()
+      ->check(CLI::Range(0, 86'400));
+  check->add_option("--timeout", flags.timeout_seconds)
+      ->description("give up after so many seconds without progress from Kafka")
+      ->capture_default_str()
+      ->check(CLI::Range(1, 86'400));
+  check->add_option("--spill-dir", flags.spill_directory)
+      ->description("directory for temporary files (default: TMPDIR, or /var/tmp)")
+      ->check(CLI::ExistingDirectory);
+  check->add_flag("--republish-missing", flags.republish_missing,
+                  "send the missing events again; this breaks key order");
+  check->add_flag("--include-undecidable", flags.include_undecidable)
+      ->description("also send undecidable events, which consumers may have seen already");
+  check->add_flag("--allow-compacted", flags.allow_compacted)
+      ->description("also send to compacted topics, where an old event replaces a newer value");
+  check->footer(
+      "Runs beside a live relay or without one. Exit code 0: every event is in Kafka. 1: some are\n"
+      "missing, differ, or are duplicates under exactly once. 2: none of that, but some are not\n"
+      "yet relayed, dead-lettered or undecidable. See docs/VERIFY.md.\n");
+  check->callback([&line] { line.code = verify::run_verify(request_of(line.flags), line.verify); });
 }
 
 void add_teardown(CLI::App& app, CommandLine& line) {
@@ -423,6 +463,7 @@ void add_commands(CLI::App& app, CommandLine& line) {
   add_import(app, line);
   add_init(app, line);
   add_doctor(app, line);
+  add_verify(app, line);
   add_teardown(app, line);
   add_forget(app, line);
   add_change_over(app, line);

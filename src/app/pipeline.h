@@ -57,7 +57,7 @@ class Pipeline {
 
   /// Rows that are still in the tables, once more (app/republish.h).
   Result<std::unique_ptr<Republish>> republish(const RepublishOrder& order) const {
-    return Republish::create(loop_, log_, clock_, config_, *relay_, order);
+    return Republish::create(loop_, log_, clock_, config_, relay_.get(), order);
   }
 
   void turn(Now now);

@@ -109,7 +109,7 @@ RelayOptions relay_options(const PipelineConfig& config) {
 }  // namespace
 
 struct Republish::Parts {
-  Parts(Log& log, const Clock& clock, const PipelineConfig& given, const Relay& beside, bool counts)
+  Parts(Log& log, const Clock& clock, const PipelineConfig& given, const Relay* beside, bool counts)
       : config(given),
         live(beside),
         only_count(counts),
@@ -119,7 +119,7 @@ struct Republish::Parts {
   }
 
   PipelineConfig config;
-  const Relay& live;
+  const Relay* const live;
   const bool only_count;
   RelayLog observer;
   std::unique_ptr<TableSource> source;
@@ -136,7 +136,7 @@ Republish::Republish(std::unique_ptr<Parts> parts) : parts_(std::move(parts)) {}
 Republish::~Republish() = default;
 
 Result<std::unique_ptr<Republish>> Republish::create(EventLoop& loop, Log& log, const Clock& clock,
-                                                     const PipelineConfig& given, const Relay& live,
+                                                     const PipelineConfig& given, const Relay* live,
                                                      const RepublishOrder& order) {
   const PipelineConfig config = with_native_columns(given);
   auto parts = std::make_unique<Parts>(log, clock, config, live, order.dry_run);
@@ -178,7 +178,8 @@ void Republish::turn(Now now) {
     }
     return;
   }
-  parts.live.paused_by_operator() ? parts.relay->pause() : parts.relay->resume();
+  const bool paused = parts.live != nullptr && parts.live->paused_by_operator();
+  paused ? parts.relay->pause() : parts.relay->resume();
   parts.source->flushed(parts.relay->tracker().flushed_lsn());
   parts.relay->note_work(thread_time());
   parts.relay->turn(now);

@@ -45,9 +45,9 @@ class Republish {
   static constexpr std::int64_t kInFlightRecords = 2'000;
   static constexpr std::int64_t kInFlightBytes = 4 * 1024 * 1024;
 
-  /// While `live` is paused by an operator this waits too; `live` outlives it.
+  /// While `live` is paused by an operator this waits too; `live` is null or outlives it.
   static Result<std::unique_ptr<Republish>> create(EventLoop& loop, Log& log, const Clock& clock,
-                                                   const PipelineConfig& config, const Relay& live,
+                                                   const PipelineConfig& config, const Relay* live,
                                                    const RepublishOrder& order);
   ~Republish();
 

@@ -45,6 +45,8 @@ std::optional<seconds> offset_of(std::string_view text) {
   return text.front() == '-' ? -offset : offset;
 }
 
+}  // namespace
+
 Result<WallTime> parse_time(const std::string& text) {
   std::int64_t since_1970 = 0;
   if (text.starts_with('@')) {
@@ -67,8 +69,6 @@ Result<WallTime> parse_time(const std::string& text) {
   }
   return WallTime(seconds(timegm(&parts)) - *offset);
 }
-
-}  // namespace
 
 Result<RunUntil> parse_until(const UntilFlags& flags) {
   RunUntil until;

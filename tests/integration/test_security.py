@@ -18,6 +18,7 @@ from support.rig import Rig
 from support.secure_kafka import SecureKafka, unsigned_token
 from support.secure_postgres import SecurePostgres
 from support.tcp_proxy import TcpProxy
+from support.verify import Verification
 
 WATCHED_S = 10
 # The client asks for a connection twice a second, each time followed by one more attempt after its
@@ -159,6 +160,16 @@ def test_kafka_lets_the_relay_in(rig, secure_kafka, way):
     r.wait_confirmed()
     seen = r.values(5)
     assert list(dict.fromkeys(seen)) == ["1", "2", "3", "4", "5"], seen
+
+
+@pytest.mark.parametrize("way", ["mutual TLS", "PLAIN", "token"])
+def test_verify_logs_in_as_the_relay_does(rig, secure_kafka, tmp_path, way):
+    (tmp_path / "token").write_text(unsigned_token())
+    by_token = {**secure_kafka.reach("TOKEN", sasl_mechanism="OAUTHBEARER"),
+                "oauth": {"token_file": str(tmp_path / "token")}}
+    r = rig(kafka=secure_kafka, over={"kafka": {**ways(secure_kafka), "token": by_token}[way]})
+    r.start().insert("1")
+    assert Verification(r.relay, 0).summary["delivered"] == 1
 
 
 def wrong(broker):

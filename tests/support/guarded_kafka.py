@@ -13,6 +13,7 @@ USER = "relay"
 PASSWORD = "right"
 
 _TOPIC, _LITERAL, _WRITE, _DENY = 2, 3, 4, 2
+_READ, _ALLOW = 3, 3
 _CREATE_ACLS, _DELETE_ACLS = 9, 11
 
 
@@ -34,6 +35,11 @@ class GuardedKafka(KafkaBroker):
         self._acl(topic, "Delete", _DELETE_ACLS, "AclBindingFilter_new",
                   "DeleteAcls_result_responses", "DeleteAcls_result_response_error")
 
+    def grant_read(self, topic):
+        """On a topic without other ACLs this leaves the user READ and DESCRIBE only."""
+        self._acl(topic, "Create", _CREATE_ACLS, "AclBinding_new", "CreateAcls_result_acls",
+                  "acl_result_error", _READ, _ALLOW)
+
     def _write_files(self, auto_create, log_append_time, message_max_bytes, extra):
         self.guarded = f"{self.host}:{cleanup.free_port()}"
         listeners = f"PLAINTEXT://{self.bootstrap_servers},SASL_PLAINTEXT://{self.guarded}"
@@ -50,7 +56,7 @@ class GuardedKafka(KafkaBroker):
             "super.users": "User:ANONYMOUS", "allow.everyone.if.no.acl.found": "true",
             **extra})
 
-    def _acl(self, topic, verb, operation, maker, listing, error_of):
+    def _acl(self, topic, verb, operation, maker, listing, error_of, right=_WRITE, kind=_DENY):
         """One librdkafka call: milliseconds, where Kafka's own tool starts a JVM."""
         lib, handle = kafka_admin._lib or kafka_admin._load(), self.admin._handle
         for name in (maker, "AdminOptions_new", "queue_new", "queue_poll", error_of,
@@ -61,7 +67,7 @@ class GuardedKafka(KafkaBroker):
         text = ctypes.create_string_buffer(512)
         rule = c_void_p(getattr(lib, "rd_kafka_" + maker)(
             c_int(_TOPIC), topic.encode(), c_int(_LITERAL), f"User:{USER}".encode(), b"*",
-            c_int(_WRITE), c_int(_DENY), text, c_size_t(len(text))))
+            c_int(right), c_int(kind), text, c_size_t(len(text))))
         options = c_void_p(lib.rd_kafka_AdminOptions_new(handle, c_int(operation)))
         queue = c_void_p(lib.rd_kafka_queue_new(handle))
         getattr(lib, f"rd_kafka_{verb}Acls")(handle, (c_void_p * 1)(rule.value), c_size_t(1),

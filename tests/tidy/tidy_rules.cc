@@ -39,6 +39,7 @@ const std::map<std::string, Room, std::less<>>& room_table() {
       {"client", {}},
       {"app", {{}, {}, true}},
       {"demo", {{}, {}, true}},
+      {"verify", {{}, {}, true}},
   };
   return table;
 }

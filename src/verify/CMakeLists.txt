@@ -1,0 +1,1 @@
+outrider_room(verify outrider_app)

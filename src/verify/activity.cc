@@ -1,0 +1,53 @@
+#include "verify/activity.h"
+
+#include <algorithm>
+#include <cstdio>
+#include <utility>
+
+namespace outrider::verify {
+namespace {
+
+constexpr std::chrono::seconds kProgressInterval{2};
+constexpr std::chrono::milliseconds kLongestWait{100};
+constexpr std::uint64_t kCallsPerCheck = 4096;
+
+}  // namespace
+
+Activity::Activity(EventLoop& loop, std::string pipeline, bool quiet)
+    : loop_(loop), pipeline_(std::move(pipeline)), quiet_(quiet), printed_at_(now().mono) {}
+
+void Activity::begin(std::string step, std::uint64_t total) {
+  step_ = std::move(step);
+  total_ = total;
+  done_ = 0;
+  print(step_);
+}
+
+Result<> Activity::advance(std::uint64_t items) {
+  done_ += items;
+  return ++calls_ % kCallsPerCheck == 0 ? check() : Result<>();
+}
+
+Result<> Activity::wait(std::optional<MonoTime> deadline) {
+  loop_.wait(std::min(deadline.value_or(MonoTime::max()), now().mono + kLongestWait));
+  return check();
+}
+
+Result<> Activity::check() {
+  if (loop_.take_signals().stop > 0) {
+    return fail(ErrorKind::transient, "interrupted while " + step_, "run the command again",
+                kInterruptedCode);
+  }
+  if (now().mono - printed_at_ >= kProgressInterval) {
+    const std::string of = total_ < done_ ? "" : " of " + std::to_string(total_);
+    print(done_ == 0 ? step_ : step_ + ": " + std::to_string(done_) + of);
+  }
+  return {};
+}
+
+void Activity::print(const std::string& text) {
+  printed_at_ = now().mono;
+  if (!quiet_) std::fprintf(stderr, "%s: %s\n", pipeline_.c_str(), text.c_str());
+}
+
+}  // namespace outrider::verify

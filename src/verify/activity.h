@@ -1,0 +1,49 @@
+// Activity: the one place where `outrider verify` waits, prints progress and notices Ctrl-C.
+//
+// Every long loop calls advance() or wait(). Both fail with kInterruptedCode after SIGINT or
+// SIGTERM. Progress goes to standard error. The event loop outlives it.
+#pragma once
+
+#include <cstdint>
+#include <optional>
+#include <string>
+
+#include "outrider/base/clock.h"
+#include "outrider/base/result.h"
+#include "outrider/loop/event_loop.h"
+
+namespace outrider::verify {
+
+inline constexpr char kInterruptedCode[] = "INTERRUPTED";
+
+class Activity {
+ public:
+  Activity(EventLoop& loop, std::string pipeline, bool quiet);
+
+  /// Starts a step of `total` items; 0 if their number is unknown.
+  void begin(std::string step, std::uint64_t total = 0);
+  /// Counts finished items. Cheap enough to call for each one.
+  Result<> advance(std::uint64_t items = 1);
+  /// Returns when a descriptor is ready, at the deadline, or after a tenth of a second.
+  Result<> wait(std::optional<MonoTime> deadline = std::nullopt);
+
+  EventLoop& loop() const { return loop_; }
+  const Clock& clock() const { return clock_; }
+  Now now() const { return clock_.now(); }
+
+ private:
+  Result<> check();
+  void print(const std::string& text);
+
+  EventLoop& loop_;
+  const SystemClock clock_{};
+  const std::string pipeline_;
+  const bool quiet_;
+  std::string step_;
+  std::uint64_t total_ = 0;
+  std::uint64_t done_ = 0;
+  std::uint64_t calls_ = 0;
+  MonoTime printed_at_;
+};
+
+}  // namespace outrider::verify

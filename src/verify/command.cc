@@ -1,0 +1,144 @@
+#include "verify/command.h"
+
+#include <algorithm>
+#include <csignal>
+#include <cstdio>
+#include <cstdlib>
+
+#include "app/check_config.h"
+#include "app/forget_command.h"
+#include "app/pipeline.h"
+#include "app/run_end.h"
+#include "outrider/base/timestamp_text.h"
+#include "outrider/route/outbox_layout.h"
+#include "verify/relay_state.h"
+#include "verify/repair.h"
+#include "verify/report.h"
+
+namespace outrider::verify {
+namespace {
+
+struct Evidence {
+  ScannedTables scanned;
+  RelayProgress progress;
+  std::vector<TopicState> topics;
+};
+
+// The order is what makes this safe beside a live relay. An event moves from the backlog to Kafka,
+// perhaps through the dead-letter queue, and is durable in each place before it leaves the one
+// before. Looking at the places in that same order cannot miss it.
+Result<Evidence> gather(const PipelineConfig& config, const Options& options, Activity& activity,
+                        Comparison& comparison) {
+  Evidence found;
+  if (config.outbox.tables.empty()) return found;  // Logical messages leave no rows to compare.
+  activity.begin("connecting");
+  OUTRIDER_TRY(const ProducerSettings settings, producer_settings(config));
+  // Only to fail early: a login may expire during a long scan.
+  OUTRIDER_TRY(KafkaClient::connect(settings, options, activity));
+  std::optional<Database> database(std::in_place, activity, config.source, config.source.dsn,
+                                   "source.dsn");
+  OUTRIDER_TRY(found.scanned, scan_tables(config, options, *database, activity, comparison));
+  OUTRIDER_TRY(const auto kafka, KafkaClient::connect(settings, options, activity));
+  RelayState relay(config, options, found.scanned, *database, *kafka, activity);
+  OUTRIDER_TRY(found.progress, relay.await_progress());
+  OUTRIDER_TRY(relay.read_dead_letters(comparison));
+  database.reset();
+  const RecordVisitor add = [&comparison](const KafkaRecord& record, RecordPlace place) {
+    return comparison.add_record(record, place);
+  };
+  OUTRIDER_TRY(found.topics, scan_topics(found.scanned.topics, options, *kafka, activity, add));
+  return found;
+}
+
+Result<ExitCode> verify_pipeline(const PipelineConfig& config, const Options& options,
+                                 EventLoop& loop, Log& log, Report& report) {
+  Activity activity(loop, config.name, options.quiet);
+  Comparison comparison(options.spill_directory,
+                        [&activity](std::uint64_t done) { return activity.advance(done); });
+  OUTRIDER_TRY(const Evidence found, gather(config, options, activity, comparison));
+  Repair repair(config, options, activity, log);
+  const auto take = [&](const Row& row, const Mismatch& mismatch, bool dead_lettered) {
+    const TopicState* topic =
+        row.facts.topic == kNoTopic ? nullptr : &found.topics[row.facts.topic];
+    const Verdict verdict =
+        judge(row.facts, mismatch.kind,
+              {topic, found.progress, dead_lettered, comparison.first_delivered()});
+    report.add({verdict, row.event_id, quote_table_name(found.scanned.tables[row.facts.table].name),
+                topic != nullptr ? topic->name : std::string_view(), mismatch});
+    return topic != nullptr ? repair.consider(row, verdict, *topic) : Result<>();
+  };
+  activity.begin("comparing", comparison.size());
+  OUTRIDER_TRY(comparison.finish(take));
+  std::fflush(stdout);
+  const Result<> repaired = repair.run(found.scanned.tables);
+  report.print_summary({found.scanned.rows, found.scanned.skipped, comparison.delivered(),
+                        comparison.spilled_bytes(), repair.counts()});
+  if (!repaired) return fail(repaired.error());
+  return report.exit_code(repair.counts());
+}
+
+/// Checks the flags, brings the time range to UTC and fills in the default directory.
+Result<> complete_options(Options& options) {
+  if ((options.include_undecidable || options.allow_compacted) && !options.republish_missing) {
+    return fail(ErrorKind::configuration,
+                "--include-undecidable and --allow-compacted only widen a repair",
+                "add --republish-missing, or leave them out");
+  }
+  for (std::string* text : {&options.since, &options.until}) {
+    if (text->empty()) continue;
+    OUTRIDER_TRY(const WallTime time, parse_time(*text));
+    const auto ms = std::chrono::floor<std::chrono::milliseconds>(time).time_since_epoch().count();
+    *text = rfc3339_text(ms).value_or(ms < 0 ? "-infinity" : "infinity");
+  }
+  if (!options.until.empty() && options.since >= options.until) {
+    return fail(ErrorKind::configuration, "--since is not before --until",
+                "give the start of the range in --since and its end in --until");
+  }
+  if (options.spill_directory.empty()) {
+    // Not /tmp, which is often held in memory.
+    const char* chosen = std::getenv("TMPDIR");
+    options.spill_directory = chosen != nullptr && *chosen != '\0' ? chosen : "/var/tmp";
+  }
+  return {};
+}
+
+/// An error outranks a failed check, which outranks an incomplete one.
+ExitCode worse_of(ExitCode a, ExitCode b) {
+  const ExitCode higher = std::max(a, b);
+  return higher == kExitIncomplete && std::min(a, b) == kExitChecksFailed ? kExitChecksFailed
+                                                                          : higher;
+}
+
+Result<ExitCode> verify_pipelines(const LoadRequest& request, const Options& options) {
+  OUTRIDER_TRY(const LoadedConfig loaded, load_config(request));
+  if (!options.pipeline.empty()) OUTRIDER_TRY(pipeline_named(loaded.config, options.pipeline));
+  OUTRIDER_TRY(const auto loop, EventLoop::create());
+  Log log(LogConfig{LogLevel::warn, loaded.config.log.format});
+  ExitCode code = kExitOk;
+  for (const PipelineConfig& config : loaded.config.pipelines) {
+    if (!options.pipeline.empty() && config.name != options.pipeline) continue;
+    Report report(config, options);
+    const Result<ExitCode> result = verify_pipeline(config, options, *loop, log, report);
+    code = worse_of(code, result ? *result : report.print_error(result.error()));
+    if (code == kExitInterrupted) return code;
+  }
+  if (std::fflush(stdout) != 0 || std::ferror(stdout) != 0) {
+    return fail(ErrorKind::fatal, "cannot write the whole report to standard output",
+                "send it to a file on a disk with free space");
+  }
+  return code;
+}
+
+}  // namespace
+
+int run_verify(const LoadRequest& request, Options options) {
+  if (const Result<> valid = complete_options(options); !valid) {
+    report_error(valid.error());
+    return kExitUsage;
+  }
+  std::signal(SIGXFSZ, SIG_IGN);  // A file size limit is then reported like a full disk.
+  const Result<ExitCode> code = verify_pipelines(request, options);
+  return code ? *code : report_error(code.error());
+}
+
+}  // namespace outrider::verify

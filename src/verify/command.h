@@ -1,0 +1,14 @@
+// `outrider verify`: compares the rows in the outbox tables with what a consumer finds in Kafka.
+//
+// Checks one pipeline after the other; an error in one does not stop the rest. Changes nothing
+// unless asked to republish. Blocks, prints its report and returns the exit code.
+#pragma once
+
+#include "outrider/config/load.h"
+#include "verify/options.h"
+
+namespace outrider::verify {
+
+int run_verify(const LoadRequest& request, Options options);
+
+}  // namespace outrider::verify

@@ -1,0 +1,193 @@
+#include "verify/comparison.h"
+
+#include <algorithm>
+#include <utility>
+#include <vector>
+
+namespace outrider::verify {
+namespace {
+
+/// Records and dead letters sort before the rows that they account for.
+enum class Side : std::uint8_t { evidence, row };
+
+/// Of one event id, so many unmatched rows and records are held to be paired as differing.
+constexpr std::size_t kUnpairedMax = 1'000;
+
+// Older rows first: of two equal rows with one record, it is the newer that is still on its way.
+Packer& pack_row(Packer& packer, const Row& row) {
+  packer.value(Side::row).ordered(row.facts.write_order).value(row.facts);
+  return packer.text(row.event_id).text(row.primary_key);
+}
+
+void unpack_row(Unpacker& entry, Row& row) {
+  entry.ordered();
+  row.facts = entry.value<RowFacts>();
+  row.event_id = entry.text();
+  row.primary_key = entry.text();
+}
+
+Mismatch::Kind difference(const Fingerprint& a, const Fingerprint& b) {
+  if (a.key != b.key) return Mismatch::Kind::key;
+  return a.value != b.value ? Mismatch::Kind::value : Mismatch::Kind::headers;
+}
+
+}  // namespace
+
+/// The rows and records of one topic and event id. They arrive sorted by content.
+class Comparison::IdGroup {
+ public:
+  explicit IdGroup(Comparison& owner) : owner_(owner) {}
+
+  Result<> take(Unpacker entry) {
+    const auto print = entry.value<Fingerprint>();
+    if (print.identity != current_.print.identity) {
+      OUTRIDER_TRY(close());
+    } else if (print != current_.print) {
+      close_content();
+    }
+    current_.print = print;
+    if (entry.value<Side>() == Side::row) return take_row(entry);
+    const auto partition = entry.value<std::int32_t>();
+    const auto offset = entry.value<std::int64_t>();
+    if (current_.count++ == 0 || offset > current_.place.offset)
+      current_.place = {partition, offset};
+    return {};
+  }
+
+  Result<> close() {
+    close_content();
+    for (const auto& [print, row] : unmatched_) OUTRIDER_TRY(pair_up(print, row));
+    // Under another key it is more likely another table's event that happens to have this id.
+    for (const Records& records : strays_) {
+      if (matched_print_ && records.print.key == matched_print_->key) count_surplus(records);
+    }
+    if (duplicate_.surplus > 0) OUTRIDER_TRY(owner_.add_mismatch(matched_, duplicate_));
+    unmatched_.clear();
+    strays_.clear();
+    matched_print_.reset();
+    duplicate_.surplus = 0;
+    return {};
+  }
+
+ private:
+  /// Equal records that no row has claimed.
+  struct Records {
+    Fingerprint print;
+    RecordPlace place;
+    std::uint64_t count = 0;
+  };
+
+  Result<> take_row(Unpacker& entry) {
+    if (current_.count > 0) {
+      --current_.count;
+      unpack_row(entry, matched_);
+      matched_print_ = current_.print;
+      const std::uint32_t order = matched_.facts.write_order;
+      owner_.first_delivered_ = std::min(order, owner_.first_delivered_.value_or(order));
+      ++owner_.delivered_;
+      return {};
+    }
+    Row row;
+    unpack_row(entry, row);
+    if (unmatched_.size() == kUnpairedMax) return pair_up(current_.print, row);
+    unmatched_.emplace_back(current_.print, std::move(row));
+    return {};
+  }
+
+  void close_content() {
+    if (current_.count == 0) return;
+    if (matched_print_ == current_.print) {
+      count_surplus(current_);
+    } else if (strays_.size() < kUnpairedMax) {
+      strays_.push_back(current_);
+    }
+    current_.count = 0;
+  }
+
+  void count_surplus(const Records& records) {
+    duplicate_.surplus += records.count;
+    duplicate_.place = records.place;
+  }
+
+  Result<> pair_up(const Fingerprint& print, const Row& row) {
+    if (strays_.empty()) return owner_.add_mismatch(row, {});
+    // One of the same key, or else the last.
+    const auto other = std::find_if(strays_.begin(), strays_.end() - 1, [&](const Records& each) {
+      return each.print.key == print.key;
+    });
+    const Mismatch mismatch{difference(print, other->print), other->place};
+    strays_.erase(other);
+    return owner_.add_mismatch(row, mismatch);
+  }
+
+  Comparison& owner_;
+  Records current_;
+  std::vector<Records> strays_;
+  std::vector<std::pair<Fingerprint, Row>> unmatched_;
+  Row matched_;  ///< The last row that had its record.
+  std::optional<Fingerprint> matched_print_;
+  Mismatch duplicate_{Mismatch::Kind::duplicate};
+};
+
+Comparison::Comparison(const std::string& spill_directory, Progress progress)
+    : progress_(std::move(progress)),
+      events_(spill_directory, [this] { return progress_(0); }),
+      rest_(spill_directory, [this] { return progress_(0); }) {}
+
+Result<> Comparison::add_row(const Row& row, const KafkaRecord* expected) {
+  if (expected == nullptr) return add_mismatch(row, {});
+  packer_.reset().value(fingerprinter_.of_row(*expected));
+  return events_.add(pack_row(packer_, row).bytes());
+}
+
+Result<> Comparison::add_record(const KafkaRecord& record, RecordPlace place) {
+  packer_.reset().value(fingerprinter_.of_record(record)).value(Side::evidence);
+  return events_.add(packer_.value(place.partition).value(place.offset).bytes());
+}
+
+Result<> Comparison::add_dead_letter(std::uint32_t table, std::string_view event_id) {
+  return rest_.add(packer_.reset().ordered(table).text(event_id).value(Side::evidence).bytes());
+}
+
+Result<> Comparison::add_mismatch(const Row& row, const Mismatch& mismatch) {
+  packer_.reset().ordered(row.facts.table).text(row.event_id);
+  return rest_.add(pack_row(packer_, row).value(mismatch).bytes());
+}
+
+Result<> Comparison::join_records() {
+  IdGroup group(*this);
+  const auto take = [&](std::string_view entry) -> Result<> {
+    OUTRIDER_TRY(group.take(Unpacker(entry)));
+    return progress_(1);
+  };
+  OUTRIDER_TRY(events_.drain(take));
+  return group.close();
+}
+
+Result<> Comparison::finish(const Visitor& visit) {
+  OUTRIDER_TRY(join_records());
+  Row row;
+  std::uint64_t letters = 0;  // Unclaimed ones of the table and event id in `row`.
+  return rest_.drain([&](std::string_view bytes) -> Result<> {
+    OUTRIDER_TRY(progress_(0));
+    Unpacker entry(bytes);
+    const std::uint32_t table = entry.ordered();
+    const std::string_view event_id = entry.text();
+    if (table != row.facts.table || event_id != row.event_id) {
+      row.facts.table = table;
+      row.event_id = event_id;
+      letters = 0;
+    }
+    if (entry.value<Side>() == Side::evidence) {
+      ++letters;
+      return {};
+    }
+    unpack_row(entry, row);
+    const auto mismatch = entry.value<Mismatch>();
+    const bool dead_lettered = letters > 0 && mismatch.kind != Mismatch::Kind::duplicate;
+    if (dead_lettered) --letters;
+    return visit(row, mismatch, dead_lettered);
+  });
+}
+
+}  // namespace outrider::verify

@@ -1,0 +1,62 @@
+#include "verify/database.h"
+
+#include <utility>
+
+#include "outrider/base/check.h"
+#include "outrider/config/secrets.h"
+
+namespace outrider::verify {
+namespace {
+
+/// One page of a narrow time range may have to pass over the whole table.
+constexpr std::chrono::minutes kQueryTimeout{30};
+
+ConnectionOptions connection_options(const SourceConfig& source, const SecretText& dsn,
+                                     const char* dsn_name) {
+  ConnectionOptions options = pooled_connection(
+      source, [dsn] { return resolve_conninfo(dsn); }, "outrider_verify");
+  options.dsn_name = dsn_name;
+  return options;
+}
+
+}  // namespace
+
+Database::Database(Activity& activity, const SourceConfig& source, const SecretText& dsn,
+                   const char* dsn_name)
+    : activity_(activity),
+      options_(connection_options(source, dsn, dsn_name)),
+      connection_(activity.loop(), options_) {}
+
+Result<QueryResult> Database::query(const std::string& sql) {
+  OUTRIDER_TRY(send(sql));
+  return receive();
+}
+
+Result<> Database::send(const std::string& sql) {
+  if (connection_.state() == Connection::State::closed) {
+    OUTRIDER_TRY(connection_.open(activity_.now()));
+    OUTRIDER_TRY(wait_until_idle());
+  }
+  const std::string settings =
+      "SET TRANSACTION READ ONLY; SET LOCAL row_security = off; SET LOCAL jit = off; " +
+      local_settings_sql(options_, connection_.server_version(), {});
+  return connection_.send(settings + "; " + sql, activity_.now(), kQueryTimeout);
+}
+
+Result<QueryResult> Database::receive() {
+  OUTRIDER_TRY(wait_until_idle());
+  std::optional<Answer> answer = connection_.take_answer();
+  OUTRIDER_CHECK(answer.has_value(), "receive() follows send()");
+  if (answer->error) return fail(classify_server_error("cannot read the database", *answer->error));
+  return std::move(answer->rows);
+}
+
+Result<> Database::wait_until_idle() {
+  while (connection_.state() != Connection::State::idle) {
+    OUTRIDER_TRY(activity_.wait(connection_.deadline()));
+    OUTRIDER_TRY(connection_.drive(activity_.now()));
+  }
+  return {};
+}
+
+}  // namespace outrider::verify

@@ -1,0 +1,78 @@
+// What `outrider verify` learns about rows, topics and the relay's progress. Plain data.
+#pragma once
+
+#include <cstdint>
+#include <limits>
+#include <optional>
+#include <string>
+#include <vector>
+
+namespace outrider::verify {
+
+/// Earlier than any time, so a row without one is never taken for recent.
+inline constexpr std::int64_t kUnknownTime = std::numeric_limits<std::int64_t>::min();
+inline constexpr std::uint32_t kNoTopic = std::numeric_limits<std::uint32_t>::max();
+/// The `write_order` of a polled row that is not marked as processed; a marked one has 0.
+inline constexpr std::uint32_t kUnprocessed = 1;
+
+/// Transaction ids wrap around. This maps those within 2^31 of `base` to ascending numbers.
+constexpr std::uint32_t write_order_of(std::uint32_t xid, std::uint32_t base) {
+  return xid - base + (1U << 31U);
+}
+
+struct RowFacts {
+  std::int64_t time_ms = kUnknownTime;  ///< Its record is not older than this.
+  std::uint32_t table = 0;              ///< Index into the pipeline's tables.
+  std::uint32_t topic = kNoTopic;       ///< Index into the topics; none if the mapper refuses it.
+  std::uint32_t write_order = 0;        ///< Compared with RelayProgress::pending_from.
+  std::int32_t partition_hash = -1;     ///< Modulo the partition count: its partition; -1: unknown.
+};
+
+struct Row {
+  RowFacts facts;
+  std::string event_id;
+  std::string primary_key;  ///< SQL literals, separated by commas.
+};
+
+struct RecordPlace {
+  std::int32_t partition = 0;
+  std::int64_t offset = 0;
+};
+
+/// How Kafka's records of an event id deviate from its row.
+struct Mismatch {
+  enum class Kind : std::uint8_t { absent, key, value, headers, duplicate };
+  Kind kind = Kind::absent;
+  RecordPlace place = {};     ///< Of a differing or repeated record.
+  std::uint64_t surplus = 0;  ///< Of a duplicate: how many records too many.
+};
+
+struct PartitionState {
+  bool trimmed = false;   ///< Its log no longer starts at offset 0.
+  bool has_gaps = false;  ///< Offsets without a record: compaction, or transactions.
+  bool blocked = false;   ///< An open transaction hid its end.
+  std::optional<std::int64_t> first_time_ms;  ///< Of the oldest record left.
+};
+
+struct TopicPolicy {
+  bool compacts = false;
+  bool limits_size = false;
+  std::int64_t expired_before_ms = kUnknownTime;  ///< By retention.ms.
+};
+
+struct TopicState {
+  std::string name;
+  std::vector<PartitionState> partitions;  ///< Empty: the topic does not exist.
+  std::optional<TopicPolicy> policy;       ///< Nothing: the broker does not tell.
+
+  bool may_compact() const { return !partitions.empty() && (!policy || policy->compacts); }
+};
+
+struct RelayProgress {
+  enum class State : std::uint8_t { caught_up, behind, snapshot, polling, no_slot };
+  State state = State::caught_up;
+  /// Rows of this write order or later may still be on their way.
+  std::optional<std::uint32_t> pending_from = {};
+};
+
+}  // namespace outrider::verify

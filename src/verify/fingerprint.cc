@@ -1,0 +1,63 @@
+#include "verify/fingerprint.h"
+
+#include <algorithm>
+#include <optional>
+#include <string_view>
+
+namespace outrider::verify {
+namespace {
+
+constexpr std::uint64_t kFnvBasis = 0xcbf29ce484222325;
+constexpr std::uint64_t kFnvPrime = 0x100000001b3;
+
+/// Trace headers are among them because a transaction's annotation adds them to rows without any.
+bool depends_on_stream(std::string_view header) {
+  constexpr std::array<std::string_view, 7> kNames = {
+      "outrider.xid", "outrider.commit_lsn", "outrider.index", "ce_time",
+      "traceparent",  "tracestate",          "baggage"};
+  return header.starts_with("__debezium.") ||
+         std::find(kNames.begin(), kNames.end(), header) != kNames.end();
+}
+
+std::uint64_t hash_of(std::optional<std::string_view> bytes) {
+  return bytes ? std::hash<std::string_view>{}(*bytes) : kFnvBasis;
+}
+
+std::uint64_t combine(std::uint64_t seed, std::uint64_t next) { return (seed * kFnvPrime) ^ next; }
+
+/// A second, unrelated hash: 64 bits alone would collide among billions of ids.
+std::uint64_t fnv_of(std::string_view bytes) {
+  std::uint64_t hash = kFnvBasis;
+  for (const char byte : bytes) hash = combine(hash, static_cast<unsigned char>(byte));
+  return hash;
+}
+
+}  // namespace
+
+Fingerprint Fingerprinter::of_row(const KafkaRecord& expected) {
+  for (const RecordHeader& header : expected.headers) {
+    if (!compared_headers_.contains(header.name) && !depends_on_stream(header.name)) {
+      compared_headers_.emplace(header.name);
+    }
+  }
+  return of_record(expected);
+}
+
+Fingerprint Fingerprinter::of_record(const KafkaRecord& record) const {
+  Fingerprint print;
+  print.key = hash_of(record.key);
+  print.value = hash_of(record.value);
+  std::optional<std::string_view> id;
+  for (const RecordHeader& header : record.headers) {
+    // A JSON converter spells a null id out.
+    if (!id && header.name == "id" && header.value != "null") id = header.value;
+    if (compared_headers_.contains(header.name)) {
+      print.headers = combine(combine(print.headers, hash_of(header.name)), hash_of(header.value));
+    }
+  }
+  print.identity = {combine(hash_of(record.topic), id ? hash_of(id) : print.key),
+                    id ? fnv_of(*id) : print.value};
+  return print;
+}
+
+}  // namespace outrider::verify

@@ -1,0 +1,37 @@
+// Fingerprints: what is compared of a record, as hashes, so that no payload is written to disk.
+//
+// The record made from a row and the one read from Kafka go through the same function. Timestamps,
+// partitions and headers that only the replication stream knows are left out. Pure.
+#pragma once
+
+#include <array>
+#include <cstdint>
+#include <functional>
+#include <set>
+#include <string>
+
+#include "outrider/model/kafka_record.h"
+
+namespace outrider::verify {
+
+struct Fingerprint {
+  /// Of the topic and the `id` header; of topic, key and value where that header is null or absent.
+  std::array<std::uint64_t, 2> identity{};
+  std::uint64_t key = 0;
+  std::uint64_t value = 0;
+  std::uint64_t headers = 0;
+
+  bool operator==(const Fingerprint&) const = default;
+};
+
+class Fingerprinter {
+ public:
+  /// Also learns which headers come from rows, so all rows go before the first record.
+  Fingerprint of_row(const KafkaRecord& expected);
+  Fingerprint of_record(const KafkaRecord& record) const;
+
+ private:
+  std::set<std::string, std::less<>> compared_headers_;
+};
+
+}  // namespace outrider::verify

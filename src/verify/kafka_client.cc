@@ -1,0 +1,214 @@
+#include "verify/kafka_client.h"
+
+#include <algorithm>
+#include <array>
+#include <utility>
+
+#include "kafka/client_conf.h"
+#include "kafka/errors.h"
+#include "outrider/base/parse_number.h"
+
+namespace outrider::verify {
+namespace {
+
+using PartitionList = std::unique_ptr<rd_kafka_topic_partition_list_t,
+                                      KafkaRelease<rd_kafka_topic_partition_list_destroy>>;
+
+constexpr rd_kafka_resp_err_t kNoError = RD_KAFKA_RESP_ERR_NO_ERROR;
+/// An attempt cannot be interrupted, so they start short.
+constexpr int kFirstAttemptMs = 1'000;
+constexpr int kLongestAttemptMs = 4'000;
+
+constexpr std::pair<const char*, const char*> kConsumerSettings[] = {
+    // These bound memory: a response is decompressed as a whole. Brokers still send a larger batch.
+    {"message.max.bytes", "262144"},
+    {"fetch.max.bytes", "262144"},
+    {"max.partition.fetch.bytes", "262144"},
+    {"queued.min.messages", "10000"},
+    {"queued.max.messages.kbytes", "4096"},
+    {"client.rack", ""},  // A follower may not yet show what its leader has acknowledged.
+};
+
+Error read_error(rd_kafka_resp_err_t code, const std::string& what) {
+  Error error = kafka_error(code, what);
+  if (code == RD_KAFKA_RESP_ERR_TOPIC_AUTHORIZATION_FAILED) {
+    error.hint = "grant the Kafka user READ on the topic, or log in as another one with --set";
+  }
+  return error;
+}
+
+std::optional<TopicPolicy> policy_of(const rd_kafka_ConfigResource_t* resource, WallTime now) {
+  std::string_view cleanup;
+  std::int64_t retention_ms = -1;
+  std::int64_t retention_bytes = -1;
+  std::size_t count = 0;
+  const rd_kafka_ConfigEntry_t** entries = rd_kafka_ConfigResource_configs(resource, &count);
+  for (std::size_t i = 0; i < count; ++i) {
+    const std::string_view name = rd_kafka_ConfigEntry_name(entries[i]);
+    const char* value = rd_kafka_ConfigEntry_value(entries[i]);
+    if (name == "cleanup.policy" && value != nullptr) cleanup = value;
+    if (name == "retention.ms") retention_ms = parse_number(value).value_or(-1);
+    if (name == "retention.bytes") retention_bytes = parse_number(value).value_or(-1);
+  }
+  if (cleanup.empty()) return std::nullopt;
+  const bool deletes = cleanup.find("delete") != std::string_view::npos;
+  TopicPolicy policy;
+  policy.compacts = cleanup.find("compact") != std::string_view::npos;
+  policy.limits_size = deletes && retention_bytes >= 0;
+  if (deletes && retention_ms >= 0) {
+    policy.expired_before_ms =
+        std::chrono::floor<std::chrono::milliseconds>(now).time_since_epoch().count() -
+        retention_ms;
+  }
+  return policy;
+}
+
+}  // namespace
+
+KafkaClient::KafkaClient(std::unique_ptr<ClientInstance> instance, const Options& options,
+                         Activity& activity)
+    : instance_(std::move(instance)), timeout_(options.timeout_seconds), activity_(activity) {
+  instance_->set_waking(false);  // Nobody serves its events while the database is read.
+}
+
+Result<std::unique_ptr<KafkaClient>> KafkaClient::connect(const ProducerSettings& settings,
+                                                          const Options& options,
+                                                          Activity& activity) {
+  OUTRIDER_TRY(ConfHandle conf, make_reader_conf(settings));
+  for (const auto& [name, value] : kConsumerSettings) {
+    OUTRIDER_TRY(set_property(conf.get(), name, value));
+  }
+  OUTRIDER_TRY(auto instance, ClientInstance::create(activity.loop(), std::move(conf),
+                                                     settings.oauth, RD_KAFKA_CONSUMER));
+  std::unique_ptr<KafkaClient> client(new KafkaClient(std::move(instance), options, activity));
+  const Request list_brokers = [&client](int timeout_ms) {
+    const rd_kafka_metadata_t* answer = nullptr;
+    const auto code =
+        rd_kafka_metadata(client->instance().client(), 0, nullptr, &answer, timeout_ms);
+    const MetadataHandle owned(answer);
+    return code;
+  };
+  OUTRIDER_TRY(client->retry("cannot reach Kafka", list_brokers));
+  return client;
+}
+
+Result<std::int32_t> KafkaClient::partition_count(rd_kafka_topic_t* topic) {
+  std::int32_t count = 0;
+  const Request look_up = [&](int timeout_ms) {
+    const rd_kafka_metadata_t* answer = nullptr;
+    const auto code = rd_kafka_metadata(instance_->client(), 0, topic, &answer, timeout_ms);
+    const MetadataHandle metadata(answer);
+    if (code != kNoError) return code;
+    if (metadata->topic_cnt != 1) return RD_KAFKA_RESP_ERR__PARTIAL;
+    count = metadata->topics[0].partition_cnt;
+    return is_missing_topic(metadata->topics[0].err) ? kNoError : metadata->topics[0].err;
+  };
+  const std::string name = rd_kafka_topic_name(topic);
+  OUTRIDER_TRY(retry("cannot look up topic \"" + name + "\"", look_up));
+  return count;
+}
+
+Result<std::vector<std::int64_t>> KafkaClient::offsets(const std::string& topic,
+                                                       std::int32_t partitions,
+                                                       std::int64_t which) {
+  std::vector<std::int64_t> found(static_cast<std::size_t>(partitions));
+  const Request list_offsets = [&](int timeout_ms) {
+    const PartitionList list(rd_kafka_topic_partition_list_new(partitions));
+    for (std::int32_t i = 0; i < partitions; ++i) {
+      rd_kafka_topic_partition_list_add(list.get(), topic.c_str(), i)->offset = which;
+    }
+    const auto code = rd_kafka_offsets_for_times(instance_->client(), list.get(), timeout_ms);
+    if (code != kNoError) return code;
+    for (std::int32_t i = 0; i < partitions; ++i) {
+      const rd_kafka_topic_partition_t& each = list->elems[i];
+      if (each.err != kNoError) return each.err;
+      if (each.offset < 0) return RD_KAFKA_RESP_ERR_LEADER_NOT_AVAILABLE;
+      found[static_cast<std::size_t>(each.partition)] = each.offset;
+    }
+    return kNoError;
+  };
+  OUTRIDER_TRY(retry("cannot get the offsets of topic \"" + topic + "\"", list_offsets));
+  return found;
+}
+
+Result<std::optional<TopicPolicy>> KafkaClient::policy(const std::string& topic) {
+  std::optional<TopicPolicy> found;
+  const Request describe_configs = [&](int timeout_ms) {
+    rd_kafka_t* client = instance_->client();
+    const QueueHandle queue(rd_kafka_queue_new(client));
+    const AdminOptionsHandle how(rd_kafka_AdminOptions_new(client, RD_KAFKA_ADMIN_OP_ANY));
+    std::array<char, 256> text{};
+    rd_kafka_AdminOptions_set_request_timeout(how.get(), timeout_ms, text.data(), text.size());
+    const ConfigResourceHandle resource(
+        rd_kafka_ConfigResource_new(RD_KAFKA_RESOURCE_TOPIC, topic.c_str()));
+    rd_kafka_ConfigResource_t* asked = resource.get();
+    rd_kafka_DescribeConfigs(client, &asked, 1, how.get(), queue.get());
+    const EventHandle event(rd_kafka_queue_poll(queue.get(), 2 * timeout_ms));
+    const auto code = event ? rd_kafka_event_error(event.get()) : RD_KAFKA_RESP_ERR__TIMED_OUT;
+    if (code != kNoError) return code == RD_KAFKA_RESP_ERR__UNSUPPORTED_FEATURE ? kNoError : code;
+    std::size_t count = 0;
+    const rd_kafka_ConfigResource_t** answers = rd_kafka_DescribeConfigs_result_resources(
+        rd_kafka_event_DescribeConfigs_result(event.get()), &count);
+    if (count == 1) found = policy_of(answers[0], activity_.now().wall);
+    return kNoError;
+  };
+  OUTRIDER_TRY(retry("cannot read the settings of topic \"" + topic + "\"", describe_configs));
+  return found;
+}
+
+// After finding its queue full, a broker thread of librdkafka 2.0 sleeps for up to a second unless
+// it has a request to send. Any request will do, and its answer does not matter.
+void KafkaClient::resume_fetching(const std::string& topic, std::int32_t partition) {
+  const PartitionList list(rd_kafka_topic_partition_list_new(1));
+  rd_kafka_topic_partition_list_add(list.get(), topic.c_str(), partition)->offset =
+      RD_KAFKA_OFFSET_END;
+  rd_kafka_offsets_for_times(instance_->client(), list.get(), kFirstAttemptMs);
+}
+
+Result<> KafkaClient::take_error(rd_kafka_event_t* event) {
+  const rd_kafka_resp_err_t code = rd_kafka_event_error(event);
+  if (code == RD_KAFKA_RESP_ERR__PARTITION_EOF || code == RD_KAFKA_RESP_ERR__ALL_BROKERS_DOWN) {
+    return {};
+  }
+  last_error_ = rd_kafka_event_error_string(event);
+  const PartitionHandle where(rd_kafka_event_topic_partition(event));
+  const std::string what = where ? "topic \"" + std::string(where->topic) + "\"" : "from Kafka";
+  Error error = read_error(code, what);
+  // The client skips a batch that it cannot decode, whose events would then look missing.
+  if (code == RD_KAFKA_RESP_ERR__BAD_MSG || code == RD_KAFKA_RESP_ERR__NOT_IMPLEMENTED) {
+    error.kind = ErrorKind::fatal;
+    error.hint = "see whether another consumer can read the topic, then run the command again";
+  } else if (error.kind != ErrorKind::configuration) {
+    return {};
+  }
+  error.message = "cannot read " + what + ": " + last_error_;
+  return fail(std::move(error));
+}
+
+tl::unexpected<Error> KafkaClient::timed_out(const std::string& what) const {
+  return fail(ErrorKind::transient,
+              what + " within " + std::to_string(timeout_.count()) + " s" +
+                  (last_error_.empty() ? "" : ": " + last_error_),
+              "check kafka.bootstrap_servers and the brokers, or raise --timeout");
+}
+
+Result<> KafkaClient::retry(const std::string& what, const Request& request) {
+  const MonoTime deadline = activity_.now().mono + timeout_;
+  last_error_.clear();
+  for (int ms = kFirstAttemptMs;; ms = std::min(2 * ms, kLongestAttemptMs)) {
+    while (const EventHandle event = instance_->poll()) {
+      if (rd_kafka_event_type(event.get()) == RD_KAFKA_EVENT_ERROR) {
+        OUTRIDER_TRY(take_error(event.get()));
+      }
+    }
+    if (activity_.now().mono >= deadline) return timed_out(what);
+    const rd_kafka_resp_err_t code = request(ms);
+    if (code == kNoError) return activity_.wait(MonoTime{});
+    Error error = read_error(code, what);
+    if (error.kind == ErrorKind::configuration) return fail(std::move(error));
+    if (last_error_.empty()) last_error_ = rd_kafka_err2str(code);
+    OUTRIDER_TRY(activity_.wait());
+  }
+}
+
+}  // namespace outrider::verify

@@ -1,0 +1,61 @@
+// KafkaClient: a read_committed consumer without a group, and its questions about topics.
+//
+// It logs in as the pipeline's producer does and changes nothing on the brokers. Calls block and
+// retry for Options::timeout_seconds. A broker that does not answer is always an error, never an
+// empty topic. Activity outlives it.
+#pragma once
+
+#include <chrono>
+#include <cstdint>
+#include <functional>
+#include <memory>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "kafka/instance.h"
+#include "kafka/producer_config.h"
+#include "verify/activity.h"
+#include "verify/evidence.h"
+#include "verify/options.h"
+
+namespace outrider::verify {
+
+class KafkaClient {
+ public:
+  /// Returns once a broker has answered.
+  static Result<std::unique_ptr<KafkaClient>> connect(const ProducerSettings& settings,
+                                                      const Options& options, Activity& activity);
+
+  /// 0 if the topic does not exist.
+  Result<std::int32_t> partition_count(rd_kafka_topic_t* topic);
+  /// Of each partition; `which` is RD_KAFKA_OFFSET_BEGINNING or RD_KAFKA_OFFSET_END.
+  Result<std::vector<std::int64_t>> offsets(const std::string& topic, std::int32_t partitions,
+                                            std::int64_t which);
+  /// Nothing if the broker refuses to tell.
+  Result<std::optional<TopicPolicy>> policy(const std::string& topic);
+
+  /// Makes the client fetch again from the leader of this partition.
+  void resume_fetching(const std::string& topic, std::int32_t partition);
+  /// Fails on an error event that retrying cannot cure; remembers others for timed_out().
+  Result<> take_error(rd_kafka_event_t* event);
+  tl::unexpected<Error> timed_out(const std::string& what) const;
+
+  ClientInstance& instance() const { return *instance_; }
+
+ private:
+  /// One attempt, given its timeout in milliseconds.
+  using Request = std::function<rd_kafka_resp_err_t(int)>;
+
+  KafkaClient(std::unique_ptr<ClientInstance> instance, const Options& options, Activity& activity);
+
+  /// Discards fetched records, so it is not for use while topics are read.
+  Result<> retry(const std::string& what, const Request& request);
+
+  const std::unique_ptr<ClientInstance> instance_;
+  const std::chrono::seconds timeout_;
+  Activity& activity_;
+  std::string last_error_;
+};
+
+}  // namespace outrider::verify

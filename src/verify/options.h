@@ -1,0 +1,24 @@
+// What the command line of `outrider verify` asks for. Plain data.
+#pragma once
+
+#include <cstdint>
+#include <string>
+
+namespace outrider::verify {
+
+struct Options {
+  std::string pipeline;     ///< Empty: all.
+  std::string since;        ///< Inclusive; empty: no bound.
+  std::string until;        ///< Exclusive; empty: no bound.
+  std::string time_column;  ///< Empty: cleanup.time_column.
+  std::string spill_directory;
+  std::int64_t wait_seconds = 30;     ///< For the relay to catch up, and for open transactions.
+  std::int64_t timeout_seconds = 30;  ///< Without progress from Kafka.
+  bool json = false;
+  bool quiet = false;
+  bool republish_missing = false;
+  bool include_undecidable = false;
+  bool allow_compacted = false;
+};
+
+}  // namespace outrider::verify

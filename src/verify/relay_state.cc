@@ -1,0 +1,181 @@
+#include "verify/relay_state.h"
+
+#include <algorithm>
+#include <limits>
+
+#include "app/pipeline.h"
+#include "kafka/position_record.h"
+#include "outrider/base/hex.h"
+#include "outrider/debezium/outbox_columns.h"
+#include "outrider/route/outbox_layout.h"
+#include "postgres/polling_sql.h"
+#include "postgres/sql_text.h"
+
+namespace outrider::verify {
+namespace {
+
+constexpr std::uint32_t kLettersPerPage = 1'000;
+
+// The insert position, because an asynchronous commit is visible before it is written. On a fresh
+// page that position lies behind the page header (40 bytes in a segment's first page, else 24),
+// where no record ends, so an idle slot would never reach it.
+constexpr char kLastRecordEndSql[] =
+    "SELECT at - CASE WHEN at % pg_size_bytes(current_setting('wal_segment_size')) = 40 THEN 40 "
+    "WHEN at % current_setting('wal_block_size')::int = 24 THEN 24 ELSE 0 END AS bytes "
+    "FROM (SELECT CASE WHEN pg_is_in_recovery() THEN pg_last_wal_replay_lsn() "
+    "ELSE pg_current_wal_insert_lsn() END - '0/0'::pg_lsn AS at) wal";
+
+constexpr char kLetterTableSql[] =
+    "SELECT has_schema_privilege(n.oid, 'USAGE') AND has_table_privilege(c.oid, 'SELECT') AS "
+    "readable FROM pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace "
+    "WHERE n.nspname = 'outrider' AND c.relname = 'dead_letters'";
+
+std::string_view last_header(const KafkaRecord& record, std::string_view name) {
+  const auto found = std::find_if(record.headers.rbegin(), record.headers.rend(),
+                                  [name](const RecordHeader& each) { return each.name == name; });
+  return found == record.headers.rend() ? std::string_view() : found->value.value_or("");
+}
+
+}  // namespace
+
+Result<RelayProgress> RelayState::await_progress() {
+  using State = RelayProgress::State;
+  if (polls(config_)) return RelayProgress{State::polling, kUnprocessed};
+  OUTRIDER_TRY(const RelayProgress slot, await_slot());
+  // After the slot: a relay announces its snapshot before it creates the slot.
+  OUTRIDER_TRY(const bool snapshot, snapshot_is_due(slot.state != State::no_slot));
+  return snapshot ? RelayProgress{State::snapshot, 0} : slot;
+}
+
+Result<RelayProgress> RelayState::await_slot() {
+  using State = RelayProgress::State;
+  activity_.begin("waiting for slot " + config_.source.slot);
+  OUTRIDER_TRY(const QueryResult end, database_.query(kLastRecordEndSql));
+  const std::string sql =
+      "SELECT active, catalog_xmin, confirmed_flush_lsn - '0/0'::pg_lsn >= " +
+      quote_literal(end.text(0, "bytes")) +
+      " AS caught_up FROM pg_replication_slots WHERE database = current_database() AND "
+      "wal_status IS DISTINCT FROM 'lost' AND slot_name = " +
+      quote_literal(config_.source.slot);
+  const MonoTime deadline = activity_.now().mono + std::chrono::seconds(options_.wait_seconds);
+  for (;;) {
+    OUTRIDER_TRY(const QueryResult slot, database_.query(sql));
+    if (slot.rows.empty()) return RelayProgress{State::no_slot};
+    if (slot.text(0, "caught_up") == "t") return RelayProgress{State::caught_up};
+    if (slot.text(0, "active") != "t" || activity_.now().mono >= deadline) {
+      // The server moves catalog_xmin past a transaction only after its commit is confirmed.
+      const std::optional<std::int64_t> xid = slot.number(0, "catalog_xmin");
+      return RelayProgress{
+          State::behind,
+          xid ? write_order_of(static_cast<std::uint32_t>(*xid), scanned_.xid_base) : 0};
+    }
+    OUTRIDER_TRY(activity_.wait());
+  }
+}
+
+Result<bool> RelayState::snapshot_is_due(bool has_slot) {
+  std::optional<StoredPosition> stored;
+  if (config_.delivery.witness || config_.delivery.guarantee == Delivery::exactly_once) {
+    OUTRIDER_TRY(const QueryResult rows, database_.query("SELECT current_database() AS name"));
+    SlotIdentity identity;
+    identity.database = rows.text(0, "name");
+    identity.slot = config_.source.slot;
+    const RecordVisitor keep_newest = [&](const KafkaRecord& record, RecordPlace) -> Result<> {
+      OUTRIDER_TRY(const PositionKeyIs key, judge_position_key(record.key.value_or(""), identity));
+      if (key != PositionKeyIs::ours) return {};
+      stored.reset();
+      if (!record.value) return {};
+      OUTRIDER_TRY(stored, decode_position(*record.value, identity));
+      return {};
+    };
+    OUTRIDER_TRY(read_whole_topic(config_.delivery.position_topic, keep_newest));
+  }
+  if (stored) return !stored->point.snapshot.empty();
+  return !has_slot && config_.source.snapshot != SnapshotMode::never;
+}
+
+Result<> RelayState::read_whole_topic(const std::string& topic, const RecordVisitor& visit) {
+  // No verdict is safe without these records, so a short --wait does not apply.
+  Options patient = options_;
+  patient.wait_seconds = std::max(options_.wait_seconds, options_.timeout_seconds);
+  OUTRIDER_TRY(const auto states, scan_topics({topic}, patient, kafka_, activity_, visit));
+  for (const PartitionState& partition : states.front().partitions) {
+    if (partition.blocked) {
+      return fail(ErrorKind::transient,
+                  "an open transaction hides the end of topic \"" + topic + "\"",
+                  "raise --wait above the timeout of that transaction, or run the command later");
+    }
+  }
+  return {};
+}
+
+Result<> RelayState::read_dead_letters(Comparison& comparison) {
+  activity_.begin("reading dead letters");
+  if (polls(config_)) return read_polled_letters(comparison);
+  const DeadLetterConfig& letters = config_.dead_letters;
+  Database separate(activity_, config_.source, letters.dsn, "dead_letters.dsn");
+  OUTRIDER_TRY(read_letter_table(letters.dsn.empty() ? database_ : separate, comparison));
+  return letters.topic.empty() ? Result<>() : read_letter_topic(comparison);
+}
+
+// Also when the policy no longer uses the table: it may hold letters from before.
+Result<> RelayState::read_letter_table(Database& database, Comparison& comparison) {
+  OUTRIDER_TRY(const QueryResult table, database.query(kLetterTableSql));
+  if (table.rows.empty()) return {};
+  if (table.text(0, "readable") != "t") {
+    if (!needs_dead_letter_table(config_)) return {};
+    return fail(ErrorKind::configuration, "this role may not read outrider.dead_letters",
+                "grant it USAGE on schema outrider and SELECT on that table");
+  }
+  for (std::string after = "0";;) {
+    const std::string sql =
+        "SELECT number, encode(table_name, 'hex') AS name, encode(event_id, 'hex') AS id FROM "
+        "outrider.dead_letters WHERE slot = " +
+        quote_literal(config_.source.slot) + " AND number > " + quote_literal(after) +
+        " ORDER BY number LIMIT " + std::to_string(kLettersPerPage);
+    OUTRIDER_TRY(const QueryResult page, database.query(sql));
+    for (std::size_t i = 0; i < page.rows.size(); ++i) {
+      OUTRIDER_TRY(
+          add_letter(from_hex(page.text(i, "name")), from_hex(page.text(i, "id")), comparison));
+      after = page.text(i, "number");
+    }
+    if (page.rows.size() < kLettersPerPage) return {};
+  }
+}
+
+Result<> RelayState::read_letter_topic(Comparison& comparison) {
+  return read_whole_topic(config_.dead_letters.topic, [&](const KafkaRecord& record, RecordPlace) {
+    return add_letter(last_header(record, "outrider.dead_letter.table"),
+                      last_header(record, "outrider.dead_letter.event_id"), comparison);
+  });
+}
+
+Result<> RelayState::read_polled_letters(Comparison& comparison) {
+  const PipelineConfig native = with_native_columns(config_);
+  const QualifiedName& name = scanned_.tables.front().name;
+  OUTRIDER_TRY(const QueryResult columns, database_.query(paged_tables_sql({name})));
+  OUTRIDER_TRY(const PolledTable table,
+               take_polled_table(columns, name, native.source, native.outbox, native.route));
+  const PollingSql sql(table, native.source, native.dead_letters.max_attempts);
+  for (std::int64_t after = std::numeric_limits<std::int64_t>::min();;) {
+    OUTRIDER_TRY(const QueryResult page, database_.query(sql.refused({}, after, kLettersPerPage)));
+    for (std::size_t i = 0; i < page.rows.size(); ++i) {
+      after = page.number(i, "number").value_or(after);
+      if (page.value(i, "retry_after")) continue;  // The relay will try it again.
+      OUTRIDER_TRY(comparison.add_dead_letter(0, page.text(i, "event_id")));
+    }
+    if (page.rows.size() < kLettersPerPage) return {};
+  }
+}
+
+Result<> RelayState::add_letter(std::string_view table, std::string_view event_id,
+                                Comparison& comparison) {
+  for (std::uint32_t i = 0; i < scanned_.tables.size(); ++i) {
+    if (quote_table_name(scanned_.tables[i].name) == table) {
+      return comparison.add_dead_letter(i, event_id);
+    }
+  }
+  return {};
+}
+
+}  // namespace outrider::verify

@@ -1,0 +1,50 @@
+// RelayState: how far the relay has come, and which rows it has dead-lettered.
+//
+// Read from the slot, the position topic and the dead-letter queue, so no relay has to run, and a
+// running one is not touched. Blocks. Everything it is given outlives it. Errors: those of the
+// database and of Kafka.
+#pragma once
+
+#include <optional>
+#include <string>
+#include <string_view>
+
+#include "outrider/relay/position.h"
+#include "verify/table_scan.h"
+#include "verify/topic_scan.h"
+
+namespace outrider::verify {
+
+class RelayState {
+ public:
+  RelayState(const PipelineConfig& config, const Options& options, const ScannedTables& scanned,
+             Database& database, KafkaClient& kafka, Activity& activity)
+      : config_(config),
+        options_(options),
+        scanned_(scanned),
+        database_(database),
+        kafka_(kafka),
+        activity_(activity) {}
+
+  /// Gives a running relay Options::wait_seconds to pass all scanned rows.
+  Result<RelayProgress> await_progress();
+  Result<> read_dead_letters(Comparison& comparison);
+
+ private:
+  Result<RelayProgress> await_slot();
+  Result<bool> snapshot_is_due(bool has_slot);
+  Result<> read_whole_topic(const std::string& topic, const RecordVisitor& visit);
+  Result<> read_letter_table(Database& database, Comparison& comparison);
+  Result<> read_letter_topic(Comparison& comparison);
+  Result<> read_polled_letters(Comparison& comparison);
+  Result<> add_letter(std::string_view table, std::string_view event_id, Comparison& comparison);
+
+  const PipelineConfig& config_;
+  const Options& options_;
+  const ScannedTables& scanned_;
+  Database& database_;
+  KafkaClient& kafka_;
+  Activity& activity_;
+};
+
+}  // namespace outrider::verify

@@ -1,0 +1,94 @@
+#include "verify/repair.h"
+
+#include <cstdio>
+#include <utility>
+
+#include "app/republish.h"
+#include "outrider/route/outbox_layout.h"
+#include "postgres/sql_text.h"
+#include "verify/packing.h"
+
+namespace outrider::verify {
+
+Repair::Repair(const PipelineConfig& config, const Options& options, Activity& activity, Log& log)
+    : config_(config),
+      options_(options),
+      activity_(activity),
+      log_(log),
+      selected_(options.spill_directory, [&activity] { return activity.advance(0); }) {}
+
+Result<> Repair::consider(const Row& row, Verdict verdict, const TopicState& topic) {
+  const bool missing = verdict.status == Status::missing;
+  // What an open transaction hides is decided by waiting.
+  const bool doubtful =
+      verdict.status == Status::undecidable && verdict.reason != Reason::open_transaction;
+  if (!options_.republish_missing || !(missing || (doubtful && options_.include_undecidable))) {
+    return {};
+  }
+  if (topic.may_compact() && !options_.allow_compacted) {
+    ++counts_.held_back;
+    return {};
+  }
+  ++counts_.selected;
+  if (missing) ++counts_.selected_missing;
+  return selected_.add(Packer().ordered(row.facts.table).text(row.primary_key).bytes());
+}
+
+Result<> Repair::run(const std::vector<PagedTable>& tables) {
+  if (counts_.selected == 0) return {};
+  std::fputs(
+      "outrider: warning: republishing breaks key order: these events arrive after newer events "
+      "of the same key\n",
+      stderr);
+  activity_.begin("republishing", counts_.selected);
+  std::uint32_t table = 0;
+  std::vector<std::string> keys;
+  const auto collect = [&](std::string_view bytes) -> Result<> {
+    Unpacker entry(bytes);
+    const std::uint32_t next_table = entry.ordered();
+    if (!keys.empty() && (next_table != table || keys.size() == kBatchRows)) {
+      OUTRIDER_TRY(send(tables[table], std::exchange(keys, {})));
+    }
+    table = next_table;
+    keys.emplace_back(entry.text());
+    return {};
+  };
+  OUTRIDER_TRY(selected_.drain(collect));
+  return send(tables[table], keys);
+}
+
+Result<> Repair::send(const PagedTable& table, const std::vector<std::string>& keys) {
+  std::vector<std::string> columns;
+  for (const std::size_t at : table.key) columns.push_back(quote_always(table.columns[at].name));
+  RepublishOrder order;
+  order.where = "(" + join(columns, ",") + ") IN ((" + join(keys, "),(") + "))";
+  PipelineConfig one_table = config_;
+  one_table.outbox.tables = {quote_table_name(table.name)};
+  OUTRIDER_TRY(const auto republish, Republish::create(activity_.loop(), log_, activity_.clock(),
+                                                       one_table, nullptr, order));
+  RepublishProgress before;
+  MonoTime progress_at = activity_.now().mono;
+  for (;;) {
+    const Now now = activity_.now();
+    republish->turn(now);
+    RepublishProgress after = republish->progress();
+    const std::uint64_t delivered = after.delivered - before.delivered;
+    const std::uint64_t refused = after.refused - before.refused;
+    counts_.republished += delivered;
+    counts_.refused += refused;
+    if (after.done)
+      return after.error ? Result<>(fail(*after.error)) : activity_.advance(delivered);
+    if (delivered + refused > 0) progress_at = now.mono;
+    if (now.mono - progress_at >= std::chrono::seconds(options_.timeout_seconds)) {
+      return fail(ErrorKind::transient,
+                  "republishing made no progress for " + std::to_string(options_.timeout_seconds) +
+                      " s" + (after.waiting.empty() ? "" : ": " + after.waiting),
+                  "run the command again when that is fixed; it sends only what is still missing");
+    }
+    before = std::move(after);
+    OUTRIDER_TRY(activity_.advance(delivered));
+    OUTRIDER_TRY(activity_.wait(republish->deadline()));
+  }
+}
+
+}  // namespace outrider::verify

@@ -1,0 +1,210 @@
+#include "verify/report.h"
+
+#include <algorithm>
+#include <array>
+#include <cstdio>
+
+#include "app/check_config.h"
+#include "outrider/base/json_writer.h"
+
+namespace outrider::verify {
+namespace {
+
+/// By Status.
+constexpr std::array<const char*, 6> kStatusNames = {
+    "missing", "differing", "duplicate", "not_yet_relayed", "dead_lettered", "undecidable"};
+
+struct ReasonText {
+  const char* name;
+  const char* explanation;
+};
+
+ReasonText text_of(Reason reason) {
+  switch (reason) {
+    case Reason::none:
+      break;
+    case Reason::no_topic:
+      return {"no_topic", "the topic does not exist; check that the route is the relay's"};
+    case Reason::before_first_event:
+      return {"before_first_event",
+              "older than every event found; if they predate the slot and are not wanted, "
+              "exclude them with --since"};
+    case Reason::key:
+      return {"key", "the record with this id has another key"};
+    case Reason::value:
+      return {"value", "the record has another value; was the row or the mapping changed?"};
+    case Reason::headers:
+      return {"headers", "the record has other headers; was the row or the mapping changed?"};
+    case Reason::backlog:
+      return {"backlog", "the relay is stopped or behind; check again when it has caught up"};
+    case Reason::snapshot:
+      return {"snapshot", "the snapshot is not finished; check again when it is"};
+    case Reason::retention:
+      return {"retention", "retention may have removed them"};
+    case Reason::compaction:
+      return {"compaction", "compaction may have removed them"};
+    case Reason::unknown_policy:
+      return {"unknown_policy", "the topic may be compacted; grant DESCRIBE_CONFIGS on it to know"};
+    case Reason::open_transaction:
+      return {"open_transaction", "an open Kafka transaction hides the topic's end; raise --wait"};
+    case Reason::no_slot:
+      return {"no_slot", "this server has no usable slot that tells how far the relay has come"};
+    case Reason::unmappable:
+      return {"unmappable",
+              "this configuration makes no record of them, and no dead letter is left"};
+  }
+  return {"", ""};
+}
+
+std::string label_of(Status status) {
+  std::string label = kStatusNames.at(static_cast<std::size_t>(status));
+  std::replace(label.begin(), label.end(), '_', status == Status::dead_lettered ? '-' : ' ');
+  return label;
+}
+
+bool names_record(const Finding& finding) {
+  return finding.verdict.status == Status::differing || finding.verdict.status == Status::duplicate;
+}
+
+JsonWriter json_line(const char* type, const std::string& pipeline) {
+  JsonWriter json;
+  json.open_object().name("type").text(type).name("pipeline").text(pipeline);
+  return json;
+}
+
+std::string json_finding(const Finding& finding, const std::string& pipeline) {
+  const auto [status, reason] = finding.verdict;
+  const Mismatch& mismatch = finding.mismatch;
+  JsonWriter json = json_line("event", pipeline);
+  json.name("status").text(kStatusNames.at(static_cast<std::size_t>(status)));
+  if (reason != Reason::none) json.name("reason").text(text_of(reason).name);
+  json.name("id").text(finding.event_id).name("table").text(finding.table);
+  if (!finding.topic.empty()) json.name("topic").text(finding.topic);
+  if (names_record(finding)) {
+    json.name("partition").number(std::int64_t{mismatch.place.partition});
+    json.name("offset").number(mismatch.place.offset);
+  }
+  if (status == Status::duplicate) json.name("extra_copies").number(mismatch.surplus);
+  return json.close_object().json();
+}
+
+std::string text_finding(const Finding& finding) {
+  const auto [status, reason] = finding.verdict;
+  const Mismatch& mismatch = finding.mismatch;
+  std::string line = label_of(status);
+  if (reason != Reason::none) line += std::string(" (") + text_of(reason).name + ")";
+  line += ": id " + json_quoted(finding.event_id) + ", table " + std::string(finding.table);
+  if (!finding.topic.empty()) line += ", topic " + std::string(finding.topic);
+  if (names_record(finding)) {
+    line += ", partition " + std::to_string(mismatch.place.partition) + ", offset " +
+            std::to_string(mismatch.place.offset);
+  }
+  if (status == Status::duplicate) line += ", " + std::to_string(mismatch.surplus) + " extra";
+  return line;
+}
+
+std::string count_line(std::uint64_t count, const std::string& label) {
+  constexpr std::size_t kWidth = 12;
+  const std::string digits = std::to_string(count);
+  return "\n" + std::string(kWidth - std::min(kWidth, digits.size()), ' ') + digits + " " + label;
+}
+
+std::string text_repair(const RepairCounts& repair) {
+  std::string text = count_line(repair.republished, "republished");
+  const auto add = [&text](std::uint64_t count, const char* label) {
+    if (count > 0) text += count_line(count, label);
+  };
+  add(repair.refused, "not republished: refused, see standard error");
+  add(repair.selected - std::min(repair.selected, repair.republished + repair.refused),
+      "not republished: the row is gone, or the repair ended early");
+  add(repair.held_back,
+      "not republished: the topic is or may be compacted, where an old event replaces its key's "
+      "newest value; --allow-compacted sends them anyway");
+  return text;
+}
+
+}  // namespace
+
+void Report::add(const Finding& finding) {
+  const std::uint64_t seen = ++counts_[finding.verdict];
+  if (options_.json) {
+    std::puts(json_finding(finding, config_.name).c_str());
+  } else if (seen <= kListedMax) {
+    std::puts(text_finding(finding).c_str());
+  } else if (seen == kListedMax + 1) {
+    std::printf("%s: more are left out; --json lists all\n",
+                label_of(finding.verdict.status).c_str());
+  }
+}
+
+void Report::print_summary(const Totals& totals) const {
+  std::puts((options_.json ? json_summary(totals) : text_summary(totals)).c_str());
+  std::fflush(stdout);
+}
+
+ExitCode Report::print_error(Error error) const {
+  if (options_.json) {
+    JsonWriter json = json_line("error", config_.name);
+    json.name("message").text(error.message).name("hint").text(error.hint);
+    std::puts(json.close_object().json().c_str());
+  }
+  error.message = "pipeline \"" + config_.name + "\": " + error.message;
+  report_error(error);
+  return error.code == kInterruptedCode ? kExitInterrupted : exit_code_of(error);
+}
+
+ExitCode Report::exit_code(const RepairCounts& repair) const {
+  const bool exactly_once = config_.delivery.guarantee == Delivery::exactly_once;
+  if (count(Status::missing) > repair.selected_missing || repair.republished < repair.selected ||
+      count(Status::differing) > 0 || (exactly_once && count(Status::duplicate) > 0)) {
+    return kExitChecksFailed;
+  }
+  const bool open = count(Status::not_yet_relayed) > 0 || count(Status::dead_lettered) > 0 ||
+                    count(Status::undecidable) > repair.selected - repair.selected_missing;
+  return open ? kExitIncomplete : kExitOk;
+}
+
+std::uint64_t Report::count(Status status) const {
+  std::uint64_t sum = 0;
+  for (const auto& [verdict, events] : counts_) sum += verdict.status == status ? events : 0;
+  return sum;
+}
+
+std::string Report::json_summary(const Totals& totals) const {
+  JsonWriter json = json_line("summary", config_.name);
+  json.name("rows").number(totals.rows).name("delivered").number(totals.delivered);
+  for (std::size_t i = 0; i < kStatusNames.size(); ++i) {
+    json.name(kStatusNames[i]).number(count(static_cast<Status>(i)));
+  }
+  json.name("skipped").number(totals.skipped).name("spilled_bytes").number(totals.spilled_bytes);
+  if (options_.republish_missing) {
+    const RepairCounts& repair = totals.repair;
+    json.name("repair").open_object().name("selected").number(repair.selected);
+    json.name("republished").number(repair.republished).name("refused").number(repair.refused);
+    json.name("held_back_compacted").number(repair.held_back).close_object();
+  }
+  return json.close_object().json();
+}
+
+std::string Report::text_summary(const Totals& totals) const {
+  std::string text = "Pipeline \"" + config_.name +
+                     "\":" + count_line(totals.rows, "rows checked") +
+                     count_line(totals.delivered, "delivered");
+  if (totals.skipped > 0) text += count_line(totals.skipped, "skipped: they are not events");
+  for (std::size_t i = 0; i < kStatusNames.size(); ++i) {
+    const auto status = static_cast<Status>(i);
+    text += count_line(count(status), label_of(status));
+    for (const auto& [verdict, events] : counts_) {
+      if (verdict.status != status || verdict.reason == Reason::none) continue;
+      text +=
+          "\n               " + std::to_string(events) + ": " + text_of(verdict.reason).explanation;
+    }
+  }
+  if (options_.republish_missing) return text + text_repair(totals.repair);
+  if (count(Status::missing) > 0) {
+    text += "\n--republish-missing sends the missing events again, which breaks key order.";
+  }
+  return text;
+}
+
+}  // namespace outrider::verify

@@ -1,0 +1,58 @@
+// Report: prints one pipeline's findings as they come, then its summary, as text or JSON lines.
+//
+// Keeps only counts, from which the exit code follows. Writes to standard output; never prints a
+// key, payload or header. The format is described in docs/VERIFY.md.
+#pragma once
+
+#include <cstdint>
+#include <map>
+#include <string>
+#include <string_view>
+
+#include "app/exit_code.h"
+#include "verify/repair.h"
+#include "verify/verdict.h"
+
+namespace outrider::verify {
+
+struct Finding {
+  Verdict verdict;
+  std::string_view event_id;
+  std::string_view table;
+  std::string_view topic;  ///< Empty if the row has none.
+  Mismatch mismatch;
+};
+
+struct Totals {
+  std::uint64_t rows = 0;
+  std::uint64_t skipped = 0;
+  std::uint64_t delivered = 0;
+  std::uint64_t spilled_bytes = 0;
+  RepairCounts repair;
+};
+
+class Report {
+ public:
+  /// Text lists so many events of each verdict; JSON lists all.
+  static constexpr std::uint64_t kListedMax = 50;
+
+  Report(const PipelineConfig& config, const Options& options)
+      : config_(config), options_(options) {}
+
+  void add(const Finding& finding);
+  void print_summary(const Totals& totals) const;
+  /// To standard error, and as a line of the JSON output.
+  ExitCode print_error(Error error) const;
+  ExitCode exit_code(const RepairCounts& repair) const;
+
+ private:
+  std::uint64_t count(Status status) const;
+  std::string json_summary(const Totals& totals) const;
+  std::string text_summary(const Totals& totals) const;
+
+  const PipelineConfig& config_;
+  const Options& options_;
+  std::map<Verdict, std::uint64_t> counts_;
+};
+
+}  // namespace outrider::verify

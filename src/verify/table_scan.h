@@ -1,0 +1,30 @@
+// Reads the outbox tables page by page and maps each row as the relay would.
+//
+// A row that exists from the start of the scan to its end is seen once; rows inserted or cleaned up
+// meanwhile may be seen or not. Holds two pages. Errors: `configuration` for a table that cannot be
+// read in pages or lacks the time column that a range needs; those of the database.
+#pragma once
+
+#include <cstdint>
+#include <string>
+#include <vector>
+
+#include "postgres/table_pages.h"
+#include "verify/comparison.h"
+#include "verify/database.h"
+#include "verify/options.h"
+
+namespace outrider::verify {
+
+struct ScannedTables {
+  std::vector<PagedTable> tables;   ///< By RowFacts::table.
+  std::vector<std::string> topics;  ///< By RowFacts::topic.
+  std::uint32_t xid_base = 0;       ///< For write_order_of().
+  std::uint64_t rows = 0;
+  std::uint64_t skipped = 0;  ///< Of `rows`: the mapper makes no event of them.
+};
+
+Result<ScannedTables> scan_tables(const PipelineConfig& config, const Options& options,
+                                  Database& database, Activity& activity, Comparison& comparison);
+
+}  // namespace outrider::verify

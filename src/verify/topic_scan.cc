@@ -1,0 +1,260 @@
+#include "verify/topic_scan.h"
+
+#include <algorithm>
+#include <map>
+#include <utility>
+
+#include "kafka/errors.h"
+
+namespace outrider::verify {
+namespace {
+
+/// No record for so long after a stream of them: the client may have paused fetching.
+constexpr std::chrono::milliseconds kFetchLull{2};
+
+std::optional<std::string_view> nullable_bytes(const void* bytes, std::size_t size) {
+  if (bytes == nullptr) return std::nullopt;
+  return std::string_view(static_cast<const char*>(bytes), size);
+}
+
+Result<> view_message(const rd_kafka_message_t& message, KafkaRecord& record) {
+  record.topic = rd_kafka_topic_name(message.rkt);
+  record.key = nullable_bytes(message.key, message.key_len);
+  record.value = nullable_bytes(message.payload, message.len);
+  record.timestamp_ms = rd_kafka_message_timestamp(&message, nullptr);
+  record.headers.clear();
+  rd_kafka_headers_t* headers = nullptr;
+  rd_kafka_resp_err_t code = message.err;
+  if (code == RD_KAFKA_RESP_ERR_NO_ERROR) code = rd_kafka_message_headers(&message, &headers);
+  if (code == RD_KAFKA_RESP_ERR__NOENT) return {};
+  if (code != RD_KAFKA_RESP_ERR_NO_ERROR) {
+    return fail(kafka_error(code, "cannot read topic \"" + std::string(record.topic) + "\""));
+  }
+  for (std::size_t i = 0; i < rd_kafka_header_cnt(headers); ++i) {
+    const char* name = nullptr;
+    const void* value = nullptr;
+    std::size_t size = 0;
+    rd_kafka_header_get_all(headers, i, &name, &value, &size);
+    record.headers.push_back({name, nullable_bytes(value, size)});
+  }
+  return {};
+}
+
+class TopicScan {
+ public:
+  TopicScan(const Options& options, KafkaClient& client, Activity& activity,
+            const RecordVisitor& visit)
+      : options_(options), client_(client), activity_(activity), visit_(visit) {}
+  ~TopicScan() { stop_all(); }
+  TopicScan(const TopicScan&) = delete;
+  TopicScan& operator=(const TopicScan&) = delete;
+
+  Result<std::vector<TopicState>> run(const std::vector<std::string>& names) {
+    for (const std::string& name : names) OUTRIDER_TRY(look_up(name));
+    std::uint64_t offsets = 0;
+    for (auto& [place, cursor] : cursors_) {
+      if (rd_kafka_consume_start_queue(cursor.topic, place.second, cursor.start,
+                                       client_.instance().queue()) != 0) {
+        return fail(kafka_error(rd_kafka_last_error(), cannot_read(place)));
+      }
+      cursor.reading = true;
+      ++reading_;
+      offsets += static_cast<std::uint64_t>(std::max<std::int64_t>(cursor.end - cursor.start, 0));
+    }
+    activity_.begin(names.size() == 1 ? "reading topic " + names.front()
+                                      : "reading " + std::to_string(names.size()) + " topics",
+                    offsets);
+    OUTRIDER_TRY(consume());
+    stop_all();
+    std::vector<TopicState> states;
+    for (const std::string& name : names) {
+      OUTRIDER_TRY(states.emplace_back(), state_of(name));
+    }
+    return states;
+  }
+
+ private:
+  using Place = std::pair<std::string_view, std::int32_t>;  ///< Topic and partition.
+
+  struct Cursor {
+    rd_kafka_topic_t* topic = nullptr;
+    std::int32_t partition = 0;
+    std::int64_t start = 0;
+    std::int64_t end = 0;
+    bool end_is_final = false;
+    bool reading = false;
+    bool at_stable_end = false;  ///< Nothing more is readable until a transaction ends.
+    std::int64_t records = 0;
+    std::int64_t first_time_ms = 0;
+    std::optional<std::int64_t> first_gap = {};  ///< The first offset that had no record.
+    std::int64_t next = 0;
+  };
+
+  static std::string cannot_read(const Place& place) {
+    return "cannot read partition " + std::to_string(place.second) + " of topic \"" +
+           std::string(place.first) + "\"";
+  }
+
+  Result<> look_up(const std::string& name) {
+    rd_kafka_topic_t* topic =
+        rd_kafka_topic_new(client_.instance().client(), name.c_str(), nullptr);
+    if (topic == nullptr) return fail(kafka_error(rd_kafka_last_error(), cannot_read({name, 0})));
+    handles_.emplace_back(topic);
+    OUTRIDER_TRY(const std::int32_t count, client_.partition_count(topic));
+    if (count == 0) return {};
+    OUTRIDER_TRY(const auto starts, client_.offsets(name, count, RD_KAFKA_OFFSET_BEGINNING));
+    OUTRIDER_TRY(const auto ends, client_.offsets(name, count, RD_KAFKA_OFFSET_END));
+    for (std::size_t i = 0; i < starts.size(); ++i) {
+      const auto partition = static_cast<std::int32_t>(i);
+      cursors_[{name, partition}] = {.topic = topic,
+                                     .partition = partition,
+                                     .start = starts[i],
+                                     .end = ends[i],
+                                     .next = starts[i]};
+    }
+    return {};
+  }
+
+  Result<> consume() {
+    MonoTime progress_at = activity_.now().mono;
+    const Cursor* last_read = nullptr;
+    while (reading_ > 0) {
+      OUTRIDER_TRY(const Cursor* moved, take_events());
+      const MonoTime now = activity_.now().mono;
+      if (moved != nullptr) {
+        last_read = moved;
+        progress_at = now;
+      } else if (last_read != nullptr) {
+        client_.resume_fetching(rd_kafka_topic_name(last_read->topic), last_read->partition);
+        last_read = nullptr;
+      } else if (const Place* stalled = unfinished()) {
+        if (now - progress_at >= std::chrono::seconds(options_.timeout_seconds)) {
+          return client_.timed_out(cannot_read(*stalled));
+        }
+      } else if (now - progress_at >= std::chrono::seconds(options_.wait_seconds)) {
+        break;
+      }
+      OUTRIDER_TRY(activity_.wait(now + kFetchLull));
+    }
+    return {};
+  }
+
+  /// A partition that has more to give now.
+  const Place* unfinished() const {
+    for (const auto& [place, cursor] : cursors_) {
+      if (cursor.reading && !cursor.at_stable_end) return &place;
+    }
+    return nullptr;
+  }
+
+  /// Returns the last cursor that moved, if any did.
+  Result<const Cursor*> take_events() {
+    const Cursor* moved = nullptr;
+    while (const EventHandle event = client_.instance().poll()) {
+      const rd_kafka_event_type_t type = rd_kafka_event_type(event.get());
+      if (type == RD_KAFKA_EVENT_FETCH) {
+        while (const rd_kafka_message_t* message = rd_kafka_event_message_next(event.get())) {
+          OUTRIDER_TRY(view_message(*message, record_));
+          if (Cursor* cursor = open_cursor({record_.topic, message->partition})) {
+            OUTRIDER_TRY(take_record(*cursor, message->offset));
+            moved = cursor;
+          }
+        }
+      } else if (rd_kafka_event_error(event.get()) == RD_KAFKA_RESP_ERR__PARTITION_EOF) {
+        const PartitionHandle end(rd_kafka_event_topic_partition(event.get()));
+        if (Cursor* cursor = end ? open_cursor({end->topic, end->partition}) : nullptr) {
+          cursor->at_stable_end = true;
+          skip_to(*cursor, end->offset);
+          moved = cursor;
+        }
+      } else if (type == RD_KAFKA_EVENT_ERROR) {
+        OUTRIDER_TRY(client_.take_error(event.get()));
+      }
+    }
+    return moved;
+  }
+
+  Cursor* open_cursor(const Place& place) {
+    const auto found = cursors_.find(place);
+    if (found == cursors_.end() || !found->second.reading) return nullptr;
+    Cursor& cursor = found->second;
+    // Asked for the end, a broker tells this consumer the last stable offset. The high watermark
+    // comes with the first fetch.
+    if (!std::exchange(cursor.end_is_final, true)) {
+      std::int64_t low = 0;
+      std::int64_t high = 0;
+      rd_kafka_get_watermark_offsets(client_.instance().client(), rd_kafka_topic_name(cursor.topic),
+                                     cursor.partition, &low, &high);
+      cursor.end = std::max(cursor.end, high);
+    }
+    return &cursor;
+  }
+
+  Result<> take_record(Cursor& cursor, std::int64_t offset) {
+    if (offset < cursor.next) return {};  // The client has started over after a leader change.
+    cursor.at_stable_end = false;
+    if (cursor.records++ == 0) cursor.first_time_ms = record_.timestamp_ms;
+    OUTRIDER_TRY(visit_(record_, {cursor.partition, offset}));
+    skip_to(cursor, offset);
+    if (++cursor.next >= cursor.end) stop(cursor);
+    return activity_.advance();
+  }
+
+  void skip_to(Cursor& cursor, std::int64_t offset) {
+    if (offset > cursor.next) {
+      if (!cursor.first_gap) cursor.first_gap = cursor.next;
+      cursor.next = offset;
+    }
+    if (cursor.next >= cursor.end) stop(cursor);
+  }
+
+  void stop(Cursor& cursor) {
+    if (!std::exchange(cursor.reading, false)) return;
+    rd_kafka_consume_stop(cursor.topic, cursor.partition);
+    --reading_;
+  }
+
+  void stop_all() {
+    for (auto& [place, cursor] : cursors_) stop(cursor);
+  }
+
+  Result<TopicState> state_of(const std::string& name) {
+    TopicState state;
+    state.name = name;
+    std::int32_t count = 0;
+    while (cursors_.contains({name, count})) ++count;
+    if (count == 0) return state;
+    OUTRIDER_TRY(state.policy, client_.policy(name));
+    // Asked again, since retention may have overtaken the reader.
+    OUTRIDER_TRY(const auto starts, client_.offsets(name, count, RD_KAFKA_OFFSET_BEGINNING));
+    for (std::size_t i = 0; i < starts.size(); ++i) {
+      const Cursor& cursor = cursors_.at({name, static_cast<std::int32_t>(i)});
+      const bool overtaken = cursor.first_gap && *cursor.first_gap < starts[i];
+      PartitionState& partition = state.partitions.emplace_back();
+      partition.trimmed = cursor.start > 0 || overtaken;
+      partition.has_gaps = cursor.first_gap.has_value();
+      partition.blocked = cursor.next < cursor.end;
+      if (cursor.first_time_ms > 0 && !overtaken) partition.first_time_ms = cursor.first_time_ms;
+    }
+    return state;
+  }
+
+  const Options& options_;
+  KafkaClient& client_;
+  Activity& activity_;
+  const RecordVisitor& visit_;
+  std::vector<TopicHandle> handles_;
+  std::map<Place, Cursor> cursors_;  ///< The caller owns the names.
+  std::size_t reading_ = 0;
+  KafkaRecord record_;
+};
+
+}  // namespace
+
+Result<std::vector<TopicState>> scan_topics(const std::vector<std::string>& topics,
+                                            const Options& options, KafkaClient& client,
+                                            Activity& activity, const RecordVisitor& visit) {
+  return TopicScan(options, client, activity, visit).run(topics);
+}
+
+}  // namespace outrider::verify

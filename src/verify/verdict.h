@@ -1,0 +1,60 @@
+// Verdicts: what it means that a row and Kafka disagree.
+//
+// A row is missing only when every other explanation is ruled out. Pure. The rules are described
+// for operators in docs/VERIFY.md.
+#pragma once
+
+#include <compare>
+#include <cstdint>
+#include <optional>
+
+#include "verify/evidence.h"
+
+namespace outrider::verify {
+
+/// Allowed between the clock that stamps rows and the one that stamps records.
+inline constexpr std::int64_t kClockSkewMs = 5'000;
+
+enum class Status : std::uint8_t {
+  missing,
+  differing,
+  duplicate,
+  not_yet_relayed,
+  dead_lettered,
+  undecidable,
+};
+
+enum class Reason : std::uint8_t {
+  none,
+  no_topic,
+  before_first_event,
+  key,
+  value,
+  headers,
+  backlog,
+  snapshot,
+  retention,
+  compaction,
+  unknown_policy,
+  open_transaction,
+  no_slot,
+  unmappable,
+};
+
+struct Verdict {
+  Status status = Status::missing;
+  Reason reason = Reason::none;
+
+  auto operator<=>(const Verdict&) const = default;
+};
+
+struct Circumstances {
+  const TopicState* topic = nullptr;  ///< Null for a row that the mapper refuses.
+  RelayProgress progress = {};
+  bool dead_lettered = false;
+  std::optional<std::uint32_t> first_delivered = {};  ///< Write order of the oldest row in Kafka.
+};
+
+Verdict judge(const RowFacts& row, Mismatch::Kind mismatch, const Circumstances& known);
+
+}  // namespace outrider::verify
