@@ -124,21 +124,25 @@ Error Relay::place_failed(Error error) const {
 
 /// A stream begins: what is parked, and which rows to come have a letter already.
 void Relay::read_place(bool first, bool taken_over) {
-  if (place_ == nullptr || !(first || taken_over)) {
+  if (place_ == nullptr) {
+    return;
+  }
+  const Lsn end = start_.server_wal_end;
+  const bool exact = end.is_valid();
+  // Whenever the tracker does not know, or has forgotten, which rows are settled.
+  if (place_->names_rows() && (first || taken_over || source_.begins_anew())) {
+    known_letters_.read(start_.slot_confirmed_lsn, exact ? end : Lsn::max());
+  }
+  if (!first && !taken_over) {
     return;
   }
   if (tracker_.in_flight(AckTracker::Place::dead_letters) == 0) {
     parked_keys_.clear();
   }
-  const Lsn end = start_.server_wal_end;
-  const bool exact = end.is_valid();
   for (const ParkedKey& parked : place_->parked_keys()) {
     // A place beyond the WAL is of another history, and all rows of this one come after it.
     const bool ahead = exact && parked.first.commit_lsn >= end;
     parked_keys_.emplace(parked.key, ahead ? RowPlace{} : parked.first);
-  }
-  if (place_->names_rows()) {
-    known_letters_.read(start_.slot_confirmed_lsn, exact ? end : Lsn::max());
   }
 }
 

@@ -17,13 +17,19 @@ add_custom_target(simulators DEPENDS sim)
 
 include(${CMAKE_SOURCE_DIR}/tests/support/mutant.cmake)
 
-# A mutant is the core with one piece of text replaced.
+# A mutant is the core with a piece of text replaced; further pairs may follow.
 function(outrider_mutant name file from to)
   set(dir ${CMAKE_CURRENT_BINARY_DIR}/mutants/${name})
 
   set(source ${CMAKE_SOURCE_DIR}/${file})
   file(READ ${source} text)
   outrider_replace(text "mutant ${name}" ${file} "${from}" "${to}")
+  set(at 4)
+  while(at LESS ARGC)
+    math(EXPR next "${at} + 1")
+    outrider_replace(text "mutant ${name}" ${file} "${ARGV${at}}" "${ARGV${next}}")
+    math(EXPR at "${at} + 2")
+  endwhile()
   set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS ${source})
   set(simulator $<TARGET_OBJECTS:sim_objects>)
   if(file MATCHES "\\.h$")
@@ -111,10 +117,16 @@ outrider_mutant(relay_that_forgets_the_order_within_a_transaction src/relay/rela
 outrider_mutant(relay_that_sends_a_held_row_after_the_last_status src/relay/relay.cc
   "held_ = false;\n  source_.finish();" "source_.finish();")
 
+# "A dead letter is in flight" ends with an answer only, not with its producer. A counter that the
+# simulator leaves alone holds the number of letters at the last answer.
 outrider_mutant(relay_that_remembers_a_dead_letter_of_a_lost_producer src/relay/relay_rows.cc
   "  if (how == Sent::as_dead_letter) {"
-  "  if (!options_.dead_letters.topic.empty() && !sink_.transactional() &&
-      counters_.dead_letters > counters_.letters_acknowledged) {")
+  "  if (!options_.dead_letters.topic.empty() && counters_.dead_letters > counters_.truncates) {"
+  "  if ((sequence & DeadLetterRetry::kSequenceBit) == 0 &&"
+  "  counters_.truncates = counters_.dead_letters;
+  if ((sequence & DeadLetterRetry::kSequenceBit) == 0 &&"
+  "  replace_producer(now);"
+  "  counters_.truncates = counters_.dead_letters;\n  replace_producer(now);")
 outrider_mutant(relay_that_keeps_its_isolator_over_a_new_producer src/relay/relay_loss.cc
   "producer_ = PerProducer{}" "producer_.marked = ResumePoint{}")
 outrider_mutant(relay_without_a_breaker src/relay/relay_letters.cc "breaker_.take();" "")

@@ -147,7 +147,8 @@ void FakeSink::exchange(Now now) {
       unreported.pop_front();
     }
     auto& queue = partitions_[partition];
-    if (!queue.empty() && happens(random_, odds_.lose_outcome)) {
+    if (!queue.empty() &&
+        happens(random_, queue.front().letter_of ? odds_.lose_dead_letter : odds_.lose_outcome)) {
       reports_.push_back(Refused{queue.front().sequence, link_error("the outcome is unknown"),
                                  queue.front().id, ""});
       fatal_ = true;

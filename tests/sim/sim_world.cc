@@ -1,5 +1,6 @@
 #include "sim/sim_world.h"
 
+#include <algorithm>
 #include <array>
 #include <utility>
 
@@ -68,8 +69,17 @@ void SimWorld::draw_odds() {
   // The letters outlive a restore here, and no order is defined between two histories.
   if (!odds_.snapshot && odds_.policy.on_poison != OnPoison::park_key && chance(0.4)) {
     odds_.restore = 0.02;
+  } else if (!odds_.snapshot && odds_.transactional && chance(0.4)) {
+    odds_.idle_clone = 0.5;
   } else {
     odds_.unmarked_position = sometimes(0.5);
+  }
+  if (!odds_.policy.topic.empty()) {
+    odds_.lose_dead_letter = 0.3;
+    odds_.long_outage = odds_.topic_outage > 0 ? sometimes(0.8) : 0;
+  }
+  if (odds_.long_outage > 0) {
+    odds_.crash = odds_.clean_stop = 0;  // Else no process would live to see its end.
   }
 }
 
@@ -148,6 +158,10 @@ void SimWorld::stop_relay() {
   }
   if (broker_.stored && chance(odds_.unmarked_position)) {
     broker_.stored->point.history = {};
+  }
+  if (broker_.stored && broker_.stored->point.partial_rows == 0 && chance(odds_.idle_clone)) {
+    broker_.stored->point.lsn = broker_.stored->flushed = db_.wal_end;
+    invariants_.position_stored(db_.wal_end);
   }
   if (relay_->stop_error()) {
     answer_stop(*relay_->stop_error());
@@ -341,7 +355,9 @@ void SimWorld::faults() {
   }
   if (chance(odds_.topic_outage)) {
     const char* topic = std::array{"outbox.event.t0", "outbox.event.t1", "dead"}[pick(0, 2)];
-    broker_.topic_down_until[topic] = now_.mono + milliseconds(pick(0, 1'500));
+    const bool lasts = topic != odds_.policy.topic && chance(odds_.long_outage);
+    MonoTime& until = broker_.topic_down_until[topic];
+    until = std::max(until, now_.mono + milliseconds(lasts ? 15'000 : pick(0, 1'500)));
     invariants_.topic_failed(topic);
   }
   if (chance(odds_.retry_command)) {
@@ -430,6 +446,9 @@ void SimWorld::on_source_lost(const Error& error, std::chrono::milliseconds dela
   invariants_.trace(static_cast<std::uint64_t>(delay.count()));
 }
 void SimWorld::on_sink_restart(const Error&, Lsn rewind_to) {
+  if (chance(odds_.long_outage)) {
+    db_.down_until = now_.mono + milliseconds(10'500);
+  }
   invariants_.trace(rewind_to.to_wire());
 }
 void SimWorld::on_row_refused(const OutboxEvent&, Lsn, const Error& error) {

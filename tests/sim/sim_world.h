@@ -58,6 +58,10 @@ struct Odds {
   double topic_outage = 0, retry_command = 0, restore = 0;
   /// A stored position loses its history mark, as if the released relay had written it.
   double unmarked_position = 0;
+  /// While no relay runs, that of an idle clone moves the stored position.
+  double idle_clone = 0;
+  double lose_dead_letter = 0;  ///< The outcome of one that is sent to the dead-letter topic.
+  double long_outage = 0;       ///< Longer than the relay remembers the fault of a topic.
   bool transactional = false;
   DeadLetterConfig policy = {};
   /// The relay makes the slot and publishes first what was there before it.

@@ -38,7 +38,7 @@ def stop_in_split_transaction(rig):
     )
     assert rig.relay.wait(90) == EXIT_POISON
     assert stored_position(rig)["partial_rows"] == 11
-    rig.pipeline["dead_letters"]["on_poison"] = "dead_letter"
+    rig.pipeline["dead_letters"] = {"on_poison": "dead_letter"}
     rig.relay.write_config()
 
 
