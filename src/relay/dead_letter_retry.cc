@@ -119,7 +119,15 @@ void DeadLetterRetry::drive(DeadLetterPlace& place, bool may_begin, Now now) {
   }
   if (job_ && letters_.empty() && place.unresolved() == 0) {
     key_grew_ = false;  // The place answers after it has stored what it took before.
-    place.fetch(job_->request.filter, job_->after, kBatch, now);
+    DeadLetterFilter filter = job_->request.filter;
+    if (job_->request.release_key && place.names_rows()) {
+      // In the order of the rows: one whose Kafka transaction was aborted may get its letter after
+      // a later one. Each page is the first, since a release ends at a letter that stays.
+      filter.rows_from = RowPlace{};
+      filter.rows_before = Lsn::max();
+      job_->after = 0;
+    }
+    place.fetch(filter, job_->after, kBatch, now);
     fetching_ = true;
     return;
   }

@@ -106,9 +106,6 @@ void Relay::ask_for_creation(Now now) {
 }
 
 void Relay::advance_session(Now now) {
-  if (auto warning = history_.take_warning()) {
-    tell(SlotVerdict{false, {std::move(*warning)}});
-  }
   if (session_ == Session::open && link_up_ && source_.state() == SourceState::streaming &&
       source_.identity().timeline != joined_timeline_) {
     // A standby was promoted under the stream: what is stored is signed with its new timeline.
@@ -282,6 +279,9 @@ bool Relay::same_history(Result<> checked, Now now) {
   if (!checked) {
     lose_source(std::move(checked).error(), now);
     return false;
+  }
+  if (auto warning = history_.take_warning()) {
+    observer_.on_slot_verdict(false, {std::move(*warning)});
   }
   remove_retried(now);
   return true;

@@ -119,7 +119,9 @@ Result<> WalHistory::event() {
     return diverged("the transaction at " + open_.lsn.to_string() +
                     " was committed after position " + first.lsn.to_string() + " had been passed");
   }
-  if (first.kind == MarkKind::before && !skipped_by_time_.is_valid()) skipped_by_time_ = open_.lsn;
+  // A non-transactional message has no time.
+  const bool unsure = first.kind == MarkKind::before || open_.time == WallTime{};
+  if (unsure && !skipped_by_time_.is_valid()) skipped_by_time_ = open_.lsn;
   return {};
 }
 
@@ -162,11 +164,11 @@ HistoryMark WalHistory::mark_of(const ResumePoint& point) const {
 }
 
 std::optional<std::string> WalHistory::take_warning() {
-  if (checking_ || !skipped_by_time_.is_valid()) return std::nullopt;
+  if (!skipped_by_time_.is_valid() || expected_ == 0) return std::nullopt;
   return "events from " + std::exchange(skipped_by_time_, Lsn{}).to_string() +
-         " on were skipped as published, by a stored position that names no transaction and could "
-         "be checked by its time only; if a clone of this database has used the position topic, "
-         "run \"outrider verify\"";
+         " on were skipped as published, by a position that names no transaction and could be "
+         "checked by commit times only; they may be missing if the server was restored or a clone "
+         "has used the position topic: then run \"outrider verify\"";
 }
 
 /// Another relay may have moved the slot between our look at it and the start of the stream, which

@@ -44,6 +44,7 @@ class Invariants {
   void letter_removed(const std::string& id);
   /// The WAL from `end` on is gone, and the slot is back at `slot`.
   void restored(Lsn slot, Lsn end);
+  void reported_gap(Lsn commit_lsn) { undelivered_.erase(commit_lsn); }
   /// Records become visible by transactions: never twice, whatever happens.
   void expect_transactions(bool transactional) { transactional_ = transactional; }
   void position_stored(Lsn lsn) { stored_lsn_ = std::max(stored_lsn_, lsn); }

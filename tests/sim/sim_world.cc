@@ -461,6 +461,17 @@ void SimWorld::on_dead_letter(const OutboxEvent& event, const RowPlace& row,
   invariants_.left(std::string(event.event_id), reason == DeadLetterReason::key_parked, now_);
   invariants_.trace(row.commit_lsn.to_wire() + row.index);
 }
+/// Before the first commit that it knows the relay can only warn of messages without a time.
+void SimWorld::on_slot_verdict(bool, const std::vector<std::string>& warnings) {
+  if (!restored_ || warnings.empty()) {
+    return;
+  }
+  for (const Transaction& each : db_.wal) {
+    if (each.alone && each.commit_lsn < relay_->tracker().flushed_lsn()) {
+      invariants_.reported_gap(each.commit_lsn);
+    }
+  }
+}
 void SimWorld::on_transaction_acked(WallTime, std::uint64_t records, Now) {
   invariants_.trace(records);
 }

@@ -384,7 +384,7 @@ class SimWorld final : public RelayObserver {
                       const Error&) override;
   void on_isolation(const Error&, std::size_t suspects) override { invariants_.trace(suspects); }
   void on_rows_held(const std::string&) override {}
-  void on_slot_verdict(bool, const std::vector<std::string>&) override {}
+  void on_slot_verdict(bool, const std::vector<std::string>& warnings) override;
   void on_retried(std::int64_t, const std::string&, const Error*) override {}
 
  private:
