@@ -72,10 +72,10 @@ const std::vector<Library>& libraries() {
 
 /// Headers of the system that are no library of somebody else.
 bool is_system_header(std::string_view name) {
-  static constexpr std::array<std::string_view, 17> kNames = {
+  static constexpr std::array<std::string_view, 18> kNames = {
       "unistd.h", "fcntl.h",  "signal.h",   "poll.h",   "pwd.h",     "grp.h",
       "dirent.h", "getopt.h", "execinfo.h", "netdb.h",  "ifaddrs.h", "termios.h",
-      "sched.h",  "errno.h",  "time.h",     "endian.h", "spawn.h"};
+      "sched.h",  "errno.h",  "time.h",     "endian.h", "spawn.h",   "iconv.h"};
   static constexpr std::array<std::string_view, 4> kFolders = {"sys/", "netinet/", "arpa/",
                                                                "linux/"};
   if (name.find('.') == std::string_view::npos) return true;  // The standard library.
