@@ -93,6 +93,7 @@ struct FakeCatalog {
                {"server_wal_end", "0/1A2B4000"},
                {"wal_status", "reserved"},
                {"invalidation_reason", std::nullopt},
+               {"two_phase", "f"},
                {"synced", "f"}};
   }
 
