@@ -82,6 +82,8 @@ class ClusterEpisode(Episode):
             "kafka": {
                 "bootstrap_servers": self._proxy.bootstrap_servers,
                 "topics": {"partitions": _PARTITIONS, "replication_factor": 3},
+                # By default the relay learns of added partitions only every five minutes.
+                "properties": {"topic.metadata.refresh.interval.ms": "4000"},
             },
             "delivery": {"position_topic": self.position_topic},
             "cleanup": {"retention_ms": 1_000},

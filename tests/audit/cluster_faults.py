@@ -43,12 +43,6 @@ def _busy_node(episode):
     return episode.dice.choice(list(_leaders(episode, episode.busy_topics()).values()))
 
 
-def _depose(episode, leaders):
-    episode.stage.kafka.elect(
-        {one: episode.dice.choice(others(node)) for one, node in leaders.items()}
-    )
-
-
 def _wait_failover(episode, node):
     def moved():
         partitions = episode.stage.kafka.partitions(episode.busy_topics())
@@ -58,7 +52,9 @@ def _wait_failover(episode, node):
 
 
 def leader_election(episode, _step):
-    _depose(episode, _some_leaders(episode))
+    episode.stage.kafka.elect(
+        {one: episode.dice.choice(others(node)) for one, node in _some_leaders(episode).items()}
+    )
 
 
 def reassignment(episode, _step):
@@ -110,8 +106,6 @@ def new_partitions(episode, _step):
     episode.catch_up()
     growth = episode.partitioning.grow(topic, episode.dice.randint(1, 2), before)
     kafka.grow(topic, growth.new)
-    # Without an error a client refreshes its metadata only every five minutes.
-    _depose(episode, _leaders(episode, [topic]))
     added = [(topic, index) for index in range(growth.old, growth.new)]
     _expect(episode, lambda: any(map(kafka.end_offset, added)), "a record in a new partition")
     growth.after = episode.load.numbers()
