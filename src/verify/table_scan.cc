@@ -30,6 +30,17 @@ std::int64_t earliest_time_ms(const Column& column, std::string_view text) {
   return (zoned ? since_1970 : since_1970 - kZoneOffsetMax).count();
 }
 
+// page_sql() limits the stored size, and compressed values can be a hundred times larger in memory.
+// So pages start small and follow the real size of the rows just read.
+std::string limit_after(const QueryResult& page) {
+  std::size_t bytes = 1;
+  for (const auto& row : page.rows) {
+    for (const std::optional<std::string>& value : row) bytes += value ? value->size() : 0;
+  }
+  const std::size_t rows = page.rows.size();
+  return " LIMIT " + std::to_string(1 + std::min(8 * rows, rows * kPageBytesMax / bytes));
+}
+
 class TableScan {
  public:
   TableScan(const PipelineConfig& config, const Options& options, Database& database,
@@ -124,10 +135,11 @@ class TableScan {
     PageRange range;
     range.conditions = plan.conditions;
     for (const auto& value : last.rows.front()) range.until.push_back(value.value_or(""));
-    OUTRIDER_TRY(QueryResult page, database_.query(page_sql(plan.selected, range)));
+    OUTRIDER_TRY(QueryResult page,
+                 database_.query(page_sql(plan.selected, range) + limit_after({})));
     while (!page.rows.empty()) {
       range.after = key_of(plan.selected, page, page.rows.size() - 1);
-      OUTRIDER_TRY(database_.send(page_sql(plan.selected, range)));
+      OUTRIDER_TRY(database_.send(page_sql(plan.selected, range) + limit_after(page)));
       for (std::size_t i = 0; i < page.rows.size(); ++i) OUTRIDER_TRY(take_row(plan, page, i));
       result_.rows += page.rows.size();
       OUTRIDER_TRY(activity_.advance(page.rows.size()));

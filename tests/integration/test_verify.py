@@ -425,6 +425,14 @@ def test_a_broker_that_freezes_while_it_is_read_gives_no_verdict(outbox, broker)
     assert (check.returncode, report) == (EXIT_FATAL, "") and "within 3 s" in errors
 
 
+def test_rows_that_compress_well_do_not_fill_the_memory(outbox):
+    r = outbox()
+    r.numbers(1000, filler=100_000)
+    result = Verification(r.relay, EXIT_INCOMPLETE, wrapper=["time", "--format=%M"])
+    peak_kb = int(result.stderr.split()[-1])
+    assert result.summary["rows"] == 1000 and peak_kb < 100_000
+
+
 def test_a_full_spill_disk_is_an_error_and_leaves_no_file(outbox, tmp_path):
     r = outbox()
     r.sql("INSERT INTO outbox (id) SELECT repeat('x', 10000) || i FROM generate_series(1, 1000) i")
