@@ -1,5 +1,5 @@
--- Removes what the other files made: slot, publication, functions, dead-letter table, role and, when
--- told to, the outbox table and the inbox.
+-- Removes what the other files made: slot, event trigger, publication, functions, dead-letter table,
+-- role and, when told to, the outbox table and the inbox.
 --
 -- Who:   a superuser, or the owner of these objects with REPLICATION and CREATEROLE; after the relay
 --        was stopped (a slot in use is not dropped, and the script stops there).
@@ -25,6 +25,18 @@
 SELECT pg_catalog.pg_drop_replication_slot(slot_name) AS dropped
 FROM pg_catalog.pg_replication_slots
 WHERE slot_name = :'slot' AND slot_type = 'logical' AND database = current_database();
+
+-- The event trigger goes with the last slot that it serves.
+SELECT count(*) > 0 AS has_trigger,
+       coalesce(bool_and(pg_has_role(nspowner, 'USAGE')), false) AS owns_trigger
+FROM pg_catalog.pg_namespace WHERE nspname = 'outrider_ddl' \gset
+\if :owns_trigger
+WITH gone AS (DELETE FROM outrider_ddl.watched WHERE slot = :'slot' RETURNING id)
+DELETE FROM outrider_ddl.log WHERE watched IN (SELECT id FROM gone);
+SELECT 'DROP SCHEMA outrider_ddl CASCADE' WHERE NOT EXISTS (SELECT FROM outrider_ddl.watched) \gexec
+\elif :has_trigger
+\echo kept: the event trigger and its schema outrider_ddl, which only their owner may remove
+\endif
 
 SELECT format('DROP PUBLICATION %I', :'publication')
 WHERE EXISTS (SELECT FROM pg_catalog.pg_publication WHERE pubname = :'publication') \gexec

@@ -33,6 +33,34 @@ std::string duration_text(std::int64_t ms) {
   return std::to_string(ms) + " ms";
 }
 
+/// CatalogWatch::seen(), as the relay last stored it.
+Result<std::string> stored_catalog(const PipelineConfig& config, SqlSession& session) {
+  OUTRIDER_TRY(const ProducerSettings settings, producer_settings(config));
+  OUTRIDER_TRY(const QueryResult rows, session.query(server_statement(kName)));
+  ServerFacts facts;
+  take_server(rows, facts);
+  SlotIdentity identity;
+  identity.database = facts.database;
+  identity.slot = config.source.slot;
+  const SystemClock clock;
+  OUTRIDER_TRY(const auto loop, EventLoop::create());
+  OUTRIDER_TRY(const auto reader, PositionReader::create(*loop, settings, identity));
+  const MonoTime until = clock.now().mono + kPatience;
+  while (true) {
+    OUTRIDER_TRY(const bool done, reader->drive());
+    if (done) {
+      return reader->found() ? reader->found()->catalog : std::string();
+    }
+    if (clock.now().mono >= until || loop->take_signals().stop > 0) {
+      return fail(ErrorKind::transient,
+                  "what the relay has noted about slot \"" + config.source.slot +
+                      "\" could not be read: no broker answered",
+                  "see that kafka.bootstrap_servers can be reached, then run the command again");
+    }
+    loop->wait(reader->has_more() ? MonoTime{} : until);
+  }
+}
+
 class DryRun {
  public:
   DryRun(const PipelineConfig& config, CleanupSql sql) : config_(config), sql_(std::move(sql)) {}
@@ -56,9 +84,13 @@ class DryRun {
 
  private:
   Result<> take_mark() {
-    OUTRIDER_TRY(const Coverage coverage, noted_coverage(config_, *session_));
-    mark_.rows_after = sql_.rows_after(coverage.rows_after);
-    if (mark_.rows_after.empty()) {
+    OUTRIDER_TRY(const std::string stored, stored_catalog(config_, *session_));
+    OUTRIDER_TRY(const std::string doubt, doubt_since(stored));
+    mark_.rows_after = sql_.rows_after(coverage_of(stored).rows_after);
+    if (!doubt.empty()) {
+      std::printf("The rows that are there now are kept: %s.\n", doubt.c_str());
+      mark_.rows_after = "infinity";
+    } else if (mark_.rows_after.empty()) {
       std::printf(
           "No relay has cleaned up yet. Rows that are there when the first one begins are kept: "
           "nobody knows whether they were published.\n");
@@ -67,7 +99,33 @@ class DryRun {
     OUTRIDER_TRY(QueryResult rows, session_->query(CleanupSql::horizon()));
     mark_.xid = rows.text(0, "xid");
     OUTRIDER_TRY(rows, session_->query(CleanupSql::wal_end()));
-    return wait_for(rows.text(0, "lsn"));
+    return !doubt.empty() ? Result<>() : wait_for(rows.text(0, "lsn"));
+  }
+
+  /// Why a relay that started now would hold the clean-up back; empty if it would not.
+  Result<std::string> doubt_since(const std::string& stored) {
+    ServerFacts server;
+    OUTRIDER_TRY(QueryResult rows, session_->query(server_statement(kName)));
+    take_server(rows, server);
+    OUTRIDER_TRY(rows, session_->query(slot_statement(server.version_num, config_.source.slot)));
+    take_slot(rows, server);
+    if (!server.slot || stored.empty()) {
+      return std::string();
+    }
+    CatalogWatch watch(config_.source, config_.outbox);
+    watch.begin({server.slot->plugin == "wal2json" ? Plugin::wal2json : Plugin::pgoutput,
+                 server.version_num, server.slot->confirmed_flush_lsn});
+    watch.remember(stored, false, {});
+    CatalogReport report;
+    do {
+      OUTRIDER_TRY(rows, session_->query(watch.statement()));
+      report = watch.take(rows);
+    } while (report.kind == CatalogReport::Kind::repeat);
+    if (report.kind >= CatalogReport::Kind::doubt) {
+      return report.what;
+    }
+    const bool same = watch.coverage().since == coverage_of(stored).since;
+    return std::string(same ? "" : "the outbox tables have changed");
   }
 
   Result<> wait_for(const std::string& lsn) {
@@ -148,30 +206,8 @@ class DryRun {
 }  // namespace
 
 Result<Coverage> noted_coverage(const PipelineConfig& config, SqlSession& session) {
-  OUTRIDER_TRY(const ProducerSettings settings, producer_settings(config));
-  OUTRIDER_TRY(const QueryResult rows, session.query(server_statement(kName)));
-  ServerFacts facts;
-  take_server(rows, facts);
-  SlotIdentity identity;
-  identity.database = facts.database;
-  identity.slot = config.source.slot;
-  const SystemClock clock;
-  OUTRIDER_TRY(const auto loop, EventLoop::create());
-  OUTRIDER_TRY(const auto reader, PositionReader::create(*loop, settings, identity));
-  const MonoTime until = clock.now().mono + kPatience;
-  while (true) {
-    OUTRIDER_TRY(const bool done, reader->drive());
-    if (done) {
-      return reader->found() ? coverage_of(reader->found()->catalog) : Coverage{};
-    }
-    if (clock.now().mono >= until || loop->take_signals().stop > 0) {
-      return fail(ErrorKind::transient,
-                  "what the relay has noted about slot \"" + config.source.slot +
-                      "\" could not be read: no broker answered",
-                  "see that kafka.bootstrap_servers can be reached, then run the command again");
-    }
-    loop->wait(reader->has_more() ? MonoTime{} : until);
-  }
+  OUTRIDER_TRY(const std::string stored, stored_catalog(config, session));
+  return coverage_of(stored);
 }
 
 Result<> cleanup_command(const LoadRequest& request, const CleanupFlags& flags) {

@@ -305,6 +305,28 @@ Outcome polled_table(const DoctorInput& in) {
   return outcome;
 }
 
+Outcome ddl_recorded(const DoctorInput& in) {
+  if (in.pipeline.source.mode == SourceMode::polling) return skipped("source.mode is polling");
+  if (!in.has_server()) return skipped(kNoServer);
+  if (in.wanted.empty()) return skipped("no outbox table is configured");
+  if (in.more.records_ddl && !in.server.in_recovery) {
+    return passed("the event trigger watches every outbox table");
+  }
+  const std::string without =
+      ". Undetectable without it: rows of a table that joins and leaves the outbox between two "
+      "looks at the catalog or while no relay runs, and rows written to a detached partition. "
+      "SET UNLOGGED or a rename that is undone cannot be told from harmless DDL, so both hold back "
+      "the clean-up";
+  if (in.server.in_recovery) {
+    return {Verdict::warn,
+            "a standby cannot read the event trigger's log" + without,
+            {FixKind::none, {}, "run outrider verify after DDL on the outbox"}};
+  }
+  return {Verdict::warn,
+          "the event trigger is missing, disabled or does not watch every outbox table" + without,
+          {FixKind::none, {}, "run outrider init --apply with a superuser's --dsn"}};
+}
+
 Outcome old_rows(const DoctorInput& in) {
   if (!in.has_server()) return skipped(kNoServer);
   if (in.pipeline.cleanup.retention_ms > 0) {
@@ -424,6 +446,7 @@ constexpr std::array kOutboxRows = {
     CheckRow{41, kOutbox, "publication", publication},
     CheckRow{42, kOutbox, "old rows are removed", old_rows},
     CheckRow{43, kOutbox, "table can be polled", polled_table},
+    CheckRow{44, kOutbox, "DDL is recorded", ddl_recorded},
     CheckRow{50, kLetters, "dead-letter place", dead_letter_place},
     CheckRow{51, kLetters, "dead-letter view", dead_letter_view},
 };

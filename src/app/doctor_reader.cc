@@ -12,6 +12,7 @@
 #include "outrider/route/outbox_layout.h"
 #include "postgres/conninfo.h"
 #include "postgres/dead_letter_facts.h"
+#include "postgres/event_trigger.h"
 #include "postgres/preflight.h"
 
 namespace outrider {
@@ -139,6 +140,12 @@ void Reader::postgres() {
   }
   if (read && !in_.wanted.empty()) {
     read = more(**session, doctor_tables_statement(in_.wanted), take_doctor_tables);
+  }
+  if (read && !in_.wanted.empty() && in_.pipeline.source.mode != SourceMode::polling) {
+    read = more(**session, event_trigger_watches_sql(in_.pipeline.source, in_.wanted),
+                [](const QueryResult& rows, DoctorFacts& facts) {
+                  facts.records_ddl = !rows.rows.empty();
+                });
   }
   if (read) read = polling(**session);
   if (!read) in_.server_fault = std::move(read).error();

@@ -96,6 +96,13 @@ Result<> run_steps(SqlSession& session, const std::vector<Step>& steps, const In
       continue;
     }
     auto done = session.query(step.statement.sql);
+    if (done && step.statement.part == InitPart::event_trigger) {
+      done = session.query(step.statement.present);
+      if (done && done->rows.empty()) {
+        std::printf("skipped: this role may not install it\n");
+        continue;
+      }
+    }
     std::printf("%s\n", done ? "done" : "failed");
     std::fflush(stdout);
     if (done) {
@@ -272,6 +279,7 @@ Result<> init_command(const LoadRequest& request, const InitFlags& flags) {
                resolve_conninfo(flags.dsn.empty() ? pipeline.source.dsn : SecretText{flags.dsn}));
   InitOptions options;
   options.role = flags.role;
+  options.event_trigger = !flags.no_event_trigger;
   std::unique_ptr<SqlSession> session;
   ServerFacts facts;
   if (!conninfo.empty()) {

@@ -22,6 +22,7 @@ struct InitFlags {
   std::string publication;
   std::vector<std::string> tables;
   bool apply = false;
+  bool no_event_trigger = false;
   bool upgrade = false;  ///< Of Outrider's own schema, instead of all the rest.
 };
 

@@ -185,6 +185,8 @@ void add_init(CLI::App& app, CommandLine& line) {
   init->add_option("--table", flags.tables,
                    "an outbox table, in place of outbox.tables (may be repeated)");
   init->add_flag("--apply", flags.apply, "run the statements instead of printing them");
+  init->add_flag("--no-event-trigger", flags.no_event_trigger,
+                 "leave out the event trigger that records DDL on the outbox");
   init->add_flag(
       "--upgrade", flags.upgrade,
       "only bring Outrider's own schema to this release's version (prints; --apply runs)");

@@ -31,8 +31,9 @@ void RelayLog::on_source_lost(const Error& error, std::chrono::milliseconds dela
   remember("database", error);
   log_.write_limited(LogLevel::warn, pipeline_ + "/source/" + error.code + error.message,
                      clock_.now(), kRepeatInterval,
-                     error.code == "HELD_TOO_LONG" ? "Kafka is slow, trying again"
-                                                   : "no link to the database, trying again",
+                     error.code == "FILTER_OUTDATED" ? "reopening the stream"
+                     : error.code == "HELD_TOO_LONG" ? "Kafka is slow, trying again"
+                                                     : "no link to the database, trying again",
                      {{"pipeline", pipeline_},
                       {"slot", slot_},
                       {"error", error.message},

@@ -14,6 +14,7 @@
 #include "outrider/config/secrets.h"
 #include "outrider/route/outbox_layout.h"
 #include "postgres/doctor_facts.h"
+#include "postgres/event_trigger.h"
 #include "postgres/init_sql.h"
 #include "postgres/message_schema.h"
 #include "postgres/server_facts.h"
@@ -34,6 +35,8 @@ struct Found {
   ServerFacts server;
   DoctorFacts more;
   bool has_publication = false;
+  bool has_trigger = false;  ///< The event trigger watches tables for the slot.
+  bool may_remove_trigger = false;
   std::vector<QualifiedName> tables;
   bool has_functions = false;  ///< Those that send events.
   bool has_letters = false;    ///< The dead-letter table exists.
@@ -58,6 +61,9 @@ Result<Found> look(SqlSession& session, const PipelineConfig& pipeline, bool tab
   take_doctor_slot(rows, found.more);
   OUTRIDER_TRY(rows, session.query(publication_statement(pipeline.source.publication)));
   found.has_publication = !rows.rows.empty();
+  OUTRIDER_TRY(rows, session.query(event_trigger_serves_sql(pipeline.source.slot)));
+  found.has_trigger = !rows.rows.empty();
+  found.may_remove_trigger = found.has_trigger && rows.text(0, "may_remove") == "t";
   if (!tables) return found;
   std::vector<QualifiedName> wanted;
   for (const std::string& text : pipeline.outbox.tables) {
@@ -151,6 +157,10 @@ std::vector<Step> plan(const Found& found, const PipelineConfig& pipeline) {
                          " of it was never confirmed, and events in there are never relayed",
                      "SELECT pg_catalog.pg_drop_replication_slot(" + quote_literal(slot) + ")"});
   }
+  if (found.may_remove_trigger) {
+    steps.push_back(
+        {"event trigger, unless it serves another slot too", remove_event_trigger_sql(slot)});
+  }
   if (found.has_publication) {
     const std::string name = quote_identifier(pipeline.source.publication);
     steps.push_back({"publication " + name, "DROP PUBLICATION IF EXISTS " + name});
@@ -186,6 +196,9 @@ void tell(const Found& found, const std::vector<Step>& steps, bool tables) {
       found.letters_wait
           ? ", and outrider.dead_letters, which holds letters that were never delivered"
           : "");
+  if (found.has_trigger && !found.may_remove_trigger) {
+    std::printf("The event trigger stays too: run the command again as its owner.\n");
+  }
   std::fflush(stdout);
 }
 

@@ -111,7 +111,7 @@ class DebeziumMapper final : public RecordMapper {
   TablePlan make_plan(const QualifiedName& name, const Relation& relation) const;
   std::shared_ptr<const RowSchema> schema_of(const QualifiedName& name,
                                              const Relation& relation) const;
-  Result<MapOutcome> map_truncate(const RowChange& change, MappedRow& row);
+  Result<MapOutcome> map_truncate(const Insert& insert, MappedRow& row);
   void note_update(const RowSchema& schema, const Insert& insert, OutboxChange& change);
   Result<bool> send(const OutboxChange& change, const RowContext& context, KafkaRecord& record);
   Result<bool> try_to_send(OutboxChange change, const RowContext& context, KafkaRecord& record);
@@ -172,7 +172,9 @@ TablePlan DebeziumMapper::make_plan(const QualifiedName& name, const Relation& r
 std::shared_ptr<const RowSchema> DebeziumMapper::schema_of(const QualifiedName& name,
                                                            const Relation& relation) const {
   if (relation.facts != nullptr) {
-    return std::make_shared<const RowSchema>(relation, parts_.columns);
+    Relation as_outbox = relation;  // Schema names and column lists go by the outbox table's name.
+    as_outbox.name = name;
+    return std::make_shared<const RowSchema>(as_outbox, parts_.columns);
   }
   for (const auto& [layout, plan] : plans_) {
     const bool same_table = plan.name == name && plan.columns == relation.columns;
@@ -215,7 +217,7 @@ Result<MapOutcome> DebeziumMapper::map(const Insert& insert, const RowContext& c
                                        MappedRow& row) {
   OUTRIDER_CHECK(insert.relation != nullptr, "a decoder gives each insert its relation");
   if (insert.change != nullptr && insert.change->what == RowChange::What::truncate) {
-    return map_truncate(*insert.change, row);
+    return map_truncate(insert, row);
   }
   const TablePlan& plan = plan_of(insert);
   if (!plan.is_outbox) return MapOutcome::not_outbox;
@@ -257,13 +259,14 @@ void DebeziumMapper::note_update(const RowSchema& schema, const Insert& insert,
   change.headers = headers_;
 }
 
-Result<MapOutcome> DebeziumMapper::map_truncate(const RowChange& change, MappedRow& row) {
+Result<MapOutcome> DebeziumMapper::map_truncate(const Insert& insert, MappedRow& row) {
   const auto is_ours = [this](const Relation* relation) {
     return std::find(parts_.tables.begin(), parts_.tables.end(), relation->name) !=
            parts_.tables.end();
   };
+  const auto& truncated = insert.change->truncated;
   if (parts_.skips_truncates ||
-      std::none_of(change.truncated.begin(), change.truncated.end(), is_ours)) {
+      (insert.root == nullptr && std::none_of(truncated.begin(), truncated.end(), is_ours))) {
     return MapOutcome::not_outbox;
   }
   row.event = OutboxEvent{};

@@ -1,2 +1,15 @@
 pkg_check_modules(LIBPQ REQUIRED IMPORTED_TARGET libpq)
 outrider_room(postgres outrider_base outrider_loop outrider_decode outrider_route PkgConfig::LIBPQ)
+
+# `outrider init` installs the same objects as the shipped file.
+set(trigger_file ${CMAKE_CURRENT_SOURCE_DIR}/../../sql/event_trigger.sql)
+set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS ${trigger_file})
+file(READ ${trigger_file} trigger_text)
+if(NOT trigger_text MATCHES "-- begin of objects\n(.*)-- end of objects")
+  message(FATAL_ERROR "${trigger_file} lacks the markers around its objects")
+endif()
+set(OUTRIDER_EVENT_TRIGGER_OBJECTS "${CMAKE_MATCH_1}")
+set(trigger_source ${CMAKE_CURRENT_BINARY_DIR}/generated/event_trigger_objects.cc)
+configure_file(event_trigger_objects.cc.in ${trigger_source} @ONLY)
+target_sources(outrider_postgres PRIVATE ${trigger_source})
+set_source_files_properties(${trigger_source} PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)

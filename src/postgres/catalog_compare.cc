@@ -1,10 +1,12 @@
 #include "postgres/catalog_compare.h"
 
+#include <algorithm>
 #include <cstddef>
 #include <optional>
 #include <utility>
 
 #include "outrider/base/murmur2.h"
+#include "outrider/base/parse_number.h"
 #include "outrider/route/outbox_layout.h"
 
 namespace outrider {
@@ -125,7 +127,9 @@ std::optional<CatalogFinding> storage_flaw(const Look& look) {
     return look.finding(Weight::drift,
                         look.title() + " has the partition " + table.bad_leaf +
                             ", whose rows are not in the WAL (foreign or unlogged)",
-                        "ALTER TABLE " + look.name() + " DETACH PARTITION " + table.bad_leaf);
+                        table.kind == 'p'
+                            ? "ALTER TABLE " + look.name() + " DETACH PARTITION " + table.bad_leaf
+                            : "ALTER TABLE " + table.bad_leaf + " SET LOGGED");
   }
   return std::nullopt;
 }
@@ -143,6 +147,12 @@ std::optional<CatalogFinding> membership_flaw(const Look& look) {
                         look.publication() + " has a row filter for " + look.name() + " now",
                         "BEGIN; " + look.alter() + "DROP TABLE " + look.name() + "; " +
                             look.alter() + "ADD TABLE " + look.name() + "; COMMIT");
+  }
+  if (const std::string& child = look.table.bad_child; !child.empty()) {
+    return look.finding(Weight::drift,
+                        look.title() + " has the child " + child + ", which is not in " +
+                            look.publication() + " or has a row filter there",
+                        look.alter() + "ADD TABLE ONLY " + child);
   }
   if (look.table.kind == 'p' && !look.facts.publication.via_root) {
     return look.finding(Weight::drift,
@@ -229,6 +239,25 @@ void append(Findings& all, Findings more) {
   }
 }
 
+// A number at or behind next_xid is an old one: rows frozen long ago keep theirs.
+bool slot_has_to_pass(const CatalogFacts& seen, std::uint32_t xid) {
+  return seen.slot_catalog_xmin && xid != 0 && !xid_precedes(xid, *seen.slot_catalog_xmin) &&
+         xid_precedes(xid, seen.next_xid);
+}
+
+/// Stands in for a missing checkpoint: all traces but those of transactions that are still to come.
+Traces passed_traces(const CatalogFacts& seen) {
+  Traces passed = seen.checkpoint.traces;
+  std::erase_if(passed, [&seen](const std::string& trace) {
+    const auto kind = static_cast<TraceKind>(trace.front());
+    const bool is_xid =
+        kind == TraceKind::rewrite || kind == TraceKind::schema || kind == TraceKind::late_child;
+    return is_xid &&
+           slot_has_to_pass(seen, parse_number<std::uint32_t>(trace.substr(1)).value_or(0));
+  });
+  return passed;
+}
+
 std::string by_transaction(std::uint32_t xid) {
   return " by transaction " + std::to_string(xid) + ", which the slot has still to pass";
 }
@@ -289,11 +318,7 @@ Findings find_remade(const CatalogFacts& seen, const CatalogRules& rules) {
   if (!seen.slot_catalog_xmin) {
     return found;
   }
-  // A number at or behind next_xid is an old one: rows frozen long ago keep theirs.
-  const auto since = [&](std::uint32_t xid) {
-    return xid != 0 && !xid_precedes(xid, *seen.slot_catalog_xmin) &&
-           xid_precedes(xid, seen.next_xid);
-  };
+  const auto since = [&seen](std::uint32_t xid) { return slot_has_to_pass(seen, xid); };
   if (rules.plugin == Plugin::pgoutput && since(seen.publication.xmin)) {
     found.push_back(
         {Weight::gap,
@@ -316,6 +341,40 @@ Findings find_remade(const CatalogFacts& seen, const CatalogRules& rules) {
           Weight::gap, look.title() + " was created, renamed, moved or given to another owner" +
                            by_transaction(table.type_xmin)));
     }
+  }
+  return found;
+}
+
+Findings find_doubts(const std::optional<CatalogCheckpoint>& before, const CatalogFacts& seen,
+                     const CatalogRules& rules) {
+  const Traces old = before ? before->traces : passed_traces(seen);
+  const auto is_new = [&](TraceKind kind) { return has_trace(seen.checkpoint.traces, kind, old); };
+  // PostgreSQL refuses SET UNLOGGED for a table that a publication lists by name.
+  const bool stays_logged =
+      rules.plugin == Plugin::pgoutput &&
+      std::all_of(seen.tables.begin(), seen.tables.end(), [](const CatalogTable& table) {
+        return !table.member_oid.empty() && table.leaves.empty();
+      });
+  Findings found;
+  const auto add = [&found](Weight weight, std::string what) {
+    found.push_back({weight, std::move(what), "", {}});
+  };
+  if (!stays_logged && (is_new(TraceKind::rewrite) || is_new(TraceKind::file))) {
+    add(Weight::doubt, "an outbox table or partition was rewritten, and may have been unlogged");
+  }
+  if (is_new(TraceKind::schema)) {
+    add(Weight::doubt, "the schema of an outbox table was altered, and may have had another name");
+  }
+  if (is_new(TraceKind::children_gone)) {
+    add(Weight::doubt, "an outbox table had inheritance children, which are gone");
+  }
+  if (is_new(TraceKind::late_child)) {
+    add(Weight::gap, "a child of an outbox table was added to " + publication_title(rules) +
+                         " after it was created");
+  }
+  if (has_trace(old, TraceKind::trigger, seen.checkpoint.traces)) {
+    add(Weight::doubt,
+        "the event trigger was disabled, altered or dropped, and may have missed DDL");
   }
   return found;
 }

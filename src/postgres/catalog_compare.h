@@ -19,6 +19,7 @@ namespace outrider {
 struct CatalogFinding {
   enum class Weight : std::uint8_t {
     harmless,  ///< No row was missed.
+    doubt,     ///< Probably harmless, but only the event trigger could tell.
     gap,       ///< Rows may have been missed: report, go on.
     drift,     ///< Rows were or will be missed: stop.
   };
@@ -45,5 +46,10 @@ std::string identity_of(const CatalogFacts& seen);
 /// Made or changed by a transaction whose effect the slot has still to decode. Needs the slot's
 /// catalog_xmin.
 std::vector<CatalogFinding> find_remade(const CatalogFacts& seen, const CatalogRules& rules);
+
+/// What new traces mean where the event trigger has no record. Without `before`, those count that
+/// the slot has still to pass.
+std::vector<CatalogFinding> find_doubts(const std::optional<CatalogCheckpoint>& before,
+                                        const CatalogFacts& seen, const CatalogRules& rules);
 
 }  // namespace outrider

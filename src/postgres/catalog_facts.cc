@@ -1,9 +1,14 @@
 #include "postgres/catalog_facts.h"
 
+#include <algorithm>
 #include <charconv>
 #include <cstddef>
+#include <map>
 #include <string_view>
 
+#include "outrider/base/json_reader.h"
+#include "outrider/base/parse_number.h"
+#include "postgres/event_trigger.h"
 #include "postgres/sql_text.h"
 
 namespace outrider {
@@ -46,19 +51,146 @@ std::string tables_values(const CatalogQuestion& question) {
   return join(items, ", ");
 }
 
-/// pg_partition_tree() would lock each partition.
-constexpr const char* kLeaves =
-    "LEFT JOIN LATERAL (WITH RECURSIVE tree(relid) AS ("
-    "SELECT i.inhrelid FROM pg_catalog.pg_inherits i WHERE c.relkind = 'p' AND i.inhparent = c.oid"
-    " UNION ALL SELECT i.inhrelid FROM tree JOIN pg_catalog.pg_inherits i"
-    " ON i.inhparent = tree.relid) "
-    "SELECT pg_catalog.count(*) || ' (' || pg_catalog.left(pg_catalog.md5("
-    "pg_catalog.string_agg(lc.oid::text, ',' ORDER BY lc.oid)), 8) || ')' AS leaves, "
-    "pg_catalog.min(pg_catalog.quote_ident(ln.nspname) || '.' || "
-    "pg_catalog.quote_ident(lc.relname)) FILTER (WHERE lc.relkind = 'f' OR"
-    " lc.relpersistence <> 'p') AS bad_leaf "
-    "FROM tree JOIN pg_catalog.pg_class lc ON lc.oid = tree.relid "
-    "JOIN pg_catalog.pg_namespace ln ON ln.oid = lc.relnamespace) l ON true ";
+using JsonObject = std::map<std::string, std::string>;
+
+/// The flat objects that json_agg() makes of rows; none for NULL.
+std::vector<JsonObject> aggregated_rows(std::string json) {
+  std::vector<JsonObject> objects;
+  JsonReader reader(json);
+  reader.open('[');
+  for (bool first = true; reader.next_element(first) && reader.open('{');) {
+    JsonObject& object = objects.emplace_back();
+    std::string_view key;
+    JsonValue value;
+    for (bool first_key = true; reader.next_member(first_key, key) && reader.value(value);) {
+      object.emplace(key, value.text);
+    }
+  }
+  return objects;
+}
+
+std::vector<CatalogMember> take_members(std::string json) {
+  std::vector<CatalogMember> members;
+  for (JsonObject& row : aggregated_rows(std::move(json))) {
+    members.push_back({parse_number<std::uint32_t>(row["oid"]).value_or(0),
+                       {row["schema"], row["name"]},
+                       parse_number(row["entry"]).value_or(0)});
+  }
+  return members;
+}
+
+std::vector<RecordedGap> take_gaps(std::string json) {
+  std::vector<RecordedGap> gaps;
+  for (JsonObject& row : aggregated_rows(std::move(json))) {
+    gaps.push_back(
+        {row["kind"], row["what"], Lsn::parse(row["lsn"]).value_or(Lsn()), xid_of(row["xid"])});
+  }
+  return gaps;
+}
+
+std::string trace_sql(TraceKind kind, const std::string& number, const std::string& condition) {
+  return "CASE WHEN " + condition + " THEN '" + static_cast<char>(kind) + "' || " + number + " END";
+}
+
+/// The transaction that tied an object of that catalog to its table.
+std::string tied_by_sql(const std::string& catalog, const std::string& oid) {
+  return "(SELECT d.xmin FROM pg_catalog.pg_depend d WHERE d.classid = 'pg_catalog." + catalog +
+         "'::pg_catalog.regclass AND d.objid = " + oid + " AND d.deptype = 'i' LIMIT 1)";
+}
+
+// ALTER TABLE's rewrite gives a table another TOAST table; TRUNCATE, VACUUM FULL and CLUSTER keep
+// it. The second test finds a rewrite in the transaction that created the table.
+std::string rewrite_traces() {
+  const std::string toast_by = tied_by_sql("pg_class", "lc.reltoastrelid");
+  const std::string new_file = "lc.relkind = 'r' AND lc.relfilenode <> lc.oid AND ";
+  return trace_sql(TraceKind::rewrite, toast_by,
+                   new_file + "(" + toast_by + " <> " + tied_by_sql("pg_type", "lc.reltype") +
+                       " OR lc.reltoastrelid > lc.relfilenode)") +
+         ", " + trace_sql(TraceKind::file, "lc.relfilenode", new_file + "lc.reltoastrelid = 0");
+}
+
+/// One row `l` about the members `lc` of outbox table `c`.
+std::string members_join(const CatalogQuestion& question) {
+  const bool since_15 = question.version_num >= 150000;
+  const std::string name =
+      "pg_catalog.quote_ident(ln.nspname) || '.' || pg_catalog.quote_ident(lc.relname)";
+  const std::string child = "lc.oid <> c.oid AND NOT lc.relispartition AND NOT p.puballtables";
+  const std::string unpublished =
+      since_15 ? "(lr.oid IS NULL OR lr.prqual IS NOT NULL) AND NOT EXISTS (SELECT FROM "
+                 "pg_catalog.pg_publication_namespace WHERE pnpubid = p.oid AND pnnspid = ln.oid)"
+               : "lr.oid IS NULL";
+  const std::string published_by =
+      "coalesce(lr.xmin, (SELECT xmin FROM pg_catalog.pg_type WHERE oid = lc.reltype))";
+  const std::string of_plugin =
+      question.wal2json
+          ? trace_sql(TraceKind::schema, "ln.xmin", "lc.oid = c.oid")
+          : trace_sql(TraceKind::late_child, published_by,
+                      child + " AND " + published_by +
+                          " <> ALL (SELECT xmin FROM pg_catalog.pg_inherits WHERE inhrelid = "
+                          "lc.oid)");
+  return "LEFT JOIN LATERAL (SELECT pg_catalog.count(*) - 1 || ' (' || pg_catalog.left("
+         "pg_catalog.md5(pg_catalog.string_agg(lc.oid::text, ',' ORDER BY lc.oid) "
+         "FILTER (WHERE lc.oid <> c.oid)), 8) || ')' AS leaves, pg_catalog.min(" +
+         name +
+         ") FILTER (WHERE lc.oid <> c.oid AND (lc.relkind = 'f' OR lc.relpersistence <> 'p')) "
+         "AS bad_leaf, pg_catalog.min(" +
+         name + ") FILTER (WHERE " + child + " AND " + unpublished +
+         ") AS bad_child, pg_catalog.json_agg(pg_catalog.json_build_object('oid', lc.oid, "
+         "'schema', ln.nspname, 'name', lc.relname)) AS members, "
+         "pg_catalog.string_agg(DISTINCT lr.xmax::text, ',') AS xmaxes, "
+         "pg_catalog.string_agg(DISTINCT pg_catalog.concat_ws(',', " +
+         rewrite_traces() + ", " + of_plugin +
+         "), ',') AS traces FROM pg_catalog.pg_class lc "
+         "JOIN pg_catalog.pg_namespace ln ON ln.oid = lc.relnamespace "
+         "LEFT JOIN pg_catalog.pg_publication_rel lr ON lr.prpubid = p.oid AND lr.prrelid = lc.oid "
+         "WHERE lc.oid = ANY (" +
+         table_tree_sql("c.oid") + ")) l ON true ";
+}
+
+/// One row `h` from the event trigger's log.
+std::string history_join(const CatalogQuestion& question) {
+  if (question.log_of_slot.empty()) {
+    return "CROSS JOIN (SELECT NULL AS recorded_since, NULL AS next_bookmark, "
+           "NULL AS past_members, NULL AS recorded_gaps) h ";
+  }
+  return "LEFT JOIN LATERAL outrider_ddl.history(" + quote_literal(question.log_of_slot) +
+         ", t.schema_name, t.table_name, " + quote_literal(question.publication) + ", " +
+         quote_literal(question.bookmark) + ") h ON true ";
+}
+
+std::string traces_column() {
+  const std::string parent = "c.relkind = 'r' AND c.relhassubclass AND l.leaves IS ";
+  return "pg_catalog.concat_ws(',', l.traces, " + trace_sql(TraceKind::table, "c.oid", "true") +
+         ", " + trace_sql(TraceKind::children, "c.oid", parent + "NOT NULL") + ", " +
+         trace_sql(TraceKind::children_gone, "c.oid", parent + "NULL") + ", (SELECT " +
+         trace_sql(TraceKind::trigger, "e.xmin", "true") + " " + kEventTriggerRow +
+         ")) AS traces, ";
+}
+
+// Estimates for recursive queries can be high enough to start the JIT compiler.
+std::string before_look(const CatalogQuestion& question) {
+  std::string sql = "SET LOCAL jit = off; ";
+  if (question.resume_log && !question.log_of_slot.empty()) {
+    sql = "BEGIN ISOLATION LEVEL READ COMMITTED; SET LOCAL synchronous_commit = off; DO " +
+          quote_literal("BEGIN PERFORM outrider_ddl.resume(" + quote_literal(question.log_of_slot) +
+                        "); EXCEPTION WHEN OTHERS OR query_canceled THEN NULL; END") +
+          "; COMMIT; " + sql;
+  }
+  return sql;
+}
+
+CatalogCheckpoint take_checkpoint(const QueryResult& rows) {
+  CatalogCheckpoint checkpoint;
+  bool all_recorded = true;
+  for (std::size_t row = 0; row < rows.rows.size(); ++row) {
+    checkpoint.traces.merge(parse_traces(rows.text(row, "traces")));
+    const std::optional<Lsn> since = Lsn::parse(rows.text(row, "recorded_since"));
+    all_recorded = all_recorded && since;
+    checkpoint.recorded_since = all_recorded ? std::max(checkpoint.recorded_since, *since) : Lsn();
+    checkpoint.bookmark = rows.value(row, "next_bookmark").value_or(checkpoint.bookmark);
+  }
+  return checkpoint;
+}
 
 // Filters, column lists and schemas as members came with 15.
 std::string facts_columns(int version_num) {
@@ -77,9 +209,10 @@ std::string facts_columns(int version_num) {
                      " AND a.attnum = ANY (pr.prattrs::pg_catalog.int2[])) AS column_list, "
                    : "NULL AS schema_member, NULL AS schema_member_xmin, "
                      "false AS has_filter, NULL AS column_list, ") +
-         "l.leaves, l.bad_leaf, "
+         traces_column() +
+         "l.leaves, l.bad_leaf, l.bad_child, l.members, h.*, "
          "kn.nspname AS moved_schema, k.relname AS moved_table, "
-         "pg_catalog.concat_ws(',', c.xmax, ty.xmax, n.xmax, p.xmax, pr.xmax" +
+         "pg_catalog.concat_ws(',', c.xmax, ty.xmax, n.xmax, p.xmax, pr.xmax, l.xmaxes" +
          (since_15 ? ", pn.xmax" : "") + ") AS xmaxes ";
 }
 
@@ -104,11 +237,13 @@ std::string catalog_statement(const CatalogQuestion& question) {
     slot =
         "(SELECT catalog_xmin" + from + "catalog_xmin, (SELECT restart_lsn" + from + "restart_lsn";
   }
-  return "SELECT w.lsn, w.oldest_xid, w.next_xid, " + slot +
+  return before_look(question) + "SELECT w.lsn, w.oldest_xid, w.next_xid, " + slot +
          ", f.* FROM (SELECT CASE WHEN pg_catalog.pg_is_in_recovery()"
          " THEN pg_catalog.pg_last_wal_replay_lsn()"
          " ELSE pg_catalog.pg_current_wal_insert_lsn() END AS lsn, "
-         "pg_catalog.pg_snapshot_xmin(s) AS oldest_xid, pg_catalog.pg_snapshot_xmax(s) AS next_xid "
+         "pg_catalog.pg_snapshot_xmin(s) AS oldest_xid, " +
+         kNextXidSql +
+         " AS next_xid "
          "FROM pg_catalog.pg_current_snapshot() s OFFSET 0) w CROSS JOIN LATERAL (" +
          facts_columns(question.version_num) + "FROM (VALUES " + tables_values(question) +
          ") AS t(number, schema_name, table_name, known_oid) "
@@ -123,11 +258,27 @@ std::string catalog_statement(const CatalogQuestion& question) {
          (since_15 ? "LEFT JOIN pg_catalog.pg_publication_namespace pn ON pn.pnpubid = p.oid"
                      " AND pn.pnnspid = c.relnamespace "
                    : "") +
-         kLeaves + "WHERE w.lsn IS NOT NULL ORDER BY t.number OFFSET 0) f";
+         members_join(question) + history_join(question) +
+         "WHERE w.lsn IS NOT NULL ORDER BY t.number OFFSET 0) f";
+}
+
+std::string catalog_probe(const std::vector<QualifiedName>& tables, bool with_log) {
+  CatalogQuestion question;
+  question.tables = tables;
+  return std::string("SELECT pg_catalog.pg_current_snapshot() AS snapshot, pg_catalog.concat(") +
+         (with_log ? "(SELECT pg_catalog.sum(id) FROM outrider_ddl.log), ' ', " : "") +
+         "pg_catalog.sum((SELECT pg_catalog.sum(pg_catalog.hashtextextended("
+         "pg_catalog.concat_ws(' ', m.oid, m.xmin, (SELECT xmin FROM pg_catalog.pg_namespace "
+         "WHERE oid = m.relnamespace)), 0)) FROM pg_catalog.pg_class m WHERE m.oid = ANY (" +
+         table_tree_sql("c.oid") + ")))) AS digest FROM (VALUES " + tables_values(question) +
+         ") AS t(number, schema_name, table_name) "
+         "JOIN pg_catalog.pg_namespace n ON n.nspname = t.schema_name "
+         "JOIN pg_catalog.pg_class c ON c.relnamespace = n.oid AND c.relname = t.table_name";
 }
 
 CatalogFacts take_catalog(const QueryResult& rows) {
   CatalogFacts facts;
+  facts.checkpoint = take_checkpoint(rows);
   for (std::size_t row = 0; row < rows.rows.size(); ++row) {
     const auto flag = [&](std::string_view name) { return rows.text(row, name) == "t"; };
     const auto xid = [&](std::string_view name) { return xid_of(rows.text(row, name)); };
@@ -163,6 +314,10 @@ CatalogFacts take_catalog(const QueryResult& rows) {
         .leaves = rows.text(row, "leaves"),
         .bad_leaf = rows.text(row, "bad_leaf"),
         .moved_to = {rows.text(row, "moved_schema"), rows.text(row, "moved_table")},
+        .bad_child = rows.text(row, "bad_child"),
+        .members = take_members(rows.text(row, "members")),
+        .past_members = take_members(rows.text(row, "past_members")),
+        .gaps = take_gaps(rows.text(row, "recorded_gaps")),
     });
   }
   return facts;

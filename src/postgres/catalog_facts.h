@@ -14,6 +14,7 @@
 
 #include "outrider/base/lsn.h"
 #include "outrider/model/change.h"
+#include "postgres/catalog_checkpoint.h"
 #include "postgres/query_result.h"
 
 namespace outrider {
@@ -28,6 +29,21 @@ struct CatalogPublication {
   bool all_tables = false;
   bool publishes_insert = false;
   bool via_root = false;
+};
+
+/// An outbox table itself, one of its partitions or one of its inheritance children.
+struct CatalogMember {
+  std::uint32_t oid = 0;
+  QualifiedName name;
+  std::int64_t entry = 0;  ///< The last one of the event trigger's log that lists it.
+};
+
+/// The event trigger's record that rows written after `lsn` may have bypassed the stream.
+struct RecordedGap {
+  std::string kind;  ///< unlogged, unpublished or joined.
+  std::string what;
+  Lsn lsn;
+  std::uint32_t xid = 0;  ///< The oldest transaction that was running then.
 };
 
 struct CatalogTable {
@@ -48,6 +64,10 @@ struct CatalogTable {
   std::string bad_leaf;     ///< A partition whose rows are not in the WAL.
   /// The present name of the table that had this name at the last look; empty: it is gone.
   QualifiedName moved_to;
+  std::string bad_child;  ///< An inheritance child that the publication lacks or filters.
+  std::vector<CatalogMember> members;
+  std::vector<CatalogMember> past_members;  ///< Recorded in what the slot may still decode.
+  std::vector<RecordedGap> gaps;            ///< Recorded after the question's bookmark.
 };
 
 struct CatalogFacts {
@@ -60,6 +80,7 @@ struct CatalogFacts {
   std::vector<CatalogTable> tables;
   std::optional<std::uint32_t> slot_catalog_xmin;  ///< Only if asked for.
   Lsn slot_restart_lsn;
+  CatalogCheckpoint checkpoint;  ///< Without a bookmark if nothing new was recorded.
 };
 
 struct CatalogQuestion {
@@ -68,9 +89,15 @@ struct CatalogQuestion {
   std::string slot;  ///< Empty: do not ask for the slot.
   std::vector<QualifiedName> tables;
   std::vector<std::string> known_oids;  ///< As many as tables, or none.
+  bool wal2json = false;
+  std::string log_of_slot;  ///< Empty: do not read the event trigger's log.
+  std::string bookmark;
+  bool resume_log = false;  ///< Start that log again if it is out of date.
 };
 
 std::string catalog_statement(const CatalogQuestion& question);
+/// For CatalogGate.
+std::string catalog_probe(const std::vector<QualifiedName>& tables, bool with_log);
 CatalogFacts take_catalog(const QueryResult& rows);
 
 }  // namespace outrider

@@ -24,6 +24,9 @@ constexpr char kBetween = '@';
 /// Behind coverage's beginning.
 constexpr char kNoGap = '=';
 
+/// Each new checkpoint costs a position record, so an unchanged one is renewed only this often.
+constexpr int kLooksPerCheckpoint = 20;
+
 std::string xid_age(std::uint32_t xid) { return "age('" + std::to_string(xid) + "'::xid)"; }
 
 }  // namespace
@@ -55,6 +58,7 @@ CatalogWatch::CatalogWatch(const SourceConfig& source, const OutboxConfig& outbo
 void CatalogWatch::begin(const Stream& stream) {
   stream_ = stream;
   rules_.plugin = stream.plugin;
+  probe_ = catalog_probe(tables_, false);
   last_layout_ = 0;
   layouts_.clear();
   met_.clear();
@@ -71,7 +75,12 @@ void CatalogWatch::remember(std::string_view seen, bool unused, const Known& kno
       !coverage_.since.is_valid()) {
     cover_from(stream_.confirmed, known.confirmed.is_valid() && coverage_.since.is_valid());
   }
-  remembered_ = seen.substr(0, seen.find(kBetween));
+  if (!good_) {
+    const std::string_view head = seen.substr(0, seen.find(kBetween));
+    identity_ = head.substr(0, head.find(';'));
+    checkpoint_ = CatalogCheckpoint::parse(head);
+    sign();
+  }
   stream_.new_slot = stream_.new_slot || unused;
 }
 
@@ -86,11 +95,12 @@ void CatalogWatch::note_rows_after(std::string created_at) {
   sign();
 }
 
-/// Nothing is said before the first look: what an earlier process has noted stays.
+/// Before the first look this repeats what an earlier process has noted, so that a crash keeps it.
 void CatalogWatch::sign() {
   if (!identity_.empty()) {
-    seen_ = identity_ + kBetween + coverage_.since.to_string() +
-            (coverage_.gap ? "" : std::string(1, kNoGap)) + kBetween + coverage_.rows_after;
+    seen_ = identity_ + (checkpoint_ ? checkpoint_->to_string() : "") + kBetween +
+            coverage_.since.to_string() + (coverage_.gap ? "" : std::string(1, kNoGap)) + kBetween +
+            coverage_.rows_after;
   }
 }
 
@@ -99,6 +109,12 @@ std::string CatalogWatch::statement() const {
   question.version_num = stream_.version_num;
   question.publication = rules_.publication;
   question.tables = tables_;
+  question.wal2json = rules_.plugin == Plugin::wal2json;
+  if (log_ == Log::read) {
+    question.log_of_slot = slot_;
+    question.bookmark = checkpoint_ ? checkpoint_->bookmark : "";
+    question.resume_log = !good_ || !good_->checkpoint.recorded_since.is_valid();
+  }
   if (!good_ && !stream_.new_slot) {
     question.slot = slot_;
   }
@@ -115,54 +131,143 @@ CatalogReport CatalogWatch::take(const QueryResult& rows) {
   if (seen.tables.empty()) {
     return {};
   }
-  const std::string before = identity_;
+  const bool has_log = has_trace(seen.checkpoint.traces, TraceKind::trigger);
+  if (std::exchange(log_, has_log ? Log::read : Log::absent) == Log::absent && has_log) {
+    return {CatalogReport::Kind::repeat, {}, {}, {}};
+  }
   CatalogReport result = look(seen);
-  // After a change that missed no row another table may stand under the name, with rows of its own.
-  if (result.kind == CatalogReport::Kind::gap || (!before.empty() && before != identity_)) {
+  if (result.kind != CatalogReport::Kind::drift) {
+    update_coverage(seen, result.kind);
+    settle(std::move(seen));
+  }
+  return result;
+}
+
+bool CatalogWatch::failed() {
+  const bool read_log = log_ == Log::read;
+  log_ = read_log ? Log::failed : Log::absent;
+  return read_log;
+}
+
+/// Whether the event trigger's log holds all DDL since the last good look.
+bool CatalogWatch::is_recorded(const CatalogFacts& seen) const {
+  const Lsn since = seen.checkpoint.recorded_since;
+  if (checkpoint_) {
+    return since.is_valid() && since == checkpoint_->recorded_since;
+  }
+  return since.is_valid() && identity_.empty() && since <= seen.slot_restart_lsn;
+}
+
+CatalogWatch::Floor CatalogWatch::floor_of(const CatalogFacts& seen) const {
+  if (good_) {
+    return floor_;
+  }
+  const Lsn restart = seen.slot_restart_lsn.is_valid() ? seen.slot_restart_lsn : stream_.from;
+  const Floor slot{std::min(stream_.from, restart),
+                   seen.slot_catalog_xmin.value_or(seen.oldest_xid)};
+  if (!checkpoint_) {
+    return slot;
+  }
+  return {std::min(slot.lsn, checkpoint_->lsn), std::min(slot.xid, checkpoint_->xid, xid_precedes)};
+}
+
+/// From the catalog alone. At the first look that is known only from the transactions that wrote
+/// its rows.
+std::vector<CatalogFinding> CatalogWatch::infer(const CatalogFacts& seen) const {
+  std::vector<CatalogFinding> found =
+      good_ ? find_drift(*good_, seen, rules_) : find_flaws(seen, rules_);
+  if (!good_ && found.empty() && identity_ != identity_of(seen)) {
+    CatalogFacts unseen = seen;
+    if (unseen.slot_catalog_xmin) {
+      unseen.slot_catalog_xmin = floor_of(seen).xid;  // The slot may have passed the change.
+    }
+    found = find_remade(unseen, rules_);
+  }
+  if (heaviest(found) != Weight::drift) {
+    const std::vector<CatalogFinding> doubts = find_doubts(checkpoint_, seen, rules_);
+    found.insert(found.end(), doubts.begin(), doubts.end());
+  }
+  return found;
+}
+
+CatalogReport CatalogWatch::look(const CatalogFacts& seen) const {
+  std::vector<CatalogFinding> found;
+  Floor floor{seen.lsn, seen.oldest_xid};
+  const bool recorded = is_recorded(seen);
+  if (!recorded || !find_flaws(seen, rules_).empty()) {
+    found = infer(seen);
+    floor = floor_of(seen);
+  }
+  for (const CatalogTable& table : seen.tables) {
+    for (const RecordedGap& gap : table.gaps) {
+      if (gap.kind == "unpublished" && rules_.plugin == Plugin::wal2json) {
+        continue;
+      }
+      // As without the trigger: a running relay stops, and the next start warns and goes on.
+      found.push_back({good_ && gap.kind != "joined" ? Weight::drift : Weight::gap,
+                       "outbox table " + quote_table_name(table.name) + ": " + gap.what,
+                       "",
+                       {table.name}});
+      floor = {std::min(floor.lsn, gap.lsn), std::min(floor.xid, gap.xid, xid_precedes)};
+    }
+  }
+  if (found.empty() && checkpoint_ && checkpoint_->recorded_since.is_valid() &&
+      (!recorded || !seen.checkpoint.bookmark.empty())) {
+    found.push_back({Weight::harmless,
+                     recorded ? "the event trigger recorded DDL that hid no row"
+                              : "the event trigger's log is incomplete, and the catalog shows no "
+                                "harmful change",
+                     "",
+                     {}});
+  }
+  return report(found, seen, floor);
+}
+
+void CatalogWatch::update_coverage(const CatalogFacts& seen, CatalogReport::Kind kind) {
+  const Traces old = checkpoint_ ? checkpoint_->traces : Traces();
+  const auto is_new = [&](TraceKind trace) {
+    return has_trace(seen.checkpoint.traces, trace, old);
+  };
+  const bool missed = kind >= CatalogReport::Kind::doubt;
+  if (!missed && !good_ && stream_.new_slot) {
+    return;
+  }
+  if (!missed && identity_.empty()) {
+    // A run that ended before its first look has noted nothing, which says nothing against older
+    // rows.
+    cover_from(seen.lsn, coverage_.gap);
+    return;
+  }
+  // Another table may bring rows of its own. A rewrite renews each row's xmin, by which the
+  // clean-up knows rows older than their ATTACH. Relays that kept no checkpoint ignored children.
+  const bool has_leaves =
+      std::any_of(seen.tables.begin(), seen.tables.end(),
+                  [](const CatalogTable& each) { return !each.leaves.empty(); });
+  const bool other_rows = is_new(checkpoint_ ? TraceKind::table : TraceKind::children) ||
+                          (has_leaves && is_new(TraceKind::rewrite));
+  if (missed || other_rows || (!is_recorded(seen) && identity_ != identity_of(seen))) {
     cover_from(seen.lsn, true);
   }
-  return result;
-}
-
-CatalogReport CatalogWatch::look(const CatalogFacts& seen) {
-  if (!good_) {
-    return first_look(seen);
-  }
-  CatalogReport result = report(find_drift(*good_, seen, rules_), seen, floor_);
-  if (result.kind != CatalogReport::Kind::drift) {
-    settle(seen);
-  }
-  return result;
-}
-
-// Preflight found it good a moment ago. What lies before is known only from the transactions that
-// wrote the catalogue's rows.
-CatalogReport CatalogWatch::first_look(const CatalogFacts& seen) {
-  Floor floor{stream_.from, seen.slot_catalog_xmin.value_or(seen.oldest_xid)};
-  if (auto flaws = find_flaws(seen, rules_); !flaws.empty()) {
-    return report(flaws, seen, floor);
-  }
-  floor_ = floor;
-  settle(seen);
-  if (!remembered_.empty() && remembered_ == identity_) {
-    return {};
-  }
-  if (!stream_.new_slot) {
-    // A table may be new in the configuration, with rows that never came. A run that ended before
-    // its first look has noted nothing, and that says nothing against older rows.
-    cover_from(seen.lsn, coverage_.gap || !remembered_.empty());
-  }
-  if (seen.slot_restart_lsn.is_valid()) {
-    floor.lsn = std::min(floor.lsn, seen.slot_restart_lsn);
-  }
-  return report(find_remade(seen, rules_), seen, floor);
 }
 
 void CatalogWatch::settle(CatalogFacts seen) {
-  if (seen.settled) {
-    floor_ = Floor{seen.lsn, seen.oldest_xid};
+  floor_ = seen.settled ? Floor{seen.lsn, seen.oldest_xid} : floor_of(seen);
+  if (checkpoint_ && seen.checkpoint.bookmark.empty()) {
+    seen.checkpoint.bookmark = checkpoint_->bookmark;
   }
+  if (checkpoint_) {
+    seen.checkpoint.lsn = checkpoint_->lsn;
+    seen.checkpoint.xid = checkpoint_->xid;
+  }
+  if (!good_ || checkpoint_ != seen.checkpoint ||
+      ++looks_since_checkpoint_ >= kLooksPerCheckpoint) {
+    seen.checkpoint.lsn = floor_.lsn;
+    seen.checkpoint.xid = floor_.xid;
+    looks_since_checkpoint_ = 0;
+  }
+  checkpoint_ = seen.checkpoint;
   identity_ = identity_of(seen);
+  probe_ = catalog_probe(tables_, seen.checkpoint.recorded_since.is_valid());
   sign();
   good_ = std::move(seen);
 }
@@ -188,12 +293,16 @@ CatalogReport CatalogWatch::report(const std::vector<CatalogFinding>& findings,
     return result;
   }
   result.kind = weight == Weight::gap ? CatalogReport::Kind::gap : CatalogReport::Kind::drift;
+  if (weight == Weight::doubt) {
+    result.kind = CatalogReport::Kind::doubt;
+  }
   result.rows =
       "rows written after " + floor.lsn.to_string() +
       (repairs.empty() ? " and before " + seen.lsn.to_string() + " may never arrive"
                        : " may never arrive (seen at " + seen.lsn.to_string() + ", and it lasts)");
-  result.hint = "send again what the table still has: " + republish(findings, seen, floor) +
-                " (docs/OPERATIONS.md, \"Rows that never arrived\")";
+  result.hint =
+      "run \"outrider verify --republish-missing\", or send again what the table still has: " +
+      republish(findings, seen, floor) + " (docs/OPERATIONS.md, \"Rows that never arrived\")";
   if (!repairs.empty()) {
     result.hint = "put it back: " + join(repairs, "; ") + "; start the relay, then " + result.hint;
   } else if (result.kind == CatalogReport::Kind::drift) {

@@ -3,9 +3,10 @@
 // PostgreSQL decodes each row with the catalogue of its moment: what was written while the table
 // was out of the publication, or had another name, never arrives, and the slot's position passes
 // it. So the catalogue is looked at when the stream begins, every few seconds and when a row comes
-// from a table or layout not met before; each look is compared with the last good one. Remembers
-// across connections, not across processes. Pure: StreamWatch asks the statement and hands in the
-// rows. Thread: loop. Limits: what it can and cannot see is in docs/adr/0017-catalogue-watch.md.
+// from a table or layout not met before; each look is compared with the last good one. Where the
+// event trigger has recorded all DDL in between, its log decides instead. Pure: StreamWatch asks
+// the statement and hands in the rows. Thread: loop. Limits: what it can and cannot see is in
+// docs/adr/0017-catalogue-watch.md.
 #pragma once
 
 #include <cstddef>
@@ -27,9 +28,9 @@
 
 namespace outrider {
 
-/// What one look has to say.
+/// What one look has to say. `repeat`: it found the event trigger, whose log has to be read first.
 struct CatalogReport {
-  enum class Kind : std::uint8_t { nothing, changed, gap, drift };
+  enum class Kind : std::uint8_t { nothing, repeat, changed, doubt, gap, drift };
   Kind kind = Kind::nothing;
   std::string what;  ///< What was found.
   std::string rows;  ///< Which rows may be missing, with the bounds.
@@ -84,6 +85,12 @@ class CatalogWatch {
 
   std::string statement() const;
   CatalogReport take(const QueryResult& rows);
+  /// The statement failed. True: repeat it now, without the event trigger's log.
+  bool failed();
+  /// For CatalogGate.
+  const std::string& probe() const { return probe_; }
+  /// The last good look.
+  const std::optional<CatalogFacts>& facts() const { return good_; }
 
   /// Does this row's table call for a look before the row is passed on? Says so once for each
   /// layout of another table, and for each but the first of an outbox table.
@@ -98,8 +105,13 @@ class CatalogWatch {
     std::uint32_t xid = 0;  ///< Rows of older transactions have all been written.
   };
 
-  CatalogReport look(const CatalogFacts& seen);
-  CatalogReport first_look(const CatalogFacts& seen);
+  enum class Log : std::uint8_t { absent, read, failed };
+
+  bool is_recorded(const CatalogFacts& seen) const;
+  Floor floor_of(const CatalogFacts& seen) const;
+  std::vector<CatalogFinding> infer(const CatalogFacts& seen) const;
+  CatalogReport look(const CatalogFacts& seen) const;
+  void update_coverage(const CatalogFacts& seen, CatalogReport::Kind kind);
   CatalogReport report(const std::vector<CatalogFinding>& findings, const CatalogFacts& seen,
                        const Floor& floor) const;
   std::string republish(const std::vector<CatalogFinding>& findings, const CatalogFacts& seen,
@@ -113,11 +125,14 @@ class CatalogWatch {
   CatalogRules rules_;
   Stream stream_;
   std::optional<CatalogFacts> good_;
-  std::string identity_;  ///< Of good_.
+  std::string identity_;  ///< Of good_; until there is one, from the process before.
+  std::optional<CatalogCheckpoint> checkpoint_;  ///< Likewise.
   Coverage coverage_;
-  std::string seen_;        ///< Both.
-  std::string remembered_;  ///< The same from the process before.
-  Floor floor_;             ///< Where the catalogue was last seen good and nobody was changing it.
+  std::string seen_;  ///< All three.
+  Log log_ = Log::absent;
+  int looks_since_checkpoint_ = 0;
+  std::string probe_;
+  Floor floor_;  ///< Where the catalogue was last seen good and nobody was changing it.
 
   std::uint64_t last_layout_ = 0;
   std::unordered_set<std::uint64_t> layouts_;

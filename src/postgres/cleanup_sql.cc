@@ -16,6 +16,19 @@ std::string bound(const char* which) {
          std::string(which) + " \\(''([^'']+)''\\)')::timestamptz";
 }
 
+/// The last transaction that attached this table or one of its ancestors; NULL: it has no parent.
+std::string joined_by_sql(const std::string& oid) {
+  return "(WITH RECURSIVE up AS (SELECT inhparent, xmin AS xid FROM pg_catalog.pg_inherits "
+         "WHERE inhrelid = " +
+         oid +
+         " UNION ALL SELECT i.inhparent, i.xmin FROM up JOIN pg_catalog.pg_inherits i "
+         "ON i.inhrelid = up.inhparent) SELECT xid FROM up ORDER BY pg_catalog.age(xid) LIMIT 1)";
+}
+
+std::string leaf_target(const CleanupTable& table, const CleanupLeaf& leaf) {
+  return leaf.through_root ? quote_table_name(table.name) : "ONLY " + leaf.name;
+}
+
 }  // namespace
 
 CleanupSql::CleanupSql(const PipelineConfig& config)
@@ -52,25 +65,27 @@ std::string CleanupSql::facts() const {
          "AND a.attname IN ('processed_at', 'retry_after', 'attempts') AND NOT a.attisdropped) AS "
          "has_processed, EXISTS (SELECT FROM pg_catalog.pg_class r JOIN pg_catalog.pg_namespace s "
          "ON s.oid = r.relnamespace WHERE s.nspname = 'outrider' AND r.relname = "
-         "'polling_refusals') AS has_refusals, l.oid::text AS leaf_oid, (SELECT i.xmin::text FROM "
-         "pg_catalog.pg_partition_ancestors(l.oid) a JOIN pg_catalog.pg_inherits i ON i.inhrelid = "
-         "a.relid ORDER BY pg_catalog.age(i.xmin) LIMIT 1) AS since_xid, "
+         "'polling_refusals') AS has_refusals, l.oid::text AS leaf_oid, " +
+         joined_by_sql("l.oid") +
+         "::text AS since_xid, "
+         "NOT (pg_catalog.has_schema_privilege(l.relnamespace, 'USAGE') AND "
+         "pg_catalog.has_table_privilege(l.oid, 'SELECT') AND "
+         "pg_catalog.has_table_privilege(l.oid, 'DELETE')) AS through_root, "
          "pg_catalog.pg_get_partkeydef(c.oid) AS partition_key, l.oid::pg_catalog.regclass::text "
          "AS leaf, pg_catalog.pg_relation_size(l.oid) / "
          "pg_catalog.current_setting('block_size')::bigint AS pages, "
          "coalesce(pg_catalog.pg_get_expr(l.relpartbound, l.oid) = 'DEFAULT', false) AS "
          "is_default, "
-         "coalesce(tree.parentrelid = c.oid, false) AS is_child, " +
+         "EXISTS (SELECT FROM pg_catalog.pg_inherits WHERE inhrelid = l.oid AND inhparent = c.oid) "
+         "AS is_child, " +
          bound("TO") + " IS NOT NULL AS has_end, coalesce(" + bound("TO") + " <= " + cutoff +
          ", false) AS is_over FROM (VALUES " + join(names, ", ") +
          ") AS t(number, schema_name, table_name) "
          "JOIN pg_catalog.pg_namespace n ON n.nspname = t.schema_name "
          "JOIN pg_catalog.pg_class c ON c.relnamespace = n.oid AND c.relname = t.table_name "
          "AND c.relkind IN ('r', 'p') "
-         "LEFT JOIN LATERAL pg_catalog.pg_partition_tree(c.oid) tree ON c.relkind = 'p' AND "
-         "tree.isleaf "
-         "JOIN pg_catalog.pg_class l ON l.oid = CASE WHEN c.relkind = 'p' THEN tree.relid ELSE "
-         "c.oid END ORDER BY t.number, l.relname";
+         "JOIN pg_catalog.pg_class l ON l.relkind <> 'p' AND l.oid = ANY (" +
+         table_tree_sql("c.oid") + ") ORDER BY t.number, l.relname";
 }
 
 Result<CleanupFacts> CleanupSql::take_facts(const QueryResult& rows) const {
@@ -117,10 +132,10 @@ Result<CleanupFacts> CleanupSql::take_facts(const QueryResult& rows) const {
     }
     const bool is_day =
         table.by_time && rows.text(row, "is_child") == "t" && rows.text(row, "has_end") == "t";
-    facts.leaves.push_back({number, rows.text(row, "leaf"), rows.text(row, "leaf_oid"),
-                            rows.text(row, "since_xid"), rows.number(row, "pages").value_or(0),
-                            rows.text(row, "is_default") == "t", is_day,
-                            is_day && rows.text(row, "is_over") == "t"});
+    facts.leaves.push_back(
+        {number, rows.text(row, "leaf"), rows.text(row, "leaf_oid"), rows.text(row, "since_xid"),
+         rows.number(row, "pages").value_or(0), rows.text(row, "is_default") == "t", is_day,
+         is_day && rows.text(row, "is_over") == "t", rows.text(row, "through_root") == "t"});
   }
   for (std::size_t i = 0; i < tables_.size(); ++i) {
     if (facts.tables[i].name.table.empty()) {
@@ -158,6 +173,8 @@ std::string CleanupSql::published(const CleanupTable& table, const CleanupLeaf& 
     if (!leaf.since_xid.empty()) {
       // Not loaded beforehand, nor by the transaction that attached it.
       sql += " AND pg_catalog.age(o.xmin) < " + age(leaf.since_xid);
+      // Nor while it was detached, since the facts were read.
+      sql += " AND " + joined_by_sql(leaf.oid) + "::text = " + quote_literal(leaf.since_xid);
     }
     sql += ")";
   }
@@ -181,7 +198,7 @@ NotedTime take_noted_time(const std::string& noted) {
 }
 
 std::string CleanupSql::next_xid() {
-  return "SELECT pg_catalog.pg_snapshot_xmax(pg_catalog.pg_current_snapshot())::text AS xid";
+  return std::string("SELECT ") + kNextXidSql + " AS xid FROM pg_catalog.pg_current_snapshot() s";
 }
 
 std::string CleanupSql::latest_row(const CleanupFacts& facts, const std::string& xid) const {
@@ -209,7 +226,7 @@ std::string CleanupSql::remove(const CleanupFacts& facts, const CleanupLeaf& lea
                                std::int64_t first_page, std::int64_t pages,
                                const CleanupMark& mark) const {
   const CleanupTable& table = facts.tables[leaf.table];
-  return "WITH gone AS (DELETE FROM ONLY " + leaf.name + " o WHERE o.ctid >= '(" +
+  return "WITH gone AS (DELETE FROM " + leaf_target(table, leaf) + " o WHERE o.ctid >= '(" +
          std::to_string(first_page) + ",0)'::pg_catalog.tid AND o.ctid < '(" +
          std::to_string(first_page + pages) + ",0)'::pg_catalog.tid AND o.tableoid = " + leaf.oid +
          " AND " + old_enough(table) + " AND " + published(table, leaf, mark) +
@@ -220,8 +237,8 @@ std::string CleanupSql::count(const CleanupFacts& facts, const CleanupLeaf& leaf
                               const CleanupMark& mark) const {
   const CleanupTable& table = facts.tables[leaf.table];
   return "SELECT pg_catalog.count(*) AS old, pg_catalog.count(*) FILTER (WHERE " +
-         published(table, leaf, mark) + ") AS removable FROM ONLY " + leaf.name + " o WHERE " +
-         old_enough(table);
+         published(table, leaf, mark) + ") AS removable FROM " + leaf_target(table, leaf) +
+         " o WHERE o.tableoid = " + leaf.oid + " AND " + old_enough(table);
 }
 
 std::string CleanupSql::as_owner(const CleanupTable& table) const {
@@ -232,10 +249,11 @@ std::string CleanupSql::as_owner(const CleanupTable& table) const {
 std::string CleanupSql::end_partition(const CleanupFacts& facts, const CleanupLeaf& leaf,
                                       const CleanupMark& mark) const {
   const CleanupTable& table = facts.tables[leaf.table];
-  const std::string look = "BEGIN IF EXISTS (SELECT FROM ONLY " + leaf.name + " o WHERE " +
-                           published(table, leaf, mark) +
-                           " IS NOT TRUE) THEN RAISE EXCEPTION USING ERRCODE = '" + kNotPublished +
-                           "', MESSAGE = 'not published'; END IF; END";
+  const std::string look =
+      "BEGIN IF " + quote_literal(leaf.name) + "::pg_catalog.regclass::pg_catalog.oid <> " +
+      leaf.oid + " OR EXISTS (SELECT FROM ONLY " + leaf.name + " o WHERE " +
+      published(table, leaf, mark) + " IS NOT TRUE) THEN RAISE EXCEPTION USING ERRCODE = '" +
+      kNotPublished + "', MESSAGE = 'not published'; END IF; END";
   return as_owner(table) + "LOCK TABLE ONLY " + leaf.name + " IN SHARE MODE; DO " +
          quote_literal(look) + "; " +
          (cleanup_.method == CleanupMethod::drop_partitions

@@ -19,16 +19,17 @@
 
 namespace outrider {
 
-/// A table without partitions, or one partition.
+/// A table without partitions, one partition, or one inheritance child.
 struct CleanupLeaf {
   std::size_t table = 0;  ///< Of the configured ones.
   std::string name;       ///< As SQL names it, with its schema.
   std::string oid;
   std::string since_xid;  ///< Of the transaction that made it part of the table; empty: it is none.
   std::int64_t pages = 0;
-  bool is_default = false;  ///< The partition for rows of days that nobody made.
-  bool is_day = false;      ///< Has an end in time, so that it can go as a whole.
-  bool is_over = false;     ///< That end is older than the retention.
+  bool is_default = false;    ///< The partition for rows of days that nobody made.
+  bool is_day = false;        ///< Has an end in time, so that it can go as a whole.
+  bool is_over = false;       ///< That end is older than the retention.
+  bool through_root = false;  ///< Our role has its rights on the outbox table only.
 };
 
 struct CleanupTable {

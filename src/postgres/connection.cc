@@ -98,6 +98,7 @@ Result<> Connection::open(Now now) {
     return fail(ErrorKind::transient, "cannot connect to PostgreSQL: out of memory");
   }
   PQsetErrorVerbosity(conn_, PQERRORS_VERBOSE);  // The only way to see a refusal's SQLSTATE.
+  publication_skipped_ = false;
   PQsetNoticeReceiver(conn_, &Connection::keep_notice, this);
   if (PQstatus(conn_) == CONNECTION_BAD) {
     Error error = classify_connect_failure(PQerrorMessage(conn_), false);
@@ -115,6 +116,8 @@ void Connection::keep_notice(void* self, const pg_result* notice) {
   std::string severity = field(notice, PG_DIAG_SEVERITY_NONLOCALIZED);
   if (severity == "FATAL" || severity == "PANIC") {
     static_cast<Connection*>(self)->fatal_notice_ = server_error_of(notice);
+  } else if (field(notice, PG_DIAG_SOURCE_FUNCTION) == "LoadPublications") {  // Not translated.
+    static_cast<Connection*>(self)->publication_skipped_ = true;
   }
 }
 

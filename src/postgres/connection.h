@@ -121,6 +121,10 @@ class Connection {
   };
   Read read_input();
 
+  /// pgoutput has skipped a change because its publication did not exist then. Before PostgreSQL 18
+  /// that is an error; since, only a warning.
+  bool publication_skipped() const { return publication_skipped_; }
+
   /// The socket is broken although nothing is read from it.
   bool hung_up() const;
 
@@ -148,6 +152,7 @@ class Connection {
   bool pinning_ = false;
   bool polled_once_ = false;
   bool copy_both_seen_ = false;
+  bool publication_skipped_ = false;
   std::size_t host_rotation_ = 0;  ///< Hosts that answered nothing go to the end of the list.
   std::optional<MonoTime> deadline_;
   Answer pending_;

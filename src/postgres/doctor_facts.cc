@@ -79,8 +79,9 @@ std::string doctor_tables_statement(const std::vector<QualifiedName>& tables) {
          "CROSS JOIN LATERAL (SELECT pg_catalog.sum(coalesce(s.n_live_tup, 0))::bigint AS rows, "
          "pg_catalog.sum(l.relpages::bigint * 8192)::bigint AS bytes, "
          "pg_catalog.sum(coalesce(s.n_tup_del, 0))::bigint AS deleted "
-         "FROM (SELECT c.oid AS relid UNION SELECT t.relid::oid FROM "
-         "pg_catalog.pg_partition_tree(c.oid) t) x JOIN pg_catalog.pg_class l ON l.oid = x.relid "
+         "FROM pg_catalog.unnest(" +
+         table_tree_sql("c.oid") +
+         ") x(relid) JOIN pg_catalog.pg_class l ON l.oid = x.relid "
          "LEFT JOIN pg_catalog.pg_stat_all_tables s ON s.relid = x.relid) u "
          "WHERE c.relkind IN ('r', 'p') AND (" +
          join(wanted, " OR ") + ") ORDER BY 1, 2";

@@ -42,6 +42,7 @@ struct DoctorFacts {
   std::string holder_sync_state;
 
   std::vector<TableUse> tables;
+  bool records_ddl = false;  ///< The event trigger is enabled and watches every outbox table.
 };
 
 std::string doctor_server_statement();

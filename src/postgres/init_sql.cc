@@ -7,6 +7,7 @@
 
 #include "outrider/route/outbox_layout.h"
 #include "postgres/dead_letter_schema.h"
+#include "postgres/event_trigger.h"
 #include "postgres/message_schema.h"
 #include "postgres/preflight_judge.h"
 #include "postgres/sql_text.h"
@@ -223,6 +224,20 @@ void add_dead_letters(const std::string& role, std::vector<InitStatement>& state
   }
 }
 
+/// From-clause of the inheritance children `c` that were created after the table was published.
+std::string unpublished_children(const std::string& publication, const QualifiedName& table) {
+  const std::string root =
+      "(SELECT r.oid FROM pg_catalog.pg_class r JOIN pg_catalog.pg_namespace s ON s.oid = "
+      "r.relnamespace WHERE s.nspname = " +
+      quote_literal(table.schema) + " AND r.relname = " + quote_literal(table.table) + ")";
+  return "FROM pg_catalog.pg_class c JOIN pg_catalog.pg_namespace n ON n.oid = c.relnamespace\n"
+         "      WHERE c.oid = ANY (" +
+         table_tree_sql(root) +
+         ")\n      AND c.relkind = 'r' AND NOT c.relispartition AND (n.nspname, c.relname) NOT IN "
+         "(SELECT schemaname, tablename FROM pg_catalog.pg_publication_tables WHERE pubname = " +
+         publication + ")";
+}
+
 // CREATE PUBLICATION for the first run, ADD TABLE for a table that joined the configuration since.
 InitStatement create_publication(const SourceConfig& source,
                                  const std::vector<QualifiedName>& tables) {
@@ -238,6 +253,13 @@ InitStatement create_publication(const SourceConfig& source,
         if_missing("SELECT " + member, "ALTER PUBLICATION " + quote_identifier(source.publication) +
                                            " ADD TABLE " + quote_table_name(table));
     present += " AND EXISTS (SELECT 1 " + member + ")";
+    const std::string children = unpublished_children(name, table);
+    body +=
+        "  IF EXISTS (SELECT " + children + ") THEN\n    EXECUTE " +
+        quote_literal("ALTER PUBLICATION " + quote_identifier(source.publication) + " ADD TABLE ") +
+        " || (SELECT pg_catalog.string_agg('ONLY ' || c.oid::pg_catalog.regclass, ', ') " +
+        children + ");\n  END IF;\n";
+    present += " AND NOT EXISTS (SELECT " + children + ")";
   }
   return {InitPart::publication,
           "publication " + quote_identifier(source.publication) +
@@ -346,6 +368,12 @@ Result<std::vector<InitStatement>> init_statements(const PipelineConfig& pipelin
     add_dead_letters(options.role, statements);
   }
   statements.push_back(create_publication(pipeline.source, tables));
+  if (options.event_trigger && !tables.empty()) {
+    statements.push_back({InitPart::event_trigger,
+                          "event trigger that records DDL on the outbox (optional)",
+                          do_block(install_event_trigger_body(pipeline.source, tables)),
+                          event_trigger_watches_sql(pipeline.source, tables)});
+  }
   if (pipeline.source.snapshot != SnapshotMode::never) {
     // The relay makes the slot itself, with the snapshot that belongs to it.
     grant_on_tables("SELECT");

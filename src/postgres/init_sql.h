@@ -26,6 +26,7 @@ struct InitOptions {
   Plugin plugin = Plugin::pgoutput;     ///< For the slot, where source.plugin is automatic.
   bool create_tables = true;            ///< Outbox tables that are missing, in the default layout.
   bool create_slot = true;
+  bool event_trigger = false;
 };
 
 /// Whether events are messages of the prefix that outrider.emit_message() has.
@@ -42,6 +43,7 @@ enum class InitPart : std::uint8_t {
   functions,
   dead_letters,
   publication,
+  event_trigger,  ///< Optional: does nothing where the role may not create one.
   slot,
 };
 

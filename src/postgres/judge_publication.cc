@@ -118,11 +118,27 @@ Result<> check_publishes(const Case& known, const std::vector<OutboxTable>& tabl
   return {};
 }
 
+/// The table and its inheritance children, which unlike partitions are published one by one.
+std::vector<QualifiedName> published_names(const OutboxFacts& table) {
+  std::vector<QualifiedName> names = {table.name};
+  if (table.kind != 'p') {
+    for (const PartitionFacts& child : table.partitions) {
+      names.push_back(child.name);
+    }
+  }
+  return names;
+}
+
 Result<> check_membership(const Case& known, const std::vector<OutboxTable>& tables) {
   std::vector<std::string> missing;
+  std::vector<std::string> to_add;
   for (const OutboxTable& table : tables) {
-    if (known.facts.published.count(table.facts->name) == 0) {
-      missing.push_back(quote_table_name(table.facts->name));
+    const std::vector<QualifiedName> names = published_names(*table.facts);
+    for (const QualifiedName& name : names) {
+      if (known.facts.published.count(name) == 0) {
+        missing.push_back(quote_table_name(name));
+        to_add.push_back((names.size() > 1 ? "ONLY " : "") + missing.back());
+      }
     }
   }
   if (missing.empty()) {
@@ -132,7 +148,7 @@ Result<> check_membership(const Case& known, const std::vector<OutboxTable>& tab
       ErrorKind::configuration,
       publication_name(known) + " lacks " + join(missing, " and ") +
           ", whose rows would be passed over",
-      "run " + alter(known) + " ADD TABLE " + join(missing, ", ") + passed_rows_warning(known));
+      "run " + alter(known) + " ADD TABLE " + join(to_add, ", ") + passed_rows_warning(known));
 }
 
 std::string add_again(const Case& known, const std::string& table) {
@@ -140,13 +156,12 @@ std::string add_again(const Case& known, const std::string& table) {
          " DROP TABLE " + table + "; " + alter(known) + " ADD TABLE " + table + "; COMMIT";
 }
 
-Result<> check_columns(const Case& known, const OutboxTable& table, const PublishedTable& published,
-                       StartPlan& plan) {
-  const auto is_published = [&](const std::string& name) {
-    return std::find(published.columns.begin(), published.columns.end(), name) !=
+Result<> check_columns(const Case& known, const OutboxTable& table, const std::string& name,
+                       const PublishedTable& published, StartPlan& plan) {
+  const auto is_published = [&](const std::string& column) {
+    return std::find(published.columns.begin(), published.columns.end(), column) !=
            published.columns.end();
   };
-  const std::string name = quote_table_name(table.facts->name);
   for (const Column& column : table.used_columns) {
     if (is_published(column.name)) {
       continue;
@@ -197,16 +212,18 @@ Result<> check_publication(const Case& known, const std::vector<OutboxTable>& ta
   OUTRIDER_TRY(check_publishes(known, tables));
   OUTRIDER_TRY(check_membership(known, tables));
   for (const OutboxTable& table : tables) {
-    const PublishedTable& published = known.facts.published.at(table.facts->name);
-    const std::string name = quote_table_name(table.facts->name);
-    if (published.has_row_filter) {
-      return fail(ErrorKind::configuration,
-                  publication_name(known) + " has a row filter for " + name +
-                      ", the rows it hides would be passed over",
-                  add_again(known, name) + passed_rows_warning(known));
-    }
-    if (published.columns_known) {
-      OUTRIDER_TRY(check_columns(known, table, published, plan));
+    for (const QualifiedName& member : published_names(*table.facts)) {
+      const PublishedTable& published = known.facts.published.at(member);
+      const std::string name = quote_table_name(member);
+      if (published.has_row_filter) {
+        return fail(ErrorKind::configuration,
+                    publication_name(known) + " has a row filter for " + name +
+                        ", the rows it hides would be passed over",
+                    add_again(known, name) + passed_rows_warning(known));
+      }
+      if (published.columns_known) {
+        OUTRIDER_TRY(check_columns(known, table, name, published, plan));
+      }
     }
   }
   if (known.facts.publication->all_tables) {

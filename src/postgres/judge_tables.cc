@@ -82,7 +82,9 @@ Result<> check_storage(const OutboxFacts& table) {
           ErrorKind::configuration,
           "partition " + quote_table_name(partition.name) + " of outbox table " + name +
               " is a foreign table, its rows are not in this server's WAL",
-          "run ALTER TABLE " + name + " DETACH PARTITION " + quote_table_name(partition.name));
+          table.kind == 'p'
+              ? "run ALTER TABLE " + name + " DETACH PARTITION " + quote_table_name(partition.name)
+              : "run ALTER TABLE " + quote_table_name(partition.name) + " NO INHERIT " + name);
     }
     if (partition.kind == 'r' && partition.persistence != 'p') {
       return fail(unlogged(partition.name, partition.persistence));
@@ -127,6 +129,9 @@ Result<OutboxTable> check_table(const Case& known, const QualifiedName& name) {
       return fail(with_table(std::move(columns).error(), name));
     }
     outbox.used_columns = std::move(*columns);
+    for (const Column& column : outbox.used_columns) {
+      outbox.event_columns.push_back(column.name);
+    }
   } else {
     const Result<OutboxLayout> layout =
         find_outbox_layout(table->columns, known.outbox, known.route);

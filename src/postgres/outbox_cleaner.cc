@@ -120,7 +120,8 @@ Result<bool> OutboxCleaner::advance(Now now) {
 Result<> OutboxCleaner::send(const std::string& sql, Step step, Now now) {
   step_ = step;
   return connection_.send(
-      "SET TRANSACTION ISOLATION LEVEL READ COMMITTED READ WRITE; SET LOCAL row_security = off; " +
+      "SET TRANSACTION ISOLATION LEVEL READ COMMITTED READ WRITE; SET LOCAL row_security = off; "
+      "SET LOCAL jit = off; " +
           local_settings_sql(options_, connection_.server_version(), milliseconds(0)) + "; " + sql,
       now, kCleanupPatience);
 }
@@ -209,11 +210,14 @@ Result<> OutboxCleaner::on_latest(const QueryResult& rows, Now now) {
   }
   source_->note_rows_after(sql_.noted(mark_.rows_after));
   if (mark_.rows_after != "-infinity") {
+    const bool gap = source_->coverage().gap;
     tell(LogLevel::info,
          "clean-up keeps rows up to " + mark_.rows_after +
-             ": they were there before it could follow the slot, so nobody knows whether they "
-             "were published",
-         "once you know it, delete them yourself (docs/OPERATIONS.md, \"Removing old rows\")");
+             (gap ? ": they were there when the slot or the tables changed"
+                  : ": they were there before it could follow the slot") +
+             ", so nobody knows whether they were published",
+         "once \"outrider verify\" finds none missing, delete them yourself (docs/OPERATIONS.md, "
+         "\"Removing old rows\")");
   }
   return send(CleanupSql::horizon(), Step::reading_horizon, now);
 }

@@ -33,7 +33,7 @@ PollingSql::PollingSql(const PolledTable& table, const SourceConfig& source,
       slot_(source.slot),
       attempts_max_(std::to_string(max_attempts)) {
   const std::string name = quote_table_name(table.table.name);
-  from_ = std::string(" FROM ") + (table.table.partitioned ? "" : "ONLY ") + name;
+  from_ = " FROM " + name;
   key_ = "coalesce(o." + quote_always(table.table.columns[table.key].name) + "::text, '')";
   id_ = quote_always(table.table.columns[table.id].name);
   order_ = "o." + quote_always(polling_.order_by) + (table.exact_order ? "" : ", o.ctid");
@@ -188,16 +188,25 @@ std::string PollingSql::take(std::uint32_t turn, std::uint32_t lanes_max,
          " SKIP LOCKED) l ON true ORDER BY c.place";
 }
 
+// An inheritance child is reached through its parent, whose grants then suffice.
+std::pair<std::string, std::string> PollingSql::reach(const std::string& relation) const {
+  const std::string root = quote_table_name(table_.table.name);
+  if (table_.table.partitioned || relation == root) {
+    return {"ONLY " + relation, ""};
+  }
+  return {root, " AND tableoid = " + quote_literal(relation) + "::pg_catalog.regclass"};
+}
+
 std::string PollingSql::publish(const std::string& relation,
                                 const std::vector<std::string>& tids) const {
   const std::string places = " = ANY ('{\"" + join(tids, "\",\"") + "\"}'::tid[])";
-  const std::string rows = " WHERE ctid" + places;
+  const auto [target, only_there] = reach(relation);
+  const std::string rows = " WHERE ctid" + places + only_there;
   // One that stays as it was would be published again and again: then the division fails.
   return "WITH marked AS (" +
          (polling_.on_success == OnPublished::mark
-              ? "UPDATE ONLY " + relation + " SET processed_at = pg_catalog.clock_timestamp()" +
-                    rows
-              : "DELETE FROM ONLY " + relation + rows) +
+              ? "UPDATE " + target + " SET processed_at = pg_catalog.clock_timestamp()" + rows
+              : "DELETE FROM " + target + rows) +
          " RETURNING 1) SELECT 1 / (pg_catalog.count(*) = " + std::to_string(tids.size()) +
          ")::integer FROM marked" +
          (table_.notes_refusals
@@ -214,9 +223,10 @@ std::string PollingSql::refuse(const std::string& relation, const std::string& t
            " THEN 'infinity' ELSE pg_catalog.clock_timestamp() + " +
            std::to_string(retry_after.count()) + " * interval '1 millisecond' END";
   };
-  const std::string row = " WHERE ctid = '" + tid + "'::tid";
+  const auto [target, only_there] = reach(relation);
+  const std::string row = " WHERE ctid = '" + tid + "'::tid" + only_there;
   if (table_.notes_refusals) {
-    return "UPDATE ONLY " + relation + " SET attempts = coalesce(attempts, 0) + 1, retry_after = " +
+    return "UPDATE " + target + " SET attempts = coalesce(attempts, 0) + 1, retry_after = " +
            next("coalesce(attempts, 0) + 1") +
            (table_.has_last_error ? ", last_error = " + quote_literal(why) : std::string()) + row;
   }
@@ -225,8 +235,7 @@ std::string PollingSql::refuse(const std::string& relation, const std::string& t
       "CASE WHEN x.event_id = excluded.event_id THEN x.attempts + 1 ELSE 1 END";
   return "INSERT INTO outrider.polling_refusals AS x (relation, tid, event_id, attempts, "
          "retry_after, last_error) SELECT tableoid, ctid, " +
-         id_ + "::text, 1, " + next("1") + ", " + quote_literal(why) + " FROM ONLY " + relation +
-         row +
+         id_ + "::text, 1, " + next("1") + ", " + quote_literal(why) + " FROM " + target + row +
          " ON CONFLICT (relation, tid) DO UPDATE SET event_id = excluded.event_id, attempts = " +
          attempts + ", retry_after = " + next(attempts) + ", last_error = excluded.last_error";
 }

@@ -9,6 +9,7 @@
 #include <cstdint>
 #include <optional>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "outrider/base/clock.h"
@@ -60,6 +61,8 @@ class PollingSql {
   const PolledTable& table() const { return table_; }
 
  private:
+  /// The table to name for rows of `relation`, and what to add to their condition.
+  std::pair<std::string, std::string> reach(const std::string& relation) const;
   /// " FROM … name WHERE …": the rows that were refused and wait, with attempts, retry_after and
   /// last_error wherever those are noted.
   std::string refused_rows(const std::string& name) const;

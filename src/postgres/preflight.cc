@@ -67,8 +67,6 @@ void Preflight::Facts::ask_objects(const SourceConfig& source) {
 void Preflight::Facts::ask_tables() {
   if (const auto oids = oids_of_kind(server, "rp"); !oids.empty()) {
     questions.push_back({columns_statement(oids), take_columns});
-  }
-  if (const auto oids = oids_of_kind(server, "p"); !oids.empty()) {
     questions.push_back({partitions_statement(oids), take_partitions});
   }
 }

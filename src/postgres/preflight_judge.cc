@@ -111,7 +111,7 @@ Result<> plan_wal2json(const Case& known, const std::vector<OutboxTable>& tables
       {"include-timestamp", "true"}, {"include-types", "false"},
       {"include-type-oids", "true"}, {"actions", tables.empty() ? "" : "insert"},
   };
-  if (known.outbox.position_headers) {
+  if (known.outbox.position_headers || !tables.empty()) {  // CatalogGate needs them too.
     plan.plugin_options.emplace_back("include-xids", "true");
   }
   if (const WantedMessages wanted = wanted_messages(known.outbox, known.route); !wanted.any) {
@@ -127,7 +127,8 @@ Result<> plan_wal2json(const Case& known, const std::vector<OutboxTable>& tables
       plan.partition_roots[partition.name] = table.facts->name;
     }
   }
-  if (any_partitioned(tables) || !known.source.former_partitions.empty()) {
+  if (any_partitioned(tables) || !plan.partition_roots.empty() ||
+      !known.source.former_partitions.empty()) {
     return plan_partitions(known, plan);
   }
   plan.plugin_options.emplace_back("add-tables", wal2json_tables(known.wanted));

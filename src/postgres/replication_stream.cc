@@ -197,8 +197,12 @@ Result<ReplicationStream::Pulled> ReplicationStream::pull(Now now) {
     }
     char* raw = nullptr;
     int size = PQgetCopyData(connection_.raw(), &raw, 1);
+    buffer_.reset(raw);
+    if (connection_.publication_skipped() && !finish_wanted_) {
+      close();
+      return fail(ErrorKind::fatal, "the publication did not exist", {}, "42704");
+    }
     if (size > 0) {
-      buffer_.reset(raw);
       taken_bytes_ += static_cast<std::size_t>(size);
       if (finish_wanted_) {
         continue;

@@ -266,9 +266,9 @@ std::string partitions_statement(const std::vector<std::string>& oids) {
   std::vector<std::string> trees;
   for (const std::string& oid : oids) {
     trees.push_back("SELECT " + oid + " AS root, n.nspname, c.relname, c.relkind, " +
-                    "c.relpersistence FROM pg_catalog.pg_partition_tree(" + oid +
-                    ") t JOIN pg_catalog.pg_class c ON c.oid = t.relid "
-                    "JOIN pg_catalog.pg_namespace n ON n.oid = c.relnamespace WHERE t.level > 0");
+                    "c.relpersistence FROM pg_catalog.pg_class c "
+                    "JOIN pg_catalog.pg_namespace n ON n.oid = c.relnamespace WHERE c.oid <> " +
+                    oid + " AND c.oid = ANY (" + table_tree_sql(oid) + ")");
   }
   return join(trees, " UNION ALL ");
 }

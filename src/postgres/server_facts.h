@@ -64,8 +64,8 @@ struct OutboxFacts {
   bool may_alter = false;  ///< Our role is (a member of) the owner.
   std::string owner;
   std::vector<Column> columns;
-  std::map<std::string, char> generated;  ///< Generated columns: 's' stored, 'v' virtual.
-  std::vector<PartitionFacts> partitions;
+  std::map<std::string, char> generated;   ///< Generated columns: 's' stored, 'v' virtual.
+  std::vector<PartitionFacts> partitions;  ///< Or inheritance children, at any depth.
 };
 
 struct ServerFacts {

@@ -28,6 +28,19 @@ inline constexpr char kWalEndSql[] =
 /// The items of a comma-separated GUC list such as `pgoutput, "my plugin"`, unquoted and trimmed.
 std::vector<std::string> split_setting_list(std::string_view text);
 
+/// The parts between separators, empty ones included.
+std::vector<std::string_view> split_at(std::string_view text, char separator);
+
+/// The expression for an array of the OIDs of a table and its partitions or inheritance children at
+/// any depth. Unlike pg_partition_tree() it locks none of them.
+std::string table_tree_sql(std::string_view root_oid);
+
+/// The expression for the next transaction id, from a pg_snapshot `s`. Its xmax is not that: it
+/// follows the last transaction that has ended.
+inline constexpr char kNextXidSql[] =
+    "(pg_catalog.pg_snapshot_xmax(s)::text::numeric + "
+    "greatest(pg_catalog.age(pg_catalog.xid(pg_catalog.pg_snapshot_xmax(s))), 0))";
+
 /// "a, b, c".
 std::string join(const std::vector<std::string>& items, std::string_view separator);
 

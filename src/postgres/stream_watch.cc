@@ -39,13 +39,15 @@ WalsenderActivity activity_of(bool exists, const std::string& wait_event) {
 }
 
 StreamWatch::StreamWatch(Connection& control, const SourceConfig& source, CatalogWatch& catalog,
-                         SlotWatch& slot, const NoteSink& note)
+                         PartitionMap& partitions, SlotWatch& slot, const NoteSink& note)
     : control_(control),
       source_(source),
       catalog_(catalog),
+      partitions_(partitions),
       slot_(slot),
       note_(note),
-      heartbeat_(source, note) {}
+      heartbeat_(source, note),
+      gate_(std::chrono::microseconds(source.read_pause_us)) {}
 
 void StreamWatch::begin(int walsender_pid, std::string application_name, Now now) {
   end();
@@ -62,7 +64,8 @@ void StreamWatch::end() {
   activity_ = WalsenderActivity::unknown;
   asked_at_ = answered_question_at_ = MonoTime{};
   next_look_.reset();
-  looked_at_ = answered_look_at_ = MonoTime{};
+  gate_.reset();
+  gate_.connection_lost();
   gone_answers_ = 0;
   shutdown_suspected_ = down_noted_ = fresh_connection_ = false;
 }
@@ -85,6 +88,7 @@ Result<> StreamWatch::drive(Now now) {
   if (control_.state() != Connection::State::idle) {
     return {};
   }
+  const Asking answered = asking_;
   if (std::optional<Answer> answer = control_.take_answer()) {
     OUTRIDER_TRY(on_answer(std::move(*answer), now));
   }
@@ -95,7 +99,7 @@ Result<> StreamWatch::drive(Now now) {
       next_look_ = now.mono;
     }
   }
-  return ask(now);
+  return ask(answered, now);
 }
 
 // A lost control connection says nothing about the stream, unless the server goes down: then it
@@ -103,6 +107,7 @@ Result<> StreamWatch::drive(Now now) {
 Result<> StreamWatch::on_control_lost(const Error& error, Now now) {
   asking_ = Asking::nothing;
   slot_.lost();
+  gate_.connection_lost();
   fresh_connection_ = true;
   if (error.code == "57P03" || shutdown_suspected_) {
     return fail(ErrorKind::transient, "the server is shutting down: " + error.message, error.hint,
@@ -128,6 +133,12 @@ Result<> StreamWatch::on_answer(Answer answer, Now now) {
   shutdown_suspected_ = false;
   if (asked == Asking::catalog) {
     return on_catalog(answer);
+  }
+  if (asked == Asking::probe) {
+    if (gate_.take(answer) && next_look_) {
+      next_look_ = now.mono;
+    }
+    return {};
   }
   if (asked == Asking::slot) {
     slot_.take(answer);
@@ -179,7 +190,10 @@ void StreamWatch::watch_catalog() {
 
 // A look that fails leaves the rest as it is: the bounds of the next report are the wider for it.
 Result<> StreamWatch::on_catalog(const Answer& answer) {
-  answered_look_at_ = looked_at_;
+  if (answer.error && catalog_.failed()) {
+    next_look_ = MonoTime{};
+    return {};
+  }
   if (answer.error) {
     std::string trouble =
         describe(classify_server_error("cannot watch the catalogue", *answer.error));
@@ -194,18 +208,28 @@ Result<> StreamWatch::on_catalog(const Answer& answer) {
   switch (report.kind) {
     case CatalogReport::Kind::nothing:
       break;
+    case CatalogReport::Kind::repeat:
+      next_look_ = MonoTime{};
+      return {};
     case CatalogReport::Kind::changed:
       note_(SourceNote{LogLevel::info, "the catalogue changed", {{"what", report.what}}});
       break;
+    case CatalogReport::Kind::doubt:
     case CatalogReport::Kind::gap:
       note_(SourceNote{LogLevel::warn,
-                       "rows may be missing",
+                       report.kind == CatalogReport::Kind::gap
+                           ? "rows may be missing"
+                           : "cannot rule out missing rows; the clean-up keeps them",
                        {{"what", report.what}, {"rows", report.rows}, {"hint", report.hint}}});
       break;
     case CatalogReport::Kind::drift:
       return fail(ErrorKind::fatal, "the catalogue drifted: " + report.what + "; " + report.rows,
                   report.hint);
   }
+  if (const std::optional<CatalogFacts>& facts = catalog_.facts()) {
+    OUTRIDER_TRY(partitions_.learn(*facts));
+  }
+  gate_.looked();
   return {};
 }
 
@@ -240,11 +264,16 @@ std::string StreamWatch::state_sql() const {
          "pg_catalog.pg_walfile_name(pg_catalog.pg_current_wal_lsn()), 1, 8) END AS timeline";
 }
 
-Result<> StreamWatch::ask(Now now) {
+// Rows wait for a probe, so it goes first; but not twice in a row, or nothing else would.
+Result<> StreamWatch::ask(Asking answered, Now now) {
+  const std::optional<MonoTime> probe = gate_.deadline();
   std::string sql;
   if (lookup_) {
     asking_ = Asking::lookup;
     sql = *lookup_;
+  } else if (probe && now.mono >= *probe && answered != Asking::probe) {
+    asking_ = Asking::probe;
+    sql = gate_.ask(catalog_.probe(), now.mono);
   } else if (now.mono >= next_ask_) {
     asking_ = Asking::state;
     asked_at_ = now.mono;
@@ -255,7 +284,6 @@ Result<> StreamWatch::ask(Now now) {
     sql = slot_.ask(control_.server_version(), now);
   } else if (next_look_ && now.mono >= *next_look_) {
     asking_ = Asking::catalog;
-    looked_at_ = now.mono;
     next_look_ = now.mono + kCatalogTurns * std::chrono::milliseconds(source_.watch_interval_ms);
     sql = catalog_.statement();
   } else if (heartbeat_.due(now.mono)) {
@@ -283,8 +311,12 @@ std::optional<MonoTime> StreamWatch::deadline() const {
     case Connection::State::closed:
       return next_open_;
     case Connection::State::idle: {
+      if (lookup_) {
+        return MonoTime{};
+      }
       const MonoTime next = std::min(next_ask_, slot_.deadline());
-      return std::min({next, next_look_.value_or(next), heartbeat_.deadline().value_or(next)});
+      return std::min({next, next_look_.value_or(next), heartbeat_.deadline().value_or(next),
+                       gate_.deadline().value_or(next)});
     }
     default:
       return control_.deadline();

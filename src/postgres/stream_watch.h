@@ -3,10 +3,10 @@
 // Asks once in a while whether the walsender counts as synchronous (then every commit of the
 // database would wait for us: leave at once) and what it is doing (so that silence can be judged),
 // asks about the slot for SlotWatch, looks at the catalogue for CatalogWatch, writes the heartbeat
-// if there is one, and answers look-ups of partitions in between. Uses, does not own, the control
-// connection and both watches: opens it again when it is lost, without disturbing the stream; only
-// a server that shuts down ends the stream, and a catalogue that drifted. Thread: loop. Errors:
-// whatever drive() returns must close the stream.
+// if there is one, and sends the gate's probes and look-ups in between. Uses, does not own, the
+// control connection and both watches: opens it again when it is lost, without disturbing the
+// stream; only a server that shuts down ends the stream, and a catalogue that drifted. Thread:
+// loop. Errors: whatever drive() returns must close the stream.
 #pragma once
 
 #include <chrono>
@@ -17,10 +17,12 @@
 #include "outrider/base/clock.h"
 #include "outrider/base/result.h"
 #include "outrider/config/config.h"
+#include "postgres/catalog_gate.h"
 #include "postgres/catalog_watch.h"
 #include "postgres/connection.h"
 #include "postgres/heartbeat.h"
 #include "postgres/notes.h"
+#include "postgres/partition_map.h"
 #include "postgres/slot_watch.h"
 
 namespace outrider {
@@ -42,7 +44,7 @@ class StreamWatch {
   static constexpr int kCatalogTurns = 3;
 
   StreamWatch(Connection& control, const SourceConfig& source, CatalogWatch& catalog,
-              SlotWatch& slot, const NoteSink& note);
+              PartitionMap& partitions, SlotWatch& slot, const NoteSink& note);
 
   void begin(int walsender_pid, std::string application_name, Now now);
   void end();
@@ -59,9 +61,8 @@ class StreamWatch {
 
   /// Look at the catalogue from now on.
   void watch_catalog();
-  /// Look as soon as the connection is free; `looked_since` tells when the answer is there.
-  void look_now(Now now) { next_look_ = now.mono; }
-  bool looked_since(MonoTime asked) const { return answered_look_at_ >= asked; }
+  CatalogGate& gate() { return gate_; }
+  const CatalogGate& gate() const { return gate_; }
 
   /// The timeline that the server writes, when last asked; 0: not asked yet, or it is a standby.
   std::uint32_t timeline() const { return timeline_; }
@@ -70,22 +71,24 @@ class StreamWatch {
   std::uint64_t reconnects() const { return reconnects_; }
 
  private:
-  enum class Asking : std::uint8_t { nothing, state, lookup, catalog, slot, heartbeat };
+  enum class Asking : std::uint8_t { nothing, state, lookup, probe, catalog, slot, heartbeat };
 
   Result<> on_control_lost(const Error& error, Now now);
   Result<> on_answer(Answer answer, Now now);
   Result<> on_state(const QueryResult& rows, Now now);
   Result<> on_catalog(const Answer& answer);
   void release_waiting_commits(Now now);
-  Result<> ask(Now now);
+  Result<> ask(Asking answered, Now now);
   std::string state_sql() const;
 
   Connection& control_;
   const SourceConfig& source_;
   CatalogWatch& catalog_;
+  PartitionMap& partitions_;
   SlotWatch& slot_;
   const NoteSink& note_;
   Heartbeat heartbeat_;
+  CatalogGate gate_;
   int walsender_pid_ = 0;
   std::string application_name_;
   Asking asking_ = Asking::nothing;
@@ -96,9 +99,7 @@ class StreamWatch {
   MonoTime asked_at_{};
   MonoTime answered_question_at_{};
   std::optional<MonoTime> next_look_;  ///< Nothing: the catalogue is not watched yet.
-  MonoTime looked_at_{};
-  MonoTime answered_look_at_{};
-  std::string look_trouble_;  ///< The last look's error, told once.
+  std::string look_trouble_;           ///< The last look's error, told once.
   WalsenderActivity activity_ = WalsenderActivity::unknown;
   std::uint32_t timeline_ = 0;
   int gone_answers_ = 0;

@@ -69,11 +69,14 @@ std::string table_facts_sql(const Relation& relation) {
   if (asked.empty()) {
     asked.emplace_back("(-1, '', '0'::oid, -1)");  // A table without columns has rows all the same.
   }
+  // By name only where the OID is not known, or its table is gone.
+  const std::string oid = std::to_string(relation.oid);
   return "WITH RECURSIVE it AS (SELECT c.oid FROM pg_catalog.pg_class c "
-         "JOIN pg_catalog.pg_namespace n ON n.oid = c.relnamespace WHERE n.nspname = " +
-         quote_literal(relation.name.schema) +
-         " AND c.relname = " + quote_literal(relation.name.table) +
-         "), asked(place, name, type, modifier) AS (VALUES " + join(asked, ", ") + ")" + kQuestion;
+         "JOIN pg_catalog.pg_namespace n ON n.oid = c.relnamespace WHERE c.oid = " +
+         oid + " OR n.nspname = " + quote_literal(relation.name.schema) +
+         " AND c.relname = " + quote_literal(relation.name.table) + " ORDER BY c.oid <> " + oid +
+         " LIMIT 1), asked(place, name, type, modifier) AS (VALUES " + join(asked, ", ") + ")" +
+         kQuestion;
 }
 
 TableFacts take_table_facts(const Relation& relation, const QueryResult& rows) {

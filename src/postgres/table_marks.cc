@@ -25,21 +25,24 @@ std::string table_marks_sql(const std::vector<QualifiedName>& tables,
   const std::string files =
       "pg_catalog.hashtextextended(pg_catalog.string_agg(oid::text || ':' || relfilenode::text, "
       "',' ORDER BY oid)";
-  return "WITH RECURSIVE tree AS (SELECT t.number, t.newest, c.oid AS root, c.oid, c.relkind, "
+  return "WITH RECURSIVE tree AS (SELECT t.number, t.newest, c.oid AS root, c.oid, "
+         "c.relispartition, "
          "c.relfilenode, pg_catalog.to_regclass(t.name) IS NOT DISTINCT FROM c.oid AS named "
          "FROM (VALUES " +
          join(rows, ", ") +
          ") AS t(number, schema_name, table_name, name, newest) "
          "JOIN pg_catalog.pg_namespace n ON n.nspname = t.schema_name "
          "JOIN pg_catalog.pg_class c ON c.relnamespace = n.oid AND c.relname = t.table_name "
-         "UNION ALL SELECT p.number, p.newest, p.root, c.oid, c.relkind, c.relfilenode, p.named "
-         "FROM tree p JOIN pg_catalog.pg_inherits i ON p.relkind = 'p' AND i.inhparent = p.oid "
+         "UNION ALL SELECT p.number, p.newest, p.root, c.oid, c.relispartition, c.relfilenode, "
+         "p.named "
+         "FROM tree p JOIN pg_catalog.pg_inherits i ON i.inhparent = p.oid "
          "JOIN pg_catalog.pg_class c ON c.oid = i.inhrelid) "
          "SELECT number, pg_catalog.max(oid) AS newest, " +
          files + ", 0) AS files, " + files +
          " FILTER (WHERE oid <= newest), 0) AS known, "
          "pg_catalog.bool_and(named AND relfilenode = "
-         "coalesce(pg_catalog.pg_relation_filenode(oid), 0::pg_catalog.oid) AND (oid = root OR "
+         "coalesce(pg_catalog.pg_relation_filenode(oid), 0::pg_catalog.oid) AND (oid = root OR NOT "
+         "relispartition OR "
          "EXISTS (SELECT FROM pg_catalog.pg_partition_ancestors(oid) a WHERE a.relid = root))) "
          "AS intact FROM tree GROUP BY number";
 }

@@ -28,15 +28,15 @@ std::string key_values(const SnapshotKey& key) {
   return "(" + join(values, ", ") + ")";
 }
 
-/// A partitioned table's rows are in its partitions; those of a child by plain inheritance are not
-/// events of its parent.
-std::string from(const PagedTable& table) {
-  return std::string(" FROM ") + (table.partitioned ? "" : "ONLY ") + quote_table_name(table.name);
-}
+/// With its partitions and inheritance children.
+std::string from(const PagedTable& table) { return " FROM " + quote_table_name(table.name); }
 
 std::string where(const PagedTable& table, const PageRange& range) {
   std::vector<std::string> conditions;
   const std::string key = "(" + key_columns(table) + ")";
+  if (!table.listed_children.empty()) {
+    conditions.push_back("tableoid NOT IN (" + table.listed_children + ")");
+  }
   if (!range.after.empty()) {
     conditions.push_back(key + " > " + key_values(range.after));
   }
@@ -76,7 +76,17 @@ std::string paged_tables_sql(const std::vector<QualifiedName>& tables) {
     names.push_back("(" + std::to_string(i) + ", " + quote_literal(tables[i].schema) + ", " +
                     quote_literal(tables[i].table) + ")");
   }
-  return "SELECT t.number, c.relkind = 'p' AS partitioned, "
+  const std::string listed_children =
+      "CASE WHEN c.relkind = 'r' AND c.relhassubclass THEN (SELECT pg_catalog.string_agg("
+      "pg_catalog.array_to_string(" +
+      table_tree_sql("x.oid") + ", ','), ',') FROM (VALUES " + join(names, ", ") +
+      ") AS o(number, schema_name, table_name) "
+      "JOIN pg_catalog.pg_namespace xn ON xn.nspname = o.schema_name "
+      "JOIN pg_catalog.pg_class x ON x.relnamespace = xn.oid AND x.relname = o.table_name "
+      "WHERE x.oid <> c.oid AND x.oid = ANY (" +
+      table_tree_sql("c.oid") + ")) END";
+  return "SELECT t.number, c.relkind = 'p' AS partitioned, " + listed_children +
+         " AS listed_children, "
          "pg_catalog.has_table_privilege(c.oid, 'SELECT') AS readable, a.attname, a.atttypid, "
          "a.atttypmod, "
          "pg_catalog.array_position(k.columns, a.attnum) AS key_position "
@@ -111,6 +121,7 @@ Result<std::vector<PagedTable>> take_paged_tables(const QueryResult& rows,
     OUTRIDER_TRY(check_readable(rows, row, tables[number]));
     PagedTable& table = paged[number];
     table.partitioned = rows.text(row, "partitioned") == "t";
+    table.listed_children = rows.text(row, "listed_children");
     if (const std::optional<std::int64_t> at = rows.number(row, "key_position")) {
       keys[number].emplace_back(*at, table.columns.size());
     }

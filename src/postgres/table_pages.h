@@ -27,6 +27,8 @@ struct PagedTable {
   bool partitioned = false;
   std::vector<Column> columns;   ///< As the table has them.
   std::vector<std::size_t> key;  ///< Indexes into `columns`.
+  /// OIDs of inheritance children that are read as outbox tables of their own, between commas.
+  std::string listed_children = {};
 };
 
 /// One row for each column of each table.

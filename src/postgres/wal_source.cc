@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "outrider/base/check.h"
+#include "outrider/route/outbox_layout.h"
 #include "postgres/table_facts_query.h"
 
 namespace outrider {
@@ -16,8 +17,8 @@ using std::chrono::milliseconds;
 /// A server that shuts down asks for replies tens of thousands of times a second.
 constexpr milliseconds kReplyGap{5};
 constexpr milliseconds kSlotTimeout{30'000};
-/// So long a row waits for a look at the catalogue; then it goes on without.
-constexpr milliseconds kLookPatience{2'000};
+/// So long a transaction waits for the catalog; then both connections are opened again.
+constexpr milliseconds kGateTimeout{30'000};
 
 ConnectionOptions connection_options(const SourceConfig& source, const DsnProvider& dsn,
                                      bool replication) {
@@ -50,7 +51,8 @@ Result<std::unique_ptr<WalSource>> WalSource::create(EventLoop& loop, const Sour
                                                      const RouteConfig& route,
                                                      const DsnProvider& dsn, NoteSink note,
                                                      bool leave_nothing) {
-  Result<PartitionMap> partitions = PartitionMap::create(source.former_partitions);
+  Result<PartitionMap> partitions =
+      PartitionMap::create(source.former_partitions, source.foreign_tables);
   if (!partitions) return fail(std::move(partitions).error());
   return std::unique_ptr<WalSource>(new WalSource(loop, source, outbox, route, dsn, std::move(note),
                                                   std::move(*partitions), leave_nothing));
@@ -69,8 +71,8 @@ WalSource::WalSource(EventLoop& loop, const SourceConfig& source, const OutboxCo
               std::chrono::microseconds(source.read_pause_us)),
       catalog_(source, outbox),
       slot_watch_(source_.slot, milliseconds(source_.watch_interval_ms), note_),
-      watch_(control_, source_, catalog_, slot_watch_, note_),
       partitions_(std::move(partitions)),
+      watch_(control_, source_, catalog_, partitions_, slot_watch_, note_),
       silence_(milliseconds(source.silence_probe_ms)),
       application_name_(walsender_application_name(source.slot)) {}
 
@@ -87,7 +89,6 @@ void WalSource::close() {
   slot_asked_ = false;
   preflight_.reset();
   held_.reset();
-  held_for_look_.reset();
   held_for_facts_ = false;
   deferred_reply_.reset();
   start_pending_ = false;
@@ -168,6 +169,13 @@ Result<> WalSource::drive_streaming(Now now) {
     return {};
   }
   OUTRIDER_TRY(watch_.drive(now));
+  if (const auto since = watch_.gate().waiting_since(); since && now.mono > *since + kGateTimeout) {
+    return fail(ErrorKind::transient,
+                "the catalog could not be checked for the transaction at " +
+                    transaction_.commit_lsn.to_string(),
+                "see that the control connection works and no commit waits for a synchronous "
+                "standby");
+  }
   // A stream from a standby outlives its promotion.
   if (watch_.timeline() > identity_.timeline) {
     note(LogLevel::warn, "the server was promoted while it streams to us",
@@ -285,6 +293,7 @@ Result<bool> WalSource::on_message(std::span<char> message, Change& change, Now 
   }
   const XLogData& data = std::get<XLogData>(parsed);
   furthest_ = std::max(furthest_, data.wal_start);
+  change_lsn_ = data.wal_start;
   Result<Change> decoded =
       decode_time_.run([&] { return decoder_->decode(data.wal_start, data.payload); });
   if (!decoded) {
@@ -322,95 +331,88 @@ Result<bool> WalSource::on_change(Change& change, Now now) {
     apply_reading();
     return false;
   }
-  if (const auto* begin = std::get_if<Begin>(&change)) {
-    transaction_ = begin->commit_lsn;
+  bool ready = true;
+  if (auto* insert = std::get_if<Insert>(&change)) {
+    Result<bool> placed = on_insert(*insert, now);
+    table_at_fault_ = !placed;
+    OUTRIDER_TRY(ready, std::move(placed));
+  } else if (const auto* begin = std::get_if<Begin>(&change)) {
+    transaction_ = *begin;
     in_transaction_ = true;
+    // wal2json also sends transactions of which its filter leaves nothing, so none slips by.
+    ready = !partitions_.is_filtered() || watch_.gate().admits(begin->xid, now.mono);
+  } else if (std::holds_alternative<Commit>(change)) {
+    in_transaction_ = false;
+    partitions_.passed(transaction_.commit_lsn);
+  }
+  if (!ready) {
+    held_ = change;
+    apply_reading();
+  }
+  return ready;
+}
+
+/// False: the row waits for the catalog, and comes here again.
+Result<bool> WalSource::on_insert(Insert& insert, Now now) {
+  if (route_.router == RouterKind::debezium && insert.relation->facts == nullptr) {
+    held_for_facts_ = true;
+    watch_.look_up(table_facts_sql(*insert.relation));
+    return false;
+  }
+  if (insert.change == nullptr || insert.change->truncated.empty()) {
+    return place(*insert.relation, insert, now);
+  }
+  for (const Relation* relation : insert.change->truncated) {
+    OUTRIDER_TRY(const bool ready, place(*relation, insert, now));
+    if (!ready || insert.root != nullptr) {
+      return ready;
+    }
+  }
+  return true;
+}
+
+Result<bool> WalSource::place(const Relation& relation, Insert& insert, Now now) {
+  CatalogGate& gate = watch_.gate();
+  // Under pgoutput a renamed table's rows come under the new name, and a swapped or re-added one
+  // brings a new layout: look before what lies behind can be confirmed.
+  if (plan_.plugin == Plugin::pgoutput && catalog_.needs_look(relation)) {
+    gate.reset();
+    return gate.admits(transaction_.xid, now.mono);
+  }
+  OUTRIDER_TRY(const PartitionMap::Place place,
+               partitions_.place(relation, change_lsn_, transaction_.commit_lsn));
+  insert.root = place.root;
+  if (place.kind != PartitionMap::Kind::unknown) {
     return true;
   }
-  in_transaction_ = in_transaction_ && !std::holds_alternative<Commit>(change);
-  auto* insert = std::get_if<Insert>(&change);
-  if (insert != nullptr && route_.router == RouterKind::debezium &&
-      insert->relation->facts == nullptr) {
-    hold(*insert);
-    held_for_facts_ = true;
-    watch_.look_up(table_facts_sql(*insert->relation));
+  if (!gate.admits(transaction_.xid, now.mono)) {
     return false;
   }
-  if (insert == nullptr || !plan_.follows_all_tables) {
-    return insert == nullptr || !must_look_first(*insert, now);
+  OUTRIDER_TRY(const bool unproven,
+               partitions_.check_stranger(relation, change_lsn_, transaction_.commit_lsn));
+  if (unproven) {
+    note(LogLevel::warn, "rows of a table that looks like the outbox are not relayed",
+         {{"table", quote_table_name(relation.name)},
+          {"lsn", transaction_.commit_lsn.to_string()},
+          {"hint", "if they are no events, list it in source.foreign_tables"}});
   }
-  Result<PartitionMap::Place> place = partitions_.place(*insert->relation);
-  table_at_fault_ = !place;
-  if (!place) {
-    return fail(std::move(place).error());
-  }
-  if (place->kind == PartitionMap::Kind::unknown) {
-    hold(*insert);
-    watch_.look_up(PartitionMap::lookup_sql(insert->relation->name));
-    return false;
-  }
-  insert->root = place->root;
   return true;
-}
-
-// Under pgoutput a renamed table's rows come under the new name, and a swapped or re-added one
-// brings a new layout: look before what lies behind can be confirmed.
-bool WalSource::must_look_first(const Insert& insert, Now now) {
-  if (plan_.plugin != Plugin::pgoutput || !catalog_.needs_look(*insert.relation)) {
-    return false;
-  }
-  hold(insert);
-  held_for_look_ = now.mono;
-  watch_.look_now(now);
-  return true;
-}
-
-void WalSource::hold(const Insert& insert) {
-  held_ = insert;
-  apply_reading();
-}
-
-// The facts may be newer than the row: so they are for whoever reads pgoutput.
-Result<bool> WalSource::on_facts(Change& change, Now now) {
-  std::optional<QueryResult> rows = watch_.take_lookup();
-  if (!rows) return false;
-  held_for_facts_ = false;
-  change = *std::exchange(held_, std::nullopt);
-  const Relation& relation = *std::get<Insert>(change).relation;
-  relation.facts = std::make_shared<TableFacts>(take_table_facts(relation, *rows));
-  apply_reading();
-  return on_change(change, now);
 }
 
 Result<bool> WalSource::on_held(Change& change, Now now) {
   if (held_for_facts_) {
-    return on_facts(change, now);
-  }
-  if (!held_for_look_) {
-    return on_lookup(change);
-  }
-  if (!watch_.looked_since(*held_for_look_) && now.mono < *held_for_look_ + kLookPatience) {
+    // The facts may be newer than the row: so they are for whoever reads pgoutput.
+    std::optional<QueryResult> rows = watch_.take_lookup();
+    if (!rows) return false;
+    held_for_facts_ = false;
+    const Relation& relation = *std::get<Insert>(*held_).relation;
+    relation.facts = std::make_shared<TableFacts>(take_table_facts(relation, *rows));
+  } else if (watch_.gate().waiting_since()) {
     return false;
   }
-  held_for_look_.reset();
   change = *std::exchange(held_, std::nullopt);
   apply_reading();
-  return true;
-}
-
-Result<bool> WalSource::on_lookup(Change& change) {
-  std::optional<QueryResult> rows = watch_.take_lookup();
-  if (!rows) return false;
-  Insert insert = *std::exchange(held_, std::nullopt);
-  apply_reading();
-  Result<PartitionMap::Place> place = partitions_.learn(*insert.relation, *rows, transaction_);
-  table_at_fault_ = !place;
-  if (!place) {
-    return fail(std::move(place).error());
-  }
-  insert.root = place->root;
-  change = insert;
-  return true;
+  return on_change(change, now);
 }
 
 void WalSource::set_reading(bool on) {
@@ -437,7 +439,6 @@ void WalSource::finish() {
   step_ = Step::finishing;
   deferred_reply_.reset();
   held_.reset();
-  held_for_look_.reset();
   held_for_facts_ = false;
   // A failure shows when the answer is read.
   (void)stream_.finish();
@@ -464,7 +465,10 @@ bool WalSource::has_buffered() const {
   if (step_ != Step::streaming && step_ != Step::finishing) {
     return false;
   }
-  return start_pending_ || (!held_ && !bound_reached_ && stream_.has_buffered());
+  if (held_) {
+    return !held_for_facts_ && !watch_.gate().waiting_since();
+  }
+  return start_pending_ || (!bound_reached_ && stream_.has_buffered());
 }
 
 std::optional<MonoTime> WalSource::deadline() const {
@@ -475,9 +479,6 @@ std::optional<MonoTime> WalSource::deadline() const {
       std::optional<MonoTime> at = earlier(stream_.deadline(), watch_.deadline());
       if (reading_ && !held_) {
         at = earlier(at, silence_.deadline());
-      }
-      if (held_for_look_) {
-        at = earlier(at, *held_for_look_ + kLookPatience);
       }
       return deferred_reply_ ? earlier(at, reply_allowed_) : at;
     }

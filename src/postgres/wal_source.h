@@ -174,11 +174,9 @@ class WalSource final : public SlotSource {
   bool on_keepalive(const PrimaryKeepalive& keepalive, Change& change, Now now);
   tl::unexpected<Error> close_with(Error error);
   Result<bool> on_change(Change& change, Now now);
-  bool must_look_first(const Insert& insert, Now now);
-  void hold(const Insert& insert);
-  Result<bool> on_facts(Change& change, Now now);
+  Result<bool> on_insert(Insert& insert, Now now);
+  Result<bool> place(const Relation& relation, Insert& insert, Now now);
   Result<bool> on_held(Change& change, Now now);
-  Result<bool> on_lookup(Change& change);
   Error with_last_good(Error error) const;
   void apply_reading();
   Error judge_repeated(Error error);
@@ -194,8 +192,8 @@ class WalSource final : public SlotSource {
   ReplicationStream stream_;
   CatalogWatch catalog_;
   SlotWatch slot_watch_;
-  StreamWatch watch_;
   PartitionMap partitions_;
+  StreamWatch watch_;
   SilenceJudge silence_;
   LoginPatience login_;
 
@@ -237,12 +235,12 @@ class WalSource final : public SlotSource {
   bool bound_reached_ = false;
   bool in_transaction_ = false;  ///< Between Begin and Commit of the stream.
   int walsender_pid_ = 0;
-  Lsn transaction_;  ///< Commit position of the transaction being received, for errors.
-  std::string_view refused_bytes_;         ///< Of the message that the decoder has just refused.
-  std::optional<Insert> held_;             ///< Waits for the catalogue's answer.
-  std::optional<MonoTime> held_for_look_;  ///< Since when `held_` waits for CatalogWatch's look.
-  bool held_for_facts_ = false;            ///< `held_` waits for its table's TableFacts.
-  bool table_at_fault_ = false;  ///< The last error of next() is about a table, not the link.
+  Begin transaction_;               ///< The one being received.
+  Lsn change_lsn_;                  ///< Where the last change was written.
+  std::string_view refused_bytes_;  ///< Of the message that the decoder has just refused.
+  std::optional<Change> held_;      ///< Waits for the catalogue's answer.
+  bool held_for_facts_ = false;     ///< `held_` waits for its table's TableFacts.
+  bool table_at_fault_ = false;     ///< The last error of next() is about a table, not the link.
   std::optional<Keepalive> deferred_reply_;
   MonoTime reply_allowed_{};
   StandbyStatus last_status_;

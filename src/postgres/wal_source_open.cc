@@ -129,6 +129,7 @@ Result<bool> WalSource::begin_preparing(Now now) {
     note(LogLevel::warn, warning);
   }
   partitions_.begin(plan_);
+  partitions_.extend_filter(plan_);
   statement_ = 0;
   step_ = Step::preparing;
   return send_statement(now);

@@ -12,6 +12,7 @@ from support.cleanup import wait_until
 from support.guarded_kafka import GuardedKafka
 from support.postgres_majors import MajorCluster, Standby
 from support.relay import ROOT, Relay, binary, environment, pipeline
+from support.shipped_sql import run_file
 
 TABLE = ("CREATE TABLE outbox (id uuid PRIMARY KEY, aggregate_type text, aggregate_id text,"
          " event_type text, payload jsonb)")
@@ -37,6 +38,7 @@ def setup(postgres, kafka, database, unique):
     postgres.psql(f"{TABLE}; CREATE PUBLICATION {name} FOR TABLE outbox WITH (publish = 'insert');"
                   f" SELECT pg_create_logical_replication_slot('{name}', 'pgoutput')", database)
     postgres.install_dead_letters(database, name)
+    run_file(postgres, database, "event_trigger.sql", slot=name, publication=name)
     kafka.create_topics(name)
     line = pipeline(postgres.dsn(database, name), kafka.bootstrap_servers, slot=name,
                     plugin="pgoutput", topic=name,
@@ -64,7 +66,7 @@ def test_nothing_fails_where_all_is_right_and_nothing_is_changed(postgres, kafka
     wrong = {n: one for n, one in checks.items() if one["verdict"] == "fail"}
     assert (code, wrong) == (0, {})
     assert {n for n, one in checks.items() if one["verdict"] == "warn"} <= {2, 20, 65}, checks
-    for number in (10, 13, 14, 30, 33, 40, 41, 50, 51, 60, 61, 62, 63, 64, 66):
+    for number in (10, 13, 14, 30, 33, 40, 41, 44, 50, 51, 60, 61, 62, 63, 64, 66):
         assert checks[number]["verdict"] == "pass", checks[number]
     assert everything(postgres, kafka, database) == before
     text = doctor(relay.config_path)

@@ -10,6 +10,7 @@ from support.cleanup import wait_until
 from support.postgres_majors import MajorCluster, Standby
 from support.relay import EXIT_FATAL, binary, check_config, environment
 from support.rig import first_appearances
+from support.shipped_sql import run_file
 
 #: The catalogue is looked at every 150 ms.
 FAST = {"source": {"watch_interval_ms": 50}}
@@ -25,6 +26,37 @@ def major(request):
 
 def numbers(r, count):
     return [int(value) for value in first_appearances(r.values(count))]
+
+
+def test_rows_written_without_the_publication_stop_the_relay(rig, major):
+    """Before 18 the server fails at such a row; 18 skips it with a warning."""
+    r = rig(cluster=major).start()
+    assert r.relay.stop() == 0
+    r.sql(f"DROP PUBLICATION {r.slot}")
+    r.numbers(5)
+    r.sql(f"CREATE PUBLICATION {r.slot} FOR TABLE outbox")
+    r.insert("6")
+    for _ in range(2):
+        r.start(wait_ready=False)
+        assert r.relay.wait() == EXIT_FATAL
+    assert "was missing when rows were written" in r.relay.log_text()
+    assert r.values() == []
+
+
+def test_the_event_trigger_tells_harmless_ddl_from_a_gap(rig, major):
+    r = rig(cluster=major, over=FAST)
+    publish = f"CREATE PUBLICATION {r.slot} FOR TABLE outbox WITH (publish = 'insert')"
+    r.sql(publish)
+    run_file(major, r.dbname, "event_trigger.sql", slot=r.slot, publication=r.slot)
+    r.start()
+    r.sql(f"DROP PUBLICATION {r.slot}; {publish}; CREATE TABLE child () INHERITS (outbox);"
+          "INSERT INTO child (payload) VALUES ('1')")
+    r.expect([1])
+    assert "never arrive" not in r.relay.log_text()
+    r.sql("ALTER TABLE child SET UNLOGGED; INSERT INTO child (payload) VALUES ('2');"
+          "ALTER TABLE child SET LOGGED")
+    assert r.relay.wait() == EXIT_FATAL
+    assert "public.child was unlogged" in r.relay.log_text()
 
 
 def test_rows_arrive_in_order_over_kills_and_a_restart_of_the_server(rig, major):

@@ -33,6 +33,7 @@ DoctorInput good() {
   in.wanted = {{"public", "outbox"}};
   in.more.max_wal_size_mb = 1024;
   in.more.sees_all_settings = true;
+  in.more.records_ddl = true;
   in.more.tables = {{{"public", "outbox"}, 12, 8192, 0, false}};
   in.walsender_asked = true;
   LetterFacts letters;
@@ -202,6 +203,8 @@ const Fault kFaults[] = {
      [](DoctorInput& in) { in.server.publication.reset(); }},
     {41, Verdict::fail, FixKind::sql, "ALTER PUBLICATION outrider SET (publish = 'insert')",
      [](DoctorInput& in) { in.server.publication->publishes_insert = false; }},
+    {44, Verdict::warn, FixKind::none, "outrider init --apply",
+     [](DoctorInput& in) { in.more.records_ddl = false; }},
     {42, Verdict::warn, FixKind::sql, "DELETE FROM public.outbox",
      [](DoctorInput& in) { in.more.tables.front().rows = 100'000; }},
     {50, Verdict::fail, FixKind::shell, "psql -d app -v role=relay -f sql/dead_letters.sql",

@@ -40,6 +40,13 @@ Row healthy() {
           {"column_list", std::nullopt},
           {"leaves", std::nullopt},
           {"bad_leaf", std::nullopt},
+          {"bad_child", std::nullopt},
+          {"members", std::nullopt},
+          {"past_members", std::nullopt},
+          {"recorded_gaps", std::nullopt},
+          {"recorded_since", std::nullopt},
+          {"next_bookmark", std::nullopt},
+          {"traces", "t16400"},
           {"moved_schema", "public"},
           {"moved_table", "outbox"},
           {"xmaxes", "0,0,0,0,0"}};
@@ -460,6 +467,58 @@ TEST_F(CatalogWatchTest, AsksFourteenOnlyForWhatItHas) {
   EXPECT_THAT(watch_.statement(), Not(HasSubstr("pg_publication_namespace")));
   watch_.begin({Plugin::pgoutput, 180000, Lsn(), false});
   EXPECT_THAT(watch_.statement(), HasSubstr("pg_publication_namespace"));
+}
+
+TEST_F(CatalogWatchTest, AGapThatTheSlotHasPassedBeginsAtTheStoredCheckpoint) {
+  look(healthy());
+  const std::string seen(watch_.seen());
+  watch_ = CatalogWatch(source_config(), outbox_config());
+  watch_.begin({Plugin::pgoutput, 150020, Lsn::from_wire(0x3000), false});
+  watch_.remember(seen, false, {});
+  Row row = healthy();
+  row["lsn"] = row["restart_lsn"] = "0/3000";
+  row["catalog_xmin"] = row["oldest_xid"] = row["next_xid"] = "960";
+  row["member_xmin"] = "940";
+  const CatalogReport report = look(row);
+  EXPECT_EQ(report.kind, Kind::gap);
+  EXPECT_THAT(report.rows, HasSubstr("after 0/1000 and before 0/3000"));
+  EXPECT_THAT(report.hint, HasSubstr("age(xmin) <= age('900'::xid)"));
+}
+
+TEST_F(CatalogWatchTest, KeepsWhatWasStoredUntilItsFirstLook) {
+  watch_.remember("", true, {});
+  look(healthy());
+  const std::string seen(watch_.seen());
+  watch_ = CatalogWatch(source_config(), outbox_config());
+  begin(Plugin::pgoutput);
+  watch_.remember(seen, false, {});
+  EXPECT_EQ(watch_.seen(), seen);
+}
+
+TEST_F(CatalogWatchTest, KeepsACoverageStoredWithoutCheckpointUnlessThereAreChildren) {
+  const std::string stored = identity_of(take_catalog(rows_of({healthy()}))) + "@0/100=@at=then";
+  for (const bool children : {false, true}) {
+    watch_ = CatalogWatch(source_config(), outbox_config());
+    begin(Plugin::pgoutput);
+    watch_.remember(stored, false, {});
+    Row row = healthy();
+    row["traces"] = children ? "t16400,i16400" : "t16400";
+    look(row);
+    EXPECT_EQ(watch_.coverage().rows_after, children ? "" : "at=then");
+  }
+}
+
+TEST_F(CatalogWatchTest, TrustsTheEventTriggerOnlyWhileItsLogIsUnbroken) {
+  Row row = healthy();
+  row["traces"] = "t16400,g720";
+  row["recorded_since"] = "0/300";
+  EXPECT_EQ(look(row).kind, Kind::repeat);
+  EXPECT_EQ(look(row).kind, Kind::nothing);
+  row["member"] = "16502";
+  EXPECT_EQ(look(row).kind, Kind::nothing);
+  row["member"] = "16503";
+  row["recorded_since"] = "0/900";
+  EXPECT_EQ(look(row).kind, Kind::drift);
 }
 
 // Rows that call for a look -------------------------------------------------------------------

@@ -32,7 +32,7 @@ Values healthy() {
           {"leaf_oid", "16400"},  {"since_xid", "700"},
           {"is_default", "f"},    {"is_child", "t"},
           {"has_end", "t"},       {"is_over", "t"},
-          {"has_refusals", "f"}};
+          {"through_root", "f"},  {"has_refusals", "f"}};
 }
 
 Result<CleanupFacts> facts_of(const PipelineConfig& config, const Values& values) {

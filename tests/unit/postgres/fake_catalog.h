@@ -134,7 +134,7 @@ struct FakeCatalog {
     if (about("pg_publication_tables")) {
       return rows_of(published);
     }
-    if (about("pg_partition_tree")) {
+    if (about("pg_inherits")) {
       return rows_of(partitions);
     }
     if (about("pg_publication")) {

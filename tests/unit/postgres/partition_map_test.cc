@@ -24,18 +24,14 @@ Relation relation(std::uint64_t id, const char* table, std::vector<Column> colum
   return Relation{id, {"public", table}, std::move(columns)};
 }
 
-QueryResult no_rows() { return {{"ancestor_schema", "ancestor_table"}, {}}; }
-
-QueryResult not_a_partition() {
-  return {{"ancestor_schema", "ancestor_table"}, {{std::nullopt, std::nullopt}}};
-}
-
-QueryResult ancestors(std::vector<std::string> tables) {
-  QueryResult rows = no_rows();
-  for (std::string& table : tables) {
-    rows.rows.push_back({std::string("public"), std::move(table)});
-  }
-  return rows;
+/// A look at `lsn` that finds these members beside the outbox table, whose OID is 1.
+CatalogFacts look_with(std::vector<CatalogMember> members, std::uint64_t lsn = 100) {
+  CatalogFacts facts;
+  facts.lsn = Lsn::from_wire(lsn);
+  members.push_back({1, kRoot});
+  facts.tables.emplace_back().name = kRoot;
+  facts.tables.back().members = std::move(members);
+  return facts;
 }
 
 class PartitionMapTest : public ::testing::Test {
@@ -64,7 +60,8 @@ TEST_F(PartitionMapTest, AsksForATableItDoesNotKnow) {
 TEST_F(PartitionMapTest, LearnsALeafAttachedWhileStreaming) {
   make();
   Relation leaf = relation(1, "outbox_2025");
-  auto learned = map_->learn(leaf, ancestors({"outbox_2025", "outbox_q1", "outbox"}), Lsn());
+  ASSERT_TRUE(map_->learn(look_with({{2, leaf.name}})));
+  auto learned = map_->place(leaf);
   ASSERT_TRUE(learned);
   EXPECT_EQ(learned->kind, Kind::leaf);
   EXPECT_EQ(*learned->root, kRoot);
@@ -74,7 +71,8 @@ TEST_F(PartitionMapTest, LearnsALeafAttachedWhileStreaming) {
 TEST_F(PartitionMapTest, KeepsALeafAfterItIsGone) {
   make();
   Relation leaf = relation(1, "outbox_2025");
-  ASSERT_TRUE(map_->learn(leaf, ancestors({"outbox_2025", "outbox"}), Lsn()));
+  ASSERT_TRUE(map_->learn(look_with({{2, leaf.name}})));
+  ASSERT_TRUE(map_->learn(look_with({}, 200)));
   StartPlan later = plan();
   later.partition_roots.clear();
   map_->begin(later);
@@ -96,7 +94,7 @@ TEST_F(PartitionMapTest, AsksAgainWhenTheLayoutOfAForeignTableChanges) {
 
 TEST_F(PartitionMapTest, StopsLoudlyAtADroppedLeaf) {
   make();
-  auto placed = map_->learn(relation(1, "outbox_2023"), no_rows(), Lsn::from_wire(0x10));
+  auto placed = map_->check_stranger(relation(1, "outbox_2023"), Lsn(), Lsn::from_wire(0x10));
   ASSERT_FALSE(placed);
   EXPECT_EQ(placed.error().kind, ErrorKind::fatal);
   EXPECT_NE(placed.error().message.find("outbox_2023"), std::string::npos);
@@ -106,20 +104,20 @@ TEST_F(PartitionMapTest, StopsLoudlyAtADroppedLeaf) {
 
 TEST_F(PartitionMapTest, StopsLoudlyAtADetachedLeaf) {
   make();
-  EXPECT_FALSE(map_->learn(relation(1, "outbox_2023"), not_a_partition(), Lsn()));
+  EXPECT_FALSE(map_->check_stranger(relation(1, "outbox_2023"), Lsn(), Lsn()));
 }
 
 TEST_F(PartitionMapTest, StopsLoudlyAtALookalikeWhateverTheOrderOfColumns) {
   make();
   std::vector<Column> turned = {kColumns[1], kColumns[0]};
-  EXPECT_FALSE(map_->learn(relation(1, "outbox_2023", turned), no_rows(), Lsn()));
+  EXPECT_FALSE(map_->check_stranger(relation(1, "outbox_2023", turned), Lsn(), Lsn()));
 }
 
 TEST_F(PartitionMapTest, StopsLoudlyAtALeafOfAnOlderShape) {
   make();
   std::vector<Column> older = {
       {"id", kTextOid}, {"payload", kJsonbOid}, {"since_dropped", kInt4Oid}};
-  EXPECT_FALSE(map_->learn(relation(1, "outbox_2023", older), no_rows(), Lsn()));
+  EXPECT_FALSE(map_->check_stranger(relation(1, "outbox_2023", older), Lsn(), Lsn()));
 }
 
 TEST_F(PartitionMapTest, TakesAListedFormerPartitionForALeaf) {
@@ -153,9 +151,43 @@ TEST_F(PartitionMapTest, ForgetsLayoutsAtItsLimit) {
   EXPECT_EQ(map_->place(relation(PartitionMap::kLayoutsMax + 1, "noise"))->kind, Kind::foreign);
 }
 
-TEST_F(PartitionMapTest, QuotesNamesInItsLookup) {
-  std::string sql = PartitionMap::lookup_sql(QualifiedName{"o'brien", "t"});
-  EXPECT_NE(sql.find("o''brien"), std::string::npos);
+TEST_F(PartitionMapTest, ATableThatJoinsAddsNoEventsToTransactionsAlreadyPassed) {
+  make();
+  const Relation loaded = relation(1, "loaded");
+  map_->passed(Lsn::from_wire(50));
+  ASSERT_TRUE(map_->learn(look_with({{2, loaded.name}})));
+  EXPECT_EQ(map_->place(loaded, Lsn::from_wire(40), Lsn::from_wire(50))->kind, Kind::foreign);
+  EXPECT_EQ(map_->place(loaded, Lsn::from_wire(40), Lsn::from_wire(60))->kind, Kind::leaf);
+}
+
+TEST_F(PartitionMapTest, KnowsTheTableByItsOidUnderAnyName) {
+  make();
+  ASSERT_TRUE(map_->learn(look_with({})));
+  EXPECT_EQ(map_->place({1, {"attic", "events"}, kColumns, nullptr, 1})->kind, Kind::leaf);
+  EXPECT_EQ(map_->place({2, {"attic", "outbox"}, kColumns, nullptr, 2})->kind, Kind::unknown);
+}
+
+TEST_F(PartitionMapTest, SkipsALookalikeOnlyWhereTheEventTriggerHasListedAllMembers) {
+  make();
+  CatalogFacts facts = look_with({});
+  facts.checkpoint.recorded_since = Lsn::from_wire(50);
+  ASSERT_TRUE(map_->learn(facts));
+  EXPECT_FALSE(map_->check_stranger(relation(1, "other"), Lsn::from_wire(49), Lsn()));
+  EXPECT_TRUE(map_->check_stranger(relation(1, "other"), Lsn::from_wire(50), Lsn()));
+}
+
+TEST_F(PartitionMapTest, AsksForANewStreamUntilTheFilterNamesEveryMember) {
+  PartitionMap map = *PartitionMap::create({});
+  StartPlan narrow;
+  narrow.event_columns[kRoot] = kNeeded;
+  narrow.plugin_options = {{"add-tables", "public.outbox"}};
+  const CatalogFacts facts = look_with({{2, {"o'brien", "t"}}});
+  for (const bool covered : {false, true}) {
+    map.begin(narrow);
+    map.extend_filter(narrow);
+    EXPECT_EQ(map.learn(facts).has_value(), covered);
+  }
+  EXPECT_EQ(narrow.plugin_options.front().second, "public.outbox,o\\'brien.t");
 }
 
 TEST_F(PartitionMapTest, RefusesAFormerPartitionThatIsNoName) {

@@ -9,9 +9,9 @@ namespace {
 using testing::HasSubstr;
 
 QueryResult columns_without(const std::string& missing) {
-  QueryResult rows{
-      {"number", "partitioned", "readable", "attname", "atttypid", "atttypmod", "key_position"},
-      {}};
+  QueryResult rows{{"number", "listed_children", "partitioned", "readable", "attname", "atttypid",
+                    "atttypmod", "key_position"},
+                   {}};
   const std::vector<std::pair<std::string, std::uint32_t>> all = {
       {"id", kUuidOid},           {"aggregate_type", kTextOid},
       {"aggregate_id", kTextOid}, {"event_type", kTextOid},
@@ -20,7 +20,7 @@ QueryResult columns_without(const std::string& missing) {
       {"number", kInt8Oid},       {"retry_after", kTimestamptzOid}};
   for (const auto& [name, type] : all) {
     if (name != missing) {
-      rows.rows.push_back({"0", "f", "t", name, std::to_string(type), "-1",
+      rows.rows.push_back({"0", "", "f", "t", name, std::to_string(type), "-1",
                            name == "id" ? std::optional<std::string>("1") : std::nullopt});
     }
   }

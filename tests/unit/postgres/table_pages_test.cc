@@ -19,7 +19,8 @@ PagedTable outbox() {
 }
 
 QueryResult columns(std::vector<std::vector<std::optional<std::string>>> rows) {
-  return {{"number", "partitioned", "readable", "attname", "atttypid", "atttypmod", "key_position"},
+  return {{"number", "listed_children", "partitioned", "readable", "attname", "atttypid",
+           "atttypmod", "key_position"},
           std::move(rows)};
 }
 
@@ -27,7 +28,7 @@ TEST(TablePages, ReadsAPageInTheOrderOfTheKey) {
   const std::string sql = page_sql(outbox(), {{"2026-01-01", "it's"}, {"2026-02-01", "z"}});
   EXPECT_THAT(
       sql,
-      HasSubstr("FROM ONLY public.outbox WHERE (\"outbox\".\"Day \"\"x\"\"\", \"outbox\".\"id\") > "
+      HasSubstr("FROM public.outbox WHERE (\"outbox\".\"Day \"\"x\"\"\", \"outbox\".\"id\") > "
                 "('2026-01-01', 'it''s') AND (\"outbox\".\"Day \"\"x\"\"\", \"outbox\".\"id\") <= "
                 "('2026-02-01', 'z') ORDER BY \"outbox\".\"Day \"\"x\"\"\", \"outbox\".\"id\" "
                 "LIMIT 1000"));
@@ -47,16 +48,16 @@ TEST(TablePages, LeavesOutWhatHasNoBound) {
 
 TEST(TablePages, AsksWhetherAConditionIsWholeWithinTwoKindsOfBrackets) {
   EXPECT_THAT(check_condition_sql(outbox(), "true -- all"),
-              ElementsAre("EXPLAIN SELECT FROM ONLY public.outbox WHERE (true -- all\n)",
-                          "EXPLAIN SELECT FROM ONLY public.outbox WHERE (ARRAY[true -- all\n]"
+              ElementsAre("EXPLAIN SELECT FROM public.outbox WHERE (true -- all\n)",
+                          "EXPLAIN SELECT FROM public.outbox WHERE (ARRAY[true -- all\n]"
                           "::boolean[])[1]"));
 }
 
 TEST(TablePages, TakesColumnsAndKeyFromTheCatalogue) {
   const auto tables =
-      take_paged_tables(columns({{"0", "f", "t", "payload", "25", "-1", std::nullopt},
-                                 {"0", "f", "t", "id", "20", "-1", "2"},
-                                 {"0", "f", "t", "day", "1082", "-1", "1"}}),
+      take_paged_tables(columns({{"0", "", "f", "t", "payload", "25", "-1", std::nullopt},
+                                 {"0", "", "f", "t", "id", "20", "-1", "2"},
+                                 {"0", "", "f", "t", "day", "1082", "-1", "1"}}),
                         {{"public", "outbox"}});
   ASSERT_TRUE(tables) << tables.error().message;
   EXPECT_THAT(tables->front().columns,
@@ -69,11 +70,12 @@ TEST(TablePages, SaysWhatATableLacks) {
   const auto missing = take_paged_tables(columns({}), names);
   ASSERT_FALSE(missing);
   EXPECT_THAT(missing.error().message, HasSubstr("does not exist"));
-  const auto hidden = take_paged_tables(columns({{"0", "f", "f", "id", "20", "-1", "1"}}), names);
+  const auto hidden =
+      take_paged_tables(columns({{"0", "", "f", "f", "id", "20", "-1", "1"}}), names);
   ASSERT_FALSE(hidden);
   EXPECT_THAT(hidden.error().hint, HasSubstr("GRANT SELECT ON public.outbox"));
   const auto no_key =
-      take_paged_tables(columns({{"0", "f", "t", "id", "20", "-1", std::nullopt}}), names);
+      take_paged_tables(columns({{"0", "", "f", "t", "id", "20", "-1", std::nullopt}}), names);
   ASSERT_FALSE(no_key);
   EXPECT_THAT(no_key.error().hint, HasSubstr("add a primary key"));
   for (const auto& error : {missing.error(), hidden.error(), no_key.error()}) {

@@ -1,0 +1,54 @@
+// CatalogCheckpoint: what the last good look at the catalog leaves for the next one to compare
+// with.
+//
+// Stored with the position, so that a change made while no relay ran is judged like any other.
+// Pure. Text that cannot be read gives no checkpoint, which the caller treats with suspicion.
+#pragma once
+
+#include <cstdint>
+#include <optional>
+#include <set>
+#include <string>
+#include <string_view>
+
+#include "outrider/base/lsn.h"
+
+namespace outrider {
+
+/// The first letter of a trace; a number follows.
+enum class TraceKind : char {
+  table = 't',          ///< The OID of an outbox table.
+  children = 'i',       ///< The same, if it has inheritance children.
+  children_gone = 'e',  ///< The same, if it had some and has none now. ANALYZE erases this.
+  rewrite = 'r',        ///< A transaction that rewrote a table, as SET LOGGED does.
+  file = 'f',           ///< The new file of a table without TOAST, where TRUNCATE looks the same.
+  schema = 's',         ///< The transaction that last altered a schema (wal2json).
+  late_child = 'c',     ///< A transaction that published a child after its creation (pgoutput).
+  trigger = 'g',        ///< The transaction that last altered the event trigger.
+};
+
+using Traces = std::set<std::string>;
+
+/// From a comma-separated list; no item is empty.
+Traces parse_traces(std::string_view text);
+/// Whether `traces` has one of this kind that `other` lacks.
+bool has_trace(const Traces& traces, TraceKind kind, const Traces& other = {});
+
+struct CatalogCheckpoint {
+  Traces traces;
+  Lsn recorded_since;    ///< The event trigger has missed no DDL since; invalid: not so.
+  std::string bookmark;  ///< How far its log was read. Only the server interprets it.
+  /// Where all this was seen, and the oldest running transaction then: the lower bound of a gap
+  /// found after a restart, when the slot may already have passed it.
+  Lsn lsn;
+  std::uint32_t xid = 0;
+
+  /// Each field follows a semicolon, so that the text can be appended to another.
+  std::string to_string() const;
+  /// Ignores what stands before the first semicolon.
+  static std::optional<CatalogCheckpoint> parse(std::string_view text);
+
+  bool operator==(const CatalogCheckpoint&) const = default;
+};
+
+}  // namespace outrider

@@ -1,0 +1,40 @@
+// The statements that install, find and remove the event trigger of sql/event_trigger.sql.
+//
+// One trigger serves all pipelines of a database; each registers its slot and tables with it. Pure.
+// What it records and why is in docs/adr/0017-catalogue-watch.md.
+#pragma once
+
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "outrider/config/config.h"
+#include "outrider/model/change.h"
+
+namespace outrider {
+
+/// The objects of sql/event_trigger.sql, embedded at build time.
+extern const std::string_view kEventTriggerObjects;
+
+/// From-clause with one row `e` if the trigger is installed. The schema alone proves nothing: any
+/// role with CREATE could have made it, and its functions would run as ours.
+inline constexpr char kEventTriggerRow[] =
+    "FROM pg_catalog.pg_event_trigger e JOIN pg_catalog.pg_proc ef ON ef.oid = e.evtfoid "
+    "JOIN pg_catalog.pg_namespace en ON en.oid = ef.pronamespace "
+    "WHERE e.evtname = 'outrider_ddl_end' AND en.nspname = 'outrider_ddl'";
+
+/// PL/pgSQL that installs the trigger for these tables, or does nothing if the role may not.
+std::string install_event_trigger_body(const SourceConfig& source,
+                                       const std::vector<QualifiedName>& tables);
+
+/// Has a row if the trigger is enabled and watches all these tables.
+std::string event_trigger_watches_sql(const SourceConfig& source,
+                                      const std::vector<QualifiedName>& tables);
+
+/// Has a row if the trigger watches anything for the slot: `may_remove`.
+std::string event_trigger_serves_sql(const std::string& slot);
+
+/// Stops watching for the slot; the trigger is dropped with the last one.
+std::string remove_event_trigger_sql(const std::string& slot);
+
+}  // namespace outrider

@@ -1,0 +1,322 @@
+"""DDL on the outbox, with and without the event trigger: rows arrive, or are reported and kept."""
+
+import json
+import subprocess
+
+import pytest
+
+from support.changing_outbox import (
+    CREATE_PUBLICATION,
+    INHERITED,
+    PARTITIONED,
+    PLAIN,
+    ChangingOutbox,
+)
+from support.cleanup import wait_until
+from support.polled import PolledRig
+from support.relay import EXIT_FATAL, binary, environment
+from support.shipped_sql import run_file
+
+PLUGINS = pytest.mark.parametrize("plugin", ["pgoutput", "wal2json"])
+NO_CLEANUP = {"cleanup": {"retention_ms": 0}}
+#: No periodic look comes to the rescue.
+NO_LOOKS = {**NO_CLEANUP, "source": {"watch_interval_ms": 60_000}}
+
+
+@pytest.fixture
+def outbox(victim_postgres, victim_kafka):
+    made = []
+
+    def make(layout=PLAIN, trigger=False, **options):
+        made.append(
+            ChangingOutbox(victim_postgres, victim_kafka, layout, trigger=trigger, **options)
+        )
+        return made[-1]
+
+    yield make
+    for r in made:
+        if r.relay.running() or r.relay.exit_code() is not None:
+            print(*r.complaints(), sep="\n")
+        r.close()
+
+
+def command(r, *arguments):
+    done = subprocess.run(
+        [binary(), *arguments, "-c", r.relay.config_path],
+        capture_output=True,
+        text=True,
+        timeout=90,
+        check=False,
+        env=environment(),
+    )
+    assert done.returncode == 0, done.stdout + done.stderr
+    return done.stdout
+
+
+def relayed(r):
+    """What a consumer finds once the slot has passed everything written."""
+    r.wait_confirmed(60)
+    return r.arrived()
+
+
+def stop_after_cleaning(r):
+    r.start().wait_cleaned()
+    assert r.relay.stop() == 0
+
+
+def write_under_another_schema_name(r):
+    r.sql("ALTER SCHEMA app RENAME TO moved")
+    row = r.write("between", "moved.outbox")
+    r.sql("ALTER SCHEMA moved RENAME TO app")
+    return row
+
+
+def assert_reported_and_kept(r, row):
+    r.start().wait_cleaned()
+    assert row.payload not in r.arrived()
+    assert row.payload in r.left(), "the only copy was deleted"
+    assert any(gap.covers(row) for gap in r.gaps())
+
+
+@pytest.mark.parametrize("guarantee", ["at_least_once", "exactly_once"])
+def test_swap_for_a_partitioned_table_reopens_the_wal2json_stream(outbox, guarantee):
+    r = outbox(plugin="wal2json", over={**NO_LOOKS, "delivery": {"guarantee": guarantee}}).start()
+    r.write("0")
+    r.sql(f"LOCK TABLE outbox; ALTER TABLE outbox RENAME TO old; {PARTITIONED}")
+    r.singles(10)
+    assert relayed(r) == [str(number) for number in range(11)]
+
+
+@pytest.mark.parametrize(
+    "plugin, trigger, router",
+    [("pgoutput", False, "native"), ("pgoutput", False, "debezium"), ("wal2json", True, "native")],
+)
+def test_rows_arrive_although_the_schema_had_another_name(outbox, plugin, trigger, router):
+    r = outbox(plugin=plugin, trigger=trigger, over=NO_CLEANUP)
+    if router == "debezium":
+        r.pipeline["route"] = {"router": router}
+        r.pipeline["debezium"] = {
+            "properties": {
+                "topic.prefix": "app",
+                "key.converter": "org.apache.kafka.connect.storage.StringConverter",
+                "value.converter": "org.apache.kafka.connect.storage.StringConverter",
+                "transforms": "outbox",
+                "transforms.outbox.type": "io.debezium.transforms.outbox.EventRouter",
+                "transforms.outbox.table.field.event.key": "aggregate_id",
+                "transforms.outbox.route.by.field": "aggregate_type",
+                "transforms.outbox.route.topic.replacement": r.topic,
+            }
+        }
+        r.relay.write_config()
+    assert r.start().relay.stop() == 0
+    write_under_another_schema_name(r)
+    r.start().write("after")
+    assert relayed(r) == ["between", "after"]
+    assert r.gaps() == []
+
+
+def test_a_renamed_schema_holds_back_the_cleanup_under_wal2json(outbox):
+    r = outbox(plugin="wal2json")
+    stop_after_cleaning(r)
+    assert_reported_and_kept(r, write_under_another_schema_name(r))
+
+
+@PLUGINS
+def test_inheritance_children_are_snapshotted_relayed_and_cleaned(outbox, plugin):
+    r = outbox(INHERITED, plugin=plugin, over={"source": {"snapshot": "initial"}})
+    r.sql("""CREATE FUNCTION route() RETURNS trigger LANGUAGE plpgsql AS $$
+             BEGIN INSERT INTO child VALUES (NEW.*); RETURN NULL; END $$;
+             CREATE TRIGGER route BEFORE INSERT ON outbox FOR EACH ROW
+             WHEN (NEW.payload <> 'marker') EXECUTE FUNCTION route()""")
+    r.insert("older")
+    r.start().wait_cleaned()
+    r.insert("newer")
+    assert relayed(r) == ["older", "newer"]
+    wait_until(lambda: r.left() == {"older"}, 60, "the child to be cleaned")
+
+
+def test_a_child_that_is_listed_too_is_snapshotted_once(outbox):
+    tables = {"tables": ["app.outbox", "app.child"]}
+    r = outbox(INHERITED, over={**NO_CLEANUP, "source": {"snapshot": "initial"}, "outbox": tables})
+    r.sql("ALTER TABLE child ADD PRIMARY KEY (id)")
+    r.write("older", "child")
+    r.start().write("newer", "child")
+    assert relayed(r) == ["older", "newer"]
+
+
+@pytest.mark.parametrize("plugin, trigger", [("wal2json", False), ("pgoutput", True)])
+def test_a_child_created_in_the_middle_of_a_transaction_is_followed(outbox, plugin, trigger):
+    r = outbox(plugin=plugin, trigger=trigger, over=NO_LOOKS).start()
+    r.sql("BEGIN")
+    r.write("1")
+    r.sql("CREATE TABLE child () INHERITS (outbox)")
+    r.write("2", "child")
+    r.write("3")
+    r.sql("COMMIT")
+    r.sql(f"ALTER PUBLICATION {r.slot} ADD TABLE child")  # Although the trigger has done that.
+    r.write("4", "child")
+    assert relayed(r) == ["1", "2", "3", "4"]
+    assert r.gaps() == []
+
+
+def test_an_unpublished_child_stops_the_relay_until_init_adds_it(outbox):
+    r = outbox().start()
+    r.wait_cleaned()
+    r.sql("CREATE TABLE child () INHERITS (outbox)")
+    row = r.write("hidden", "child")
+    assert r.relay.wait() == EXIT_FATAL
+    assert "ADD TABLE ONLY app.child" in r.relay.log_text()
+    command(r, "init", "--apply", "--role", "", "--no-event-trigger")
+    assert_reported_and_kept(r, row)
+
+
+def test_polling_follows_children_with_grants_on_the_parent_only(victim_postgres, victim_kafka):
+    r = PolledRig(victim_postgres, victim_kafka, over={"cleanup": {"retention_ms": 1_000}})
+    try:
+        r.sql(f"CREATE ROLE {r.slot} LOGIN; GRANT SELECT, UPDATE, DELETE ON outbox TO {r.slot}")
+        r.pipeline["source"]["dsn"] = r.cluster.dsn(r.dbname, user=r.slot)
+        r.relay.write_config()
+        r.start().sql("""CREATE TABLE child () INHERITS (outbox);
+            INSERT INTO child (aggregate_id, payload, number) VALUES ('k', '1', 0);
+            INSERT INTO outbox (aggregate_id, payload) VALUES ('k', '2')""")
+        r.expect([1, 2])
+        wait_until(lambda: not r.sql("SELECT id FROM outbox"), 60, "both tables to be cleaned")
+    finally:
+        r.close()
+        victim_postgres.query(f"DROP ROLE IF EXISTS {r.slot}")
+
+
+@pytest.mark.parametrize(
+    "plugin, trigger", [("pgoutput", False), ("wal2json", False), ("pgoutput", True)]
+)
+def test_rows_written_while_unlogged_are_reported_and_kept(outbox, plugin, trigger):
+    layout, table = (PARTITIONED, "child") if plugin == "pgoutput" else (PLAIN, "outbox")
+    r = outbox(layout, trigger, plugin=plugin, members="TABLES IN SCHEMA app")
+    stop_after_cleaning(r)
+    r.sql(f"ALTER TABLE {table} SET UNLOGGED")
+    row = r.write("hidden")
+    r.sql(f"ALTER TABLE {table} SET LOGGED")
+    assert_reported_and_kept(r, row)
+
+
+def test_doubt_reaches_the_cleanup_command_and_outlives_a_crash(outbox):
+    r = outbox(plugin="wal2json")
+    stop_after_cleaning(r)
+    row = write_under_another_schema_name(r)
+    told = command(r, "cleanup", "--dry-run")
+    assert "may have had another name" in told and " 0 rows would be deleted" in told
+    r.start().wait_confirmed(60)
+    r.relay.wait_for_log("cannot rule out missing rows")
+    r.relay.kill()
+    assert_reported_and_kept(r, row)
+
+
+def test_a_hidden_row_that_commits_after_the_repair_is_reported_and_kept(outbox):
+    """Its xid is above every finished one, so no snapshot lists it as running."""
+    r = outbox()
+    stop_after_cleaning(r)
+    r.sql(f"ALTER PUBLICATION {r.slot} DROP TABLE outbox")
+    repair = r.cluster.connect(r.dbname, autocommit=False)
+    repair.cursor().execute(f"ALTER PUBLICATION {r.slot} ADD TABLE app.outbox")
+    r.sql("BEGIN")
+    row = r.write("hidden")
+    repair.commit()
+    repair.close()
+    r.start().relay.wait_for_log("rows may be missing")
+    r.sql("COMMIT")
+    r.wait_cleaned()
+    assert r.left() == {"hidden"} and r.arrived() == []
+    assert any(gap.covers(row) for gap in r.gaps())
+
+
+def test_maintenance_raises_no_doubt_without_the_trigger(outbox):
+    r = outbox(plugin="wal2json", over=NO_CLEANUP).start()
+    for statement in ("ANALYZE outbox", "TRUNCATE outbox", "VACUUM FULL outbox"):
+        r.sql(statement)
+        r.wait_confirmed(60)
+    assert r.gaps() == []
+
+
+def test_harmless_ddl_raises_no_alarm_with_the_trigger(outbox):
+    r = outbox(trigger=True, over=NO_CLEANUP).start()
+    publish = CREATE_PUBLICATION.format(slot=r.slot, members="TABLE outbox")
+    migrations = [
+        "ALTER TABLE outbox OWNER TO pg_monitor",
+        f"DROP PUBLICATION {r.slot}; {publish}",
+        f"BEGIN; ALTER TABLE outbox RENAME TO old; {PLAIN}; SAVEPOINT s;"
+        f" ALTER PUBLICATION {r.slot} ADD TABLE outbox; RELEASE s; COMMIT",
+    ]
+    for number, migration in enumerate(migrations):
+        r.sql(migration)
+        r.write(str(number))
+    r.write("retired", "old")
+    assert relayed(r) == ["0", "1", "2"]
+    assert r.gaps() == []
+
+
+def test_the_log_starts_again_after_a_crash_has_emptied_it(outbox):
+    r = outbox(trigger=True).start()
+    r.wait_cleaned()
+    r.cluster.restart("immediate")
+    r.reconnect()
+    r.sql("SET search_path = app")
+    wait_until(lambda: r.sql("SELECT id FROM outrider_ddl.log"), 60, "the log to resume")
+    r.wait_cleaned()
+    r.sql("ALTER TABLE outbox OWNER TO pg_monitor")
+    r.wait_cleaned()
+    assert r.gaps() == []
+
+
+@pytest.mark.parametrize(
+    "obstacle, settings",
+    [
+        ("BEGIN; LOCK TABLE outrider_ddl.log", ""),
+        ("DROP TABLE outrider_ddl.log CASCADE; DROP SEQUENCE outrider_ddl.unrecorded", ""),
+        ("SELECT", "SET TRANSACTION ISOLATION LEVEL SERIALIZABLE"),
+    ],
+    ids=["locked", "broken", "serializable"],
+)
+def test_ddl_that_cannot_be_recorded_succeeds_and_is_still_noticed(outbox, obstacle, settings):
+    r = outbox(trigger=True, over=NO_CLEANUP).start()
+    r.write("first")
+    assert relayed(r) == ["first"] and r.relay.stop() == 0
+    other = r.cluster.connect(r.dbname)
+    other.cursor().execute(obstacle)
+    r.sql(f"BEGIN; {settings}; ALTER PUBLICATION {r.slot} DROP TABLE outbox")
+    row = r.write("hidden")
+    r.sql(f"ALTER PUBLICATION {r.slot} ADD TABLE outbox; COMMIT")
+    other.close()
+    r.sql("ALTER TABLE outbox OWNER TO pg_monitor")
+    r.start().relay.wait_for_log("rows may be missing")
+    assert any(gap.covers(row) for gap in r.gaps())
+
+
+def test_the_trigger_is_installed_checked_and_removed_with_its_last_slot(outbox):
+    r = outbox(over=NO_CLEANUP)
+
+    def check():
+        checks = json.loads(command(r, "doctor", "--json"))["checks"]
+        return next(each for each in checks if each["number"] == 44)
+
+    assert "Undetectable" in check()["found"]
+    command(r, "init", "--apply", "--role", "")
+    r.sql("ALTER EVENT TRIGGER outrider_ddl_end DISABLE")
+    assert check()["verdict"] == "warn"
+    command(r, "init", "--apply", "--role", "")
+    assert check()["verdict"] == "pass"
+    run_file(r.cluster, r.dbname, "event_trigger.sql", slot="other")
+    command(r, "teardown", "--yes")
+    assert r.sql("SELECT slot FROM outrider_ddl.watched") == [("other",)]
+    run_file(r.cluster, r.dbname, "uninstall.sql", slot="other", role="nobody")
+    assert r.sql("SELECT evtname FROM pg_event_trigger") == []
+
+
+def test_init_goes_on_where_it_may_not_install_the_trigger(outbox):
+    r = outbox(over=NO_CLEANUP)
+    r.sql(f"CREATE ROLE {r.slot} LOGIN REPLICATION; GRANT ALL ON DATABASE {r.dbname} TO {r.slot}")
+    try:
+        told = command(r, "init", "--apply", "--role", "", "--dsn", r.cluster.dsn(r.dbname, r.slot))
+        assert "skipped: this role may not" in told and r.slot_state()
+        assert r.sql("SELECT to_regnamespace('outrider_ddl')") == [(None,)]
+    finally:
+        r.sql(f"DROP OWNED BY {r.slot}; DROP ROLE {r.slot}")
