@@ -324,7 +324,9 @@ Outcome ddl_recorded(const DoctorInput& in) {
   }
   return {Verdict::warn,
           "the event trigger is missing, disabled or does not watch every outbox table" + without,
-          {FixKind::none, {}, "run outrider init --apply with a superuser's --dsn"}};
+          {FixKind::shell, "outrider init --apply --role '' -c FILE --dsn DSN",
+           "with this configuration's file and a superuser's DSN; sql/event_trigger.sql does the "
+           "same"}};
 }
 
 Outcome old_rows(const DoctorInput& in) {

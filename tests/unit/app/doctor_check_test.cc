@@ -203,7 +203,7 @@ const Fault kFaults[] = {
      [](DoctorInput& in) { in.server.publication.reset(); }},
     {41, Verdict::fail, FixKind::sql, "ALTER PUBLICATION outrider SET (publish = 'insert')",
      [](DoctorInput& in) { in.server.publication->publishes_insert = false; }},
-    {44, Verdict::warn, FixKind::none, "outrider init --apply",
+    {44, Verdict::warn, FixKind::shell, "outrider init --apply",
      [](DoctorInput& in) { in.more.records_ddl = false; }},
     {42, Verdict::warn, FixKind::sql, "DELETE FROM public.outbox",
      [](DoctorInput& in) { in.more.tables.front().rows = 100'000; }},
