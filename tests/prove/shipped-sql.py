@@ -17,7 +17,7 @@ SHORT = (12, 18)
 FILES = {"least_privilege_role.sql": {}, "uuidv7.sql": {}, "emit.sql": {"app": "outrider_relay"},
          "messages.sql": {"app": "outrider_relay"}, "inbox.sql": {"app": "outrider_relay"},
          "dead_letters.sql": {}, "publication.sql": {}, "outbox_notify.sql": {},
-         "polling_refusals.sql": {}}
+         "polling_refusals.sql": {}, "event_trigger.sql": {}}
 ALL_OF_IT = {"drop_table": "on", "drop_inbox": "on", "drop_dead_letters": "on"}
 
 
@@ -41,6 +41,8 @@ def _install_and_remove(cluster, table_file, variables):
     for _ in range(2):
         run_file(cluster, "postgres", table_file, **variables)
         for file, more in FILES.items():
+            if file == "event_trigger.sql" and cluster.major < 14:
+                continue  # It serves the replication stream, which needs 14.
             # There PostgreSQL publishes no partitioned table, and a relay polls it.
             if (cluster.major, table_file, file) != (12, "outbox_table_partitioned.sql",
                                                      "publication.sql"):
