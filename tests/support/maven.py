@@ -6,6 +6,7 @@ import shutil
 import subprocess
 
 _SETTINGS = os.path.join(os.path.dirname(os.path.abspath(__file__)), "maven_settings.xml")
+MAVEN = ("mvn", "-q", "-B", "-gs", _SETTINGS)
 
 
 def fetch_jars(pom, folder, what):
@@ -17,7 +18,7 @@ def fetch_jars(pom, folder, what):
     fresh = f"{folder}.{os.getpid()}"
     shutil.rmtree(fresh, ignore_errors=True)
     done = subprocess.run(
-        ["mvn", "-q", "-B", "-gs", _SETTINGS, "-f", pom, "dependency:copy-dependencies",
+        [*MAVEN, "-f", pom, "dependency:copy-dependencies",
          "-DincludeScope=runtime", f"-DoutputDirectory={fresh}"],
         capture_output=True, text=True, check=False)
     if done.returncode != 0:

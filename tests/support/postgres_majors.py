@@ -13,6 +13,7 @@ import time
 import zipfile
 
 from support import cleanup
+from support.maven import MAVEN
 from support.postgres_cluster import PostgresCluster, find_binaries, unprivileged_user
 
 ROOT = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
@@ -62,7 +63,7 @@ def _fetch(major):
     os.makedirs(fresh)
     try:
         done = subprocess.run(
-            ["mvn", "-q", "-B", _GOAL, f"-Dartifact={_ARTIFACT}:{VERSIONS[major]}",
+            [*MAVEN, _GOAL, f"-Dartifact={_ARTIFACT}:{VERSIONS[major]}",
              f"-DoutputDirectory={fresh}"], capture_output=True, text=True, check=False)
         if done.returncode != 0:
             raise RuntimeError(f"maven could not fetch PostgreSQL {VERSIONS[major]}:\n"
