@@ -6,6 +6,7 @@ import statistics
 OURS = "outrider-pgoutput"
 OURS_JSON = "outrider-wal2json"
 TUNED = "debezium-tuned"
+MODES = ("pgoutput", "wal2json", "pgoutput-exactly-once")
 READERS = ("paced-reader", "pg-recvlogical")
 
 
@@ -80,6 +81,10 @@ def _drains():
                    Figure("single", contestant, "cpu_s_per_million"), at_most=most, unit="s")
     yield Goal("exactly once, backlog: rate of at least once",
                rate("single", OURS + "-exactly-once"), ours, at_least=0.7)
+    for mode in MODES:
+        yield Goal(f"backlog, {mode}: rate of release 4cbaf54",
+                   rate("released", f"outrider-{mode}"), rate("released", f"released-{mode}"),
+                   at_least=0.95)
 
 
 def _latencies():

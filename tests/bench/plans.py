@@ -2,6 +2,7 @@
 
 import dataclasses
 
+from bench.goals import MODES
 from bench.scenarios import Ceiling, Drain, Idle, Live, Outage, Start
 from bench.stage import DataSet
 
@@ -10,6 +11,7 @@ WAL2JSON = ("outrider-wal2json", "pg-recvlogical-wal2json")
 RELAYS = ("outrider-pgoutput", "debezium-tuned")
 ALL_RELAYS = ("outrider-pgoutput", "outrider-wal2json", "outrider-pgoutput-exactly-once",
               "outrider-wal2json-exactly-once", "debezium-tuned", "debezium-stock")
+BESIDE_RELEASED = tuple(f"{build}-{mode}" for mode in MODES for build in ("outrider", "released"))
 EVERYBODY = ("paced-reader-pgoutput", "pg-recvlogical-pgoutput", "paced-reader-wal2json",
              "pg-recvlogical-wal2json", "paced-reader-two-slots", "kafka-client",
              "outrider-pgoutput-unpaced", *ALL_RELAYS)
@@ -44,6 +46,8 @@ def quick(rows, seconds):
         Item(Drain("ten", "backlog of ten-row transactions, 200 B", DataSet(rows, 10)),
              PGOUTPUT + WAL2JSON, 3, 2),
         Item(Drain("huge", "one huge transaction", DataSet(rows, 0)), PGOUTPUT + WAL2JSON, 3, 2),
+        Item(Drain("released", "backlog of one-row transactions, beside release 4cbaf54",
+                   DataSet(rows)), BESIDE_RELEASED, 5, 5),
     ]
 
 
