@@ -1,0 +1,72 @@
+"""Which files are new, and which language each one is in."""
+
+import os
+import re
+import shutil
+import subprocess
+import tempfile
+from collections.abc import Iterator
+from pathlib import Path
+
+_SUFFIXES = {".cc": "c++", ".h": "c++", ".py": "python", ".sh": "shell", ".bash": "shell"}
+# Without -l0 git gives up on renames when many files move at once.
+_RENAMES = ("--find-renames", "-l0", "--name-status", "-z")
+
+
+class LintError(Exception):
+    """The checks could not be carried out."""
+
+
+def git(*arguments: str, env: dict[str, str] | None = None) -> str:
+    done = subprocess.run(["git", *arguments], capture_output=True, text=True, env=env)
+    if done.returncode != 0:
+        raise LintError(f"git {arguments[0]}: {done.stderr.strip()}")
+    return done.stdout
+
+
+def _present_files() -> list[str]:
+    """Tracked files, and untracked ones that are not ignored."""
+    listed = git("ls-files", "-z", "--cached", "--others", "--exclude-standard").split("\0")
+    return sorted({path for path in listed if os.path.isfile(path) and not os.path.islink(path)})
+
+
+def new_files(since: str) -> list[str]:
+    """The files of the working tree that the revision did not have under any name."""
+    try:
+        old = set(git("ls-tree", "-r", "-z", "--name-only", since).split("\0"))
+    except LintError:
+        raise LintError(f"this clone lacks commit {since}: run git fetch --unshallow") from None
+
+    with tempfile.TemporaryDirectory() as folder:
+        # An index of our own, so that git also recognises a move that is not staged yet.
+        env = {**os.environ, "GIT_INDEX_FILE": f"{folder}/index"}
+        shutil.copy2(git("rev-parse", "--git-path", "index").strip(), env["GIT_INDEX_FILE"])
+        git("add", "--intent-to-add", ".", env=env)
+        overall = git("diff", *_RENAMES, since, "--", env=env)
+        uncommitted = git("diff", *_RENAMES, "HEAD", "--", env=env)
+    # Commit by commit as well: a file that was moved and then edited may no longer resemble itself.
+    history = git("log", "--reverse", "--topo-order", "--format=", *_RENAMES, f"{since}..HEAD")
+
+    for changes in (history, uncommitted, overall):
+        for source, target in _moves(changes):
+            if source in old:
+                old.add(target)
+    return [path for path in _present_files() if path not in old]
+
+
+def _moves(changes: str) -> Iterator[tuple[str, str]]:
+    fields = iter(changes.split("\0")[:-1])
+    for status in fields:
+        path = next(fields)
+        if status.strip().startswith("R"):
+            yield path, next(fields)
+
+
+def language(path: str) -> str | None:
+    if suffix := Path(path).suffix:
+        return _SUFFIXES.get(suffix)
+    with open(path, "rb") as file:
+        interpreter = re.match(rb"#!.*\b(?:(python)|(?:ba|da)?sh\b)", file.readline(200))
+    if not interpreter:
+        return None
+    return "python" if interpreter[1] else "shell"
