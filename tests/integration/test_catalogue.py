@@ -97,7 +97,7 @@ def test_catalogue_drift_under_pgoutput_is_loud(rig, statement, words):
      "had another name"),
 ], ids=["rename", "schema", "unlogged", "back"])
 def test_outbox_table_renamed_or_unlogged_under_wal2json_is_loud(rig, statement, words):
-    """70, 71: the plugin goes by the name, and an unlogged table is not in the WAL."""
+    """The plugin goes by the name, and an unlogged table is not in the WAL."""
     r = rig(plugin="wal2json", over=FAST).start()
     looked(r)
     r.sql("BEGIN; " + statement + "; COMMIT")
@@ -285,7 +285,7 @@ def test_a_change_while_stopped_is_reported_under_a_wide_publication_too(rig, me
     r.relay.wait_for_log("rows may be missing")
 
 
-# How to do it right (docs/OPERATIONS.md, "Change an outbox table safely") ---------------------
+# How to do it right (docs/SCHEMA_CHANGES.md, "Safe migrations") -------------------------------
 
 
 @PLUGINS

@@ -32,7 +32,7 @@ def passes(seconds):
 
 @pytest.mark.slow
 def test_walsender_is_not_killed_while_kafka_takes_nothing(rig, victim_kafka):
-    """6, 100, 134, 113: the broker frozen for 20 s with wal_sender_timeout=5s and 100,000 rows
+    """The broker frozen for 20 s with wal_sender_timeout=5s and 100,000 rows
     waiting: reading pauses, the server is answered, processor, memory and log stay small, then
     everything drains without a reconnect."""
     r = rig(plugin="wal2json", partitions=6, over={"source": {"wal_sender_timeout_ms": 0},
@@ -60,7 +60,7 @@ def test_walsender_is_not_killed_while_kafka_takes_nothing(rig, victim_kafka):
 
 
 def test_brokers_down_is_neither_a_log_flood_nor_an_end(rig, victim_kafka):
-    """113, 114, 91: a few lines for the outage, red with the reason, green and complete after."""
+    """A few lines for the outage, red with the reason, green and complete after."""
     r = rig().start()
     r.insert("1")
     r.records(1)
@@ -80,7 +80,7 @@ def test_brokers_down_is_neither_a_log_flood_nor_an_end(rig, victim_kafka):
 
 
 def test_an_outage_costs_no_processor_time(rig, victim_kafka):
-    """100: nobody at the brokers' port, and rows wait for a known topic, for one never looked up,
+    """Nobody at the brokers' port, and rows wait for a known topic, for one never looked up,
     for a transaction, for a relay that has never seen Kafka: none of them asks without a pause."""
     by_type = {"route": {"topic": "", "replacement": "${routedByValue}"},
                "kafka": {"topics": {"create": True}}}
@@ -112,7 +112,7 @@ def test_an_outage_costs_no_processor_time(rig, victim_kafka):
 
 
 def test_idle_connection_closed_by_the_broker_is_no_event(rig, victim_kafka):
-    """114: the broker closes connections that were idle for 2 s; no line, no red, no loss."""
+    """The broker closes connections that were idle for 2 s; no line, no red, no loss."""
     r = rig().start()
     r.insert("1")
     r.records(1)
@@ -127,7 +127,7 @@ def test_idle_connection_closed_by_the_broker_is_no_event(rig, victim_kafka):
 
 @PLUGINS
 def test_order_within_one_transaction_survives_a_broker_restart(rig, victim_kafka, plugin):
-    """88: 5,000 rows of one key in one transaction, the broker killed in the middle of them."""
+    """5,000 rows of one key in one transaction, the broker killed in the middle of them."""
     r = rig(plugin=plugin, over={"limits": {"in_flight_records_max": 200},
                                  "kafka": {"properties": {"batch.num.messages": "50"}}}).start()
     r.insert("0")
@@ -141,7 +141,7 @@ def test_order_within_one_transaction_survives_a_broker_restart(rig, victim_kafk
 
 
 def test_small_local_queue_means_waiting_not_dropping(rig):
-    """100: queue.buffering.max.messages=100 and 20,000 rows."""
+    """queue.buffering.max.messages=100 and 20,000 rows."""
     r = rig(over={"kafka": {"properties": {"queue.buffering.max.messages": "100"}}}).start()
     r.numbers(20_000)
     r.expect(range(1, 20_001))
@@ -152,7 +152,7 @@ def test_small_local_queue_means_waiting_not_dropping(rig):
 
 
 def test_topic_that_is_missing_for_a_while_loses_nothing(rig, victim_kafka):
-    """95, 91: no creation: red with the topic's name, delivered when it is made."""
+    """No creation: red with the topic's name, delivered when it is made."""
     r = rig(create_topic=False, over={"kafka": {"topics": {"create": False}}}).start()
     r.numbers(300)
     wait_until(lambda: r.topic in r.relay.get("/readyz")[1], 10, "the reason")
@@ -167,7 +167,7 @@ def test_topic_that_is_missing_for_a_while_loses_nothing(rig, victim_kafka):
 
 @pytest.mark.parametrize("create", [True, False])
 def test_topic_deleted_and_made_again_while_producing(rig, victim_kafka, create):
-    """112: it recovers with order kept; what was in the deleted topic is gone with it."""
+    """It recovers with order kept; what was in the deleted topic is gone with it."""
     r = rig(over={"kafka": {"topics": {"create": create, "partitions": 1}}}).start()
     r.numbers(500)
     r.records(500)
@@ -185,7 +185,7 @@ def test_topic_deleted_and_made_again_while_producing(rig, victim_kafka, create)
 
 
 def test_flood_of_event_types_does_not_make_a_flood_of_topics(rig, victim_kafka):
-    """85: routes from data are bounded; the row beyond the limit stops the relay with 65."""
+    """Routes from data are bounded; the row beyond the limit stops the relay with 65."""
     r = rig(create_topic=False, over={"route": {"topic": "", "topics_max": 5}, **STOP})
     r.start()
     r.sql(f"INSERT INTO outbox (event_type, payload) SELECT '{r.topic}-' || i, i::text"
@@ -213,7 +213,7 @@ def assert_stopped_at(r, good, event_id):
 
 @PLUGINS
 def test_null_routing_column_stops_before_anything_passes_it(rig, plugin):
-    """83, 127: good, bad, good; the payload is in no log line at any level."""
+    """Good, bad, good; the payload is in no log line at any level."""
     r = rig(plugin=plugin, log_level="debug", over={"route": {"topic": "", "by": "aggregate_type",
                                                               "replacement": "rig-by-type"},
                                                     **STOP})
@@ -233,7 +233,7 @@ def test_null_routing_column_stops_before_anything_passes_it(rig, plugin):
 
 
 def test_message_over_the_client_limit_is_not_forgotten(rig, victim_kafka):
-    """93: 2 MB against message.max.bytes=1000000 (lz4 helps nothing: the client counts before)."""
+    """2 MB against message.max.bytes=1000000 (lz4 helps nothing: the client counts before)."""
     r = rig(over={"kafka": {"properties": {"message.max.bytes": "1000000"}}, **STOP})
     r.start()
     r.insert("1")
@@ -253,7 +253,7 @@ def test_message_over_the_client_limit_is_not_forgotten(rig, victim_kafka):
 
 @pytest.mark.parametrize("codec", ["lz4", "none"])
 def test_small_neighbours_of_a_big_row_are_not_refused_with_it(rig, victim_kafka, codec):
-    """94: a topic of 2,000 bytes: a row of 1.7 kB among tiny ones passes with them; one of 4 kB
+    """A topic of 2,000 bytes: a row of 1.7 kB among tiny ones passes with them; one of 4 kB
     stops the relay, and nothing after it is sent; raising the limit lets all through in order."""
     r = rig(create_topic=False,
             over={"kafka": {"properties": {"compression.codec": codec}}, **STOP})

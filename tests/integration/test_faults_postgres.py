@@ -41,7 +41,7 @@ def numbers_of(relay):
 
 @PLUGINS
 def test_wal_is_not_kept_by_an_idle_outbox_when_the_sender_has_no_timeout(rig, plugin):
-    """4: wal_sender_timeout=0, so the server never asks; status goes by the relay's own timer."""
+    """wal_sender_timeout=0, so the server never asks; status goes by the relay's own timer."""
     r = rig(plugin=plugin, over={"source": {"wal_sender_timeout_ms": 0,
                                             "status_interval_ms": 300}})
     r.cluster.set("wal_sender_timeout", 0)
@@ -54,7 +54,7 @@ def test_wal_is_not_kept_by_an_idle_outbox_when_the_sender_has_no_timeout(rig, p
 
 @PLUGINS
 def test_confirmed_position_does_not_jump_back_over_restarts(rig, plugin):
-    """5: outbox rows and pure noise in turn, restarts between; no sample is lower than before."""
+    """Outbox rows and pure noise in turn, restarts between; no sample is lower than before."""
     r = rig(plugin=plugin).start()
     r.sql("CREATE TABLE other (n int)")
     seen = 0
@@ -77,7 +77,7 @@ def test_confirmed_position_does_not_jump_back_over_restarts(rig, plugin):
 
 @pytest.mark.slow
 def test_short_sender_timeout_does_not_drop_the_stream(rig):
-    """8: wal_sender_timeout=2s, idle and busy; the interval follows the server's timeout."""
+    """wal_sender_timeout=2s, idle and busy; the interval follows the server's timeout."""
     r = rig(over={"source": {"wal_sender_timeout_ms": 0}})
     r.cluster.set("wal_sender_timeout", "2s")
     r.start()
@@ -89,7 +89,7 @@ def test_short_sender_timeout_does_not_drop_the_stream(rig):
 
 @PLUGINS
 def test_foreign_transactions_do_not_flood_log_or_processor(rig, plugin):
-    """76: 200,000 tiny transactions elsewhere: no line each, little CPU, the position follows."""
+    """200,000 tiny transactions elsewhere: no line each, little CPU, the position follows."""
     r = rig(plugin=plugin, log_level="debug").start()
     used, lines = r.relay.cpu_seconds(), len(r.relay.log_text().splitlines())
     small_foreign_transactions(r.cluster, 200_000, r.dbname)
@@ -102,7 +102,7 @@ def test_foreign_transactions_do_not_flood_log_or_processor(rig, plugin):
 
 @PLUGINS
 def test_long_silence_of_a_huge_foreign_transaction_is_not_called_dead(rig, plugin):
-    """36: the server decodes for longer than the relay's patience and says nothing."""
+    """The server decodes for longer than the relay's patience and says nothing."""
     r = rig(plugin=plugin, over={"source": {"silence_probe_ms": 300}}).start()
     r.sql("CREATE TABLE big AS SELECT i AS n FROM generate_series(1, 400000) AS i")
     r.sql("BEGIN; UPDATE big SET n = n + 1; UPDATE big SET n = n + 1; COMMIT")
@@ -114,7 +114,7 @@ def test_long_silence_of_a_huge_foreign_transaction_is_not_called_dead(rig, plug
 
 @PLUGINS
 def test_stall_watchdog_leaves_a_healthy_idle_stream_alone(rig, plugin):
-    """9: no writes for five watchdog periods: a probe each, no reconnect."""
+    """No writes for five watchdog periods: a probe each, no reconnect."""
     r = rig(plugin=plugin, over={"source": {"silence_probe_ms": 400,
                                             "status_interval_ms": 60_000}}).start()
     settled(lambda: numbers_of(r.relay) == 0, 4, "no loss while idle")
@@ -125,7 +125,7 @@ def test_stall_watchdog_leaves_a_healthy_idle_stream_alone(rig, plugin):
 
 
 def test_half_open_link_is_found_and_nothing_is_lost(rig, proxy):
-    """10: both directions swallowed without a word; rows go on; red meanwhile, all arrive."""
+    """Both directions swallowed without a word; rows go on; red meanwhile, all arrive."""
     r = rig(port=proxy.port, over={"source": {"silence_probe_ms": 500,
                                               "connect_timeout_ms": 1000}}).start()
     r.numbers(100)
@@ -162,7 +162,7 @@ def test_link_cut_in_the_middle_of_a_big_message_twenty_times(rig, proxy, plugin
 
 
 def test_killed_backends_are_reconnected_without_leaks(rig):
-    """11, 24: an administrator ends it 30 times while rows come: no loss, no repeat, descriptors
+    """An administrator ends it 30 times while rows come: no loss, no repeat, descriptors
     and walsenders stay flat though max_wal_senders is 4, each loss is counted."""
     with PostgresCluster(settings={"max_wal_senders": 4, "max_replication_slots": 4}) as cluster:
         r = rig(cluster=cluster).start()
@@ -184,7 +184,7 @@ def test_killed_backends_are_reconnected_without_leaks(rig):
 
 
 def test_database_down_at_start_and_for_a_while_in_mid_run(rig, victim_postgres):
-    """12: tries until it is up, refused or starting up; SIGTERM is honoured within seconds."""
+    """Tries until it is up, refused or starting up; SIGTERM is honoured within seconds."""
     r = rig()
     victim_postgres.stop("immediate")
     r.relay.start(wait_ready=False)
@@ -212,7 +212,7 @@ def test_database_down_at_start_and_for_a_while_in_mid_run(rig, victim_postgres)
 
 
 def test_quick_restart_waits_for_the_slot_of_a_frozen_relay(rig):
-    """13: the second waits with a clear line and takes over when the first is gone; the slot and
+    """The second waits with a clear line and takes over when the first is gone; the slot and
     the other backend are left alone."""
     r = rig().start()
     r.insert("1")
@@ -260,7 +260,7 @@ def test_standby_evicts_a_frozen_relay_when_told_to(rig):
 
 @pytest.mark.parametrize("create", [True, False])
 def test_slot_dropped_while_streaming_is_not_a_passing_fault(rig, create):
-    """16: the verdict is permanent, and no new slot hides the gap."""
+    """The verdict is permanent, and no new slot hides the gap."""
     # The relay must not be back before the slot is dropped: the server takes up to 100 ms to say
     # that the backend is gone.
     r = rig(over={"source": {"create_slot": create, "reconnect_first_ms": 2_000,
@@ -288,7 +288,7 @@ def test_slot_dropped_while_streaming_is_not_a_passing_fault(rig, create):
 
 
 def test_slot_recreated_ahead_of_the_relay_is_a_gap_not_progress(rig):
-    """17, 19: somebody advanced or re-made the slot while the process lived."""
+    """Somebody advanced or re-made the slot while the process lived."""
     r = rig(over={"source": {"reconnect_first_ms": 1000, "reconnect_max_ms": 1000}}).start()
     r.insert("1")
     r.records(1)
@@ -304,7 +304,7 @@ def test_slot_recreated_ahead_of_the_relay_is_a_gap_not_progress(rig):
 @pytest.mark.parametrize("pending", [False, True])
 def test_shutting_down_primary_is_not_blocked_by_the_relay(rig, victim_postgres, victim_kafka,
                                                            pending):
-    """20: fast stop with the relay attached, idle or with rows that the broker cannot take, ends
+    """Fast stop with the relay attached, idle or with rows that the broker cannot take, ends
     soon; then the living process goes on where it was."""
     r = rig().start()
     r.insert("1")
@@ -327,7 +327,7 @@ def test_shutting_down_primary_is_not_blocked_by_the_relay(rig, victim_postgres,
 
 
 def test_slot_creation_behind_an_open_transaction_leaves_no_orphan(rig):
-    """22: it says what it waits for, gives up in bounded time and tries again, SIGTERM and SIGKILL
+    """It says what it waits for, gives up in bounded time and tries again, SIGTERM and SIGKILL
     leave no half-made slot."""
     r = rig(over={"source": {"lock_timeout_ms": 3000}})
     blocker = r.cluster.connect(r.dbname, autocommit=False)
@@ -363,7 +363,7 @@ def make_certificate(directory, name, host):
 
 
 def test_tls_misconfiguration_is_neither_swallowed_nor_downgraded(rig, victim_postgres, tmp_path):
-    """28: a server without TLS and sslmode=require; then with TLS the wrong CA, the wrong host, no
+    """A server without TLS and sslmode=require; then with TLS the wrong CA, the wrong host, no
     CA file: each one clear error and exit 78. With the right CA it streams."""
     r = rig()
     own = make_certificate(victim_postgres.directory, "server", "db.example")
@@ -403,7 +403,7 @@ def test_tls_misconfiguration_is_neither_swallowed_nor_downgraded(rig, victim_po
 
 @PLUGINS
 def test_copy_of_many_rows_and_a_kill_half_way_loses_none(rig, plugin, victim_kafka):
-    """31, 34: rows of one LSN, one transaction; nothing is confirmed before its last ack."""
+    """Rows of one LSN, one transaction; nothing is confirmed before its last ack."""
     r = rig(plugin=plugin, over={"limits": {"in_flight_records_max": 500}}).start()
     r.insert("0")
     r.records(1)
@@ -426,7 +426,7 @@ def test_copy_of_many_rows_and_a_kill_half_way_loses_none(rig, plugin, victim_ka
 
 
 def test_overlapping_transaction_is_not_skipped_after_a_crash(rig):
-    """32: A begins first and commits last; crash after B was acknowledged."""
+    """A begins first and commits last; crash after B was acknowledged."""
     r = rig().start()
     slow = r.cluster.connect(r.dbname, autocommit=False)
     with slow.cursor() as cursor:
@@ -443,7 +443,7 @@ def test_overlapping_transaction_is_not_skipped_after_a_crash(rig):
 
 
 def test_crashed_database_comes_back_and_nothing_is_missed(rig, victim_postgres):
-    """12, 131: power cut of the server under load (with synchronous commits), five restarts."""
+    """Power cut of the server under load (with synchronous commits), five restarts."""
     r = rig().start()
     number = 0
     for turn in range(3):

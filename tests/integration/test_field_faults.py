@@ -1,8 +1,7 @@
 """Faults that users of other relays reported, named after what they saw: slot and server.
 
 docs/FIELD_FAULTS.md is the whole list with the proof of each, and the first test keeps it true.
-test_field_faults_delivery.py has rows, topics and Kafka. The numbers in the docstrings are the ids
-of that table.
+test_field_faults_delivery.py has rows, topics and Kafka.
 """
 
 import contextlib
@@ -52,23 +51,23 @@ def exists(proof):
 
 
 def rows():
-    """(id, the other columns) of each line of the table."""
+    """(failure, the other columns) of each line of the table."""
     with open(PAGE, encoding="utf-8") as page:
         for line in page:
             cells = [cell.strip() for cell in line.strip().strip("|").split("|")]
-            if len(cells) == 4 and cells[0].isdigit():
-                yield int(cells[0]), " | ".join(cells[1:])
+            if len(cells) == 3 and cells[0] not in ("Failure", "---"):
+                yield cells[0], " | ".join(cells[1:])
 
 
-def test_every_row_of_the_table_has_a_proof_that_exists_or_the_issue_that_brings_it():
+def test_every_row_of_the_table_has_a_proof_that_exists():
     seen = dict(rows())
     assert len(seen) > 100 and len(seen) == len(list(rows())), "a row is missing or there twice"
     wrong = {}
-    for number, cell in seen.items():
+    for failure, cell in seen.items():
         proofs = re.findall(r"`([^`]+)`", cell.rpartition(" | ")[2])
         absent = [proof for proof in proofs if not exists(proof)]
-        if absent or not (proofs or re.search(r"with issue [5-8]", cell)):
-            wrong[number] = absent or cell
+        if absent or not proofs:
+            wrong[failure] = absent or cell
     assert not wrong
 
 
@@ -109,7 +108,7 @@ def recreate(r):
 
 @GUARANTEES
 def test_slot_dropped_while_stopped_is_not_quietly_made_anew(rig, delivery):
-    """14: the stop names the bounds of what is missing; on_slot_lost: recreate goes on."""
+    """The stop names the bounds of what is missing; on_slot_lost: recreate goes on."""
     r = rig(over=delivery)
     relayed(r)
     r.drop_slot()
@@ -126,7 +125,7 @@ def test_slot_dropped_while_stopped_is_not_quietly_made_anew(rig, delivery):
 
 @GUARANTEES
 def test_the_hint_of_a_lost_slot_brings_the_rows_back(rig, delivery):
-    """14: the slot first, then the rows; the bounds hold after a run that relayed nothing."""
+    """The slot first, then the rows; the bounds hold after a run that relayed nothing."""
     r = rig(over=delivery)
     relayed(r)
     r.relay.start()
@@ -144,7 +143,7 @@ def test_the_hint_of_a_lost_slot_brings_the_rows_back(rig, delivery):
 
 
 def test_slot_that_went_with_its_database_is_a_gap(rig):
-    """14: DROP DATABASE takes an inactive slot with it; one of the same name is another one."""
+    """DROP DATABASE takes an inactive slot with it; one of the same name is another one."""
     r = rig()
     relayed(r)
     r.connection.close()
@@ -160,7 +159,7 @@ def test_slot_that_went_with_its_database_is_a_gap(rig):
 
 @GUARANTEES
 def test_slot_advanced_while_stopped_does_not_lose_rows_unnoticed(rig, delivery):
-    """17: the server would stream on from where somebody put the slot."""
+    """The server would stream on from where somebody put the slot."""
     r = rig(over=delivery)
     relayed(r)
     r.insert("2")
@@ -177,7 +176,7 @@ def test_slot_advanced_while_stopped_does_not_lose_rows_unnoticed(rig, delivery)
 
 @pytest.mark.parametrize("how", ["advanced", "made_anew"])
 def test_small_gap_after_a_clean_stop_is_noticed(rig, how):
-    """14, 17: also a gap of a few bytes: the witness of a clean stop is exact."""
+    """Also a gap of a few bytes: the witness of a clean stop is exact."""
     r = rig()
     relayed(r)
     r.singles(20, start=2)
@@ -208,7 +207,7 @@ def test_gap_of_a_missing_slot_is_told_up_to_where_the_new_one_begins(rig):
 
 @GUARANTEES
 def test_slot_made_anew_behind_our_back_is_a_gap(rig, delivery):
-    """14, 19: dropped and created by hand at the server's end while the relay was away."""
+    """Dropped and created by hand at the server's end while the relay was away."""
     r = rig(over=delivery)
     relayed(r)
     r.drop_slot()
@@ -223,7 +222,7 @@ def test_slot_made_anew_behind_our_back_is_a_gap(rig, delivery):
 
 @pytest.mark.parametrize("streaming", [False, True], ids=["stopped", "streaming"])
 def test_invalidated_slot_is_not_a_passing_network_fault(rig, victim_postgres, streaming):
-    """16, 135: the server threw the slot's log away (max_slot_wal_keep_size)."""
+    """The server threw the slot's log away (max_slot_wal_keep_size)."""
     r = rig()
     r.start()
     r.insert("1")
@@ -252,7 +251,7 @@ def test_invalidated_slot_is_not_a_passing_network_fault(rig, victim_postgres, s
 
 @GUARANTEES
 def test_restored_backup_does_not_look_fine_and_deliver_nothing(rig, delivery):
-    """18: the data directory is put back to an older copy that has the slot."""
+    """The data directory is put back to an older copy that has the slot."""
     with PostgresCluster() as cluster:
         r = rig(cluster=cluster, over=delivery)
         relayed(r)
@@ -298,7 +297,7 @@ def _own_like(source, target):
 
 
 def test_position_of_another_cluster_is_refused(rig, victim_postgres):
-    """18: the same names on a server that was built anew."""
+    """The same names on a server that was built anew."""
     r = rig()
     relayed(r)
     with PostgresCluster() as other:
@@ -329,7 +328,7 @@ def promote(cluster, r):
 
 @GUARANTEES
 def test_promoted_server_with_a_slot_made_at_now_does_not_skip_rows_silently(rig, delivery):
-    """19: rows between the last position and the new slot are named as missing."""
+    """Rows between the last position and the new slot are named as missing."""
     with PostgresCluster() as cluster:
         r = rig(cluster=cluster, over=delivery)
         relayed(r)
@@ -346,7 +345,7 @@ def test_promoted_server_with_a_slot_made_at_now_does_not_skip_rows_silently(rig
 
 @GUARANTEES
 def test_promoted_server_that_has_the_slot_goes_on_and_says_so(rig, delivery):
-    """19: the timeline is new and nothing is missing: a warning, not a stop."""
+    """The timeline is new and nothing is missing: a warning, not a stop."""
     with PostgresCluster() as cluster:
         r = rig(cluster=cluster, over=delivery)
         relayed(r)
@@ -365,7 +364,7 @@ def test_promoted_server_that_has_the_slot_goes_on_and_says_so(rig, delivery):
 
 @pytest.mark.slow
 def test_row_that_the_server_cannot_decode_ends_the_hot_loop(rig):
-    """41: a bytea of 540 MB becomes more than 1 GB of text: the same error at the same place five
+    """A bytea of 540 MB becomes more than 1 GB of text: the same error at the same place five
     times is an end, nothing is skipped, and what was before it is there."""
     r = rig(payload="bytea").start()
     r.sql("INSERT INTO outbox (payload) VALUES ('1')")
@@ -383,7 +382,7 @@ def test_row_that_the_server_cannot_decode_ends_the_hot_loop(rig):
 
 @pytest.mark.parametrize("plugin", ["pgoutput", "wal2json"])
 def test_array_of_a_quoted_type_is_not_misread(rig, plugin):
-    """57: the text of the array is the header, whatever its type is called."""
+    """The text of the array is the header, whatever its type is called."""
     r = rig(plugin=plugin, over={"outbox": {"headers": ["kinds", "words"]}})
     r.sql('CREATE TYPE "My, Type" AS ENUM (\'a\', \'b c\');'
           'ALTER TABLE outbox ADD kinds "My, Type"[], ADD words text[]')

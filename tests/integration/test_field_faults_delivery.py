@@ -1,6 +1,6 @@
 """Faults that users of other relays reported, named after what they saw: rows, topics and Kafka.
 
-docs/FIELD_FAULTS.md has the whole list; the numbers in the docstrings are its ids.
+docs/FIELD_FAULTS.md has the whole list.
 """
 
 import os
@@ -28,7 +28,7 @@ RANDOM_TEXT = "(SELECT string_agg(md5(random()::text), '') FROM generate_series(
 @GUARANTEES
 @pytest.mark.parametrize("plugin", ["pgoutput", "wal2json"])
 def test_null_routing_column_does_not_stop_its_neighbours(rig, plugin, delivery):
-    """83, 127: the row between two good ones leaves with its reason, and no payload is logged."""
+    """The row between two good ones leaves with its reason, and no payload is logged."""
     r = rig(plugin=plugin, log_level="debug",
             over={"route": {"topic": "", "by": "aggregate_type"}, **delivery})
     r.pipeline["route"]["replacement"] = r.topic
@@ -50,7 +50,7 @@ def test_null_routing_column_does_not_stop_its_neighbours(rig, plugin, delivery)
 
 @GUARANTEES
 def test_only_the_row_that_is_too_big_leaves_and_neighbours_come_once(rig, victim_kafka, delivery):
-    """93, 94: a limit of the topic that counts batches, one offender among 200 rows of a key."""
+    """A limit of the topic that counts batches, one offender among 200 rows of a key."""
     r = rig(create_topic=False, over={"kafka": {"properties": {"compression.codec": "none"}},
                                       **delivery})
     victim_kafka.create_topics(r.topic, partitions=1, config={"max.message.bytes": 2000})
@@ -65,7 +65,7 @@ def test_only_the_row_that_is_too_big_leaves_and_neighbours_come_once(rig, victi
 
 
 def test_limit_lowered_while_the_relay_runs_takes_no_innocent_with_it(rig, victim_kafka):
-    """94: the broker refuses whole batches; only what is refused alone is a dead letter."""
+    """The broker refuses whole batches; only what is refused alone is a dead letter."""
     r = rig(create_topic=False, over={"kafka": {"properties": {"compression.codec": "none"}}})
     victim_kafka.create_topics(r.topic, partitions=1)
     r.start()
@@ -102,7 +102,7 @@ def payloads(r, event_type, count):
 
 
 def test_one_bad_route_does_not_halt_the_others_where_that_is_the_policy(rig):
-    """91, 95: rows of the missing topic become dead letters, those of B and C flow."""
+    """Rows of the missing topic become dead letters, those of B and C flow."""
     r = routed(rig, "dead_letter")
     for number in range(20):
         of_type(r, "abc"[number % 3], str(number))
@@ -114,7 +114,7 @@ def test_one_bad_route_does_not_halt_the_others_where_that_is_the_policy(rig):
 
 
 def test_one_bad_route_is_not_waited_for_with_green_probes(rig):
-    """91, 95: on_topic_error: wait holds everything, says so, goes on when the topic is there."""
+    """on_topic_error: wait holds everything, says so, goes on when the topic is there."""
     r = routed(rig, "wait")
     of_type(r, "b", "1")
     of_type(r, "a", "2")
@@ -142,7 +142,7 @@ def poison(r):
 
 @GUARANTEES
 def test_missing_dead_letter_topic_halts_and_drops_nothing(rig, victim_kafka, delivery):
-    """90: not ready, the topic is named; the letter is there when somebody has made the topic."""
+    """Not ready, the topic is named; the letter is there when somebody has made the topic."""
     place = f"dead-{os.getpid()}-{len(delivery)}"
     r = rig(over={"kafka": {"topics": {"create": False}}, "dead_letters": {"topic": place},
                   **delivery})
@@ -161,7 +161,7 @@ def test_missing_dead_letter_topic_halts_and_drops_nothing(rig, victim_kafka, de
 
 
 def test_row_too_big_for_the_dead_letter_topic_as_well_is_not_dropped(rig, victim_kafka):
-    """90: a loud stop that says what to change; with that done the row is a dead letter."""
+    """A loud stop that says what to change; with that done the row is a dead letter."""
     place = f"dead-small-{os.getpid()}"
     r = rig(create_topic=False, over={"dead_letters": {"topic": place},
                                       "kafka": {"properties": {"compression.codec": "none"}}})
@@ -181,7 +181,7 @@ def test_row_too_big_for_the_dead_letter_topic_as_well_is_not_dropped(rig, victi
 
 
 def test_dead_letter_table_that_goes_away_stops_and_drops_nothing(rig):
-    """90: somebody drops the table while the relay runs; the row comes again with the table."""
+    """Somebody drops the table while the relay runs; the row comes again with the table."""
     r = rig().start()
     r.insert("1")
     r.records(1)
@@ -205,7 +205,7 @@ def exactly_once(rig, over=None, **delivery):
 
 
 def test_relay_that_was_frozen_does_not_fight_the_one_that_took_over(rig):
-    """116: the first is frozen, the second takes the slot and the transactions; thawed, the first
+    """The first is frozen, the second takes the slot and the transactions; thawed, the first
     sends nothing more and ends fenced or waits as a standby; each row is there once."""
     r = exactly_once(rig, over={"source": {"wal_sender_timeout_ms": 2000}})
     r.start()
@@ -230,7 +230,7 @@ def test_relay_that_was_frozen_does_not_fight_the_one_that_took_over(rig):
 
 
 def test_standby_that_waits_does_not_fence_the_active_relay(rig):
-    """116: no epoch war: a waiting relay has not touched the transactions."""
+    """No epoch war: a waiting relay has not touched the transactions."""
     r = exactly_once(rig).start()
     with r.another_relay() as standby:
         standby.start()
@@ -245,7 +245,7 @@ def test_standby_that_waits_does_not_fence_the_active_relay(rig):
 
 
 def test_killed_relay_does_not_block_readers_until_its_transaction_times_out(rig):
-    """117, 34: kill -9 amid a transaction of 50,000 rows; the next start ends the old one at once,
+    """kill -9 amid a transaction of 50,000 rows; the next start ends the old one at once,
     far within its timeout of 60 s, and every row is there once."""
     r = exactly_once(rig).start()
     r.insert("0")
@@ -261,7 +261,7 @@ def test_killed_relay_does_not_block_readers_until_its_transaction_times_out(rig
 
 
 def test_transaction_over_the_limits_does_not_abort_for_ever(rig):
-    """119, 31: 20,000 rows against 1,000 in one Kafka transaction, killed twice on the way: it
+    """20,000 rows against 1,000 in one Kafka transaction, killed twice on the way: it
     goes on behind what is committed, and nothing comes twice."""
     r = exactly_once(rig, transaction_records_max=1_000, transaction_ms=10).start()
     r.numbers(20_000, filler=50)
@@ -274,7 +274,7 @@ def test_transaction_over_the_limits_does_not_abort_for_ever(rig):
 
 
 def test_transaction_over_the_limits_is_refused_with_the_limit_where_that_is_the_policy(rig):
-    """119: readers have seen nothing of it, and the stop names the option."""
+    """Readers have seen nothing of it, and the stop names the option."""
     r = exactly_once(rig, transaction_records_max=1_000, on_large_transaction="stop").start()
     r.insert("0")
     r.wait_confirmed()
@@ -285,7 +285,7 @@ def test_transaction_over_the_limits_is_refused_with_the_limit_where_that_is_the
 
 
 def test_transaction_timeout_above_the_brokers_is_refused_with_both_numbers(rig):
-    """120: not an obscure failure of the client."""
+    """Not an obscure failure of the client."""
     r = exactly_once(rig, transaction_timeout_ms=3_600_000)
     r.relay.start(wait_ready=False)
     assert r.relay.wait(30) == EXIT_CONFIGURATION, r.relay.log_text()[-3000:]
@@ -294,7 +294,7 @@ def test_transaction_timeout_above_the_brokers_is_refused_with_both_numbers(rig)
 
 
 def test_coordinator_down_at_the_start_does_not_swallow_sigterm(rig, victim_kafka):
-    """121: not ready, alive, goes on when the broker is there, and stops when asked to."""
+    """Not ready, alive, goes on when the broker is there, and stops when asked to."""
     r = exactly_once(rig)
     relayed(r)
     victim_kafka.stop()
@@ -313,7 +313,7 @@ def test_coordinator_down_at_the_start_does_not_swallow_sigterm(rig, victim_kafk
 
 @pytest.mark.parametrize("place", ["table", "topic"])
 def test_poison_does_not_abort_its_transaction_each_time(rig, victim_kafka, place):
-    """124: one row for a topic that is missing among 99 good ones: they and the letter, once."""
+    """One row for a topic that is missing among 99 good ones: they and the letter, once."""
     over = {"route": {"topic": "", "by": "event_type"},
             "kafka": {"topics": {"create": False}},
             "dead_letters": {"on_topic_error": "dead_letter"}}
@@ -386,7 +386,7 @@ def guarded_rig(rig, broker, password="right", **over):
 
 
 def test_wrong_password_of_kafka_is_not_an_endless_silent_retry(rig, guarded_kafka):
-    """110: told at once, an end of its own kind, and no password in the log."""
+    """Told at once, an end of its own kind, and no password in the log."""
     r = guarded_rig(rig, guarded_kafka, password="Wrong-Secret")
     r.relay.start(wait_ready=False)
     assert r.relay.wait(30) == EXIT_CONFIGURATION, r.relay.log_text()[-3000:]
@@ -400,7 +400,7 @@ def test_wrong_password_of_kafka_is_not_an_endless_silent_retry(rig, guarded_kaf
 
 
 def test_missing_right_on_a_topic_is_visible_and_burns_no_row(rig, guarded_kafka):
-    """97, 91: the topic is named in log and readiness; with the right back all rows are there."""
+    """The topic is named in log and readiness; with the right back all rows are there."""
     r = guarded_rig(rig, guarded_kafka).start()
     r.insert("1")
     arrive(r, [1])
@@ -417,7 +417,7 @@ def test_missing_right_on_a_topic_is_visible_and_burns_no_row(rig, guarded_kafka
 
 
 def test_missing_right_of_a_transactional_id_is_named(rig, guarded_kafka):
-    """98: the like of it for exactly once: a bounded start that says which right is missing."""
+    """The like of it for exactly once: a bounded start that says which right is missing."""
     acl(guarded_kafka, "--add", "--transactional-id", "*")
     try:
         r = guarded_rig(rig, guarded_kafka, **EXACTLY_ONCE)

@@ -92,7 +92,7 @@ def test_messages_need_no_table(postgres, kafka, database, unique, topic, plugin
 
 @PLUGINS
 def test_a_message_before_its_transaction_or_of_a_rolled_back_one_confuses_nothing(rig, plugin):
-    """47: where such messages are events they arrive at once, and confirm no row but themselves."""
+    """Where such messages are events they arrive at once, and confirm no row but themselves."""
     r = rig(plugin=plugin, over=messages(non_transactional=True))
     r.start()
     r.sql("BEGIN;" + row(2) + event(1, False) + "COMMIT")
@@ -112,7 +112,7 @@ def test_a_message_before_its_transaction_or_of_a_rolled_back_one_confuses_nothi
 
 @PLUGINS
 def test_a_non_transactional_message_is_no_event_unless_asked_for(rig, plugin):
-    """47: by default it is passed over, and the row behind it is not."""
+    """By default it is passed over, and the row behind it is not."""
     r = rig(plugin=plugin, over=messages()).start()
     r.sql("BEGIN;" + event("no", False) + row(1) + event("neither", False) + event(2) + "COMMIT")
     r.sql(event("nor this", False))
@@ -124,7 +124,7 @@ def test_a_non_transactional_message_is_no_event_unless_asked_for(rig, plugin):
 @GUARANTEES
 @PLUGINS
 def test_a_message_and_the_row_behind_it_share_a_position_and_neither_is_lost(rig, plugin, delivery):
-    """48: kill -9 between the two, over and over; each arrives, under an id that does not change."""
+    """kill -9 between the two, over and over; each arrives, under an id that does not change."""
     over = {**messages(), "limits": {"in_flight_records_max": 3}}
     if delivery:
         over["delivery"] = {**delivery["delivery"], "transaction_records_max": 3}

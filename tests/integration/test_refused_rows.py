@@ -34,7 +34,7 @@ def with_socket(r):
 
 @GUARANTEES
 def test_one_oversize_row_among_neighbours_of_its_key_leaves_alone(rig, victim_kafka, guarantee):
-    """94: several batches in flight on one key; the topic's limit is lowered after it was read, so
+    """Several batches in flight on one key; the topic's limit is lowered after it was read, so
     only the broker can tell. The innocents arrive once each, in commit order."""
     r = rig(create_topic=False,
             over={"delivery": {"guarantee": guarantee}, "kafka": {"properties": {

@@ -95,7 +95,7 @@ def test_dry_run_does_not_go_on_with_a_gap_when_its_slot_went_with_the_link(rig)
 
 
 def test_health_is_served_before_the_first_connect(victim_kafka):
-    """129: alive, not ready, and it says why; SIGTERM ends the waiting with 0 at once."""
+    """Alive, not ready, and it says why; SIGTERM ends the waiting with 0 at once."""
     with Relay(pipeline("host=127.0.0.1 port=1 dbname=x", victim_kafka.bootstrap_servers)) as relay:
         relay.start(wait_ready=False)
         cleanup.wait_until(lambda: relay.get("/livez")[0] == 200, 5, "/livez")
@@ -109,7 +109,7 @@ def test_health_is_served_before_the_first_connect(victim_kafka):
 
 
 def test_probes_are_not_green_while_nothing_is_relayed(rig, victim_kafka):
-    """129: the truth table: both links up, broker down, database link dead, standby, stopping."""
+    """The truth table: both links up, broker down, database link dead, standby, stopping."""
     with TcpProxy(rig_port(rig)) as proxy:
         r = rig(port=proxy.port, over={"source": {"connect_timeout_ms": 1000,
                                                   "silence_probe_ms": 500}}).start()
@@ -140,7 +140,7 @@ def rig_port(rig):
 
 
 def test_typo_or_broken_guarantee_in_the_configuration_is_refused(rig):
-    """125, 111, 27: exit 78 and the nearest key; nothing is connected to."""
+    """Exit 78 and the nearest key; nothing is connected to."""
     base = pipeline("host=127.0.0.1 dbname=x", NOBODY)
 
     def refused(change, *words):
@@ -270,7 +270,7 @@ def test_rotated_password_is_read_again_at_reconnect(rig, victim_postgres, tmp_p
 
 @PLUGINS
 def test_nothing_comes_again_after_clean_idle_restarts(rig, plugin):
-    """29: 0 repeats after a graceful stop, also of a transaction of many rows."""
+    """0 repeats after a graceful stop, also of a transaction of many rows."""
     r = rig(plugin=plugin).start()
     r.numbers(1)
     r.numbers(500, start=2)
@@ -314,7 +314,7 @@ def test_second_signal_ends_at_once_with_its_own_code(rig, victim_kafka):
 
 
 def test_stop_with_the_broker_gone_ends_within_its_limit(rig, victim_kafka):
-    """102: shutdown_timeout_ms and two seconds at most, then 75 and "duplicates possible"."""
+    """shutdown_timeout_ms and two seconds at most, then 75 and "duplicates possible"."""
     r = rig(over={"limits": {"shutdown_timeout_ms": 1500}}).start()
     r.insert("0")
     r.wait_confirmed()
@@ -331,7 +331,7 @@ def test_stop_with_the_broker_gone_ends_within_its_limit(rig, victim_kafka):
 
 
 def test_single_row_then_idle_is_confirmed_and_memory_stays_flat(rig):
-    """107, 131: acks are polled while idle, statistics do not pile up, the distance goes to 0."""
+    """Acks are polled while idle, statistics do not pile up, the distance goes to 0."""
     r = rig(over={"kafka": {"properties": {"statistics.interval.ms": "10"}}}).start()
     r.insert("1")
     r.wait_confirmed(timeout_s=2)

@@ -18,7 +18,7 @@ PLUGINS = pytest.mark.parametrize("plugin", ["pgoutput", "wal2json"])
 
 @PLUGINS
 def test_rolled_back_savepoint_and_exception_rows_do_not_appear(rig, plugin):
-    """72: only committed rows, in order."""
+    """Only committed rows, in order."""
     r = rig(plugin=plugin).start()
     r.sql("""BEGIN; INSERT INTO outbox (payload) VALUES ('keep');
         SAVEPOINT s; INSERT INTO outbox (payload) VALUES ('gone'); ROLLBACK TO s;
@@ -33,7 +33,7 @@ def test_rolled_back_savepoint_and_exception_rows_do_not_appear(rig, plugin):
 
 @PLUGINS
 def test_two_phase_transaction_appears_once_at_commit_prepared(rig, plugin):
-    """73, 33: by commit order; none for ROLLBACK PREPARED; the slot advances, no repeats later."""
+    """By commit order; none for ROLLBACK PREPARED; the slot advances, no repeats later."""
     r = rig(plugin=plugin).start()
     name = r.slot
     r.sql(f"BEGIN; INSERT INTO outbox (payload) VALUES ('prepared');"
@@ -53,7 +53,7 @@ def test_two_phase_transaction_appears_once_at_commit_prepared(rig, plugin):
 
 @PLUGINS
 def test_truncate_of_the_outbox_is_ignored_and_counted_where_it_is_seen(rig, plugin):
-    """74: also with CASCADE; wal2json is asked for inserts only and pgoutput publishes only them."""
+    """Also with CASCADE; wal2json is asked for inserts only and pgoutput publishes only them."""
     r = rig(plugin=plugin)
     if plugin == "pgoutput":
         r.sql(f"CREATE PUBLICATION {r.slot} FOR TABLE outbox")  # By hand: it publishes all.
@@ -72,7 +72,7 @@ def test_truncate_of_the_outbox_is_ignored_and_counted_where_it_is_seen(rig, plu
 @PLUGINS
 @pytest.mark.parametrize("identity", ["DEFAULT", "FULL", "NOTHING"])
 def test_housekeeping_update_does_not_make_a_false_tombstone(rig, plugin, identity):
-    """75: an UPDATE beside a toasted payload is no event, whatever the replica identity."""
+    """An UPDATE beside a toasted payload is no event, whatever the replica identity."""
     r = rig(plugin=plugin)
     r.sql("ALTER TABLE outbox ADD sent bool; ALTER TABLE outbox ALTER payload SET STORAGE EXTERNAL")
     r.sql(f"ALTER TABLE outbox REPLICA IDENTITY {identity}")
@@ -89,7 +89,7 @@ def test_housekeeping_update_does_not_make_a_false_tombstone(rig, plugin, identi
 
 @PLUGINS
 def test_insert_and_delete_in_one_transaction_give_exactly_one_event(rig, plugin):
-    """77: the table stays empty, the record comes once."""
+    """The table stays empty, the record comes once."""
     r = rig(plugin=plugin).start()
     for number in range(3):
         r.sql(f"BEGIN; INSERT INTO outbox (payload) VALUES ('{number}'); DELETE FROM outbox;"
@@ -100,7 +100,7 @@ def test_insert_and_delete_in_one_transaction_give_exactly_one_event(rig, plugin
 
 @PLUGINS
 def test_records_come_in_commit_order_not_in_id_order(rig, plugin):
-    """87: session 1 takes id 1, session 2 takes id 2 and commits first."""
+    """Session 1 takes id 1, session 2 takes id 2 and commits first."""
     r = rig(plugin=plugin).start()
     slow = r.cluster.connect(r.dbname, autocommit=False)
     with slow.cursor() as cursor:
@@ -113,7 +113,7 @@ def test_records_come_in_commit_order_not_in_id_order(rig, plugin):
 
 @PLUGINS
 def test_message_outside_its_transaction_does_not_confuse_the_stream(rig, plugin):
-    """47: a non-transactional message comes before its transaction, and even when that is rolled
+    """A non-transactional message comes before its transaction, and even when that is rolled
     back; nothing is confirmed too far."""
     r = rig(plugin=plugin).start()
     emit = "SELECT pg_logical_emit_message({}, 'outrider', 'x')"
@@ -132,7 +132,7 @@ def test_message_outside_its_transaction_does_not_confuse_the_stream(rig, plugin
 
 @PLUGINS
 def test_noise_of_other_schemas_does_not_pass_the_filter(rig, plugin):
-    """60: schemas of one letter, tables of the same name and columns."""
+    """Schemas of one letter, tables of the same name and columns."""
     r = rig(plugin=plugin, table=None, over={"outbox": {"tables": ["b.o"]}})
     for schema in "abc":
         r.sql(f"CREATE SCHEMA {schema}; CREATE TABLE {schema}.o (id uuid PRIMARY KEY DEFAULT"
@@ -145,7 +145,7 @@ def test_noise_of_other_schemas_does_not_pass_the_filter(rig, plugin):
 
 @PLUGINS
 def test_odd_identifiers_are_not_silently_empty(rig, plugin):
-    """58: dot, comma, star, space and quotes in schema, table and column names."""
+    """Dot, comma, star, space and quotes in schema, table and column names."""
     table = '"a.b"."Out,Box*Q ""q\'"'
     r = rig(plugin=plugin, table=None,
             over={"outbox": {"tables": [table], "columns": {"payload": 'Pay "load'},
@@ -161,7 +161,7 @@ def test_odd_identifiers_are_not_silently_empty(rig, plugin):
 
 @PLUGINS
 def test_column_dropped_or_renamed_while_the_relay_is_behind(rig, plugin):
-    """69: old rows with the column and new rows without both flow."""
+    """Old rows with the column and new rows without both flow."""
     r = rig(plugin=plugin)
     r.sql("ALTER TABLE outbox ADD extra text DEFAULT 'e', ADD other int")
     r.start()
@@ -183,7 +183,7 @@ def test_column_dropped_or_renamed_while_the_relay_is_behind(rig, plugin):
 
 @PLUGINS
 def test_json_null_sql_null_and_empty_text_are_three_values(rig, plugin):
-    """80, 79: four bytes, a null value, a value of no bytes; no log line per record."""
+    """Four bytes, a null value, a value of no bytes; no log line per record."""
     r = rig(plugin=plugin)
     r.sql("CREATE TABLE j (LIKE outbox INCLUDING ALL); ALTER TABLE j ALTER payload TYPE jsonb"
           " USING payload::jsonb")
@@ -203,7 +203,7 @@ def test_json_null_sql_null_and_empty_text_are_three_values(rig, plugin):
 
 @PLUGINS
 def test_keys_find_the_partition_that_java_clients_find(rig, plugin, victim_kafka):
-    """81: NULL is keyless and spread, '' is a real key of no bytes, text goes where kcat's
+    """NULL is keyless and spread, '' is a real key of no bytes, text goes where kcat's
     murmur2_random sends it."""
     r = rig(plugin=plugin, partitions=6).start()
     keys = ["", "a", "order-17", "ключ", "0", "x" * 300]
@@ -235,7 +235,7 @@ def test_keys_find_the_partition_that_java_clients_find(rig, plugin, victim_kafk
 
 @PLUGINS
 def test_values_keep_their_text_whatever_server_role_and_process_prefer(rig, plugin):
-    """43, 136: DateStyle, TimeZone, IntervalStyle, float digits, bytea_output of database and
+    """DateStyle, TimeZone, IntervalStyle, float digits, bytea_output of database and
     role, TZ and LC_ALL of the relay; also 51: digits above 2^53."""
     # wal2json refuses such columns: it would send NaN and Infinity as null.
     floats = ["f8", "f4", "num"] if plugin == "pgoutput" else []
@@ -267,7 +267,7 @@ def test_values_keep_their_text_whatever_server_role_and_process_prefer(rig, plu
 
 @PLUGINS
 def test_zero_escapes_surrogates_and_control_characters_pass_unchanged(rig, plugin):
-    """54: json (not jsonb) keeps its text; a C string would end at the first of them."""
+    """json (not jsonb) keeps its text; a C string would end at the first of them."""
     r = rig(plugin=plugin, payload="json")
     r.sql("CREATE TABLE t (LIKE outbox INCLUDING ALL);"
           "ALTER TABLE t ALTER payload TYPE text USING payload::text")
@@ -288,7 +288,7 @@ def test_zero_escapes_surrogates_and_control_characters_pass_unchanged(rig, plug
 
 @PLUGINS
 def test_null_header_is_null_and_an_empty_one_is_empty(rig, plugin):
-    """86: neither crashes nor becomes the text of the other."""
+    """Neither crashes nor becomes the text of the other."""
     r = rig(plugin=plugin, over={"outbox": {"headers": ["h:trace"]}})
     r.sql("ALTER TABLE outbox ADD h text")
     r.start()

@@ -1,4 +1,4 @@
-"""22: every row of docs/FIELD_FAULTS.md: its id, the tests that prove it, and their results.
+"""22: every row of docs/FIELD_FAULTS.md: the failure, the tests that prove it, and their results.
 
 The long form reads them from the last `./dev test`, which runs all of them, and begins one if there
 is none newer than the binary. The short form only looks whether each test exists.
@@ -21,13 +21,12 @@ _CASE = re.compile(r"^\[ +(OK|SKIPPED|FAILED) +\] ([\w/]+\.\w+).* \(\d+ ms\)$", 
 
 
 def prove(short):
-    table = {number: re.findall(r"`([^`]+)`", cells.rpartition(" | ")[2])
-             for number, cells in rows()}
-    later = [number for number, names in table.items() if not names]
+    table = {failure: re.findall(r"`([^`]+)`", cells.rpartition(" | ")[2])
+             for failure, cells in rows()}
     named = {name for names in table.values() for name in names}
     absent = sorted(name for name in named if not exists(name))
-    say(f"{len(table)} faults, {len(named)} tests; without a test, since the feature comes with a "
-        f"later issue: {later or 'none'}")
+    say(f"{len(table)} faults, {len(named)} tests")
+    assert all(table.values()), "a failure has no test"
     assert not absent, f"named and not there: {absent}"
     assert len(table) > 100
     if short:
@@ -70,8 +69,8 @@ def _note_pytest(case, outcomes):
 def _tell(table, outcomes):
     """Print a line for each fault and test; returns the tests that did not pass."""
     failed = []
-    print("   id  | test | result", flush=True)
-    for number, names in table.items():
+    print("   failure | test | result", flush=True)
+    for failure, names in table.items():
         for name in names:
             seen = outcomes[name]
             passed = seen.count("passed")
@@ -79,8 +78,6 @@ def _tell(table, outcomes):
             verdict = "FAILED" if "failed" in seen else "passed" if passed else "NOT RUN"
             if verdict != "passed" and name not in failed:
                 failed.append(name)
-            print(f"   {number:<3} | {name} | {verdict} ({passed} of {len(seen)} cases)",
+            print(f"   {failure} | {name} | {verdict} ({passed} of {len(seen)} cases)",
                   flush=True)
-        if not names:
-            print(f"   {number:<3} | - | comes with a later issue", flush=True)
     return failed

@@ -94,8 +94,8 @@ TEST(LoadConfig, RemembersTheLineOfEachValue) {
   EXPECT_EQ(loaded->origin_of("pipelines[0].kafka.properties.linger.ms").line, 22);
 }
 
-// Fault 125: a typo is ignored and a default used.
-TEST(LoadConfig, Fault125RefusesUnknownKeysWithTheNearestOne) {
+// A typo is ignored and a default used.
+TEST(LoadConfig, RefusesUnknownKeysWithTheNearestOne) {
   EXPECT_EQ(problem_of("version: 1\npipelines:\n  - name: a\n    source: {dsn: x=y}\n"
                        "    kafka: {bootsrap_servers: k}\n"),
             "2 problems in the configuration\n"
@@ -113,7 +113,7 @@ TEST(LoadConfig, Fault125RefusesUnknownKeysWithTheNearestOne) {
 }
 
 // Found by the fuzzer: a path as a key reached an option of a pipeline that did not exist.
-TEST(LoadConfig, Fault125RefusesPathsAsKeys) {
+TEST(LoadConfig, RefusesPathsAsKeys) {
   for (const char* key : {"pipelines[].kafka.topics.create: true", "pipelines[]: {name: a}",
                           "pipelines[0].name: a", "log.level: debug"}) {
     EXPECT_THAT(problem_of(minimal_file() + key + "\n"), HasSubstr("unknown key \"")) << key;
@@ -122,7 +122,7 @@ TEST(LoadConfig, Fault125RefusesPathsAsKeys) {
               HasSubstr("did you mean \"pipelines[].kafka.bootstrap_servers\", each part nested"));
 }
 
-TEST(LoadConfig, Fault125RefusesWrongTypes) {
+TEST(LoadConfig, RefusesWrongTypes) {
   EXPECT_EQ(problem_of(minimal_file("    limits: {in_flight_records_max: many}\n")),
             "o.yaml:6:37: pipelines[0].limits.in_flight_records_max: found \"many\"; allowed: a "
             "whole number from 1 to 10000000");
@@ -151,7 +151,7 @@ TEST(LoadConfig, Fault125RefusesWrongTypes) {
   EXPECT_THAT(problem_of("just text"), HasSubstr("must be a map"));
 }
 
-TEST(LoadConfig, Fault125RefusesDuplicateKeys) {
+TEST(LoadConfig, RefusesDuplicateKeys) {
   EXPECT_EQ(problem_of("version: 1\n" + minimal_file()),
             "o.yaml:2:1: version: is written twice, first in line 1; keep one of them");
   EXPECT_THAT(problem_of(minimal_file("    source: {dsn: host=other}\n")),
@@ -160,7 +160,7 @@ TEST(LoadConfig, Fault125RefusesDuplicateKeys) {
               HasSubstr("pipelines[0].kafka.properties.a.b: is written twice"));
 }
 
-TEST(LoadConfig, Fault125RefusesEmptyValues) {
+TEST(LoadConfig, RefusesEmptyValues) {
   EXPECT_THAT(problem_of("version: 1\nlog:\n  level:\n"),
               HasSubstr("log.level: has no value; leave the line out for the default, or write one "
                         "of debug"));
@@ -178,7 +178,7 @@ TEST(LoadConfig, Fault125RefusesEmptyValues) {
   EXPECT_EQ(problem_of(minimal_file() + "http: {listen: \"\"}\n"), "");
 }
 
-TEST(LoadConfig, Fault125RefusesValuesOutOfRange) {
+TEST(LoadConfig, RefusesValuesOutOfRange) {
   EXPECT_THAT(problem_of(minimal_file("    kafka2: {}\n    limits: {in_flight_bytes_max: 1023}\n")),
               HasSubstr("found \"1023\"; allowed: a whole number from 1024 to"));
   EXPECT_EQ(problem_of(minimal_file("    limits: {in_flight_bytes_max: 1024}\n")), "");

@@ -16,8 +16,8 @@ std::string with_slot(const std::string& slot) {
   return file.replace(file.find("slot: orders"), 12, "slot: " + slot);
 }
 
-// Fault 27: a slot name with capitals or a dash passes the check and fails late.
-TEST(Validate, Fault27RefusesSlotNamesThatPostgresWouldRefuse) {
+// A slot name with capitals or a dash passes the check and fails late.
+TEST(Validate, RefusesSlotNamesThatPostgresWouldRefuse) {
   EXPECT_EQ(problem_of(with_slot("My-Slot")),
             "o.yaml:4:34: pipelines[0].source.slot: found \"My-Slot\"; allowed in the name of a "
             "replication slot: 1 to 63 of a-z, 0-9 and _");
