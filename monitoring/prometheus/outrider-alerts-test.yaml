@@ -24,14 +24,14 @@ tests:
           - exp_labels: {severity: warning, job: outrider, pipeline: shop}
             exp_annotations:
               summary: the oldest event of shop may have waited 3m 0s
-              runbook: docs/OPERATIONS.md#outridereventsold
+              runbook: docs/ALERTS.md#outridereventsold
       - eval_time: 4m
         alertname: OutriderKafkaUnhealthy
         exp_alerts:
           - exp_labels: {severity: warning, job: outrider, instance: a, pipeline: shop}
             exp_annotations:
               summary: no broker answers relay a, or a topic is waited for
-              runbook: docs/OPERATIONS.md#outriderkafkaunhealthy
+              runbook: docs/ALERTS.md#outriderkafkaunhealthy
       - {eval_time: 4m, alertname: OutriderPipelineGone, exp_alerts: []}
       - {eval_time: 4m, alertname: OutriderNoActiveRelay, exp_alerts: []}
       - {eval_time: 4m, alertname: OutriderDown, exp_alerts: []}
@@ -54,28 +54,28 @@ tests:
           - exp_labels: {severity: warning, job: outrider, pipeline: shop}
             exp_annotations:
               summary: the oldest event of shop may have waited 4m 0s
-              runbook: docs/OPERATIONS.md#outridereventsold
+              runbook: docs/ALERTS.md#outridereventsold
       - eval_time: 5m
         alertname: OutriderServerUnseen
         exp_alerts:
           - exp_labels: {severity: warning, job: outrider, pipeline: shop}
             exp_annotations:
               summary: no relay of shop hears from PostgreSQL about its slot
-              runbook: docs/OPERATIONS.md#outriderserverunseen
+              runbook: docs/ALERTS.md#outriderserverunseen
       - eval_time: 5m
         alertname: OutriderNoActiveRelay
         exp_alerts:
           - exp_labels: {severity: critical, job: outrider, pipeline: shop}
             exp_annotations:
               summary: no relay streams pipeline shop; relays are there
-              runbook: docs/OPERATIONS.md#outridernoactiverelay
+              runbook: docs/ALERTS.md#outridernoactiverelay
       - eval_time: 15m
         alertname: OutriderEventsVeryOld
         exp_alerts:
           - exp_labels: {severity: critical, job: outrider, pipeline: shop}
             exp_annotations:
               summary: the oldest event of shop may have waited 14m 0s
-              runbook: docs/OPERATIONS.md#outridereventsold
+              runbook: docs/ALERTS.md#outridereventsold
 
   # 3. The relay is frozen (SIGSTOP) or dead: no scrape, and its values become stale.
   - name: relay frozen or dead
@@ -96,14 +96,14 @@ tests:
           - exp_labels: {severity: warning, job: outrider, instance: a}
             exp_annotations:
               summary: relay a does not answer
-              runbook: docs/OPERATIONS.md#outriderdown
+              runbook: docs/ALERTS.md#outriderdown
       - eval_time: 5m
         alertname: OutriderPipelineGone
         exp_alerts:
           - exp_labels: {severity: critical, job: outrider, pipeline: shop}
             exp_annotations:
               summary: no relay serves pipeline shop
-              runbook: docs/OPERATIONS.md#outriderpipelinegone
+              runbook: docs/ALERTS.md#outriderpipelinegone
 
   # 4. Standbys only: somebody else holds the slot and does not serve it. Both show the bound.
   - name: standbys only
@@ -127,14 +127,14 @@ tests:
           - exp_labels: {severity: critical, job: outrider, pipeline: shop}
             exp_annotations:
               summary: no relay streams pipeline shop; relays are there
-              runbook: docs/OPERATIONS.md#outridernoactiverelay
+              runbook: docs/ALERTS.md#outridernoactiverelay
       - eval_time: 5m
         alertname: OutriderEventsOld
         exp_alerts:
           - exp_labels: {severity: warning, job: outrider, pipeline: shop}
             exp_annotations:
               summary: the oldest event of shop may have waited 5m 0s
-              runbook: docs/OPERATIONS.md#outridereventsold
+              runbook: docs/ALERTS.md#outridereventsold
       - {eval_time: 5m, alertname: OutriderStandbyMissing, exp_alerts: []}
 
   # 5. Stopped on a row (on_poison: stop): the process ends with 65, the discovery drops the target.
@@ -153,7 +153,7 @@ tests:
           - exp_labels: {severity: critical, job: outrider, pipeline: shop}
             exp_annotations:
               summary: no relay serves pipeline shop
-              runbook: docs/OPERATIONS.md#outriderpipelinegone
+              runbook: docs/ALERTS.md#outriderpipelinegone
 
   - name: the standby is gone
     interval: 1m
@@ -170,7 +170,7 @@ tests:
           - exp_labels: {severity: warning, job: outrider, pipeline: shop}
             exp_annotations:
               summary: pipeline shop has lost its standby
-              runbook: docs/OPERATIONS.md#outriderstandbymissing
+              runbook: docs/ALERTS.md#outriderstandbymissing
 
   - name: a relay that starts again and again
     interval: 1m
@@ -185,7 +185,7 @@ tests:
           - exp_labels: {severity: warning, job: outrider, instance: a}
             exp_annotations:
               summary: relay a has started 3 times in half an hour
-              runbook: docs/OPERATIONS.md#outriderrestarting
+              runbook: docs/ALERTS.md#outriderrestarting
 
   - name: pending is high, on both relays together
     interval: 15s
@@ -201,7 +201,7 @@ tests:
           - exp_labels: {severity: warning, job: outrider, pipeline: shop}
             exp_annotations:
               summary: 1001 events of shop wait for Kafka
-              runbook: docs/OPERATIONS.md#outriderpendinghigh
+              runbook: docs/ALERTS.md#outriderpendinghigh
 
   - name: pending and backlog grow; a peak that passes is none
     interval: 15s
@@ -219,7 +219,7 @@ tests:
           - exp_labels: {severity: warning, job: outrider, pipeline: shop}
             exp_annotations:
               summary: events of shop come faster than Kafka takes them
-              runbook: docs/OPERATIONS.md#outriderpendinggrowing
+              runbook: docs/ALERTS.md#outriderpendinggrowing
       - eval_time: 20m
         alertname: OutriderBacklogGrowing
         exp_alerts: []
@@ -236,7 +236,7 @@ tests:
           - exp_labels: {severity: warning, job: outrider, pipeline: shop}
             exp_annotations:
               summary: PostgreSQL writes WAL faster than shop reads it
-              runbook: docs/OPERATIONS.md#outriderbackloggrowing
+              runbook: docs/ALERTS.md#outriderbackloggrowing
 
   - name: no progress while there is something to do
     interval: 15s
@@ -256,7 +256,7 @@ tests:
           - exp_labels: {severity: critical, job: outrider, pipeline: shop}
             exp_annotations:
               summary: nothing of shop was confirmed for five minutes
-              runbook: docs/OPERATIONS.md#outridernoprogress
+              runbook: docs/ALERTS.md#outridernoprogress
 
   - name: slow batches
     interval: 15s
@@ -275,7 +275,7 @@ tests:
           - exp_labels: {severity: warning, job: outrider, pipeline: shop}
             exp_annotations:
               summary: batches of shop take 7.5s (95 %)
-              runbook: docs/OPERATIONS.md#outriderbatchslow
+              runbook: docs/ALERTS.md#outriderbatchslow
 
   - name: paused and forgotten
     interval: 1m
@@ -290,7 +290,7 @@ tests:
           - exp_labels: {severity: warning, job: outrider, instance: a, pipeline: shop}
             exp_annotations:
               summary: pipeline shop is paused by command; WAL is kept meanwhile
-              runbook: docs/OPERATIONS.md#outriderpaused
+              runbook: docs/ALERTS.md#outriderpaused
 
   - name: dead letters, in the table or in a topic
     interval: 1m
@@ -306,18 +306,18 @@ tests:
           - exp_labels: {severity: warning, job: outrider, pipeline: shop}
             exp_annotations:
               summary: pipeline shop has dead letters
-              runbook: docs/OPERATIONS.md#outriderdeadletters
+              runbook: docs/ALERTS.md#outriderdeadletters
       - eval_time: 25m
         alertname: OutriderDeadLetters
         exp_alerts:
           - exp_labels: {severity: warning, job: outrider, pipeline: shop}
             exp_annotations:
               summary: pipeline shop has dead letters
-              runbook: docs/OPERATIONS.md#outriderdeadletters
+              runbook: docs/ALERTS.md#outriderdeadletters
           - exp_labels: {severity: warning, job: outrider, pipeline: topic}
             exp_annotations:
               summary: pipeline topic has dead letters
-              runbook: docs/OPERATIONS.md#outriderdeadletters
+              runbook: docs/ALERTS.md#outriderdeadletters
       - {eval_time: 45m, alertname: OutriderDeadLetters, exp_alerts: *stored}
 
   - name: slots that are lost, in three ways
@@ -336,15 +336,15 @@ tests:
           - exp_labels: {severity: critical, job: outrider, pipeline: lost}
             exp_annotations:
               summary: the slot of lost is lost; rows may be missing
-              runbook: docs/OPERATIONS.md#outriderslotlost
+              runbook: docs/ALERTS.md#outriderslotlost
           - exp_labels: {severity: critical, job: outrider, pipeline: idle}
             exp_annotations:
               summary: the slot of idle is lost; rows may be missing
-              runbook: docs/OPERATIONS.md#outriderslotlost
+              runbook: docs/ALERTS.md#outriderslotlost
           - exp_labels: {severity: critical, job: outrider, pipeline: gone}
             exp_annotations:
               summary: the slot of gone is lost; rows may be missing
-              runbook: docs/OPERATIONS.md#outriderslotlost
+              runbook: docs/ALERTS.md#outriderslotlost
 
   - name: what the slot keeps
     interval: 15s
@@ -366,22 +366,22 @@ tests:
           - exp_labels: {severity: critical, job: outrider, pipeline: shop}
             exp_annotations:
               summary: the slot of shop will be lost at max_slot_wal_keep_size
-              runbook: docs/OPERATIONS.md#outriderslotnearitslimit
+              runbook: docs/ALERTS.md#outriderslotnearitslimit
           - exp_labels: {severity: critical, job: outrider, pipeline: edge}
             exp_annotations:
               summary: the slot of edge will be lost at max_slot_wal_keep_size
-              runbook: docs/OPERATIONS.md#outriderslotnearitslimit
+              runbook: docs/ALERTS.md#outriderslotnearitslimit
       - eval_time: 6m
         alertname: OutriderSlotRetainsWal
         exp_alerts:
           - exp_labels: {severity: warning, job: outrider, pipeline: shop}
             exp_annotations:
               summary: PostgreSQL keeps 56.81GiB of WAL for shop
-              runbook: docs/OPERATIONS.md#outriderslotretainswal
+              runbook: docs/ALERTS.md#outriderslotretainswal
       - eval_time: 6m
         alertname: OutriderCatalogHeldBack
         exp_alerts:
           - exp_labels: {severity: warning, job: outrider, pipeline: shop}
             exp_annotations:
               summary: the slot of shop keeps 50M transactions from vacuum
-              runbook: docs/OPERATIONS.md#outridercatalogheldback
+              runbook: docs/ALERTS.md#outridercatalogheldback

@@ -1,4 +1,4 @@
-# Alerts of Outrider for Prometheus. What each means and what to do: docs/OPERATIONS.md, "Alerts".
+# Alerts of Outrider for Prometheus. What each means and what to do: docs/ALERTS.md.
 #
 # `job` tells environments apart, `pipeline` the slots; standbys of one slot share both. Thresholds
 # suit an outbox whose consumers wait seconds; raise them together with `for`, then run
@@ -16,7 +16,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: relay {{ $labels.instance }} does not answer
-          runbook: docs/OPERATIONS.md#outriderdown
+          runbook: docs/ALERTS.md#outriderdown
 
       - alert: OutriderPipelineGone
         # Its last value is at most a day old, and nobody shows it now: dead, or stopped on a row.
@@ -27,7 +27,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: no relay serves pipeline {{ $labels.pipeline }}
-          runbook: docs/OPERATIONS.md#outriderpipelinegone
+          runbook: docs/ALERTS.md#outriderpipelinegone
 
       - alert: OutriderNoActiveRelay
         expr: sum by (job, pipeline) (outbox_role{role="active"}) == 0
@@ -35,7 +35,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: no relay streams pipeline {{ $labels.pipeline }}; relays are there
-          runbook: docs/OPERATIONS.md#outridernoactiverelay
+          runbook: docs/ALERTS.md#outridernoactiverelay
 
       - alert: OutriderStandbyMissing
         # Only where there was a standby within the last day.
@@ -46,14 +46,14 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: pipeline {{ $labels.pipeline }} has lost its standby
-          runbook: docs/OPERATIONS.md#outriderstandbymissing
+          runbook: docs/ALERTS.md#outriderstandbymissing
 
       - alert: OutriderRestarting
         expr: resets(outbox_loop_idle_seconds_total[30m]) >= 3
         labels: {severity: warning}
         annotations:
           summary: relay {{ $labels.instance }} has started {{ $value }} times in half an hour
-          runbook: docs/OPERATIONS.md#outriderrestarting
+          runbook: docs/ALERTS.md#outriderrestarting
 
       # Do events arrive? ----------------------------------------------------------------------
       - alert: OutriderEventsOld
@@ -63,7 +63,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: the oldest event of {{ $labels.pipeline }} may have waited {{ $value | humanizeDuration }}
-          runbook: docs/OPERATIONS.md#outridereventsold
+          runbook: docs/ALERTS.md#outridereventsold
 
       - alert: OutriderEventsVeryOld
         expr: min by (job, pipeline) (outbox_oldest_unconfirmed_age_seconds) > 600
@@ -71,7 +71,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: the oldest event of {{ $labels.pipeline }} may have waited {{ $value | humanizeDuration }}
-          runbook: docs/OPERATIONS.md#outridereventsold
+          runbook: docs/ALERTS.md#outridereventsold
 
       - alert: OutriderPendingHigh
         expr: sum by (job, pipeline) (outbox_events_pending) > 1000
@@ -79,7 +79,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $value }} events of {{ $labels.pipeline }} wait for Kafka"
-          runbook: docs/OPERATIONS.md#outriderpendinghigh
+          runbook: docs/ALERTS.md#outriderpendinghigh
 
       - alert: OutriderPendingGrowing
         # At no moment of the last five minutes as few as ever in five minutes a little before.
@@ -90,7 +90,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: events of {{ $labels.pipeline }} come faster than Kafka takes them
-          runbook: docs/OPERATIONS.md#outriderpendinggrowing
+          runbook: docs/ALERTS.md#outriderpendinggrowing
 
       - alert: OutriderBacklogGrowing
         # What the relay has not received yet: pending is bounded by the limits in flight.
@@ -101,7 +101,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: PostgreSQL writes WAL faster than {{ $labels.pipeline }} reads it
-          runbook: docs/OPERATIONS.md#outriderbackloggrowing
+          runbook: docs/ALERTS.md#outriderbackloggrowing
 
       - alert: OutriderNoProgress
         expr: |
@@ -111,7 +111,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: nothing of {{ $labels.pipeline }} was confirmed for five minutes
-          runbook: docs/OPERATIONS.md#outridernoprogress
+          runbook: docs/ALERTS.md#outridernoprogress
 
       - alert: OutriderBatchSlow
         expr: |
@@ -121,7 +121,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: batches of {{ $labels.pipeline }} take {{ $value | humanizeDuration }} (95 %)
-          runbook: docs/OPERATIONS.md#outriderbatchslow
+          runbook: docs/ALERTS.md#outriderbatchslow
 
       - alert: OutriderKafkaUnhealthy
         expr: outbox_kafka_healthy == 0
@@ -129,7 +129,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: no broker answers relay {{ $labels.instance }}, or a topic is waited for
-          runbook: docs/OPERATIONS.md#outriderkafkaunhealthy
+          runbook: docs/ALERTS.md#outriderkafkaunhealthy
 
       - alert: OutriderPaused
         expr: outbox_paused_by_operator == 1
@@ -137,7 +137,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: pipeline {{ $labels.pipeline }} is paused by command; WAL is kept meanwhile
-          runbook: docs/OPERATIONS.md#outriderpaused
+          runbook: docs/ALERTS.md#outriderpaused
 
       # Rows that were refused -----------------------------------------------------------------
       - alert: OutriderDeadLetters
@@ -148,7 +148,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: pipeline {{ $labels.pipeline }} has dead letters
-          runbook: docs/OPERATIONS.md#outriderdeadletters
+          runbook: docs/ALERTS.md#outriderdeadletters
 
       # The slot and the server ------------------------------------------------------------------
       - alert: OutriderSlotLost
@@ -159,7 +159,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: the slot of {{ $labels.pipeline }} is lost; rows may be missing
-          runbook: docs/OPERATIONS.md#outriderslotlost
+          runbook: docs/ALERTS.md#outriderslotlost
 
       - alert: OutriderSlotNearItsLimit
         # Left of max_slot_wal_keep_size; no value without that setting.
@@ -171,7 +171,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: the slot of {{ $labels.pipeline }} will be lost at max_slot_wal_keep_size
-          runbook: docs/OPERATIONS.md#outriderslotnearitslimit
+          runbook: docs/ALERTS.md#outriderslotnearitslimit
 
       - alert: OutriderSlotRetainsWal
         expr: max by (job, pipeline) (outbox_slot_retained_bytes) > 20 * 1073741824
@@ -179,7 +179,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: PostgreSQL keeps {{ $value | humanize1024 }}B of WAL for {{ $labels.pipeline }}
-          runbook: docs/OPERATIONS.md#outriderslotretainswal
+          runbook: docs/ALERTS.md#outriderslotretainswal
 
       - alert: OutriderCatalogHeldBack
         expr: max by (job, pipeline) (outbox_slot_catalog_xmin_age_transactions) > 50000000
@@ -187,7 +187,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: the slot of {{ $labels.pipeline }} keeps {{ $value | humanize }} transactions from vacuum
-          runbook: docs/OPERATIONS.md#outridercatalogheldback
+          runbook: docs/ALERTS.md#outridercatalogheldback
 
       - alert: OutriderServerUnseen
         expr: min by (job, pipeline) (outbox_slot_seen_age_seconds) > 120
@@ -195,4 +195,4 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: no relay of {{ $labels.pipeline }} hears from PostgreSQL about its slot
-          runbook: docs/OPERATIONS.md#outriderserverunseen
+          runbook: docs/ALERTS.md#outriderserverunseen

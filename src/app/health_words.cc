@@ -82,8 +82,8 @@ std::vector<HealthVerdict> slot_verdicts(const std::optional<SlotHealth>& health
     const std::string& why = health->invalidation_reason;
     return {{Concern::act,
              "the slot is lost" + (why.empty() ? std::string() : " (" + why + ")") +
-                 ": the server no longer has what was not read from it; see \"A slot that is "
-                 "lost\" in OPERATIONS"}};
+                 ": the server no longer has what was not read from it; see \"Lost slot\" in "
+                 "TROUBLESHOOTING"}};
   }
   std::vector<HealthVerdict> verdicts;
   judge_wal(*health, verdicts);

@@ -14,30 +14,23 @@ constexpr char kIntro[] = R"(# Metrics
 <!-- Made from the registered families. Do not edit; run: )"
                           R"(outrider metrics-docs > docs/METRICS.md -->
 
-`GET /metrics` on `http.listen` (by default `http://127.0.0.1:9640/metrics`) answers in Prometheus'
-text format. A pipeline is one value of the label `pipeline`. Counters begin at 0 with each start of
-the process and only grow; a family, or a value of a label, that has not occurred has no line yet.
-Labels whose values come from data are bounded: past a limit (200 sets for most) the rest is counted
-under `other`.
+`GET /metrics` on `http.listen` returns Prometheus text. Counters restart with the process, and a
+series appears when it first has a value. Labels taken from data are bounded (most at 200 sets), and
+the rest is counted under `other`. [Alerts](ALERTS.md) says how to react.
 
-What a value is worth when its source is gone (column *stays*):
+The column *stays* gives each value's source. While that source is unavailable the series
+disappears, and its age metric remains:
 
-- **live**: the relay's own state, true at the moment of the scrape. When the relay is stopped,
-  frozen or dead nothing answers: Prometheus shows `up` 0, and no series goes on.
-- **server**: asked over the control connection every `source.watch_interval_ms` (1 s), while
-  streaming and as a standby. Without that connection the line disappears;
-  `outbox_slot_seen_age_seconds` stays.
-- **table**: counted every 10 s over the dead letters' own connection, by the active relay. Without
-  it the line disappears; `outbox_dead_letters_seen_age_seconds` stays.
-- **client**: from the Kafka client's statistics, every 5 s. After 15 s without, and while a new
-  client is made, the line disappears; `outbox_kafka_statistics_age_seconds` stays.
+- **live**: the relay's own state at the time of the scrape.
+- **server**: queried every `source.watch_interval_ms`, also by standbys
+  (`outbox_slot_seen_age_seconds`).
+- **table**: counted every 10 s by the active relay (`outbox_dead_letters_seen_age_seconds`).
+- **client**: librdkafka's statistics, every 5 s, dropped after 15 s or with the producer
+  (`outbox_kafka_statistics_age_seconds`).
 
-The age of the oldest unpublished row is `outbox_oldest_unconfirmed_age_seconds`. It rises when the
-broker is down (exact), when the database is cut off or hangs, when only standbys are left (an upper
-bound, `outbox_oldest_age_is_upper_bound` is 1), and while a row waits behind poison (exact). A
-relay that is stopped, frozen, or ended on poison shows as `up` 0. `outbox_events_pending` counts
-rows the relay has; what is still in the server's log is `outbox_slot_backlog_bytes`. What to do
-about each is in [OPERATIONS](OPERATIONS.md).
+For lag, watch `outbox_oldest_unconfirmed_age_seconds`. It is exact while Kafka is down or a row is
+held, and an upper bound while the database is unreachable or only standbys run. A stopped or frozen
+relay shows as `up` 0.
 
 | metric | type | unit | labels | stays | meaning |
 |---|---|---|---|---|---|

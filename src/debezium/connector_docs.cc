@@ -8,12 +8,12 @@
 namespace outrider {
 namespace {
 
-constexpr std::string_view kIntro = R"(# For users of Debezium
+constexpr std::string_view kIntro = R"(# Debezium compatibility
 
 <!-- Made by `outrider debezium-docs` from the table of keys; change it there. -->
 
-Outrider reads the configuration of Debezium's PostgreSQL connector with the Outbox Event Router and
-does its work: same slot, same topics, same bytes.
+Outrider runs the configuration of Debezium's PostgreSQL connector with the Outbox Event Router:
+same slot, same topics, same bytes. [Migrating](MIGRATING.md) has the steps for switching.
 
 ```sh
 outrider check-config --debezium connector.json --bootstrap-servers kafka:9092
@@ -21,25 +21,20 @@ outrider run --debezium connector.json --bootstrap-servers kafka:9092
 outrider import-debezium connector.json --bootstrap-servers kafka:9092 > outrider.yaml
 ```
 
-The first one tells what becomes of each key. It connects to nothing but the database, and where
-that answers it looks whether the outbox tables have the columns that the file names. The file is
-the JSON that Kafka Connect gets, flat or with `name` and `config`, or Debezium Server's
-`application.properties`. `run --debezium` and `run -c` with the file that `import-debezium` prints
-do the same; the printed file can be changed, and is the better one to keep. `--set` and variables
-work with both, and `doctor` and `init` take `--debezium` too.
+The file is Kafka Connect's JSON (flat, or with `name` and `config`) or Debezium Server's
+`application.properties`. `check-config` reports how each key is handled and, if the database
+answers, checks the outbox columns. `import-debezium` prints an equivalent configuration to keep,
+with passwords replaced by variables such as `${env:DATABASE_PASSWORD}`. `doctor` and `init` also
+take `--debezium`, and `--set` and environment variables work as usual.
 
-- Where Kafka is, and which converters count when the connector names none, stands in the Connect
-  worker's own settings: give `--bootstrap-servers`, and add the worker's `key.converter` and
-  `value.converter` to the file.
-- `table.include.list` holds patterns. Plain names are taken as they are; for others the database is
-  asked at the start which tables match and have the columns that the router needs. `--table` names
-  them instead.
-- `${env:NAME}`, `${file:/path:key}` and `${dir:/path:key}` are resolved as Kafka's own providers do
-  it. References to other providers (Kubernetes secrets) are refused: mount the secret as a file.
-- An envelope column whose type is altered ends Debezium's task until somebody restarts it. Here the
-  new type counts at once, with the bytes that Debezium would send after the restart.
-- `import-debezium` never prints a password. One that the file holds itself becomes a variable, such
-  as `${env:DATABASE_PASSWORD}`.
+- Brokers and default converters are in the Connect worker's settings. Pass `--bootstrap-servers`,
+  and copy the worker's `key.converter` and `value.converter` into the file.
+- Patterns in `table.include.list` are resolved at the start, to the matching tables that have the
+  router's columns. `--table` names them instead.
+- `${env:NAME}`, `${file:/path:key}` and `${dir:/path:key}` work as in Kafka. Other providers are
+  refused: mount the secret as a file.
+- Changing an envelope column's type stops Debezium until it is restarted. Outrider continues, with
+  the bytes that Debezium would send after the restart.
 
 ## What becomes of each key
 

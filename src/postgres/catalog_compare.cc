@@ -72,7 +72,7 @@ Findings publication_flaws(const CatalogFacts& seen, const CatalogRules& rules) 
   if (seen.publication.oid.empty()) {
     found.push_back({Weight::drift,
                      title + " does not exist any more",
-                     "see docs/OPERATIONS.md, \"A publication that was dropped\"",
+                     "see docs/TROUBLESHOOTING.md, \"Dropped publication\"",
                      {}});
   } else if (!seen.publication.publishes_insert) {
     found.push_back(

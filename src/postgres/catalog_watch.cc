@@ -302,7 +302,7 @@ CatalogReport CatalogWatch::report(const std::vector<CatalogFinding>& findings,
                        : " may never arrive (seen at " + seen.lsn.to_string() + ", and it lasts)");
   result.hint =
       "run \"outrider verify --republish-missing\", or send again what the table still has: " +
-      republish(findings, seen, floor) + " (docs/OPERATIONS.md, \"Rows that never arrived\")";
+      republish(findings, seen, floor) + " (docs/TROUBLESHOOTING.md, \"Missing rows\")";
   if (!repairs.empty()) {
     result.hint = "put it back: " + join(repairs, "; ") + "; start the relay, then " + result.hint;
   } else if (result.kind == CatalogReport::Kind::drift) {

@@ -69,8 +69,8 @@ Error explain_missing_object(const Refusal& refusal) {
             "\" was missing when rows were written that " + refusal.slot() +
             " still has to send; to make it now does not help, PostgreSQL "
             "decodes with the catalogue of that time",
-        "find those rows in the table and move the slot behind them: see docs/OPERATIONS.md on a "
-        "publication that was dropped");
+        "find those rows in the table and move the slot behind them: see "
+        "docs/TROUBLESHOOTING.md, \"Dropped publication\"");
   }
   return refusal.error(ErrorKind::fatal, refusal.slot() + " is gone",
                        "find out who dropped it, then make it anew (outrider init, or "

@@ -15,7 +15,7 @@ constexpr auto kFatal = ErrorKind::fatal;
 // Manual, "PostgreSQL Error Codes".
 constexpr std::array kTable = {
     SqlstateRow{"08", kTransient, ""},
-    SqlstateRow{"0A000", kConfiguration, "see docs/OPERATIONS.md for what the server must support"},
+    SqlstateRow{"0A000", kConfiguration, "see docs/INSTALLATION.md for what the server needs"},
     SqlstateRow{"22023", kConfiguration, "check the plugin's options and the server's version"},
     SqlstateRow{"25006", kTransient,
                 "point source.dsn at the primary, or list all hosts with "
@@ -30,8 +30,8 @@ constexpr std::array kTable = {
     SqlstateRow{"42501", kConfiguration, "grant the role what sql/least_privilege_role.sql lists"},
     SqlstateRow{"42601", kConfiguration, "this server's version may not be supported"},
     SqlstateRow{"42704", kFatal,
-                "an object the stream needs is gone: see docs/OPERATIONS.md on a slot that is lost "
-                "and on a publication that was dropped"},
+                "an object the stream needs is gone: see docs/TROUBLESHOOTING.md, \"Lost slot\" "
+                "and \"Dropped publication\""},
     SqlstateRow{"42710", kTransient, ""},
     SqlstateRow{"42P01", kConfiguration, "name an existing table in outbox.tables"},
     SqlstateRow{"42", kConfiguration, ""},
@@ -40,7 +40,7 @@ constexpr std::array kTable = {
     SqlstateRow{"53400", kTransient, "raise max_replication_slots, or drop an unused slot"},
     SqlstateRow{"54", kFatal, "a row or transaction is beyond a limit of the server"},
     SqlstateRow{"55000", kFatal,
-                "if the message speaks of a slot, see docs/OPERATIONS.md on a slot that is lost; "
+                "if the message speaks of a slot, see docs/TROUBLESHOOTING.md, \"Lost slot\"; "
                 "else bring the server into the state it asks for"},
     SqlstateRow{"55006", kTransient, "another process holds the slot"},
     SqlstateRow{"55P03", kTransient,

@@ -13,7 +13,7 @@ std::string between(Lsn from, Lsn to) {
 constexpr const char* kRepublishHint =
     "start once with delivery.on_slot_lost: recreate, so that a slot is there and goes on; only "
     "when it streams, send the rows of the whole gap again (\"outrider republish\", "
-    "docs/OPERATIONS.md, \"A slot that is lost\")";
+    "docs/TROUBLESHOOTING.md, \"Lost slot\")";
 
 /// A position of another server, or of a history that this server does not have.
 Result<> judge_server(const SlotIdentity& identity, Lsn wal_end, const StoredPosition& stored) {

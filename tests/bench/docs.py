@@ -27,22 +27,22 @@ def unfit(data, sizes):
 
 
 def results(data, titles, full=None):
-    """The part of the page that is measured; of `full`, only memory counts for the goals."""
+    """The measured part of the page. `full` adds its other scenarios, and its memory to a goal."""
     longer = full["runs"] if full else []
     more = [run for run in longer if run["scenario"] not in titles]
     apart = [{**run, "scenario": "full, " + run["scenario"]} for run in longer]
-    parts = [_facts(data), "### What has to hold\n",
+    parts = [_facts(data), "### Targets\n",
              markdown(report.goal_rows(data["runs"] + apart)) + "\n"]
     for name, (scenario, figure, title) in plots.PLOTS.items():
         if plots.draw(data["runs"], scenario, figure, title):
             parts.append(f"![{title}](images/{name}.svg)\n")
     parts += _tables(data, titles) + capacity(data["runs"] + more)
-    if longer:
+    if more:
         others = {item.scenario.name: item.scenario.title
                   for item in plans.full(*plans.SIZES["full"])}
-        parts += ["## Longer runs and the other scenarios\n",
-                  "As much of `./dev bench full` as was run, in a session of its own; mind the "
-                  "number of rounds.\n", _facts(full), *_tables(full, others)]
+        parts += ["## Other scenarios\n",
+                  "From a separate run of `./dev bench full`; note the number of rounds.\n",
+                  _facts(full), *_tables({**full, "runs": more}, others)]
     return "\n".join(parts)
 
 

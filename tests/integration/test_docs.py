@@ -76,6 +76,17 @@ def test_links_lead_somewhere(page):
             assert anchor in anchors(read(path)), f"{page}: {target}"
 
 
+def test_pages_and_sections_that_the_sources_name_exist():
+    for folder in ("src", "include", "monitoring", "deploy", "packaging", "sql"):
+        for path in glob.glob(os.path.join(ROOT, folder, "**", "*.*"), recursive=True):
+            if not path.endswith((".h", ".cc", ".yaml", ".sql")):
+                continue
+            text = re.sub(r'"\n\s*"', "", read(path))  # Joins the pieces of a C++ string.
+            for page, section in re.findall(r'(docs/[A-Z_]+\.md)(?:, \\?"([\w -]+)\\?")?', text):
+                assert page in PAGES, f"{path}: {page}"
+                assert not section or f"# {section}\n" in read(page), f"{path}: {section}"
+
+
 def test_every_page_can_be_reached_from_the_readme():
     linked = set()
     for page in PAGES:
@@ -134,7 +145,7 @@ def test_commands_and_flags_exist(page):
             continue
         assert words[1] in known, f"{page}: {' '.join(words)}"
         flags = [word.partition("=")[0] for word in words[2:] if re.match(r"--?[a-z]", word)]
-        text = outrider_help(words[1])
+        text = outrider_help(*words[1:3 if words[1] == "dead-letters" else 2])
         for flag in flags:
             assert re.search(rf"(^|[\s,]){re.escape(flag)}\b", text), f"{page}: {' '.join(words)}"
 
@@ -147,15 +158,17 @@ def exit_codes():
     return {int(named.get(row, row)) for row in rows}
 
 
-@pytest.mark.parametrize("page", ["README.md", "docs/DELIVERY.md"])
-def test_tables_of_exit_codes_are_complete(page):
-    table = re.search(r"^\| code \|.*?\n\n", read(page), flags=re.M | re.S).group(0)
+def test_the_one_table_of_exit_codes_is_complete():
+    tables = [(page, table) for page in PAGES for table in
+              re.findall(r"^\| (?:exit )?code \|.*?\n\n", read(page), flags=re.M | re.S | re.I)]
+    assert [page for page, _table in tables] == ["docs/OPERATIONS.md"]
+    table = tables[0][1]
     assert {int(code) for code in re.findall(r"^\| (\d+) \|", table, flags=re.M)} == exit_codes()
 
 
 @pytest.mark.parametrize("page", PAGES)
 def test_exit_codes_that_are_named_exist(page):
-    for code in re.findall(r"exit codes? \**(\d+)", read(page)):
+    for code in re.findall(r"(?:[Ee]xit codes?|exits? with)\s\**(\d+)", read(page)):
         assert int(code) in exit_codes(), f"{page}: exit code {code}"
 
 
@@ -211,7 +224,7 @@ def test_the_table_of_rooms_is_the_one_that_tidy_holds():
                       else set(re.findall(r'"([^"]+)"', rooms + "," + headers)))
     assert len(held) > 10, held
     written = {}
-    table = read("docs/ARCHITECTURE.md").partition("| room |")[2].partition("\n\n")[0]
+    table = read("docs/ARCHITECTURE.md").partition("| module |")[2].partition("\n\n")[0]
     for name, may in re.findall(r"^\| `(\w+)` \|[^|]*\|([^|]*)\|", table, flags=re.M):
         words = {word.strip(" `") for word in may.split(",")} - {"–"}
         written[name] = words
@@ -224,7 +237,7 @@ def test_the_table_of_rooms_names_their_libraries():
     for prefix, rooms in re.findall(r'\{"([\w/.+-]+)", \{([^}]*)\}, (?:true|false)\}', rules):
         for room in re.findall(r'"(\w+)"', rooms):
             held.setdefault(room, set()).add(prefix)
-    table = read("docs/ARCHITECTURE.md").partition("| room |")[2].partition("\n\n")[0]
+    table = read("docs/ARCHITECTURE.md").partition("| module |")[2].partition("\n\n")[0]
     rows = re.findall(r"^\| `(\w+)` \|[^|]*\|[^|]*\|([^|]*)\|", table, flags=re.M)
     for name, libraries in rows:
         if name in ("app", "demo"):

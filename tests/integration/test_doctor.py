@@ -166,16 +166,16 @@ def test_the_table_in_the_docs_is_the_list_of_checks():
         [binary(), "doctor", "--list"], capture_output=True, text=True, check=True).stdout,
         flags=re.M)
     with open(os.path.join(ROOT, "docs", "OPERATIONS.md"), encoding="utf-8") as file:
-        part = file.read().partition("## The doctor")[2].partition("\n## ")[0]
+        part = file.read().partition("## Doctor")[2].partition("\n## ")[0]
     assert re.findall(r"^\| (\d+) \| ([^|]+?) \|", part, flags=re.M) == listed
     with open(os.path.join(ROOT, "docs", "OPERATIONS.md"), encoding="utf-8") as file:
-        lines = file.read().partition("Where each line is held:")[2].partition("\n## ")[0]
-    rows = re.findall(r"^\| (?!line)([^|-][^|]*) \| ([^|]+) \|", lines, flags=re.M)
+        lines = file.read().partition("### The usual outbox checklist")[2].partition("\n## ")[0]
+    rows = re.findall(r"^\| (?!Item)([^|-][^|]*) \| ([^|]+) \|", lines, flags=re.M)
     assert len(rows) == 16
     numbers = {number for number, _name in listed}
     for line, held in rows:
         named = re.findall(r"check (\d+)", held)
-        assert named or held.startswith(("not applicable: ", "not a matter of")), line
+        assert named or held.startswith(("not applicable: ", "no check: ")), line
         assert set(named) <= numbers, line
 
 

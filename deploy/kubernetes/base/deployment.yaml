@@ -52,7 +52,7 @@ spec:
             timeoutSeconds: 5
           resources:
             requests: {cpu: 100m, memory: 64Mi}
-            # Above what limits.in_flight_bytes_max and the largest event need: docs/OPERATIONS.md.
+            # Above what limits.in_flight_bytes_max and the largest event need: docs/INSTALLATION.md.
             limits: {memory: 256Mi}
           securityContext:
             allowPrivilegeEscalation: false

@@ -120,7 +120,7 @@ const std::vector<ExplainCase>& explain_cases() {
        "publication \"orders_pub\" was missing when rows were written",
        "move the slot behind them"},
       {"42704", "Publikation »orders_pub« existiert nicht", "", ErrorKind::fatal,
-       "to make it now does not help", "docs/OPERATIONS.md"},
+       "to make it now does not help", "docs/TROUBLESHOOTING.md"},
       {"42710", "replication slot \"orders\" already exists", "", ErrorKind::transient,
        "was just made by another", "looks again"},
       {"53300", "number of requested standby connections exceeds max_wal_senders", "",
