@@ -39,20 +39,20 @@ def collected(nodes):
     return [line for line in done.stdout.splitlines() if "::" in line or ".py:" in line]
 
 
-def run_pytest(nodes, say):
+def run_pytest(nodes, say, tests=_TESTS):
     """Run them with the binary of our own environment; returns a Result each, in their order."""
     with tempfile.TemporaryDirectory(prefix="outrider-tests-") as folder:
         report = os.path.join(folder, "report.xml")
         code, text = _told(_pytest("-v", "--junitxml", report, "-o", "junit_logging=system-out",
-                                   *nodes), say, "::")
+                                   *nodes, tests=tests), say, "::", tests)
         # 1: some failed. Anything else says that pytest itself could not do it.
         assert code in (0, 1), f"pytest ended with {code}\n{text[-3000:]}"
         return [_of_case(case) for case in ElementTree.parse(report).iter("testcase")]
 
 
-def _pytest(*arguments):
-    return [sys.executable, "-m", "pytest", "-c", os.path.join(_TESTS, "pytest.ini"),
-            "--rootdir", _TESTS, "--color=no", *arguments]
+def _pytest(*arguments, tests=_TESTS):
+    return [sys.executable, "-m", "pytest", "-c", os.path.join(tests, "pytest.ini"),
+            "--rootdir", tests, "--color=no", *arguments]
 
 
 def _of_case(case):
@@ -66,12 +66,12 @@ def _of_case(case):
                   case.findtext("system-out") or "", message)
 
 
-def _told(command, say, mark):
+def _told(command, say, mark, folder):
     """Run a command and say its lines that hold the mark; returns (exit code, all it printed).
 
     While nothing comes, the line that it is at is said every five seconds.
     """
-    process = subprocess.Popen(command, cwd=_TESTS, stdin=subprocess.DEVNULL,
+    process = subprocess.Popen(command, cwd=folder, stdin=subprocess.DEVNULL,
                                stdout=subprocess.PIPE, stderr=subprocess.STDOUT,
                                preexec_fn=cleanup.child_setup(15))
     cancel = cleanup.at_exit(process.terminate)

@@ -27,17 +27,22 @@ def binary(optimised=False):
     return str(path)
 
 
-def _build(path, level):
+def extract(folder):
+    """Put the released sources into an empty folder."""
     archive = subprocess.run(
         ["git", "-C", _ROOT, "archive", REVISION], capture_output=True, check=False
     )
     if archive.returncode != 0:
         raise RuntimeError(f"this clone lacks commit {REVISION}: run git fetch --unshallow")
+    subprocess.run(["tar", "-x", "-C", folder], input=archive.stdout, check=True)
+    (folder / "VERSION").write_text(f"0.1.0-{REVISION}\n")
+
+
+def _build(path, level):
     source = _FOLDER / "source"
     shutil.rmtree(source, ignore_errors=True)
     source.mkdir()
-    subprocess.run(["tar", "-x", "-C", source], input=archive.stdout, check=True)
-    (source / "VERSION").write_text(f"0.1.0-{REVISION}\n")
+    extract(source)
     flags = f"-DCMAKE_CXX_FLAGS_RELEASE={level} -DNDEBUG"
     for arguments in (
         ["--preset", "release", "-Wno-dev", "--log-level=WARNING", flags],
