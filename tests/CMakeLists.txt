@@ -6,6 +6,23 @@ endif()
 find_package(GTest REQUIRED)
 include(GoogleTest)
 
+# GoogleTest's headers and templates are most of a test's compile time: parse them once for all
+# programs, and do not optimise them.
+function(outrider_gtest target)
+  target_include_directories(${target} PRIVATE ${CMAKE_SOURCE_DIR}/tests)
+  target_link_libraries(${target} PRIVATE GTest::gmock GTest::gtest_main)
+  if(CMAKE_BUILD_TYPE STREQUAL "Debug")
+    return()
+  endif()
+  target_compile_options(${target} PRIVATE -O0 -pthread)
+  if(target STREQUAL "unit_base")
+    target_precompile_headers(${target} PRIVATE <gmock/gmock.h> <chrono> <deque> <span> <variant>
+                              <tl/expected.hpp>)
+  else()
+    target_precompile_headers(${target} REUSE_FROM unit_base)
+  endif()
+endfunction()
+
 # tests/unit/<room>/*_test.cc mirrors src/<room>; every file of that name is built (no dead tests).
 function(outrider_unit_tests room)
   file(GLOB sources CONFIGURE_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/unit/${room}/*_test.cc)
@@ -13,14 +30,8 @@ function(outrider_unit_tests room)
     return()
   endif()
   add_executable(unit_${room} ${sources})
-  target_include_directories(unit_${room} PRIVATE ${CMAKE_CURRENT_SOURCE_DIR})
-  target_link_libraries(unit_${room} PRIVATE outrider_${room} GTest::gmock GTest::gtest_main)
-  if(NOT CMAKE_BUILD_TYPE STREQUAL "Debug")
-    # Half of a small test's compile time. GCC 12 forgets then which warnings are the library's own.
-    target_precompile_headers(unit_${room} PRIVATE <gmock/gmock.h>)
-    target_compile_options(unit_${room} PRIVATE
-                           $<$<CXX_COMPILER_ID:GNU>:-Wno-array-bounds -Wno-stringop-overflow>)
-  endif()
+  target_link_libraries(unit_${room} PRIVATE outrider_${room})
+  outrider_gtest(unit_${room})
   add_test(NAME unit_${room} COMMAND unit_${room})
   set_tests_properties(unit_${room} PROPERTIES LABELS unit TIMEOUT 60
                        WORKING_DIRECTORY ${CMAKE_CURRENT_SOURCE_DIR})

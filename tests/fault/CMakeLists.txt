@@ -2,8 +2,8 @@
 if(TARGET outrider_kafka)
   file(GLOB sources CONFIGURE_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/*_test.cc)
   add_executable(fault_kafka ${sources} ${CMAKE_CURRENT_SOURCE_DIR}/../support/mock_broker.cc)
-  target_include_directories(fault_kafka PRIVATE ${CMAKE_CURRENT_SOURCE_DIR}/..)
-  target_link_libraries(fault_kafka PRIVATE outrider_kafka GTest::gmock GTest::gtest_main)
+  target_link_libraries(fault_kafka PRIVATE outrider_kafka)
+  outrider_gtest(fault_kafka)
   # They mostly wait, so a part of them waits beside the other.
   foreach(shard 0 1)
     add_test(NAME fault_kafka_${shard} COMMAND fault_kafka)

@@ -33,8 +33,13 @@ function(outrider_mutant name file from to)
   set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS ${source})
   set(simulator $<TARGET_OBJECTS:sim_objects>)
   if(file MATCHES "\\.h$")
-    # Everything that may include the header is compiled anew.
-    file(GLOB sources CONFIGURE_DEPENDS ${CMAKE_SOURCE_DIR}/src/relay/*.cc)
+    # Everything that may include the header is compiled anew, the core in one piece.
+    file(GLOB sources CONFIGURE_DEPENDS RELATIVE ${CMAKE_SOURCE_DIR}/src
+         ${CMAKE_SOURCE_DIR}/src/relay/*.cc)
+    list(TRANSFORM sources REPLACE "(.+)" "#include \"\\1\"\n")
+    list(JOIN sources "" includes)
+    set(sources ${dir}/core.cc)
+    outrider_write(${sources} "${includes}")
     set(simulator ${sim_sources})
     string(REGEX REPLACE "^include/" "" relative ${file})
     outrider_write(${dir}/include/${relative} "${text}")
@@ -45,6 +50,9 @@ function(outrider_mutant name file from to)
     outrider_write(${sources} "${text}")
   endif()
   add_executable(sim_${name} ${simulator} ${sources})
+  # A mutant runs only until its first breach, which takes less time than optimising it.
+  target_compile_options(sim_${name} PRIVATE -O0
+                         $<$<CXX_COMPILER_ID:GNU>:-Wno-subobject-linkage>)
   target_include_directories(sim_${name} BEFORE PRIVATE ${dir}/include)
   target_include_directories(sim_${name} PRIVATE ${CMAKE_SOURCE_DIR}/tests)
   target_link_libraries(sim_${name} PRIVATE outrider_postgres outrider_relay outrider_decode
