@@ -19,6 +19,23 @@ from support.relay import Relay  # noqa: E402
 _numbers = itertools.count(1)
 
 
+def pytest_collection_modifyitems(items):
+    """Proofs first: they are the longest, and would leave the other workers idle at the end."""
+    items.sort(key=lambda item: item.get_closest_marker("proof") is None)
+
+
+@pytest.hookimpl(optionalhook=True)
+def pytest_xdist_make_scheduler(config, log):
+    """A file's tests share fixtures and stay on one worker; each proof has its own servers."""
+    from xdist.scheduler import LoadFileScheduling
+
+    class ByFileOrProof(LoadFileScheduling):
+        def _split_scope(self, nodeid):
+            return nodeid if "::test_proof_holds[" in nodeid else super()._split_scope(nodeid)
+
+    return ByFileOrProof(config, log)
+
+
 @pytest.fixture(scope="session")
 def kafka():
     """A broker that lives as long as the session; use topics of your own."""

@@ -1,4 +1,4 @@
-"""Short forms of the proofs (tests/prove): figures are printed as they come."""
+"""Short forms of the proofs (tests/prove): their figures are in the JUnit file."""
 
 import subprocess
 import sys
@@ -10,10 +10,8 @@ from prove import run as proofs
 
 @pytest.mark.proof
 @pytest.mark.parametrize("name", proofs.names())
-def test_proof_holds(name, capsys):
-    with capsys.disabled():
-        print()
-        proofs.load(name).prove(short=True)
+def test_proof_holds(name):
+    proofs.load(name).prove(short=True)
 
 
 def test_the_list_needs_nothing_but_python():

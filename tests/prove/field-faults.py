@@ -42,8 +42,8 @@ def _results():
         return [path for path in glob.glob(os.path.join(_RESULTS, "*.xml"))
                 if os.path.getmtime(path) > os.path.getmtime(_BINARY)]
 
-    if not any("pytest-first" in path for path in reports()):
-        say("no results of a whole test run: ./dev test, about 25 minutes")
+    if not any("pytest-all" in path for path in reports()):
+        say("no results of a whole test run: running ./dev test")
         subprocess.run([os.path.join(ROOT, "dev"), "test"], check=False)
     outcomes = defaultdict(list)
     for path in reports():
