@@ -17,6 +17,7 @@ BEGIN;
 SELECT 'CREATE SCHEMA outrider'
 WHERE NOT EXISTS (SELECT FROM pg_catalog.pg_namespace WHERE nspname = 'outrider') \gexec
 
+-- begin of objects
 CREATE TABLE IF NOT EXISTS outrider.schema_version (
   part    text    PRIMARY KEY,
   version integer NOT NULL
@@ -109,6 +110,7 @@ FROM outrider.dead_letters;
 
 INSERT INTO outrider.schema_version (part, version) VALUES ('dead_letters', 1)
 ON CONFLICT (part) DO NOTHING;
+-- end of objects
 
 SELECT format(statement, :'role')
 FROM (VALUES ('GRANT USAGE ON SCHEMA outrider TO %I'),

@@ -17,6 +17,7 @@ SELECT CASE WHEN to_regproc('gen_random_uuid') IS NOT NULL THEN 'gen_random_uuid
             ELSE 'md5(random()::text || random()::text || clock_timestamp()::text)::uuid'
        END AS new_id \gset
 
+-- begin of objects
 CREATE OR REPLACE FUNCTION outrider.emit_message(
   event_type     text,
   aggregate_id   text,
@@ -49,6 +50,7 @@ BEGIN
                                   convert_to(json_build_object('annotate', headers)::text, 'UTF8'));
 END
 $function$;
+-- end of objects
 
 \if :{?app}
 GRANT USAGE ON SCHEMA outrider TO :"app";

@@ -1,6 +1,6 @@
 // The dead-letter table as SQL text: the same objects that sql/dead_letters.sql makes.
 //
-// A test installs both and compares the catalogue. Pure.
+// They are embedded from that file. Pure.
 #pragma once
 
 #include <string>

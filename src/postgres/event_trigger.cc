@@ -1,5 +1,6 @@
 #include "postgres/event_trigger.h"
 
+#include "postgres/embedded_sql.h"
 #include "postgres/sql_text.h"
 
 namespace outrider {

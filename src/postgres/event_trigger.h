@@ -13,9 +13,6 @@
 
 namespace outrider {
 
-/// The objects of sql/event_trigger.sql, embedded at build time.
-extern const std::string_view kEventTriggerObjects;
-
 /// From-clause with one row `e` if the trigger is installed. The schema alone proves nothing: any
 /// role with CREATE could have made it, and its functions would run as ours.
 inline constexpr char kEventTriggerRow[] =

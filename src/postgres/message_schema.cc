@@ -1,40 +1,14 @@
 #include "postgres/message_schema.h"
 
+#include "postgres/embedded_sql.h"
+
 namespace outrider {
 
 std::string message_functions_sql() {
-  return R"sql(CREATE OR REPLACE FUNCTION outrider.emit_message(
-  event_type     text,
-  aggregate_id   text,
-  payload        jsonb,
-  headers        jsonb DEFAULT NULL,
-  aggregate_type text  DEFAULT NULL,
-  id             uuid  DEFAULT gen_random_uuid()
-) RETURNS uuid
-LANGUAGE plpgsql AS $function$
-BEGIN
-  IF event_type IS NULL OR id IS NULL OR jsonb_typeof(headers) <> 'object' OR headers ? 'id' THEN
-    RAISE EXCEPTION 'an event needs a type, an id, and headers that are an object without "id"'
-      USING ERRCODE = 'invalid_parameter_value';
-  END IF;
-  PERFORM pg_logical_emit_message(true, 'outrider', convert_to(json_build_object(
-    'id', id, 'event_type', event_type, 'aggregate_type', aggregate_type,
-    'aggregate_id', aggregate_id, 'payload', payload::text, 'headers', headers)::text, 'UTF8'));
-  RETURN id;
-END
-$function$;
-
-CREATE OR REPLACE FUNCTION outrider.annotate(headers jsonb) RETURNS void
-LANGUAGE plpgsql AS $function$
-BEGIN
-  IF jsonb_typeof(headers) IS DISTINCT FROM 'object' OR headers ? 'id' THEN
-    RAISE EXCEPTION 'annotations are an object without "id"'
-      USING ERRCODE = 'invalid_parameter_value';
-  END IF;
-  PERFORM pg_logical_emit_message(true, 'outrider',
-                                  convert_to(json_build_object('annotate', headers)::text, 'UTF8'));
-END
-$function$)sql";
+  // A psql variable, which the file sets by what the server has.
+  constexpr std::string_view kNewId = ":new_id";
+  std::string sql = without_last_semicolon(kMessageObjects);
+  return sql.replace(sql.find(kNewId), kNewId.size(), "gen_random_uuid()");
 }
 
 std::string message_functions_present_sql() {
