@@ -37,6 +37,7 @@ endif()
 
 find_package(PkgConfig REQUIRED)
 find_package(tl-expected REQUIRED)
+find_package(fmt REQUIRED)
 
 # One static library a room (docs/ARCHITECTURE.md); tests/tidy checks the room table.
 function(outrider_room name)

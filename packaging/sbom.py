@@ -17,7 +17,7 @@ import sys
 
 # Compiled into the binary: headers only, or a static library.
 COMPILED_IN = ("libcli11-dev", "libexpected-dev", "libspdlog-dev", "libfmt-dev",
-               "prometheus-cpp-dev", "libstdc++-12-dev")
+               "rapidjson-dev", "libutfcpp-dev", "prometheus-cpp-dev", "libstdc++-12-dev")
 
 
 def output(*command):

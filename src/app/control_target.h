@@ -9,7 +9,7 @@
 
 #include "app/republish.h"
 #include "outrider/base/clock.h"
-#include "outrider/base/json_writer.h"
+#include "outrider/base/json.h"
 #include "outrider/relay/dead_letter_place.h"
 #include "outrider/relay/dead_letter_retry.h"
 

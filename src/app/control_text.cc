@@ -8,7 +8,7 @@
 #include <utility>
 
 #include "app/exit_code.h"
-#include "outrider/base/json_writer.h"
+#include "outrider/base/utf8.h"
 
 namespace outrider {
 namespace {
@@ -50,21 +50,21 @@ std::string line_of(const char* name, const std::string& value) {
 }
 
 /// As line_of, left out when there is nothing to say.
-std::string line_if(const char* name, const JsonTree& value) {
-  return value.text.empty() ? std::string() : line_of(name, shown_text(value.text));
+std::string line_if(const char* name, const JsonDom& value) {
+  return value.text().empty() ? std::string() : line_of(name, shown_text(value.text()));
 }
 
 /// {"text": …} and {"hex": …} as people read them; a text keeps its line breaks.
-std::string bytes_text(const JsonTree& bytes) {
+std::string bytes_text(const JsonDom& bytes) {
   if (bytes.has("hex")) {
-    return "hex " + bytes["hex"].text;
+    return "hex " + bytes["hex"].text();
   }
   if (!bytes.has("text")) {
     return "null";
   }
   std::string out;
   std::string part;
-  for (char c : bytes["text"].text) {
+  for (char c : bytes["text"].text()) {
     if (c == '\n' || c == '\t') {
       out += shown_text(std::exchange(part, {})) + c;
     } else {
@@ -74,66 +74,66 @@ std::string bytes_text(const JsonTree& bytes) {
   return out + shown_text(part);
 }
 
-std::string counted(const JsonTree& number, const char* one, const char* many) {
-  return number.text + " " + (number.text == "1" ? one : many);
+std::string counted(const JsonDom& number, const char* one, const char* many) {
+  return number.text() + " " + (number.text() == "1" ? one : many);
 }
 
-std::string letters_counted(const JsonTree& number) {
+std::string letters_counted(const JsonDom& number) {
   return counted(number, "dead letter", "dead letters");
 }
 
 /// Where the pipeline is, and what the server says about its slot, in words.
-std::string health_text(const JsonTree& pipeline) {
+std::string health_text(const JsonDom& pipeline) {
   std::string out = line_if("catch-up", pipeline["catch_up"]["text"]);
-  for (const JsonTree& verdict : pipeline["slot_verdicts"].members) {
-    out += line_of("slot", (verdict["concern"].text == "act" ? "ACT NOW: " : "") +
-                               shown_text(verdict["text"].text));
+  for (const JsonDom& verdict : pipeline["slot_verdicts"].elements()) {
+    out += line_of("slot", (verdict["concern"].text() == "act" ? "ACT NOW: " : "") +
+                               shown_text(verdict["text"].text()));
   }
   return out;
 }
 
-std::string letters_text(const JsonTree& letters) {
-  std::string out = letters["place"].text;
-  if (!letters["in_table"].text.empty()) {
-    out += ", " + letters["in_table"].text + " at the last count";
+std::string letters_text(const JsonDom& letters) {
+  std::string out = letters["place"].text();
+  if (!letters["in_table"].text().empty()) {
+    out += ", " + letters["in_table"].text() + " at the last count";
   }
-  for (const JsonTree& reason : letters["by_reason"].members) {
-    out += ", " + reason.text + " " + shown_text(reason.name);
+  for (const auto& [reason, count] : letters["by_reason"].members()) {
+    out += ", " + count.text() + " " + shown_text(reason);
   }
-  return out + ", " + letters["stored"].text + " since the start, " +
+  return out + ", " + letters["stored"].text() + " since the start, " +
          counted(letters["parked_keys"], "key parked", "keys parked") +
          (letters["retry_running"].is_true() ? ", a retry is running" : "");
 }
 
-std::string pipeline_text(const JsonTree& pipeline) {
-  std::string out = "pipeline " + shown_text(pipeline["name"].text) + ": " +
+std::string pipeline_text(const JsonDom& pipeline) {
+  std::string out = "pipeline " + shown_text(pipeline["name"].text()) + ": " +
                     (pipeline["ready"].is_true() ? "ready, " : "NOT READY, ") +
-                    shown_text(pipeline["reason"].text) + "\n";
-  const JsonTree& counters = pipeline["counters"];
+                    shown_text(pipeline["reason"].text()) + "\n";
+  const JsonDom& counters = pipeline["counters"];
   if (pipeline["paused_by_operator"].is_true()) {
     out += line_of("paused", "by an operator, until: outrider resume");
   }
-  const std::string& slot = pipeline["slot"].text;
+  const std::string slot = pipeline["slot"].text();
   out += line_of(
       "role",
-      pipeline["role"].text + (slot.empty() ? ", polling" : ", slot " + shown_text(slot)) +
-          (pipeline["plugin"].text.empty() ? std::string() : ", " + pipeline["plugin"].text) +
-          ", " + pipeline["guarantee"].text);
+      pipeline["role"].text() + (slot.empty() ? ", polling" : ", slot " + shown_text(slot)) +
+          (pipeline["plugin"].text().empty() ? std::string() : ", " + pipeline["plugin"].text()) +
+          ", " + pipeline["guarantee"].text());
   if (!slot.empty()) {
-    out += line_of("positions", "received " + pipeline["received_lsn"].text + ", flushed " +
-                                    pipeline["flushed_lsn"].text + ", confirmed " +
-                                    pipeline["confirmed_lsn"].text);
+    out += line_of("positions", "received " + pipeline["received_lsn"].text() + ", flushed " +
+                                    pipeline["flushed_lsn"].text() + ", confirmed " +
+                                    pipeline["confirmed_lsn"].text());
   }
   out += line_of("in flight", counted(pipeline["in_flight_records"], "record", "records") + ", " +
                                   counted(pipeline["in_flight_bytes"], "byte", "bytes") +
-                                  ", oldest " + pipeline["oldest_unconfirmed_age_s"].text + " s");
+                                  ", oldest " + pipeline["oldest_unconfirmed_age_s"].text() + " s");
   out += health_text(pipeline);
-  out += line_of("published", counters["events_published"].text + " of " +
-                                  counters["events_produced"].text + " produced, " +
-                                  counters["events_failed"].text + " failed");
-  out += line_of("restarts", "database link lost " + counters["source_losses"].text +
-                                 " times, producer replaced " + counters["producer_restarts"].text +
-                                 " times");
+  out += line_of("published", counters["events_published"].text() + " of " +
+                                  counters["events_produced"].text() + " produced, " +
+                                  counters["events_failed"].text() + " failed");
+  out += line_of("restarts", "database link lost " + counters["source_losses"].text() +
+                                 " times, producer replaced " +
+                                 counters["producer_restarts"].text() + " times");
   out += line_of("dead letters", letters_text(pipeline["dead_letters"]));
   out += line_if("dead letters wait", pipeline["dead_letters"]["trouble"]);
   out += line_if("database", pipeline["database_trouble"]);
@@ -166,16 +166,16 @@ std::string shown_text(const std::string& text) {
   return quoted.substr(1, quoted.size() - 2);
 }
 
-std::string status_text(const JsonTree& result) {
-  std::string out = "outrider " + shown_text(result["version"].text) + ", process " +
-                    result["pid"].text + ", up " + result["uptime_s"].text + " s\n";
-  for (const JsonTree& pipeline : result["pipelines"].members) {
+std::string status_text(const JsonDom& result) {
+  std::string out = "outrider " + shown_text(result["version"].text()) + ", process " +
+                    result["pid"].text() + ", up " + result["uptime_s"].text() + " s\n";
+  for (const JsonDom& pipeline : result["pipelines"].elements()) {
     out += pipeline_text(pipeline);
   }
   return out;
 }
 
-std::string letter_text(const JsonTree& letter) {
+std::string letter_text(const JsonDom& letter) {
   static constexpr std::array<std::pair<const char*, const char*>, 14> kLines = {{
       {"number", "number"},
       {"reason", "reason"},
@@ -202,10 +202,9 @@ std::string letter_text(const JsonTree& letter) {
   }
   out += line_if("partition", letter["partition"]) + line_if("timestamp", letter["timestamp_ms"]);
   out += line_of("key", bytes_text(letter["key"]));
-  for (const JsonTree& header : letter["headers"].members) {
-    if (header.members.size() == 2) {
-      out += line_of("header",
-                     shown_text(header.members[0].text) + ": " + bytes_text(header.members[1]));
+  for (const JsonDom& header : letter["headers"].elements()) {
+    if (const std::vector<JsonDom> pair = header.elements(); pair.size() == 2) {
+      out += line_of("header", shown_text(pair[0].text()) + ": " + bytes_text(pair[1]));
     }
   }
   return out + "payload:\n" + bytes_text(letter["value"]) + "\n";
@@ -218,13 +217,12 @@ ControlText::ControlText(std::string command, bool json, bool dry_run)
       terminal_(isatty(STDERR_FILENO) == 1) {}
 
 Result<std::optional<int>> ControlText::show(const std::string& line) {
-  const std::optional<JsonTree> tree = JsonTree::parse(line);
-  if (!tree || tree->members.size() != 1) {
+  const auto members = JsonDom::parse(line).value_or(JsonDom()).members();
+  if (members.size() != 1) {
     return fail(ErrorKind::fatal, "the relay's answer makes no sense",
                 "use the outrider of the same version as the running relay");
   }
-  const JsonTree& content = tree->members.front();
-  const std::string& kind = content.name;
+  const auto& [kind, content] = members.front();
   if (kind == "progress") {
     if (!json_) {
       progress(content);
@@ -233,8 +231,8 @@ Result<std::optional<int>> ControlText::show(const std::string& line) {
   }
   end_progress();
   if (kind == "error") {
-    return fail(kind_of(content["kind"].text), shown_text(content["message"].text),
-                shown_text(content["hint"].text), content["code"].text);
+    return fail(kind_of(content["kind"].text()), shown_text(content["message"].text()),
+                shown_text(content["hint"].text()), content["code"].text());
   }
   // The relay writes exactly {"row":…} and {"result":…}.
   const std::size_t colon = line.find(':');
@@ -252,20 +250,20 @@ Result<std::optional<int>> ControlText::show(const std::string& line) {
   return std::optional<int>(code);
 }
 
-void ControlText::progress(const JsonTree& tree) {
+void ControlText::progress(const JsonDom& tree) {
   std::string text;
   if (tree.has("sent")) {
-    const bool known = !tree["matched"].text.empty();
+    const bool known = !tree["matched"].text().empty();
     const bool exactly = tree["matched_exactly"].is_true() || command_ == "republish";
-    text = "sent " + tree["sent"].text +
-           (known ? (exactly ? " of about " : " of more than ") + tree["matched"].text : "");
+    text = "sent " + tree["sent"].text() +
+           (known ? (exactly ? " of about " : " of more than ") + tree["matched"].text() : "");
   } else if (tree.has("discarded")) {
-    text = "discarded " + tree["discarded"].text;
+    text = "discarded " + tree["discarded"].text();
   } else {
-    text = "read " + tree["matched"].text;
+    text = "read " + tree["matched"].text();
   }
   if (tree.has("waiting")) {
-    text += ", waiting: " + shown_text(tree["waiting"].text);
+    text += ", waiting: " + shown_text(tree["waiting"].text());
   }
   // A longer line before this one is wiped to its end.
   std::fprintf(stderr, terminal_ ? "\r%s\x1b[K" : "%s\n", text.c_str());
@@ -279,7 +277,7 @@ void ControlText::end_progress() {
   }
 }
 
-void ControlText::row(const JsonTree& tree) {
+void ControlText::row(const JsonDom& tree) {
   if (command_ == "dead-letters.show") {
     std::fputs(letter_text(tree).c_str(), stdout);
     return;
@@ -292,13 +290,13 @@ void ControlText::row(const JsonTree& tree) {
     out += "\n";
   }
   for (const Column& column : kColumns) {
-    out += padded(shown_text(tree[column.member].text), column.width);
+    out += padded(shown_text(tree[column.member].text()), column.width);
   }
   out.erase(out.find_last_not_of(' ') + 1);
   std::puts(out.c_str());
 }
 
-int ControlText::result(const JsonTree& tree) {
+int ControlText::result(const JsonDom& tree) {
   if (command_.starts_with("dead-letters.")) {
     return letters_result(tree);
   }
@@ -313,33 +311,33 @@ int ControlText::result(const JsonTree& tree) {
     return kExitOk;
   }
   if (command_ == "log-level") {
-    std::printf("the log level is %s\n", tree["level"].text.c_str());
+    std::printf("the log level is %s\n", tree["level"].text().c_str());
     return kExitOk;
   }
-  for (const JsonTree& pipeline : tree["pipelines"].members) {
-    std::printf("pipeline %s %s\n", shown_text(pipeline["name"].text).c_str(),
+  for (const JsonDom& pipeline : tree["pipelines"].elements()) {
+    std::printf("pipeline %s %s\n", shown_text(pipeline["name"].text()).c_str(),
                 pipeline["paused_by_operator"].is_true() ? "is paused" : "goes on");
   }
   return kExitOk;
 }
 
-int ControlText::republish_result(const JsonTree& tree) const {
-  const bool known = !tree["matched"].text.empty();
+int ControlText::republish_result(const JsonDom& tree) const {
+  const bool known = !tree["matched"].text().empty();
   const std::string rows = known ? counted(tree["matched"], "row", "rows") : "";
   if (!json_ && dry_run_) {
     std::printf("%s\n", known ? (rows + " would be sent (--dry-run)").c_str()
                               : "too many rows to be counted in a few seconds (--dry-run)");
   } else if (!json_) {
     std::printf("sent %s: %s delivered, %s could not be sent and stay in their table\n",
-                counted(tree["sent"], "row", "rows").c_str(), tree["delivered"].text.c_str(),
-                tree["refused"].text.c_str());
+                counted(tree["sent"], "row", "rows").c_str(), tree["delivered"].text().c_str(),
+                tree["refused"].text().c_str());
   }
-  return tree.has("refused") && tree["refused"].text != "0" ? kExitPoison : kExitOk;
+  return tree.has("refused") && tree["refused"].text() != "0" ? kExitPoison : kExitOk;
 }
 
-int ControlText::letters_result(const JsonTree& tree) const {
-  const bool none = tree["matched"].text == "0";
-  const int code = tree.has("refused") && tree["refused"].text != "0" ? kExitPoison : kExitOk;
+int ControlText::letters_result(const JsonDom& tree) const {
+  const bool none = tree["matched"].text() == "0";
+  const int code = tree.has("refused") && tree["refused"].text() != "0" ? kExitPoison : kExitOk;
   if (command_ == "dead-letters.show") {
     if (none) {
       std::fputs("outrider: there is no dead letter of this number\n", stderr);
@@ -362,8 +360,8 @@ int ControlText::letters_result(const JsonTree& tree) const {
     std::fprintf(out, "discarded %s\n", letters_counted(tree["discarded"]).c_str());
   } else {
     std::fprintf(out, "sent %s: %s delivered, %s refused, %s left behind a refused one\n",
-                 letters_counted(tree["sent"]).c_str(), tree["delivered"].text.c_str(),
-                 tree["refused"].text.c_str(), tree["skipped"].text.c_str());
+                 letters_counted(tree["sent"]).c_str(), tree["delivered"].text().c_str(),
+                 tree["refused"].text().c_str(), tree["skipped"].text().c_str());
     if (code == kExitPoison) {
       std::fputs("outrider dead-letters show NUMBER says why\n", out);
     }

@@ -9,7 +9,7 @@
 #include <optional>
 #include <string>
 
-#include "app/json_tree.h"
+#include "outrider/base/json.h"
 #include "outrider/base/result.h"
 
 namespace outrider {
@@ -26,11 +26,11 @@ class ControlText {
   void end_progress();
 
  private:
-  void progress(const JsonTree& tree);
-  void row(const JsonTree& tree);
-  int result(const JsonTree& tree);
-  int republish_result(const JsonTree& tree) const;
-  int letters_result(const JsonTree& tree) const;
+  void progress(const JsonDom& tree);
+  void row(const JsonDom& tree);
+  int result(const JsonDom& tree);
+  int republish_result(const JsonDom& tree) const;
+  int letters_result(const JsonDom& tree) const;
 
   std::string command_;
   bool json_;
@@ -44,9 +44,9 @@ class ControlText {
 std::string shown_text(const std::string& text);
 
 /// The whole of `outrider status` for one relay.
-std::string status_text(const JsonTree& result);
+std::string status_text(const JsonDom& result);
 
 /// The whole of `outrider dead-letters show`.
-std::string letter_text(const JsonTree& letter);
+std::string letter_text(const JsonDom& letter);
 
 }  // namespace outrider

@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <cstdint>
 
-#include "outrider/base/json_writer.h"
+#include "outrider/base/json.h"
 
 namespace outrider {
 namespace {

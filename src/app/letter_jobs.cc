@@ -1,5 +1,6 @@
 #include "app/letter_jobs.h"
 #include "outrider/base/hex.h"
+#include "outrider/base/utf8.h"
 
 #include <chrono>
 #include <cstddef>

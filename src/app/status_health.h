@@ -6,7 +6,7 @@
 #pragma once
 
 #include "app/pipeline.h"
-#include "outrider/base/json_writer.h"
+#include "outrider/base/json.h"
 
 namespace outrider {
 

@@ -3,6 +3,8 @@
 #include <cstddef>
 #include <cstdint>
 
+#include "outrider/base/utf8.h"
+
 namespace outrider {
 namespace {
 
@@ -25,25 +27,6 @@ std::optional<std::uint32_t> hex_unit(std::string_view digits) {
     unit = unit * 16 + static_cast<std::uint32_t>(digit);
   }
   return unit;
-}
-
-void append_utf8(std::uint32_t point, std::string& out) {
-  const auto put = [&out](std::uint32_t byte) { out += static_cast<char>(byte); };
-  if (point < 0x80) {
-    put(point);
-  } else if (point < 0x800) {
-    put(0xC0 | point >> 6);
-    put(0x80 | (point & 0x3F));
-  } else if (point < 0x10000) {
-    put(0xE0 | point >> 12);
-    put(0x80 | (point >> 6 & 0x3F));
-    put(0x80 | (point & 0x3F));
-  } else {
-    put(0xF0 | point >> 18);
-    put(0x80 | (point >> 12 & 0x3F));
-    put(0x80 | (point >> 6 & 0x3F));
-    put(0x80 | (point & 0x3F));
-  }
 }
 
 class Reader {

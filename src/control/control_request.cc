@@ -2,8 +2,7 @@
 
 #include <utility>
 
-#include "outrider/base/json_reader.h"
-#include "outrider/base/json_writer.h"
+#include "outrider/base/json.h"
 
 namespace outrider {
 namespace {
@@ -14,47 +13,12 @@ tl::unexpected<Error> malformed(std::string why) {
   return fail(ErrorKind::configuration, "the request is malformed: " + std::move(why), kHint);
 }
 
-/// The text of a value that may stand in an argument; false for null, fractions and nested ones.
-bool text_of(const JsonValue& value, std::string& text) {
-  switch (value.kind) {
-    case JsonValue::Kind::string:
-      text = value.text;
-      return true;
-    case JsonValue::Kind::number:
-      text = value.text;
-      return text.find_first_of(".eE") == std::string::npos;
-    case JsonValue::Kind::boolean:
-      text = value.truth ? "true" : "false";
-      return true;
-    case JsonValue::Kind::null:
-    case JsonValue::Kind::nested:
-      return false;
-  }
-  return false;
-}
-
-class RequestReader {
+class RequestReader final : private JsonHandler {
  public:
-  explicit RequestReader(std::span<char> line) : json_(line) {}
-
-  Result<ControlRequest> read() {
-    bool first = true;
-    std::string_view key;
-    if (json_.open('{')) {
-      while (json_.next_member(first, key)) {
-        if (!member(std::string(key))) {
-          break;
-        }
-      }
-      if (json_.ok() && why_.empty()) {
-        (void)json_.finish();
-      }
-    }
-    if (!json_.ok()) {
-      return malformed(std::string(json_.why()) + " at byte " + std::to_string(json_.at()));
-    }
-    if (!why_.empty()) {
-      return malformed(why_);
+  Result<ControlRequest> read(std::string_view line) {
+    std::string scratch;
+    if (const auto error = read_json_object(line, scratch, *this)) {
+      return malformed(why_.empty() ? error->why + " at byte " + std::to_string(error->at) : why_);
     }
     if (version_ != std::to_string(kControlVersion)) {
       return fail(ErrorKind::configuration,
@@ -69,70 +33,56 @@ class RequestReader {
   }
 
  private:
-  bool member(const std::string& key) {
+  bool enter(std::string_view key, JsonKind kind) override {
+    const bool known = depth_ == 0 ? key == "arguments" && kind == JsonKind::object
+                                   : depth_ == 1 && kind == JsonKind::array && add_argument(key);
+    depth_ += known ? 1 : 0;
+    return known;
+  }
+
+  bool leave(JsonKind /*kind*/, unsigned /*size*/) override {
+    --depth_;
+    return true;
+  }
+
+  bool value(std::string_view key, const JsonValue& value) override {
+    if (depth_ == 0) {
+      return member(key, value);
+    }
+    if (depth_ == 1 && !add_argument(key)) {
+      why_ = "argument \"" + argument_ + "\" is there twice";
+    } else if (value.kind == JsonKind::null || value.is_nested() ||
+               (value.kind == JsonKind::number &&
+                value.text.find_first_of(".eE") != std::string_view::npos)) {
+      why_ =
+          "argument \"" + argument_ + "\" is neither a text nor a whole number nor true or false";
+    } else {
+      request_.arguments[argument_].emplace_back(value.text);
+    }
+    return why_.empty();
+  }
+
+  bool member(std::string_view key, const JsonValue& value) {
     if (key == "arguments") {
-      return arguments();
+      return refuse("an object is expected");
     }
-    JsonValue value;
-    if (!json_.value(value)) {
-      return false;
-    }
-    if (key == "v" && value.kind == JsonValue::Kind::number) {
+    if (key == "v" && value.kind == JsonKind::number) {
       version_ = value.text;
-    } else if (key == "command" && value.kind == JsonValue::Kind::string) {
+    } else if (key == "command" && value.kind == JsonKind::string) {
       request_.command = value.text;
     } else {
-      why_ = "\"" + key + "\" is unknown or of the wrong type";
+      why_ = "\"" + std::string(key) + "\" is unknown or of the wrong type";
     }
     return why_.empty();
   }
 
-  bool arguments() {
-    bool first = true;
-    std::string_view key;
-    if (!json_.open('{')) {
-      return false;
-    }
-    while (json_.next_member(first, key)) {
-      const std::string name(key);
-      const auto [argument, is_new] = request_.arguments.try_emplace(name);
-      if (!is_new) {
-        why_ = "argument \"" + name + "\" is there twice";
-        return false;
-      }
-      if (!values(name, argument->second)) {
-        return false;
-      }
-    }
-    return json_.ok();
+  bool add_argument(std::string_view name) {
+    argument_ = name;
+    return request_.arguments.try_emplace(argument_).second;
   }
 
-  bool values(const std::string& name, std::vector<std::string>& texts) {
-    if (!json_.at_bracket('[')) {
-      return one(name, texts);
-    }
-    bool first = true;
-    (void)json_.open('[');
-    while (json_.next_element(first)) {
-      if (!one(name, texts)) {
-        return false;
-      }
-    }
-    return json_.ok();
-  }
-
-  bool one(const std::string& name, std::vector<std::string>& texts) {
-    JsonValue value;
-    if (!json_.value(value)) {
-      return false;
-    }
-    if (!text_of(value, texts.emplace_back())) {
-      why_ = "argument \"" + name + "\" is neither a text nor a whole number nor true or false";
-    }
-    return why_.empty();
-  }
-
-  JsonReader json_;
+  int depth_ = 0;  ///< 1 within "arguments", 2 within the list of one.
+  std::string argument_;
   ControlRequest request_;
   std::string version_ = "none";
   std::string why_;
@@ -141,7 +91,7 @@ class RequestReader {
 }  // namespace
 
 Result<ControlRequest> parse_control_request(std::span<char> line) {
-  return RequestReader(line).read();
+  return RequestReader().read({line.data(), line.size()});
 }
 
 std::string control_request_line(std::string_view command, const ControlArguments& arguments) {

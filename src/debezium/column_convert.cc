@@ -8,6 +8,7 @@
 #include "debezium/column_kind.h"
 #include "debezium/java_values.h"
 #include "debezium/postgres_text.h"
+#include "outrider/base/base64.h"
 #include "outrider/base/hex.h"
 
 namespace outrider {

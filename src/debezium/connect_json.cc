@@ -10,6 +10,7 @@
 #include "debezium/connect_text.h"
 #include "debezium/java_number.h"
 #include "debezium/java_values.h"
+#include "outrider/base/base64.h"
 
 namespace outrider {
 namespace {

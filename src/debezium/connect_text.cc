@@ -1,11 +1,14 @@
 #include "debezium/connect_text.h"
 
+#include <fmt/core.h>
+
 #include <cstddef>
 #include <type_traits>
 
 #include "debezium/java_date.h"
 #include "debezium/java_number.h"
 #include "debezium/java_values.h"
+#include "outrider/base/base64.h"
 
 namespace outrider {
 namespace {
@@ -14,13 +17,7 @@ namespace {
 std::string array_number(std::string_view bytes) {
   std::uint32_t hash = 2'166'136'261U;  // FNV-1a.
   for (char byte : bytes) hash = (hash ^ static_cast<unsigned char>(byte)) * 16'777'619U;
-  hash &= 0x7FFF'FFFFU;
-  std::string digits;
-  do {
-    digits.insert(digits.begin(), "0123456789abcdef"[hash & 15U]);
-    hash >>= 4U;
-  } while (hash != 0);
-  return digits;
+  return fmt::format("{:x}", hash & 0x7FFF'FFFFU);
 }
 
 std::string bytes_text(const ConnectBytes& bytes) {

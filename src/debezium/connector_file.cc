@@ -7,7 +7,7 @@
 #include <utility>
 
 #include "outrider/base/java_properties.h"
-#include "outrider/base/json_reader.h"
+#include "outrider/base/json.h"
 
 namespace outrider {
 namespace {
@@ -57,17 +57,12 @@ std::string place_in(std::string_view text, std::size_t byte) {
          ", column " + std::to_string(characters + 1);
 }
 
-class JsonForm {
+class JsonForm final : private JsonHandler {
  public:
-  /// The reader writes into its text, so it has a copy.
-  explicit JsonForm(const std::string& text) : original_(text), text_(text), json_(text_) {}
-
-  Result<std::vector<ConnectorSetting>> read() {
-    object(true);
-    json_.finish();
-    if (!json_.ok()) {
-      return fail(
-          not_a_connector(std::string(json_.why()) + " at " + place_in(original_, json_.at())));
+  Result<std::vector<ConnectorSetting>> read(const std::string& text) {
+    std::string scratch;
+    if (const auto error = read_json_object(text, scratch, *this)) {
+      return fail(not_a_connector(error->why + " at " + place_in(text, error->at)));
     }
     if (nested_) {
       return fail(not_a_connector("\"" + *nested_ + "\" is no text, number or boolean"));
@@ -76,28 +71,21 @@ class JsonForm {
   }
 
  private:
-  void object(bool is_outer) {
-    bool first = true;
-    std::string_view name;
-    if (!json_.open('{')) {
-      return;
+  bool enter(std::string_view key, JsonKind kind) override {
+    return key == "config" && kind == JsonKind::object && !std::exchange(in_config_, true);
+  }
+
+  bool leave(JsonKind /*kind*/, unsigned /*size*/) override {
+    in_config_ = false;
+    return true;
+  }
+
+  bool value(std::string_view key, const JsonValue& value) override {
+    if (value.is_nested()) {
+      nested_ = key;
     }
-    while (json_.next_member(first, name)) {
-      const std::string key(name);
-      if (is_outer && key == "config" && json_.at_bracket('{')) {
-        object(false);
-        continue;
-      }
-      JsonValue value;
-      if (!json_.value(value)) {
-        return;
-      }
-      if (value.kind == JsonValue::Kind::nested) {
-        nested_ = key;
-      }
-      add(key, value.kind == JsonValue::Kind::boolean ? (value.truth ? "true" : "false")
-                                                      : std::string(value.text));
-    }
+    add(std::string(key), std::string(value.text));
+    return true;
   }
 
   // A member written twice: the last one counts.
@@ -111,9 +99,7 @@ class JsonForm {
     }
   }
 
-  const std::string& original_;
-  std::string text_;
-  JsonReader json_;
+  bool in_config_ = false;
   std::vector<ConnectorSetting> settings_;
   std::optional<std::string> nested_;
 };
@@ -165,7 +151,7 @@ Result<std::vector<ConnectorSetting>> read_connector_file(const std::string& tex
   const std::size_t begin = text.find_first_not_of(" \t\r\n");
   const bool is_json = begin != std::string::npos && text[begin] == '{';
   OUTRIDER_TRY(std::vector<ConnectorSetting> settings,
-               is_json ? JsonForm(text).read() : read_properties(text));
+               is_json ? JsonForm().read(text) : read_properties(text));
   const bool is_connector =
       std::any_of(settings.begin(), settings.end(),
                   [](const ConnectorSetting& each) { return each.key == "connector.class"; });

@@ -147,26 +147,6 @@ std::string two_complement(std::string_view digits) {
   return bytes.substr(idle);
 }
 
-std::string base64(std::string_view bytes, Base64 alphabet) {
-  constexpr std::string_view kLetters =
-      "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789";
-  const std::string_view last = alphabet == Base64::standard ? "+/" : "-_";
-  std::string text;
-  text.reserve((bytes.size() + 2) / 3 * 4);
-  for (std::size_t i = 0; i < bytes.size(); i += 3) {
-    const std::size_t count = std::min<std::size_t>(3, bytes.size() - i);
-    std::uint32_t group = 0;
-    for (std::size_t j = 0; j < 3; ++j) {
-      group = group << 8U | (j < count ? static_cast<unsigned char>(bytes[i + j]) : 0U);
-    }
-    for (std::size_t j = 0; j < 4; ++j) {
-      const std::size_t letter = group >> (18 - 6 * j) & 63U;
-      text += j > count ? '=' : letter < 62 ? kLetters[letter] : last[letter - 62];
-    }
-  }
-  return text;
-}
-
 // Java's HashMap: chains in a table of a power of two that grows past three quarters, by the hash
 // with its upper half folded in. (Chains of eight and more become trees there, which keep the order
 // in all but rare cases.)

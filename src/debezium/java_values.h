@@ -1,4 +1,4 @@
-// Numbers, bytes and maps as Java's library has them: BigDecimal, BigInteger, Base64, HashMap.
+// Numbers, bytes and maps as Java's library has them: BigDecimal, BigInteger, HashMap.
 //
 // Pure functions. Errors: nothing for a text that Java would not parse. Limits: none of their own;
 // a numeric of PostgreSQL has at most 131,072 digits before the point and 16,383 behind it.
@@ -47,9 +47,6 @@ std::string plain_text(const ConnectDecimal& number);
 
 /// BigInteger.toByteArray(): big endian, as short as the sign allows.
 std::string two_complement(std::string_view digits);
-
-enum class Base64 : std::uint8_t { standard, url_safe };
-std::string base64(std::string_view bytes, Base64 alphabet);
 
 /// String.hashCode(), which counts in UTF-16 units.
 std::uint32_t java_hash(std::string_view text);

@@ -5,30 +5,12 @@
 #include <cstdlib>
 #include <system_error>
 
+#include "outrider/base/utf8.h"
+
 namespace outrider {
 namespace {
 
 bool is_digit(char c) { return c >= '0' && c <= '9'; }
-
-/// Also halves of a surrogate pair, three bytes each.
-void put_code(std::uint32_t code, std::string& out) {
-  const auto put = [&](std::uint32_t byte) { out += static_cast<char>(byte); };
-  if (code < 0x80U) {
-    put(code);
-    return;
-  }
-  if (code < 0x800U) {
-    put(0xC0U | (code >> 6U));
-  } else if (code < 0x10000U) {
-    put(0xE0U | (code >> 12U));
-    put(0x80U | ((code >> 6U) & 0x3FU));
-  } else {
-    put(0xF0U | (code >> 18U));
-    put(0x80U | ((code >> 12U) & 0x3FU));
-    put(0x80U | ((code >> 6U) & 0x3FU));
-  }
-  put(0x80U | (code & 0x3FU));
-}
 
 /// UTF-16 units, which is what Java counts.
 std::size_t java_length(std::string_view text) {
@@ -222,7 +204,7 @@ bool Parser::escape(std::string& out) {
       at = after_high;  // The next escape stands for itself.
     }
   }
-  put_code(unit, out);
+  append_utf8(unit, out);
   return true;
 }
 

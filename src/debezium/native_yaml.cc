@@ -4,7 +4,7 @@
 #include <cstddef>
 #include <utility>
 
-#include "outrider/base/json_writer.h"
+#include "outrider/base/json.h"
 
 namespace outrider {
 namespace {

@@ -6,6 +6,7 @@
 #include <string>
 #include <utility>
 
+#include "outrider/base/json.h"
 #include "outrider/base/timestamp_text.h"
 
 namespace outrider {
@@ -36,11 +37,12 @@ namespace {
 
 using tl::unexpected;
 
-unexpected<Error> malformed(const JsonReader& reader, const std::string& why) {
-  return fail(ErrorKind::poison,
-              "wal2json message is malformed at byte " + std::to_string(reader.at()) + ": " + why,
-              "check that the slot was made with plugin wal2json 2.x and report the server's "
-              "version");
+unexpected<Error> malformed(const JsonError& error) {
+  return fail(
+      ErrorKind::poison,
+      "wal2json message is malformed at byte " + std::to_string(error.at) + ": " + error.why,
+      "check that the slot was made with plugin wal2json 2.x and report the server's "
+      "version");
 }
 
 unexpected<Error> missing(std::string_view field, std::string_view option) {
@@ -57,7 +59,7 @@ unexpected<Error> unreadable(std::string_view field) {
 /// A whole number that fits into `Number`.
 template <typename Number>
 bool parse_number(const JsonValue& value, Number& out) {
-  if (value.kind != JsonValue::Kind::number) {
+  if (value.kind != JsonKind::number) {
     return false;
   }
   const char* end = value.text.data() + value.text.size();
@@ -76,23 +78,13 @@ bool parse_type_oid(const JsonValue& value, std::uint32_t& type_oid) {
   return true;
 }
 
-/// The canonical text of a value (model/change.h). A bytea comes without \x already.
-bool to_column_value(const JsonValue& value, ColumnValue& out) {
-  switch (value.kind) {
-    case JsonValue::Kind::null:
-      out = {};
-      return true;
-    case JsonValue::Kind::boolean:
-      out = {ColumnValue::State::text, value.truth ? "t" : "f"};
-      return true;
-    case JsonValue::Kind::number:
-    case JsonValue::Kind::string:
-      out = {ColumnValue::State::text, value.text};
-      return true;
-    case JsonValue::Kind::nested:
-      return false;
+/// The canonical text of a scalar (model/change.h). A bytea comes without \x already.
+ColumnValue to_column_value(const JsonValue& value) {
+  if (value.kind == JsonKind::null) {
+    return {};
   }
-  return false;
+  return {ColumnValue::State::text,
+          value.kind == JsonKind::boolean ? value.text.substr(0, 1) : value.text};
 }
 
 Result<Lsn> parse_lsn(const std::optional<std::string_view>& text, std::string_view field) {
@@ -108,10 +100,122 @@ Result<Lsn> parse_lsn(const std::optional<std::string_view>& text, std::string_v
 
 }  // namespace
 
+/// Collects the fields of one message, and its columns in the decoder.
+class Wal2jsonDecoder::Handler final : public JsonHandler {
+ public:
+  Handler(Wal2jsonDecoder& decoder, Message& message) : decoder_(decoder), message_(message) {}
+
+  bool enter(std::string_view key, JsonKind kind) override {
+    if (in_ == In::columns && kind == JsonKind::object) {
+      in_ = In::column;
+      column_ = {};
+      return true;
+    }
+    if (in_ == In::message && kind == JsonKind::array && key == "columns" &&
+        !message_.has_columns) {
+      in_ = In::columns;
+      message_.has_columns = true;
+      decoder_.columns_.clear();
+      decoder_.values_.clear();
+      return true;
+    }
+    return false;
+  }
+
+  bool value(std::string_view key, const JsonValue& value) override {
+    if (in_ == In::columns) {
+      return refuse("an object is expected");
+    }
+    return in_ == In::column ? column_field(key, value) : message_field(key, value);
+  }
+
+  bool leave(JsonKind /*kind*/, unsigned /*size*/) override {
+    if (in_ == In::columns) {
+      in_ = In::message;
+      return true;
+    }
+    in_ = In::columns;
+    if (!column_.has_name || !column_.has_value) {
+      return refuse("a column lacks its name or a plain value");
+    }
+    lacks_type_oid_ = !column_.has_type_oid;
+    decoder_.columns_.push_back(column_.head);
+    decoder_.values_.push_back(column_.value);
+    return !lacks_type_oid_;
+  }
+
+  bool lacks_type_oid() const { return lacks_type_oid_; }
+
+ private:
+  enum class In : std::uint8_t { message, columns, column };
+
+  struct PartialColumn {
+    IncomingColumn head;
+    ColumnValue value;
+    bool has_name = false;
+    bool has_type_oid = false;
+    bool has_value = false;
+  };
+
+  std::optional<std::string_view>* text_field(std::string_view key) {
+    if (key == "action") return &message_.action;
+    if (key == "timestamp") return &message_.timestamp;
+    if (key == "lsn") return &message_.lsn;
+    if (key == "nextlsn") return &message_.next_lsn;
+    if (key == "schema") return &message_.schema;
+    if (key == "table") return &message_.table;
+    if (key == "prefix") return &message_.prefix;
+    if (key == "content") return &message_.content;
+    return nullptr;
+  }
+
+  bool message_field(std::string_view key, const JsonValue& value) {
+    if (key == "columns") {
+      return refuse(message_.has_columns ? "it has \"columns\" twice" : "an array is expected");
+    }
+    if (value.kind == JsonKind::null) {
+      return true;
+    }
+    if (auto* field = text_field(key)) {
+      *field = value.text;
+      return value.kind == JsonKind::string ||
+             refuse("its \"" + std::string(key) + "\" is not a string");
+    }
+    if (key == "transactional" && value.kind == JsonKind::boolean) {
+      message_.transactional = value.text == "true";
+    }
+    return key != "xid" || parse_number(value, message_.xid) ||
+           refuse("its \"xid\" is not a transaction id");
+  }
+
+  bool column_field(std::string_view key, const JsonValue& value) {
+    if (key == "name" && value.kind == JsonKind::string) {
+      column_.head.name = value.text;
+      column_.has_name = true;
+    } else if (key == "typeoid") {
+      column_.has_type_oid = parse_type_oid(value, column_.head.type_oid);
+      return column_.has_type_oid || refuse("a \"typeoid\" is not an OID");
+    } else if (key == "value") {
+      column_.value = to_column_value(value);
+      column_.has_value = !value.is_nested();
+    }
+    return true;
+  }
+
+  Wal2jsonDecoder& decoder_;
+  Message& message_;
+  In in_ = In::message;
+  PartialColumn column_;
+  bool lacks_type_oid_ = false;
+};
+
 Result<Change> Wal2jsonDecoder::decode(Lsn /*wal_start*/, std::span<char> payload) {
-  JsonReader reader(payload);
   Message message;
-  OUTRIDER_TRY(read_message(reader, message));
+  Handler handler(*this, message);
+  if (const auto error = read_json_object({payload.data(), payload.size()}, scratch_, handler)) {
+    return handler.lacks_type_oid() ? missing("typeoid", "\"include-type-oids\" \"true\"")
+                                    : malformed(*error);
+  }
   if (!message.action) {
     return missing("action", "\"format-version\" \"2\"");
   }
@@ -157,106 +261,6 @@ Result<Change> Wal2jsonDecoder::decode(Lsn /*wal_start*/, std::span<char> payloa
 }
 
 void Wal2jsonDecoder::reset() { layouts_.clear(); }
-
-Result<void> Wal2jsonDecoder::read_message(JsonReader& reader, Message& message) {
-  struct TextField {
-    std::string_view key;
-    std::optional<std::string_view> Message::*member;
-  };
-  static constexpr TextField kTextFields[] = {
-      {"action", &Message::action}, {"timestamp", &Message::timestamp},
-      {"lsn", &Message::lsn},       {"nextlsn", &Message::next_lsn},
-      {"schema", &Message::schema}, {"table", &Message::table},
-      {"prefix", &Message::prefix}, {"content", &Message::content},
-  };
-  bool first = true;
-  std::string_view key;
-  JsonValue value;
-  reader.open('{');
-  while (reader.next_member(first, key)) {
-    if (key == "columns") {
-      if (message.has_columns) {
-        return malformed(reader, "it has \"columns\" twice");
-      }
-      message.has_columns = true;
-      OUTRIDER_TRY(read_columns(reader));
-      continue;
-    }
-    if (!reader.value(value)) {
-      break;
-    }
-    if (key == "transactional" && value.kind == JsonValue::Kind::boolean) {
-      message.transactional = value.truth;
-      continue;
-    }
-    if (key == "xid" && value.kind != JsonValue::Kind::null && !parse_number(value, message.xid)) {
-      return malformed(reader, "its \"xid\" is not a transaction id");
-    }
-    for (const TextField& field : kTextFields) {
-      if (key == field.key && value.kind != JsonValue::Kind::null) {
-        if (value.kind != JsonValue::Kind::string) {
-          return malformed(reader, "its \"" + std::string(key) + "\" is not a string");
-        }
-        message.*field.member = value.text;
-      }
-    }
-  }
-  if (!reader.ok() || !reader.finish()) {
-    return malformed(reader, reader.why());
-  }
-  return {};
-}
-
-Result<void> Wal2jsonDecoder::read_columns(JsonReader& reader) {
-  columns_.clear();
-  values_.clear();
-  bool first = true;
-  reader.open('[');
-  while (reader.next_element(first)) {
-    OUTRIDER_TRY(read_column(reader));
-  }
-  if (!reader.ok()) {
-    return malformed(reader, reader.why());
-  }
-  return {};
-}
-
-Result<void> Wal2jsonDecoder::read_column(JsonReader& reader) {
-  bool first = true;
-  bool has_name = false;
-  bool has_type_oid = false;
-  bool has_value = false;
-  std::string_view key;
-  JsonValue value;
-  IncomingColumn column;
-  ColumnValue column_value;
-  reader.open('{');
-  while (reader.next_member(first, key) && reader.value(value)) {
-    if (key == "name" && value.kind == JsonValue::Kind::string) {
-      column.name = value.text;
-      has_name = true;
-    } else if (key == "typeoid") {
-      has_type_oid = parse_type_oid(value, column.type_oid);
-      if (!has_type_oid) {
-        return malformed(reader, "a \"typeoid\" is not an OID");
-      }
-    } else if (key == "value") {
-      has_value = to_column_value(value, column_value);
-    }
-  }
-  if (!reader.ok()) {
-    return malformed(reader, reader.why());
-  }
-  if (!has_name || !has_value) {
-    return malformed(reader, "a column lacks its name or a plain value");
-  }
-  if (!has_type_oid) {
-    return missing("typeoid", "\"include-type-oids\" \"true\"");
-  }
-  columns_.push_back(column);
-  values_.push_back(column_value);
-  return {};
-}
 
 Result<Change> Wal2jsonDecoder::to_insert(const Message& message) {
   constexpr std::string_view kSchemas = "\"include-schemas\" \"true\"";

@@ -3,14 +3,14 @@
 // Expects the options include-lsn, include-timestamp and include-type-oids; a field that one of
 // them brings and that is missing is an error naming the option. Unknown keys are ignored. Owns
 // the layouts of the tables seen and the values of the last row. Thread: loop. Errors: poison with
-// the byte position or the field. Limits: LayoutCache's and JsonReader's. NaN and Infinity arrive
-// as null from the plugin, and the content of a message ends at its first zero byte.
+// the byte position or the field. Limits: LayoutCache's and kJsonDepthMax. NaN and Infinity
+// arrive as null from the plugin, and the content of a message ends at its first zero byte.
 #pragma once
 
+#include <string>
 #include <vector>
 
 #include "decode/layout_cache.h"
-#include "outrider/base/json_reader.h"
 #include "outrider/decode/decoder.h"
 
 namespace outrider {
@@ -22,13 +22,12 @@ class Wal2jsonDecoder final : public Decoder {
 
  private:
   struct Message;
+  class Handler;
 
-  Result<void> read_message(JsonReader& reader, Message& message);
-  Result<void> read_columns(JsonReader& reader);
-  Result<void> read_column(JsonReader& reader);
   Result<Change> to_insert(const Message& message);
 
   LayoutCache layouts_;
+  std::string scratch_;  ///< Parsed in situ; the payload stays intact for a dead letter.
   std::vector<IncomingColumn> columns_;
   std::vector<ColumnValue> values_;
 };

@@ -1,10 +1,8 @@
 #include "kafka/client_statistics.h"
 
-#include <charconv>
-#include <span>
 #include <string_view>
 
-#include "outrider/base/json_reader.h"
+#include "outrider/base/json.h"
 
 namespace outrider {
 namespace {
@@ -12,78 +10,21 @@ namespace {
 constexpr double kMicro = 1e-6;
 constexpr double kMilli = 1e-3;
 
-std::int64_t integer(const JsonValue& value) {
-  std::int64_t number = 0;
-  if (value.kind == JsonValue::Kind::number) {
-    std::from_chars(value.text.data(), value.text.data() + value.text.size(), number);
-  }
-  return number;
-}
+std::uint64_t count(const JsonDom& value) { return value.as_uint64().value_or(0); }
 
-std::uint64_t count(const JsonValue& value) {
-  const std::int64_t number = integer(value);
-  return number < 0 ? 0 : static_cast<std::uint64_t>(number);
-}
-
-/// Calls each(name, value) for every member that is no object or array; nested(name) says whether
-/// it has taken the member that is one.
-template <typename Each, typename Nested>
-void walk(JsonReader& json, Each&& each, Nested&& nested) {
-  if (!json.open('{')) return;
-  bool first = true;
-  std::string_view name;
-  while (json.ok() && json.next_member(first, name)) {
-    const std::string_view member = name;
-    if (json.at_bracket('{') && nested(member)) continue;
-    JsonValue value;
-    if (!json.value(value)) return;
-    each(member, value);
-  }
-}
-
-struct Window {
-  double avg = 0;
-  double p99 = 0;
-};
-
-Window read_window(JsonReader& json) {
-  Window window;
-  walk(
-      json,
-      [&window](std::string_view name, const JsonValue& value) {
-        if (name == "avg") window.avg = static_cast<double>(integer(value));
-        if (name == "p99") window.p99 = static_cast<double>(integer(value));
-      },
-      [](std::string_view) { return false; });
-  return window;
-}
-
-void read_broker(JsonReader& json, ClientStatistics& out) {
+void read_broker(const JsonDom& json, ClientStatistics& out) {
   BrokerStatistics broker;
-  broker.id = -1;
-  walk(
-      json,
-      [&](std::string_view name, const JsonValue& value) {
-        if (name == "nodeid") broker.id = integer(value);
-        if (name == "state") broker.up = value.text == "UP";
-        if (name == "txbytes") out.sent_bytes += count(value);
-        if (name == "txretries") out.retries += count(value);
-        if (name == "req_timeouts") out.request_timeouts += count(value);
-        if (name == "connects") out.connects += count(value);
-        if (name == "disconnects") out.disconnects += count(value);
-      },
-      [&](std::string_view name) {
-        if (name == "rtt") {
-          const Window rtt = read_window(json);
-          broker.rtt_avg_s = rtt.avg * kMicro;
-          broker.rtt_p99_s = rtt.p99 * kMicro;
-        } else if (name == "throttle") {
-          broker.throttle_avg_s = read_window(json).avg * kMilli;
-        } else {
-          return false;
-        }
-        return true;
-      });
+  const std::optional<std::uint64_t> id = json["nodeid"].as_uint64();
+  broker.id = id ? static_cast<std::int64_t>(*id) : -1;
+  broker.up = json["state"].text() == "UP";
+  broker.rtt_avg_s = static_cast<double>(count(json["rtt"]["avg"])) * kMicro;
+  broker.rtt_p99_s = static_cast<double>(count(json["rtt"]["p99"])) * kMicro;
+  broker.throttle_avg_s = static_cast<double>(count(json["throttle"]["avg"])) * kMilli;
+  out.sent_bytes += count(json["txbytes"]);
+  out.retries += count(json["txretries"]);
+  out.request_timeouts += count(json["req_timeouts"]);
+  out.connects += count(json["connects"]);
+  out.disconnects += count(json["disconnects"]);
   // The coordinator's own connection comes under the id of its broker as well.
   for (const BrokerStatistics& known : out.brokers) {
     if (known.id == broker.id) return;
@@ -93,36 +34,20 @@ void read_broker(JsonReader& json, ClientStatistics& out) {
   }
 }
 
-void read_brokers(JsonReader& json, ClientStatistics& out) {
-  walk(
-      json, [](std::string_view, const JsonValue&) {},
-      [&](std::string_view) {
-        read_broker(json, out);
-        return true;
-      });
-}
-
 }  // namespace
 
 std::optional<ClientStatistics> read_client_statistics(std::string json) {
-  JsonReader reader(std::span<char>(json.data(), json.size()));
-  ClientStatistics out;
-  if (!reader.open('{')) return std::nullopt;
-  bool first = true;
-  std::string_view name;
-  while (reader.ok() && reader.next_member(first, name)) {
-    if (name == "topics") return out;
-    if (name == "brokers" && reader.at_bracket('{')) {
-      read_brokers(reader, out);
-      continue;
-    }
-    const std::string_view member = name;
-    JsonValue value;
-    if (!reader.value(value)) return std::nullopt;
-    if (member == "msg_cnt") out.queue_records = count(value);
-    if (member == "msg_size") out.queue_bytes = count(value);
+  constexpr std::string_view kTopics = "\"topics\":";
+  if (const std::size_t at = json.find(kTopics); at != std::string::npos) {
+    json.replace(at + kTopics.size(), std::string::npos, "null}");
   }
-  return reader.ok() ? std::optional(std::move(out)) : std::nullopt;
+  const std::optional<JsonDom> root = JsonDom::parse(json);
+  if (!root || root->kind() != JsonKind::object) return std::nullopt;
+  ClientStatistics out;
+  out.queue_records = count((*root)["msg_cnt"]);
+  out.queue_bytes = count((*root)["msg_size"]);
+  for (const auto& [name, broker] : (*root)["brokers"].members()) read_broker(broker, out);
+  return out;
 }
 
 }  // namespace outrider

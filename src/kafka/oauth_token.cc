@@ -1,11 +1,12 @@
 #include "kafka/oauth_token.h"
 
 #include <array>
-#include <charconv>
 #include <utility>
 #include <vector>
 
-#include "outrider/base/json_reader.h"
+#include "outrider/base/base64.h"
+#include "outrider/base/json.h"
+#include "outrider/base/parse_number.h"
 
 namespace outrider {
 namespace {
@@ -13,7 +14,14 @@ namespace {
 constexpr char kSomeone[] = "outrider";
 constexpr char kHint[] = "see what writes kafka.oauth.token_file, and that the relay may read it";
 
-struct Claims {
+struct Claims final : JsonHandler {
+  bool value(std::string_view key, const JsonValue& value) override {
+    if (key == "sub" && value.kind == JsonKind::string) subject = value.text;
+    if (key == "exp" && value.kind == JsonKind::number)
+      expires_s = parse_number<double>(value.text);
+    return true;
+  }
+
   std::optional<double> expires_s;
   std::string subject;
 };
@@ -26,22 +34,9 @@ Claims read_claims(std::string_view token) {
   if (second == token.npos) return claims;
   std::optional<std::string> body = decode_base64url(token.substr(first + 1, second - first - 1));
   if (!body) return claims;
-  JsonReader json({body->data(), body->size()});
-  bool at_first = true;
-  std::string_view key;
-  if (!json.open('{')) return claims;
-  while (json.next_member(at_first, key)) {
-    const std::string name(key);
-    JsonValue value;
-    if (!json.value(value)) break;
-    if (name == "sub" && value.kind == JsonValue::Kind::string) claims.subject = value.text;
-    double number = 0;
-    if (name == "exp" && value.kind == JsonValue::Kind::number &&
-        std::from_chars(value.text.data(), value.text.data() + value.text.size(), number).ec ==
-            std::errc{}) {
-      claims.expires_s = number;
-    }
-  }
+  // The broker validates the token; claims read before a syntax error still count.
+  std::string scratch;
+  static_cast<void>(read_json_object(*body, scratch, claims));
   return claims;
 }
 
@@ -70,27 +65,6 @@ Result<> set_token(rd_kafka_t* client, const OauthSource& source) {
 }
 
 }  // namespace
-
-std::optional<std::string> decode_base64url(std::string_view text) {
-  constexpr std::string_view kAlphabet =
-      "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_";
-  while (text.ends_with('=')) text.remove_suffix(1);
-  if (text.size() % 4 == 1) return std::nullopt;
-  std::string bytes;
-  std::uint32_t bits = 0;
-  int count = 0;
-  for (const char c : text) {
-    const std::size_t digit = kAlphabet.find(c);
-    if (digit == kAlphabet.npos) return std::nullopt;
-    bits = (bits << 6 | static_cast<std::uint32_t>(digit)) & 0xFFFF;
-    count += 6;
-    if (count >= 8) {
-      count -= 8;
-      bytes += static_cast<char>(bits >> count & 0xFF);
-    }
-  }
-  return bytes;
-}
 
 Result<OauthToken> parse_oauth_token(std::string text, std::int64_t now_ms) {
   if (text.empty()) {

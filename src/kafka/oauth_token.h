@@ -41,7 +41,4 @@ Result<OauthToken> parse_oauth_token(std::string text, std::int64_t now_ms);
 /// and asks again. Returns why there is none.
 std::optional<Error> give_oauth_token(rd_kafka_t* client, const OauthSource& source);
 
-/// The bytes of base64url without padding (RFC 4648, 5); nothing if it is none.
-std::optional<std::string> decode_base64url(std::string_view text);
-
 }  // namespace outrider

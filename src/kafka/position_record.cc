@@ -4,10 +4,8 @@
 #include <array>
 #include <charconv>
 #include <ctime>
-#include <vector>
 
-#include "outrider/base/json_reader.h"
-#include "outrider/base/json_writer.h"
+#include "outrider/base/json.h"
 #include "outrider/base/parse_number.h"
 #include "outrider/base/timestamp_text.h"
 
@@ -36,25 +34,25 @@ struct Members {
   std::optional<std::string> catalog;
 };
 
-bool take(const JsonValue& value, std::optional<std::string>& place) {
-  if (value.kind != JsonValue::Kind::string || place) return false;
-  place.emplace(value.text);
+bool take(const JsonDom& value, std::optional<std::string>& place) {
+  if (value.kind() != JsonKind::string || place) return false;
+  place = value.text();
   return true;
 }
 
-bool take(const JsonValue& value, std::optional<std::uint64_t>& place) {
-  if (value.kind != JsonValue::Kind::number || place) return false;
-  place = parse_number<std::uint64_t>(value.text);
+bool take(const JsonDom& value, std::optional<std::uint64_t>& place) {
+  if (place) return false;
+  place = value.as_uint64();
   return place.has_value();
 }
 
-bool take(const JsonValue& value, std::optional<Lsn>& place) {
-  if (value.kind != JsonValue::Kind::string || place) return false;
-  place = Lsn::parse(value.text);
+bool take(const JsonDom& value, std::optional<Lsn>& place) {
+  if (value.kind() != JsonKind::string || place) return false;
+  place = Lsn::parse(value.text());
   return place.has_value();
 }
 
-bool take_member(std::string_view name, const JsonValue& value, Members& members) {
+bool take_member(std::string_view name, const JsonDom& value, Members& members) {
   if (name == "v") return take(value, members.version);
   if (name == "database") return take(value, members.database);
   if (name == "slot") return take(value, members.slot);
@@ -79,18 +77,12 @@ bool take_member(std::string_view name, const JsonValue& value, Members& members
 /// False: not one JSON object. `strange` is the first member that is unknown, twice or of a wrong
 /// type.
 bool read_members(std::string_view text, Members& members, std::string& strange) {
-  std::vector<char> bytes(text.begin(), text.end());
-  JsonReader reader(bytes);
-  if (!reader.open('{')) return false;
-  bool first = true;
-  std::string_view name;
-  JsonValue value;
-  while (reader.next_member(first, name)) {
-    const std::string kept(name);
-    if (!reader.value(value)) return false;
-    if (!take_member(kept, value, members) && strange.empty()) strange = kept;
+  const std::optional<JsonDom> root = JsonDom::parse(text);
+  if (!root || root->kind() != JsonKind::object) return false;
+  for (const auto& [name, value] : root->members()) {
+    if (!take_member(name, value, members) && strange.empty()) strange = name;
   }
-  return reader.ok() && reader.finish();
+  return true;
 }
 
 tl::unexpected<Error> unreadable(const SlotIdentity& whose, const std::string& why) {

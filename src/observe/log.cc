@@ -18,6 +18,7 @@
 #include <vector>
 
 #include "observe/text_escape.h"
+#include "outrider/base/json.h"
 
 namespace outrider {
 namespace {
@@ -100,17 +101,16 @@ void append_text_fields(std::string& line, Fields fields) {
   }
 }
 
-void append_json_fields(std::string& line, Fields fields) {
+std::string quoted_value(std::string_view value) {
+  std::string out;
+  append_quoted(out, value);
+  return out;
+}
+
+void append_json_fields(JsonWriter& json, Fields fields) {
   for (const LogField& field : fields) {
     if (field.text.empty()) continue;
-    line += ',';
-    append_quoted(line, field.name);
-    line += ':';
-    if (field.is_number) {
-      line += field.text;
-    } else {
-      append_quoted(line, field.text);
-    }
+    json.name(field.name).raw(field.is_number ? field.text : quoted_value(field.text));
   }
 }
 
@@ -129,16 +129,14 @@ std::string text_line(LogLevel level, std::string_view message, Fields fields, F
 }
 
 std::string json_line(LogLevel level, std::string_view message, Fields fields, Fields more) {
-  std::string line = "{\"time\":\"";
-  append_utc(line, std::chrono::system_clock::now());
-  line += "\",\"level\":\"";
-  line += to_string(level);
-  line += "\",\"message\":";
-  append_quoted(line, message);
-  append_json_fields(line, fields);
-  append_json_fields(line, more);
-  line += "}\n";
-  return line;
+  std::string time;
+  append_utc(time, std::chrono::system_clock::now());
+  JsonWriter json;
+  json.open_object().name("time").text(time).name("level").text(to_string(level));
+  json.name("message").raw(quoted_value(message));
+  append_json_fields(json, fields);
+  append_json_fields(json, more);
+  return json.close_object().json() + '\n';
 }
 
 /// Writes finished lines to a descriptor that may have a slow or dead reader.

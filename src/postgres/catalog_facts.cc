@@ -3,10 +3,9 @@
 #include <algorithm>
 #include <charconv>
 #include <cstddef>
-#include <map>
 #include <string_view>
 
-#include "outrider/base/json_reader.h"
+#include "outrider/base/json.h"
 #include "outrider/base/parse_number.h"
 #include "postgres/event_trigger.h"
 #include "postgres/sql_text.h"
@@ -51,39 +50,26 @@ std::string tables_values(const CatalogQuestion& question) {
   return join(items, ", ");
 }
 
-using JsonObject = std::map<std::string, std::string>;
-
-/// The flat objects that json_agg() makes of rows; none for NULL.
-std::vector<JsonObject> aggregated_rows(std::string json) {
-  std::vector<JsonObject> objects;
-  JsonReader reader(json);
-  reader.open('[');
-  for (bool first = true; reader.next_element(first) && reader.open('{');) {
-    JsonObject& object = objects.emplace_back();
-    std::string_view key;
-    JsonValue value;
-    for (bool first_key = true; reader.next_member(first_key, key) && reader.value(value);) {
-      object.emplace(key, value.text);
-    }
-  }
-  return objects;
+/// The objects that json_agg() makes of rows; none for NULL.
+std::vector<JsonDom> aggregated_rows(std::string_view json) {
+  return JsonDom::parse(json).value_or(JsonDom()).elements();
 }
 
-std::vector<CatalogMember> take_members(std::string json) {
+std::vector<CatalogMember> take_members(std::string_view json) {
   std::vector<CatalogMember> members;
-  for (JsonObject& row : aggregated_rows(std::move(json))) {
-    members.push_back({parse_number<std::uint32_t>(row["oid"]).value_or(0),
-                       {row["schema"], row["name"]},
-                       parse_number(row["entry"]).value_or(0)});
+  for (const JsonDom& row : aggregated_rows(json)) {
+    members.push_back({parse_number<std::uint32_t>(row["oid"].text()).value_or(0),
+                       {row["schema"].text(), row["name"].text()},
+                       parse_number(row["entry"].text()).value_or(0)});
   }
   return members;
 }
 
-std::vector<RecordedGap> take_gaps(std::string json) {
+std::vector<RecordedGap> take_gaps(std::string_view json) {
   std::vector<RecordedGap> gaps;
-  for (JsonObject& row : aggregated_rows(std::move(json))) {
-    gaps.push_back(
-        {row["kind"], row["what"], Lsn::parse(row["lsn"]).value_or(Lsn()), xid_of(row["xid"])});
+  for (const JsonDom& row : aggregated_rows(json)) {
+    gaps.push_back({row["kind"].text(), row["what"].text(),
+                    Lsn::parse(row["lsn"].text()).value_or(Lsn()), xid_of(row["xid"].text())});
   }
   return gaps;
 }

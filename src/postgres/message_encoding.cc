@@ -6,7 +6,7 @@
 #include <cstdint>
 #include <utility>
 
-#include "outrider/base/json_writer.h"
+#include "outrider/base/utf8.h"
 
 namespace outrider {
 namespace {

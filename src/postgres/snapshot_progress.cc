@@ -1,11 +1,10 @@
 #include "postgres/snapshot_progress.h"
 
-#include <charconv>
 #include <utility>
 
 #include "outrider/base/hex.h"
-#include "outrider/base/json_reader.h"
-#include "outrider/base/json_writer.h"
+#include "outrider/base/json.h"
+#include "outrider/base/utf8.h"
 
 namespace outrider {
 namespace {
@@ -21,71 +20,55 @@ void write_values(JsonWriter& json, const SnapshotKey& key) {
   }
 }
 
-/// The rest of an array, up to its bracket.
-bool read_values(JsonReader& reader, bool& first, SnapshotKey& key) {
-  JsonValue value;
-  while (reader.next_element(first)) {
-    const bool coded = reader.at_bracket('[');
-    bool inner = true;
-    if (coded && (!reader.open('[') || !reader.next_element(inner))) return false;
-    if (!reader.value(value) || value.kind != JsonValue::Kind::string) return false;
-    key.push_back(coded ? from_hex(value.text) : std::string(value.text));
-    if (coded && reader.next_element(inner)) return false;
+bool read_values(const JsonDom& array, SnapshotKey& key) {
+  for (const JsonDom& element : array.elements()) {
+    const std::vector<JsonDom> coded = element.elements();
+    const JsonDom& value = coded.size() == 1 ? coded.front() : element;
+    if (value.kind() != JsonKind::string) return false;
+    key.push_back(coded.empty() ? value.text() : from_hex(value.text()));
   }
-  return reader.ok();
+  return array.kind() == JsonKind::array;
 }
 
-bool read_tables(JsonReader& reader, std::vector<SnapshotTable>& tables) {
-  bool first = true;
-  if (!reader.open('[')) return false;
-  while (reader.next_element(first)) {
+bool read_tables(const JsonDom& array, std::vector<SnapshotTable>& tables) {
+  for (const JsonDom& element : array.elements()) {
     SnapshotKey texts;
-    bool inner = true;
-    if (!reader.open('[') || !read_values(reader, inner, texts) || texts.empty()) return false;
+    if (!read_values(element, texts) || texts.empty()) return false;
     SnapshotTable& table = tables.emplace_back();
     table.name = std::move(texts.front());
     table.until.assign(std::make_move_iterator(texts.begin() + 1),
                        std::make_move_iterator(texts.end()));
   }
-  return reader.ok();
+  return array.kind() == JsonKind::array;
 }
 
 /// One for each table, as they stand in `tables`.
-bool read_marks(JsonReader& reader, std::vector<SnapshotTable>& tables) {
-  bool first = true;
-  if (!reader.open('[')) return false;
-  for (std::size_t i = 0; reader.next_element(first); ++i) {
+bool read_marks(const JsonDom& array, std::vector<SnapshotTable>& tables) {
+  std::size_t i = 0;
+  for (const JsonDom& element : array.elements()) {
     SnapshotKey texts;
-    bool inner = true;
-    if (i >= tables.size() || !reader.open('[') || !read_values(reader, inner, texts)) return false;
-    if (texts.size() != 3) return false;
-    tables[i].mark = {std::move(texts[0]), std::move(texts[1]), std::move(texts[2])};
+    if (i >= tables.size() || !read_values(element, texts) || texts.size() != 3) return false;
+    tables[i++].mark = {std::move(texts[0]), std::move(texts[1]), std::move(texts[2])};
   }
-  return reader.ok();
+  return array.kind() == JsonKind::array;
 }
 
-bool read_number(const JsonValue& value, std::uint64_t& number) {
-  const char* end = value.text.data() + value.text.size();
-  const auto [parsed, failed] = std::from_chars(value.text.data(), end, number);
-  return value.kind == JsonValue::Kind::number && failed == std::errc{} && parsed == end;
+bool read_number(const JsonDom& value, std::uint64_t& number) {
+  number = value.as_uint64().value_or(0);
+  return value.as_uint64().has_value();
 }
 
-bool read_member(std::string_view name, JsonReader& reader, SnapshotProgress& progress) {
-  if (name == "tables") return read_tables(reader, progress.tables);
-  if (name == "marks") return read_marks(reader, progress.tables);
-  if (name == "after") {
-    bool first = true;
-    return reader.open('[') && read_values(reader, first, progress.after);
-  }
-  JsonValue value;
-  if (!reader.value(value)) return false;
+bool read_member(std::string_view name, const JsonDom& value, SnapshotProgress& progress) {
+  if (name == "tables") return read_tables(value, progress.tables);
+  if (name == "marks") return read_marks(value, progress.tables);
+  if (name == "after") return read_values(value, progress.after);
   if (name == "slot" || name == "id") {
-    if (value.kind != JsonValue::Kind::string) return false;
+    if (value.kind() != JsonKind::string) return false;
     if (name == "id") {
-      progress.id = value.text;
+      progress.id = value.text();
       return true;
     }
-    const std::optional<Lsn> slot = Lsn::parse(value.text);
+    const std::optional<Lsn> slot = Lsn::parse(value.text());
     progress.slot = slot.value_or(Lsn{});
     return slot.has_value();
   }
@@ -129,15 +112,12 @@ std::string encode_snapshot(const SnapshotProgress& progress) {
 
 Result<SnapshotProgress> decode_snapshot(std::string_view text) {
   SnapshotProgress progress;
-  std::vector<char> bytes(text.begin(), text.end());
-  JsonReader reader(bytes);
-  bool good = reader.open('{');
-  bool first = true;
-  std::string_view name;
-  while (good && reader.next_member(first, name)) {
-    good = read_member(std::string(name), reader, progress);
+  const JsonDom root = JsonDom::parse(text).value_or(JsonDom());
+  bool good = root.kind() == JsonKind::object;
+  for (const auto& [name, value] : root.members()) {
+    good = good && read_member(name, value, progress);
   }
-  if (!good || !reader.ok() || !reader.finish() || progress.table > progress.tables.size()) {
+  if (!good || progress.table > progress.tables.size()) {
     return fail(ErrorKind::configuration,
                 "the stored progress of the snapshot cannot be read: " + std::string(text),
                 "use the version of Outrider that began the snapshot, or give the rest of it up "

@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <set>
 
-#include "outrider/base/json_writer.h"
+#include "outrider/base/json.h"
 
 namespace outrider {
 namespace {

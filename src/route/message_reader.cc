@@ -5,41 +5,10 @@
 #include <span>
 #include <utility>
 
-#include "route/field_bytes.h"
 #include "route/role_names.h"
 
 namespace outrider {
 namespace {
-
-/// Scalars as their text; an object or array as it stands in the message.
-bool read_text(JsonReader& reader, std::string_view content,
-               std::optional<std::string_view>& text) {
-  // Both only step over white space.
-  if (!reader.at_bracket('{')) {
-    reader.at_bracket('[');
-  }
-  const std::size_t from = reader.at();
-  JsonValue value;
-  if (!reader.value(value)) {
-    return false;
-  }
-  switch (value.kind) {
-    case JsonValue::Kind::null:
-      text.reset();
-      break;
-    case JsonValue::Kind::boolean:
-      text = value.truth ? "true" : "false";
-      break;
-    case JsonValue::Kind::number:
-    case JsonValue::Kind::string:
-      text = value.text;
-      break;
-    case JsonValue::Kind::nested:
-      text = content.substr(from, reader.at() - from);
-      break;
-  }
-  return true;
-}
 
 void take(MessageReader::Member& member, std::span<const std::string_view> names,
           std::string_view key, std::optional<std::string_view> text) {
@@ -53,24 +22,15 @@ void take(MessageReader::Member& member, std::span<const std::string_view> names
 }  // namespace
 
 Result<> MessageReader::read(std::string_view content) {
-  if (scratch_.capacity() > kScratchKeptMax && content.size() <= kScratchKeptMax) {
-    std::string().swap(scratch_);
-  }
-  scratch_.assign(content);
   std::vector<RecordHeader> headers = std::move(parts_.headers);
   headers.clear();
   parts_ = Parts{};
   parts_.headers = std::move(headers);
-  JsonReader reader(scratch_);
-  bool first = true;
-  std::string_view key;
-  reader.open('{');
-  while (reader.next_member(first, key) && read_member(reader, content, key)) {
-  }
-  if (!reader.ok() || !reader.finish()) {
+  in_headers_ = false;
+  if (const auto error = read_json_object(content, scratch_, *this)) {
     return fail(ErrorKind::poison,
-                "is no JSON object that can be read, at byte " + std::to_string(reader.at()) +
-                    ": " + reader.why(),
+                "is no JSON object that can be read, at byte " + std::to_string(error->at) + ": " +
+                    error->why,
                 "send events with outrider.emit_message(), or the JSON that docs/RECORDS.md "
                 "describes");
   }
@@ -81,15 +41,36 @@ Result<> MessageReader::read(std::string_view content) {
   return {};
 }
 
-bool MessageReader::read_member(JsonReader& reader, std::string_view content,
-                                std::string_view key) {
-  if (key == "headers" || key == "annotate") {
-    parts_.annotates = parts_.annotates || key == "annotate";
-    return read_headers(reader, content);
-  }
-  std::optional<std::string_view> text;
-  if (!read_text(reader, content, text)) {
+bool MessageReader::begin_headers(std::string_view key) {
+  if (key != "headers" && key != "annotate") {
     return false;
+  }
+  parts_.annotates = parts_.annotates || key == "annotate";
+  parts_.headers.clear();
+  return true;
+}
+
+bool MessageReader::enter(std::string_view key, JsonKind kind) {
+  if (in_headers_ || kind != JsonKind::object) {
+    return false;
+  }
+  in_headers_ = begin_headers(key);
+  return in_headers_;
+}
+
+bool MessageReader::leave(JsonKind /*kind*/, unsigned /*size*/) {
+  in_headers_ = false;
+  return true;
+}
+
+bool MessageReader::value(std::string_view key, const JsonValue& value) {
+  const auto text = value.kind == JsonKind::null ? std::nullopt : std::optional(value.text);
+  if (in_headers_) {
+    parts_.headers.push_back({key, text});
+    return true;
+  }
+  if (begin_headers(key)) {
+    return !text || refuse("an object is expected");
   }
   take(parts_.id, kIdNames, key, text);
   take(parts_.event_type, kEventTypeNames, key, text);
@@ -100,27 +81,6 @@ bool MessageReader::read_member(JsonReader& reader, std::string_view content,
     parts_.routed = {text, true, 0};
   }
   return true;
-}
-
-/// An object, or null for none.
-bool MessageReader::read_headers(JsonReader& reader, std::string_view content) {
-  parts_.headers.clear();
-  if (!reader.at_bracket('{')) {
-    JsonValue value;
-    // Behind another value no object can begin: it is the reader that says what was expected.
-    return reader.value(value) && (value.kind == JsonValue::Kind::null || reader.open('{'));
-  }
-  bool first = true;
-  std::string_view name;
-  reader.open('{');
-  while (reader.next_member(first, name)) {
-    RecordHeader header{name, std::nullopt};
-    if (!read_text(reader, content, header.value)) {
-      return false;
-    }
-    parts_.headers.push_back(header);
-  }
-  return reader.ok();
 }
 
 }  // namespace outrider

@@ -2,7 +2,7 @@
 //
 // Members are known by the names that an outbox table's columns have. Owns the unescaped text; what
 // it hands out are views of that and of the message, valid until the next read(). Pure. Errors:
-// `poison` with the byte position and never any content. Limit: JsonReader's nesting.
+// `poison` with the byte position and never any content. Limit: kJsonDepthMax.
 // What each member becomes: docs/RECORDS.md.
 #pragma once
 
@@ -11,13 +11,13 @@
 #include <string_view>
 #include <vector>
 
-#include "outrider/base/json_reader.h"
+#include "outrider/base/json.h"
 #include "outrider/base/result.h"
 #include "outrider/model/kafka_record.h"
 
 namespace outrider {
 
-class MessageReader {
+class MessageReader final : private JsonHandler {
  public:
   struct Member {
     std::optional<std::string_view> text;  ///< Nothing: null, or not there.
@@ -41,12 +41,15 @@ class MessageReader {
   const Parts& parts() const { return parts_; }
 
  private:
-  bool read_member(JsonReader& reader, std::string_view content, std::string_view key);
-  bool read_headers(JsonReader& reader, std::string_view content);
+  bool enter(std::string_view key, JsonKind kind) override;
+  bool value(std::string_view key, const JsonValue& value) override;
+  bool leave(JsonKind kind, unsigned size) override;
+  bool begin_headers(std::string_view key);
 
   std::string route_by_;
   std::string scratch_;
   Parts parts_;
+  bool in_headers_ = false;
 };
 
 }  // namespace outrider

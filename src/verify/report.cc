@@ -5,7 +5,7 @@
 #include <cstdio>
 
 #include "app/check_config.h"
-#include "outrider/base/json_writer.h"
+#include "outrider/base/json.h"
 
 namespace outrider::verify {
 namespace {

@@ -317,7 +317,8 @@ def test_the_sbom_names_every_library_that_is_loaded(release):
             known = subprocess.run(["dpkg-query", "-W", "-f=${Version}\n", owner], check=True,
                                    capture_output=True, text=True).stdout.split("\n")[0]
             assert versions[owner] == known
-    for compiled in ("prometheus-cpp-dev", "libcli11-dev", "libexpected-dev"):
+    for compiled in ("prometheus-cpp-dev", "libcli11-dev", "libexpected-dev", "rapidjson-dev",
+                     "libutfcpp-dev"):
         assert compiled in versions
     for relation in sbom["relationships"]:
         assert relation["relatedSpdxElement"] in ids

@@ -53,6 +53,8 @@ struct Library {
 const std::vector<Library>& libraries() {
   static const std::vector<Library> table = {
       {"tl/expected.hpp", {"base"}, false},
+      {"rapidjson/", {"base"}, true},
+      {"utf8.h", {"base"}, true},
       {"libpq-fe.h", {"postgres", "client"}, false},
       {"libpq/", {"postgres"}, true},
       {"librdkafka/", {"kafka", "client"}, false},

@@ -104,6 +104,7 @@ TEST(TidyRules, RefuseALibraryInTheWrongRoomOrInAHeader) {
   EXPECT_EQ(check_includes({"src/relay/relay.cc", "#include <libpq-fe.h>\n"}).size(), 1U);
   EXPECT_EQ(check_includes({"src/route/pattern.h", "#include <pcre2.h>\n"}).size(), 1U);
   EXPECT_EQ(check_includes({"src/decode/a.cc", "#include <rapidjson/reader.h>\n"}).size(), 1U);
+  EXPECT_EQ(check_includes({"src/base/a.h", "#include <rapidjson/reader.h>\n"}).size(), 1U);
   EXPECT_EQ(check_includes({"src/route/a.cc", "#include <boost/any.hpp>\n"}).size(), 1U);
 }
 

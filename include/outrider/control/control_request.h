@@ -36,7 +36,7 @@ struct ControlRequest {
   ControlArguments arguments;
 };
 
-/// Unescapes in place; what comes back owns its texts.
+/// What comes back owns its texts.
 Result<ControlRequest> parse_control_request(std::span<char> line);
 
 /// The request as a line, without the line break.

@@ -6,7 +6,7 @@
 #include <string>
 
 #include "app/control_text.h"
-#include "app/json_tree.h"
+#include "outrider/base/json.h"
 #include "outrider/model/dead_letter.h"
 
 namespace outrider {
@@ -50,26 +50,13 @@ TEST(ControlClient, MakesArgumentsOfFlags) {
   EXPECT_THAT(control_arguments(flags).error().hint, HasSubstr("too_large"));
 }
 
-TEST(JsonTree, ReadsNestedValuesAndNothingElse) {
-  const auto tree = JsonTree::parse(R"({"a":{"b":[1,"x",true,null]},"c":-2})");
-  ASSERT_TRUE(tree);
-  EXPECT_EQ((*tree)["a"]["b"].members[1].text, "x");
-  EXPECT_TRUE((*tree)["a"]["b"].members[2].is_true());
-  EXPECT_EQ((*tree)["c"].text, "-2");
-  EXPECT_EQ((*tree)["missing"]["deeper"].text, "");
-  EXPECT_FALSE(JsonTree::parse("{"));
-  EXPECT_FALSE(JsonTree::parse(""));
-  EXPECT_FALSE(JsonTree::parse("{} {}"));
-  EXPECT_FALSE(JsonTree::parse(std::string(1'000, '[')));
-}
-
 TEST(ControlText, KeepsPayloadsFromDrivingTheTerminal) {
   EXPECT_EQ(shown_text("grün 10 €"), "grün 10 €");
   EXPECT_EQ(shown_text("a\x1b[31m\r\n"), "a\\u001b[31m\\u000d\\n");
   EXPECT_EQ(shown_text("\xC2\x9B"), "\\u009b");
-  const auto letter = JsonTree::parse(
-      R"({"number":1,"mapped":true,"key":null,"value":{"text":"one\ntwo\u001b[2J"},)"
-      R"("headers":[["h",{"hex":"ff"}]],"event_type":"a\u001bb"})");
+  const auto letter =
+      JsonDom::parse(R"({"number":1,"mapped":true,"key":null,"value":{"text":"one\ntwo\u001b[2J"},)"
+                     R"("headers":[["h",{"hex":"ff"}]],"event_type":"a\u001bb"})");
   ASSERT_TRUE(letter);
   const std::string text = letter_text(*letter);
   EXPECT_THAT(text, HasSubstr("payload:\none\ntwo\\u001b[2J\n"));

@@ -14,8 +14,8 @@
 #include <string>
 #include <vector>
 
-#include "app/json_tree.h"
 #include "app/letter_desk.h"
+#include "outrider/base/json.h"
 
 namespace outrider {
 namespace {

@@ -8,7 +8,7 @@
 #include <string>
 
 #include "app/control_text.h"
-#include "app/json_tree.h"
+#include "outrider/base/json.h"
 
 namespace outrider {
 namespace {
@@ -39,12 +39,12 @@ class StatusHealthTest : public ::testing::Test {
     return json.json();
   }
 
-  JsonTree status() {
-    std::optional<JsonTree> tree = JsonTree::parse(text());
+  JsonDom status() {
+    std::optional<JsonDom> tree = JsonDom::parse(text());
     EXPECT_TRUE(tree);
-    return tree ? *tree : JsonTree{};
+    return tree ? *tree : JsonDom{};
   }
-  JsonTree pipeline() { return status()["pipelines"].members.at(0); }
+  JsonDom pipeline() { return status()["pipelines"].elements().at(0); }
 
   std::FILE* out_ = std::tmpfile();
   SystemClock clock_;
@@ -56,37 +56,37 @@ class StatusHealthTest : public ::testing::Test {
 };
 
 TEST_F(StatusHealthTest, TheDocumentHasAVersionOfItsForm) {
-  const JsonTree found = status();
-  EXPECT_EQ(found["schema_version"].text, std::to_string(kStatusSchemaVersion));
-  EXPECT_NE(found["version"].text, "");
-  EXPECT_EQ(found["uptime_s"].text, "5");
-  EXPECT_EQ(found["pipelines"].members.size(), 1U);
+  const JsonDom found = status();
+  EXPECT_EQ(found["schema_version"].text(), std::to_string(kStatusSchemaVersion));
+  EXPECT_NE(found["version"].text(), "");
+  EXPECT_EQ(found["uptime_s"].text(), "5");
+  EXPECT_EQ(found["pipelines"].elements().size(), 1U);
 }
 
 TEST_F(StatusHealthTest, WhatNobodyHasMeasuredIsNull) {
-  const JsonTree found = pipeline();
-  EXPECT_EQ(found["slot_health"].kind, JsonTree::Kind::null);
+  const JsonDom found = pipeline();
+  EXPECT_EQ(found["slot_health"].kind(), JsonKind::null);
   EXPECT_TRUE(found.has("slot_health"));
-  EXPECT_EQ(found["slot_verdicts"].members.at(0)["concern"].text, "unknown");
-  EXPECT_EQ(found["catch_up"]["state"].text, "unknown");
+  EXPECT_EQ(found["slot_verdicts"].elements().at(0)["concern"].text(), "unknown");
+  EXPECT_EQ(found["catch_up"]["state"].text(), "unknown");
   for (const char* name : {"bytes_left", "bytes_per_s", "server_bytes_per_s", "seconds_left"}) {
     EXPECT_TRUE(found["catch_up"].has(name)) << name;
-    EXPECT_EQ(found["catch_up"][name].kind, JsonTree::Kind::null) << name;
+    EXPECT_EQ(found["catch_up"][name].kind(), JsonKind::null) << name;
   }
-  EXPECT_EQ(found["dead_letters"]["in_table"].kind, JsonTree::Kind::null);
-  EXPECT_TRUE(found["dead_letters"]["recent"].members.empty());
+  EXPECT_EQ(found["dead_letters"]["in_table"].kind(), JsonKind::null);
+  EXPECT_TRUE(found["dead_letters"]["recent"].elements().empty());
 }
 
 TEST_F(StatusHealthTest, LimitsAreThoseOfTheConfiguration) {
-  const JsonTree found = pipeline();
-  EXPECT_EQ(found["limits"]["in_flight_records_max"].text,
+  const JsonDom found = pipeline();
+  EXPECT_EQ(found["limits"]["in_flight_records_max"].text(),
             std::to_string(config_.limits.in_flight_records_max));
-  EXPECT_EQ(found["limits"]["in_flight_bytes_max"].text,
+  EXPECT_EQ(found["limits"]["in_flight_bytes_max"].text(),
             std::to_string(config_.limits.in_flight_bytes_max));
-  EXPECT_EQ(found["latency"]["bounds_us"].members.size(), LatencyCounts::kBounds.size());
-  EXPECT_EQ(found["latency"]["commit_to_ack"]["counts"].members.size(),
+  EXPECT_EQ(found["latency"]["bounds_us"].elements().size(), LatencyCounts::kBounds.size());
+  EXPECT_EQ(found["latency"]["commit_to_ack"]["counts"].elements().size(),
             LatencyCounts::kBounds.size() + 1);
-  EXPECT_EQ(found["latency"]["bounds_us"].members.at(0).text, "1000");
+  EXPECT_EQ(found["latency"]["bounds_us"].elements().at(0).text(), "1000");
 }
 
 TEST_F(StatusHealthTest, CatchUpComesFromWhatTheServerSaid) {
@@ -98,14 +98,14 @@ TEST_F(StatusHealthTest, CatchUpComesFromWhatTheServerSaid) {
     health.confirmed_lsn = Lsn::from_wire(1'000'000 * (i + 1));
     pipeline_->meter().note_turn(health, Lsn(), Lsn(), now);
   }
-  const JsonTree found = pipeline()["catch_up"];
-  EXPECT_EQ(found["state"].text, "catching_up");
-  EXPECT_EQ(found["bytes_left"].text, "14000000");
-  EXPECT_EQ(found["bytes_per_s"].text, "1000000");
-  EXPECT_EQ(found["seconds_left"].text, "14");
-  EXPECT_THAT(found["text"].text, HasSubstr("done in about 14 s"));
+  const JsonDom found = pipeline()["catch_up"];
+  EXPECT_EQ(found["state"].text(), "catching_up");
+  EXPECT_EQ(found["bytes_left"].text(), "14000000");
+  EXPECT_EQ(found["bytes_per_s"].text(), "1000000");
+  EXPECT_EQ(found["seconds_left"].text(), "14");
+  EXPECT_THAT(found["text"].text(), HasSubstr("done in about 14 s"));
   pipeline_->meter().note_turn(std::nullopt, Lsn(), Lsn(), now);
-  EXPECT_EQ(pipeline()["catch_up"]["state"].text, "unknown") << "the connection is lost";
+  EXPECT_EQ(pipeline()["catch_up"]["state"].text(), "unknown") << "the connection is lost";
 }
 
 TEST_F(StatusHealthTest, TroublesAndLettersAreTold) {
@@ -115,15 +115,15 @@ TEST_F(StatusHealthTest, TroublesAndLettersAreTold) {
   event.event_id = "e-1";
   event.event_type = "made";
   pipeline_->observer().on_dead_letter(event, RowPlace{}, DeadLetterReason::too_large, error);
-  const JsonTree found = pipeline();
-  const JsonTree& trouble = found["recent_errors"].members.at(0);
-  EXPECT_EQ(trouble["side"].text, "database");
-  EXPECT_EQ(trouble["code"].text, "08006");
-  EXPECT_EQ(trouble["message"].text, error.message);
-  EXPECT_EQ(trouble["count"].text, "1");
-  const JsonTree& letter = found["dead_letters"]["recent"].members.at(0);
-  EXPECT_EQ(letter["reason"].text, "too_large");
-  EXPECT_EQ(letter["event_id"].text, "e-1");
+  const JsonDom found = pipeline();
+  const JsonDom trouble = found["recent_errors"].elements().at(0);
+  EXPECT_EQ(trouble["side"].text(), "database");
+  EXPECT_EQ(trouble["code"].text(), "08006");
+  EXPECT_EQ(trouble["message"].text(), error.message);
+  EXPECT_EQ(trouble["count"].text(), "1");
+  const JsonDom letter = found["dead_letters"]["recent"].elements().at(0);
+  EXPECT_EQ(letter["reason"].text(), "too_large");
+  EXPECT_EQ(letter["event_id"].text(), "e-1");
   EXPECT_THAT(text(), Not(HasSubstr("hunter2")));
 }
 

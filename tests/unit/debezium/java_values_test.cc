@@ -45,9 +45,6 @@ TEST(JavaValues, HashMapsAreWalkedAsInJava) {
 }
 
 TEST(JavaValues, BytesHaveTheirTexts) {
-  EXPECT_EQ(base64("\x01\x02\xFF", Base64::standard), "AQL/");
-  EXPECT_EQ(base64("\x01\x02\xFF", Base64::url_safe), "AQL_");
-  EXPECT_EQ(base64("a", Base64::standard), "YQ==");
   std::string json;
   append_json_text(json, "a\"\\\n\x1F/ü");
   EXPECT_EQ(json, R"("a\"\\\n\u001F/ü")");

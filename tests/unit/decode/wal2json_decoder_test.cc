@@ -231,6 +231,13 @@ TEST(Wal2jsonDecoder, RefusesTrailingBytes) {
   EXPECT_TRUE(session.decode(kBegin + "\n").has_value());
 }
 
+TEST(Wal2jsonDecoder, LeavesARefusedMessageIntactForItsDeadLetter) {
+  const std::string message = insert(column("c", "25", R"("a\nb")") + ",1");
+  std::string bytes = message;
+  expect_poison(make_wal2json_decoder()->decode(Lsn::from_wire(1), bytes));
+  EXPECT_EQ(bytes, message);
+}
+
 TEST(Wal2jsonDecoder, NeverUsesALayoutIdTwice) {
   Session session = new_session();
   std::string one = column("id", "20", "1");

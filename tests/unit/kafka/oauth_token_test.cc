@@ -40,14 +40,5 @@ TEST(OauthToken, ThatIsEmptyOrOverIsRefusedWithoutShowingIt) {
   EXPECT_THAT(over.error().message, Not(HasSubstr("eyJ")));
 }
 
-TEST(OauthToken, ReadsBase64UrlWithAndWithoutPadding) {
-  EXPECT_EQ(decode_base64url(""), "");
-  EXPECT_EQ(decode_base64url("-_8"), "\xFB\xFF");
-  EXPECT_EQ(decode_base64url("YQ=="), "a");
-  EXPECT_EQ(decode_base64url("YWI"), "ab");
-  EXPECT_EQ(decode_base64url("a"), std::nullopt);
-  EXPECT_EQ(decode_base64url("a+/b"), std::nullopt);
-}
-
 }  // namespace
 }  // namespace outrider

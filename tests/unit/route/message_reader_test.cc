@@ -80,6 +80,16 @@ TEST(MessageReader, EachKindOfValueHasItsText) {
   EXPECT_EQ(payload("[ ]"), "t null [ ] id=7");
 }
 
+TEST(MessageReader, APayloadMayBeNestedUpToTheLimit) {
+  Messages messages;
+  const auto nested = [](std::size_t depth) {
+    return R"({"id":1,"event_type":"t","aggregate_id":1,"payload":)" + std::string(depth, '[') +
+           std::string(depth, ']') + "}";
+  };
+  EXPECT_TRUE(messages.map(nested(32)));
+  EXPECT_FALSE(messages.map(nested(33)));
+}
+
 TEST(MessageReader, KnowsMembersByTheNamesThatColumnsHave) {
   Messages messages;
   EXPECT_EQ(messages.record(R"({"type": "no", "aggregateid": 1, "event_type": "yes",

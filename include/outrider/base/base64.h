@@ -1,0 +1,19 @@
+// Base64 and base64url (RFC 4648). Pure.
+#pragma once
+
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <string_view>
+
+namespace outrider {
+
+enum class Base64 : std::uint8_t { standard, url_safe };
+
+/// With padding.
+std::string base64(std::string_view bytes, Base64 alphabet);
+
+/// Padding is optional; nothing if the text is not base64url.
+std::optional<std::string> decode_base64url(std::string_view text);
+
+}  // namespace outrider

@@ -1,0 +1,27 @@
+// UTF-8 over utfcpp, as RFC 3629 has it: no overlong forms, no surrogates, nothing over U+10FFFF.
+//
+// Pure. Any bytes are valid input.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <string>
+#include <string_view>
+
+namespace outrider {
+
+bool is_utf8(std::string_view text);
+
+struct Utf8Character {
+  std::uint32_t code;
+  std::string_view bytes;  ///< The encoding of `code`.
+  std::size_t size;        ///< Bytes of the input that it stands for.
+};
+
+/// Of a text that is not empty. A byte that begins no valid sequence reads as U+FFFD.
+Utf8Character front_character(std::string_view text);
+
+/// Also encodes half of a surrogate pair, in three bytes.
+void append_utf8(std::uint32_t code, std::string& out);
+
+}  // namespace outrider
