@@ -1,2 +1,3 @@
 find_package(yaml-cpp REQUIRED)
 outrider_room(config outrider_base yaml-cpp)
+target_link_libraries(outrider_config PRIVATE fmt::fmt)

@@ -1,5 +1,7 @@
 #include "outrider/config/secrets.h"
 
+#include <fmt/core.h>
+
 #include <fcntl.h>
 #include <sys/stat.h>
 #include <unistd.h>
@@ -70,7 +72,6 @@ Result<std::string> read_reference(const Glyph& glyph) {
 }
 
 std::string escape(const std::string& value, ConninfoForm form) {
-  static constexpr std::string_view kHex = "0123456789ABCDEF";
   std::string out;
   for (char c : value) {
     unsigned char byte = static_cast<unsigned char>(c);
@@ -79,9 +80,7 @@ std::string escape(const std::string& value, ConninfoForm form) {
       bool unreserved = (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') ||
                         (c >= '0' && c <= '9') || c == '-' || c == '.' || c == '_' || c == '~';
       if (!unreserved) {
-        out += '%';
-        out += kHex[byte >> 4];
-        out += kHex[byte & 15];
+        out += fmt::format("%{:02X}", byte);
         continue;
       }
     } else if (c == '\'' || c == '\\' || (is_space && form == ConninfoForm::unquoted)) {

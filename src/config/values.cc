@@ -1,5 +1,7 @@
 #include "config/values.h"
 
+#include <fmt/core.h>
+
 #include <algorithm>
 #include <array>
 #include <charconv>
@@ -340,7 +342,6 @@ std::string quoted(std::string_view text) {
   if (plain_is_safe(text)) {
     return std::string(text);
   }
-  static constexpr std::string_view kHex = "0123456789abcdef";
   std::string out = "\"";
   for (char c : text) {
     unsigned char byte = static_cast<unsigned char>(c);
@@ -348,9 +349,7 @@ std::string quoted(std::string_view text) {
       out += '\\';
       out += c;
     } else if (byte < 0x20 || byte == 0x7f) {
-      out += "\\x";
-      out += kHex[byte >> 4];
-      out += kHex[byte & 15];
+      out += fmt::format("\\x{:02x}", byte);
     } else {
       out += c;
     }

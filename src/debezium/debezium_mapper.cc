@@ -1,5 +1,7 @@
 #include "outrider/debezium/debezium_mapper.h"
 
+#include <fmt/core.h>
+
 #include <algorithm>
 #include <array>
 #include <chrono>
@@ -433,16 +435,8 @@ std::string make_run_id(WallTime now) {
       static_cast<std::uint32_t>(static_cast<std::uint64_t>(ms) << 16U) | 0x7000U |
           (random() & 0xFFFU),
       0x80000000U | (random() & 0x3FFFFFFFU), random()};
-  std::string text;
-  for (std::uint32_t word : words) {
-    for (int shift = 28; shift >= 0; shift -= 4) {
-      if (text.size() == 8 || text.size() == 13 || text.size() == 18 || text.size() == 23) {
-        text += '-';
-      }
-      text += "0123456789abcdef"[(word >> static_cast<unsigned>(shift)) & 15U];
-    }
-  }
-  return text;
+  return fmt::format("{:08x}-{:04x}-{:04x}-{:04x}-{:04x}{:08x}", words[0], words[1] >> 16U,
+                     words[1] & 0xFFFFU, words[2] >> 16U, words[2] & 0xFFFFU, words[3]);
 }
 
 }  // namespace outrider

@@ -1,5 +1,7 @@
 #include "debezium/json_expansion.h"
 
+#include <fmt/core.h>
+
 #include <set>
 #include <unordered_map>
 #include <unordered_set>
@@ -53,10 +55,7 @@ const ConnectSchemaPtr& schema_of_scalar(Kind kind) {
 
 /// Halves of a surrogate pair count one by one, as in Java.
 void put_escaped(std::uint32_t unit, std::string& out) {
-  out += "_u";
-  for (int shift = 12; shift >= 0; shift -= 4) {
-    out += "0123456789abcdef"[(unit >> static_cast<unsigned>(shift)) & 15U];
-  }
+  out += fmt::format("_u{:04x}", unit & 0xFFFFU);
 }
 
 std::string adjusted_name(std::string_view name, JsonRules::Names rule) {

@@ -1,1 +1,2 @@
 outrider_room(decode outrider_base)
+target_link_libraries(outrider_decode PRIVATE fmt::fmt)

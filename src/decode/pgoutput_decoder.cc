@@ -1,5 +1,7 @@
 #include "decode/pgoutput_decoder.h"
 
+#include <fmt/core.h>
+
 #include <limits>
 #include <optional>
 #include <string>
@@ -13,12 +15,10 @@ namespace {
 using tl::unexpected;
 
 std::string quoted(char type) {
-  static constexpr char kDigits[] = "0123456789abcdef";
   if (type > ' ' && type <= '~') {
     return std::string("'") + type + "'";
   }
-  auto byte = static_cast<unsigned char>(type);
-  return std::string("0x") + kDigits[byte >> 4U] + kDigits[byte & 15U];
+  return fmt::format("0x{:02x}", static_cast<unsigned char>(type));
 }
 
 unexpected<Error> malformed(char type, const ByteReader& reader, const std::string& why) {

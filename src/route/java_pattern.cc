@@ -1,5 +1,7 @@
 #include "route/java_pattern.h"
 
+#include <fmt/core.h>
+
 #include <algorithm>
 #include <optional>
 #include <utility>
@@ -37,15 +39,7 @@ std::optional<std::uint32_t> parse_number(std::string_view digits, std::uint32_t
   return value;
 }
 
-std::string code_point(std::uint32_t code) {
-  constexpr std::string_view kDigits = "0123456789abcdef";
-  std::string digits;
-  do {
-    digits.insert(digits.begin(), kDigits[code & 0xF]);
-    code >>= 4;
-  } while (code != 0);
-  return "\\x{" + digits + "}";
-}
+std::string code_point(std::uint32_t code) { return fmt::format("\\x{{{:x}}}", code); }
 
 /// Java's line terminators are fewer than those of any setting of PCRE2 that has them all.
 constexpr std::string_view kDot = "[^\\n\\r\\x{85}\\x{2028}\\x{2029}]";

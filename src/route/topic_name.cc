@@ -1,12 +1,13 @@
 #include "outrider/route/topic_name.h"
 
+#include <fmt/core.h>
+
 #include <algorithm>
 
 namespace outrider {
 namespace {
 
 constexpr std::size_t kShownBytesMax = 80;
-constexpr std::string_view kHexDigits = "0123456789ABCDEF";
 
 constexpr bool is_topic_character(char c) {
   return (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || (c >= '0' && c <= '9') || c == '.' ||
@@ -30,14 +31,7 @@ std::string character_code(std::string_view text) {
     }
     code = code << 6 | (byte(i) & 0x3FU);
   }
-  if (size == 0) {
-    return std::string("byte 0x") + kHexDigits[byte(0) >> 4] + kHexDigits[byte(0) & 0xF];
-  }
-  std::string digits;
-  for (; code != 0 || digits.size() < 4; code >>= 4) {
-    digits.insert(digits.begin(), kHexDigits[code & 0xF]);
-  }
-  return "U+" + digits;
+  return size == 0 ? fmt::format("byte 0x{:02X}", byte(0)) : fmt::format("U+{:04X}", code);
 }
 
 std::string folded(std::string_view topic) {
@@ -73,9 +67,7 @@ std::string shown(std::string_view text) {
   for (char c : text.substr(0, kShownBytesMax)) {
     auto byte = static_cast<unsigned char>(c);
     if (byte < 0x20 || byte > 0x7E || c == '"' || c == '\\') {
-      out += "\\x";
-      out += kHexDigits[byte >> 4];
-      out += kHexDigits[byte & 0xF];
+      out += fmt::format("\\x{:02X}", byte);
     } else {
       out += c;
     }
