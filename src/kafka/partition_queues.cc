@@ -23,6 +23,38 @@ std::int64_t property_bytes(const rd_kafka_conf_t* conf, const char* name) {
   return static_cast<std::int64_t>(size);
 }
 
+class PausedPartitions {
+ public:
+  explicit PausedPartitions(rd_kafka_t* client) : client_(client) {}
+
+  void add(rd_kafka_topic_t* topic, std::int32_t number) {
+    rd_kafka_topic_partition_list_add(list_.get(), rd_kafka_topic_name(topic), number);
+    partitions_.emplace_back(topic, number);
+  }
+
+  void pause() {
+    if (!partitions_.empty()) static_cast<void>(rd_kafka_pause_partitions(client_, list_.get()));
+  }
+
+  void resume() {
+    if (partitions_.empty()) return;
+    static_cast<void>(rd_kafka_resume_partitions(client_, list_.get()));
+    // Resuming wakes no thread. A purge that names no queue wakes them all and removes nothing;
+    // a flush would miss those without a connection, and override linger.ms.
+    static_cast<void>(rd_kafka_purge(client_, RD_KAFKA_PURGE_F_NON_BLOCKING));
+    // Each pause and resume leaves a marker in the partition's fetch queue, which a producer never
+    // reads, and takes longer for every marker that is there. Reading the queue frees them.
+    for (const auto& [topic, number] : partitions_) {
+      static_cast<void>(rd_kafka_consume(topic, number, 0));
+    }
+  }
+
+ private:
+  rd_kafka_t* client_;
+  PartitionListHandle list_{rd_kafka_topic_partition_list_new(0)};
+  std::vector<std::pair<rd_kafka_topic_t*, std::int32_t>> partitions_;
+};
+
 }  // namespace
 
 PartitionQueues::PartitionQueues(rd_kafka_t* client, Partitioner partitioner)
@@ -89,25 +121,18 @@ bool PartitionQueues::resize(Partitions& partitions, rd_kafka_topic_t* topic, st
 // cut into several batches. A paused partition gives them nothing until its batch is complete.
 ErrorHandle PartitionQueues::send_batches(MonoTime now) {
   if (!batches_due()) return nullptr;
-  const PartitionListHandle paused(rd_kafka_topic_partition_list_new(0));
+  PausedPartitions paused(client_);
   for (const Partition* partition : ready_) {
-    if (partition->queue.size() == 1) continue;
-    rd_kafka_topic_partition_list_add(paused.get(), rd_kafka_topic_name(partition->topic),
-                                      partition->number);
+    if (partition->queue.size() > 1) paused.add(partition->topic, partition->number);
   }
-  if (paused->cnt > 0) static_cast<void>(rd_kafka_pause_partitions(client_, paused.get()));
+  paused.pause();
   ErrorHandle error;
   for (Partition* partition : ready_) {
     partition->sent_at = now;
     error = send_batch(*partition);
     if (error != nullptr) break;
   }
-  if (paused->cnt > 0) {
-    static_cast<void>(rd_kafka_resume_partitions(client_, paused.get()));
-    // Resuming wakes no thread. A purge that names no queue wakes them all and removes nothing;
-    // a flush would miss those without a connection, and override linger.ms.
-    static_cast<void>(rd_kafka_purge(client_, RD_KAFKA_PURGE_F_NON_BLOCKING));
-  }
+  paused.resume();
   std::erase_if(ready_, [](const Partition* partition) { return partition->in_flight > 0; });
   client_full_ = rd_kafka_error_code(error.get()) == RD_KAFKA_RESP_ERR__QUEUE_FULL;
   return client_full_ ? nullptr : std::move(error);
