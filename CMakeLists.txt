@@ -48,8 +48,8 @@ function(outrider_room name)
                                                      ${CMAKE_SOURCE_DIR}/src)
   target_link_libraries(outrider_${name} PUBLIC ${ARGN})
   # A room is compiled in a few pieces, since most of the time goes into headers; so two of its files
-  # cannot have helpers of the same name. Not in debug builds, where clang-tidy wants each file by
-  # itself, not app, whose commands are each a world of their own, and not relay, of which the
+  # cannot have helpers of the same name. Not in debug builds, which check each file's own
+  # includes, not app, whose commands are each a world of their own, and not relay, of which the
   # simulator replaces single files.
   if(NOT CMAKE_BUILD_TYPE STREQUAL "Debug" AND NOT name MATCHES "^(app|relay)$")
     set_target_properties(outrider_${name} PROPERTIES UNITY_BUILD ON UNITY_BUILD_BATCH_SIZE 16)
