@@ -130,7 +130,7 @@ TEST(PreflightPlan, EscapesOddTableNamesForWal2json) {
               ElementsAre(Pair("format-version", "2"), Pair("include-lsn", "true"),
                           Pair("include-timestamp", "true"), Pair("include-types", "false"),
                           Pair("include-type-oids", "true"), Pair("actions", "insert"),
-                          Pair("add-msg-prefixes", "outrider/none"),
+                          Pair("include-xids", "true"), Pair("add-msg-prefixes", "outrider/none"),
                           Pair("add-tables", "a\\.b.Out\\,Box\\*Q\\ \\\"q\\'")));
   EXPECT_EQ(wal2json_name("back\\slash"), "back\\\\slash");
   EXPECT_EQ(wal2json_name("größe_1"), "größe_1");
