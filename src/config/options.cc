@@ -154,7 +154,7 @@ void add_source_watches(std::vector<Option>& rows) {
                   [](Scope s) -> Field { return &s.pipeline->source.read_pause_us; },
                   "Longest pause, in microseconds, between two reads of a dense stream (from about "
                   "3,000 events a second on); it saves wake-ups. A backlog from a server on this "
-                  "host has pauses of up to 20 ms. 0: neither.",
+                  "host has pauses of up to 100 ms. 0: neither.",
                   {.min = 0, .max = 100'000}});
   rows.push_back({"pipelines[].source.heartbeat_sql",
                   [](Scope s) -> Field { return &s.pipeline->source.heartbeat_sql; },

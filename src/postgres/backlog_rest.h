@@ -22,7 +22,7 @@ class BacklogRest {
   /// A rest lasts until so much has come: well above the window, and below what Linux lets a sender
   /// queue by default (net.ipv4.tcp_wmem), so that the server need not wait.
   static constexpr std::int64_t kQueueBytes = 1024 * 1024;
-  static constexpr std::chrono::microseconds kRestMax{20'000};
+  static constexpr std::chrono::microseconds kRestMax{100'000};
   /// Events that are so old when they are sent are a backlog: a rest hardly adds to their age.
   static constexpr std::chrono::seconds kBehind{1};
   /// So many reads in a row that leave nothing behind: the server has no queue either.

@@ -31,7 +31,7 @@ TEST(BacklogRest, DoesNotRestWhileTheReaderIsTheSlowerOne) {
 
 TEST(BacklogRest, RestsForAsLongAsAQueueTakesToFormAndNoLongerThanTheLimit) {
   EXPECT_THAT(rests(5'000, 2), ::testing::ElementsAre(2'048, 2'048, 2'048));
-  EXPECT_THAT(rests(5'000, 500), ::testing::ElementsAre(20'000, 20'000, 20'000));
+  EXPECT_THAT(rests(5'000, 500), ::testing::ElementsAre(100'000, 100'000, 100'000));
 }
 
 }  // namespace
