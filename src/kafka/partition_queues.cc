@@ -13,6 +13,9 @@ namespace {
 
 /// For so long after an acknowledgement, a partition's records are collected until the next turn.
 constexpr std::chrono::seconds kActiveFor{1};
+/// The most that is gathered: a small part of the default in-flight limit, so that reading goes on.
+constexpr std::chrono::milliseconds kGatherFor{50};
+constexpr std::int64_t kGatherBytes = 512 * 1024;
 /// The fixed fields of a Produce request and its batch, which the client counts against batch.size.
 constexpr std::int64_t kRequestFieldsBytes = 160;
 constexpr std::int64_t kCopyBytesMax = 1 << 20;
@@ -100,6 +103,7 @@ tl::expected<bool, ErrorHandle> PartitionQueues::add(rd_kafka_topic_t* topic,
     if (partition.idle()) ready_.push_back(&partition);
     partition.queue.push_back({RecordCopy(record), opaque, bytes});
     ++queued_;
+    queued_bytes_ += bytes;
   }
   ++open_.records;
   open_.bytes += value_bytes;
@@ -117,10 +121,16 @@ bool PartitionQueues::resize(Partitions& partitions, rd_kafka_topic_t* topic, st
   return true;
 }
 
+bool PartitionQueues::batches_due(MonoTime now) const {
+  if (ready_.empty() || client_full_) return false;
+  return !gathering_ || now >= batches_sent_at_ + kGatherFor || queued_bytes_ >= kGatherBytes;
+}
+
 // The client's threads send whatever they find, so records that are handed over one by one would be
 // cut into several batches. A paused partition gives them nothing until its batch is complete.
 ErrorHandle PartitionQueues::send_batches(MonoTime now) {
-  if (!batches_due()) return nullptr;
+  if (!batches_due(now)) return nullptr;
+  batches_sent_at_ = now;
   PausedPartitions paused(client_);
   for (const Partition* partition : ready_) {
     if (partition->queue.size() > 1) paused.add(partition->topic, partition->number);
@@ -148,6 +158,7 @@ ErrorHandle PartitionQueues::send_batch(Partition& partition) {
             next.record.hand_over(client_, partition.topic, partition.number, next.opaque)) {
       return error;
     }
+    queued_bytes_ -= next.batch_bytes;
     partition.queue.pop_front();
     --queued_;
     ++partition.in_flight;

@@ -33,7 +33,10 @@ class PartitionQueues {
 
   /// Send one batch for each partition that has records queued and none in flight. Null on success.
   ErrorHandle send_batches(MonoTime now);
-  bool batches_due() const { return !ready_.empty() && !client_full_; }
+  bool batches_due(MonoTime now) const;
+  /// On: more records are coming, and these are a backlog, whose latency does not matter. Batches
+  /// then fill for a moment, since each one costs the same however small it is.
+  void set_gathering(bool on) { gathering_ = on; }
   /// The client has freed the records of a delivery event.
   void room_freed() { client_full_ = false; }
 
@@ -87,7 +90,10 @@ class PartitionQueues {
   std::vector<Partition*> ready_;
   Amount open_;  ///< Queued or in flight; bytes of values, as the client counts.
   std::uint64_t queued_ = 0;
+  std::int64_t queued_bytes_ = 0;
   bool client_full_ = false;
+  bool gathering_ = false;
+  MonoTime batches_sent_at_{};
 };
 
 }  // namespace outrider

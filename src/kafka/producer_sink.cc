@@ -24,6 +24,7 @@ constexpr int kEventsPerTurnMax = 64;
 /// Purged records come back within this time of a loss, the real cause among them, and so do the
 /// answers to most of what was under way.
 constexpr milliseconds kLossDelay{500};
+constexpr milliseconds kBacklogAge{1'000};
 constexpr milliseconds kSlowStop{100};
 constexpr int kPurgeUnsent = RD_KAFKA_PURGE_F_QUEUE | RD_KAFKA_PURGE_F_NON_BLOCKING;
 constexpr const char* kOriginalTimestamp = "outrider.original_timestamp";
@@ -173,6 +174,13 @@ Result<> ProducerSink::drive(Now now) {
     return fail(std::move(*refused));
   }
   return drive_session();
+}
+
+// Off means that the relay reads again within milliseconds, and takes reports then.
+void ProducerSink::set_waking(bool on) {
+  if (instance_ == nullptr) return;
+  instance_->set_waking(on);
+  queues_->set_gathering(!on && newest_timestamp_ms_ < wall_ms(now_) - kBacklogAge.count());
 }
 
 void ProducerSink::send_batches() {
@@ -372,6 +380,7 @@ Result<ProduceStatus> ProducerSink::enqueue(const KafkaRecord& record, std::uint
       [&] { return queues_->add(topic, partitions, record, sequence, now_.mono); });
   if (!added) return not_enqueued(added.error().get(), record);
   if (!*added) return ProduceStatus::busy;
+  newest_timestamp_ms_ = record.timestamp_ms;
   ++open_;
   if (exactly_once()) {
     transactions_.produced(sequence, static_cast<std::uint64_t>(lone_batch_bytes(record)),
@@ -526,7 +535,7 @@ std::optional<MonoTime> ProducerSink::deadline() const {
   consider(link_.deadline(milliseconds(settings_.login_patience_ms), now_.mono));
   if (loss_ && !loss_->told) consider(loss_->since + kLossDelay);
   if (loss_) return due;
-  if (queues_->batches_due()) return now_.mono;
+  if (queues_->batches_due(now_.mono)) return now_.mono;
   if (!link_.trouble(now_.mono).empty()) consider(login_look_at_);
   consider(refresh_->deadline(open_ > 0));
   consider(session_.deadline());

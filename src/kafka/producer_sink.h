@@ -48,10 +48,7 @@ class ProducerSink final : public KafkaProducerSink {
   std::optional<StoredPosition> stored() const override { return session_.stored(); }
   void mark(const ResumePoint& point, bool whole, Now now) override;
   void stamp_expired(bool on) override { stamps_expired_ = on; }
-  void set_waking(bool on) override {
-    // Queued records wait for a report.
-    if (instance_ != nullptr) instance_->set_waking(on || queues_->queued() > 0);
-  }
+  void set_waking(bool on) override;
   void note_snapshot(const std::string& snapshot, Now now) override;
   void note_history(const HistoryMark& mark) override { transactions_.note_history(mark); }
   void note_catalog(std::string_view catalog, Now now) override;
@@ -134,6 +131,7 @@ class ProducerSink final : public KafkaProducerSink {
   std::string first_cause_;  ///< The first record that failed by itself since the last start.
   std::optional<Error> start_failure_;
   std::uint64_t expired_ = 0;
+  std::int64_t newest_timestamp_ms_ = 0;
   bool stamps_expired_ = false;
   SinkStats stats_;
 

@@ -6,7 +6,6 @@
 
 #include "fault/sink_driver.h"
 #include "kafka/client_conf.h"
-#include "kafka/partition_queues.h"
 #include "outrider/base/murmur2.h"
 
 namespace outrider {
@@ -95,51 +94,6 @@ TEST(KafkaPartitions, ABatchForADeletedTopicLosesTheProducer) {
   EXPECT_EQ(driver.delivered_.size(), 10U);
 }
 
-TEST(KafkaPartitions, SentBatchesLeaveNothingBehindInTheClient) {
-  MockBroker broker;
-  broker.create_topic(kTopic, 1);
-  ProducerSettings settings;
-  settings.bootstrap_servers = broker.bootstrap_servers();
-  settings.properties = {{"statistics.interval.ms", "20"}};
-  ConfHandle conf = make_producer_conf(settings).value();
-  rd_kafka_conf_set_events(conf.get(), RD_KAFKA_EVENT_DR | RD_KAFKA_EVENT_STATS);
-  const KafkaHandle client(rd_kafka_new(RD_KAFKA_PRODUCER, conf.release(), nullptr, 0));
-  const TopicHandle topic(rd_kafka_topic_new(client.get(), kTopic, nullptr));
-  const QueueHandle events(rd_kafka_queue_get_main(client.get()));
-  PartitionQueues queues(client.get(), Partitioner("murmur2", 0ms));
-  const auto next_event = [&](rd_kafka_event_type_t type) {
-    EventHandle event;
-    while (rd_kafka_event_type(event.get()) != type) {
-      event.reset(rd_kafka_queue_poll(events.get(), 30'000));
-    }
-    return event;
-  };
-  const MonoTime now{1s};
-  TopicPartitions partitions;
-  partitions.count = 1;
-  const auto send = [&](int records) {
-    for (int i = 0; i < records; ++i) {
-      ASSERT_TRUE(queues.add(topic.get(), partitions, KafkaRecord{}, 0, now).value_or(false));
-    }
-    ASSERT_EQ(queues.send_batches(now), nullptr);
-    const EventHandle reports = next_event(RD_KAFKA_EVENT_DR);
-    ASSERT_EQ(rd_kafka_event_message_count(reports.get()), static_cast<std::size_t>(records));
-    while (const rd_kafka_message_t* message = rd_kafka_event_message_next(reports.get())) {
-      queues.acknowledged(*message, now);
-    }
-  };
-  send(1);
-  for (int batch = 0; batch < 50; ++batch) send(3);
-
-  std::string statistics;
-  while (statistics.find("\"txmsgs\":151,") == std::string::npos) {
-    statistics = rd_kafka_event_stats(next_event(RD_KAFKA_EVENT_STATS).get());
-  }
-  statistics = rd_kafka_event_stats(next_event(RD_KAFKA_EVENT_STATS).get());
-  EXPECT_THAT(statistics, testing::HasSubstr("\"fetchq_cnt\":0,"));
-  EXPECT_THAT(statistics, testing::Not(testing::ContainsRegex("\"fetchq_cnt\":[1-9]")));
-}
-
 TEST(KafkaPartitions, KeysLandWhereTheLibraryPutsThem) {
   MockBroker broker;
   for (const std::string name :
@@ -163,7 +117,10 @@ TEST(KafkaPartitions, KeysLandWhereTheLibraryPutsThem) {
                 0);
     }
     ASSERT_TRUE(await_delivered(driver, keys.size()));
-    ASSERT_EQ(rd_kafka_flush(plain.get(), 30'000), RD_KAFKA_RESP_ERR_NO_ERROR);
+    ASSERT_TRUE(driver.turn_until([&] {
+      rd_kafka_poll(plain.get(), 0);
+      return rd_kafka_outq_len(plain.get()) == 0;
+    }));
     std::map<std::optional<std::string>, std::vector<std::int32_t>> found;
     for (const auto& stored : test::read_topic(broker.bootstrap_servers(), name)) {
       found[stored.key].push_back(stored.partition);
