@@ -314,8 +314,8 @@ Outcome ddl_recorded(const DoctorInput& in) {
   }
   const std::string without =
       ". Undetectable without it: rows of a table that joins and leaves the outbox between two "
-      "looks at the catalog or while no relay runs, and rows written to a detached partition. "
-      "SET UNLOGGED or a rename that is undone cannot be told from harmless DDL, so both hold back "
+      "looks at the catalog or while no relay runs. SET UNLOGGED or a rename that is undone, and "
+      "ATTACH PARTITION of a table with rows, cannot be told from harmless DDL, so they hold back "
       "the clean-up";
   if (in.server.in_recovery) {
     return {Verdict::warn,

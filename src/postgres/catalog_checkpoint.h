@@ -24,6 +24,8 @@ enum class TraceKind : char {
   file = 'f',           ///< The new file of a table without TOAST, where TRUNCATE looks the same.
   schema = 's',         ///< The transaction that last altered a schema (wal2json).
   late_child = 'c',     ///< A transaction that published a child after its creation (pgoutput).
+  attached = 'a',       ///< A recent transaction that made an existing table a partition or child.
+  loaded = 'l',         ///< The same, at first sight, unless that table is still empty.
   trigger = 'g',        ///< The transaction that last altered the event trigger.
 };
 

@@ -250,8 +250,8 @@ Traces passed_traces(const CatalogFacts& seen) {
   Traces passed = seen.checkpoint.traces;
   std::erase_if(passed, [&seen](const std::string& trace) {
     const auto kind = static_cast<TraceKind>(trace.front());
-    const bool is_xid =
-        kind == TraceKind::rewrite || kind == TraceKind::schema || kind == TraceKind::late_child;
+    const bool is_xid = kind == TraceKind::rewrite || kind == TraceKind::schema ||
+                        kind == TraceKind::late_child || kind == TraceKind::loaded;
     return is_xid &&
            slot_has_to_pass(seen, parse_number<std::uint32_t>(trace.substr(1)).value_or(0));
   });
@@ -367,6 +367,11 @@ Findings find_doubts(const std::optional<CatalogCheckpoint>& before, const Catal
   }
   if (is_new(TraceKind::children_gone)) {
     add(Weight::doubt, "an outbox table had inheritance children, which are gone");
+  }
+  if (is_new(TraceKind::loaded)) {
+    add(Weight::doubt,
+        "a table was attached to an outbox table, and the rows that it had by then, however old, "
+        "may not be relayed");
   }
   if (is_new(TraceKind::late_child)) {
     add(Weight::gap, "a child of an outbox table was added to " + publication_title(rules) +

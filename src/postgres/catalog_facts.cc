@@ -95,6 +95,47 @@ std::string rewrite_traces() {
          ", " + trace_sql(TraceKind::file, "lc.relfilenode", new_file + "lc.reltoastrelid = 0");
 }
 
+// Rows that a table had when it was attached never reach the stream, and their xids do not tell
+// them from later ones: a subtransaction's xid is above that of the transaction that attaches.
+// Only a table that inherits from birth has a column that is as old as its system columns.
+std::string attach_traces(const CatalogQuestion& question) {
+  std::string oldest = "pg_catalog.xid(w.oldest_xid)";
+  std::vector<std::string> known;
+  if (question.checkpoint) {
+    oldest = "'" + std::to_string(question.checkpoint->xid) + "'::pg_catalog.xid";
+    for (const std::string& trace : question.checkpoint->traces) {
+      known.push_back(quote_literal(trace));
+    }
+  } else if (!question.slot.empty()) {
+    oldest =
+        "coalesce((SELECT catalog_xmin FROM pg_catalog.pg_replication_slots WHERE slot_name = " +
+        quote_literal(question.slot) + "), " + oldest + ")";
+  }
+  const std::string attached = trace_sql(TraceKind::attached, "i.xmin", "true");
+  // The rows of a former outbox table were relayed.
+  const std::string is_new = "NOT ARRAY[" + attached + ", " +
+                             trace_sql(TraceKind::table, "lc.oid", "true") + "] && ARRAY[" +
+                             join(known, ", ") + "]::text[]";
+  // The size waits for a lock on the table, so it is asked once, and not while the event trigger
+  // records it.
+  const bool recorded = question.checkpoint && question.checkpoint->recorded_since.is_valid();
+  const std::string has_rows =
+      recorded ? is_new
+               : "CASE WHEN " + is_new + " THEN EXISTS (SELECT FROM pg_catalog.unnest(" +
+                     table_tree_sql("lc.oid") + ") m WHERE pg_catalog.pg_relation_size(m) > 0) END";
+  return "(SELECT pg_catalog.string_agg(pg_catalog.concat_ws(',', " + attached + ", " +
+         trace_sql(TraceKind::loaded, "i.xmin", has_rows) +
+         "), ',') FROM pg_catalog.pg_inherits i WHERE i.inhrelid = lc.oid AND lc.oid <> c.oid "
+         "AND NOT i.inhdetachpending AND pg_catalog.age(i.xmin) BETWEEN 0 AND pg_catalog.age(" +
+         oldest +
+         ") AND NOT EXISTS (SELECT FROM pg_catalog.pg_attribute a, pg_catalog.pg_attribute s "
+         "WHERE a.attrelid = lc.oid AND a.attinhcount > 0 AND s.attrelid = lc.oid AND "
+         "s.attnum = -1 AND a.xmin = s.xmin AND a.cmin = s.cmin AND i.xmin = s.xmin) "
+         "AND NOT EXISTS (SELECT FROM pg_catalog.pg_description d WHERE d.objoid = lc.oid AND "
+         "d.xmin = i.xmin AND d.description = " +
+         quote_literal(kAttachedEmptyComment) + "))";
+}
+
 /// One row `l` about the members `lc` of outbox table `c`.
 std::string members_join(const CatalogQuestion& question) {
   const bool since_15 = question.version_num >= 150000;
@@ -125,7 +166,7 @@ std::string members_join(const CatalogQuestion& question) {
          "'schema', ln.nspname, 'name', lc.relname)) AS members, "
          "pg_catalog.string_agg(DISTINCT lr.xmax::text, ',') AS xmaxes, "
          "pg_catalog.string_agg(DISTINCT pg_catalog.concat_ws(',', " +
-         rewrite_traces() + ", " + of_plugin +
+         rewrite_traces() + ", " + attach_traces(question) + ", " + of_plugin +
          "), ',') AS traces FROM pg_catalog.pg_class lc "
          "JOIN pg_catalog.pg_namespace ln ON ln.oid = lc.relnamespace "
          "LEFT JOIN pg_catalog.pg_publication_rel lr ON lr.prpubid = p.oid AND lr.prrelid = lc.oid "
@@ -141,7 +182,7 @@ std::string history_join(const CatalogQuestion& question) {
   }
   return "LEFT JOIN LATERAL outrider_ddl.history(" + quote_literal(question.log_of_slot) +
          ", t.schema_name, t.table_name, " + quote_literal(question.publication) + ", " +
-         quote_literal(question.bookmark) + ") h ON true ";
+         quote_literal(question.checkpoint ? question.checkpoint->bookmark : "") + ") h ON true ";
 }
 
 std::string traces_column() {

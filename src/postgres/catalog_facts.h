@@ -91,9 +91,12 @@ struct CatalogQuestion {
   std::vector<std::string> known_oids;  ///< As many as tables, or none.
   bool wal2json = false;
   std::string log_of_slot;  ///< Empty: do not read the event trigger's log.
-  std::string bookmark;
+  std::optional<CatalogCheckpoint> checkpoint;  ///< Of the last good look.
   bool resume_log = false;  ///< Start that log again if it is out of date.
 };
+
+/// Set on a partition by the clean-up, in the transaction that creates and attaches it.
+inline constexpr char kAttachedEmptyComment[] = "created by outrider";
 
 std::string catalog_statement(const CatalogQuestion& question);
 /// For CatalogGate.

@@ -110,9 +110,9 @@ std::string CatalogWatch::statement() const {
   question.publication = rules_.publication;
   question.tables = tables_;
   question.wal2json = rules_.plugin == Plugin::wal2json;
+  question.checkpoint = checkpoint_;
   if (log_ == Log::read) {
     question.log_of_slot = slot_;
-    question.bookmark = checkpoint_ ? checkpoint_->bookmark : "";
     question.resume_log = !good_ || !good_->checkpoint.recorded_since.is_valid();
   }
   if (!good_ && !stream_.new_slot) {

@@ -1,6 +1,7 @@
 #include "postgres/cleanup_sql.h"
 
 #include "outrider/route/outbox_layout.h"
+#include "postgres/catalog_facts.h"
 #include "postgres/sql_text.h"
 
 namespace outrider {
@@ -297,7 +298,8 @@ std::string CleanupSql::make_partition(const CleanupFacts& facts, std::size_t ta
   const std::string from = day + " 00:00:00" + zone;
   return as_owner(root) + "CREATE TABLE " + quote_table_name(leaf) + " (LIKE " +
          quote_table_name(root.name) +
-         " INCLUDING ALL EXCLUDING IDENTITY EXCLUDING INDEXES); ALTER TABLE " +
+         " INCLUDING ALL EXCLUDING IDENTITY EXCLUDING INDEXES); COMMENT ON TABLE " +
+         quote_table_name(leaf) + " IS " + quote_literal(kAttachedEmptyComment) + "; ALTER TABLE " +
          quote_table_name(root.name) + " ATTACH PARTITION " + quote_table_name(leaf) +
          " FOR VALUES FROM (" + quote_literal(from) + ") TO (" + quote_literal(from) +
          (root.is_timestamp ? "::timestamp" : "::timestamptz") + " + interval '1 day')";

@@ -6,6 +6,7 @@ import time
 import pytest
 
 from support import postgres_majors
+from support.changing_outbox import PARTITIONED
 from support.cleanup import wait_until
 from support.postgres_majors import MajorCluster, Standby
 from support.relay import EXIT_FATAL, binary, check_config, environment
@@ -57,6 +58,21 @@ def test_the_event_trigger_tells_harmless_ddl_from_a_gap(rig, major):
           "ALTER TABLE child SET LOGGED")
     assert r.relay.wait() == EXIT_FATAL
     assert "public.child was unlogged" in r.relay.log_text()
+
+
+def test_a_loaded_table_that_is_attached_is_told_from_a_new_partition(rig, major):
+    r = rig(cluster=major, table=None, over=FAST)
+    r.sql(PARTITIONED)
+    r.start().insert("1")
+    r.expect([1])
+    r.sql("CREATE TABLE born PARTITION OF outbox FOR VALUES IN (1);"
+          "INSERT INTO outbox (payload, part) VALUES ('2', 1)")
+    r.expect([1, 2])
+    r.relay.wait_for_log("the catalogue changed")
+    assert "was attached" not in r.relay.log_text()
+    r.sql("CREATE TABLE loaded (LIKE outbox INCLUDING ALL); INSERT INTO loaded (part) VALUES (2);"
+          "ALTER TABLE outbox ATTACH PARTITION loaded FOR VALUES IN (2)")
+    r.relay.wait_for_log("a table was attached")
 
 
 def test_rows_arrive_in_order_over_kills_and_a_restart_of_the_server(rig, major):

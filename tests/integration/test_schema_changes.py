@@ -199,6 +199,58 @@ def test_rows_written_while_unlogged_are_reported_and_kept(outbox, plugin, trigg
     assert_reported_and_kept(r, row)
 
 
+ATTACH = {
+    "partition": (PARTITIONED, "ALTER TABLE outbox ATTACH PARTITION loaded FOR VALUES IN (1)"),
+    "child": (INHERITED, "ALTER TABLE loaded INHERIT outbox"),
+}
+CREATE_LOADED = "CREATE TABLE loaded (LIKE outbox INCLUDING ALL)"
+
+
+@pytest.mark.parametrize(
+    "kind, writer, running",
+    [
+        ("partition", "savepoint", True),
+        ("partition", "another session", False),
+        ("child", "savepoint", False),
+    ],
+)
+def test_rows_of_an_attached_table_are_kept_although_their_xid_is_newer(
+    outbox, kind, writer, running
+):
+    layout, attach = ATTACH[kind]
+    r = outbox(layout)
+    r.start().wait_cleaned()
+    if not running:
+        assert r.relay.stop() == 0
+    insert = "INSERT INTO app.loaded (payload, part) VALUES ('hidden', 1)"
+    if writer == "savepoint":
+        r.sql(f"BEGIN; {CREATE_LOADED}; SAVEPOINT s; {insert}; RELEASE s")
+    else:
+        r.sql(CREATE_LOADED)
+        r.sql("BEGIN; SELECT pg_current_xact_id()")
+        r.cluster.query(insert, dbname=r.dbname)
+    r.sql(attach)
+    if kind == "child":
+        r.sql(f"ALTER PUBLICATION {r.slot} ADD TABLE loaded")
+    r.sql("COMMIT")
+    (r if running else r.start()).wait_cleaned()
+    assert r.left() == {"hidden"} and r.arrived() == []
+    assert any("a table was attached" in line for line in r.complaints())
+
+
+def test_partitions_that_join_empty_raise_no_doubt_and_are_cleaned(outbox):
+    r = outbox(PARTITIONED).start()
+    r.wait_cleaned()
+    r.sql(f"{CREATE_LOADED}; {ATTACH['partition'][1]}")
+    r.wait_cleaned()
+    assert r.relay.stop() == 0
+    r.sql("CREATE TABLE born PARTITION OF outbox FOR VALUES IN (2)")
+    r.sql("INSERT INTO outbox (payload, part) VALUES ('attached', 1), ('born', 2)")
+    r.start().wait_cleaned()
+    assert r.left() == set() and r.arrived() == ["attached", "born"]
+    assert r.gaps() == []
+
+
 def test_doubt_reaches_the_cleanup_command_and_outlives_a_crash(outbox):
     r = outbox(plugin="wal2json")
     stop_after_cleaning(r)
