@@ -191,12 +191,21 @@ END $$;
 CREATE OR REPLACE FUNCTION outrider_ddl.record(w outrider_ddl.watched, tag text) RETURNS void
 LANGUAGE plpgsql AS $$
 DECLARE
-  previous outrider_ddl.log := outrider_ddl.newest(w);
-  present jsonb := outrider_ddl.state(w, (previous.state ->> 'root')::oid);
-  present_epoch text := coalesce(outrider_ddl.epoch(), '');
-  since pg_lsn := previous.complete_since;
+  seen record;
+  previous outrider_ddl.log;
+  present jsonb;
+  present_epoch text;
+  since pg_lsn;
   tables oid[];
 BEGIN
+  -- One snapshot for all three, or DDL that commits in between would look unrecorded.
+  SELECT n AS entry, outrider_ddl.state(w, (n.state ->> 'root')::oid) AS state,
+         coalesce(outrider_ddl.epoch(), '') AS epoch
+  INTO seen FROM outrider_ddl.newest(w) n;
+  previous := seen.entry;
+  present := seen.state;
+  present_epoch := seen.epoch;
+  since := previous.complete_since;
   IF tag IS NOT NULL AND present ? 'to_add' THEN
     PERFORM outrider_ddl.add_children(w, present -> 'to_add');
     present := outrider_ddl.state(w, (present ->> 'root')::oid);
@@ -211,9 +220,12 @@ BEGIN
     SELECT jsonb_object_keys(present -> 'members')::oid
     UNION SELECT jsonb_object_keys(previous.state -> 'members')::oid
     UNION SELECT unnest(previous.counted) WHERE previous.xid = pg_current_xact_id());
-  -- Only this transaction saw the previous state, and it inserted nothing meanwhile.
+  -- Only this transaction saw the previous state, and it inserted nothing meanwhile. Dropping a
+  -- table resets its counter, so that proves nothing about a member that is gone.
   IF previous.xid = pg_current_xact_id()
-     AND previous.inserted = outrider_ddl.inserted(previous.counted) THEN
+     AND previous.inserted = outrider_ddl.inserted(previous.counted)
+     AND NOT EXISTS (SELECT FROM jsonb_object_keys(previous.state -> 'members') m
+                     WHERE NOT EXISTS (SELECT FROM pg_class WHERE oid = m::oid)) THEN
     DELETE FROM outrider_ddl.log WHERE watched = w.id AND id = previous.id;
     previous := outrider_ddl.newest(w);
   END IF;
