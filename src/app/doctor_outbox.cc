@@ -314,9 +314,10 @@ Outcome ddl_recorded(const DoctorInput& in) {
   }
   const std::string without =
       ". Undetectable without it: rows of a table that joins and leaves the outbox between two "
-      "looks at the catalog or while no relay runs. SET UNLOGGED or a rename that is undone, and "
-      "ATTACH PARTITION of a table with rows, cannot be told from harmless DDL, so they hold back "
-      "the clean-up";
+      "looks at the catalog or while no relay runs, rows hidden before the relay's first start, "
+      "and rows that a table swap inserts before its ALTER PUBLICATION. SET UNLOGGED or a rename "
+      "that is undone, and ATTACH PARTITION of a table with rows, cannot be told from harmless "
+      "DDL, so they hold back the clean-up";
   if (in.server.in_recovery) {
     return {Verdict::warn,
             "a standby cannot read the event trigger's log" + without,

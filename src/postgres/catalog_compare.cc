@@ -190,8 +190,13 @@ Findings publication_changes(const CatalogFacts& good, const CatalogFacts& seen,
 CatalogFinding replaced(const Look& look, const CatalogTable& before, bool covered) {
   const std::string what =
       look.title() + " was replaced by another table" + change(before.oid, look.table.oid);
-  if (!look.is_pgoutput() || covered || joined_at_birth(look.table)) {
+  if (!look.is_pgoutput() || covered) {
     return look.finding(Weight::harmless, what + ", and no row was missed");
+  }
+  if (joined_at_birth(look.table)) {
+    return look.finding(Weight::harmless, what +
+                                              ", and no row was missed unless that transaction "
+                                              "inserted one before its ALTER PUBLICATION");
   }
   return look.finding(Weight::drift,
                       what + ", which came into " + look.publication() + " only afterwards");
@@ -370,8 +375,8 @@ Findings find_doubts(const std::optional<CatalogCheckpoint>& before, const Catal
   }
   if (is_new(TraceKind::loaded)) {
     add(Weight::doubt,
-        "a table was attached to an outbox table, and the rows that it had by then, however old, "
-        "may not be relayed");
+        "a table was attached to an outbox table or published as its child, and the rows that it "
+        "had by then, however old, may not be relayed");
   }
   if (is_new(TraceKind::late_child)) {
     add(Weight::gap, "a child of an outbox table was added to " + publication_title(rules) +

@@ -97,7 +97,8 @@ std::string rewrite_traces() {
 
 // Rows that a table had when it was attached never reach the stream, and their xids do not tell
 // them from later ones: a subtransaction's xid is above that of the transaction that attaches.
-// Only a table that inherits from birth has a column that is as old as its system columns.
+// The same holds for a child until ALTER PUBLICATION lists it. Only a table that inherits from
+// birth has a column that is as old as its system columns.
 std::string attach_traces(const CatalogQuestion& question) {
   std::string oldest = "pg_catalog.xid(w.oldest_xid)";
   std::vector<std::string> known;
@@ -123,6 +124,8 @@ std::string attach_traces(const CatalogQuestion& question) {
       recorded ? is_new
                : "CASE WHEN " + is_new + " THEN EXISTS (SELECT FROM pg_catalog.unnest(" +
                      table_tree_sql("lc.oid") + ") m WHERE pg_catalog.pg_relation_size(m) > 0) END";
+  const std::string published_at_birth =
+      question.wal2json ? "" : " AND (lc.relispartition OR lr.oid IS NULL)";
   return "(SELECT pg_catalog.string_agg(pg_catalog.concat_ws(',', " + attached + ", " +
          trace_sql(TraceKind::loaded, "i.xmin", has_rows) +
          "), ',') FROM pg_catalog.pg_inherits i WHERE i.inhrelid = lc.oid AND lc.oid <> c.oid "
@@ -130,8 +133,9 @@ std::string attach_traces(const CatalogQuestion& question) {
          oldest +
          ") AND NOT EXISTS (SELECT FROM pg_catalog.pg_attribute a, pg_catalog.pg_attribute s "
          "WHERE a.attrelid = lc.oid AND a.attinhcount > 0 AND s.attrelid = lc.oid AND "
-         "s.attnum = -1 AND a.xmin = s.xmin AND a.cmin = s.cmin AND i.xmin = s.xmin) "
-         "AND NOT EXISTS (SELECT FROM pg_catalog.pg_description d WHERE d.objoid = lc.oid AND "
+         "s.attnum = -1 AND a.xmin = s.xmin AND a.cmin = s.cmin AND i.xmin = s.xmin" +
+         published_at_birth +
+         ") AND NOT EXISTS (SELECT FROM pg_catalog.pg_description d WHERE d.objoid = lc.oid AND "
          "d.xmin = i.xmin AND d.description = " +
          quote_literal(kAttachedEmptyComment) + "))";
 }

@@ -2,6 +2,7 @@
 
 import json
 import subprocess
+from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 
@@ -236,6 +237,39 @@ def test_rows_of_an_attached_table_are_kept_although_their_xid_is_newer(
     (r if running else r.start()).wait_cleaned()
     assert r.left() == {"hidden"} and r.arrived() == []
     assert any("a table was attached" in line for line in r.complaints())
+
+
+def test_a_row_written_before_its_child_is_published_is_reported_and_kept(outbox):
+    r = outbox()
+    stop_after_cleaning(r)
+    r.sql("BEGIN; CREATE TABLE child () INHERITS (outbox); SAVEPOINT s")
+    row = r.write("hidden", "child")
+    r.sql(f"RELEASE s; ALTER PUBLICATION {r.slot} ADD TABLE child; COMMIT")
+    assert_reported_and_kept(r, row)
+
+
+@PLUGINS
+def test_rows_of_a_child_that_one_transaction_creates_and_drops_arrive(outbox, plugin):
+    r = outbox(plugin=plugin, trigger=True, over=NO_CLEANUP).start()
+    r.sql("BEGIN; CREATE TABLE child () INHERITS (outbox)")
+    r.write("1", "child")
+    r.sql("DROP TABLE child; COMMIT")
+    r.write("2")
+    assert relayed(r) == ["1", "2"]
+    assert r.gaps() == []
+
+
+def test_a_relay_that_starts_during_ddl_does_not_take_it_for_unrecorded(outbox):
+    r = outbox(trigger=True)
+    migrations = r.cluster.connect(r.dbname)
+    owners = "ALTER TABLE app.outbox OWNER TO pg_monitor; ALTER TABLE app.outbox OWNER TO postgres"
+    with ThreadPoolExecutor(1) as pool:
+        running = pool.submit(lambda: [migrations.cursor().execute(owners) for _ in range(100)])
+        while not running.done():
+            r.sql("SELECT outrider_ddl.resume(%s)", (r.slot,))
+        running.result()
+    migrations.close()
+    assert r.sql("SELECT count(DISTINCT complete_since) FROM outrider_ddl.log") == [(1,)]
 
 
 def test_partitions_that_join_empty_raise_no_doubt_and_are_cleaned(outbox):
