@@ -230,8 +230,13 @@ void add_verify(CLI::App& app, CommandLine& line) {
   add_connector_flags(*check, line.flags);
   add_connector_tables(*check, line.flags.connector);
   check->add_option("--pipeline", flags.pipeline, "this one only, if the file has several");
-  check->add_option("--since", flags.since, "rows from this time on, such as 2026-02-03T04:05:06Z");
-  check->add_option("--until", flags.until, "rows before this time");
+  // An unset shell variable must not widen a repair to all rows.
+  const auto not_empty = [](const std::string& time) -> std::string {
+    return time.empty() ? "it is empty; give a time, or leave the flag out to check all rows" : "";
+  };
+  check->add_option("--since", flags.since, "rows from this time on, such as 2026-02-03T04:05:06Z")
+      ->check(not_empty);
+  check->add_option("--until", flags.until, "rows before this time")->check(not_empty);
   check->add_option("--time-column", flags.time_column,
                     "the column with a row's time of insertion (default: cleanup.time_column)");
   check->add_flag("--json", flags.json, "JSON lines for programs in place of text for people");

@@ -446,6 +446,7 @@ def test_a_full_spill_disk_is_an_error_and_leaves_no_file(outbox, tmp_path):
     ("flags", "message"),
     [
         (["--since", "'; DROP TABLE outbox"], "is no time"),
+        (["--since", ""], "it is empty"),
         (["--since", "@2", "--until", "@1"], "is not before"),
         (["--allow-compacted"], REPAIR),
         (["--spill-dir", "/no/such/directory"], "does not exist"),
