@@ -239,10 +239,13 @@ def test_rows_of_an_attached_table_are_kept_although_their_xid_is_newer(
     assert any("a table was attached" in line for line in r.complaints())
 
 
-def test_a_row_written_before_its_child_is_published_is_reported_and_kept(outbox):
-    r = outbox()
+@pytest.mark.parametrize("trigger", [False, True])
+def test_a_row_written_before_its_child_is_published_is_reported_and_kept(outbox, trigger):
+    """The trigger does not record a serializable transaction."""
+    r = outbox(trigger=trigger)
     stop_after_cleaning(r)
-    r.sql("BEGIN; CREATE TABLE child () INHERITS (outbox); SAVEPOINT s")
+    r.sql("BEGIN ISOLATION LEVEL SERIALIZABLE")
+    r.sql("CREATE TABLE child () INHERITS (outbox); SAVEPOINT s")
     row = r.write("hidden", "child")
     r.sql(f"RELEASE s; ALTER PUBLICATION {r.slot} ADD TABLE child; COMMIT")
     assert_reported_and_kept(r, row)
