@@ -54,7 +54,9 @@ TESTS = {
     "missing publication on PostgreSQL 18": [
         "test_postgres_majors.py::test_rows_written_without_the_publication_stop_the_relay[18]",
     ],
-    "two-phase slot": ["test_stream_variants.py::test_a_two_phase_slot_is_refused_by_run_and_doctor"],
+    "two-phase slot": [
+        "test_stream_variants.py::test_a_two_phase_slot_is_refused_by_run_and_doctor"
+    ],
 }
 UNIT_FILE = "tests/unit/relay/relay_refusals_test.cc"
 UNIT_TEST = "ADeadLetterLostWithItsProducerIsNotBlamedForTheNextRefusal"
