@@ -44,9 +44,10 @@ def test_table_taken_out_of_the_publication_and_added_again_is_not_passed_over(r
     # Keeps the server from moving the slot past the change on its own, as it does every 15 s.
     older = r.cluster.connect(r.dbname, autocommit=False)
     older.cursor().execute("SELECT pg_current_xact_id()")
-    r.sql(f"ALTER PUBLICATION {r.slot} DROP TABLE outbox")
+    # One transaction, or a look in between would report a change that lasts.
+    r.sql(f"BEGIN; ALTER PUBLICATION {r.slot} DROP TABLE outbox")
     r.insert("lost")
-    r.sql(f"ALTER PUBLICATION {r.slot} ADD TABLE outbox")
+    r.sql(f"ALTER PUBLICATION {r.slot} ADD TABLE outbox; COMMIT")
     stop = stopped_for(r.relay, "taken out of publication", "and before", "DELETE FROM public.outbox")
     lower, upper = re.search(r"after (\S+) and before (\S+) may", stop).groups()
     assert r.sql("SELECT %s::pg_lsn < %s::pg_lsn", (lower, upper)) == [(True,)]
@@ -79,7 +80,7 @@ def test_dropped_membership_stops_and_the_next_start_is_refused_until_it_is_back
      "replaced by another table"),
     ("ALTER TABLE outbox RENAME TO events", "(public.outbox -> public.events)"),
     ("DROP TABLE outbox", "does not exist any more"),
-    ("ALTER TABLE outbox RENAME TO events; COMMIT; BEGIN; ALTER TABLE events RENAME TO outbox",
+    ("ALTER TABLE outbox RENAME TO events; ALTER TABLE events RENAME TO outbox",
      "had another name"),
 ], ids=["filter", "columns", "publish", "publication", "swap", "late", "rename", "drop", "back"])
 def test_catalogue_drift_under_pgoutput_is_loud(rig, statement, words):
@@ -93,7 +94,7 @@ def test_catalogue_drift_under_pgoutput_is_loud(rig, statement, words):
     ("ALTER TABLE outbox RENAME TO events", "(public.outbox -> public.events)"),
     ("CREATE SCHEMA attic; ALTER TABLE outbox SET SCHEMA attic", "-> attic.outbox"),
     ("ALTER TABLE outbox SET UNLOGGED", "became unlogged"),
-    ("ALTER TABLE outbox RENAME TO events; COMMIT; BEGIN; ALTER TABLE events RENAME TO outbox",
+    ("ALTER TABLE outbox RENAME TO events; ALTER TABLE events RENAME TO outbox",
      "had another name"),
 ], ids=["rename", "schema", "unlogged", "back"])
 def test_outbox_table_renamed_or_unlogged_under_wal2json_is_loud(rig, statement, words):
