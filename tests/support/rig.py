@@ -5,6 +5,7 @@ back, look at the slot. Each rig has a database, a slot and a topic of its own; 
 relay and drops slot and database (which are slow to remove once they are cold).
 """
 
+import contextlib
 import itertools
 import os
 import re
@@ -80,6 +81,11 @@ class Rig:
         if self._tell and os.path.exists(self.relay.log_path):
             print("\n".join(line for line in self.relay.log_text().splitlines()
                             if re.search(r" (warn|error) ", line)))
+        if self.pipeline.get("delivery", {}).get("guarantee") == "exactly_once":
+            # A killed relay may leave a transaction open on the position topic, which the next
+            # tests share and would have to wait out.
+            with contextlib.suppress(TimeoutError):
+                self.relay.stop(timeout_s=5)
         self.relay.close()
         try:
             self.connection.close()
