@@ -15,6 +15,7 @@ from support.changing_outbox import (
 )
 from support.cleanup import wait_until
 from support.polled import PolledRig
+from support.positions import stored_position
 from support.relay import EXIT_FATAL, binary, environment
 from support.shipped_sql import run_file
 
@@ -109,7 +110,10 @@ def test_rows_arrive_although_the_schema_had_another_name(outbox, plugin, trigge
             }
         }
         r.relay.write_config()
-    assert r.start().relay.stop() == 0
+    r.start().wait_confirmed(60)
+    # Without a stored look, an older slot on the server makes the new publication look altered.
+    wait_until(lambda: stored_position(r).get("catalog"), 60, "the first look to be stored")
+    assert r.relay.stop() == 0
     write_under_another_schema_name(r)
     r.start().write("after")
     assert relayed(r) == ["between", "after"]
