@@ -6,7 +6,7 @@
 #include <utility>
 
 #include "debezium/column_kind.h"
-#include "debezium/java_values.h"
+#include "debezium/java/java_values.h"
 #include "debezium/postgres_text.h"
 #include "outrider/base/base64.h"
 #include "outrider/base/hex.h"

@@ -4,7 +4,7 @@
 #include <optional>
 #include <string>
 
-#include "debezium/java_values.h"
+#include "debezium/java/java_values.h"
 #include "debezium/postgres_text.h"
 
 namespace outrider {

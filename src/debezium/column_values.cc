@@ -7,7 +7,7 @@
 
 #include "debezium/column_default.h"
 #include "debezium/column_kind.h"
-#include "debezium/java_values.h"
+#include "debezium/java/java_values.h"
 #include "debezium/pattern_list.h"
 #include "debezium/property_word.h"
 

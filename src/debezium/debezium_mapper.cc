@@ -14,7 +14,7 @@
 #include <utility>
 #include <vector>
 
-#include "debezium/converter.h"
+#include "debezium/connect/converter.h"
 #include "debezium/message_content.h"
 #include "debezium/message_filter.h"
 #include "debezium/transform_chain.h"

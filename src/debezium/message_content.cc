@@ -3,7 +3,7 @@
 #include <optional>
 #include <utility>
 
-#include "debezium/json_expansion.h"
+#include "debezium/connect/json_expansion.h"
 
 namespace outrider {
 

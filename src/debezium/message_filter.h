@@ -8,7 +8,7 @@
 #include <string_view>
 #include <vector>
 
-#include "debezium/converter.h"
+#include "debezium/connect/converter.h"
 #include "debezium/pattern_list.h"
 #include "outrider/base/result.h"
 

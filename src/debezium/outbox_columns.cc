@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <string_view>
 
-#include "debezium/import_transforms.h"
+#include "debezium/import/import_transforms.h"
 #include "debezium/router_options.h"
 
 namespace outrider {

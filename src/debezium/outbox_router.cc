@@ -3,8 +3,8 @@
 #include <algorithm>
 #include <utility>
 
-#include "debezium/connect_text.h"
-#include "debezium/json_document.h"
+#include "debezium/connect/connect_text.h"
+#include "debezium/connect/json_document.h"
 #include "debezium/pattern_list.h"
 
 namespace outrider {

@@ -18,8 +18,8 @@
 #include <unordered_map>
 #include <vector>
 
-#include "debezium/connect_check.h"
-#include "debezium/connect_header.h"
+#include "debezium/connect/connect_check.h"
+#include "debezium/connect/connect_header.h"
 #include "debezium/router_options.h"
 #include "debezium/trace_context.h"
 #include "outrider/base/result.h"

@@ -11,8 +11,8 @@
 #include <string>
 #include <vector>
 
-#include "debezium/converter.h"
-#include "debezium/json_expansion.h"
+#include "debezium/connect/converter.h"
+#include "debezium/connect/json_expansion.h"
 #include "outrider/base/result.h"
 
 namespace outrider {

@@ -10,7 +10,7 @@
 #include <string_view>
 #include <vector>
 
-#include "debezium/connect_header.h"
+#include "debezium/connect/connect_header.h"
 
 namespace outrider {
 

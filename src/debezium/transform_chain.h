@@ -10,7 +10,7 @@
 #include <string_view>
 #include <vector>
 
-#include "debezium/converter.h"
+#include "debezium/connect/converter.h"
 #include "debezium/outbox_router.h"
 #include "outrider/base/result.h"
 #include "outrider/route/topic_pattern.h"

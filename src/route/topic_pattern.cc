@@ -3,9 +3,9 @@
 #include <cstddef>
 #include <utility>
 
-#include "route/java_pattern.h"
-#include "route/java_place.h"
-#include "route/java_replacement.h"
+#include "route/regex/java_pattern.h"
+#include "route/regex/java_place.h"
+#include "route/regex/java_replacement.h"
 
 #define PCRE2_CODE_UNIT_WIDTH 8
 #include <pcre2.h>

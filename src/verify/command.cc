@@ -5,12 +5,12 @@
 #include <cstdio>
 #include <cstdlib>
 
-#include "app/check_config.h"
-#include "app/forget_command.h"
-#include "app/pipeline.h"
-#include "app/run_end.h"
+#include "commands/check_config.h"
+#include "commands/forget_command.h"
+#include "daemon/run_end.h"
 #include "outrider/base/timestamp_text.h"
 #include "outrider/route/outbox_layout.h"
+#include "pipeline/pipeline.h"
 #include "verify/relay_state.h"
 #include "verify/repair.h"
 #include "verify/report.h"

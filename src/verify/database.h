@@ -8,7 +8,7 @@
 #include <string>
 
 #include "outrider/config/config.h"
-#include "postgres/connection.h"
+#include "postgres/client/connection.h"
 #include "verify/activity.h"
 
 namespace outrider::verify {

@@ -4,9 +4,9 @@
 #include <array>
 #include <utility>
 
-#include "kafka/client_conf.h"
-#include "kafka/errors.h"
 #include "outrider/base/parse_number.h"
+#include "sinks/kafka/client/client_conf.h"
+#include "sinks/kafka/client/errors.h"
 
 namespace outrider::verify {
 namespace {

@@ -13,8 +13,8 @@
 #include <string>
 #include <vector>
 
-#include "kafka/instance.h"
-#include "kafka/producer_config.h"
+#include "sinks/kafka/client/instance.h"
+#include "sinks/kafka/client/producer_config.h"
 #include "verify/activity.h"
 #include "verify/evidence.h"
 #include "verify/options.h"

@@ -3,13 +3,13 @@
 #include <algorithm>
 #include <limits>
 
-#include "app/pipeline.h"
-#include "kafka/position_record.h"
 #include "outrider/base/hex.h"
 #include "outrider/debezium/outbox_columns.h"
 #include "outrider/route/outbox_layout.h"
-#include "postgres/polling_sql.h"
-#include "postgres/sql_text.h"
+#include "pipeline/pipeline.h"
+#include "postgres/client/sql_text.h"
+#include "postgres/polling/polling_sql.h"
+#include "sinks/kafka/checkpoints/position_record.h"
 
 namespace outrider::verify {
 namespace {

@@ -9,7 +9,7 @@
 #include <string>
 #include <string_view>
 
-#include "outrider/relay/position.h"
+#include "outrider/ports/position.h"
 #include "verify/table_scan.h"
 #include "verify/topic_scan.h"
 

@@ -3,9 +3,9 @@
 #include <cstdio>
 #include <utility>
 
-#include "app/republish.h"
 #include "outrider/route/outbox_layout.h"
-#include "postgres/sql_text.h"
+#include "pipeline/republish.h"
+#include "postgres/client/sql_text.h"
 #include "verify/packing.h"
 
 namespace outrider::verify {

@@ -1,6 +1,6 @@
 // Repair: collects the rows that --republish-missing may send, then sends them in batches.
 //
-// Rows are selected by primary key and go through app/republish.h, whose producer has no
+// Rows are selected by primary key and go through pipeline/republish.h, whose producer has no
 // transactional id and stores no position, so it cannot fence a live relay. Blocks. Errors: those
 // of Republish and ExternalSort; no acknowledgement for Options::timeout_seconds.
 #pragma once
@@ -11,7 +11,7 @@
 
 #include "outrider/config/config.h"
 #include "outrider/observe/log.h"
-#include "postgres/table_pages.h"
+#include "postgres/snapshot/table_pages.h"
 #include "verify/activity.h"
 #include "verify/external_sort.h"
 #include "verify/options.h"

@@ -4,7 +4,7 @@
 #include <array>
 #include <cstdio>
 
-#include "app/check_config.h"
+#include "commands/check_config.h"
 #include "outrider/base/json.h"
 
 namespace outrider::verify {

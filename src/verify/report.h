@@ -9,7 +9,7 @@
 #include <string>
 #include <string_view>
 
-#include "app/exit_code.h"
+#include "outrider/base/exit_code.h"
 #include "verify/repair.h"
 #include "verify/verdict.h"
 

@@ -5,14 +5,14 @@
 #include <memory>
 #include <utility>
 
-#include "app/pipeline.h"
 #include "outrider/base/murmur2.h"
 #include "outrider/base/parse_number.h"
 #include "outrider/base/timestamp_text.h"
 #include "outrider/debezium/outbox_columns.h"
 #include "outrider/route/outbox_layout.h"
-#include "postgres/sql_text.h"
-#include "postgres/table_facts_query.h"
+#include "pipeline/pipeline.h"
+#include "postgres/client/sql_text.h"
+#include "postgres/preflight/table_facts_query.h"
 
 namespace outrider::verify {
 namespace {

@@ -9,7 +9,7 @@
 #include <string>
 #include <vector>
 
-#include "postgres/table_pages.h"
+#include "postgres/snapshot/table_pages.h"
 #include "verify/comparison.h"
 #include "verify/database.h"
 #include "verify/options.h"

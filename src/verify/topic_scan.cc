@@ -4,7 +4,7 @@
 #include <map>
 #include <utility>
 
-#include "kafka/errors.h"
+#include "sinks/kafka/client/errors.h"
 
 namespace outrider::verify {
 namespace {

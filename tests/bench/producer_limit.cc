@@ -24,7 +24,7 @@ constexpr std::uint64_t kKeys = 1'000;
 constexpr char kId[] = "5eed0001-c0ff-4eee-8000-000000000000";
 constexpr std::size_t kIdBytes = sizeof kId - 1;
 
-// As src/kafka/producer_config.cc has them.
+// As src/sinks/kafka/client/producer_config.cc has them.
 constexpr std::array<std::pair<const char*, const char*>, 7> kSettings = {
     {{"enable.idempotence", "true"},
      {"acks", "all"},

@@ -5,8 +5,8 @@
 #include <gtest/gtest.h>
 
 #include "fault/sink_driver.h"
-#include "kafka/client_conf.h"
 #include "outrider/base/murmur2.h"
+#include "sinks/kafka/client/client_conf.h"
 
 namespace outrider {
 namespace {

@@ -1,10 +1,10 @@
 // PartitionQueues over a bare client and the mock cluster, with a clock that the test moves.
 
-#include "kafka/partition_queues.h"
+#include "sinks/kafka/partition_queues.h"
 
 #include <gmock/gmock.h>
 
-#include "kafka/client_conf.h"
+#include "sinks/kafka/client/client_conf.h"
 #include "support/mock_broker.h"
 
 namespace outrider {

@@ -13,8 +13,8 @@
 #include <thread>
 #include <vector>
 
-#include "kafka/producer.h"
 #include "outrider/loop/event_loop.h"
+#include "sinks/kafka/producer.h"
 #include "support/mock_broker.h"
 
 namespace outrider::test {

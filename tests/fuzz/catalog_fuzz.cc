@@ -5,8 +5,8 @@
 #include <string_view>
 
 #include "outrider/base/check.h"
-#include "postgres/catalog_checkpoint.h"
-#include "postgres/catalog_gate.h"
+#include "postgres/catalog/catalog_checkpoint.h"
+#include "postgres/catalog/catalog_gate.h"
 
 extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {
   using outrider::CatalogCheckpoint;

@@ -3,8 +3,8 @@
 #include <cstdint>
 #include <string_view>
 
-#include "kafka/position_record.h"
 #include "outrider/base/check.h"
+#include "sinks/kafka/checkpoints/position_record.h"
 
 extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {
   const outrider::SlotIdentity whose{"1", "shop", "outrider", 1};

@@ -1,5 +1,5 @@
 // Any bytes: the parser of copy-both messages reads inside them and answers, never crashes.
-#include "postgres/replication_protocol.h"
+#include "postgres/replication/replication_protocol.h"
 
 #include <cstddef>
 #include <cstdint>

@@ -14,7 +14,7 @@
 
 #include "outrider/base/clock.h"
 #include "outrider/loop/event_loop.h"
-#include "postgres/dead_letter_table.h"
+#include "postgres/dead_letters/dead_letter_table.h"
 
 namespace outrider {
 namespace {

@@ -151,7 +151,7 @@ def test_commands_and_flags_exist(page):
 
 
 def exit_codes():
-    header = read("src/app/exit_code.h")
+    header = read("include/outrider/base/exit_code.h")
     named = dict(re.findall(r"(kExit\w+) = (\d+)", header))
     table = header.partition("kExitCodes")[2]
     rows = re.findall(r"\{(kExit\w+|\d+),\s*\"", table)

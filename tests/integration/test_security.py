@@ -22,7 +22,7 @@ from support.verify import Verification
 
 WATCHED_S = 10
 # The client asks for a connection twice a second, each time followed by one more attempt after its
-# shortest pause (kafka/producer_config.cc).
+# shortest pause (sinks/kafka/client/producer_config.cc).
 ATTEMPTS_PER_S_MAX = 6
 
 

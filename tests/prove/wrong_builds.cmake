@@ -43,7 +43,7 @@ function(outrider_wrong_build name file)
 endfunction()
 
 # Delivered is what librdkafka has in its queue.
-outrider_wrong_build(confirms_on_produce src/kafka/producer_sink.cc
+outrider_wrong_build(confirms_on_produce src/sinks/kafka/producer_sink.cc
   "std::string random_name() {"
   "std::deque<std::uint64_t> settled_early;\n\nstd::string random_name() {"
   "  ++open_;\n  if (exactly_once()) {\n"
@@ -62,7 +62,7 @@ outrider_wrong_build(confirms_on_produce src/kafka/producer_sink.cc
 
 # The records' transaction is committed first, then the position in a transaction of its own, at
 # most once a second.
-outrider_wrong_build(position_outside_the_transaction src/kafka/transactions.cc
+outrider_wrong_build(position_outside_the_transaction src/sinks/kafka/transactions/transactions.cc
   "          point_ = plan_.point();\n          break;"
   "          point_ = plan_.point();
           ending_at_ = now;
@@ -83,7 +83,7 @@ outrider_wrong_build(slot_past_the_position src/relay/relay_session.cc
   "std::min(tracker_.flushed_lsn(), sink_.confirm_limit())" "tracker_.flushed_lsn()")
 
 # Several requests are under way, and one that fails does not stop those behind it.
-outrider_wrong_build(no_gapless_guarantee src/kafka/producer_config.cc
+outrider_wrong_build(no_gapless_guarantee src/sinks/kafka/client/producer_config.cc
   "{\"enable.idempotence\", \"true\"},\n    {\"acks\", \"all\"}"
   "{\"enable.idempotence\", \"false\"},\n    {\"acks\", \"all\"}"
   "{\"enable.gapless.guarantee\", \"true\"},\n    {\"message.timeout.ms\", \"0\"}"

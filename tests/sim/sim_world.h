@@ -23,7 +23,7 @@
 
 #include "outrider/decode/decoder.h"
 #include "outrider/relay/relay.h"
-#include "postgres/snapshot_source.h"
+#include "postgres/snapshot/snapshot_source.h"
 #include "sim/invariants.h"
 
 namespace outrider::sim {

@@ -6,7 +6,7 @@
 #include <string>
 #include <vector>
 
-#include "outrider/relay/dead_letter_place.h"
+#include "outrider/ports/dead_letter_place.h"
 #include "support/scripted_ports.h"
 
 namespace outrider::testing {

@@ -12,7 +12,9 @@
 #include <utility>
 #include <vector>
 
-#include "outrider/relay/ports.h"
+#include "outrider/ports/observer.h"
+#include "outrider/ports/sink.h"
+#include "outrider/ports/source.h"
 #include "outrider/route/record_mapper.h"
 
 namespace outrider::testing {

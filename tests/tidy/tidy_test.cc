@@ -92,8 +92,8 @@ TEST(TidyRules, RefuseAHeaderOfAForeignRoom) {
 }
 
 TEST(TidyRules, AllowWhatTheTableAllows) {
-  EXPECT_THAT(check_includes({"src/kafka/producer.cc",
-                              "#include \"kafka/producer.h\"\n#include <librdkafka/rdkafka.h>\n"
+  EXPECT_THAT(check_includes({"src/sinks/kafka/producer.cc",
+                              "#include \"sinks/kafka/producer.h\"\n#include <librdkafka/rdkafka.h>\n"
                               "#include <vector>\n#include <sys/eventfd.h>\n"
                               "#include \"outrider/relay/ports.h\"\n"
                               "#include \"outrider/config/config.h\"\n"}),
@@ -109,7 +109,7 @@ TEST(TidyRules, RefuseALibraryInTheWrongRoomOrInAHeader) {
 }
 
 TEST(TidyRules, RefuseThreadsOutsideTheLoop) {
-  EXPECT_EQ(check_threads({"src/kafka/producer.cc", "#include <mutex>\n"}).size(), 1U);
+  EXPECT_EQ(check_threads({"src/sinks/kafka/producer.cc", "#include <mutex>\n"}).size(), 1U);
   EXPECT_EQ(check_threads({"src/loop/event_loop.cc", "#include <atomic>\n"}).size(), 0U);
 }
 

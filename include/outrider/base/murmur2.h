@@ -1,7 +1,7 @@
 // murmur2: the hash by which Kafka's Java client, and librdkafka's murmur2 partitioners, choose the
 // partition of a key.
 //
-// Used to say where a record is, never to send it there: kafka/partitioner.h does that. The
+// Used to say where a record is, never to send it there: sinks/kafka/partitioner.h does that. The
 // variant and its seed are those of org.apache.kafka.common.utils.Utils. Pure; a few nanoseconds.
 #pragma once
 

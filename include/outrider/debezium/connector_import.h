@@ -1,7 +1,7 @@
 // The import of a Debezium connector's configuration: the equivalent native configuration, as YAML.
 //
 // Each key of the file ends in one of four bins (honoured, mapped, ignored, rejected), and says to
-// what or why; the rules are one table (src/debezium/connector_keys.h), from which docs/DEBEZIUM.md
+// what or why; the rules are one table (connector_keys.h), from which docs/DEBEZIUM.md
 // is made too. The YAML is all there is to it: `outrider run --debezium` loads it like a file of
 // its own, so both ways behave alike. Pure but for the two functions in the request. Errors are of
 // kind `configuration`: text that is no connector's configuration. Secrets are in `yaml` as they

@@ -20,7 +20,7 @@
 #include "outrider/base/lsn.h"
 #include "outrider/base/result.h"
 #include "outrider/model/dead_letter.h"
-#include "outrider/relay/position.h"
+#include "outrider/ports/position.h"
 
 namespace outrider {
 

@@ -18,7 +18,7 @@
 #include <vector>
 
 #include "outrider/config/config.h"
-#include "outrider/relay/dead_letter_place.h"
+#include "outrider/ports/dead_letter_place.h"
 #include "outrider/route/raw_row.h"
 #include "outrider/route/record_mapper.h"
 

@@ -15,7 +15,7 @@
 
 #include "outrider/base/clock.h"
 #include "outrider/base/lsn.h"
-#include "outrider/relay/dead_letter_place.h"
+#include "outrider/ports/dead_letter_place.h"
 
 namespace outrider {
 

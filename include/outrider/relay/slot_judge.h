@@ -12,7 +12,7 @@
 #include "outrider/base/result.h"
 #include "outrider/config/config.h"
 #include "outrider/model/change.h"
-#include "outrider/relay/position.h"
+#include "outrider/ports/position.h"
 
 namespace outrider {
 

@@ -15,7 +15,7 @@
 
 #include "outrider/base/result.h"
 #include "outrider/model/change.h"
-#include "outrider/relay/position.h"
+#include "outrider/ports/position.h"
 
 namespace outrider {
 

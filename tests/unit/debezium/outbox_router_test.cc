@@ -2,7 +2,7 @@
 
 #include <gtest/gtest.h>
 
-#include "debezium/json_document.h"
+#include "debezium/connect/json_document.h"
 #include "debezium/transform_chain.h"
 
 namespace outrider {

@@ -15,8 +15,8 @@
 #include <string_view>
 #include <utility>
 
-#include "debezium/java_values.h"
-#include "debezium/json_document.h"
+#include "debezium/connect/json_document.h"
+#include "debezium/java/java_values.h"
 #include "outrider/base/hex.h"
 #include "outrider/debezium/connect_data.h"
 

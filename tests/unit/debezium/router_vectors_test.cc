@@ -5,8 +5,8 @@
 #include <algorithm>
 #include <map>
 
-#include "debezium/connect_json.h"
-#include "debezium/converter.h"
+#include "debezium/connect/connect_json.h"
+#include "debezium/connect/converter.h"
 #include "debezium/message_content.h"
 #include "debezium/outbox_router.h"
 #include "unit/debezium/router_vectors.h"

@@ -1,0 +1,131 @@
+// DeadLetterPlace: where rows go that cannot become records, as the core sees it.
+//
+// A dead letter counts as done when it is durable there, exactly as a record does when the broker
+// acknowledged it: until then the position stays. Stores are pipelined and reported by sequence.
+// The adapter is a table in PostgreSQL (dead_letter_table.h); a dead-letter topic needs
+// none, its letters are records. Thread: loop; nothing blocks. Errors: a place that fails for good
+// (missing table, no grant, wrong schema version) ends the pipeline; a lost connection is retried
+// inside, without an end, and named by trouble().
+#pragma once
+
+#include <algorithm>
+#include <chrono>
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "outrider/base/clock.h"
+#include "outrider/base/result.h"
+#include "outrider/config/config.h"
+#include "outrider/model/dead_letter.h"
+#include "outrider/ports/sink.h"
+
+namespace outrider {
+
+/// Which letters a command means; empty fields match all. Conditions are joined by "and".
+struct DeadLetterFilter {
+  std::optional<DeadLetterReason> reason;
+  std::string event_type;
+  std::string aggregate_id;
+  std::string parked_key;
+  std::vector<std::int64_t> numbers;
+  std::vector<std::string> event_ids;
+  std::optional<std::chrono::seconds> older_than;  ///< Since the last failure.
+  bool due_only = false;  ///< Automatic retry: retry_after has passed, max_attempts not reached.
+  /// Letters of rows from here on, given in the order of the rows instead of the letters'.
+  std::optional<RowPlace> rows_from;
+  Lsn rows_before;  ///< With rows_from: of transactions that were committed before this.
+};
+
+/// What became of one letter that was sent again.
+struct RetryOutcome {
+  std::int64_t number = 0;
+  bool delivered = false;  ///< The letter is removed.
+  std::string code;        ///< Else: the new refusal; attempts grow by one.
+  std::string message;
+  std::chrono::milliseconds retry_after{0};  ///< Else: earliest next automatic attempt, from now.
+  RowPlace row = {};                         ///< Of the letter.
+};
+
+/// Until the next automatic attempt, after so many that were refused; doubles with each.
+inline std::chrono::milliseconds retry_delay(const DeadLetterConfig& config,
+                                             std::int64_t refusals) {
+  std::int64_t delay = config.retry_first_ms;
+  for (std::int64_t i = 1; i < refusals && delay < config.retry_max_ms; ++i) {
+    delay *= 2;
+  }
+  return std::chrono::milliseconds(std::min(delay, config.retry_max_ms));
+}
+
+/// Only rows behind the first parked one follow it: what lies before comes again after a crash and
+/// was sent.
+struct ParkedKey {
+  std::string key;
+  RowPlace first;
+};
+
+class DeadLetterPlace {
+ public:
+  virtual ~DeadLetterPlace() = default;
+
+  /// Whose letters these are; before that nothing is stored or read. Called again with the same
+  /// identity after each reconnect of the stream; parked keys are read once, at the first call.
+  virtual void open(const SlotIdentity& identity, Now now) = 0;
+
+  /// Open, verified, parked keys read. Until then the core pulls no rows.
+  virtual bool ready() const = 0;
+
+  /// Keys that were parked when the place was opened; each once.
+  virtual const std::vector<ParkedKey>& parked_keys() const = 0;
+
+  /// Another relay may have stored letters since: parked keys are read again, and ready() is false
+  /// until then.
+  virtual void read_again(Now /*now*/) {}
+
+  /// Off while the slot may be another relay's, which then decides about the rows: what was taken
+  /// waits. forget_stores() drops what waits, without a report.
+  virtual void set_storing(bool /*on*/) {}
+  virtual void forget_stores() {}
+
+  /// Letters lie apart from their rows and name them by their place in the WAL: a row that comes
+  /// again after a crash may have one.
+  virtual bool names_rows() const { return false; }
+
+  /// True once after the place itself began to hold back later rows of every key parked so far: the
+  /// core forgets them.
+  virtual bool takes_over_keys() { return false; }
+
+  virtual Result<> drive(Now now) = 0;
+
+  /// Take one letter (all bytes are copied). busy: nothing was taken; its buffer is full or it is
+  /// not ready. Storing the same row again is no error and changes nothing.
+  virtual Result<ProduceStatus> store(const DeadLetter& letter, std::uint64_t sequence,
+                                      Now now) = 0;
+
+  /// A letter became durable; false when there is none.
+  virtual bool next_stored(std::uint64_t& sequence) = 0;
+
+  /// Begin to read letters with number > `after`, in ascending order, at most `count` and at most
+  /// kFetchBytesMax bytes (but one at least). One fetch at a time.
+  virtual void fetch(const DeadLetterFilter& filter, std::int64_t after, std::uint32_t count,
+                     Now now) = 0;
+  /// The result of the last fetch, once; nothing while it is under way. An empty list: no more.
+  virtual std::optional<std::vector<StoredLetter>> take_fetched() = 0;
+
+  /// Record what became of a retry. Done before any later fetch is answered.
+  virtual void resolve(const RetryOutcome& outcome, Now now) = 0;
+  /// Remove a letter without sending it.
+  virtual void discard(std::int64_t number, Now now) = 0;
+  /// Outcomes and removals that are not durable yet.
+  virtual std::size_t unresolved() const = 0;
+
+  virtual bool healthy() const = 0;
+  virtual std::string trouble() const = 0;
+  virtual std::optional<MonoTime> deadline() const = 0;
+
+  static constexpr std::uint64_t kFetchBytesMax = 4 * 1024 * 1024;
+};
+
+}  // namespace outrider

@@ -1,0 +1,67 @@
+// ControlCommands: carries out what comes over the control socket, a piece a turn.
+//
+// Commands: status, pause, resume, log-level, republish, dead-letters.list|show|retry|discard|
+// release; the arguments and answers of each are in docs/adr/0016-control-socket.md. Owns the jobs
+// under way, bounded by the server's clients. Server, log and targets outlive it. Thread: loop.
+// Errors: told to the client.
+#pragma once
+
+#include <list>
+#include <memory>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "admin/control_target.h"
+#include "admin/letter_jobs.h"
+#include "outrider/control/control_server.h"
+#include "outrider/observe/log.h"
+
+namespace outrider {
+
+class ControlCommands {
+ public:
+  ControlCommands(ControlServer& server, Log& log, std::vector<ControlTarget*> targets);
+
+  /// Take new requests and go on with what is under way. Each turn, after the server's drive().
+  void turn(Now now);
+
+  /// When turn() is due even if no descriptor becomes ready.
+  std::optional<MonoTime> deadline() const;
+
+ private:
+  struct Running {
+    ControlTarget* target;
+    std::unique_ptr<LetterJob> job;
+    bool republishes = false;
+  };
+
+  Result<> begin(const ControlRequest& request, Now now);
+  void status(const ControlRequest& request, const std::vector<ControlTarget*>& targets, Now now);
+  Result<> set_log_level(const ControlRequest& request);
+  void set_paused(const ControlRequest& request, const std::vector<ControlTarget*>& targets,
+                  Now now);
+  Result<> begin_letters(const ControlRequest& request, LetterCommand command, Now now);
+  Result<> begin_republish(const ControlRequest& request, Now now);
+  Result<ControlTarget*> only_target_of(const ControlRequest& request) const;
+  Result<std::vector<ControlTarget*>> targets_of(const ControlRequest& request) const;
+  std::string names() const;
+
+  ControlServer& server_;
+  Log& log_;
+  std::vector<ControlTarget*> targets_;
+  std::list<Running> running_;
+  std::optional<MonoTime> started_;
+};
+
+/// "dead-letters.list" and the like; nothing for other commands.
+std::optional<LetterCommand> letter_command_of(std::string_view name);
+
+/// The level that log-level means. Errors: it is missing, no level, or not alone.
+Result<LogLevel> log_level_of(const ControlArguments& arguments);
+
+/// The letters a command means. Errors: an argument that is unknown or makes no sense.
+Result<LetterOrder> letter_order_of(LetterCommand command, const ControlArguments& arguments);
+
+}  // namespace outrider

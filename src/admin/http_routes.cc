@@ -1,0 +1,158 @@
+#include "admin/http_routes.h"
+
+#include <algorithm>
+#include <array>
+#include <cstdio>
+#include <random>
+#include <string_view>
+
+#include "admin/control_status.h"
+#include "admin/status_page.h"
+#include "outrider/config/secrets.h"
+#include "outrider/observe/bearer_token.h"
+
+namespace outrider {
+namespace {
+
+constexpr char kText[] = "text/plain; charset=utf-8";
+constexpr std::string_view kNonceMark = "{{nonce}}";
+constexpr std::chrono::minutes kRepeatInterval{1};
+
+bool is_open(const std::string& path) {
+  return path == "/" || path == "/livez" || path == "/readyz";
+}
+
+/// A number that nobody can guess, made anew for each answer.
+std::string new_nonce() {
+  std::random_device random;
+  std::string text;
+  for (int i = 0; i < 4; ++i) {
+    std::array<char, 16> part{};
+    std::snprintf(part.data(), part.size(), "%08x", static_cast<unsigned>(random()));
+    text += part.data();
+  }
+  return text;
+}
+
+}  // namespace
+
+Result<std::string> http_token(const HttpConfig& config) {
+  if (config.token.empty()) {
+    return std::string();
+  }
+  OUTRIDER_TRY(std::string token, resolve_secret(config.token));
+  if (!is_bearer_token(token)) {
+    return fail(ErrorKind::configuration,
+                token.empty() ? "http.token is set, and what it stands for is empty"
+                              : "http.token holds a blank or a character that no header can carry",
+                "make it of printable ASCII without blanks, for example by: openssl rand -hex 32");
+  }
+  return token;
+}
+
+std::optional<HttpResponse> refusal_of(const HttpRequest& request,
+                                       const Result<std::string>& token) {
+  if (is_open(request.path)) {
+    return std::nullopt;
+  }
+  if (!token) {
+    return HttpResponse{503, kText, "the token of http.token cannot be read; the log says why\n"};
+  }
+  if (token->empty() || bearer_matches(request.authorization, *token)) {
+    return std::nullopt;
+  }
+  return HttpResponse{401,
+                      kText,
+                      "a bearer token is needed (http.token)\n",
+                      {{"WWW-Authenticate", "Bearer realm=\"outrider\""}}};
+}
+
+HttpResponse status_page_response() {
+  const std::string nonce = new_nonce();
+  std::string page(kStatusPage);
+  for (std::size_t at = page.find(kNonceMark); at != std::string::npos;
+       at = page.find(kNonceMark, at + nonce.size())) {
+    page.replace(at, kNonceMark.size(), nonce);
+  }
+  return HttpResponse{
+      200,
+      "text/html; charset=utf-8",
+      std::move(page),
+      {{"Content-Security-Policy", "default-src 'none'; script-src 'nonce-" + nonce +
+                                       "'; style-src 'nonce-" + nonce +
+                                       "'; connect-src 'self'; img-src data:; base-uri 'none'; "
+                                       "form-action 'none'; frame-ancestors 'none'"},
+       {"Referrer-Policy", "no-referrer"}}};
+}
+
+HttpRoutes::HttpRoutes(HttpEndpoint& http, const HttpConfig& config, Log& log, const Clock& clock,
+                       MetricsRegistry& registry)
+    : config_(config), log_(log), clock_(clock), started_(clock.now().mono) {
+  http.set_guard([this](const HttpRequest& request) { return guard(request); });
+  http.add_route("/", [](const HttpRequest&) { return status_page_response(); });
+  http.add_route("/livez", [this](const HttpRequest&) { return livez(); });
+  http.add_route("/readyz", [this](const HttpRequest&) { return readyz(); });
+  http.add_route("/status", [this](const HttpRequest&) { return status(); });
+  http.add_route("/metrics", [&registry](const HttpRequest&) {
+    return HttpResponse{200, std::string(kMetricsContentType), registry.text()};
+  });
+}
+
+void HttpRoutes::add(const Pipeline& pipeline, const ControlTarget& target) {
+  const SourceConfig& source = pipeline.config().source;
+  const std::chrono::milliseconds interval(
+      std::max(source.status_interval_ms, source.watch_interval_ms));
+  watched_.push_back({&pipeline, LifeWatch(started_, interval)});
+  targets_.push_back(&target);
+}
+
+void HttpRoutes::note_turn(Now after) {
+  for (Watched& each : watched_) {
+    each.life.note(after.mono, each.pipeline->owes_progress(after), each.pipeline->progress_mark());
+  }
+}
+
+std::optional<HttpResponse> HttpRoutes::guard(const HttpRequest& request) {
+  if (config_.token.empty() || is_open(request.path)) {
+    return std::nullopt;
+  }
+  const Result<std::string> token = http_token(config_);
+  if (!token) {
+    log_.write_limited(LogLevel::error, "http.token", clock_.now(), kRepeatInterval,
+                       "an HTTP request is refused: the token cannot be read",
+                       {{"error", token.error().message}, {"hint", token.error().hint}});
+  }
+  return refusal_of(request, token);
+}
+
+HttpResponse HttpRoutes::livez() const {
+  const MonoTime now = clock_.now().mono;
+  std::string stuck;
+  for (const Watched& each : watched_) {
+    if (const std::optional<std::chrono::seconds> since = each.life.stuck(now)) {
+      stuck += each.pipeline->name() + ": nothing has moved for " + std::to_string(since->count()) +
+               " s although it was due (phase " + to_string(each.pipeline->relay().phase()) + ")\n";
+    }
+  }
+  return HttpResponse{stuck.empty() ? 200 : 503, kText, stuck.empty() ? "ok\n" : stuck};
+}
+
+HttpResponse HttpRoutes::readyz() const {
+  bool ready = true;
+  std::string body;
+  for (const Watched& each : watched_) {
+    const Pipeline::Readiness readiness = each.pipeline->readiness();
+    ready = ready && readiness.ready;
+    body += each.pipeline->name() + ": " + (readiness.ready ? "ready: " : "not ready: ") +
+            readiness.reason + "\n";
+  }
+  return HttpResponse{ready ? 200 : 503, kText, body};
+}
+
+HttpResponse HttpRoutes::status() const {
+  JsonWriter json;
+  append_process_status(json, started_, targets_, clock_.now());
+  return HttpResponse{200, "application/json", json.json() + "\n"};
+}
+
+}  // namespace outrider

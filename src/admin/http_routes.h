@@ -1,0 +1,66 @@
+// HttpRoutes: what the relay answers over HTTP, by path. Reads only.
+//
+// /livez and /readyz are for probes and open to all who reach the port; so is the status page at /,
+// which holds no figure. /status and /metrics ask for http.token where one is set; it is read anew
+// for each request, so a rotated one counts at once. Owns what /livez remembers of each pipeline.
+// Endpoint, registry, log, pipelines and targets outlive it. Thread: loop.
+#pragma once
+
+#include <memory>
+#include <optional>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "admin/control_target.h"
+#include "outrider/config/config.h"
+#include "outrider/observe/http_endpoint.h"
+#include "outrider/observe/log.h"
+#include "outrider/observe/metrics.h"
+#include "pipeline/life_watch.h"
+#include "pipeline/pipeline.h"
+
+namespace outrider {
+
+/// The token, read now; empty: none is asked for. Errors: it cannot be read, or no header can
+/// carry it.
+Result<std::string> http_token(const HttpConfig& config);
+
+/// The answer to someone who may not ask for that; nothing: go on.
+std::optional<HttpResponse> refusal_of(const HttpRequest& request,
+                                       const Result<std::string>& token);
+
+/// The status page with the headers that keep it to itself.
+HttpResponse status_page_response();
+
+class HttpRoutes {
+ public:
+  HttpRoutes(HttpEndpoint& http, const HttpConfig& config, Log& log, const Clock& clock,
+             MetricsRegistry& registry);
+
+  /// From now on the pipeline is part of every answer.
+  void add(const Pipeline& pipeline, const ControlTarget& target);
+
+  /// After each turn of all pipelines.
+  void note_turn(Now after);
+
+ private:
+  struct Watched {
+    const Pipeline* pipeline;
+    LifeWatch life;
+  };
+
+  std::optional<HttpResponse> guard(const HttpRequest& request);
+  HttpResponse livez() const;
+  HttpResponse readyz() const;
+  HttpResponse status() const;
+
+  HttpConfig config_;
+  Log& log_;
+  const Clock& clock_;
+  MonoTime started_;
+  std::vector<Watched> watched_;
+  std::vector<const ControlTarget*> targets_;
+};
+
+}  // namespace outrider

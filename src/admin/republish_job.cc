@@ -1,0 +1,129 @@
+#include "admin/republish_job.h"
+
+#include <algorithm>
+#include <chrono>
+#include <utility>
+
+namespace outrider {
+namespace {
+
+constexpr std::chrono::seconds kProgressInterval{1};
+constexpr std::size_t kIdsMax = 1'000;
+
+class RepublishJob final : public LetterJob {
+ public:
+  RepublishJob(ControlServer& server, std::uint64_t session, std::unique_ptr<Republish> republish,
+               bool dry_run, Now now)
+      : server_(server),
+        session_(session),
+        republish_(std::move(republish)),
+        dry_run_(dry_run),
+        progress_at_(now.mono + kProgressInterval) {}
+
+  bool step(bool, Now now) override {
+    if (!server_.is_open(session_)) {
+      return true;
+    }
+    republish_->turn(now);
+    const RepublishProgress progress = republish_->progress();
+    if (progress.done) {
+      finish(progress);
+      return true;
+    }
+    if (now.mono >= progress_at_ && server_.has_room(session_)) {
+      progress_at_ = now.mono + kProgressInterval;
+      JsonWriter json;
+      json.open_object().name("progress").open_object();
+      fill(json, progress);
+      if (!progress.waiting.empty()) {
+        json.name("waiting").text(progress.waiting);
+      }
+      server_.write_line(session_, json.close_object().close_object().json());
+    }
+    return false;
+  }
+
+  bool reads() const override { return false; }
+  MonoTime deadline() const override {
+    return std::min(republish_->deadline().value_or(progress_at_), progress_at_);
+  }
+
+ private:
+  void fill(JsonWriter& json, const RepublishProgress& progress) const {
+    json.name("matched");
+    progress.matched ? json.number(*progress.matched) : json.null();
+    if (dry_run_) {
+      json.name("dry_run").boolean(true);
+      return;
+    }
+    json.name("sent").number(progress.sent).name("delivered").number(progress.delivered);
+    json.name("refused").number(progress.refused);
+  }
+
+  void finish(const RepublishProgress& progress) {
+    if (progress.error) {
+      Error error = *progress.error;
+      if (progress.sent > 0) {
+        error.message += "; " + std::to_string(progress.delivered) + " rows were sent before";
+      }
+      server_.finish(session_, control_error_line(error));
+      return;
+    }
+    JsonWriter json;
+    json.open_object().name("result").open_object();
+    fill(json, progress);
+    server_.finish(session_, json.close_object().close_object().json());
+  }
+
+  ControlServer& server_;
+  const std::uint64_t session_;
+  const std::unique_ptr<Republish> republish_;
+  const bool dry_run_;
+  MonoTime progress_at_;
+};
+
+tl::unexpected<Error> refused(std::string what) {
+  return fail(ErrorKind::configuration, std::move(what), "see outrider republish --help");
+}
+
+}  // namespace
+
+Result<RepublishOrder> republish_order_of(const ControlArguments& arguments) {
+  RepublishOrder order;
+  for (const auto& [name, values] : arguments) {
+    if (name == "pipeline") {
+      continue;  // Was judged first.
+    }
+    if (name == "id") {
+      if (values.empty() || values.size() > kIdsMax) {
+        return refused("give 1 to " + std::to_string(kIdsMax) + " ids");
+      }
+      order.ids = values;
+      continue;
+    }
+    if (values.size() != 1 || values.front().empty()) {
+      return refused("argument \"" + name + "\" needs one value");
+    }
+    if (name == "where") {
+      order.where = values.front();
+    } else if (name == "since") {
+      order.since = values.front();
+    } else if (name == "dry_run") {
+      order.dry_run = values.front() == "true";
+    } else {
+      return refused("argument \"" + name + "\" is unknown");
+    }
+  }
+  if (order.where.empty() && order.ids.empty() && order.since.empty()) {
+    return refused("no row is named: give --where, --ids or --since (--where true: all rows)");
+  }
+  return order;
+}
+
+std::unique_ptr<LetterJob> make_republish_job(ControlServer& server, std::uint64_t session,
+                                              std::unique_ptr<Republish> republish, bool dry_run,
+                                              Now now) {
+  return std::make_unique<RepublishJob>(server, session, std::move(republish), dry_run, now);
+}
+
+}  // namespace outrider

@@ -1,0 +1,21 @@
+// `outrider check-config`: everything that is wrong with a configuration, told at once.
+//
+// Loads it and checks each pipeline as far as that goes without a connection. A secret that cannot
+// be read here is a warning, since the machine that checks need not be the one that runs; the
+// checks go on with a stand-in for it. Secrets are never shown.
+#pragma once
+
+#include "outrider/base/result.h"
+#include "outrider/config/config.h"
+#include "outrider/config/load.h"
+
+namespace outrider {
+
+/// The command; returns its exit code. `print`: show the effective values on standard output.
+/// `asks_database`: look at the outbox tables too, if it can be reached.
+int check_config_command(const LoadRequest& request, bool print, bool asks_database);
+
+/// An error as every command tells it, on standard error; returns its exit code.
+int report_error(const Error& error);
+
+}  // namespace outrider

@@ -1,0 +1,26 @@
+// `outrider cleanup --dry-run`: which rows and partitions a relay would remove now.
+//
+// Asks the server by the same statements as the relay (cleanup_sql.h), and Kafka for what
+// the relay has noted about the slot; changes nothing. Blocks. Errors: those of both, and transient
+// while the slot is behind, since then nobody can tell what is published.
+#pragma once
+
+#include <string>
+
+#include "outrider/base/result.h"
+#include "outrider/config/load.h"
+#include "postgres/catalog/catalog_watch.h"
+#include "postgres/client/sql_session.h"
+
+namespace outrider {
+
+struct CleanupFlags {
+  std::string pipeline;  ///< Needed if the configuration has several.
+};
+
+/// What the relays of the slot have noted in Kafka about the rows that it covers; nothing: empty.
+Result<Coverage> noted_coverage(const PipelineConfig& config, SqlSession& session);
+
+Result<> cleanup_command(const LoadRequest& request, const CleanupFlags& flags);
+
+}  // namespace outrider

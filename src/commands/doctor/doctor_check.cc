@@ -1,0 +1,116 @@
+#include "commands/doctor/doctor_check.h"
+
+#include <algorithm>
+#include <array>
+#include <cstdio>
+
+#include "commands/doctor/doctor_input.h"
+
+namespace outrider {
+
+const char* to_string(Verdict verdict) {
+  switch (verdict) {
+    case Verdict::pass:
+      return "pass";
+    case Verdict::warn:
+      return "warn";
+    case Verdict::fail:
+      return "fail";
+    case Verdict::not_applicable:
+      return "not applicable";
+  }
+  return "fail";
+}
+
+const char* to_string(FixKind kind) {
+  switch (kind) {
+    case FixKind::none:
+      return "none";
+    case FixKind::sql:
+      return "sql";
+    case FixKind::shell:
+      return "shell";
+    case FixKind::config:
+      return "config";
+  }
+  return "none";
+}
+
+std::vector<CheckRow> all_checks() {
+  std::vector<CheckRow> rows;
+  for (const std::span<const CheckRow> some :
+       {configuration_checks(), server_checks(), slot_checks(), outbox_checks(), kafka_checks()}) {
+    rows.insert(rows.end(), some.begin(), some.end());
+  }
+  return rows;
+}
+
+std::vector<Check> judge_all(const DoctorInput& input) {
+  // What these ask for, only a relay that reads the log needs. Number 42 would have rows deleted
+  // that nobody has published yet.
+  constexpr std::array<int, 22> kOfTheLog = {12, 13, 14, 15, 16, 17, 20, 21, 22, 30, 31,
+                                             32, 33, 34, 35, 41, 42, 50, 51, 66, 67, 68};
+  const bool polling = input.pipeline.source.mode == SourceMode::polling;
+  std::vector<Check> checks;
+  for (const CheckRow& row : all_checks()) {
+    const bool skip =
+        polling && std::find(kOfTheLog.begin(), kOfTheLog.end(), row.number) != kOfTheLog.end();
+    checks.push_back({row.number, row.group, row.name,
+                      skip ? skipped("source.mode is polling") : row.judge(input)});
+  }
+  return checks;
+}
+
+// The judges of preflight put the statement into a sentence; what follows it is one of these.
+std::string sql_of_hint(const std::string& hint) {
+  constexpr std::array<const char*, 6> kBegins = {
+      "BEGIN; ", "ALTER ", "CREATE PUBLICATION ", "SELECT pg_", "CREATE INDEX ", "GRANT "};
+  constexpr std::array<const char*, 8> kEnds = {
+      "; mind that", "; rows written", "; a new slot", " and restart",
+      " (rows that", " (an empty",     ", or ",        ", and so",
+  };
+  std::size_t begin = hint.npos;
+  for (const char* word : kBegins) {
+    begin = std::min(begin, hint.find(word));
+  }
+  if (begin == hint.npos) {
+    return {};
+  }
+  std::size_t end = hint.size();
+  for (const char* word : kEnds) {
+    end = std::min(end, hint.find(word, begin));
+  }
+  return hint.substr(begin, end - begin);
+}
+
+Outcome failed(const Error& error) {
+  Outcome outcome{Verdict::fail, error.message};
+  const std::string sql = sql_of_hint(error.hint);
+  if (!sql.empty()) {
+    outcome.fix = {FixKind::sql, sql, error.hint == "run " + sql ? "" : error.hint};
+  } else {
+    outcome.fix.note = error.hint;
+  }
+  return outcome;
+}
+
+bool stores_positions(const PipelineConfig& pipeline) {
+  return (pipeline.delivery.witness && pipeline.source.mode == SourceMode::wal) ||
+         pipeline.delivery.guarantee == Delivery::exactly_once;
+}
+
+std::string size_text(std::int64_t bytes) {
+  constexpr std::array<const char*, 5> kUnits = {"bytes", "kB", "MB", "GB", "TB"};
+  auto value = static_cast<double>(bytes);
+  std::size_t unit = 0;
+  while (value >= 1024 && unit + 1 < kUnits.size()) {
+    value /= 1024;
+    ++unit;
+  }
+  std::array<char, 32> text{};
+  std::snprintf(text.data(), text.size(), unit == 0 || value >= 100 ? "%.0f %s" : "%.1f %s", value,
+                kUnits[unit]);
+  return text.data();
+}
+
+}  // namespace outrider

@@ -1,0 +1,101 @@
+#include "commands/forget_command.h"
+
+#include <algorithm>
+#include <cstdio>
+#include <utility>
+
+#include "outrider/config/secrets.h"
+#include "pipeline/pipeline.h"
+#include "postgres/client/conninfo.h"
+#include "postgres/client/sql_session.h"
+#include "postgres/preflight/server_facts.h"
+#include "sinks/kafka/checkpoints/forget_position.h"
+
+namespace outrider {
+namespace {
+
+constexpr char kName[] = "outrider_forget_position";
+
+}  // namespace
+
+Result<const PipelineConfig*> pipeline_named(const Config& config, const std::string& name) {
+  if (name.empty() && config.pipelines.size() == 1) {
+    return &config.pipelines.front();
+  }
+  const auto found = std::find_if(config.pipelines.begin(), config.pipelines.end(),
+                                  [&](const PipelineConfig& one) { return one.name == name; });
+  if (found == config.pipelines.end()) {
+    return fail(ErrorKind::configuration,
+                name.empty() ? "the configuration has several pipelines"
+                             : "there is no pipeline \"" + name + "\"",
+                "name one with --pipeline");
+  }
+  return &*found;
+}
+
+namespace {
+
+Result<std::string> database_of(const PipelineConfig& pipeline, const ForgetFlags& flags) {
+  if (!flags.database.empty()) {
+    return flags.database;
+  }
+  OUTRIDER_TRY(const std::string conninfo, resolve_conninfo(pipeline.source.dsn));
+  OUTRIDER_TRY(const auto parameters, connection_parameters(conninfo, {}, 0));
+  for (const char* name : {"dbname", "user"}) {
+    const auto at = parameters.find(name);
+    if (at != parameters.end() && !at->second.empty()) {
+      return at->second;
+    }
+  }
+  return fail(ErrorKind::configuration, "source.dsn does not name a database",
+              "name it with --database");
+}
+
+/// A relay that streams would go on without what tells it of a gap. Where the database does not
+/// answer, which is usual in the middle of a move, nobody can tell.
+Result<> check_slot_is_free(const PipelineConfig& pipeline) {
+  OUTRIDER_TRY(const std::string conninfo, resolve_conninfo(pipeline.source.dsn));
+  ServerFacts facts;
+  const auto look = [&]() -> Result<> {
+    OUTRIDER_TRY(const auto session, SqlSession::open(conninfo, {.application_name = kName}));
+    OUTRIDER_TRY(QueryResult rows, session->query(server_statement(kName)));
+    take_server(rows, facts);
+    OUTRIDER_TRY(rows, session->query(slot_statement(facts.version_num, pipeline.source.slot)));
+    take_slot(rows, facts);
+    return {};
+  };
+  if (auto looked = look(); !looked) {
+    std::fprintf(stderr,
+                 "outrider: warning: nobody could look whether a relay reads slot \"%s\": %s\n",
+                 pipeline.source.slot.c_str(), looked.error().message.c_str());
+    return {};
+  }
+  if (!facts.slot || !facts.slot->active) {
+    return {};
+  }
+  return fail(ErrorKind::configuration,
+              "slot \"" + pipeline.source.slot + "\" is in use (process " +
+                  std::to_string(facts.slot->active_pid) + "): nothing was forgotten",
+              "stop every relay of this slot, then run the command again", "55006");
+}
+
+}  // namespace
+
+Result<> forget_command(const LoadRequest& request, const ForgetFlags& flags) {
+  OUTRIDER_TRY(const LoadedConfig loaded, load_config(request));
+  OUTRIDER_TRY(const PipelineConfig* pipeline, pipeline_named(loaded.config, flags.pipeline));
+  OUTRIDER_TRY(const ProducerSettings settings, producer_settings(*pipeline));
+  SlotIdentity identity;
+  OUTRIDER_TRY(identity.database, database_of(*pipeline, flags));
+  identity.slot = pipeline->source.slot;
+  OUTRIDER_TRY(check_slot_is_free(*pipeline));
+  OUTRIDER_TRY(forget_position(settings, identity));
+  std::printf(
+      "the position of slot \"%s\" in database \"%s\" is forgotten: the next start adopts the slot "
+      "as it is, and rows it has passed, or the rest of an unfinished snapshot, are not looked "
+      "for\n",
+      identity.slot.c_str(), identity.database.c_str());
+  return {};
+}
+
+}  // namespace outrider

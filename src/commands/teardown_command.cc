@@ -1,0 +1,278 @@
+#include "commands/teardown_command.h"
+
+#include <csignal>
+#include <cstdio>
+#include <memory>
+#include <utility>
+#include <vector>
+
+#include <unistd.h>
+
+#include "commands/doctor/doctor_input.h"
+#include "commands/init_command.h"
+#include "outrider/config/secrets.h"
+#include "outrider/route/outbox_layout.h"
+#include "postgres/client/sql_session.h"
+#include "postgres/client/sql_text.h"
+#include "postgres/preflight/doctor_facts.h"
+#include "postgres/preflight/server_facts.h"
+#include "postgres/schema/event_trigger.h"
+#include "postgres/schema/init_sql.h"
+#include "postgres/schema/message_schema.h"
+
+namespace outrider {
+namespace {
+
+constexpr char kName[] = "outrider_teardown";
+
+struct Step {
+  std::string purpose;
+  std::string sql;
+};
+
+/// What is there to be dropped.
+struct Found {
+  ServerFacts server;
+  DoctorFacts more;
+  bool has_publication = false;
+  bool has_trigger = false;  ///< The event trigger watches tables for the slot.
+  bool may_remove_trigger = false;
+  std::vector<QualifiedName> tables;
+  bool has_functions = false;  ///< Those that send events.
+  bool has_letters = false;    ///< The dead-letter table exists.
+  bool letters_wait = false;   ///< And is not empty.
+};
+
+Error left_behind(Error error, const std::string& slot) {
+  error.hint += "; while slot \"" + slot +
+                "\" is there the server keeps WAL for it until the disk "
+                "is full";
+  return error;
+}
+
+Result<Found> look(SqlSession& session, const PipelineConfig& pipeline, bool tables) {
+  Found found;
+  OUTRIDER_TRY(QueryResult rows, session.query(server_statement(kName)));
+  take_server(rows, found.server);
+  const int version = found.server.version_num;
+  OUTRIDER_TRY(rows, session.query(slot_statement(version, pipeline.source.slot)));
+  take_slot(rows, found.server);
+  OUTRIDER_TRY(rows, session.query(doctor_slot_statement(version, pipeline.source.slot)));
+  take_doctor_slot(rows, found.more);
+  OUTRIDER_TRY(rows, session.query(publication_statement(pipeline.source.publication)));
+  found.has_publication = !rows.rows.empty();
+  OUTRIDER_TRY(rows, session.query(event_trigger_serves_sql(pipeline.source.slot)));
+  found.has_trigger = !rows.rows.empty();
+  found.may_remove_trigger = found.has_trigger && rows.text(0, "may_remove") == "t";
+  if (!tables) return found;
+  std::vector<QualifiedName> wanted;
+  for (const std::string& text : pipeline.outbox.tables) {
+    OUTRIDER_TRY(QualifiedName name, parse_table_name(text));
+    wanted.push_back(std::move(name));
+  }
+  if (!wanted.empty()) {
+    OUTRIDER_TRY(rows, session.query(doctor_tables_statement(wanted)));
+    take_doctor_tables(rows, found.more);
+  }
+  for (const TableUse& use : found.more.tables) found.tables.push_back(use.name);
+  OUTRIDER_TRY(rows, session.query(message_functions_present_sql()));
+  found.has_functions = !rows.rows.empty();
+  OUTRIDER_TRY(rows, session.query(dead_letter_columns_statement()));
+  found.has_letters = !rows.rows.empty();
+  if (found.has_letters) {
+    OUTRIDER_TRY(rows, session.query("SELECT 1 FROM outrider.dead_letters LIMIT 1"));
+    found.letters_wait = !rows.rows.empty();
+  }
+  return found;
+}
+
+Result<> check_slot(const Found& found, const PipelineConfig& pipeline) {
+  if (!found.server.slot) return {};
+  const SlotFacts& slot = *found.server.slot;
+  const std::string name = "replication slot \"" + pipeline.source.slot + "\"";
+  if (slot.type != "logical" || slot.database != found.server.database) {
+    return fail(ErrorKind::configuration,
+                name + " is not a logical slot of database \"" + found.server.database + "\"",
+                "name the slot of this pipeline with --slot, or another database with --dsn");
+  }
+  if (slot.active) {
+    return fail(
+        left_behind(Error{ErrorKind::configuration,
+                          name + " is in use (process " + std::to_string(slot.active_pid) +
+                              "): nothing was dropped",
+                          "stop every relay of this slot, then run the command again", "55006"},
+                    pipeline.source.slot));
+  }
+  return {};
+}
+
+/// One row for each thing in the way: what only its owner may drop, and we are not.
+std::string foreign_statement(const Found& found, const PipelineConfig& pipeline) {
+  constexpr const char* kOwned = " AND NOT pg_catalog.pg_has_role(";
+  std::string sql =
+      "SELECT 'publication ' || pg_catalog.quote_ident(pubname) AS what "
+      "FROM pg_catalog.pg_publication WHERE pubname = " +
+      quote_literal(pipeline.source.publication) + kOwned + "pubowner, 'USAGE')";
+  std::vector<QualifiedName> tables = found.tables;
+  if (found.has_letters && !found.letters_wait) {
+    tables.push_back({"outrider", "dead_letters"});
+  }
+  for (const QualifiedName& table : tables) {
+    sql += " UNION ALL SELECT " + quote_literal("table " + quote_table_name(table)) +
+           " FROM pg_catalog.pg_class c JOIN pg_catalog.pg_namespace n ON n.oid = c.relnamespace "
+           "WHERE n.nspname = " +
+           quote_literal(table.schema) + " AND c.relname = " + quote_literal(table.table) + kOwned +
+           "c.relowner, 'USAGE')";
+  }
+  return sql;
+}
+
+/// Before anything goes: the slot would be gone for good, and the rest would stay.
+Result<> check_owner(SqlSession& session, const Found& found, const PipelineConfig& pipeline) {
+  OUTRIDER_TRY(const QueryResult rows, session.query(foreign_statement(found, pipeline)));
+  if (rows.rows.empty()) return {};
+  std::string all;
+  for (std::size_t row = 0; row < rows.rows.size(); ++row) {
+    all += (all.empty() ? "" : ", ") + rows.text(row, "what");
+  }
+  return fail(left_behind(
+      Error{ErrorKind::configuration,
+            "role \"" + found.server.role + "\" does not own " + all + ": nothing was dropped",
+            "give --dsn with an administrator's connection", "42501"},
+      pipeline.source.slot));
+}
+
+/// What applications use there, sql/emit.sql and sql/inbox.sql, is not ours to drop.
+constexpr const char* kDropSchemaIfEmpty =
+    "; DO $$ BEGIN DROP SCHEMA outrider; EXCEPTION WHEN dependent_objects_still_exist THEN NULL; "
+    "END $$";
+
+// The slot first: it is what keeps WAL, and the rest is of no use without it.
+std::vector<Step> plan(const Found& found, const PipelineConfig& pipeline) {
+  std::vector<Step> steps;
+  const std::string& slot = pipeline.source.slot;
+  if (found.server.slot) {
+    steps.push_back({"slot \"" + slot + "\", which keeps " + size_text(found.more.retained_bytes) +
+                         " of WAL; " + size_text(found.more.unconfirmed_bytes) +
+                         " of it was never confirmed, and events in there are never relayed",
+                     "SELECT pg_catalog.pg_drop_replication_slot(" + quote_literal(slot) + ")"});
+  }
+  if (found.may_remove_trigger) {
+    steps.push_back(
+        {"event trigger, unless it serves another slot too", remove_event_trigger_sql(slot)});
+  }
+  if (found.has_publication) {
+    const std::string name = quote_identifier(pipeline.source.publication);
+    steps.push_back({"publication " + name, "DROP PUBLICATION IF EXISTS " + name});
+  }
+  for (const QualifiedName& table : found.tables) {
+    steps.push_back({"table " + quote_table_name(table) + " with all its rows",
+                     "DROP VIEW IF EXISTS " + quote_table_name(refused_view(table)) +
+                         "; DROP TABLE IF EXISTS " + quote_table_name(table)});
+  }
+  if (found.has_functions) {
+    steps.push_back(
+        {"functions outrider.emit_message and annotate, by which an application sends events",
+         drop_message_functions_sql() + (found.has_letters ? "" : kDropSchemaIfEmpty)});
+  }
+  if (found.has_letters && !found.letters_wait) {
+    steps.push_back({"table outrider.dead_letters, which is empty",
+                     std::string("DROP VIEW IF EXISTS outrider.outbox_dead_letters; ") +
+                         "DROP TABLE outrider.dead_letters; "
+                         "DROP FUNCTION IF EXISTS outrider.utf8_or_null(bytea); "
+                         "DROP TABLE IF EXISTS outrider.schema_version" +
+                         kDropSchemaIfEmpty});
+  }
+  return steps;
+}
+
+void tell(const Found& found, const std::vector<Step>& steps, bool tables) {
+  std::printf("In database \"%s\" this is dropped:\n", found.server.database.c_str());
+  for (const Step& step : steps) std::printf("  - %s\n", step.purpose.c_str());
+  std::printf(
+      "What stays: the relay's role, outrider.emit(), inboxes, the topics of Kafka (before a slot "
+      "of this name is made again, run outrider forget-position)%s%s\n",
+      tables ? "" : ", all tables (--tables drops them)",
+      found.letters_wait
+          ? ", and outrider.dead_letters, which holds letters that were never delivered"
+          : "");
+  if (found.has_trigger && !found.may_remove_trigger) {
+    std::printf("The event trigger stays too: run the command again as its owner.\n");
+  }
+  std::fflush(stdout);
+}
+
+/// Only "yes" is an agreement; the signals end the wait, as the session keeps them to itself.
+bool agreed() {
+  sigset_t signals;
+  sigemptyset(&signals);
+  sigaddset(&signals, SIGINT);
+  sigaddset(&signals, SIGTERM);
+  static_cast<void>(sigprocmask(SIG_UNBLOCK, &signals, nullptr));
+  std::printf("Go on? Type yes: ");
+  std::fflush(stdout);
+  std::string answer;
+  for (int c = std::getchar(); c != EOF && c != '\n'; c = std::getchar()) {
+    answer += static_cast<char>(c);
+  }
+  return answer == "yes";
+}
+
+Result<> run(SqlSession& session, const std::vector<Step>& steps) {
+  std::size_t number = 0;
+  for (const Step& step : steps) {
+    std::printf("[%zu/%zu] %s ... ", ++number, steps.size(),
+                step.purpose.substr(0, step.purpose.find(',')).c_str());
+    std::fflush(stdout);
+    auto done = session.query(step.sql);
+    std::printf("%s\n", done ? "dropped" : "failed");
+    std::fflush(stdout);
+    if (!done) return fail(std::move(done).error());
+  }
+  return {};
+}
+
+}  // namespace
+
+Result<> teardown_command(const LoadRequest& request, const TeardownFlags& flags) {
+  InitFlags names;
+  names.pipeline = flags.pipeline;
+  names.slot = flags.slot;
+  names.publication = flags.publication;
+  OUTRIDER_TRY(const PipelineConfig pipeline, choose_pipeline(request, names));
+  OUTRIDER_TRY(const std::string conninfo,
+               resolve_conninfo(flags.dsn.empty() ? pipeline.source.dsn : SecretText{flags.dsn}));
+  if (conninfo.empty()) {
+    return fail(ErrorKind::configuration, "teardown needs a database to connect to",
+                "give --dsn, or -c with a file whose pipeline has source.dsn");
+  }
+  OUTRIDER_TRY(const auto session, SqlSession::open(conninfo, {.application_name = kName}));
+  OUTRIDER_TRY(const Found found, look(*session, pipeline, flags.tables));
+  OUTRIDER_TRY(check_slot(found, pipeline));
+  OUTRIDER_TRY(check_owner(*session, found, pipeline));
+  const std::vector<Step> steps = plan(found, pipeline);
+  if (steps.empty()) {
+    std::printf("nothing to drop: database \"%s\" has no slot \"%s\" and no publication \"%s\"\n",
+                found.server.database.c_str(), pipeline.source.slot.c_str(),
+                pipeline.source.publication.c_str());
+    return {};
+  }
+  tell(found, steps, flags.tables);
+  if (!flags.yes && isatty(STDIN_FILENO) == 0) {
+    return fail(left_behind(Error{ErrorKind::configuration,
+                                  "nothing was dropped: nobody is there to be asked",
+                                  "say --yes to go on without being asked",
+                                  {}},
+                            pipeline.source.slot));
+  }
+  if (!flags.yes && !agreed()) {
+    return fail(left_behind(Error{ErrorKind::configuration,
+                                  "nothing was dropped",
+                                  "run the command again and type yes",
+                                  {}},
+                            pipeline.source.slot));
+  }
+  return run(*session, steps);
+}
+
+}  // namespace outrider

@@ -1,0 +1,140 @@
+#include "daemon/run_end.h"
+
+#include <algorithm>
+#include <cctype>
+#include <charconv>
+#include <ctime>
+
+namespace outrider {
+namespace {
+
+using std::chrono::seconds;
+
+constexpr seconds kLook{1};
+/// A commit's time is taken a moment before it is in the WAL.
+constexpr seconds kCommitDelay{1};
+/// The end of the year 9999, and as far back: sums with it do not run over.
+constexpr std::int64_t kSecondsMax = 253'402'300'799;
+
+tl::unexpected<Error> no_time(const std::string& text) {
+  return fail(
+      ErrorKind::configuration, "\"" + text + "\" is no time",
+      "write it as 2026-02-03T04:05:06Z, with an offset such as +01:00 in place of Z, or as "
+      "@SECONDS since 1970");
+}
+
+/// "Z", "+01:00", "+0100", "+01" or nothing.
+std::optional<seconds> offset_of(std::string_view text) {
+  if (text.empty() || text == "Z") {
+    return seconds(0);
+  }
+  std::string digits;
+  for (const char c : text.substr(1)) {
+    if (std::isdigit(static_cast<unsigned char>(c)) != 0) {
+      digits += c;
+    } else if (c != ':') {
+      return std::nullopt;
+    }
+  }
+  if ((text.front() != '+' && text.front() != '-') || (digits.size() != 2 && digits.size() != 4)) {
+    return std::nullopt;
+  }
+  const int hours = std::stoi(digits.substr(0, 2));
+  const int minutes = digits.size() == 4 ? std::stoi(digits.substr(2)) : 0;
+  const seconds offset(hours * 3'600 + minutes * 60);
+  return text.front() == '-' ? -offset : offset;
+}
+
+}  // namespace
+
+Result<WallTime> parse_time(const std::string& text) {
+  std::int64_t since_1970 = 0;
+  if (text.starts_with('@')) {
+    const char* end = text.data() + text.size();
+    const auto [parsed, failed] = std::from_chars(text.data() + 1, end, since_1970);
+    if (failed != std::errc{} || parsed != end) {
+      return no_time(text);
+    }
+    return WallTime(seconds(std::clamp(since_1970, -kSecondsMax, kSecondsMax)));
+  }
+  std::tm parts{};
+  const char* rest = strptime(text.c_str(), "%Y-%m-%dT%H:%M:%S", &parts);
+  if (rest == nullptr) {
+    parts = std::tm{};
+    rest = strptime(text.c_str(), "%Y-%m-%d %H:%M:%S", &parts);
+  }
+  const std::optional<seconds> offset = rest == nullptr ? std::nullopt : offset_of(rest);
+  if (!offset) {
+    return no_time(text);
+  }
+  return WallTime(seconds(timegm(&parts)) - *offset);
+}
+
+Result<RunUntil> parse_until(const UntilFlags& flags) {
+  RunUntil until;
+  if (!flags.lsn.empty()) {
+    until.bound.lsn = Lsn::parse(flags.lsn);
+    if (!until.bound.lsn) {
+      return fail(ErrorKind::configuration, "\"" + flags.lsn + "\" is no position in the WAL",
+                  "write it as the server does, for example 16/B374D848 (SELECT "
+                  "pg_current_wal_lsn())");
+    }
+  }
+  if (!flags.time.empty()) {
+    OUTRIDER_TRY(until.bound.time, parse_time(flags.time));
+  }
+  if (flags.idle_seconds) {
+    until.idle = seconds(*flags.idle_seconds);
+  }
+  return until;
+}
+
+RunEnd::RunEnd(Pipeline& pipeline, const RunUntil& until) : pipeline_(pipeline), until_(until) {
+  pipeline.stop_before(until.bound);
+}
+
+std::optional<std::string> RunEnd::reached(Now now) {
+  asked_at_ = now.mono;
+  if (pipeline_.snapshot() != nullptr && pipeline_.snapshot()->finished()) {
+    return "the snapshot is published";
+  }
+  const bool reached = pipeline_.wal() != nullptr && pipeline_.wal()->bound_reached();
+  if (reached || past_time(now)) {
+    return "everything before the given end is published";
+  }
+  if (!until_.idle) {
+    return std::nullopt;
+  }
+  const RelayCounters& counters = pipeline_.relay().counters();
+  const std::uint64_t events = counters.events + counters.dead_letters;
+  const bool quiet = events == events_ && pipeline_.relay().pending_records() == 0 &&
+                     pipeline_.relay().source_state() == SourceState::streaming;
+  events_ = events;
+  if (!quiet) {
+    quiet_since_.reset();
+    return std::nullopt;
+  }
+  quiet_since_ = quiet_since_.value_or(now.mono);
+  if (now.mono - *quiet_since_ < *until_.idle || !pipeline_.published_all_since(*quiet_since_)) {
+    return std::nullopt;
+  }
+  return "no event came for " + std::to_string(until_.idle->count()) + " s";
+}
+
+/// With nothing committed behind the time, no transaction tells that it is over.
+bool RunEnd::past_time(Now now) {
+  const std::optional<SlotHealth>& server = pipeline_.slot_health();
+  if (!until_.bound.time || !server ||
+      now.wall + server->clock_ahead < *until_.bound.time + kCommitDelay) {
+    return false;
+  }
+  past_since_ = past_since_.value_or(now.mono);
+  return pipeline_.relay().source_state() == SourceState::streaming &&
+         pipeline_.published_all_since(*past_since_);
+}
+
+std::optional<MonoTime> RunEnd::deadline() const {
+  return until_.idle || until_.bound.time ? std::optional(asked_at_ + kLook) : std::nullopt;
+}
+
+}  // namespace outrider

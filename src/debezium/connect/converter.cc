@@ -1,0 +1,231 @@
+#include "debezium/connect/converter.h"
+
+#include <algorithm>
+#include <array>
+#include <cctype>
+#include <unordered_map>
+#include <utility>
+
+#include "debezium/connect/connect_json.h"
+#include "debezium/connect/connect_text.h"
+
+namespace outrider {
+namespace {
+
+using Bytes = std::optional<std::string_view>;
+
+tl::unexpected<Error> refuse_type(const std::string& converter, const std::string& wanted) {
+  return fail(ErrorKind::poison, converter + " takes bytes only, and the column holds other values",
+              wanted);
+}
+
+/// Java's toString of whatever it is.
+class StringConverter : public Converter {
+ public:
+  Result<Bytes> convert(const ConnectSchemaPtr& /*schema*/, const ConnectValue& value) override {
+    if (value.is_null()) return Bytes{};
+    if (const auto* text = value.get<std::string>(); text && !has_lone_surrogate(*text)) {
+      return Bytes{*text};
+    }
+    text_.clear();
+    put_java_text(value, text_);
+    if (has_lone_surrogate(text_)) {
+      std::string bytes;
+      put_java_utf8(text_, bytes);
+      text_ = std::move(bytes);
+    }
+    return Bytes{text_};
+  }
+
+ private:
+  std::string text_;
+};
+
+class SimpleHeaderConverter : public Converter {
+ public:
+  Result<Bytes> convert(const ConnectSchemaPtr& schema, const ConnectValue& value) override {
+    if (value.is_null() || value.get<std::string>() != nullptr) {
+      return plain_.convert(schema, value);
+    }
+    std::string text;
+    put_header_text(value, text);
+    text_.clear();
+    put_java_utf8(text, text_);
+    return Bytes{text_};
+  }
+
+ private:
+  StringConverter plain_;
+  std::string text_;
+};
+
+class ByteArrayConverter : public Converter {
+ public:
+  Result<Bytes> convert(const ConnectSchemaPtr& schema, const ConnectValue& value) override {
+    const auto* bytes = value.get<ConnectBytes>();
+    const bool is_bytes = schema == nullptr || schema->type == ConnectType::bytes;
+    if (!is_bytes || (bytes == nullptr && !value.is_null())) {
+      return refuse_type("ByteArrayConverter", "use StringConverter or JsonConverter");
+    }
+    return bytes == nullptr ? Bytes{} : Bytes{bytes->data};
+  }
+};
+
+/// Bytes as they are; the rest is for another converter, if one is named.
+class BinaryDataConverter : public Converter {
+ public:
+  explicit BinaryDataConverter(std::unique_ptr<Converter> delegate)
+      : delegate_(std::move(delegate)) {}
+
+  Result<Bytes> convert(const ConnectSchemaPtr& schema, const ConnectValue& value) override {
+    if (schema == nullptr || schema->type == ConnectType::bytes) {
+      if (value.is_null()) return Bytes{};
+      if (const auto* bytes = value.get<ConnectBytes>()) return Bytes{bytes->data};
+    }
+    if (delegate_ == nullptr) {
+      return refuse_type("BinaryDataConverter", "set its delegate.converter.type");
+    }
+    return delegate_->convert(schema, value);
+  }
+
+ private:
+  std::unique_ptr<Converter> delegate_;
+};
+
+class JsonConverter : public Converter {
+ public:
+  JsonConverter(bool with_schemas, JsonFormat format)
+      : with_schemas_(with_schemas), format_(format) {}
+
+  Result<Bytes> convert(const ConnectSchemaPtr& schema, const ConnectValue& value) override {
+    if (schema == nullptr && value.is_null()) return Bytes{};
+    json_.clear();
+    if (with_schemas_) {
+      json_ += "{\"schema\":";
+      OUTRIDER_TRY(put_schema(schema));
+      json_ += ",\"payload\":";
+    }
+    OUTRIDER_TRY(put_json_value(schema.get(), value, format_, json_));
+    if (with_schemas_) json_ += '}';
+    return Bytes{json_};
+  }
+
+ private:
+  struct Written {
+    ConnectSchemaPtr schema;  ///< Keeps the address taken.
+    std::string json;
+  };
+
+  Result<> put_schema(const ConnectSchemaPtr& schema) {
+    if (schema == nullptr) {
+      json_ += "null";
+      return {};
+    }
+    auto found = written_.find(schema.get());
+    if (found == written_.end()) {
+      std::string json;
+      OUTRIDER_TRY(put_json_schema(*schema, format_, json));
+      if (written_.size() >= kSchemasMax) written_.clear();
+      found = written_.emplace(schema.get(), Written{schema, std::move(json)}).first;
+    }
+    json_ += found->second.json;
+    return {};
+  }
+
+  bool with_schemas_;
+  JsonFormat format_;
+  std::string json_;
+  std::unordered_map<const ConnectSchema*, Written> written_;
+};
+
+std::string lower(std::string_view text) {
+  const auto is_blank = [](char c) { return static_cast<unsigned char>(c) <= ' '; };
+  while (!text.empty() && is_blank(text.front())) text.remove_prefix(1);
+  while (!text.empty() && is_blank(text.back())) text.remove_suffix(1);
+  std::string word(text);
+  std::transform(word.begin(), word.end(), word.begin(),
+                 [](unsigned char c) { return static_cast<char>(std::tolower(c)); });
+  return word;
+}
+
+Result<std::unique_ptr<Converter>> make_json(const DebeziumProperties& properties,
+                                             const std::string& prefix) {
+  OUTRIDER_TRY(const bool schemas, read_switch(properties, prefix + ".schemas.enable", true));
+  JsonFormat format;
+  OUTRIDER_TRY(format.nulls_to_defaults,
+               read_switch(properties, prefix + ".replace.null.with.default", true));
+  if (const auto found = properties.find(prefix + ".decimal.format"); found != properties.end()) {
+    const std::string word = lower(found->second);
+    if (word != "base64" && word != "numeric") {
+      return fail(ErrorKind::configuration,
+                  "Debezium property " + found->first + " is \"" + found->second + "\"",
+                  "set it to BASE64 or NUMERIC");
+    }
+    format.numeric_decimals = word == "numeric";
+  }
+  return std::unique_ptr<Converter>(std::make_unique<JsonConverter>(schemas, format));
+}
+
+enum class ConverterKind : std::uint8_t { string, json, bytes, binary, simple, none };
+
+/// By its class; Kafka Connect also knows it by the last part, with or without "Converter".
+ConverterKind kind_of_converter(std::string_view name) {
+  static constexpr std::array<std::pair<std::string_view, ConverterKind>, 5> kClasses = {{
+      {"org.apache.kafka.connect.storage.StringConverter", ConverterKind::string},
+      {"org.apache.kafka.connect.json.JsonConverter", ConverterKind::json},
+      {"org.apache.kafka.connect.converters.ByteArrayConverter", ConverterKind::bytes},
+      {"io.debezium.converters.BinaryDataConverter", ConverterKind::binary},
+      {"org.apache.kafka.connect.storage.SimpleHeaderConverter", ConverterKind::simple},
+  }};
+  constexpr std::string_view kSuffix = "Converter";
+  for (const auto& [full, kind] : kClasses) {
+    const std::string_view simple = full.substr(full.rfind('.') + 1);
+    const std::string_view pruned = simple.substr(0, simple.size() - kSuffix.size());
+    if (name == full || name == simple || name == pruned) return kind;
+  }
+  return ConverterKind::none;
+}
+
+}  // namespace
+
+Result<bool> read_switch(const DebeziumProperties& properties, const std::string& key, bool spare) {
+  const auto found = properties.find(key);
+  if (found == properties.end()) return spare;
+  const std::string word = lower(found->second);
+  if (word == "true" || word == "false") return word == "true";
+  return fail(ErrorKind::configuration,
+              "Debezium property " + key + " is \"" + found->second + "\"",
+              "set it to true or false");
+}
+
+Result<std::unique_ptr<Converter>> Converter::create(const DebeziumProperties& properties,
+                                                     const std::string& prefix, Role role) {
+  const auto found = properties.find(prefix);
+  const ConverterKind spare = role == Role::header ? ConverterKind::simple : ConverterKind::json;
+  const ConverterKind kind = found == properties.end() ? spare : kind_of_converter(found->second);
+  std::unique_ptr<Converter> made;
+  if (kind == ConverterKind::json) return make_json(properties, prefix);
+  if (kind == ConverterKind::string) {
+    made = std::make_unique<StringConverter>();
+  } else if (kind == ConverterKind::bytes) {
+    made = std::make_unique<ByteArrayConverter>();
+  } else if (kind == ConverterKind::simple && role == Role::header) {
+    made = std::make_unique<SimpleHeaderConverter>();
+  } else if (kind == ConverterKind::binary) {
+    const std::string delegate_key = prefix + ".delegate.converter.type";
+    std::unique_ptr<Converter> delegate;
+    // A header's converter is never told its delegate.
+    if (role != Role::header && properties.count(delegate_key) != 0) {
+      OUTRIDER_TRY(delegate, create(properties, delegate_key, role));
+    }
+    made = std::make_unique<BinaryDataConverter>(std::move(delegate));
+  } else {
+    return fail(ErrorKind::configuration,
+                "Debezium property " + prefix + " names the converter \"" + found->second +
+                    "\", which is not known here",
+                "use StringConverter, JsonConverter, ByteArrayConverter or BinaryDataConverter");
+  }
+  return made;
+}
+
+}  // namespace outrider

@@ -1,0 +1,162 @@
+// docs/DEBEZIUM.md, made from the table of keys.
+#include <string>
+#include <string_view>
+
+#include "debezium/import/connector_keys.h"
+#include "outrider/debezium/connector_import.h"
+
+namespace outrider {
+namespace {
+
+constexpr std::string_view kIntro = R"(# Debezium compatibility
+
+<!-- Made by `outrider debezium-docs` from the table of keys; change it there. -->
+
+Outrider runs the configuration of Debezium's PostgreSQL connector with the Outbox Event Router:
+same slot, same topics, same bytes. [Migrating](MIGRATING.md) has the steps for switching.
+
+```sh
+outrider check-config --debezium connector.json --bootstrap-servers kafka:9092
+outrider run --debezium connector.json --bootstrap-servers kafka:9092
+outrider import-debezium connector.json --bootstrap-servers kafka:9092 > outrider.yaml
+```
+
+The file is Kafka Connect's JSON (flat, or with `name` and `config`) or Debezium Server's
+`application.properties`. `check-config` reports how each key is handled and, if the database
+answers, checks the outbox columns. `import-debezium` prints an equivalent configuration to keep,
+with passwords replaced by variables such as `${env:DATABASE_PASSWORD}`. `doctor` and `init` also
+take `--debezium`, and `--set` and environment variables work as usual.
+
+- Brokers and default converters are in the Connect worker's settings. Pass `--bootstrap-servers`,
+  and copy the worker's `key.converter` and `value.converter` into the file.
+- Patterns in `table.include.list` are resolved at the start, to the matching tables that have the
+  router's columns. `--table` names them instead.
+- `${env:NAME}`, `${file:/path:key}` and `${dir:/path:key}` work as in Kafka. Other providers are
+  refused: mount the secret as a file.
+- Changing an envelope column's type stops Debezium until it is restarted. Outrider continues, with
+  the bytes that Debezium would send after the restart.
+
+## What becomes of each key
+
+- **honoured**: means the same here.
+- **mapped**: has an equivalent under another name.
+- **ignored**: is not needed here. `run` names those that somebody may miss all the same.
+- **rejected**: asks for something that is not done. The relay does not start, and says why.
+
+A key that is not listed is ignored, as Debezium does it, and named in the log. `*` stands for the
+rest of a name.
+)";
+
+constexpr std::string_view kTransformsText =
+    "\n## Other transforms\n\n"
+    "| transform (SMT) | place | |\n|---|---|---|\n"
+    "| `DecodeLogicalDecodingMessageContent` | before the router | makes rows of logical messages, "
+    "which the router then takes as events; refused behind it |\n"
+    "| `RegexRouter` | after the router | renames its topics; before it, without effect; refused "
+    "with a predicate |\n"
+    "| any other | | refused, with the reason: it would change the router's records |\n\n"
+    "A predicate of the router is followed: `TopicNameMatches` chooses the outbox tables, a "
+    "negated\n"
+    "`RecordIsTombstone` has no effect, and all others are refused. So is one of the decoder, "
+    "where\n"
+    "`TopicNameMatches` has to let the topic of messages through, `<topic.prefix>.message`.\n"
+    "\n## Tracing\n\n"
+    "Debezium traces only where its Java process runs OpenTelemetry, which the connector's file "
+    "does\n"
+    "not tell. If yours did, add `\"otel.java.global-autoconfigure.enabled\": \"true\"` to the "
+    "file.\n"
+    "Then:\n\n"
+    "- The text in the column that `tracing.span.context.field` names (`tracingspancontext`) "
+    "becomes\n"
+    "  the headers `traceparent`, `tracestate` and `baggage`, at the place where Debezium has "
+    "them. A\n"
+    "  text without a valid `traceparent` gives none; Debezium would begin a new trace.\n"
+    "- No spans are made. Debezium puts its own between the application's and the consumer's, so "
+    "its\n"
+    "  `traceparent` names another span of the same trace; here the consumer's span is the child "
+    "of\n"
+    "  the application's. `tracing.operation.name` names such a span and has no effect.\n"
+    "- Rows without a context get no trace headers, also with `tracing.with.context.field.only:\n"
+    "  false`, by which Debezium begins a trace for each.\n\n"
+    "Without that line no trace headers are sent, as with a Java process without OpenTelemetry.\n";
+
+struct Difference {
+  std::string_view what;
+  std::string_view debezium;
+  std::string_view native;
+};
+
+constexpr Difference kDifferences[] = {
+    {"jsonb or json payload under JsonConverter", "a JSON text within JSON, `\"{\\\"a\\\": 1}\"`",
+     "the payload itself, `{\"a\": 1}`"},
+    {"payload NULL under JsonConverter",
+     "the four bytes `null`, unless `transforms.outbox.route.tombstone.on.empty.payload` is on",
+     "a tombstone"},
+    {"key NULL under JsonConverter", "the four bytes `null`: all such records in one partition",
+     "no key"},
+    {"NULL in a column with a default", "the column's default", "NULL"},
+    {"expanded JSON payload",
+     "numbers become doubles, nulls and empty arrays vanish, members of arrays may lose data",
+     "there is no need to expand: JSON goes out as it was written"},
+    {"timestamp column", "`timestamp` only, read as UTC", "also `timestamptz` and `bigint`"},
+    {"record timestamp without a timestamp column",
+     "the time of the commit; with Debezium itself, the moment at which it handled the row. After "
+     "a long outage see `delivery.on_expired`",
+     "the time of the commit"},
+    {"partition column", "`integer` only", "also `smallint` and `bigint`"},
+    {"further headers", "four `__debezium.context.` headers on each record", "none"},
+    {"types in headers", "Java's text of the value: a date is a number of days",
+     "PostgreSQL's text of the value"},
+};
+
+std::string cell(std::string_view text) {
+  std::string out;
+  for (char c : text) {
+    out += c == '|' ? std::string("\\|") : std::string(1, c);
+  }
+  return out;
+}
+
+std::string note_of(const KeyRule& rule) {
+  if (!rule.note.empty()) {
+    return cell(rule.note);
+  }
+  if (rule.form == KeyForm::property) {
+    return "`debezium.properties`";
+  }
+  return "`" + std::string(rule.to) + "`";
+}
+
+std::string section_text(const KeySection& section) {
+  std::string out = "\n### " + std::string(section.title) + "\n\n";
+  if (!section.prose.empty()) {
+    out += std::string(section.prose) + "\n\n";
+  }
+  out += "| key | | to what, or why |\n|---|---|---|\n";
+  for (const KeyRule& rule : section.rules) {
+    out += "| `" + std::string(section.prefix) + std::string(rule.key) + "` | " +
+           to_string(rule.bin) + " | " + note_of(rule) + " |\n";
+  }
+  return out;
+}
+
+}  // namespace
+
+std::string debezium_markdown() {
+  std::string out(kIntro);
+  for (const KeySection& section : key_sections()) {
+    out += section_text(section);
+  }
+  out += kTransformsText;
+  out +=
+      "\n## The two routers\n\n"
+      "A Debezium file gets `route.router: debezium`, whose records are Debezium's byte for byte. "
+      "A new\nset-up is better off with `native`. Where they differ:\n\n"
+      "| | `debezium` | `native` |\n|---|---|---|\n";
+  for (const Difference& row : kDifferences) {
+    out += "| " + cell(row.what) + " | " + cell(row.debezium) + " | " + cell(row.native) + " |\n";
+  }
+  return out;
+}
+
+}  // namespace outrider

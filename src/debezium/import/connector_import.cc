@@ -1,0 +1,321 @@
+#include "outrider/debezium/connector_import.h"
+
+#include <algorithm>
+#include <cstddef>
+#include <utility>
+
+#include "debezium/import/connector_file.h"
+#include "debezium/import/connector_keys.h"
+#include "debezium/import/import_database.h"
+#include "debezium/import/import_tables.h"
+#include "debezium/import/import_transforms.h"
+
+namespace outrider {
+namespace {
+
+constexpr char kRouterPrefix[] = "transforms.outbox.";
+
+bool is_whole_number(std::string_view text) {
+  text.remove_prefix(text.starts_with('-') ? 1 : 0);
+  return !text.empty() && text.size() < 19 &&
+         std::all_of(text.begin(), text.end(), [](char c) { return c >= '0' && c <= '9'; });
+}
+
+/// For keys on which every record depends; empty for those that can be left out.
+std::string_view advice_for(std::string_view key) {
+  if (key == "connector.class") {
+    return "leave this connector to Debezium";
+  }
+  if (key.ends_with(".converter")) {
+    return "every record depends on the converter: choose one of those named if the consumers can "
+           "read what it makes, or stay with Debezium";
+  }
+  return {};
+}
+
+/// A rule with the name that its key has in debezium.properties.
+struct Found {
+  const KeyRule* rule = nullptr;
+  std::string key;
+};
+
+class Importer {
+ public:
+  Importer(std::vector<ConnectorSetting> settings, const ImportRequest& request)
+      : settings_(std::move(settings)), request_(request) {}
+
+  Result<ConnectorImport> run() {
+    for (const ConnectorSetting& setting : settings_) {
+      draft_.values[setting.key] = setting.value;
+    }
+    OUTRIDER_TRY(find_router(draft_));
+    for (ConnectorSetting& setting : settings_) {
+      OUTRIDER_TRY(setting.value, resolved(setting));
+      draft_.values[setting.key] = setting.value;
+    }
+    draft_.yaml.order({"name", "source.dsn", "outbox", "route.router", "debezium",
+                       "kafka.bootstrap_servers", "delivery", "dead_letters", "limits"});
+    take_standards();
+    for (const ConnectorSetting& setting : settings_) {
+      OUTRIDER_TRY(take(setting));
+    }
+    OUTRIDER_TRY(connections());
+    routing();
+    return finish();
+  }
+
+ private:
+  // What Debezium would do without a word in the file, where ours is another default.
+  void take_standards() {
+    draft_.yaml.set_remark(", by default");
+    for (const KeySection& section : key_sections()) {
+      for (const KeyRule& rule : section.rules) {
+        if (!rule.standard.empty() && draft_.values.count(std::string(rule.key)) == 0) {
+          apply(rule, std::string(rule.key), std::string(rule.standard));
+        }
+      }
+    }
+    draft_.yaml.set_remark({});
+  }
+
+  std::string router_prefix() const { return "transforms." + draft_.router + "."; }
+
+  Found find(const std::string& key) const {
+    if (is_unread_converter_key(key)) {
+      return {};
+    }
+    const std::string prefix = router_prefix();
+    if (key.starts_with(prefix)) {
+      return {find_rule(router_keys(), key.substr(prefix.size())), key};
+    }
+    for (const KeySection& section : key_sections()) {
+      if (section.prefix == kRouterPrefix || !key.starts_with(section.prefix)) {
+        continue;
+      }
+      const std::string rest = key.substr(section.prefix.size());
+      if (const KeyRule* rule = find_rule(section.rules, rest)) {
+        return {rule, rest};
+      }
+    }
+    return {};
+  }
+
+  Result<> take(const ConnectorSetting& setting) {
+    ImportedKey key{setting.written, KeyBin::ignored, {}};
+    const Found found = find(setting.key);
+    const bool is_of_router = setting.key.starts_with(router_prefix());
+    if (found.rule == nullptr && is_transform_key(setting.key) && !is_of_router) {
+      KeyVerdict verdict = take_transform_key(draft_, setting.key, setting.value);
+      key.bin = verdict.bin;
+      key.matters = verdict.matters;
+      key.note = std::move(verdict.note);
+    } else if (found.rule == nullptr) {
+      key.note = is_unread_converter_key(setting.key)
+                     ? "is read by no converter of this relay"
+                     : "is no key that Debezium's connector or this relay knows";
+      key.matters = true;
+    } else {
+      KeyVerdict verdict = apply(*found.rule, found.key, setting.value);
+      key.bin = verdict.bin;
+      key.matters = verdict.matters;
+      key.note = verdict.note.empty() ? note_of(*found.rule) : std::move(verdict.note);
+      key.advice = advice_for(found.key);
+    }
+    result_.keys.push_back(std::move(key));
+    return {};
+  }
+
+  // Options that hold secrets resolve references at each use, and those of keys that are not used
+  // may lead nowhere; for all others it is done now.
+  Result<std::string> resolved(const ConnectorSetting& setting) const {
+    const KeyRule* rule = find(setting.key).rule;
+    const bool is_used =
+        rule == nullptr ? is_transform_key(setting.key)
+                        : rule->bin == kHonoured || rule->bin == kMapped || rule->take != nullptr;
+    const bool is_secret =
+        rule != nullptr && (rule->form == KeyForm::secret || rule->form == KeyForm::client ||
+                            (rule->take == nullptr && setting.key.starts_with("database.")));
+    if (!is_used || is_secret || !request_.resolve || !has_reference(setting.value)) {
+      return setting.value;
+    }
+    OUTRIDER_TRY(const NativeYaml::Secret secret, import_secret(setting.key, setting.value));
+    return request_.resolve(SecretText{secret.raw});
+  }
+
+  KeyVerdict apply(const KeyRule& rule, const std::string& key, const std::string& value) {
+    const KeyVerdict verdict{rule.bin, {}};
+    if (rule.take != nullptr) {
+      KeyVerdict taken = rule.take(draft_, value);
+      // A value without anything special to say is the rule's own case.
+      return taken.bin == KeyBin::honoured && taken.note.empty() ? verdict : taken;
+    }
+    switch (rule.form) {
+      case KeyForm::none:
+        break;
+      case KeyForm::text:
+        draft_.yaml.set_text(rule.to, value, key);
+        break;
+      case KeyForm::number:
+        if (!is_whole_number(value)) {
+          return {KeyBin::rejected, "is no whole number"};
+        }
+        draft_.yaml.set_plain(rule.to, value, key);
+        break;
+      case KeyForm::property:
+        draft_.properties[key] = value;
+        break;
+      case KeyForm::topic: {
+        const std::string name = key.substr(rule.key.size() - 1);
+        draft_.yaml.set_entry("kafka.topics.config", name, {value, value}, key);
+        break;
+      }
+      case KeyForm::secret:
+      case KeyForm::client:
+        return apply_secret(rule, key, value);
+    }
+    return verdict;
+  }
+
+  KeyVerdict apply_secret(const KeyRule& rule, const std::string& key, const std::string& value) {
+    Result<NativeYaml::Secret> secret = import_secret("kafka." + key, value);
+    if (!secret) {
+      return {KeyBin::rejected, secret.error().message + "; " + secret.error().hint};
+    }
+    if (!rule.hidden) {
+      secret->shown = secret->raw;
+    }
+    if (rule.form == KeyForm::client) {
+      draft_.yaml.set_entry("kafka.properties", rule.to, *secret, key);
+    } else {
+      draft_.yaml.set_secret(rule.to, *secret, key);
+    }
+    return {rule.bin, {}};
+  }
+
+  static std::string note_of(const KeyRule& rule) {
+    if (!rule.note.empty()) {
+      return std::string(rule.note);
+    }
+    if (rule.form == KeyForm::property) {
+      return "debezium.properties";
+    }
+    return std::string(rule.to) + (rule.form == KeyForm::client ? " in kafka.properties" : "");
+  }
+
+  Result<> connections() {
+    OUTRIDER_TRY(const NativeYaml::Secret dsn, import_conninfo(draft_));
+    draft_.yaml.set_secret("source.dsn", dsn, "database.*");
+    draft_.yaml.set_plain("source.create_slot", "true", "as Debezium does");
+    OUTRIDER_TRY(const std::vector<std::string> tables,
+                 import_tables(draft_, request_, SecretText{dsn.raw}));
+    draft_.yaml.set_list("outbox.tables", tables, "table.include.list");
+    if (!request_.bootstrap_servers.empty()) {
+      draft_.yaml.set_text("kafka.bootstrap_servers", request_.bootstrap_servers,
+                           "--bootstrap-servers");
+    }
+    if (request_.needs_kafka && !draft_.yaml.has("kafka.bootstrap_servers")) {
+      return fail(ErrorKind::configuration,
+                  "the file does not say where Kafka is: that stands in the Connect worker's",
+                  "add --bootstrap-servers HOST:PORT");
+    }
+    draft_.yaml.set_plain("kafka.topics.create", "true", "as Kafka Connect or the broker did");
+    if (!draft_.yaml.has("kafka.topics.partitions")) {
+      draft_.yaml.set_plain("kafka.topics.partitions", "-1", "the broker's default");
+    }
+    return {};
+  }
+
+  void routing() {
+    draft_.yaml.set_text("route.router", "debezium", "records exactly as Debezium makes them");
+    for (const auto& [key, value] : draft_.properties) {
+      draft_.yaml.set_entry("debezium.properties", key, {value, value}, {});
+    }
+    for (const char* converter : {"key.converter", "value.converter"}) {
+      if (draft_.properties.count(converter) == 0) {
+        result_.notices.push_back(
+            std::string(converter) +
+            " is not in the file, so the worker's own was used: if that was not JsonConverter with "
+            "schemas, add it to the file");
+      }
+    }
+  }
+
+  Result<ConnectorImport> finish() {
+    result_.yaml = "version: 1\n" + draft_.yaml.text(false);
+    std::string& shown = result_.shown_yaml;
+    shown =
+        "# Made by `outrider import-debezium`. What stands behind a # is the key it comes from.\n";
+    for (const std::string& notice : result_.notices) {
+      shown += "# Note: " + notice + ".\n";
+    }
+    shown += "version: 1\n" + draft_.yaml.text(true);
+    for (KeyBin bin : {KeyBin::ignored, KeyBin::rejected}) {
+      bool first = true;
+      for (const ImportedKey& key : result_.keys) {
+        if (key.bin != bin) {
+          continue;
+        }
+        shown += first ? std::string("\n# ") + to_string(bin) + ":\n" : "";
+        shown += "#   " + key.key + ": " + key.note + "\n";
+        first = false;
+      }
+    }
+    return std::move(result_);
+  }
+
+  std::vector<ConnectorSetting> settings_;
+  const ImportRequest& request_;
+  ImportDraft draft_;
+  ConnectorImport result_;
+};
+
+}  // namespace
+
+const char* to_string(KeyBin bin) {
+  switch (bin) {
+    case KeyBin::honoured:
+      return "honoured";
+    case KeyBin::mapped:
+      return "mapped";
+    case KeyBin::ignored:
+      return "ignored";
+    case KeyBin::rejected:
+      break;
+  }
+  return "rejected";
+}
+
+Result<> ConnectorImport::check() const {
+  std::string list;
+  std::string_view advice;
+  bool has_others = false;
+  for (const ImportedKey& key : keys) {
+    if (key.bin != KeyBin::rejected) {
+      continue;
+    }
+    list += "\n  " + key.key + ": " + key.note;
+    has_others = has_others || key.advice.empty();
+    // Another connector's class leaves nothing to say about its converters.
+    if (advice.empty() || key.key.ends_with("connector.class")) {
+      advice = key.advice;
+    }
+  }
+  if (list.empty()) {
+    return {};
+  }
+  std::string hint(advice);
+  if (advice.empty()) {
+    hint = "remove these keys if consumers can do without them";
+  } else if (has_others) {
+    hint += "; remove the other keys if consumers can do without them";
+  }
+  return fail(ErrorKind::configuration, "the connector asks for what is not done here:" + list,
+              hint);
+}
+
+Result<ConnectorImport> import_connector(const std::string& text, const ImportRequest& request) {
+  OUTRIDER_TRY(std::vector<ConnectorSetting> settings, read_connector_file(text));
+  return Importer(std::move(settings), request).run();
+}
+
+}  // namespace outrider

@@ -1,0 +1,42 @@
+#include "debezium/import/connector_keys.h"
+
+#include <algorithm>
+
+namespace outrider {
+
+std::span<const KeySection> key_sections() {
+  static const KeySection kSections[] = {
+      {"Connector and database", "Together they are the connection string, source.dsn.", "",
+       connection_keys()},
+      {"Slot, publication, snapshot", "", "", slot_keys()},
+      {"Tables and columns", "", "", table_keys()},
+      {"Records", "What stands in debezium.properties has Debezium's own meaning.", "",
+       record_keys()},
+      {"Outbox Event Router",
+       "The router is found by its class; `outbox` stands for whatever the file calls it.",
+       "transforms.outbox.", router_keys()},
+      {"Running", "", "", operation_keys()},
+      {"Producer", "Into kafka.properties, by librdkafka's names.", "producer.override.",
+       producer_keys()},
+  };
+  return kSections;
+}
+
+bool is_unread_converter_key(std::string_view key) {
+  const KeyRule* rule = find_rule(record_keys(), key);
+  const auto read = {".schemas.enable", ".replace.null.with.default", ".decimal.format",
+                     ".delegate.converter.type"};
+  return rule != nullptr && rule->key.ends_with(".converter.*") &&
+         std::none_of(read.begin(), read.end(),
+                      [key](const char* end) { return key.ends_with(end); });
+}
+
+const KeyRule* find_rule(std::span<const KeyRule> rules, std::string_view key) {
+  const auto found = std::find_if(rules.begin(), rules.end(), [key](const KeyRule& rule) {
+    return rule.key.ends_with('*') ? key.starts_with(rule.key.substr(0, rule.key.size() - 1))
+                                   : rule.key == key;
+  });
+  return found == rules.end() ? nullptr : &*found;
+}
+
+}  // namespace outrider

@@ -1,0 +1,122 @@
+#include "debezium/import/import_draft.h"
+
+#include <algorithm>
+#include <cstddef>
+
+namespace outrider {
+namespace {
+
+constexpr std::string_view kBlanks = " \t\r\n\f";
+
+std::string_view without_blanks(std::string_view text) {
+  text.remove_prefix(std::min(text.find_first_not_of(kBlanks), text.size()));
+  return text.substr(0, text.find_last_not_of(kBlanks) + 1);
+}
+
+/// "${provider:key}" or "${provider:path:key}", as Kafka's ConfigTransformer finds it.
+struct Reference {
+  std::string_view provider;
+  std::string_view path;
+  std::string_view key;
+  std::size_t size = 0;
+};
+
+std::optional<Reference> reference_at(std::string_view text) {
+  if (!text.starts_with("${")) {
+    return std::nullopt;
+  }
+  const std::size_t close = text.find('}');
+  const std::string_view inside =
+      close == std::string_view::npos ? std::string_view() : text.substr(2, close - 2);
+  const std::size_t colon = inside.find(':');
+  if (colon == std::string_view::npos) {
+    return std::nullopt;  // A group of a replacement: ${routedByValue}.
+  }
+  const std::string_view rest = inside.substr(colon + 1);
+  const std::size_t second = rest.find(':');
+  const bool has_path = second != std::string_view::npos;
+  return Reference{inside.substr(0, colon), has_path ? rest.substr(0, second) : std::string_view(),
+                   has_path ? rest.substr(second + 1) : rest, close + 1};
+}
+
+Result<std::string> native_reference(std::string_view key, const Reference& reference) {
+  const std::string path(reference.path);
+  const std::string name(reference.key);
+  if (reference.provider == "env") {
+    return "${env:" + name + "}";
+  }
+  if (reference.provider == "file" || reference.provider == "dir") {
+    const std::string separator = reference.provider == "dir" ? "/" : ":";
+    return "${file:" + path + (path.empty() ? "" : separator) + name + "}";
+  }
+  return fail(ErrorKind::configuration,
+              "\"" + std::string(key) + "\" refers to the provider \"" +
+                  std::string(reference.provider) + "\", which only Kafka Connect has",
+              "mount the secret as a file and write ${file:/path}, or pass it as a variable and "
+              "write ${env:NAME}");
+}
+
+}  // namespace
+
+std::string ImportDraft::value_of(const std::string& key, std::string_view standard) const {
+  const auto found = values.find(key);
+  return found == values.end() ? std::string(standard) : found->second;
+}
+
+Result<NativeYaml::Secret> import_secret(std::string_view key, const std::string& value) {
+  NativeYaml::Secret secret;
+  bool has_text = false;
+  for (std::size_t i = 0; i < value.size();) {
+    const std::string_view rest = std::string_view(value).substr(i);
+    if (const std::optional<Reference> reference = reference_at(rest)) {
+      OUTRIDER_TRY(std::string native, native_reference(key, *reference));
+      secret.raw += native;
+      i += reference->size;
+      continue;
+    }
+    has_text = true;
+    secret.raw += rest.starts_with("${") ? "$$" : std::string(1, value[i]);
+    ++i;
+  }
+  secret.shown = has_text ? "${env:" + variable_of(key) + "}" : secret.raw;
+  return secret;
+}
+
+bool has_reference(std::string_view value) {
+  for (std::size_t i = value.find("${"); i != std::string_view::npos; i = value.find("${", i + 1)) {
+    if (reference_at(value.substr(i))) {
+      return true;
+    }
+  }
+  return false;
+}
+
+std::string variable_of(std::string_view key) {
+  std::string name(key);
+  std::transform(name.begin(), name.end(), name.begin(), [](char c) {
+    const bool lower = c >= 'a' && c <= 'z';
+    const bool kept = (c >= 'A' && c <= 'Z') || (c >= '0' && c <= '9');
+    return lower ? static_cast<char>(c - 'a' + 'A') : kept ? c : '_';
+  });
+  return name;
+}
+
+std::vector<std::string> list_items(std::string_view list, char separator) {
+  std::vector<std::string> items;
+  while (!list.empty()) {
+    const std::size_t comma = std::min(list.find(separator), list.size());
+    if (const std::string_view item = without_blanks(list.substr(0, comma)); !item.empty()) {
+      items.emplace_back(item);
+    }
+    list.remove_prefix(std::min(comma + 1, list.size()));
+  }
+  return items;
+}
+
+bool is_true(std::string_view value) {
+  const std::string_view word = without_blanks(value);
+  return word.size() == 4 && (word[0] | 0x20) == 't' && (word[1] | 0x20) == 'r' &&
+         (word[2] | 0x20) == 'u' && (word[3] | 0x20) == 'e';
+}
+
+}  // namespace outrider

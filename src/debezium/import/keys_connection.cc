@@ -1,0 +1,224 @@
+// How a connector reaches its database, its slot and its publication.
+#include "debezium/import/connector_keys.h"
+#include "debezium/property_word.h"
+
+namespace outrider {
+namespace {
+
+constexpr std::string_view kDsn = "part of source.dsn";
+
+KeyVerdict take_class(ImportDraft& /*draft*/, const std::string& value) {
+  // Strimzi writes the short name.
+  if (value == "io.debezium.connector.postgresql.PostgresConnector" ||
+      value == "PostgresConnector") {
+    return {};
+  }
+  return {kRejected, "is no PostgreSQL connector of Debezium's, and only that is taken over"};
+}
+
+KeyVerdict take_name(ImportDraft& draft, const std::string& value) {
+  std::string name;
+  for (char c : value) {
+    const char lower = c >= 'A' && c <= 'Z' ? static_cast<char>(c - 'A' + 'a') : c;
+    const bool kept =
+        (lower >= 'a' && lower <= 'z') || (lower >= '0' && lower <= '9') || lower == '-';
+    name += kept ? lower : '_';
+  }
+  draft.yaml.set_text("name", name.empty() ? "debezium" : name, "name");
+  return {kMapped, {}};
+}
+
+KeyVerdict take_plugin(ImportDraft& draft, const std::string& value) {
+  const bool is_old = value == "decoderbufs" || value.starts_with("wal2json");
+  if (!is_old && value != "pgoutput") {
+    return {kRejected, "is neither pgoutput, decoderbufs nor wal2json"};
+  }
+  draft.yaml.set_text("source.plugin", "pgoutput", "plugin.name");
+  if (!is_old) {
+    return {};
+  }
+  return {kMapped,
+          "pgoutput takes its place; a slot made with the other plugin has to be dropped first"};
+}
+
+KeyVerdict take_autocreate(ImportDraft& draft, const std::string& value) {
+  const bool creates = value != "disabled" && value != "no_tables";
+  draft.yaml.set_plain("source.create_publication", creates ? "true" : "false",
+                       "publication.autocreate.mode");
+  if (!creates) {
+    return {};
+  }
+  return {kMapped,
+          "source.create_publication: a missing publication is made for inserts into the "
+          "outbox tables only"};
+}
+
+KeyVerdict refuse_true(ImportDraft& /*draft*/, const std::string& value) {
+  return is_true(value) ? KeyVerdict{kRejected, {}} : KeyVerdict{kIgnored, "is off"};
+}
+
+KeyVerdict take_flush_source(ImportDraft& /*draft*/, const std::string& value) {
+  return is_true(value) ? KeyVerdict{}
+                        : KeyVerdict{kRejected,
+                                     "a position that is never confirmed keeps WAL until the disk "
+                                     "is full"};
+}
+
+KeyVerdict take_flush_mode(ImportDraft& draft, const std::string& value) {
+  return take_flush_source(draft, value == "manual" ? "false" : "true");
+}
+
+KeyVerdict take_snapshot(ImportDraft& draft, const std::string& value) {
+  std::string_view mode = "initial";
+  KeyVerdict verdict{kHonoured, "source.snapshot"};
+  if (is_word(value, "no_data") || is_word(value, "never")) {
+    mode = "never";
+  } else if (is_word(value, "initial_only")) {
+    mode = "only";
+  } else if (is_word(value, "always") || is_word(value, "when_needed")) {
+    verdict = {kMapped, "source.snapshot: initial, that is once, when the slot is made"};
+  } else if (!is_word(value, "initial")) {
+    return {kRejected, "is a mode that runs code or conditions of its own; use initial or no_data"};
+  }
+  draft.yaml.set_text("source.snapshot", mode, "snapshot.mode");
+  return verdict;
+}
+
+KeyVerdict take_read_only(ImportDraft& draft, const std::string& value) {
+  if (!is_true(value)) {
+    return {kIgnored, "is off"};
+  }
+  draft.yaml.set_plain("source.create_publication", "false", "read.only");
+  return {kMapped, "source.create_publication: false"};
+}
+
+constexpr KeyRule kConnectionKeys[] = {
+    {.key = "connector.class",
+     .bin = kHonoured,
+     .note = "must be the PostgreSQL connector",
+     .take = take_class},
+    {.key = "name",
+     .bin = kMapped,
+     .note = "name of the pipeline, in a-z, 0-9, _ and -",
+     .standard = "debezium",
+     .take = take_name},
+    {.key = "database.hostname", .bin = kHonoured, .note = kDsn},
+    {.key = "database.port", .bin = kHonoured, .note = kDsn},
+    {.key = "database.user", .bin = kHonoured, .note = kDsn},
+    {.key = "database.password", .bin = kHonoured, .note = kDsn},
+    {.key = "database.dbname", .bin = kHonoured, .note = kDsn},
+    {.key = "database.sslmode", .bin = kHonoured, .note = kDsn},
+    {.key = "database.sslcert", .bin = kHonoured, .note = kDsn},
+    {.key = "database.sslkey",
+     .bin = kHonoured,
+     .note = "part of source.dsn; an encrypted PKCS-8 key in DER form has to become PEM first"},
+    {.key = "database.sslpassword", .bin = kHonoured, .note = kDsn},
+    {.key = "database.sslrootcert", .bin = kHonoured, .note = kDsn},
+    {.key = "database.tcpKeepAlive", .bin = kHonoured, .note = kDsn},
+    {.key = "database.initial.statements",
+     .bin = kIgnored,
+     .note = "no result here depends on a session's settings"},
+    {.key = "database.query.timeout.ms",
+     .bin = kIgnored,
+     .note = "the few questions to the catalogue have limits of their own"},
+    {.key = "database.connection.factory.class", .bin = kRejected, .note = "is Java code"},
+    {.key = "connection.validation.timeout.ms",
+     .bin = kIgnored,
+     .note = "source.connect_timeout_ms is its like"},
+};
+
+constexpr KeyRule kSlotKeys[] = {
+    {.key = "plugin.name",
+     .bin = kHonoured,
+     .note = "source.plugin; decoderbufs, also as Debezium's default, and wal2json become pgoutput",
+     .standard = "decoderbufs",
+     .take = take_plugin},
+    {.key = "slot.name",
+     .bin = kHonoured,
+     .form = KeyForm::text,
+     .to = "source.slot",
+     .standard = "debezium"},
+    {.key = "slot.drop.on.stop",
+     .bin = kRejected,
+     .note = "a relay without its slot loses what is written while it is stopped",
+     .take = refuse_true},
+    {.key = "slot.failover",
+     .bin = kRejected,
+     .note = "make the slot with failover yourself; the relay then keeps it",
+     .take = refuse_true},
+    {.key = "slot.max.retries",
+     .bin = kIgnored,
+     .note = "the relay waits for a slot in use as a standby, without limit"},
+    {.key = "slot.retry.delay.ms",
+     .bin = kMapped,
+     .form = KeyForm::number,
+     .to = "source.slot_poll_interval_ms"},
+    {.key = "slot.stream.params", .bin = kIgnored, .note = "the relay knows what its plugins need"},
+    {.key = "publication.name",
+     .bin = kHonoured,
+     .form = KeyForm::text,
+     .to = "source.publication",
+     .standard = "dbz_publication"},
+    {.key = "publication.autocreate.mode",
+     .bin = kMapped,
+     .note = "source.create_publication; a missing one is made for inserts into the outbox tables "
+             "only, never for all tables",
+     .standard = "all_tables",
+     .take = take_autocreate},
+    {.key = "publish.via.partition.root",
+     .bin = kIgnored,
+     .note = "a partition's rows are events of its outbox table either way"},
+    {.key = "replica.identity.autoset.values", .bin = kIgnored, .note = "inserts need none"},
+    {.key = "status.update.interval.ms",
+     .bin = kHonoured,
+     .form = KeyForm::number,
+     .to = "source.status_interval_ms"},
+    {.key = "xmin.fetch.interval.ms", .bin = kIgnored, .note = "no record carries it"},
+    {.key = "lsn.flush.mode",
+     .bin = kHonoured,
+     .note = "positions are always confirmed; manual is refused",
+     .take = take_flush_mode},
+    {.key = "flush.lsn.source",
+     .bin = kHonoured,
+     .note = "positions are always confirmed; false is refused",
+     .take = take_flush_source},
+    {.key = "lsn.flush.timeout.*", .bin = kIgnored, .note = "confirming does not wait"},
+    {.key = "offset.mismatch.strategy",
+     .bin = kIgnored,
+     .note = "the slot says where to go on, and the witness in Kafka whether that is right "
+             "(delivery.witness)"},
+    {.key = "snapshot.mode",
+     .bin = kHonoured,
+     .note = "source.snapshot; always and when_needed become initial, custom modes are refused",
+     .standard = "initial",
+     .take = take_snapshot},
+    {.key = "snapshot.select.statement.overrides*",
+     .bin = kRejected,
+     .note = "a snapshot has all rows of the outbox; delete what must not be published"},
+    {.key = "snapshot.query.mode", .bin = kIgnored, .note = "a snapshot has all columns"},
+    {.key = "snapshot.include.collection.list",
+     .bin = kIgnored,
+     .note = "a snapshot has the outbox tables"},
+    {.key = "snapshot.*", .bin = kIgnored, .note = "a snapshot paces itself and takes no locks"},
+    {.key = "streaming.delay.ms", .bin = kIgnored, .note = "streaming begins when it can"},
+    {.key = "read.only",
+     .bin = kMapped,
+     .note = "source.create_publication: false",
+     .take = take_read_only},
+    {.key = "retriable.restart.connector.wait.ms",
+     .bin = kIgnored,
+     .note = "source.reconnect_first_ms and reconnect_max_ms are its like"},
+    {.key = "errors.retry.delay.max.ms",
+     .bin = kMapped,
+     .form = KeyForm::number,
+     .to = "source.reconnect_max_ms"},
+    {.key = "errors.retry.timeout", .bin = kIgnored, .note = "a lost connection is always retried"},
+    {.key = "errors.max.retries", .bin = kIgnored, .note = "a lost connection is always retried"},
+};
+
+}  // namespace
+
+std::span<const KeyRule> connection_keys() { return kConnectionKeys; }
+std::span<const KeyRule> slot_keys() { return kSlotKeys; }
+
+}  // namespace outrider

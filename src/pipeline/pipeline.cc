@@ -1,0 +1,359 @@
+#include "pipeline/pipeline.h"
+
+#include <array>
+#include <bit>
+#include <limits>
+#include <numeric>
+#include <random>
+#include <utility>
+
+#include "outrider/config/secrets.h"
+#include "outrider/debezium/debezium_mapper.h"
+#include "outrider/debezium/outbox_columns.h"
+#include "sinks/stdout/ndjson_sink.h"
+
+namespace outrider {
+
+OauthSource oauth_source(const OauthConfig& config) {
+  OauthSource source;
+  if (!config.token_file.empty()) {
+    source.read = [path = config.token_file] { return read_secret_file(path); };
+  }
+  source.extensions = config.extensions;
+  return source;
+}
+
+Result<ProducerSettings> producer_settings(const PipelineConfig& config) {
+  ProducerSettings settings;
+  OUTRIDER_TRY(settings.bootstrap_servers, resolve_secret(config.kafka.bootstrap_servers));
+  OUTRIDER_TRY(check_bootstrap_servers(settings.bootstrap_servers));
+  for (const auto& [name, value] : config.kafka.properties) {
+    OUTRIDER_TRY(settings.properties[name], resolve_secret(value));
+  }
+  settings.oauth = oauth_source(config.kafka.oauth);
+  settings.topics = config.kafka.topics;
+  settings.delivery = config.delivery;
+  settings.in_flight_records_max = config.limits.in_flight_records_max;
+  settings.in_flight_bytes_max = config.limits.in_flight_bytes_max;
+  return settings;
+}
+
+namespace {
+
+using std::chrono::milliseconds;
+
+/// A refused row stays in its table and comes again by itself, so nothing limits how many there
+/// are.
+void poll(const PipelineConfig& config, RelayOptions& options) {
+  options.confirm_interval = milliseconds(0);
+  options.dead_letters.automatic_retry = AutomaticRetry::off;
+  options.dead_letters.burst = std::numeric_limits<std::int32_t>::max();
+  options.dead_letters.parked_keys_max = std::numeric_limits<std::int32_t>::max();
+  if (options.dead_letters.on_poison != OnPoison::stop) {
+    options.dead_letters.on_poison = config.source.polling.ordering == PollingOrder::per_key
+                                         ? OnPoison::park_key
+                                         : OnPoison::dead_letter;
+  }
+}
+
+RelayOptions relay_options(const PipelineConfig& config, bool dry_run) {
+  RelayOptions options;
+  options.in_flight_records_max = static_cast<std::uint64_t>(config.limits.in_flight_records_max);
+  options.in_flight_bytes_max = static_cast<std::uint64_t>(config.limits.in_flight_bytes_max);
+  options.status_interval = milliseconds(config.source.status_interval_ms);
+  options.confirm_interval = milliseconds(config.source.confirm_interval_ms);
+  options.reconnect_first = milliseconds(config.source.reconnect_first_ms);
+  options.reconnect_max = milliseconds(config.source.reconnect_max_ms);
+  options.shutdown_timeout = milliseconds(config.limits.shutdown_timeout_ms);
+  options.sink_losses_max = static_cast<std::uint32_t>(config.kafka.fatal_errors_max);
+  options.random_seed = std::random_device{}();
+  options.confirm = !dry_run;
+  options.slot = SlotPolicy{config.delivery.witness && !dry_run, config.delivery.on_slot_lost,
+                            makes_slot(config.source)};
+  options.dead_letters = config.dead_letters;
+  if (polls(config)) {
+    poll(config, options);
+  }
+  if (dry_run) {
+    options.dead_letters.on_poison = OnPoison::stop;
+    options.dead_letters.on_topic_error = OnTopicError::stop;
+  }
+  return options;
+}
+
+/// `config` outlives the sink, which looks at its limits again for every new producer.
+Result<std::unique_ptr<EventSink>> make_sink(EventLoop& loop, const PipelineConfig& config,
+                                             RelayLog& observer, std::FILE* dry_run_out) {
+  if (dry_run_out != nullptr) {
+    return std::make_unique<NdjsonSink>(dry_run_out);
+  }
+  OUTRIDER_TRY(
+      std::unique_ptr<EventSink> sink,
+      KafkaProducerSink::create(
+          loop, [&config] { return producer_settings(config); },
+          [&observer](LogLevel level, std::string_view line) { observer.note(level, line, {}); }));
+  return sink;
+}
+
+std::unique_ptr<DeadLetterTable> make_dead_letter_table(EventLoop& loop,
+                                                        const PipelineConfig& config,
+                                                        RelayLog& observer) {
+  const SecretText dsn =
+      config.dead_letters.dsn.empty() ? config.source.dsn : config.dead_letters.dsn;
+  return std::make_unique<DeadLetterTable>(
+      loop, dead_letter_table_options(config, [dsn] { return resolve_conninfo(dsn); }),
+      [&observer](const SourceNote& note) {
+        observer.note(note.level, note.message, note.fields);
+      });
+}
+
+}  // namespace
+
+bool needs_dead_letter_table(const PipelineConfig& config) {
+  const DeadLetterConfig& letters = config.dead_letters;
+  return !polls(config) && letters.topic.empty() &&
+         (letters.on_poison != OnPoison::stop ||
+          letters.on_topic_error == OnTopicError::dead_letter);
+}
+
+Result<std::unique_ptr<RecordMapper>> make_mapper(const PipelineConfig& config, WallTime now) {
+  if (config.route.router == RouterKind::debezium) {
+    return make_debezium_mapper(config.outbox, config.route, config.debezium, make_run_id(now));
+  }
+  return make_record_mapper(config.outbox, config.route);
+}
+
+Result<std::unique_ptr<Pipeline>> Pipeline::create(EventLoop& loop, Log& log, const Clock& clock,
+                                                   const PipelineConfig& config,
+                                                   std::FILE* dry_run_out) {
+  std::unique_ptr<Pipeline> pipeline(new Pipeline(loop, log, clock, config));
+  if (polls(config)) {
+    // Positions that are made up are no witness of anything.
+    pipeline->config_.delivery.witness = false;
+  }
+  pipeline->observer_ = std::make_unique<RelayLog>(
+      log, config.name, polls(config) ? std::string() : config.source.slot, clock);
+  RelayLog& observer = *pipeline->observer_;
+  pipeline->meter_ =
+      std::make_unique<PipelineMeter>(observer,
+                                      milliseconds(polls(config) ? config.source.polling.interval_ms
+                                                                 : config.source.watch_interval_ms),
+                                      clock.now().mono);
+  OUTRIDER_TRY(pipeline->mapper_, make_mapper(config, clock.now().wall));
+  OUTRIDER_TRY(ChangeSource* const source, pipeline->make_source(dry_run_out != nullptr));
+  OUTRIDER_TRY(pipeline->sink_, make_sink(loop, pipeline->config_, observer, dry_run_out));
+  pipeline->kafka_ = dynamic_cast<const KafkaProducerSink*>(pipeline->sink_.get());
+  if (dry_run_out == nullptr && needs_dead_letter_table(config)) {
+    pipeline->letters_ = make_dead_letter_table(loop, config, observer);
+    pipeline->desk_ = std::make_unique<LetterDesk>(*pipeline->letters_);
+  }
+  DeadLetterPlace* place = pipeline->desk_ ? &pipeline->desk_->for_core() : nullptr;
+  if (pipeline->polling_) {
+    pipeline->polled_letters_ = std::make_unique<PollingLetters>(loop, *pipeline->polling_);
+    place = pipeline->polled_letters_.get();
+  }
+  pipeline->relay_ =
+      std::make_unique<Relay>(relay_options(pipeline->config_, dry_run_out != nullptr), *source,
+                              *pipeline->sink_, *pipeline->mapper_, *pipeline->meter_, place);
+  if (dry_run_out == nullptr && config.cleanup.retention_ms > 0) {
+    OUTRIDER_TRY(pipeline->cleaner_,
+                 OutboxCleaner::create(loop, config, pipeline->source_dsn(), pipeline->notes(),
+                                       pipeline->source_.get()));
+  }
+  return pipeline;
+}
+
+DsnProvider Pipeline::source_dsn() const {
+  return [secret = config_.source.dsn] { return resolve_conninfo(secret); };
+}
+
+NoteSink Pipeline::notes() const {
+  return [&observer = *observer_](const SourceNote& line) {
+    observer.note(line.level, line.message, line.fields);
+  };
+}
+
+void Pipeline::turn(Now now) {
+  // It takes a system call, and only a turn that is late needs to know.
+  if (now.mono - work_noted_at_ >= std::chrono::milliseconds(10)) {
+    work_noted_at_ = now.mono;
+    relay_->note_work(thread_time());
+  }
+  relay_->turn(now);
+  if (cleaner_) {
+    cleaner_->drive(now, cleaned_until());
+  }
+}
+
+std::optional<MonoTime> Pipeline::deadline(Now now) const {
+  std::optional<MonoTime> at = relay_->deadline(now);
+  const std::optional<MonoTime> cleaning = cleaner_ ? cleaner_->deadline() : std::nullopt;
+  return at && cleaning ? std::min(*at, *cleaning) : (at ? at : cleaning);
+}
+
+/// While older rows are read from the tables, and at a standby, none may go.
+std::optional<Lsn> Pipeline::cleaned_until() const {
+  const Phase phase = relay_->phase();
+  const bool relays = phase == Phase::streaming || phase == Phase::paused;
+  const bool reads_older = snapshot_ && snapshot_->status().state == SnapshotStatus::State::reading;
+  if (!relays || reads_older || std::string_view(role()) != "active") {
+    return std::nullopt;
+  }
+  return relay_->confirmed_lsn();
+}
+
+Result<ChangeSource*> Pipeline::make_source(bool dry_run) {
+  const PipelineConfig known = with_native_columns(config_);
+  const DsnProvider dsn = source_dsn();
+  const NoteSink note = notes();
+  if (polls(config_)) {
+    if (dry_run) {
+      return fail(ErrorKind::configuration,
+                  "a dry run reads the log, and source.mode is polling: rows that nobody marks "
+                  "would come for ever",
+                  "look at the rows in the table, or set source.mode: wal for the dry run");
+    }
+    OUTRIDER_TRY(polling_, PollingSource::create(loop_, known, dsn, note));
+    return polling_.get();
+  }
+  OUTRIDER_TRY(source_, WalSource::create(loop_, config_.source, known.outbox, known.route, dsn,
+                                          note, dry_run));
+  if (config_.source.snapshot == SnapshotMode::never) {
+    return source_.get();
+  }
+  OUTRIDER_TRY(snapshot_, SnapshotSource::create(loop_, config_.source, known.outbox, known.route,
+                                                 dsn, note, *source_));
+  return snapshot_.get();
+}
+
+void Pipeline::stop_before(const StreamBound& bound) {
+  if (source_) {
+    source_->stop_before(bound);
+  }
+}
+
+const std::optional<SlotHealth>& Pipeline::slot_health() const {
+  static const std::optional<SlotHealth> none;
+  return source_ ? source_->slot_health() : none;
+}
+
+bool Pipeline::published_all_since(MonoTime since) const {
+  if (polling_) {
+    return polling_->empty_at() >= since;
+  }
+  const std::optional<SlotHealth>& health = slot_health();
+  return health && health->seen_at >= since + health->write_delay &&
+         relay_->tracker().flushed_lsn() >= health->wal_end;
+}
+
+const LetterSummary* Pipeline::letter_summary() const {
+  const std::optional<LetterSummary>* summary = nullptr;
+  if (polled_letters_) {
+    summary = &polled_letters_->summary();
+  } else if (letters_) {
+    summary = &letters_->summary();
+  }
+  return summary != nullptr && *summary ? &**summary : nullptr;
+}
+
+MonoTime Pipeline::letter_summary_at() const {
+  if (polling_) {
+    return polling_->looked_at();
+  }
+  return letters_ ? letters_->summary_at() : MonoTime{};
+}
+
+DeadLetterPlace* Pipeline::dead_letters() {
+  return desk_ ? &desk_->for_commands() : polled_letters_.get();
+}
+
+void Pipeline::set_limits(const LimitConfig& limits) {
+  config_.limits = limits;
+  relay_->set_limits(static_cast<std::uint64_t>(limits.in_flight_records_max),
+                     static_cast<std::uint64_t>(limits.in_flight_bytes_max),
+                     milliseconds(limits.shutdown_timeout_ms));
+}
+
+Pipeline::Readiness Pipeline::readiness() const {
+  const Phase phase = relay_->phase();
+  const std::string doing = to_string(phase);
+  if (relay_->stop_error()) {
+    return {false, "stopped: " + describe(*relay_->stop_error())};
+  }
+  if (phase == Phase::draining || phase == Phase::finishing || phase == Phase::stopped) {
+    return {false, doing + ": asked to stop"};
+  }
+  const bool waits = std::string_view(role()) == "standby";
+  std::string reasons;
+  if (!waits && phase != Phase::streaming && phase != Phase::paused) {
+    const std::string& trouble = observer_->source_trouble();
+    if (relay_->source_state() != SourceState::streaming) {
+      reasons += ": database: " + (trouble.empty() ? "connecting" : trouble);
+    } else if (sink_->healthy()) {
+      reasons += ": kafka: reading the slot's position";
+    }
+  }
+  if (std::string held = relay_->trouble(); !held.empty()) {
+    reasons += (reasons.empty() ? ": " : "; ") + held;
+  }
+  if (!sink_->healthy()) {
+    reasons += (reasons.empty() ? ": kafka: " : "; kafka: ") + sink_->trouble();
+  }
+  if (!reasons.empty()) {
+    return {false, doing + reasons};
+  }
+  if (waits) {
+    return {true, polling_ ? "standby: a slot exists, so the log is relayed and not polled"
+                           : "standby: the slot is held by another process"};
+  }
+  return {true, doing + snapshot_words()};
+}
+
+std::string Pipeline::snapshot_words() const {
+  const SnapshotStatus status = snapshot_ ? snapshot_->status() : SnapshotStatus{};
+  if (status.state != SnapshotStatus::State::reading) {
+    return {};
+  }
+  return ": publishing rows older than the slot, " + std::to_string(status.rows) +
+         (status.total ? " of " + std::to_string(*status.total) : "") + " so far";
+}
+
+const char* Pipeline::role() const {
+  if (polling_ && polling_->stands_by()) {
+    return "standby";
+  }
+  switch (relay_->source_state()) {
+    case SourceState::waiting:
+      return "standby";
+    case SourceState::streaming:
+    case SourceState::finishing:
+      return "active";
+    case SourceState::closed:
+    case SourceState::opening:
+    case SourceState::asking:
+      break;
+  }
+  return "none";
+}
+
+std::uint64_t Pipeline::progress_mark() const {
+  using Numbers = std::array<std::uint64_t, sizeof(RelayCounters) / sizeof(std::uint64_t)>;
+  const auto counters = std::bit_cast<Numbers>(relay_->counters());
+  std::uint64_t mark = std::accumulate(counters.begin(), counters.end(), std::uint64_t{0});
+  mark += polling_ ? polling_->opens() + polling_->batches() + polling_->answers()
+                   : source_->opens() + source_->control_reconnects();
+  mark += relay_->tracker().received_lsn().to_wire() + relay_->tracker().flushed_lsn().to_wire();
+  mark += static_cast<std::uint64_t>(relay_->source_state()) +
+          (static_cast<std::uint64_t>(relay_->phase()) << 8U);
+  if (const std::optional<SlotHealth>& health = slot_health()) {
+    mark += static_cast<std::uint64_t>(health->seen_at.time_since_epoch().count());
+  }
+  return mark;
+}
+
+bool Pipeline::owes_progress(Now now) const {
+  const std::optional<MonoTime> due = relay_->deadline(now);
+  return (due && *due <= now.mono) || (source_ && source_->state() == SourceState::streaming);
+}
+
+}  // namespace outrider

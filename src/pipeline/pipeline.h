@@ -1,0 +1,149 @@
+// Pipeline: one source, one mapper, one sink and the core between them, wired from configuration.
+//
+// Owns all four and the observer. Thread: loop. Outlives: loop, log and metrics registry must
+// outlive it. Errors: create() for what is wrong before any connection is made; later ones end in
+// relay().stop_error().
+#pragma once
+
+#include <algorithm>
+#include <cstdio>
+#include <memory>
+#include <optional>
+#include <string>
+
+#include "outrider/base/thread_time.h"
+#include "outrider/config/config.h"
+#include "outrider/loop/event_loop.h"
+#include "outrider/observe/log.h"
+#include "outrider/relay/relay.h"
+#include "outrider/route/record_mapper.h"
+#include "pipeline/letter_desk.h"
+#include "pipeline/pipeline_meter.h"
+#include "pipeline/relay_log.h"
+#include "pipeline/republish.h"
+#include "postgres/cleanup/outbox_cleaner.h"
+#include "postgres/dead_letters/dead_letter_table.h"
+#include "postgres/polling/polling_letters.h"
+#include "postgres/polling/polling_source.h"
+#include "postgres/replication/wal_source.h"
+#include "postgres/snapshot/snapshot_source.h"
+#include "sinks/kafka/producer.h"
+
+namespace outrider {
+
+/// Where the token of a login by OAUTHBEARER is read.
+OauthSource oauth_source(const OauthConfig& config);
+
+/// From rows to records, by the router that the configuration names; `now` is the start's time.
+Result<std::unique_ptr<RecordMapper>> make_mapper(const PipelineConfig& config, WallTime now);
+
+/// What the Kafka side needs of a pipeline's configuration, secrets resolved.
+Result<ProducerSettings> producer_settings(const PipelineConfig& config);
+
+/// Whether the policy keeps dead letters in a table of their own; else in a topic, or in the outbox
+/// table itself (polling), or there are none.
+bool needs_dead_letter_table(const PipelineConfig& config);
+
+inline bool polls(const PipelineConfig& config) {
+  return config.source.mode == SourceMode::polling;
+}
+
+class Pipeline {
+ public:
+  /// `dry_run_out` set: records are printed there, Kafka is not touched, nothing is confirmed.
+  static Result<std::unique_ptr<Pipeline>> create(EventLoop& loop, Log& log, const Clock& clock,
+                                                  const PipelineConfig& config,
+                                                  std::FILE* dry_run_out);
+
+  /// Rows that are still in the tables, once more (pipeline/republish.h).
+  Result<std::unique_ptr<Republish>> republish(const RepublishOrder& order) const {
+    return Republish::create(loop_, log_, clock_, config_, relay_.get(), order);
+  }
+
+  void turn(Now now);
+  /// When turn() wants to be called, at the latest.
+  std::optional<MonoTime> deadline(Now now) const;
+
+  struct Readiness {
+    bool ready = false;
+    std::string reason;  ///< Never empty: what it is doing, or why it is not ready.
+  };
+  Readiness readiness() const;
+  /// "active", "standby" or "none", as status and metrics say it.
+  const char* role() const;
+
+  /// Changes with whatever this pipeline gets done: a change, an acknowledgement, a status, a
+  /// question to the server, an attempt to connect, a phase (pipeline/life_watch.h).
+  std::uint64_t progress_mark() const;
+  /// It ought to make progress: due although it was just turned, or a stream is open.
+  bool owes_progress(Now now) const;
+
+  /// Nothing that lies behind the bound is relayed (daemon/run_end.h).
+  void stop_before(const StreamBound& bound);
+  /// Nothing that was committed before this moment is left to publish.
+  bool published_all_since(MonoTime since) const;
+  /// From now on; what is in flight stays.
+  void set_limits(const LimitConfig& limits);
+
+  const std::string& name() const { return config_.name; }
+  const PipelineConfig& config() const { return config_; }
+  Relay& relay() { return *relay_; }
+  const Relay& relay() const { return *relay_; }
+  /// One of the two is null.
+  const WalSource* wal() const { return source_.get(); }
+  const PollingSource* polling() const { return polling_.get(); }
+  /// Nothing where there is no slot, or nobody to ask about it.
+  const std::optional<SlotHealth>& slot_health() const;
+  /// Null with source.snapshot: never.
+  const SnapshotSource* snapshot() const { return snapshot_.get(); }
+  /// What the server knows of a position of the core's: rows of a snapshot lie below the slot's.
+  Lsn at_server(Lsn own) const { return snapshot_ ? std::max(own, snapshot_->joint()) : own; }
+  const EventSink& sink() const { return *sink_; }
+  RelayLog& observer() { return *observer_; }
+  const RelayLog& observer() const { return *observer_; }
+  PipelineMeter& meter() { return *meter_; }
+  const PipelineMeter& meter() const { return *meter_; }
+  /// Null in a dry run.
+  const KafkaProducerSink* kafka() const { return kafka_; }
+  /// Null where the policy needs no table.
+  const DeadLetterTable* letter_table() const { return letters_.get(); }
+  /// Refused rows of a table that is polled; null for others.
+  PollingLetters* polled_letters() { return polled_letters_.get(); }
+  /// Null where nothing is removed.
+  const OutboxCleaner* cleaner() const { return cleaner_.get(); }
+  /// What was last counted, and when; null where nothing is counted, or not yet.
+  const LetterSummary* letter_summary() const;
+  MonoTime letter_summary_at() const;
+  /// The commands' seat at the dead letters (pipeline/letter_desk.h); null: there are none.
+  DeadLetterPlace* dead_letters();
+
+ private:
+  Pipeline(EventLoop& loop, Log& log, const Clock& clock, PipelineConfig config)
+      : loop_(loop), log_(log), clock_(clock), config_(std::move(config)) {}
+  std::string snapshot_words() const;
+  Result<ChangeSource*> make_source(bool dry_run);
+  DsnProvider source_dsn() const;
+  NoteSink notes() const;
+  std::optional<Lsn> cleaned_until() const;
+
+  EventLoop& loop_;
+  Log& log_;
+  const Clock& clock_;
+  PipelineConfig config_;
+  std::unique_ptr<RelayLog> observer_;
+  std::unique_ptr<PipelineMeter> meter_;
+  std::unique_ptr<WalSource> source_;
+  std::unique_ptr<PollingSource> polling_;
+  std::unique_ptr<SnapshotSource> snapshot_;
+  std::unique_ptr<EventSink> sink_;
+  const KafkaProducerSink* kafka_ = nullptr;  ///< `sink_`, if it is one.
+  std::unique_ptr<RecordMapper> mapper_;
+  std::unique_ptr<DeadLetterTable> letters_;
+  std::unique_ptr<LetterDesk> desk_;
+  std::unique_ptr<PollingLetters> polled_letters_;
+  std::unique_ptr<Relay> relay_;
+  std::unique_ptr<OutboxCleaner> cleaner_;
+  MonoTime work_noted_at_{};
+};
+
+}  // namespace outrider

@@ -1,0 +1,219 @@
+#include "pipeline/republish.h"
+
+#include <algorithm>
+#include <deque>
+#include <limits>
+#include <utility>
+
+#include "outrider/base/thread_time.h"
+#include "outrider/config/secrets.h"
+#include "outrider/debezium/outbox_columns.h"
+#include "outrider/relay/relay.h"
+#include "outrider/route/outbox_layout.h"
+#include "outrider/route/record_mapper.h"
+#include "pipeline/pipeline.h"
+#include "pipeline/relay_log.h"
+#include "postgres/client/sql_text.h"
+#include "postgres/snapshot/snapshot_reader.h"
+#include "postgres/snapshot/table_source.h"
+#include "sinks/kafka/producer.h"
+
+namespace outrider {
+namespace {
+
+/// A row that cannot be sent is where it was: in its table. So it is done with as soon as it came.
+class PassedOver final : public DeadLetterPlace {
+ public:
+  void open(const SlotIdentity&, Now) override {}
+  bool ready() const override { return true; }
+  const std::vector<ParkedKey>& parked_keys() const override { return none_; }
+  Result<> drive(Now) override { return {}; }
+  Result<ProduceStatus> store(const DeadLetter&, std::uint64_t sequence, Now) override {
+    sequences_.push_back(sequence);
+    return ProduceStatus::accepted;
+  }
+  bool next_stored(std::uint64_t& sequence) override {
+    if (sequences_.empty()) {
+      return false;
+    }
+    sequence = sequences_.front();
+    sequences_.pop_front();
+    return true;
+  }
+  void fetch(const DeadLetterFilter&, std::int64_t, std::uint32_t, Now) override {}
+  std::optional<std::vector<StoredLetter>> take_fetched() override {
+    return std::vector<StoredLetter>{};
+  }
+  void resolve(const RetryOutcome&, Now) override {}
+  void discard(std::int64_t, Now) override {}
+  std::size_t unresolved() const override { return 0; }
+  bool healthy() const override { return true; }
+  std::string trouble() const override { return {}; }
+  std::optional<MonoTime> deadline() const override { return std::nullopt; }
+
+ private:
+  const std::vector<ParkedKey> none_;
+  std::deque<std::uint64_t> sequences_;
+};
+
+const Column* column_named(const PagedTable& table, std::string_view name) {
+  const auto found = std::find_if(table.columns.begin(), table.columns.end(),
+                                  [name](const Column& column) { return column.name == name; });
+  return found == table.columns.end() ? nullptr : &*found;
+}
+
+Result<std::vector<std::string>> conditions_of(const PagedTable& table,
+                                               const PipelineConfig& config,
+                                               const RepublishOrder& order) {
+  std::vector<std::string> conditions;
+  if (!order.ids.empty()) {
+    OUTRIDER_TRY(const OutboxLayout layout,
+                 find_outbox_layout(table.columns, config.outbox, config.route));
+    std::vector<std::string> ids;
+    for (const std::string& id : order.ids) {
+      ids.push_back(quote_literal(id));
+    }
+    conditions.push_back(quote_always(table.columns[layout.id].name) + " IN (" + join(ids, ", ") +
+                         ")");
+  }
+  if (!order.since.empty()) {
+    if (column_named(table, "created_at") == nullptr) {
+      return fail(ErrorKind::configuration,
+                  "table " + quote_table_name(table.name) + " has no column created_at",
+                  "name the column that holds the time: --where \"my_column >= '…'\"");
+    }
+    conditions.push_back("created_at >= " + quote_literal(order.since));
+  }
+  if (!order.where.empty()) {
+    conditions.push_back(order.where);
+  }
+  return conditions;
+}
+
+RelayOptions relay_options(const PipelineConfig& config) {
+  RelayOptions options;
+  options.in_flight_records_max = static_cast<std::uint64_t>(
+      std::min(config.limits.in_flight_records_max, Republish::kInFlightRecords));
+  options.in_flight_bytes_max = static_cast<std::uint64_t>(
+      std::min(config.limits.in_flight_bytes_max, Republish::kInFlightBytes));
+  options.shutdown_timeout = std::chrono::milliseconds(config.limits.shutdown_timeout_ms);
+  options.confirm = false;
+  options.slot.witness = false;
+  options.dead_letters.on_poison = OnPoison::dead_letter;
+  options.dead_letters.on_topic_error = OnTopicError::stop;
+  options.dead_letters.automatic_retry = AutomaticRetry::off;
+  options.dead_letters.burst = std::numeric_limits<std::int32_t>::max();
+  return options;
+}
+
+}  // namespace
+
+struct Republish::Parts {
+  Parts(Log& log, const Clock& clock, const PipelineConfig& given, const Relay* beside, bool counts)
+      : config(given),
+        live(beside),
+        only_count(counts),
+        observer(log, given.name + ", republish", std::string(), clock) {
+    config.delivery.guarantee = Delivery::at_least_once;
+    config.delivery.witness = false;
+  }
+
+  PipelineConfig config;
+  const Relay* const live;
+  const bool only_count;
+  RelayLog observer;
+  std::unique_ptr<TableSource> source;
+  std::unique_ptr<KafkaProducerSink> sink;
+  std::unique_ptr<RecordMapper> mapper;
+  PassedOver passed_over;
+  std::unique_ptr<Relay> relay;
+  Now now{};
+  std::optional<Error> count_error;
+  bool counting = false;
+};
+
+Republish::Republish(std::unique_ptr<Parts> parts) : parts_(std::move(parts)) {}
+Republish::~Republish() = default;
+
+Result<std::unique_ptr<Republish>> Republish::create(EventLoop& loop, Log& log, const Clock& clock,
+                                                     const PipelineConfig& given, const Relay* live,
+                                                     const RepublishOrder& order) {
+  const PipelineConfig config = with_native_columns(given);
+  auto parts = std::make_unique<Parts>(log, clock, config, live, order.dry_run);
+  std::vector<QualifiedName> tables;
+  for (const std::string& text : config.outbox.tables) {
+    OUTRIDER_TRY(tables.emplace_back(), parse_table_name(text));
+  }
+  RelayLog& observer = parts->observer;
+  parts->source = std::make_unique<TableSource>(
+      make_snapshot_reader(
+          loop, config.source, config.route,
+          [dsn = config.source.dsn] { return resolve_conninfo(dsn); }, std::move(tables),
+          [config, order](const PagedTable& table) { return conditions_of(table, config, order); }),
+      [&observer](const SourceNote& note) {
+        observer.note(note.level, note.message, note.fields);
+      });
+  if (!order.dry_run) {
+    OUTRIDER_TRY(parts->mapper, make_mapper(given, clock.now().wall));
+    OUTRIDER_TRY(parts->sink, KafkaProducerSink::create(
+                                  loop, [&own = parts->config] { return producer_settings(own); },
+                                  [&observer](LogLevel level, std::string_view line) {
+                                    observer.note(level, line, {});
+                                  }));
+    parts->relay = std::make_unique<Relay>(relay_options(config), *parts->source, *parts->sink,
+                                           *parts->mapper, observer, &parts->passed_over);
+  }
+  return std::unique_ptr<Republish>(new Republish(std::move(parts)));
+}
+
+void Republish::turn(Now now) {
+  Parts& parts = *parts_;
+  parts.now = now;
+  if (parts.only_count) {
+    if (!std::exchange(parts.counting, true)) {
+      parts.source->open(std::nullopt, now);
+    }
+    if (Result<> driven = parts.source->drive(now); !driven) {
+      parts.count_error = std::move(driven).error();
+    }
+    return;
+  }
+  const bool paused = parts.live != nullptr && parts.live->paused_by_operator();
+  paused ? parts.relay->pause() : parts.relay->resume();
+  parts.source->flushed(parts.relay->tracker().flushed_lsn());
+  parts.relay->note_work(thread_time());
+  parts.relay->turn(now);
+  if (parts.source->at_end() && parts.relay->tracker().idle() && !parts.relay->stopping()) {
+    parts.relay->request_stop(now);
+  }
+}
+
+RepublishProgress Republish::progress() const {
+  const Parts& parts = *parts_;
+  RepublishProgress progress;
+  if (parts.source->ready()) {
+    progress.matched = parts.source->total();
+  }
+  if (parts.only_count) {
+    progress.error = parts.count_error;
+    progress.done = parts.source->ready() || parts.count_error;
+    return progress;
+  }
+  const RelayCounters& counters = parts.relay->counters();
+  progress.sent = counters.events + counters.dead_letters;
+  progress.delivered = counters.acknowledged;
+  progress.refused = counters.dead_letters;
+  progress.waiting = parts.observer.source_trouble();
+  if (progress.waiting.empty()) {
+    progress.waiting = parts.sink->healthy() ? parts.relay->trouble() : parts.sink->trouble();
+  }
+  progress.error = parts.relay->stop_error();
+  progress.done = parts.relay->phase() == Phase::stopped;
+  return progress;
+}
+
+std::optional<MonoTime> Republish::deadline() const {
+  return parts_->only_count ? parts_->source->deadline() : parts_->relay->deadline(parts_->now);
+}
+
+}  // namespace outrider

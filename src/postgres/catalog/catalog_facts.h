@@ -1,0 +1,106 @@
+// CatalogFacts: one look at what decides whether an outbox row reaches the stream.
+//
+// One SELECT, cheap and without a lock on any table but the catalogue's own (the functions and
+// views that open relations are avoided), gives one row for each outbox table. It reads the WAL's
+// end before the catalogue, so that whatever the look does not see was committed after that
+// position, and before anything that follows it. Pure, no state. Works on PostgreSQL 14 to 18, on a
+// standby too.
+#pragma once
+
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "outrider/base/lsn.h"
+#include "outrider/model/change.h"
+#include "postgres/catalog/catalog_checkpoint.h"
+#include "postgres/client/query_result.h"
+
+namespace outrider {
+
+/// Did transaction `a` get its number before `b`? As the server compares them: modulo 2^32, with
+/// the frozen ones before all others.
+bool xid_precedes(std::uint32_t a, std::uint32_t b);
+
+struct CatalogPublication {
+  std::string oid;  ///< Empty: there is none.
+  std::uint32_t xmin = 0;
+  bool all_tables = false;
+  bool publishes_insert = false;
+  bool via_root = false;
+};
+
+/// An outbox table itself, one of its partitions or one of its inheritance children.
+struct CatalogMember {
+  std::uint32_t oid = 0;
+  QualifiedName name;
+  std::int64_t entry = 0;  ///< The last one of the event trigger's log that lists it.
+};
+
+/// The event trigger's record that rows written after `lsn` may have bypassed the stream.
+struct RecordedGap {
+  std::string kind;  ///< unlogged, unpublished or joined.
+  std::string what;
+  Lsn lsn;
+  std::uint32_t xid = 0;  ///< The oldest transaction that was running then.
+};
+
+struct CatalogTable {
+  QualifiedName name;  ///< As configured.
+  std::string oid;     ///< Empty: no table has that name.
+  std::string owner;   ///< And who may use its row type: changes that touch type_xmin.
+  char kind = 'r';
+  char persistence = 'p';
+  bool is_partition = false;
+  std::uint32_t type_xmin = 0;  ///< Who last created, renamed, moved or gave away the table.
+  std::string member_oid;       ///< In pg_publication_rel; empty: not a member by itself.
+  std::uint32_t member_xmin = 0;
+  std::string schema_member_oid;  ///< In pg_publication_namespace (15 and later).
+  std::uint32_t schema_member_xmin = 0;
+  bool has_filter = false;
+  std::string column_list;  ///< Empty: all columns.
+  std::string leaves;       ///< Number of partitions and a digest of their OIDs.
+  std::string bad_leaf;     ///< A partition whose rows are not in the WAL.
+  /// The present name of the table that had this name at the last look; empty: it is gone.
+  QualifiedName moved_to;
+  std::string bad_child;  ///< An inheritance child that the publication lacks or filters.
+  std::vector<CatalogMember> members;
+  std::vector<CatalogMember> past_members;  ///< Recorded in what the slot may still decode.
+  std::vector<RecordedGap> gaps;            ///< Recorded after the question's bookmark.
+};
+
+struct CatalogFacts {
+  Lsn lsn;                       ///< End of the WAL, read before the catalogue.
+  std::uint32_t oldest_xid = 0;  ///< All transactions before it had ended.
+  std::uint32_t next_xid = 0;    ///< None from it on had begun.
+  /// Nobody was changing any of these rows: a change not seen here was committed after `lsn`.
+  bool settled = true;
+  CatalogPublication publication;
+  std::vector<CatalogTable> tables;
+  std::optional<std::uint32_t> slot_catalog_xmin;  ///< Only if asked for.
+  Lsn slot_restart_lsn;
+  CatalogCheckpoint checkpoint;  ///< Without a bookmark if nothing new was recorded.
+};
+
+struct CatalogQuestion {
+  int version_num = 0;
+  std::string publication;
+  std::string slot;  ///< Empty: do not ask for the slot.
+  std::vector<QualifiedName> tables;
+  std::vector<std::string> known_oids;  ///< As many as tables, or none.
+  bool wal2json = false;
+  std::string log_of_slot;  ///< Empty: do not read the event trigger's log.
+  std::optional<CatalogCheckpoint> checkpoint;  ///< Of the last good look.
+  bool resume_log = false;  ///< Start that log again if it is out of date.
+};
+
+/// Set on a partition by the clean-up, in the transaction that creates and attaches it.
+inline constexpr char kAttachedEmptyComment[] = "created by outrider";
+
+std::string catalog_statement(const CatalogQuestion& question);
+/// For CatalogGate.
+std::string catalog_probe(const std::vector<QualifiedName>& tables, bool with_log);
+CatalogFacts take_catalog(const QueryResult& rows);
+
+}  // namespace outrider

@@ -1,0 +1,195 @@
+#include "postgres/catalog/partition_map.h"
+
+#include <algorithm>
+
+#include "outrider/route/outbox_layout.h"
+#include "postgres/preflight/preflight_judge.h"
+
+namespace outrider {
+Result<PartitionMap> PartitionMap::create(const std::vector<std::string>& former_partitions,
+                                          const std::vector<std::string>& foreign_tables) {
+  PartitionMap map;
+  for (const std::string& text : former_partitions) {
+    OUTRIDER_TRY(QualifiedName name, parse_table_name(text));
+    map.former_.insert(std::move(name));
+  }
+  for (const std::string& text : foreign_tables) {
+    OUTRIDER_TRY(QualifiedName name, parse_table_name(text));
+    map.foreign_.insert(std::move(name));
+  }
+  return map;
+}
+
+void PartitionMap::begin(const StartPlan& plan) {
+  by_layout_.clear();
+  filter_.clear();
+  all_tables_ = plan.follows_all_tables;
+  for (const auto& [name, columns] : plan.event_columns) {
+    tables_[name] = columns;
+  }
+  for (const auto& [leaf, root] : plan.partition_roots) {
+    auto table = tables_.try_emplace(root).first;
+    extend(members_[{leaf, 0}], &table->first, Lsn::max());
+  }
+}
+
+void PartitionMap::extend_filter(StartPlan& plan) {
+  for (auto& [option, value] : plan.plugin_options) {
+    if (option != "add-tables") {
+      continue;
+    }
+    for (const auto& [name, columns] : tables_) {
+      filter_.insert(name);
+    }
+    for (const auto& [key, member] : members_) {
+      if (filter_.insert(key.first).second) {
+        value += "," + wal2json_name(key.first.schema) + "." + wal2json_name(key.first.table);
+      }
+    }
+  }
+}
+
+Result<> PartitionMap::learn(const CatalogFacts& facts) {
+  update_members(facts);
+  by_layout_.clear();
+  const CatalogCheckpoint& now = facts.checkpoint;
+  recorded_since_ = now.recorded_since.is_valid() ? now.recorded_since : Lsn::max();
+  inherits_ = inherits_ || has_trace(now.traces, TraceKind::children) ||
+              has_trace(now.traces, TraceKind::children_gone);
+  for (const auto& [key, member] : members_) {
+    const bool excluded = all_tables_ && member.until == Lsn::max() && foreign_.contains(key.first);
+    if (excluded || (!filter_.empty() && !filter_.contains(key.first))) {
+      return fail(ErrorKind::transient,
+                  "the stream's table filter leaves out " + quote_table_name(key.first) +
+                      ", which belongs to outbox table " + quote_table_name(*member.root),
+                  "nothing to do: the stream resumes before the change", "FILTER_OUTDATED");
+    }
+  }
+  return {};
+}
+
+void PartitionMap::extend(Member& member, const QualifiedName* root, Lsn until) const {
+  if (member.until < passed_) {
+    member.absent_from = member.until;
+    member.absent_through = passed_;
+  }
+  member.root = root;
+  member.until = until;
+}
+
+void PartitionMap::update_members(const CatalogFacts& facts) {
+  std::vector<Lsn> ends;
+  for (auto& [key, member] : members_) {
+    if (member.until == Lsn::max()) {
+      // Unless it is found again below. The stream may have overtaken the look.
+      member.until = std::max(facts.lsn, passed_);
+    } else {
+      ends.push_back(member.until);
+    }
+  }
+  if (ends.size() > kLayoutsMax) {
+    const Lsn oldest = *std::min_element(ends.begin(), ends.end());
+    std::erase_if(members_, [oldest](const auto& each) { return each.second.until == oldest; });
+  }
+  for (const CatalogTable& table : facts.tables) {
+    const QualifiedName* root = &tables_.try_emplace(table.name).first->first;
+    for (const CatalogMember& past : table.past_members) {
+      if (Member& member = members_[{past.name, past.oid}]; member.entry != past.entry) {
+        member.entry = past.entry;
+        extend(member, root, std::max(facts.lsn, passed_));
+      }
+    }
+  }
+  for (const CatalogTable& table : facts.tables) {
+    for (const CatalogMember& present : table.members) {
+      extend(members_[{present.name, present.oid}], &tables_.find(table.name)->first, Lsn::max());
+    }
+  }
+}
+
+// With several tables of the same columns any of them will do: they are mapped alike.
+const QualifiedName* PartitionMap::lookalike(const Relation& relation) const {
+  const auto has = [&relation](const std::string& name) {
+    return std::any_of(relation.columns.begin(), relation.columns.end(),
+                       [&name](const Column& column) { return column.name == name; });
+  };
+  for (const auto& [name, columns] : tables_) {
+    if (std::all_of(columns.begin(), columns.end(), has)) {
+      return &name;
+    }
+  }
+  return nullptr;
+}
+
+Result<PartitionMap::Layout> PartitionMap::judge(const Relation& relation) const {
+  if (tables_.contains(relation.name)) {
+    return Layout{.otherwise = Kind::own};
+  }
+  const QualifiedName* alike = lookalike(relation);
+  if (former_.contains(relation.name)) {
+    if (alike == nullptr) {
+      return fail(ErrorKind::fatal,
+                  "former partition " + quote_table_name(relation.name) +
+                      " lacks columns that every event of the outbox tables has",
+                  "take it out of source.former_partitions if its rows are no events");
+    }
+    return Layout{{Member{alike, Lsn::max(), 0, {}, {}}}};
+  }
+  Layout layout{.otherwise = alike == nullptr ? Kind::foreign : Kind::unknown};
+  for (const auto& [key, member] : members_) {
+    const auto& [name, oid] = key;
+    if (relation.oid == 0 ? name != relation.name : oid != relation.oid) {
+      continue;
+    }
+    // The schema's name is not compared: pgoutput does not announce that it has changed. Under
+    // another table name a member may have been a staging table, or retired by a swap; its rows
+    // count while it is a member and the event trigger cannot say otherwise.
+    layout.memberships.push_back(member);
+    if (name.table != relation.name.table) {
+      layout.memberships.back().until = member.until == Lsn::max() ? recorded_since_ : Lsn();
+    }
+  }
+  return layout;
+}
+
+Result<PartitionMap::Place> PartitionMap::place(const Relation& relation, Lsn lsn, Lsn commit_lsn) {
+  auto known = by_layout_.find(relation.layout_id);
+  if (known == by_layout_.end()) {
+    OUTRIDER_TRY(const Layout judged, judge(relation));
+    if (by_layout_.size() >= kLayoutsMax) {
+      by_layout_.clear();
+    }
+    known = by_layout_.emplace(relation.layout_id, judged).first;
+  }
+  const Layout& layout = known->second;
+  for (const Member& member : layout.memberships) {
+    if (lsn < member.until && (lsn < member.absent_from || commit_lsn > member.absent_through)) {
+      return Place{Kind::leaf, member.root};
+    }
+  }
+  return Place{
+      commit_lsn <= passed_ && layout.otherwise == Kind::unknown ? Kind::foreign : layout.otherwise,
+      nullptr};
+}
+
+Result<bool> PartitionMap::check_stranger(const Relation& relation, Lsn lsn, Lsn commit_lsn) {
+  if (lsn >= recorded_since_ || foreign_.contains(relation.name)) {
+    return false;
+  }
+  const auto member = members_.lower_bound({relation.name, 0});
+  const bool seen_leaving = member != members_.end() && member->first.first == relation.name;
+  // Otherwise a member's rows come under the outbox table's own name or OID.
+  if (seen_leaving || !(all_tables_ || inherits_)) {
+    return told_.size() < kLayoutsMax && told_.insert(relation.name).second;
+  }
+  const std::string name = quote_table_name(relation.name);
+  return fail(ErrorKind::fatal,
+              "the transaction at " + commit_lsn.to_string() + " has rows of table " + name +
+                  " that may be events: it has the columns of " +
+                  quote_table_name(*lookalike(relation)) + " and is no partition of it now",
+              "if it was a partition, add " + name +
+                  " to source.former_partitions, if it never was (the outbox of another service), "
+                  "to source.foreign_tables, and start the relay again; nothing was skipped");
+}
+
+}  // namespace outrider

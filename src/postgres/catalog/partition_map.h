@@ -1,0 +1,102 @@
+// PartitionMap: which outbox table a row of the stream belongs to.
+//
+// The members of an outbox table are itself, its partitions and its inheritance children. They are
+// known by OID under pgoutput and by name under wal2json, from each look at the catalog and from
+// the event trigger's log. A former member stays known, since its rows may arrive after it was
+// detached or dropped. Pure. Errors: `fatal` for a table that may have been a member, for to skip
+// it could lose events. Limits: kLayoutsMax cached layouts and as many former members.
+#pragma once
+
+#include <algorithm>
+#include <cstddef>
+#include <cstdint>
+#include <map>
+#include <set>
+#include <string>
+#include <unordered_map>
+#include <utility>
+#include <vector>
+
+#include "outrider/base/lsn.h"
+#include "outrider/base/result.h"
+#include "outrider/model/change.h"
+#include "postgres/catalog/catalog_facts.h"
+#include "postgres/preflight/preflight.h"
+
+namespace outrider {
+
+class PartitionMap {
+ public:
+  static constexpr std::size_t kLayoutsMax = 10'000;
+
+  enum class Kind : std::uint8_t {
+    own,      ///< Has the name of an outbox table.
+    leaf,     ///< A member of `root`.
+    foreign,  ///< None of ours.
+    unknown,  ///< Has the columns of an event. If still so after a look, ask check_stranger().
+  };
+  struct Place {
+    Kind kind = Kind::unknown;
+    const QualifiedName* root = nullptr;  ///< Lives as long as the map.
+  };
+
+  /// Both as in SourceConfig; an error names the one that is no table name.
+  static Result<PartitionMap> create(const std::vector<std::string>& former_partitions,
+                                     const std::vector<std::string>& foreign_tables = {});
+
+  /// A new connection: forget layouts, keep members, add what preflight found.
+  void begin(const StartPlan& plan);
+  /// After begin(): adds the other names of members to wal2json's list of tables.
+  void extend_filter(StartPlan& plan);
+  /// Whether the server leaves out tables by a list of names that DDL can outdate.
+  bool is_filtered() const { return !filter_.empty() || (all_tables_ && !foreign_.empty()); }
+
+  /// Takes a good look. Errors: `transient` if the stream has to be reopened with a wider filter.
+  Result<> learn(const CatalogFacts& facts);
+
+  /// For a row written at `lsn`. Errors: a listed former partition that fits no outbox table.
+  Result<Place> place(const Relation& relation, Lsn lsn = {}, Lsn commit_lsn = Lsn::max());
+  /// That transaction was passed on whole. If it is replayed, it must not have more events.
+  void passed(Lsn commit_lsn) { passed_ = std::max(passed_, commit_lsn); }
+
+  /// Whether a row of an unknown table may be skipped. True: yes, but without proof, which is said
+  /// once for each table. `commit_lsn` names the transaction in the error.
+  Result<bool> check_stranger(const Relation& relation, Lsn lsn, Lsn commit_lsn);
+
+ private:
+  struct Member {
+    const QualifiedName* root = nullptr;
+    Lsn until;               ///< The look that found it gone; the maximum while it is a member.
+    std::int64_t entry = 0;  ///< CatalogMember::entry.
+    /// It was no member for rows written from the first position and committed up to the second.
+    Lsn absent_from;
+    Lsn absent_through;
+  };
+  struct Layout {
+    std::vector<Member> memberships = {};
+    Kind otherwise = Kind::unknown;
+  };
+  using MemberKey = std::pair<QualifiedName, std::uint32_t>;
+
+  PartitionMap() = default;
+  void extend(Member& member, const QualifiedName* root, Lsn until) const;
+  void update_members(const CatalogFacts& facts);
+  Result<Layout> judge(const Relation& relation) const;
+  /// The outbox table whose events this table's rows could be; null if none.
+  const QualifiedName* lookalike(const Relation& relation) const;
+
+  std::set<QualifiedName> former_;
+  std::set<QualifiedName> foreign_;
+  /// Node-based: addresses of the names are given away.
+  std::map<QualifiedName, std::vector<std::string>> tables_;
+  std::map<MemberKey, Member> members_;
+  std::unordered_map<std::uint64_t, Layout> by_layout_;
+  std::set<QualifiedName> filter_;  ///< wal2json's add-tables; empty: there is no such list.
+  std::set<QualifiedName> told_;
+  Lsn passed_;
+  bool all_tables_ = false;          ///< wal2json sends every table.
+  bool inherits_ = false;            ///< An outbox table has or had inheritance children.
+  Lsn recorded_since_ = Lsn::max();  ///< From here on the event trigger has listed every member.
+};
+
+}  // namespace outrider

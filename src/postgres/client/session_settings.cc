@@ -1,0 +1,95 @@
+// What a session or a transaction is set to, so that values have one text everywhere.
+#include <chrono>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "postgres/client/connection.h"
+
+namespace outrider {
+namespace {
+
+struct SessionSetting {
+  const char* name;
+  std::string value;
+  int since = 0;  ///< Server version that brought it, where that is younger than the oldest one.
+};
+
+std::vector<SessionSetting> settings_of(const ConnectionOptions& options,
+                                        std::chrono::milliseconds idle_timeout) {
+  return {
+      {"datestyle", "ISO, MDY"},
+      {"intervalstyle", "postgres"},
+      {"timezone", "UTC"},
+      {"extra_float_digits", "3"},  // Shortest exact since 12; before that enough to round-trip.
+      {"bytea_output", "hex"},
+      {"lc_monetary", "C"},
+      {"quote_all_identifiers", "off"},  // Changes how regclass and its kin are printed.
+      {"search_path", "pg_catalog"},     // So does this.
+      {"standard_conforming_strings", "on"},
+      {"client_min_messages", "warning"},
+      {"statement_timeout", "0"},
+      {"transaction_timeout", "0", 170'000},
+      {"idle_in_transaction_session_timeout", std::to_string(idle_timeout.count())},
+      {"idle_session_timeout", "0", 140'000},
+      {"lock_timeout", std::to_string(options.lock_timeout.count())},
+      // A backend that waits for a lock notices that its client is gone, so that a slot half made
+      // by a killed relay does not come to life later.
+      {"client_connection_check_interval", "1000", 140'000},
+  };
+}
+
+}  // namespace
+
+ConnectionOptions pooled_connection(const SourceConfig& source, const DsnProvider& dsn,
+                                    std::string application_name) {
+  using std::chrono::milliseconds;
+  ConnectionOptions options;
+  options.dsn = dsn;
+  options.application_name = std::move(application_name);
+  options.connect_timeout = milliseconds(source.connect_timeout_ms);
+  options.dead_after = milliseconds(2 * source.silence_probe_ms);
+  options.lock_timeout = milliseconds(source.lock_timeout_ms);
+  options.pin_settings = false;
+  return options;
+}
+
+// As SELECT, not SET: one statement is all that a walsender before 15 takes, and a setting that
+// this version does not have drops out of the join instead of failing.
+std::string pin_settings_sql(const ConnectionOptions& options) {
+  std::vector<SessionSetting> settings = settings_of(options, std::chrono::milliseconds(0));
+  if (options.replication && options.wal_sender_timeout.count() > 0) {
+    settings.push_back({"wal_sender_timeout", std::to_string(options.wal_sender_timeout.count())});
+  }
+  if (options.durable_writes) {
+    settings.push_back({"synchronous_commit", "on"});
+  }
+  std::string sql = "SELECT pg_catalog.set_config(s.name, v.value, false) FROM (VALUES ";
+  const char* separator = "";
+  for (const SessionSetting& setting : settings) {
+    sql += separator + ("('" + std::string(setting.name)) + "', '" + setting.value + "')";
+    separator = ", ";
+  }
+  sql +=
+      ") AS v(name, value) JOIN pg_catalog.pg_settings s "
+      "ON pg_catalog.lower(s.name) = v.name WHERE s.context = 'user'";
+  return sql;
+}
+
+// Comes with each transaction, so it does without the join.
+std::string local_settings_sql(const ConnectionOptions& options, int server_version,
+                               std::chrono::milliseconds idle_timeout) {
+  std::string sql = "SELECT ";
+  const char* separator = "";
+  for (const SessionSetting& setting : settings_of(options, idle_timeout)) {
+    if (server_version < setting.since) {
+      continue;
+    }
+    sql += separator + ("pg_catalog.set_config('" + std::string(setting.name)) + "', '" +
+           setting.value + "', true)";
+    separator = ", ";
+  }
+  return sql;
+}
+
+}  // namespace outrider

@@ -1,0 +1,66 @@
+// PolledTable: the outbox table that `source.mode: polling` reads, and whether it has what that
+// needs.
+//
+// Pure: two statements out, their rows in, judged alike by the relay, preflight and doctor. Errors
+// are `configuration` and hold the statement that repairs the table. What costs only speed is a
+// warning. Thread: any.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "outrider/base/result.h"
+#include "outrider/config/config.h"
+#include "postgres/client/notes.h"
+#include "postgres/client/query_result.h"
+#include "postgres/snapshot/table_pages.h"
+
+namespace outrider {
+
+struct PolledTable {
+  PagedTable table;
+  std::size_t key = 0;  ///< Of `table.columns`: what order is kept by.
+  std::size_t id = 0;   ///< The event's id.
+  std::optional<std::size_t> event_type;
+  bool exact_order = false;     ///< No two rows have the same `order_by`.
+  bool has_created_at = false;  ///< As a time.
+  bool has_last_error = false;
+  /// Refusals are noted in the row itself; else in outrider.polling_refusals, for a table that has
+  /// no columns for them.
+  bool notes_refusals = true;
+};
+
+/// `rows` of paged_tables_sql() for the one table.
+Result<PolledTable> take_polled_table(const QueryResult& rows, const QualifiedName& name,
+                                      const SourceConfig& source, const OutboxConfig& outbox,
+                                      const RouteConfig& route);
+
+struct PollingFacts {
+  int backend_pid = 0;
+  bool in_recovery = false;
+  bool may_mark = false;     ///< Or delete, as the policy is.
+  bool has_index = false;    ///< Of what is not processed.
+  bool has_refused = false;  ///< Of what was refused.
+  bool is_notified = false;  ///< A trigger wakes the relays.
+  bool hides_rows = false;   ///< Row security, from this role.
+  bool may_note = false;     ///< outrider.polling_refusals is there, and may be used.
+  std::optional<std::int64_t> sequence_cache;
+  bool slot_exists = false;  ///< The log is relayed, so nobody may poll.
+};
+
+std::string polling_facts_sql(const PolledTable& table, const SourceConfig& source);
+PollingFacts take_polling_facts(const QueryResult& rows);
+/// What keeps the table from being polled.
+Result<> judge_polling(const PolledTable& table, const PollingFacts& facts,
+                       const SourceConfig& source);
+/// What people should know although it works; each with a hint.
+std::vector<Error> polling_warnings(const PolledTable& table, const PollingFacts& facts,
+                                    const SourceConfig& source);
+
+/// The channel of sql/outbox_notify.sql.
+inline constexpr char kPollingChannel[] = "outrider";
+
+}  // namespace outrider

@@ -1,0 +1,211 @@
+// PollingSource: batches, from the look for rows to the marks on them.
+#include <algorithm>
+#include <map>
+#include <set>
+#include <utility>
+
+#include "postgres/polling/polling_source.h"
+
+namespace outrider {
+namespace {
+
+using std::chrono::milliseconds;
+
+/// After rows were given back, or while somebody changes over to the log.
+constexpr milliseconds kPause{1'000};
+/// So many keys with a row that others have locked are looked past, each for about kPause.
+constexpr std::size_t kHeldUpMax = 20'000;
+/// The figures about refused rows are not older than this.
+constexpr std::chrono::seconds kLookEvery{10};
+
+/// Drawn from the upper half, so that rows that failed together do not come back together.
+milliseconds retry_pause(const DeadLetterConfig& letters, std::int64_t refusals,
+                         std::mt19937_64& random) {
+  const std::int64_t pause = retry_delay(letters, refusals).count();
+  return milliseconds(std::uniform_int_distribution<std::int64_t>(pause / 2, pause)(random));
+}
+
+}  // namespace
+
+Result<bool> PollingSource::on_idle(Now now) {
+  if (finishing_ || !reading_ || !started_ || (!work_ && now.mono < wake_at_)) {
+    return false;
+  }
+  if (work_ && now.mono < looked_at_ + kLookEvery && !look_.by_log) {
+    OUTRIDER_TRY(take("", now));
+    return true;
+  }
+  asked_at_ = now.mono;
+  OUTRIDER_TRY(send(sql_->look(), Step::looking, now));
+  return true;
+}
+
+Result<bool> PollingSource::on_looked(const QueryResult& rows, Now now) {
+  const bool stood_by = look_.by_log;
+  look_ = take_look(rows);
+  seen_ = look_;
+  looked_at_ = now.mono;
+  step_ = Step::idle;
+  if (look_.by_log != stood_by) {
+    note(LogLevel::info,
+         look_.by_log ? "slot \"" + source_.slot +
+                            "\" exists, so the log is relayed: this relay waits until it is gone"
+                      : "slot \"" + source_.slot + "\" is gone: polling goes on");
+  }
+  next_retry_.reset();
+  if (look_.next_retry) {
+    next_retry_ = now.mono + std::max(*look_.next_retry, milliseconds(1));
+  }
+  work_ = look_.work && !look_.by_log;
+  if (!work_) {
+    empty_at_ = look_.by_log ? empty_at_ : asked_at_;
+    rest(now, milliseconds(source_.polling.interval_ms));
+  }
+  return true;
+}
+
+void PollingSource::rest(Now now, milliseconds pause) {
+  work_ = false;
+  wake_at_ = now.mono + pause;
+  if (next_retry_ && *next_retry_ > now.mono) {
+    wake_at_ = std::min(wake_at_, *next_retry_);
+  } else if (next_retry_) {
+    next_retry_.reset();  // Its pause ended meanwhile: look again.
+    wake_at_ = now.mono;
+  }
+}
+
+/// `before`: what ends the last batch, in the same message to the server.
+Result<> PollingSource::take(const std::string& before, Now now) {
+  asked_at_ = now.mono;
+  work_ = false;
+  if (now.mono >= held_up_at_ + kPause) {
+    held_up_.clear();
+  }
+  return send(before + begin_ +
+                  sql_->take(static_cast<std::uint32_t>(random_() % kLanes),
+                             backlog_ ? kLanesOfOne : kLanes, held_up_),
+              Step::taking, now);
+}
+
+Result<bool> PollingSource::on_taken(QueryResult rows, Now now) {
+  const PollingGate gate = take_gate(rows.text(0, kPolledState));
+  page_ = std::move(rows);
+  choose_rows(now);
+  const bool found = page_.value(0, kPolledFound).has_value();
+  backlog_ = found && page_.rows.size() >= static_cast<std::size_t>(source_.polling.batch_rows_max);
+  step_ = Step::holding;
+  held_since_ = now.mono;
+  if (!rows_.empty()) {
+    crowd_.reset();
+    work_ = true;  // There may be more behind them.
+    return true;
+  }
+  const bool notified = work_;
+  if (gate.paused || gate.by_log) {
+    rest(now, kPause);
+    looked_at_ = MonoTime{};  // So that it is looked for why.
+  } else if (found && held_up_.size() < kHeldUpMax) {
+    work_ = true;  // Without the keys that are held up.
+  } else if (gate.missed > 0 || !held_up_.empty()) {
+    held_up_.clear();
+    rest(now, crowd_.next());  // Others hold what there is.
+  } else {
+    empty_at_ = asked_at_;
+    rest(now, milliseconds(source_.polling.interval_ms));
+    work_ = notified;
+  }
+  OUTRIDER_TRY(send("ROLLBACK", Step::releasing, now));
+  return true;
+}
+
+/// A row that somebody else has locked is not here, and later ones of its key are left out.
+void PollingSource::choose_rows(Now now) {
+  rows_.clear();
+  next_ = 0;
+  part_ = Part::begin;
+  std::set<std::string> passed;
+  const bool in_order = source_.polling.ordering == PollingOrder::per_key;
+  for (std::size_t i = 0; i < page_.rows.size() && page_.value(i, kPolledFound); ++i) {
+    const std::string queue = page_.text(i, kPolledQueue);
+    if (!page_.value(i, kPolledLocked)) {
+      if (passed.insert(queue).second && held_up_.size() < kHeldUpMax) {
+        held_up_at_ = now.mono;
+        held_up_.push_back(queue);
+      }
+      continue;
+    }
+    if (in_order && passed.count(queue) > 0) {
+      continue;
+    }
+    const std::optional<std::int64_t> since = page_.number(i, kPolledSince);
+    rows_.push_back({i,
+                     position_,
+                     since ? WallTime(std::chrono::microseconds(*since)) : now.wall,
+                     false,
+                     false,
+                     {}});
+    position_ = behind(position_);
+  }
+}
+
+Result<bool> PollingSource::on_holding(Now now) {
+  if (give_back_) {
+    return false;
+  }
+  if (all_flushed() || finishing_) {
+    OUTRIDER_TRY(release(now));
+    return true;
+  }
+  if (!overdue(now)) {
+    return false;
+  }
+  give_back_ = true;
+  return fail(ErrorKind::transient,
+              "Kafka has not acknowledged " + std::to_string(rows_.size()) + " rows within " +
+                  std::to_string(hold_max_.count()) + " ms: they are given back to the table",
+              "they are tried again; see what Kafka says, or raise source.polling.hold_max_ms",
+              "HELD_TOO_LONG");
+}
+
+/// What is flushed is marked, what is not stays as it was.
+std::string PollingSource::marks(Now now) {
+  std::map<std::string, std::vector<std::string>> published;
+  std::string refused;
+  for (const Row& row : rows_) {
+    if (row.position >= flushed_ || row.follows) {
+      continue;
+    }
+    const std::string relation = page_.text(row.at, kPolledRelation);
+    const std::string tid = page_.text(row.at, kPolledTid);
+    if (!row.refused) {
+      published[relation].push_back(tid);
+      continue;
+    }
+    const milliseconds pause =
+        retry_pause(letters_, page_.number(row.at, kPolledAttempts).value_or(0) + 1, random_);
+    const bool known = next_retry_ && *next_retry_ > now.mono;
+    next_retry_ = std::min(known ? *next_retry_ : MonoTime::max(), now.mono + pause);
+    refused += sql_->refuse(relation, tid, pause, row.why) + "; ";
+  }
+  std::string sql;
+  for (const auto& [relation, tids] : published) {
+    sql += sql_->publish(relation, tids) + "; ";
+  }
+  sql += refused;
+  // The table's own triggers find what they call.
+  return sql.empty() ? sql : "SET LOCAL search_path TO DEFAULT; " + sql;
+}
+
+Result<> PollingSource::release(Now now) {
+  const std::string end = marks(now) + "COMMIT";
+  forget_batch();
+  if (std::exchange(gave_back_, false)) {
+    rest(now, kPause);
+  }
+  const bool goes_on =
+      work_ && reading_ && !finishing_ && started_ && now.mono < looked_at_ + kLookEvery;
+  return goes_on ? take(end + "; ", now) : send(end, Step::releasing, now);
+}
+
+}  // namespace outrider

@@ -1,0 +1,174 @@
+#include "postgres/polling/polling_letters.h"
+
+#include <chrono>
+#include <random>
+#include <string_view>
+#include <utility>
+
+#include "outrider/route/outbox_layout.h"
+#include "postgres/client/sql_text.h"
+
+namespace outrider {
+namespace {
+
+constexpr std::chrono::milliseconds kLetterPatience{60'000};
+constexpr std::chrono::milliseconds kLetterTryFirst{100};
+constexpr std::chrono::milliseconds kLetterTryMax{10'000};
+
+/// "reason: message (CODE)", as it stands in last_error.
+std::string refusal_text(const DeadLetter& letter) {
+  std::string text = to_string(letter.reason) + (": " + std::string(letter.message));
+  return letter.code.empty() ? text : text + " (" + std::string(letter.code) + ")";
+}
+
+void take_refusal(const std::string& text, StoredLetter& letter) {
+  const std::size_t colon = text.find(": ");
+  const auto reason = parse_dead_letter_reason(std::string_view(text).substr(0, colon));
+  letter.reason = reason.value_or(DeadLetterReason::refused);
+  letter.message = reason && colon != std::string::npos ? text.substr(colon + 2) : text;
+}
+
+std::optional<WallTime> wall_time(const std::optional<std::int64_t>& microseconds) {
+  return microseconds ? std::optional(WallTime(std::chrono::microseconds(*microseconds)))
+                      : std::nullopt;
+}
+
+}  // namespace
+
+PollingLetters::PollingLetters(EventLoop& loop, PollingSource& source)
+    : source_(source),
+      connection_(loop, source.options()),
+      backoff_(kLetterTryFirst, kLetterTryMax, std::random_device{}()) {}
+
+// ---- for the core ------------------------------------------------------------------------------
+
+Result<ProduceStatus> PollingLetters::store(const DeadLetter& letter, std::uint64_t sequence, Now) {
+  source_.refuse(letter.row.commit_lsn, refusal_text(letter),
+                 letter.reason == DeadLetterReason::key_parked);
+  stored_.push_back(sequence);
+  return ProduceStatus::accepted;
+}
+
+bool PollingLetters::next_stored(std::uint64_t& sequence) {
+  if (stored_.empty()) {
+    return false;
+  }
+  sequence = stored_.front();
+  stored_.pop_front();
+  return true;
+}
+
+bool PollingLetters::takes_over_keys() {
+  return std::exchange(batches_, source_.batches()) != source_.batches();
+}
+
+// ---- for commands ------------------------------------------------------------------------------
+
+void PollingLetters::fetch(const DeadLetterFilter& filter, std::int64_t after, std::uint32_t count,
+                           Now) {
+  fetched_.reset();
+  if (filter.due_only || source_.sql() == nullptr) {
+    fetched_.emplace();  // Rows that are due come by themselves.
+    return;
+  }
+  work_.push_back({Work::What::fetch, source_.sql()->refused(filter, after, count)});
+}
+
+std::optional<std::vector<StoredLetter>> PollingLetters::take_fetched() {
+  return std::exchange(fetched_, std::nullopt);
+}
+
+void PollingLetters::discard(std::int64_t number, Now) {
+  DeadLetterFilter filter;
+  filter.numbers = {number};
+  ++discards_;
+  work_.push_back({Work::What::discard, source_.sql()->discard(filter)});
+}
+
+bool PollingLetters::start_retry(const DeadLetterFilter& filter) {
+  if (retrying_ || source_.sql() == nullptr) {
+    return false;
+  }
+  retrying_ = true;
+  work_.push_back({Work::What::retry, source_.sql()->retry(filter)});
+  return true;
+}
+
+Result<> PollingLetters::drive(Now now) {
+  if (const std::optional<PollingLook>& seen = source_.looked()) {
+    summary_ = LetterSummary{seen->dead, std::nullopt, {}};
+  }
+  if (work_.empty()) {
+    connection_.close();
+    return {};
+  }
+  if (connection_.state() == Connection::State::closed && now.mono < next_try_) {
+    return {};
+  }
+  Result<> driven;
+  if (connection_.state() == Connection::State::closed) {
+    asking_ = false;
+    driven = connection_.open(now);
+  }
+  if (driven) {
+    driven = connection_.drive(now);
+  }
+  while (driven && !work_.empty() && connection_.state() == Connection::State::idle) {
+    std::optional<Answer> answer = connection_.take_answer();
+    if (answer && answer->error) {
+      driven = fail(classify_server_error("the refused rows cannot be read", *answer->error));
+    } else if (answer) {
+      trouble_.clear();
+      backoff_.reset();
+      on_answer(answer->rows);
+    } else {
+      driven = connection_.send(work_.front().sql, now, kLetterPatience);
+    }
+  }
+  if (!driven) {
+    connection_.close();
+    trouble_ = describe(driven.error());
+    next_try_ = now.mono + backoff_.next();
+  }
+  return {};
+}
+
+void PollingLetters::on_answer(const QueryResult& rows) {
+  const Work work = std::move(work_.front());
+  work_.pop_front();
+  if (work.what == Work::What::discard) {
+    --discards_;
+    return;
+  }
+  if (work.what == Work::What::retry) {
+    retrying_ = false;
+    retried_ = static_cast<std::uint64_t>(rows.number(0, "count").value_or(0));
+    return;
+  }
+  fetched_.emplace();
+  for (std::size_t row = 0; row < rows.rows.size(); ++row) {
+    StoredLetter& letter = fetched_->emplace_back();
+    letter.number = rows.number(row, "number").value_or(0);
+    letter.table = quote_table_name(source_.sql()->table().table.name);
+    letter.event_id = rows.text(row, "event_id");
+    letter.event_type = rows.text(row, "event_type");
+    letter.aggregate_id = rows.text(row, "aggregate_id");
+    letter.raw_row = rows.text(row, "raw_row");
+    letter.attempts = static_cast<std::uint32_t>(rows.number(row, "attempts").value_or(0));
+    letter.commit_time = wall_time(rows.number(row, "since")).value_or(WallTime{});
+    letter.retry_after = wall_time(rows.number(row, "retry_after"));
+    take_refusal(rows.text(row, "last_error"), letter);
+  }
+}
+
+std::optional<MonoTime> PollingLetters::deadline() const {
+  if (!stored_.empty()) {
+    return MonoTime{};
+  }
+  if (work_.empty()) {
+    return std::nullopt;
+  }
+  return connection_.state() == Connection::State::closed ? next_try_ : connection_.deadline();
+}
+
+}  // namespace outrider

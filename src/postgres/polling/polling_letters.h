@@ -1,0 +1,79 @@
+// PollingLetters: refused rows of a table that is polled; they stay where they are.
+//
+// To the core a DeadLetterPlace that is done at once, since nothing leaves the table: the source
+// notes the refusal in the row when it marks the batch, and holds back later rows of the key from
+// then on. To the commands the refused rows themselves: `retry` resets their attempts, `discard`
+// marks them as processed without sending them. Owns a session that is open only while a command
+// wants something. Outlived by the source and the loop. Thread: loop. Errors of that session are
+// tried again without an end and named by trouble().
+#pragma once
+
+#include <cstdint>
+#include <deque>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "outrider/base/backoff.h"
+#include "outrider/loop/event_loop.h"
+#include "outrider/ports/dead_letter_place.h"
+#include "postgres/client/connection.h"
+#include "postgres/dead_letters/dead_letter_sql.h"
+#include "postgres/polling/polling_source.h"
+
+namespace outrider {
+
+class PollingLetters final : public DeadLetterPlace {
+ public:
+  PollingLetters(EventLoop& loop, PollingSource& source);
+
+  void open(const SlotIdentity&, Now) override {}
+  bool ready() const override { return source_.sql() != nullptr; }
+  const std::vector<ParkedKey>& parked_keys() const override { return none_; }
+  bool takes_over_keys() override;
+  Result<> drive(Now now) override;
+  Result<ProduceStatus> store(const DeadLetter& letter, std::uint64_t sequence, Now now) override;
+  bool next_stored(std::uint64_t& sequence) override;
+  void fetch(const DeadLetterFilter& filter, std::int64_t after, std::uint32_t count,
+             Now now) override;
+  std::optional<std::vector<StoredLetter>> take_fetched() override;
+  void resolve(const RetryOutcome&, Now) override {}
+  void discard(std::int64_t number, Now now) override;
+  std::size_t unresolved() const override { return discards_; }
+  bool healthy() const override { return trouble_.empty(); }
+  std::string trouble() const override { return trouble_; }
+  std::optional<MonoTime> deadline() const override;
+
+  /// Try refused rows again from the first attempt on; false while another retry runs.
+  bool start_retry(const DeadLetterFilter& filter);
+  bool retrying() const { return retrying_; }
+  std::uint64_t retried() const { return retried_; }
+
+  /// Rows that are refused for good, as last counted.
+  const std::optional<LetterSummary>& summary() const { return summary_; }
+
+ private:
+  struct Work {
+    enum class What : std::uint8_t { fetch, discard, retry } what = What::fetch;
+    std::string sql;
+  };
+  void on_answer(const QueryResult& rows);
+
+  PollingSource& source_;
+  Connection connection_;
+  Backoff backoff_;
+  const std::vector<ParkedKey> none_;
+  std::deque<std::uint64_t> stored_;
+  std::uint64_t batches_ = 0;
+  std::deque<Work> work_;
+  bool asking_ = false;
+  std::size_t discards_ = 0;
+  bool retrying_ = false;
+  std::uint64_t retried_ = 0;
+  std::optional<std::vector<StoredLetter>> fetched_;
+  std::optional<LetterSummary> summary_;
+  MonoTime next_try_{};
+  std::string trouble_;
+};
+
+}  // namespace outrider

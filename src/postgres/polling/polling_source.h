@@ -1,0 +1,180 @@
+// PollingSource: rows that are selected from the outbox table as the relay's ChangeSource.
+//
+// A batch is one database transaction: it takes lanes of keys, locks the oldest rows of them, gives
+// each as a transaction of its own, and marks it when the core has flushed it. Positions are made
+// up: they only grow, and mean nothing to the server. A batch that Kafka does not acknowledge
+// within source.polling.hold_max_ms is given back: the core first throws away what its producer
+// still holds (begins_anew), then the locks go. A NOTIFY on kPollingChannel wakes an idle source.
+// Owns its one connection. Outlived by the loop. Thread: loop; nothing blocks. Errors: what keeps
+// the table from being polled is `configuration`; all else is `transient`, and the rows come again.
+// Limits: one batch in memory (batch_rows_max, batch_bytes_max).
+#pragma once
+
+#include <chrono>
+#include <cstdint>
+#include <deque>
+#include <map>
+#include <memory>
+#include <optional>
+#include <random>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "outrider/base/backoff.h"
+#include "outrider/config/config.h"
+#include "outrider/loop/event_loop.h"
+#include "outrider/ports/source.h"
+#include "postgres/client/connection.h"
+#include "postgres/client/login_patience.h"
+#include "postgres/client/notes.h"
+#include "postgres/polling/polled_table.h"
+#include "postgres/polling/polling_sql.h"
+
+namespace outrider {
+
+class PollingSource final : public ChangeSource {
+ public:
+  /// `config`: its outbox columns are the native ones. Errors: outbox.tables is not one table.
+  static Result<std::unique_ptr<PollingSource>> create(EventLoop& loop,
+                                                       const PipelineConfig& config,
+                                                       const DsnProvider& dsn, NoteSink note);
+
+  void open(std::optional<Lsn> resume_from, Now now) override;
+  Result<> drive(Now now) override;
+  Result<bool> next(Change& change, Now now) override;
+  std::string_view refused_bytes() const override { return {}; }
+  void set_reading(bool on) override { reading_ = on; }
+  Result<> send_status(const StandbyStatus& status, Now now) override;
+  void finish() override { finishing_ = true; }
+  void close() override;
+  Result<> join(std::optional<StoredPosition>& stored, StreamStart& start, Lsn flushed) override;
+  bool begins_anew() const override { return anew_; }
+  const SlotIdentity& identity() const override { return identity_; }
+  std::optional<Lsn> fork_of(std::uint32_t) const override { return std::nullopt; }
+  Lsn wal_end() const override { return {}; }
+  void allow_creation() override {}
+  SourceState state() const override;
+  bool has_buffered() const override;
+  std::optional<MonoTime> deadline() const override;
+
+  /// The row at this position is refused: it stays where it is and is tried again later. `follows`:
+  /// an earlier one of its key is refused, so this one only waits.
+  void refuse(Lsn commit_lsn, std::string why, bool follows);
+  /// Grows with each batch that is over, and with it the locks of its keys.
+  std::uint64_t batches() const { return batches_; }
+
+  /// How the table is asked; null until it was looked at.
+  const PollingSql* sql() const { return sql_ ? &*sql_ : nullptr; }
+  const ConnectionOptions& options() const { return options_; }
+  /// The log is relayed by somebody else: this relay only waits.
+  bool stands_by() const { return look_.by_log; }
+  /// What the last look said of refused rows; nothing before the first.
+  const std::optional<PollingLook>& looked() const { return seen_; }
+  MonoTime looked_at() const { return looked_at_; }
+  /// The last moment at which nothing was left to publish.
+  MonoTime empty_at() const { return empty_at_; }
+  /// The last look found nothing to publish.
+  bool caught_up() const { return empty_at_ != MonoTime{} && empty_at_ == asked_at_; }
+  std::uint64_t opens() const { return opens_; }
+  std::uint64_t answers() const { return answers_; }  ///< Of the server.
+
+ private:
+  enum class Step : std::uint8_t {
+    connecting,
+    reading_columns,
+    reading_facts,
+    listening,
+    idle,  ///< No transaction.
+    looking,
+    taking,
+    holding,    ///< A batch is given, or waits for Kafka.
+    releasing,  ///< The transaction ends, with or without marks.
+  };
+
+  struct Row {
+    std::size_t at = 0;  ///< In `page_`.
+    Lsn position;
+    WallTime since{};
+    bool refused = false;
+    bool follows = false;
+    std::string why;
+  };
+
+  PollingSource(EventLoop& loop, const PipelineConfig& config, QualifiedName table,
+                const DsnProvider& dsn, NoteSink note);
+
+  Result<bool> advance(Now now);
+  Result<bool> on_answer(QueryResult rows, Now now);
+  Result<bool> on_columns(const QueryResult& rows, Now now);
+  Result<bool> on_facts(const QueryResult& rows, Now now);
+  Result<bool> on_idle(Now now);
+  Result<bool> on_looked(const QueryResult& rows, Now now);
+  Result<bool> on_taken(QueryResult rows, Now now);
+  Result<bool> on_holding(Now now);
+  Result<> take(const std::string& before, Now now);
+  Result<> release(Now now);
+  Result<> send(const std::string& sql, Step step, Now now);
+  std::string marks(Now now);
+  void choose_rows(Now now);
+  void rest(Now now, std::chrono::milliseconds pause);
+  void forget_batch();
+  static Lsn behind(Lsn position) { return Lsn::from_wire(position.to_wire() + 1); }
+  bool all_flushed() const { return rows_.empty() || flushed_ > rows_.back().position; }
+  bool overdue(Now now) const { return now.mono >= held_since_ + hold_max_; }
+  void note(LogLevel level, std::string message, std::string hint = {}) const;
+
+  const SourceConfig source_;
+  const OutboxConfig outbox_;
+  const RouteConfig route_;
+  const DeadLetterConfig letters_;
+  const QualifiedName name_;
+  const NoteSink note_;
+  const std::chrono::milliseconds hold_max_;
+  ConnectionOptions options_;
+  Connection connection_;
+  LoginPatience login_;
+  std::mt19937_64 random_;
+  Backoff crowd_;  ///< Other relays hold the lanes that have work.
+  SlotIdentity identity_;
+
+  Step step_ = Step::connecting;
+  std::optional<PollingSql> sql_;
+  Relation relation_;
+  std::string begin_;  ///< Of each transaction.
+  bool open_ = false;
+  bool started_ = false;  ///< StreamStart was given since open().
+  bool anew_ = false;
+  bool give_back_ = false;  ///< The batch is overdue: it ends with the next join().
+  bool gave_back_ = false;  ///< It was: the next one can wait a moment.
+  bool reading_ = false;
+  bool finishing_ = false;
+  bool told_ = false;  ///< The first start was.
+  std::uint64_t opens_ = 0;
+  std::uint64_t answers_ = 0;
+
+  bool work_ = false;                 ///< Something is expected to be there.
+  bool backlog_ = false;              ///< The last batch was full.
+  std::vector<std::string> held_up_;  ///< Queues with a row that somebody else has locked.
+  MonoTime held_up_at_{};             ///< When the last of them was found.
+  MonoTime wake_at_{};
+  std::optional<MonoTime> next_retry_;  ///< Of the refused row whose pause ends first.
+  PollingLook look_;
+  std::optional<PollingLook> seen_;
+  MonoTime looked_at_{};
+  MonoTime asked_at_{};
+  MonoTime empty_at_{};
+
+  QueryResult page_;
+  std::deque<Row> rows_;
+  std::size_t next_ = 0;  ///< Of `rows_`, to be given.
+  enum class Part : std::uint8_t { begin, insert, commit };
+  Part part_ = Part::begin;
+  std::vector<ColumnValue> values_;
+  Lsn position_;  ///< Of the next row that is taken.
+  Lsn flushed_;
+  MonoTime held_since_{};
+  std::uint64_t batches_ = 0;
+};
+
+}  // namespace outrider

@@ -1,0 +1,21 @@
+// The catalogue's question behind TableFacts: one statement, and what its rows say.
+//
+// Pure; asked over the control connection by WalSource. By names and type OIDs of the stream's
+// Relation, so that a column which is gone by now still has a type. No errors: what the catalogue
+// does not know stays at its default.
+#pragma once
+
+#include <string>
+
+#include "outrider/model/change.h"
+#include "outrider/model/table_facts.h"
+#include "postgres/client/query_result.h"
+
+namespace outrider {
+
+std::string table_facts_sql(const Relation& relation);
+
+/// `rows` of that statement for that relation.
+TableFacts take_table_facts(const Relation& relation, const QueryResult& rows);
+
+}  // namespace outrider

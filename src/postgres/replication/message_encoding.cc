@@ -1,0 +1,59 @@
+#include "postgres/replication/message_encoding.h"
+
+#include <iconv.h>
+
+#include <algorithm>
+#include <cstdint>
+#include <utility>
+
+#include "outrider/base/utf8.h"
+
+namespace outrider {
+namespace {
+
+/// No server encoding has a byte that takes more in UTF-8.
+constexpr std::size_t kUtf8GrowthMax = 3;
+
+std::string iconv_name(std::string_view encoding) {
+  if (encoding.starts_with("WIN")) return "CP" + std::string(encoding.substr(3));
+  if (encoding == "EUC_JP") return "EUC-JP-MS";  // PostgreSQL's has the vendors' characters.
+  if (encoding == "EUC_JIS_2004") return "EUC-JISX0213";
+  std::string name(encoding);
+  std::replace(name.begin(), name.end(), '_', '-');
+  return name;
+}
+
+}  // namespace
+
+void MessageEncoding::Close::operator()(void* converter) const { iconv_close(converter); }
+
+MessageEncoding::MessageEncoding(std::string_view encoding, const OutboxConfig& outbox,
+                                 const RouteConfig& route) {
+  // Debezium takes the bytes of a message as they are.
+  if (encoding == "UTF8" || route.router == RouterKind::debezium) return;
+  prefixes_ = outbox.messages.prefixes;
+  iconv_t converter = iconv_open("UTF-8", iconv_name(encoding).c_str());
+  if (reinterpret_cast<std::intptr_t>(converter) != -1) converter_.reset(converter);
+}
+
+void MessageEncoding::to_utf8(LogicalMessage& message) {
+  if (converter_ == nullptr ||
+      std::find(prefixes_.begin(), prefixes_.end(), message.prefix) == prefixes_.end() ||
+      is_utf8(message.content)) {
+    return;
+  }
+  std::string input(message.content);  // iconv() takes no pointer to const.
+  std::string output(input.size() * kUtf8GrowthMax, '\0');
+  char* from = input.data();
+  char* to = output.data();
+  std::size_t left = input.size();
+  std::size_t room = output.size();
+  iconv(converter_.get(), &from, &left, &to, &room);
+  iconv(converter_.get(), nullptr, nullptr, &to, &room);  // Some hold back the last character.
+  if (left > 0) return;
+  output.resize(output.size() - room);
+  converted_ = std::move(output);
+  message.content = converted_;
+}
+
+}  // namespace outrider

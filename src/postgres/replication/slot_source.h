@@ -1,0 +1,28 @@
+// SlotSource: a stream from a slot that it may have made itself, and then with a snapshot of the
+// moment before.
+//
+// What SnapshotSource asks of the stream behind the older rows. The adapter is WalSource; the
+// simulator has one of its own. Thread: loop.
+#pragma once
+
+#include <optional>
+#include <string>
+
+#include "outrider/ports/source.h"
+
+namespace outrider {
+
+class SlotSource : public ChangeSource {
+ public:
+  /// A slot was made and its snapshot is exported by this name, until snapshot_taken(); null: none
+  /// is on offer. Only where source.snapshot asks for one.
+  virtual const std::string* exported_snapshot() const = 0;
+  /// The stream goes on although it is not joined; `stored` tells what its catalogue was like.
+  virtual void watch_catalog(const std::optional<StoredPosition>& stored) {
+    static_cast<void>(stored);
+  }
+  /// Another connection has taken the snapshot over: the stream may start, which ends the export.
+  virtual void snapshot_taken() = 0;
+};
+
+}  // namespace outrider

@@ -1,0 +1,448 @@
+#include "postgres/schema/init_sql.h"
+
+#include <algorithm>
+#include <iterator>
+#include <set>
+#include <string_view>
+
+#include "outrider/route/outbox_layout.h"
+#include "postgres/client/sql_text.h"
+#include "postgres/preflight/preflight_judge.h"
+#include "postgres/schema/dead_letter_schema.h"
+#include "postgres/schema/event_trigger.h"
+#include "postgres/schema/message_schema.h"
+
+namespace outrider {
+
+namespace {
+
+/// DO with a dollar quote that the body does not contain.
+std::string do_block(const std::string& body) {
+  std::string tag = "$outrider$";
+  while (body.find(tag) != std::string::npos) {
+    tag.insert(tag.size() - 1, "_");
+  }
+  return "DO " + tag + "\nBEGIN\n" + body + "END\n" + tag;
+}
+
+std::string if_missing(const std::string& query, const std::string& statement) {
+  return "  IF NOT EXISTS (" + query + ") THEN\n    " + statement + ";\n  END IF;\n";
+}
+
+InitStatement create_role(const std::string& role, bool replicates) {
+  const std::string name = quote_identifier(role);
+  std::string body =
+      if_missing("SELECT FROM pg_catalog.pg_roles WHERE rolname = " + quote_literal(role),
+                 "CREATE ROLE " + name + " LOGIN");
+  if (!replicates) {
+    return {InitPart::role, "role of the relay: may log in, nothing else (no password is set here)",
+            do_block(body),
+            "SELECT 1 FROM pg_catalog.pg_roles r WHERE r.rolname = " + quote_literal(role) +
+                " AND r.rolcanlogin"};
+  }
+  // A hosted service may not give REPLICATION away, but a role that lends it.
+  body +=
+      "  IF EXISTS (SELECT FROM pg_catalog.pg_roles WHERE rolname = 'rds_replication') THEN\n"
+      "    GRANT rds_replication TO " +
+      name +
+      ";\n"
+      "  ELSIF NOT (SELECT rolreplication FROM pg_catalog.pg_roles WHERE rolname = " +
+      quote_literal(role) + ") THEN\n    ALTER ROLE " + name + " REPLICATION;\n  END IF;\n";
+  return {
+      InitPart::role,
+      "role of the relay: may log in and replicate, nothing else (no password is set here)",
+      do_block(body),
+      "SELECT 1 FROM pg_catalog.pg_roles r WHERE r.rolname = " + quote_literal(role) +
+          " AND r.rolcanlogin AND (r.rolreplication OR EXISTS (SELECT 1 FROM pg_catalog.pg_roles h "
+          "WHERE h.rolname = 'rds_replication' AND pg_catalog.pg_has_role(r.oid, h.oid, 'USAGE')))",
+  };
+}
+
+InitStatement grant_connect(const InitOptions& options) {
+  return {
+      InitPart::grant,
+      "the role may connect to this database",
+      "GRANT CONNECT ON DATABASE " + quote_identifier(options.database) + " TO " +
+          quote_identifier(options.role),
+      "SELECT 1 FROM pg_catalog.pg_database d, pg_catalog.aclexplode(d.datacl) a, "
+      "pg_catalog.pg_roles r WHERE d.datname = " +
+          quote_literal(options.database) + " AND r.rolname = " + quote_literal(options.role) +
+          " AND a.grantee = r.oid AND a.privilege_type = 'CONNECT'",
+  };
+}
+
+/// The columns of a new table, each once.
+class ColumnList {
+ public:
+  void add(const std::string& name, const std::string& definition) {
+    if (!name.empty() && names_.insert(name).second) {
+      sql_ += (sql_.empty() ? "  " : ",\n  ") + quote_identifier(name) + " " + definition;
+    }
+  }
+  const std::string& sql() const { return sql_; }
+
+ private:
+  std::set<std::string> names_;
+  std::string sql_;
+};
+
+constexpr char kId[] = "uuid PRIMARY KEY DEFAULT gen_random_uuid()";
+constexpr char kTextThere[] = "text NOT NULL";
+
+bool is_our_own(const std::string& column) {
+  return column == "created_at" || column == "attempts" || column == "processed_at";
+}
+
+void add_native_columns(const OutboxConfig& outbox, ColumnList& list) {
+  const ColumnMapping& columns = outbox.columns;
+  const auto name_or = [](const std::string& mapped, const char* otherwise) {
+    return mapped.empty() ? std::string(otherwise) : mapped;
+  };
+  list.add(name_or(columns.id, "id"), kId);
+  list.add(name_or(columns.aggregate_type, "aggregate_type"), kTextThere);
+  list.add(name_or(columns.aggregate_id, "aggregate_id"), kTextThere);
+  list.add(name_or(columns.event_type, "event_type"), kTextThere);
+  list.add(name_or(columns.payload, "payload"), "jsonb");
+  const auto add = [&list](const std::string& column, const char* type) {
+    if (!is_our_own(column)) {
+      list.add(column, type);
+    }
+  };
+  add(columns.timestamp, "timestamptz");
+  add(columns.partition, "integer");
+  add(columns.trace_context, "text");
+  for (const auto* extra : {&outbox.headers, &outbox.envelope}) {
+    for (const HeaderColumn& each : *extra) {
+      add(each.column, "text");
+    }
+  }
+}
+
+/// By the strictest of its uses.
+std::string router_column_type(const RouterColumn& column, const OutboxConfig& outbox) {
+  using Kind = RouterColumn::Kind;
+  Kind kind = column.kind;
+  for (const RouterColumn& other : outbox.router_columns) {
+    kind = other.column == column.column ? std::max(kind, other.kind) : kind;
+  }
+  if (kind == Kind::timestamp) {
+    return "timestamp DEFAULT (now() AT TIME ZONE 'UTC')";
+  }
+  if (kind == Kind::integer) {
+    return "integer";
+  }
+  return column.column == outbox.columns.payload ? "jsonb" : "text";
+}
+
+// With the types that Debezium's router asks for. Its applications fill the columns by their names.
+void add_router_columns(const OutboxConfig& outbox, ColumnList& list) {
+  constexpr std::string_view kAlwaysThere[] = {"route.by.field", "table.field.event.key",
+                                               "table.field.event.type"};
+  list.add(outbox.columns.id, kId);
+  for (const RouterColumn& each : outbox.router_columns) {
+    const std::string type = router_column_type(each, outbox);
+    const bool is_there = std::find(std::begin(kAlwaysThere), std::end(kAlwaysThere),
+                                    each.property) != std::end(kAlwaysThere);
+    if (type != "text" || !is_our_own(each.column)) {
+      list.add(each.column, type + (is_there ? " NOT NULL" : ""));
+    }
+  }
+}
+
+std::string create_table_sql(const QualifiedName& table, const PipelineConfig& pipeline) {
+  ColumnList list;
+  if (pipeline.route.router == RouterKind::debezium) {
+    add_router_columns(pipeline.outbox, list);
+  } else {
+    add_native_columns(pipeline.outbox, list);
+  }
+  list.add("created_at", "timestamptz NOT NULL DEFAULT now()");
+  list.add("attempts", "integer NOT NULL DEFAULT 0");
+  list.add("processed_at", "timestamptz");
+  if (pipeline.source.mode == SourceMode::polling) {
+    list.add(pipeline.source.polling.order_by, "bigint GENERATED ALWAYS AS IDENTITY (CACHE 1)");
+    list.add("retry_after", "timestamptz");
+    list.add("last_error", "text");
+  }
+  return "CREATE TABLE IF NOT EXISTS " + quote_table_name(table) + " (\n" + list.sql() + "\n)";
+}
+
+void add_tables(const PipelineConfig& pipeline, const std::vector<QualifiedName>& tables,
+                std::vector<InitStatement>& statements) {
+  for (const QualifiedName& table : tables) {
+    if (table.schema != "public") {
+      statements.push_back({
+          InitPart::schema,
+          "schema " + quote_identifier(table.schema) + " of the outbox table",
+          "CREATE SCHEMA IF NOT EXISTS " + quote_identifier(table.schema),
+          "SELECT 1 FROM pg_catalog.pg_namespace WHERE nspname = " + quote_literal(table.schema),
+      });
+    }
+    statements.push_back({
+        InitPart::table,
+        "outbox table " + quote_table_name(table) + ", if it is missing",
+        create_table_sql(table, pipeline),
+        "SELECT 1 FROM pg_catalog.pg_class c JOIN pg_catalog.pg_namespace n "
+        "ON n.oid = c.relnamespace WHERE n.nspname = " +
+            quote_literal(table.schema) + " AND c.relname = " + quote_literal(table.table),
+    });
+  }
+}
+
+void add_own_schema(std::vector<InitStatement>& statements) {
+  statements.push_back({
+      InitPart::schema,
+      "schema outrider",
+      "CREATE SCHEMA IF NOT EXISTS outrider",
+      "SELECT 1 FROM pg_catalog.pg_namespace WHERE nspname = 'outrider'",
+  });
+}
+
+void add_message_functions(std::vector<InitStatement>& statements) {
+  statements.push_back({
+      InitPart::functions,
+      "functions outrider.emit_message and annotate: events without a table",
+      message_functions_sql(),
+      message_functions_present_sql(),
+  });
+}
+
+void add_dead_letters(const std::string& role, std::vector<InitStatement>& statements) {
+  statements.push_back({
+      InitPart::dead_letters,
+      "dead-letter table outrider.dead_letters and view outrider.outbox_dead_letters",
+      dead_letter_objects_sql(),
+      dead_letter_objects_present_sql(),
+  });
+  if (!role.empty()) {
+    statements.push_back({
+        InitPart::grant,
+        "the role may write, read and delete dead letters",
+        dead_letter_grants_sql(role),
+        dead_letter_grants_present_sql(role),
+    });
+  }
+}
+
+/// From-clause of the inheritance children `c` that were created after the table was published.
+std::string unpublished_children(const std::string& publication, const QualifiedName& table) {
+  const std::string root =
+      "(SELECT r.oid FROM pg_catalog.pg_class r JOIN pg_catalog.pg_namespace s ON s.oid = "
+      "r.relnamespace WHERE s.nspname = " +
+      quote_literal(table.schema) + " AND r.relname = " + quote_literal(table.table) + ")";
+  return "FROM pg_catalog.pg_class c JOIN pg_catalog.pg_namespace n ON n.oid = c.relnamespace\n"
+         "      WHERE c.oid = ANY (" +
+         table_tree_sql(root) +
+         ")\n      AND c.relkind = 'r' AND NOT c.relispartition AND (n.nspname, c.relname) NOT IN "
+         "(SELECT schemaname, tablename FROM pg_catalog.pg_publication_tables WHERE pubname = " +
+         publication + ")";
+}
+
+// CREATE PUBLICATION for the first run, ADD TABLE for a table that joined the configuration since.
+InitStatement create_publication(const SourceConfig& source,
+                                 const std::vector<QualifiedName>& tables) {
+  const std::string name = quote_literal(source.publication);
+  std::string body = if_missing("SELECT FROM pg_catalog.pg_publication WHERE pubname = " + name,
+                                create_publication_sql(source.publication, tables, false));
+  std::string present = "SELECT 1 FROM pg_catalog.pg_publication WHERE pubname = " + name;
+  for (const QualifiedName& table : tables) {
+    const std::string member = "FROM pg_catalog.pg_publication_tables WHERE pubname = " + name +
+                               " AND schemaname = " + quote_literal(table.schema) +
+                               " AND tablename = " + quote_literal(table.table);
+    body +=
+        if_missing("SELECT " + member, "ALTER PUBLICATION " + quote_identifier(source.publication) +
+                                           " ADD TABLE " + quote_table_name(table));
+    present += " AND EXISTS (SELECT 1 " + member + ")";
+    const std::string children = unpublished_children(name, table);
+    body +=
+        "  IF EXISTS (SELECT " + children + ") THEN\n    EXECUTE " +
+        quote_literal("ALTER PUBLICATION " + quote_identifier(source.publication) + " ADD TABLE ") +
+        " || (SELECT pg_catalog.string_agg('ONLY ' || c.oid::pg_catalog.regclass, ', ') " +
+        children + ");\n  END IF;\n";
+    present += " AND NOT EXISTS (SELECT " + children + ")";
+  }
+  return {InitPart::publication,
+          "publication " + quote_identifier(source.publication) +
+              (tables.empty() ? ": empty, since events are messages (read by pgoutput)"
+                              : ": inserts into the outbox, nothing else (read by pgoutput)"),
+          do_block(body), present};
+}
+
+InitStatement create_slot(const SourceConfig& source, const InitOptions& options) {
+  Plugin plugin = options.plugin;
+  if (source.plugin != PluginChoice::automatic) {
+    plugin = source.plugin == PluginChoice::wal2json ? Plugin::wal2json : Plugin::pgoutput;
+  }
+  const std::string name = quote_literal(source.slot);
+  // A slot of that name in another database is no slot of ours: the server then refuses (42710).
+  const std::string there = "FROM pg_catalog.pg_replication_slots WHERE slot_name = " + name +
+                            " AND database = pg_catalog.current_database()";
+  return {InitPart::slot,
+          "slot " + source.slot + ": from here on the server keeps WAL until the relay confirms it",
+          "SELECT pg_catalog.pg_create_logical_replication_slot(" + name + ", " +
+              quote_literal(to_string(plugin)) + ")\nWHERE NOT EXISTS (SELECT " + there + ")",
+          "SELECT 1 " + there, true};
+}
+
+/// `right`: SELECT, or DELETE, which is of no use without it.
+InitStatement grant_on(const QualifiedName& table, const std::string& role,
+                       const std::string& right) {
+  const std::string name = quote_table_name(table);
+  const bool deletes = right == "DELETE";
+  return {InitPart::grant,
+          deletes ? "the role removes published rows from " + name
+                  : "the role reads rows that are older than its slot from " + name,
+          "GRANT " + (deletes ? "SELECT, " + right : right) + " ON " + name + " TO " +
+              quote_identifier(role),
+          "SELECT 1 FROM pg_catalog.pg_roles r WHERE r.rolname = " + quote_literal(role) +
+              " AND pg_catalog.to_regclass(" + quote_literal(name) +
+              ") IS NOT NULL AND pg_catalog.has_table_privilege(r.oid, pg_catalog.to_regclass(" +
+              quote_literal(name) + "), " + quote_literal(right) + ")"};
+}
+
+constexpr int kReplicationCanBeGiven = 160000;  ///< By others than superusers.
+
+bool needs(const std::vector<InitStatement>& missing, InitPart part) {
+  return std::any_of(missing.begin(), missing.end(),
+                     [part](const InitStatement& each) { return each.part == part; });
+}
+
+}  // namespace
+
+bool needs_message_functions(const PipelineConfig& pipeline) {
+  const WantedMessages wanted = wanted_messages(pipeline.outbox, pipeline.route);
+  return std::find(wanted.prefixes.begin(), wanted.prefixes.end(), kHelperPrefix) !=
+         wanted.prefixes.end();
+}
+
+bool keeps_dead_letters_here(const PipelineConfig& pipeline) {
+  return pipeline.dead_letters.topic.empty() && pipeline.dead_letters.dsn.empty();
+}
+
+Result<std::vector<InitStatement>> init_statements(const PipelineConfig& pipeline,
+                                                   const InitOptions& options) {
+  std::vector<QualifiedName> tables;
+  for (const std::string& text : pipeline.outbox.tables) {
+    OUTRIDER_TRY(QualifiedName name, parse_table_name(text));
+    tables.push_back(std::move(name));
+  }
+  if (tables.empty() && !wanted_messages(pipeline.outbox, pipeline.route).any) {
+    return fail(ErrorKind::configuration, "no outbox table is configured",
+                "set outbox.tables to at least one table, or outbox.messages.prefixes");
+  }
+  const bool polling = pipeline.source.mode == SourceMode::polling;
+  std::vector<InitStatement> statements;
+  if (!options.role.empty()) {
+    statements.push_back(create_role(options.role, !polling));
+    if (!options.database.empty()) {
+      statements.push_back(grant_connect(options));
+    }
+  }
+  if (options.create_tables) {
+    add_tables(pipeline, tables, statements);
+  }
+  if (polling) {
+    for (const QualifiedName& table : tables) {
+      add_polling_statements(table, pipeline, options.role, statements);
+    }
+    return statements;
+  }
+  const auto grant_on_tables = [&](const char* right) {
+    for (const QualifiedName& table : tables) {
+      if (!options.role.empty()) {
+        statements.push_back(grant_on(table, options.role, right));
+      }
+    }
+  };
+  if (pipeline.cleanup.retention_ms > 0) {
+    grant_on_tables("DELETE");
+  }
+  const bool functions = needs_message_functions(pipeline);
+  if (functions || keeps_dead_letters_here(pipeline)) {
+    add_own_schema(statements);
+  }
+  if (functions) {
+    add_message_functions(statements);
+  }
+  if (keeps_dead_letters_here(pipeline)) {
+    add_dead_letters(options.role, statements);
+  }
+  statements.push_back(create_publication(pipeline.source, tables));
+  if (options.event_trigger && !tables.empty()) {
+    statements.push_back({InitPart::event_trigger,
+                          "event trigger that records DDL on the outbox (optional)",
+                          do_block(install_event_trigger_body(pipeline.source, tables)),
+                          event_trigger_watches_sql(pipeline.source, tables)});
+  }
+  if (pipeline.source.snapshot != SnapshotMode::never) {
+    // The relay makes the slot itself, with the snapshot that belongs to it.
+    grant_on_tables("SELECT");
+  } else if (options.create_slot) {
+    statements.push_back(create_slot(pipeline.source, options));
+  }
+  return statements;
+}
+
+Result<> check_init(const ServerFacts& facts, const std::vector<InitStatement>& missing) {
+  if (missing.empty()) {
+    return {};
+  }
+  if (needs(missing, InitPart::publication) || needs(missing, InitPart::slot)) {
+    OUTRIDER_TRY(check_wal_level(facts));
+  }
+  if (facts.is_superuser) {
+    return {};
+  }
+  std::vector<std::string> lacks;
+  if (needs(missing, InitPart::role)) {
+    if (facts.version_num < kReplicationCanBeGiven && !facts.lends_replication) {
+      lacks.emplace_back("SUPERUSER (to make a role with REPLICATION, before PostgreSQL 16)");
+    } else if (!facts.may_create_role) {
+      lacks.emplace_back("CREATEROLE");
+    }
+  }
+  if (needs(missing, InitPart::slot) && !facts.may_replicate) {
+    lacks.emplace_back("REPLICATION");
+  }
+  if ((needs(missing, InitPart::publication) || needs(missing, InitPart::schema)) &&
+      !facts.may_create_in_database) {
+    lacks.push_back("CREATE on database \"" + facts.database + "\"");
+  }
+  if (lacks.empty()) {
+    return {};
+  }
+  return fail(ErrorKind::configuration,
+              "role \"" + facts.role + "\" may not do this, it lacks " + join(lacks, " and "), {},
+              "42501");
+}
+
+Result<std::string> init_sql(const PipelineConfig& pipeline, const InitOptions& options) {
+  OUTRIDER_TRY(const std::vector<InitStatement> statements, init_statements(pipeline, options));
+  std::string script =
+      "-- Prepares a database for Outrider. Run it with psql as a superuser, or (PostgreSQL 16 "
+      "and\n"
+      "-- later) as the owner of the database with CREATEROLE and REPLICATION. Every statement "
+      "can\n"
+      "-- be run again.\n";
+  if (pipeline.source.mode == SourceMode::polling) {
+    script += "-- The table is polled: no slot is made, and wal_level does not matter.\n";
+  } else if (options.wal_level.empty() || options.wal_level == "logical") {
+    script += "-- wal_level must be 'logical'.\n";
+  } else {
+    script += "-- wal_level is '" + options.wal_level +
+              "' on this server and must be 'logical' first: run ALTER SYSTEM SET wal_level =\n"
+              "-- 'logical' and restart PostgreSQL.\n";
+  }
+  if (!pipeline.dead_letters.dsn.empty() && pipeline.dead_letters.topic.empty()) {
+    script +=
+        "-- The dead-letter table belongs into the database of dead_letters.dsn: there, run "
+        "psql -f\n-- sql/dead_letters.sql.\n";
+  }
+  script += "\\set ON_ERROR_STOP on\n";
+  for (const InitStatement& statement : statements) {
+    script += "\n-- " + statement.purpose + "\n" + statement.sql + ";\n";
+  }
+  return script;
+}
+
+}  // namespace outrider

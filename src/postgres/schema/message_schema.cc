@@ -1,0 +1,24 @@
+#include "postgres/schema/message_schema.h"
+
+#include "postgres/schema/embedded_sql.h"
+
+namespace outrider {
+
+std::string message_functions_sql() {
+  // A psql variable, which the file sets by what the server has.
+  constexpr std::string_view kNewId = ":new_id";
+  std::string sql = without_last_semicolon(kMessageObjects);
+  return sql.replace(sql.find(kNewId), kNewId.size(), "gen_random_uuid()");
+}
+
+std::string message_functions_present_sql() {
+  return "SELECT 1 FROM pg_catalog.pg_proc p JOIN pg_catalog.pg_namespace n ON n.oid = "
+         "p.pronamespace WHERE n.nspname = 'outrider' AND p.proname IN ('emit_message', "
+         "'annotate') HAVING pg_catalog.count(*) = 2";
+}
+
+std::string drop_message_functions_sql() {
+  return "DROP FUNCTION IF EXISTS outrider.emit_message; DROP FUNCTION IF EXISTS outrider.annotate";
+}
+
+}  // namespace outrider

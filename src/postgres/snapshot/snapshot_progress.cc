@@ -1,0 +1,129 @@
+#include "postgres/snapshot/snapshot_progress.h"
+
+#include <utility>
+
+#include "outrider/base/hex.h"
+#include "outrider/base/json.h"
+#include "outrider/base/utf8.h"
+
+namespace outrider {
+namespace {
+
+// JSON holds UTF-8 only, and a key must come back to the byte: others go as ["hex"].
+void write_values(JsonWriter& json, const SnapshotKey& key) {
+  for (const std::string& value : key) {
+    if (is_utf8(value)) {
+      json.text(value);
+    } else {
+      json.open_array().text(to_hex(value)).close_array();
+    }
+  }
+}
+
+bool read_values(const JsonDom& array, SnapshotKey& key) {
+  for (const JsonDom& element : array.elements()) {
+    const std::vector<JsonDom> coded = element.elements();
+    const JsonDom& value = coded.size() == 1 ? coded.front() : element;
+    if (value.kind() != JsonKind::string) return false;
+    key.push_back(coded.empty() ? value.text() : from_hex(value.text()));
+  }
+  return array.kind() == JsonKind::array;
+}
+
+bool read_tables(const JsonDom& array, std::vector<SnapshotTable>& tables) {
+  for (const JsonDom& element : array.elements()) {
+    SnapshotKey texts;
+    if (!read_values(element, texts) || texts.empty()) return false;
+    SnapshotTable& table = tables.emplace_back();
+    table.name = std::move(texts.front());
+    table.until.assign(std::make_move_iterator(texts.begin() + 1),
+                       std::make_move_iterator(texts.end()));
+  }
+  return array.kind() == JsonKind::array;
+}
+
+/// One for each table, as they stand in `tables`.
+bool read_marks(const JsonDom& array, std::vector<SnapshotTable>& tables) {
+  std::size_t i = 0;
+  for (const JsonDom& element : array.elements()) {
+    SnapshotKey texts;
+    if (i >= tables.size() || !read_values(element, texts) || texts.size() != 3) return false;
+    tables[i++].mark = {std::move(texts[0]), std::move(texts[1]), std::move(texts[2])};
+  }
+  return array.kind() == JsonKind::array;
+}
+
+bool read_number(const JsonDom& value, std::uint64_t& number) {
+  number = value.as_uint64().value_or(0);
+  return value.as_uint64().has_value();
+}
+
+bool read_member(std::string_view name, const JsonDom& value, SnapshotProgress& progress) {
+  if (name == "tables") return read_tables(value, progress.tables);
+  if (name == "marks") return read_marks(value, progress.tables);
+  if (name == "after") return read_values(value, progress.after);
+  if (name == "slot" || name == "id") {
+    if (value.kind() != JsonKind::string) return false;
+    if (name == "id") {
+      progress.id = value.text();
+      return true;
+    }
+    const std::optional<Lsn> slot = Lsn::parse(value.text());
+    progress.slot = slot.value_or(Lsn{});
+    return slot.has_value();
+  }
+  if (name == "page") return read_number(value, progress.page);
+  if (name == "row") return read_number(value, progress.row);
+  if (name == "rows") return read_number(value, progress.rows);
+  if (name == "total") return read_number(value, progress.total.emplace());
+  std::uint64_t table = 0;
+  if (name != "table" || !read_number(value, table)) return false;
+  progress.table = table;
+  return true;
+}
+
+}  // namespace
+
+std::string encode_snapshot(const SnapshotProgress& progress) {
+  JsonWriter json;
+  json.open_object().name("slot").text(progress.slot.to_string());
+  json.name("id").text(progress.id).name("page").number(progress.page);
+  json.name("row").number(progress.row).name("rows").number(progress.rows);
+  if (progress.total) {
+    json.name("total").number(*progress.total);
+  }
+  json.name("table").number(std::uint64_t{progress.table}).name("after").open_array();
+  write_values(json, progress.after);
+  json.close_array().name("tables").open_array();
+  for (const SnapshotTable& table : progress.tables) {
+    json.open_array().text(table.name);
+    write_values(json, table.until);
+    json.close_array();
+  }
+  json.close_array().name("marks").open_array();
+  for (const SnapshotTable& table : progress.tables) {
+    json.open_array();
+    write_values(json, {table.mark.newest, table.mark.files, table.mark.key});
+    json.close_array();
+  }
+  json.close_array().close_object();
+  return json.json();
+}
+
+Result<SnapshotProgress> decode_snapshot(std::string_view text) {
+  SnapshotProgress progress;
+  const JsonDom root = JsonDom::parse(text).value_or(JsonDom());
+  bool good = root.kind() == JsonKind::object;
+  for (const auto& [name, value] : root.members()) {
+    good = good && read_member(name, value, progress);
+  }
+  if (!good || progress.table > progress.tables.size()) {
+    return fail(ErrorKind::configuration,
+                "the stored progress of the snapshot cannot be read: " + std::string(text),
+                "use the version of Outrider that began the snapshot, or give the rest of it up "
+                "with source.snapshot: never");
+  }
+  return progress;
+}
+
+}  // namespace outrider

@@ -1,0 +1,49 @@
+// SnapshotProgress: how far a snapshot of the outbox tables has come, and its text form.
+//
+// The text stands beside the position in the position topic (ResumePoint::snapshot), so that
+// another process goes on behind the last key that is in Kafka. Keys are the texts of the values
+// of a table's primary key, in its order. Pure. Errors: a text that another version wrote
+// (`configuration`). Rules: docs/adr/0022-snapshot-before-the-stream.md.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "outrider/base/lsn.h"
+#include "outrider/base/result.h"
+#include "postgres/catalog/table_marks.h"
+
+namespace outrider {
+
+using SnapshotKey = std::vector<std::string>;
+
+struct SnapshotTable {
+  std::string name;   ///< "schema.table" in SQL syntax.
+  SnapshotKey until;  ///< The highest key when the slot was made; empty: the table held no row.
+  TableMark mark = {};
+
+  bool operator==(const SnapshotTable&) const = default;
+};
+
+struct SnapshotProgress {
+  Lsn slot;                ///< Where the slot stands meanwhile, and the stream begins.
+  std::string id;          ///< Names the snapshot whose pages are counted.
+  std::uint64_t page = 0;  ///< The last one of which a row is in.
+  std::uint64_t row = 0;   ///< So many of its rows are.
+  std::vector<SnapshotTable> tables;
+  std::size_t table = 0;               ///< The one being read; as many as there are: all were.
+  SnapshotKey after;                   ///< Its last key that is in; empty: none.
+  std::uint64_t rows = 0;              ///< Published, of all tables.
+  std::optional<std::uint64_t> total;  ///< Counted, where that did not take too long.
+
+  bool operator==(const SnapshotProgress&) const = default;
+};
+
+std::string encode_snapshot(const SnapshotProgress& progress);
+Result<SnapshotProgress> decode_snapshot(std::string_view text);
+
+}  // namespace outrider

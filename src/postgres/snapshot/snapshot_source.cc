@@ -1,0 +1,375 @@
+#include "postgres/snapshot/snapshot_source.h"
+
+#include <algorithm>
+#include <chrono>
+
+#include "outrider/route/outbox_layout.h"
+#include "postgres/snapshot/snapshot_reader.h"
+
+namespace outrider {
+namespace {
+
+constexpr std::chrono::seconds kProgressInterval{5};
+
+/// What polling has published it has marked.
+ConditionsOf wanted_rows(const SourceConfig& source) {
+  if (!source.snapshot_after_polling) {
+    return {};
+  }
+  return [](const PagedTable&) -> Result<std::vector<std::string>> {
+    return std::vector<std::string>{"processed_at IS NULL"};
+  };
+}
+
+}  // namespace
+
+Result<std::unique_ptr<SnapshotSource>> SnapshotSource::create(
+    EventLoop& loop, const SourceConfig& source, const OutboxConfig& outbox,
+    const RouteConfig& route, const DsnProvider& dsn, const NoteSink& note, SlotSource& inner) {
+  std::vector<QualifiedName> tables;
+  for (const std::string& text : outbox.tables) {
+    OUTRIDER_TRY(tables.emplace_back(), parse_table_name(text));
+  }
+  return std::make_unique<SnapshotSource>(
+      source.snapshot, source.slot,
+      make_snapshot_reader(loop, source, route, dsn, std::move(tables), wanted_rows(source)), note,
+      inner);
+}
+
+void SnapshotSource::note(LogLevel level, std::string message,
+                          std::vector<std::pair<std::string, std::string>> fields) const {
+  note_(SourceNote{level, std::move(message), std::move(fields)});
+}
+
+// ---- the slot and the session ------------------------------------------------------------------
+
+void SnapshotSource::open(std::optional<Lsn> resume_from, Now now) {
+  started_ = creation_allowed_ = false;
+  rows_.reader().wake();
+  if (resume_from && underway()) {
+    flushed_ = std::max(flushed_, *resume_from);
+    rows_.pause(flushed_);
+    look_at_end();
+    resume_from = std::max(*resume_from, joint_);
+  }
+  inner_.open(resume_from, now);
+}
+
+Result<> SnapshotSource::drive(Now now) {
+  OUTRIDER_TRY(inner_.drive(now));
+  if (Result<> driven = drive_reader(now); !driven) {
+    close();
+    return driven;
+  }
+  look_at_end();
+  return {};
+}
+
+// The tables are looked at before there is a slot, so that one without a key leaves nothing behind.
+Result<> SnapshotSource::drive_reader(Now now) {
+  RowReader& reader = rows_.reader();
+  if (inner_.state() == SourceState::waiting) {
+    reader.close();  // Another relay reads them, or has.
+    return {};
+  }
+  const bool asked = inner_.state() == SourceState::asking && creation_allowed_;
+  if (asked && reader.closed()) {
+    reader.open();
+  }
+  const std::string* exported = inner_.exported_snapshot();
+  if (exported != nullptr && !made_) {
+    made_ = true;
+    reader.take(*exported, {});
+  }
+  OUTRIDER_TRY(reader.drive(now));
+  if (asked && reader.looked()) {
+    creation_allowed_ = false;
+    inner_.allow_creation();
+    return inner_.drive(now);
+  }
+  if (exported != nullptr && reader.holds()) {
+    inner_.snapshot_taken();
+    return inner_.drive(now);
+  }
+  return {};
+}
+
+void SnapshotSource::close() {
+  started_ = creation_allowed_ = false;  // Else it would seem to be opening for ever.
+  inner_.close();
+  rows_.reader().rest();
+}
+
+void SnapshotSource::finish() {
+  if (underway()) {
+    note(LogLevel::info, "the snapshot is not finished: the next start goes on with it", {});
+  }
+  inner_.finish();
+  rows_.reader().close();
+}
+
+void SnapshotSource::set_reading(bool on) {
+  reading_ = on;
+  apply_reading();
+}
+
+/// The stream waits in the server until the rows are given.
+void SnapshotSource::apply_reading() {
+  const bool stream = stage_ != Stage::rows && mode_ != SnapshotMode::only;
+  inner_.set_reading(reading_ && (stream || inner_.state() == SourceState::finishing));
+}
+
+Result<> SnapshotSource::send_status(const StandbyStatus& status, Now now) {
+  flushed_ = std::max(flushed_, status.flushed_lsn);
+  look_at_end();
+  return inner_.send_status(
+      {std::max(status.received_lsn, joint_), std::max(status.flushed_lsn, joint_)}, now);
+}
+
+bool SnapshotSource::has_buffered() const {
+  return started_ && stage_ == Stage::rows ? rows_.has_buffered() : inner_.has_buffered();
+}
+
+std::optional<MonoTime> SnapshotSource::deadline() const {
+  const std::optional<MonoTime> a = inner_.deadline();
+  const std::optional<MonoTime> b = rows_.reader().deadline();
+  return a && b ? std::min(*a, *b) : (a ? a : b);
+}
+
+// ---- where it goes on --------------------------------------------------------------------------
+
+Result<> SnapshotSource::join(std::optional<StoredPosition>& stored, StreamStart& start,
+                              Lsn flushed) {
+  inner_.watch_catalog(stored);
+  const std::string text = stored ? stored->point.snapshot : std::string();
+  const bool news = text != joined_text_;
+  joined_text_ = text;
+  flushed_ = std::max(flushed_, flushed);
+  look_at_end();
+  if (stage_ == Stage::over) {
+    anew_ = false;
+    return {};
+  }
+  if (underway()) {
+    return go_on(stored, start, news);
+  }
+  if (!made_ && text.empty()) {
+    return no_snapshot(stored.has_value());
+  }
+  SnapshotProgress from;
+  if (!made_ && text != kSnapshotPending) {
+    OUTRIDER_TRY(from, decode_snapshot(text));
+  }
+  // A slot does not move while its snapshot is read, so this is the progress of another one.
+  if (from.slot > start.slot_confirmed_lsn) {
+    note(LogLevel::warn,
+         "the stored snapshot belongs to a later slot (of a clone, or from before a restore): no "
+         "row is skipped by it, and the tables are published from their first row",
+         {{"stored", from.slot.to_string()}, {"slot", start.slot_confirmed_lsn.to_string()}});
+    from = SnapshotProgress{};
+  } else if (!from.tables.empty()) {
+    note(LogLevel::info, "an unfinished snapshot goes on behind the last key that is in Kafka",
+         {{"rows", std::to_string(from.rows)}});
+  }
+  begin(std::move(from), start);
+  give_from_here(stored, start);
+  return {};
+}
+
+/// The link was lost on the way. `news`: something else is stored than at the last join.
+Result<> SnapshotSource::go_on(std::optional<StoredPosition>& stored, StreamStart& start,
+                               bool news) {
+  // Finished all the same: by another relay that has gone on, or by a Kafka transaction of ours
+  // whose outcome was not known.
+  const bool committed = stored && stored->exactly_once && stored->point.lsn >= joint_;
+  if (joined_text_.empty() && (start.slot_confirmed_lsn > joint_ || committed)) {
+    stage_ = Stage::over;
+    anew_ = true;  // The core may still count rows of it.
+    rows_.reader().close();
+    apply_reading();
+    return {};
+  }
+  SnapshotProgress from = rows_.progress();
+  bool ours = true;
+  if (!joined_text_.empty() && joined_text_ != kSnapshotPending) {
+    OUTRIDER_TRY(SnapshotProgress last, decode_snapshot(joined_text_));
+    ours = !news || last.id == from.id;
+    if (last.rows > from.rows && last.slot <= std::max(joint_, start.slot_confirmed_lsn)) {
+      from = std::move(last);
+    }
+  }
+  if (!ours || anew_) {
+    anew_ = true;
+    rows_.reader().close();
+    begin(std::move(from), start);
+  } else {
+    rows_.rewind();
+    stage_ = Stage::rows;
+  }
+  give_from_here(stored, start);
+  return {};
+}
+
+/// From a snapshot that the reader holds already, or from a new one.
+void SnapshotSource::begin(SnapshotProgress from, const StreamStart& start) {
+  // A server that crashed may have forgotten how far the slot was.
+  joint_ = std::max(joint_, start.slot_confirmed_lsn);
+  made_ = false;
+  stage_ = Stage::rows;
+  rows_.begin(std::move(from), joint_);
+}
+
+/// The core begins below the slot's position. What is stored may know of more rows than it does.
+void SnapshotSource::give_from_here(std::optional<StoredPosition>& stored, StreamStart& start) {
+  start.confirmed_flush_lsn = start.slot_confirmed_lsn = rows_.next_position();
+  if (stored) {
+    const std::int64_t letter = stored->point.retried_letter;
+    const RowPlace row = stored->point.retried_row;
+    const Result<SnapshotProgress> last = decode_snapshot(joined_text_);
+    const std::optional<ResumePoint> known = last ? rows_.point_of(*last) : std::nullopt;
+    stored->point = known.value_or(ResumePoint{rows_.next_position(), Lsn{}, 0, 0});
+    stored->point.retried_letter = letter;
+    stored->point.retried_row = row;
+  }
+  apply_reading();
+}
+
+Result<> SnapshotSource::no_snapshot(bool anything_stored) {
+  stage_ = Stage::over;
+  if (anything_stored) {
+    if (mode_ == SnapshotMode::only) {
+      note(LogLevel::info,
+           "there is nothing to publish: the snapshot of this slot is finished, or there never was "
+           "one");
+    }
+    return {};
+  }
+  const std::string message = "slot \"" + slot_ +
+                              "\" was there before this relay, so no snapshot belongs to it: rows "
+                              "older than the slot are not published";
+  const std::string hint =
+      "to have them as well, drop the slot if nobody has used it and let the relay make it, or "
+      "send them with \"outrider republish\"";
+  if (mode_ == SnapshotMode::only) {
+    return fail(ErrorKind::configuration, message, hint);
+  }
+  note(LogLevel::warn, message, {{"hint", hint}});
+  return {};
+}
+
+// ---- rows --------------------------------------------------------------------------------------
+
+Result<bool> SnapshotSource::next(Change& change, Now now) {
+  if (!started_) {
+    OUTRIDER_TRY(const bool given, inner_.next(change, now));
+    if (given) {
+      started_ = true;
+      anew_ = underway() && !rows_.reader().holds();
+    }
+    return given;
+  }
+  if (inner_.state() == SourceState::streaming) {
+    if (stage_ == Stage::rows) {
+      return next_row(change, now);
+    }
+    if (mode_ == SnapshotMode::only) {
+      return false;
+    }
+  }
+  return inner_.next(change, now);
+}
+
+Result<bool> SnapshotSource::next_row(Change& change, Now now) {
+  const Result<TableRows::Given> given = rows_.next(change, now);
+  if (!given) {
+    close();
+    return fail(given.error());
+  }
+  if (*given == TableRows::Given::end) {
+    stage_ = Stage::confirming;
+    apply_reading();
+    change = Keepalive{joint_, false};
+  }
+  if (*given == TableRows::Given::change) {
+    tell_progress(now);
+  }
+  return *given != TableRows::Given::nothing;
+}
+
+void SnapshotSource::look_at_end() {
+  if (!underway()) {
+    return;
+  }
+  rows_.flushed(flushed_);
+  // Also when the link was lost behind the last row, and they would be given once more.
+  if (flushed_ >= joint_ && rows_.all_flushed()) {
+    stage_ = Stage::over;
+    rows_.reader().close();
+    apply_reading();
+    note(LogLevel::info, "all rows that are older than the slot are published",
+         {{"slot", slot_}, {"rows", std::to_string(rows_.progress().rows)}});
+  }
+}
+
+// ---- how far it is -----------------------------------------------------------------------------
+
+ResumePoint SnapshotSource::written(const ResumePoint& point) const {
+  if (inner_.state() == SourceState::asking) {
+    ResumePoint before = point;
+    before.snapshot = kSnapshotPending;
+    return before;
+  }
+  if (!underway() || point.lsn >= joint_) {
+    return point;
+  }
+  const SnapshotProgress progress = rows_.progress_at(point);
+  return ResumePoint{joint_,
+                     Lsn{},
+                     0,
+                     point.retried_letter,
+                     progress.tables.empty() ? kSnapshotPending : encode_snapshot(progress),
+                     point.retried_row};
+}
+
+const char* to_string(SnapshotStatus::State state) {
+  switch (state) {
+    case SnapshotStatus::State::none:
+      return "none";
+    case SnapshotStatus::State::reading:
+      return "reading";
+    case SnapshotStatus::State::done:
+      break;
+  }
+  return "done";
+}
+
+SnapshotStatus SnapshotSource::status() const {
+  const SnapshotProgress& at = rows_.progress();
+  SnapshotStatus status;
+  status.rows = at.rows;
+  status.total = at.total;
+  if (underway()) {
+    status.state = SnapshotStatus::State::reading;
+    status.table = at.table < at.tables.size() ? at.tables[at.table].name : std::string();
+  } else if (stage_ == Stage::over && joint_.is_valid()) {
+    status.state = SnapshotStatus::State::done;
+  }
+  return status;
+}
+
+void SnapshotSource::tell_progress(Now now) {
+  if (next_note_ == MonoTime{}) {
+    next_note_ = now.mono + kProgressInterval;  // That it begins was said just now.
+  }
+  if (now.mono < next_note_) {
+    return;
+  }
+  next_note_ = now.mono + kProgressInterval;
+  const SnapshotStatus at = status();
+  note(LogLevel::info, "snapshot under way",
+       {{"table", at.table},
+        {"published", std::to_string(at.rows)},
+        {"total", at.total ? std::to_string(*at.total) : "not counted"}});
+}
+
+}  // namespace outrider

@@ -1,0 +1,128 @@
+// SnapshotSource: a replication slot whose stream begins with the rows that were there before it.
+//
+// Stands between the core and the stream. When the slot is made, its exported snapshot is read in
+// the order of the primary keys, a page at a time, and each page is given as a transaction whose
+// positions lie below the slot's own; then the stream follows. So the core tracks, limits and
+// acknowledges those rows like any others, and the slot stays where it is until all are in Kafka.
+// How far they are goes with the stored position (written()), and another process goes on there
+// with a new snapshot (join()). Owns the reader's session; the stream outlives it. Thread: loop.
+// Limits: those of TableRows. Rules and reasons: docs/adr/0022.
+#pragma once
+
+#include <cstdint>
+#include <memory>
+#include <optional>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "outrider/config/config.h"
+#include "outrider/loop/event_loop.h"
+#include "outrider/ports/source.h"
+#include "postgres/client/notes.h"
+#include "postgres/replication/slot_source.h"
+#include "postgres/snapshot/table_rows.h"
+
+namespace outrider {
+
+/// For people: how far it is.
+struct SnapshotStatus {
+  enum class State : std::uint8_t { none, reading, done };
+  State state = State::none;
+  std::string table;                   ///< Being read.
+  std::uint64_t rows = 0;              ///< Published.
+  std::optional<std::uint64_t> total;  ///< Where it could be counted.
+};
+
+const char* to_string(SnapshotStatus::State state);
+
+class SnapshotSource final : public ChangeSource {
+ public:
+  /// Errors: `configuration` for an outbox table whose name is none.
+  static Result<std::unique_ptr<SnapshotSource>> create(EventLoop& loop, const SourceConfig& source,
+                                                        const OutboxConfig& outbox,
+                                                        const RouteConfig& route,
+                                                        const DsnProvider& dsn,
+                                                        const NoteSink& note, SlotSource& inner);
+  SnapshotSource(SnapshotMode mode, std::string slot, std::unique_ptr<RowReader> reader,
+                 const NoteSink& note, SlotSource& inner)
+      : mode_(mode),
+        slot_(std::move(slot)),
+        note_(note),
+        inner_(inner),
+        rows_(std::move(reader), note) {}
+
+  void open(std::optional<Lsn> resume_from, Now now) override;
+  bool replays() const override { return inner_.replays(); }
+  void replay_from(Lsn lsn) override { inner_.replay_from(underway() ? joint_ : lsn); }
+  std::chrono::microseconds clock_ahead() const override { return inner_.clock_ahead(); }
+  Result<> drive(Now now) override;
+  Result<bool> next(Change& change, Now now) override;
+  std::string_view refused_bytes() const override { return inner_.refused_bytes(); }
+  void set_reading(bool on) override;
+  Result<> send_status(const StandbyStatus& status, Now now) override;
+  void finish() override;
+  void close() override;
+  ResumePoint written(const ResumePoint& point) const override;
+  Result<> join(std::optional<StoredPosition>& stored, StreamStart& start, Lsn flushed) override;
+  std::string_view catalog() const override { return inner_.catalog(); }
+  bool begins_anew() const override { return anew_; }
+  bool gives_older_rows() const override { return stage_ == Stage::rows; }
+  const SlotIdentity& identity() const override { return inner_.identity(); }
+  std::optional<Lsn> fork_of(std::uint32_t timeline) const override {
+    return inner_.fork_of(timeline);
+  }
+  Lsn wal_end() const override { return inner_.wal_end(); }
+  void allow_creation() override { creation_allowed_ = true; }
+  SourceState state() const override {
+    return creation_allowed_ ? SourceState::opening : inner_.state();
+  }
+  bool has_buffered() const override;
+  std::optional<MonoTime> deadline() const override;
+
+  SnapshotStatus status() const;
+  /// Where the stream begins, behind all rows of the snapshot; none before the first stream.
+  Lsn joint() const { return joint_; }
+  /// source.snapshot: only, and there is nothing left to publish.
+  bool finished() const { return mode_ == SnapshotMode::only && stage_ == Stage::over; }
+
+ private:
+  enum class Stage : std::uint8_t {
+    unknown,     ///< Not joined yet.
+    rows,        ///< Rows of the snapshot are given.
+    confirming,  ///< All were given, not all are in Kafka: some may have to be given again.
+    over,        ///< There is none, or none any more.
+  };
+
+  bool underway() const { return stage_ == Stage::rows || stage_ == Stage::confirming; }
+  Result<> drive_reader(Now now);
+  Result<> go_on(std::optional<StoredPosition>& stored, StreamStart& start, bool news);
+  void begin(SnapshotProgress from, const StreamStart& start);
+  void give_from_here(std::optional<StoredPosition>& stored, StreamStart& start);
+  Result<> no_snapshot(bool anything_stored);
+  Result<bool> next_row(Change& change, Now now);
+  void look_at_end();
+  void apply_reading();
+  void tell_progress(Now now);
+  void note(LogLevel level, std::string message,
+            std::vector<std::pair<std::string, std::string>> fields = {}) const;
+
+  const SnapshotMode mode_;
+  const std::string slot_;
+  const NoteSink note_;
+  SlotSource& inner_;
+  TableRows rows_;
+
+  Stage stage_ = Stage::unknown;
+  bool started_ = false;           ///< StreamStart was given since open().
+  bool creation_allowed_ = false;  ///< By the core; ours comes when the tables can be read.
+  bool made_ = false;              ///< We made the slot, and its rows are still to be read.
+  bool reading_ = true;
+  bool anew_ = false;
+  std::string joined_text_;  ///< What was stored at the last join.
+  Lsn joint_;                ///< The slot's position: rows lie below it, the stream above.
+  Lsn flushed_;              ///< By the core.
+  MonoTime next_note_{};
+};
+
+}  // namespace outrider

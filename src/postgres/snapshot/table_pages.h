@@ -1,0 +1,65 @@
+// TablePages: SQL that reads outbox tables in the order of their primary key, a page at a time.
+//
+// Pure functions: statements out, rows in. A page ends at a number of rows or at a size, whichever
+// comes first, but holds one row at least; the size is that of the stored values, so a page may be
+// some times larger in memory where they are compressed. A table needs a primary key, or a unique
+// index over columns that are not null, of types whose order PostgreSQL itself knows.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "outrider/base/result.h"
+#include "outrider/model/change.h"
+#include "postgres/client/query_result.h"
+#include "postgres/snapshot/snapshot_progress.h"
+
+namespace outrider {
+
+inline constexpr std::uint32_t kPageRowsMax = 1'000;
+inline constexpr std::uint32_t kPageBytesMax = 1024 * 1024;
+
+struct PagedTable {
+  QualifiedName name;
+  bool partitioned = false;
+  std::vector<Column> columns;   ///< As the table has them.
+  std::vector<std::size_t> key;  ///< Indexes into `columns`.
+  /// OIDs of inheritance children that are read as outbox tables of their own, between commas.
+  std::string listed_children = {};
+};
+
+/// One row for each column of each table.
+std::string paged_tables_sql(const std::vector<QualifiedName>& tables);
+/// Errors: `configuration` for a table that is missing, may not be read, or has no key.
+Result<std::vector<PagedTable>> take_paged_tables(const QueryResult& rows,
+                                                  const std::vector<QualifiedName>& tables);
+
+/// Which rows of a table: behind `after`, up to `until`; each may be empty.
+struct PageRange {
+  SnapshotKey after;
+  SnapshotKey until;
+  std::vector<std::string> conditions = {};  ///< In SQL, each one whole expression.
+};
+
+/// Statements that succeed only if the text is one whole condition over the table's columns: with
+/// brackets, quotes or comments that it does not close itself it could mean other rows than those
+/// of a page. They read no row.
+std::vector<std::string> check_condition_sql(const PagedTable& table, const std::string& condition);
+
+/// The values of all columns, c0, c1, …
+std::string page_sql(const PagedTable& table, const PageRange& range);
+/// The highest key there is: k0, k1, …
+std::string last_key_sql(const PagedTable& table);
+/// `count`
+std::string count_sql(const PagedTable& table, const PageRange& range);
+
+/// The key of one row of a page.
+SnapshotKey key_of(const PagedTable& table, const QueryResult& page, std::size_t row);
+/// The values of one row in the canonical text of change.h; views into the page.
+void values_of(const PagedTable& table, const QueryResult& page, std::size_t row,
+               std::vector<ColumnValue>& values);
+
+}  // namespace outrider

@@ -1,0 +1,206 @@
+#include "postgres/snapshot/table_rows.h"
+
+#include <algorithm>
+#include <utility>
+
+namespace outrider {
+namespace {
+
+/// Layout ids that no decoder gives; each is used once in a process.
+constexpr std::uint64_t kTableLayouts = 1ULL << 62;
+std::uint64_t next_layout = kTableLayouts;
+
+}  // namespace
+
+Lsn TableRows::position(std::uint64_t page) const {
+  return Lsn::from_wire(end_.to_wire() - kPagesMax + page);
+}
+
+void TableRows::begin(SnapshotProgress from, Lsn end) {
+  end_ = end;
+  last_page_ = std::max(last_page_, from.page);
+  at_ = std::move(from);
+  at_.slot = end;
+  at_.page = last_page_;
+  at_.row = 0;
+  table_ = at_.table;
+  after_ = at_.after;
+  rows_ = at_.rows;
+  pages_.clear();
+  next_page_ = last_page_ + 1;
+  hand_.reset();
+  begun_ = false;
+  if (!reader_->holds()) {
+    reader_->take({}, at_);
+  }
+}
+
+void TableRows::pause(Lsn flushed_lsn) {
+  hand_.reset();
+  reader_->forget_page();
+  next_page_ = last_page_ + 1;  // Nothing is being given.
+  flushed(flushed_lsn);
+}
+
+void TableRows::rewind() { next_page_ = pages_.empty() ? last_page_ + 1 : pages_.front().number; }
+
+Result<TableRows::Given> TableRows::next(Change& change, Now now) {
+  if (!begun_ && reader_->ready()) {
+    start_reading();
+  }
+  while (begun_ && !hand_) {
+    pass_empty_tables();
+    if (next_page_ > last_page_ && table_ == relations_.size()) {
+      return Given::end;
+    }
+    OUTRIDER_TRY(const bool taken, take_page(now));
+    if (!taken) {
+      return Given::nothing;
+    }
+  }
+  if (!hand_) {
+    return Given::nothing;
+  }
+  give(change);
+  return Given::change;
+}
+
+void TableRows::start_reading() {
+  const SnapshotProgress& known = reader_->progress();
+  at_.id = known.id;
+  at_.tables = known.tables;
+  at_.total = known.total;
+  relations_.clear();
+  for (const PagedTable& table : reader_->tables()) {
+    relations_.push_back(
+        Relation{next_layout++, table.name, table.columns, reader_->facts(relations_.size())});
+  }
+  begun_ = true;
+  note_({LogLevel::info,
+         "publishing rows from the outbox tables",
+         {{"published", std::to_string(at_.rows)},
+          {"total", at_.total ? std::to_string(*at_.total) : "not counted"}}});
+  if (reader_->missing() > 0) {
+    note_({LogLevel::warn,
+           "rows of the unfinished snapshot were deleted before they were published: they are not "
+           "in Kafka",
+           {{"at_least", std::to_string(reader_->missing())}}});
+  }
+  for (const std::string& table : reader_->replaced()) {
+    note_({LogLevel::warn,
+           "a table was truncated, replaced or rewritten, or lost a partition, before its snapshot "
+           "was finished: rows that were still to come and are not in it any more are not in Kafka",
+           {{"table", table},
+            {"hint", "nothing is missing if it was VACUUM FULL, CLUSTER or an ALTER TABLE"}}});
+  }
+}
+
+/// False: wait for the reader.
+Result<bool> TableRows::take_page(Now now) {
+  std::optional<QueryResult> rows = reader_->take_page();
+  if (!rows) {
+    if (!reader_->asking()) {
+      OUTRIDER_TRY(ask(now));
+    }
+    return false;
+  }
+  if (next_page_ > last_page_) {
+    if (rows->rows.empty()) {
+      ++table_;
+      after_.clear();
+      return true;
+    }
+    if (last_page_ + 2 >= kPagesMax) {
+      return fail(
+          ErrorKind::fatal,
+          "the outbox tables have more than " + std::to_string(kPagesMax) + " pages of older rows",
+          "delete what nobody needs, or publish a part with \"outrider republish\"");
+    }
+    SnapshotKey last = key_of(reader_->tables()[table_], *rows, rows->rows.size() - 1);
+    pages_.push_back(Page{++last_page_, table_, {after_, last}, rows->rows.size(), rows_});
+    rows_ += rows->rows.size();
+    after_ = std::move(last);
+  }
+  hand_ = Hand{next_page_++, std::move(*rows), 0, false};
+  OUTRIDER_TRY(ask(now));  // The next one comes while this one is given.
+  return true;
+}
+
+Result<> TableRows::ask(Now now) {
+  if (next_page_ <= last_page_) {
+    return reader_->ask(page(next_page_).table, page(next_page_).range, now);
+  }
+  pass_empty_tables();
+  if (table_ == relations_.size()) {
+    return {};
+  }
+  return reader_->ask(table_, PageRange{after_, at_.tables[table_].until}, now);
+}
+
+void TableRows::pass_empty_tables() {
+  while (table_ < relations_.size() && at_.tables[table_].until.empty()) {
+    ++table_;
+  }
+}
+
+void TableRows::give(Change& change) {
+  Hand& hand = *hand_;
+  const Lsn commit_lsn = position(hand.number);
+  if (!std::exchange(hand.begun, true)) {
+    change = Begin{0, commit_lsn, reader_->taken_at()};
+    return;
+  }
+  if (hand.next < hand.rows.rows.size()) {
+    const std::size_t table = page(hand.number).table;
+    values_of(reader_->tables()[table], hand.rows, hand.next++, values_);
+    change = Insert{&relations_[table], nullptr, values_};
+    return;
+  }
+  change = Commit{commit_lsn, position(hand.number + 1)};
+  hand_.reset();
+}
+
+/// Pages that are in Kafka need not be given again. Not the one at hand, nor those to come.
+void TableRows::flushed(Lsn lsn) {
+  while (!pages_.empty() && position(pages_.front().number + 1) <= lsn &&
+         pages_.front().number < next_page_ && (!hand_ || hand_->number != pages_.front().number)) {
+    at_ = behind(pages_.front());
+    pages_.pop_front();
+  }
+}
+
+SnapshotProgress TableRows::behind(const Page& page) const {
+  SnapshotProgress progress = at_;
+  progress.page = page.number;
+  progress.row = page.rows;
+  progress.table = page.table;
+  progress.after = page.range.until;
+  progress.rows = page.before + page.rows;
+  return progress;
+}
+
+SnapshotProgress TableRows::progress_at(const ResumePoint& point) const {
+  const std::uint64_t number = point.lsn.to_wire() - position(0).to_wire();
+  if (point.partial_rows > 0 && hand_ && hand_->number == number && hand_->next > 0) {
+    const Page& open = page(number);
+    SnapshotProgress progress = behind(open);
+    progress.row = point.partial_rows;
+    progress.after = key_of(reader_->tables()[open.table], hand_->rows, hand_->next - 1);
+    progress.rows = open.before + hand_->next;
+    return progress;
+  }
+  // Before page `number`.
+  if (pages_.empty() || number <= pages_.front().number) {
+    return at_;
+  }
+  return behind(page(std::min(number - 1, pages_.back().number)));
+}
+
+std::optional<ResumePoint> TableRows::point_of(const SnapshotProgress& progress) const {
+  if (progress.id != at_.id || progress.page < next_page_) {
+    return std::nullopt;
+  }
+  return ResumePoint{position(progress.page), position(progress.page), progress.row, 0};
+}
+
+}  // namespace outrider

@@ -1,0 +1,62 @@
+// TableSource: rows of the outbox tables as a stream of their own, without a slot.
+//
+// What `outrider republish` reads: it begins, gives the rows that a condition selects in the order
+// of the primary key, and ends. Nothing is confirmed to anybody. A lost session goes on behind what
+// was flushed, with a new snapshot. Thread: loop. Errors: a condition that the server refuses is
+// `configuration`. Limits: those of TableRows.
+#pragma once
+
+#include <cstdint>
+#include <memory>
+#include <optional>
+#include <string_view>
+#include <utility>
+
+#include "outrider/ports/source.h"
+#include "postgres/snapshot/table_rows.h"
+
+namespace outrider {
+
+class TableSource final : public ChangeSource {
+ public:
+  TableSource(std::unique_ptr<RowReader> reader, NoteSink note)
+      : rows_(std::move(reader), std::move(note)) {}
+
+  void open(std::optional<Lsn> resume_from, Now now) override;
+  Result<> drive(Now now) override;
+  Result<bool> next(Change& change, Now now) override;
+  std::string_view refused_bytes() const override { return {}; }
+  void set_reading(bool) override {}
+  Result<> send_status(const StandbyStatus&, Now) override { return {}; }
+  bool begins_anew() const override { return anew_; }
+  bool gives_older_rows() const override { return true; }
+  void finish() override { state_ = SourceState::finishing; }
+  void close() override;
+  const SlotIdentity& identity() const override { return identity_; }
+  std::optional<Lsn> fork_of(std::uint32_t) const override { return std::nullopt; }
+  Lsn wal_end() const override { return {}; }
+  void allow_creation() override {}
+  SourceState state() const override { return state_; }
+  bool has_buffered() const override {
+    return state_ == SourceState::finishing || (started_ && rows_.has_buffered());
+  }
+  std::optional<MonoTime> deadline() const override { return rows_.reader().deadline(); }
+
+  /// Everything before this position is in Kafka.
+  void flushed(Lsn lsn) { rows_.flushed(lsn); }
+  /// How many rows are selected, when ready(); nothing if they could not be counted.
+  bool ready() const { return rows_.reader().ready(); }
+  std::optional<std::uint64_t> total() const { return rows_.reader().progress().total; }
+  /// The last row was given.
+  bool at_end() const { return at_end_; }
+
+ private:
+  TableRows rows_;
+  const SlotIdentity identity_;
+  SourceState state_ = SourceState::closed;
+  bool started_ = false;
+  bool anew_ = false;
+  bool at_end_ = false;
+};
+
+}  // namespace outrider

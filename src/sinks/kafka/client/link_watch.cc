@@ -1,0 +1,201 @@
+#include "sinks/kafka/client/link_watch.h"
+
+#include <algorithm>
+#include <array>
+#include <cstdint>
+#include <string_view>
+#include <utility>
+
+#include "sinks/kafka/client/errors.h"
+
+namespace outrider {
+namespace {
+
+using std::chrono::milliseconds;
+
+constexpr milliseconds kLogInterval{30'000};
+/// Shorter outages are reconnects: brokers close idle connections.
+constexpr milliseconds kOutageGrace{1'000};
+/// The first questions to a broker wait for a sign of life, so it is looked for soon, then rarer.
+constexpr milliseconds kFirstLook{10};
+constexpr milliseconds kLookInterval{1'000};
+/// librdkafka before 2.6.1 repeats the client's nonce (its pull request 4895), and Kafka 4 looks.
+constexpr int kScramFixed = 0x02060100;
+constexpr char kScramHint[] =
+    "; besides, librdkafka before 2.6.1 cannot log in to Kafka 4 by SCRAM at all: there use PLAIN "
+    "over TLS or a client certificate";
+constexpr int kSyslogError = 3;
+constexpr int kSyslogWarning = 4;
+constexpr int kSyslogInfo = 6;
+
+LogLevel to_log_level(int syslog_level) {
+  if (syslog_level <= kSyslogError) return LogLevel::error;
+  if (syslog_level <= kSyslogWarning) return LogLevel::warn;
+  return syslog_level <= kSyslogInfo ? LogLevel::info : LogLevel::debug;
+}
+
+std::string text_of(const char* text) { return text == nullptr ? "" : text; }
+
+/// Under TLS 1.3 a broker refuses our certificate by an alert behind the handshake, and the library
+/// calls that a lost connection. The alerts about certificates and protocols: RFC 8446, 6.2.
+bool refuses_certificate(std::string_view text) {
+  constexpr std::string_view kAlert = "SSL alert number ";
+  constexpr std::array<std::string_view, 12> kRefusals = {"40", "42", "43", "44", "45", "46",
+                                                          "47", "48", "49", "70", "71", "116"};
+  const std::size_t at = text.find(kAlert);
+  if (at == text.npos) return false;
+  std::string_view number = text.substr(at + kAlert.size());
+  number = number.substr(0, number.find_first_not_of("0123456789"));
+  return std::find(kRefusals.begin(), kRefusals.end(), number) != kRefusals.end();
+}
+
+std::string suppressed(std::uint64_t held_back) {
+  return held_back == 0 ? "" : "; suppressed=" + std::to_string(held_back);
+}
+
+}  // namespace
+
+LinkWatch::LinkWatch(LogFunction log) : log_(std::move(log)), limiter_(kLogInterval) {}
+
+void LinkWatch::reset(MonoTime now) {
+  outage_.reset();
+  outage_told_ = false;
+  login_.reset();
+  last_failure_.clear();
+  answered_ = false;
+  look_soon(now);
+}
+
+void LinkWatch::take_client_error(rd_kafka_event_t* event, MonoTime now) {
+  rd_kafka_resp_err_t code = rd_kafka_event_error(event);
+  std::string text = text_of(rd_kafka_event_error_string(event));
+  if (code == RD_KAFKA_RESP_ERR__TRANSPORT && refuses_certificate(text)) {
+    code = RD_KAFKA_RESP_ERR__SSL;
+  }
+  if (code != RD_KAFKA_RESP_ERR__ALL_BROKERS_DOWN) last_failure_ = text;
+  Error error = kafka_error(code, "no connection to Kafka");
+  if (text.find("mechanism SCRAM") != text.npos && rd_kafka_version() < kScramFixed) {
+    error.hint += kScramHint;
+  }
+  error.message = "no connection to Kafka: " + text;
+  if (error.kind == ErrorKind::configuration && !login_) login_ = Complaint{error, now};
+  if (error.kind == ErrorKind::configuration || code == RD_KAFKA_RESP_ERR__ALL_BROKERS_DOWN) {
+    if (!outage_) {
+      outage_ = Complaint{error, now};
+      look_soon(now);
+    } else {
+      outage_->error = error;
+    }
+  }
+  if (code == RD_KAFKA_RESP_ERR__ALL_BROKERS_DOWN) return;  // Told if it lasts: drive().
+  warn(error.code, outrider::describe(error), now);
+}
+
+void LinkWatch::warn(const std::string& key, const std::string& line, MonoTime now) {
+  if (const auto held_back = limiter_.pass(key, now)) {
+    log_(LogLevel::warn, line + suppressed(*held_back));
+  }
+}
+
+void LinkWatch::take_log_line(rd_kafka_event_t* event, MonoTime now) {
+  const char* facility = nullptr;
+  const char* text = nullptr;
+  int level = 0;
+  if (rd_kafka_event_log(event, &facility, &text, &level) != 0) return;
+  const std::string_view name = facility == nullptr ? "" : facility;
+  if (name == "FAIL") {
+    // Comes as an error event as well, but for a peer that just hangs up.
+    last_failure_ = text_of(text);
+    return;
+  }
+  // Our own choice is called experimental at each start.
+  if (name == "CONFWARN" && text_of(text).find("enable.gapless.guarantee") != std::string::npos) {
+    return;
+  }
+  if (const auto held_back = limiter_.pass(name, now)) {
+    log_(to_log_level(level),
+         "librdkafka: " + text_of(facility) + ": " + text_of(text) + suppressed(*held_back));
+  }
+}
+
+void LinkWatch::note_life() {
+  answered_ = true;
+  login_.reset();
+  if (!outage_) return;
+  if (outage_told_) log_(LogLevel::info, "Kafka answers again");
+  outage_.reset();
+  outage_told_ = false;
+}
+
+void LinkWatch::note_acknowledgement() {
+  acknowledged_ = true;
+  if (!answered_ || outage_ || login_) note_life();
+}
+
+void LinkWatch::drive(rd_kafka_t* client, MonoTime now) {
+  look(client, now);
+  // Brokers close idle connections, and the client calls that "all brokers are down".
+  if (outage_told_ || !in_outage(now)) return;
+  if (const auto held_back = limiter_.pass(outage_->error.code, now)) {
+    outage_told_ = true;
+    Error told = outage_->error;
+    told.message = outage_text();
+    log_(LogLevel::warn, outrider::describe(told) + suppressed(*held_back));
+  }
+}
+
+void LinkWatch::look_soon(MonoTime now) {
+  look_delay_ = kFirstLook;
+  look_at_ = now + look_delay_;
+}
+
+// The library tells of brokers lost, not of brokers back.
+void LinkWatch::look(rd_kafka_t* client, MonoTime now) {
+  if (now < look_at_ || (answered_ && !outage_)) return;
+  look_delay_ = std::min(look_delay_ * 3 / 2, kLookInterval);
+  look_at_ = now + look_delay_;
+  if (!answered_) {
+    char* cluster_id = rd_kafka_clusterid(client, 0);  // Cached; never waits at 0.
+    if (cluster_id == nullptr) return;
+    rd_kafka_mem_free(client, cluster_id);
+    note_life();
+    return;
+  }
+  // Sends a request if a broker is connected and does not wait for its answer.
+  const rd_kafka_metadata_t* answer = nullptr;
+  const rd_kafka_resp_err_t code = rd_kafka_metadata(client, 0, nullptr, &answer, 0);
+  const MetadataHandle metadata(answer);
+  if (code != RD_KAFKA_RESP_ERR__TRANSPORT) note_life();
+}
+
+bool LinkWatch::in_outage(MonoTime now) const {
+  return outage_ && now - outage_->since >= kOutageGrace;
+}
+
+std::optional<Error> LinkWatch::refused(milliseconds patience, MonoTime now) const {
+  if (!login_ || acknowledged_ || now - login_->since < patience) return std::nullopt;
+  return login_->error;
+}
+
+std::string LinkWatch::trouble(MonoTime now) const {
+  if (login_) return login_->error.message;
+  return in_outage(now) ? outage_text() : "";
+}
+
+std::string LinkWatch::outage_text() const {
+  const bool says_why =
+      outage_->error.code != rd_kafka_err2name(RD_KAFKA_RESP_ERR__ALL_BROKERS_DOWN);
+  return outage_->error.message +
+         (says_why || last_failure_.empty() ? "" : "; last: " + last_failure_);
+}
+
+std::optional<MonoTime> LinkWatch::deadline(milliseconds patience, MonoTime now) const {
+  std::optional<MonoTime> due;
+  const auto consider = [&due](MonoTime time) { due = due ? std::min(*due, time) : time; };
+  if (!answered_ || outage_) consider(look_at_);
+  if (outage_ && !in_outage(now)) consider(outage_->since + kOutageGrace);
+  if (login_ && !acknowledged_) consider(login_->since + patience);
+  return due;
+}
+
+}  // namespace outrider

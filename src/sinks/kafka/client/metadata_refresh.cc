@@ -1,0 +1,70 @@
+#include "sinks/kafka/client/metadata_refresh.h"
+
+#include <algorithm>
+#include <string>
+
+#include "sinks/kafka/client/client_conf.h"
+#include "sinks/kafka/client/errors.h"
+
+namespace outrider {
+namespace {
+
+/// Also the request's timeout, and the time after which a batch is overdue.
+constexpr std::chrono::milliseconds kRefreshCheckInterval{1'000};
+
+Result<> apply_metadata(const rd_kafka_metadata_t& metadata, TopicCatalog& catalog,
+                        const PartitionQueues& queues) {
+  for (int i = 0; i < metadata.topic_cnt; ++i) {
+    rd_kafka_metadata_topic_t topic = metadata.topics[i];
+    if (is_missing_topic(topic.err) || topic.err == RD_KAFKA_RESP_ERR_TOPIC_AUTHORIZATION_FAILED) {
+      topic.partition_cnt = 0;
+    } else if (topic.err != RD_KAFKA_RESP_ERR_NO_ERROR) {
+      continue;
+    }
+    if (queues.open_beyond(catalog.update(topic), topic.partition_cnt)) {
+      const rd_kafka_resp_err_t code =
+          topic.partition_cnt > 0 ? RD_KAFKA_RESP_ERR__UNKNOWN_PARTITION : topic.err;
+      return fail(
+          ErrorKind::transient,
+          "cannot send to topic \"" + std::string(topic.topic) + "\": " + rd_kafka_err2str(code),
+          "nothing to do: the relay looks the topic up again", rd_kafka_err2name(code));
+    }
+  }
+  return {};
+}
+
+}  // namespace
+
+MetadataRefresh::MetadataRefresh(rd_kafka_t* client)
+    : client_(client),
+      interval_(get_number(rd_kafka_conf(client), "topic.metadata.refresh.interval.ms")) {}
+
+Result<> MetadataRefresh::drive(TopicCatalog& catalog, const PartitionQueues& queues,
+                                bool connected, MonoTime now) {
+  if (request_) {
+    const std::optional<MetadataAnswer> answer = request_->poll(now);
+    if (!answer) return {};
+    request_.reset();
+    if (answer->metadata == nullptr) return {};
+    refreshed_at_ = now;
+    return apply_metadata(*answer->metadata, catalog, queues);
+  }
+  if (queues.unused()) refreshed_at_ = now;
+  if (now < check_at_) return {};
+  const bool periodic = interval_.count() > 0;
+  check_at_ = now + (periodic ? std::min(interval_, kRefreshCheckInterval) : kRefreshCheckInterval);
+  if (connected && ((periodic && now - refreshed_at_ >= interval_) || catalog.lacks_leaders() ||
+                    queues.in_flight_since(now - kRefreshCheckInterval))) {
+    request_ = request_metadata(client_, nullptr, kRefreshCheckInterval, now);
+  }
+  return {};
+}
+
+std::optional<MonoTime> MetadataRefresh::deadline(bool records_open) const {
+  if (request_) return request_->deadline();
+  if (records_open) return check_at_;
+  if (interval_.count() <= 0) return std::nullopt;
+  return std::max(check_at_, refreshed_at_ + interval_);
+}
+
+}  // namespace outrider

@@ -1,0 +1,35 @@
+// MetadataRefresh: keeps the partitions of the topics in use current, for one client.
+//
+// It asks every topic.metadata.refresh.interval.ms, and every second while a batch is overdue or a
+// partition has no leader. An overdue batch may belong to a topic that was deleted or forbidden:
+// the client never reports on those for a partition that it has once paused. Thread: loop.
+#pragma once
+
+#include <chrono>
+#include <optional>
+
+#include "outrider/base/result.h"
+#include "sinks/kafka/client/metadata_request.h"
+#include "sinks/kafka/partition_queues.h"
+#include "sinks/kafka/topic_catalog.h"
+
+namespace outrider {
+
+class MetadataRefresh {
+ public:
+  explicit MetadataRefresh(rd_kafka_t* client);
+
+  /// Fails, as transient, when open records have lost their partition: the producer must go.
+  Result<> drive(TopicCatalog& catalog, const PartitionQueues& queues, bool connected,
+                 MonoTime now);
+  std::optional<MonoTime> deadline(bool records_open) const;
+
+ private:
+  rd_kafka_t* client_;
+  std::chrono::milliseconds interval_;  ///< Not above 0: no periodic refresh.
+  MonoTime refreshed_at_{};
+  MonoTime check_at_{};
+  std::optional<MetadataRequest> request_;
+};
+
+}  // namespace outrider

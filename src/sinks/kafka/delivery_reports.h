@@ -1,0 +1,35 @@
+// DeliveryReports: the reports of one delivery event, with success checked against its evidence.
+//
+// librdkafka also reports success for records that it only infers to be stored; those have no
+// broker's offset. It numbers a batch's records upwards from the base offset even when that is -1,
+// so one missing offset puts the rest of the event in doubt too. Thread: the caller's.
+#pragma once
+
+#include <utility>
+
+#include "sinks/kafka/client/handles.h"
+
+namespace outrider {
+
+class DeliveryReports {
+ public:
+  explicit DeliveryReports(EventHandle event) : event_(std::move(event)) {}
+
+  /// Null after the last one.
+  const rd_kafka_message_t* next() {
+    const rd_kafka_message_t* message = rd_kafka_event_message_next(event_.get());
+    if (message != nullptr && message->err == RD_KAFKA_RESP_ERR_NO_ERROR && message->offset < 0) {
+      outcome_unknown_ = true;
+    }
+    return message;
+  }
+
+  /// The last report claims success without proving it.
+  bool outcome_unknown() const { return outcome_unknown_; }
+
+ private:
+  EventHandle event_;
+  bool outcome_unknown_ = false;
+};
+
+}  // namespace outrider

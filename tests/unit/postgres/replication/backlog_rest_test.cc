@@ -1,0 +1,38 @@
+#include "postgres/replication/backlog_rest.h"
+
+#include <gmock/gmock.h>
+
+#include <vector>
+
+namespace outrider {
+namespace {
+
+/// The rests, in microseconds, within 3.5 MiB that come as 1 KiB every `gap_us`.
+std::vector<std::int64_t> rests(int age_ms, int gap_us, std::size_t waiting = 1024) {
+  BacklogRest rest;
+  const WallTime committed(std::chrono::hours(1));
+  rest.on_transaction(committed, committed + std::chrono::milliseconds(age_ms));
+  std::vector<std::int64_t> found;
+  for (int read = 1; read <= 3'584; ++read) {
+    const auto time =
+        rest.on_read(MonoTime(std::chrono::microseconds(read * gap_us)), waiting, 1024);
+    if (time.count() > 0) {
+      found.push_back(time.count());
+    }
+  }
+  return found;
+}
+
+TEST(BacklogRest, NeverDelaysFreshEvents) { EXPECT_THAT(rests(999, 10), ::testing::IsEmpty()); }
+
+TEST(BacklogRest, DoesNotRestWhileTheReaderIsTheSlowerOne) {
+  EXPECT_THAT(rests(5'000, 10, 100'000), ::testing::IsEmpty());
+}
+
+TEST(BacklogRest, RestsForAsLongAsAQueueTakesToFormAndNoLongerThanTheLimit) {
+  EXPECT_THAT(rests(5'000, 2), ::testing::ElementsAre(2'048, 2'048, 2'048));
+  EXPECT_THAT(rests(5'000, 500), ::testing::ElementsAre(100'000, 100'000, 100'000));
+}
+
+}  // namespace
+}  // namespace outrider

@@ -1,0 +1,98 @@
+#include "postgres/snapshot/table_pages.h"
+
+#include <gmock/gmock.h>
+#include <gtest/gtest.h>
+
+namespace outrider {
+namespace {
+
+using testing::ElementsAre;
+using testing::HasSubstr;
+using testing::Not;
+
+PagedTable outbox() {
+  PagedTable table;
+  table.name = {"public", "outbox"};
+  table.columns = {{"payload", kByteaOid}, {"id", kUuidOid}, {"Day \"x\"", kDateOid}};
+  table.key = {2, 1};
+  return table;
+}
+
+QueryResult columns(std::vector<std::vector<std::optional<std::string>>> rows) {
+  return {{"number", "listed_children", "partitioned", "readable", "attname", "atttypid",
+           "atttypmod", "key_position"},
+          std::move(rows)};
+}
+
+TEST(TablePages, ReadsAPageInTheOrderOfTheKey) {
+  const std::string sql = page_sql(outbox(), {{"2026-01-01", "it's"}, {"2026-02-01", "z"}});
+  EXPECT_THAT(
+      sql,
+      HasSubstr("FROM public.outbox WHERE (\"outbox\".\"Day \"\"x\"\"\", \"outbox\".\"id\") > "
+                "('2026-01-01', 'it''s') AND (\"outbox\".\"Day \"\"x\"\"\", \"outbox\".\"id\") <= "
+                "('2026-02-01', 'z') ORDER BY \"outbox\".\"Day \"\"x\"\"\", \"outbox\".\"id\" "
+                "LIMIT 1000"));
+  EXPECT_THAT(sql, HasSubstr("< 1048576 ORDER BY c2, c1"));
+}
+
+TEST(TablePages, LeavesOutWhatHasNoBound) {
+  PagedTable days = outbox();
+  days.partitioned = true;
+  EXPECT_EQ(count_sql(days, {}), "SELECT pg_catalog.count(*) AS count FROM public.outbox");
+  EXPECT_EQ(last_key_sql(days),
+            "SELECT \"Day \"\"x\"\"\" AS k0, \"id\" AS k1 FROM public.outbox ORDER BY "
+            "\"outbox\".\"Day \"\"x\"\"\" DESC, \"outbox\".\"id\" DESC LIMIT 1");
+  EXPECT_THAT(page_sql(days, {{}, {}, {"id = 1 -- one", "true"}}),
+              HasSubstr("WHERE (id = 1 -- one\n) AND (true\n)"));
+}
+
+TEST(TablePages, AsksWhetherAConditionIsWholeWithinTwoKindsOfBrackets) {
+  EXPECT_THAT(check_condition_sql(outbox(), "true -- all"),
+              ElementsAre("EXPLAIN SELECT FROM public.outbox WHERE (true -- all\n)",
+                          "EXPLAIN SELECT FROM public.outbox WHERE (ARRAY[true -- all\n]"
+                          "::boolean[])[1]"));
+}
+
+TEST(TablePages, TakesColumnsAndKeyFromTheCatalogue) {
+  const auto tables =
+      take_paged_tables(columns({{"0", "", "f", "t", "payload", "25", "-1", std::nullopt},
+                                 {"0", "", "f", "t", "id", "20", "-1", "2"},
+                                 {"0", "", "f", "t", "day", "1082", "-1", "1"}}),
+                        {{"public", "outbox"}});
+  ASSERT_TRUE(tables) << tables.error().message;
+  EXPECT_THAT(tables->front().columns,
+              ElementsAre(Column{"payload", 25}, Column{"id", 20}, Column{"day", 1082}));
+  EXPECT_THAT(tables->front().key, ElementsAre(2, 1));
+}
+
+TEST(TablePages, SaysWhatATableLacks) {
+  const std::vector<QualifiedName> names = {{"public", "outbox"}};
+  const auto missing = take_paged_tables(columns({}), names);
+  ASSERT_FALSE(missing);
+  EXPECT_THAT(missing.error().message, HasSubstr("does not exist"));
+  const auto hidden =
+      take_paged_tables(columns({{"0", "", "f", "f", "id", "20", "-1", "1"}}), names);
+  ASSERT_FALSE(hidden);
+  EXPECT_THAT(hidden.error().hint, HasSubstr("GRANT SELECT ON public.outbox"));
+  const auto no_key =
+      take_paged_tables(columns({{"0", "", "f", "t", "id", "20", "-1", std::nullopt}}), names);
+  ASSERT_FALSE(no_key);
+  EXPECT_THAT(no_key.error().hint, HasSubstr("add a primary key"));
+  for (const auto& error : {missing.error(), hidden.error(), no_key.error()}) {
+    EXPECT_EQ(error.kind, ErrorKind::configuration);
+  }
+}
+
+TEST(TablePages, GivesValuesInTheStreamsText) {
+  const QueryResult page{{"c0", "c1", "c2"}, {{"\\x00ff", std::nullopt, "2026-01-01"}}};
+  std::vector<ColumnValue> values;
+  values_of(outbox(), page, 0, values);
+  ASSERT_EQ(values.size(), 3U);
+  EXPECT_EQ(values[0].text, "00ff") << "bytea without its prefix, as both decoders give it";
+  EXPECT_EQ(values[1].state, ColumnValue::State::null);
+  EXPECT_EQ(values[2].text, "2026-01-01");
+  EXPECT_THAT(key_of(outbox(), page, 0), ElementsAre("2026-01-01", ""));
+}
+
+}  // namespace
+}  // namespace outrider
