@@ -38,31 +38,12 @@ endif()
 find_package(PkgConfig REQUIRED)
 find_package(tl-expected REQUIRED)
 find_package(fmt REQUIRED)
+find_package(CLI11 REQUIRED)
 
-# One static library a room (docs/ARCHITECTURE.md); tests/tidy checks the room table.
-function(outrider_room name)
-  file(GLOB sources CONFIGURE_DEPENDS ${CMAKE_SOURCE_DIR}/src/${name}/*.cc)
-  list(FILTER sources EXCLUDE REGEX "/main\\.cc$")
-  add_library(outrider_${name} STATIC ${sources})
-  target_include_directories(outrider_${name} PUBLIC ${CMAKE_SOURCE_DIR}/include
-                                                     ${CMAKE_SOURCE_DIR}/src)
-  target_link_libraries(outrider_${name} PUBLIC ${ARGN})
-  # A room is compiled in a few pieces, since most of the time goes into headers; so two of its files
-  # cannot have helpers of the same name. Not in debug builds, which check each file's own
-  # includes, not app, whose commands are each a world of their own, and not relay, of which the
-  # simulator replaces single files.
-  if(NOT CMAKE_BUILD_TYPE STREQUAL "Debug" AND NOT name MATCHES "^(app|relay)$")
-    set_target_properties(outrider_${name} PROPERTIES UNITY_BUILD ON UNITY_BUILD_BATCH_SIZE 16)
-    target_compile_options(outrider_${name} PRIVATE
-                           $<$<CXX_COMPILER_ID:GNU>:-Wno-subobject-linkage>)
-  endif()
-endfunction()
-
-foreach(room base decode route debezium relay loop config control observe kafka postgres demo verify
-             app)
-  if(EXISTS ${CMAKE_SOURCE_DIR}/src/${room}/CMakeLists.txt)
-    add_subdirectory(src/${room})
-  endif()
+include(cmake/modules.cmake)
+foreach(folder base decode route debezium relay loop config control observe postgres sinks/kafka
+               sinks/stdout pipeline metrics admin daemon commands cli verify demo app)
+  add_subdirectory(src/${folder})
 endforeach()
 
 include(cmake/packaging.cmake)

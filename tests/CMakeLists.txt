@@ -1,7 +1,5 @@
 # Tests of an optimised build are compiled with little of it: they need not be fast, the build does.
-if(NOT CMAKE_BUILD_TYPE STREQUAL "Debug")
-  add_compile_options(-O1)
-endif()
+add_compile_options($<$<CONFIG:Release,RelWithDebInfo>:-O1>)
 
 find_package(GTest REQUIRED)
 include(GoogleTest)
@@ -14,7 +12,8 @@ function(outrider_gtest target)
   if(CMAKE_BUILD_TYPE STREQUAL "Debug")
     return()
   endif()
-  target_compile_options(${target} PRIVATE -O0 -pthread)
+  outrider_optimise(${target} -O0)
+  target_compile_options(${target} PRIVATE -pthread)
   if(target STREQUAL "unit_base")
     target_precompile_headers(${target} PRIVATE <gmock/gmock.h> <chrono> <deque> <span> <variant>
                               <tl/expected.hpp>)
@@ -23,24 +22,28 @@ function(outrider_gtest target)
   endif()
 endfunction()
 
-# tests/unit/<room>/*_test.cc mirrors src/<room>; every file of that name is built (no dead tests).
-function(outrider_unit_tests room)
-  file(GLOB sources CONFIGURE_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/unit/${room}/*_test.cc)
-  if(NOT sources OR NOT TARGET outrider_${room})
+# tests/unit mirrors src; every *_test.cc in it is built (no dead tests).
+function(outrider_unit_tests folder)
+  get_filename_component(module ${folder} NAME)
+  file(GLOB_RECURSE sources CONFIGURE_DEPENDS unit/${folder}/*_test.cc)
+  if(NOT sources)
     return()
   endif()
-  add_executable(unit_${room} ${sources})
-  target_link_libraries(unit_${room} PRIVATE outrider_${room})
-  outrider_gtest(unit_${room})
-  add_test(NAME unit_${room} COMMAND unit_${room})
-  set_tests_properties(unit_${room} PROPERTIES LABELS unit TIMEOUT 60
+  add_executable(unit_${module} ${sources})
+  target_link_libraries(unit_${module} PRIVATE outrider_${module})
+  outrider_gtest(unit_${module})
+  add_test(NAME unit_${module} COMMAND unit_${module})
+  set_tests_properties(unit_${module} PROPERTIES LABELS unit TIMEOUT 60
                        WORKING_DIRECTORY ${CMAKE_CURRENT_SOURCE_DIR})
 endfunction()
 
-foreach(room base decode route debezium relay loop config control observe kafka postgres demo verify
-             app)
-  outrider_unit_tests(${room})
+get_property(folders GLOBAL PROPERTY OUTRIDER_MODULES)
+foreach(folder ${folders})
+  outrider_unit_tests(${folder})
 endforeach()
+# What the admin interface answers is checked as the commands print it.
+target_link_libraries(unit_admin PRIVATE outrider_commands)
+
 foreach(kind sim fault fuzz tidy integration prove bench)
   if(EXISTS ${CMAKE_CURRENT_SOURCE_DIR}/${kind}/CMakeLists.txt)
     add_subdirectory(${kind})

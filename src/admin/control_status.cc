@@ -6,7 +6,7 @@
 #include <chrono>
 
 #include "admin/status_health.h"
-#include "app/version.h"
+#include "outrider/base/version.h"
 
 namespace outrider {
 namespace {

@@ -12,7 +12,6 @@
 
 #include <CLI/CLI.hpp>
 
-#include "app/version.h"
 #include "cli/arguments.h"
 #include "cli/command_tree.h"
 #include "cli/completion_script.h"
@@ -30,6 +29,7 @@
 #include "daemon/application.h"
 #include "metrics/metrics_docs.h"
 #include "outrider/base/exit_code.h"
+#include "outrider/base/version.h"
 #include "outrider/config/docs.h"
 #include "outrider/config/load.h"
 #include "verify/command.h"

@@ -1,3 +1,3 @@
 find_package(yaml-cpp REQUIRED)
-outrider_room(config outrider_base yaml-cpp)
+outrider_module(config outrider_base yaml-cpp)
 target_link_libraries(outrider_config PRIVATE fmt::fmt)

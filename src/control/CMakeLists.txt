@@ -1,1 +1,1 @@
-outrider_room(control outrider_base outrider_loop)
+outrider_module(control outrider_base outrider_loop)

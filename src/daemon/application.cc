@@ -7,7 +7,7 @@
 
 #include <unistd.h>
 
-#include "app/version.h"
+#include "outrider/base/version.h"
 #include "outrider/config/load.h"
 
 namespace outrider {

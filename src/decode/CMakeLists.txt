@@ -1,2 +1,2 @@
-outrider_room(decode outrider_base)
+outrider_module(decode outrider_base)
 target_link_libraries(outrider_decode PRIVATE fmt::fmt)

@@ -1,3 +1,3 @@
 pkg_check_modules(LIBPQ REQUIRED IMPORTED_TARGET libpq)
-outrider_room(demo outrider_base PkgConfig::LIBPQ PkgConfig::rdkafka)
+outrider_module(demo outrider_base PkgConfig::LIBPQ PkgConfig::rdkafka)
 target_compile_definitions(outrider_demo INTERFACE OUTRIDER_DEMO)

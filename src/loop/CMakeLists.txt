@@ -1,1 +1,1 @@
-outrider_room(loop outrider_base)
+outrider_module(loop outrider_base)

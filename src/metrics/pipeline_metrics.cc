@@ -1,7 +1,7 @@
 #include "metrics/pipeline_metrics.h"
 
-#include "app/version.h"
 #include "metrics/metric_families.h"
+#include "outrider/base/version.h"
 
 namespace outrider {
 

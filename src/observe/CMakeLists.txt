@@ -2,6 +2,6 @@ find_package(spdlog REQUIRED)
 find_package(prometheus-cpp REQUIRED)
 pkg_check_modules(MICROHTTPD REQUIRED IMPORTED_TARGET libmicrohttpd)
 
-outrider_room(observe outrider_base outrider_loop)
+outrider_module(observe outrider_base outrider_loop)
 target_link_libraries(outrider_observe PRIVATE spdlog::spdlog prometheus-cpp::core
                                                PkgConfig::MICROHTTPD)

@@ -1,5 +1,9 @@
 pkg_check_modules(LIBPQ REQUIRED IMPORTED_TARGET libpq)
-outrider_room(postgres outrider_base outrider_loop outrider_decode outrider_route PkgConfig::LIBPQ)
+outrider_module(postgres outrider_base outrider_loop outrider_decode outrider_route
+                PkgConfig::LIBPQ)
+outrider_unity_group(outrider_postgres setup
+                     "/postgres/(schema/|preflight/|catalog/|cleanup/|client/sql_session)")
+outrider_unity_group(outrider_postgres tables "/postgres/(dead_letters|polling|snapshot)/")
 
 # `outrider init` installs the same objects as the shipped files (embedded_sql.h).
 foreach(name dead_letters event_trigger messages)
@@ -12,6 +16,5 @@ foreach(name dead_letters event_trigger messages)
   set(${name}_objects "${CMAKE_MATCH_1}")
 endforeach()
 set(embedded ${CMAKE_CURRENT_BINARY_DIR}/generated/embedded_sql.cc)
-configure_file(embedded_sql.cc.in ${embedded} @ONLY)
+configure_file(schema/embedded_sql.cc.in ${embedded} @ONLY)
 target_sources(outrider_postgres PRIVATE ${embedded})
-set_source_files_properties(${embedded} PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)

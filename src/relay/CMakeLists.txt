@@ -1,1 +1,5 @@
-outrider_room(relay outrider_base outrider_route outrider_decode)
+outrider_module(relay outrider_base outrider_route outrider_decode)
+if(OUTRIDER_TESTS)
+  # The simulator's mutants replace single files.
+  set_target_properties(outrider_relay PROPERTIES UNITY_BUILD OFF)
+endif()

@@ -1,1 +1,1 @@
-outrider_room(verify outrider_app)
+outrider_module(verify outrider_commands)

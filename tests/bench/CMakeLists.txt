@@ -11,7 +11,7 @@ add_executable(producer_limit producer_limit.cc)
 target_link_libraries(producer_limit PRIVATE PkgConfig::bench_kafka)
 target_compile_options(producer_limit PRIVATE -Wno-old-style-cast)  # librdkafka's macros.
 foreach(program paced_reader probe producer_limit)
-  target_compile_options(${program} PRIVATE -O2)
+  outrider_optimise(${program} -O2)
 endforeach()
 add_custom_target(bench_programs DEPENDS paced_reader probe producer_limit)
 
@@ -21,7 +21,7 @@ if(benchmark_FOUND)
   file(GLOB sources CONFIGURE_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/micro/*.cc)
   add_executable(micro EXCLUDE_FROM_ALL ${sources})
   target_include_directories(micro PRIVATE ${CMAKE_CURRENT_SOURCE_DIR})
-  target_compile_options(micro PRIVATE -O3)
+  outrider_optimise(micro -O3)
   target_link_libraries(micro PRIVATE outrider_relay outrider_decode outrider_route outrider_base
                                       benchmark::benchmark_main)
   if(OUTRIDER_TESTS AND NOT OUTRIDER_SANITIZE)

@@ -1,16 +1,16 @@
-# outrider_fuzz(<name> <room>...): <name>_fuzz.cc over the named rooms, with corpus/<name>/.
+# outrider_fuzz(<name> <module>...): <name>_fuzz.cc over the named modules, with corpus/<name>/.
 # Without OUTRIDER_FUZZ the committed corpus is replayed as a test; with it (clang) the program is
 # a libFuzzer: `fuzz_<name> -max_total_time=120 NEW_FOLDER corpus/<name>`.
 function(outrider_fuzz name)
   add_executable(fuzz_${name} ${name}_fuzz.cc)
   target_include_directories(fuzz_${name} PRIVATE ${CMAKE_SOURCE_DIR}/tests)
-  foreach(room ${ARGN})
-    if(NOT TARGET outrider_${room})
-      message(FATAL_ERROR "fuzz target ${name}: there is no room ${room}")
+  foreach(module ${ARGN})
+    if(NOT TARGET outrider_${module})
+      message(FATAL_ERROR "fuzz target ${name}: there is no module ${module}")
     endif()
-    target_link_libraries(fuzz_${name} PRIVATE outrider_${room})
+    target_link_libraries(fuzz_${name} PRIVATE outrider_${module})
     if(OUTRIDER_FUZZ)
-      target_compile_options(outrider_${room} PRIVATE -fsanitize=fuzzer-no-link)
+      target_compile_options(outrider_${module} PRIVATE -fsanitize=fuzzer-no-link)
     endif()
   endforeach()
   set(corpus ${CMAKE_CURRENT_SOURCE_DIR}/corpus/${name})

@@ -6,11 +6,9 @@
 include(${CMAKE_CURRENT_LIST_DIR}/../support/mutant.cmake)
 
 if(NOT CMAKE_SCRIPT_MODE_FILE)
-  find_package(CLI11 REQUIRED)
   add_library(wrong_builds_main OBJECT EXCLUDE_FROM_ALL ${CMAKE_SOURCE_DIR}/src/app/main.cc)
-  target_include_directories(wrong_builds_main
-                             PRIVATE ${CMAKE_BINARY_DIR}/src/app/generated)
-  target_link_libraries(wrong_builds_main PUBLIC outrider_app outrider_demo CLI11::CLI11)
+  target_link_libraries(wrong_builds_main PUBLIC outrider_verify outrider_commands outrider_cli
+                                                 outrider_demo CLI11::CLI11)
   add_custom_target(wrong_builds)
 endif()
 
@@ -32,8 +30,9 @@ function(outrider_wrong_build name file)
   set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS ${source})
   # Of the library the linker then takes all files but the one that has this one's symbols; so
   # that one must not be compiled in a piece with others.
-  get_filename_component(room ${source} DIRECTORY)
-  set_source_files_properties(${source} DIRECTORY ${room} PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
+  string(REGEX MATCH "^src/(sinks/)?[a-z]+" module ${file})
+  set_source_files_properties(${source} DIRECTORY ${CMAKE_SOURCE_DIR}/${module}
+                              PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
   get_filename_component(base ${file} NAME)
   set(changed ${CMAKE_CURRENT_BINARY_DIR}/wrong_builds/${name}/${base})
   outrider_write(${changed} "${text}")

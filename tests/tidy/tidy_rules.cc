@@ -13,40 +13,53 @@ namespace {
 using Words = std::set<std::string, std::less<>>;
 
 struct Room {
-  Words rooms;    ///< Rooms whose headers may be included.
-  Words headers;  ///< Single headers of other rooms.
-  bool all = false;
+  Words rooms;    ///< Modules whose public headers may be included.
+  Words headers;  ///< Single headers of other modules.
+  /// Composes the product: may also include the headers in src of the modules it names, any header
+  /// of a module that does not compose, and any library in a .cc.
+  bool composes = false;
 };
 
-/// The room table of docs/ARCHITECTURE.md. base and config/config.h are open to every room.
+/// The module table of docs/ARCHITECTURE.md. base and config/config.h are open to every module.
 const std::map<std::string, Room, std::less<>>& room_table() {
   static const std::map<std::string, Room, std::less<>> table = {
       {"base", {}},
       {"model", {}},
+      {"ports", {{"model"}, {}}},
       {"decode", {{"model"}, {}}},
       {"route", {{"model"}, {}}},
       {"debezium", {{"model", "route"}, {}}},
-      {"relay", {{"model", "route"}, {"decode/decoder.h"}}},
-      {"postgres",
-       {{"model", "loop"},
-        {"relay/ports.h", "relay/position.h", "relay/dead_letter_place.h", "decode/decoder.h",
-         "route/outbox_layout.h"}}},
-      {"kafka", {{"model", "loop"}, {"relay/ports.h", "relay/position.h"}}},
+      {"relay", {{"model", "ports", "route"}, {"decode/decoder.h"}}},
+      {"postgres", {{"model", "ports", "loop"}, {"decode/decoder.h", "route/outbox_layout.h"}}},
+      {"sinks/kafka", {{"model", "ports", "loop"}, {}}},
+      {"sinks/stdout", {{"model", "ports", "loop"}, {}}},
       {"loop", {}},
       {"observe", {{"loop"}, {}}},
-      {"control", {{"model", "loop"}, {"relay/ports.h"}}},
+      {"control", {{"model", "ports", "loop"}, {}}},
       {"config", {}},
       {"client", {}},
-      {"app", {{}, {}, true}},
+      {"pipeline", {{}, {}, true}},
+      {"metrics", {{"pipeline"}, {}, true}},
+      {"admin", {{"pipeline"}, {}, true}},
+      {"daemon", {{"pipeline", "metrics", "admin"}, {}, true}},
+      {"commands", {{"pipeline", "metrics", "admin", "daemon"}, {}, true}},
+      {"verify", {{"pipeline", "daemon", "commands"}, {}, true}},
+      {"cli", {{}, {}, true}},
       {"demo", {{}, {}, true}},
-      {"verify", {{}, {}, true}},
+      {"app", {{"metrics", "daemon", "commands", "verify", "cli", "demo"}, {}, true}},
   };
   return table;
 }
 
+/// The module of a path below src or include/outrider; each sink is a module.
+std::string module_at(std::string_view path) {
+  constexpr std::string_view kSinks = "sinks/";
+  return std::string(path.substr(0, path.find('/', path.starts_with(kSinks) ? kSinks.size() : 0)));
+}
+
 struct Library {
   std::string_view prefix;  ///< How its headers begin.
-  Words rooms;              ///< Rooms that may use it; app and demo may use any in a .cc.
+  Words rooms;              ///< Modules that may use it, beside those that compose.
   bool cc_only;             ///< Heavy: never in a header.
 };
 
@@ -57,7 +70,7 @@ const std::vector<Library>& libraries() {
       {"utf8.h", {"base"}, true},
       {"libpq-fe.h", {"postgres", "client"}, false},
       {"libpq/", {"postgres"}, true},
-      {"librdkafka/", {"kafka", "client"}, false},
+      {"librdkafka/", {"sinks/kafka", "client"}, false},
       {"spdlog/", {"observe"}, true},
       {"prometheus/", {"observe"}, true},
       {"microhttpd.h", {"observe"}, true},
@@ -65,8 +78,8 @@ const std::vector<Library>& libraries() {
       {"CLI/", {}, true},
       {"pcre2.h", {"route"}, true},
       {"fmt/",
-       {"base", "decode", "route", "debezium", "relay", "postgres", "kafka", "loop", "observe",
-        "config", "control"},
+       {"base", "decode", "route", "debezium", "relay", "postgres", "sinks/kafka", "sinks/stdout",
+        "loop", "observe", "config", "control"},
        true},
   };
   return table;
@@ -136,10 +149,14 @@ std::optional<std::string> project_include_fault(const std::string& room, std::s
   constexpr std::string_view kPublic = "outrider/";
   const bool is_public = name.starts_with(kPublic);
   if (is_public) name.erase(0, kPublic.size());
-  const std::string target = name.substr(0, name.find('/'));
+  const std::string target = module_at(name);
   const Room& own = room_table().at(room);
   if (room_table().count(target) == 0) return "\"" + name + "\" is in no room";
-  if (own.all || target == room || target == "base") return std::nullopt;
+  if (target == room || target == "base") return std::nullopt;
+  if (own.composes) {
+    if (!room_table().at(target).composes || own.rooms.count(target) != 0) return std::nullopt;
+    return "room " + room + " may not include \"" + name + "\"";
+  }
   if (is_public && name == "config/config.h") return std::nullopt;
   if (!is_public) return "\"" + name + "\" is private to room " + target;
   if (own.rooms.count(target) != 0 || own.headers.count(name) != 0) return std::nullopt;
@@ -152,7 +169,7 @@ std::optional<std::string> library_include_fault(const SourceFile& file, const s
   for (const Library& library : libraries()) {
     if (!name.starts_with(library.prefix)) continue;
     if (library.cc_only && file.is_header()) return "<" + name + "> belongs in a .cc";
-    if (room_table().at(room).all && !file.is_header()) return std::nullopt;
+    if (room_table().at(room).composes && !file.is_header()) return std::nullopt;
     if (library.rooms.count(room) == 0) return "room " + room + " may not use <" + name + ">";
     return std::nullopt;
   }
@@ -256,7 +273,7 @@ std::string room_of(std::string_view path) {
   for (std::string_view root : {std::string_view("src/"), std::string_view("include/outrider/")}) {
     if (path.starts_with(root)) {
       path.remove_prefix(root.size());
-      return std::string(path.substr(0, path.find('/')));
+      return module_at(path);
     }
   }
   return {};
@@ -394,10 +411,9 @@ Findings check_dead_tests(const std::vector<SourceFile>& files) {
     const std::string folder = file.path.substr(0, slash);
     const std::string name = file.path.substr(slash + 1);
     if (folder.starts_with("tests/unit/")) {
-      // tests/CMakeLists.txt globs them by room, for the rooms it names that exist.
-      const std::string room = folder.substr(std::string("tests/unit/").size());
-      if (lists.count("src/" + room + "/CMakeLists.txt") == 0 ||
-          !has_word(lists["tests/CMakeLists.txt"], room)) {
+      // tests/CMakeLists.txt globs them for each module that is a library.
+      const std::string room = module_at(folder.substr(std::string("tests/unit/").size()));
+      if (!has_word(lists["src/" + room + "/CMakeLists.txt"], "outrider_module(")) {
         findings.push_back(at(file, 1, "no CMake list builds it: \"" + room + "\" is no target"));
       }
       continue;

@@ -88,14 +88,23 @@ TEST(TidyRules, RefuseAHeaderOfAForeignRoom) {
   EXPECT_EQ(check_includes({"src/route/router.cc", "#include \"outrider/relay/relay.h\"\n"}).size(),
             1U);
   EXPECT_EQ(check_includes({"src/relay/relay.cc", "#include \"route/topic.h\"\n"}).size(), 1U);
-  EXPECT_EQ(check_includes({"src/kafka/a.cc", "#include \"outrider/relay/relay.h\"\n"}).size(), 1U);
+  EXPECT_EQ(
+      check_includes({"src/sinks/kafka/a.cc", "#include \"outrider/relay/relay.h\"\n"}).size(), 1U);
+  EXPECT_EQ(check_includes({"src/sinks/stdout/a.cc", "#include \"sinks/kafka/a.h\"\n"}).size(), 1U);
+}
+
+TEST(TidyRules, RefuseAHeaderOfAHigherLayer) {
+  EXPECT_EQ(check_includes({"src/pipeline/a.cc", "#include \"admin/a.h\"\n"}).size(), 1U);
+  EXPECT_EQ(check_includes({"src/daemon/a.cc", "#include \"commands/a.h\"\n"}).size(), 1U);
+  EXPECT_EQ(check_includes({"src/daemon/a.cc", "#include \"admin/a.h\"\n"}).size(), 0U);
 }
 
 TEST(TidyRules, AllowWhatTheTableAllows) {
   EXPECT_THAT(check_includes({"src/sinks/kafka/producer.cc",
-                              "#include \"sinks/kafka/producer.h\"\n#include <librdkafka/rdkafka.h>\n"
+                              "#include \"sinks/kafka/producer.h\"\n"
+                              "#include <librdkafka/rdkafka.h>\n"
                               "#include <vector>\n#include <sys/eventfd.h>\n"
-                              "#include \"outrider/relay/ports.h\"\n"
+                              "#include \"outrider/ports/sink.h\"\n"
                               "#include \"outrider/config/config.h\"\n"}),
               testing::IsEmpty());
 }

@@ -1,0 +1,54 @@
+# One static library a module (docs/ARCHITECTURE.md); tests/tidy checks what each may include.
+#
+# Most compile time goes into headers and templates, so the files of a module are compiled as one
+# translation unit. Debug builds compile each file alone, which checks its own includes.
+if(CMAKE_BUILD_TYPE STREQUAL "Debug")
+  set(OUTRIDER_UNITY OFF)
+else()
+  set(OUTRIDER_UNITY ON)
+endif()
+
+# outrider_optimise(<target> <flag>...): flags that only an optimised build type gets.
+function(outrider_optimise target)
+  target_compile_options(${target} PRIVATE "$<$<CONFIG:Release,RelWithDebInfo>:${ARGN}>")
+endfunction()
+
+# outrider_unity(<target>): compiles the sources that the target has so far as one unit.
+function(outrider_unity target)
+  set_target_properties(${target} PROPERTIES UNITY_BUILD ${OUTRIDER_UNITY} UNITY_BUILD_MODE GROUP)
+  target_compile_options(${target} PRIVATE $<$<CXX_COMPILER_ID:GNU>:-Wno-subobject-linkage>)
+  outrider_unity_group(${target} main ".")
+endfunction()
+
+# outrider_unity_group(<target> <group> <regex>): the matching sources form a unit of their own.
+function(outrider_unity_group target group regex)
+  get_target_property(sources ${target} SOURCES)
+  list(FILTER sources INCLUDE REGEX "${regex}")
+  if(sources)
+    set_source_files_properties(${sources} PROPERTIES UNITY_GROUP ${group})
+  endif()
+endfunction()
+
+# outrider_file_local(<target> <name>...): names that several files of a unit define for themselves.
+# Each file gets its own spelling, so no header may use them.
+function(outrider_file_local target)
+  set(code "#define OUTRIDER_PASTE(name, file) name##_##file\n")
+  string(APPEND code "#define OUTRIDER_LOCAL(name, file) OUTRIDER_PASTE(name, file)")
+  foreach(name ${ARGN})
+    string(APPEND code "\n#define ${name} OUTRIDER_LOCAL(${name}, OUTRIDER_FILE)")
+  endforeach()
+  set_target_properties(${target} PROPERTIES UNITY_BUILD_UNIQUE_ID OUTRIDER_FILE
+                                             UNITY_BUILD_CODE_BEFORE_INCLUDE "${code}")
+endfunction()
+
+# outrider_module(<name> <dependency>...): every .cc below this folder, as outrider_<name>.
+function(outrider_module name)
+  file(GLOB_RECURSE sources CONFIGURE_DEPENDS *.cc)
+  add_library(outrider_${name} STATIC ${sources})
+  target_include_directories(outrider_${name} PUBLIC ${PROJECT_SOURCE_DIR}/include
+                                                     ${PROJECT_SOURCE_DIR}/src)
+  target_link_libraries(outrider_${name} PUBLIC ${ARGN})
+  outrider_unity(outrider_${name})
+  file(RELATIVE_PATH folder ${PROJECT_SOURCE_DIR}/src ${CMAKE_CURRENT_SOURCE_DIR})
+  set_property(GLOBAL APPEND PROPERTY OUTRIDER_MODULES ${folder})
+endfunction()

@@ -1,0 +1,7 @@
+outrider_module(commands outrider_daemon)
+target_link_libraries(outrider_commands PRIVATE CLI11::CLI11)
+outrider_unity_group(outrider_commands doctor
+                     "/(doctor/[a-z_]+|teardown_command|change_over)\\.cc$")
+outrider_unity_group(outrider_commands text "/control_text\\.cc$")
+outrider_unity_group(outrider_commands flags "/command_flags\\.cc$")
+outrider_file_local(outrider_commands kName kNoServer reachable)

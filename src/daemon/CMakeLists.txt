@@ -1,0 +1,1 @@
+outrider_module(daemon outrider_admin outrider_metrics outrider_version)

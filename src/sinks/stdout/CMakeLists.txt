@@ -1,0 +1,1 @@
+outrider_module(stdout outrider_base)
