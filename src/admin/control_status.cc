@@ -123,7 +123,7 @@ void PipelineTarget::append_counters(JsonWriter& json) const {
 
 void PipelineTarget::append_letters(JsonWriter& json, Now now) const {
   const RetryProgress& retry = pipeline_.relay().retry_progress();
-  const DeadLetterPlace* place = pipeline_.dead_letters();
+  const DeadLetterReader* place = pipeline_.dead_letters();
   json.name("dead_letters").open_object();
   json.name("place").text(place_of(pipeline_.config()));
   json.name("ready").boolean(place != nullptr && place->ready());

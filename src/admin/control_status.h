@@ -27,7 +27,7 @@ class PipelineTarget final : public ControlTarget {
   void append_status(JsonWriter& json, Now now) const override;
   void pause(Now now) override;
   void resume(Now now) override;
-  DeadLetterPlace* letters() override { return pipeline_.dead_letters(); }
+  DeadLetterReader* letters() override { return pipeline_.dead_letters(); }
   Error no_letters() const override;
   Result<std::unique_ptr<Republish>> republish(const RepublishOrder& order) override {
     return pipeline_.republish(order);

@@ -9,7 +9,7 @@
 
 #include "outrider/base/clock.h"
 #include "outrider/base/json.h"
-#include "outrider/ports/dead_letter_place.h"
+#include "outrider/ports/dead_letter_store.h"
 #include "outrider/relay/dead_letter_retry.h"
 #include "pipeline/republish.h"
 
@@ -27,7 +27,7 @@ class ControlTarget {
   virtual void resume(Now now) = 0;
 
   /// The commands' seat at the table of dead letters; null when there is none.
-  virtual DeadLetterPlace* letters() = 0;
+  virtual DeadLetterReader* letters() = 0;
   /// Why there is none.
   virtual Error no_letters() const = 0;
 

@@ -26,7 +26,7 @@ class LetterCursor {
  public:
   enum class State : std::uint8_t { waiting, letter, end };
 
-  LetterCursor(DeadLetterPlace& place, DeadLetterFilter filter)
+  LetterCursor(DeadLetterReader& place, DeadLetterFilter filter)
       : place_(place), filter_(std::move(filter)) {}
 
   /// Whether current() is a letter, the end is reached, or the table has not answered yet.
@@ -61,7 +61,7 @@ class LetterCursor {
   void take_rest() { reading_ = reading_ && !place_.take_fetched(); }
 
  private:
-  DeadLetterPlace& place_;
+  DeadLetterReader& place_;
   DeadLetterFilter filter_;
   std::vector<StoredLetter> batch_;
   std::size_t next_ = 0;
@@ -97,7 +97,7 @@ class BaseJob : public LetterJob {
       progress(json);
       if (!at_place) {
         json.name("waiting").text("another command reads the dead letters");
-      } else if (!target_.letters()->healthy()) {
+      } else if (!target_.letters()->trouble().empty()) {
         json.name("waiting").text(target_.letters()->trouble());
       }
       server_.write_line(session_, json.close_object().close_object().json());
@@ -182,7 +182,7 @@ class DiscardJob final : public BaseJob {
       fail_with({ErrorKind::transient, "a retry is running", "wait until it is done", {}});
       return;
     }
-    DeadLetterPlace& place = *target_.letters();
+    DeadLetterReader& place = *target_.letters();
     holds_ = true;
     // A letter that was just delivered is in the table until its outcome is written.
     if (!target_.hold_retries(true) || (discarded_ == 0 && place.unresolved() > 0)) {

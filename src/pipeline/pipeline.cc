@@ -142,19 +142,23 @@ Result<std::unique_ptr<Pipeline>> Pipeline::create(EventLoop& loop, Log& log, co
   OUTRIDER_TRY(pipeline->mapper_, make_mapper(config, clock.now().wall));
   OUTRIDER_TRY(ChangeSource* const source, pipeline->make_source(dry_run_out != nullptr));
   OUTRIDER_TRY(pipeline->sink_, make_sink(loop, pipeline->config_, observer, dry_run_out));
-  pipeline->kafka_ = dynamic_cast<const KafkaProducerSink*>(pipeline->sink_.get());
+  auto* const kafka = dynamic_cast<KafkaProducerSink*>(pipeline->sink_.get());
+  pipeline->kafka_ = kafka;
+  CheckpointStore& checkpoints =
+      kafka != nullptr ? kafka->checkpoints() : pipeline->no_checkpoints_;
+  RelayPorts ports{*source, *pipeline->sink_, checkpoints, *pipeline->mapper_, *pipeline->meter_};
   if (dry_run_out == nullptr && needs_dead_letter_table(config)) {
     pipeline->letters_ = make_dead_letter_table(loop, config, observer);
     pipeline->desk_ = std::make_unique<LetterDesk>(*pipeline->letters_);
-  }
-  DeadLetterPlace* place = pipeline->desk_ ? &pipeline->desk_->for_core() : nullptr;
-  if (pipeline->polling_) {
+    ports.letter_writer = pipeline->letters_.get();
+    ports.letter_reader = &pipeline->desk_->for_core();
+  } else if (pipeline->polling_) {
     pipeline->polled_letters_ = std::make_unique<PollingLetters>(loop, *pipeline->polling_);
-    place = pipeline->polled_letters_.get();
+    ports.letter_writer = pipeline->polled_letters_.get();
+    ports.letter_reader = pipeline->polled_letters_.get();
   }
   pipeline->relay_ =
-      std::make_unique<Relay>(relay_options(pipeline->config_, dry_run_out != nullptr), *source,
-                              *pipeline->sink_, *pipeline->mapper_, *pipeline->meter_, place);
+      std::make_unique<Relay>(relay_options(pipeline->config_, dry_run_out != nullptr), ports);
   if (dry_run_out == nullptr && config.cleanup.retention_ms > 0) {
     OUTRIDER_TRY(pipeline->cleaner_,
                  OutboxCleaner::create(loop, config, pipeline->source_dsn(), pipeline->notes(),
@@ -180,6 +184,9 @@ void Pipeline::turn(Now now) {
     relay_->note_work(thread_time());
   }
   relay_->turn(now);
+  if (desk_) {
+    desk_->drive(now);
+  }
   if (cleaner_) {
     cleaner_->drive(now, cleaned_until());
   }
@@ -263,7 +270,7 @@ MonoTime Pipeline::letter_summary_at() const {
   return letters_ ? letters_->summary_at() : MonoTime{};
 }
 
-DeadLetterPlace* Pipeline::dead_letters() {
+DeadLetterReader* Pipeline::dead_letters() {
   return desk_ ? &desk_->for_commands() : polled_letters_.get();
 }
 

@@ -115,7 +115,7 @@ class Pipeline {
   const LetterSummary* letter_summary() const;
   MonoTime letter_summary_at() const;
   /// The commands' seat at the dead letters (pipeline/letter_desk.h); null: there are none.
-  DeadLetterPlace* dead_letters();
+  DeadLetterReader* dead_letters();
 
  private:
   Pipeline(EventLoop& loop, Log& log, const Clock& clock, PipelineConfig config)
@@ -137,6 +137,7 @@ class Pipeline {
   std::unique_ptr<SnapshotSource> snapshot_;
   std::unique_ptr<EventSink> sink_;
   const KafkaProducerSink* kafka_ = nullptr;  ///< `sink_`, if it is one.
+  NoCheckpoints no_checkpoints_;
   std::unique_ptr<RecordMapper> mapper_;
   std::unique_ptr<DeadLetterTable> letters_;
   std::unique_ptr<LetterDesk> desk_;

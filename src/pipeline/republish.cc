@@ -22,7 +22,7 @@ namespace outrider {
 namespace {
 
 /// A row that cannot be sent is where it was: in its table. So it is done with as soon as it came.
-class PassedOver final : public DeadLetterPlace {
+class PassedOver final : public DeadLetterWriter {
  public:
   void open(const SlotIdentity&, Now) override {}
   bool ready() const override { return true; }
@@ -40,14 +40,6 @@ class PassedOver final : public DeadLetterPlace {
     sequences_.pop_front();
     return true;
   }
-  void fetch(const DeadLetterFilter&, std::int64_t, std::uint32_t, Now) override {}
-  std::optional<std::vector<StoredLetter>> take_fetched() override {
-    return std::vector<StoredLetter>{};
-  }
-  void resolve(const RetryOutcome&, Now) override {}
-  void discard(std::int64_t, Now) override {}
-  std::size_t unresolved() const override { return 0; }
-  bool healthy() const override { return true; }
   std::string trouble() const override { return {}; }
   std::optional<MonoTime> deadline() const override { return std::nullopt; }
 
@@ -160,8 +152,9 @@ Result<std::unique_ptr<Republish>> Republish::create(EventLoop& loop, Log& log, 
                                   [&observer](LogLevel level, std::string_view line) {
                                     observer.note(level, line, {});
                                   }));
-    parts->relay = std::make_unique<Relay>(relay_options(config), *parts->source, *parts->sink,
-                                           *parts->mapper, observer, &parts->passed_over);
+    parts->relay = std::make_unique<Relay>(
+        relay_options(config), RelayPorts{*parts->source, *parts->sink, parts->sink->checkpoints(),
+                                          *parts->mapper, observer, &parts->passed_over});
   }
   return std::unique_ptr<Republish>(new Republish(std::move(parts)));
 }

@@ -88,7 +88,7 @@ void DeadLetterRetry::end_job(Now now) {
   topics_away_.clear();
 }
 
-void DeadLetterRetry::drive(DeadLetterPlace& place, bool may_begin, Now now) {
+void DeadLetterRetry::drive(DeadLetterReader& place, bool may_begin, Now now) {
   left_one_ = false;
   if (fetching_) {
     auto fetched = place.take_fetched();
@@ -157,7 +157,7 @@ void DeadLetterRetry::take_batch(std::vector<StoredLetter> letters) {
   }
 }
 
-void DeadLetterRetry::prepare(DeadLetterPlace& place, Now now) {
+void DeadLetterRetry::prepare(DeadLetterReader& place, Now now) {
   ++attempt_;
   sent_ = false;
   if (auto built = build(letters_.front()); !built) {
@@ -220,7 +220,7 @@ void DeadLetterRetry::lost() {
   }
 }
 
-void DeadLetterRetry::delivered(DeadLetterPlace& place, Now now) {
+void DeadLetterRetry::delivered(DeadLetterReader& place, Now now) {
   ++progress_.delivered;
   if (catching_up()) {
     --job_->owed;
@@ -228,11 +228,11 @@ void DeadLetterRetry::delivered(DeadLetterPlace& place, Now now) {
   finish_letter(place, nullptr, now);
 }
 
-void DeadLetterRetry::refused(DeadLetterPlace& place, const Error& error, Now now) {
+void DeadLetterRetry::refused(DeadLetterReader& place, const Error& error, Now now) {
   finish_letter(place, &error, now);
 }
 
-void DeadLetterRetry::finish_letter(DeadLetterPlace& place, const Error* error, Now now) {
+void DeadLetterRetry::finish_letter(DeadLetterReader& place, const Error* error, Now now) {
   const StoredLetter& letter = letters_.front();
   rest_until_ = catching_up() ? now.mono : now.mono + kRest;
   RetryOutcome outcome;

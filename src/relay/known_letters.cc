@@ -10,7 +10,7 @@ void KnownLetters::read(Lsn from, Lsn until) {
   outdated_ = fetching_;
 }
 
-void KnownLetters::drive(DeadLetterPlace& place, Lsn flushed, Now now) {
+void KnownLetters::drive(DeadLetterReader& place, Lsn flushed, Now now) {
   if (fetching_) {
     const auto page = place.take_fetched();
     if (!page) {

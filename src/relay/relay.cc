@@ -61,18 +61,21 @@ const char* to_string(Phase phase) {
   return "unknown";
 }
 
-Relay::Relay(const RelayOptions& options, ChangeSource& source, EventSink& sink,
-             RecordMapper& mapper, RelayObserver& observer, DeadLetterPlace* place)
+Relay::Relay(const RelayOptions& options, const RelayPorts& ports)
     : options_(options),
-      source_(source),
-      sink_(sink),
-      mapper_(mapper),
-      observer_(observer),
-      place_(place),
+      source_(ports.source),
+      sink_(ports.sink),
+      mapper_(ports.mapper),
+      observer_(ports.observer),
+      place_(ports.letter_writer),
+      reader_(ports.letter_reader),
+      checkpoints_(ports.checkpoints),
+      transactions_(ports.sink.transactional()),
+      slot_(ports.source.recovery()),
       gate_(options.in_flight_records_max, options.in_flight_bytes_max),
       breaker_(options.dead_letters.burst, options.dead_letters.per_minute),
       topic_backoff_(kTopicFirst, kTopicMax, options.random_seed),
-      retry_(mapper, options.dead_letters),
+      retry_(ports.mapper, options.dead_letters),
       backoff_(options.reconnect_first, options.reconnect_max, options.random_seed),
       status_interval_(options.status_interval) {}
 
@@ -145,12 +148,12 @@ void Relay::serve_reports(Now now) {
   SinkReport report;
   for (std::uint32_t served = 0; served < kTurnReportsMax && sink_.next_report(report); ++served) {
     if (const auto* delivered = std::get_if<Delivered>(&report)) {
-      if (!sink_.transactional()) {
+      if (transactions_ == nullptr) {
         accepted(delivered->sequence);
       }
       if ((delivered->sequence & DeadLetterRetry::kSequenceBit) != 0) {
         observer_.on_retried(retry_.number(), retry_.event_id(), nullptr);
-        retry_.delivered(*place_, now);
+        retry_.delivered(*reader_, now);
       } else {
         tracker_.acknowledge(delivered->sequence);
         const bool letter = producer_.isolator.delivered(delivered->sequence);
@@ -191,7 +194,7 @@ void Relay::settle(Now now) {
   }
   history_.forget_before(tracker_.flushed_lsn());
   if (tracker_.flushed_lsn() > confirmed_lsn_ && session_ready()) {
-    sink_.reserve(note_position(now), now);
+    checkpoints_.save(note_position(now), SaveMode::lazy, now);
   }
 }
 
@@ -205,7 +208,9 @@ void Relay::drive_source(Now now) {
     if (phase_ == Phase::backing_off) {
       enter(Phase::starting);
     }
-    source_.replay_from(history_.replay_from());
+    if (slot_ != nullptr) {
+      slot_->replay_from(history_.replay_from());
+    }
     source_.open(ever_streamed_ ? std::optional(tracker_.flushed_lsn()) : std::nullopt, now);
   }
   if (source_.state() == SourceState::closed) {
@@ -215,8 +220,8 @@ void Relay::drive_source(Now now) {
     lose_source(std::move(driven).error(), now);
   } else if (source_.state() == SourceState::asking) {
     ask_for_creation(now);
-  } else if (session_ready()) {
-    sink_.note_catalog(source_.catalog(), now);
+  } else if (slot_ != nullptr && session_ready()) {
+    checkpoints_.note_catalog(slot_->catalog(), now);
   }
 }
 
@@ -301,7 +306,7 @@ bool Relay::pull_one(Now now) {
 void Relay::update_gate() {
   const std::uint64_t letters = tracker_.in_flight(AckTracker::Place::dead_letters);
   std::uint64_t records = std::max(tracker_.in_flight_records(), tracker_.span() / kSpan);
-  if (sink_.transactional()) {
+  if (transactions_ != nullptr) {
     // No position passes a letter that is not durable, so nothing is committed meanwhile.
     records = letters > 0 ? tracker_.in_flight_records() : producer_.isolator.unaccepted();
   } else if (tracker_.lost_records() > 0) {
@@ -330,7 +335,7 @@ void Relay::advance_stop(Now now) {
 /// Of a transaction in which the relay stops readers may see nothing, if they see transactions at
 /// all. What was whole before it is committed within kWholePatience, or comes again.
 bool Relay::abandon_part(Now now) {
-  const bool part = stop_error_ && sink_.transactional() && tracker_.unfinished() &&
+  const bool part = stop_error_ && transactions_ != nullptr && tracker_.unfinished() &&
                     tracker_.in_flight_records() > 0;
   if (!part || now.mono < *stop_deadline_ - options_.shutdown_timeout + kWholePatience) {
     return false;
@@ -369,8 +374,9 @@ void Relay::finish_or_stop(Now now) {
     return;
   }
   // A letter that is sent and stays in the table would be sent again.
-  const bool letter_open = drain_ && !stop_error_ && place_ != nullptr && place_->healthy() &&
-                           (producer_.isolator.one_alone() || place_->unresolved() > 0);
+  const bool letter_open = drain_ && !stop_error_ && reader_ != nullptr &&
+                           reader_->trouble().empty() &&
+                           (producer_.isolator.one_alone() || reader_->unresolved() > 0);
   if (!drained || letter_open) {
     return;
   }

@@ -88,7 +88,7 @@ bool Relay::handle_begin(const Begin& begin, const Begin& in_wal, Now now) {
   lone_ = Lone::no;
   annotations_.clear();
   context_ = RowContext{begin.xid, begin.commit_lsn, begin.commit_time, 0};
-  sink_.stamp_expired(source_.gives_older_rows());
+  produce_options_.stamp_expired = source_.traits().gives_older_rows;
   return true;
 }
 
@@ -157,7 +157,7 @@ bool Relay::handle_row(const Error* fault, Now now) {
     note_received(*row);
   }
   ++rows_in_transaction_;
-  if (sink_.transactional() || resumes_split()) {
+  if (transactions_ != nullptr || resumes_split()) {
     rows_digest_ = digest_with(rows_digest_, row_.event);
   }
   if (resumes_split() && rows_in_transaction_ == resumed_.partial_rows &&
@@ -192,7 +192,7 @@ bool Relay::handle_commit(const Commit& commit, Now now) {
                 now);
     return true;
   }
-  if (sink_.transactional() && tracker_.in_flight(AckTracker::Place::dead_letters) > 0) {
+  if (transactions_ != nullptr && tracker_.in_flight(AckTracker::Place::dead_letters) > 0) {
     return false;  // A position that covers a dead letter must not be stored before it is durable.
   }
   if (resumes_split() && rows_in_transaction_ > 0 && rows_in_transaction_ < resumed_.partial_rows) {
@@ -223,15 +223,15 @@ bool Relay::handle_commit(const Commit& commit, Now now) {
 
 /// Positions only grow; what comes again after a lost link was marked before.
 void Relay::mark(const ResumePoint& point, bool whole, Now now) {
-  if (!sink_.transactional() || point.lsn < producer_.marked.lsn ||
+  if (transactions_ == nullptr || point.lsn < producer_.marked.lsn ||
       (point.lsn == producer_.marked.lsn && point.partial_rows <= producer_.marked.partial_rows)) {
     return;
   }
   producer_.marked = point;
-  ResumePoint written = source_.written(point);
-  written.history = history_.mark_of(written);
+  ResumePoint stored = written(point);
+  stored.history = history_.mark_of(stored);
   // The rows of a snapshot belong to no transaction: it may be cut at each of them.
-  sink_.mark(written, whole || !written.snapshot.empty(), now);
+  transactions_->mark(stored, whole || !stored.snapshot.empty(), now);
 }
 
 /// Behind the rows that the open transaction has brought so far.

@@ -94,7 +94,7 @@ bool Relay::send_letter(const AckTracker::Row& row, const DeadLetter& letter, No
     return false;
   }
   const KafkaRecord& record = letter_record_.make(letter, options_.dead_letters.topic, now.wall);
-  auto produced = sink_.produce(record, row.sequence, now);
+  auto produced = sink_.produce(record, row.sequence, produce_options_, now);
   if (!produced && produced.error().kind == ErrorKind::configuration) {
     return hold(now.mono + kTopicPause, "dead-letter topic: " + describe(produced.error()));
   }
@@ -130,7 +130,8 @@ void Relay::read_place(bool first, bool taken_over) {
   const Lsn end = start_.server_wal_end;
   const bool exact = end.is_valid();
   // Whenever the tracker does not know, or has forgotten, which rows are settled.
-  if (place_->names_rows() && (first || taken_over || source_.begins_anew())) {
+  if (reader_ != nullptr && reader_->names_rows() &&
+      (first || taken_over || source_.traits().begins_anew)) {
     known_letters_.read(start_.slot_confirmed_lsn, exact ? end : Lsn::max());
   }
   if (!first && !taken_over) {
@@ -148,8 +149,8 @@ void Relay::read_place(bool first, bool taken_over) {
 
 /// The place does one fetch at a time.
 void Relay::read_known_letters(Now now) {
-  if (!retry_.reading()) {
-    known_letters_.drive(*place_, tracker_.flushed_lsn(), now);
+  if (reader_ != nullptr && !retry_.reading()) {
+    known_letters_.drive(*reader_, tracker_.flushed_lsn(), now);
   }
 }
 
@@ -203,7 +204,7 @@ void Relay::serve_place(Now now) {
 // ---- sending letters again ---------------------------------------------------------------------
 
 bool Relay::start_retry(RetryRequest request) {
-  return place_ != nullptr && retry_.start(std::move(request));
+  return reader_ != nullptr && retry_.start(std::move(request));
 }
 
 /// Not before the rows of all letters have come: one whose letter is gone would be sent.
@@ -219,7 +220,7 @@ bool Relay::retry_may_begin() const {
 /// Exactly once a letter is sent only between two transactions, so an open one is read to its end.
 /// That includes one whose link was lost half-way: its rows keep a Kafka transaction open.
 bool Relay::retry_awaits_commit() const {
-  return sink_.transactional() && (tracker_.in_transaction() || tracker_.has_partial());
+  return transactions_ != nullptr && (tracker_.in_transaction() || tracker_.has_partial());
 }
 
 bool Relay::rows_wait_for_retry() const {
@@ -228,15 +229,15 @@ bool Relay::rows_wait_for_retry() const {
 
 void Relay::serve_retry(Now now) {
   retry_has_turn_ = false;
-  if (place_ == nullptr) {
+  if (reader_ == nullptr) {
     return;
   }
   const bool may_begin = retry_may_begin();
-  retry_.drive(*place_, may_begin, now);
+  retry_.drive(*reader_, may_begin, now);
   while (auto key = retry_.take_released_key()) {  // Before another row of it is parked.
     parked_keys_.erase(*key);
   }
-  if (sink_.transactional() && place_->unresolved() > 0) {
+  if (transactions_ != nullptr && reader_->unresolved() > 0) {
     // Until the letter that was sent is removed, only the stored position says that it was: no
     // other may take its place.
     retry_has_turn_ = true;
@@ -256,23 +257,21 @@ void Relay::serve_retry(Now now) {
   retry_has_turn_ = !retry_awaits_commit() || (held_ && tracker_.in_flight_records() == 0);
   const bool quiet =
       producer_.isolator.quiet() &&
-      (!sink_.transactional() || (retry_has_turn_ && tracker_.in_flight_records() == 0));
+      (transactions_ == nullptr || (retry_has_turn_ && tracker_.in_flight_records() == 0));
   if (!quiet) {
     return;
   }
   // Its only other copy goes when it is acknowledged, so it must not be too old to stay.
-  sink_.stamp_expired(true);
-  auto produced = sink_.produce(retry_.record(), retry_.sequence(), now);
-  sink_.stamp_expired(source_.gives_older_rows());
+  auto produced = sink_.produce(retry_.record(), retry_.sequence(), {.stamp_expired = true}, now);
   if (!produced && produced.error().kind == ErrorKind::poison) {
     observer_.on_retried(retry_.number(), retry_.event_id(), &produced.error());
-    retry_.refused(*place_, produced.error(), now);
+    retry_.refused(*reader_, produced.error(), now);
   } else if (!produced) {
     retry_.give_up(produced.error(), now);
   } else if (*produced == ProduceStatus::accepted) {
     producer_.isolator.sent(retry_.sequence(), PoisonIsolator::Sent::alone);
     retry_.sent();
-    if (sink_.transactional()) {
+    if (transactions_ != nullptr) {
       // Rows of the open transaction that became letters have no mark yet; this may be one's.
       if (tracker_.in_transaction() && rows_in_transaction_ > 0) {
         mark_row(now);
@@ -282,7 +281,7 @@ void Relay::serve_retry(Now now) {
       point.retried_letter = retry_.number();
       point.retried_row = retry_.row();
       point.history = history_.mark_of(point);
-      sink_.mark(source_.written(point), true, now);
+      transactions_->mark(written(point), true, now);
     }
   }
 }

@@ -107,7 +107,7 @@ void Relay::new_producer(Now now) {
 void Relay::replace_producer(Now now) {
   new_producer(now);
   if (tracker_.lost_records() == 0) {
-    if (session_ != Session::none && !sink_.session_open()) {
+    if (session_ != Session::none && !checkpoints_.is_open()) {
       open_session(now);
       session_ = session_ == Session::open ? Session::opening : session_;
     }

@@ -15,20 +15,15 @@ constexpr std::chrono::milliseconds kTopicMemory{10'000};
 /// Something that no descriptor tells of is looked at again this often.
 constexpr std::chrono::milliseconds kLookAgain{100};
 
-bool is_size_fault(std::string_view code) {
-  return code == "MSG_SIZE_TOO_LARGE" || code == "_MSG_SIZE_TOO_LARGE" ||
-         code == "RECORD_LIST_TOO_LARGE" || code == "_QUEUE_FULL";
-}
-
-DeadLetterReason reason_of(const Error& error, bool refused_by_broker) {
-  if (is_size_fault(error.code)) return DeadLetterReason::too_large;
-  if (error.code == "INVALID_TIMESTAMP") return DeadLetterReason::bad_timestamp;
+DeadLetterReason reason_of(const Rejection& error, bool refused_by_broker) {
+  if (error.reason == RejectReason::too_large) return DeadLetterReason::too_large;
+  if (error.reason == RejectReason::bad_timestamp) return DeadLetterReason::bad_timestamp;
   return refused_by_broker ? DeadLetterReason::refused : DeadLetterReason::unroutable;
 }
 
-DeadLetterReason topic_reason_of(const Error& error) {
-  return error.code.find("AUTHORIZATION") != std::string::npos ? DeadLetterReason::not_authorised
-                                                               : DeadLetterReason::topic_missing;
+DeadLetterReason topic_reason_of(const Rejection& error) {
+  return error.reason == RejectReason::not_authorised ? DeadLetterReason::not_authorised
+                                                      : DeadLetterReason::topic_missing;
 }
 
 }  // namespace
@@ -38,7 +33,7 @@ bool Relay::settle_row(const AckTracker::Row& row, const Error* fault, Now now) 
   if (producer_.isolator.one_alone()) {
     return false;
   }
-  if (place_ != nullptr && sink_.transactional() && place_->unresolved() > 0) {
+  if (reader_ != nullptr && transactions_ != nullptr && reader_->unresolved() > 0) {
     return false;  // The next position would no longer name the dead letter that was sent.
   }
   if (place_ != nullptr && !known_letters_.reached(row.place)) {
@@ -63,10 +58,10 @@ bool Relay::settle_row(const AckTracker::Row& row, const Error* fault, Now now) 
   }
   if (fault != nullptr) {
     const DeadLetterReason reason =
-        undecodable_ ? DeadLetterReason::undecodable : reason_of(*fault, false);
+        undecodable_ ? DeadLetterReason::undecodable : DeadLetterReason::unroutable;
     return fault_of_row(row, reason, *fault, now);
   }
-  if (const Error* verdict = refusals_.verdict(row.place)) {
+  if (const Rejection* verdict = refusals_.verdict(row.place)) {
     return fault_of_row(row, reason_of(*verdict, true), *verdict, now);
   }
   return send_row(row, now);
@@ -89,7 +84,7 @@ bool Relay::send_row(const AckTracker::Row& row, Now now) {
   if (suspect && !producer_.isolator.quiet()) {
     return false;
   }
-  auto produced = sink_.produce(row_.record, row.sequence, now);
+  auto produced = sink_.produce(row_.record, row.sequence, produce_options_, now);
   if (!produced) {
     switch (produced.error().kind) {
       case ErrorKind::poison:
@@ -117,7 +112,7 @@ bool Relay::send_row(const AckTracker::Row& row, Now now) {
 
 // ---- faults ------------------------------------------------------------------------------------
 
-void Relay::note_topic_fault(std::string topic, Error error, Now now) {
+void Relay::note_topic_fault(std::string topic, Rejection error, Now now) {
   ++counters_.topic_faults;
   if (topic != faulty_topic_) {
     topic_backoff_.reset();
@@ -129,7 +124,7 @@ void Relay::note_topic_fault(std::string topic, Error error, Now now) {
                                        : topic_backoff_.next());
 }
 
-bool Relay::fault_of_topic(const AckTracker::Row& row, const Error& error, Now now) {
+bool Relay::fault_of_topic(const AckTracker::Row& row, const Rejection& error, Now now) {
   switch (options_.dead_letters.on_topic_error) {
     case OnTopicError::wait:
       return hold(topic_fault_until_, describe(error));
@@ -239,7 +234,7 @@ void Relay::take_refused(Refused refused, Now now) {
   if ((refused.sequence & DeadLetterRetry::kSequenceBit) != 0) {
     if (row_fault) {
       observer_.on_retried(retry_.number(), retry_.event_id(), &refused.error);
-      retry_.refused(*place_, refused.error, now);
+      retry_.refused(*reader_, refused.error, now);
     } else {
       retry_.give_up(refused.error, now);
     }
@@ -288,7 +283,7 @@ std::string Relay::trouble() const {
   if (paused_by_operator_) {
     return "paused by an operator (outrider resume goes on)";
   }
-  if (place_ != nullptr && !place_->healthy() && link_up_) {
+  if (place_ != nullptr && !place_->trouble().empty() && link_up_) {
     return "dead letters: " + place_->trouble();
   }
   return held_why_;

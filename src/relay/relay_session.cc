@@ -24,7 +24,7 @@ void Relay::handle_start(const StreamStart& start, Now now) {
   slot_missed_before_ = false;
   start_ = start;
   start_pending_ = true;
-  if (source_.replays()) {
+  if (source_.traits().replays) {
     // A slot that went back may be that of a restored copy, with other rows up to our position.
     confirmed_lsn_ = std::min(confirmed_lsn_, start.slot_confirmed_lsn);
   }
@@ -32,7 +32,7 @@ void Relay::handle_start(const StreamStart& start, Now now) {
   reply_wanted_ = true;
   // A slot that moved without us was held by another relay: what it stored is not read yet.
   const bool moved = ever_streamed_ && start.slot_confirmed_lsn > own_point().lsn;
-  if ((start.after_standby || moved || source_.begins_anew()) &&
+  if ((start.after_standby || moved || source_.traits().begins_anew) &&
       (tracker_.in_flight(AckTracker::Place::sink) > 0 || retry_.has_letter())) {
     // Another relay may have relayed what is under way here, and sent the letters that were read.
     new_producer(now);
@@ -43,8 +43,8 @@ void Relay::handle_start(const StreamStart& start, Now now) {
     }
   }
   const bool promoted = ever_streamed_ && source_.identity().timeline != joined_timeline_;
-  if (session_stale_ || promoted || start.after_standby || moved || source_.begins_anew() ||
-      !sink_.session_open()) {
+  if (session_stale_ || promoted || start.after_standby || moved || source_.traits().begins_anew ||
+      !checkpoints_.is_open()) {
     open_session(now);
   }
   session_ = Session::opening;
@@ -60,7 +60,7 @@ void Relay::handle_start(const StreamStart& start, Now now) {
 void Relay::open_session(Now now) {
   session_stale_ = false;
   session_fresh_ = true;
-  sink_.open_session(source_.identity(), now);
+  checkpoints_.open(source_.identity(), now);
 }
 
 void Relay::ask_for_creation(Now now) {
@@ -68,12 +68,12 @@ void Relay::ask_for_creation(Now now) {
     session_ = Session::asking;
     open_session(now);
   }
-  if (!sink_.session_open()) {
+  if (!checkpoints_.is_open()) {
     return;
   }
   auto stored = stored_in_this_history();
   auto verdict =
-      stored ? judge_missing_slot(source_.identity(), source_.wal_end(), *stored, options_.slot)
+      stored ? judge_missing_slot(source_.identity(), slot_->wal_end(), *stored, options_.slot)
              : Result<SlotVerdict>(fail(std::move(stored).error()));
   if (!verdict) {
     // Another relay may have made the slot since this one looked, and what Kafka has is of that
@@ -90,16 +90,16 @@ void Relay::ask_for_creation(Now now) {
   }
   // Known before there is a slot, so that a crash in between is not taken for a slot of somebody
   // else, whose older rows are not wanted.
-  const ResumePoint before = source_.written(ResumePoint{source_.wal_end(), {}, 0, 0});
-  if (!before.snapshot.empty() && sink_.confirm_limit() < before.lsn) {
-    sink_.note_snapshot(before.snapshot, now);
-    sink_.reserve(before.lsn, now);
+  const ResumePoint before = written(ResumePoint{slot_->wal_end(), {}, 0, 0});
+  if (!before.snapshot.empty() && checkpoints_.durable() < before.lsn) {
+    checkpoints_.note_snapshot(before.snapshot, now);
+    checkpoints_.save(before.lsn, SaveMode::lazy, now);
     return;
   }
   // If the link is lost before we hear that the slot was made, only what was just written tells.
   session_stale_ = session_stale_ || !before.snapshot.empty();
   tell(*verdict);
-  source_.allow_creation();
+  slot_->allow_creation();
   if (auto driven = source_.drive(now); !driven) {  // Nothing else would wake it.
     lose_source(std::move(driven).error(), now);
   }
@@ -114,7 +114,7 @@ void Relay::advance_session(Now now) {
     session_fresh_ = false;
     session_ = Session::opening;
   }
-  if (session_ != Session::opening || !sink_.session_open() ||
+  if (session_ != Session::opening || !checkpoints_.is_open() ||
       (place_ != nullptr && !place_->ready())) {
     return;
   }
@@ -124,8 +124,8 @@ void Relay::advance_session(Now now) {
       return;
     }
   }  // Else only the producer is new, and nothing was under way with the old one.
-  if (const auto stored = sink_.stored(); stored && retry_.awaits_sending(stored->point)) {
-    retry_.delivered(*place_, now);  // The producer was lost, and its commit had got through.
+  if (const auto stored = checkpoints_.loaded(); stored && retry_.awaits_sending(stored->point)) {
+    retry_.delivered(*reader_, now);  // The producer was lost, and its commit had got through.
   }
   start_pending_ = false;
   session_ = Session::open;
@@ -137,10 +137,10 @@ void Relay::advance_session(Now now) {
 /// What was stored before a promotion holds up to where the histories part; beyond it the same
 /// positions name other rows.
 Result<std::optional<StoredPosition>> Relay::stored_in_this_history() {
-  std::optional<StoredPosition> stored = sink_.stored();
+  std::optional<StoredPosition> stored = checkpoints_.loaded();
   const SlotIdentity& identity = source_.identity();
   const auto fork_from = [&](std::uint32_t timeline) -> Result<Lsn> {
-    const std::optional<Lsn> fork = source_.fork_of(timeline);
+    const std::optional<Lsn> fork = slot_ != nullptr ? slot_->fork_of(timeline) : std::nullopt;
     if (!fork) {
       return fail(ErrorKind::fatal,
                   "the server is on timeline " + std::to_string(identity.timeline) +
@@ -200,13 +200,13 @@ Result<> Relay::join_stream(Now now) {
   // Whoever holds a slot signs a position before confirming one: without another's signature it was
   // no relay that moved the slot, and the tracker says so.
   const bool taken_over =
-      moved && (start_.after_standby || (stored && stored->writer != sink_.writer()));
+      moved && (start_.after_standby || (stored && stored->writer != checkpoints_.writer()));
   const StreamStart in_wal = start_;
   OUTRIDER_TRY(source_.join(stored, start_, tracker_.flushed_lsn()));
-  if (source_.replays() && (first || taken_over || source_.begins_anew())) {
-    history_.reset(in_wal.slot_confirmed_lsn, now.wall + source_.clock_ahead());
+  if (source_.traits().replays && (first || taken_over || source_.traits().begins_anew)) {
+    history_.reset(in_wal.slot_confirmed_lsn, now.wall + slot_->clock_ahead());
   }
-  if (taken_over || source_.begins_anew()) {
+  if (taken_over || source_.traits().begins_anew) {
     // What was in flight here, the other relay has relayed up to there, or it comes anew.
     tracker_.hand_over(start_.slot_confirmed_lsn);
     if (place_ != nullptr) {
@@ -244,7 +244,7 @@ Result<> Relay::join_stream(Now now) {
   // of a snapshot would count as published. And never beside a position before the slot was made.
   const Lsn own = note_position(now);
   if (!own_point().snapshot.empty() || (stored && !stored->point.snapshot.empty())) {
-    sink_.reserve(own, now);
+    checkpoints_.save(own, SaveMode::lazy, now);
   }
   settle(now);
   return {};
@@ -252,8 +252,9 @@ Result<> Relay::join_stream(Now now) {
 
 Result<> Relay::apply_stored(const StoredPosition& stored) {
   ResumePoint point = stored.point;
-  if (!source_.gives_older_rows()) {  // Else the source has put a page of its own there.
-    OUTRIDER_TRY(point, history_.adopt(stored, source_.clock_ahead()));
+  if (!source_.traits().gives_older_rows) {  // Else the source has put a page of its own there.
+    OUTRIDER_TRY(point, history_.adopt(stored, slot_ != nullptr ? slot_->clock_ahead()
+                                                                : std::chrono::microseconds{}));
   }
   // A commit whose outcome was not known when its producer was lost.
   counters_.acknowledged += tracker_.apply_stored(point);
@@ -263,7 +264,7 @@ Result<> Relay::apply_stored(const StoredPosition& stored) {
 
 /// The dead letter that the stored position names was sent, if that position is of this history.
 void Relay::remove_retried(Now now) {
-  if (!resumed_.retried_row.commit_lsn.is_valid() || place_ == nullptr ||
+  if (!resumed_.retried_row.commit_lsn.is_valid() || reader_ == nullptr ||
       !history_.vouches_for(resumed_.lsn)) {
     return;
   }
@@ -271,7 +272,7 @@ void Relay::remove_retried(Now now) {
   sent.number = resumed_.retried_letter;
   sent.row = std::exchange(resumed_.retried_row, RowPlace{});
   sent.delivered = true;
-  place_->resolve(sent, now);
+  reader_->resolve(sent, now);
 }
 
 /// False: the stream is of another history, and is closed.
@@ -290,16 +291,20 @@ bool Relay::same_history(Result<> checked, Now now) {
 /// Tells the sink what is stored beside the flushed position, which is returned.
 Lsn Relay::note_position(Now now) {
   const ResumePoint own = own_point();
-  sink_.note_snapshot(own.snapshot, now);
-  if (sink_.transactional()) {
-    sink_.note_history(history_.mark_of(own));
+  checkpoints_.note_snapshot(own.snapshot, now);
+  if (transactions_ != nullptr) {
+    transactions_->note_history(history_.mark_of(own));
   }
   return own.lsn;
 }
 
+ResumePoint Relay::written(const ResumePoint& point) const {
+  return slot_ != nullptr ? slot_->written(point) : point;
+}
+
 /// What the slot knows of our position.
 ResumePoint Relay::own_point() const {
-  return source_.written(ResumePoint{tracker_.flushed_lsn(), {}, 0, 0});
+  return written(ResumePoint{tracker_.flushed_lsn(), {}, 0, 0});
 }
 
 void Relay::tell(const SlotVerdict& verdict) {
@@ -308,7 +313,7 @@ void Relay::tell(const SlotVerdict& verdict) {
   }
 }
 
-bool Relay::session_ready() const { return session_ == Session::open && sink_.session_open(); }
+bool Relay::session_ready() const { return session_ == Session::open && checkpoints_.is_open(); }
 
 /// Before the last status: exactly this position is written down, so that after a clean stop a slot
 /// that was advanced shows. With no broker at hand the reservation ahead of it has to do.
@@ -321,9 +326,9 @@ bool Relay::position_settled(Now now) {
   if (open && history_.verified() < tracker_.flushed_lsn()) {
     // Exactly once the next start repeats nothing, however far the check has come.
     settle_by_ = settle_by_.value_or(now.mono + kSettlePatience);
-    return stop_error_ || (sink_.transactional() && now.mono >= *settle_by_);
+    return stop_error_ || (transactions_ != nullptr && now.mono >= *settle_by_);
   }
-  if (open && (sink_.confirm_limit() == Lsn::max() || sink_.confirm_limit() == flushed)) {
+  if (open && (checkpoints_.durable() == Lsn::max() || checkpoints_.durable() == flushed)) {
     return true;
   }
   if (!settle_by_) {
@@ -331,7 +336,7 @@ bool Relay::position_settled(Now now) {
   }
   if (open) {
     // An empty snapshot ends where the slot stands: no position has moved to tell of that.
-    sink_.reserve_exactly(note_position(now), now);
+    checkpoints_.save(note_position(now), SaveMode::exact, now);
   }
   const bool may_come = open && sink_.healthy() && now.mono < *settle_by_;
   return confirmable() >= tracker_.flushed_lsn() && !may_come;
@@ -342,14 +347,14 @@ Lsn Relay::confirmable() const {
   if (session_ != Session::open) {
     return confirmed_lsn_;
   }
-  const Lsn durable = std::min(tracker_.flushed_lsn(), sink_.confirm_limit());
+  const Lsn durable = std::min(tracker_.flushed_lsn(), checkpoints_.durable());
   return std::max(confirmed_lsn_, std::min(durable, history_.verified()));
 }
 
 /// An idle server says how far it has read only to a client that has received less, and a check of
 /// the history may be waiting for just that.
 StandbyStatus Relay::current_status() const {
-  const bool unchecked = source_.replays() && (start_pending_ || history_.checking());
+  const bool unchecked = source_.traits().replays && (start_pending_ || history_.checking());
   return {unchecked ? confirmable() : tracker_.received_lsn(), confirmable()};
 }
 

@@ -35,7 +35,7 @@ TEST(KafkaFault, DeliversInOrderWithBytesAndHeadersKept) {
   record.headers = {{"empty", std::string_view()}, {"null", std::nullopt}, {"id", "7"}};
   record.timestamp_ms = 1'700'000'000'123;
   ASSERT_TRUE(driver.turn_until([&] {
-    auto status = driver.sink().produce(record, 0, SinkDriver::now());
+    auto status = driver.sink().produce(record, 0, {}, SinkDriver::now());
     return status && *status == ProduceStatus::accepted;
   }));
   ASSERT_TRUE(driver.turn_until([&] { return driver.delivered_.size() == 1; }));
@@ -372,10 +372,11 @@ TEST(KafkaFault, OversizeRecordIsPoisonBeforeTheBrokerSeesIt) {
   record.topic = kTopic;
   record.value = fits;
   ASSERT_TRUE(driver.turn_until([&] {
-    return driver.sink().produce(record, 0, SinkDriver::now()).value() == ProduceStatus::accepted;
+    return driver.sink().produce(record, 0, {}, SinkDriver::now()).value() ==
+           ProduceStatus::accepted;
   }));
   record.value = big;
-  const auto status = driver.sink().produce(record, 1, SinkDriver::now());
+  const auto status = driver.sink().produce(record, 1, {}, SinkDriver::now());
   ASSERT_FALSE(status);
   EXPECT_EQ(status.error().kind, ErrorKind::poison);
   EXPECT_THAT(status.error().hint, HasSubstr("message.max.bytes"));

@@ -22,7 +22,7 @@ bool await_delivered(SinkDriver& driver, std::size_t count) {
 
 bool await_accepted(SinkDriver& driver, const KafkaRecord& record, std::uint64_t sequence) {
   return driver.turn_until([&] {
-    return driver.sink().produce(record, sequence, SinkDriver::now()).value() ==
+    return driver.sink().produce(record, sequence, {}, SinkDriver::now()).value() ==
            ProduceStatus::accepted;
   });
 }

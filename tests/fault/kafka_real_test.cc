@@ -45,8 +45,7 @@ class KafkaReal : public testing::Test {
   }
 
   /// A record of about 200 bytes with a key of its own.
-  Result<ProduceStatus> produce(SinkDriver& driver, std::uint64_t sequence,
-                                std::int64_t shift_ms = 0) {
+  ProduceResult produce(SinkDriver& driver, std::uint64_t sequence, std::int64_t shift_ms = 0) {
     const std::string number = std::to_string(sequence);
     const std::string value = std::string(185, 'x') + number;
     KafkaRecord record;
@@ -58,7 +57,7 @@ class KafkaReal : public testing::Test {
                               SinkDriver::now().wall.time_since_epoch())
                               .count() +
                           shift_ms;
-    return driver.sink().produce(record, sequence, SinkDriver::now());
+    return driver.sink().produce(record, sequence, {}, SinkDriver::now());
   }
 
   /// One-row transactions [from, to); the milliseconds until the last is delivered.
@@ -72,7 +71,10 @@ class KafkaReal : public testing::Test {
                next < to && i < 2'000 && next - from - driver.delivered_.size() < 150'000; ++i) {
             const auto status = produce(driver, next);
             if (!status || *status == ProduceStatus::busy) break;
-            driver.sink().mark(whole_at(++next), true, SinkDriver::now());
+            ++next;
+            if (Transactional* transactions = driver.sink().transactional()) {
+              transactions->mark(whole_at(next), true, SinkDriver::now());
+            }
           }
           return driver.delivered_.size() == to - from || !driver.lost_.empty() || driver.end_;
         },
@@ -91,16 +93,16 @@ TEST_F(KafkaReal, WitnessTopicIsMadeAndReadBack) {
   auto first = make_driver(Delivery::at_least_once);
   ASSERT_TRUE(first->open_session(identity_)) << first->sink().trouble();
   std::printf("MEASURED first session %.0f ms\n", milliseconds_since(first_begin));
-  first->sink().reserve(lsn(1'000), SinkDriver::now());
-  ASSERT_TRUE(first->turn_until([&] { return first->sink().confirm_limit().is_valid(); }));
+  first->checkpoints().save(lsn(1'000), SaveMode::lazy, SinkDriver::now());
+  ASSERT_TRUE(first->turn_until([&] { return first->checkpoints().durable().is_valid(); }));
   const auto again_begin = std::chrono::steady_clock::now();
   ASSERT_TRUE(first->open_session(identity_));
   std::printf("MEASURED session again on the same client %.0f ms\n",
               milliseconds_since(again_begin));
   auto next = make_driver(Delivery::at_least_once);
   ASSERT_TRUE(next->open_session(identity_));
-  ASSERT_TRUE(next->sink().stored());
-  EXPECT_EQ(next->sink().stored()->flushed, lsn(1'000));
+  ASSERT_TRUE(next->checkpoints().loaded());
+  EXPECT_EQ(next->checkpoints().loaded()->flushed, lsn(1'000));
   for (const std::string& line : next->log_)
     EXPECT_THAT(line, testing::Not(HasSubstr("compacted")));
 }
@@ -122,12 +124,12 @@ TEST_F(KafkaReal, TransactionsCommitAndTheNextRelayFencesTheOld) {
   const auto takeover = std::chrono::steady_clock::now();
   ASSERT_TRUE(second->open_session(identity_)) << second->sink().trouble();
   std::printf("MEASURED take-over session %.0f ms\n", milliseconds_since(takeover));
-  ASSERT_TRUE(second->sink().stored());
-  EXPECT_EQ(second->sink().stored()->point.lsn, lsn(210));
+  ASSERT_TRUE(second->checkpoints().loaded());
+  EXPECT_EQ(second->checkpoints().loaded()->point.lsn, lsn(210));
   first->delivered_.clear();
   ASSERT_TRUE(first->turn_until([&] {
     static_cast<void>(produce(*first, 210));
-    first->sink().mark(whole_at(211), true, SinkDriver::now());
+    first->sink().transactional()->mark(whole_at(211), true, SinkDriver::now());
     return !first->lost_.empty();
   }));
   EXPECT_EQ(first->lost_[0].kind, ErrorKind::fatal) << first->lost_[0].message;
@@ -146,7 +148,7 @@ TEST_F(KafkaReal, OpenTransactionOfADeadRelayIsAborted) {
   ASSERT_TRUE(first->turn_until([&] { return first->accepted_.size() == 1; }));
   auto second = make_driver(Delivery::exactly_once);
   ASSERT_TRUE(second->open_session(identity_)) << second->sink().trouble();
-  EXPECT_EQ(second->sink().stored()->point.lsn, lsn(10)) << "the open one is not in";
+  EXPECT_EQ(second->checkpoints().loaded()->point.lsn, lsn(10)) << "the open one is not in";
 }
 
 TEST_F(KafkaReal, ThroughputOfBothGuarantees) {

@@ -28,14 +28,14 @@ TEST(KafkaSession, OpensWithNothingStoredAndConfirmsOnlyWhatAWitnessCovers) {
   MockBroker broker;
   broker.create_topic(kPositions, 1);
   SinkDriver driver(broker.bootstrap_servers());
-  EXPECT_FALSE(driver.sink().session_open());
-  EXPECT_EQ(driver.sink().confirm_limit(), Lsn{});
+  EXPECT_FALSE(driver.checkpoints().is_open());
+  EXPECT_EQ(driver.checkpoints().durable(), Lsn{});
   ASSERT_TRUE(driver.open_session()) << driver.sink().trouble();
-  EXPECT_FALSE(driver.sink().stored());
-  EXPECT_EQ(driver.sink().confirm_limit(), Lsn{});
-  driver.sink().reserve(lsn(1'000), SinkDriver::now());
-  ASSERT_TRUE(driver.turn_until([&] { return driver.sink().confirm_limit() >= lsn(1'000); }));
-  EXPECT_EQ(driver.sink().confirm_limit(), lsn(1'000 + kAhead));
+  EXPECT_FALSE(driver.checkpoints().loaded());
+  EXPECT_EQ(driver.checkpoints().durable(), Lsn{});
+  driver.checkpoints().save(lsn(1'000), SaveMode::lazy, SinkDriver::now());
+  ASSERT_TRUE(driver.turn_until([&] { return driver.checkpoints().durable() >= lsn(1'000); }));
+  EXPECT_EQ(driver.checkpoints().durable(), lsn(1'000 + kAhead));
   EXPECT_TRUE(driver.delivered_.empty()) << "a witness is no record of the relay's";
 }
 
@@ -45,25 +45,26 @@ TEST(KafkaSession, NextRelayReadsTheWitness) {
   {
     SinkDriver driver(broker.bootstrap_servers());
     ASSERT_TRUE(driver.open_session());
-    driver.sink().reserve(lsn(1'000), SinkDriver::now());
-    ASSERT_TRUE(driver.turn_until([&] { return driver.sink().confirm_limit().is_valid(); }));
+    driver.checkpoints().save(lsn(1'000), SaveMode::lazy, SinkDriver::now());
+    ASSERT_TRUE(driver.turn_until([&] { return driver.checkpoints().durable().is_valid(); }));
   }
   SinkDriver other(broker.bootstrap_servers());
   SlotIdentity slot = kIdentity;
   slot.slot = "another";
   ASSERT_TRUE(other.open_session(slot));
-  EXPECT_FALSE(other.sink().stored());
+  EXPECT_FALSE(other.checkpoints().loaded());
   SinkDriver next(broker.bootstrap_servers());
   ASSERT_TRUE(next.open_session());
-  ASSERT_TRUE(next.sink().stored());
-  EXPECT_EQ(next.sink().stored()->identity, kIdentity);
-  EXPECT_EQ(next.sink().stored()->point.lsn, lsn(1'000 + kAhead));
-  EXPECT_EQ(next.sink().stored()->flushed, lsn(1'000));
-  EXPECT_FALSE(next.sink().stored()->exactly_once);
-  EXPECT_NE(next.sink().stored()->writer, next.sink().writer()) << "another process signed it";
-  EXPECT_EQ(next.sink().confirm_limit(), Lsn{}) << "each session signs one of its own first";
-  next.sink().reserve(lsn(1'000), SinkDriver::now());
-  ASSERT_TRUE(next.turn_until([&] { return next.sink().confirm_limit().is_valid(); }));
+  ASSERT_TRUE(next.checkpoints().loaded());
+  EXPECT_EQ(next.checkpoints().loaded()->identity, kIdentity);
+  EXPECT_EQ(next.checkpoints().loaded()->point.lsn, lsn(1'000 + kAhead));
+  EXPECT_EQ(next.checkpoints().loaded()->flushed, lsn(1'000));
+  EXPECT_FALSE(next.checkpoints().loaded()->exactly_once);
+  EXPECT_NE(next.checkpoints().loaded()->writer, next.checkpoints().writer())
+      << "another process signed it";
+  EXPECT_EQ(next.checkpoints().durable(), Lsn{}) << "each session signs one of its own first";
+  next.checkpoints().save(lsn(1'000), SaveMode::lazy, SinkDriver::now());
+  ASSERT_TRUE(next.turn_until([&] { return next.checkpoints().durable().is_valid(); }));
 }
 
 TEST(KafkaSession, ACleanStopLeavesAnExactWitness) {
@@ -72,15 +73,15 @@ TEST(KafkaSession, ACleanStopLeavesAnExactWitness) {
   {
     SinkDriver driver(broker.bootstrap_servers());
     ASSERT_TRUE(driver.open_session());
-    driver.sink().reserve(lsn(1'000), SinkDriver::now());
-    ASSERT_TRUE(driver.turn_until([&] { return driver.sink().confirm_limit().is_valid(); }));
-    driver.sink().reserve_exactly(lsn(1'234), SinkDriver::now());
-    ASSERT_TRUE(driver.turn_until([&] { return driver.sink().confirm_limit() == lsn(1'234); }));
+    driver.checkpoints().save(lsn(1'000), SaveMode::lazy, SinkDriver::now());
+    ASSERT_TRUE(driver.turn_until([&] { return driver.checkpoints().durable().is_valid(); }));
+    driver.checkpoints().save(lsn(1'234), SaveMode::exact, SinkDriver::now());
+    ASSERT_TRUE(driver.turn_until([&] { return driver.checkpoints().durable() == lsn(1'234); }));
   }
   SinkDriver next(broker.bootstrap_servers());
   ASSERT_TRUE(next.open_session());
-  ASSERT_TRUE(next.sink().stored());
-  EXPECT_EQ(next.sink().stored()->point.lsn, lsn(1'234));
+  ASSERT_TRUE(next.checkpoints().loaded());
+  EXPECT_EQ(next.checkpoints().loaded()->point.lsn, lsn(1'234));
 }
 
 TEST(KafkaSession, RecordOfAnotherSystemIsStoredButConfirmsNothing) {
@@ -89,16 +90,16 @@ TEST(KafkaSession, RecordOfAnotherSystemIsStoredButConfirmsNothing) {
   {
     SinkDriver driver(broker.bootstrap_servers());
     ASSERT_TRUE(driver.open_session());
-    driver.sink().reserve(lsn(1'000), SinkDriver::now());
-    ASSERT_TRUE(driver.turn_until([&] { return driver.sink().confirm_limit().is_valid(); }));
+    driver.checkpoints().save(lsn(1'000), SaveMode::lazy, SinkDriver::now());
+    ASSERT_TRUE(driver.turn_until([&] { return driver.checkpoints().durable().is_valid(); }));
   }
   SinkDriver next(broker.bootstrap_servers());
   SlotIdentity restored = kIdentity;
   restored.system_id = "8";
   ASSERT_TRUE(next.open_session(restored));
-  ASSERT_TRUE(next.sink().stored());
-  EXPECT_EQ(next.sink().stored()->identity.system_id, kIdentity.system_id);
-  EXPECT_EQ(next.sink().confirm_limit(), Lsn{});
+  ASSERT_TRUE(next.checkpoints().loaded());
+  EXPECT_EQ(next.checkpoints().loaded()->identity.system_id, kIdentity.system_id);
+  EXPECT_EQ(next.checkpoints().durable(), Lsn{});
 }
 
 TEST(KafkaSession, IdleAndSlowFlowsWriteOneWitness) {
@@ -109,7 +110,7 @@ TEST(KafkaSession, IdleAndSlowFlowsWriteOneWitness) {
   std::uint64_t position = 1'000;
   driver.turn_until(
       [&] {
-        driver.sink().reserve(lsn(++position), SinkDriver::now());
+        driver.checkpoints().save(lsn(++position), SaveMode::lazy, SinkDriver::now());
         return false;
       },
       2'500ms);
@@ -125,13 +126,13 @@ TEST(KafkaSession, BrokerDownKeepsItClosedAndNamesTheTopic) {
   SinkDriver driver(broker.bootstrap_servers());
   ASSERT_TRUE(driver.turn_until([&] { return driver.sink().healthy(); }));
   broker.set_down();
-  driver.sink().open_session(kIdentity, SinkDriver::now());
+  driver.checkpoints().open(kIdentity, SinkDriver::now());
   driver.turn_until([] { return false; }, 1'500ms);
-  EXPECT_FALSE(driver.sink().session_open());
+  EXPECT_FALSE(driver.checkpoints().is_open());
   EXPECT_FALSE(driver.sink().healthy());
   EXPECT_FALSE(driver.end_);
   broker.set_up();
-  EXPECT_TRUE(driver.turn_until([&] { return driver.sink().session_open(); }, 15s));
+  EXPECT_TRUE(driver.turn_until([&] { return driver.checkpoints().is_open(); }, 15s));
 }
 
 TEST(KafkaSession, ForbiddenTopicIsAConfigurationErrorWithAWayOut) {
@@ -150,10 +151,10 @@ TEST(KafkaSession, WithoutWitnessItIsOpenAtOnceAndLimitsNothing) {
   MockBroker broker;
   SinkDriver driver(broker.bootstrap_servers());
   driver.settings().delivery.witness = false;
-  driver.sink().open_session(kIdentity, SinkDriver::now());
-  EXPECT_TRUE(driver.sink().session_open());
-  EXPECT_FALSE(driver.sink().stored());
-  EXPECT_EQ(driver.sink().confirm_limit(), Lsn::max());
+  driver.checkpoints().open(kIdentity, SinkDriver::now());
+  EXPECT_TRUE(driver.checkpoints().is_open());
+  EXPECT_FALSE(driver.checkpoints().loaded());
+  EXPECT_EQ(driver.checkpoints().durable(), Lsn::max());
 }
 
 TEST(KafkaSession, RefusedWitnessIsAConfigurationErrorNeverAStall) {
@@ -162,11 +163,11 @@ TEST(KafkaSession, RefusedWitnessIsAConfigurationErrorNeverAStall) {
   SinkDriver driver(broker.bootstrap_servers());
   ASSERT_TRUE(driver.open_session());
   broker.push_errors(test::kProduceRequest, {RD_KAFKA_RESP_ERR_TOPIC_AUTHORIZATION_FAILED});
-  driver.sink().reserve(lsn(1'000), SinkDriver::now());
+  driver.checkpoints().save(lsn(1'000), SaveMode::lazy, SinkDriver::now());
   ASSERT_TRUE(driver.turn_until([&] { return driver.end_.has_value(); }));
   EXPECT_EQ(driver.end_->kind, ErrorKind::configuration);
   EXPECT_THAT(driver.end_->message, HasSubstr(kPositions));
-  EXPECT_EQ(driver.sink().confirm_limit(), Lsn{});
+  EXPECT_EQ(driver.checkpoints().durable(), Lsn{});
 }
 
 TEST(KafkaSession, WitnessesDoNotDisturbRecordsAndARestartKeepsTheLimit) {
@@ -175,19 +176,19 @@ TEST(KafkaSession, WitnessesDoNotDisturbRecordsAndARestartKeepsTheLimit) {
   broker.create_topic(kTopic, 1);
   SinkDriver driver(broker.bootstrap_servers());
   ASSERT_TRUE(driver.open_session());
-  driver.sink().reserve(lsn(1'000), SinkDriver::now());
+  driver.checkpoints().save(lsn(1'000), SaveMode::lazy, SinkDriver::now());
   ASSERT_TRUE(driver.produce_all(0, 200));
   ASSERT_TRUE(driver.turn_until([&] { return driver.delivered_.size() == 200; }));
-  ASSERT_TRUE(driver.turn_until([&] { return driver.sink().confirm_limit().is_valid(); }));
+  ASSERT_TRUE(driver.turn_until([&] { return driver.checkpoints().durable().is_valid(); }));
   driver.sink().restart(SinkDriver::now());
-  EXPECT_EQ(driver.sink().confirm_limit(), lsn(1'000 + kAhead)) << "it stays durable";
-  EXPECT_FALSE(driver.sink().session_open());
+  EXPECT_EQ(driver.checkpoints().durable(), lsn(1'000 + kAhead)) << "it stays durable";
+  EXPECT_FALSE(driver.checkpoints().is_open());
   ASSERT_TRUE(driver.open_session());
-  ASSERT_TRUE(driver.sink().stored());
-  EXPECT_EQ(driver.sink().stored()->writer, driver.sink().writer());
-  EXPECT_EQ(driver.sink().confirm_limit(), Lsn{}) << "a session signs its own";
-  driver.sink().reserve(lsn(1'000), SinkDriver::now());
-  ASSERT_TRUE(driver.turn_until([&] { return driver.sink().confirm_limit().is_valid(); }));
+  ASSERT_TRUE(driver.checkpoints().loaded());
+  EXPECT_EQ(driver.checkpoints().loaded()->writer, driver.checkpoints().writer());
+  EXPECT_EQ(driver.checkpoints().durable(), Lsn{}) << "a session signs its own";
+  driver.checkpoints().save(lsn(1'000), SaveMode::lazy, SinkDriver::now());
+  ASSERT_TRUE(driver.turn_until([&] { return driver.checkpoints().durable().is_valid(); }));
   ASSERT_TRUE(driver.produce_all(200, 300));
   ASSERT_TRUE(driver.turn_until([&] { return driver.delivered_.size() == 300; }));
 }

@@ -40,7 +40,7 @@ class KafkaTransaction : public testing::Test {
       while (next < to) {
         const auto status = driver.try_produce(next);
         if (!status || *status == ProduceStatus::busy || !driver.lost_.empty()) break;
-        driver.sink().mark(whole_at(next + 1), true, SinkDriver::now());
+        driver.sink().transactional()->mark(whole_at(next + 1), true, SinkDriver::now());
         ++next;
       }
       return next == to || !driver.lost_.empty() || driver.end_;
@@ -59,16 +59,16 @@ TEST_F(KafkaTransaction, DeliveredOnlyWhenCommittedTogetherWithThePosition) {
   ASSERT_TRUE(driver->turn_until([&] { return driver->accepted_.size() == 10; }));
   driver->turn_until([] { return false; }, 200ms);
   EXPECT_TRUE(driver->delivered_.empty()) << "no mark covers them";
-  driver->sink().mark(whole_at(77), true, SinkDriver::now());
+  driver->sink().transactional()->mark(whole_at(77), true, SinkDriver::now());
   ASSERT_TRUE(driver->turn_until([&] { return driver->delivered_.size() == 10; }));
-  EXPECT_EQ(driver->sink().confirm_limit(), lsn(77));
+  EXPECT_EQ(driver->checkpoints().durable(), lsn(77));
   EXPECT_TRUE(driver->sink().healthy()) << driver->sink().trouble();
   auto next = make_driver();
   ASSERT_TRUE(next->open_session());
-  ASSERT_TRUE(next->sink().stored());
-  EXPECT_TRUE(next->sink().stored()->exactly_once);
-  EXPECT_EQ(next->sink().stored()->point, whole_at(77));
-  EXPECT_EQ(next->sink().confirm_limit(), lsn(77));
+  ASSERT_TRUE(next->checkpoints().loaded());
+  EXPECT_TRUE(next->checkpoints().loaded()->exactly_once);
+  EXPECT_EQ(next->checkpoints().loaded()->point, whole_at(77));
+  EXPECT_EQ(next->checkpoints().durable(), lsn(77));
 }
 
 TEST_F(KafkaTransaction, ManyTransactionsOneAfterTheOther) {
@@ -78,7 +78,7 @@ TEST_F(KafkaTransaction, ManyTransactionsOneAfterTheOther) {
   ASSERT_TRUE(produce_marked(*driver, 0, 2'000));
   ASSERT_TRUE(driver->turn_until([&] { return driver->delivered_.size() == 2'000; }));
   EXPECT_EQ(driver->delivered_, test::numbers_up_to(2'000));
-  EXPECT_EQ(driver->sink().confirm_limit(), lsn(2'000));
+  EXPECT_EQ(driver->checkpoints().durable(), lsn(2'000));
   EXPECT_GE(test::read_topic(broker_.bootstrap_servers(), kPositions).size(), 40u);
   EXPECT_TRUE(driver->lost_.empty());
 }
@@ -103,10 +103,10 @@ TEST_F(KafkaTransaction, RefusedRecordAbortsAndNothingOfItIsDelivered) {
   driver->sink().restart(SinkDriver::now());
   driver->lost_.clear();
   ASSERT_TRUE(driver->open_session());
-  EXPECT_FALSE(driver->sink().stored()) << "nothing was committed";
+  EXPECT_FALSE(driver->checkpoints().loaded()) << "nothing was committed";
   ASSERT_TRUE(produce_marked(*driver, 10, 18));
   ASSERT_TRUE(driver->turn_until([&] { return driver->delivered_.size() == 8; }));
-  EXPECT_EQ(driver->sink().confirm_limit(), lsn(18));
+  EXPECT_EQ(driver->checkpoints().durable(), lsn(18));
 }
 
 TEST_F(KafkaTransaction, CommitIsResumedUntilItsOutcomeIsKnown) {
@@ -133,7 +133,7 @@ TEST_F(KafkaTransaction, FencedRelayIsToldByItsOwnCode) {
   EXPECT_EQ(driver->lost_[0].code, "_FENCED");
   EXPECT_THAT(driver->lost_[0].hint, HasSubstr("only one may"));
   EXPECT_TRUE(driver->delivered_.empty());
-  EXPECT_EQ(driver->sink().confirm_limit(), Lsn{});
+  EXPECT_EQ(driver->checkpoints().durable(), Lsn{});
 }
 
 TEST_F(KafkaTransaction, FencedWhileProducingIsToldTheSameWay) {
@@ -156,7 +156,7 @@ TEST_F(KafkaTransaction, TransactionThatTheBrokerTimedOutIsBegunAnew) {
   ASSERT_TRUE(driver->turn_until([&] { return driver->accepted_.size() == 5; }));
   std::this_thread::sleep_for(1'100ms);  // The relay is frozen.
   broker_.push_errors(test::kEndTxnRequest, {RD_KAFKA_RESP_ERR_INVALID_PRODUCER_EPOCH});
-  driver->sink().mark(whole_at(5), true, SinkDriver::now());
+  driver->sink().transactional()->mark(whole_at(5), true, SinkDriver::now());
   ASSERT_TRUE(driver->turn_until([&] { return !driver->lost_.empty(); }));
   EXPECT_EQ(driver->lost_[0].kind, ErrorKind::transient);
   EXPECT_THAT(driver->lost_[0].message, HasSubstr("was open for"));
@@ -192,13 +192,13 @@ TEST_F(KafkaTransaction, ExpiredTransactionalIdIsRecoveredFrom) {
       EXPECT_EQ(driver->lost_[0].kind, ErrorKind::transient) << driver->lost_[0].message;
       driver->lost_.clear();
       driver->sink().restart(SinkDriver::now());
-      driver->sink().open_session(kIdentity, SinkDriver::now());
+      driver->checkpoints().open(kIdentity, SinkDriver::now());
       next = driver->delivered_.size();
     }
     while (next < 5) {
       const auto status = driver->try_produce(next);
       if (!status || *status == ProduceStatus::busy) break;
-      driver->sink().mark(whole_at(++next), true, SinkDriver::now());
+      driver->sink().transactional()->mark(whole_at(++next), true, SinkDriver::now());
     }
     return driver->delivered_.size() == 5;
   }));
@@ -247,17 +247,17 @@ TEST_F(KafkaTransaction, LargeOneIsSplitAtARow) {
       ResumePoint point = whole_at(100);
       point.partial_commit_lsn = lsn(150);
       point.partial_rows = ++next;
-      driver->sink().mark(point, false, SinkDriver::now());
+      driver->sink().transactional()->mark(point, false, SinkDriver::now());
     }
     return next == 25;
   }));
   ASSERT_TRUE(driver->turn_until([&] { return driver->delivered_.size() == 22; }));
-  EXPECT_EQ(driver->sink().confirm_limit(), lsn(100));
+  EXPECT_EQ(driver->checkpoints().durable(), lsn(100));
   auto next_relay = make_driver();
   ASSERT_TRUE(next_relay->open_session());
-  ASSERT_TRUE(next_relay->sink().stored());
-  EXPECT_EQ(next_relay->sink().stored()->point.partial_rows, 22u);
-  EXPECT_EQ(next_relay->sink().stored()->point.partial_commit_lsn, lsn(150));
+  ASSERT_TRUE(next_relay->checkpoints().loaded());
+  EXPECT_EQ(next_relay->checkpoints().loaded()->point.partial_rows, 22u);
+  EXPECT_EQ(next_relay->checkpoints().loaded()->point.partial_commit_lsn, lsn(150));
 }
 
 TEST_F(KafkaTransaction, LargeOneEndsTheRelayIfItMayNotBeSplit) {
@@ -279,15 +279,15 @@ TEST_F(KafkaTransaction, IdlePositionsAreWrittenAtMostOnceASecond) {
   std::uint64_t position = 1'000;
   driver->turn_until(
       [&] {
-        driver->sink().reserve(lsn(++position), SinkDriver::now());
+        driver->checkpoints().save(lsn(++position), SaveMode::lazy, SinkDriver::now());
         return false;
       },
       2'500ms);
   const auto stored = test::read_topic(broker_.bootstrap_servers(), kPositions).size();
   EXPECT_GE(stored, 2u);
   EXPECT_LE(stored, 3u);
-  EXPECT_GT(driver->sink().confirm_limit(), lsn(1'000));
-  EXPECT_LE(driver->sink().confirm_limit(), lsn(position));
+  EXPECT_GT(driver->checkpoints().durable(), lsn(1'000));
+  EXPECT_LE(driver->checkpoints().durable(), lsn(position));
 }
 
 TEST_F(KafkaTransaction, StreamStartWithinOneBeginsAnew) {

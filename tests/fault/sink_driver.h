@@ -58,6 +58,8 @@ class SinkDriver {
     return *sink_;
   }
 
+  CheckpointStore& checkpoints() { return sink().checkpoints(); }
+
   static Now now() {
     return {
         std::chrono::steady_clock::now(),
@@ -85,8 +87,8 @@ class SinkDriver {
     return true;
   }
 
-  Result<ProduceStatus> try_produce(std::uint64_t sequence, std::string_view topic = kTopic,
-                                    std::optional<std::int32_t> partition = {}) {
+  ProduceResult try_produce(std::uint64_t sequence, std::string_view topic = kTopic,
+                            std::optional<std::int32_t> partition = {}) {
     const std::string number = std::to_string(sequence);
     KafkaRecord record;
     record.topic = topic;
@@ -95,7 +97,7 @@ class SinkDriver {
     record.headers = {{"id", number}};
     record.timestamp_ms = 1'700'000'000'000;
     record.partition = partition;
-    return sink().produce(record, sequence, now());
+    return sink().produce(record, sequence, {}, now());
   }
 
   /// Hand over [from, to), waiting while the sink is busy.
@@ -137,9 +139,9 @@ class SinkDriver {
 
   /// Open a session and wait until it is open or the sink gives up.
   bool open_session(const SlotIdentity& identity = kIdentity) {
-    sink().open_session(identity, now());
-    return turn_until([&] { return sink().session_open() || end_ || !lost_.empty(); }) &&
-           sink().session_open();
+    checkpoints().open(identity, now());
+    return turn_until([&] { return checkpoints().is_open() || end_ || !lost_.empty(); }) &&
+           checkpoints().is_open();
   }
 
   std::vector<std::uint64_t> delivered_;

@@ -138,7 +138,7 @@ class Driver {
       table_.discard(std::stoll(fields["number"]), now);
     } else {
       say("status", {{"ready", table_.ready() ? "1" : "0"},
-                     {"healthy", table_.healthy() ? "1" : "0"},
+                     {"healthy", table_.trouble().empty() ? "1" : "0"},
                      {"unresolved", std::to_string(table_.unresolved())},
                      {"letters", std::to_string(table_.waiting_letters())},
                      {"reconnects", std::to_string(table_.reconnects())},

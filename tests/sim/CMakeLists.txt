@@ -90,7 +90,7 @@ outrider_mutant(relay_that_never_answers src/relay/relay.cc
 outrider_mutant(relay_that_keeps_the_tracker_over_a_new_producer src/relay/relay_loss.cc
   "  tracker_.producer_lost()" "  tracker_.link_lost()")
 outrider_mutant(relay_that_confirms_past_the_witness src/relay/relay_session.cc
-  "std::min(tracker_.flushed_lsn(), sink_.confirm_limit())" "tracker_.flushed_lsn()")
+  "std::min(tracker_.flushed_lsn(), checkpoints_.durable())" "tracker_.flushed_lsn()")
 
 outrider_mutant(relay_that_sends_a_row_whose_letter_is_stored src/relay/relay_letters.cc
   "return own" "return own && !letter->mapped")
@@ -118,7 +118,7 @@ outrider_mutant(relay_that_forgets_the_order_within_a_transaction src/relay/rela
     late.key = aside[1];
     late.value = aside[2];
     late.headers.push_back({\"id\", aside[3]});
-    while (*sink_.produce(late, row.sequence - 1, now) == ProduceStatus::busy) {}
+    while (*sink_.produce(late, row.sequence - 1, {}, now) == ProduceStatus::busy) {}
     producer_.isolator.sent(row.sequence - 1, Sent::in_batch);
     aside[0].clear();
   }")
@@ -141,7 +141,7 @@ outrider_mutant(relay_without_a_breaker src/relay/relay_letters.cc "breaker_.tak
 outrider_mutant(relay_that_confirms_an_unchecked_position src/relay/relay_session.cc
   "std::min(durable, history_.verified())" "durable")
 outrider_mutant(relay_that_reconnects_behind_its_last_commit src/relay/relay.cc
-  "source_.replay_from(history_.replay_from());" "")
+  "slot_->replay_from(history_.replay_from());" "")
 outrider_mutant(history_that_knows_a_commit_by_its_position_alone src/relay/wal_history.cc
   "!matches(marks_[expected_], open_)" "false")
 outrider_mutant(history_that_skips_by_an_idle_position src/relay/wal_history.cc

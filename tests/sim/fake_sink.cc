@@ -11,8 +11,9 @@ namespace {
 
 Error link_error(const char* what) { return Error{ErrorKind::transient, what, "", ""}; }
 
-Error topic_error() {
-  return Error{ErrorKind::configuration, "the topic is away", "", "TOPIC_AUTHORIZATION_FAILED"};
+Rejection topic_error() {
+  return {{ErrorKind::configuration, "the topic is away", "", "TOPIC_AUTHORIZATION_FAILED"},
+          RejectReason::not_authorised};
 }
 
 std::string header(const KafkaRecord& record, std::string_view name) {
@@ -31,7 +32,8 @@ bool FakeSink::topic_down(const std::string& topic) const {
   return found != broker_.topic_down_until.end() && now_.mono < found->second;
 }
 
-Result<ProduceStatus> FakeSink::produce(const KafkaRecord& record, std::uint64_t sequence, Now) {
+ProduceResult FakeSink::produce(const KafkaRecord& record, std::uint64_t sequence, ProduceOptions,
+                                Now) {
   if (no_more_) {
     invariants_.breach("a record was handed over after the last status");
   }
@@ -54,7 +56,7 @@ Result<ProduceStatus> FakeSink::produce(const KafkaRecord& record, std::uint64_t
   }
   // The client knows of some faults; of the others only the broker does.
   if (topic_down(copy.topic) && (copy.letter_of || happens(random_, 0.2))) {
-    return fail(topic_error());
+    return tl::unexpected(topic_error());
   }
   tail_.reset();
   const std::size_t partition = std::hash<std::string>{}(copy.key) % partitions_.size();
@@ -91,9 +93,10 @@ bool FakeSink::refuse_batch(std::size_t partition, std::size_t size) {
   if (culprit == end) {
     return false;
   }
-  const Error error = topic_down(culprit->topic)
-                          ? topic_error()
-                          : Error{ErrorKind::poison, "refused", "", "MSG_SIZE_TOO_LARGE"};
+  const Rejection error = topic_down(culprit->topic)
+                              ? topic_error()
+                              : Rejection{{ErrorKind::poison, "refused", "", "MSG_SIZE_TOO_LARGE"},
+                                          RejectReason::too_large};
   for (auto copy = queue.begin(); copy != end; ++copy) {
     reports_.push_back(Refused{copy->sequence, error, copy->id, copy->topic});
   }
@@ -149,8 +152,8 @@ void FakeSink::exchange(Now now) {
     auto& queue = partitions_[partition];
     if (!queue.empty() &&
         happens(random_, queue.front().letter_of ? odds_.lose_dead_letter : odds_.lose_outcome)) {
-      reports_.push_back(Refused{queue.front().sequence, link_error("the outcome is unknown"),
-                                 queue.front().id, ""});
+      reports_.push_back(Refused{
+          queue.front().sequence, {link_error("the outcome is unknown")}, queue.front().id, ""});
       fatal_ = true;
     } else if (happens(random_, odds_.fatal_producer)) {
       reports_.push_back(SinkLost{link_error("out of order sequence")});
@@ -164,7 +167,7 @@ void FakeSink::exchange(Now now) {
 
 // ---- positions and transactions ---------------------------------------------------------------
 
-void FakeSink::open_session(const SlotIdentity& identity, Now) {
+void FakeSink::open(const SlotIdentity& identity, Now) {
   identity_ = identity;
   session_ = Session::opening;
   stored_.reset();
@@ -177,9 +180,9 @@ void FakeSink::store(const ResumePoint& point, Lsn flushed) {
   limit_ = point.lsn;
 }
 
-void FakeSink::reserve(Lsn lsn, Now) { wanted_ = lsn; }
-
-void FakeSink::reserve_exactly(Lsn lsn, Now) { (odds_.transactional ? wanted_ : exact_) = lsn; }
+void FakeSink::save(Lsn lsn, SaveMode mode, Now) {
+  (mode == SaveMode::exact && !odds_.transactional ? exact_ : wanted_) = lsn;
+}
 
 /// A transaction is ended at a mark, at once or a few marks later; a long one in the middle.
 void FakeSink::mark(const ResumePoint& point, bool whole, Now) {

@@ -138,8 +138,10 @@ void SimWorld::start_relay() {
         *source_);
     source = snapshot_.get();
   }
-  relay_ = std::make_unique<Relay>(options_for(odds_, seed_), *source, *sink_, *mapper_, *this,
-                                   odds_.policy.topic.empty() ? place_.get() : nullptr);
+  FakePlace* const place = odds_.policy.topic.empty() ? place_.get() : nullptr;
+  relay_ =
+      std::make_unique<Relay>(options_for(odds_, seed_),
+                              RelayPorts{*source, *sink_, *sink_, *mapper_, *this, place, place});
   invariants_.process_started(odds_.policy, now_);
 }
 

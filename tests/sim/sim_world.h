@@ -113,11 +113,9 @@ class FakeSource final : public SlotSource {
       : random_(random), db_(database), odds_(odds), invariants_(invariants), decoder_(decoder) {}
 
   void open(std::optional<Lsn> resume_from, Now now) override;
-  bool replays() const override { return true; }
   void replay_from(Lsn lsn) override { replay_from_ = lsn; }
   Result<> drive(Now now) override;
   Result<bool> next(Change& change, Now now) override;
-  std::string_view refused_bytes() const override { return {}; }  // It damages no bytes.
   void set_reading(bool on) override { reading_ = on; }
   Result<> send_status(const StandbyStatus& status, Now now) override;
   void finish() override;
@@ -232,32 +230,32 @@ class FakeReader final : public RowReader {
   std::optional<QueryResult> page_;
 };
 
-class FakeSink final : public EventSink {
+class FakeSink final : public EventSink, public Transactional, public CheckpointStore {
  public:
   FakeSink(std::mt19937_64& random, Broker& broker, const Odds& odds, Invariants& invariants)
       : random_(random), broker_(broker), odds_(odds), invariants_(invariants) {}
 
   Result<> drive(Now) override { return {}; }
-  Result<ProduceStatus> produce(const KafkaRecord& record, std::uint64_t sequence,
-                                Now now) override;
+  ProduceResult produce(const KafkaRecord& record, std::uint64_t sequence, ProduceOptions,
+                        Now now) override;
   bool next_report(SinkReport& report) override;
   void restart(Now now) override;
-  bool healthy() const override { return true; }
   std::string trouble() const override { return {}; }
   std::optional<MonoTime> deadline() const override { return std::nullopt; }
-  bool transactional() const override { return odds_.transactional; }
-  void open_session(const SlotIdentity& identity, Now now) override;
-  bool session_open() const override { return session_ == Session::open; }
-  std::optional<StoredPosition> stored() const override { return stored_; }
+  Transactional* transactional() override { return odds_.transactional ? this : nullptr; }
+  void open(const SlotIdentity& identity, Now now) override;
+  bool is_open() const override { return session_ == Session::open; }
+  std::optional<StoredPosition> loaded() const override { return stored_; }
   void mark(const ResumePoint& point, bool whole, Now now) override;
   void note_snapshot(const std::string& snapshot, Now) override {
     snapshot_changed_ = snapshot_changed_ || snapshot != snapshot_;
     snapshot_ = snapshot;
   }
   void note_history(const HistoryMark& mark) override { history_ = mark; }
-  void reserve(Lsn lsn, Now now) override;
-  void reserve_exactly(Lsn lsn, Now now) override;
-  Lsn confirm_limit() const override { return limit_; }
+  void note_catalog(std::string_view, Now) override {}
+  void save(Lsn lsn, SaveMode mode, Now now) override;
+  Lsn durable() const override { return limit_; }
+  std::string_view writer() const override { return {}; }
 
   /// The broker works: records are appended, acknowledged, refused; purged ones may still land.
   void exchange(Now now);
@@ -299,8 +297,8 @@ class FakeSink final : public EventSink {
   SlotIdentity identity_;
   std::optional<StoredPosition> stored_;
   Lsn limit_;
-  std::optional<Lsn> wanted_;  ///< The last position asked for by reserve().
-  std::optional<Lsn> exact_;   ///< And by reserve_exactly().
+  std::optional<Lsn> wanted_;  ///< The last position that is to be saved.
+  std::optional<Lsn> exact_;   ///< And with SaveMode::exact.
   std::string snapshot_;       ///< Stored beside them.
   HistoryMark history_;
   bool snapshot_changed_ = false;
@@ -310,7 +308,7 @@ class FakeSink final : public EventSink {
   std::optional<ResumePoint> tail_;  ///< The last mark, with nothing behind it.
 };
 
-class FakePlace final : public DeadLetterPlace {
+class FakePlace final : public DeadLetterWriter, public DeadLetterReader {
  public:
   FakePlace(std::mt19937_64& random, LetterTable& table, const DeadLetterConfig& policy,
             Invariants& invariants)
@@ -334,7 +332,6 @@ class FakePlace final : public DeadLetterPlace {
   void resolve(const RetryOutcome& outcome, Now) override { outcomes_.push_back(outcome); }
   void discard(std::int64_t, Now) override {}
   std::size_t unresolved() const override { return outcomes_.size(); }
-  bool healthy() const override { return true; }
   std::string trouble() const override { return {}; }
   std::optional<MonoTime> deadline() const override { return std::nullopt; }
 

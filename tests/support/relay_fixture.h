@@ -36,8 +36,9 @@ class RelayFixture : public ::testing::Test {
     options.status_interval = std::chrono::milliseconds(1'000);
     relay_.reset();
     trace_.clear();
-    relay_ = std::make_unique<Relay>(options, source_, sink_, mapper_, observer_,
-                                     with_place_ ? &place_ : nullptr);
+    ScriptedPlace* const place = with_place_ ? &place_ : nullptr;
+    relay_ = std::make_unique<Relay>(
+        options, RelayPorts{source_, sink_, sink_, mapper_, observer_, place, place});
   }
 
   void turn(std::chrono::milliseconds passed = std::chrono::milliseconds(10)) {

@@ -6,12 +6,12 @@
 #include <string>
 #include <vector>
 
-#include "outrider/ports/dead_letter_place.h"
+#include "outrider/ports/dead_letter_store.h"
 #include "support/scripted_ports.h"
 
 namespace outrider::testing {
 
-class ScriptedPlace final : public DeadLetterPlace {
+class ScriptedPlace final : public DeadLetterWriter, public DeadLetterReader {
  public:
   explicit ScriptedPlace(Trace& trace) : trace_(trace) {}
 
@@ -67,7 +67,6 @@ class ScriptedPlace final : public DeadLetterPlace {
   }
   void discard(std::int64_t, Now) override {}
   std::size_t unresolved() const override { return removals; }
-  bool healthy() const override { return true; }
   std::string trouble() const override { return {}; }
   std::optional<MonoTime> deadline() const override { return std::nullopt; }
 

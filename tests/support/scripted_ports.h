@@ -12,6 +12,7 @@
 #include <utility>
 #include <vector>
 
+#include "outrider/ports/checkpoint_store.h"
 #include "outrider/ports/observer.h"
 #include "outrider/ports/sink.h"
 #include "outrider/ports/source.h"
@@ -35,7 +36,7 @@ struct Failures {
   bool was_reached() const { return at != 0 && calls >= at; }
 };
 
-class ScriptedSource final : public ChangeSource {
+class ScriptedSource final : public ChangeSource, public SlotRecovery {
  public:
   ScriptedSource(Trace& trace, Failures& failures) : trace_(trace), failures_(failures) {}
 
@@ -122,7 +123,8 @@ class ScriptedSource final : public ChangeSource {
     }
     return {};
   }
-  bool begins_anew() const override { return anew; }
+  SourceTraits traits() const override { return {.begins_anew = anew}; }
+  SlotRecovery* recovery() override { return this; }
   void finish() override {
     trace_.push_back("finish");
     state_ = SourceState::finishing;
@@ -149,7 +151,7 @@ class ScriptedSource final : public ChangeSource {
   SourceState state_ = SourceState::closed;
 };
 
-class ScriptedSink final : public EventSink {
+class ScriptedSink final : public EventSink, public CheckpointStore {
  public:
   ScriptedSink(Trace& trace, Failures& failures) : trace_(trace), failures_(failures) {}
 
@@ -158,16 +160,18 @@ class ScriptedSink final : public EventSink {
   bool acknowledge_at_once = false;
   std::optional<Error> produce_error;
   std::string refuse_key;  ///< A record of this key is refused, at once and each time.
-  Error refusal{ErrorKind::poison, "too large", "", "MSG_SIZE_TOO_LARGE"};
-  std::optional<StoredPosition> position;  ///< What stored() gives back.
-  Lsn limit = Lsn::max();                  ///< What confirm_limit() gives back.
+  Rejection refusal{{ErrorKind::poison, "too large", "", "MSG_SIZE_TOO_LARGE"},
+                    RejectReason::too_large};
+  std::optional<StoredPosition> position;  ///< What loaded() gives back.
+  Lsn limit = Lsn::max();                  ///< What durable() gives back.
   bool tell_sessions = false;              ///< Sessions and reservations go to the trace.
   std::string headers;                     ///< Of the last record, "name=value " each.
 
   Result<> drive(Now) override { return {}; }
-  Result<ProduceStatus> produce(const KafkaRecord& record, std::uint64_t sequence, Now) override {
+  ProduceResult produce(const KafkaRecord& record, std::uint64_t sequence, ProduceOptions,
+                        Now) override {
     if (produce_error) {
-      return fail(*produce_error);
+      return tl::unexpected(Rejection{*produce_error});
     }
     if (busy || failures_.now()) {
       return ProduceStatus::busy;
@@ -198,16 +202,23 @@ class ScriptedSink final : public EventSink {
     trace_.push_back("restart");
     reports.clear();
   }
-  void open_session(const SlotIdentity&, Now) override { note("session"); }
-  std::optional<StoredPosition> stored() const override { return position; }
+  void open(const SlotIdentity&, Now) override { note("session"); }
+  bool is_open() const override { return true; }
+  std::optional<StoredPosition> loaded() const override { return position; }
   void note_snapshot(const std::string& snapshot, Now) override {
     if (snapshot != snapshot_) {
       snapshot_ = snapshot;
       note("snapshot " + snapshot);
     }
   }
-  void reserve(Lsn lsn, Now) override { note("reserve " + lsn.to_string()); }
-  Lsn confirm_limit() const override { return limit; }
+  void note_catalog(std::string_view, Now) override {}
+  void save(Lsn lsn, SaveMode mode, Now) override {
+    if (mode == SaveMode::lazy) {
+      note("reserve " + lsn.to_string());
+    }
+  }
+  Lsn durable() const override { return limit; }
+  std::string_view writer() const override { return {}; }
 
  private:
   void note(std::string line) {
@@ -220,7 +231,6 @@ class ScriptedSink final : public EventSink {
  public:
   void set_waking(bool on) override { waking = on; }
   bool waking = true;
-  bool healthy() const override { return true; }
   std::string trouble() const override { return {}; }
   std::optional<MonoTime> deadline() const override { return std::nullopt; }
 

@@ -40,6 +40,10 @@ class [[nodiscard]] Result : public tl::expected<T, Error> {
   using tl::expected<T, Error>::expected;
 };
 
+/// For errors that carry more than an Error does.
+template <typename T, typename E>
+using Expected = tl::expected<T, E>;
+
 inline tl::unexpected<Error> fail(ErrorKind kind, std::string message, std::string hint = {},
                                   std::string code = {}) {
   return tl::unexpected<Error>(Error{kind, std::move(message), std::move(hint), std::move(code)});

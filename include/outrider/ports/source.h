@@ -1,24 +1,16 @@
-// The ports of the core: where changes come from, where records go, who is told.
-//
-// The core pulls. Once a turn it drives both sides, takes what the sink has to report, then pulls
-// changes until its budget or its flow gate says stop. Neither port calls back into the core.
-// Thread: everything here belongs to the loop thread and nothing here may block.
+// The ports through which changes arrive.
 #pragma once
 
 #include <chrono>
 #include <cstdint>
 #include <optional>
-#include <string>
 #include <string_view>
-#include <variant>
-#include <vector>
 
 #include "outrider/base/clock.h"
 #include "outrider/base/lsn.h"
 #include "outrider/base/result.h"
 #include "outrider/model/change.h"
-#include "outrider/model/dead_letter.h"
-#include "outrider/model/kafka_record.h"
+#include "outrider/ports/pollable.h"
 #include "outrider/ports/position.h"
 
 namespace outrider {
@@ -37,26 +29,61 @@ struct StandbyStatus {
   Lsn flushed_lsn;
 };
 
-/// Where changes come from: the replication stream, a snapshot, a polling query.
-class ChangeSource {
+/// Only for sources that read a replication slot: what it takes to compare the slot with a
+/// checkpoint, and to create it.
+class SlotRecovery {
  public:
-  virtual ~ChangeSource() = default;
+  virtual ~SlotRecovery() = default;
 
-  /// Begin to connect, at once returning. `resume_from`: stream from this position (the relay's own
-  /// flushed position); nothing: from the slot's confirmed position. Only in state closed.
-  virtual void open(std::optional<Lsn> resume_from, Now now) = 0;
-
-  /// The changes come from a WAL, which gives a transaction again exactly as it was.
-  virtual bool replays() const { return false; }
   /// Before open(): where the slot still allows it, stream from `lsn` although `resume_from` lies
   /// behind it, so that the relay can check that the WAL is the one it knows.
   virtual void replay_from(Lsn lsn) { static_cast<void>(lsn); }
   /// From StreamStart on: how far the server's clock is ahead of ours.
   virtual std::chrono::microseconds clock_ahead() const { return {}; }
 
-  /// Make progress with whatever is under way: connecting, checks, unsent bytes. Each turn.
-  /// An error means the source is closed now; its kind says what to do.
-  virtual Result<> drive(Now now) = 0;
+  /// As a position of ours is written down and told to the slot: the rows of a snapshot have
+  /// positions of their own below the slot's, which mean nothing to anybody else.
+  virtual ResumePoint written(const ResumePoint& point) const { return point; }
+
+  /// What the catalogue was like when it was last good, in the source's own words. It is kept with
+  /// the stored position, and join() gives it to the next process.
+  virtual std::string_view catalog() const { return {}; }
+
+  /// Where that timeline ended in the server's history; nothing if it is no ancestor.
+  virtual std::optional<Lsn> fork_of(std::uint32_t timeline) const = 0;
+  /// In state asking: where the server's WAL ends.
+  virtual Lsn wal_end() const = 0;
+  /// In state asking: make the slot.
+  virtual void allow_creation() = 0;
+};
+
+struct SourceTraits {
+  /// The changes come from a WAL, which gives a transaction again exactly as it was.
+  bool replays = false;
+  /// From StreamStart on: what was given before and is still in flight cannot be given again as it
+  /// was, so it is forgotten and comes anew.
+  bool begins_anew = false;
+  /// What is given now are rows of a table, some of them old, and not the WAL.
+  bool gives_older_rows = false;
+};
+
+/// Where changes come from: the replication stream, a snapshot, a polling query. An error from
+/// drive() means that the source is closed now; its kind says what to do.
+class ChangeSource : public Pollable {
+ public:
+  /// Begin to connect, at once returning. `resume_from`: stream from this position (the relay's own
+  /// flushed position); nothing: from the slot's confirmed position. Only in state closed.
+  virtual void open(std::optional<Lsn> resume_from, Now now) = 0;
+
+  /// After StreamStart, when what is stored about the slot is known and judged: from where the
+  /// changes really come. May correct both; an error closes the source. `flushed`: the relay's own
+  /// position, if it has one.
+  virtual Result<> join(std::optional<StoredPosition>& stored, StreamStart& start, Lsn flushed) {
+    static_cast<void>(stored);
+    static_cast<void>(start);
+    static_cast<void>(flushed);
+    return {};
+  }
 
   /// Pull the next change; false when there is none now. Views stay valid until the next call.
   /// An error of kind poison leaves the source open (the row is at fault), and so may one of kind
@@ -64,7 +91,10 @@ class ChangeSource {
   virtual Result<bool> next(Change& change, Now now) = 0;
 
   /// The bytes of the change that next() just refused with kind poison; valid until the next call.
-  virtual std::string_view refused_bytes() const = 0;
+  virtual std::string_view refused_bytes() const { return {}; }
+
+  /// True if next() may have a change without waiting for the socket.
+  virtual bool has_buffered() const = 0;
 
   /// While reading is off the source takes nothing from the socket, but still drives.
   virtual void set_reading(bool on) = 0;
@@ -78,45 +108,12 @@ class ChangeSource {
   /// Drop the connection at once.
   virtual void close() = 0;
 
-  /// As a position of ours is written down and told to the slot: the rows of a snapshot have
-  /// positions of their own below the slot's, which mean nothing to anybody else.
-  virtual ResumePoint written(const ResumePoint& point) const { return point; }
-  /// After StreamStart, when what is stored about the slot is known and judged: from where the
-  /// changes really come. May correct both; an error closes the source. `flushed`: the relay's own
-  /// position, if it has one.
-  virtual Result<> join(std::optional<StoredPosition>& stored, StreamStart& start, Lsn flushed) {
-    static_cast<void>(stored);
-    static_cast<void>(start);
-    static_cast<void>(flushed);
-    return {};
-  }
-
-  /// What the catalogue was like when it was last good, in the source's own words. It is kept with
-  /// the stored position, and join() gives it to the next process.
-  virtual std::string_view catalog() const { return {}; }
-
-  /// From StreamStart on: what was given before and is still in flight cannot be given again as it
-  /// was, so it is forgotten and comes anew.
-  virtual bool begins_anew() const { return false; }
-  /// What is given now are rows of a table, some of them old, and not the WAL.
-  virtual bool gives_older_rows() const { return false; }
-
+  virtual SourceState state() const = 0;
+  virtual SourceTraits traits() const = 0;
   /// In state asking, and from StreamStart on: whose slot this is.
   virtual const SlotIdentity& identity() const = 0;
-  /// Where that timeline ended in the server's history; nothing if it is no ancestor.
-  virtual std::optional<Lsn> fork_of(std::uint32_t timeline) const = 0;
-  /// In state asking: where the server's WAL ends.
-  virtual Lsn wal_end() const = 0;
-  /// In state asking: make the slot.
-  virtual void allow_creation() = 0;
-
-  virtual SourceState state() const = 0;
-
-  /// True if next() may have a change without waiting for the socket.
-  virtual bool has_buffered() const = 0;
-
-  /// When drive() or next() wants to be called, at the latest, without any descriptor being ready.
-  virtual std::optional<MonoTime> deadline() const = 0;
+  /// Null for a source without a slot. The same for the source's whole life.
+  virtual SlotRecovery* recovery() { return nullptr; }
 };
 
 }  // namespace outrider

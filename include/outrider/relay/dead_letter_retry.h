@@ -18,7 +18,7 @@
 #include <vector>
 
 #include "outrider/config/config.h"
-#include "outrider/ports/dead_letter_place.h"
+#include "outrider/ports/dead_letter_store.h"
 #include "outrider/route/raw_row.h"
 #include "outrider/route/record_mapper.h"
 
@@ -55,7 +55,7 @@ class DeadLetterRetry {
   bool hold(bool on);
 
   /// Read what is to be sent next. `may_begin`: else only what was asked for is taken.
-  void drive(DeadLetterPlace& place, bool may_begin, Now now);
+  void drive(DeadLetterReader& place, bool may_begin, Now now);
   bool reading() const { return fetching_; }
 
   /// A record waits to be sent alone, and rows have had their turn since the last one.
@@ -79,8 +79,8 @@ class DeadLetterRetry {
   void sent() { sent_ = true; }
   /// The producer was replaced: what was sent is sent again.
   void lost();
-  void delivered(DeadLetterPlace& place, Now now);
-  void refused(DeadLetterPlace& place, const Error& error, Now now);
+  void delivered(DeadLetterReader& place, Now now);
+  void refused(DeadLetterReader& place, const Error& error, Now now);
   /// Its topic is away: the letter is left for another run, no attempt is burnt.
   void give_up(const Error& error, Now now);
 
@@ -100,9 +100,9 @@ class DeadLetterRetry {
   };
 
   void take_batch(std::vector<StoredLetter> letters);
-  void prepare(DeadLetterPlace& place, Now now);
+  void prepare(DeadLetterReader& place, Now now);
   Result<> build(const StoredLetter& letter);
-  void finish_letter(DeadLetterPlace& place, const Error* error, Now now);
+  void finish_letter(DeadLetterReader& place, const Error* error, Now now);
   void end_job(Now now);
   bool end_automatic_run();
   void put_down(bool with_followers, Now now);

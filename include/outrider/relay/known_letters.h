@@ -15,7 +15,7 @@
 
 #include "outrider/base/clock.h"
 #include "outrider/base/lsn.h"
-#include "outrider/ports/dead_letter_place.h"
+#include "outrider/ports/dead_letter_store.h"
 
 namespace outrider {
 
@@ -35,7 +35,7 @@ class KnownLetters {
   void read(Lsn from, Lsn until);
 
   /// While the place has no other fetch under way.
-  void drive(DeadLetterPlace& place, Lsn flushed, Now now);
+  void drive(DeadLetterReader& place, Lsn flushed, Now now);
 
   /// False: what is known of this row is still being read. Rows are asked for in their order.
   bool reached(const RowPlace& row);

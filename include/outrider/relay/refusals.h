@@ -16,6 +16,7 @@
 #include "outrider/base/clock.h"
 #include "outrider/base/result.h"
 #include "outrider/model/dead_letter.h"
+#include "outrider/ports/sink.h"
 
 namespace outrider {
 
@@ -28,8 +29,8 @@ class RefusalBook {
   }
 
   /// Refused alone: this is why. It stays a suspect, so that whatever is sent for it goes alone.
-  void condemn(const RowPlace& row, Error error) { verdicts_[row] = std::move(error); }
-  const Error* verdict(const RowPlace& row) const {
+  void condemn(const RowPlace& row, Rejection error) { verdicts_[row] = std::move(error); }
+  const Rejection* verdict(const RowPlace& row) const {
     auto at = verdicts_.find(row);
     return at == verdicts_.end() ? nullptr : &at->second;
   }
@@ -44,7 +45,7 @@ class RefusalBook {
 
  private:
   std::set<RowPlace> suspects_;
-  std::map<RowPlace, Error> verdicts_;
+  std::map<RowPlace, Rejection> verdicts_;
 };
 
 /// A token bucket: `burst` at once, then `per_minute`. An empty one is an open breaker.

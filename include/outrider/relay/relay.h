@@ -18,10 +18,6 @@
 #include "outrider/base/clock.h"
 #include "outrider/base/result.h"
 #include "outrider/config/config.h"
-#include "outrider/ports/dead_letter_place.h"
-#include "outrider/ports/observer.h"
-#include "outrider/ports/sink.h"
-#include "outrider/ports/source.h"
 #include "outrider/relay/ack_tracker.h"
 #include "outrider/relay/annotations.h"
 #include "outrider/relay/dead_letter_record.h"
@@ -30,6 +26,7 @@
 #include "outrider/relay/known_letters.h"
 #include "outrider/relay/poison_isolator.h"
 #include "outrider/relay/refusals.h"
+#include "outrider/relay/relay_parts.h"
 #include "outrider/relay/slot_judge.h"
 #include "outrider/relay/traffic.h"
 #include "outrider/relay/wal_history.h"
@@ -37,56 +34,9 @@
 
 namespace outrider {
 
-struct RelayOptions {
-  std::uint64_t in_flight_records_max = 20'000;
-  std::uint64_t in_flight_bytes_max = 5 * 1024 * 1024;
-  std::chrono::milliseconds status_interval{5'000};
-  std::chrono::milliseconds confirm_interval{5};
-  std::chrono::milliseconds reconnect_first{100};
-  std::chrono::milliseconds reconnect_max{10'000};
-  std::chrono::milliseconds shutdown_timeout{30'000};
-  /// So many producer losses within a minute end the relay.
-  std::uint32_t sink_losses_max = 5;
-  std::uint64_t random_seed = 0;
-  /// False for a dry run: positions are tracked but never told to the server.
-  bool confirm = true;
-  /// A turn so much later than it was asked for, while this thread did not work: the process stood
-  /// still.
-  std::chrono::milliseconds frozen_after{5'000};
-  SlotPolicy slot;
-  DeadLetterConfig dead_letters;
-};
-
-/// What happened so far; each only grows.
-struct RelayCounters {
-  std::uint64_t events = 0;                ///< Outbox rows handed to the sink.
-  std::uint64_t acknowledged = 0;          ///< Events whose record the broker acknowledged.
-  std::uint64_t letters_acknowledged = 0;  ///< The same for dead letters in a topic.
-  std::uint64_t refused = 0;               ///< Rows that could not be decoded, routed or sent.
-  std::uint64_t dead_letters = 0;          ///< Rows that left their place, followers included.
-  std::uint64_t followers = 0;             ///< Of these, rows behind a parked key.
-  std::uint64_t isolations = 0;    ///< Refused batches whose rows were sent again one by one.
-  std::uint64_t topic_faults = 0;  ///< Attempts that failed because of the topic.
-  std::uint64_t bytes = 0;         ///< Key, value and header bytes handed to the sink.
-  std::uint64_t transactions = 0;  ///< Transactions with at least one event.
-  std::uint64_t empty_transactions = 0;
-  std::uint64_t other_tables = 0;  ///< Inserts into tables that are no outbox.
-  std::uint64_t updates = 0;
-  std::uint64_t deletes = 0;
-  std::uint64_t truncates = 0;
-  std::uint64_t messages = 0;    ///< Logical messages that are no events.
-  std::uint64_t known_rows = 0;  ///< Rows sent again by the server and left out.
-  std::uint64_t statuses = 0;
-  std::uint64_t pauses = 0;
-  std::uint64_t source_losses = 0;
-  std::uint64_t sink_restarts = 0;
-};
-
 class Relay {
  public:
-  /// `place`: the dead-letter table; null where the policy needs none (stop, or a topic).
-  Relay(const RelayOptions& options, ChangeSource& source, EventSink& sink, RecordMapper& mapper,
-        RelayObserver& observer, DeadLetterPlace* place = nullptr);
+  Relay(const RelayOptions& options, const RelayPorts& ports);
 
   /// One turn: reports first (they free space), then changes up to the turn's budget, then status.
   void turn(Now now);
@@ -203,6 +153,7 @@ class Relay {
   void tell(const SlotVerdict& verdict);
   bool session_ready() const;
   bool position_settled(Now now);
+  ResumePoint written(const ResumePoint& point) const;
   ResumePoint own_point() const;
   Lsn confirmable() const;
 
@@ -212,10 +163,10 @@ class Relay {
   bool has_letter(const AckTracker::Row& row) const;
   bool follows_parked(const RowPlace& place) const;
   bool send_row(const AckTracker::Row& row, Now now);
-  bool fault_of_topic(const AckTracker::Row& row, const Error& error, Now now);
+  bool fault_of_topic(const AckTracker::Row& row, const Rejection& error, Now now);
   bool fault_of_row(const AckTracker::Row& row, DeadLetterReason reason, const Error& error,
                     Now now);
-  void note_topic_fault(std::string topic, Error error, Now now);
+  void note_topic_fault(std::string topic, Rejection error, Now now);
   std::string breaker_reason(const Error& error) const;
   Error place_failed(Error error) const;
   bool store_letter(const AckTracker::Row& row, DeadLetterReason reason, const Error& error,
@@ -248,7 +199,12 @@ class Relay {
   EventSink& sink_;
   RecordMapper& mapper_;
   RelayObserver& observer_;
-  DeadLetterPlace* place_;
+  DeadLetterWriter* place_;
+  DeadLetterReader* reader_;
+  CheckpointStore& checkpoints_;
+  Transactional* transactions_;
+  SlotRecovery* slot_;
+  ProduceOptions produce_options_;  ///< For the rows of the open transaction.
 
   AckTracker tracker_;
   FlowGate gate_;
@@ -295,7 +251,7 @@ class Relay {
   RefusalBook refusals_;
   Breaker breaker_;
   std::string faulty_topic_;
-  Error topic_error_;
+  Rejection topic_error_;
   MonoTime topic_fault_until_{};
   Backoff topic_backoff_;
   std::map<std::string, RowPlace, std::less<>> parked_keys_;  ///< With the first parked row.

@@ -152,7 +152,7 @@ Statement fetch_statement(const SlotIdentity& identity, const LetterFetch& fetch
       std::to_string(fetch.count) +
       ") AS fitting) AS chosen JOIN outrider.dead_letters d ON d.number = chosen.number "
       "WHERE chosen.total <= " +
-      std::to_string(DeadLetterPlace::kFetchBytesMax) + " OR chosen.place = 1 ORDER BY " +
+      std::to_string(DeadLetterReader::kFetchBytesMax) + " OR chosen.place = 1 ORDER BY " +
       "chosen.place";
   return statement;
 }

@@ -18,7 +18,7 @@
 #include "outrider/base/clock.h"
 #include "outrider/base/result.h"
 #include "outrider/model/dead_letter.h"
-#include "outrider/ports/dead_letter_place.h"
+#include "outrider/ports/dead_letter_store.h"
 #include "outrider/ports/position.h"
 #include "postgres/client/connection.h"
 #include "postgres/client/query_result.h"

@@ -1,4 +1,4 @@
-// DeadLetterTable: dead letters in a table of PostgreSQL, the DeadLetterPlace of most pipelines.
+// DeadLetterTable: dead letters in a table of PostgreSQL, the store of most pipelines.
 //
 // One session of its own with synchronous_commit=on, never the stream's, so that a letter is
 // durable when its statement has succeeded. Work is done in the order it came; letters that wait
@@ -23,7 +23,7 @@
 #include "outrider/base/backoff.h"
 #include "outrider/config/config.h"
 #include "outrider/loop/event_loop.h"
-#include "outrider/ports/dead_letter_place.h"
+#include "outrider/ports/dead_letter_store.h"
 #include "postgres/client/connection.h"
 #include "postgres/client/login_patience.h"
 #include "postgres/client/notes.h"
@@ -47,7 +47,7 @@ struct DeadLetterTableOptions {
 /// The options of a pipeline; `dsn` yields dead_letters.dsn, or source.dsn where that is empty.
 DeadLetterTableOptions dead_letter_table_options(const PipelineConfig& config, DsnProvider dsn);
 
-class DeadLetterTable final : public DeadLetterPlace {
+class DeadLetterTable final : public DeadLetterWriter, public DeadLetterReader {
  public:
   DeadLetterTable(EventLoop& loop, DeadLetterTableOptions options, NoteSink note);
 
@@ -72,7 +72,6 @@ class DeadLetterTable final : public DeadLetterPlace {
   void discard(std::int64_t number, Now now) override;
   std::size_t unresolved() const override { return unresolved_; }
 
-  bool healthy() const override { return ready_ && trouble_.empty(); }
   std::string trouble() const override;
   std::optional<MonoTime> deadline() const override;
 

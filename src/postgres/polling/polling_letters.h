@@ -1,6 +1,6 @@
 // PollingLetters: refused rows of a table that is polled; they stay where they are.
 //
-// To the core a DeadLetterPlace that is done at once, since nothing leaves the table: the source
+// To the core a dead-letter store that is done at once, since nothing leaves the table: the source
 // notes the refusal in the row when it marks the batch, and holds back later rows of the key from
 // then on. To the commands the refused rows themselves: `retry` resets their attempts, `discard`
 // marks them as processed without sending them. Owns a session that is open only while a command
@@ -16,14 +16,14 @@
 
 #include "outrider/base/backoff.h"
 #include "outrider/loop/event_loop.h"
-#include "outrider/ports/dead_letter_place.h"
+#include "outrider/ports/dead_letter_store.h"
 #include "postgres/client/connection.h"
 #include "postgres/dead_letters/dead_letter_sql.h"
 #include "postgres/polling/polling_source.h"
 
 namespace outrider {
 
-class PollingLetters final : public DeadLetterPlace {
+class PollingLetters final : public DeadLetterWriter, public DeadLetterReader {
  public:
   PollingLetters(EventLoop& loop, PollingSource& source);
 
@@ -40,7 +40,6 @@ class PollingLetters final : public DeadLetterPlace {
   void resolve(const RetryOutcome&, Now) override {}
   void discard(std::int64_t number, Now now) override;
   std::size_t unresolved() const override { return discards_; }
-  bool healthy() const override { return trouble_.empty(); }
   std::string trouble() const override { return trouble_; }
   std::optional<MonoTime> deadline() const override;
 

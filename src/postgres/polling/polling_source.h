@@ -43,17 +43,13 @@ class PollingSource final : public ChangeSource {
   void open(std::optional<Lsn> resume_from, Now now) override;
   Result<> drive(Now now) override;
   Result<bool> next(Change& change, Now now) override;
-  std::string_view refused_bytes() const override { return {}; }
   void set_reading(bool on) override { reading_ = on; }
   Result<> send_status(const StandbyStatus& status, Now now) override;
   void finish() override { finishing_ = true; }
   void close() override;
   Result<> join(std::optional<StoredPosition>& stored, StreamStart& start, Lsn flushed) override;
-  bool begins_anew() const override { return anew_; }
+  SourceTraits traits() const override { return {.begins_anew = anew_}; }
   const SlotIdentity& identity() const override { return identity_; }
-  std::optional<Lsn> fork_of(std::uint32_t) const override { return std::nullopt; }
-  Lsn wal_end() const override { return {}; }
-  void allow_creation() override {}
   SourceState state() const override;
   bool has_buffered() const override;
   std::optional<MonoTime> deadline() const override;

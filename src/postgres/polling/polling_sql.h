@@ -14,7 +14,7 @@
 
 #include "outrider/base/clock.h"
 #include "outrider/config/config.h"
-#include "outrider/ports/dead_letter_place.h"
+#include "outrider/ports/dead_letter_store.h"
 #include "postgres/client/query_result.h"
 #include "postgres/polling/polled_table.h"
 

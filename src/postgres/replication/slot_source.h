@@ -12,8 +12,11 @@
 
 namespace outrider {
 
-class SlotSource : public ChangeSource {
+class SlotSource : public ChangeSource, public SlotRecovery {
  public:
+  SourceTraits traits() const final { return {.replays = true}; }
+  SlotRecovery* recovery() final { return this; }
+
   /// A slot was made and its snapshot is exported by this name, until snapshot_taken(); null: none
   /// is on offer. Only where source.snapshot asks for one.
   virtual const std::string* exported_snapshot() const = 0;

@@ -62,7 +62,6 @@ class WalSource final : public SlotSource {
                                                    NoteSink note, bool leave_nothing = false);
 
   void open(std::optional<Lsn> resume_from, Now now) override;
-  bool replays() const override { return true; }
   void replay_from(Lsn lsn) override { replay_from_ = lsn; }
   std::chrono::microseconds clock_ahead() const override { return plan_.clock_ahead; }
   Result<> drive(Now now) override;

@@ -36,7 +36,7 @@ struct SnapshotStatus {
 
 const char* to_string(SnapshotStatus::State state);
 
-class SnapshotSource final : public ChangeSource {
+class SnapshotSource final : public ChangeSource, public SlotRecovery {
  public:
   /// Errors: `configuration` for an outbox table whose name is none.
   static Result<std::unique_ptr<SnapshotSource>> create(EventLoop& loop, const SourceConfig& source,
@@ -53,7 +53,6 @@ class SnapshotSource final : public ChangeSource {
         rows_(std::move(reader), note) {}
 
   void open(std::optional<Lsn> resume_from, Now now) override;
-  bool replays() const override { return inner_.replays(); }
   void replay_from(Lsn lsn) override { inner_.replay_from(underway() ? joint_ : lsn); }
   std::chrono::microseconds clock_ahead() const override { return inner_.clock_ahead(); }
   Result<> drive(Now now) override;
@@ -66,8 +65,10 @@ class SnapshotSource final : public ChangeSource {
   ResumePoint written(const ResumePoint& point) const override;
   Result<> join(std::optional<StoredPosition>& stored, StreamStart& start, Lsn flushed) override;
   std::string_view catalog() const override { return inner_.catalog(); }
-  bool begins_anew() const override { return anew_; }
-  bool gives_older_rows() const override { return stage_ == Stage::rows; }
+  SourceTraits traits() const override {
+    return {.replays = true, .begins_anew = anew_, .gives_older_rows = stage_ == Stage::rows};
+  }
+  SlotRecovery* recovery() override { return this; }
   const SlotIdentity& identity() const override { return inner_.identity(); }
   std::optional<Lsn> fork_of(std::uint32_t timeline) const override {
     return inner_.fork_of(timeline);

@@ -25,17 +25,12 @@ class TableSource final : public ChangeSource {
   void open(std::optional<Lsn> resume_from, Now now) override;
   Result<> drive(Now now) override;
   Result<bool> next(Change& change, Now now) override;
-  std::string_view refused_bytes() const override { return {}; }
   void set_reading(bool) override {}
   Result<> send_status(const StandbyStatus&, Now) override { return {}; }
-  bool begins_anew() const override { return anew_; }
-  bool gives_older_rows() const override { return true; }
+  SourceTraits traits() const override { return {.begins_anew = anew_, .gives_older_rows = true}; }
   void finish() override { state_ = SourceState::finishing; }
   void close() override;
   const SlotIdentity& identity() const override { return identity_; }
-  std::optional<Lsn> fork_of(std::uint32_t) const override { return std::nullopt; }
-  Lsn wal_end() const override { return {}; }
-  void allow_creation() override {}
   SourceState state() const override { return state_; }
   bool has_buffered() const override {
     return state_ == SourceState::finishing || (started_ && rows_.has_buffered());

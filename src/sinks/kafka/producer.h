@@ -18,6 +18,7 @@
 #include "outrider/base/result.h"
 #include "outrider/config/config.h"
 #include "outrider/loop/event_loop.h"
+#include "outrider/ports/checkpoint_store.h"
 #include "outrider/ports/sink.h"
 #include "sinks/kafka/client/producer_config.h"
 #include "sinks/kafka/sink_stats.h"
@@ -53,6 +54,9 @@ class KafkaProducerSink : public EventSink {
   static Result<std::unique_ptr<KafkaProducerSink>> create(EventLoop& loop,
                                                            SettingsProvider settings,
                                                            LogFunction log);
+
+  /// The checkpoints in the position topic. Driven with this sink, and valid as long as it is.
+  virtual CheckpointStore& checkpoints() = 0;
 
   /// Nothing before the topic was first produced to.
   virtual const TopicLimits* topic_limits(std::string_view topic) const = 0;

@@ -313,8 +313,15 @@ Result<bool> ProducerSink::expires(const KafkaRecord& record, const TopicLimits&
   return true;
 }
 
-Result<ProduceStatus> ProducerSink::produce(const KafkaRecord& record, std::uint64_t sequence,
-                                            Now now) {
+ProduceResult ProducerSink::produce(const KafkaRecord& record, std::uint64_t sequence,
+                                    ProduceOptions options, Now now) {
+  Result<ProduceStatus> status = try_produce(record, sequence, options, now);
+  if (status) return *status;
+  return tl::unexpected<Rejection>(to_rejection(std::move(status).error()));
+}
+
+Result<ProduceStatus> ProducerSink::try_produce(const KafkaRecord& record, std::uint64_t sequence,
+                                                ProduceOptions options, Now now) {
   now_ = now;
   OUTRIDER_TRY(check_record(record, settings_.delivery.position_topic));
   if (instance_ == nullptr || start_failure_ || loss_) return ProduceStatus::busy;
@@ -338,7 +345,7 @@ Result<ProduceStatus> ProducerSink::produce(const KafkaRecord& record, std::uint
   }
   if (!*fitting) return ProduceStatus::busy;
   OUTRIDER_TRY(const bool expired, expires(record, limits));
-  if (expired && (stamps_expired_ || settings_.delivery.on_expired == OnExpired::stamp_now)) {
+  if (expired && (options.stamp_expired || settings_.delivery.on_expired == OnExpired::stamp_now)) {
     return enqueue_stamped_now(record, sequence, topic, limits.partitions);
   }
   if (Result<> timely = check_time(record, limits, wall_ms(now)); !timely) {
@@ -469,7 +476,7 @@ bool ProducerSink::take_failure(const rd_kafka_message_t& message, SinkReport& r
     // The only one: its topic is the culprit.
     if (open_ == 0 && first_cause_.empty()) catalog_.deny(topic_of(message), loss_->error, now_);
     if (first_cause_.empty()) first_cause_ = loss_->error.message;
-    report = Refused{sequence_of(message), loss_->error, event_id_of(message),
+    report = Refused{sequence_of(message), to_rejection(loss_->error), event_id_of(message),
                      std::string(topic_of(message))};
     return true;
   }
@@ -499,7 +506,7 @@ Refused ProducerSink::refusal(const rd_kafka_message_t& message) {
     // Refused by the client alone, which goes on after it; the relay must not.
     lose(kafka_error(RD_KAFKA_RESP_ERR__GAPLESS_GUARANTEE, "the Kafka producer is given up"));
   }
-  return Refused{sequence_of(message), std::move(error), event_id_of(message),
+  return Refused{sequence_of(message), to_rejection(std::move(error)), event_id_of(message),
                  std::string(topic_of(message))};
 }
 
@@ -513,8 +520,6 @@ bool ProducerSink::take_loss(SinkReport& report) {
   report = SinkLost{std::move(error)};
   return true;
 }
-
-bool ProducerSink::healthy() const { return link_.answered() && trouble().empty(); }
 
 std::string ProducerSink::trouble() const {
   if (start_failure_) return start_failure_->message;

@@ -29,7 +29,7 @@ namespace outrider {
 /// The opaque of a position's record; no sequence looks like it.
 constexpr std::uintptr_t kPositionOpaque = ~std::uintptr_t{0};
 
-class ProducerSink final : public KafkaProducerSink {
+class ProducerSink final : public KafkaProducerSink, public Transactional, public CheckpointStore {
  public:
   ProducerSink(EventLoop& loop, ProducerSettings settings, SettingsProvider provider,
                LogFunction log);
@@ -38,25 +38,23 @@ class ProducerSink final : public KafkaProducerSink {
   Result<> start();
 
   Result<> drive(Now now) override;
-  Result<ProduceStatus> produce(const KafkaRecord& record, std::uint64_t sequence,
-                                Now now) override;
+  ProduceResult produce(const KafkaRecord& record, std::uint64_t sequence, ProduceOptions options,
+                        Now now) override;
   bool next_report(SinkReport& report) override;
   void restart(Now now) override;
-  bool transactional() const override { return exactly_once(); }
-  void open_session(const SlotIdentity& identity, Now now) override;
-  bool session_open() const override { return session_.open() && !loss_; }
-  std::optional<StoredPosition> stored() const override { return session_.stored(); }
+  Transactional* transactional() override { return exactly_once() ? this : nullptr; }
+  CheckpointStore& checkpoints() override { return *this; }
+  void open(const SlotIdentity& identity, Now now) override;
+  bool is_open() const override { return session_.open() && !loss_; }
+  std::optional<StoredPosition> loaded() const override { return session_.stored(); }
   void mark(const ResumePoint& point, bool whole, Now now) override;
-  void stamp_expired(bool on) override { stamps_expired_ = on; }
   void set_waking(bool on) override;
   void note_snapshot(const std::string& snapshot, Now now) override;
   void note_history(const HistoryMark& mark) override { transactions_.note_history(mark); }
   void note_catalog(std::string_view catalog, Now now) override;
-  void reserve(Lsn lsn, Now now) override;
-  Lsn confirm_limit() const override;
-  void reserve_exactly(Lsn lsn, Now now) override;
+  void save(Lsn lsn, SaveMode mode, Now now) override;
+  Lsn durable() const override;
   std::string_view writer() const override { return writer_; }
-  bool healthy() const override;
   std::string trouble() const override;
   std::optional<MonoTime> deadline() const override;
   const TopicLimits* topic_limits(std::string_view topic) const override;
@@ -91,6 +89,8 @@ class ProducerSink final : public KafkaProducerSink {
   bool note_fatal_error();
   void lose(Error error);
   void lose_unknown_outcome(const rd_kafka_message_t& message);
+  Result<ProduceStatus> try_produce(const KafkaRecord& record, std::uint64_t sequence,
+                                    ProduceOptions options, Now now);
   Result<bool> fits(const KafkaRecord& record, const TopicLimits& limits);
   void cap_batches(std::string_view topic, std::int64_t bytes);
   Result<bool> expires(const KafkaRecord& record, const TopicLimits& limits);
@@ -132,7 +132,6 @@ class ProducerSink final : public KafkaProducerSink {
   std::optional<Error> start_failure_;
   std::uint64_t expired_ = 0;
   std::int64_t newest_timestamp_ms_ = 0;
-  bool stamps_expired_ = false;
   SinkStats stats_;
 
   Session session_;

@@ -21,7 +21,7 @@ constexpr int kAbortPollMs = 2;
 
 }  // namespace
 
-void ProducerSink::open_session(const SlotIdentity& identity, Now now) {
+void ProducerSink::open(const SlotIdentity& identity, Now now) {
   now_ = now;
   if (start_failure_ || loss_) return;  // restart() comes first.
   if (exactly_once()) {
@@ -43,7 +43,7 @@ void ProducerSink::open_session(const SlotIdentity& identity, Now now) {
 
 void ProducerSink::mark(const ResumePoint& point, bool whole, Now now) {
   now_ = now;
-  if (exactly_once() && session_open()) transactions_.mark(point, whole);
+  if (exactly_once() && is_open()) transactions_.mark(point, whole);
 }
 
 void ProducerSink::note_snapshot(const std::string& snapshot, Now now) {
@@ -61,25 +61,18 @@ void ProducerSink::note_catalog(std::string_view catalog, Now now) {
   witness_.changed();
 }
 
-void ProducerSink::reserve(Lsn lsn, Now now) {
+void ProducerSink::save(Lsn lsn, SaveMode mode, Now now) {
   now_ = now;
   if (exactly_once()) {
-    if (session_open()) transactions_.reserve(lsn);
-  } else if (settings_.delivery.witness) {
+    if (is_open()) transactions_.reserve(lsn);
+  } else if (settings_.delivery.witness && mode == SaveMode::lazy) {
     witness_.reserve(lsn);
-  }
-}
-
-void ProducerSink::reserve_exactly(Lsn lsn, Now now) {
-  now_ = now;
-  if (exactly_once()) {
-    if (session_open()) transactions_.reserve(lsn);
-  } else if (settings_.delivery.witness && session_open()) {
+  } else if (settings_.delivery.witness && is_open()) {
     witness_.settle(lsn);
   }
 }
 
-Lsn ProducerSink::confirm_limit() const {
+Lsn ProducerSink::durable() const {
   if (exactly_once()) return transactions_.committed();
   return settings_.delivery.witness ? witness_.limit() : Lsn::max();
 }

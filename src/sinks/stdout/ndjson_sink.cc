@@ -48,7 +48,8 @@ Result<> NdjsonSink::drive(Now) {
   return {};
 }
 
-Result<ProduceStatus> NdjsonSink::produce(const KafkaRecord& record, std::uint64_t sequence, Now) {
+ProduceResult NdjsonSink::produce(const KafkaRecord& record, std::uint64_t sequence, ProduceOptions,
+                                  Now) {
   line_ = record_as_json(record);
   line_ += '\n';
   // A failed write is seen by drive(); nothing is confirmed in a dry run.

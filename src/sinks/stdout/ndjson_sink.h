@@ -19,11 +19,10 @@ class NdjsonSink final : public EventSink {
   explicit NdjsonSink(std::FILE* out) : out_(out) {}
 
   Result<> drive(Now now) override;
-  Result<ProduceStatus> produce(const KafkaRecord& record, std::uint64_t sequence,
-                                Now now) override;
+  ProduceResult produce(const KafkaRecord& record, std::uint64_t sequence, ProduceOptions options,
+                        Now now) override;
   bool next_report(SinkReport& report) override;
   void restart(Now) override { delivered_.clear(); }
-  bool healthy() const override { return true; }
   std::string trouble() const override { return {}; }
   /// What was printed is flushed and reported in the next turn, which has to come at once.
   std::optional<MonoTime> deadline() const override {

@@ -26,16 +26,9 @@ using ::testing::ElementsAre;
 using ::testing::HasSubstr;
 
 /// A table of letters whose answers come when the test says so.
-class FakePlace final : public DeadLetterPlace {
+class FakePlace final : public DeadLetterReader {
  public:
-  void open(const SlotIdentity&, Now) override {}
   bool ready() const override { return is_ready; }
-  const std::vector<ParkedKey>& parked_keys() const override { return keys_; }
-  Result<> drive(Now) override { return {}; }
-  Result<ProduceStatus> store(const DeadLetter&, std::uint64_t, Now) override {
-    return ProduceStatus::accepted;
-  }
-  bool next_stored(std::uint64_t&) override { return false; }
   void fetch(const DeadLetterFilter& filter, std::int64_t after, std::uint32_t count,
              Now) override {
     EXPECT_FALSE(fetching) << "one fetch at a time";
@@ -62,9 +55,7 @@ class FakePlace final : public DeadLetterPlace {
     ++waiting;
   }
   std::size_t unresolved() const override { return waiting; }
-  bool healthy() const override { return true; }
   std::string trouble() const override { return {}; }
-  std::optional<MonoTime> deadline() const override { return std::nullopt; }
 
   void add(std::int64_t number) {
     StoredLetter letter;
@@ -89,7 +80,6 @@ class FakePlace final : public DeadLetterPlace {
 
  private:
   std::vector<StoredLetter> answer_;
-  std::vector<ParkedKey> keys_;
 };
 
 class FakeTarget final : public ControlTarget {
@@ -101,7 +91,7 @@ class FakeTarget final : public ControlTarget {
   }
   void pause(Now) override { paused = true; }
   void resume(Now) override { paused = false; }
-  DeadLetterPlace* letters() override { return has_place ? &desk.for_commands() : nullptr; }
+  DeadLetterReader* letters() override { return has_place ? &desk.for_commands() : nullptr; }
   Error no_letters() const override { return {ErrorKind::configuration, "no table", "h", {}}; }
   bool start_retry(const RetryRequest& request) override {
     if (progress.running) {
@@ -464,7 +454,7 @@ TEST(LetterDesk, EachSeatGetsItsOwnLetters) {
   place.answers = true;
   const auto core = desk.for_core().take_fetched();
   EXPECT_FALSE(core) << "the place has only begun";
-  ASSERT_TRUE(desk.for_core().drive(now));
+  desk.drive(now);
   EXPECT_EQ(desk.for_core().take_fetched()->front().number, 1);
   EXPECT_EQ(desk.for_commands().take_fetched()->front().number, 2);
   EXPECT_FALSE(desk.for_commands().take_fetched());

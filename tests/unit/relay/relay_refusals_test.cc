@@ -61,7 +61,8 @@ TEST_F(RelayRefusalsTest, ADeadLetterLostWithItsProducerIsNotBlamedForTheNextRef
   server_has(200, {"a"});
   const SinkLost lost{Error{ErrorKind::transient, "lost", "", ""}};
   const auto refuse = [&] {
-    const Error denied{ErrorKind::configuration, "denied", "", "TOPIC_AUTHORIZATION_FAILED"};
+    const Rejection denied{{ErrorKind::configuration, "denied", "", ""},
+                           RejectReason::not_authorised};
     sink_.reports = {Refused{1, denied, "a", "t"}, lost};
     settle();
   };
@@ -85,7 +86,7 @@ TEST_F(RelayRefusalsTest, ADeadLetterLostWithItsProducerIsNotBlamedForTheNextRef
 TEST_F(RelayRefusalsTest, ABatchThatIsRefusedGoesAgainRowByRowAndOnlyTheCulpritLeaves) {
   server_has(200, {"a", "b", "c", "d"});
   settle();  // All four are under way.
-  const Error fault{ErrorKind::poison, "too large", "", "MSG_SIZE_TOO_LARGE"};
+  const Rejection fault{{ErrorKind::poison, "too large", "", ""}, RejectReason::too_large};
   sink_.reports.push_back(Delivered{1});
   sink_.reports.push_back(Refused{2, fault, "b", "t"});
   sink_.reports.push_back(Refused{3, fault, "c", "t"});
@@ -195,8 +196,9 @@ TEST_F(RelayRefusalsTest, TheBreakerHoldsRowsWhenTooManyLeave) {
 
 TEST_F(RelayRefusalsTest, AForbiddenTopicIsWaitedForAndBurnsNothing) {
   sink_.acknowledge_at_once = true;
-  sink_.refusal =
-      Error{ErrorKind::configuration, "not allowed", "grant it", "TOPIC_AUTHORIZATION_FAILED"};
+  sink_.refusal = {
+      {ErrorKind::configuration, "not allowed", "grant it", "TOPIC_AUTHORIZATION_FAILED"},
+      RejectReason::not_authorised};
   sink_.refuse_key = "a";
   server_has(200, {"a"});
   settle();

@@ -151,7 +151,7 @@ TEST_F(RelayTest, AnUnknownOutcomeRewindsToTheFlushedPosition) {
   queue_transaction(300, {"b"});
   settle();
   sink_.reports.push_back(Delivered{1});
-  sink_.reports.push_back(Refused{2, Error{ErrorKind::transient, "timed out", "", ""}, "b"});
+  sink_.reports.push_back(Refused{2, {{ErrorKind::transient, "timed out", "", ""}}, "b"});
   turn();
   EXPECT_TRUE(traced("restart"));
   queue_transaction(300, {"b"});
@@ -429,7 +429,7 @@ TEST_F(RelayTest, WhicheverPortCallFailsEverythingArrivesOrTheRelayStops) {
       trace_.clear();
       failures_ = {n, false, kind, 0};
       RelayOptions options;
-      Relay relay(options, source, sink, mapper_, observer_);
+      Relay relay(options, {source, sink, sink, mapper_, observer_});
       auto queue_all = [&] {
         source.changes.clear();
         for (std::uint64_t commit : {200U, 300U}) {

@@ -1,6 +1,7 @@
 #include "sinks/kafka/client/errors.h"
 
 #include <algorithm>
+#include <utility>
 
 namespace outrider {
 namespace {
@@ -152,6 +153,20 @@ Error kafka_error(rd_kafka_resp_err_t code, const std::string& what) {
   error.kind = row == nullptr ? ErrorKind::transient : row->kind;
   error.hint = row == nullptr ? kRewind : row->hint;
   return error;
+}
+
+Rejection to_rejection(Error error) {
+  const std::string& code = error.code;
+  RejectReason reason = RejectReason::other;
+  if (code == "MSG_SIZE_TOO_LARGE" || code == "_MSG_SIZE_TOO_LARGE" ||
+      code == "RECORD_LIST_TOO_LARGE" || code == "_QUEUE_FULL") {
+    reason = RejectReason::too_large;
+  } else if (code == "INVALID_TIMESTAMP") {
+    reason = RejectReason::bad_timestamp;
+  } else if (code.find("AUTHORIZATION") != std::string::npos) {
+    reason = RejectReason::not_authorised;
+  }
+  return Rejection{std::move(error), reason};
 }
 
 bool is_purge(rd_kafka_resp_err_t code) {

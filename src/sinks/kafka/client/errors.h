@@ -10,6 +10,7 @@
 #include <string>
 
 #include "outrider/base/result.h"
+#include "outrider/ports/sink.h"
 
 namespace outrider {
 
@@ -27,6 +28,9 @@ const KafkaErrorRow* find_kafka_error(rd_kafka_resp_err_t code);
 
 /// "what: librdkafka's text", with the kind, the hint and the name of the code.
 Error kafka_error(rd_kafka_resp_err_t code, const std::string& what);
+
+/// The error as the core takes it: with the reason that its code stands for.
+Rejection to_rejection(Error error);
 
 /// The record left the client because another one failed or a purge was asked for: never a cause.
 bool is_purge(rd_kafka_resp_err_t code);

@@ -2,6 +2,7 @@
 
 #include <gtest/gtest.h>
 
+#include <map>
 #include <set>
 #include <string>
 
@@ -55,6 +56,30 @@ TEST(KafkaErrors, UnknownOutcomesAndUnlistedCodesAreTransient) {
     EXPECT_FALSE(kafka_error(code, "x").hint.empty());
   }
   EXPECT_EQ(find_kafka_error(RD_KAFKA_RESP_ERR_REBALANCE_IN_PROGRESS), nullptr);
+}
+
+TEST(KafkaErrors, RejectionKeepsTheErrorAndCarriesTheReasonOfItsCode) {
+  const std::map<int, RejectReason> reasons = {
+      {RD_KAFKA_RESP_ERR_MSG_SIZE_TOO_LARGE, RejectReason::too_large},
+      {RD_KAFKA_RESP_ERR_RECORD_LIST_TOO_LARGE, RejectReason::too_large},
+      {RD_KAFKA_RESP_ERR__QUEUE_FULL, RejectReason::too_large},
+      {RD_KAFKA_RESP_ERR_INVALID_TIMESTAMP, RejectReason::bad_timestamp},
+      {RD_KAFKA_RESP_ERR_TOPIC_AUTHORIZATION_FAILED, RejectReason::not_authorised},
+      {RD_KAFKA_RESP_ERR_CLUSTER_AUTHORIZATION_FAILED, RejectReason::not_authorised},
+      {RD_KAFKA_RESP_ERR_GROUP_AUTHORIZATION_FAILED, RejectReason::not_authorised},
+      {RD_KAFKA_RESP_ERR_TRANSACTIONAL_ID_AUTHORIZATION_FAILED, RejectReason::not_authorised}};
+  for (const KafkaErrorRow& row : kafka_error_table()) {
+    const Error error = kafka_error(row.code, "x");
+    const Rejection rejection = to_rejection(error);
+    const auto reason = reasons.find(row.code);
+    EXPECT_EQ(rejection.reason, reason == reasons.end() ? RejectReason::other : reason->second)
+        << error.code;
+    EXPECT_EQ(rejection.kind, error.kind);
+    EXPECT_EQ(describe(rejection), describe(error));
+  }
+  EXPECT_EQ(to_rejection({ErrorKind::poison, "x", "", "_MSG_SIZE_TOO_LARGE"}).reason,
+            RejectReason::too_large);
+  EXPECT_EQ(to_rejection({ErrorKind::poison, "x", "", ""}).reason, RejectReason::other);
 }
 
 TEST(KafkaErrors, PurgedRecordsAndMissingTopicsAreRecognised) {

@@ -1,4 +1,4 @@
-// DeadLetterPlace: where rows go that cannot become records, as the core sees it.
+// The ports of the dead-letter store: where rows go that cannot become records.
 //
 // A dead letter counts as done when it is durable there, exactly as a record does when the broker
 // acknowledged it: until then the position stays. Stores are pipelined and reported by sequence.
@@ -20,6 +20,8 @@
 #include "outrider/base/result.h"
 #include "outrider/config/config.h"
 #include "outrider/model/dead_letter.h"
+#include "outrider/ports/pollable.h"
+#include "outrider/ports/position.h"
 #include "outrider/ports/sink.h"
 
 namespace outrider {
@@ -66,10 +68,9 @@ struct ParkedKey {
   RowPlace first;
 };
 
-class DeadLetterPlace {
+/// Takes the dead letters of the stream.
+class DeadLetterWriter : public Pollable {
  public:
-  virtual ~DeadLetterPlace() = default;
-
   /// Whose letters these are; before that nothing is stored or read. Called again with the same
   /// identity after each reconnect of the stream; parked keys are read once, at the first call.
   virtual void open(const SlotIdentity& identity, Now now) = 0;
@@ -89,15 +90,9 @@ class DeadLetterPlace {
   virtual void set_storing(bool /*on*/) {}
   virtual void forget_stores() {}
 
-  /// Letters lie apart from their rows and name them by their place in the WAL: a row that comes
-  /// again after a crash may have one.
-  virtual bool names_rows() const { return false; }
-
   /// True once after the place itself began to hold back later rows of every key parked so far: the
   /// core forgets them.
   virtual bool takes_over_keys() { return false; }
-
-  virtual Result<> drive(Now now) = 0;
 
   /// Take one letter (all bytes are copied). busy: nothing was taken; its buffer is full or it is
   /// not ready. Storing the same row again is no error and changes nothing.
@@ -106,6 +101,19 @@ class DeadLetterPlace {
 
   /// A letter became durable; false when there is none.
   virtual bool next_stored(std::uint64_t& sequence) = 0;
+
+  /// Why nothing can be stored now, for people; empty when it can.
+  virtual std::string trouble() const = 0;
+};
+
+/// Reads stored dead letters back, for retries and commands. It is driven through the writer.
+class DeadLetterReader {
+ public:
+  virtual ~DeadLetterReader() = default;
+
+  /// Letters lie apart from their rows and name them by their place in the WAL: a row that comes
+  /// again after a crash may have one.
+  virtual bool names_rows() const { return false; }
 
   /// Begin to read letters with number > `after`, in ascending order, at most `count` and at most
   /// kFetchBytesMax bytes (but one at least). One fetch at a time.
@@ -121,9 +129,9 @@ class DeadLetterPlace {
   /// Outcomes and removals that are not durable yet.
   virtual std::size_t unresolved() const = 0;
 
-  virtual bool healthy() const = 0;
+  /// As the writer's.
+  virtual bool ready() const = 0;
   virtual std::string trouble() const = 0;
-  virtual std::optional<MonoTime> deadline() const = 0;
 
   static constexpr std::uint64_t kFetchBytesMax = 4 * 1024 * 1024;
 };
