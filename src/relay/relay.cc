@@ -77,7 +77,7 @@ Relay::Relay(const RelayOptions& options, const RelayPorts& ports)
       topic_backoff_(kTopicFirst, kTopicMax, options.random_seed),
       retry_(ports.mapper, options.dead_letters),
       backoff_(options.reconnect_first, options.reconnect_max, options.random_seed),
-      status_interval_(options.status_interval) {}
+      confirmer_(options) {}
 
 void Relay::turn(Now now) {
   if (phase_ == Phase::stopped) {
@@ -193,7 +193,7 @@ void Relay::settle(Now now) {
     observer_.on_group_acked(since, transactions, now);
   }
   history_.forget_before(tracker_.flushed_lsn());
-  if (tracker_.flushed_lsn() > confirmed_lsn_ && session_ready()) {
+  if (tracker_.flushed_lsn() > confirmer_.confirmed() && session_ready()) {
     checkpoints_.save(note_position(now), SaveMode::lazy, now);
   }
 }
@@ -355,7 +355,7 @@ void Relay::finish_or_stop(Now now) {
   if (!link_up_) {
     // Worth waiting for only if there is progress the server was never told of. Whether it kept
     // what it was told last is unknown without a link: not "confirmed".
-    const bool told = tracker_.flushed_lsn() <= confirmed_lsn_ || !options_.confirm;
+    const bool told = tracker_.flushed_lsn() <= confirmer_.confirmed() || !confirmer_.confirms();
     const bool nothing_in_flight = tracker_.in_flight_records() == 0;
     const bool nothing_open = nothing_in_flight && !tracker_.unfinished();
     if (source_.state() == SourceState::waiting) {
@@ -367,7 +367,7 @@ void Relay::finish_or_stop(Now now) {
     }
     if (!drain_ || !ever_streamed_ || (stop_error_ && nothing_in_flight) ||
         (told && nothing_open)) {
-      confirmed_all_ = !ever_streamed_ || !options_.confirm;
+      confirmed_all_ = !ever_streamed_ || !confirmer_.confirms();
       source_.close();
       enter(Phase::stopped);
     }
@@ -383,14 +383,8 @@ void Relay::finish_or_stop(Now now) {
   if (!position_settled(now)) {
     return;
   }
-  const StandbyStatus status = current_status();
-  if (options_.confirm) {
-    if (auto sent = source_.send_status(status, now); !sent) {
-      lose_source(std::move(sent).error(), now);
-      return;
-    }
-    ++counters_.statuses;
-    confirmed_lsn_ = status.flushed_lsn;
+  if (confirmer_.confirms() && !send_status(now)) {
+    return;
   }
   // A row that still waits for the sink belongs to a transaction of which nothing was sent: it
   // comes again after the next start.
@@ -402,27 +396,22 @@ void Relay::finish_or_stop(Now now) {
 void Relay::send_status_if_due(Now now) {
   const bool open = phase_ == Phase::streaming || phase_ == Phase::paused ||
                     phase_ == Phase::draining || phase_ == Phase::starting;
-  if (!open || source_.state() != SourceState::streaming || !link_up_) {
-    return;
+  if (open && source_.state() == SourceState::streaming && link_up_ &&
+      confirmer_.due(confirmable(), now.mono)) {
+    send_status(now);
   }
-  const auto since = now.mono - last_status_at_;
-  const bool moved = options_.confirm && confirmable() > confirmed_lsn_;
-  if (!reply_wanted_ && since < status_interval_ &&
-      !(moved && since >= options_.confirm_interval)) {
-    return;
-  }
-  StandbyStatus status = current_status();
-  if (!options_.confirm) {
-    status = StandbyStatus{start_lsn_, start_lsn_};
-  }
+}
+
+/// False: the link is lost.
+bool Relay::send_status(Now now) {
+  const StandbyStatus status = confirmer_.to_send(current_status());
   if (auto sent = source_.send_status(status, now); !sent) {
     lose_source(std::move(sent).error(), now);
-    return;
+    return false;
   }
   ++counters_.statuses;
-  confirmed_lsn_ = status.flushed_lsn;
-  last_status_at_ = now.mono;
-  reply_wanted_ = false;
+  confirmer_.sent(status, now.mono);
+  return true;
 }
 
 void Relay::update_reading() {
@@ -477,10 +466,7 @@ std::optional<MonoTime> Relay::deadline(Now now) const {
     consider(source_.deadline());
   }
   if (source_.state() == SourceState::streaming && link_up_) {
-    consider(last_status_at_ + status_interval_);
-    if (options_.confirm && confirmable() > confirmed_lsn_) {
-      consider(last_status_at_ + options_.confirm_interval);
-    }
+    consider(confirmer_.deadline(confirmable()));
   }
   return earliest;
 }

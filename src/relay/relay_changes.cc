@@ -55,7 +55,9 @@ bool Relay::handle(const Change& change, Now now) {
       return true;
     }
     tracker_.server_sent_all_before(keepalive->wal_end);
-    reply_wanted_ = reply_wanted_ || keepalive->reply_requested;
+    if (keepalive->reply_requested) {
+      confirmer_.request_reply();
+    }
   } else if (const auto* skipped = std::get_if<Skipped>(&change)) {
     handle_skipped(*skipped);
   } else if (const auto* message = std::get_if<LogicalMessage>(&change)) {

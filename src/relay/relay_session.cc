@@ -8,28 +8,17 @@
 namespace outrider {
 namespace {
 
-constexpr int kStatusesPerServerTimeout = 3;
 constexpr std::chrono::milliseconds kSettlePatience{2'000};
 
 }  // namespace
 
 void Relay::handle_start(const StreamStart& start, Now now) {
   OUTRIDER_CHECK(!link_up_, "a stream starts once");
-  status_interval_ = options_.status_interval;
-  if (start.wal_sender_timeout.count() > 0) {
-    status_interval_ =
-        std::min(status_interval_, start.wal_sender_timeout / kStatusesPerServerTimeout);
-  }
   link_up_ = true;
   slot_missed_before_ = false;
   start_ = start;
   start_pending_ = true;
-  if (source_.traits().replays) {
-    // A slot that went back may be that of a restored copy, with other rows up to our position.
-    confirmed_lsn_ = std::min(confirmed_lsn_, start.slot_confirmed_lsn);
-  }
-  last_status_at_ = now.mono;
-  reply_wanted_ = true;
+  confirmer_.stream_started(start, source_.traits().replays, now.mono);
   // A slot that moved without us was held by another relay: what it stored is not read yet.
   const bool moved = ever_streamed_ && start.slot_confirmed_lsn > own_point().lsn;
   if ((start.after_standby || moved || source_.traits().begins_anew) &&
@@ -233,12 +222,9 @@ Result<> Relay::join_stream(Now now) {
   read_place(first, start_.after_standby || moved);
   session_fresh_ = false;
   observer_.on_stream_start(own_point().lsn, ever_streamed_);
-  if (first) {
-    start_lsn_ = start_.confirmed_flush_lsn;
-  }
+  confirmer_.stream_joined(start_, first);
   ever_streamed_ = true;
   joined_timeline_ = source_.identity().timeline;
-  confirmed_lsn_ = std::max(confirmed_lsn_, start_.slot_confirmed_lsn);
   backoff_.reset();
   // For whatever is written from here on, also at a stop before the first row: without it the rest
   // of a snapshot would count as published. And never beside a position before the slot was made.
@@ -319,7 +305,7 @@ bool Relay::session_ready() const { return session_ == Session::open && checkpoi
 /// that was advanced shows. With no broker at hand the reservation ahead of it has to do.
 bool Relay::position_settled(Now now) {
   const Lsn flushed = own_point().lsn;
-  if (!options_.confirm || !drain_) {
+  if (!confirmer_.confirms() || !drain_) {
     return true;
   }
   const bool open = session_ready();
@@ -345,10 +331,10 @@ bool Relay::position_settled(Now now) {
 /// What the server may be told: flushed, and written down where it has to be.
 Lsn Relay::confirmable() const {
   if (session_ != Session::open) {
-    return confirmed_lsn_;
+    return confirmer_.confirmed();
   }
   const Lsn durable = std::min(tracker_.flushed_lsn(), checkpoints_.durable());
-  return std::max(confirmed_lsn_, std::min(durable, history_.verified()));
+  return std::max(confirmer_.confirmed(), std::min(durable, history_.verified()));
 }
 
 /// An idle server says how far it has read only to a client that has received less, and a check of

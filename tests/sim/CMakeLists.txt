@@ -86,7 +86,9 @@ outrider_mutant(gate_that_never_closes include/outrider/relay/flow_gate.h
 outrider_mutant(relay_that_drops_a_held_row src/relay/relay.cc
   "held_ = undecodable_ ? !handle_undecodable(now) : !handle(change_, now);" "held_ = false;")
 outrider_mutant(relay_that_never_answers src/relay/relay.cc
-  "since < status_interval_ &&" "")
+  "confirmer_.due(confirmable(), now.mono)"
+  "(confirmer_.due(confirmable(), MonoTime{}) ||
+    (confirmable() > confirmer_.confirmed() && confirmer_.due(confirmable(), now.mono)))")
 outrider_mutant(relay_that_keeps_the_tracker_over_a_new_producer src/relay/relay_loss.cc
   "  tracker_.producer_lost()" "  tracker_.link_lost()")
 outrider_mutant(relay_that_confirms_past_the_witness src/relay/relay_session.cc

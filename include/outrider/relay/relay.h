@@ -20,6 +20,7 @@
 #include "outrider/config/config.h"
 #include "outrider/relay/ack_tracker.h"
 #include "outrider/relay/annotations.h"
+#include "outrider/relay/confirmer.h"
 #include "outrider/relay/dead_letter_record.h"
 #include "outrider/relay/dead_letter_retry.h"
 #include "outrider/relay/flow_gate.h"
@@ -87,7 +88,7 @@ class Relay {
   std::uint64_t pending_records() const;
   SourceState source_state() const { return source_.state(); }
   /// The last position sent to the server as flushed.
-  Lsn confirmed_lsn() const { return confirmed_lsn_; }
+  Lsn confirmed_lsn() const { return confirmer_.confirmed(); }
   /// A stream was started at least once in this process.
   bool ever_streamed() const { return ever_streamed_; }
   /// Asked to stop, or stopping because of an error.
@@ -118,6 +119,7 @@ class Relay {
   bool pull_one(Now now);
   void advance_stop(Now now);
   void send_status_if_due(Now now);
+  bool send_status(Now now);
   bool may_pull() const;
   void update_reading();
   void update_waking(Now now);
@@ -271,11 +273,7 @@ class Relay {
   MonoTime retry_at_{};
   std::deque<MonoTime> sink_losses_;
 
-  std::chrono::milliseconds status_interval_;
-  Lsn start_lsn_;
-  Lsn confirmed_lsn_;
-  MonoTime last_status_at_{};
-  bool reply_wanted_ = false;
+  Confirmer confirmer_;
 
   std::optional<MonoTime> next_due_;
   std::chrono::nanoseconds worked_{0};

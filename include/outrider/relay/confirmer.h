@@ -1,0 +1,81 @@
+// Confirmer: when a status is sent to the server, and what the server was last told.
+//
+// The caller says what may be confirmed. Thread: loop. Pure.
+#pragma once
+
+#include <algorithm>
+#include <chrono>
+
+#include "outrider/relay/relay_parts.h"
+
+namespace outrider {
+
+class Confirmer {
+ public:
+  explicit Confirmer(const RelayOptions& options)
+      : confirms_(options.confirm),
+        confirm_interval_(options.confirm_interval),
+        interval_max_(options.status_interval),
+        interval_(options.status_interval) {}
+
+  /// `replays`: as in SourceTraits.
+  void stream_started(const StreamStart& start, bool replays, MonoTime now) {
+    interval_ = interval_max_;
+    if (start.wal_sender_timeout.count() > 0) {
+      interval_ = std::min(interval_, start.wal_sender_timeout / kStatusesPerServerTimeout);
+    }
+    if (replays) {
+      // A slot that went back may be that of a restored copy, with other rows up to our position.
+      confirmed_ = std::min(confirmed_, start.slot_confirmed_lsn);
+    }
+    sent_at_ = now;
+    reply_wanted_ = true;
+  }
+
+  /// The slot agrees with the checkpoint. `first`: for the first time in this process.
+  void stream_joined(const StreamStart& start, bool first) {
+    if (first) {
+      first_lsn_ = start.confirmed_flush_lsn;
+    }
+    confirmed_ = std::max(confirmed_, start.slot_confirmed_lsn);
+  }
+
+  void request_reply() { reply_wanted_ = true; }
+
+  MonoTime deadline(Lsn confirmable) const {
+    const bool moved = confirms_ && confirmable > confirmed_;
+    return sent_at_ + (moved ? std::min(interval_, confirm_interval_) : interval_);
+  }
+  bool due(Lsn confirmable, MonoTime now) const {
+    return reply_wanted_ || now >= deadline(confirmable);
+  }
+
+  /// A dry run only ever repeats the position at which it began.
+  StandbyStatus to_send(const StandbyStatus& current) const {
+    return confirms_ ? current : StandbyStatus{first_lsn_, first_lsn_};
+  }
+
+  void sent(const StandbyStatus& status, MonoTime now) {
+    confirmed_ = status.flushed_lsn;
+    sent_at_ = now;
+    reply_wanted_ = false;
+  }
+
+  /// False for a dry run.
+  bool confirms() const { return confirms_; }
+  Lsn confirmed() const { return confirmed_; }
+
+ private:
+  static constexpr int kStatusesPerServerTimeout = 3;
+
+  const bool confirms_;
+  const std::chrono::milliseconds confirm_interval_;
+  const std::chrono::milliseconds interval_max_;
+  std::chrono::milliseconds interval_;
+  Lsn first_lsn_;
+  Lsn confirmed_;
+  MonoTime sent_at_{};
+  bool reply_wanted_ = false;
+};
+
+}  // namespace outrider
