@@ -11,8 +11,6 @@ namespace {
 
 constexpr std::chrono::milliseconds kTopicFirst{1'000};
 constexpr std::chrono::milliseconds kTopicMax{30'000};
-/// More than whole transactions need to be committed.
-constexpr std::chrono::milliseconds kWholePatience{1'000};
 /// So long a report may wait for a turn that comes anyway.
 constexpr std::chrono::milliseconds kReportPatience{2};
 
@@ -77,7 +75,8 @@ Relay::Relay(const RelayOptions& options, const RelayPorts& ports)
       topic_backoff_(kTopicFirst, kTopicMax, options.random_seed),
       retry_(ports.mapper, options.dead_letters),
       backoff_(options.reconnect_first, options.reconnect_max, options.random_seed),
-      confirmer_(options) {}
+      confirmer_(options),
+      shutdown_(options.shutdown_timeout) {}
 
 void Relay::turn(Now now) {
   if (phase_ == Phase::stopped) {
@@ -106,8 +105,8 @@ void Relay::turn(Now now) {
 }
 
 void Relay::request_stop(Now now) {
-  if (!stop_deadline_ && phase_ != Phase::stopped) {
-    stop_deadline_ = now.mono + options_.shutdown_timeout;
+  if (!stopping() && phase_ != Phase::stopped) {
+    shutdown_.begin(now.mono);
     advance_stop(now);
   }
 }
@@ -125,13 +124,10 @@ void Relay::enter(Phase phase) {
 }
 
 void Relay::stop_with(Error error, Now now) {
-  if (!stop_error_) {
+  if (!shutdown_.error()) {
     observer_.on_stop_reason(error);
-    stop_error_ = std::move(error);
   }
-  if (!stop_deadline_) {
-    stop_deadline_ = now.mono + options_.shutdown_timeout;
-  }
+  shutdown_.fail(std::move(error), now.mono);
   held_ = false;
 }
 
@@ -139,7 +135,7 @@ void Relay::stop_with(Error error, Now now) {
 
 void Relay::drive_sink(Now now) {
   if (auto driven = sink_.drive(now); !driven) {
-    drain_ = false;
+    shutdown_.skip_drain();
     stop_with(std::move(driven).error(), now);
   }
 }
@@ -174,7 +170,7 @@ void Relay::serve_reports(Now now) {
     } else {
       lose_sink(std::move(std::get<SinkLost>(report).error), now);
     }
-    if (phase_ == Phase::backing_off || stop_error_) {
+    if (phase_ == Phase::backing_off || shutdown_.error()) {
       return;
     }
   }
@@ -202,8 +198,8 @@ void Relay::drive_source(Now now) {
   if (phase_ == Phase::stopped) {
     return;
   }
-  const bool wanted =
-      phase_ == Phase::backing_off || (phase_ == Phase::draining && drain_ && !stop_error_);
+  const bool wanted = phase_ == Phase::backing_off ||
+                      (phase_ == Phase::draining && shutdown_.drains() && !shutdown_.error());
   if (source_.state() == SourceState::closed && wanted && now.mono >= retry_at_) {
     if (phase_ == Phase::backing_off) {
       enter(Phase::starting);
@@ -226,7 +222,7 @@ void Relay::drive_source(Now now) {
 }
 
 bool Relay::may_pull() const {
-  if (stop_error_ && phase_ != Phase::finishing) {
+  if (shutdown_.error() && phase_ != Phase::finishing) {
     return false;  // Nothing behind a refused row may pass it.
   }
   switch (phase_) {
@@ -237,7 +233,7 @@ bool Relay::may_pull() const {
       return session_ready() && gate_.open() && !rows_wait_for_operator() && !rows_wait_for_retry();
     case Phase::draining:
       // To the end of the transaction, or of what has to be checked, and no further.
-      return drain_ && gate_.open() &&
+      return shutdown_.drains() && gate_.open() &&
              (!link_up_ || (session_ready() && (tracker_.unfinished() ||
                                                 history_.verified() < tracker_.flushed_lsn())));
     case Phase::finishing:
@@ -316,13 +312,13 @@ void Relay::update_gate() {
 }
 
 void Relay::advance_stop(Now now) {
-  if (!stop_deadline_ || phase_ == Phase::stopped) {
+  if (!stopping() || phase_ == Phase::stopped) {
     return;
   }
   if (phase_ != Phase::draining && phase_ != Phase::finishing) {
     enter(Phase::draining);
   }
-  if (now.mono >= *stop_deadline_) {
+  if (shutdown_.timed_out(now.mono)) {
     source_.close();
     enter(Phase::stopped);
     return;
@@ -333,11 +329,11 @@ void Relay::advance_stop(Now now) {
 }
 
 /// Of a transaction in which the relay stops readers may see nothing, if they see transactions at
-/// all. What was whole before it is committed within kWholePatience, or comes again.
+/// all. What was whole before it is committed in time, or comes again.
 bool Relay::abandon_part(Now now) {
-  const bool part = stop_error_ && transactions_ != nullptr && tracker_.unfinished() &&
+  const bool part = shutdown_.error() && transactions_ != nullptr && tracker_.unfinished() &&
                     tracker_.in_flight_records() > 0;
-  if (!part || now.mono < *stop_deadline_ - options_.shutdown_timeout + kWholePatience) {
+  if (!part || !shutdown_.commits_timed_out(now.mono)) {
     return false;
   }
   sink_.restart(now);
@@ -350,8 +346,8 @@ void Relay::finish_or_stop(Now now) {
   if (abandon_part(now)) {
     return;
   }
-  const bool unread = tracker_.unfinished() && !stop_error_ && drain_;
-  const bool drained = !unread && (!drain_ || tracker_.in_flight_records() == 0);
+  const bool unread = tracker_.unfinished() && !shutdown_.error() && shutdown_.drains();
+  const bool drained = !unread && (!shutdown_.drains() || tracker_.in_flight_records() == 0);
   if (!link_up_) {
     // Worth waiting for only if there is progress the server was never told of. Whether it kept
     // what it was told last is unknown without a link: not "confirmed".
@@ -360,21 +356,21 @@ void Relay::finish_or_stop(Now now) {
     const bool nothing_open = nothing_in_flight && !tracker_.unfinished();
     if (source_.state() == SourceState::waiting) {
       // Another relay holds the slot and relays whatever is not confirmed.
-      confirmed_all_ = nothing_in_flight;
+      shutdown_.set_confirmed_all(nothing_in_flight);
       source_.close();
       enter(Phase::stopped);
       return;
     }
-    if (!drain_ || !ever_streamed_ || (stop_error_ && nothing_in_flight) ||
+    if (!shutdown_.drains() || !ever_streamed_ || (shutdown_.error() && nothing_in_flight) ||
         (told && nothing_open)) {
-      confirmed_all_ = !ever_streamed_ || !confirmer_.confirms();
+      shutdown_.set_confirmed_all(!ever_streamed_ || !confirmer_.confirms());
       source_.close();
       enter(Phase::stopped);
     }
     return;
   }
   // A letter that is sent and stays in the table would be sent again.
-  const bool letter_open = drain_ && !stop_error_ && reader_ != nullptr &&
+  const bool letter_open = shutdown_.drains() && !shutdown_.error() && reader_ != nullptr &&
                            reader_->trouble().empty() &&
                            (producer_.isolator.one_alone() || reader_->unresolved() > 0);
   if (!drained || letter_open) {
@@ -444,7 +440,7 @@ std::optional<MonoTime> Relay::deadline(Now now) const {
       earliest = time;
     }
   };
-  consider(stop_deadline_);
+  consider(shutdown_.deadline());
   if (place_ != nullptr) {
     consider(place_->deadline());
     if (retry_may_begin()) {

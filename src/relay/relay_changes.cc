@@ -66,7 +66,8 @@ bool Relay::handle(const Change& change, Now now) {
     handle_start(*start, now);
   } else if (phase_ == Phase::finishing) {
     OUTRIDER_CHECK(std::holds_alternative<StreamEnd>(change), "every kind of change is handled");
-    confirmed_all_ = drain_ && tracker_.in_flight_records() == 0 && !tracker_.unfinished();
+    shutdown_.set_confirmed_all(shutdown_.drains() && tracker_.in_flight_records() == 0 &&
+                                !tracker_.unfinished());
     source_.close();
     enter(Phase::stopped);
   } else {
@@ -152,7 +153,7 @@ bool Relay::handle_row(const Error* fault, Now now) {
   } else if (!settle_row(*row, fault, now)) {
     return false;
   }
-  if (stop_error_) {
+  if (shutdown_.error()) {
     return true;
   }
   if (row->wanted) {

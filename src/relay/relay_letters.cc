@@ -49,7 +49,7 @@ bool Relay::store_letter(const AckTracker::Row& row, DeadLetterReason reason, co
   if (!(place_ != nullptr ? keep_letter(row, letter, now) : send_letter(row, letter, now))) {
     return false;
   }
-  if (stop_error_) {
+  if (shutdown_.error()) {
     return true;
   }
   if (letter.parked_key) {
@@ -186,7 +186,9 @@ void Relay::serve_place(Now now) {
   place_->set_storing(session_ready() || stopping());
   if (auto driven = place_->drive(now); !driven) {
     stop_with(std::move(driven).error(), now);
-    drain_ = drain_ && tracker_.in_flight(AckTracker::Place::dead_letters) == 0;
+    if (tracker_.in_flight(AckTracker::Place::dead_letters) > 0) {
+      shutdown_.skip_drain();
+    }
   }
   std::uint64_t sequence = 0;
   while (place_->next_stored(sequence)) {

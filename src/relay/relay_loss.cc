@@ -69,12 +69,12 @@ void Relay::lose_sink(Error error, Now now) {
     isolate(std::move(error), now);
     return;
   }
-  if (stop_error_) {
-    drain_ = false;  // Nothing more will come.
+  if (shutdown_.error()) {
+    shutdown_.skip_drain();  // Nothing more will come.
     return;
   }
   if (error.kind != ErrorKind::transient) {
-    drain_ = false;
+    shutdown_.skip_drain();
     stop_with(std::move(error), now);
     return;
   }
@@ -87,7 +87,7 @@ void Relay::lose_sink(Error error, Now now) {
     error.kind = ErrorKind::fatal;
     error.message = "the producer was lost " + std::to_string(sink_losses_.size()) +
                     " times within a minute, last: " + error.message;
-    drain_ = false;
+    shutdown_.skip_drain();
     stop_with(std::move(error), now);
     return;
   }

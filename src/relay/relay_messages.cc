@@ -55,7 +55,7 @@ bool Relay::handle_lone_message(const LogicalMessage& message, Now now) {
     }
     lone_ = Lone::settled;
   }
-  if (stop_error_ || !tracker_.in_transaction()) {
+  if (shutdown_.error() || !tracker_.in_transaction()) {
     return true;
   }
   return handle_commit(Commit{name_of(message), message.lsn}, now);

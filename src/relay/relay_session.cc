@@ -6,11 +6,6 @@
 #include "outrider/relay/relay.h"
 
 namespace outrider {
-namespace {
-
-constexpr std::chrono::milliseconds kSettlePatience{2'000};
-
-}  // namespace
 
 void Relay::handle_start(const StreamStart& start, Now now) {
   OUTRIDER_CHECK(!link_up_, "a stream starts once");
@@ -305,26 +300,24 @@ bool Relay::session_ready() const { return session_ == Session::open && checkpoi
 /// that was advanced shows. With no broker at hand the reservation ahead of it has to do.
 bool Relay::position_settled(Now now) {
   const Lsn flushed = own_point().lsn;
-  if (!confirmer_.confirms() || !drain_) {
+  if (!confirmer_.confirms() || !shutdown_.drains()) {
     return true;
   }
   const bool open = session_ready();
   if (open && history_.verified() < tracker_.flushed_lsn()) {
     // Exactly once the next start repeats nothing, however far the check has come.
-    settle_by_ = settle_by_.value_or(now.mono + kSettlePatience);
-    return stop_error_ || (transactions_ != nullptr && now.mono >= *settle_by_);
+    const bool late = shutdown_.checkpoint_timed_out(now.mono);
+    return shutdown_.error() || (transactions_ != nullptr && late);
   }
   if (open && (checkpoints_.durable() == Lsn::max() || checkpoints_.durable() == flushed)) {
     return true;
   }
-  if (!settle_by_) {
-    settle_by_ = now.mono + kSettlePatience;
-  }
+  const bool late = shutdown_.checkpoint_timed_out(now.mono);
   if (open) {
     // An empty snapshot ends where the slot stands: no position has moved to tell of that.
     checkpoints_.save(note_position(now), SaveMode::exact, now);
   }
-  const bool may_come = open && sink_.healthy() && now.mono < *settle_by_;
+  const bool may_come = open && sink_.healthy() && !late;
   return confirmable() >= tracker_.flushed_lsn() && !may_come;
 }
 

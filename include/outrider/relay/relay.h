@@ -28,6 +28,7 @@
 #include "outrider/relay/poison_isolator.h"
 #include "outrider/relay/refusals.h"
 #include "outrider/relay/relay_parts.h"
+#include "outrider/relay/shutdown.h"
 #include "outrider/relay/slot_judge.h"
 #include "outrider/relay/traffic.h"
 #include "outrider/relay/wal_history.h"
@@ -58,7 +59,7 @@ class Relay {
   void set_limits(std::uint64_t records_max, std::uint64_t bytes_max,
                   std::chrono::milliseconds shutdown_timeout) {
     gate_.set_limits(records_max, bytes_max);
-    options_.shutdown_timeout = shutdown_timeout;
+    shutdown_.set_timeout(shutdown_timeout);
   }
 
   /// Send dead letters again; false when a retry asked for by a command is under way.
@@ -73,9 +74,9 @@ class Relay {
 
   Phase phase() const { return phase_; }
   /// Why it stopped; nothing after a clean stop.
-  const std::optional<Error>& stop_error() const { return stop_error_; }
+  const std::optional<Error>& stop_error() const { return shutdown_.error(); }
   /// Stopped with everything acknowledged also confirmed at the server.
-  bool confirmed_all() const { return confirmed_all_; }
+  bool confirmed_all() const { return shutdown_.confirmed_all(); }
 
   /// When the next turn is due even if no descriptor is ready; in the past: at once.
   std::optional<MonoTime> deadline(Now now) const;
@@ -92,7 +93,7 @@ class Relay {
   /// A stream was started at least once in this process.
   bool ever_streamed() const { return ever_streamed_; }
   /// Asked to stop, or stopping because of an error.
-  bool stopping() const { return stop_deadline_.has_value(); }
+  bool stopping() const { return shutdown_.begun(); }
 
   static constexpr std::uint32_t kTurnChangesMax = 2'000;
   static constexpr std::uint32_t kTurnReportsMax = 10'000;
@@ -278,11 +279,7 @@ class Relay {
   std::optional<MonoTime> next_due_;
   std::chrono::nanoseconds worked_{0};
   std::chrono::nanoseconds worked_before_{0};  ///< Until the last turn began.
-  std::optional<MonoTime> settle_by_;
-  std::optional<MonoTime> stop_deadline_;
-  std::optional<Error> stop_error_;
-  bool drain_ = true;  ///< On stop: wait for acks (false when none can come any more).
-  bool confirmed_all_ = false;
+  Shutdown shutdown_;
 };
 
 /// librdkafka's message, header list and queue entry beside the content (measured, ADR 0004).

@@ -1,0 +1,67 @@
+// Shutdown: whether the relay is stopping, why, and how long each part of that may take.
+//
+// Thread: loop. Pure.
+#pragma once
+
+#include <chrono>
+#include <optional>
+#include <utility>
+
+#include "outrider/base/clock.h"
+#include "outrider/base/result.h"
+
+namespace outrider {
+
+class Shutdown {
+ public:
+  explicit Shutdown(std::chrono::milliseconds timeout) : timeout_(timeout) {}
+
+  /// Does not move the deadline of a shutdown that has begun.
+  void set_timeout(std::chrono::milliseconds timeout) { timeout_ = timeout; }
+
+  void begin(MonoTime now) {
+    if (!deadline_) {
+      began_ = now;
+      deadline_ = now + timeout_;
+    }
+  }
+  /// The first error is the one that counts.
+  void fail(Error error, MonoTime now) {
+    if (!error_) {
+      error_ = std::move(error);
+    }
+    begin(now);
+  }
+  /// No acknowledgement can come any more, so none is waited for.
+  void skip_drain() { drains_ = false; }
+  void set_confirmed_all(bool confirmed) { confirmed_all_ = confirmed; }
+
+  bool begun() const { return deadline_.has_value(); }
+  const std::optional<Error>& error() const { return error_; }
+  bool drains() const { return drains_; }
+  bool confirmed_all() const { return confirmed_all_; }
+  std::optional<MonoTime> deadline() const { return deadline_; }
+
+  bool timed_out(MonoTime now) const { return deadline_ && now >= *deadline_; }
+  /// The complete transactions have had their time to be committed to the broker.
+  bool commits_timed_out(MonoTime now) const { return now >= began_ + kCommitTimeout; }
+  /// The last checkpoint has had its time, which runs from the first call.
+  bool checkpoint_timed_out(MonoTime now) {
+    checkpoint_deadline_ = checkpoint_deadline_.value_or(now + kCheckpointTimeout);
+    return now >= *checkpoint_deadline_;
+  }
+
+ private:
+  static constexpr std::chrono::milliseconds kCommitTimeout{1'000};
+  static constexpr std::chrono::milliseconds kCheckpointTimeout{2'000};
+
+  std::chrono::milliseconds timeout_;
+  MonoTime began_{};
+  std::optional<MonoTime> deadline_;
+  std::optional<MonoTime> checkpoint_deadline_;
+  std::optional<Error> error_;
+  bool drains_ = true;
+  bool confirmed_all_ = false;
+};
+
+}  // namespace outrider
