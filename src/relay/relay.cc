@@ -76,6 +76,7 @@ Relay::Relay(const RelayOptions& options, const RelayPorts& ports)
       retry_(ports.mapper, options.dead_letters),
       backoff_(options.reconnect_first, options.reconnect_max, options.random_seed),
       confirmer_(options),
+      freeze_(options.frozen_after),
       shutdown_(options.shutdown_timeout) {}
 
 void Relay::turn(Now now) {
@@ -98,10 +99,7 @@ void Relay::turn(Now now) {
   send_status_if_due(now);
   update_reading();
   update_waking(now);
-  next_due_ = deadline(now);
-  if (next_due_) {
-    next_due_ = std::max(*next_due_, now.mono);
-  }
+  freeze_.expect_turn(deadline(now), now.mono);
 }
 
 void Relay::request_stop(Now now) {

@@ -8,25 +8,18 @@ namespace outrider {
 namespace {
 
 constexpr std::chrono::minutes kSinkLossWindow{1};
-/// A thread that works may get no more than a twentieth of a processor: a busy machine, a container
-/// that is throttled.
-constexpr int kSlowdownMax = 20;
 
 }  // namespace
 
-/// A process that stood still (SIGSTOP, a frozen machine) may have lost the slot to another relay
-/// without hearing of it: nothing of the old time goes out, and the slot is looked at again. The
-/// time that work took is none of that, or a row whose mapping takes long would begin anew for
-/// ever.
+/// A process that stood still may have lost the slot to another relay without hearing of it:
+/// nothing of the old time goes out, and the slot is looked at again.
 void Relay::notice_freeze(Now now) {
-  const auto allowed = options_.frozen_after + kSlowdownMax * (worked_ - worked_before_);
-  worked_before_ = worked_;
-  if (!next_due_ || now.mono - *next_due_ <= allowed || !link_up_ || stopping()) {
+  const auto late = freeze_.frozen_for(now.mono);
+  if (!late || !link_up_ || stopping()) {
     return;
   }
-  const auto late = std::chrono::duration_cast<std::chrono::seconds>(now.mono - *next_due_);
   Error error{ErrorKind::transient,
-              "this process stood still for " + std::to_string(late.count()) + " s",
+              "this process stood still for " + std::to_string(late->count()) + " s",
               "find out what stopped it; another relay may have taken over meanwhile", ""};
   if (tracker_.in_flight(AckTracker::Place::sink) > 0 || producer_.isolator.one_alone()) {
     replace_producer(now);

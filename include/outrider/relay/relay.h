@@ -24,6 +24,7 @@
 #include "outrider/relay/dead_letter_record.h"
 #include "outrider/relay/dead_letter_retry.h"
 #include "outrider/relay/flow_gate.h"
+#include "outrider/relay/freeze_detector.h"
 #include "outrider/relay/known_letters.h"
 #include "outrider/relay/poison_isolator.h"
 #include "outrider/relay/refusals.h"
@@ -45,7 +46,7 @@ class Relay {
 
   /// Before each turn that may be late: what this thread has computed since it began
   /// (base/thread_time.h). Tells a process that worked from one that stood still.
-  void note_work(std::chrono::nanoseconds worked) { worked_ = worked; }
+  void note_work(std::chrono::nanoseconds worked) { freeze_.note_work(worked); }
 
   /// SIGTERM: read to the end of the current transaction, wait for its acks, confirm, end.
   void request_stop(Now now);
@@ -276,9 +277,7 @@ class Relay {
 
   Confirmer confirmer_;
 
-  std::optional<MonoTime> next_due_;
-  std::chrono::nanoseconds worked_{0};
-  std::chrono::nanoseconds worked_before_{0};  ///< Until the last turn began.
+  FreezeDetector freeze_;
   Shutdown shutdown_;
 };
 

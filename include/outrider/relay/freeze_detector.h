@@ -1,0 +1,47 @@
+// FreezeDetector: notices that the process stood still (SIGSTOP, a frozen machine).
+//
+// Time spent working is no freeze, or a row whose mapping takes long would begin anew for ever.
+// Thread: loop. Pure.
+#pragma once
+
+#include <algorithm>
+#include <chrono>
+#include <optional>
+
+#include "outrider/base/clock.h"
+
+namespace outrider {
+
+class FreezeDetector {
+ public:
+  explicit FreezeDetector(std::chrono::milliseconds threshold) : threshold_(threshold) {}
+
+  /// The CPU time of this thread so far.
+  void note_work(std::chrono::nanoseconds worked) { worked_ = worked; }
+
+  /// At the end of a turn.
+  void expect_turn(std::optional<MonoTime> deadline, MonoTime now) {
+    due_ = deadline ? std::optional(std::max(*deadline, now)) : std::nullopt;
+  }
+
+  /// At the start of a turn: how late it is, if only a freeze explains that.
+  std::optional<std::chrono::seconds> frozen_for(MonoTime now) {
+    const auto allowed = threshold_ + kSlowdownMax * (worked_ - worked_before_);
+    worked_before_ = worked_;
+    if (!due_ || now - *due_ <= allowed) {
+      return std::nullopt;
+    }
+    return std::chrono::duration_cast<std::chrono::seconds>(now - *due_);
+  }
+
+ private:
+  /// On a busy machine or in a throttled container a thread may get a twentieth of a processor.
+  static constexpr int kSlowdownMax = 20;
+
+  const std::chrono::milliseconds threshold_;
+  std::optional<MonoTime> due_;
+  std::chrono::nanoseconds worked_{0};
+  std::chrono::nanoseconds worked_before_{0};
+};
+
+}  // namespace outrider
