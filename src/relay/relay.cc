@@ -69,8 +69,8 @@ Relay::Relay(const RelayOptions& options, const RelayPorts& ports)
       reader_(ports.letter_reader),
       checkpoints_(ports.checkpoints),
       transactions_(ports.sink.transactional()),
-      slot_(ports.source.recovery()),
       gate_(options.in_flight_records_max, options.in_flight_bytes_max),
+      recovery_(options.slot, ports, tracker_),
       breaker_(options.dead_letters.burst, options.dead_letters.per_minute),
       topic_backoff_(kTopicFirst, kTopicMax, options.random_seed),
       retry_(ports.mapper, options.dead_letters),
@@ -186,9 +186,9 @@ void Relay::settle(Now now) {
   if (since != MonoTime{}) {
     observer_.on_group_acked(since, transactions, now);
   }
-  history_.forget_before(tracker_.flushed_lsn());
-  if (tracker_.flushed_lsn() > confirmer_.confirmed() && session_ready()) {
-    checkpoints_.save(note_position(now), SaveMode::lazy, now);
+  recovery_.forget_flushed();
+  if (tracker_.flushed_lsn() > confirmer_.confirmed() && recovery_.ready()) {
+    recovery_.save(SaveMode::lazy, now);
   }
 }
 
@@ -202,21 +202,70 @@ void Relay::drive_source(Now now) {
     if (phase_ == Phase::backing_off) {
       enter(Phase::starting);
     }
-    if (slot_ != nullptr) {
-      slot_->replay_from(history_.replay_from());
-    }
-    source_.open(ever_streamed_ ? std::optional(tracker_.flushed_lsn()) : std::nullopt, now);
+    recovery_.reconnect(now);
   }
   if (source_.state() == SourceState::closed) {
     return;
   }
-  if (auto driven = source_.drive(now); !driven) {
-    lose_source(std::move(driven).error(), now);
-  } else if (source_.state() == SourceState::asking) {
-    ask_for_creation(now);
-  } else if (slot_ != nullptr && session_ready()) {
-    checkpoints_.note_catalog(slot_->catalog(), now);
+  Result<> driven = source_.drive(now);
+  if (driven && source_.state() == SourceState::asking) {
+    driven = recovery_.create_slot(now);
+  } else if (driven) {
+    recovery_.note_catalog(now);
   }
+  if (!driven) {
+    lose_source(std::move(driven).error(), now);
+  }
+}
+
+void Relay::handle_start(const StreamStart& start, Now now) {
+  confirmer_.stream_started(start, source_.traits().replays, now.mono);
+  if (recovery_.supersedes_in_flight(start) &&
+      (tracker_.in_flight(AckTracker::Place::sink) > 0 || retry_.has_letter())) {
+    // Another relay may have relayed what is under way here, and sent the letters that were read.
+    new_producer(now);
+    if (retry_.has_letter()) {
+      retry_.give_up({ErrorKind::transient, "another relay may have held the slot meanwhile",
+                      "give the command again", ""},
+                     now);
+    }
+  }
+  recovery_.stream_started(start, now);
+  advance_session(now);
+}
+
+void Relay::advance_session(Now now) {
+  if (!recovery_.poll_loaded(now)) {
+    return;
+  }
+  if (!recovery_.joined()) {  // Else only the producer is new, and the old one had nothing.
+    auto joined = recovery_.join(now);
+    if (!joined) {
+      lose_source(std::move(joined).error(), now);
+      return;
+    }
+    counters_.acknowledged += joined->settled;
+    producer_.marked = joined->resumed.value_or(producer_.marked);
+    read_place(joined->first, joined->taken_over);
+    confirmer_.stream_joined(recovery_.start(), joined->first);
+    backoff_.reset();
+    settle(now);
+  }
+  if (const auto stored = checkpoints_.loaded(); stored && retry_.awaits_sending(stored->point)) {
+    retry_.delivered(*reader_, now);  // The producer was lost, and its commit had got through.
+  }
+  recovery_.resume();
+  if (phase_ == Phase::starting) {
+    enter(Phase::streaming);
+  }
+}
+
+/// False: the stream is of another history, and is closed.
+bool Relay::same_history(Result<> checked, Now now) {
+  if (!checked) {
+    lose_source(checked.error(), now);
+  }
+  return checked.has_value();
 }
 
 bool Relay::may_pull() const {
@@ -225,15 +274,16 @@ bool Relay::may_pull() const {
   }
   switch (phase_) {
     case Phase::starting:
-      return !link_up_;  // Up to StreamStart; then the session is opened first.
+      return !recovery_.link_up();  // Up to StreamStart; then the session is opened first.
     case Phase::streaming:
     case Phase::paused:
-      return session_ready() && gate_.open() && !rows_wait_for_operator() && !rows_wait_for_retry();
+      return recovery_.ready() && gate_.open() && !rows_wait_for_operator() &&
+             !rows_wait_for_retry();
     case Phase::draining:
       // To the end of the transaction, or of what has to be checked, and no further.
       return shutdown_.drains() && gate_.open() &&
-             (!link_up_ || (session_ready() && (tracker_.unfinished() ||
-                                                history_.verified() < tracker_.flushed_lsn())));
+             (!recovery_.link_up() ||
+              (recovery_.ready() && (tracker_.unfinished() || recovery_.unverified())));
     case Phase::finishing:
       return true;
     case Phase::backing_off:
@@ -346,7 +396,7 @@ void Relay::finish_or_stop(Now now) {
   }
   const bool unread = tracker_.unfinished() && !shutdown_.error() && shutdown_.drains();
   const bool drained = !unread && (!shutdown_.drains() || tracker_.in_flight_records() == 0);
-  if (!link_up_) {
+  if (!recovery_.link_up()) {
     // Worth waiting for only if there is progress the server was never told of. Whether it kept
     // what it was told last is unknown without a link: not "confirmed".
     const bool told = tracker_.flushed_lsn() <= confirmer_.confirmed() || !confirmer_.confirms();
@@ -359,9 +409,9 @@ void Relay::finish_or_stop(Now now) {
       enter(Phase::stopped);
       return;
     }
-    if (!shutdown_.drains() || !ever_streamed_ || (shutdown_.error() && nothing_in_flight) ||
-        (told && nothing_open)) {
-      shutdown_.set_confirmed_all(!ever_streamed_ || !confirmer_.confirms());
+    if (!shutdown_.drains() || !recovery_.ever_streamed() ||
+        (shutdown_.error() && nothing_in_flight) || (told && nothing_open)) {
+      shutdown_.set_confirmed_all(!recovery_.ever_streamed() || !confirmer_.confirms());
       source_.close();
       enter(Phase::stopped);
     }
@@ -387,10 +437,35 @@ void Relay::finish_or_stop(Now now) {
   enter(Phase::finishing);
 }
 
+/// Before the last status: exactly this position is written down, so that after a clean stop a slot
+/// that was advanced shows. With no broker at hand the reservation ahead of it has to do.
+bool Relay::position_settled(Now now) {
+  const Lsn flushed = recovery_.position();
+  if (!confirmer_.confirms() || !shutdown_.drains()) {
+    return true;
+  }
+  const bool open = recovery_.ready();
+  if (open && recovery_.unverified()) {
+    // Exactly once the next start repeats nothing, however far the check has come.
+    const bool late = shutdown_.checkpoint_timed_out(now.mono);
+    return shutdown_.error() || (transactions_ != nullptr && late);
+  }
+  if (open && (checkpoints_.durable() == Lsn::max() || checkpoints_.durable() == flushed)) {
+    return true;
+  }
+  const bool late = shutdown_.checkpoint_timed_out(now.mono);
+  if (open) {
+    // An empty snapshot ends where the slot stands: no position has moved to tell of that.
+    recovery_.save(SaveMode::exact, now);
+  }
+  const bool may_come = open && sink_.healthy() && !late;
+  return confirmable() >= tracker_.flushed_lsn() && !may_come;
+}
+
 void Relay::send_status_if_due(Now now) {
   const bool open = phase_ == Phase::streaming || phase_ == Phase::paused ||
                     phase_ == Phase::draining || phase_ == Phase::starting;
-  if (open && source_.state() == SourceState::streaming && link_up_ &&
+  if (open && source_.state() == SourceState::streaming && recovery_.link_up() &&
       confirmer_.due(confirmable(), now.mono)) {
     send_status(now);
   }
@@ -398,7 +473,7 @@ void Relay::send_status_if_due(Now now) {
 
 /// False: the link is lost.
 bool Relay::send_status(Now now) {
-  const StandbyStatus status = confirmer_.to_send(current_status());
+  const StandbyStatus status = confirmer_.to_send(recovery_.status(confirmer_.confirmed()));
   if (auto sent = source_.send_status(status, now); !sent) {
     lose_source(std::move(sent).error(), now);
     return false;
@@ -459,7 +534,7 @@ std::optional<MonoTime> Relay::deadline(Now now) const {
   } else {
     consider(source_.deadline());
   }
-  if (source_.state() == SourceState::streaming && link_up_) {
+  if (source_.state() == SourceState::streaming && recovery_.link_up()) {
     consider(confirmer_.deadline(confirmable()));
   }
   return earliest;

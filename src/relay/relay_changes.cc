@@ -51,7 +51,8 @@ bool Relay::handle(const Change& change, Now now) {
     return handle_commit(*commit, now);
   }
   if (const auto* keepalive = std::get_if<Keepalive>(&change)) {
-    if (!tracker_.in_transaction() && !same_history(history_.passed(keepalive->wal_end), now)) {
+    if (!tracker_.in_transaction() &&
+        !same_history(recovery_.check_passed(keepalive->wal_end, now), now)) {
       return true;
     }
     tracker_.server_sent_all_before(keepalive->wal_end);
@@ -78,7 +79,7 @@ bool Relay::handle(const Change& change, Now now) {
 
 /// `in_wal`: by what the transaction is recognised when it comes again.
 bool Relay::handle_begin(const Begin& begin, const Begin& in_wal, Now now) {
-  if (!same_history(history_.begin(in_wal), now)) {
+  if (!same_history(recovery_.check_begin(in_wal, now), now)) {
     return true;
   }
   auto settled = tracker_.begin(begin.commit_lsn, begin.commit_time);
@@ -122,7 +123,7 @@ bool Relay::handle_insert(const Insert& insert, Now now) {
 }
 
 bool Relay::skip_settled(bool is_event, Now now) {
-  if (!is_event || same_history(history_.event(), now)) {
+  if (!is_event || same_history(recovery_.check_event(now), now)) {
     ++counters_.known_rows;
   }
   return true;
@@ -139,7 +140,7 @@ bool Relay::handle_undecodable(Now now) {
 
 /// `change_` is a row, or `undecodable_`; `fault`: why it is no record.
 bool Relay::handle_row(const Error* fault, Now now) {
-  if (rows_in_transaction_ == 0 && !same_history(history_.event(), now)) {
+  if (rows_in_transaction_ == 0 && !same_history(recovery_.check_event(now), now)) {
     return true;
   }
   auto row = tracker_.next_row();
@@ -163,8 +164,8 @@ bool Relay::handle_row(const Error* fault, Now now) {
   if (transactions_ != nullptr || resumes_split()) {
     rows_digest_ = digest_with(rows_digest_, row_.event);
   }
-  if (resumes_split() && rows_in_transaction_ == resumed_.partial_rows &&
-      rows_digest_ != resumed_.partial_digest) {
+  if (resumes_split() && rows_in_transaction_ == recovery_.resumed().partial_rows &&
+      rows_digest_ != recovery_.resumed().partial_digest) {
     stop_with(split_differs(), now);
   } else if (tracker_.at_newest() && tracker_.in_flight(AckTracker::Place::dead_letters) == 0) {
     mark_row(now);
@@ -174,13 +175,14 @@ bool Relay::handle_row(const Error* fault, Now now) {
 
 /// The first rows of the open transaction are passed by, because they are in Kafka already.
 bool Relay::resumes_split() const {
-  return resumed_.partial_digest != 0 && context_.commit_lsn == resumed_.partial_commit_lsn;
+  return recovery_.resumed().partial_digest != 0 &&
+         context_.commit_lsn == recovery_.resumed().partial_commit_lsn;
 }
 
 Error Relay::split_differs() const {
   return Error{
       ErrorKind::configuration,
-      "the first " + std::to_string(resumed_.partial_rows) + " rows of transaction " +
+      "the first " + std::to_string(recovery_.resumed().partial_rows) + " rows of transaction " +
           context_.commit_lsn.to_string() +
           " are in Kafka, but it begins with other rows now: the outbox tables, message prefixes, "
           "publication or id column were changed in its middle",
@@ -198,11 +200,12 @@ bool Relay::handle_commit(const Commit& commit, Now now) {
   if (transactions_ != nullptr && tracker_.in_flight(AckTracker::Place::dead_letters) > 0) {
     return false;  // A position that covers a dead letter must not be stored before it is durable.
   }
-  if (resumes_split() && rows_in_transaction_ > 0 && rows_in_transaction_ < resumed_.partial_rows) {
+  if (resumes_split() && rows_in_transaction_ > 0 &&
+      rows_in_transaction_ < recovery_.resumed().partial_rows) {
     stop_with(split_differs(), now);
     return true;
   }
-  if (!same_history(history_.passed(commit.commit_end_lsn), now)) {
+  if (!same_history(recovery_.check_passed(commit.commit_end_lsn, now), now)) {
     return true;
   }
   if (!settled_before_) {
@@ -231,8 +234,8 @@ void Relay::mark(const ResumePoint& point, bool whole, Now now) {
     return;
   }
   producer_.marked = point;
-  ResumePoint stored = written(point);
-  stored.history = history_.mark_of(stored);
+  ResumePoint stored = recovery_.written(point);
+  stored.history = recovery_.mark_of(stored);
   // The rows of a snapshot belong to no transaction: it may be cut at each of them.
   transactions_->mark(stored, whole || !stored.snapshot.empty(), now);
 }

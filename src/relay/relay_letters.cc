@@ -127,12 +127,12 @@ void Relay::read_place(bool first, bool taken_over) {
   if (place_ == nullptr) {
     return;
   }
-  const Lsn end = start_.server_wal_end;
+  const Lsn end = recovery_.start().server_wal_end;
   const bool exact = end.is_valid();
   // Whenever the tracker does not know, or has forgotten, which rows are settled.
   if (reader_ != nullptr && reader_->names_rows() &&
       (first || taken_over || source_.traits().begins_anew)) {
-    known_letters_.read(start_.slot_confirmed_lsn, exact ? end : Lsn::max());
+    known_letters_.read(recovery_.start().slot_confirmed_lsn, exact ? end : Lsn::max());
   }
   if (!first && !taken_over) {
     return;
@@ -183,7 +183,7 @@ void Relay::serve_place(Now now) {
   if (place_ == nullptr || phase_ == Phase::stopped) {
     return;
   }
-  place_->set_storing(session_ready() || stopping());
+  place_->set_storing(recovery_.ready() || stopping());
   if (auto driven = place_->drive(now); !driven) {
     stop_with(std::move(driven).error(), now);
     if (tracker_.in_flight(AckTracker::Place::dead_letters) > 0) {
@@ -214,8 +214,7 @@ bool Relay::start_retry(RetryRequest request) {
 /// overtake them.
 bool Relay::retry_may_begin() const {
   const bool rewound = tracker_.lost_records() > 0 && held_why_.empty();
-  return session_ready() && !stopping() && !rewound &&
-         history_.vouches_for(tracker_.flushed_lsn()) &&
+  return recovery_.ready() && !stopping() && !rewound && recovery_.vouches_for_flushed() &&
          known_letters_.passed(tracker_.flushed_lsn());
 }
 
@@ -282,8 +281,8 @@ void Relay::serve_retry(Now now) {
       point.lsn = std::max(point.lsn, tracker_.flushed_lsn());
       point.retried_letter = retry_.number();
       point.retried_row = retry_.row();
-      point.history = history_.mark_of(point);
-      transactions_->mark(written(point), true, now);
+      point.history = recovery_.mark_of(point);
+      transactions_->mark(recovery_.written(point), true, now);
     }
   }
 }

@@ -15,7 +15,7 @@ constexpr std::chrono::minutes kSinkLossWindow{1};
 /// nothing of the old time goes out, and the slot is looked at again.
 void Relay::notice_freeze(Now now) {
   const auto late = freeze_.frozen_for(now.mono);
-  if (!late || !link_up_ || stopping()) {
+  if (!late || !recovery_.link_up() || stopping()) {
     return;
   }
   Error error{ErrorKind::transient,
@@ -24,14 +24,13 @@ void Relay::notice_freeze(Now now) {
   if (tracker_.in_flight(AckTracker::Place::sink) > 0 || producer_.isolator.one_alone()) {
     replace_producer(now);
   }
-  session_stale_ = true;
+  recovery_.distrust_checkpoint();
   lose_source(std::move(error), now);
 }
 
 void Relay::lose_source(Error error, Now now) {
   held_ = false;
-  link_up_ = false;
-  session_ = Session::none;
+  recovery_.link_lost();
   tracker_.link_lost();
   source_.close();
   if (error.kind != ErrorKind::transient) {
@@ -85,7 +84,7 @@ void Relay::lose_sink(Error error, Now now) {
     return;
   }
   replace_producer(now);
-  observer_.on_sink_restart(error, own_point().lsn);
+  observer_.on_sink_restart(error, recovery_.position());
 }
 
 /// What was under way with the old one is wanted again.
@@ -100,15 +99,11 @@ void Relay::new_producer(Now now) {
 void Relay::replace_producer(Now now) {
   new_producer(now);
   if (tracker_.lost_records() == 0) {
-    if (session_ != Session::none && !checkpoints_.is_open()) {
-      open_session(now);
-      session_ = session_ == Session::open ? Session::opening : session_;
-    }
+    recovery_.sink_restarted(now);
     return;
   }
   held_ = false;
-  link_up_ = false;
-  session_ = Session::none;
+  recovery_.link_lost();
   source_.close();
   if (phase_ == Phase::finishing) {
     enter(Phase::stopped);

@@ -283,7 +283,7 @@ std::string Relay::trouble() const {
   if (paused_by_operator_) {
     return "paused by an operator (outrider resume goes on)";
   }
-  if (place_ != nullptr && !place_->trouble().empty() && link_up_) {
+  if (place_ != nullptr && !place_->trouble().empty() && recovery_.link_up()) {
     return "dead letters: " + place_->trouble();
   }
   return held_why_;

@@ -78,8 +78,8 @@ outrider_wrong_build(position_outside_the_transaction src/sinks/kafka/transactio
   "  if (phase_ == Phase::idle) return !reserve_due(now);")
 
 # The server is told what is flushed, whether that is written down in Kafka or not.
-outrider_wrong_build(slot_past_the_position src/relay/relay_session.cc
-  "std::min(tracker_.flushed_lsn(), checkpoints_.durable())" "tracker_.flushed_lsn()")
+outrider_wrong_build(slot_past_the_position src/relay/recovery.cc
+  "std::min(tracker_.flushed_lsn(), ports_.checkpoints.durable())" "tracker_.flushed_lsn()")
 
 # Several requests are under way, and one that fails does not stop those behind it.
 outrider_wrong_build(no_gapless_guarantee src/sinks/kafka/client/producer_config.cc

@@ -91,8 +91,8 @@ outrider_mutant(relay_that_never_answers src/relay/relay.cc
     (confirmable() > confirmer_.confirmed() && confirmer_.due(confirmable(), now.mono)))")
 outrider_mutant(relay_that_keeps_the_tracker_over_a_new_producer src/relay/relay_loss.cc
   "  tracker_.producer_lost()" "  tracker_.link_lost()")
-outrider_mutant(relay_that_confirms_past_the_witness src/relay/relay_session.cc
-  "std::min(tracker_.flushed_lsn(), checkpoints_.durable())" "tracker_.flushed_lsn()")
+outrider_mutant(relay_that_confirms_past_the_witness src/relay/recovery.cc
+  "std::min(tracker_.flushed_lsn(), ports_.checkpoints.durable())" "tracker_.flushed_lsn()")
 
 outrider_mutant(relay_that_sends_a_row_whose_letter_is_stored src/relay/relay_letters.cc
   "return own" "return own && !letter->mapped")
@@ -140,9 +140,9 @@ outrider_mutant(relay_that_remembers_a_dead_letter_of_a_lost_producer src/relay/
 outrider_mutant(relay_that_keeps_its_isolator_over_a_new_producer src/relay/relay_loss.cc
   "producer_ = PerProducer{}" "producer_.marked = ResumePoint{}")
 outrider_mutant(relay_without_a_breaker src/relay/relay_letters.cc "breaker_.take();" "")
-outrider_mutant(relay_that_confirms_an_unchecked_position src/relay/relay_session.cc
+outrider_mutant(relay_that_confirms_an_unchecked_position src/relay/recovery.cc
   "std::min(durable, history_.verified())" "durable")
-outrider_mutant(relay_that_reconnects_behind_its_last_commit src/relay/relay.cc
+outrider_mutant(relay_that_reconnects_behind_its_last_commit src/relay/recovery.cc
   "slot_->replay_from(history_.replay_from());" "")
 outrider_mutant(history_that_knows_a_commit_by_its_position_alone src/relay/wal_history.cc
   "!matches(marks_[expected_], open_)" "false")

@@ -27,12 +27,12 @@
 #include "outrider/relay/freeze_detector.h"
 #include "outrider/relay/known_letters.h"
 #include "outrider/relay/poison_isolator.h"
+#include "outrider/relay/recovery.h"
 #include "outrider/relay/refusals.h"
 #include "outrider/relay/relay_parts.h"
 #include "outrider/relay/shutdown.h"
 #include "outrider/relay/slot_judge.h"
 #include "outrider/relay/traffic.h"
-#include "outrider/relay/wal_history.h"
 #include "outrider/route/record_mapper.h"
 
 namespace outrider {
@@ -92,7 +92,7 @@ class Relay {
   /// The last position sent to the server as flushed.
   Lsn confirmed_lsn() const { return confirmer_.confirmed(); }
   /// A stream was started at least once in this process.
-  bool ever_streamed() const { return ever_streamed_; }
+  bool ever_streamed() const { return recovery_.ever_streamed(); }
   /// Asked to stop, or stopping because of an error.
   bool stopping() const { return shutdown_.begun(); }
 
@@ -143,23 +143,10 @@ class Relay {
   Result<MapOutcome> map_message(const LogicalMessage& message);
   bool settle_message(const Result<MapOutcome>& mapped, Now now);
 
-  // relay_session.cc: from the slot in hand to the first row.
-  void open_session(Now now);
-  void ask_for_creation(Now now);
   void advance_session(Now now);
-  Result<std::optional<StoredPosition>> stored_in_this_history();
-  Result<> join_stream(Now now);
-  Result<> apply_stored(const StoredPosition& stored);
-  void remove_retried(Now now);
   bool same_history(Result<> checked, Now now);
-  Lsn note_position(Now now);
-  StandbyStatus current_status() const;
-  void tell(const SlotVerdict& verdict);
-  bool session_ready() const;
   bool position_settled(Now now);
-  ResumePoint written(const ResumePoint& point) const;
-  ResumePoint own_point() const;
-  Lsn confirmable() const;
+  Lsn confirmable() const { return recovery_.confirmable(confirmer_.confirmed()); }
 
   // relay_rows.cc and relay_letters.cc: what becomes of a row.
   bool settle_row(const AckTracker::Row& row, const Error* fault, Now now);
@@ -207,7 +194,6 @@ class Relay {
   DeadLetterReader* reader_;
   CheckpointStore& checkpoints_;
   Transactional* transactions_;
-  SlotRecovery* slot_;
   ProduceOptions produce_options_;  ///< For the rows of the open transaction.
 
   AckTracker tracker_;
@@ -218,8 +204,6 @@ class Relay {
   std::uint64_t received_sequence_ = 0;  ///< Rows up to here are counted in traffic_.
   Phase phase_ = Phase::starting;
   bool opened_ = false;
-  bool ever_streamed_ = false;
-  bool link_up_ = false;  ///< StreamStart was pulled and the link is not lost since.
 
   Change change_;
   bool held_ = false;  ///< `change_` waits for the sink.
@@ -232,17 +216,7 @@ class Relay {
   Annotations annotations_;  ///< Of the open transaction.
   MappedRow row_;
 
-  // The session: the slot is ours and the sink knows it.
-  enum class Session : std::uint8_t { none, asking, opening, open };
-  Session session_ = Session::none;
-  bool slot_missed_before_ = false;  ///< Found missing although it was used; until it streams.
-  bool session_stale_ = true;        ///< What the sink read may be old: read again.
-  bool session_fresh_ = false;       ///< Opened since the last stream was joined.
-  StreamStart start_;
-  bool start_pending_ = false;  ///< The stream of `start_` is not joined yet.
-  WalHistory history_;
-  ResumePoint resumed_;                ///< The stored position from which this process went on.
-  std::uint32_t joined_timeline_ = 0;  ///< Of the stream joined last.
+  Recovery recovery_;
 
   /// All that ends with a producer; new_producer() replaces it whole.
   struct PerProducer {

@@ -1,0 +1,310 @@
+#include "outrider/relay/recovery.h"
+
+#include <algorithm>
+#include <string>
+#include <utility>
+
+#include "outrider/base/check.h"
+
+namespace outrider {
+
+Recovery::Recovery(const SlotPolicy& policy, const RelayPorts& ports, AckTracker& tracker)
+    : policy_(policy), ports_(ports), slot_(ports.source.recovery()), tracker_(tracker) {}
+
+void Recovery::reconnect(Now now) {
+  if (slot_ != nullptr) {
+    slot_->replay_from(history_.replay_from());
+  }
+  ports_.source.open(ever_streamed_ ? std::optional(tracker_.flushed_lsn()) : std::nullopt, now);
+}
+
+void Recovery::load_checkpoint(Now now) {
+  stale_ = false;
+  fresh_ = true;
+  ports_.checkpoints.open(ports_.source.identity(), now);
+}
+
+Result<> Recovery::create_slot(Now now) {
+  OUTRIDER_CHECK(slot_ != nullptr, "only a source with a slot can miss it");
+  CheckpointStore& checkpoints = ports_.checkpoints;
+  if (state_ == State::none) {
+    state_ = State::slot_missing;
+    load_checkpoint(now);
+  }
+  if (!checkpoints.is_open()) {
+    return {};
+  }
+  auto stored = checkpoint_in_this_history();
+  auto verdict =
+      stored ? judge_missing_slot(ports_.source.identity(), slot_->wal_end(), *stored, policy_)
+             : Result<SlotVerdict>(fail(std::move(stored).error()));
+  if (!verdict) {
+    // Another relay may have created the slot since, and the checkpoint may be of that one.
+    if (!std::exchange(slot_missed_before_, true) && verdict.error().kind == ErrorKind::fatal) {
+      return fail(ErrorKind::transient,
+                  "the slot was missing: it is looked for once more before that is judged");
+    }
+    return fail(std::move(verdict).error());
+  }
+  // Stored before the slot exists: after a crash in between, it would else pass for somebody
+  // else's slot, whose older rows are not wanted.
+  const ResumePoint before = written(ResumePoint{slot_->wal_end(), {}, 0, 0});
+  if (!before.snapshot.empty() && checkpoints.durable() < before.lsn) {
+    checkpoints.note_snapshot(before.snapshot, now);
+    checkpoints.save(before.lsn, SaveMode::lazy, now);
+    return {};
+  }
+  // If the link is lost before we hear that the slot exists, only that checkpoint tells.
+  stale_ = stale_ || !before.snapshot.empty();
+  report(*verdict);
+  slot_->allow_creation();
+  return ports_.source.drive(now);  // Nothing else would wake it.
+}
+
+/// Then another relay held it, and its checkpoint is not loaded yet.
+bool Recovery::slot_moved(const StreamStart& start) const {
+  return ever_streamed_ && start.slot_confirmed_lsn > position();
+}
+
+bool Recovery::supersedes_in_flight(const StreamStart& start) const {
+  return start.after_standby || slot_moved(start) || ports_.source.traits().begins_anew;
+}
+
+void Recovery::stream_started(const StreamStart& start, Now now) {
+  OUTRIDER_CHECK(!link_up(), "a stream starts once");
+  const SlotIdentity& identity = ports_.source.identity();
+  slot_missed_before_ = false;
+  start_ = start;
+  joined_ = false;
+  const bool promoted = ever_streamed_ && identity.timeline != joined_timeline_;
+  if (stale_ || promoted || supersedes_in_flight(start) || !ports_.checkpoints.is_open()) {
+    load_checkpoint(now);
+  }
+  state_ = State::loading;
+  if (ports_.letter_writer != nullptr) {
+    ports_.letter_writer->open(identity, now);
+    if (ever_streamed_ && (start.after_standby || slot_moved(start))) {
+      ports_.letter_writer->read_again(now);
+    }
+  }
+}
+
+void Recovery::sink_restarted(Now now) {
+  if (state_ != State::none && !ports_.checkpoints.is_open()) {
+    load_checkpoint(now);
+    state_ = state_ == State::open ? State::loading : state_;
+  }
+}
+
+bool Recovery::poll_loaded(Now now) {
+  const ChangeSource& source = ports_.source;
+  if (state_ == State::open && source.state() == SourceState::streaming &&
+      source.identity().timeline != joined_timeline_) {
+    // A standby was promoted under the stream: checkpoints now carry its new timeline.
+    joined_timeline_ = source.identity().timeline;
+    load_checkpoint(now);
+    fresh_ = false;
+    state_ = State::loading;
+  }
+  return state_ == State::loading && ports_.checkpoints.is_open() &&
+         (ports_.letter_writer == nullptr || ports_.letter_writer->ready());
+}
+
+Result<Lsn> Recovery::fork_of(std::uint32_t timeline) const {
+  const std::optional<Lsn> fork = slot_ != nullptr ? slot_->fork_of(timeline) : std::nullopt;
+  if (!fork) {
+    return fail(ErrorKind::fatal,
+                "the server is on timeline " + std::to_string(ports_.source.identity().timeline) +
+                    " and its history does not say where timeline " + std::to_string(timeline) +
+                    " ended",
+                "point source.dsn at a server that descends from the one relayed before, or run "
+                "\"outrider forget-position\" after a planned move",
+                "OLD_TIMELINE");
+  }
+  return *fork;
+}
+
+/// A checkpoint from before a promotion holds up to where the timelines fork; beyond that the same
+/// positions name other rows.
+Result<std::optional<StoredPosition>> Recovery::checkpoint_in_this_history() const {
+  std::optional<StoredPosition> stored = ports_.checkpoints.loaded();
+  const SlotIdentity& identity = ports_.source.identity();
+  if (ever_streamed_ && identity.timeline != joined_timeline_) {
+    OUTRIDER_TRY(const Lsn fork, fork_of(joined_timeline_));
+    if (tracker_.received_lsn() > fork || !tracker_.idle()) {
+      return fail(ErrorKind::fatal,
+                  "the server was promoted: timeline " + std::to_string(joined_timeline_) +
+                      " ended at " + fork.to_string() + ", this relay had read up to " +
+                      tracker_.received_lsn().to_string() +
+                      "; records beyond the end are phantoms, the new primary does not have their "
+                      "rows",
+                  "start the relay again: it goes on from the new primary's slot",
+                  "SERVER_PROMOTED");
+    }
+  }
+  if (stored && stored->identity.system_id == identity.system_id &&
+      stored->identity.timeline < identity.timeline) {
+    OUTRIDER_TRY(const Lsn fork, fork_of(stored->identity.timeline));
+    stored->flushed = std::min(stored->flushed, fork);
+    ResumePoint& point = stored->point;
+    const HistoryMark mark = point.history;
+    if (point.lsn > fork) {
+      point = ResumePoint{fork, Lsn{}, 0, point.retried_letter, point.snapshot, point.retried_row};
+    } else if (point.partial_commit_lsn >= fork) {
+      point.partial_commit_lsn = Lsn{};
+      point.partial_rows = 0;
+    }
+    point.history = mark.lsn < fork ? mark : HistoryMark{};
+  }
+  return stored;
+}
+
+Result<Recovery::Joined> Recovery::join(Now now) {
+  ChangeSource& source = ports_.source;
+  OUTRIDER_TRY(std::optional<StoredPosition> stored, checkpoint_in_this_history());
+  const bool first = !ever_streamed_;
+  const bool moved = slot_moved(start_);
+  if (first || moved) {
+    OUTRIDER_TRY(const SlotVerdict verdict, judge_slot(source.identity(), start_, stored, policy_));
+    if ((first && !start_.created) || !verdict.warnings.empty()) {  // Else create_slot() has.
+      report(verdict);
+    }
+  }
+  // Whoever holds a slot signs a checkpoint before confirming. Without another's signature it was
+  // no relay that moved the slot, and the tracker says so.
+  const bool moved_by_relay =
+      moved && (start_.after_standby || (stored && stored->writer != ports_.checkpoints.writer()));
+  const StreamStart in_wal = start_;
+  OUTRIDER_TRY(source.join(stored, start_, tracker_.flushed_lsn()));
+  const bool forgets = moved_by_relay || source.traits().begins_anew;
+  if (source.traits().replays && (first || forgets)) {
+    history_.reset(in_wal.slot_confirmed_lsn, now.wall + clock_ahead());
+  }
+  if (forgets) {
+    // What was in flight, the other relay has published, or it comes anew.
+    tracker_.hand_over(start_.slot_confirmed_lsn);
+    if (ports_.letter_writer != nullptr) {
+      ports_.letter_writer->forget_stores();
+    }
+  }
+  OUTRIDER_TRY(start_tracker());
+  Joined joined{first, start_.after_standby || moved, std::nullopt, 0};
+  if (fresh_ && stored && stored->exactly_once) {
+    OUTRIDER_TRY(apply(*stored, joined));
+  }
+  history_.stream_started(in_wal);
+  remove_retried(now);
+  ports_.observer.on_stream_start(position(), ever_streamed_);
+  fresh_ = false;
+  joined_ = ever_streamed_ = true;
+  joined_timeline_ = source.identity().timeline;
+  // For every checkpoint from here on, also at a stop before the first row: else the rest of a
+  // snapshot would count as published. And never with a position from before the slot existed.
+  const Lsn own = note_position(now);
+  if (!flushed_point().snapshot.empty() || (stored && !stored->point.snapshot.empty())) {
+    ports_.checkpoints.save(own, SaveMode::lazy, now);
+  }
+  return joined;
+}
+
+Result<> Recovery::start_tracker() {
+  OUTRIDER_TRY(tracker_.stream_started(start_.confirmed_flush_lsn));
+  // Ahead of the server's WAL a stream would be silent for ever.
+  if (start_.server_wal_end.is_valid() && tracker_.flushed_lsn() > start_.server_wal_end) {
+    return fail(ErrorKind::fatal,
+                "the server's WAL ends at " + start_.server_wal_end.to_string() +
+                    ", before position " + tracker_.flushed_lsn().to_string() +
+                    " that this relay has relayed already",
+                "the server was restored from an older copy, or a standby that lagged was "
+                "promoted: records of rows between the two positions are in Kafka and not in the "
+                "database; restart the relay after looking into it",
+                "SERVER_RESTORED");
+  }
+  return {};
+}
+
+Result<> Recovery::apply(const StoredPosition& stored, Joined& joined) {
+  ResumePoint point = stored.point;
+  if (!ports_.source.traits().gives_older_rows) {  // Else the source has put its own page there.
+    OUTRIDER_TRY(point, history_.adopt(stored, clock_ahead()));
+  }
+  joined.settled = tracker_.apply_stored(point);
+  joined.resumed = resumed_ = point;
+  return {};
+}
+
+Result<> Recovery::checked(Result<> result, Now now) {
+  if (!result) {
+    return result;
+  }
+  if (auto warning = history_.take_warning()) {
+    ports_.observer.on_slot_verdict(false, {std::move(*warning)});
+  }
+  remove_retried(now);
+  return {};
+}
+
+/// The dead letter that the checkpoint names was sent, if that checkpoint is of this history.
+void Recovery::remove_retried(Now now) {
+  if (!resumed_.retried_row.commit_lsn.is_valid() || ports_.letter_reader == nullptr ||
+      !history_.vouches_for(resumed_.lsn)) {
+    return;
+  }
+  RetryOutcome sent;
+  sent.number = resumed_.retried_letter;
+  sent.row = std::exchange(resumed_.retried_row, RowPlace{});
+  sent.delivered = true;
+  ports_.letter_reader->resolve(sent, now);
+}
+
+void Recovery::save(SaveMode mode, Now now) {
+  ports_.checkpoints.save(note_position(now), mode, now);
+}
+
+/// Says what is stored with the flushed position, and returns that position.
+Lsn Recovery::note_position(Now now) {
+  const ResumePoint own = flushed_point();
+  ports_.checkpoints.note_snapshot(own.snapshot, now);
+  if (Transactional* transactions = ports_.sink.transactional()) {
+    transactions->note_history(history_.mark_of(own));
+  }
+  return own.lsn;
+}
+
+void Recovery::note_catalog(Now now) {
+  if (slot_ != nullptr && ready()) {
+    ports_.checkpoints.note_catalog(slot_->catalog(), now);
+  }
+}
+
+ResumePoint Recovery::written(const ResumePoint& point) const {
+  return slot_ != nullptr ? slot_->written(point) : point;
+}
+
+std::chrono::microseconds Recovery::clock_ahead() const {
+  return slot_ != nullptr ? slot_->clock_ahead() : std::chrono::microseconds{};
+}
+
+void Recovery::report(const SlotVerdict& verdict) {
+  if (policy_.witness) {
+    ports_.observer.on_slot_verdict(verdict.adopted, verdict.warnings);
+  }
+}
+
+Lsn Recovery::confirmable(Lsn confirmed) const {
+  if (state_ != State::open) {
+    return confirmed;
+  }
+  const Lsn durable = std::min(tracker_.flushed_lsn(), ports_.checkpoints.durable());
+  return std::max(confirmed, std::min(durable, history_.verified()));
+}
+
+/// An idle server says how far it has read only to a client that has received less, and a check of
+/// the history may be waiting for just that.
+StandbyStatus Recovery::status(Lsn confirmed) const {
+  const Lsn flushed = confirmable(confirmed);
+  const bool unchecked = ports_.source.traits().replays && (!joined_ || history_.checking());
+  return {unchecked ? flushed : tracker_.received_lsn(), flushed};
+}
+
+}  // namespace outrider
