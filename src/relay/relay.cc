@@ -126,7 +126,7 @@ void Relay::stop_with(Error error, Now now) {
     observer_.on_stop_reason(error);
   }
   shutdown_.fail(std::move(error), now.mono);
-  held_ = false;
+  pending_.held = false;
 }
 
 // ---- the parts of a turn ---------------------------------------------------------------------
@@ -295,21 +295,22 @@ bool Relay::may_pull() const {
 
 void Relay::pull_changes(Now now) {
   update_gate();
-  if (held_ && may_pull() && now.mono >= held_until_) {
-    held_ = undecodable_ ? !handle_undecodable(now) : !handle(change_, now);
+  if (pending_.held && may_pull() && now.mono >= held_until_) {
+    pending_.held = pending_.undecodable ? !handle_undecodable(now) : !handle(pending_.change, now);
   }
   update_gate();
   update_reading();
-  for (std::uint32_t pulled = 0; pulled < kTurnChangesMax && !held_ && may_pull(); ++pulled) {
+  for (std::uint32_t pulled = 0; pulled < kTurnChangesMax && !pending_.held && may_pull();
+       ++pulled) {
     if (!pull_one(now)) {
       break;
     }
     update_gate();
   }
-  if (!held_ && !stopping()) {
+  if (!pending_.held && !stopping()) {
     note_held({});
   }
-  const bool blocked = held_ || !gate_.open() || rows_wait_for_operator();
+  const bool blocked = pending_.held || !gate_.open() || rows_wait_for_operator();
   if (phase_ == Phase::streaming && blocked) {
     enter(Phase::paused);
   } else if (phase_ == Phase::paused && !blocked) {
@@ -321,12 +322,11 @@ bool Relay::pull_one(Now now) {
   if (source_.state() == SourceState::closed) {
     return false;
   }
-  auto pulled = source_.next(change_, now);
+  auto pulled = source_.next(pending_.change, now);
   if (!pulled) {
     if (pulled.error().kind == ErrorKind::poison && tracker_.in_transaction()) {
-      undecodable_ = std::move(pulled).error();
-      raw_row_ = source_.refused_bytes();
-      held_ = !handle_undecodable(now);
+      pending_.undecodable = {std::move(pulled).error(), std::string(source_.refused_bytes())};
+      pending_.held = !handle_undecodable(now);
       return true;
     }
     if (source_.state() == SourceState::streaming) {
@@ -339,8 +339,8 @@ bool Relay::pull_one(Now now) {
   if (!*pulled) {
     return false;
   }
-  undecodable_.reset();
-  held_ = !handle(change_, now);
+  pending_.undecodable.reset();
+  pending_.held = !handle(pending_.change, now);
   return true;
 }
 
@@ -432,7 +432,7 @@ void Relay::finish_or_stop(Now now) {
   }
   // A row that still waits for the sink belongs to a transaction of which nothing was sent: it
   // comes again after the next start.
-  held_ = false;
+  pending_.held = false;
   source_.finish();
   enter(Phase::finishing);
 }
@@ -485,7 +485,7 @@ bool Relay::send_status(Now now) {
 
 void Relay::update_reading() {
   if (source_.state() != SourceState::closed) {
-    source_.set_reading(may_pull() && !held_);
+    source_.set_reading(may_pull() && !pending_.held);
   }
 }
 
@@ -504,7 +504,8 @@ std::optional<MonoTime> Relay::deadline(Now now) const {
   if (!opened_) {
     return now.mono;
   }
-  if (source_.state() != SourceState::closed && may_pull() && !held_ && source_.has_buffered()) {
+  if (source_.state() != SourceState::closed && may_pull() && !pending_.held &&
+      source_.has_buffered()) {
     return now.mono;
   }
   std::optional<MonoTime> earliest = sink_.deadline();
@@ -524,7 +525,7 @@ std::optional<MonoTime> Relay::deadline(Now now) const {
       consider(waits ? std::nullopt : retry_.deadline());
     }
   }
-  if (held_ && held_until_ > now.mono) {
+  if (pending_.held && held_until_ > now.mono) {
     consider(held_until_);
   }
   if (source_.state() == SourceState::closed) {

@@ -87,12 +87,10 @@ bool Relay::handle_begin(const Begin& begin, const Begin& in_wal, Now now) {
     lose_source(std::move(settled).error(), now);
     return true;
   }
-  settled_before_ = *settled;
-  rows_in_transaction_ = rows_digest_ = 0;
-  lone_ = Lone::no;
-  annotations_.clear();
-  context_ = RowContext{begin.xid, begin.commit_lsn, begin.commit_time, 0};
-  produce_options_.stamp_expired = source_.traits().gives_older_rows;
+  open_ = OpenTransaction{};
+  open_.context = RowContext{begin.xid, begin.commit_lsn, begin.commit_time, 0};
+  open_.produce_options.stamp_expired = source_.traits().gives_older_rows;
+  open_.settled_before = *settled;
   return true;
 }
 
@@ -102,14 +100,14 @@ bool Relay::handle_insert(const Insert& insert, Now now) {
                 now);
     return true;
   }
-  if (settled_before_) {
-    return skip_settled(mapper_.map(insert, context_, row_) != MapOutcome::not_outbox, now);
+  if (open_.settled_before) {
+    return skip_settled(mapper_.map(insert, open_.context, row_) != MapOutcome::not_outbox, now);
   }
-  context_.index_in_transaction = rows_in_transaction_;
+  open_.context.index_in_transaction = open_.rows;
   row_.event = OutboxEvent{};
   raw_row_.clear();
   row_bytes_ = bytes_of(insert);
-  auto mapped = mapper_.map(insert, context_, row_);
+  auto mapped = mapper_.map(insert, open_.context, row_);
   if (mapped && *mapped == MapOutcome::not_outbox) {
     if (insert.change != nullptr) {
       const bool is_update = insert.change->what == RowChange::What::update;
@@ -130,17 +128,18 @@ bool Relay::skip_settled(bool is_event, Now now) {
 }
 
 bool Relay::handle_undecodable(Now now) {
-  if (settled_before_) {
+  if (open_.settled_before) {
     return skip_settled(true, now);
   }
   row_.event = OutboxEvent{};
+  raw_row_ = pending_.undecodable->bytes;
   row_bytes_ = raw_row_.size();
-  return handle_row(&*undecodable_, now);
+  return handle_row(&pending_.undecodable->error, now);
 }
 
-/// `change_` is a row, or `undecodable_`; `fault`: why it is no record.
+/// `pending_.change` is a row, or `pending_.undecodable`; `fault`: why it is no record.
 bool Relay::handle_row(const Error* fault, Now now) {
-  if (rows_in_transaction_ == 0 && !same_history(recovery_.check_event(now), now)) {
+  if (open_.rows == 0 && !same_history(recovery_.check_event(now), now)) {
     return true;
   }
   auto row = tracker_.next_row();
@@ -160,12 +159,12 @@ bool Relay::handle_row(const Error* fault, Now now) {
   if (row->wanted) {
     note_received(*row);
   }
-  ++rows_in_transaction_;
+  ++open_.rows;
   if (transactions_ != nullptr || resumes_split()) {
-    rows_digest_ = digest_with(rows_digest_, row_.event);
+    open_.digest = digest_with(open_.digest, row_.event);
   }
-  if (resumes_split() && rows_in_transaction_ == recovery_.resumed().partial_rows &&
-      rows_digest_ != recovery_.resumed().partial_digest) {
+  if (resumes_split() && open_.rows == recovery_.resumed().partial_rows &&
+      open_.digest != recovery_.resumed().partial_digest) {
     stop_with(split_differs(), now);
   } else if (tracker_.at_newest() && tracker_.in_flight(AckTracker::Place::dead_letters) == 0) {
     mark_row(now);
@@ -176,14 +175,14 @@ bool Relay::handle_row(const Error* fault, Now now) {
 /// The first rows of the open transaction are passed by, because they are in Kafka already.
 bool Relay::resumes_split() const {
   return recovery_.resumed().partial_digest != 0 &&
-         context_.commit_lsn == recovery_.resumed().partial_commit_lsn;
+         open_.context.commit_lsn == recovery_.resumed().partial_commit_lsn;
 }
 
 Error Relay::split_differs() const {
   return Error{
       ErrorKind::configuration,
       "the first " + std::to_string(recovery_.resumed().partial_rows) + " rows of transaction " +
-          context_.commit_lsn.to_string() +
+          open_.context.commit_lsn.to_string() +
           " are in Kafka, but it begins with other rows now: the outbox tables, message prefixes, "
           "publication or id column were changed in its middle",
       "start with the earlier settings until this transaction is through; or run \"outrider "
@@ -200,23 +199,22 @@ bool Relay::handle_commit(const Commit& commit, Now now) {
   if (transactions_ != nullptr && tracker_.in_flight(AckTracker::Place::dead_letters) > 0) {
     return false;  // A position that covers a dead letter must not be stored before it is durable.
   }
-  if (resumes_split() && rows_in_transaction_ > 0 &&
-      rows_in_transaction_ < recovery_.resumed().partial_rows) {
+  if (resumes_split() && open_.rows > 0 && open_.rows < recovery_.resumed().partial_rows) {
     stop_with(split_differs(), now);
     return true;
   }
   if (!same_history(recovery_.check_passed(commit.commit_end_lsn, now), now)) {
     return true;
   }
-  if (!settled_before_) {
-    ++(rows_in_transaction_ > 0 ? counters_.transactions : counters_.empty_transactions);
+  if (!open_.settled_before) {
+    ++(open_.rows > 0 ? counters_.transactions : counters_.empty_transactions);
   }
   const bool newest = tracker_.at_newest();
   if (auto committed = tracker_.commit(commit.commit_end_lsn); !committed) {
     lose_source(std::move(committed).error(), now);
     return true;
   }
-  if (settled_before_) {
+  if (open_.settled_before) {
     // A stored position is applied only up to the start of its last commit record.
     tracker_.server_sent_all_before(commit.commit_end_lsn);
   }
@@ -242,8 +240,8 @@ void Relay::mark(const ResumePoint& point, bool whole, Now now) {
 
 /// Behind the rows that the open transaction has brought so far.
 void Relay::mark_row(Now now) {
-  ResumePoint point{context_.commit_lsn, context_.commit_lsn, rows_in_transaction_};
-  point.partial_digest = rows_digest_;
+  ResumePoint point{open_.context.commit_lsn, open_.context.commit_lsn, open_.rows};
+  point.partial_digest = open_.digest;
   mark(point, false, now);
 }
 

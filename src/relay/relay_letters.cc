@@ -19,11 +19,11 @@ constexpr std::chrono::microseconds kLetterShift{1};
 bool Relay::store_letter(const AckTracker::Row& row, DeadLetterReason reason, const Error& error,
                          Now now) {
   // Without a change `row_` still has the record of the row before.
-  const bool mapped = raw_row_.empty() && !undecodable_;
+  const bool mapped = raw_row_.empty() && !pending_.undecodable;
   DeadLetter letter;
   letter.row = row.place;
-  letter.xid = context_.xid;
-  letter.commit_time = context_.commit_time;
+  letter.xid = open_.context.xid;
+  letter.commit_time = open_.context.commit_time;
   while (known_letters_.find(row.place, letter.commit_time) != nullptr) {
     letter.commit_time += kLetterShift;
   }
@@ -94,7 +94,7 @@ bool Relay::send_letter(const AckTracker::Row& row, const DeadLetter& letter, No
     return false;
   }
   const KafkaRecord& record = letter_record_.make(letter, options_.dead_letters.topic, now.wall);
-  auto produced = sink_.produce(record, row.sequence, produce_options_, now);
+  auto produced = sink_.produce(record, row.sequence, open_.produce_options, now);
   if (!produced && produced.error().kind == ErrorKind::configuration) {
     return hold(now.mono + kTopicPause, "dead-letter topic: " + describe(produced.error()));
   }
@@ -154,25 +154,27 @@ void Relay::read_known_letters(Now now) {
   }
 }
 
-/// The columns of `change_` as they came.
+/// The columns of `pending_.change` as they came.
 std::string Relay::raw_row() const {
-  const auto* message = std::get_if<LogicalMessage>(&change_);
-  return message != nullptr ? encode_raw_row(*message, annotations_.headers())
-                            : encode_raw_row(std::get<Insert>(change_), annotations_.headers());
+  const auto* message = std::get_if<LogicalMessage>(&pending_.change);
+  return message != nullptr
+             ? encode_raw_row(*message, open_.annotations.headers())
+             : encode_raw_row(std::get<Insert>(pending_.change), open_.annotations.headers());
 }
 
 /// It was stored before a crash, and the position was not. Another row may stand at its place by
 /// now, when the outbox tables were changed in between: that one is not left out.
 bool Relay::has_letter(const AckTracker::Row& row) const {
-  const bool timed = lone_ == Lone::no;
-  for (WallTime time = context_.commit_time;; time += kLetterShift) {
+  const bool timed = open_.lone == OpenTransaction::Lone::no;
+  for (WallTime time = open_.context.commit_time;; time += kLetterShift) {
     const auto* letter = known_letters_.find(row.place, timed ? std::optional(time) : std::nullopt);
     if (letter == nullptr) {
       return false;
     }
-    const bool own = letter->content ==
-                     (letter->mapped ? KnownLetters::digest(row_.event.event_id)
-                                     : KnownLetters::digest(undecodable_ ? raw_row_ : raw_row()));
+    const bool own =
+        letter->content ==
+        (letter->mapped ? KnownLetters::digest(row_.event.event_id)
+                        : KnownLetters::digest(pending_.undecodable ? raw_row_ : raw_row()));
     if (own || !timed) {
       return own;
     }
@@ -255,7 +257,7 @@ void Relay::serve_retry(Now now) {
   }
   // In a Kafka transaction of its own, so that rows and a letter never share an outcome.
   // A row that is held for room among the parked keys may wait for this very letter.
-  retry_has_turn_ = !retry_awaits_commit() || (held_ && tracker_.in_flight_records() == 0);
+  retry_has_turn_ = !retry_awaits_commit() || (pending_.held && tracker_.in_flight_records() == 0);
   const bool quiet =
       producer_.isolator.quiet() &&
       (transactions_ == nullptr || (retry_has_turn_ && tracker_.in_flight_records() == 0));
@@ -274,7 +276,7 @@ void Relay::serve_retry(Now now) {
     retry_.sent();
     if (transactions_ != nullptr) {
       // Rows of the open transaction that became letters have no mark yet; this may be one's.
-      if (tracker_.in_transaction() && rows_in_transaction_ > 0) {
+      if (tracker_.in_transaction() && open_.rows > 0) {
         mark_row(now);
       }
       ResumePoint point = producer_.marked;

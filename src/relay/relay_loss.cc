@@ -29,7 +29,7 @@ void Relay::notice_freeze(Now now) {
 }
 
 void Relay::lose_source(Error error, Now now) {
-  held_ = false;
+  pending_.held = false;
   recovery_.link_lost();
   tracker_.link_lost();
   source_.close();
@@ -102,7 +102,7 @@ void Relay::replace_producer(Now now) {
     recovery_.sink_restarted(now);
     return;
   }
-  held_ = false;
+  pending_.held = false;
   recovery_.link_lost();
   source_.close();
   if (phase_ == Phase::finishing) {

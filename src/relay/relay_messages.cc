@@ -18,14 +18,14 @@ Lsn name_of(const LogicalMessage& message) {
 
 /// A transactional message stands where it was sent between the rows of its transaction.
 bool Relay::handle_message(const LogicalMessage& message, Now now) {
-  if (!tracker_.in_transaction() || lone_ != Lone::no) {
+  if (!tracker_.in_transaction() || open_.lone != OpenTransaction::Lone::no) {
     return handle_lone_message(message, now);
   }
-  if (settled_before_) {
+  if (open_.settled_before) {
     const Result<MapOutcome> mapped = map_message(message);
     return skip_settled(!mapped || *mapped == MapOutcome::event, now);
   }
-  context_.index_in_transaction = rows_in_transaction_;
+  open_.context.index_in_transaction = open_.rows;
   return settle_message(map_message(message), now);
 }
 
@@ -36,24 +36,25 @@ bool Relay::handle_lone_message(const LogicalMessage& message, Now now) {
   std::optional<Result<MapOutcome>> mapped;
   if (!tracker_.in_transaction()) {
     const Begin begin{0, name_of(message), now.wall};
-    context_ = RowContext{begin.xid, begin.commit_lsn, begin.commit_time, 0};
+    open_.context = RowContext{begin.xid, begin.commit_lsn, begin.commit_time, 0};
     mapped = map_message(message);
     if (*mapped && **mapped != MapOutcome::event) {
       ++counters_.messages;
       return true;
     }
     handle_begin(begin, Begin{murmur2(message.content), begin.commit_lsn, WallTime{}}, now);
-    lone_ = settled_before_ ? Lone::settled : Lone::begun;
-    if (settled_before_ && tracker_.in_transaction()) {
+    open_.lone =
+        open_.settled_before ? OpenTransaction::Lone::settled : OpenTransaction::Lone::begun;
+    if (open_.settled_before && tracker_.in_transaction()) {
       skip_settled(true, now);
     }
   }
-  if (lone_ == Lone::begun && tracker_.in_transaction()) {
+  if (open_.lone == OpenTransaction::Lone::begun && tracker_.in_transaction()) {
     // One that waited is mapped anew: a dead letter may have been sent again meanwhile.
     if (!settle_message(mapped ? std::move(*mapped) : map_message(message), now)) {
       return false;
     }
-    lone_ = Lone::settled;
+    open_.lone = OpenTransaction::Lone::settled;
   }
   if (shutdown_.error() || !tracker_.in_transaction()) {
     return true;
@@ -66,7 +67,7 @@ Result<MapOutcome> Relay::map_message(const LogicalMessage& message) {
   row_.event = OutboxEvent{};
   raw_row_.clear();
   row_bytes_ = message.content.size();
-  return mapper_.map_message(message, context_, row_);
+  return mapper_.map_message(message, open_.context, row_);
 }
 
 bool Relay::settle_message(const Result<MapOutcome>& mapped, Now now) {
@@ -75,7 +76,7 @@ bool Relay::settle_message(const Result<MapOutcome>& mapped, Now now) {
     return true;
   }
   if (mapped && *mapped == MapOutcome::annotation) {
-    if (auto added = annotations_.add(row_.record.headers); !added) {
+    if (auto added = open_.annotations.add(row_.record.headers); !added) {
       return handle_row(&added.error(), now);
     }
     return true;

@@ -48,8 +48,8 @@ bool Relay::settle_row(const AckTracker::Row& row, const Error* fault, Now now) 
     return true;
   }
   if (fault == nullptr) {
-    put_annotations(annotations_.headers(), row_.record.headers);
-  } else if (!undecodable_) {
+    put_annotations(open_.annotations.headers(), row_.record.headers);
+  } else if (!pending_.undecodable) {
     raw_row_ = raw_row();
   }
   if (follows_parked(row.place)) {
@@ -58,7 +58,7 @@ bool Relay::settle_row(const AckTracker::Row& row, const Error* fault, Now now) 
   }
   if (fault != nullptr) {
     const DeadLetterReason reason =
-        undecodable_ ? DeadLetterReason::undecodable : DeadLetterReason::unroutable;
+        pending_.undecodable ? DeadLetterReason::undecodable : DeadLetterReason::unroutable;
     return fault_of_row(row, reason, *fault, now);
   }
   if (const Rejection* verdict = refusals_.verdict(row.place)) {
@@ -84,7 +84,7 @@ bool Relay::send_row(const AckTracker::Row& row, Now now) {
   if (suspect && !producer_.isolator.quiet()) {
     return false;
   }
-  auto produced = sink_.produce(row_.record, row.sequence, produce_options_, now);
+  auto produced = sink_.produce(row_.record, row.sequence, open_.produce_options, now);
   if (!produced) {
     switch (produced.error().kind) {
       case ErrorKind::poison:
@@ -200,8 +200,7 @@ void Relay::note_received(const AckTracker::Row& row) {
 }
 
 std::uint64_t Relay::pending_records() const {
-  const bool row_waits = held_ && (undecodable_ || std::holds_alternative<Insert>(change_) ||
-                                   std::holds_alternative<LogicalMessage>(change_));
+  const bool row_waits = pending_.held && pending_.is_row();
   // While lost rows come again the one that waits is one of them.
   const std::uint64_t waiting = row_waits && tracker_.lost_records() == 0 ? 1 : 0;
   return tracker_.in_flight_records() + tracker_.lost_records() + waiting;

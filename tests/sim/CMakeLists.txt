@@ -84,7 +84,7 @@ outrider_mutant(gate_that_never_resumes include/outrider/relay/flow_gate.h
 outrider_mutant(gate_that_never_closes include/outrider/relay/flow_gate.h
   "open_ = false" "open_ = true")
 outrider_mutant(relay_that_drops_a_held_row src/relay/relay.cc
-  "held_ = undecodable_ ? !handle_undecodable(now) : !handle(change_, now);" "held_ = false;")
+  "pending_.held = pending_.undecodable ? !handle_undecodable(now) : !handle(pending_.change, now);" "pending_.held = false;")
 outrider_mutant(relay_that_never_answers src/relay/relay.cc
   "confirmer_.due(confirmable(), now.mono)"
   "(confirmer_.due(confirmable(), MonoTime{}) ||
@@ -103,7 +103,7 @@ outrider_mutant(relay_that_forgets_the_order_within_a_transaction src/relay/rela
   "  if (*produced == ProduceStatus::busy) {\n    return false;\n  }\n  const std::uint32_t size = in_flight_size(row_.record);"
   "  static std::string aside[4];
   const std::uint32_t size = in_flight_size(row_.record);
-  if (*produced == ProduceStatus::busy && aside[0].empty() && rows_in_transaction_ > 0) {
+  if (*produced == ProduceStatus::busy && aside[0].empty() && open_.rows > 0) {
     aside[0] = row_.record.topic;
     aside[1] = row_.record.key.value_or(\"\");
     aside[2] = row_.record.value.value_or(\"\");
@@ -125,7 +125,7 @@ outrider_mutant(relay_that_forgets_the_order_within_a_transaction src/relay/rela
     aside[0].clear();
   }")
 outrider_mutant(relay_that_sends_a_held_row_after_the_last_status src/relay/relay.cc
-  "held_ = false;\n  source_.finish();" "source_.finish();")
+  "pending_.held = false;\n  source_.finish();" "source_.finish();")
 
 # "A dead letter is in flight" ends with an answer only, not with its producer. A counter that the
 # simulator leaves alone holds the number of letters at the last answer.

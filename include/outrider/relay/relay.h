@@ -19,13 +19,13 @@
 #include "outrider/base/result.h"
 #include "outrider/config/config.h"
 #include "outrider/relay/ack_tracker.h"
-#include "outrider/relay/annotations.h"
 #include "outrider/relay/confirmer.h"
 #include "outrider/relay/dead_letter_record.h"
 #include "outrider/relay/dead_letter_retry.h"
 #include "outrider/relay/flow_gate.h"
 #include "outrider/relay/freeze_detector.h"
 #include "outrider/relay/known_letters.h"
+#include "outrider/relay/open_transaction.h"
 #include "outrider/relay/poison_isolator.h"
 #include "outrider/relay/recovery.h"
 #include "outrider/relay/refusals.h"
@@ -194,7 +194,6 @@ class Relay {
   DeadLetterReader* reader_;
   CheckpointStore& checkpoints_;
   Transactional* transactions_;
-  ProduceOptions produce_options_;  ///< For the rows of the open transaction.
 
   AckTracker tracker_;
   FlowGate gate_;
@@ -205,15 +204,8 @@ class Relay {
   Phase phase_ = Phase::starting;
   bool opened_ = false;
 
-  Change change_;
-  bool held_ = false;  ///< `change_` waits for the sink.
-  RowContext context_;
-  bool settled_before_ = false;  ///< The open transaction was settled before: leave it out.
-  std::uint64_t rows_in_transaction_ = 0;
-  std::uint64_t rows_digest_ = 0;  ///< Of these, as in ResumePoint::partial_digest.
-  enum class Lone : std::uint8_t { no, begun, settled };
-  Lone lone_ = Lone::no;     ///< The open transaction is one non-transactional message.
-  Annotations annotations_;  ///< Of the open transaction.
+  PendingChange pending_;
+  OpenTransaction open_;
   MappedRow row_;
 
   Recovery recovery_;
@@ -238,7 +230,6 @@ class Relay {
   KnownLetters known_letters_;
   DeadLetterRetry retry_;
   bool retry_has_turn_ = false;
-  std::optional<Error> undecodable_;  ///< Why `change_` is no change; raw_row_ has its bytes.
 
   // A row that waits for something that no descriptor tells of.
   MonoTime held_until_{};
