@@ -9,8 +9,6 @@
 namespace outrider {
 namespace {
 
-constexpr std::chrono::milliseconds kTopicFirst{1'000};
-constexpr std::chrono::milliseconds kTopicMax{30'000};
 /// So long a report may wait for a turn that comes anyway.
 constexpr std::chrono::milliseconds kReportPatience{2};
 
@@ -71,9 +69,7 @@ Relay::Relay(const RelayOptions& options, const RelayPorts& ports)
       transactions_(ports.sink.transactional()),
       gate_(options.in_flight_records_max, options.in_flight_bytes_max),
       recovery_(options.slot, ports, tracker_),
-      breaker_(options.dead_letters.burst, options.dead_letters.per_minute),
-      topic_backoff_(kTopicFirst, kTopicMax, options.random_seed),
-      retry_(ports.mapper, options.dead_letters),
+      publisher_(options, ports, tracker_, recovery_, counters_, traffic_),
       backoff_(options.reconnect_first, options.reconnect_max, options.random_seed),
       confirmer_(options),
       freeze_(options.frozen_after),
@@ -109,6 +105,27 @@ void Relay::request_stop(Now now) {
   }
 }
 
+bool Relay::start_retry(RetryRequest request) {
+  return reader_ != nullptr && publisher_.retry().start(std::move(request));
+}
+
+std::uint64_t Relay::pending_records() const {
+  const bool row_waits = pending_.held && pending_.is_row();
+  // While lost rows come again the one that waits is one of them.
+  const std::uint64_t waiting = row_waits && tracker_.lost_records() == 0 ? 1 : 0;
+  return tracker_.in_flight_records() + tracker_.lost_records() + waiting;
+}
+
+std::string Relay::trouble() const {
+  if (paused_by_operator_) {
+    return "paused by an operator (outrider resume goes on)";
+  }
+  if (place_ != nullptr && !place_->trouble().empty() && recovery_.link_up()) {
+    return "dead letters: " + place_->trouble();
+  }
+  return publisher_.held_why();
+}
+
 void Relay::enter(Phase phase) {
   if (phase == phase_) {
     return;
@@ -142,24 +159,11 @@ void Relay::serve_reports(Now now) {
   SinkReport report;
   for (std::uint32_t served = 0; served < kTurnReportsMax && sink_.next_report(report); ++served) {
     if (const auto* delivered = std::get_if<Delivered>(&report)) {
-      if (transactions_ == nullptr) {
-        accepted(delivered->sequence);
-      }
-      if ((delivered->sequence & DeadLetterRetry::kSequenceBit) != 0) {
-        observer_.on_retried(retry_.number(), retry_.event_id(), nullptr);
-        retry_.delivered(*reader_, now);
-      } else {
-        tracker_.acknowledge(delivered->sequence);
-        const bool letter = producer_.isolator.delivered(delivered->sequence);
-        ++(letter ? counters_.letters_acknowledged : counters_.acknowledged);
-      }
+      publisher_.delivered(delivered->sequence, now);
       continue;
     }
-    if (const auto* taken = std::get_if<Accepted>(&report)) {
-      accepted(taken->sequence);
-      if ((taken->sequence & DeadLetterRetry::kSequenceBit) == 0) {
-        tracker_.accepted(taken->sequence);
-      }
+    if (const auto* accepted = std::get_if<Accepted>(&report)) {
+      publisher_.accepted(accepted->sequence);
       continue;
     }
     settle(now);  // What is acknowledged counts, whatever becomes of the rest.
@@ -175,13 +179,47 @@ void Relay::serve_reports(Now now) {
   settle(now);
 }
 
+/// SinkLost comes next; until then neighbours of the same batch are reported.
+void Relay::take_refused(Refused refused, Now now) {
+  if (refused.error.kind == ErrorKind::transient || refused.error.kind == ErrorKind::fatal) {
+    lose_sink(std::move(refused.error), now);
+  } else if (auto taken = publisher_.refused(std::move(refused), now); !taken) {
+    stop_with(std::move(taken).error(), now);
+  }
+}
+
+void Relay::serve_place(Now now) {
+  if (place_ == nullptr || phase_ == Phase::stopped) {
+    return;
+  }
+  place_->set_storing(recovery_.ready() || stopping());
+  if (auto driven = place_->drive(now); !driven) {
+    stop_with(std::move(driven).error(), now);
+    if (tracker_.in_flight(AckTracker::Place::dead_letters) > 0) {
+      shutdown_.skip_drain();
+    }
+  }
+  publisher_.poll_store(now);
+  settle(now);
+}
+
+void Relay::serve_retry(Now now) {
+  if (publisher_.serve_retry(stopping(), pending_.held, now)) {
+    // Rows of the open transaction that became letters have no mark yet; this may be one's.
+    if (tracker_.in_transaction() && open_.rows > 0) {
+      mark_row(now);
+    }
+    publisher_.mark_retry(now);
+  }
+}
+
 void Relay::settle(Now now) {
   MonoTime since{};
   std::uint64_t transactions = 0;
   while (auto finished = tracker_.pop_finished()) {
     since = transactions++ == 0 ? finished->since : since;
     observer_.on_transaction_acked(finished->commit_time, finished->records, now);
-    refusals_.forget_before(tracker_.flushed_lsn());
+    publisher_.forget_flushed();
   }
   if (since != MonoTime{}) {
     observer_.on_group_acked(since, transactions, now);
@@ -221,13 +259,14 @@ void Relay::drive_source(Now now) {
 void Relay::handle_start(const StreamStart& start, Now now) {
   confirmer_.stream_started(start, source_.traits().replays, now.mono);
   if (recovery_.supersedes_in_flight(start) &&
-      (tracker_.in_flight(AckTracker::Place::sink) > 0 || retry_.has_letter())) {
+      (tracker_.in_flight(AckTracker::Place::sink) > 0 || publisher_.retry().has_letter())) {
     // Another relay may have relayed what is under way here, and sent the letters that were read.
-    new_producer(now);
-    if (retry_.has_letter()) {
-      retry_.give_up({ErrorKind::transient, "another relay may have held the slot meanwhile",
-                      "give the command again", ""},
-                     now);
+    publisher_.restart_sink(now);
+    if (publisher_.retry().has_letter()) {
+      publisher_.retry().give_up(
+          {ErrorKind::transient, "another relay may have held the slot meanwhile",
+           "give the command again", ""},
+          now);
     }
   }
   recovery_.stream_started(start, now);
@@ -244,15 +283,15 @@ void Relay::advance_session(Now now) {
       lose_source(std::move(joined).error(), now);
       return;
     }
-    counters_.acknowledged += joined->settled;
-    producer_.marked = joined->resumed.value_or(producer_.marked);
-    read_place(joined->first, joined->taken_over);
+    publisher_.stream_joined(*joined);
     confirmer_.stream_joined(recovery_.start(), joined->first);
     backoff_.reset();
     settle(now);
   }
-  if (const auto stored = checkpoints_.loaded(); stored && retry_.awaits_sending(stored->point)) {
-    retry_.delivered(*reader_, now);  // The producer was lost, and its commit had got through.
+  if (const auto stored = checkpoints_.loaded();
+      stored && publisher_.retry().awaits_sending(stored->point)) {
+    publisher_.retry().delivered(*reader_,
+                                 now);  // The producer was lost, and its commit had got through.
   }
   recovery_.resume();
   if (phase_ == Phase::starting) {
@@ -277,8 +316,8 @@ bool Relay::may_pull() const {
       return !recovery_.link_up();  // Up to StreamStart; then the session is opened first.
     case Phase::streaming:
     case Phase::paused:
-      return recovery_.ready() && gate_.open() && !rows_wait_for_operator() &&
-             !rows_wait_for_retry();
+      return recovery_.ready() && gate_.open() && !paused_by_operator_ &&
+             !publisher_.rows_wait_for_retry();
     case Phase::draining:
       // To the end of the transaction, or of what has to be checked, and no further.
       return shutdown_.drains() && gate_.open() &&
@@ -295,7 +334,7 @@ bool Relay::may_pull() const {
 
 void Relay::pull_changes(Now now) {
   update_gate();
-  if (pending_.held && may_pull() && now.mono >= held_until_) {
+  if (pending_.held && may_pull() && now.mono >= publisher_.held_until()) {
     pending_.held = pending_.undecodable ? !handle_undecodable(now) : !handle(pending_.change, now);
   }
   update_gate();
@@ -308,9 +347,9 @@ void Relay::pull_changes(Now now) {
     update_gate();
   }
   if (!pending_.held && !stopping()) {
-    note_held({});
+    publisher_.note_held({});
   }
-  const bool blocked = pending_.held || !gate_.open() || rows_wait_for_operator();
+  const bool blocked = pending_.held || !gate_.open() || paused_by_operator_;
   if (phase_ == Phase::streaming && blocked) {
     enter(Phase::paused);
   } else if (phase_ == Phase::paused && !blocked) {
@@ -352,7 +391,7 @@ void Relay::update_gate() {
   std::uint64_t records = std::max(tracker_.in_flight_records(), tracker_.span() / kSpan);
   if (transactions_ != nullptr) {
     // No position passes a letter that is not durable, so nothing is committed meanwhile.
-    records = letters > 0 ? tracker_.in_flight_records() : producer_.isolator.unaccepted();
+    records = letters > 0 ? tracker_.in_flight_records() : publisher_.isolator().unaccepted();
   } else if (tracker_.lost_records() > 0) {
     records = tracker_.in_flight_records();
   }
@@ -420,7 +459,7 @@ void Relay::finish_or_stop(Now now) {
   // A letter that is sent and stays in the table would be sent again.
   const bool letter_open = shutdown_.drains() && !shutdown_.error() && reader_ != nullptr &&
                            reader_->trouble().empty() &&
-                           (producer_.isolator.one_alone() || reader_->unresolved() > 0);
+                           (publisher_.isolator().one_alone() || reader_->unresolved() > 0);
   if (!drained || letter_open) {
     return;
   }
@@ -517,16 +556,10 @@ std::optional<MonoTime> Relay::deadline(Now now) const {
   consider(shutdown_.deadline());
   if (place_ != nullptr) {
     consider(place_->deadline());
-    if (retry_may_begin()) {
-      // A letter whose time has come waits for an answer or a commit, and that wakes us.
-      const bool waits =
-          retry_.wants_turn(now) &&
-          (retry_has_turn_ || producer_.isolator.isolating() || retry_awaits_commit());
-      consider(waits ? std::nullopt : retry_.deadline());
-    }
+    consider(stopping() ? std::nullopt : publisher_.retry_deadline(now));
   }
-  if (pending_.held && held_until_ > now.mono) {
-    consider(held_until_);
+  if (pending_.held && publisher_.held_until() > now.mono) {
+    consider(publisher_.held_until());
   }
   if (source_.state() == SourceState::closed) {
     if (phase_ == Phase::backing_off || phase_ == Phase::draining) {

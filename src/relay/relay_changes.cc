@@ -1,6 +1,5 @@
 // What the relay does with each kind of change; the turn and the phases are in relay.cc.
 #include <algorithm>
-#include <limits>
 #include <utility>
 #include <variant>
 
@@ -29,16 +28,6 @@ std::uint64_t digest_with(std::uint64_t digest, const OutboxEvent& event) {
 }
 
 }  // namespace
-
-std::uint32_t in_flight_size(const KafkaRecord& record) {
-  std::uint64_t size =
-      kRecordOverheadBytes + record.key.value_or("").size() + record.value.value_or("").size();
-  for (const RecordHeader& header : record.headers) {
-    size += header.name.size() + header.value.value_or("").size();
-  }
-  return static_cast<std::uint32_t>(
-      std::min<std::uint64_t>(size, std::numeric_limits<std::uint32_t>::max()));
-}
 
 bool Relay::handle(const Change& change, Now now) {
   if (const auto* insert = std::get_if<Insert>(&change)) {
@@ -105,7 +94,6 @@ bool Relay::handle_insert(const Insert& insert, Now now) {
   }
   open_.context.index_in_transaction = open_.rows;
   row_.event = OutboxEvent{};
-  raw_row_.clear();
   row_bytes_ = bytes_of(insert);
   auto mapped = mapper_.map(insert, open_.context, row_);
   if (mapped && *mapped == MapOutcome::not_outbox) {
@@ -132,8 +120,7 @@ bool Relay::handle_undecodable(Now now) {
     return skip_settled(true, now);
   }
   row_.event = OutboxEvent{};
-  raw_row_ = pending_.undecodable->bytes;
-  row_bytes_ = raw_row_.size();
+  row_bytes_ = pending_.undecodable->bytes.size();
   return handle_row(&pending_.undecodable->error, now);
 }
 
@@ -150,13 +137,18 @@ bool Relay::handle_row(const Error* fault, Now now) {
   if (!row->wanted) {
     tracker_.pass_row();
     ++counters_.known_rows;
-  } else if (!settle_row(*row, fault, now)) {
-    return false;
-  }
-  if (shutdown_.error()) {
-    return true;
-  }
-  if (row->wanted) {
+  } else {
+    if (fault == nullptr) {
+      put_annotations(open_.annotations.headers(), row_.record.headers);
+    }
+    auto taken = publisher_.publish({*row, pending_, open_, row_, fault}, now);
+    if (!taken) {
+      stop_with(std::move(taken).error(), now);
+      return true;
+    }
+    if (!*taken) {
+      return false;
+    }
     note_received(*row);
   }
   ++open_.rows;
@@ -219,30 +211,25 @@ bool Relay::handle_commit(const Commit& commit, Now now) {
     tracker_.server_sent_all_before(commit.commit_end_lsn);
   }
   if (newest) {
-    mark(ResumePoint{commit.commit_end_lsn, Lsn{}, 0, 0}, true, now);
+    publisher_.mark(ResumePoint{commit.commit_end_lsn, Lsn{}, 0, 0}, true, now);
   }
   settle(now);
   return true;
-}
-
-/// Positions only grow; what comes again after a lost link was marked before.
-void Relay::mark(const ResumePoint& point, bool whole, Now now) {
-  if (transactions_ == nullptr || point.lsn < producer_.marked.lsn ||
-      (point.lsn == producer_.marked.lsn && point.partial_rows <= producer_.marked.partial_rows)) {
-    return;
-  }
-  producer_.marked = point;
-  ResumePoint stored = recovery_.written(point);
-  stored.history = recovery_.mark_of(stored);
-  // The rows of a snapshot belong to no transaction: it may be cut at each of them.
-  transactions_->mark(stored, whole || !stored.snapshot.empty(), now);
 }
 
 /// Behind the rows that the open transaction has brought so far.
 void Relay::mark_row(Now now) {
   ResumePoint point{open_.context.commit_lsn, open_.context.commit_lsn, open_.rows};
   point.partial_digest = open_.digest;
-  mark(point, false, now);
+  publisher_.mark(point, false, now);
+}
+
+/// Once a row, also when it comes again after a lost link or producer.
+void Relay::note_received(const AckTracker::Row& row) {
+  if (row.sequence > received_sequence_) {
+    received_sequence_ = row.sequence;
+    traffic_.received(row_.event.table, row_bytes_);
+  }
 }
 
 void Relay::handle_skipped(const Skipped& skipped) {

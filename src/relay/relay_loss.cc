@@ -21,7 +21,7 @@ void Relay::notice_freeze(Now now) {
   Error error{ErrorKind::transient,
               "this process stood still for " + std::to_string(late->count()) + " s",
               "find out what stopped it; another relay may have taken over meanwhile", ""};
-  if (tracker_.in_flight(AckTracker::Place::sink) > 0 || producer_.isolator.one_alone()) {
+  if (tracker_.in_flight(AckTracker::Place::sink) > 0 || publisher_.isolator().one_alone()) {
     replace_producer(now);
   }
   recovery_.distrust_checkpoint();
@@ -57,8 +57,12 @@ void Relay::lose_sink(Error error, Now now) {
   if (phase_ == Phase::stopped) {
     return;
   }
-  if (producer_.isolator.isolating()) {
-    isolate(std::move(error), now);
+  if (publisher_.isolator().isolating()) {
+    if (!publisher_.isolator().one_alone()) {
+      ++counters_.isolations;
+      observer_.on_isolation(error, publisher_.suspects());
+    }
+    replace_producer(now);
     return;
   }
   if (shutdown_.error()) {
@@ -87,17 +91,9 @@ void Relay::lose_sink(Error error, Now now) {
   observer_.on_sink_restart(error, recovery_.position());
 }
 
-/// What was under way with the old one is wanted again.
-void Relay::new_producer(Now now) {
-  producer_ = PerProducer{};
-  retry_.lost();
-  sink_.restart(now);
-  tracker_.producer_lost();
-}
-
 /// A new producer in mid-stream; the stream comes again only if it has to.
 void Relay::replace_producer(Now now) {
-  new_producer(now);
+  publisher_.restart_sink(now);
   if (tracker_.lost_records() == 0) {
     recovery_.sink_restarted(now);
     return;

@@ -65,7 +65,6 @@ bool Relay::handle_lone_message(const LogicalMessage& message, Now now) {
 /// Into `row_`.
 Result<MapOutcome> Relay::map_message(const LogicalMessage& message) {
   row_.event = OutboxEvent{};
-  raw_row_.clear();
   row_bytes_ = message.content.size();
   return mapper_.map_message(message, open_.context, row_);
 }

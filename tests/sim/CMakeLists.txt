@@ -89,25 +89,25 @@ outrider_mutant(relay_that_never_answers src/relay/relay.cc
   "confirmer_.due(confirmable(), now.mono)"
   "(confirmer_.due(confirmable(), MonoTime{}) ||
     (confirmable() > confirmer_.confirmed() && confirmer_.due(confirmable(), now.mono)))")
-outrider_mutant(relay_that_keeps_the_tracker_over_a_new_producer src/relay/relay_loss.cc
+outrider_mutant(relay_that_keeps_the_tracker_over_a_new_producer src/relay/publisher.cc
   "  tracker_.producer_lost()" "  tracker_.link_lost()")
 outrider_mutant(relay_that_confirms_past_the_witness src/relay/recovery.cc
   "std::min(tracker_.flushed_lsn(), ports_.checkpoints.durable())" "tracker_.flushed_lsn()")
 
-outrider_mutant(relay_that_sends_a_row_whose_letter_is_stored src/relay/relay_letters.cc
+outrider_mutant(relay_that_sends_a_row_whose_letter_is_stored src/relay/publisher.cc
   "return own" "return own && !letter->mapped")
 
 # A core that forgets the order within a transaction: a row the sink cannot take now is set aside
 # and sent after the others, at the commit.
-outrider_mutant(relay_that_forgets_the_order_within_a_transaction src/relay/relay_rows.cc
-  "  if (*produced == ProduceStatus::busy) {\n    return false;\n  }\n  const std::uint32_t size = in_flight_size(row_.record);"
+outrider_mutant(relay_that_forgets_the_order_within_a_transaction src/relay/publisher.cc
+  "  if (*produced == ProduceStatus::busy) {\n    return false;\n  }\n  const std::uint32_t size = in_flight_size(record);"
   "  static std::string aside[4];
-  const std::uint32_t size = in_flight_size(row_.record);
-  if (*produced == ProduceStatus::busy && aside[0].empty() && open_.rows > 0) {
-    aside[0] = row_.record.topic;
-    aside[1] = row_.record.key.value_or(\"\");
-    aside[2] = row_.record.value.value_or(\"\");
-    aside[3] = row_.record.headers.at(0).value.value_or(\"\");
+  const std::uint32_t size = in_flight_size(record);
+  if (*produced == ProduceStatus::busy && aside[0].empty() && row.transaction.rows > 0) {
+    aside[0] = record.topic;
+    aside[1] = record.key.value_or(\"\");
+    aside[2] = record.value.value_or(\"\");
+    aside[3] = record.headers.at(0).value.value_or(\"\");
     tracker_.take_row(size, AckTracker::Place::sink);
     return true;
   }
@@ -120,7 +120,7 @@ outrider_mutant(relay_that_forgets_the_order_within_a_transaction src/relay/rela
     late.key = aside[1];
     late.value = aside[2];
     late.headers.push_back({\"id\", aside[3]});
-    while (*sink_.produce(late, row.sequence - 1, {}, now) == ProduceStatus::busy) {}
+    while (*ports_.sink.produce(late, row.sequence - 1, {}, now) == ProduceStatus::busy) {}
     producer_.isolator.sent(row.sequence - 1, Sent::in_batch);
     aside[0].clear();
   }")
@@ -129,17 +129,17 @@ outrider_mutant(relay_that_sends_a_held_row_after_the_last_status src/relay/rela
 
 # "A dead letter is in flight" ends with an answer only, not with its producer. A counter that the
 # simulator leaves alone holds the number of letters at the last answer.
-outrider_mutant(relay_that_remembers_a_dead_letter_of_a_lost_producer src/relay/relay_rows.cc
+outrider_mutant(relay_that_remembers_a_dead_letter_of_a_lost_producer src/relay/publisher.cc
   "  if (how == Sent::as_dead_letter) {"
-  "  if (!options_.dead_letters.topic.empty() && counters_.dead_letters > counters_.truncates) {"
-  "  if ((sequence & DeadLetterRetry::kSequenceBit) == 0 &&"
-  "  counters_.truncates = counters_.dead_letters;
-  if ((sequence & DeadLetterRetry::kSequenceBit) == 0 &&"
-  "  replace_producer(now);"
-  "  counters_.truncates = counters_.dead_letters;\n  replace_producer(now);")
-outrider_mutant(relay_that_keeps_its_isolator_over_a_new_producer src/relay/relay_loss.cc
+  "  if (!letter_topic_.empty() && counters_.dead_letters > counters_.truncates) {"
+  "  if (!is_retry(sequence) &&"
+  "  counters_.truncates = counters_.dead_letters;\n  if (!is_retry(sequence) &&"
+  "  producer_ = PerProducer{}"
+  "  if (producer_.isolator.isolating()) counters_.truncates = counters_.dead_letters;
+  producer_ = PerProducer{}")
+outrider_mutant(relay_that_keeps_its_isolator_over_a_new_producer src/relay/publisher.cc
   "producer_ = PerProducer{}" "producer_.marked = ResumePoint{}")
-outrider_mutant(relay_without_a_breaker src/relay/relay_letters.cc "breaker_.take();" "")
+outrider_mutant(relay_without_a_breaker src/relay/publisher.cc "policy_.dead_lettered();" "")
 outrider_mutant(relay_that_confirms_an_unchecked_position src/relay/recovery.cc
   "std::min(durable, history_.verified())" "durable")
 outrider_mutant(relay_that_reconnects_behind_its_last_commit src/relay/recovery.cc

@@ -20,15 +20,11 @@
 #include "outrider/config/config.h"
 #include "outrider/relay/ack_tracker.h"
 #include "outrider/relay/confirmer.h"
-#include "outrider/relay/dead_letter_record.h"
-#include "outrider/relay/dead_letter_retry.h"
 #include "outrider/relay/flow_gate.h"
 #include "outrider/relay/freeze_detector.h"
-#include "outrider/relay/known_letters.h"
 #include "outrider/relay/open_transaction.h"
-#include "outrider/relay/poison_isolator.h"
+#include "outrider/relay/publisher.h"
 #include "outrider/relay/recovery.h"
-#include "outrider/relay/refusals.h"
 #include "outrider/relay/relay_parts.h"
 #include "outrider/relay/shutdown.h"
 #include "outrider/relay/slot_judge.h"
@@ -65,13 +61,13 @@ class Relay {
 
   /// Send dead letters again; false when a retry asked for by a command is under way.
   bool start_retry(RetryRequest request);
-  const RetryProgress& retry_progress() const { return retry_.progress(); }
+  const RetryProgress& retry_progress() const { return publisher_.retry().progress(); }
   /// See DeadLetterRetry::hold().
-  bool hold_retries(bool on) { return retry_.hold(on); }
+  bool hold_retries(bool on) { return publisher_.retry().hold(on); }
 
   /// Why rows wait although both links are up; empty when they do not.
   std::string trouble() const;
-  std::size_t parked_keys() const { return parked_keys_.size(); }
+  std::size_t parked_keys() const { return publisher_.parked_keys(); }
 
   Phase phase() const { return phase_; }
   /// Why it stopped; nothing after a clean stop.
@@ -109,7 +105,6 @@ class Relay {
   void finish_or_stop(Now now);
   void lose_source(Error error, Now now);
   void lose_sink(Error error, Now now);
-  void new_producer(Now now);
   void replace_producer(Now now);
   void notice_freeze(Now now);
   void update_gate();
@@ -148,41 +143,13 @@ class Relay {
   bool position_settled(Now now);
   Lsn confirmable() const { return recovery_.confirmable(confirmer_.confirmed()); }
 
-  // relay_rows.cc and relay_letters.cc: what becomes of a row.
-  bool settle_row(const AckTracker::Row& row, const Error* fault, Now now);
-  std::string raw_row() const;
-  bool has_letter(const AckTracker::Row& row) const;
-  bool follows_parked(const RowPlace& place) const;
-  bool send_row(const AckTracker::Row& row, Now now);
-  bool fault_of_topic(const AckTracker::Row& row, const Rejection& error, Now now);
-  bool fault_of_row(const AckTracker::Row& row, DeadLetterReason reason, const Error& error,
-                    Now now);
-  void note_topic_fault(std::string topic, Rejection error, Now now);
-  std::string breaker_reason(const Error& error) const;
-  Error place_failed(Error error) const;
-  bool store_letter(const AckTracker::Row& row, DeadLetterReason reason, const Error& error,
-                    Now now);
-  bool keep_letter(const AckTracker::Row& row, const DeadLetter& letter, Now now);
-  bool send_letter(const AckTracker::Row& row, const DeadLetter& letter, Now now);
-  bool handle_undecodable(Now now);
   void take_refused(Refused refused, Now now);
-  void isolate(Error error, Now now);
-  bool rows_wait_for_operator() const;
-  void note_held(const std::string& why);
-  void read_place(bool first, bool taken_over);
   void serve_place(Now now);
-  void read_known_letters(Now now);
-  bool retry_may_begin() const;
-  bool retry_awaits_commit() const;
-  bool rows_wait_for_retry() const;
   void serve_retry(Now now);
-  void accepted(std::uint64_t sequence);
-  void mark(const ResumePoint& point, bool whole, Now now);
   void mark_row(Now now);
   bool resumes_split() const;
   Error split_differs() const;
-  bool hold(MonoTime until, const std::string& why);
-  AckTracker::HandOver hand_over(const KafkaRecord& record, std::string_view topic, Now now);
+  bool handle_undecodable(Now now);
   void note_received(const AckTracker::Row& row);
 
   RelayOptions options_;
@@ -210,30 +177,7 @@ class Relay {
 
   Recovery recovery_;
 
-  /// All that ends with a producer; new_producer() replaces it whole.
-  struct PerProducer {
-    PoisonIsolator isolator;
-    ResumePoint marked;
-  };
-  PerProducer producer_;
-
-  // Refused rows and dead letters.
-  RefusalBook refusals_;
-  Breaker breaker_;
-  std::string faulty_topic_;
-  Rejection topic_error_;
-  MonoTime topic_fault_until_{};
-  Backoff topic_backoff_;
-  std::map<std::string, RowPlace, std::less<>> parked_keys_;  ///< With the first parked row.
-  DeadLetterRecord letter_record_;
-  std::string raw_row_;
-  KnownLetters known_letters_;
-  DeadLetterRetry retry_;
-  bool retry_has_turn_ = false;
-
-  // A row that waits for something that no descriptor tells of.
-  MonoTime held_until_{};
-  std::string held_why_;
+  Publisher publisher_;
   bool paused_by_operator_ = false;
 
   Backoff backoff_;
@@ -245,10 +189,5 @@ class Relay {
   FreezeDetector freeze_;
   Shutdown shutdown_;
 };
-
-/// librdkafka's message, header list and queue entry beside the content (measured, ADR 0004).
-inline constexpr std::uint64_t kRecordOverheadBytes = 400;
-/// Bytes a record counts for in the flow gate: its content plus what the client keeps beside it.
-std::uint32_t in_flight_size(const KafkaRecord& record);
 
 }  // namespace outrider

@@ -1,0 +1,138 @@
+// Publisher: everything that goes to the sink or the dead-letter store, and what comes back.
+//
+// A row becomes a record or a dead letter, or is held; stored dead letters are retried between
+// rows. Owns what is known about rejections and what is in flight with the current producer. An
+// error from any call means that the relay has to stop. Thread: loop. Pure.
+// Rules: docs/DELIVERY.md, docs/DEAD_LETTERS.md.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <string_view>
+
+#include "outrider/relay/ack_tracker.h"
+#include "outrider/relay/dead_letter_record.h"
+#include "outrider/relay/dead_letter_retry.h"
+#include "outrider/relay/failure_policy.h"
+#include "outrider/relay/known_letters.h"
+#include "outrider/relay/open_transaction.h"
+#include "outrider/relay/poison_isolator.h"
+#include "outrider/relay/recovery.h"
+#include "outrider/relay/refusals.h"
+#include "outrider/relay/relay_parts.h"
+#include "outrider/relay/traffic.h"
+
+namespace outrider {
+
+/// librdkafka's message, header list and queue entry beside the content (measured, ADR 0004).
+inline constexpr std::uint64_t kRecordOverheadBytes = 400;
+/// Bytes a record counts for in the flow gate: its content plus what the client keeps beside it.
+std::uint32_t in_flight_size(const KafkaRecord& record);
+
+/// A row that the tracker wants published.
+struct OutgoingRow : AckTracker::Row {
+  const PendingChange& source;
+  const OpenTransaction& transaction;
+  const MappedRow& mapped;
+  const Error* fault;  ///< Why it has no record; then `mapped` has only a part of the event.
+};
+
+class Publisher {
+ public:
+  Publisher(const RelayOptions& options, const RelayPorts& ports, AckTracker& tracker,
+            const Recovery& recovery, RelayCounters& counters, Traffic& traffic);
+
+  // Rows.
+
+  /// False: the row is held, and has to be offered again.
+  Result<bool> publish(const OutgoingRow& row, Now now);
+  /// A transactional sink may commit at this point.
+  void mark(const ResumePoint& point, bool whole, Now now);
+  /// Before this time a held row need not be offered.
+  MonoTime held_until() const { return held_until_; }
+  /// Why, if people should know; else empty.
+  const std::string& held_why() const { return held_why_; }
+  void note_held(const std::string& why);
+
+  // The sink's reports.
+
+  void accepted(std::uint64_t sequence);
+  void delivered(std::uint64_t sequence, Now now);
+  /// By a fault of the record or its topic. The loss of the producer follows.
+  Result<> refused(Refused refused, Now now);
+  /// Restarts the sink; what was in flight there is wanted again.
+  void restart_sink(Now now);
+  void forget_flushed() { refusals_.forget_before(tracker_.flushed_lsn()); }
+  const PoisonIsolator& isolator() const { return producer_.isolator; }
+  std::size_t suspects() const { return refusals_.suspects(); }
+
+  // The dead-letter store.
+
+  /// Loads what is parked, and which of the rows to come have a dead letter already.
+  void stream_joined(const Recovery::Joined& joined);
+  /// Each turn, after the store was driven.
+  void poll_store(Now now);
+  std::size_t parked_keys() const { return policy_.parked_keys(); }
+
+  // Retries.
+
+  DeadLetterRetry& retry() { return retry_; }
+  const DeadLetterRetry& retry() const { return retry_; }
+  /// Each turn. True: a dead letter went to a transactional sink, and mark_retry() has to follow.
+  bool serve_retry(bool stopping, bool row_is_held, Now now);
+  void mark_retry(Now now);
+  bool rows_wait_for_retry() const;
+  std::optional<MonoTime> retry_deadline(Now now) const;
+
+ private:
+  /// All that ends with a producer; restart_sink() replaces it whole.
+  struct PerProducer {
+    PoisonIsolator isolator;
+    ResumePoint marked;
+  };
+
+  Result<bool> send_row(const OutgoingRow& row, Now now);
+  Result<bool> poisoned(const OutgoingRow& row, DeadLetterReason reason, const Error& error,
+                        Now now);
+  Result<bool> topic_is_down(const OutgoingRow& row, Now now);
+  Result<bool> follow(const FailurePolicy::Decision& decision, const OutgoingRow& row,
+                      DeadLetterReason reason, const Error& error, Now now);
+  Result<bool> dead_letter(const OutgoingRow& row, DeadLetterReason reason, const Error& error,
+                           Now now);
+  Result<bool> store_letter(std::uint64_t sequence, const DeadLetter& letter, Now now);
+  Result<bool> send_letter(const OutgoingRow& row, const DeadLetter& letter, Now now);
+  Error letter_topic_failed(Error error) const;
+  bool has_letter(const OutgoingRow& row) const;
+  void read_known_letters(Now now);
+  void in_broker_log(std::uint64_t sequence);
+  void topic_failed(std::string topic, Rejection error, Now now);
+  bool hold(MonoTime until, const std::string& why);
+  AckTracker::HandOver hand_over(const KafkaRecord& record, std::string_view topic, Now now);
+  bool retry_may_begin() const;
+  bool retry_awaits_commit() const;
+  bool retry_unresolved() const;
+  bool send_retry(Now now);
+  void retry_rejected(const Error& error, Now now);
+
+  const RelayPorts ports_;
+  Transactional* const transactions_;
+  const std::string letter_topic_;
+  AckTracker& tracker_;
+  const Recovery& recovery_;
+  RelayCounters& counters_;
+  Traffic& traffic_;
+
+  PerProducer producer_;
+  RefusalBook refusals_;
+  FailurePolicy policy_;
+  DeadLetterRecord letter_record_;
+  KnownLetters known_letters_;
+  DeadLetterRetry retry_;
+  bool retry_has_turn_ = false;
+  MonoTime held_until_{};
+  std::string held_why_;
+};
+
+}  // namespace outrider

@@ -1,0 +1,530 @@
+#include "outrider/relay/publisher.h"
+
+#include <algorithm>
+#include <chrono>
+#include <limits>
+#include <utility>
+#include <variant>
+
+#include "outrider/base/murmur2.h"
+
+namespace outrider {
+namespace {
+
+using Sent = PoisonIsolator::Sent;
+
+constexpr std::chrono::milliseconds kLetterTopicPause{1'000};
+/// Rows are counted anew when the outbox tables change, so another row's dead letter may have this
+/// row's position. With the same time as well, this one would pass for a repeat and not be stored.
+constexpr std::chrono::microseconds kLetterShift{1};
+
+bool is_retry(std::uint64_t sequence) { return (sequence & DeadLetterRetry::kSequenceBit) != 0; }
+
+DeadLetterReason reason_of(const Rejection& error, DeadLetterReason otherwise) {
+  if (error.reason == RejectReason::too_large) return DeadLetterReason::too_large;
+  if (error.reason == RejectReason::bad_timestamp) return DeadLetterReason::bad_timestamp;
+  return otherwise;
+}
+
+/// The row as it came.
+std::string raw_row_of(const OutgoingRow& row) {
+  if (row.source.undecodable) {
+    return row.source.undecodable->bytes;
+  }
+  const auto annotations = row.transaction.annotations.headers();
+  const auto* message = std::get_if<LogicalMessage>(&row.source.change);
+  return message != nullptr ? encode_raw_row(*message, annotations)
+                            : encode_raw_row(std::get<Insert>(row.source.change), annotations);
+}
+
+}  // namespace
+
+std::uint32_t in_flight_size(const KafkaRecord& record) {
+  std::uint64_t size =
+      kRecordOverheadBytes + record.key.value_or("").size() + record.value.value_or("").size();
+  for (const RecordHeader& header : record.headers) {
+    size += header.name.size() + header.value.value_or("").size();
+  }
+  return static_cast<std::uint32_t>(
+      std::min<std::uint64_t>(size, std::numeric_limits<std::uint32_t>::max()));
+}
+
+Publisher::Publisher(const RelayOptions& options, const RelayPorts& ports, AckTracker& tracker,
+                     const Recovery& recovery, RelayCounters& counters, Traffic& traffic)
+    : ports_(ports),
+      transactions_(ports.sink.transactional()),
+      letter_topic_(options.dead_letters.topic),
+      tracker_(tracker),
+      recovery_(recovery),
+      counters_(counters),
+      traffic_(traffic),
+      policy_(options.dead_letters, options.random_seed),
+      retry_(ports.mapper, options.dead_letters) {}
+
+// ---- rows --------------------------------------------------------------------------------------
+
+Result<bool> Publisher::publish(const OutgoingRow& row, Now now) {
+  if (producer_.isolator.one_alone() || retry_unresolved()) {
+    return false;
+  }
+  if (!known_letters_.reached(row.place)) {
+    read_known_letters(now);
+    return false;
+  }
+  if (has_letter(row)) {
+    tracker_.take_row(0, AckTracker::Place::dead_letters, {0, now.mono});
+    tracker_.acknowledge(row.sequence);
+    ++counters_.known_rows;
+    return true;
+  }
+  if (policy_.follows_parked(row.mapped.event.aggregate_id, row.place)) {
+    const Error follows{ErrorKind::poison, "an earlier event of the key is parked", {}, {}};
+    return dead_letter(row, DeadLetterReason::key_parked, follows, now);
+  }
+  if (row.fault != nullptr) {
+    const DeadLetterReason reason =
+        row.source.undecodable ? DeadLetterReason::undecodable : DeadLetterReason::unroutable;
+    return poisoned(row, reason, *row.fault, now);
+  }
+  if (const Rejection* verdict = refusals_.verdict(row.place)) {
+    return poisoned(row, reason_of(*verdict, DeadLetterReason::refused), *verdict, now);
+  }
+  return send_row(row, now);
+}
+
+Result<bool> Publisher::send_row(const OutgoingRow& row, Now now) {
+  const KafkaRecord& record = row.mapped.record;
+  if (policy_.topic_is_failing(record.topic, now.mono)) {
+    return topic_is_down(row, now);
+  }
+  const bool suspect = refusals_.is_suspect(row.place);
+  if (suspect && !producer_.isolator.quiet()) {
+    return false;
+  }
+  auto produced = ports_.sink.produce(record, row.sequence, row.transaction.produce_options, now);
+  if (!produced) {
+    Rejection& error = produced.error();
+    if (error.kind == ErrorKind::poison) {
+      return poisoned(row, reason_of(error, DeadLetterReason::unroutable), error, now);
+    }
+    if (error.kind != ErrorKind::configuration) {
+      return fail(std::move(error));
+    }
+    topic_failed(std::string(record.topic), std::move(error), now);
+    return topic_is_down(row, now);
+  }
+  if (*produced == ProduceStatus::busy) {
+    return false;
+  }
+  const std::uint32_t size = in_flight_size(record);
+  tracker_.take_row(size, AckTracker::Place::sink, hand_over(record, record.topic, now));
+  producer_.isolator.sent(row.sequence, suspect ? Sent::alone : Sent::in_batch);
+  ++counters_.events;
+  counters_.bytes += size - kRecordOverheadBytes;
+  note_held({});
+  return true;
+}
+
+/// `topic`: the record's, in the view whose address lasts.
+AckTracker::HandOver Publisher::hand_over(const KafkaRecord& record, std::string_view topic,
+                                          Now now) {
+  AckTracker::HandOver with{traffic_.topic_number(topic), now.mono};
+  if (record.partition) {
+    with.how = AckTracker::Partition::given;
+    with.partition = static_cast<std::uint32_t>(*record.partition);
+  } else if (record.key) {
+    with.how = AckTracker::Partition::by_key;
+    with.partition = murmur2(*record.key);
+  }
+  return with;
+}
+
+/// Positions only grow; what is replayed after a lost link was marked before.
+void Publisher::mark(const ResumePoint& point, bool whole, Now now) {
+  if (transactions_ == nullptr || point.lsn < producer_.marked.lsn ||
+      (point.lsn == producer_.marked.lsn && point.partial_rows <= producer_.marked.partial_rows)) {
+    return;
+  }
+  producer_.marked = point;
+  ResumePoint written = recovery_.written(point);
+  written.history = recovery_.mark_of(written);
+  // The rows of a snapshot belong to no transaction: it may be cut at each of them.
+  transactions_->mark(written, whole || !written.snapshot.empty(), now);
+}
+
+bool Publisher::hold(MonoTime until, const std::string& why) {
+  held_until_ = until;
+  note_held(why);
+  return false;
+}
+
+void Publisher::note_held(const std::string& why) {
+  if (why != held_why_) {
+    held_why_ = why;
+    ports_.observer.on_rows_held(held_why_);
+  }
+}
+
+// ---- rows that cannot be published -------------------------------------------------------------
+
+Result<bool> Publisher::poisoned(const OutgoingRow& row, DeadLetterReason reason,
+                                 const Error& error, Now now) {
+  // No dead letter is retried while the row of one is still to come.
+  const bool can_release = known_letters_.passed(tracker_.flushed_lsn());
+  return follow(policy_.on_poison(row.mapped.event.aggregate_id, error, can_release, now.mono), row,
+                reason, error, now);
+}
+
+void Publisher::topic_failed(std::string topic, Rejection error, Now now) {
+  ++counters_.topic_faults;
+  policy_.topic_failed(std::move(topic), std::move(error), now.mono);
+}
+
+Result<bool> Publisher::topic_is_down(const OutgoingRow& row, Now now) {
+  const Rejection& error = policy_.topic_fault();
+  const DeadLetterReason reason = error.reason == RejectReason::not_authorised
+                                      ? DeadLetterReason::not_authorised
+                                      : DeadLetterReason::topic_missing;
+  return follow(policy_.on_topic_fault(now.mono), row, reason, error, now);
+}
+
+Result<bool> Publisher::follow(const FailurePolicy::Decision& decision, const OutgoingRow& row,
+                               DeadLetterReason reason, const Error& error, Now now) {
+  switch (decision.action) {
+    case FailurePolicy::Decision::Action::dead_letter:
+      return dead_letter(row, reason, error, now);
+    case FailurePolicy::Decision::Action::wait:
+      return hold(decision.until, decision.why);
+    case FailurePolicy::Decision::Action::stop:
+      break;
+  }
+  ++counters_.refused;
+  ports_.observer.on_row_refused(row.mapped.event, row.place.commit_lsn, error);
+  return fail(error);
+}
+
+Result<bool> Publisher::dead_letter(const OutgoingRow& row, DeadLetterReason reason,
+                                    const Error& error, Now now) {
+  const OutboxEvent& event = row.mapped.event;
+  const std::string raw_row = row.fault != nullptr ? raw_row_of(row) : std::string();
+  DeadLetter letter;
+  letter.row = row.place;
+  letter.xid = row.transaction.context.xid;
+  letter.commit_time = row.transaction.context.commit_time;
+  while (known_letters_.find(row.place, letter.commit_time) != nullptr) {
+    letter.commit_time += kLetterShift;
+  }
+  letter.event = event;
+  letter.record = row.fault == nullptr ? &row.mapped.record : nullptr;
+  letter.raw_row = raw_row;
+  letter.reason = reason;
+  letter.code = error.code;
+  letter.message = error.message;
+  const bool follower = reason == DeadLetterReason::key_parked;
+  const bool topic_fault =
+      reason == DeadLetterReason::topic_missing || reason == DeadLetterReason::not_authorised;
+  letter.attempts = follower || topic_fault ? 0 : 1;
+  // A follower is one of its key's dead letters, whatever the policy is by now.
+  if ((policy_.parks_keys() || follower) && !event.aggregate_id.empty()) {
+    // An earlier row of the key may still be rejected, and has to be its first dead letter then.
+    if (!follower && !producer_.isolator.quiet()) {
+      return false;
+    }
+    letter.parked_key = event.aggregate_id;
+  }
+  OUTRIDER_TRY(const bool taken, ports_.letter_writer != nullptr
+                                     ? store_letter(row.sequence, letter, now)
+                                     : send_letter(row, letter, now));
+  if (!taken) {
+    return false;
+  }
+  if (letter.parked_key) {
+    policy_.park(*letter.parked_key, row.place);
+    retry_.parked(*letter.parked_key);
+  }
+  if (!follower) {
+    policy_.dead_lettered();
+  }
+  ++(follower ? counters_.followers : counters_.refused);
+  ++counters_.dead_letters;
+  ports_.observer.on_dead_letter(event, row.place, reason, error);
+  return true;
+}
+
+Result<bool> Publisher::store_letter(std::uint64_t sequence, const DeadLetter& letter, Now now) {
+  OUTRIDER_TRY(const ProduceStatus stored, ports_.letter_writer->store(letter, sequence, now));
+  if (stored == ProduceStatus::busy) {
+    return false;
+  }
+  const std::uint32_t size = letter.record != nullptr
+                                 ? in_flight_size(*letter.record)
+                                 : static_cast<std::uint32_t>(letter.raw_row.size());
+  tracker_.take_row(size, AckTracker::Place::dead_letters, {0, now.mono});
+  return true;
+}
+
+/// To the dead-letter topic: alone, so that a rejection is its own.
+Result<bool> Publisher::send_letter(const OutgoingRow& row, const DeadLetter& letter, Now now) {
+  if (!producer_.isolator.quiet()) {
+    return false;
+  }
+  const KafkaRecord& record = letter_record_.make(letter, letter_topic_, now.wall);
+  auto produced = ports_.sink.produce(record, row.sequence, row.transaction.produce_options, now);
+  if (!produced && produced.error().kind == ErrorKind::configuration) {
+    return hold(now.mono + kLetterTopicPause, "dead-letter topic: " + describe(produced.error()));
+  }
+  if (!produced) {
+    return fail(letter_topic_failed(std::move(produced).error()));
+  }
+  if (*produced == ProduceStatus::busy) {
+    return false;
+  }
+  tracker_.take_row(in_flight_size(record), AckTracker::Place::sink,
+                    hand_over(record, letter_topic_, now));
+  producer_.isolator.sent(row.sequence, Sent::as_dead_letter);
+  return true;
+}
+
+Error Publisher::letter_topic_failed(Error error) const {
+  error.kind = ErrorKind::fatal;
+  error.message = "a dead letter cannot be kept, and nothing is dropped: " + error.message;
+  error.hint = "make room in topic \"" + letter_topic_ +
+               "\" (max.message.bytes), or keep dead letters in the table (empty "
+               "dead_letters.topic)";
+  return error;
+}
+
+// ---- the sink's reports ------------------------------------------------------------------------
+
+void Publisher::accepted(std::uint64_t sequence) {
+  in_broker_log(sequence);
+  if (!is_retry(sequence)) {
+    tracker_.accepted(sequence);
+  }
+}
+
+void Publisher::delivered(std::uint64_t sequence, Now now) {
+  if (transactions_ == nullptr) {
+    in_broker_log(sequence);
+  }
+  if (is_retry(sequence)) {
+    ports_.observer.on_retried(retry_.number(), retry_.event_id(), nullptr);
+    retry_.delivered(*ports_.letter_reader, now);
+    return;
+  }
+  tracker_.acknowledge(sequence);
+  const bool letter = producer_.isolator.delivered(sequence);
+  ++(letter ? counters_.letters_acknowledged : counters_.acknowledged);
+}
+
+void Publisher::in_broker_log(std::uint64_t sequence) {
+  if (producer_.isolator.accepted(sequence) == Sent::in_batch) {
+    return;
+  }
+  if (!is_retry(sequence) && tracker_.under_way(sequence, AckTracker::Place::sink)) {
+    refusals_.acquit(tracker_.place_of(sequence));
+    policy_.topic_recovered();
+  }
+}
+
+Result<> Publisher::refused(Refused refused, Now now) {
+  const Sent how = producer_.isolator.refused(refused.sequence);
+  if (is_retry(refused.sequence)) {
+    retry_rejected(refused.error, now);
+    return {};
+  }
+  const RowPlace place = tracker_.place_of(refused.sequence);
+  refusals_.suspect(place);
+  if (how == Sent::in_batch) {
+    return {};
+  }
+  if (how == Sent::as_dead_letter) {
+    return fail(letter_topic_failed(std::move(refused.error)));
+  }
+  if (refused.error.kind == ErrorKind::poison) {
+    refusals_.condemn(place, std::move(refused.error));
+  } else {
+    topic_failed(std::move(refused.topic), std::move(refused.error), now);
+  }
+  return {};
+}
+
+void Publisher::restart_sink(Now now) {
+  producer_ = PerProducer{};
+  retry_.lost();
+  ports_.sink.restart(now);
+  tracker_.producer_lost();
+}
+
+// ---- the dead-letter store ---------------------------------------------------------------------
+
+void Publisher::stream_joined(const Recovery::Joined& joined) {
+  producer_.marked = joined.resumed.value_or(producer_.marked);
+  counters_.acknowledged += joined.settled;
+  if (ports_.letter_writer == nullptr) {
+    return;
+  }
+  const StreamStart& start = recovery_.start();
+  const Lsn end = start.server_wal_end;
+  const bool reloads = joined.first || joined.taken_over;
+  // Whenever the tracker does not know, or has forgotten, which rows are settled.
+  if (ports_.letter_reader != nullptr && ports_.letter_reader->names_rows() &&
+      (reloads || ports_.source.traits().begins_anew)) {
+    known_letters_.read(start.slot_confirmed_lsn, end.is_valid() ? end : Lsn::max());
+  }
+  if (!reloads) {
+    return;
+  }
+  if (tracker_.in_flight(AckTracker::Place::dead_letters) == 0) {
+    policy_.release_all();
+  }
+  for (const ParkedKey& parked : ports_.letter_writer->parked_keys()) {
+    // A position beyond the WAL is of another history, and all rows of this one come after it.
+    const bool ahead = end.is_valid() && parked.first.commit_lsn >= end;
+    policy_.restore_parked(parked.key, ahead ? RowPlace{} : parked.first);
+  }
+}
+
+void Publisher::poll_store(Now now) {
+  std::uint64_t sequence = 0;
+  while (ports_.letter_writer->next_stored(sequence)) {
+    if (tracker_.under_way(sequence, AckTracker::Place::dead_letters)) {
+      tracker_.acknowledge(sequence);
+    }
+  }
+  read_known_letters(now);
+  if (ports_.letter_writer->takes_over_keys()) {
+    policy_.release_all();
+  }
+}
+
+/// The reader does one fetch at a time.
+void Publisher::read_known_letters(Now now) {
+  if (ports_.letter_reader != nullptr && !retry_.reading()) {
+    known_letters_.drive(*ports_.letter_reader, tracker_.flushed_lsn(), now);
+  }
+}
+
+/// It was stored before a crash, and the checkpoint was not. If the outbox tables were changed in
+/// between, another row may have its position by now: that one is not left out.
+bool Publisher::has_letter(const OutgoingRow& row) const {
+  const bool timed = row.transaction.lone == OpenTransaction::Lone::no;
+  for (WallTime time = row.transaction.context.commit_time;; time += kLetterShift) {
+    const auto* letter = known_letters_.find(row.place, timed ? std::optional(time) : std::nullopt);
+    if (letter == nullptr) {
+      return false;
+    }
+    const bool own =
+        letter->content == (letter->mapped ? KnownLetters::digest(row.mapped.event.event_id)
+                                           : KnownLetters::digest(raw_row_of(row)));
+    if (own || !timed) {
+      return own;
+    }
+  }
+}
+
+// ---- retries -----------------------------------------------------------------------------------
+
+/// Not before the rows of all dead letters have come: a row whose dead letter is gone would be
+/// sent. Nor while lost rows are replayed, which it would overtake, unless one may be waiting for
+/// it.
+bool Publisher::retry_may_begin() const {
+  const bool rewound = tracker_.lost_records() > 0 && held_why_.empty();
+  return recovery_.ready() && !rewound && recovery_.vouches_for_flushed() &&
+         known_letters_.passed(tracker_.flushed_lsn());
+}
+
+/// Exactly once, a retry is sent only between two transactions, so an open one is read to its end.
+/// That includes one whose link was lost half-way: its rows keep a Kafka transaction open.
+bool Publisher::retry_awaits_commit() const {
+  return transactions_ != nullptr && (tracker_.in_transaction() || tracker_.has_partial());
+}
+
+/// Exactly once: until a retried dead letter is removed, only the checkpoint says that it was
+/// sent, so no other checkpoint may replace it.
+bool Publisher::retry_unresolved() const {
+  return transactions_ != nullptr && ports_.letter_reader != nullptr &&
+         ports_.letter_reader->unresolved() > 0;
+}
+
+bool Publisher::rows_wait_for_retry() const {
+  return retry_has_turn_ || (retry_.catching_up() && retry_may_begin() && !retry_awaits_commit());
+}
+
+bool Publisher::serve_retry(bool stopping, bool row_is_held, Now now) {
+  retry_has_turn_ = false;
+  if (ports_.letter_reader == nullptr) {
+    return false;
+  }
+  const bool may_begin = !stopping && retry_may_begin();
+  retry_.drive(*ports_.letter_reader, may_begin, now);
+  while (auto key = retry_.take_released_key()) {  // Before another row of it is parked.
+    policy_.release(*key);
+  }
+  if (retry_unresolved()) {
+    retry_has_turn_ = true;
+    return false;
+  }
+  if (!may_begin || !retry_.wants_turn(now) || producer_.isolator.isolating()) {
+    return false;
+  }
+  if (tracker_.lost_records() > 0 && tracker_.front()->row < retry_.row()) {
+    retry_.give_up({ErrorKind::transient, "earlier rows are still waiting: " + held_why_,
+                    "give the command again when they are published", ""},
+                   now);
+    return false;
+  }
+  // In a Kafka transaction of its own, so that rows and a retry never share an outcome. A row that
+  // is held because too many keys are parked may be waiting for this very retry.
+  const bool idle = tracker_.in_flight_records() == 0;
+  retry_has_turn_ = !retry_awaits_commit() || (row_is_held && idle);
+  const bool alone =
+      producer_.isolator.quiet() && (transactions_ == nullptr || (retry_has_turn_ && idle));
+  return alone && send_retry(now) && transactions_ != nullptr;
+}
+
+bool Publisher::send_retry(Now now) {
+  // Its only other copy is removed when it is acknowledged, so it must not expire on arrival.
+  auto produced =
+      ports_.sink.produce(retry_.record(), retry_.sequence(), {.stamp_expired = true}, now);
+  if (!produced) {
+    retry_rejected(produced.error(), now);
+    return false;
+  }
+  if (*produced == ProduceStatus::busy) {
+    return false;
+  }
+  producer_.isolator.sent(retry_.sequence(), Sent::alone);
+  retry_.sent();
+  return true;
+}
+
+void Publisher::retry_rejected(const Error& error, Now now) {
+  if (error.kind == ErrorKind::poison) {
+    ports_.observer.on_retried(retry_.number(), retry_.event_id(), &error);
+    retry_.refused(*ports_.letter_reader, error, now);
+  } else {
+    retry_.give_up(error, now);
+  }
+}
+
+void Publisher::mark_retry(Now now) {
+  ResumePoint point = producer_.marked;
+  point.lsn = std::max(point.lsn, tracker_.flushed_lsn());
+  point.retried_letter = retry_.number();
+  point.retried_row = retry_.row();
+  point.history = recovery_.mark_of(point);
+  transactions_->mark(recovery_.written(point), true, now);
+}
+
+std::optional<MonoTime> Publisher::retry_deadline(Now now) const {
+  if (ports_.letter_reader == nullptr || !retry_may_begin()) {
+    return std::nullopt;
+  }
+  // A retry that is due waits for an answer or a commit, and that wakes us.
+  const bool waits = retry_.wants_turn(now) &&
+                     (retry_has_turn_ || producer_.isolator.isolating() || retry_awaits_commit());
+  return waits ? std::nullopt : retry_.deadline();
+}
+
+}  // namespace outrider
