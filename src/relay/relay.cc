@@ -9,6 +9,7 @@
 namespace outrider {
 namespace {
 
+constexpr std::chrono::minutes kSinkLossWindow{1};
 /// So long a report may wait for a turn that comes anyway.
 constexpr std::chrono::milliseconds kReportPatience{2};
 
@@ -58,22 +59,22 @@ const char* to_string(Phase phase) {
 }
 
 Relay::Relay(const RelayOptions& options, const RelayPorts& ports)
-    : options_(options),
-      source_(ports.source),
+    : source_(ports.source),
       sink_(ports.sink),
-      mapper_(ports.mapper),
+      checkpoints_(ports.checkpoints),
       observer_(ports.observer),
       place_(ports.letter_writer),
       reader_(ports.letter_reader),
-      checkpoints_(ports.checkpoints),
-      transactions_(ports.sink.transactional()),
+      transactional_(ports.sink.transactional() != nullptr),
       gate_(options.in_flight_records_max, options.in_flight_bytes_max),
       recovery_(options.slot, ports, tracker_),
       publisher_(options, ports, tracker_, recovery_, counters_, traffic_),
-      backoff_(options.reconnect_first, options.reconnect_max, options.random_seed),
+      handler_(ports, tracker_, recovery_, publisher_, counters_, traffic_),
       confirmer_(options),
+      shutdown_(options.shutdown_timeout),
       freeze_(options.frozen_after),
-      shutdown_(options.shutdown_timeout) {}
+      backoff_(options.reconnect_first, options.reconnect_max, options.random_seed),
+      sink_losses_max_(options.sink_losses_max) {}
 
 void Relay::turn(Now now) {
   if (phase_ == Phase::stopped) {
@@ -206,9 +207,7 @@ void Relay::serve_place(Now now) {
 void Relay::serve_retry(Now now) {
   if (publisher_.serve_retry(stopping(), pending_.held, now)) {
     // Rows of the open transaction that became letters have no mark yet; this may be one's.
-    if (tracker_.in_transaction() && open_.rows > 0) {
-      mark_row(now);
-    }
+    handler_.mark_rows(now);
     publisher_.mark_retry(now);
   }
 }
@@ -299,14 +298,6 @@ void Relay::advance_session(Now now) {
   }
 }
 
-/// False: the stream is of another history, and is closed.
-bool Relay::same_history(Result<> checked, Now now) {
-  if (!checked) {
-    lose_source(checked.error(), now);
-  }
-  return checked.has_value();
-}
-
 bool Relay::may_pull() const {
   if (shutdown_.error() && phase_ != Phase::finishing) {
     return false;  // Nothing behind a refused row may pass it.
@@ -335,7 +326,7 @@ bool Relay::may_pull() const {
 void Relay::pull_changes(Now now) {
   update_gate();
   if (pending_.held && may_pull() && now.mono >= publisher_.held_until()) {
-    pending_.held = pending_.undecodable ? !handle_undecodable(now) : !handle(pending_.change, now);
+    handle_pending(now);
   }
   update_gate();
   update_reading();
@@ -365,7 +356,7 @@ bool Relay::pull_one(Now now) {
   if (!pulled) {
     if (pulled.error().kind == ErrorKind::poison && tracker_.in_transaction()) {
       pending_.undecodable = {std::move(pulled).error(), std::string(source_.refused_bytes())};
-      pending_.held = !handle_undecodable(now);
+      handle_pending(now);
       return true;
     }
     if (source_.state() == SourceState::streaming) {
@@ -379,8 +370,57 @@ bool Relay::pull_one(Now now) {
     return false;
   }
   pending_.undecodable.reset();
-  pending_.held = !handle(pending_.change, now);
+  handle_pending(now);
   return true;
+}
+
+void Relay::handle_pending(Now now) {
+  pending_.held = false;
+  if (!pending_.undecodable) {
+    if (const auto* keepalive = std::get_if<Keepalive>(&pending_.change)) {
+      return handle_keepalive(*keepalive, now);
+    }
+    if (const auto* start = std::get_if<StreamStart>(&pending_.change)) {
+      return handle_start(*start, now);
+    }
+    if (std::holds_alternative<StreamEnd>(pending_.change)) {
+      return handle_end(now);
+    }
+  }
+  auto handled = handler_.handle(pending_, now);
+  if (!handled && handled.error().of_stream) {
+    lose_source(std::move(handled).error(), now);
+  } else if (!handled) {
+    stop_with(std::move(handled).error(), now);
+  } else if (*handled == TransactionHandler::Handled::committed) {
+    settle(now);
+  } else {
+    pending_.held = *handled == TransactionHandler::Handled::held;
+  }
+}
+
+void Relay::handle_keepalive(const Keepalive& keepalive, Now now) {
+  if (!tracker_.in_transaction()) {
+    if (auto checked = recovery_.check_passed(keepalive.wal_end, now); !checked) {
+      lose_source(std::move(checked).error(), now);
+      return;
+    }
+  }
+  tracker_.server_sent_all_before(keepalive.wal_end);
+  if (keepalive.reply_requested) {
+    confirmer_.request_reply();
+  }
+}
+
+void Relay::handle_end(Now now) {
+  if (phase_ != Phase::finishing) {
+    lose_source(Error{ErrorKind::transient, "the server ended the stream", "", ""}, now);
+    return;
+  }
+  shutdown_.set_confirmed_all(shutdown_.drains() && tracker_.in_flight_records() == 0 &&
+                              !tracker_.unfinished());
+  source_.close();
+  enter(Phase::stopped);
 }
 
 /// What is acknowledged behind an older record takes a few bytes, and comes twice after a crash: so
@@ -389,7 +429,7 @@ bool Relay::pull_one(Now now) {
 void Relay::update_gate() {
   const std::uint64_t letters = tracker_.in_flight(AckTracker::Place::dead_letters);
   std::uint64_t records = std::max(tracker_.in_flight_records(), tracker_.span() / kSpan);
-  if (transactions_ != nullptr) {
+  if (transactional_) {
     // No position passes a letter that is not durable, so nothing is committed meanwhile.
     records = letters > 0 ? tracker_.in_flight_records() : publisher_.isolator().unaccepted();
   } else if (tracker_.lost_records() > 0) {
@@ -418,7 +458,7 @@ void Relay::advance_stop(Now now) {
 /// Of a transaction in which the relay stops readers may see nothing, if they see transactions at
 /// all. What was whole before it is committed in time, or comes again.
 bool Relay::abandon_part(Now now) {
-  const bool part = shutdown_.error() && transactions_ != nullptr && tracker_.unfinished() &&
+  const bool part = shutdown_.error() && transactional_ && tracker_.unfinished() &&
                     tracker_.in_flight_records() > 0;
   if (!part || !shutdown_.commits_timed_out(now.mono)) {
     return false;
@@ -487,7 +527,7 @@ bool Relay::position_settled(Now now) {
   if (open && recovery_.unverified()) {
     // Exactly once the next start repeats nothing, however far the check has come.
     const bool late = shutdown_.checkpoint_timed_out(now.mono);
-    return shutdown_.error() || (transactions_ != nullptr && late);
+    return shutdown_.error() || (transactional_ && late);
   }
   if (open && (checkpoints_.durable() == Lsn::max() || checkpoints_.durable() == flushed)) {
     return true;
@@ -572,6 +612,108 @@ std::optional<MonoTime> Relay::deadline(Now now) const {
     consider(confirmer_.deadline(confirmable()));
   }
   return earliest;
+}
+
+// ---- losing the link, the producer, or time ----------------------------------------------------
+
+/// A process that stood still may have lost the slot to another relay without hearing of it:
+/// nothing of the old time goes out, and the slot is looked at again.
+void Relay::notice_freeze(Now now) {
+  const auto late = freeze_.frozen_for(now.mono);
+  if (!late || !recovery_.link_up() || stopping()) {
+    return;
+  }
+  Error error{ErrorKind::transient,
+              "this process stood still for " + std::to_string(late->count()) + " s",
+              "find out what stopped it; another relay may have taken over meanwhile", ""};
+  if (tracker_.in_flight(AckTracker::Place::sink) > 0 || publisher_.isolator().one_alone()) {
+    replace_producer(now);
+  }
+  recovery_.distrust_checkpoint();
+  lose_source(std::move(error), now);
+}
+
+void Relay::lose_source(Error error, Now now) {
+  pending_.held = false;
+  recovery_.link_lost();
+  tracker_.link_lost();
+  source_.close();
+  if (error.kind != ErrorKind::transient) {
+    // When the slot is gone, what is in flight may be the only copy left: wait for its acks. After
+    // a configuration error the server still has it all.
+    const bool may_be_only_copy = error.kind == ErrorKind::fatal && phase_ != Phase::finishing;
+    stop_with(std::move(error), now);
+    enter(may_be_only_copy ? Phase::draining : Phase::stopped);
+    return;
+  }
+  ++counters_.source_losses;
+  auto delay = backoff_.next();
+  retry_at_ = now.mono + delay;
+  observer_.on_source_lost(error, delay);
+  if (phase_ == Phase::finishing) {
+    // Whether the server has the last status is unknown; a restart may repeat what it lacks.
+    enter(Phase::stopped);
+  } else if (phase_ != Phase::draining) {
+    enter(Phase::backing_off);
+  }
+}
+
+void Relay::lose_sink(Error error, Now now) {
+  if (phase_ == Phase::stopped) {
+    return;
+  }
+  if (publisher_.isolator().isolating()) {
+    if (!publisher_.isolator().one_alone()) {
+      ++counters_.isolations;
+      observer_.on_isolation(error, publisher_.suspects());
+    }
+    replace_producer(now);
+    return;
+  }
+  if (shutdown_.error()) {
+    shutdown_.skip_drain();  // Nothing more will come.
+    return;
+  }
+  if (error.kind != ErrorKind::transient) {
+    shutdown_.skip_drain();
+    stop_with(std::move(error), now);
+    return;
+  }
+  ++counters_.sink_restarts;
+  sink_losses_.push_back(now.mono);
+  while (now.mono - sink_losses_.front() > kSinkLossWindow) {
+    sink_losses_.pop_front();
+  }
+  if (sink_losses_.size() > sink_losses_max_) {
+    error.kind = ErrorKind::fatal;
+    error.message = "the producer was lost " + std::to_string(sink_losses_.size()) +
+                    " times within a minute, last: " + error.message;
+    shutdown_.skip_drain();
+    stop_with(std::move(error), now);
+    return;
+  }
+  replace_producer(now);
+  observer_.on_sink_restart(error, recovery_.position());
+}
+
+/// A new producer in mid-stream; the stream comes again only if it has to.
+void Relay::replace_producer(Now now) {
+  publisher_.restart_sink(now);
+  if (tracker_.lost_records() == 0) {
+    recovery_.sink_restarted(now);
+    return;
+  }
+  pending_.held = false;
+  recovery_.link_lost();
+  source_.close();
+  if (phase_ == Phase::finishing) {
+    enter(Phase::stopped);
+  } else if (phase_ == Phase::draining) {
+    retry_at_ = now.mono;
+  } else if (phase_ != Phase::backing_off) {
+    retry_at_ = now.mono;
+    enter(Phase::backing_off);
+  }
 }
 
 }  // namespace outrider

@@ -62,7 +62,7 @@ function(outrider_mutant name file from to)
   set_tests_properties(sim_catches_${name} PROPERTIES LABELS sim TIMEOUT 300)
 endfunction()
 
-outrider_mutant(relay_that_gives_a_message_the_next_position src/relay/relay_messages.cc
+outrider_mutant(relay_that_gives_a_message_the_next_position src/relay/transaction_handler.cc
   "message.lsn.to_wire() - 1" "message.lsn.to_wire()")
 outrider_mutant(tracker_that_confirms_early src/relay/ack_tracker.cc
   "ring_.front().open_records != 0 ||" "")
@@ -84,7 +84,8 @@ outrider_mutant(gate_that_never_resumes include/outrider/relay/flow_gate.h
 outrider_mutant(gate_that_never_closes include/outrider/relay/flow_gate.h
   "open_ = false" "open_ = true")
 outrider_mutant(relay_that_drops_a_held_row src/relay/relay.cc
-  "pending_.held = pending_.undecodable ? !handle_undecodable(now) : !handle(pending_.change, now);" "pending_.held = false;")
+  "publisher_.held_until()) {\n    handle_pending(now);"
+  "publisher_.held_until()) {\n    pending_.held = false;")
 outrider_mutant(relay_that_never_answers src/relay/relay.cc
   "confirmer_.due(confirmable(), now.mono)"
   "(confirmer_.due(confirmable(), MonoTime{}) ||

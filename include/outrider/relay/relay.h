@@ -2,17 +2,15 @@
 //
 // Driven once a turn by its owner; pulls from a ChangeSource, maps rows, pushes into an EventSink,
 // and sends positions back. It never touches a socket, a clock or a log: same calls, same results.
-// Outlives: source, sink, mapper and observer must outlive it. Thread: loop. Errors: they end in
-// phase `stopped` with stop_error(). Rules: docs/DELIVERY.md, docs/adr/0003-ack-tracker.md.
+// It owns the phase and the order of a turn; its parts decide the rest. Thread: loop. Errors: they
+// end in phase `stopped` with stop_error(). Rules: docs/DELIVERY.md, docs/adr/0003-ack-tracker.md.
 #pragma once
 
 #include <chrono>
 #include <cstdint>
 #include <deque>
-#include <map>
 #include <optional>
 #include <string>
-#include <vector>
 
 #include "outrider/base/backoff.h"
 #include "outrider/base/clock.h"
@@ -29,6 +27,7 @@
 #include "outrider/relay/shutdown.h"
 #include "outrider/relay/slot_judge.h"
 #include "outrider/relay/traffic.h"
+#include "outrider/relay/transaction_handler.h"
 #include "outrider/route/record_mapper.h"
 
 namespace outrider {
@@ -121,73 +120,45 @@ class Relay {
   void update_reading();
   void update_waking(Now now);
 
-  /// False: the change could not be taken now (sink busy) and is held.
-  bool handle(const Change& change, Now now);
+  void handle_pending(Now now);
+  void handle_keepalive(const Keepalive& keepalive, Now now);
   void handle_start(const StreamStart& start, Now now);
-  bool handle_begin(const Begin& begin, const Begin& in_wal, Now now);
-  bool skip_settled(bool is_event, Now now);
-  bool handle_insert(const Insert& insert, Now now);
-  bool handle_row(const Error* fault, Now now);
-  bool handle_commit(const Commit& commit, Now now);
-  void handle_skipped(const Skipped& skipped);
+  void handle_end(Now now);
   void settle(Now now);
-
-  // relay_messages.cc
-  bool handle_message(const LogicalMessage& message, Now now);
-  bool handle_lone_message(const LogicalMessage& message, Now now);
-  Result<MapOutcome> map_message(const LogicalMessage& message);
-  bool settle_message(const Result<MapOutcome>& mapped, Now now);
-
   void advance_session(Now now);
-  bool same_history(Result<> checked, Now now);
   bool position_settled(Now now);
   Lsn confirmable() const { return recovery_.confirmable(confirmer_.confirmed()); }
-
   void take_refused(Refused refused, Now now);
   void serve_place(Now now);
   void serve_retry(Now now);
-  void mark_row(Now now);
-  bool resumes_split() const;
-  Error split_differs() const;
-  bool handle_undecodable(Now now);
-  void note_received(const AckTracker::Row& row);
 
-  RelayOptions options_;
   ChangeSource& source_;
   EventSink& sink_;
-  RecordMapper& mapper_;
-  RelayObserver& observer_;
-  DeadLetterWriter* place_;
-  DeadLetterReader* reader_;
   CheckpointStore& checkpoints_;
-  Transactional* transactions_;
+  RelayObserver& observer_;
+  DeadLetterWriter* const place_;
+  DeadLetterReader* const reader_;
+  const bool transactional_;
 
   AckTracker tracker_;
   FlowGate gate_;
   RelayCounters counters_;
   Traffic traffic_;
-  std::uint64_t row_bytes_ = 0;          ///< Of `change_`, a row.
-  std::uint64_t received_sequence_ = 0;  ///< Rows up to here are counted in traffic_.
+  Recovery recovery_;
+  Publisher publisher_;
+  TransactionHandler handler_;
+  Confirmer confirmer_;
+  Shutdown shutdown_;
+  FreezeDetector freeze_;
+
   Phase phase_ = Phase::starting;
   bool opened_ = false;
-
-  PendingChange pending_;
-  OpenTransaction open_;
-  MappedRow row_;
-
-  Recovery recovery_;
-
-  Publisher publisher_;
   bool paused_by_operator_ = false;
-
+  PendingChange pending_;
   Backoff backoff_;
   MonoTime retry_at_{};
+  const std::uint32_t sink_losses_max_;
   std::deque<MonoTime> sink_losses_;
-
-  Confirmer confirmer_;
-
-  FreezeDetector freeze_;
-  Shutdown shutdown_;
 };
 
 }  // namespace outrider

@@ -1,0 +1,71 @@
+// TransactionHandler: takes the changes of a transaction, maps its rows, and has them published.
+//
+// Owns the open transaction and the row being mapped. Thread: loop. Pure.
+#pragma once
+
+#include <cstdint>
+
+#include "outrider/relay/ack_tracker.h"
+#include "outrider/relay/open_transaction.h"
+#include "outrider/relay/publisher.h"
+#include "outrider/relay/recovery.h"
+#include "outrider/relay/relay_parts.h"
+#include "outrider/relay/traffic.h"
+
+namespace outrider {
+
+class TransactionHandler {
+ public:
+  enum class Handled : std::uint8_t {
+    taken,
+    held,       ///< The same change has to be offered again.
+    committed,  ///< Taken, and the end of its transaction.
+  };
+  struct Failure : Error {
+    /// The stream cannot be trusted and is to be closed. Else the relay stops, and what came
+    /// before can still be confirmed.
+    bool of_stream = false;
+  };
+  using Outcome = Expected<Handled, Failure>;
+
+  TransactionHandler(const RelayPorts& ports, AckTracker& tracker, Recovery& recovery,
+                     Publisher& publisher, RelayCounters& counters, Traffic& traffic);
+
+  /// A row, Begin, Commit or Skipped.
+  Outcome handle(const PendingChange& pending, Now now);
+
+  /// A transactional sink may commit behind the rows that the open transaction has brought so far.
+  void mark_rows(Now now);
+
+ private:
+  Outcome on_begin(const Begin& begin, const Begin& in_wal, Now now);
+  Outcome on_insert(const PendingChange& pending, const Insert& insert, Now now);
+  Outcome on_undecodable(const PendingChange& pending, Now now);
+  Outcome on_message(const PendingChange& pending, const LogicalMessage& message, Now now);
+  Outcome on_lone_message(const PendingChange& pending, const LogicalMessage& message, Now now);
+  Outcome on_mapped_message(const PendingChange& pending, const Result<MapOutcome>& mapped,
+                            Now now);
+  Outcome on_row(const PendingChange& pending, const Error* fault, Now now);
+  Outcome on_commit(const Commit& commit, Now now);
+  Outcome skip_settled(bool is_event, Now now);
+  Result<MapOutcome> map_message(const LogicalMessage& message);
+  void count_skipped(Skipped::What what);
+  bool resumes_split() const;
+  Error split_differs() const;
+
+  const ChangeSource& source_;
+  RecordMapper& mapper_;
+  const bool transactional_;
+  AckTracker& tracker_;
+  Recovery& recovery_;
+  Publisher& publisher_;
+  RelayCounters& counters_;
+  Traffic& traffic_;
+
+  OpenTransaction open_;
+  MappedRow row_;
+  std::uint64_t row_bytes_ = 0;          ///< Of the change that `row_` was mapped from.
+  std::uint64_t received_sequence_ = 0;  ///< Rows up to here are counted in `traffic_`.
+};
+
+}  // namespace outrider

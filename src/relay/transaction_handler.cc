@@ -1,0 +1,327 @@
+#include "outrider/relay/transaction_handler.h"
+
+#include <optional>
+#include <string>
+#include <utility>
+#include <variant>
+
+#include "outrider/base/murmur2.h"
+
+namespace outrider {
+namespace {
+
+using Outcome = TransactionHandler::Outcome;
+using Lone = OpenTransaction::Lone;
+
+Outcome bad_stream(Error error) {
+  return tl::unexpected(TransactionHandler::Failure{std::move(error), true});
+}
+
+Outcome must_stop(Error error) {
+  return tl::unexpected(TransactionHandler::Failure{std::move(error), false});
+}
+
+Outcome outside_transaction(const std::string& what) {
+  return bad_stream({ErrorKind::fatal, what + " came outside a transaction",
+                     "this is a fault of the output plugin or of the relay; report it", ""});
+}
+
+std::uint64_t bytes_of(const Insert& insert) {
+  std::uint64_t bytes = 0;
+  for (const ColumnValue& value : insert.values) {
+    bytes += value.text.size();
+  }
+  return bytes;
+}
+
+/// Stored in checkpoints, so it must never change. The factor is FNV's prime.
+std::uint64_t digest_with(std::uint64_t digest, const OutboxEvent& event) {
+  return digest * 0x100000001b3U +
+         (std::uint64_t{murmur2(event.table)} << 32U | murmur2(event.event_id));
+}
+
+/// The position that names a message's own transaction. Its `lsn` is the end of its record, where
+/// the commit record of another transaction may begin; the byte before belongs to nobody else.
+Lsn name_of(const LogicalMessage& message) {
+  return message.lsn.is_valid() ? Lsn::from_wire(message.lsn.to_wire() - 1) : message.lsn;
+}
+
+}  // namespace
+
+TransactionHandler::TransactionHandler(const RelayPorts& ports, AckTracker& tracker,
+                                       Recovery& recovery, Publisher& publisher,
+                                       RelayCounters& counters, Traffic& traffic)
+    : source_(ports.source),
+      mapper_(ports.mapper),
+      transactional_(ports.sink.transactional() != nullptr),
+      tracker_(tracker),
+      recovery_(recovery),
+      publisher_(publisher),
+      counters_(counters),
+      traffic_(traffic) {}
+
+Outcome TransactionHandler::handle(const PendingChange& pending, Now now) {
+  if (pending.undecodable) {
+    return on_undecodable(pending, now);
+  }
+  if (const auto* insert = std::get_if<Insert>(&pending.change)) {
+    return on_insert(pending, *insert, now);
+  }
+  if (const auto* begin = std::get_if<Begin>(&pending.change)) {
+    return on_begin(*begin, *begin, now);
+  }
+  if (const auto* commit = std::get_if<Commit>(&pending.change)) {
+    return on_commit(*commit, now);
+  }
+  if (const auto* message = std::get_if<LogicalMessage>(&pending.change)) {
+    return on_message(pending, *message, now);
+  }
+  count_skipped(std::get<Skipped>(pending.change).what);
+  return Handled::taken;
+}
+
+/// `in_wal`: by what the transaction is recognised when it is replayed.
+Outcome TransactionHandler::on_begin(const Begin& begin, const Begin& in_wal, Now now) {
+  if (auto checked = recovery_.check_begin(in_wal, now); !checked) {
+    return bad_stream(std::move(checked).error());
+  }
+  auto settled = tracker_.begin(begin.commit_lsn, begin.commit_time);
+  if (!settled) {
+    return bad_stream(std::move(settled).error());
+  }
+  open_ = OpenTransaction{};
+  open_.context = RowContext{begin.xid, begin.commit_lsn, begin.commit_time, 0};
+  open_.produce_options.stamp_expired = source_.traits().gives_older_rows;
+  open_.settled_before = *settled;
+  return Handled::taken;
+}
+
+Outcome TransactionHandler::on_insert(const PendingChange& pending, const Insert& insert, Now now) {
+  if (!tracker_.in_transaction()) {
+    return outside_transaction("a row");
+  }
+  if (open_.settled_before) {
+    return skip_settled(mapper_.map(insert, open_.context, row_) != MapOutcome::not_outbox, now);
+  }
+  open_.context.index_in_transaction = open_.rows;
+  row_.event = OutboxEvent{};
+  row_bytes_ = bytes_of(insert);
+  auto mapped = mapper_.map(insert, open_.context, row_);
+  if (!mapped || *mapped != MapOutcome::not_outbox) {
+    return on_row(pending, mapped ? nullptr : &mapped.error(), now);
+  }
+  if (insert.change == nullptr) {
+    ++counters_.other_tables;
+  } else {
+    const bool is_update = insert.change->what == RowChange::What::update;
+    count_skipped(is_update ? Skipped::What::update : Skipped::What::truncate);
+  }
+  return Handled::taken;
+}
+
+Outcome TransactionHandler::on_undecodable(const PendingChange& pending, Now now) {
+  if (open_.settled_before) {
+    return skip_settled(true, now);
+  }
+  row_.event = OutboxEvent{};
+  row_bytes_ = pending.undecodable->bytes.size();
+  return on_row(pending, &pending.undecodable->error, now);
+}
+
+/// A transactional message stands where it was sent between the rows of its transaction.
+Outcome TransactionHandler::on_message(const PendingChange& pending, const LogicalMessage& message,
+                                       Now now) {
+  if (!tracker_.in_transaction() || open_.lone != Lone::no) {
+    return on_lone_message(pending, message, now);
+  }
+  if (open_.settled_before) {
+    const Result<MapOutcome> mapped = map_message(message);
+    return skip_settled(!mapped || *mapped == MapOutcome::event, now);
+  }
+  open_.context.index_in_transaction = open_.rows;
+  return on_mapped_message(pending, map_message(message), now);
+}
+
+/// A non-transactional one comes as soon as it is in the log, before the transaction that sent it
+/// and also when that one rolls back. If it is an event it is a transaction of its own: it is
+/// confirmed like one, and its position passes no row that is not acknowledged.
+Outcome TransactionHandler::on_lone_message(const PendingChange& pending,
+                                            const LogicalMessage& message, Now now) {
+  std::optional<Result<MapOutcome>> mapped;
+  if (!tracker_.in_transaction()) {
+    const Begin begin{0, name_of(message), now.wall};
+    open_.context = RowContext{begin.xid, begin.commit_lsn, begin.commit_time, 0};
+    mapped = map_message(message);
+    if (*mapped && **mapped != MapOutcome::event) {
+      ++counters_.messages;
+      return Handled::taken;
+    }
+    Outcome begun = on_begin(begin, {murmur2(message.content), begin.commit_lsn, WallTime{}}, now);
+    if (begun && open_.settled_before) {
+      begun = skip_settled(true, now);
+    }
+    if (!begun) {
+      return begun;
+    }
+    open_.lone = open_.settled_before ? Lone::settled : Lone::begun;
+  }
+  if (open_.lone == Lone::begun) {
+    // One that was held is mapped again: a retry may have used the mapper meanwhile.
+    Outcome handled =
+        on_mapped_message(pending, mapped ? std::move(*mapped) : map_message(message), now);
+    if (!handled || *handled == Handled::held) {
+      return handled;
+    }
+    open_.lone = Lone::settled;
+  }
+  return on_commit(Commit{name_of(message), message.lsn}, now);
+}
+
+/// Into `row_`.
+Result<MapOutcome> TransactionHandler::map_message(const LogicalMessage& message) {
+  row_.event = OutboxEvent{};
+  row_bytes_ = message.content.size();
+  return mapper_.map_message(message, open_.context, row_);
+}
+
+Outcome TransactionHandler::on_mapped_message(const PendingChange& pending,
+                                              const Result<MapOutcome>& mapped, Now now) {
+  if (mapped && *mapped == MapOutcome::not_outbox) {
+    ++counters_.messages;
+    return Handled::taken;
+  }
+  if (mapped && *mapped == MapOutcome::annotation) {
+    if (auto added = open_.annotations.add(row_.record.headers); !added) {
+      return on_row(pending, &added.error(), now);
+    }
+    return Handled::taken;
+  }
+  return on_row(pending, mapped ? nullptr : &mapped.error(), now);
+}
+
+Outcome TransactionHandler::skip_settled(bool is_event, Now now) {
+  if (auto checked = is_event ? recovery_.check_event(now) : Result<>(); !checked) {
+    return bad_stream(std::move(checked).error());
+  }
+  ++counters_.known_rows;
+  return Handled::taken;
+}
+
+/// `fault`: why the row has no record in `row_`.
+Outcome TransactionHandler::on_row(const PendingChange& pending, const Error* fault, Now now) {
+  if (open_.rows == 0) {
+    if (auto checked = recovery_.check_event(now); !checked) {
+      return bad_stream(std::move(checked).error());
+    }
+  }
+  auto row = tracker_.next_row();
+  if (!row) {
+    return bad_stream(std::move(row).error());
+  }
+  if (row->wanted) {
+    if (fault == nullptr) {
+      put_annotations(open_.annotations.headers(), row_.record.headers);
+    }
+    auto taken = publisher_.publish({*row, pending, open_, row_, fault}, now);
+    if (!taken) {
+      return must_stop(std::move(taken).error());
+    }
+    if (!*taken) {
+      return Handled::held;
+    }
+    if (row->sequence > received_sequence_) {  // Once a row, also when it is replayed.
+      received_sequence_ = row->sequence;
+      traffic_.received(row_.event.table, row_bytes_);
+    }
+  } else {
+    tracker_.pass_row();
+    ++counters_.known_rows;
+  }
+  ++open_.rows;
+  if (transactional_ || resumes_split()) {
+    open_.digest = digest_with(open_.digest, row_.event);
+  }
+  if (resumes_split() && open_.rows == recovery_.resumed().partial_rows &&
+      open_.digest != recovery_.resumed().partial_digest) {
+    return must_stop(split_differs());
+  }
+  if (tracker_.at_newest() && tracker_.in_flight(AckTracker::Place::dead_letters) == 0) {
+    mark_rows(now);
+  }
+  return Handled::taken;
+}
+
+Outcome TransactionHandler::on_commit(const Commit& commit, Now now) {
+  if (!tracker_.in_transaction()) {
+    return outside_transaction("a commit");
+  }
+  if (transactional_ && tracker_.in_flight(AckTracker::Place::dead_letters) > 0) {
+    return Handled::held;  // No checkpoint may cover a dead letter that is not durable.
+  }
+  if (resumes_split() && open_.rows > 0 && open_.rows < recovery_.resumed().partial_rows) {
+    return must_stop(split_differs());
+  }
+  if (auto checked = recovery_.check_passed(commit.commit_end_lsn, now); !checked) {
+    return bad_stream(std::move(checked).error());
+  }
+  if (!open_.settled_before) {
+    ++(open_.rows > 0 ? counters_.transactions : counters_.empty_transactions);
+  }
+  const bool newest = tracker_.at_newest();
+  if (auto committed = tracker_.commit(commit.commit_end_lsn); !committed) {
+    return bad_stream(std::move(committed).error());
+  }
+  if (open_.settled_before) {
+    // A checkpoint is applied only up to the start of its last commit record.
+    tracker_.server_sent_all_before(commit.commit_end_lsn);
+  }
+  if (newest) {
+    publisher_.mark(ResumePoint{commit.commit_end_lsn, Lsn{}, 0, 0}, true, now);
+  }
+  return Handled::committed;
+}
+
+void TransactionHandler::mark_rows(Now now) {
+  if (!transactional_ || !tracker_.in_transaction() || open_.rows == 0) {
+    return;
+  }
+  ResumePoint point{open_.context.commit_lsn, open_.context.commit_lsn, open_.rows};
+  point.partial_digest = open_.digest;
+  publisher_.mark(point, false, now);
+}
+
+/// The first rows of the open transaction are skipped, because they are in Kafka already.
+bool TransactionHandler::resumes_split() const {
+  const ResumePoint& resumed = recovery_.resumed();
+  return resumed.partial_digest != 0 && open_.context.commit_lsn == resumed.partial_commit_lsn;
+}
+
+Error TransactionHandler::split_differs() const {
+  return Error{
+      ErrorKind::configuration,
+      "the first " + std::to_string(recovery_.resumed().partial_rows) + " rows of transaction " +
+          open_.context.commit_lsn.to_string() +
+          " are in Kafka, but it begins with other rows now: the outbox tables, message prefixes, "
+          "publication or id column were changed in its middle",
+      "start with the earlier settings until this transaction is through; or run \"outrider "
+      "forget-position\", and what the slot has not confirmed is sent again, some of it twice",
+      "SPLIT_TRANSACTION_DIFFERS"};
+}
+
+void TransactionHandler::count_skipped(Skipped::What what) {
+  switch (what) {
+    case Skipped::What::update:
+      ++counters_.updates;
+      break;
+    case Skipped::What::remove:
+      ++counters_.deletes;
+      break;
+    case Skipped::What::truncate:
+      ++counters_.truncates;
+      break;
+    case Skipped::What::other:
+      break;
+  }
+}
+
+}  // namespace outrider
