@@ -10,10 +10,10 @@ void DeadLetterRecord::add(std::string_view name, std::string text) {
   record_.headers.push_back({name, texts_.back()});
 }
 
-const KafkaRecord& DeadLetterRecord::make(const DeadLetter& letter, std::string_view topic,
-                                          WallTime now) {
+const Record& DeadLetterRecord::make(const DeadLetter& letter, std::string_view topic,
+                                     WallTime now) {
   texts_.clear();
-  record_ = KafkaRecord{};
+  record_ = Record{};
   if (letter.record != nullptr) {
     record_.key = letter.record->key;
     record_.value = letter.record->value;

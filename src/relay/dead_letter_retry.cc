@@ -172,7 +172,7 @@ void DeadLetterRetry::prepare(DeadLetterReader& place, Now now) {
 
 Result<> DeadLetterRetry::build(const StoredLetter& letter) {
   if (letter.mapped) {
-    KafkaRecord record;
+    Record record;
     record.topic = letter.topic;
     if (letter.key) record.key = *letter.key;
     if (letter.value) record.value = *letter.value;

@@ -39,7 +39,7 @@ std::string raw_row_of(const OutgoingRow& row) {
 
 }  // namespace
 
-std::uint32_t in_flight_size(const KafkaRecord& record) {
+std::uint32_t in_flight_size(const Record& record) {
   std::uint64_t size =
       kRecordOverheadBytes + record.key.value_or("").size() + record.value.value_or("").size();
   for (const RecordHeader& header : record.headers) {
@@ -93,7 +93,7 @@ Result<bool> Publisher::publish(const OutgoingRow& row, Now now) {
 }
 
 Result<bool> Publisher::send_row(const OutgoingRow& row, Now now) {
-  const KafkaRecord& record = row.mapped.record;
+  const Record& record = row.mapped.record;
   if (policy_.topic_is_failing(record.topic, now.mono)) {
     return topic_is_down(row, now);
   }
@@ -126,8 +126,7 @@ Result<bool> Publisher::send_row(const OutgoingRow& row, Now now) {
 }
 
 /// `topic`: the record's, in the view whose address lasts.
-AckTracker::HandOver Publisher::hand_over(const KafkaRecord& record, std::string_view topic,
-                                          Now now) {
+AckTracker::HandOver Publisher::hand_over(const Record& record, std::string_view topic, Now now) {
   AckTracker::HandOver with{traffic_.topic_number(topic), now.mono};
   if (record.partition) {
     with.how = AckTracker::Partition::given;
@@ -268,7 +267,7 @@ Result<bool> Publisher::send_letter(const OutgoingRow& row, const DeadLetter& le
   if (!producer_.isolator.quiet()) {
     return false;
   }
-  const KafkaRecord& record = letter_record_.make(letter, letter_topic_, now.wall);
+  const Record& record = letter_record_.make(letter, letter_topic_, now.wall);
   auto produced = ports_.sink.produce(record, row.sequence, row.transaction.produce_options, now);
   if (!produced && produced.error().kind == ErrorKind::configuration) {
     return hold(now.mono + kLetterTopicPause, "dead-letter topic: " + describe(produced.error()));

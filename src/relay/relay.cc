@@ -289,8 +289,8 @@ void Relay::advance_session(Now now) {
   }
   if (const auto stored = checkpoints_.loaded();
       stored && publisher_.retry().awaits_sending(stored->point)) {
-    publisher_.retry().delivered(*reader_,
-                                 now);  // The producer was lost, and its commit had got through.
+    // The producer was lost, and its commit had got through.
+    publisher_.retry().delivered(*reader_, now);
   }
   recovery_.resume();
   if (phase_ == Phase::starting) {

@@ -116,7 +116,7 @@ outrider_mutant(relay_that_forgets_the_order_within_a_transaction src/relay/publ
     return false;
   }
   if (!aside[0].empty()) {
-    KafkaRecord late;
+    Record late;
     late.topic = aside[0];
     late.key = aside[1];
     late.value = aside[2];

@@ -24,7 +24,8 @@ struct RecordHeader {
   std::optional<std::string_view> value;  ///< Nothing is a null header, "" a zero-length one.
 };
 
-struct KafkaRecord {
+/// What any sink takes.
+struct Record {
   std::string_view topic;
   std::optional<std::string_view> key;    ///< Nothing is a null key.
   std::optional<std::string_view> value;  ///< Nothing is a tombstone.
@@ -34,9 +35,11 @@ struct KafkaRecord {
   std::optional<std::int32_t> partition;  ///< Set only where a column names it.
 };
 
+using KafkaRecord = Record;
+
 struct MappedRow {
   OutboxEvent event;
-  KafkaRecord record;
+  Record record;
 };
 
 }  // namespace outrider

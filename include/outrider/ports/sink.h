@@ -82,7 +82,7 @@ class EventSink : public Pollable {
  public:
   /// Hands over one record, whose bytes are copied before the call returns. On an error nothing
   /// was taken; after a topic's fault a later call may succeed.
-  virtual ProduceResult produce(const KafkaRecord& record, std::uint64_t sequence,
+  virtual ProduceResult produce(const Record& record, std::uint64_t sequence,
                                 ProduceOptions options, Now now) = 0;
 
   /// Takes one report; false when there is none.

@@ -17,12 +17,12 @@ namespace outrider {
 class DeadLetterRecord {
  public:
   /// Valid until the next call; also holds views of the letter.
-  const KafkaRecord& make(const DeadLetter& letter, std::string_view topic, WallTime now);
+  const Record& make(const DeadLetter& letter, std::string_view topic, WallTime now);
 
  private:
   void add(std::string_view name, std::string text);
 
-  KafkaRecord record_;
+  Record record_;
   std::deque<std::string> texts_;
 };
 

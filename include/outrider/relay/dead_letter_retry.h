@@ -65,7 +65,7 @@ class DeadLetterRetry {
   bool catching_up() const { return job_ && job_->owed > 0; }
   /// A letter is at hand, sent or not; the five below are of that one.
   bool has_letter() const { return record_.has_value(); }
-  const KafkaRecord& record() const { return *record_; }
+  const Record& record() const { return *record_; }
   std::uint64_t sequence() const { return kSequenceBit | attempt_; }
   std::int64_t number() const { return letters_.front().number; }
   const RowPlace& row() const { return letters_.front().row; }
@@ -120,7 +120,7 @@ class DeadLetterRetry {
   std::deque<StoredLetter> letters_;
   bool fetching_ = false;
   bool key_grew_ = false;
-  std::optional<KafkaRecord> record_;
+  std::optional<Record> record_;
   std::unique_ptr<RawRow> raw_;
   MappedRow mapped_;
   bool sent_ = false;

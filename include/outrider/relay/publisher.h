@@ -29,7 +29,7 @@ namespace outrider {
 /// librdkafka's message, header list and queue entry beside the content (measured, ADR 0004).
 inline constexpr std::uint64_t kRecordOverheadBytes = 400;
 /// Bytes a record counts for in the flow gate: its content plus what the client keeps beside it.
-std::uint32_t in_flight_size(const KafkaRecord& record);
+std::uint32_t in_flight_size(const Record& record);
 
 /// A row that the tracker wants published.
 struct OutgoingRow : AckTracker::Row {
@@ -109,7 +109,7 @@ class Publisher {
   void in_broker_log(std::uint64_t sequence);
   void topic_failed(std::string topic, Rejection error, Now now);
   bool hold(MonoTime until, const std::string& why);
-  AckTracker::HandOver hand_over(const KafkaRecord& record, std::string_view topic, Now now);
+  AckTracker::HandOver hand_over(const Record& record, std::string_view topic, Now now);
   bool retry_may_begin() const;
   bool retry_awaits_commit() const;
   bool retry_unresolved() const;
