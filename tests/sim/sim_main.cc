@@ -1,5 +1,6 @@
 // sim: run the simulator over many seeds. `sim --seeds N [--from S] [--expect-breach]`, or
 // `sim --seed S` to replay one. Every 50th seed runs twice and must give the same trace.
+// `--traces` prints each seed's hash of its records and confirmations (see compare.sh).
 //
 // Exit 0 when every seed held (with --expect-breach: when at least one did not, which is how a
 // deliberately broken core is shown to be caught).
@@ -28,11 +29,14 @@ int main(int argc, char** argv) {
   std::uint64_t from = 1;
   std::uint64_t seeds = 200;
   bool expect_breach = false;
+  bool traces = false;
   for (int i = 1; i < argc; ++i) {
     const std::string flag = argv[i];
     const bool has_value = i + 1 < argc;
     if (flag == "--expect-breach") {
       expect_breach = true;
+    } else if (flag == "--traces") {
+      traces = true;
     } else if (flag == "--seeds" && has_value) {
       seeds = std::strtoull(argv[++i], nullptr, 10);
     } else if (flag == "--from" && has_value) {
@@ -54,6 +58,10 @@ int main(int argc, char** argv) {
   for (std::uint64_t seed = from; seed < from + seeds; ++seed) {
     std::uint64_t hash = 0;
     std::string breach = run_seed(seed, &hash);
+    if (traces) {
+      std::printf("trace %llu %016llx\n", static_cast<unsigned long long>(seed),
+                  static_cast<unsigned long long>(hash));
+    }
     if (breach.empty() && seed % 50 == 0) {
       std::uint64_t again = 0;
       run_seed(seed, &again);
