@@ -217,17 +217,14 @@ def test_the_table_of_rooms_is_the_one_that_tidy_holds():
     held = {}
     body = re.search(r"room_table\(\) \{.*?return table;", rules, flags=re.S).group(0)
     body = re.sub(r"\s+", "", body)
-    for name, rest in re.findall(r'\{"(\w+)",\{(.*?)\}\}(?=,\{"|,\};|\};)', body):
-        rooms, _comma, headers = rest.partition("},{")
-        everything = rest.endswith("true")
-        held[name] = ({"everything"} if everything
-                      else set(re.findall(r'"([^"]+)"', rooms + "," + headers)))
+    for name, rest in re.findall(r'\{"([\w/]+)",\{(.*?)\}\}(?=,\{"|,\};|\};)', body):
+        held[name] = (set(re.findall(r'"([^"]+)"', rest)), rest.endswith("true"))
     assert len(held) > 10, held
     written = {}
-    table = read("docs/ARCHITECTURE.md").partition("| module |")[2].partition("\n\n")[0]
-    for name, may in re.findall(r"^\| `(\w+)` \|[^|]*\|([^|]*)\|", table, flags=re.M):
-        words = {word.strip(" `") for word in may.split(",")} - {"–"}
-        written[name] = words
+    tables = read("docs/ARCHITECTURE.md").split("| module |")[1:]
+    for composes, table in zip((False, True), tables, strict=True):
+        for name, may in re.findall(r"^\| `([\w/]+)` \|[^|]*\|([^|]*)\|", table, flags=re.M):
+            written[name] = ({word.strip(" `") for word in may.split(",")} - {"–"}, composes)
     assert written == held
 
 
@@ -235,12 +232,10 @@ def test_the_table_of_rooms_names_their_libraries():
     rules = read("tests/tidy/tidy_rules.cc")
     held = {}
     for prefix, rooms in re.findall(r'\{"([\w/.+-]+)", \{([^}]*)\}, (?:true|false)\}', rules):
-        for room in re.findall(r'"(\w+)"', rooms):
+        for room in re.findall(r'"([\w/]+)"', rooms):
             held.setdefault(room, set()).add(prefix)
     table = read("docs/ARCHITECTURE.md").partition("| module |")[2].partition("\n\n")[0]
-    rows = re.findall(r"^\| `(\w+)` \|[^|]*\|[^|]*\|([^|]*)\|", table, flags=re.M)
+    rows = re.findall(r"^\| `([\w/]+)` \|[^|]*\|[^|]*\|([^|]*)\|", table, flags=re.M)
     for name, libraries in rows:
-        if name in ("app", "demo"):
-            continue
         words = {word.strip(" `") for word in libraries.split(",")} - {"–"}
         assert words == held.get(name, set()), name
