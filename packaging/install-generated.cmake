@@ -2,7 +2,7 @@
 # changelog in the form that Debian wants.
 #
 # Runs at install time, after the binary is in its place. A binary without one of the commands (it
-# answers with an exit code) is installed without that file; tests/integration/test_packaging.py
+# answers with an exit code) is installed without that file; tests/e2e/packaging/test_packaging.py
 # compares what the binary knows with what the package holds.
 function(install_output destination)
   execute_process(COMMAND "$ENV{DESTDIR}${OUTRIDER_RUN}" ${ARGN} OUTPUT_VARIABLE text ERROR_QUIET

@@ -44,7 +44,7 @@ endforeach()
 # What the admin interface answers is checked as the commands print it.
 target_link_libraries(unit_admin PRIVATE outrider_commands)
 
-foreach(kind sim fault fuzz tidy integration prove bench)
+foreach(kind sim fault fuzz tidy e2e bench)
   if(EXISTS ${CMAKE_CURRENT_SOURCE_DIR}/${kind}/CMakeLists.txt)
     add_subdirectory(${kind})
   endif()

@@ -19,21 +19,27 @@ from support.relay import Relay  # noqa: E402
 _numbers = itertools.count(1)
 
 
+@pytest.hookimpl(tryfirst=True)
 def pytest_collection_modifyitems(items):
     """Proofs first: they are the longest, and would leave the other workers idle at the end."""
+    for item in items:
+        if item.path.name.startswith("prove_"):
+            item.add_marker("proof")
     items.sort(key=lambda item: item.get_closest_marker("proof") is None)
 
 
 @pytest.hookimpl(optionalhook=True)
 def pytest_xdist_make_scheduler(config, log):
-    """A file's tests share fixtures and stay on one worker; each proof has its own servers."""
+    """A file's tests share fixtures and stay on one worker."""
     from xdist.scheduler import LoadFileScheduling
 
-    class ByFileOrProof(LoadFileScheduling):
-        def _split_scope(self, nodeid):
-            return nodeid if "::test_proof_holds[" in nodeid else super()._split_scope(nodeid)
+    return LoadFileScheduling(config, log)
 
-    return ByFileOrProof(config, log)
+
+@pytest.fixture
+def short():
+    """The argument of a proof's prove(short)."""
+    return True
 
 
 @pytest.fixture(scope="session")

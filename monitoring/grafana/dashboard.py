@@ -2,7 +2,7 @@
 """Makes outrider.json, the Grafana dashboard: monitoring/grafana/dashboard.py > …/outrider.json
 
 Rows below are what an operator asks, in this order: does it run, do events arrive, what holds them
-up, what does the slot cost. tests/integration/test_alerts.py checks every query against the metrics
+up, what does the slot cost. test_alerts.py checks every query against the metrics
 that the binary knows, and that outrider.json is what this makes.
 """
 

@@ -1,6 +1,6 @@
 # Unit tests of outrider-alerts.yaml: promtool test rules outrider-alerts-test.yaml
 #
-# Each rule fires in one test and stays silent in another; tests/integration/test_alerts.py counts
+# Each rule fires in one test and stays silent in another; test_alerts.py counts
 # that. The first five groups are the five ways in which events grow old.
 rule_files: [outrider-alerts.yaml]
 evaluation_interval: 15s

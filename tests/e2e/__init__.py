@@ -1,1 +1,1 @@
-"""Proofs of what Outrider promises; run.py lists and runs them."""
+"""End-to-end tests and proofs, a folder for each feature; prove.py lists and runs the proofs."""

@@ -1,13 +1,14 @@
-"""List the proofs, or run some: run.py [NAME…|all] [--short].
+"""List the proofs, or run some: prove.py [NAME…|all] [--short].
 
-A proof is tests/prove/<name>.py: the first line of its docstring says what it proves, and
-prove(short) prints its figures and raises AssertionError when the line does not hold.
+A proof is tests/e2e/<feature>/prove_<name>.py: the first line of its docstring says what it proves,
+and prove(short) prints its figures and raises AssertionError when the line does not hold. pytest
+collects that function too, and runs the short form.
 """
 
 import argparse
 import ast
 import glob
-import importlib.util
+import importlib
 import os
 import sys
 import time
@@ -16,14 +17,16 @@ import traceback
 HERE = os.path.dirname(os.path.abspath(__file__))
 sys.path.insert(0, os.path.dirname(HERE))
 
-_NOT_PROOFS = ("run", "common", "__init__")
+
+def paths():
+    """{name of a proof: its file, relative to this folder}."""
+    return {os.path.basename(path)[len("prove_"):-len(".py")].replace("_", "-"): path
+            for path in glob.glob(os.path.join("*", "prove_*.py"), root_dir=HERE)}
 
 
 def names():
     """Names of all proofs, in the order of the number that begins their docstring."""
-    found = [os.path.basename(path)[:-3] for path in glob.glob(os.path.join(HERE, "*.py"))]
-    return sorted((name for name in found if name not in _NOT_PROOFS),
-                  key=lambda name: (_number(name), name))
+    return sorted(paths(), key=lambda name: (_number(name), name))
 
 
 def _number(name):
@@ -32,17 +35,13 @@ def _number(name):
 
 
 def load(name):
-    """The module of a proof (names have hyphens, so import cannot do it)."""
-    path = os.path.join(HERE, name + ".py")
-    spec = importlib.util.spec_from_file_location("prove_" + name.replace("-", "_"), path)
-    module = importlib.util.module_from_spec(spec)
-    spec.loader.exec_module(module)
-    return module
+    """The module of a proof."""
+    return importlib.import_module("e2e." + paths()[name].removesuffix(".py").replace(os.sep, "."))
 
 
 def description(name):
     """Read, not run: the list needs no package that a proof needs."""
-    with open(os.path.join(HERE, name + ".py"), encoding="utf-8") as source:
+    with open(os.path.join(HERE, paths()[name]), encoding="utf-8") as source:
         return ast.get_docstring(ast.parse(source.read())).splitlines()[0]
 
 

@@ -1,4 +1,4 @@
-"""A consumer that uses outrider/client/inbox.h, as a process: tests/integration/inbox_driver.cc."""
+"""A consumer that uses outrider/client/inbox.h, as a process: tests/e2e/client/inbox_driver.cc."""
 
 import os
 import signal
@@ -8,7 +8,7 @@ from support import cleanup
 from support.process import OwnedProcess
 
 ROOT = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
-_SOURCE = os.path.join(ROOT, "tests", "integration", "inbox_driver.cc")
+_SOURCE = os.path.join(ROOT, "tests", "e2e", "client", "inbox_driver.cc")
 _HEADERS = os.path.join(ROOT, "include", "outrider", "client")
 #: As strict as another project may be with headers that are not the system's.
 _FLAGS = ["-std=c++17", "-O1", "-Wall", "-Wextra", "-Wpedantic", "-Wconversion", "-Wshadow",

@@ -1,4 +1,4 @@
-# Sources with a piece of text replaced: for tests that must fail (tests/sim, tests/prove).
+# Sources with a piece of text replaced: for tests that must fail (tests/sim, tests/e2e).
 
 # Writes a file unless it is like that already, so that configuring again compiles nothing.
 function(outrider_write path text)

@@ -5,6 +5,7 @@ test that was skipped has shown nothing, so it does not count as passed.
 """
 
 import dataclasses
+import glob
 import os
 import selectors
 import subprocess
@@ -29,6 +30,13 @@ class Result:
     seconds: float
     output: str = ""
     message: str = ""
+
+
+def node_of(name):
+    """The pytest id of `file.py::test`, whichever feature's folder has the file."""
+    file, colons, test = name.partition("::")
+    (path,) = glob.glob(os.path.join("e2e", "*", file), root_dir=_TESTS)
+    return path + colons + test
 
 
 def collected(nodes):

@@ -13,11 +13,11 @@ bounds).
 import re
 import time
 
-from prove.common import say, stop_cleanly
 from support.cleanup import wait_until
 from support.consumer import Consumer
 from support.kafka_broker import KafkaBroker
 from support.postgres_majors import MajorCluster, Standby
+from support.proofs import say, stop_cleanly
 from support.relay import EXIT_FATAL, Relay, pipeline
 
 _MAJOR = 17

@@ -7,9 +7,9 @@ wal_sender_timeout and with 0, where the server sends no keepalive by itself.
 import time
 from concurrent.futures import ThreadPoolExecutor
 
-from prove.common import PLUGINS, say, stop_cleanly
 from support.kafka_broker import KafkaBroker
 from support.postgres_cluster import PostgresCluster
+from support.proofs import PLUGINS, say, stop_cleanly
 from support.relay import Relay, pipeline
 from support.workload import Workload, write_other_wal
 

@@ -2,17 +2,17 @@
 
 Dropped, made anew, advanced, invalidated, server restored from a backup, promoted with and without
 the slot, position of another cluster. Two or more runs of each (guarantees, or stopped and
-streaming); what the relay said is printed. The tests are in tests/integration/test_field_faults.py;
+streaming); what the relay said is printed. The tests are in test_field_faults.py;
 ./dev test runs them, so the short form only finds them. Real failover slots are in failover-slots,
 the catalogue in catalogue-truth.
 """
 
 import re
 
-from prove.common import say
 from support.named_tests import check, collected, run_pytest
+from support.proofs import say
 
-_FILE = "integration/test_field_faults.py"
+_FILE = "e2e/checkpoints/test_field_faults.py"
 # Case: test, and the words of the verdict.
 CASES = {
     "dropped": ("test_slot_dropped_while_stopped_is_not_quietly_made_anew", "SLOT_MISSING"),

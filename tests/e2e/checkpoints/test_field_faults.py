@@ -14,6 +14,7 @@ import time
 
 import pytest
 
+from e2e import prove
 from support.cleanup import wait_until
 from support.field_faults import GUARANTEES, arrive, relayed
 from support.postgres_cluster import PostgresCluster
@@ -40,10 +41,10 @@ def sources(pattern):
 def exists(proof):
     """Is there such a test: `file.py::name`, `Suite.Name` or `prove NAME`?"""
     if proof.startswith("prove "):
-        return os.path.exists(os.path.join(ROOT, "tests", "prove", proof[6:] + ".py"))
+        return proof[6:] in prove.paths()
     if "::" in proof:
         file, name = proof.split("::")
-        text = sources(os.path.join("integration", file))
+        text = sources(os.path.join("e2e", "*", file))
         return re.search(rf"^def {re.escape(name)}\(", text, re.MULTILINE)
     suite, name = proof.split(".")
     return re.search(rf"^TEST(?:_F|_P)?\(\s*{suite},\s*{name}\)", sources("**/*_test.cc"),

@@ -7,11 +7,11 @@ clock says when its record was there. A table by days loses old partitions and g
 import random
 import time
 
-from prove.common import Progress, SteadyLoad, megabytes, say, stop_cleanly, wait_caught_up
 from support.cleanup import wait_until
 from support.consumer import Consumer
 from support.kafka_broker import KafkaBroker
 from support.postgres_cluster import PostgresCluster
+from support.proofs import Progress, SteadyLoad, megabytes, say, stop_cleanly, wait_caught_up
 from support.relay import Relay, pipeline
 from support.shipped_sql import run_file
 

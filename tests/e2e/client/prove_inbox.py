@@ -7,11 +7,11 @@ other, or the relay, at any moment. The effect of an event is a row without any 
 import random
 import time
 
-from prove.common import Progress, say, stop_cleanly, wait_caught_up
 from support.cleanup import wait_until
 from support.inbox import EFFECTS, InboxConsumer
 from support.kafka_broker import KafkaBroker
 from support.postgres_cluster import PostgresCluster
+from support.proofs import Progress, say, stop_cleanly, wait_caught_up
 from support.relay import Relay, pipeline
 from support.shipped_sql import run_file
 from support.workload import Workload

@@ -11,9 +11,9 @@ import tempfile
 from pathlib import Path
 from unittest import mock
 
-from prove.common import say
 from support import released
-from support.named_tests import collected, run_pytest
+from support.named_tests import collected, node_of, run_pytest
+from support.proofs import say
 from support.relay import ROOT
 
 TESTS = {
@@ -63,7 +63,7 @@ UNIT_TEST = "ADeadLetterLostWithItsProducerIsNotBlamedForTheNextRefusal"
 
 
 def prove(short):
-    nodes = [f"integration/{name}" for names in TESTS.values() for name in names]
+    nodes = [node_of(name) for names in TESTS.values() for name in names]
     cases = len(collected(nodes))
     assert UNIT_TEST in Path(ROOT, UNIT_FILE).read_text()
     if short:

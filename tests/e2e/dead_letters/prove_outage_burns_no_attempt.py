@@ -8,11 +8,11 @@ letter may be added, none may lose an attempt or be given up; all arrive by them
 
 import time
 
-from prove.common import audit_topics, say, sleep_with_progress, stop_cleanly
 from support import audit as audits
 from support.cleanup import wait_until
 from support.kafka_broker import KafkaBroker
 from support.postgres_cluster import PostgresCluster
+from support.proofs import audit_topics, say, sleep_with_progress, stop_cleanly
 from support.rig import Rig
 from support.workload import Workload
 

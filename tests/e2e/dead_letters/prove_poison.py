@@ -11,13 +11,13 @@ stays, with that text.
 import dataclasses
 import time
 
-from prove.common import PLUGINS, Progress, audit_topics, say, stop_cleanly
 from support import audit as audits
 from support.cleanup import wait_until
 from support.control import command, obeyed, socket_in
 from support.damaging_proxy import MARK, DamagingProxy
 from support.guarded_kafka import GuardedKafka
 from support.postgres_cluster import PostgresCluster
+from support.proofs import PLUGINS, Progress, audit_topics, say, stop_cleanly
 from support.rig import Rig
 from support.workload import Workload
 

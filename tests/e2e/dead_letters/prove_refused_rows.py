@@ -3,13 +3,13 @@
 Real broker, several batches in flight on one key, at least once and exactly once: the offender
 alone becomes a dead letter; a topic with max.message.bytes=2000 and 1,000 records of 100 bytes make
 none; with park_key the followers wait until they are released. The tests are
-tests/integration/test_refused_rows.py; ./dev test runs them, so the short form only finds them.
+in test_refused_rows.py; ./dev test runs them, so the short form only finds them.
 """
 
-from prove.common import say
 from support.named_tests import check, collected, run_pytest
+from support.proofs import say
 
-NODES = ["integration/test_refused_rows.py"]
+NODES = ["e2e/dead_letters/test_refused_rows.py"]
 # Three cases under two guarantees, and the kinds of poison.
 TESTS_MIN = 7
 

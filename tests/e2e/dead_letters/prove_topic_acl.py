@@ -7,12 +7,12 @@ the ACL back everything else arrives in order, and the letters by `outrider dead
 
 import time
 
-from prove.common import EVENT_TYPES, audit_topics, say, sleep_with_progress, stop_cleanly
 from support import audit as audits
 from support.cleanup import wait_until
 from support.control import obeyed, socket_in
 from support.guarded_kafka import GuardedKafka
 from support.postgres_cluster import PostgresCluster
+from support.proofs import EVENT_TYPES, audit_topics, say, sleep_with_progress, stop_cleanly
 from support.rig import Rig
 from support.workload import Workload
 

@@ -1,6 +1,6 @@
 """The dead-letter table on a real server: what is stored is durable, whole and never in the way.
 
-The real DeadLetterTable is driven through tests/integration/dead_letter_driver.cc. The program is
+The real DeadLetterTable is driven through dead_letter_driver.cc, beside this file. The program is
 looked for in the build tree of OUTRIDER_BIN; OUTRIDER_DEAD_LETTER_DRIVER names another.
 """
 
@@ -15,10 +15,9 @@ import pytest
 
 from support import cleanup
 from support.postgres_cluster import PostgresCluster
-from support.relay import binary, environment
+from support.relay import ROOT, binary, environment
 from support.tcp_proxy import TcpProxy
 
-ROOT = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
 SQL = os.path.join(ROOT, "sql")
 ROLE = "outrider_relay"
 HOSTILE = b"\x00'\\\xff\xfe \xc3\x28 \xed\xa0\x80\n\"$1"
@@ -29,7 +28,7 @@ def driver_path():
     if named:
         return named
     tree = os.path.dirname(os.path.dirname(os.path.dirname(binary())))
-    return os.path.join(tree, "tests", "integration", "dead_letter_driver")
+    return os.path.join(tree, "tests", "e2e", "dead_letter_driver")
 
 
 def encode(value):

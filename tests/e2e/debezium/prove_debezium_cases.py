@@ -11,10 +11,10 @@ import os
 import threading
 import time
 
-from prove.common import Progress, say
 from support import debezium_cases as cases
 from support.kafka_broker import KafkaBroker
 from support.postgres_cluster import PostgresCluster
+from support.proofs import Progress, say
 
 LANES = 3
 SHORT = """

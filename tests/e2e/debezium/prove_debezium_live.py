@@ -13,13 +13,13 @@ import re
 import signal
 import subprocess
 
-from prove.common import say
 from support import cleanup
 from support.cleanup import wait_until
 from support.consumer import Consumer
 from support.debezium_connect import DebeziumConnect, connector
 from support.kafka_broker import KafkaBroker
 from support.postgres_cluster import PostgresCluster
+from support.proofs import say
 from support.relay import binary, environment
 
 JSON = "org.apache.kafka.connect.json.JsonConverter"

@@ -11,15 +11,14 @@ import re
 import signal
 import subprocess
 
-from prove.common import SteadyLoad, audit_topics, say, sleep_with_progress
 from support import cleanup
 from support.cleanup import wait_until
 from support.debezium_connect import DebeziumConnect, connector
 from support.kafka_broker import KafkaBroker
 from support.postgres_cluster import PostgresCluster
-from support.relay import binary, environment
+from support.proofs import SteadyLoad, audit_topics, say, sleep_with_progress
+from support.relay import ROOT, binary, environment
 
-ROOT = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
 RATE = 500
 FLUSH_MS = 5_000
 TOPICS = [f"outbox.event.{event}" for event in ("OrderPlaced", "OrderPaid", "OrderShipped")]

@@ -9,11 +9,11 @@ arrives afterwards; twice only what was in flight when a producer had to be repl
 import threading
 import time
 
-from prove.common import audit_topics, megabytes, say, sleep_with_progress, stop_cleanly, \
-    wait_caught_up
 from support.cleanup import wait_until
 from support.kafka_broker import KafkaBroker
 from support.postgres_cluster import PostgresCluster
+from support.proofs import audit_topics, megabytes, say, sleep_with_progress, stop_cleanly, \
+    wait_caught_up
 from support.relay import Relay, pipeline
 from support.workload import Workload, small_foreign_transactions
 

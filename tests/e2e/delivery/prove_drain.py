@@ -12,7 +12,7 @@ from bench.report import failures, rows
 from bench.runner import Runner, State
 from bench.scenarios import Drain
 from bench.stage import DataSet, programs_folder
-from prove.common import say
+from support.proofs import say
 from support.relay import ROOT, binary
 
 CONTESTANTS = ("paced-reader-pgoutput", "pg-recvlogical-pgoutput", "outrider-pgoutput",

@@ -7,10 +7,10 @@ topics while the load runs; two more drain the same load to one topic afterwards
 
 import time
 
-from prove.common import EVENT_TYPES, Progress, audit_topics, say, stop_cleanly, wait_caught_up
 from support.audit import load_oracle, one_topic
 from support.kafka_broker import KafkaBroker
 from support.postgres_cluster import PostgresCluster
+from support.proofs import EVENT_TYPES, Progress, audit_topics, say, stop_cleanly, wait_caught_up
 from support.relay import Relay, pipeline
 from support.workload import Workload
 

@@ -8,11 +8,11 @@ same relay process goes on: every row arrives once, in order.
 
 import time
 
-from prove.common import say, stop_cleanly
 from support.cleanup import wait_until
 from support.field_faults import EXACTLY_ONCE, arrive
 from support.kafka_broker import KafkaBroker
 from support.postgres_cluster import PostgresCluster
+from support.proofs import say, stop_cleanly
 from support.rig import Rig
 
 STOP_MAX_S = 15

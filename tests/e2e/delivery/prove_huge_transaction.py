@@ -2,11 +2,11 @@
 
 import time
 
-from prove.common import PLUGINS, Progress, audit_topics, megabytes, say, stop_cleanly, \
-    wait_caught_up
 from support.cleanup import wait_until
 from support.kafka_broker import KafkaBroker
 from support.postgres_cluster import PostgresCluster
+from support.proofs import PLUGINS, Progress, audit_topics, megabytes, say, stop_cleanly, \
+    wait_caught_up
 from support.relay import Relay, pipeline
 from support.workload import Workload
 

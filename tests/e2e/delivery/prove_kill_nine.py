@@ -7,9 +7,9 @@ seconds before one of them, or before the next process was ready.
 import random
 import time
 
-from prove.common import PLUGINS, SteadyLoad, audit_topics, say, stop_cleanly, wait_caught_up
 from support.kafka_broker import KafkaBroker
 from support.postgres_cluster import PostgresCluster
+from support.proofs import PLUGINS, SteadyLoad, audit_topics, say, stop_cleanly, wait_caught_up
 from support.relay import Relay, pipeline
 
 DUPLICATES_PER_KILL_MAX = 20

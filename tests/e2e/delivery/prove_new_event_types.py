@@ -10,10 +10,10 @@ import time
 from pathlib import Path
 
 from audit.cluster_load import SteeredLoad
-from prove.common import Progress, audit_topics, say, stop_cleanly, wait_caught_up
 from support.audit import by_event_type
 from support.kafka_cluster import KafkaCluster
 from support.postgres_cluster import PostgresCluster
+from support.proofs import Progress, audit_topics, say, stop_cleanly, wait_caught_up
 from support.relay import ROOT, Relay, binary, environment
 
 RATE = 300

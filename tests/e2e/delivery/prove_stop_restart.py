@@ -9,9 +9,9 @@ import time
 
 import psycopg2
 
-from prove.common import PLUGINS, audit_topics, say, stop_cleanly, wait_caught_up
 from support.kafka_broker import KafkaBroker
 from support.postgres_cluster import PostgresCluster
+from support.proofs import PLUGINS, audit_topics, say, stop_cleanly, wait_caught_up
 from support.relay import Relay, pipeline
 from support.workload import Workload
 

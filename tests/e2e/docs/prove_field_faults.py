@@ -11,8 +11,8 @@ import subprocess
 import xml.etree.ElementTree as ElementTree
 from collections import defaultdict
 
-from integration.test_field_faults import exists, rows
-from prove.common import say
+from e2e.checkpoints.test_field_faults import exists, rows
+from support.proofs import say
 from support.relay import ROOT
 
 _RESULTS = os.path.join(ROOT, "build", "results")
@@ -60,10 +60,10 @@ def _results():
 def _note_pytest(case, outcomes):
     outcome = ("failed" if case.find("failure") is not None or case.find("error") is not None
                else "skipped" if case.find("skipped") is not None else "passed")
-    name, _, parameters = case.get("name").partition("[")
-    if name == "test_proof_holds":
-        outcomes["prove " + parameters.rstrip("]")].append(outcome)
-    outcomes[case.get("classname").rpartition(".")[2] + ".py::" + name].append(outcome)
+    module, name = case.get("classname").rpartition(".")[2], case.get("name").partition("[")[0]
+    if module.startswith("prove_"):
+        outcomes["prove " + module.removeprefix("prove_").replace("_", "-")].append(outcome)
+    outcomes[f"{module}.py::{name}"].append(outcome)
 
 
 def _tell(table, outcomes):

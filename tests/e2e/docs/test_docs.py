@@ -8,9 +8,8 @@ import sys
 
 import pytest
 
-from support.relay import binary
+from support.relay import ROOT, binary
 
-ROOT = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
 PAGES = ["README.md"] + sorted(
     os.path.relpath(path, ROOT) for path in glob.glob(os.path.join(ROOT, "docs", "**", "*.md"),
                                                       recursive=True))

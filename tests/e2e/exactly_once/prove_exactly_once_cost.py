@@ -10,12 +10,12 @@ import statistics
 import threading
 import time
 
-from prove.common import SteadyLoad, megabytes, say, sleep_with_progress, stop_cleanly, \
-    wait_caught_up
 from support.cleanup import wait_until
 from support.consumer import Consumer, Tail
 from support.kafka_broker import KafkaBroker
 from support.postgres_cluster import PostgresCluster
+from support.proofs import SteadyLoad, megabytes, say, sleep_with_progress, stop_cleanly, \
+    wait_caught_up
 from support.relay import Relay, pipeline
 
 GUARANTEES = ("at_least_once", "exactly_once")

@@ -13,8 +13,8 @@ import shutil
 import subprocess
 import time
 
-from prove.common import Progress, say
 from support import cleanup
+from support.proofs import Progress, say
 from support.relay import ROOT
 
 EXECUTIONS = 10_000_000

@@ -9,7 +9,7 @@ import os
 import subprocess
 import time
 
-from prove.common import say
+from support.proofs import say
 from support.relay import ROOT
 
 

@@ -13,16 +13,16 @@ import subprocess
 import sys
 import time
 
-from prove.common import Progress, say
 from support.cleanup import wait_until
 from support.kafka_broker import KafkaBroker
 from support.postgres_cluster import PostgresCluster
+from support.proofs import Progress, say
 from support.relay import EXIT_FATAL, ROOT, binary
 from support.rig import Rig
 from support.workload import write_other_wal
 
 _TESTS = os.path.join(ROOT, "tests")
-_CHANGES = os.path.join(_TESTS, "prove", "wrong_builds.cmake")
+_CHANGES = os.path.join(_TESTS, "e2e", "harness", "wrong_builds.cmake")
 _FOREIGN_MB = 4
 _CATCH_S = 180
 
@@ -120,7 +120,7 @@ def _distance(cluster, slot, target):
 
 def _refused_row(program):
     """an oversize row among neighbours of its key (test_refused_rows.py)"""
-    test = ("integration/test_refused_rows.py::"
+    test = ("e2e/dead_letters/test_refused_rows.py::"
             "test_one_oversize_row_among_neighbours_of_its_key_leaves_alone[at_least_once]")
     done = _run([sys.executable, "-m", "pytest", "-c", "pytest.ini", test],
                 cwd=_TESTS, env={**os.environ, "OUTRIDER_BIN": program})
@@ -161,7 +161,7 @@ def _build():
     with open(log, encoding="utf-8", errors="replace") as text:
         assert building.returncode == 0, "the wrong relays do not build\n" + text.read()[-3000:]
     say(f"built in {time.monotonic() - began:.0f} s")
-    return os.path.join(folder, "tests", "prove")
+    return os.path.join(folder, "tests", "e2e", "harness")
 
 
 def _makes_tests_of_ours(folder):

@@ -19,13 +19,13 @@ from audit import __main__ as command
 from audit import plan, report
 from audit.episode import Options
 from audit.plan import EpisodePlan, Step
+from audit.runner import TESTS
 from audit.stage import Stage
 from audit.state import State
 from audit.verdict import FaultWindow, Ledger, judge
 from audit.worker import plan_from, run_episode
 from support.consumer import Record
 
-TESTS = os.path.dirname(os.path.dirname(os.path.abspath(__file__)))
 PREFIX = "p."
 
 

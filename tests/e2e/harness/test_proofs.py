@@ -1,17 +1,9 @@
-"""Short forms of the proofs (tests/prove): their figures are in the JUnit file."""
+"""The list of proofs that `./dev prove` prints."""
 
 import subprocess
 import sys
 
-import pytest
-
-from prove import run as proofs
-
-
-@pytest.mark.proof
-@pytest.mark.parametrize("name", proofs.names())
-def test_proof_holds(name):
-    proofs.load(name).prove(short=True)
+from e2e import prove as proofs
 
 
 def test_the_list_needs_nothing_but_python():

@@ -2,8 +2,8 @@
 #
 # Included by CMakeLists.txt it makes the targets outrider_<name>, none of them part of `all`; as a
 # script (cmake -P, from the top of the sources) it only checks that every change still applies.
-# wrong-builds.py runs what has to catch each of them.
-include(${CMAKE_CURRENT_LIST_DIR}/../support/mutant.cmake)
+# prove_wrong_builds.py runs what has to catch each of them.
+include(${CMAKE_CURRENT_LIST_DIR}/../../support/mutant.cmake)
 
 if(NOT CMAKE_SCRIPT_MODE_FILE)
   add_library(wrong_builds_main OBJECT EXCLUDE_FROM_ALL ${CMAKE_SOURCE_DIR}/src/app/main.cc)

@@ -11,12 +11,12 @@ relay: neither the relay nor its producer is disturbed, and rows flow on.
 import bisect
 import time
 
-from prove.common import SteadyLoad, audit_topics, say, sleep_with_progress, stop_cleanly, \
-    wait_caught_up
 from support.cleanup import wait_until
 from support.consumer import Tail
 from support.kafka_broker import KafkaBroker
 from support.postgres_cluster import PostgresCluster
+from support.proofs import SteadyLoad, audit_topics, say, sleep_with_progress, stop_cleanly, \
+    wait_caught_up
 from support.relay import Relay, pipeline
 from support.tcp_proxy import TcpProxy
 

@@ -8,10 +8,10 @@ a row of poison in the way. Values that nobody can know any more are gone meanwh
 import re
 import time
 
-from prove.common import say, stop_cleanly
 from support.cleanup import wait_until
 from support.kafka_broker import KafkaBroker
 from support.postgres_cluster import PostgresCluster
+from support.proofs import say, stop_cleanly
 from support.relay import EXIT_POISON
 from support.rig import Rig
 from support.tcp_proxy import TcpProxy

@@ -12,8 +12,8 @@ import resource
 import subprocess
 import time
 
-from prove.common import say
 from support import clean_root, cleanup
+from support.proofs import say
 from support.relay import ROOT
 
 FIRST_RUN_S_MAX = 240

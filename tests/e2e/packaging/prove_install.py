@@ -17,12 +17,12 @@ import time
 import urllib.error
 import urllib.request
 
-from prove.common import say
 from support import clean_root, cleanup, debian_package
 from support.browser import Browser
 from support.consumer import Consumer
 from support.kafka_broker import KafkaBroker
 from support.postgres_cluster import PostgresCluster
+from support.proofs import say
 from support.relay import ROOT
 
 ROWS = 1_000

@@ -11,8 +11,8 @@ import subprocess
 import time
 import urllib.request
 
-from prove.common import say
 from support import clean_root, cleanup, deploy_files
+from support.proofs import say
 from support.relay import ROOT
 
 

@@ -46,7 +46,7 @@ def test_shellcheck_finds_nothing(script):
 def test_the_image_is_made_by_scripts_that_the_proof_runs():
     text = deploy_files.read(deploy_files.DOCKERFILE)
     assert deploy_files.run_scripts(text) == ["build-deb.sh", "image-root.sh"]
-    proof = deploy_files.read(os.path.join(ROOT, "tests", "prove", "ship-files.py"))
+    proof = deploy_files.read(os.path.join(ROOT, "tests/e2e/packaging/prove_ship_files.py"))
     for script in deploy_files.run_scripts(text):
         assert script in proof
 

@@ -8,13 +8,13 @@ slot exists. The long form ends with two relays behind PgBouncer in transaction 
 import subprocess
 import time
 
-from prove.common import audit_topics, say, stop_cleanly
 from support import audit as audits
 from support.cleanup import wait_until
 from support.kafka_broker import KafkaBroker
 from support.pgbouncer import PgBouncer
 from support.polled import PolledRig, loaded
 from support.postgres_cluster import PostgresCluster
+from support.proofs import audit_topics, say, stop_cleanly
 from support.relay import Relay, binary, environment
 from support.rig import merged
 

@@ -10,12 +10,12 @@ import random
 import threading
 import time
 
-from prove.common import EVENT_TYPES, Progress, audit_topics, say, stop_cleanly
 from support import audit as audits
 from support.cleanup import wait_until
 from support.kafka_broker import KafkaBroker
 from support.polled import PolledRig, loaded
 from support.postgres_cluster import PostgresCluster
+from support.proofs import EVENT_TYPES, Progress, audit_topics, say, stop_cleanly
 
 RELAYS = 3
 BATCH = 200  # source.polling.batch_rows_max

@@ -8,10 +8,10 @@ import re
 import statistics
 import subprocess
 
-from prove.common import say
 from support.kafka_broker import KafkaBroker
 from support.polled import PolledRig, latencies
 from support.postgres_cluster import PostgresCluster
+from support.proofs import say
 from support.rig import Rig
 
 _ANY_ORDER = {"source": {"polling": {"ordering": "none"}}}

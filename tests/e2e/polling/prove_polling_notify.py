@@ -7,12 +7,12 @@ misses nothing. An idle relay asks one cheap question every five seconds.
 import re
 import time
 
-from prove.common import say, sleep_with_progress, stop_cleanly
 from support.cleanup import wait_until
 from support.consumer import Tail
 from support.kafka_broker import KafkaBroker
 from support.polled import PolledRig, latencies
 from support.postgres_cluster import PostgresCluster
+from support.proofs import say, sleep_with_progress, stop_cleanly
 
 P99_MS = 50
 # Beside other tests the machine itself takes longer than that.

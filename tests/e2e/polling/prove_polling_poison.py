@@ -8,12 +8,12 @@ later rows of its key wait for it, with none they pass. An outage uses up no att
 
 import time
 
-from prove.common import say, sleep_with_progress, stop_cleanly
 from support.cleanup import wait_until
 from support.control import command, socket_in
 from support.kafka_broker import KafkaBroker
 from support.polled import PolledRig
 from support.postgres_cluster import PostgresCluster
+from support.proofs import say, sleep_with_progress, stop_cleanly
 
 LIMIT = 10_000
 ATTEMPTS = 4

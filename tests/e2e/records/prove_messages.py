@@ -8,10 +8,10 @@ place.
 import random
 import time
 
-from prove.common import PLUGINS, Progress, audit_topics, say, stop_cleanly, wait_caught_up
 from support.cleanup import wait_until
 from support.kafka_broker import KafkaBroker
 from support.postgres_cluster import PostgresCluster
+from support.proofs import PLUGINS, Progress, audit_topics, say, stop_cleanly, wait_caught_up
 from support.relay import Relay, pipeline
 from support.workload import Workload
 

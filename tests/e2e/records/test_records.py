@@ -13,9 +13,9 @@ import pytest
 
 from support import relay as relays
 
-ROOT = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
+ROOT = relays.ROOT
 PAGE = os.path.join(ROOT, "docs", "RECORDS.md")
-BEGIN = "<!-- examples: made by tests/integration/test_records.py with WRITE_EXAMPLES=1 -->\n"
+BEGIN = "<!-- examples: made by tests/e2e/records/test_records.py with WRITE_EXAMPLES=1 -->\n"
 END = "<!-- end of examples -->\n"
 
 

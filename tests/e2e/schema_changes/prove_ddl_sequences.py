@@ -18,7 +18,6 @@ from concurrent.futures import ThreadPoolExecutor
 
 import psycopg2
 
-from prove.common import PLUGINS, say
 from support.changing_outbox import (
     COLUMNS,
     CREATE_PUBLICATION,
@@ -32,6 +31,7 @@ from support.cleanup import wait_until
 from support.consumer import Consumer
 from support.kafka_broker import KafkaBroker
 from support.postgres_cluster import PostgresCluster
+from support.proofs import PLUGINS, say
 from support.relay import EXIT_CONFIGURATION, EXIT_FATAL
 
 _SIDE_BY_SIDE = 6

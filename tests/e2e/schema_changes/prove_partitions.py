@@ -12,11 +12,11 @@ import re
 import threading
 import time
 
-from prove.common import PLUGINS, say, stop_cleanly, wait_caught_up
 from support.cleanup import wait_until
 from support.consumer import Consumer
 from support.kafka_broker import KafkaBroker
 from support.postgres_cluster import PostgresCluster
+from support.proofs import PLUGINS, say, stop_cleanly, wait_caught_up
 from support.relay import EXIT_FATAL, Relay, pipeline
 
 _COLUMNS = """id uuid NOT NULL DEFAULT gen_random_uuid(),

@@ -8,10 +8,10 @@ in every other round first at the server, and in its file once the old one was r
 
 import time
 
-from prove.common import EVENT_TYPES, SteadyLoad, audit_topics, say, stop_cleanly, wait_caught_up
 from support import audit as audits
 from support.certificates import Authority, put_in_place
 from support.cleanup import wait_until
+from support.proofs import EVENT_TYPES, SteadyLoad, audit_topics, say, stop_cleanly, wait_caught_up
 from support.rig import Rig
 from support.secure_kafka import SecureKafka
 from support.secure_postgres import SecurePostgres

@@ -13,10 +13,10 @@ import signal
 import subprocess
 import time
 
-from prove.common import say
 from support import cleanup
 from support.certificates import Authority
 from support.control import socket_in
+from support.proofs import say
 from support.relay import Relay, binary, environment, pipeline
 from support.rig import OUTBOX
 from support.secure_kafka import SecureKafka, unsigned_token

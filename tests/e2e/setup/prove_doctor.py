@@ -11,11 +11,11 @@ import os
 import subprocess
 import time
 
-from prove.common import say
 from support import cleanup
 from support.guarded_kafka import PASSWORD, USER, GuardedKafka
 from support.kafka_broker import fetch_libs
 from support.postgres_cluster import PostgresCluster
+from support.proofs import say
 from support.relay import Relay, binary, environment, pipeline
 
 _TOOLS = {"kafka-acls.sh": "org.apache.kafka.tools.AclCommand",

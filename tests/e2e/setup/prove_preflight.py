@@ -15,10 +15,10 @@ import textwrap
 import threading
 import time
 
-from prove.common import say
 from support import cleanup
 from support.kafka_broker import KafkaBroker
 from support.postgres_cluster import PostgresCluster
+from support.proofs import say
 from support.relay import EXIT_CONFIGURATION, Relay, pipeline
 
 OUTBOX = """CREATE {kind} TABLE outbox (id uuid PRIMARY KEY DEFAULT gen_random_uuid(),

@@ -7,9 +7,9 @@ in any catalogue of the server that was not there before.
 import os
 import time
 
-from prove.common import say
 from support import postgres_majors
 from support.postgres_majors import MajorCluster
+from support.proofs import say
 from support.shipped_sql import SQL, TABLE_FILES, queries, run_file, traces
 
 SHORT = (12, 18)

@@ -7,11 +7,11 @@ killed may come twice. Memory is that of the stream, however many rows there are
 import threading
 import time
 
-from prove.common import say
 from support.cleanup import wait_until
 from support.consumer import Consumer
 from support.kafka_broker import KafkaBroker
 from support.postgres_cluster import PostgresCluster
+from support.proofs import say
 from support.relay import Relay, pipeline
 
 ROWS = 500_000

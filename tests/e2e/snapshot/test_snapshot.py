@@ -1,6 +1,6 @@
 """source.snapshot: rows older than the slot; how a run ends by itself; rows sent once more.
 
-The large cases, with kills and memory, are in tests/prove/snapshot.py.
+The large cases, with kills and memory, are in tests/e2e/snapshot/prove_snapshot.py.
 """
 
 import concurrent.futures

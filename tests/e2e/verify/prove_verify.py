@@ -8,9 +8,9 @@ import os
 import random
 import time
 
-from prove.common import megabytes, say, wait_caught_up
 from support.kafka_broker import KafkaBroker
 from support.postgres_cluster import PostgresCluster
+from support.proofs import megabytes, say, wait_caught_up
 from support.relay import EXIT_OK
 from support.rig import Rig
 from support.verify import EXIT_FAILED, Verification, run, withhold
