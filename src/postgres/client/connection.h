@@ -62,49 +62,75 @@ struct Answer {
   std::optional<ServerError> error;
 };
 
-class Connection {
+/// What SqlRunner needs of a connection, so that tests can fake the server.
+class SqlConnection {
  public:
   enum class State : std::uint8_t { closed, connecting, idle, querying, copy_both };
 
-  Connection(EventLoop& loop, ConnectionOptions options);
-  ~Connection();
-  Connection(const Connection&) = delete;
-  Connection& operator=(const Connection&) = delete;
+  virtual ~SqlConnection() = default;
 
   /// Only in state closed. Errors: no dsn, or one that cannot be read.
-  Result<> open(Now now);
+  virtual Result<> open(Now now) = 0;
 
   /// Connect, pin, send, receive. In copy_both it does nothing.
-  Result<> drive(Now now);
+  virtual Result<> drive(Now now) = 0;
 
   /// Only in state idle. `timeout` zero: none.
-  Result<> send(const std::string& sql, Now now, std::chrono::milliseconds timeout);
+  virtual Result<> send(const std::string& sql, Now now, std::chrono::milliseconds timeout) = 0;
   /// The same with parameters $1, $2, …; values of the answer are in binary form too. At most
   /// 65535 parameters and less than 1 GiB in all.
-  Result<> send(const std::string& sql, const std::vector<SqlParameter>& parameters, Now now,
-                std::chrono::milliseconds timeout);
+  virtual Result<> send(const std::string& sql, const std::vector<SqlParameter>& parameters,
+                        Now now, std::chrono::milliseconds timeout) = 0;
 
   /// For SQL that holds a user's text: the server refuses it if it is more than one statement. Rows
   /// come as text.
-  Result<> send_single(const std::string& sql, Now now, std::chrono::milliseconds timeout);
+  virtual Result<> send_single(const std::string& sql, Now now,
+                               std::chrono::milliseconds timeout) = 0;
 
   /// The answer to the last statement, once.
-  std::optional<Answer> take_answer();
+  virtual std::optional<Answer> take_answer() = 0;
 
   /// A NOTIFY came since the last call, of whatever the session listens to.
-  bool take_notifications();
+  virtual bool take_notifications() = 0;
 
-  void close();
+  virtual void close() = 0;
 
   /// Nobody drives it for a while, and nothing of it wakes the loop. Only when idle or querying.
-  void rest();
-  void wake();
+  virtual void rest() = 0;
+  virtual void wake() = 0;
 
-  State state() const { return state_; }
-  std::optional<MonoTime> deadline() const;
+  /// The socket is broken although nothing is read from it.
+  virtual bool hung_up() const = 0;
 
-  int backend_pid() const;
-  int server_version() const;
+  virtual State state() const = 0;
+  virtual std::optional<MonoTime> deadline() const = 0;
+  virtual int backend_pid() const = 0;
+  virtual int server_version() const = 0;
+};
+
+class Connection final : public SqlConnection {
+ public:
+  Connection(EventLoop& loop, ConnectionOptions options);
+  ~Connection() override;
+  Connection(const Connection&) = delete;
+  Connection& operator=(const Connection&) = delete;
+
+  Result<> open(Now now) override;
+  Result<> drive(Now now) override;
+  Result<> send(const std::string& sql, Now now, std::chrono::milliseconds timeout) override;
+  Result<> send(const std::string& sql, const std::vector<SqlParameter>& parameters, Now now,
+                std::chrono::milliseconds timeout) override;
+  Result<> send_single(const std::string& sql, Now now, std::chrono::milliseconds timeout) override;
+  std::optional<Answer> take_answer() override;
+  bool take_notifications() override;
+  void close() override;
+  void rest() override;
+  void wake() override;
+  bool hung_up() const override;
+  State state() const override { return state_; }
+  std::optional<MonoTime> deadline() const override;
+  int backend_pid() const override;
+  int server_version() const override;
   std::string host() const;
 
   // For ReplicationStream, in copy_both.
@@ -124,9 +150,6 @@ class Connection {
   /// pgoutput has skipped a change because its publication did not exist then. Before PostgreSQL 18
   /// that is an error; since, only a warning.
   bool publication_skipped() const { return publication_skipped_; }
-
-  /// The socket is broken although nothing is read from it.
-  bool hung_up() const;
 
   /// What ended the connection: the server's last FATAL if one came, else libpq's words. Closes.
   Error lost(std::string_view what);

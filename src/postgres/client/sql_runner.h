@@ -1,0 +1,94 @@
+// SqlRunner: asynchronous SQL on one connection. Each statement names its continuation.
+//
+// poll() does the I/O and returns the connection's errors; dispatch() runs continuations and
+// returns theirs. One statement is in flight at a time. An error of the connection closes it and
+// drops the continuations uncalled: the statement may or may not have taken effect, and only the
+// owner knows whether it is safe to send again, so the runner never does. A continuation may
+// submit, cancel, close or fail (which leaves the connection open), but not destroy the runner.
+// Thread: loop.
+#pragma once
+
+#include <chrono>
+#include <functional>
+#include <memory>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "outrider/base/backoff.h"
+#include "postgres/client/connection.h"
+
+namespace outrider {
+
+/// Makes a connection that is still closed. Tests inject one that leads to a fake server.
+using Connector = std::function<std::unique_ptr<SqlConnection>(EventLoop&, ConnectionOptions)>;
+
+std::unique_ptr<SqlConnection> libpq_connector(EventLoop& loop, ConnectionOptions options);
+
+class SqlRunner {
+ public:
+  using Timeout = std::chrono::milliseconds;  ///< Zero: none. Expiry closes the connection.
+  using OnAnswer = std::function<Result<>(Answer, Now)>;
+  using OnIdle = std::function<Result<>(Now)>;
+
+  explicit SqlRunner(std::unique_ptr<SqlConnection> connection,
+                     const std::optional<Backoff>& backoff = std::nullopt);
+  /// Borrows a connection that goes on to COPY. Its owner outlives the runner, and may close it.
+  explicit SqlRunner(SqlConnection& connection) : connection_(connection) {}
+
+  /// Only when closed(). Starts to connect, whether or not a retry is due.
+  Result<> open(Now now, OnIdle on_connected = {});
+  /// Sends and receives. When closed() and a retry is due, it first does open(on_connected).
+  Result<> poll(Now now, OnIdle on_connected = {});
+  /// Runs the continuations of what poll() has completed.
+  Result<> dispatch(Now now);
+  /// poll() and dispatch(), for an owner that treats their errors alike.
+  Result<> drive(Now now, OnIdle on_connected = {});
+
+  /// Only when idle(). `then` gets the rows or the server's error, and may be empty. An error
+  /// returned here is the connection's.
+  Result<> submit(const std::string& sql, Now now, Timeout timeout, OnAnswer then);
+  /// With binary parameters and results; the parameters need not outlive the call.
+  Result<> submit(const std::string& sql, const std::vector<SqlParameter>& parameters, Now now,
+                  Timeout timeout, OnAnswer then);
+  /// For SQL that holds a user's text: the server refuses more than one statement.
+  Result<> submit_single(const std::string& sql, Now now, Timeout timeout, OnAnswer then);
+  /// Runs `then` from dispatch() as soon as idle(), in place of any earlier one.
+  void when_idle(OnIdle then) { on_idle_ = std::move(then); }
+
+  /// Drops the continuations. A statement in flight still runs, and its answer is discarded.
+  void cancel();
+  /// cancel(), and disconnect.
+  void close();
+
+  /// Delays the next retry by the backoff given at construction.
+  void back_off(Now now);
+  void reset_backoff();
+  void retry_at(MonoTime at) { retry_at_ = at; }
+  MonoTime retry_at() const { return retry_at_; }
+
+  bool closed() const { return connection_.state() == SqlConnection::State::closed; }
+  /// Connected, and every answer has been dispatched.
+  bool idle() const { return connection_.state() == SqlConnection::State::idle && !in_flight_; }
+  bool in_flight() const { return in_flight_ && !closed(); }
+  /// When closed(), that of the retry; when idle(), none.
+  std::optional<MonoTime> deadline() const;
+
+  /// For notifications, pausing and facts about the session. Statements go through submit().
+  SqlConnection& connection() { return connection_; }
+  const SqlConnection& connection() const { return connection_; }
+
+ private:
+  void expect_answer(OnAnswer then);
+  Result<> close_on_error(Result<> result);
+
+  std::unique_ptr<SqlConnection> owned_;
+  SqlConnection& connection_;
+  std::optional<Backoff> backoff_;
+  MonoTime retry_at_{};
+  bool in_flight_ = false;
+  OnAnswer on_answer_;
+  OnIdle on_idle_;
+};
+
+}  // namespace outrider
