@@ -79,17 +79,18 @@ DeadLetterTableOptions dead_letter_table_options(const PipelineConfig& config, D
   return options;
 }
 
-DeadLetterTable::DeadLetterTable(EventLoop& loop, DeadLetterTableOptions options, NoteSink note)
+DeadLetterTable::DeadLetterTable(EventLoop& loop, DeadLetterTableOptions options, NoteSink note,
+                                 const Connector& connector)
     : options_(std::move(options)),
       note_(std::move(note)),
-      connection_(loop, connection_options(options_)),
-      backoff_(options_.reconnect_first, options_.reconnect_max, std::random_device{}()),
+      runner_(connector(loop, connection_options(options_)),
+              Backoff(options_.reconnect_first, options_.reconnect_max, std::random_device{}())),
       tokens_((std::uint64_t{std::random_device{}()} << 32) | std::random_device{}()) {}
 
 void DeadLetterTable::open(const SlotIdentity& identity, Now now) {
   if (!identity_) {
     identity_ = identity;
-    next_try_ = now.mono;
+    runner_.retry_at(now.mono);
     return;
   }
   if (identity.system_id != identity_->system_id || identity.slot != identity_->slot) {
@@ -109,6 +110,79 @@ void DeadLetterTable::read_again(Now now) {
   }
 }
 
+Result<ProduceStatus> DeadLetterTable::store(const DeadLetter& letter, std::uint64_t sequence,
+                                             Now now) {
+  const std::uint64_t bytes = letter_bytes(letter);
+  if (bytes > kLetterBytesMax) {
+    return fail(
+        ErrorKind::fatal,
+        "a dead letter of " + std::to_string(bytes) + " bytes is larger than a row of PostgreSQL",
+        "set dead_letters.on_poison: stop and take the row out of the outbox");
+  }
+  const bool full = waiting_letters_ > 0 && (waiting_letters_ >= options_.waiting_letters_max ||
+                                             waiting_bytes_ + bytes > options_.waiting_bytes_max);
+  if (!ready_ || full) {
+    return ProduceStatus::busy;
+  }
+  work_.emplace_back(Store{encode_letter(letter), sequence, now.mono});
+  ++waiting_letters_;
+  waiting_bytes_ += bytes;
+  return ProduceStatus::accepted;
+}
+
+bool DeadLetterTable::next_stored(std::uint64_t& sequence) {
+  if (stored_.empty()) {
+    return false;
+  }
+  sequence = stored_.front();
+  stored_.pop_front();
+  return true;
+}
+
+void DeadLetterTable::fetch(const DeadLetterFilter& filter, std::int64_t after, std::uint32_t count,
+                            Now /*now*/) {
+  fetched_.reset();
+  work_.emplace_back(LetterFetch{filter, after, count, options_.attempts_max});
+}
+
+std::optional<std::vector<StoredLetter>> DeadLetterTable::take_fetched() {
+  return std::exchange(fetched_, std::nullopt);
+}
+
+void DeadLetterTable::resolve(const RetryOutcome& outcome, Now /*now*/) {
+  ++unresolved_;
+  if (outcome.delivered) {
+    work_.emplace_back(Remove{outcome.number, outcome.row});
+    return;
+  }
+  work_.emplace_back(Refuse{outcome, static_cast<std::int64_t>(tokens_())});
+}
+
+void DeadLetterTable::discard(std::int64_t number, Now /*now*/) {
+  ++unresolved_;
+  work_.emplace_back(Remove{number});
+}
+
+void DeadLetterTable::forget_stores() {
+  // What the server was asked already is answered, and nobody waits for it.
+  const auto first = work_.begin() + static_cast<std::ptrdiff_t>(std::max(under_way_, checking_));
+  const auto forgotten = std::remove_if(first, work_.end(), [this](const Work& work) {
+    const auto* store = std::get_if<Store>(&work);
+    if (store != nullptr) {
+      --waiting_letters_;
+      waiting_bytes_ -= store->letter.bytes;
+    }
+    return store != nullptr;
+  });
+  work_.erase(forgotten, work_.end());
+  stored_.clear();
+}
+
+/// Work is done in its order: what comes behind a letter that may not be stored waits, too.
+bool DeadLetterTable::has_work() const {
+  return !work_.empty() && (storing_ || !std::holds_alternative<Store>(work_.front()));
+}
+
 Result<> DeadLetterTable::drive(Now now) {
   if (!identity_) {
     return {};
@@ -116,84 +190,71 @@ Result<> DeadLetterTable::drive(Now now) {
   if (failure_) {
     return fail(*failure_);
   }
-  return drive_connection(now);
-}
-
-Result<> DeadLetterTable::drive_connection(Now now) {
-  if (connection_.state() == Connection::State::closed) {
-    if (now.mono < next_try_) {
-      return {};
-    }
-    step_ = Step::facts;
-    asking_ = false;
-    if (Result<> opened = connection_.open(now); !opened) {
-      return on_lost(opened.error(), now);
-    }
-  }
-  if (Result<> driven = connection_.drive(now); !driven) {
-    return on_lost(driven.error(), now);
-  }
-  if (connection_.state() != Connection::State::idle) {
-    if (asking_ && trouble_.empty() && now.mono - asked_at_ >= kSlow) {
-      trouble_ = "the server with the dead-letter table has not answered for " +
-                 std::to_string(kSlow.count()) +
-                 " s (a lock, a slow disk, or a synchronous standby that is gone)";
-      note_(SourceNote{LogLevel::warn, trouble_, {}});
-    }
+  const auto on_connected = [this](Now) -> Result<> {
+    login_.let_in();
+    request_ = &DeadLetterTable::read_facts;
     return {};
+  };
+  if (Result<> polled = runner_.poll(now, on_connected); !polled) {
+    return on_lost(polled.error(), now);
   }
-  login_.let_in();
-  if (std::optional<Answer> answer = connection_.take_answer(); answer && asking_) {
-    asking_ = false;
-    OUTRIDER_TRY(on_answer(std::move(*answer), now));
+  OUTRIDER_TRY(runner_.dispatch(now));
+  if (runner_.in_flight() && trouble_.empty() && now.mono - asked_at_ >= kSlow) {
+    trouble_ = "the server with the dead-letter table has not answered for " +
+               std::to_string(kSlow.count()) +
+               " s (a lock, a slow disk, or a synchronous standby that is gone)";
+    note_(SourceNote{LogLevel::warn, trouble_, {}});
   }
-  const bool idle = connection_.state() == Connection::State::idle;
-  return idle && now.mono >= next_try_ ? ask(now) : Result<>();
-}
-
-Result<> DeadLetterTable::ask(Now now) {
-  Statement statement;
-  switch (step_) {
-    case Step::facts:
-      statement.sql = dead_letter_facts_sql();
-      break;
-    case Step::version:
-      statement.sql = dead_letter_version_sql();
-      break;
-    case Step::parked_keys:
-      statement = parked_keys_statement(*identity_, options_.parked_keys_max + 1);
-      break;
-    case Step::work:
-      return !has_work() || now.mono >= next_summary_ + kSummaryOverdue ? ask_summary(now)
-                                                                        : send_work(now);
-  }
-  return send(statement, now);
+  return runner_.idle() && now.mono >= runner_.retry_at() ? (this->*request_)(now) : Result<>();
 }
 
 // Facts and version are read as text, everything with parameters in binary form.
-Result<> DeadLetterTable::send(const Statement& statement, Now now) {
+Result<> DeadLetterTable::send(const Statement& statement, OnRows on_rows, Now now) {
   const std::uint64_t bytes = bytes_of(statement);
   const auto timeout = kStatementTimeout + std::chrono::seconds(bytes / kSlowestBytesPerSecond);
   heavy_ = heavy_ || bytes > kHeavyBytes;
-  asking_ = true;
   asked_at_ = now.mono;
+  const auto then = [this, on_rows](const Answer& answer, Now at) {
+    return answer.error ? on_refused(*answer.error, at) : (this->*on_rows)(answer.rows, at);
+  };
   Result<> sent = statement.parameters.empty()
-                      ? connection_.send(statement.sql, now, timeout)
-                      : connection_.send(statement.sql, statement.parameters, now, timeout);
+                      ? runner_.submit(statement.sql, now, timeout, then)
+                      : runner_.submit(statement.sql, statement.parameters, now, timeout, then);
   return sent ? Result<>() : on_lost(sent.error(), now);
 }
 
-// A table so large that counting it takes long is counted the less often.
-Result<> DeadLetterTable::ask_summary(Now now) {
+Result<> DeadLetterTable::read_facts(Now now) {
+  Statement statement;
+  statement.sql = dead_letter_facts_sql();
+  return send(statement, &DeadLetterTable::on_facts, now);
+}
+
+Result<> DeadLetterTable::read_version(Now now) {
+  Statement statement;
+  statement.sql = dead_letter_version_sql();
+  return send(statement, &DeadLetterTable::on_version, now);
+}
+
+Result<> DeadLetterTable::load_parked_keys(Now now) {
+  return send(parked_keys_statement(*identity_, options_.parked_keys_max + 1),
+              &DeadLetterTable::on_parked_keys, now);
+}
+
+Result<> DeadLetterTable::serve(Now now) {
+  if (has_work() && now.mono < next_summary_ + kSummaryOverdue) {
+    return send_work(now);
+  }
   if (now.mono < next_summary_) {
     return {};
   }
-  summing_ = true;
   next_summary_ = now.mono + kSummaryInterval;
-  return send(summary_statement(*identity_), now);
+  return send(summary_statement(*identity_), &DeadLetterTable::on_summary, now);
 }
 
 Result<> DeadLetterTable::send_work(Now now) {
+  const auto run = [&](const Statement& statement) {
+    return send(statement, &DeadLetterTable::on_work_done, now);
+  };
   const Work& first = work_.front();
   if (std::holds_alternative<Store>(first)) {
     std::vector<LetterToInsert> letters = first_stores(now);
@@ -201,18 +262,17 @@ Result<> DeadLetterTable::send_work(Now now) {
       letters.resize(checking_);  // Others may have come since.
     }
     under_way_ = letters.size();
-    return send(checking_ > 0 ? missing_statement(*identity_, letters)
-                              : insert_statement(*identity_, letters, options_.retry_first),
-                now);
+    return run(checking_ > 0 ? missing_statement(*identity_, letters)
+                             : insert_statement(*identity_, letters, options_.retry_first));
   }
   if (std::holds_alternative<Remove>(first)) {
-    return send(removals(), now);
+    return run(removals());
   }
   under_way_ = 1;
   if (const auto* refuse = std::get_if<Refuse>(&first)) {
-    return send(refusal_statement(*identity_, refuse->outcome, refuse->token), now);
+    return run(refusal_statement(*identity_, refuse->outcome, refuse->token));
   }
-  return send(fetch_statement(*identity_, std::get<LetterFetch>(first)), now);
+  return run(fetch_statement(*identity_, std::get<LetterFetch>(first)));
 }
 
 std::vector<LetterToInsert> DeadLetterTable::first_stores(Now now) const {
@@ -272,42 +332,8 @@ Statement DeadLetterTable::removals() {
   return delete_statement(*identity_, numbers, row);
 }
 
-Result<> DeadLetterTable::on_answer(Answer answer, Now now) {
-  if (answer.error) {
-    return on_refused(*answer.error, now);
-  }
-  switch (step_) {
-    case Step::facts:
-      return on_facts(std::move(answer.rows), now);
-    case Step::version:
-      OUTRIDER_TRY(judge_dead_letter_version(answer.rows, facts_, options_.own_dsn));
-      step_ = ready_ ? Step::work : Step::parked_keys;
-      break;
-    case Step::parked_keys:
-      OUTRIDER_TRY(on_parked_keys(answer.rows));
-      break;
-    case Step::work:
-      if (std::exchange(summing_, false)) {
-        summary_ = read_summary(answer.rows);
-        summary_at_ = asked_at_;
-        next_summary_ = std::max(next_summary_, now.mono + kSummaryCost * (now.mono - asked_at_));
-      } else {
-        OUTRIDER_TRY(on_work_done(answer.rows));
-      }
-      backoff_.reset();
-      break;
-  }
-  if (step_ == Step::work) {
-    recovered();
-    if (heavy_ && work_.empty()) {
-      drop_connection(now);
-    }
-  }
-  return {};
-}
-
-Result<> DeadLetterTable::on_facts(QueryResult rows, Now now) {
-  facts_ = std::move(rows);
+Result<> DeadLetterTable::on_facts(const QueryResult& rows, Now now) {
+  facts_ = rows;
   Result<> judged = judge_dead_letter_facts(facts_, options_.own_dsn);
   if (!judged) {
     // Whoever could be written once is being replaced, or its disk is full: wait for that to pass.
@@ -317,11 +343,17 @@ Result<> DeadLetterTable::on_facts(QueryResult rows, Now now) {
     drop_connection(now);
     return back_off(judged.error(), now);
   }
-  step_ = Step::version;
+  request_ = &DeadLetterTable::read_version;
   return {};
 }
 
-Result<> DeadLetterTable::on_parked_keys(const QueryResult& rows) {
+Result<> DeadLetterTable::on_version(const QueryResult& rows, Now now) {
+  OUTRIDER_TRY(judge_dead_letter_version(rows, facts_, options_.own_dsn));
+  request_ = ready_ ? &DeadLetterTable::serve : &DeadLetterTable::load_parked_keys;
+  return ready_ ? recovered(now) : Result<>();
+}
+
+Result<> DeadLetterTable::on_parked_keys(const QueryResult& rows, Now now) {
   if (rows.rows.size() > options_.parked_keys_max) {
     return fail(ErrorKind::configuration,
                 "the dead-letter table holds more than " +
@@ -330,11 +362,26 @@ Result<> DeadLetterTable::on_parked_keys(const QueryResult& rows) {
   }
   OUTRIDER_TRY(parked_keys_, read_parked_keys(rows));
   ready_ = true;
-  step_ = Step::work;
-  return {};
+  request_ = &DeadLetterTable::serve;
+  return recovered(now);
 }
 
-Result<> DeadLetterTable::on_work_done(const QueryResult& rows) {
+// A table so large that counting it takes long is counted the less often.
+Result<> DeadLetterTable::on_summary(const QueryResult& rows, Now now) {
+  summary_ = read_summary(rows);
+  summary_at_ = asked_at_;
+  next_summary_ = std::max(next_summary_, now.mono + kSummaryCost * (now.mono - asked_at_));
+  runner_.reset_backoff();
+  return recovered(now);
+}
+
+Result<> DeadLetterTable::on_work_done(const QueryResult& rows, Now now) {
+  OUTRIDER_TRY(take_work_result(rows));
+  runner_.reset_backoff();
+  return recovered(now);
+}
+
+Result<> DeadLetterTable::take_work_result(const QueryResult& rows) {
   OUTRIDER_CHECK(under_way_ > 0 && under_way_ <= work_.size(), "an answer has its work");
   if (std::holds_alternative<LetterFetch>(work_.front())) {
     heavy_ = heavy_ || bytes_of(rows) > kHeavyBytes;
@@ -365,7 +412,6 @@ void DeadLetterTable::finish(Work& work) {
 
 Result<> DeadLetterTable::on_refused(const ServerError& refusal, Now now) {
   under_way_ = 0;
-  summing_ = false;
   Error error = named(classify_server_error("the dead-letter table cannot be used", refusal));
   if (error.code == "25006" && ready_) {
     drop_connection(now);  // Another host of the list may be the primary now.
@@ -386,7 +432,7 @@ Result<> DeadLetterTable::on_lost(Error error, Now now) {
 }
 
 Result<> DeadLetterTable::back_off(const Error& error, Now now) {
-  next_try_ = now.mono + backoff_.next();
+  runner_.back_off(now);
   const bool is_new = trouble_.empty();
   trouble_ = "the dead-letter table cannot be reached: " + describe(error);
   if (is_new) {
@@ -408,24 +454,27 @@ Error DeadLetterTable::named(Error error) const {
 }
 
 void DeadLetterTable::drop_connection(Now now) {
-  connection_.close();
-  asking_ = heavy_ = summing_ = false;
+  runner_.close();
+  heavy_ = false;
   checking_ = 0;
   summary_.reset();
   next_summary_ = MonoTime{};
   under_way_ = 0;
-  step_ = Step::facts;
-  next_try_ = now.mono;
+  runner_.retry_at(now.mono);
 }
 
-void DeadLetterTable::recovered() {
+Result<> DeadLetterTable::recovered(Now now) {
   if (work_.empty()) {
-    backoff_.reset();
+    runner_.reset_backoff();
   }
   if (!trouble_.empty()) {
     trouble_.clear();
     note_(SourceNote{LogLevel::info, "dead-letter table can be used again", {}});
   }
+  if (heavy_ && work_.empty()) {
+    drop_connection(now);
+  }
+  return {};
 }
 
 std::string DeadLetterTable::trouble() const {
@@ -439,16 +488,12 @@ std::optional<MonoTime> DeadLetterTable::deadline() const {
   if (!identity_) {
     return std::nullopt;
   }
-  switch (connection_.state()) {
-    case Connection::State::closed:
-      return next_try_;
-    case Connection::State::idle:
-      return step_ == Step::work && !has_work() ? std::max(next_try_, next_summary_) : next_try_;
-    default:
-      break;
+  if (runner_.idle()) {
+    const bool nothing_to_do = request_ == &DeadLetterTable::serve && !has_work();
+    return nothing_to_do ? std::max(runner_.retry_at(), next_summary_) : runner_.retry_at();
   }
-  std::optional<MonoTime> deadline = connection_.deadline();
-  if (asking_ && trouble_.empty()) {
+  std::optional<MonoTime> deadline = runner_.deadline();
+  if (runner_.in_flight() && trouble_.empty()) {
     deadline = std::min(deadline.value_or(MonoTime::max()), asked_at_ + kSlow);
   }
   return deadline;

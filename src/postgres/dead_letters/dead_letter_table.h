@@ -20,13 +20,12 @@
 #include <variant>
 #include <vector>
 
-#include "outrider/base/backoff.h"
 #include "outrider/config/config.h"
 #include "outrider/loop/event_loop.h"
 #include "outrider/ports/dead_letter_store.h"
-#include "postgres/client/connection.h"
 #include "postgres/client/login_patience.h"
 #include "postgres/client/notes.h"
+#include "postgres/client/sql_runner.h"
 #include "postgres/dead_letters/dead_letter_sql.h"
 
 namespace outrider {
@@ -49,7 +48,8 @@ DeadLetterTableOptions dead_letter_table_options(const PipelineConfig& config, D
 
 class DeadLetterTable final : public DeadLetterWriter, public DeadLetterReader {
  public:
-  DeadLetterTable(EventLoop& loop, DeadLetterTableOptions options, NoteSink note);
+  DeadLetterTable(EventLoop& loop, DeadLetterTableOptions options, NoteSink note,
+                  const Connector& connector = libpq_connector);
 
   void open(const SlotIdentity& identity, Now now) override;
   bool ready() const override { return ready_; }
@@ -101,21 +101,24 @@ class DeadLetterTable final : public DeadLetterWriter, public DeadLetterReader {
   };
   using Work = std::variant<Store, Remove, Refuse, LetterFetch>;
 
-  /// What the session was asked, or has yet to be asked before work is done in it.
-  enum class Step : std::uint8_t { facts, version, parked_keys, work };
+  using Request = Result<> (DeadLetterTable::*)(Now);
+  using OnRows = Result<> (DeadLetterTable::*)(const QueryResult&, Now);
 
-  Result<> drive_connection(Now now);
-  Result<> ask(Now now);
-  Result<> send(const Statement& statement, Now now);
+  Result<> read_facts(Now now);
+  Result<> read_version(Now now);
+  Result<> load_parked_keys(Now now);
+  Result<> serve(Now now);
   Result<> send_work(Now now);
-  Result<> ask_summary(Now now);
+  Result<> send(const Statement& statement, OnRows on_rows, Now now);
   std::vector<LetterToInsert> first_stores(Now now) const;
   Result<bool> judge_stored(const QueryResult& rows);
   Statement removals();
-  Result<> on_answer(Answer answer, Now now);
-  Result<> on_facts(QueryResult rows, Now now);
-  Result<> on_parked_keys(const QueryResult& rows);
-  Result<> on_work_done(const QueryResult& rows);
+  Result<> on_facts(const QueryResult& rows, Now now);
+  Result<> on_version(const QueryResult& rows, Now now);
+  Result<> on_parked_keys(const QueryResult& rows, Now now);
+  Result<> on_summary(const QueryResult& rows, Now now);
+  Result<> on_work_done(const QueryResult& rows, Now now);
+  Result<> take_work_result(const QueryResult& rows);
   Result<> on_refused(const ServerError& refusal, Now now);
   Result<> on_lost(Error error, Now now);
   Result<> back_off(const Error& error, Now now);
@@ -123,20 +126,18 @@ class DeadLetterTable final : public DeadLetterWriter, public DeadLetterReader {
   bool has_work() const;
   void finish(Work& work);
   void drop_connection(Now now);
-  void recovered();
+  Result<> recovered(Now now);
 
   DeadLetterTableOptions options_;
   NoteSink note_;
-  Connection connection_;
+  SqlRunner runner_;
   LoginPatience login_;
-  Backoff backoff_;
   std::mt19937_64 tokens_;
   std::optional<SlotIdentity> identity_;
   std::optional<Error> failure_;
   QueryResult facts_;
-  Step step_ = Step::facts;
-  bool asking_ = false;
-  bool summing_ = false;  ///< What was asked is the summary.
+  /// Sent whenever the session is idle. Only success moves it on, so a refused one is repeated.
+  Request request_ = &DeadLetterTable::read_facts;
   bool ready_ = false;
   bool storing_ = true;
   bool heavy_ = false;  ///< libpq keeps its largest buffer until the connection is closed.
@@ -150,7 +151,6 @@ class DeadLetterTable final : public DeadLetterWriter, public DeadLetterReader {
   std::size_t unresolved_ = 0;
   std::deque<std::uint64_t> stored_;
   std::optional<std::vector<StoredLetter>> fetched_;
-  MonoTime next_try_{};
   MonoTime asked_at_{};
   std::optional<LetterSummary> summary_;
   MonoTime summary_at_{};
