@@ -35,10 +35,10 @@ std::optional<WallTime> wall_time(const std::optional<std::int64_t>& microsecond
 
 }  // namespace
 
-PollingLetters::PollingLetters(EventLoop& loop, PollingSource& source)
+PollingLetters::PollingLetters(EventLoop& loop, PollingSource& source, const Connector& connector)
     : source_(source),
-      connection_(loop, source.options()),
-      backoff_(kLetterTryFirst, kLetterTryMax, std::random_device{}()) {}
+      runner_(connector(loop, source.options()),
+              Backoff(kLetterTryFirst, kLetterTryMax, std::random_device{}())) {}
 
 // ---- for the core ------------------------------------------------------------------------------
 
@@ -71,7 +71,8 @@ void PollingLetters::fetch(const DeadLetterFilter& filter, std::int64_t after, s
     fetched_.emplace();  // Rows that are due come by themselves.
     return;
   }
-  work_.push_back({Work::What::fetch, source_.sql()->refused(filter, after, count)});
+  work_.push_back({source_.sql()->refused(filter, after, count),
+                   [this](const QueryResult& rows) { on_fetched(rows); }});
 }
 
 std::optional<std::vector<StoredLetter>> PollingLetters::take_fetched() {
@@ -82,7 +83,7 @@ void PollingLetters::discard(std::int64_t number, Now) {
   DeadLetterFilter filter;
   filter.numbers = {number};
   ++discards_;
-  work_.push_back({Work::What::discard, source_.sql()->discard(filter)});
+  work_.push_back({source_.sql()->discard(filter), [this](const QueryResult&) { --discards_; }});
 }
 
 bool PollingLetters::start_retry(const DeadLetterFilter& filter) {
@@ -90,7 +91,10 @@ bool PollingLetters::start_retry(const DeadLetterFilter& filter) {
     return false;
   }
   retrying_ = true;
-  work_.push_back({Work::What::retry, source_.sql()->retry(filter)});
+  work_.push_back({source_.sql()->retry(filter), [this](const QueryResult& rows) {
+                     retrying_ = false;
+                     retried_ = static_cast<std::uint64_t>(rows.number(0, "count").value_or(0));
+                   }});
   return true;
 }
 
@@ -99,52 +103,37 @@ Result<> PollingLetters::drive(Now now) {
     summary_ = LetterSummary{seen->dead, std::nullopt, {}};
   }
   if (work_.empty()) {
-    connection_.close();
+    runner_.close();
     return {};
   }
-  if (connection_.state() == Connection::State::closed && now.mono < next_try_) {
-    return {};
-  }
-  Result<> driven;
-  if (connection_.state() == Connection::State::closed) {
-    asking_ = false;
-    driven = connection_.open(now);
-  }
-  if (driven) {
-    driven = connection_.drive(now);
-  }
-  while (driven && !work_.empty() && connection_.state() == Connection::State::idle) {
-    std::optional<Answer> answer = connection_.take_answer();
-    if (answer && answer->error) {
-      driven = fail(classify_server_error("the refused rows cannot be read", *answer->error));
-    } else if (answer) {
-      trouble_.clear();
-      backoff_.reset();
-      on_answer(answer->rows);
-    } else {
-      driven = connection_.send(work_.front().sql, now, kLetterPatience);
-    }
+  Result<> driven = runner_.drive(now);
+  if (driven && runner_.idle() && !work_.empty()) {
+    driven = send_next(now);
   }
   if (!driven) {
-    connection_.close();
+    runner_.close();
+    runner_.back_off(now);
     trouble_ = describe(driven.error());
-    next_try_ = now.mono + backoff_.next();
   }
   return {};
 }
 
-void PollingLetters::on_answer(const QueryResult& rows) {
-  const Work work = std::move(work_.front());
-  work_.pop_front();
-  if (work.what == Work::What::discard) {
-    --discards_;
-    return;
-  }
-  if (work.what == Work::What::retry) {
-    retrying_ = false;
-    retried_ = static_cast<std::uint64_t>(rows.number(0, "count").value_or(0));
-    return;
-  }
+// The work stays queued until it has succeeded, so it is sent again on the next connection.
+Result<> PollingLetters::send_next(Now now) {
+  const auto then = [this](const Answer& answer, Now) -> Result<> {
+    if (answer.error) {
+      return fail(classify_server_error("the refused rows cannot be read", *answer.error));
+    }
+    trouble_.clear();
+    runner_.reset_backoff();
+    work_.front().on_rows(answer.rows);
+    work_.pop_front();
+    return {};
+  };
+  return runner_.submit(work_.front().sql, now, kLetterPatience, then);
+}
+
+void PollingLetters::on_fetched(const QueryResult& rows) {
   fetched_.emplace();
   for (std::size_t row = 0; row < rows.rows.size(); ++row) {
     StoredLetter& letter = fetched_->emplace_back();
@@ -168,7 +157,7 @@ std::optional<MonoTime> PollingLetters::deadline() const {
   if (work_.empty()) {
     return std::nullopt;
   }
-  return connection_.state() == Connection::State::closed ? next_try_ : connection_.deadline();
+  return runner_.idle() ? MonoTime{} : runner_.deadline();
 }
 
 }  // namespace outrider

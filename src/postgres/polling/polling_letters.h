@@ -10,14 +10,14 @@
 
 #include <cstdint>
 #include <deque>
+#include <functional>
 #include <optional>
 #include <string>
 #include <vector>
 
-#include "outrider/base/backoff.h"
 #include "outrider/loop/event_loop.h"
 #include "outrider/ports/dead_letter_store.h"
-#include "postgres/client/connection.h"
+#include "postgres/client/sql_runner.h"
 #include "postgres/dead_letters/dead_letter_sql.h"
 #include "postgres/polling/polling_source.h"
 
@@ -25,7 +25,8 @@ namespace outrider {
 
 class PollingLetters final : public DeadLetterWriter, public DeadLetterReader {
  public:
-  PollingLetters(EventLoop& loop, PollingSource& source);
+  PollingLetters(EventLoop& loop, PollingSource& source,
+                 const Connector& connector = libpq_connector);
 
   void open(const SlotIdentity&, Now) override {}
   bool ready() const override { return source_.sql() != nullptr; }
@@ -53,25 +54,23 @@ class PollingLetters final : public DeadLetterWriter, public DeadLetterReader {
 
  private:
   struct Work {
-    enum class What : std::uint8_t { fetch, discard, retry } what = What::fetch;
     std::string sql;
+    std::function<void(const QueryResult&)> on_rows;
   };
-  void on_answer(const QueryResult& rows);
+  Result<> send_next(Now now);
+  void on_fetched(const QueryResult& rows);
 
   PollingSource& source_;
-  Connection connection_;
-  Backoff backoff_;
+  SqlRunner runner_;
   const std::vector<ParkedKey> none_;
   std::deque<std::uint64_t> stored_;
   std::uint64_t batches_ = 0;
   std::deque<Work> work_;
-  bool asking_ = false;
   std::size_t discards_ = 0;
   bool retrying_ = false;
   std::uint64_t retried_ = 0;
   std::optional<std::vector<StoredLetter>> fetched_;
   std::optional<LetterSummary> summary_;
-  MonoTime next_try_{};
   std::string trouble_;
 };
 
