@@ -32,6 +32,10 @@ bool is_locked(const ServerError& error) {
   return error.sqlstate == "55P03" || error.sqlstate == "40P01";
 }
 
+tl::unexpected<Error> cleanup_refused(const ServerError& error) {
+  return fail(classify_server_error("cannot clean up the outbox tables", error));
+}
+
 }  // namespace
 
 Result<std::unique_ptr<OutboxCleaner>> OutboxCleaner::create(EventLoop& loop,
@@ -39,18 +43,25 @@ Result<std::unique_ptr<OutboxCleaner>> OutboxCleaner::create(EventLoop& loop,
                                                              const DsnProvider& dsn, NoteSink note,
                                                              WalSource* source) {
   OUTRIDER_TRY(CleanupSql sql, CleanupSql::create(config));
-  return std::unique_ptr<OutboxCleaner>(
-      new OutboxCleaner(loop, config, std::move(sql), dsn, std::move(note), source));
+  std::optional<SlotCoverage> slot;
+  if (source != nullptr) {
+    slot = SlotCoverage{[source]() -> const Coverage& { return source->coverage(); },
+                        [source] { return source->covered_until(); },
+                        [source](std::string time) { source->note_rows_after(std::move(time)); }};
+  }
+  return std::make_unique<OutboxCleaner>(loop, config, std::move(sql), dsn, std::move(note),
+                                         std::move(slot));
 }
 
 OutboxCleaner::OutboxCleaner(EventLoop& loop, const PipelineConfig& config, CleanupSql sql,
-                             const DsnProvider& dsn, NoteSink note, WalSource* source)
+                             const DsnProvider& dsn, NoteSink note,
+                             std::optional<SlotCoverage> slot, const Connector& connector)
     : config_(config.cleanup),
       sql_(std::move(sql)),
       note_(std::move(note)),
-      source_(source),
+      slot_(std::move(slot)),
       options_(cleanup_connection(config.source, dsn)),
-      connection_(loop, options_) {}
+      runner_(connector(loop, options_)) {}
 
 void OutboxCleaner::tell(LogLevel level, std::string message, std::string hint) const {
   note_(SourceNote{level, std::move(message), {{"hint", std::move(hint)}}});
@@ -58,123 +69,65 @@ void OutboxCleaner::tell(LogLevel level, std::string message, std::string hint) 
 
 void OutboxCleaner::drive(Now now, std::optional<Lsn> confirmed) {
   // Rows of a slot that began anew, or had a gap, are looked at from the beginning.
-  const bool another =
-      source_ != nullptr && step_ > Step::marking && source_->coverage().since != covered_since_;
-  active_ = confirmed.has_value();
-  if (!active_ || another) {
-    if (step_ != Step::resting) {
+  const bool another = slot_ && resume_ != nullptr && slot_->coverage().since != covered_since_;
+  confirmed_ = confirmed;
+  if (!confirmed || another) {
+    if (resume_ != nullptr || !(runner_.closed() || runner_.idle())) {
       rest(now);
-      connection_.close();
+      runner_.close();
     }
     return;
   }
   if (now.mono < next_) {
     return;
   }
-  if (step_ == Step::waiting) {
-    if (std::min(*confirmed, source_->covered_until()) < mark_lsn_) {
-      next_ = now.mono + kMarkLook;
-      return;
-    }
-    if (auto sent = next_leaf(now); !sent) {
-      give_up(sent.error(), now);
-    }
-    return;
-  }
-  Result<bool> moved = true;
-  while (moved && *moved && now.mono >= next_) {
-    moved = advance(now);
-  }
-  if (!moved) {
-    give_up(moved.error(), now);
+  if (Result<> advanced = advance(now); !advanced) {
+    give_up(advanced.error(), now);
   }
 }
 
-Result<bool> OutboxCleaner::advance(Now now) {
-  if (connection_.state() == Connection::State::closed) {
-    step_ = Step::connecting;
-    OUTRIDER_TRY(connection_.open(now));
+Result<> OutboxCleaner::advance(Now now) {
+  OUTRIDER_TRY(runner_.drive(now));
+  if (!runner_.idle() || now.mono < next_) {
+    return {};
   }
-  OUTRIDER_TRY(connection_.drive(now));
-  if (connection_.state() != Connection::State::idle) {
-    return false;
-  }
-  if (std::optional<Answer> answer = connection_.take_answer()) {
-    OUTRIDER_TRY(on_answer(*answer, now));
-    return true;
-  }
-  switch (step_) {
-    case Step::resting:
-    case Step::connecting:
-      OUTRIDER_TRY(send(sql_.facts(), Step::reading_facts, now));
-      return true;
-    case Step::removing:
-      OUTRIDER_TRY(next_leaf(now));
-      return true;
-    default:
-      return false;
-  }
+  return resume_ != nullptr ? (this->*resume_)(now)
+                            : query(sql_.facts(), &OutboxCleaner::on_facts, now);
 }
 
 /// All in one transaction, since a pooler may give the next one another session.
-Result<> OutboxCleaner::send(const std::string& sql, Step step, Now now) {
-  step_ = step;
-  return connection_.send(
+Result<> OutboxCleaner::send(const std::string& sql, Now now, SqlRunner::OnAnswer then) {
+  const int version = runner_.connection().server_version();
+  return runner_.submit(
       "SET TRANSACTION ISOLATION LEVEL READ COMMITTED READ WRITE; SET LOCAL row_security = off; "
       "SET LOCAL jit = off; " +
-          local_settings_sql(options_, connection_.server_version(), milliseconds(0)) + "; " + sql,
-      now, kCleanupPatience);
+          local_settings_sql(options_, version, milliseconds(0)) + "; " + sql,
+      now, kCleanupPatience, std::move(then));
 }
 
-/// The table's own triggers find what they call.
-Result<> OutboxCleaner::change(const std::string& sql, Step step, Now now) {
-  return send("SET LOCAL search_path TO DEFAULT; " + sql, step, now);
+Result<> OutboxCleaner::query(const std::string& sql, OnRows on_rows, Now now) {
+  return send(sql, now, [this, on_rows](const Answer& answer, Now at) -> Result<> {
+    return answer.error ? cleanup_refused(*answer.error) : (this->*on_rows)(answer.rows, at);
+  });
 }
 
-Result<> OutboxCleaner::on_answer(const Answer& answer, Now now) {
-  const bool in_the_way = answer.error && is_locked(*answer.error);
-  const bool partition = step_ == Step::ending_partition || step_ == Step::making_partition;
-  const bool later = in_the_way && (step_ == Step::removing || partition);
-  const bool kept = answer.error && answer.error->sqlstate == CleanupSql::kNotPublished;
-  if (answer.error && !later && !kept) {
-    return fail(classify_server_error("cannot clean up the outbox tables", *answer.error));
-  }
-  switch (step_) {
-    case Step::reading_facts:
-      return on_facts(answer.rows, now);
-    case Step::reading_xid:
-      first_xid_ = answer.rows.text(0, "xid");
-      return send(sql_.latest_row(facts_, first_xid_), Step::reading_latest, now);
-    case Step::reading_latest:
-      return on_latest(answer.rows, now);
-    case Step::reading_horizon:
-      mark_.xid = answer.rows.text(0, "xid");
-      return send(CleanupSql::wal_end(), Step::marking, now);
-    case Step::marking:
-      mark_lsn_ = Lsn::parse(answer.rows.text(0, "lsn")).value_or(Lsn::max());
-      step_ = Step::waiting;
-      next_ = now.mono + kMarkLook;
-      return {};
-    case Step::removing: {
-      const std::int64_t removed = later ? 0 : answer.rows.number(0, "removed").value_or(0);
-      counts_.removed_rows += static_cast<std::uint64_t>(removed);
-      next_ = now.mono + std::max(kBreath, milliseconds(removed * 1'000 / config_.rows_per_second));
-      return {};
+/// The table's own triggers find what they call. `then` also gets the errors that leave the change
+/// to a later round: a lock, or an unpublished row.
+Result<> OutboxCleaner::change(const std::string& sql, Now now, SqlRunner::OnAnswer then) {
+  auto checked = [then = std::move(then)](Answer answer, Now at) -> Result<> {
+    const std::optional<ServerError>& error = answer.error;
+    if (error && !is_locked(*error) && error->sqlstate != CleanupSql::kNotPublished) {
+      return cleanup_refused(*error);
     }
-    case Step::ending_partition:
-      counts_.ended_partitions += answer.error ? 0 : 1;
-      return next_leaf(now);
-    case Step::reading_days:
-      for (std::size_t row = answer.rows.rows.size(); row > 0; --row) {
-        days_.push_back(answer.rows.text(row - 1, "day"));
-      }
-      return next_table(now);
-    case Step::making_partition:
-      counts_.made_partitions += answer.error ? 0 : 1;
-      return next_table(now);
-    default:
-      return {};
-  }
+    return then(std::move(answer), at);
+  };
+  return send("SET LOCAL search_path TO DEFAULT; " + sql, now, std::move(checked));
+}
+
+Result<> OutboxCleaner::pause(Now now, milliseconds delay, Resume then) {
+  next_ = now.mono + delay;
+  resume_ = then;
+  return {};
 }
 
 Result<> OutboxCleaner::on_facts(const QueryResult& rows, Now now) {
@@ -183,34 +136,39 @@ Result<> OutboxCleaner::on_facts(const QueryResult& rows, Now now) {
   page_ = 0;
   table_ = 0;
   days_.clear();
-  return source_ == nullptr ? next_leaf(now) : take_mark(now);
+  return slot_ ? take_mark(now) : next_leaf(now);
 }
 
 Result<> OutboxCleaner::take_mark(Now now) {
-  const Coverage& coverage = source_->coverage();
+  const Coverage& coverage = slot_->coverage();
   if (covered_since_ != coverage.since) {
     covered_since_ = coverage.since;
     first_xid_.clear();
   }
   mark_.rows_after = sql_.rows_after(coverage.rows_after);
   if (mark_.rows_after.empty() && first_xid_.empty()) {
-    return send(CleanupSql::next_xid(), Step::reading_xid, now);
+    return query(CleanupSql::next_xid(), &OutboxCleaner::on_xid, now);
   }
   if (mark_.rows_after.empty()) {
-    return send(sql_.latest_row(facts_, first_xid_), Step::reading_latest, now);
+    return query(sql_.latest_row(facts_, first_xid_), &OutboxCleaner::on_latest, now);
   }
-  return send(CleanupSql::horizon(), Step::reading_horizon, now);
+  return query(CleanupSql::horizon(), &OutboxCleaner::on_horizon, now);
+}
+
+Result<> OutboxCleaner::on_xid(const QueryResult& rows, Now now) {
+  first_xid_ = rows.text(0, "xid");
+  return query(sql_.latest_row(facts_, first_xid_), &OutboxCleaner::on_latest, now);
 }
 
 Result<> OutboxCleaner::on_latest(const QueryResult& rows, Now now) {
   mark_.rows_after = rows.text(0, "latest");
-  if (mark_.rows_after.empty() || source_->coverage().since != covered_since_) {
+  if (mark_.rows_after.empty() || slot_->coverage().since != covered_since_) {
     rest(now);
     return {};
   }
-  source_->note_rows_after(sql_.noted(mark_.rows_after));
+  slot_->note_rows_after(sql_.noted(mark_.rows_after));
   if (mark_.rows_after != "-infinity") {
-    const bool gap = source_->coverage().gap;
+    const bool gap = slot_->coverage().gap;
     tell(LogLevel::info,
          "clean-up keeps rows up to " + mark_.rows_after +
              (gap ? ": they were there when the slot or the tables changed"
@@ -219,7 +177,22 @@ Result<> OutboxCleaner::on_latest(const QueryResult& rows, Now now) {
          "once \"outrider verify\" finds none missing, delete them yourself (docs/OPERATIONS.md, "
          "\"Removing old rows\")");
   }
-  return send(CleanupSql::horizon(), Step::reading_horizon, now);
+  return query(CleanupSql::horizon(), &OutboxCleaner::on_horizon, now);
+}
+
+Result<> OutboxCleaner::on_horizon(const QueryResult& rows, Now now) {
+  mark_.xid = rows.text(0, "xid");
+  return query(CleanupSql::wal_end(), &OutboxCleaner::on_wal_end, now);
+}
+
+Result<> OutboxCleaner::on_wal_end(const QueryResult& rows, Now now) {
+  mark_lsn_ = Lsn::parse(rows.text(0, "lsn")).value_or(Lsn::max());
+  return pause(now, kMarkLook, &OutboxCleaner::await_mark);
+}
+
+Result<> OutboxCleaner::await_mark(Now now) {
+  const bool reached = std::min(*confirmed_, slot_->covered_until()) >= mark_lsn_;
+  return reached ? next_leaf(now) : pause(now, kMarkLook, &OutboxCleaner::await_mark);
 }
 
 /// The next pages, the next table or partition, and then the days ahead.
@@ -230,11 +203,16 @@ Result<> OutboxCleaner::next_leaf(Now now) {
     if (whole_days && leaf.is_day) {
       ++leaf_;
       if (leaf.is_over) {
-        return change(sql_.end_partition(facts_, leaf, mark_), Step::ending_partition, now);
+        return change(sql_.end_partition(facts_, leaf, mark_), now,
+                      [this](const Answer& answer, Now at) {
+                        counts_.ended_partitions += answer.error ? 0U : 1U;
+                        return next_leaf(at);
+                      });
       }
     } else if (page_ < leaf.pages) {
       const std::int64_t first = std::exchange(page_, page_ + kPagesAtOnce);
-      return change(sql_.remove(facts_, leaf, first, kPagesAtOnce, mark_), Step::removing, now);
+      return change(sql_.remove(facts_, leaf, first, kPagesAtOnce, mark_), now,
+                    [this](const Answer& answer, Now at) { return on_removed(answer, at); });
     } else {
       ++leaf_;
       page_ = 0;
@@ -246,14 +224,25 @@ Result<> OutboxCleaner::next_leaf(Now now) {
   return next_table(now);
 }
 
+Result<> OutboxCleaner::on_removed(const Answer& answer, Now now) {
+  const std::int64_t removed = answer.error ? 0 : answer.rows.number(0, "removed").value_or(0);
+  counts_.removed_rows += static_cast<std::uint64_t>(removed);
+  return pause(now, std::max(kBreath, milliseconds(removed * 1'000 / config_.rows_per_second)),
+               &OutboxCleaner::next_leaf);
+}
+
 Result<> OutboxCleaner::next_table(Now now) {
   if (!days_.empty()) {
     const std::string day = std::move(days_.back());
     days_.pop_back();
-    return change(sql_.make_partition(facts_, table_ - 1, day), Step::making_partition, now);
+    return change(sql_.make_partition(facts_, table_ - 1, day), now,
+                  [this](const Answer& answer, Now at) {
+                    counts_.made_partitions += answer.error ? 0U : 1U;
+                    return next_table(at);
+                  });
   }
   if (table_ < facts_.tables.size()) {
-    return send(sql_.missing_days(facts_, table_++), Step::reading_days, now);
+    return query(sql_.missing_days(facts_, table_++), &OutboxCleaner::on_days, now);
   }
   counts_.round_ended = now.mono;
   trouble_.clear();
@@ -261,13 +250,20 @@ Result<> OutboxCleaner::next_table(Now now) {
   return {};
 }
 
+Result<> OutboxCleaner::on_days(const QueryResult& rows, Now now) {
+  for (std::size_t row = rows.rows.size(); row > 0; --row) {
+    days_.push_back(rows.text(row - 1, "day"));
+  }
+  return next_table(now);
+}
+
 void OutboxCleaner::rest(Now now) {
-  step_ = Step::resting;
+  resume_ = nullptr;
   next_ = now.mono + std::clamp(milliseconds(config_.retention_ms / 10), kRestMin, kRestMax);
 }
 
 void OutboxCleaner::give_up(const Error& error, Now now) {
-  connection_.close();
+  runner_.close();
   rest(now);
   if (const std::string text = describe(error); text != trouble_) {
     tell(LogLevel::warn, "no rows are cleaned up: " + error.message, error.hint);
@@ -276,12 +272,10 @@ void OutboxCleaner::give_up(const Error& error, Now now) {
 }
 
 std::optional<MonoTime> OutboxCleaner::deadline() const {
-  if (!active_) {
+  if (!confirmed_) {
     return std::nullopt;
   }
-  const bool busy = connection_.state() == Connection::State::connecting ||
-                    connection_.state() == Connection::State::querying;
-  return busy ? connection_.deadline() : next_;
+  return runner_.closed() || runner_.idle() ? next_ : runner_.deadline();
 }
 
 }  // namespace outrider

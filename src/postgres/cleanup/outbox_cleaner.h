@@ -10,6 +10,7 @@
 
 #include <chrono>
 #include <cstdint>
+#include <functional>
 #include <memory>
 #include <optional>
 #include <string>
@@ -17,9 +18,10 @@
 #include "outrider/base/clock.h"
 #include "outrider/config/config.h"
 #include "outrider/loop/event_loop.h"
+#include "postgres/catalog/catalog_watch.h"
 #include "postgres/cleanup/cleanup_sql.h"
-#include "postgres/client/connection.h"
 #include "postgres/client/notes.h"
+#include "postgres/client/sql_runner.h"
 #include "postgres/replication/wal_source.h"
 
 namespace outrider {
@@ -31,6 +33,13 @@ struct CleanupCounts {
   MonoTime round_ended{};  ///< The last one that went through all tables.
 };
 
+/// What the cleaner needs of WalSource, under the same names.
+struct SlotCoverage {
+  std::function<const Coverage&()> coverage;
+  std::function<Lsn()> covered_until;
+  std::function<void(std::string)> note_rows_after;
+};
+
 class OutboxCleaner {
  public:
   /// `source`: null with source.mode polling. Errors: a name in outbox.tables that is none.
@@ -38,6 +47,9 @@ class OutboxCleaner {
                                                        const PipelineConfig& config,
                                                        const DsnProvider& dsn, NoteSink note,
                                                        WalSource* source);
+  OutboxCleaner(EventLoop& loop, const PipelineConfig& config, CleanupSql sql,
+                const DsnProvider& dsn, NoteSink note, std::optional<SlotCoverage> slot,
+                const Connector& connector = libpq_connector);
 
   /// `confirmed`: what the slot was told; nothing: this relay publishes no rows now, and cleans
   /// none.
@@ -47,33 +59,25 @@ class OutboxCleaner {
   const CleanupCounts& counts() const { return counts_; }
 
  private:
-  enum class Step : std::uint8_t {
-    resting,
-    connecting,
-    reading_facts,
-    reading_xid,
-    reading_latest,
-    reading_horizon,
-    marking,
-    waiting,  ///< For the relay to confirm the mark.
-    removing,
-    ending_partition,
-    reading_days,
-    making_partition,
-  };
+  using Resume = Result<> (OutboxCleaner::*)(Now);
+  using OnRows = Result<> (OutboxCleaner::*)(const QueryResult&, Now);
 
-  OutboxCleaner(EventLoop& loop, const PipelineConfig& config, CleanupSql sql,
-                const DsnProvider& dsn, NoteSink note, WalSource* source);
-
-  Result<bool> advance(Now now);
-  Result<> on_answer(const Answer& answer, Now now);
+  Result<> advance(Now now);
   Result<> on_facts(const QueryResult& rows, Now now);
-  Result<> on_latest(const QueryResult& rows, Now now);
-  Result<> next_leaf(Now now);
-  Result<> next_table(Now now);
   Result<> take_mark(Now now);
-  Result<> send(const std::string& sql, Step step, Now now);
-  Result<> change(const std::string& sql, Step step, Now now);
+  Result<> on_xid(const QueryResult& rows, Now now);
+  Result<> on_latest(const QueryResult& rows, Now now);
+  Result<> on_horizon(const QueryResult& rows, Now now);
+  Result<> on_wal_end(const QueryResult& rows, Now now);
+  Result<> await_mark(Now now);
+  Result<> next_leaf(Now now);
+  Result<> on_removed(const Answer& answer, Now now);
+  Result<> next_table(Now now);
+  Result<> on_days(const QueryResult& rows, Now now);
+  Result<> send(const std::string& sql, Now now, SqlRunner::OnAnswer then);
+  Result<> query(const std::string& sql, OnRows on_rows, Now now);
+  Result<> change(const std::string& sql, Now now, SqlRunner::OnAnswer then);
+  Result<> pause(Now now, std::chrono::milliseconds delay, Resume then);
   void rest(Now now);
   void give_up(const Error& error, Now now);
   void tell(LogLevel level, std::string message, std::string hint) const;
@@ -81,12 +85,14 @@ class OutboxCleaner {
   const CleanupConfig config_;
   const CleanupSql sql_;
   const NoteSink note_;
-  WalSource* const source_;
+  const std::optional<SlotCoverage> slot_;
   ConnectionOptions options_;
-  Connection connection_;
+  SqlRunner runner_;
 
-  bool active_ = false;  ///< This relay publishes rows, as drive() was told.
-  Step step_ = Step::resting;
+  std::optional<Lsn> confirmed_;  ///< As drive() was told.
+  /// Where the round goes on at `next_`. Null before its first pause, which with a slot is the wait
+  /// for the mark.
+  Resume resume_ = nullptr;
   MonoTime next_{};  ///< Of the next statement, or round.
   CleanupFacts facts_;
   CleanupMark mark_;
