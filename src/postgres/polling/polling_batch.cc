@@ -27,25 +27,22 @@ milliseconds retry_pause(const DeadLetterConfig& letters, std::int64_t refusals,
 
 }  // namespace
 
-Result<bool> PollingSource::on_idle(Now now) {
+Result<> PollingSource::on_idle(Now now) {
   if (finishing_ || !reading_ || !started_ || (!work_ && now.mono < wake_at_)) {
-    return false;
+    return {};
   }
   if (work_ && now.mono < looked_at_ + kLookEvery && !look_.by_log) {
-    OUTRIDER_TRY(take("", now));
-    return true;
+    return take("", now);
   }
   asked_at_ = now.mono;
-  OUTRIDER_TRY(send(sql_->look(), Step::looking, now));
-  return true;
+  return send(sql_->look(), &PollingSource::on_looked, now);
 }
 
-Result<bool> PollingSource::on_looked(const QueryResult& rows, Now now) {
+Result<> PollingSource::on_looked(QueryResult& rows, Now now) {
   const bool stood_by = look_.by_log;
   look_ = take_look(rows);
   seen_ = look_;
   looked_at_ = now.mono;
-  step_ = Step::idle;
   if (look_.by_log != stood_by) {
     note(LogLevel::info,
          look_.by_log ? "slot \"" + source_.slot +
@@ -61,7 +58,7 @@ Result<bool> PollingSource::on_looked(const QueryResult& rows, Now now) {
     empty_at_ = look_.by_log ? empty_at_ : asked_at_;
     rest(now, milliseconds(source_.polling.interval_ms));
   }
-  return true;
+  return {};
 }
 
 void PollingSource::rest(Now now, milliseconds pause) {
@@ -85,21 +82,21 @@ Result<> PollingSource::take(const std::string& before, Now now) {
   return send(before + begin_ +
                   sql_->take(static_cast<std::uint32_t>(random_() % kLanes),
                              backlog_ ? kLanesOfOne : kLanes, held_up_),
-              Step::taking, now);
+              &PollingSource::on_taken, now);
 }
 
-Result<bool> PollingSource::on_taken(QueryResult rows, Now now) {
+Result<> PollingSource::on_taken(QueryResult& rows, Now now) {
   const PollingGate gate = take_gate(rows.text(0, kPolledState));
   page_ = std::move(rows);
   choose_rows(now);
   const bool found = page_.value(0, kPolledFound).has_value();
   backlog_ = found && page_.rows.size() >= static_cast<std::size_t>(source_.polling.batch_rows_max);
-  step_ = Step::holding;
+  holding_ = !rows_.empty();
   held_since_ = now.mono;
   if (!rows_.empty()) {
     crowd_.reset();
     work_ = true;  // There may be more behind them.
-    return true;
+    return {};
   }
   const bool notified = work_;
   if (gate.paused || gate.by_log) {
@@ -115,8 +112,7 @@ Result<bool> PollingSource::on_taken(QueryResult rows, Now now) {
     rest(now, milliseconds(source_.polling.interval_ms));
     work_ = notified;
   }
-  OUTRIDER_TRY(send("ROLLBACK", Step::releasing, now));
-  return true;
+  return send("ROLLBACK", nullptr, now);
 }
 
 /// A row that somebody else has locked is not here, and later ones of its key are left out.
@@ -149,16 +145,15 @@ void PollingSource::choose_rows(Now now) {
   }
 }
 
-Result<bool> PollingSource::on_holding(Now now) {
+Result<> PollingSource::on_holding(Now now) {
   if (give_back_) {
-    return false;
+    return {};
   }
   if (all_flushed() || finishing_) {
-    OUTRIDER_TRY(release(now));
-    return true;
+    return release(now);
   }
   if (!overdue(now)) {
-    return false;
+    return {};
   }
   give_back_ = true;
   return fail(ErrorKind::transient,
@@ -205,7 +200,7 @@ Result<> PollingSource::release(Now now) {
   }
   const bool goes_on =
       work_ && reading_ && !finishing_ && started_ && now.mono < looked_at_ + kLookEvery;
-  return goes_on ? take(end + "; ", now) : send(end, Step::releasing, now);
+  return goes_on ? take(end + "; ", now) : send(end, nullptr, now);
 }
 
 }  // namespace outrider

@@ -40,15 +40,15 @@ bool refuses_marks(const std::string& sqlstate) {
 
 Result<std::unique_ptr<PollingSource>> PollingSource::create(EventLoop& loop,
                                                              const PipelineConfig& config,
-                                                             const DsnProvider& dsn,
-                                                             NoteSink note) {
+                                                             const DsnProvider& dsn, NoteSink note,
+                                                             const Connector& connector) {
   OUTRIDER_TRY(QualifiedName table, parse_table_name(config.outbox.tables.at(0)));
   return std::unique_ptr<PollingSource>(
-      new PollingSource(loop, config, std::move(table), dsn, std::move(note)));
+      new PollingSource(loop, config, std::move(table), dsn, std::move(note), connector));
 }
 
 PollingSource::PollingSource(EventLoop& loop, const PipelineConfig& config, QualifiedName table,
-                             const DsnProvider& dsn, NoteSink note)
+                             const DsnProvider& dsn, NoteSink note, const Connector& connector)
     : source_(config.source),
       outbox_(config.outbox),
       route_(config.route),
@@ -57,7 +57,7 @@ PollingSource::PollingSource(EventLoop& loop, const PipelineConfig& config, Qual
       note_(std::move(note)),
       hold_max_(config.source.polling.hold_max_ms),
       options_(pooled_connection(config.source, dsn, "outrider_polling")),
-      connection_(loop, options_),
+      runner_(connector(loop, options_)),
       random_(std::random_device{}()),
       crowd_(kCrowdFirst, kCrowdMax, random_()),
       position_(kFirstPosition),
@@ -76,17 +76,17 @@ void PollingSource::note(LogLevel level, std::string message, std::string hint) 
 void PollingSource::open(std::optional<Lsn> resume_from, Now now) {
   open_ = true;
   started_ = finishing_ = false;
-  if (connection_.state() != Connection::State::closed && connection_.hung_up()) {
-    connection_.close();
+  if (!runner_.closed() && runner_.connection().hung_up()) {
+    runner_.close();
   }
-  const bool alive = connection_.state() != Connection::State::closed;
+  const bool alive = !runner_.closed();
   anew_ = resume_from.has_value() && (!alive || give_back_);
   if (!alive) {
-    step_ = Step::connecting;
+    prepared_ = false;
     forget_batch();
     return;
   }
-  connection_.wake();
+  runner_.connection().wake();
   if (!anew_ && resume_from) {
     flushed_ = std::max(flushed_, *resume_from);
     const auto first = std::find_if(rows_.begin(), rows_.end(),
@@ -99,14 +99,15 @@ void PollingSource::open(std::optional<Lsn> resume_from, Now now) {
 
 void PollingSource::close() {
   open_ = started_ = false;
-  if (step_ < Step::idle) {
-    connection_.close();
+  if (!prepared_) {
+    runner_.close();
   } else {
-    connection_.rest();  // With the rows, which the core may want again.
+    runner_.connection().rest();  // With the rows, which the core may want again.
   }
 }
 
 void PollingSource::forget_batch() {
+  holding_ = false;
   rows_.clear();
   page_ = QueryResult{};
   next_ = 0;
@@ -119,116 +120,81 @@ Result<> PollingSource::drive(Now now) {
   if (!open_) {
     return {};
   }
-  Result<> driven;
-  if (connection_.state() == Connection::State::closed) {
-    step_ = Step::connecting;
-    driven = connection_.open(now);
-  }
-  if (driven) {
-    driven = connection_.drive(now);
-  }
+  Result<> driven = advance(now);
   if (!driven) {
-    driven = fail(login_.judge(std::move(driven).error(), now.mono));
-  }
-  while (driven) {
-    Result<bool> moved = advance(now);
-    if (!moved) {
-      driven = fail(std::move(moved).error());
-    } else if (!*moved) {
-      return {};
+    open_ = false;
+    if (!give_back_) {
+      runner_.close();
     }
-  }
-  open_ = false;
-  if (!give_back_) {
-    connection_.close();
   }
   return driven;
 }
 
-Result<> PollingSource::send(const std::string& sql, Step step, Now now) {
-  step_ = step;
-  return connection_.send(sql, now, kPollPatience);
+Result<> PollingSource::advance(Now now) {
+  prepared_ = prepared_ && !runner_.closed();
+  if (Result<> polled = runner_.poll(now, [this](Now at) { return on_connected(at); }); !polled) {
+    return fail(login_.judge(std::move(polled).error(), now.mono));
+  }
+  work_ = runner_.connection().take_notifications() || work_;
+  OUTRIDER_TRY(runner_.dispatch(now));
+  if (!runner_.idle()) {
+    return {};
+  }
+  return holding_ ? on_holding(now) : on_idle(now);
 }
 
-Result<bool> PollingSource::advance(Now now) {
-  work_ = connection_.take_notifications() || work_;
-  if (connection_.state() != Connection::State::idle) {
-    return false;
-  }
-  if (std::optional<Answer> answer = connection_.take_answer()) {
-    if (answer->error) {
-      Error error = classify_server_error("cannot poll the outbox table", *answer->error);
-      if (answer->error->sqlstate == kNoSuchColumn && step_ > Step::idle) {
-        error.kind = ErrorKind::transient;  // They are read again, and judged then.
-      }
-      if (refuses_marks(answer->error->sqlstate) && step_ > Step::idle) {
-        const bool silent = answer->error->sqlstate == kNotMarked;
-        error = {
-            ErrorKind::configuration,
+/// `on_rows` may be null.
+Result<> PollingSource::send(const std::string& sql, OnRows on_rows, Now now) {
+  return runner_.submit(
+      sql, now, kPollPatience, [this, on_rows](Answer answer, Now at) -> Result<> {
+        if (answer.error) {
+          return fail(explain(*answer.error));
+        }
+        ++answers_;
+        return on_rows == nullptr ? Result<>() : (this->*on_rows)(answer.rows, at);
+      });
+}
+
+Error PollingSource::explain(const ServerError& refusal) const {
+  if (prepared_ && refuses_marks(refusal.sqlstate)) {
+    const bool silent = refusal.sqlstate == kNotMarked;
+    return {ErrorKind::configuration,
             "published rows of " + quote_table_name(name_) + " cannot be marked" +
-                (silent ? "" : ": " + answer->error->message),
+                (silent ? "" : ": " + refusal.message),
             "a trigger, rule or constraint keeps them as they are: remove it, or let it pass the "
             "relay's role",
-            answer->error->sqlstate};
-      }
-      return fail(std::move(error));
-    }
-    return on_answer(std::move(answer->rows), now);
+            refusal.sqlstate};
   }
-  switch (step_) {
-    case Step::connecting:
-      login_.let_in();
-      ++opens_;
-      OUTRIDER_TRY(send(paged_tables_sql({name_}), Step::reading_columns, now));
-      return true;
-    case Step::idle:
-      return on_idle(now);
-    case Step::holding:
-      return on_holding(now);
-    default:
-      return false;
+  Error error = classify_server_error("cannot poll the outbox table", refusal);
+  if (prepared_ && refusal.sqlstate == kNoSuchColumn) {
+    error.kind = ErrorKind::transient;  // They are read again, and judged then.
   }
+  return error;
 }
 
-Result<bool> PollingSource::on_answer(QueryResult rows, Now now) {
-  ++answers_;
-  switch (step_) {
-    case Step::reading_columns:
-      return on_columns(rows, now);
-    case Step::reading_facts:
-      return on_facts(rows, now);
-    case Step::looking:
-      return on_looked(rows, now);
-    case Step::taking:
-      return on_taken(std::move(rows), now);
-    case Step::listening:
-      work_ = true;
-      step_ = Step::idle;
-      return true;
-    default:
-      step_ = Step::idle;
-      return true;
-  }
+Result<> PollingSource::on_connected(Now now) {
+  login_.let_in();
+  ++opens_;
+  return send(paged_tables_sql({name_}), &PollingSource::on_columns, now);
 }
 
-Result<bool> PollingSource::on_columns(const QueryResult& rows, Now now) {
+Result<> PollingSource::on_columns(QueryResult& rows, Now now) {
   OUTRIDER_TRY(const PolledTable table, take_polled_table(rows, name_, source_, outbox_, route_));
   sql_.emplace(table, source_, letters_.max_attempts);
   relation_ = Relation{next_polled_layout++, name_, table.table.columns};
   begin_ = "BEGIN ISOLATION LEVEL READ COMMITTED READ WRITE; " +
-           local_settings_sql(options_, connection_.server_version(), 2 * hold_max_) + "; " +
-           PollingSql::plan_settings() + "; ";
-  OUTRIDER_TRY(send(polling_facts_sql(table, source_), Step::reading_facts, now));
-  return true;
+           local_settings_sql(options_, runner_.connection().server_version(), 2 * hold_max_) +
+           "; " + PollingSql::plan_settings() + "; ";
+  return send(polling_facts_sql(table, source_), &PollingSource::on_facts, now);
 }
 
-Result<bool> PollingSource::on_facts(const QueryResult& rows, Now now) {
+Result<> PollingSource::on_facts(QueryResult& rows, Now now) {
   const PollingFacts facts = take_polling_facts(rows);
   OUTRIDER_TRY(judge_polling(sql_->table(), facts, source_));
   if (facts.has_refused) {
     sql_->use_index_of_refused();
   }
-  const bool pooled = facts.backend_pid != connection_.backend_pid();
+  const bool pooled = facts.backend_pid != runner_.connection().backend_pid();
   if (!std::exchange(told_, true)) {
     for (const Error& warning : polling_warnings(sql_->table(), facts, source_)) {
       note(LogLevel::warn, warning.message, warning.hint);
@@ -242,13 +208,13 @@ Result<bool> PollingSource::on_facts(const QueryResult& rows, Now now) {
     }
     note(LogLevel::info, "polling the outbox table");
   }
-  if (pooled) {
-    work_ = true;
-    step_ = Step::idle;
-    return true;
-  }
-  OUTRIDER_TRY(send(std::string("LISTEN ") + kPollingChannel, Step::listening, now));
-  return true;
+  return pooled ? on_prepared(rows, now)
+                : send(std::string("LISTEN ") + kPollingChannel, &PollingSource::on_prepared, now);
+}
+
+Result<> PollingSource::on_prepared(QueryResult&, Now) {
+  prepared_ = work_ = true;
+  return {};
 }
 
 // ---- the core's side ---------------------------------------------------------------------------
@@ -268,7 +234,7 @@ Result<> PollingSource::join(std::optional<StoredPosition>&, StreamStart&, Lsn f
 }
 
 Result<bool> PollingSource::next(Change& change, Now) {
-  if (!open_ || step_ < Step::idle) {
+  if (!open_ || !prepared_) {
     return false;
   }
   if (!started_) {
@@ -280,9 +246,9 @@ Result<bool> PollingSource::next(Change& change, Now) {
   }
   if (finishing_) {
     change = StreamEnd{};
-    return step_ == Step::idle;
+    return between_batches();
   }
-  if (step_ != Step::holding || next_ == rows_.size()) {
+  if (!holding_ || next_ == rows_.size()) {
     return false;
   }
   const Row& row = rows_[next_];
@@ -307,8 +273,7 @@ Result<bool> PollingSource::next(Change& change, Now) {
 
 Result<> PollingSource::send_status(const StandbyStatus& status, Now now) {
   flushed_ = std::max(flushed_, status.flushed_lsn);
-  if (step_ == Step::holding && !rows_.empty() && all_flushed() &&
-      connection_.state() == Connection::State::idle) {
+  if (holding_ && !rows_.empty() && all_flushed() && runner_.idle()) {
     return release(now);
   }
   return {};
@@ -332,31 +297,27 @@ SourceState PollingSource::state() const {
   if (finishing_) {
     return SourceState::finishing;
   }
-  return step_ < Step::idle ? SourceState::opening : SourceState::streaming;
+  return prepared_ ? SourceState::streaming : SourceState::opening;
 }
 
 bool PollingSource::has_buffered() const {
-  if (!open_ || step_ < Step::idle) {
+  if (!open_ || !prepared_) {
     return false;
   }
-  return !started_ ||
-         (finishing_ ? step_ == Step::idle : step_ == Step::holding && next_ < rows_.size());
+  return !started_ || (finishing_ ? between_batches() : holding_ && next_ < rows_.size());
 }
 
 std::optional<MonoTime> PollingSource::deadline() const {
   if (!open_) {
     return std::nullopt;
   }
-  if (connection_.state() == Connection::State::closed) {
-    return MonoTime{};
+  if (!runner_.idle()) {
+    return runner_.deadline();
   }
-  if (connection_.state() != Connection::State::idle) {
-    return connection_.deadline();
-  }
-  if (step_ == Step::idle && started_ && reading_ && !finishing_) {
+  if (!holding_ && started_ && reading_ && !finishing_) {
     return work_ ? MonoTime{} : wake_at_;
   }
-  if (step_ == Step::holding && !give_back_) {
+  if (holding_ && !give_back_) {
     return all_flushed() || finishing_ ? MonoTime{} : held_since_ + hold_max_;
   }
   return std::nullopt;

@@ -25,9 +25,9 @@
 #include "outrider/config/config.h"
 #include "outrider/loop/event_loop.h"
 #include "outrider/ports/source.h"
-#include "postgres/client/connection.h"
 #include "postgres/client/login_patience.h"
 #include "postgres/client/notes.h"
+#include "postgres/client/sql_runner.h"
 #include "postgres/polling/polled_table.h"
 #include "postgres/polling/polling_sql.h"
 
@@ -36,9 +36,9 @@ namespace outrider {
 class PollingSource final : public ChangeSource {
  public:
   /// `config`: its outbox columns are the native ones. Errors: outbox.tables is not one table.
-  static Result<std::unique_ptr<PollingSource>> create(EventLoop& loop,
-                                                       const PipelineConfig& config,
-                                                       const DsnProvider& dsn, NoteSink note);
+  static Result<std::unique_ptr<PollingSource>> create(
+      EventLoop& loop, const PipelineConfig& config, const DsnProvider& dsn, NoteSink note,
+      const Connector& connector = libpq_connector);
 
   void open(std::optional<Lsn> resume_from, Now now) override;
   Result<> drive(Now now) override;
@@ -76,17 +76,7 @@ class PollingSource final : public ChangeSource {
   std::uint64_t answers() const { return answers_; }  ///< Of the server.
 
  private:
-  enum class Step : std::uint8_t {
-    connecting,
-    reading_columns,
-    reading_facts,
-    listening,
-    idle,  ///< No transaction.
-    looking,
-    taking,
-    holding,    ///< A batch is given, or waits for Kafka.
-    releasing,  ///< The transaction ends, with or without marks.
-  };
+  using OnRows = Result<> (PollingSource::*)(QueryResult&, Now);
 
   struct Row {
     std::size_t at = 0;  ///< In `page_`.
@@ -98,19 +88,22 @@ class PollingSource final : public ChangeSource {
   };
 
   PollingSource(EventLoop& loop, const PipelineConfig& config, QualifiedName table,
-                const DsnProvider& dsn, NoteSink note);
+                const DsnProvider& dsn, NoteSink note, const Connector& connector);
 
-  Result<bool> advance(Now now);
-  Result<bool> on_answer(QueryResult rows, Now now);
-  Result<bool> on_columns(const QueryResult& rows, Now now);
-  Result<bool> on_facts(const QueryResult& rows, Now now);
-  Result<bool> on_idle(Now now);
-  Result<bool> on_looked(const QueryResult& rows, Now now);
-  Result<bool> on_taken(QueryResult rows, Now now);
-  Result<bool> on_holding(Now now);
+  Result<> advance(Now now);
+  Result<> on_connected(Now now);
+  Result<> on_columns(QueryResult& rows, Now now);
+  Result<> on_facts(QueryResult& rows, Now now);
+  Result<> on_prepared(QueryResult& rows, Now now);
+  Result<> on_idle(Now now);
+  Result<> on_looked(QueryResult& rows, Now now);
+  Result<> on_taken(QueryResult& rows, Now now);
+  Result<> on_holding(Now now);
   Result<> take(const std::string& before, Now now);
   Result<> release(Now now);
-  Result<> send(const std::string& sql, Step step, Now now);
+  Result<> send(const std::string& sql, OnRows on_rows, Now now);
+  Error explain(const ServerError& refusal) const;
+  bool between_batches() const { return prepared_ && !holding_ && runner_.idle(); }
   std::string marks(Now now);
   void choose_rows(Now now);
   void rest(Now now, std::chrono::milliseconds pause);
@@ -128,13 +121,13 @@ class PollingSource final : public ChangeSource {
   const NoteSink note_;
   const std::chrono::milliseconds hold_max_;
   ConnectionOptions options_;
-  Connection connection_;
+  SqlRunner runner_;
   LoginPatience login_;
   std::mt19937_64 random_;
   Backoff crowd_;  ///< Other relays hold the lanes that have work.
   SlotIdentity identity_;
 
-  Step step_ = Step::connecting;
+  bool prepared_ = false;  ///< This connection has validated the table, and listens if it can.
   std::optional<PollingSql> sql_;
   Relation relation_;
   std::string begin_;  ///< Of each transaction.
@@ -161,6 +154,7 @@ class PollingSource final : public ChangeSource {
   MonoTime asked_at_{};
   MonoTime empty_at_{};
 
+  bool holding_ = false;  ///< A batch is given, or waits for Kafka.
   QueryResult page_;
   std::deque<Row> rows_;
   std::size_t next_ = 0;  ///< Of `rows_`, to be given.
