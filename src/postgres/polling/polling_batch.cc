@@ -1,7 +1,5 @@
 // PollingSource: batches, from the look for rows to the marks on them.
 #include <algorithm>
-#include <map>
-#include <set>
 #include <utility>
 
 #include "postgres/polling/polling_source.h"
@@ -87,13 +85,16 @@ Result<> PollingSource::take(const std::string& before, Now now) {
 
 Result<> PollingSource::on_taken(QueryResult& rows, Now now) {
   const PollingGate gate = take_gate(rows.text(0, kPolledState));
-  page_ = std::move(rows);
-  choose_rows(now);
-  const bool found = page_.value(0, kPolledFound).has_value();
-  backlog_ = found && page_.rows.size() >= static_cast<std::size_t>(source_.polling.batch_rows_max);
-  holding_ = !rows_.empty();
-  held_since_ = now.mono;
-  if (!rows_.empty()) {
+  const bool found = rows.value(0, kPolledFound).has_value();
+  backlog_ = found && rows.rows.size() >= static_cast<std::size_t>(source_.polling.batch_rows_max);
+  const bool in_order = source_.polling.ordering == PollingOrder::per_key;
+  for (const std::string& queue : batch_.load(std::move(rows), in_order, now)) {
+    if (held_up_.size() < kHeldUpMax) {
+      held_up_at_ = now.mono;
+      held_up_.push_back(queue);
+    }
+  }
+  if (batch_.held()) {
     crowd_.reset();
     work_ = true;  // There may be more behind them.
     return {};
@@ -115,85 +116,32 @@ Result<> PollingSource::on_taken(QueryResult& rows, Now now) {
   return send("ROLLBACK", nullptr, now);
 }
 
-/// A row that somebody else has locked is not here, and later ones of its key are left out.
-void PollingSource::choose_rows(Now now) {
-  rows_.clear();
-  next_ = 0;
-  part_ = Part::begin;
-  std::set<std::string> passed;
-  const bool in_order = source_.polling.ordering == PollingOrder::per_key;
-  for (std::size_t i = 0; i < page_.rows.size() && page_.value(i, kPolledFound); ++i) {
-    const std::string queue = page_.text(i, kPolledQueue);
-    if (!page_.value(i, kPolledLocked)) {
-      if (passed.insert(queue).second && held_up_.size() < kHeldUpMax) {
-        held_up_at_ = now.mono;
-        held_up_.push_back(queue);
-      }
-      continue;
-    }
-    if (in_order && passed.count(queue) > 0) {
-      continue;
-    }
-    const std::optional<std::int64_t> since = page_.number(i, kPolledSince);
-    rows_.push_back({i,
-                     position_,
-                     since ? WallTime(std::chrono::microseconds(*since)) : now.wall,
-                     false,
-                     false,
-                     {}});
-    position_ = behind(position_);
-  }
-}
-
 Result<> PollingSource::on_holding(Now now) {
   if (give_back_) {
     return {};
   }
-  if (all_flushed() || finishing_) {
+  if (batch_.all_flushed() || finishing_) {
     return release(now);
   }
-  if (!overdue(now)) {
+  if (now.mono < batch_.loaded_at() + hold_max_) {
     return {};
   }
   give_back_ = true;
   return fail(ErrorKind::transient,
-              "Kafka has not acknowledged " + std::to_string(rows_.size()) + " rows within " +
+              "Kafka has not acknowledged " + std::to_string(batch_.size()) + " rows within " +
                   std::to_string(hold_max_.count()) + " ms: they are given back to the table",
               "they are tried again; see what Kafka says, or raise source.polling.hold_max_ms",
               "HELD_TOO_LONG");
 }
 
-/// What is flushed is marked, what is not stays as it was.
-std::string PollingSource::marks(Now now) {
-  std::map<std::string, std::vector<std::string>> published;
-  std::string refused;
-  for (const Row& row : rows_) {
-    if (row.position >= flushed_ || row.follows) {
-      continue;
-    }
-    const std::string relation = page_.text(row.at, kPolledRelation);
-    const std::string tid = page_.text(row.at, kPolledTid);
-    if (!row.refused) {
-      published[relation].push_back(tid);
-      continue;
-    }
-    const milliseconds pause =
-        retry_pause(letters_, page_.number(row.at, kPolledAttempts).value_or(0) + 1, random_);
+Result<> PollingSource::release(Now now) {
+  const auto delay_after = [&](std::int64_t refusals) {
+    const milliseconds pause = retry_pause(letters_, refusals, random_);
     const bool known = next_retry_ && *next_retry_ > now.mono;
     next_retry_ = std::min(known ? *next_retry_ : MonoTime::max(), now.mono + pause);
-    refused += sql_->refuse(relation, tid, pause, row.why) + "; ";
-  }
-  std::string sql;
-  for (const auto& [relation, tids] : published) {
-    sql += sql_->publish(relation, tids) + "; ";
-  }
-  sql += refused;
-  // The table's own triggers find what they call.
-  return sql.empty() ? sql : "SET LOCAL search_path TO DEFAULT; " + sql;
-}
-
-Result<> PollingSource::release(Now now) {
-  const std::string end = marks(now) + "COMMIT";
+    return pause;
+  };
+  const std::string end = batch_.marks(*sql_, delay_after) + "COMMIT";
   forget_batch();
   if (std::exchange(gave_back_, false)) {
     rest(now, kPause);

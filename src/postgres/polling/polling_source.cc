@@ -13,8 +13,6 @@ using std::chrono::milliseconds;
 
 /// Layout ids that no decoder gives; each is used once in a process.
 std::uint64_t next_polled_layout = 1ULL << 61;
-/// Where positions begin; any would do.
-constexpr Lsn kFirstPosition = Lsn::from_wire(std::uint64_t{1} << 40U);
 /// Each statement; a table that is locked is waited for less long.
 constexpr milliseconds kPollPatience{60'000};
 /// How long a crowded relay waits before it looks for free lanes again.
@@ -59,9 +57,7 @@ PollingSource::PollingSource(EventLoop& loop, const PipelineConfig& config, Qual
       options_(pooled_connection(config.source, dsn, "outrider_polling")),
       runner_(connector(loop, options_)),
       random_(std::random_device{}()),
-      crowd_(kCrowdFirst, kCrowdMax, random_()),
-      position_(kFirstPosition),
-      flushed_(kFirstPosition) {}
+      crowd_(kCrowdFirst, kCrowdMax, random_()) {}
 
 void PollingSource::note(LogLevel level, std::string message, std::string hint) const {
   SourceNote line{level, std::move(message), {{"table", quote_table_name(name_)}}};
@@ -88,11 +84,8 @@ void PollingSource::open(std::optional<Lsn> resume_from, Now now) {
   }
   runner_.connection().wake();
   if (!anew_ && resume_from) {
-    flushed_ = std::max(flushed_, *resume_from);
-    const auto first = std::find_if(rows_.begin(), rows_.end(),
-                                    [this](const Row& row) { return row.position >= flushed_; });
-    next_ = static_cast<std::size_t>(first - rows_.begin());
-    part_ = Part::begin;
+    batch_.flush(*resume_from);
+    batch_.rewind();
   }
   static_cast<void>(now);
 }
@@ -107,13 +100,8 @@ void PollingSource::close() {
 }
 
 void PollingSource::forget_batch() {
-  holding_ = false;
-  rows_.clear();
-  page_ = QueryResult{};
-  next_ = 0;
-  part_ = Part::begin;
+  batch_.clear();
   give_back_ = false;
-  ++batches_;
 }
 
 Result<> PollingSource::drive(Now now) {
@@ -140,7 +128,7 @@ Result<> PollingSource::advance(Now now) {
   if (!runner_.idle()) {
     return {};
   }
-  return holding_ ? on_holding(now) : on_idle(now);
+  return batch_.held() ? on_holding(now) : on_idle(now);
 }
 
 /// `on_rows` may be null.
@@ -224,11 +212,7 @@ Result<> PollingSource::join(std::optional<StoredPosition>&, StreamStart&, Lsn f
     return {};
   }
   // The producer has thrown away what it held, so the rest can be somebody else's.
-  while (!rows_.empty() && rows_.back().position >= flushed) {
-    rows_.pop_back();
-  }
-  next_ = rows_.size();
-  flushed_ = position_;
+  batch_.abandon_from(flushed);
   gave_back_ = std::exchange(give_back_, false);
   return {};
 }
@@ -240,7 +224,8 @@ Result<bool> PollingSource::next(Change& change, Now) {
   if (!started_) {
     started_ = true;
     StreamStart start;
-    start.confirmed_flush_lsn = start.slot_confirmed_lsn = anew_ ? position_ : flushed_;
+    start.confirmed_flush_lsn = start.slot_confirmed_lsn =
+        anew_ ? batch_.next_position() : batch_.flushed();
     change = start;
     return true;
   }
@@ -248,46 +233,19 @@ Result<bool> PollingSource::next(Change& change, Now) {
     change = StreamEnd{};
     return between_batches();
   }
-  if (!holding_ || next_ == rows_.size()) {
+  if (!batch_.has_next()) {
     return false;
   }
-  const Row& row = rows_[next_];
-  switch (part_) {
-    case Part::begin:
-      change = Begin{0, row.position, row.since};
-      part_ = Part::insert;
-      break;
-    case Part::insert:
-      values_of(sql_->table().table, page_, row.at, values_);
-      change = Insert{&relation_, nullptr, values_};
-      part_ = Part::commit;
-      break;
-    case Part::commit:
-      change = Commit{row.position, behind(row.position)};
-      part_ = Part::begin;
-      ++next_;
-      break;
-  }
+  change = batch_.next(relation_, sql_->table().table);
   return true;
 }
 
 Result<> PollingSource::send_status(const StandbyStatus& status, Now now) {
-  flushed_ = std::max(flushed_, status.flushed_lsn);
-  if (holding_ && !rows_.empty() && all_flushed() && runner_.idle()) {
+  batch_.flush(status.flushed_lsn);
+  if (batch_.size() > 0 && batch_.all_flushed() && runner_.idle()) {
     return release(now);
   }
   return {};
-}
-
-void PollingSource::refuse(Lsn commit_lsn, std::string why, bool follows) {
-  const auto row = std::find_if(rows_.begin(), rows_.end(), [commit_lsn](const Row& each) {
-    return each.position == commit_lsn;
-  });
-  if (row != rows_.end()) {
-    row->refused = true;
-    row->follows = follows;
-    row->why = std::move(why);
-  }
 }
 
 SourceState PollingSource::state() const {
@@ -304,7 +262,7 @@ bool PollingSource::has_buffered() const {
   if (!open_ || !prepared_) {
     return false;
   }
-  return !started_ || (finishing_ ? between_batches() : holding_ && next_ < rows_.size());
+  return !started_ || (finishing_ ? between_batches() : batch_.has_next());
 }
 
 std::optional<MonoTime> PollingSource::deadline() const {
@@ -314,11 +272,11 @@ std::optional<MonoTime> PollingSource::deadline() const {
   if (!runner_.idle()) {
     return runner_.deadline();
   }
-  if (!holding_ && started_ && reading_ && !finishing_) {
+  if (!batch_.held() && started_ && reading_ && !finishing_) {
     return work_ ? MonoTime{} : wake_at_;
   }
-  if (holding_ && !give_back_) {
-    return all_flushed() || finishing_ ? MonoTime{} : held_since_ + hold_max_;
+  if (batch_.held() && !give_back_) {
+    return batch_.all_flushed() || finishing_ ? MonoTime{} : batch_.loaded_at() + hold_max_;
   }
   return std::nullopt;
 }

@@ -12,13 +12,12 @@
 
 #include <chrono>
 #include <cstdint>
-#include <deque>
-#include <map>
 #include <memory>
 #include <optional>
 #include <random>
 #include <string>
 #include <string_view>
+#include <utility>
 #include <vector>
 
 #include "outrider/base/backoff.h"
@@ -28,6 +27,7 @@
 #include "postgres/client/login_patience.h"
 #include "postgres/client/notes.h"
 #include "postgres/client/sql_runner.h"
+#include "postgres/polling/polled_batch.h"
 #include "postgres/polling/polled_table.h"
 #include "postgres/polling/polling_sql.h"
 
@@ -56,9 +56,11 @@ class PollingSource final : public ChangeSource {
 
   /// The row at this position is refused: it stays where it is and is tried again later. `follows`:
   /// an earlier one of its key is refused, so this one only waits.
-  void refuse(Lsn commit_lsn, std::string why, bool follows);
+  void refuse(Lsn commit_lsn, std::string why, bool follows) {
+    batch_.refuse(commit_lsn, std::move(why), follows);
+  }
   /// Grows with each batch that is over, and with it the locks of its keys.
-  std::uint64_t batches() const { return batches_; }
+  std::uint64_t batches() const { return batch_.times_cleared(); }
 
   /// How the table is asked; null until it was looked at.
   const PollingSql* sql() const { return sql_ ? &*sql_ : nullptr; }
@@ -78,15 +80,6 @@ class PollingSource final : public ChangeSource {
  private:
   using OnRows = Result<> (PollingSource::*)(QueryResult&, Now);
 
-  struct Row {
-    std::size_t at = 0;  ///< In `page_`.
-    Lsn position;
-    WallTime since{};
-    bool refused = false;
-    bool follows = false;
-    std::string why;
-  };
-
   PollingSource(EventLoop& loop, const PipelineConfig& config, QualifiedName table,
                 const DsnProvider& dsn, NoteSink note, const Connector& connector);
 
@@ -103,14 +96,9 @@ class PollingSource final : public ChangeSource {
   Result<> release(Now now);
   Result<> send(const std::string& sql, OnRows on_rows, Now now);
   Error explain(const ServerError& refusal) const;
-  bool between_batches() const { return prepared_ && !holding_ && runner_.idle(); }
-  std::string marks(Now now);
-  void choose_rows(Now now);
+  bool between_batches() const { return prepared_ && !batch_.held() && runner_.idle(); }
   void rest(Now now, std::chrono::milliseconds pause);
   void forget_batch();
-  static Lsn behind(Lsn position) { return Lsn::from_wire(position.to_wire() + 1); }
-  bool all_flushed() const { return rows_.empty() || flushed_ > rows_.back().position; }
-  bool overdue(Now now) const { return now.mono >= held_since_ + hold_max_; }
   void note(LogLevel level, std::string message, std::string hint = {}) const;
 
   const SourceConfig source_;
@@ -154,17 +142,7 @@ class PollingSource final : public ChangeSource {
   MonoTime asked_at_{};
   MonoTime empty_at_{};
 
-  bool holding_ = false;  ///< A batch is given, or waits for Kafka.
-  QueryResult page_;
-  std::deque<Row> rows_;
-  std::size_t next_ = 0;  ///< Of `rows_`, to be given.
-  enum class Part : std::uint8_t { begin, insert, commit };
-  Part part_ = Part::begin;
-  std::vector<ColumnValue> values_;
-  Lsn position_;  ///< Of the next row that is taken.
-  Lsn flushed_;
-  MonoTime held_since_{};
-  std::uint64_t batches_ = 0;
+  PolledBatch batch_;
 };
 
 }  // namespace outrider

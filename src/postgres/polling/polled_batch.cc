@@ -1,0 +1,109 @@
+#include "postgres/polling/polled_batch.h"
+
+#include <map>
+#include <set>
+#include <utility>
+
+namespace outrider {
+
+std::vector<std::string> PolledBatch::load(QueryResult page, bool in_order, Now now) {
+  page_ = std::move(page);
+  rows_.clear();
+  next_ = 0;
+  part_ = Part::begin;
+  std::set<std::string> passed;
+  std::vector<std::string> blocked;
+  for (std::size_t i = 0; i < page_.rows.size() && page_.value(i, kPolledFound); ++i) {
+    const std::string queue = page_.text(i, kPolledQueue);
+    if (!page_.value(i, kPolledLocked)) {
+      if (passed.insert(queue).second) {
+        blocked.push_back(queue);
+      }
+    } else if (!in_order || passed.count(queue) == 0) {
+      const std::optional<std::int64_t> since = page_.number(i, kPolledSince);
+      rows_.push_back(
+          {i, position_, since ? WallTime(std::chrono::microseconds(*since)) : now.wall});
+      position_ = behind(position_);
+    }
+  }
+  held_ = !rows_.empty();
+  loaded_at_ = now.mono;
+  return blocked;
+}
+
+void PolledBatch::clear() {
+  held_ = false;
+  rows_.clear();
+  page_ = QueryResult{};
+  next_ = 0;
+  part_ = Part::begin;
+  ++times_cleared_;
+}
+
+Change PolledBatch::next(const Relation& relation, const PagedTable& table) {
+  const Row& row = rows_[next_];
+  if (part_ == Part::begin) {
+    part_ = Part::insert;
+    return Begin{0, row.position, row.since};
+  }
+  if (part_ == Part::insert) {
+    part_ = Part::commit;
+    values_of(table, page_, row.at, values_);
+    return Insert{&relation, nullptr, values_};
+  }
+  part_ = Part::begin;
+  ++next_;
+  return Commit{row.position, behind(row.position)};
+}
+
+void PolledBatch::rewind() {
+  const auto first = std::find_if(rows_.begin(), rows_.end(),
+                                  [this](const Row& row) { return row.position >= flushed_; });
+  next_ = static_cast<std::size_t>(first - rows_.begin());
+  part_ = Part::begin;
+}
+
+void PolledBatch::abandon_from(Lsn flushed) {
+  while (!rows_.empty() && rows_.back().position >= flushed) {
+    rows_.pop_back();
+  }
+  next_ = rows_.size();
+  flushed_ = position_;
+}
+
+void PolledBatch::refuse(Lsn position, std::string why, bool follows) {
+  const auto row = std::find_if(rows_.begin(), rows_.end(),
+                                [position](const Row& each) { return each.position == position; });
+  if (row != rows_.end()) {
+    row->refused = true;
+    row->follows = follows;
+    row->why = std::move(why);
+  }
+}
+
+std::string PolledBatch::marks(const PollingSql& sql, const RetryDelay& retry_delay_after) const {
+  std::map<std::string, std::vector<std::string>> published;
+  std::string refused;
+  for (const Row& row : rows_) {
+    if (row.position >= flushed_ || row.follows) {
+      continue;
+    }
+    const std::string relation = page_.text(row.at, kPolledRelation);
+    const std::string tid = page_.text(row.at, kPolledTid);
+    if (row.refused) {
+      const std::int64_t refusals = page_.number(row.at, kPolledAttempts).value_or(0) + 1;
+      refused += sql.refuse(relation, tid, retry_delay_after(refusals), row.why) + "; ";
+    } else {
+      published[relation].push_back(tid);
+    }
+  }
+  std::string marks;
+  for (const auto& [relation, tids] : published) {
+    marks += sql.publish(relation, tids) + "; ";
+  }
+  marks += refused;
+  // The table's own triggers find what they call.
+  return marks.empty() ? marks : "SET LOCAL search_path TO DEFAULT; " + marks;
+}
+
+}  // namespace outrider
