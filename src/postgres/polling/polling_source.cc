@@ -1,6 +1,5 @@
 #include "postgres/polling/polling_source.h"
 
-#include <algorithm>
 #include <utility>
 
 #include "outrider/route/outbox_layout.h"
@@ -15,9 +14,6 @@ using std::chrono::milliseconds;
 std::uint64_t next_polled_layout = 1ULL << 61;
 /// Each statement; a table that is locked is waited for less long.
 constexpr milliseconds kPollPatience{60'000};
-/// How long a crowded relay waits before it looks for free lanes again.
-constexpr milliseconds kCrowdFirst{4};
-constexpr milliseconds kCrowdMax{500};
 /// The table has changed since its columns were read.
 constexpr char kNoSuchColumn[] = "42703";
 /// A division by zero: PollingSql::publish().
@@ -32,6 +28,13 @@ bool refuses_marks(const std::string& sqlstate) {
     }
   }
   return false;
+}
+
+/// Drawn from the upper half, so that rows that failed together do not come back together.
+milliseconds retry_pause(const DeadLetterConfig& letters, std::int64_t refusals,
+                         std::mt19937_64& random) {
+  const std::int64_t pause = retry_delay(letters, refusals).count();
+  return milliseconds(std::uniform_int_distribution<std::int64_t>(pause / 2, pause)(random));
 }
 
 }  // namespace
@@ -57,7 +60,7 @@ PollingSource::PollingSource(EventLoop& loop, const PipelineConfig& config, Qual
       options_(pooled_connection(config.source, dsn, "outrider_polling")),
       runner_(connector(loop, options_)),
       random_(std::random_device{}()),
-      crowd_(kCrowdFirst, kCrowdMax, random_()) {}
+      schedule_(milliseconds(config.source.polling.interval_ms), random_()) {}
 
 void PollingSource::note(LogLevel level, std::string message, std::string hint) const {
   SourceNote line{level, std::move(message), {{"table", quote_table_name(name_)}}};
@@ -123,7 +126,9 @@ Result<> PollingSource::advance(Now now) {
   if (Result<> polled = runner_.poll(now, [this](Now at) { return on_connected(at); }); !polled) {
     return fail(login_.judge(std::move(polled).error(), now.mono));
   }
-  work_ = runner_.connection().take_notifications() || work_;
+  if (runner_.connection().take_notifications()) {
+    schedule_.expect_rows();
+  }
   OUTRIDER_TRY(runner_.dispatch(now));
   if (!runner_.idle()) {
     return {};
@@ -201,8 +206,87 @@ Result<> PollingSource::on_facts(QueryResult& rows, Now now) {
 }
 
 Result<> PollingSource::on_prepared(QueryResult&, Now) {
-  prepared_ = work_ = true;
+  prepared_ = true;
+  schedule_.expect_rows();
   return {};
+}
+
+// ---- batches -----------------------------------------------------------------------------------
+
+Result<> PollingSource::on_idle(Now now) {
+  if (finishing_ || !reading_ || !started_ || now.mono < schedule_.due_at()) {
+    return {};
+  }
+  if (schedule_.may_take(now) && !stands_by()) {
+    return take("", now);
+  }
+  schedule_.on_check_sent(now);
+  return send(sql_->look(), &PollingSource::on_looked, now);
+}
+
+Result<> PollingSource::on_looked(QueryResult& rows, Now now) {
+  const bool stood_by = stands_by();
+  schedule_.on_checked(take_look(rows), now);
+  if (stands_by() != stood_by) {
+    note(LogLevel::info,
+         stands_by() ? "slot \"" + source_.slot +
+                           "\" exists, so the log is relayed: this relay waits until it is gone"
+                     : "slot \"" + source_.slot + "\" is gone: polling goes on");
+  }
+  return {};
+}
+
+/// `before`: what ends the last batch, in the same message to the server.
+Result<> PollingSource::take(const std::string& before, Now now) {
+  schedule_.on_take_sent(now);
+  return send(before + begin_ +
+                  sql_->take(static_cast<std::uint32_t>(random_() % kLanes), schedule_.lanes_max(),
+                             schedule_.blocked()),
+              &PollingSource::on_taken, now);
+}
+
+Result<> PollingSource::on_taken(QueryResult& rows, Now now) {
+  PollSchedule::Taken taken{take_gate(rows.text(0, kPolledState))};
+  taken.found = rows.value(0, kPolledFound).has_value();
+  taken.full = rows.rows.size() >= static_cast<std::size_t>(source_.polling.batch_rows_max);
+  taken.blocked =
+      batch_.load(std::move(rows), source_.polling.ordering == PollingOrder::per_key, now);
+  taken.held = batch_.held();
+  schedule_.on_taken(taken, now);
+  return taken.held ? Result<>() : send("ROLLBACK", nullptr, now);
+}
+
+Result<> PollingSource::on_holding(Now now) {
+  if (give_back_) {
+    return {};
+  }
+  if (batch_.all_flushed() || finishing_) {
+    return release(now);
+  }
+  if (now.mono < batch_.loaded_at() + hold_max_) {
+    return {};
+  }
+  give_back_ = true;
+  return fail(ErrorKind::transient,
+              "Kafka has not acknowledged " + std::to_string(batch_.size()) + " rows within " +
+                  std::to_string(hold_max_.count()) + " ms: they are given back to the table",
+              "they are tried again; see what Kafka says, or raise source.polling.hold_max_ms",
+              "HELD_TOO_LONG");
+}
+
+Result<> PollingSource::release(Now now) {
+  const auto delay_after = [&](std::int64_t refusals) {
+    const milliseconds pause = retry_pause(letters_, refusals, random_);
+    schedule_.retry_in(now, pause);
+    return pause;
+  };
+  const std::string end = batch_.marks(*sql_, delay_after) + "COMMIT";
+  forget_batch();
+  if (std::exchange(gave_back_, false)) {
+    schedule_.pause(now, PollSchedule::kLongPause);
+  }
+  const bool goes_on = schedule_.may_take(now) && reading_ && !finishing_ && started_;
+  return goes_on ? take(end + "; ", now) : send(end, nullptr, now);
 }
 
 // ---- the core's side ---------------------------------------------------------------------------
@@ -273,7 +357,7 @@ std::optional<MonoTime> PollingSource::deadline() const {
     return runner_.deadline();
   }
   if (!batch_.held() && started_ && reading_ && !finishing_) {
-    return work_ ? MonoTime{} : wake_at_;
+    return schedule_.due_at();
   }
   if (batch_.held() && !give_back_) {
     return batch_.all_flushed() || finishing_ ? MonoTime{} : batch_.loaded_at() + hold_max_;

@@ -20,13 +20,13 @@
 #include <utility>
 #include <vector>
 
-#include "outrider/base/backoff.h"
 #include "outrider/config/config.h"
 #include "outrider/loop/event_loop.h"
 #include "outrider/ports/source.h"
 #include "postgres/client/login_patience.h"
 #include "postgres/client/notes.h"
 #include "postgres/client/sql_runner.h"
+#include "postgres/polling/poll_schedule.h"
 #include "postgres/polling/polled_batch.h"
 #include "postgres/polling/polled_table.h"
 #include "postgres/polling/polling_sql.h"
@@ -66,14 +66,14 @@ class PollingSource final : public ChangeSource {
   const PollingSql* sql() const { return sql_ ? &*sql_ : nullptr; }
   const ConnectionOptions& options() const { return options_; }
   /// The log is relayed by somebody else: this relay only waits.
-  bool stands_by() const { return look_.by_log; }
+  bool stands_by() const { return schedule_.slot_exists(); }
   /// What the last look said of refused rows; nothing before the first.
-  const std::optional<PollingLook>& looked() const { return seen_; }
-  MonoTime looked_at() const { return looked_at_; }
+  const std::optional<PollingLook>& looked() const { return schedule_.last_check(); }
+  MonoTime looked_at() const { return schedule_.checked_at(); }
   /// The last moment at which nothing was left to publish.
-  MonoTime empty_at() const { return empty_at_; }
+  MonoTime empty_at() const { return schedule_.empty_at(); }
   /// The last look found nothing to publish.
-  bool caught_up() const { return empty_at_ != MonoTime{} && empty_at_ == asked_at_; }
+  bool caught_up() const { return schedule_.caught_up(); }
   std::uint64_t opens() const { return opens_; }
   std::uint64_t answers() const { return answers_; }  ///< Of the server.
 
@@ -97,7 +97,6 @@ class PollingSource final : public ChangeSource {
   Result<> send(const std::string& sql, OnRows on_rows, Now now);
   Error explain(const ServerError& refusal) const;
   bool between_batches() const { return prepared_ && !batch_.held() && runner_.idle(); }
-  void rest(Now now, std::chrono::milliseconds pause);
   void forget_batch();
   void note(LogLevel level, std::string message, std::string hint = {}) const;
 
@@ -112,7 +111,8 @@ class PollingSource final : public ChangeSource {
   SqlRunner runner_;
   LoginPatience login_;
   std::mt19937_64 random_;
-  Backoff crowd_;  ///< Other relays hold the lanes that have work.
+  PollSchedule schedule_;
+  PolledBatch batch_;
   SlotIdentity identity_;
 
   bool prepared_ = false;  ///< This connection has validated the table, and listens if it can.
@@ -129,20 +129,6 @@ class PollingSource final : public ChangeSource {
   bool told_ = false;  ///< The first start was.
   std::uint64_t opens_ = 0;
   std::uint64_t answers_ = 0;
-
-  bool work_ = false;                 ///< Something is expected to be there.
-  bool backlog_ = false;              ///< The last batch was full.
-  std::vector<std::string> held_up_;  ///< Queues with a row that somebody else has locked.
-  MonoTime held_up_at_{};             ///< When the last of them was found.
-  MonoTime wake_at_{};
-  std::optional<MonoTime> next_retry_;  ///< Of the refused row whose pause ends first.
-  PollingLook look_;
-  std::optional<PollingLook> seen_;
-  MonoTime looked_at_{};
-  MonoTime asked_at_{};
-  MonoTime empty_at_{};
-
-  PolledBatch batch_;
 };
 
 }  // namespace outrider

@@ -1,0 +1,92 @@
+#include "postgres/polling/poll_schedule.h"
+
+#include <algorithm>
+
+namespace outrider {
+namespace {
+
+using std::chrono::milliseconds;
+
+/// How long a relay waits before it asks for free lanes again.
+constexpr milliseconds kContentionFirst{4};
+constexpr milliseconds kContentionMax{500};
+/// So many queues are skipped at most, each for about kLongPause.
+constexpr std::size_t kBlockedMax = 20'000;
+/// The figures about refused rows are not older than this.
+constexpr std::chrono::seconds kCheckEvery{10};
+
+}  // namespace
+
+PollSchedule::PollSchedule(milliseconds interval, std::uint64_t seed)
+    : interval_(interval), contention_(kContentionFirst, kContentionMax, seed) {}
+
+bool PollSchedule::may_take(Now now) const {
+  return expects_rows_ && now.mono < checked_at_ + kCheckEvery;
+}
+
+void PollSchedule::pause(Now now, milliseconds delay) {
+  expects_rows_ = false;
+  wake_at_ = now.mono + delay;
+  if (next_retry_ && *next_retry_ > now.mono) {
+    wake_at_ = std::min(wake_at_, *next_retry_);
+  } else if (next_retry_) {
+    next_retry_.reset();  // It became due meanwhile: check again.
+    wake_at_ = now.mono;
+  }
+}
+
+void PollSchedule::retry_in(Now now, milliseconds delay) {
+  const bool known = next_retry_ && *next_retry_ > now.mono;
+  next_retry_ = std::min(known ? *next_retry_ : MonoTime::max(), now.mono + delay);
+}
+
+void PollSchedule::on_checked(const PollingLook& check, Now now) {
+  check_ = check;
+  checked_at_ = now.mono;
+  next_retry_.reset();
+  if (check.next_retry) {
+    next_retry_ = now.mono + std::max(*check.next_retry, milliseconds(1));
+  }
+  expects_rows_ = check.work && !check.by_log;
+  if (!expects_rows_) {
+    empty_at_ = check.by_log ? empty_at_ : sent_at_;
+    pause(now, interval_);
+  }
+}
+
+void PollSchedule::on_take_sent(Now now) {
+  sent_at_ = now.mono;
+  expects_rows_ = false;
+  if (now.mono >= blocked_at_ + kLongPause) {
+    blocked_.clear();
+  }
+}
+
+void PollSchedule::on_taken(const Taken& taken, Now now) {
+  backlog_ = taken.found && taken.full;
+  for (const std::string& queue : taken.blocked) {
+    if (blocked_.size() < kBlockedMax) {
+      blocked_at_ = now.mono;
+      blocked_.push_back(queue);
+    }
+  }
+  if (taken.held) {
+    contention_.reset();
+    expects_rows_ = true;  // There may be more behind them.
+  } else if (taken.gate.paused || taken.gate.by_log) {
+    pause(now, kLongPause);
+    checked_at_ = MonoTime{};  // So that a check finds out why.
+  } else if (taken.found && blocked_.size() < kBlockedMax) {
+    expects_rows_ = true;  // Without the blocked queues.
+  } else if (taken.gate.missed > 0 || !blocked_.empty()) {
+    blocked_.clear();
+    pause(now, contention_.next());  // Others hold what there is.
+  } else {
+    const bool notified = expects_rows_;
+    empty_at_ = sent_at_;
+    pause(now, interval_);
+    expects_rows_ = notified;
+  }
+}
+
+}  // namespace outrider

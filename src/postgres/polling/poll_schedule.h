@@ -1,0 +1,70 @@
+// PollSchedule: when the outbox table is polled next, from what the last polls found.
+//
+// A check (PollingSql::look) is the cheap statement of an idle relay; a take (PollingSql::take)
+// locks a batch. No I/O: PollingSource reports what it sent and what came back.
+#pragma once
+
+#include <chrono>
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "outrider/base/backoff.h"
+#include "postgres/polling/polling_sql.h"
+
+namespace outrider {
+
+class PollSchedule {
+ public:
+  /// After rows were given back, or while somebody changes over to the log.
+  static constexpr std::chrono::milliseconds kLongPause{1'000};
+
+  struct Taken {
+    PollingGate gate;
+    bool found = false;  ///< Any row, even one that another session has locked.
+    bool full = false;
+    bool held = false;  ///< There are rows to publish.
+    std::vector<std::string> blocked = {};
+  };
+
+  PollSchedule(std::chrono::milliseconds interval, std::uint64_t seed);
+
+  void expect_rows() { expects_rows_ = true; }
+  void pause(Now now, std::chrono::milliseconds delay);
+  /// A refused row is due again after `delay`.
+  void retry_in(Now now, std::chrono::milliseconds delay);
+  void on_check_sent(Now now) { sent_at_ = now.mono; }
+  void on_checked(const PollingLook& check, Now now);
+  void on_take_sent(Now now);
+  void on_taken(const Taken& taken, Now now);
+
+  MonoTime due_at() const { return expects_rows_ ? MonoTime{} : wake_at_; }
+  /// Rows are expected, and the last check is recent enough to skip the next.
+  bool may_take(Now now) const;
+  std::uint32_t lanes_max() const { return backlog_ ? kLanesOfOne : kLanes; }
+  /// Queues that a take skips, since another session has locked a row of each.
+  const std::vector<std::string>& blocked() const { return blocked_; }
+
+  const std::optional<PollingLook>& last_check() const { return check_; }
+  bool slot_exists() const { return check_ && check_->by_log; }
+  MonoTime checked_at() const { return checked_at_; }
+  MonoTime empty_at() const { return empty_at_; }
+  bool caught_up() const { return empty_at_ != MonoTime{} && empty_at_ == sent_at_; }
+
+ private:
+  std::chrono::milliseconds interval_;
+  Backoff contention_;  ///< Other relays hold the lanes that have work.
+  bool expects_rows_ = false;
+  bool backlog_ = false;  ///< The last batch was full.
+  std::vector<std::string> blocked_;
+  MonoTime blocked_at_{};  ///< When the last of them was found.
+  MonoTime wake_at_{};
+  std::optional<MonoTime> next_retry_;  ///< Of the refused row that is due first.
+  std::optional<PollingLook> check_;
+  MonoTime checked_at_{};
+  MonoTime sent_at_{};
+  MonoTime empty_at_{};
+};
+
+}  // namespace outrider
