@@ -1,0 +1,213 @@
+#include "postgres/cleanup/outbox_cleaner.h"
+
+#include <gmock/gmock.h>
+#include <gtest/gtest.h>
+
+#include <map>
+#include <set>
+
+#include "outrider/route/outbox_layout.h"
+#include "support/deadline_loop.h"
+#include "support/fake_postgres.h"
+
+namespace outrider {
+namespace {
+
+using namespace std::chrono_literals;
+using testing::ElementsAre;
+using testing::HasSubstr;
+
+constexpr char kLatestRow[] = "2026-01-01 00:00:00+00";
+
+/// The cleaner, a slot that lags behind each mark, and a table of one old partition with 130 pages.
+class CleanupRig {
+ public:
+  CleanupRig(FakePostgres& server, CleanupMethod method, SourceMode mode = SourceMode::wal)
+      : polls_(mode == SourceMode::polling) {
+    PipelineConfig config;
+    config.cleanup.retention_ms = 1'000;
+    config.cleanup.method = method;
+    config.source.mode = mode;
+    const SlotCoverage slot{[this]() -> const Coverage& { return coverage; },
+                            [this] { return covered_until_; },
+                            [this](std::string time) { coverage.rows_after = std::move(time); }};
+    const auto note = [this](const SourceNote& line) {
+      warnings += line.level == LogLevel::warn ? 1 : 0;
+    };
+    cleaner.emplace(DeadlineLoop::events(), config, *CleanupSql::create(config), DsnProvider(),
+                    note, polls_ ? std::nullopt : std::optional(slot), server.connector());
+    server.handler = [this](const FakeStatement& statement) { return run(statement); };
+    loop.deadline = [this] { return cleaner->deadline(); };
+    loop.turn = [this] { turn(); };
+    turn();
+  }
+
+  testing::AssertionResult ends_a_round() {
+    const MonoTime before = cleaner->counts().round_ended;
+    return loop.run_until([&] { return cleaner->counts().round_ended != before; });
+  }
+
+  DeadlineLoop loop;
+  Coverage coverage{Lsn::from_wire(1), "", false};
+  std::optional<OutboxCleaner> cleaner;
+  std::set<int> full_ranges = {0, 64, 128};  ///< By first page; ten old rows each.
+  bool dropped = false;
+  std::set<std::string> missing_days = {"2026-02-01", "2026-02-02"};
+  std::string refusal;  ///< SQLSTATE of every delete and drop.
+  int marks = 0;
+  int warnings = 0;
+
+ private:
+  /// What one session has read, each after the one before.
+  struct Guards {
+    bool facts = false;
+    std::string horizon = {};
+    Lsn mark = Lsn::max();
+  };
+
+  // The two positions that must pass a mark take turns at being the later one.
+  void turn() {
+    const bool even = marks % 2 == 0;
+    if (loop.now.mono >= marked_at_ + (even ? 300ms : 600ms)) confirmed_ = wal_end_;
+    if (loop.now.mono >= marked_at_ + (even ? 600ms : 300ms)) covered_until_ = wal_end_;
+    cleaner->drive(loop.now, confirmed_);
+  }
+
+  Answer run(const FakeStatement& statement) {
+    EXPECT_TRUE(statement.sql.starts_with("SET TRANSACTION ISOLATION LEVEL READ COMMITTED"));
+    EXPECT_TRUE(statement.has("row_security = off") && statement.has("'lock_timeout', '1000'"));
+    Guards& guards = guards_[statement.session];
+    if (statement.has("AS may_delete")) {
+      guards = {true};
+      return facts();
+    }
+    EXPECT_TRUE(guards.facts) << statement.sql;
+    if (statement.has(CleanupSql::next_xid())) return rows_answer({"xid"}, {{"500"}});
+    if (statement.has("AS latest")) return rows_answer({"latest"}, {{kLatestRow}});
+    if (statement.has(CleanupSql::horizon())) {
+      guards = {true, std::to_string(++xid_)};
+      return rows_answer({"xid"}, {{guards.horizon}});
+    }
+    if (statement.has(CleanupSql::wal_end())) {
+      ++marks;
+      marked_at_ = loop.now.mono;
+      guards.mark = wal_end_ = Lsn::from_wire(wal_end_.to_wire() + 100);
+      return rows_answer({"lsn"}, {{wal_end_.to_string()}});
+    }
+    return statement.has("DELETE FROM") || statement.has("DROP TABLE") ? remove(statement, guards)
+                                                                       : days(statement);
+  }
+
+  Answer remove(const FakeStatement& statement, const Guards& guards) {
+    EXPECT_THAT(statement.sql, HasSubstr("o.processed_at IS NOT NULL"));
+    if (!polls_) {
+      const std::string quote = statement.has("DROP TABLE") ? "''" : "'";  // Within a DO block.
+      EXPECT_THAT(statement.sql,
+                  HasSubstr("xmin) > pg_catalog.age(" + quote + guards.horizon + "'"));
+      EXPECT_THAT(statement.sql, HasSubstr(" > " + quote + kLatestRow));
+      EXPECT_TRUE(confirmed_ >= guards.mark && covered_until_ >= guards.mark);
+    }
+    if (!refusal.empty()) return error_answer(refusal);
+    if (statement.has("DROP TABLE")) {
+      EXPECT_FALSE(std::exchange(dropped, true));
+      return {};
+    }
+    const std::size_t ranges = std::erase_if(full_ranges, [&](int page) {
+      return statement.has(">= '(" + std::to_string(page) + ",0)'");
+    });
+    return rows_answer({"removed"}, {{std::to_string(10 * ranges)}});
+  }
+
+  Answer days(const FakeStatement& statement) {
+    if (statement.has("ATTACH PARTITION")) {
+      EXPECT_EQ(std::erase_if(missing_days, [&](auto& day) { return statement.has(day); }), 1U);
+      return {};
+    }
+    Answer answer = rows_answer({"day"}, {});
+    for (const std::string& day : missing_days) answer.rows.rows.push_back({day});
+    return answer;
+  }
+
+  Answer facts() const {
+    return rows_answer(
+        {"number", "recovery", "may_delete", "may_own", "owner", "time_type", "has_processed",
+         "partition_key", "leaf", "pages", "leaf_oid", "since_xid", "is_default", "is_child",
+         "has_end", "is_over", "through_root", "has_refusals"},
+        {{"0", "f", "t", "t", "app", std::to_string(kTimestamptzOid), "t", "RANGE (created_at)",
+          "public.old", "130", "16400", "", "f", "t", "t", dropped ? "f" : "t", "f", "f"}});
+  }
+
+  const bool polls_;
+  std::map<int, Guards> guards_;
+  int xid_ = 1'000;
+  Lsn wal_end_ = Lsn::from_wire(100);
+  Lsn confirmed_ = wal_end_;
+  Lsn covered_until_ = wal_end_;
+  MonoTime marked_at_{};
+};
+
+TEST(OutboxCleanerCutConnection, DeletesOnlyBehindAConfirmedMarkOfTheSameSession) {
+  for (const SourceMode mode : {SourceMode::wal, SourceMode::polling}) {
+    const auto statements = for_each_cut([mode](FakePostgres& server) {
+      CleanupRig rig(server, CleanupMethod::rows, mode);
+      ASSERT_TRUE(rig.ends_a_round());
+      EXPECT_TRUE(rig.full_ranges.empty());
+      ASSERT_TRUE(rig.ends_a_round());
+      EXPECT_LE(rig.cleaner->counts().removed_rows, 30U);
+      EXPECT_EQ(rig.warnings, server.was_cut() ? 1 : 0);
+    });
+    EXPECT_EQ(statements.size(), mode == SourceMode::wal ? 14U : 8U);
+  }
+}
+
+TEST(OutboxCleanerCutConnection, DropsAndCreatesEachPartitionOnce) {
+  for_each_cut([](FakePostgres& server) {
+    CleanupRig rig(server, CleanupMethod::drop_partitions);
+    ASSERT_TRUE(rig.ends_a_round());
+    EXPECT_TRUE(rig.dropped);
+    EXPECT_TRUE(rig.missing_days.empty());
+    EXPECT_EQ(rig.warnings, server.was_cut() ? 1 : 0);
+  });
+}
+
+TEST(OutboxCleaner, ALockOrAnUnpublishedRowOnlyPostponesTheChange) {
+  for (const auto& [method, sqlstate] :
+       {std::pair(CleanupMethod::rows, "55P03"), std::pair(CleanupMethod::drop_partitions, "55P03"),
+        std::pair(CleanupMethod::drop_partitions, +CleanupSql::kNotPublished)}) {
+    FakePostgres server;
+    CleanupRig rig(server, method);
+    rig.refusal = sqlstate;
+    ASSERT_TRUE(rig.ends_a_round());
+    EXPECT_EQ(rig.cleaner->counts().removed_rows + rig.cleaner->counts().ended_partitions, 0U);
+    EXPECT_EQ(rig.warnings, 0);
+  }
+}
+
+TEST(OutboxCleaner, AnotherErrorEndsTheRoundAndIsLoggedOnce) {
+  FakePostgres server;
+  CleanupRig rig(server, CleanupMethod::rows);
+  rig.refusal = "42501";
+  ASSERT_TRUE(rig.loop.run_until([&] { return server.connects() == 3; }));
+  EXPECT_EQ(rig.warnings, 1);
+}
+
+TEST(OutboxCleaner, AMarkIsDroppedWhenCoverageBeginsAnewOrTheRelayStandsBy) {
+  for (const bool stands_by : {false, true}) {
+    FakePostgres server;
+    CleanupRig rig(server, CleanupMethod::rows);
+    ASSERT_TRUE(rig.loop.run_until([&] { return rig.cleaner->counts().removed_rows == 10; }));
+    if (stands_by) {
+      rig.cleaner->drive(rig.loop.now, std::nullopt);
+      EXPECT_FALSE(rig.cleaner->deadline());
+    } else {
+      rig.coverage = {Lsn::from_wire(2), "", true};
+    }
+    rig.loop.turn();
+    ASSERT_TRUE(rig.loop.run_until([&] { return rig.marks == 2; }));
+    EXPECT_THAT(rig.full_ranges, ElementsAre(64, 128));
+    EXPECT_TRUE(rig.ends_a_round());
+  }
+}
+
+}  // namespace
+}  // namespace outrider

@@ -1,0 +1,335 @@
+#include "postgres/polling/polling_source.h"
+
+#include <gmock/gmock.h>
+#include <gtest/gtest.h>
+
+#include <deque>
+
+#include "postgres/polling/polling_letters.h"
+#include "support/deadline_loop.h"
+#include "support/fake_postgres.h"
+
+namespace outrider {
+namespace {
+
+using namespace std::chrono_literals;
+using testing::ElementsAre;
+
+constexpr int kBatchRows = 3;
+
+/// The outbox table. Row n lies at (0,n), and its id is n.
+class OutboxModel {
+ public:
+  struct Row {
+    int number = 0;
+    bool acknowledged = false;  ///< By the sink; set by the test.
+    bool processed = false;
+    int attempts = 0;
+    int locked_by = 0;
+  };
+  std::deque<Row> rows;
+  bool pooled = false;
+
+  void add(int count) {
+    while (count-- > 0) rows.push_back({static_cast<int>(rows.size()) + 1});
+  }
+  Row& row(int number) { return rows.at(static_cast<std::size_t>(number - 1)); }
+  bool drained() const { return std::ranges::none_of(rows, waits); }
+
+  void unlock(int session) {
+    for (Row& each : rows) {
+      if (each.locked_by == session) each.locked_by = 0;
+    }
+  }
+
+  Answer run(const FakeStatement& statement) {
+    if (statement.has("AS may_mark")) return facts(statement.session);
+    if (statement.has("key_position")) return columns();
+    if (statement.has("AS by_log")) {
+      return rows_answer({"work", "by_log", "dead", "next_retry_ms"},
+                         {{drained() ? "f" : "t", "f", "0", std::nullopt}});
+    }
+    if (statement.has("AS last_error")) return refused_rows();
+    if (statement.has("WITH again") || statement.has("WITH gone")) return command(statement);
+    if (statement.has("; COMMIT")) commit_marks(statement);
+    if (statement.has("; COMMIT") || statement.sql.starts_with("COMMIT") ||
+        statement.sql == "ROLLBACK") {
+      unlock(statement.session);
+    }
+    return statement.has("WITH chosen") ? take(statement.session) : Answer{};
+  }
+
+ private:
+  static bool waits(const Row& row) { return !row.processed && row.attempts == 0; }
+  static std::string tid(const Row& row) { return "(0," + std::to_string(row.number) + ")"; }
+
+  static Answer columns() {
+    Answer answer = rows_answer({"number", "listed_children", "partitioned", "readable", "attname",
+                                 "atttypid", "atttypmod", "key_position"},
+                                {});
+    for (const std::string name : {"id", "aggregate_type", "aggregate_id", "event_type", "payload",
+                                   "attempts", "processed_at", "number", "retry_after"}) {
+      answer.rows.rows.push_back({"0", "", "f", "t", name,
+                                  std::to_string(name == "number" ? kInt8Oid : kTextOid), "-1",
+                                  name == "id" ? "1" : ""});
+    }
+    return answer;
+  }
+
+  Answer facts(int session) const {
+    return rows_answer(
+        {"pid", "recovery", "may_mark", "has_index", "has_refused", "is_notified", "hides_rows",
+         "may_note", "cache", "slot_exists"},
+        {{std::to_string(pooled ? -1 : session), "f", "t", "t", "t", "t", "f", "f", "1", "f"}});
+  }
+
+  Answer take(int session) {
+    Answer answer = rows_answer(
+        {"c0", "c1", "c2", "c3", "c4", "c5", "c6", "c7", "c8", kPolledState, kPolledFound,
+         kPolledLocked, kPolledRelation, kPolledTid, kPolledQueue, kPolledAttempts, kPolledSince},
+        {});
+    for (Row& each : rows) {
+      if (!waits(each) || std::ssize(answer.rows.rows) == kBatchRows) continue;
+      EXPECT_EQ(each.locked_by, 0) << "an earlier transaction is still open";
+      each.locked_by = session;
+      answer.rows.rows.push_back({std::to_string(each.number), "", "", "", "", "", "", "", "",
+                                  "0/0", "1", "t", "public.outbox", tid(each), "7", "0", "0"});
+    }
+    if (answer.rows.rows.empty()) answer.rows.rows.emplace_back(answer.rows.columns.size());
+    return answer;
+  }
+
+  void commit_marks(const FakeStatement& statement) {
+    for (Row& each : rows) {
+      const bool published = statement.has('"' + tid(each) + '"');
+      const bool refused = statement.has('\'' + tid(each) + '\'');
+      if (!published && !refused) continue;
+      EXPECT_EQ(each.locked_by, statement.session) << "row " << each.number << " is not locked";
+      EXPECT_EQ(each.acknowledged, published) << "row " << each.number;
+      each.processed = published;
+      each.attempts += refused ? 1 : 0;
+    }
+  }
+
+  Answer refused_rows() const {
+    Answer answer = rows_answer({"number", "event_id", "event_type", "aggregate_id", "raw_row",
+                                 "attempts", "since", "retry_after", "last_error"},
+                                {});
+    for (const Row& each : rows) {
+      if (each.processed || each.attempts == 0) continue;
+      answer.rows.rows.push_back({std::to_string(each.number), "", "", "", "", "1", "", "", ""});
+    }
+    return answer;
+  }
+
+  Answer command(const FakeStatement& statement) {
+    int count = 0;
+    for (Row& each : rows) {
+      const bool meant = statement.has(" IN (" + std::to_string(each.number) + ")");
+      if (!meant || each.processed || each.attempts == 0) continue;
+      ++count;
+      each.processed = statement.has("WITH gone");
+      each.attempts = 0;
+    }
+    return rows_answer({"count"}, {{std::to_string(count)}});
+  }
+};
+
+/// The source with a stand-in for the core, whose sink acknowledges one row a turn.
+struct PollingRig {
+  explicit PollingRig(FakePostgres& fake, OnPublished on_success = OnPublished::mark)
+      : server(fake) {
+    PipelineConfig config;
+    config.source.mode = SourceMode::polling;
+    config.source.polling.batch_rows_max = kBatchRows;
+    config.source.polling.on_success = on_success;
+    source = std::move(*PollingSource::create(
+        DeadlineLoop::events(), config, {}, [](const SourceNote&) {}, server.connector()));
+    server.handler = [this](const FakeStatement& statement) { return model.run(statement); };
+    server.on_disconnect = [this](int session) { model.unlock(session); };
+    loop.turn = [this] { turn(); };
+    loop.deadline = [this] {
+      return source->has_buffered() || can_acknowledge() ? MonoTime{} : source->deadline();
+    };
+    source->set_reading(true);
+    source->open(std::nullopt, loop.now);
+  }
+  ~PollingRig() { server.on_disconnect = nullptr; }
+
+  bool can_acknowledge() const { return !in_flight.empty() && acknowledgements_left > 0; }
+
+  void turn() {
+    Result<> done = source->drive(loop.now);
+    for (Change change; done && source->next(change, loop.now).value();) take(change);
+    if (done && can_acknowledge()) done = acknowledge();
+    if (!done) {
+      errors.push_back(done.error());
+      EXPECT_EQ(done.error().kind, ErrorKind::transient) << describe(done.error());
+      in_flight.clear();
+      source->close();
+      source->open(flushed, loop.now);
+    }
+  }
+
+  void take(Change& change) {
+    if (auto* start = std::get_if<StreamStart>(&change)) {
+      std::optional<StoredPosition> stored;
+      EXPECT_TRUE(source->join(stored, *start, flushed.value_or(Lsn())));
+      flushed = start->confirmed_flush_lsn;
+    } else if (const auto* insert = std::get_if<Insert>(&change)) {
+      in_flight.emplace_back(std::stoi(std::string(insert->values[0].text)), Commit{});
+    } else if (const auto* commit = std::get_if<Commit>(&change)) {
+      in_flight.back().second = *commit;
+    } else if (std::holds_alternative<StreamEnd>(change)) {
+      ended = true;
+      source->close();
+    }
+  }
+
+  Result<> acknowledge() {
+    const auto [number, commit] = in_flight.front();
+    in_flight.pop_front();
+    --acknowledgements_left;
+    if (number == poison) {
+      source->refuse(commit.commit_lsn, "too_large: no", false);
+    } else if (!std::exchange(model.row(number).acknowledged, true)) {
+      arrived.push_back(number);
+    }
+    flushed = commit.commit_end_lsn;
+    return source->send_status({*flushed, *flushed}, loop.now);
+  }
+
+  testing::AssertionResult drains() {
+    return loop.run_until([this] {
+      return model.drained() && source->caught_up() && source->deadline() > loop.now.mono;
+    });
+  }
+
+  FakePostgres& server;
+  OutboxModel model;
+  DeadlineLoop loop;
+  std::unique_ptr<PollingSource> source;
+  std::deque<std::pair<int, Commit>> in_flight;
+  std::optional<Lsn> flushed;
+  std::vector<int> arrived;  ///< Without repetitions.
+  std::vector<Error> errors;
+  int poison = 0;
+  int acknowledgements_left = 1'000;
+  bool ended = false;
+};
+
+void drain_with_a_poison_row(FakePostgres& server, OnPublished on_success, bool pooled) {
+  PollingRig rig(server, on_success);
+  rig.model.pooled = pooled;
+  rig.model.add(7);
+  rig.poison = 5;
+  ASSERT_TRUE(rig.drains());
+  rig.model.add(1);
+  server.notify();
+  ASSERT_TRUE(rig.drains());
+  EXPECT_THAT(rig.arrived, ElementsAre(1, 2, 3, 4, 6, 7, 8));
+  EXPECT_FALSE(rig.model.row(5).processed);
+  EXPECT_EQ(rig.model.row(5).attempts, 1);
+  EXPECT_EQ(rig.errors.size(), server.was_cut() ? 1U : 0U);
+}
+
+TEST(PollingSourceCutConnection, AllRowsArriveInOrderAndAreMarkedOnlyWhenAcknowledged) {
+  const auto statements = for_each_cut(
+      [](FakePostgres& server) { drain_with_a_poison_row(server, OnPublished::mark, false); });
+  for (const char* part : {"LISTEN", "AS by_log", "; COMMIT; BEGIN", "ROLLBACK"}) {
+    EXPECT_TRUE(std::ranges::any_of(statements, [&](auto& each) { return each.has(part); }))
+        << part;
+  }
+}
+
+TEST(PollingSourceCutConnection, TheSameWhenDeletingBehindAPooler) {
+  const auto statements = for_each_cut(
+      [](FakePostgres& server) { drain_with_a_poison_row(server, OnPublished::remove, true); });
+  EXPECT_TRUE(std::ranges::none_of(statements, [](auto& each) { return each.has("LISTEN"); }));
+}
+
+TEST(PollingSourceCutConnection, AnOverdueBatchIsGivenBackExceptForItsAcknowledgedRows) {
+  for_each_cut([](FakePostgres& server) {
+    PollingRig rig(server);
+    rig.model.add(3);
+    rig.acknowledgements_left = 1;
+    ASSERT_TRUE(rig.loop.run_until(
+        [&] { return !rig.errors.empty() && rig.errors.back().code == "HELD_TOO_LONG"; }));
+    rig.acknowledgements_left = 1'000;
+    ASSERT_TRUE(rig.drains());
+    EXPECT_THAT(rig.arrived, ElementsAre(1, 2, 3));
+  });
+}
+
+TEST(PollingSourceCutConnection, AStopMarksOnlyWhatWasAcknowledged) {
+  for_each_cut([](FakePostgres& server) {
+    PollingRig rig(server);
+    rig.model.add(3);
+    rig.acknowledgements_left = 2;
+    ASSERT_TRUE(rig.loop.run_until([&] { return rig.arrived.size() == 2; }));
+    const std::size_t errors = rig.errors.size();
+    rig.source->finish();
+    ASSERT_TRUE(rig.loop.run_until([&] { return rig.ended || rig.errors.size() > errors; }));
+    EXPECT_TRUE(!rig.ended || rig.model.row(2).processed);
+    EXPECT_FALSE(rig.model.row(3).processed);
+  });
+}
+
+TEST(PollingSourceCutConnection, ABatchWhoseLocksAreLostComesAgain) {
+  for (int acknowledged = 0; acknowledged < kBatchRows; ++acknowledged) {
+    FakePostgres server;
+    PollingRig rig(server);
+    rig.model.add(4);
+    rig.acknowledgements_left = acknowledged;
+    ASSERT_TRUE(
+        rig.loop.run_until([&] { return !rig.in_flight.empty() && !rig.can_acknowledge(); }));
+    server.drop_connections();
+    rig.acknowledgements_left = 1'000;
+    ASSERT_TRUE(rig.drains());
+    EXPECT_THAT(rig.arrived, ElementsAre(1, 2, 3, 4));
+  }
+}
+
+TEST(PollingSource, ANotificationEndsThePause) {
+  FakePostgres server;
+  PollingRig rig(server);
+  ASSERT_TRUE(rig.drains());
+  rig.model.add(1);
+  rig.turn();
+  EXPECT_EQ(rig.model.row(1).locked_by, 0);
+  server.notify();
+  rig.turn();
+  EXPECT_NE(rig.model.row(1).locked_by, 0);
+}
+
+TEST(PollingLettersCutConnection, EachCommandIsCarriedOutInOrder) {
+  for_each_cut([](FakePostgres& server) {
+    FakePostgres source_server;
+    PollingRig rig(source_server);
+    ASSERT_TRUE(rig.drains());
+    rig.model.add(3);
+    for (OutboxModel::Row& row : rig.model.rows) row.attempts = 1;
+    server.handler = source_server.handler;
+    PollingLetters letters(DeadlineLoop::events(), *rig.source, server.connector());
+    rig.loop.turn = [&] { EXPECT_TRUE(letters.drive(rig.loop.now)); };
+    rig.loop.deadline = [&] { return letters.deadline(); };
+
+    letters.discard(1, rig.loop.now);
+    ASSERT_TRUE(rig.loop.run_until([&] { return letters.unresolved() == 0; }));
+    EXPECT_TRUE(rig.model.row(1).processed);
+    DeadLetterFilter second;
+    second.numbers = {2};
+    ASSERT_TRUE(letters.start_retry(second));
+    letters.fetch({}, 0, 10, rig.loop.now);
+    std::optional<std::vector<StoredLetter>> fetched;
+    ASSERT_TRUE(rig.loop.run_until([&] { return (fetched = letters.take_fetched()).has_value(); }));
+    ASSERT_EQ(fetched->size(), 1U);
+    EXPECT_EQ(fetched->front().number, 3);
+    EXPECT_FALSE(rig.model.row(2).processed);
+    EXPECT_FALSE(letters.retrying());
+    EXPECT_EQ(letters.trouble(), "");
+  });
+}
+
+}  // namespace
+}  // namespace outrider
