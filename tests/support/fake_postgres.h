@@ -11,6 +11,7 @@
 #include <functional>
 #include <memory>
 #include <optional>
+#include <set>
 #include <string>
 #include <utility>
 #include <vector>
@@ -65,6 +66,8 @@ class FakePostgres {
   const std::vector<FakeStatement>& statements() const { return statements_; }
   std::size_t connects() const { return connects_; }
   bool was_cut() const { return was_cut_; }
+  /// Between rest() and wake(), when its socket cannot wake the loop.
+  bool rests(int session) const { return resting_.contains(session); }
 
   /// Wakes the sessions that have run LISTEN.
   void notify() { ++notifications_; }
@@ -92,6 +95,7 @@ class FakePostgres {
 
     Result<> drive(Now now) override {
       if (state_ == State::closed || state_ == State::copy_both) return {};
+      OUTRIDER_CHECK(!server_.rests(id_), "a resting connection is not driven");
       if (hung_up()) return lose("lost the connection to PostgreSQL");
       if (state_ == State::connecting && server_.refuse_connections) {
         close();
@@ -141,8 +145,10 @@ class FakePostgres {
       heard_.reset();
       if (was_open && server_.on_disconnect) server_.on_disconnect(id_);
     }
-    void rest() override {}
-    void wake() override {}
+    void rest() override {
+      if (state_ != State::closed) server_.resting_.insert(id_);
+    }
+    void wake() override { server_.resting_.erase(id_); }
     bool hung_up() const override {
       return state_ == State::closed || broken_ ||
              static_cast<std::size_t>(id_) <= server_.dropped_until_;
@@ -204,6 +210,7 @@ class FakePostgres {
   }
 
   std::vector<FakeStatement> statements_;
+  std::set<int> resting_;
   std::size_t connects_ = 0;
   std::size_t dropped_until_ = 0;
   std::size_t notifications_ = 0;

@@ -81,8 +81,12 @@ void OutboxCleaner::drive(Now now, std::optional<Lsn> confirmed) {
   if (now.mono < next_) {
     return;
   }
+  runner_.connection().wake();
   if (Result<> advanced = advance(now); !advanced) {
     give_up(advanced.error(), now);
+  } else if (runner_.idle()) {
+    // Nothing reads it until `next_`: if the server closed it, the loop would spin until then.
+    runner_.connection().rest();
   }
 }
 

@@ -209,5 +209,15 @@ TEST(OutboxCleaner, AMarkIsDroppedWhenCoverageBeginsAnewOrTheRelayStandsBy) {
   }
 }
 
+TEST(OutboxCleaner, ItsIdleConnectionCannotWakeTheLoop) {
+  FakePostgres server;
+  CleanupRig rig(server, CleanupMethod::rows);
+  ASSERT_TRUE(rig.ends_a_round());
+  EXPECT_TRUE(server.rests(1));
+  server.drop_connections();
+  EXPECT_TRUE(rig.ends_a_round());
+  EXPECT_EQ(rig.warnings, 1);
+}
+
 }  // namespace
 }  // namespace outrider
