@@ -1,10 +1,11 @@
 """Fixtures shared by all Python tests: one broker and one cluster a session, topics by test.
 
-A test that stops or kills a server makes its own with PostgresCluster or KafkaBroker.
+Servers that a test may stop or kill are in e2e/conftest.py.
 """
 
 import itertools
 import os
+import shutil
 import sys
 
 import pytest
@@ -12,11 +13,20 @@ import pytest
 sys.path.insert(0, os.path.dirname(os.path.abspath(__file__)))
 
 from support.consumer import Consumer  # noqa: E402
-from support.kafka_broker import KafkaBroker  # noqa: E402
+from support.kafka_broker import process_broker  # noqa: E402
 from support.postgres_cluster import PostgresCluster  # noqa: E402
 from support.relay import Relay  # noqa: E402
 
 _numbers = itertools.count(1)
+
+
+def pytest_configure():
+    """Servers keep their data in memory where there is plenty, which spares the file system."""
+    needed = 8 * 2**30
+    memory = os.sysconf("SC_PHYS_PAGES") * os.sysconf("SC_PAGE_SIZE")
+    if (os.access("/dev/shm", os.W_OK) and shutil.disk_usage("/dev/shm").free >= needed
+            and memory >= 2 * needed):
+        os.environ.setdefault("TEST_SERVER_DIR", "/dev/shm")
 
 
 @pytest.hookimpl(tryfirst=True)
@@ -45,8 +55,7 @@ def short():
 @pytest.fixture(scope="session")
 def kafka():
     """A broker that lives as long as the session; use topics of your own."""
-    with KafkaBroker() as broker:
-        yield broker
+    return process_broker()
 
 
 @pytest.fixture(scope="session")
@@ -60,7 +69,7 @@ def postgres():
 def database(postgres):
     """Name of a fresh database of the session's cluster; slots in it are dropped afterwards."""
     name = f"test_{next(_numbers)}"
-    postgres.query(f"CREATE DATABASE {name}")
+    postgres.create_database(name)
     yield name
     postgres.query("SELECT pg_terminate_backend(active_pid) FROM pg_replication_slots"
                    " WHERE database = %s AND active", (name,))

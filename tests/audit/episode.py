@@ -203,9 +203,9 @@ class Episode:
 
     def _confirmed(self, target):
         try:
-            return self.stage.cluster.scalar(
-                "SELECT confirmed_flush_lsn >= %s::pg_lsn FROM pg_replication_slots"
-                " WHERE slot_name = %s", (target, self.name))
+            return bool(self.stage.cluster.observe(
+                "SELECT 1 FROM pg_replication_slots"
+                " WHERE confirmed_flush_lsn >= %s::pg_lsn AND slot_name = %s", (target, self.name)))
         except psycopg2.Error:
             return False
 

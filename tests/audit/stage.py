@@ -191,8 +191,7 @@ class Flow:
     def count(self):
         """Sum of the end offsets, or None while the broker does not answer."""
         try:
-            return sum(high for topic in self._topics
-                       for _low, high in self._admin.offsets(topic).values())
+            return sum(high for _low, high in self._admin.watermarks(self._topics))
         except KafkaError:
             return None
 

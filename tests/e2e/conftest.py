@@ -1,7 +1,10 @@
 """Fixtures of the end-to-end and fault tests: one cluster and one broker that may be hurt."""
 
+import contextlib
+
 import pytest
 
+from support.kafka_admin import KafkaError
 from support.kafka_broker import KafkaBroker
 from support.postgres_cluster import PostgresCluster
 from support.rig import Rig
@@ -30,6 +33,11 @@ def victim_postgres(_victim_postgres):
     _victim_postgres.start()
     _victim_postgres.query("ALTER SYSTEM RESET ALL")
     _victim_postgres.reload()
+    # A rig that is closed while its server is down leaves its slot. That would hold back the
+    # catalog_xmin of all later slots, whose publications then look altered at a restart.
+    left = "FROM pg_replication_slots WHERE NOT active"
+    if _victim_postgres.observe(f"SELECT 1 {left}"):
+        _victim_postgres.query(f"SELECT pg_drop_replication_slot(slot_name) {left}")
 
 
 @pytest.fixture
@@ -38,6 +46,10 @@ def victim_kafka(_victim_kafka):
     _victim_kafka.start()
     yield _victim_kafka
     _victim_kafka.thaw() if _victim_kafka.running() else _victim_kafka.start()
+    # Each topic makes every metadata request dearer, and the recovery after a kill.
+    with contextlib.suppress(KafkaError):
+        if len(_victim_kafka.topics()) > 20:
+            _victim_kafka.delete_all_topics(keep=["outrider.positions"])
 
 
 @pytest.fixture

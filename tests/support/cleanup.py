@@ -71,13 +71,18 @@ def child_setup(death_signal=signal.SIGKILL):
     return lambda: _LIBC.prctl(_PR_SET_PDEATHSIG, int(death_signal), 0, 0, 0)
 
 
-def temporary_directory(prefix, owner=None):
+def temporary_directory(prefix, owner=None, parent=None):
     """Make a directory, owned by (uid, gid) when given, that is removed at exit."""
-    path = tempfile.mkdtemp(prefix=prefix)
+    path = tempfile.mkdtemp(prefix=prefix, dir=parent)
     if owner is not None:
         os.chown(path, *owner)
     at_exit(lambda: shutil.rmtree(path, ignore_errors=True))
     return path
+
+
+def server_directory(prefix, owner=None):
+    """A temporary directory for a server's data, in TEST_SERVER_DIR if that is set."""
+    return temporary_directory(prefix, owner, os.environ.get("TEST_SERVER_DIR") or None)
 
 
 def free_port():

@@ -89,8 +89,7 @@ class Consumer:
         deadline = time.monotonic() + timeout_s
         with KafkaAdmin(self._bootstrap_servers) as admin:
             while True:
-                known = admin.topics()
-                held = sum(admin.count(name) for name in names if name in known)
+                held = admin.count(names)
                 if progress:
                     progress(held)
                 if held >= count:

@@ -201,8 +201,8 @@ class Lane:
         return "hangs"
 
     def _slot(self, slot):
-        rows = self._cluster.query("SELECT confirmed_flush_lsn FROM pg_replication_slots "
-                                   "WHERE slot_name = %s AND active", (slot,))
+        rows = self._cluster.observe("SELECT confirmed_flush_lsn FROM pg_replication_slots "
+                                     "WHERE slot_name = %s AND active", (slot,))
         return rows[0][0] if rows else None
 
     def _caught_up(self, relay, slot, timeout_s):
@@ -210,7 +210,7 @@ class Lane:
         target = self._cluster.scalar("SELECT pg_current_wal_insert_lsn()")
 
         def reached():
-            rows = self._cluster.query(
+            rows = self._cluster.observe(
                 "SELECT confirmed_flush_lsn >= %s::pg_lsn FROM pg_replication_slots "
                 "WHERE slot_name = %s", (target, slot))
             return relay.poll() is not None or (rows and rows[0][0])

@@ -5,6 +5,7 @@ import pytest
 
 from support.cleanup import wait_until
 from support.consumer import Consumer
+from support.kafka_admin import KafkaAdmin
 from support.rig import difference
 
 EXACTLY_ONCE = {"delivery": {"guarantee": "exactly_once"}}
@@ -22,8 +23,13 @@ def arrive(r, values, timeout_s=30):
     def seen():
         return [record.value.split(b" ")[0].decode() for record in reader.read(r.topic)]
 
+    def enough():
+        # Offsets are cheap to ask for, and there are never fewer of them than records.
+        return admin.count(r.topic) >= len(values) and len(seen()) >= len(values)
+
     try:
-        wait_until(lambda: len(seen()) >= len(values), timeout_s, f"{len(values)} records")
+        with KafkaAdmin(r.kafka.bootstrap_servers) as admin:
+            wait_until(enough, timeout_s, f"{len(values)} records")
     except TimeoutError as error:
         raise TimeoutError(f"{error}, not {len(seen())}\n{r.relay.log_text()[-3000:]}") from None
     found = seen()

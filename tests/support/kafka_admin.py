@@ -152,15 +152,19 @@ class KafkaAdmin:
 
     def offsets(self, topic):
         """{partition: (first offset, end offset)}; {} for a topic that does not exist."""
-        result = {}
-        for partition in range(self.topics().get(topic, 0)):
-            result[partition] = self._watermarks(topic, partition)
-        return result
+        return {partition: self._watermarks(topic, partition)
+                for partition in range(self.topics().get(topic, 0))}
 
     def count(self, topics):
         """Offsets between first and end over all partitions (with transactions: markers too)."""
         names = [topics] if isinstance(topics, str) else topics
-        return sum(high - low for name in names for low, high in self.offsets(name).values())
+        return sum(high - low for low, high in self.watermarks(names))
+
+    def watermarks(self, topics):
+        """(first offset, end offset) of each partition of those of the topics that exist."""
+        known = self.topics()
+        return [self._watermarks(topic, partition)
+                for topic in topics for partition in range(known.get(topic, 0))]
 
     def _watermarks(self, topic, partition):
         deadline = time.monotonic() + self._timeout_ms / 1000

@@ -4,15 +4,16 @@ Its jars come from Maven Central by pom.xml (fixed versions) into build/kafka/li
 ports survive stop, start and kill; everything is removed at exit.
 """
 
-import base64
 import collections
+import contextlib
+import functools
 import os
 import shutil
 import signal
 import subprocess
 import time
 
-from support import cleanup
+from support import cleanup, kafka_warm_start
 from support.kafka_admin import KafkaAdmin, KafkaError
 from support.maven import fetch_jars
 
@@ -24,10 +25,16 @@ START_TIMEOUT_S = 90
 # Most brokers live for seconds. On two cores the optimising compiler and the concurrent collector
 # cost more in that time than they save, and take it from the relay.
 _SHORT_LIVED = ("-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-XX:-UsePerfData",
-                "-XX:+UnlockDiagnosticVMOptions", "-XX:-BytecodeVerificationRemote")
+                "-XX:+UnlockDiagnosticVMOptions", "-XX:-BytecodeVerificationRemote",
+                "-XX:+UseTransparentHugePages")
 # As Kafka's own start script has it; and the heap is touched, as that of a broker at work long is.
 _PRODUCTION = ("-XX:+UseG1GC", "-XX:MaxGCPauseMillis=20", "-XX:InitiatingHeapOccupancyPercent=35",
                "-XX:+AlwaysPreTouch")
+
+# Fewer threads to start and to wake, and no metadata records while nothing happens.
+_FRUGAL = {"num.network.threads": 1, "num.io.threads": 4, "background.threads": 2,
+           "group.coordinator.threads": 1, "metadata.max.idle.interval.ms": 0,
+           "log.segment.delete.delay.ms": 1_000}
 
 _LOG4J = """\
 status = error
@@ -51,11 +58,6 @@ def fetch_libs():
 Quorum = collections.namedtuple("Quorum", "cluster_id controller_ports")
 
 
-def new_cluster_id():
-    # A leading letter keeps the id from looking like an option.
-    return "O" + base64.urlsafe_b64encode(os.urandom(16)).decode().rstrip("=")[1:]
-
-
 class KafkaBroker:
     """Owns one broker process, its data directory and its two ports.
 
@@ -68,19 +70,19 @@ class KafkaBroker:
         self.port = cleanup.free_port()
         self.bootstrap_servers = f"{self.host}:{self.port}"
         self._node_id = node_id
-        self._quorum = quorum
-        self._controller_port = quorum.controller_ports[node_id] if quorum else cleanup.free_port()
+        self._quorum = quorum or Quorum(kafka_warm_start.new_id(), {node_id: cleanup.free_port()})
+        self._controller_port = self._quorum.controller_ports[node_id]
         self._heap = heap
         self._measured = measured
-        self._libs = fetch_libs()
-        self.directory = cleanup.temporary_directory("outrider-kafka-")
+        self._libs = os.path.realpath(fetch_libs())
+        self.directory = cleanup.server_directory("outrider-kafka-")
         self.log_path = os.path.join(self.directory, "server.log")
         self._process = None
         self._log_mark = 0
         self._admin = None
         self._cancel_cleanup = cleanup.at_exit(self._destroy)
         self._write_files(auto_create, log_append_time, message_max_bytes, settings or {})
-        self._format()
+        self._format((settings or {}).get("log.dirs", self._path("data")))
         if start:
             self.start()
 
@@ -183,6 +185,12 @@ class KafkaBroker:
     def delete_topics(self, *names, missing_ok=False):
         self.admin.delete_topics(names, missing_ok)
 
+    def delete_all_topics(self, keep=()):
+        names = set(self.topics()) - set(keep)
+        if names:
+            self.delete_topics(*names, missing_ok=True)
+            cleanup.wait_until(lambda: names.isdisjoint(self.topics()), 30, "the topics to go")
+
     def topics(self):
         return self.admin.topics()
 
@@ -204,7 +212,8 @@ class KafkaBroker:
         return os.path.join(self.directory, name)
 
     def _java(self, main, *arguments, heap="256m"):
-        options = (f"-Xms{heap}", *_PRODUCTION) if self._measured else ("-Xms64m", *_SHORT_LIVED)
+        options = ((f"-Xms{heap}", *_PRODUCTION) if self._measured
+                   else ("-Xms64m", *_SHORT_LIVED, *self._class_archive()))
         return ["java", f"-Xmx{heap}", "-XX:+ExitOnOutOfMemoryError", *options,
                 f"-Dlog4j2.configurationFile={self._path('log4j2.properties')}",
                 f"-Dkafka.logs.dir={self.directory}", "-cp", self._libs + "/*", main, *arguments]
@@ -212,7 +221,9 @@ class KafkaBroker:
     def _write_files(self, auto_create, log_append_time, message_max_bytes, extra):
         settings = {
             "process.roles": "broker,controller", "node.id": self._node_id,
-            "controller.quorum.bootstrap.servers": f"{self.host}:{self._controller_port}",
+            "controller.quorum.voters": ",".join(
+                f"{node}@{self.host}:{port}"
+                for node, port in self._quorum.controller_ports.items()),
             "listeners": f"PLAINTEXT://{self.bootstrap_servers},"
                          f"CONTROLLER://{self.host}:{self._controller_port}",
             "advertised.listeners": f"PLAINTEXT://{self.bootstrap_servers},"
@@ -234,11 +245,8 @@ class KafkaBroker:
             # Seven days of retention must not eat records that a test dates back.
             "log.retention.ms": "-1",
         }
-        if self._quorum:
-            del settings["controller.quorum.bootstrap.servers"]
-            settings["controller.quorum.voters"] = ",".join(
-                f"{node}@{self.host}:{port}"
-                for node, port in self._quorum.controller_ports.items())
+        if not self._measured:
+            settings.update(_FRUGAL)
         if log_append_time:
             settings["log.message.timestamp.type"] = "LogAppendTime"
         if message_max_bytes:
@@ -249,15 +257,11 @@ class KafkaBroker:
         with open(self._path("log4j2.properties"), "w", encoding="utf-8") as out:
             out.write(_LOG4J)
 
-    def _format(self):
-        cluster = (("-t", self._quorum.cluster_id) if self._quorum
-                   else ("--standalone", "-t", new_cluster_id()))
-        done = subprocess.run(
-            self._java("kafka.tools.StorageTool", "format", *cluster, "-c",
-                       self._path("server.properties")),
-            capture_output=True, text=True, check=False)
-        if done.returncode != 0:
-            raise RuntimeError("Kafka could not format its storage:\n" + done.stdout + done.stderr)
+    def _class_archive(self):
+        return [f"-XX:SharedArchiveFile={warm_start() / kafka_warm_start.CLASSES}"]
+
+    def _format(self, log_dir):
+        kafka_warm_start.copy_storage(warm_start(), log_dir, self._quorum.cluster_id, self._node_id)
 
     def _destroy(self):
         if self._admin is not None:
@@ -265,3 +269,59 @@ class KafkaBroker:
             self._admin = None
         self.kill()
         shutil.rmtree(self.directory, ignore_errors=True)
+
+
+class _FirstBroker(KafkaBroker):
+    """Formats its storage with Kafka's own tool, and archives the classes it has used."""
+
+    def __init__(self, folder):
+        self._folder = folder
+        self._archiving = []
+        super().__init__(start=False)
+        self._archiving = [f"-XX:ArchiveClassesAtExit={folder / kafka_warm_start.CLASSES}"]
+
+    def _class_archive(self):
+        return self._archiving
+
+    def _format(self, log_dir):
+        done = subprocess.run(
+            self._java("kafka.tools.StorageTool", "format", "-t", self._quorum.cluster_id, "-c",
+                       self._path("server.properties")),
+            capture_output=True, text=True, check=False)
+        if done.returncode != 0:
+            raise RuntimeError("Kafka could not format its storage:\n" + done.stdout + done.stderr)
+        shutil.copytree(log_dir, self._folder / kafka_warm_start.STORAGE)
+
+
+def _make_warm_start(folder):
+    with _FirstBroker(folder) as broker:
+        broker.start().create_topics("warm", partitions=1)
+        for words in (["-P", "-z", "lz4", "-X", "transactional.id=warm"], ["-C", "-e"]):
+            subprocess.run(["kcat", "-b", broker.bootstrap_servers, "-t", "warm", *words],
+                           input=b"record\n", capture_output=True, timeout=120, check=True)
+        broker.stop(timeout_s=300)  # The JVM writes the archive as it ends.
+
+
+@functools.cache
+def warm_start():
+    """The folder that support/kafka_warm_start.py describes."""
+    return kafka_warm_start.prepared(os.path.realpath(fetch_libs()), os.path.dirname(_LIBS),
+                                     _make_warm_start)
+
+
+@functools.cache
+def process_broker():
+    """A broker with the default settings that lives as long as this process."""
+    return KafkaBroker()
+
+
+@contextlib.contextmanager
+def shared_broker():
+    """The broker of this process, without topics. Whoever borrows it may stop or freeze it."""
+    broker = process_broker()
+    broker.delete_all_topics()
+    try:
+        yield broker
+    finally:
+        broker.thaw() if broker.running() else broker.start()
+    broker.delete_all_topics()

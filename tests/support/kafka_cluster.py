@@ -7,7 +7,8 @@ import itertools
 
 from support import cleanup, kafka_wire
 from support.cleanup import wait_until
-from support.kafka_broker import KafkaBroker, Quorum, new_cluster_id
+from support.kafka_broker import KafkaBroker, Quorum
+from support.kafka_warm_start import new_id
 
 NODES = (1, 2, 3)
 _TIMEOUT_S = 180
@@ -25,7 +26,7 @@ class KafkaCluster:
     """Owns `brokers`, by node id. A partition is named by (topic, index)."""
 
     def __init__(self, settings=None):
-        quorum = Quorum(new_cluster_id(), {node: cleanup.free_port() for node in NODES})
+        quorum = Quorum(new_id(), {node: cleanup.free_port() for node in NODES})
         settings = {**_REPLICATED, **(settings or {})}
         self.brokers = {
             node: KafkaBroker(settings=settings, start=False, node_id=node, quorum=quorum)

@@ -12,16 +12,21 @@ import re
 import shutil
 import signal
 import subprocess
+import threading
 import time
 
 import psycopg2
 
 from support import cleanup
+from support.postgres_template import renew_system_identifier
 
 START_TIMEOUT_S = 60
 _SQL = os.path.join(os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__)))),
                     "sql")
 _PLUGINS = "pgoutput, test_decoding, wal2json"
+# What initdb has made in this process, by (programs, authentication, password).
+_templates = {}
+_templates_lock = threading.Lock()
 
 
 def find_binaries(major=None):
@@ -68,11 +73,13 @@ class PostgresCluster:
         self.auth = auth
         self.bin_dir = bin_dir or find_binaries(major)
         self._user = unprivileged_user()
-        owner = (self._user.pw_uid, self._user.pw_gid) if self._user else None
-        self.directory = cleanup.temporary_directory("outrider-pg-", owner)
+        owner = self._owner = (self._user.pw_uid, self._user.pw_gid) if self._user else None
+        self.directory = cleanup.server_directory("outrider-pg-", owner)
         self.data_dir = os.path.join(self.directory, "data")
         self.log_path = os.path.join(self.directory, "server.log")
         self._process = None
+        self._observer = None
+        self._observer_lock = threading.Lock()
         self._cancel_cleanup = cleanup.at_exit(self._destroy)
         self.version = self._server_version()
         self._initdb()
@@ -225,6 +232,26 @@ class PostgresCluster:
         finally:
             connection.close()
 
+    def observe(self, sql, parameters=None):
+        """As query, for statements that only read and are polled: the connection is kept."""
+        with self._observer_lock:
+            while True:
+                fresh = self._observer is None or self._observer.closed
+                if fresh:
+                    self._observer = self._connect_when_recovered("postgres")
+                try:
+                    with self._observer.cursor() as cursor:
+                        cursor.execute(sql, parameters)
+                        return cursor.fetchall()
+                except psycopg2.Error:
+                    # The server may have restarted since the last call.
+                    if fresh or not self._observer.closed:
+                        raise
+
+    def create_database(self, name):
+        # From 15 on the default is to copy the template through the WAL.
+        self.query(f"CREATE DATABASE {name}" + " STRATEGY file_copy" * (self.version >= 15))
+
     def scalar(self, sql, parameters=None, dbname="postgres"):
         """First column of the first row, or None."""
         rows = self.query(sql, parameters, dbname)
@@ -252,15 +279,15 @@ class PostgresCluster:
                 conf.write(f"{name} = '{value}'\n")
 
     def walsender_pids(self):
-        return [row[0] for row in self.query(
+        return [row[0] for row in self.observe(
             "SELECT pid FROM pg_stat_replication ORDER BY backend_start")]
 
     def current_lsn(self):
-        return self.scalar("SELECT pg_current_wal_lsn()::text")
+        return self.observe("SELECT pg_current_wal_lsn()::text")[0][0]
 
     def slot(self, name):
         """State of a slot as a dict, with distances in bytes to the current position; or None."""
-        rows = self.query(
+        rows = self.observe(
             "SELECT active, active_pid, plugin, confirmed_flush_lsn::text, restart_lsn::text,"
             " pg_current_wal_lsn() - confirmed_flush_lsn, pg_current_wal_lsn() - restart_lsn"
             " FROM pg_replication_slots WHERE slot_name = %s", (name,))
@@ -300,12 +327,22 @@ class PostgresCluster:
         return int(re.search(r"(\d+)", text).group(1))
 
     def _initdb(self):
+        with _templates_lock:
+            key = (self.bin_dir, self.auth, self.password)
+            if key not in _templates:
+                template = cleanup.server_directory("outrider-pg-template-", self._owner)
+                self._run_initdb(template)
+                _templates[key] = template
+        subprocess.run(["cp", "-a", _templates[key], self.data_dir], check=True)
+        renew_system_identifier(self.data_dir)
+
+    def _run_initdb(self, data_dir):
         password_file = os.path.join(self.directory, "password")
         with open(password_file, "w", encoding="utf-8") as out:
             out.write(self.password + "\n")
         if self._user:
             os.chown(password_file, self._user.pw_uid, self._user.pw_gid)
-        done = self._run(self._tool("initdb"), "-D", self.data_dir, "-U", self.superuser,
+        done = self._run(self._tool("initdb"), "-D", data_dir, "-U", self.superuser,
                          "-E", "UTF8", "--locale=C", "--no-sync", f"--auth={self.auth}",
                          f"--pwfile={password_file}")
         os.remove(password_file)
@@ -342,6 +379,8 @@ class PostgresCluster:
             return []
 
     def _destroy(self):
+        if self._observer is not None:
+            self._observer.close()
         if self.running():
             self._process.send_signal(signal.SIGCONT)
             self._process.send_signal(signal.SIGQUIT)

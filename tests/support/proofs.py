@@ -2,6 +2,8 @@
 
 import time
 
+import pytest
+
 from support import audit as audits
 from support.cleanup import wait_until
 from support.consumer import Consumer
@@ -10,6 +12,17 @@ from support.workload import Workload
 PLUGINS = ("wal2json", "pgoutput")
 PROGRESS_INTERVAL_S = 5
 EVENT_TYPES = ("OrderPlaced", "OrderPaid", "OrderShipped")
+
+
+# A proof whose short form is sized by by_form() runs at its middle size in `./dev test full`.
+_MEDIUM = "medium"
+with_medium_form = pytest.mark.parametrize(
+    "short", [pytest.param(True, id="short"), pytest.param(_MEDIUM, marks=pytest.mark.full)])
+
+
+def by_form(short, small, medium, long):
+    """The size for `./dev test`, for `./dev test full` or for `./dev prove`."""
+    return medium if short == _MEDIUM else small if short else long
 
 
 def say(text):
@@ -60,8 +73,8 @@ def wait_caught_up(cluster, slot, timeout_s=300, relay=None):
         if relay is not None and not relay.running():
             raise AssertionError(f"the relay ended with {relay.exit_code()}\n"
                                  + relay.log_text()[-3000:])
-        rows = cluster.query("SELECT %s::pg_lsn - confirmed_flush_lsn FROM pg_replication_slots"
-                             " WHERE slot_name = %s", (target, slot))
+        rows = cluster.observe("SELECT %s::pg_lsn - confirmed_flush_lsn FROM pg_replication_slots"
+                               " WHERE slot_name = %s", (target, slot))
         if not rows or rows[0][0] is None:
             return False
         progress(max(0, int(rows[0][0])))

@@ -51,7 +51,7 @@ class Rig:
         self.slot = f"rig_{number}"
         self.topic = f"rig-{os.getpid()}-{number}"
         self.consumer = Consumer(kafka.bootstrap_servers)
-        cluster.query(f"CREATE DATABASE {self.dbname}")
+        cluster.create_database(self.dbname)
         self.connection = cluster.connect(self.dbname)
         if table:
             self.sql(OUTBOX.format(table=table, payload=payload))
@@ -135,17 +135,18 @@ class Rig:
 
     def wait_confirmed(self, timeout_s=15):
         """Until the slot's confirmed position has passed everything written so far."""
-        target = self.cluster.scalar("SELECT pg_current_wal_insert_lsn()::text")
+        ((target,),) = self.cluster.observe("SELECT pg_current_wal_insert_lsn()::text")
         # What an open transaction has written is flushed, and so sent, only behind a commit.
         self.cluster.query("SELECT pg_current_xact_id()")
 
         def reached():
             if self.relay.exit_code() is not None:
                 raise RuntimeError(f"the relay ended\n{self.relay.log_text()[-3000:]}")
-            return self.cluster.scalar(
+            rows = self.cluster.observe(
                 "SELECT confirmed_flush_lsn::text FROM pg_replication_slots"
                 " WHERE slot_name = %s AND confirmed_flush_lsn >= %s::pg_lsn",
                 (self.slot, target))
+            return rows[0][0] if rows else None
 
         return wait_until(reached, timeout_s, f"slot {self.slot} to reach {target}")
 
@@ -156,8 +157,8 @@ class Rig:
                 return True
             if not state["active"]:
                 self.cluster.query("SELECT pg_drop_replication_slot(%s)", (self.slot,))
-            else:
-                self.cluster.query("SELECT pg_terminate_backend(%s)", (state["active_pid"],))
+                return True
+            self.cluster.query("SELECT pg_terminate_backend(%s)", (state["active_pid"],))
             return False
 
         wait_until(dropped, 10, f"slot {self.slot} to be free")

@@ -57,6 +57,12 @@ def test_cluster_survives_kill_and_leaves_nothing():
     assert not os.path.exists(f"/proc/{pid}")
 
 
+def test_clusters_of_one_template_are_different_systems(postgres):
+    question = "SELECT system_identifier FROM pg_control_system()"
+    with PostgresCluster(dead_letters=False) as other:
+        assert other.scalar(question) != postgres.scalar(question)
+
+
 # Kafka -----------------------------------------------------------------------------------------
 
 
