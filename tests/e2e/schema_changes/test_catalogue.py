@@ -1,5 +1,6 @@
 """Rows that the catalogue keeps from the stream, named after what users of other relays saw."""
 
+import os
 import re
 import threading
 import time
@@ -12,9 +13,17 @@ from support.relay import EXIT_CONFIGURATION, EXIT_FATAL
 PLUGINS = pytest.mark.parametrize("plugin", ["pgoutput", "wal2json"])
 #: Looks at the catalogue every 150 ms.
 FAST = {"source": {"watch_interval_ms": 50}}
-LOOK_S = 0.15
+#: A piece of the statement that a look at the catalogue is.
+LOOK = b"AS oldest_xid"
 SWAP = """ALTER TABLE outbox RENAME TO outbox_old;
           CREATE TABLE outbox (LIKE outbox_old INCLUDING ALL);"""
+
+
+@pytest.fixture
+def rig(rig, victim_postgres):
+    """Rigs on a server that logs its statements, so that the looks can be counted."""
+    victim_postgres.set("log_statement", "all")
+    return rig
 
 
 def stopped_for(relay, *words):
@@ -28,7 +37,16 @@ def stopped_for(relay, *words):
 
 def looked(r):
     """At least one look at the catalogue has been taken since."""
-    time.sleep(4 * LOOK_S)
+    with open(r.cluster.log_path, "rb") as log:
+        start = log.seek(0, os.SEEK_END)
+
+        def second_began():
+            """One statement at a time, so the first one has been answered and judged."""
+            assert r.relay.running(), r.relay.log_text()[-3000:]
+            log.seek(start)
+            return log.read().count(LOOK) >= 2
+
+        wait_until(second_began, 30, "two looks at the catalogue")
     assert r.relay.running(), r.relay.log_text()[-3000:]
 
 
@@ -143,7 +161,7 @@ def test_lost_control_connection_neither_disturbs_the_stream_nor_hides_drift(rig
     for _ in range(3):
         r.cluster.query("SELECT pg_terminate_backend(pid) FROM pg_stat_activity"
                         " WHERE application_name = 'outrider_control'")
-        time.sleep(0.1)
+        looked(r)  # Ended again before it has answered, it would pass for a server's shutdown.
     r.insert("1")
     r.expect([1])
     assert r.relay.metric("outbox_source_losses_total") == 0
