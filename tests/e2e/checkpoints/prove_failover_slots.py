@@ -15,7 +15,7 @@ import time
 
 from support.cleanup import wait_until
 from support.consumer import Consumer
-from support.kafka_broker import KafkaBroker
+from support.kafka_broker import shared_broker
 from support.postgres_majors import MajorCluster, Standby
 from support.proofs import say, stop_cleanly
 from support.relay import EXIT_FATAL, Relay, pipeline
@@ -34,7 +34,7 @@ def prove(short):
     cases = [_Synced, _StillTemporary, _BehindTheRelay, _BehindOnceAndRestarted]
     if not short:
         cases += [_BehindAndRestarted, _BehindOnce]
-    with KafkaBroker() as kafka:
+    with shared_broker() as kafka:
         for case in cases:
             with MajorCluster(_MAJOR) as primary:
                 case(kafka, primary, rows).prove()

@@ -7,7 +7,7 @@ wal_sender_timeout and with 0, where the server sends no keepalive by itself.
 import time
 from concurrent.futures import ThreadPoolExecutor
 
-from support.kafka_broker import KafkaBroker
+from support.kafka_broker import shared_broker
 from support.postgres_cluster import PostgresCluster
 from support.proofs import PLUGINS, say, stop_cleanly
 from support.relay import Relay, pipeline
@@ -23,7 +23,7 @@ def prove(short):
     megabytes_each = 100 if short else 512
     cases = [(plugin, timeout) for plugin in PLUGINS for timeout in ("60s", "0")]
     # Mostly waiting: the short forms wait together.
-    with KafkaBroker() as kafka, ThreadPoolExecutor(len(cases) if short else 1) as pool:
+    with shared_broker() as kafka, ThreadPoolExecutor(len(cases) if short else 1) as pool:
         for done in [pool.submit(_case, kafka, *case, megabytes_each) for case in cases]:
             done.result()
 

@@ -9,7 +9,7 @@ import time
 
 from support.cleanup import wait_until
 from support.inbox import EFFECTS, InboxConsumer
-from support.kafka_broker import KafkaBroker
+from support.kafka_broker import shared_broker
 from support.postgres_cluster import PostgresCluster
 from support.proofs import Progress, say, stop_cleanly, wait_caught_up
 from support.relay import Relay, pipeline
@@ -35,13 +35,14 @@ SELECT count(*) FROM (
 def prove(short):
     events, kills = (3_000, 2) if short else (100_000, 20)
     dice = random.Random(20_26)
-    with KafkaBroker() as kafka, PostgresCluster() as cluster:
+    with shared_broker() as kafka, PostgresCluster() as cluster:
         load = Workload(cluster, large=0)
         run_file(cluster, "postgres", "inbox.sql")
         cluster.query(EFFECTS)
         kafka.create_topics(TOPIC, partitions=6)
         relay = Relay(pipeline(cluster.dsn(), kafka.bootstrap_servers, topic=TOPIC))
-        consumers = [InboxConsumer(cluster.dsn(), kafka.bootstrap_servers, TOPIC, instance=name)
+        consumers = [InboxConsumer(cluster.dsn(), kafka.bootstrap_servers, TOPIC, instance=name,
+                                   consumer="proof")
                      for name in ("one", "two")]
         with relay, consumers[0], consumers[1]:
             relay.start()

@@ -10,7 +10,7 @@ import time
 
 from support import audit as audits
 from support.cleanup import wait_until
-from support.kafka_broker import KafkaBroker
+from support.kafka_broker import shared_broker
 from support.postgres_cluster import PostgresCluster
 from support.proofs import audit_topics, say, sleep_with_progress, stop_cleanly
 from support.rig import Rig
@@ -26,7 +26,7 @@ MAX_ATTEMPTS = 5
 def prove(short):
     seconds, first_ms, max_ms, rate = ((10, 2_000, 2_000, 200) if short
                                        else (600, 5_000, 20_000, 100))
-    with PostgresCluster() as cluster, KafkaBroker() as kafka:
+    with PostgresCluster() as cluster, shared_broker() as kafka:
         r = Rig(cluster, kafka, table=None, create_topic=False, over={
             "route": {"topic": "", "replacement": "${routedByValue}"},
             "kafka": {"properties": {"compression.codec": "none"}},

@@ -10,7 +10,7 @@ import threading
 import time
 
 from support.cleanup import wait_until
-from support.kafka_broker import KafkaBroker
+from support.kafka_broker import shared_broker
 from support.postgres_cluster import PostgresCluster
 from support.proofs import audit_topics, megabytes, say, sleep_with_progress, stop_cleanly, \
     wait_caught_up
@@ -26,7 +26,8 @@ FEW_EVENTS = 200
 
 def prove(short):
     outage_s, foreign, settle_s = (14, 50_000, 6) if short else (60, 1_000_000, 15)
-    with PostgresCluster(settings={"wal_sender_timeout": "5s"}) as cluster, KafkaBroker() as kafka:
+    with PostgresCluster(settings={"wal_sender_timeout": "5s"}) as cluster, \
+            shared_broker() as kafka:
         load = Workload(cluster)
         with Relay(pipeline(cluster.dsn(), kafka.bootstrap_servers, plugin="wal2json", topic=TOPIC,
                             source={"wal_sender_timeout_ms": 0})) as relay:

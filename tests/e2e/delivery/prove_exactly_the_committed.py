@@ -8,7 +8,7 @@ topics while the load runs; two more drain the same load to one topic afterwards
 import time
 
 from support.audit import load_oracle, one_topic
-from support.kafka_broker import KafkaBroker
+from support.kafka_broker import shared_broker
 from support.postgres_cluster import PostgresCluster
 from support.proofs import EVENT_TYPES, Progress, audit_topics, say, stop_cleanly, wait_caught_up
 from support.relay import Relay, pipeline
@@ -17,7 +17,7 @@ from support.workload import Workload
 
 def prove(short):
     events = 10_000 if short else 200_000
-    with PostgresCluster() as cluster, KafkaBroker() as kafka:
+    with PostgresCluster() as cluster, shared_broker() as kafka:
         load = Workload(cluster, huge=20 / events)
         relays = {}
         for plugin in ("wal2json", "pgoutput"):

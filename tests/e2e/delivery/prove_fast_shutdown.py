@@ -10,7 +10,7 @@ import time
 
 from support.cleanup import wait_until
 from support.field_faults import EXACTLY_ONCE, arrive
-from support.kafka_broker import KafkaBroker
+from support.kafka_broker import shared_broker
 from support.postgres_cluster import PostgresCluster
 from support.proofs import say, stop_cleanly
 from support.rig import Rig
@@ -26,7 +26,7 @@ def prove(short):
     cases = [("pgoutput", {}), ("wal2json", {})]
     if not short:
         cases.append(("pgoutput", EXACTLY_ONCE))
-    with KafkaBroker() as kafka:
+    with shared_broker() as kafka:
         victims = []
         try:
             for plugin, over in cases:

@@ -3,7 +3,7 @@
 import time
 
 from support.cleanup import wait_until
-from support.kafka_broker import KafkaBroker
+from support.kafka_broker import shared_broker
 from support.postgres_cluster import PostgresCluster
 from support.proofs import PLUGINS, Progress, audit_topics, megabytes, say, stop_cleanly, \
     wait_caught_up
@@ -15,7 +15,7 @@ PEAK_KB_MAX = 96 * 1024
 
 def prove(short):
     rows = 100_000 if short else 2_000_000
-    with KafkaBroker() as kafka:
+    with shared_broker() as kafka:
         for plugin in PLUGINS:
             with PostgresCluster(settings={"wal_sender_timeout": "5s"}) as cluster:
                 _prove(kafka, cluster, plugin, rows)

@@ -7,7 +7,7 @@ seconds before one of them, or before the next process was ready.
 import random
 import time
 
-from support.kafka_broker import KafkaBroker
+from support.kafka_broker import shared_broker
 from support.postgres_cluster import PostgresCluster
 from support.proofs import PLUGINS, SteadyLoad, audit_topics, say, stop_cleanly, wait_caught_up
 from support.relay import Relay, pipeline
@@ -20,7 +20,7 @@ SHORT_RATE = 250
 
 
 def prove(short):
-    with KafkaBroker() as kafka:
+    with shared_broker() as kafka:
         for plugin in PLUGINS:
             _prove(kafka, plugin, *((3, SHORT_RATE) if short else (10, RATE)))
 

@@ -9,7 +9,7 @@ import time
 
 import psycopg2
 
-from support.kafka_broker import KafkaBroker
+from support.kafka_broker import shared_broker
 from support.postgres_cluster import PostgresCluster
 from support.proofs import PLUGINS, audit_topics, say, stop_cleanly, wait_caught_up
 from support.relay import Relay, pipeline
@@ -20,7 +20,7 @@ BULK_ROWS = 10_000
 
 def prove(short):
     stops, cuts, restarts = (4, 4, 2) if short else (20, 20, 5)
-    with KafkaBroker() as kafka:
+    with shared_broker() as kafka:
         for plugin in PLUGINS:
             with PostgresCluster() as cluster:
                 _prove(kafka, cluster, plugin, stops, cuts, restarts)

@@ -13,7 +13,7 @@ import time
 
 from support.cleanup import wait_until
 from support.consumer import Tail
-from support.kafka_broker import KafkaBroker
+from support.kafka_broker import shared_broker
 from support.postgres_cluster import PostgresCluster
 from support.proofs import SteadyLoad, audit_topics, say, sleep_with_progress, stop_cleanly, \
     wait_caught_up
@@ -35,7 +35,7 @@ SLOT_POLL_MS = 250
 
 
 def prove(short):
-    with KafkaBroker() as kafka:
+    with shared_broker() as kafka:
         for guarantee in GUARANTEES:
             with PostgresCluster() as cluster:
                 case = _HandOver(kafka, cluster, guarantee, short)

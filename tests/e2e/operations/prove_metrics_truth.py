@@ -9,7 +9,7 @@ import re
 import time
 
 from support.cleanup import wait_until
-from support.kafka_broker import KafkaBroker
+from support.kafka_broker import shared_broker
 from support.postgres_cluster import PostgresCluster
 from support.proofs import say, stop_cleanly
 from support.relay import EXIT_POISON
@@ -25,7 +25,7 @@ SLACK_S = 3
 
 
 def prove(short):
-    with PostgresCluster() as cluster, KafkaBroker() as kafka, TcpProxy(cluster.port) as proxy:
+    with PostgresCluster() as cluster, shared_broker() as kafka, TcpProxy(cluster.port) as proxy:
         case = _Case(cluster, kafka, proxy, short)
         try:
             case.load()

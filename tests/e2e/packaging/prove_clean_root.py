@@ -27,7 +27,7 @@ def prove(short):
         if not short:
             say("no clean root without root rights and debootstrap: measuring this machine only")
         _timed("second run here", [os.path.join(ROOT, "dev"), "demo"], SECOND_RUN_S_MAX,
-               warm_up=True)
+               warm_up="OUTRIDER_BIN" not in os.environ)  # Else nothing is built.
         return
     root = _make_root()
     inside = ["chroot", root, "/usr/bin/env", "-i", "PATH=/usr/sbin:/usr/bin:/sbin:/bin",

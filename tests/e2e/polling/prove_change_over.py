@@ -10,7 +10,7 @@ import time
 
 from support import audit as audits
 from support.cleanup import wait_until
-from support.kafka_broker import KafkaBroker
+from support.kafka_broker import shared_broker
 from support.pgbouncer import PgBouncer
 from support.polled import PolledRig, loaded
 from support.postgres_cluster import PostgresCluster
@@ -19,7 +19,7 @@ from support.relay import Relay, binary, environment
 from support.rig import merged
 
 def prove(short):
-    with PostgresCluster() as cluster, KafkaBroker() as kafka:
+    with PostgresCluster() as cluster, shared_broker() as kafka:
         r = PolledRig(cluster, kafka, partitions=6)
         other = r.another_relay()
         log = Relay(merged(r.pipeline, {"source": {"mode": "wal"}}))

@@ -12,7 +12,7 @@ import time
 
 from support import audit as audits
 from support.cleanup import wait_until
-from support.kafka_broker import KafkaBroker
+from support.kafka_broker import shared_broker
 from support.polled import PolledRig, loaded
 from support.postgres_cluster import PostgresCluster
 from support.proofs import EVENT_TYPES, Progress, audit_topics, say, stop_cleanly
@@ -22,7 +22,7 @@ BATCH = 200  # source.polling.batch_rows_max
 
 
 def prove(short):
-    with PostgresCluster() as cluster, KafkaBroker() as kafka:
+    with PostgresCluster() as cluster, shared_broker() as kafka:
         _Shared(cluster, kafka, *((1_500, 2, 0) if short else (200_000, 20, 60))).run()
 
 

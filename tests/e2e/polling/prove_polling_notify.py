@@ -9,7 +9,7 @@ import time
 
 from support.cleanup import wait_until
 from support.consumer import Tail
-from support.kafka_broker import KafkaBroker
+from support.kafka_broker import shared_broker
 from support.polled import PolledRig, latencies
 from support.postgres_cluster import PostgresCluster
 from support.proofs import say, sleep_with_progress, stop_cleanly
@@ -21,7 +21,7 @@ SHORT_P99_MS = 2_000
 
 def prove(short):
     settings = {"log_statement": "all", "log_line_prefix": "[%a] "}
-    with PostgresCluster(settings=settings) as cluster, KafkaBroker() as kafka:
+    with PostgresCluster(settings=settings) as cluster, shared_broker() as kafka:
         r = PolledRig(cluster, kafka, partitions=6)
         try:
             r.start()

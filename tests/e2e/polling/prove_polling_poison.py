@@ -10,7 +10,7 @@ import time
 
 from support.cleanup import wait_until
 from support.control import command, socket_in
-from support.kafka_broker import KafkaBroker
+from support.kafka_broker import shared_broker
 from support.polled import PolledRig
 from support.postgres_cluster import PostgresCluster
 from support.proofs import say, sleep_with_progress, stop_cleanly
@@ -21,7 +21,7 @@ FIRST_MS, MAX_MS = 200, 600
 
 
 def prove(short):
-    with PostgresCluster() as cluster, KafkaBroker() as kafka:
+    with PostgresCluster() as cluster, shared_broker() as kafka:
         for ordering in ("per_key",) if short else ("per_key", "none"):
             case = _Case(cluster, kafka, ordering, 1_000 if short else 50_000)
             try:

@@ -9,7 +9,7 @@ import random
 import time
 
 from support.cleanup import wait_until
-from support.kafka_broker import KafkaBroker
+from support.kafka_broker import shared_broker
 from support.postgres_cluster import PostgresCluster
 from support.proofs import PLUGINS, Progress, audit_topics, say, stop_cleanly, wait_caught_up
 from support.relay import Relay, pipeline
@@ -21,7 +21,7 @@ GUARANTEES = ("at_least_once", "exactly_once")
 
 def prove(short):
     events, kills = (6_000, 2) if short else (200_000, 5)
-    with KafkaBroker() as kafka:
+    with shared_broker() as kafka:
         for plugin, guarantee in zip(PLUGINS, GUARANTEES):
             _prove(kafka, plugin, guarantee, events, kills)
 

@@ -14,7 +14,7 @@ import time
 
 from support.cleanup import wait_until
 from support.consumer import Consumer
-from support.kafka_broker import KafkaBroker
+from support.kafka_broker import shared_broker
 from support.postgres_cluster import PostgresCluster
 from support.proofs import say, stop_cleanly, wait_caught_up
 from support.relay import EXIT_FATAL, Relay, pipeline
@@ -29,7 +29,7 @@ _LSN = r"[0-9A-F]+/[0-9A-F]+"
 
 def prove(short):
     interval_ms = 200 if short else 1_000
-    with KafkaBroker() as kafka:
+    with shared_broker() as kafka:
         for case in (_OutAndBack, _OutForLonger, _Swapped, _Filtered, _Renamed):
             with PostgresCluster() as cluster:
                 case(kafka, cluster, interval_ms).prove()

@@ -29,7 +29,7 @@ from support.changing_outbox import (
 )
 from support.cleanup import wait_until
 from support.consumer import Consumer
-from support.kafka_broker import KafkaBroker
+from support.kafka_broker import shared_broker
 from support.postgres_cluster import PostgresCluster
 from support.proofs import PLUGINS, say
 from support.relay import EXIT_CONFIGURATION, EXIT_FATAL
@@ -43,7 +43,7 @@ def prove(short):
     seeds = range(12 if short else 200)
     if chosen := os.environ.get("DDL_SEEDS"):
         seeds = [int(seed) for seed in chosen.split(",")]
-    with KafkaBroker() as kafka, PostgresCluster() as cluster:
+    with shared_broker() as kafka, PostgresCluster() as cluster:
         began = time.monotonic()
         with ThreadPoolExecutor(_SIDE_BY_SIDE) as pool:
             results = list(pool.map(lambda seed: _Sequence(cluster, kafka, seed).run(), seeds))

@@ -14,7 +14,7 @@ import time
 
 from support.cleanup import wait_until
 from support.consumer import Consumer
-from support.kafka_broker import KafkaBroker
+from support.kafka_broker import shared_broker
 from support.postgres_cluster import PostgresCluster
 from support.proofs import PLUGINS, say, stop_cleanly, wait_caught_up
 from support.relay import EXIT_FATAL, Relay, pipeline
@@ -39,7 +39,7 @@ _STOPS_MAX = 4
 
 def prove(short):
     rows = 50 if short else 2_000
-    with KafkaBroker() as kafka:
+    with shared_broker() as kafka:
         for plugin in PLUGINS:
             for change in ("DETACH", "DROP"):
                 with PostgresCluster() as cluster:

@@ -54,7 +54,8 @@ class _Shell:
         for name, main in _TOOLS.items():
             path = os.path.join(self.directory, name)
             with open(path, "w", encoding="utf-8") as out:
-                out.write(f"#!/bin/sh\nexec java -Xmx128m -cp '{libs}/*' {main} \"$@\"\n")
+                out.write("#!/bin/sh\nexec java -Xmx128m -XX:TieredStopAtLevel=1 -XX:+UseSerialGC"
+                          f" -cp '{libs}/*' {main} \"$@\"\n")
             os.chmod(path, 0o755)
         with open(os.path.join(self.directory, "admin.properties"), "w", encoding="utf-8") as out:
             out.write(_ADMIN)

@@ -131,8 +131,7 @@ def prove(short):
         _lock_held(kafka, shared)
         for reads_settings in (True, False):
             _plugin_replaced(kafka, reads_settings)
-        for names in ("*", "ANY 1 (*)", "FIRST 1 (outrider_outrider)"):
-            _synchronous(names)
+        _synchronous_lists(kafka)
         assert not failures, "\n".join(failures)
 
 
@@ -268,37 +267,46 @@ def _plugin_replaced(kafka, reads_settings):
               + ("readable" if reads_settings else "hidden"), "streams with pgoutput", why[0])
 
 
-def _synchronous(names):
+def _synchronous_lists(kafka):
+    """All relays stream before the broker goes, so that it is stopped only once."""
+    with contextlib.ExitStack() as stack:
+        cases = []
+        for names in ("*", "ANY 1 (*)", "FIRST 1 (outrider_outrider)"):
+            cluster = stack.enter_context(PostgresCluster())
+            cluster.psql(PLAIN)
+            topic = f"synchronous_{len(cases)}"
+            line = pipeline(cluster.dsn(), kafka.bootstrap_servers, topic=topic)
+            relay = stack.enter_context(Relay(line, log_format="json")).start()
+            cluster.query(_INSERT)
+            cleanup.wait_until(lambda: kafka.count(topic), 20, "a record")
+            cases.append((cluster, relay, names))
+        # The topics are known; from here on nothing is acknowledged and no position moves.
+        kafka.stop()
+        for case in cases:
+            _synchronous(*case)
+
+
+def _synchronous(cluster, relay, names):
     """The relay is the first of the standbys, so it is the one that commits would wait for.
 
     Where the list names nobody else, commits hang by that list until it is changed as the hint
     says; the relay's part is to leave.
     """
     alone = "outrider" in names
-    with PostgresCluster() as cluster, KafkaBroker() as kafka:
-        cluster.psql(PLAIN)
-        line = pipeline(cluster.dsn(), kafka.bootstrap_servers, topic="synchronous")
-        with Relay(line, log_format="json") as relay:
-            relay.start()
-            # The topic is known; from here on nothing is acknowledged and no position moves.
-            cluster.query(_INSERT)
-            cleanup.wait_until(lambda: kafka.topics() and kafka.count("synchronous"), 20,
-                               "a record")
-            kafka.stop()
-            receiver = _receiver(cluster, "standby1")
-            with _Commits(cluster) as commits:
-                took = _set_and_wait(cluster, relay, names, alone)
-            _judge(commits, relay, f"synchronous_standby_names = {names}, set while it streams",
-                   None if alone else COMMIT_WHILE_S_MAX, f", {took:.1f} s after the reload")
-            cluster.set("synchronous_standby_names", names)
-            with contextlib.nullcontext() if alone else _Commits(cluster) as commits:
-                relay.start(wait_ready=False)
-                assert relay.wait(10) == EXIT_CONFIGURATION, relay.log_text()[-2000:]
-                time.sleep(0.5)
-            _judge(commits, relay, f"synchronous_standby_names = {names}, set before the start",
-                   COMMIT_BEFORE_S_MAX)
-        receiver.kill()
-        receiver.wait()
+    receiver = _receiver(cluster, "standby1")
+    with _Commits(cluster) as commits:
+        took = _set_and_wait(cluster, relay, names, alone)
+    _judge(commits, relay, f"synchronous_standby_names = {names}, set while it streams",
+           None if alone else COMMIT_WHILE_S_MAX, f", {took:.1f} s after the reload")
+    cluster.set("synchronous_standby_names", names)
+    with contextlib.nullcontext() if alone else _Commits(cluster) as commits:
+        relay.start(wait_ready=False)
+        assert relay.wait(10) == EXIT_CONFIGURATION, relay.log_text()[-2000:]
+        time.sleep(0.5)
+    _judge(commits, relay, f"synchronous_standby_names = {names}, set before the start",
+           COMMIT_BEFORE_S_MAX)
+    receiver.kill()
+    receiver.wait()
 
 
 def _set_and_wait(cluster, relay, names, alone):

@@ -9,7 +9,7 @@ import time
 
 from support.cleanup import wait_until
 from support.consumer import Consumer
-from support.kafka_broker import KafkaBroker
+from support.kafka_broker import shared_broker
 from support.postgres_cluster import PostgresCluster
 from support.proofs import say
 from support.relay import Relay, pipeline
@@ -33,7 +33,7 @@ CREATE TABLE outbox (
 
 def prove(short):
     rows = SHORT_ROWS if short else ROWS
-    with KafkaBroker() as kafka:
+    with shared_broker() as kafka:
         if not short:
             _run(kafka, rows, "at_least_once", kills=0)
         for guarantee in ("at_least_once", "exactly_once"):

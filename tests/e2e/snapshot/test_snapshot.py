@@ -11,7 +11,6 @@ import pytest
 
 from support.cleanup import wait_until
 from support.control import command, obeyed, socket_in
-from support.kafka_broker import KafkaBroker
 from support.relay import EXIT_CONFIGURATION, EXIT_OK, EXIT_POISON, EXIT_USAGE
 
 INITIAL = {"source": {"snapshot": "initial"}}
@@ -434,19 +433,19 @@ def test_republish_does_not_count_for_long(rig):
         "matched": None, "dry_run": True}
 
 
-def test_a_relay_that_nobody_asks_anything_makes_its_slot(rig):
+def test_a_relay_that_nobody_asks_anything_makes_its_slot(rig, kafka):
     """Probes and the client's statistics wake the loop, and hide a turn that was not asked for."""
-    with KafkaBroker() as kafka:  # The shared one closes idle connections, which wakes it too.
-        r = rig(kafka=kafka,
-                over={**ONLY, "kafka": {"properties": {"statistics.interval.ms": "0"}}})
-        r.insert("1")
-        with r.cluster.connect(r.dbname) as other, other.cursor() as cursor:
-            cursor.execute("BEGIN; LOCK outbox")  # The client has nothing more to say by then.
-            r.start(wait_ready=False)
-            time.sleep(2)
-            cursor.execute("COMMIT")
-        assert r.relay.wait() == EXIT_OK
-        r.expect([1])
+    # The rigs' usual broker closes idle connections, which wakes it too.
+    r = rig(kafka=kafka,
+            over={**ONLY, "kafka": {"properties": {"statistics.interval.ms": "0"}}})
+    r.insert("1")
+    with r.cluster.connect(r.dbname) as other, other.cursor() as cursor:
+        cursor.execute("BEGIN; LOCK outbox")  # The client has nothing more to say by then.
+        r.start(wait_ready=False)
+        time.sleep(2)
+        cursor.execute("COMMIT")
+    assert r.relay.wait() == EXIT_OK
+    r.expect([1])
 
 
 def test_a_run_until_idle_waits_for_asynchronous_commits(rig):

@@ -8,7 +8,7 @@ import os
 import random
 import time
 
-from support.kafka_broker import KafkaBroker
+from support.kafka_broker import shared_broker
 from support.postgres_cluster import PostgresCluster
 from support.proofs import megabytes, say, wait_caught_up
 from support.relay import EXIT_OK
@@ -31,7 +31,7 @@ FROM {numbers} AS i
 
 def prove(short):
     sizes = [50_000] if short else [1_000_000, 10_000_000]
-    with KafkaBroker() as kafka, PostgresCluster(settings={"autovacuum": "off"}) as cluster:
+    with shared_broker() as kafka, PostgresCluster(settings={"autovacuum": "off"}) as cluster:
         rig = Rig(cluster, kafka, partitions=6).start()
         try:
             peaks = []
