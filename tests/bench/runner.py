@@ -85,12 +85,13 @@ class State:
 class Runner:
     """`items` as in plans.py, `contestants` as contestants.find gives them."""
 
-    def __init__(self, state, items, contestants, programs, outrider):
+    def __init__(self, state, items, contestants, programs, outrider, measured=True):
         self._state = state
         self._items = items
         self._contestants = contestants
         self._programs = programs
         self._outrider = outrider
+        self._measured = measured
         self._able = {}
 
     def run(self, warm_up=()):
@@ -100,7 +101,7 @@ class Runner:
         if load > QUIET_LOAD * os.cpu_count():
             say(f"the machine is busy (load {load:.1f}): these figures will not be worth much")
         self._state.data["facts"]["load_before"] = round(load, 1)
-        with Stage(self._programs, self._outrider, say) as stage:
+        with Stage(self._programs, self._outrider, say, self._measured) as stage:
             say(f"servers ready after {time.monotonic() - began:.0f} s")
             self._check(stage)
             for scenario, times in warm_up:

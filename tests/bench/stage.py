@@ -92,13 +92,13 @@ class DataSet:
 class Stage:
     """Owns both servers. Runs are one after the other."""
 
-    def __init__(self, programs, outrider, say):
+    def __init__(self, programs, outrider, say, measured=True):
         self.programs = programs
         self.outrider = outrider
         self._say = say
         self.cluster = PostgresCluster(settings={"max_wal_size": "8GB", "checkpoint_timeout": "1h",
                                                  "max_slot_wal_keep_size": "-1"})
-        self.kafka = KafkaBroker(log_append_time=True, heap="1g", measured=True,
+        self.kafka = KafkaBroker(log_append_time=True, heap="1g", measured=measured,
                                  settings={"log.segment.delete.delay.ms": "1000"})
         self.cluster.query(_TABLES)
         self._watch = self.cluster.connect()

@@ -9,7 +9,7 @@ from concurrent.futures import ThreadPoolExecutor
 
 from support.kafka_broker import shared_broker
 from support.postgres_cluster import PostgresCluster
-from support.proofs import PLUGINS, say, stop_cleanly
+from support.proofs import PLUGINS, by_form, say, stop_cleanly, with_medium_form
 from support.relay import Relay, pipeline
 from support.workload import Workload, write_other_wal
 
@@ -19,8 +19,9 @@ RETAINED_BYTES_MAX = 64 * 1024 * 1024
 RETAINED_WITHIN_S = 60
 
 
+@with_medium_form
 def prove(short):
-    megabytes_each = 100 if short else 512
+    megabytes_each = by_form(short, 40, 100, 512)  # Twice this is more than may be retained.
     cases = [(plugin, timeout) for plugin in PLUGINS for timeout in ("60s", "0")]
     # Mostly waiting: the short forms wait together.
     with shared_broker() as kafka, ThreadPoolExecutor(len(cases) if short else 1) as pool:

@@ -364,14 +364,21 @@ def test_promoted_server_that_has_the_slot_goes_on_and_says_so(rig, delivery):
 
 
 @pytest.mark.slow
-def test_row_that_the_server_cannot_decode_ends_the_hot_loop(rig):
-    """A bytea of 540 MB becomes more than 1 GB of text: the same error at the same place five
-    times is an end, nothing is skipped, and what was before it is there."""
-    r = rig(payload="bytea").start()
+@pytest.mark.parametrize("column, value", [
+    pytest.param("bits", "(SELECT b || b || b || b FROM (SELECT b || b || b || b AS b FROM"
+                 " (SELECT 0::bit(68000000) AS b OFFSET 0) one OFFSET 0) four)", id="varbit"),
+    pytest.param("payload", "convert_to(repeat('x', 540000000), 'UTF8')", id="bytea",
+                 marks=pytest.mark.full)])
+def test_row_that_the_server_cannot_decode_ends_the_hot_loop(rig, column, value):
+    """A bytea of 540 MB, or 136 MB of bits, becomes more than 1 GB of text: the same error at the
+    same place five times is an end, nothing is skipped, and what was before it is there."""
+    r = rig(payload="bytea")
+    r.sql("ALTER TABLE outbox ADD bits varbit, ALTER bits SET COMPRESSION lz4")
+    r.start()
     r.sql("INSERT INTO outbox (payload) VALUES ('1')")
     r.records(1)
     r.wait_confirmed()
-    r.sql("INSERT INTO outbox (payload) SELECT convert_to(repeat('x', 540000000), 'UTF8')")
+    r.sql(f"INSERT INTO outbox ({column}) SELECT {value}")
     for _ in range(2):  # The position has not moved past it.
         assert r.relay.wait(120) == EXIT_FATAL, r.relay.log_text()[-3000:]
         assert "times at the same place" in r.relay.log_text()

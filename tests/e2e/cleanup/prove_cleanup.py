@@ -11,7 +11,8 @@ from support.cleanup import wait_until
 from support.consumer import Consumer
 from support.kafka_broker import KafkaBroker
 from support.postgres_cluster import PostgresCluster
-from support.proofs import Progress, SteadyLoad, megabytes, say, stop_cleanly, wait_caught_up
+from support.proofs import Progress, SteadyLoad, by_form, megabytes, say, stop_cleanly, \
+    wait_caught_up, with_medium_form
 from support.relay import Relay, pipeline
 from support.shipped_sql import run_file
 
@@ -31,8 +32,9 @@ CREATE TRIGGER note_removed AFTER DELETE ON outbox FOR EACH ROW EXECUTE FUNCTION
 """
 
 
+@with_medium_form
 def prove(short):
-    seconds, retention_s = (120, 10) if short else (1_800, 60)
+    seconds, retention_s, rate = by_form(short, (60, 2, 100), (120, 10, RATE), (1_800, 60, RATE))
     with PostgresCluster(settings=VACUUM) as cluster, KafkaBroker(settings=BACK_SOON) as kafka:
         kafka.create_topics(TOPIC, config={"message.timestamp.type": "LogAppendTime"})
         load = SteadyLoad(cluster, deleted=0, large=0)
@@ -42,12 +44,12 @@ def prove(short):
         with Relay(one) as relay:
             relay.start()
             rows_max, bytes_max, outage_s = _write(cluster, kafka, relay, load, seconds,
-                                                   retention_s)
+                                                   retention_s, rate)
             wait_caught_up(cluster, "outrider", relay=relay)
             _check(cluster, kafka, load)
             stop_cleanly(relay)
         # What is written until a row is old, until the next round, and in an outage of Kafka.
-        bound = RATE * (1.1 * retention_s + 25 + outage_s)
+        bound = rate * (1.1 * retention_s + 25 + outage_s)
         say(f"{load.events():,} rows written in {seconds} s, at most {rows_max:,} in the table "
             f"(bound {bound:,.0f}, with {outage_s:.0f} s of outage), {megabytes(bytes_max / 1024)} "
             "with its index and free space")
@@ -55,11 +57,11 @@ def prove(short):
         _partitions(cluster, kafka)
 
 
-def _write(cluster, kafka, relay, load, seconds, retention_s):
+def _write(cluster, kafka, relay, load, seconds, retention_s, rate):
     """Write for so long, with kills; returns the most rows and bytes, and the longest outage."""
     chance = random.Random(8)
     progress = Progress("seconds", seconds)
-    load.start(RATE * seconds, writers=4, rate=RATE)
+    load.start(rate * seconds, writers=4, rate=rate)
     began = time.monotonic()
     kill_every = max(15, seconds // 40)
     next_kill = began + kill_every

@@ -18,7 +18,7 @@ FAST = {"source": {"watch_interval_ms": 50}}
 LOOKS_S = 0.7
 
 
-@pytest.fixture(scope="module", params=postgres_majors.ALL)
+@pytest.fixture(scope="module", params=postgres_majors.each(postgres_majors.ALL))
 def major(request):
     with MajorCluster(request.param) as cluster:
         assert cluster.version == request.param
@@ -29,6 +29,8 @@ def numbers(r, count):
     return [int(value) for value in first_appearances(r.values(count))]
 
 
+@pytest.mark.parametrize("major", postgres_majors.each(postgres_majors.ALL, usual=[15, 18]),
+                         indirect=True)
 def test_rows_written_without_the_publication_stop_the_relay(rig, major):
     """Before 18 the server fails at such a row; 18 skips it with a warning."""
     r = rig(cluster=major).start()
@@ -149,7 +151,7 @@ def test_what_init_prepares_is_enough_for_rows_messages_and_dead_letters(rig, ma
 # Standbys, from 16 on ---------------------------------------------------------------------------
 
 
-@pytest.fixture(scope="module", params=[16, 18])
+@pytest.fixture(scope="module", params=postgres_majors.each([16, 18], usual=[18]))
 def pair(request):
     with MajorCluster(request.param) as primary, Standby(primary) as standby:
         yield primary, standby

@@ -4,11 +4,14 @@
 """
 
 from audit import __main__ as audit
+from support.proofs import by_form, with_medium_form
 
 
+@with_medium_form
 def prove(short):
-    words = (["--kills", "8", "--per-episode", "50", "--without", "disk_full,broker_restart",
-              # A machine full of other tests schedules late; the long form has the goal.
-              "--duplicates-per-kill", "200"] if short else ["--kills", "1000"])
+    few = ["--kills", "8", "--per-episode", "50", "--without", "disk_full,broker_restart",
+           # A machine full of other tests schedules late; the long form has the goal.
+           "--duplicates-per-kill", "200"]
+    words = by_form(short, [*few, "--rate", "200", "--bulk-share", "0"], few, ["--kills", "1000"])
     code = audit.main(["--seed", "2026", "--guarantee", "at_least_once", *words])
     assert code == audit.HOLDS, f"exit code {code}; see the table"

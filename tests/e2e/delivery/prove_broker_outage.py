@@ -12,8 +12,8 @@ import time
 from support.cleanup import wait_until
 from support.kafka_broker import shared_broker
 from support.postgres_cluster import PostgresCluster
-from support.proofs import audit_topics, megabytes, say, sleep_with_progress, stop_cleanly, \
-    wait_caught_up
+from support.proofs import audit_topics, by_form, megabytes, say, sleep_with_progress, \
+    stop_cleanly, wait_caught_up, with_medium_form
 from support.relay import Relay, pipeline
 from support.workload import Workload, small_foreign_transactions
 
@@ -24,19 +24,23 @@ TOPIC = "outage"
 FEW_EVENTS = 200
 
 
+@with_medium_form
 def prove(short):
-    outage_s, foreign, settle_s = (14, 50_000, 6) if short else (60, 1_000_000, 15)
+    # The small form reaches the limits by one large transaction, the others by their rate.
+    outage_s, foreign, settle_s, rate, bulk = by_form(
+        short, (12, 20_000, 4, 200, 15_000), (14, 50_000, 6, 4_000, 0),
+        (60, 1_000_000, 15, 4_000, 0))
     with PostgresCluster(settings={"wal_sender_timeout": "5s"}) as cluster, \
             shared_broker() as kafka:
         load = Workload(cluster)
         with Relay(pipeline(cluster.dsn(), kafka.bootstrap_servers, plugin="wal2json", topic=TOPIC,
                             source={"wal_sender_timeout_ms": 0})) as relay:
             relay.start()
-            load.start(10_000_000, writers=3, rate=4_000)
+            load.start(10_000_000, writers=3, rate=rate)
             time.sleep(3)
             walsender = cluster.slot("outrider")["active_pid"]
             _figures(cluster, relay, "before the outage")
-            _under_load(cluster, kafka, relay, load, (outage_s, foreign, settle_s))
+            _under_load(cluster, kafka, relay, load, (outage_s, foreign, settle_s, bulk))
             _with_little_in_flight(cluster, kafka, relay, load, foreign)
             assert cluster.slot("outrider")["active_pid"] == walsender, (
                 "the server dropped the connection")
@@ -63,9 +67,13 @@ def _figures(cluster, relay, title):
 
 def _under_load(cluster, kafka, relay, load, sizes):
     """The limits are reached and reading stops, for most of the outage."""
-    outage_s, foreign, settle_s = sizes
+    outage_s, foreign, settle_s, bulk = sizes
     kafka.stop()
     began = time.monotonic()
+    if bulk:
+        pauses = relay.metric("outbox_pauses_total")
+        load.bulk(bulk, bytes=600)
+        wait_until(lambda: relay.metric("outbox_pauses_total") > pauses, 30, "reading to stop")
     strangers = threading.Thread(target=small_foreign_transactions, daemon=True,
                                  args=(cluster, foreign))
     strangers.start()

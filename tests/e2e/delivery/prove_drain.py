@@ -12,19 +12,21 @@ from bench.report import failures, rows
 from bench.runner import Runner, State
 from bench.scenarios import Drain
 from bench.stage import DataSet, programs_folder
-from support.proofs import say
+from support.proofs import by_form, say, with_medium_form
 from support.relay import ROOT, binary
 
 CONTESTANTS = ("paced-reader-pgoutput", "pg-recvlogical-pgoutput", "outrider-pgoutput",
                "paced-reader-wal2json", "outrider-wal2json", "outrider-pgoutput-exactly-once")
 
 
+@with_medium_form
 def prove(short):
-    size, rounds = (20_000, 1) if short else (300_000, 3)
+    size, rounds = by_form(short, (4_000, 1), (20_000, 1), (300_000, 3))
     state = State(os.path.join(ROOT, "build", "bench", "drain.json"), {"rows": size})
     drain = Drain("single", "backlog of one-row transactions", DataSet(size))
     Runner(state, [plans.Item(drain, CONTESTANTS, rounds)], contestants.find(),
-           programs_folder(binary()), binary()).run(() if short else plans.warm_up(size))
+           programs_folder(binary()), binary(),
+           measured=not short).run(() if short else plans.warm_up(size))
     print(plain(rows(state.runs, drain.name)), flush=True)
     assert not failures(state.data), "\n".join(failures(state.data))
     # A short run is mostly starting up: it shows that the bench works, not how fast.

@@ -10,13 +10,15 @@ import time
 from support.audit import load_oracle, one_topic
 from support.kafka_broker import shared_broker
 from support.postgres_cluster import PostgresCluster
-from support.proofs import EVENT_TYPES, Progress, audit_topics, say, stop_cleanly, wait_caught_up
+from support.proofs import EVENT_TYPES, Progress, audit_topics, by_form, say, stop_cleanly, \
+    wait_caught_up, with_medium_form
 from support.relay import Relay, pipeline
 from support.workload import Workload
 
 
+@with_medium_form
 def prove(short):
-    events = 10_000 if short else 200_000
+    events = by_form(short, 3_000, 10_000, 200_000)
     with PostgresCluster() as cluster, shared_broker() as kafka:
         load = Workload(cluster, huge=20 / events)
         relays = {}

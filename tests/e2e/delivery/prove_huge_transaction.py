@@ -5,16 +5,17 @@ import time
 from support.cleanup import wait_until
 from support.kafka_broker import shared_broker
 from support.postgres_cluster import PostgresCluster
-from support.proofs import PLUGINS, Progress, audit_topics, megabytes, say, stop_cleanly, \
-    wait_caught_up
+from support.proofs import PLUGINS, Progress, audit_topics, by_form, megabytes, say, stop_cleanly, \
+    wait_caught_up, with_medium_form
 from support.relay import Relay, pipeline
 from support.workload import Workload
 
 PEAK_KB_MAX = 96 * 1024
 
 
+@with_medium_form
 def prove(short):
-    rows = 100_000 if short else 2_000_000
+    rows = by_form(short, 30_000, 100_000, 2_000_000)
     with shared_broker() as kafka:
         for plugin in PLUGINS:
             with PostgresCluster(settings={"wal_sender_timeout": "5s"}) as cluster:

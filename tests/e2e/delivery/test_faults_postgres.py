@@ -88,13 +88,14 @@ def test_short_sender_timeout_does_not_drop_the_stream(rig):
 
 
 @PLUGINS
-def test_foreign_transactions_do_not_flood_log_or_processor(rig, plugin):
-    """200,000 tiny transactions elsewhere: no line each, little CPU, the position follows."""
+@pytest.mark.parametrize("count", [50_000, pytest.param(200_000, marks=pytest.mark.full)])
+def test_foreign_transactions_do_not_flood_log_or_processor(rig, plugin, count):
+    """Many tiny transactions elsewhere: no line each, little CPU, the position follows."""
     r = rig(plugin=plugin, log_level="debug").start()
     used, lines = r.relay.cpu_seconds(), len(r.relay.log_text().splitlines())
-    small_foreign_transactions(r.cluster, 200_000, r.dbname)
+    small_foreign_transactions(r.cluster, count, r.dbname)
     r.wait_confirmed(timeout_s=60)
-    assert r.relay.cpu_seconds() - used < 4
+    assert r.relay.cpu_seconds() - used < count / 50_000
     assert len(r.relay.log_text().splitlines()) - lines < 100
     r.insert("1")
     r.expect([1])

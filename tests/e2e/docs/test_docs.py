@@ -1,5 +1,6 @@
 """The documentation says what is so: links, commands, exit codes, options, metrics, rooms."""
 
+import functools
 import glob
 import os
 import re
@@ -49,6 +50,7 @@ def commands(text):
                 yield words
 
 
+@functools.cache
 def outrider_help(*arguments):
     return subprocess.run([binary(), *arguments, "--help"], capture_output=True, text=True,
                           timeout=30, check=True).stdout

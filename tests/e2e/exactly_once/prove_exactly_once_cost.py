@@ -12,10 +12,10 @@ import time
 
 from support.cleanup import wait_until
 from support.consumer import Consumer, Tail
-from support.kafka_broker import KafkaBroker
+from support.kafka_broker import KafkaBroker, shared_broker
 from support.postgres_cluster import PostgresCluster
-from support.proofs import SteadyLoad, megabytes, say, sleep_with_progress, stop_cleanly, \
-    wait_caught_up
+from support.proofs import SteadyLoad, by_form, megabytes, say, sleep_with_progress, stop_cleanly, \
+    wait_caught_up, with_medium_form
 from support.relay import Relay, pipeline
 
 GUARANTEES = ("at_least_once", "exactly_once")
@@ -43,10 +43,12 @@ DO $body$ BEGIN FOR i IN {first}..{last} LOOP
 """
 
 
+@with_medium_form
 def prove(short):
-    rows, rounds, seconds = (20_000, 1, 4) if short else (200_000, 3, 20)
-    with KafkaBroker(log_append_time=True, heap="768m", measured=True) as kafka, \
-            PostgresCluster() as cluster:
+    rows, rounds, seconds, rate = by_form(short, (5_000, 1, 4, 200), (20_000, 1, 4, RATE),
+                                          (200_000, 3, 20, RATE))
+    broker = shared_broker() if short else KafkaBroker(heap="768m", measured=True)
+    with broker as kafka, PostgresCluster() as cluster:
         cluster.query(OUTBOX)
         # All slots are older than the backlog, so each relay reads the same WAL.
         drains = [_Run(kafka, cluster, guarantee, number)
@@ -56,7 +58,7 @@ def prove(short):
             _drain(kafka, cluster, drains, rows, short)
             load = SteadyLoad(cluster, create_outbox=False)
             for run in steady:
-                _latency(kafka, cluster, load, run, seconds)
+                _latency(kafka, cluster, load, run, seconds, rate)
         finally:
             for run in drains + steady:
                 run.relay.close()
@@ -71,8 +73,8 @@ class _Run:
         self.slot = f"{guarantee}_{number}"
         self.topic = f"cost.{self.slot}"
         self.position_topic = f"{self.topic}.position"
-        kafka.create_topics(self.topic, config={} if number else
-                            {"message.timestamp.type": "CreateTime"})
+        kafka.create_topics(self.topic, config={
+            "message.timestamp.type": "LogAppendTime" if number else "CreateTime"})
         config = pipeline(cluster.dsn(), kafka.bootstrap_servers, plugin="pgoutput", slot=self.slot,
                           topic=self.topic, source={"publication": "outrider"})
         self.relay = Relay({**config, "delivery": {"guarantee": guarantee,
@@ -162,16 +164,16 @@ def _rate(kafka, run, rows):
 # Latency ----------------------------------------------------------------------------------------
 
 
-def _latency(kafka, cluster, load, run, seconds):
+def _latency(kafka, cluster, load, run, seconds, rate):
     run.relay.start()
     # What was written since the slot was made is read first.
     wait_caught_up(cluster, run.slot, relay=run.relay)
     with Tail(kafka.bootstrap_servers, run.topic) as tail:
-        load.start(10_000_000, writers=4, rate=RATE)
+        load.start(10_000_000, writers=4, rate=rate)
         wait_until(tail.arrivals, 20, "the first record")
         memory = _Memory(run.relay)
         began = time.monotonic()
-        sleep_with_progress(seconds, f"{run.guarantee}: {RATE:,} events a second")
+        sleep_with_progress(seconds, f"{run.guarantee}: {rate:,} events a second")
         ended = time.monotonic()
         figures, growth = memory.end()
         load.stop()
@@ -181,7 +183,7 @@ def _latency(kafka, cluster, load, run, seconds):
     stop_cleanly(run.relay)
     delays = sorted((at + wall_minus_monotonic) * 1000 - committed_ms
                     for at, committed_ms in arrivals)
-    assert len(delays) > seconds * RATE / 4, f"only {len(delays):,} records in {seconds} s"
+    assert len(delays) > seconds * rate / 4, f"only {len(delays):,} records in {seconds} s"
     p50, p95, p99 = (delays[int(len(delays) * share)] for share in (0.50, 0.95, 0.99))
     say(f"{run.guarantee}: commit to consumer p50 {p50:.1f} ms, p95 {p95:.1f} ms, p99 {p99:.1f} "
         f"ms, {len(delays) / seconds:,.0f} events/s for {seconds} s; {figures}")

@@ -9,10 +9,13 @@ import os
 import subprocess
 import time
 
+import pytest
+
 from support.proofs import say
 from support.relay import ROOT
 
 
+@pytest.mark.full  # ctest runs the same programs, as sim_seeds and sim_catches_*.
 def prove(short):
     folder = _folder()
     seeds = 500 if short else 10_000

@@ -15,8 +15,8 @@ from support.cleanup import wait_until
 from support.consumer import Tail
 from support.kafka_broker import shared_broker
 from support.postgres_cluster import PostgresCluster
-from support.proofs import SteadyLoad, audit_topics, say, sleep_with_progress, stop_cleanly, \
-    wait_caught_up
+from support.proofs import SteadyLoad, audit_topics, by_form, say, sleep_with_progress, \
+    stop_cleanly, wait_caught_up, with_medium_form
 from support.relay import Relay, pipeline
 from support.tcp_proxy import TcpProxy
 
@@ -34,6 +34,7 @@ DUPLICATES_HALF_OPEN = RATE
 SLOT_POLL_MS = 250
 
 
+@with_medium_form
 def prove(short):
     with shared_broker() as kafka:
         for guarantee in GUARANTEES:
@@ -53,6 +54,7 @@ class _HandOver:
         self._cluster = cluster
         self._guarantee = guarantee
         self._restarts, self._kills, self._waits_s = (3, 1, 5) if short else (20, 3, 60)
+        self._rate = by_form(short, 200, RATE, RATE)
         self._timeout_ms = 2_000 if short else 30_000
         per_kill = DUPLICATES_PER_KILL_SHORT if short else DUPLICATES_PER_KILL
         self._killed_max, self._half_open_max = self._kills * per_kill, DUPLICATES_HALF_OPEN
@@ -84,7 +86,7 @@ class _HandOver:
         active, standby = self._relays
         active.start()
         standby.start()
-        self._load.start(10_000_000, writers=4, rate=RATE)
+        self._load.start(10_000_000, writers=4, rate=self._rate)
         wait_until(self._tail.arrivals, 20, "the first record")
         if self._guarantee == "exactly_once":
             self._idle_standby(active, standby)
@@ -117,7 +119,7 @@ class _HandOver:
             f"{came:,} records came, longest gap {gap:.2f} s, producers replaced {restarts:.0f}, "
             f"links lost {losses:.0f}")
         assert restarts == losses == 0 and "_FENCED" not in active.log_text()
-        assert came > self._waits_s * RATE / 4, "the rows did not flow"
+        assert came > self._waits_s * self._rate / 4, "the rows did not flow"
         assert gap < UNDISTURBED_GAP_MAX_S, f"gap {gap:.2f} s beside an idle standby"
 
     def _rolling_restarts(self, active, standby):
@@ -210,7 +212,7 @@ class _HandOver:
             f"{result.duplicates - self._duplicates} duplicates (at most {duplicates_max})")
         self._duplicates = result.duplicates
         before = len(self._tail.arrivals())
-        self._load.start(10_000_000, writers=4, rate=RATE)
+        self._load.start(10_000_000, writers=4, rate=self._rate)
         # The pause of the audit is no gap.
-        wait_until(lambda: len(self._tail.arrivals()) > before + RATE // 4, 30,
+        wait_until(lambda: len(self._tail.arrivals()) > before + self._rate // 4, 30,
                    "records to flow again")

@@ -17,6 +17,8 @@ import time
 import urllib.error
 import urllib.request
 
+import pytest
+
 from support import clean_root, cleanup, debian_package
 from support.browser import Browser
 from support.consumer import Consumer
@@ -31,6 +33,7 @@ PATH_S_MAX = 300
 _PR_SET_MDWE = 65
 
 
+@pytest.mark.full  # test_packaging.py has the same checks as the short form.
 def prove(short):
     folder = cleanup.temporary_directory("outrider-install-")
     package = debian_package.DebianPackage(folder)

@@ -11,11 +11,14 @@ import subprocess
 import time
 import urllib.request
 
+import pytest
+
 from support import clean_root, cleanup, deploy_files
 from support.proofs import say
 from support.relay import ROOT
 
 
+@pytest.mark.full  # test_deploy_files.py has the same checks as the short form.
 def prove(short):
     _lint()
     if short:

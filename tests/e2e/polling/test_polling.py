@@ -12,7 +12,7 @@ from support.cleanup import wait_until
 from support.control import command, socket_in
 from support.pgbouncer import PgBouncer
 from support.polled import POLLING, PolledRig, loaded
-from support.postgres_majors import MajorCluster
+from support.postgres_majors import MajorCluster, each
 from support.relay import binary, check_config, environment, pipeline
 from support.rig import Rig, first_appearances, merged
 from support.shipped_sql import run_file
@@ -325,7 +325,7 @@ def test_a_column_that_is_dropped_ends_no_relay(polled):
     assert r.relay.stop() == 0
 
 
-@pytest.mark.parametrize("version", [12, 18])
+@pytest.mark.parametrize("version", each([12, 18], usual=[12]))
 def test_oldest_and_newest_server(version, victim_kafka):
     with MajorCluster(version) as cluster:
         r = PolledRig(cluster, victim_kafka, tell=True)

@@ -100,10 +100,15 @@ def test_shows_the_main_job_and_leaves_nothing_behind():
     demo.assert_nothing_left()
 
 
-@pytest.mark.parametrize("number", [signal.SIGINT, signal.SIGTERM])
-@pytest.mark.parametrize("moment", [
-    "starting PostgreSQL", "What runs where", "2. Transactions rolled back", "4. kill -9",
-    "5. Kafka down"])
+MOMENTS = ("starting PostgreSQL", "What runs where", "2. Transactions rolled back", "4. kill -9",
+           "5. Kafka down")
+
+
+# ./dev test sends the two signals in turn.
+@pytest.mark.parametrize("moment, number", [
+    pytest.param(moment, number, marks=pytest.mark.full if (row + column) % 2 else ())
+    for row, moment in enumerate(MOMENTS)
+    for column, number in enumerate([signal.SIGINT, signal.SIGTERM])])
 def test_a_signal_at_any_moment_leaves_nothing_behind(moment, number):
     demo = Demo()
     demo.wait_for(moment)

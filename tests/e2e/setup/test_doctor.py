@@ -223,7 +223,7 @@ def prepared(cluster, name, more=""):
     cluster.query(f"SELECT pg_create_logical_replication_slot('{name}', 'pgoutput'{more})")
 
 
-@pytest.mark.parametrize("major", postgres_majors.ALL)
+@pytest.mark.parametrize("major", postgres_majors.each(postgres_majors.ALL, usual=[15, 18]))
 def test_every_major_version_is_asked_in_its_own_words(kafka, topic, major):
     with MajorCluster(major) as cluster:
         prepared(cluster, "asked")
