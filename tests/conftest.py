@@ -18,6 +18,11 @@ from support.postgres_cluster import PostgresCluster  # noqa: E402
 from support.relay import Relay  # noqa: E402
 
 _numbers = itertools.count(1)
+# Each takes a minute or more. Those that mostly wait stand between those that mostly compute.
+_LONGEST = """test_cluster_audit test_security test_schema_changes test_faults_kafka
+    prove_audit_exactly_once prove_cleanup test_cleanup test_faults_postgres test_demo prove_audit
+    test_snapshot test_field_faults_delivery test_field_faults test_catalogue test_audit
+    test_verify""".split()
 
 
 def pytest_configure():
@@ -31,11 +36,13 @@ def pytest_configure():
 
 @pytest.hookimpl(tryfirst=True)
 def pytest_collection_modifyitems(items):
-    """Proofs first: they are the longest, and would leave the other workers idle at the end."""
+    """Long files first, or one of them would leave the other workers idle at the end."""
     for item in items:
         if item.path.name.startswith("prove_"):
             item.add_marker("proof")
-    items.sort(key=lambda item: item.get_closest_marker("proof") is None)
+    rank = {name: number for number, name in enumerate(_LONGEST)}
+    items.sort(key=lambda item: (rank.get(item.path.stem, len(rank)),
+                                 item.get_closest_marker("proof") is None))
 
 
 @pytest.hookimpl(optionalhook=True)
