@@ -212,5 +212,5 @@ class Flow:
             self._look()
             if time.monotonic() > deadline:
                 raise TimeoutError(f"no records for {timeout_s} s: {held - than} since the fault")
-            time.sleep(0.01)
+            time.sleep(0.04)  # Each poll is a dozen requests.
         return held
