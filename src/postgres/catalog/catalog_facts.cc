@@ -78,6 +78,11 @@ std::string trace_sql(TraceKind kind, const std::string& number, const std::stri
   return "CASE WHEN " + condition + " THEN '" + static_cast<char>(kind) + "' || " + number + " END";
 }
 
+std::string slot_column_sql(const std::string& column, const std::string& slot) {
+  return "(SELECT " + column +
+         " FROM pg_catalog.pg_replication_slots WHERE slot_name = " + quote_literal(slot) + ")";
+}
+
 /// The transaction that tied an object of that catalog to its table.
 std::string tied_by_sql(const std::string& catalog, const std::string& oid) {
   return "(SELECT d.xmin FROM pg_catalog.pg_depend d WHERE d.classid = 'pg_catalog." + catalog +
@@ -108,9 +113,7 @@ std::string attach_traces(const CatalogQuestion& question) {
       known.push_back(quote_literal(trace));
     }
   } else if (!question.slot.empty()) {
-    oldest =
-        "coalesce((SELECT catalog_xmin FROM pg_catalog.pg_replication_slots WHERE slot_name = " +
-        quote_literal(question.slot) + "), " + oldest + ")";
+    oldest = "coalesce(" + slot_column_sql("catalog_xmin", question.slot) + ", " + oldest + ")";
   }
   const std::string attached = trace_sql(TraceKind::attached, "i.xmin", "true");
   // The rows of a former outbox table were relayed.
@@ -262,11 +265,8 @@ std::string catalog_statement(const CatalogQuestion& question) {
   const bool since_15 = question.version_num >= 150000;
   std::string slot = "NULL AS catalog_xmin, NULL AS restart_lsn";
   if (!question.slot.empty()) {
-    const std::string from =
-        " FROM pg_catalog.pg_replication_slots WHERE slot_name = " + quote_literal(question.slot) +
-        ") AS ";
-    slot =
-        "(SELECT catalog_xmin" + from + "catalog_xmin, (SELECT restart_lsn" + from + "restart_lsn";
+    slot = slot_column_sql("catalog_xmin", question.slot) + " AS catalog_xmin, " +
+           slot_column_sql("restart_lsn", question.slot) + " AS restart_lsn";
   }
   return before_look(question) + "SELECT w.lsn, w.oldest_xid, w.next_xid, " + slot +
          ", f.* FROM (SELECT CASE WHEN pg_catalog.pg_is_in_recovery()"
