@@ -6,8 +6,6 @@
 #include <utility>
 
 #include "outrider/base/check.h"
-#include "outrider/route/outbox_layout.h"
-#include "postgres/preflight/table_facts_query.h"
 
 namespace outrider {
 namespace {
@@ -17,8 +15,6 @@ using std::chrono::milliseconds;
 /// A server that shuts down asks for replies tens of thousands of times a second.
 constexpr milliseconds kReplyGap{5};
 constexpr milliseconds kSlotTimeout{30'000};
-/// So long a transaction waits for the catalog; then both connections are opened again.
-constexpr milliseconds kGateTimeout{30'000};
 
 ConnectionOptions connection_options(const SourceConfig& source, const DsnProvider& dsn,
                                      bool replication) {
@@ -88,8 +84,7 @@ void WalSource::close() {
   slot_watch_.lost();
   slot_asked_ = false;
   preflight_.reset();
-  held_.reset();
-  held_for_facts_ = false;
+  resolver_.reset();
   deferred_reply_.reset();
   start_pending_ = false;
   step_ = Step::closed;
@@ -169,13 +164,7 @@ Result<> WalSource::drive_streaming(Now now) {
     return {};
   }
   OUTRIDER_TRY(watch_.drive(now));
-  if (const auto since = watch_.gate().waiting_since(); since && now.mono > *since + kGateTimeout) {
-    return fail(ErrorKind::transient,
-                "the catalog could not be checked for the transaction at " +
-                    transaction_.commit_lsn.to_string(),
-                "see that the control connection works and no commit waits for a synchronous "
-                "standby");
-  }
+  OUTRIDER_TRY(resolver_->check_timeout(now));
   // A stream from a standby outlives its promotion.
   if (watch_.timeline() > identity_.timeline) {
     note(LogLevel::warn, "the server was promoted while it streams to us",
@@ -186,7 +175,7 @@ Result<> WalSource::drive_streaming(Now now) {
 }
 
 Result<> WalSource::judge_silence(Now now) {
-  if (!reading_ || held_) {
+  if (!reading_ || holding()) {
     silence_.restart(now.mono);
     return {};
   }
@@ -226,9 +215,10 @@ Result<bool> WalSource::next(Change& change, Now now) {
     reply_allowed_ = now.mono + kReplyGap;
     return true;
   }
-  table_at_fault_ = false;
-  Result<bool> given = held_ ? on_held(change, now) : pull_change(change, now);
-  if (!given && given.error().kind != ErrorKind::poison && !table_at_fault_) {
+  const bool held = holding();
+  Result<bool> given = held ? resolver_->resume(change, now) : pull_change(change, now);
+  if (held) apply_reading();
+  if (!given && !resolver_->take_table_fault() && given.error().kind != ErrorKind::poison) {
     return close_with(std::move(given).error());
   }
   return given;
@@ -280,8 +270,10 @@ Result<bool> WalSource::pull_change(Change& change, Now now) {
         break;
     }
     OUTRIDER_TRY(bool given, on_message(pulled->message, change, now));
-    if (given || held_ || bound_reached_) {
-      return given;
+    if (given) return true;
+    if (holding() || bound_reached_) {
+      apply_reading();
+      return false;
     }
   }
 }
@@ -293,7 +285,6 @@ Result<bool> WalSource::on_message(std::span<char> message, Change& change, Now 
   }
   const XLogData& data = std::get<XLogData>(parsed);
   furthest_ = std::max(furthest_, data.wal_start);
-  change_lsn_ = data.wal_start;
   Result<Change> decoded =
       decode_time_.run([&] { return decoder_->decode(data.wal_start, data.payload); });
   if (!decoded) {
@@ -306,7 +297,11 @@ Result<bool> WalSource::on_message(std::span<char> message, Change& change, Now 
   } else if (auto* logical = std::get_if<LogicalMessage>(&change)) {
     message_encoding_.to_utf8(*logical);
   }
-  return on_change(change, now);
+  if (bound_.passed_by(change)) {
+    bound_reached_ = true;
+    return false;
+  }
+  return resolver_->resolve(change, data.wal_start, now);
 }
 
 /// A request for a reply inside the gap is kept for later, never forgotten.
@@ -321,98 +316,8 @@ bool WalSource::on_keepalive(const PrimaryKeepalive& keepalive, Change& change, 
     deferred_reply_.reset();
   }
   change = Keepalive{keepalive.wal_end, reply};
-  bound_reached_ = bound_.lsn && !in_transaction_ && keepalive.wal_end >= *bound_.lsn;
+  bound_reached_ = bound_.lsn && !resolver_->in_transaction() && keepalive.wal_end >= *bound_.lsn;
   return true;
-}
-
-Result<bool> WalSource::on_change(Change& change, Now now) {
-  if (bound_.passed_by(change)) {
-    bound_reached_ = true;
-    apply_reading();
-    return false;
-  }
-  bool ready = true;
-  if (auto* insert = std::get_if<Insert>(&change)) {
-    Result<bool> placed = on_insert(*insert, now);
-    table_at_fault_ = !placed;
-    OUTRIDER_TRY(ready, std::move(placed));
-  } else if (const auto* begin = std::get_if<Begin>(&change)) {
-    transaction_ = *begin;
-    in_transaction_ = true;
-    // wal2json also sends transactions of which its filter leaves nothing, so none slips by.
-    ready = !partitions_.is_filtered() || watch_.gate().admits(begin->xid, now.mono);
-  } else if (std::holds_alternative<Commit>(change)) {
-    in_transaction_ = false;
-    partitions_.passed(transaction_.commit_lsn);
-  }
-  if (!ready) {
-    held_ = change;
-    apply_reading();
-  }
-  return ready;
-}
-
-/// False: the row waits for the catalog, and comes here again.
-Result<bool> WalSource::on_insert(Insert& insert, Now now) {
-  if (route_.router == RouterKind::debezium && insert.relation->facts == nullptr) {
-    held_for_facts_ = true;
-    watch_.look_up(table_facts_sql(*insert.relation));
-    return false;
-  }
-  if (insert.change == nullptr || insert.change->truncated.empty()) {
-    return place(*insert.relation, insert, now);
-  }
-  for (const Relation* relation : insert.change->truncated) {
-    OUTRIDER_TRY(const bool ready, place(*relation, insert, now));
-    if (!ready || insert.root != nullptr) {
-      return ready;
-    }
-  }
-  return true;
-}
-
-Result<bool> WalSource::place(const Relation& relation, Insert& insert, Now now) {
-  CatalogGate& gate = watch_.gate();
-  // Under pgoutput a renamed table's rows come under the new name, and a swapped or re-added one
-  // brings a new layout: look before what lies behind can be confirmed.
-  if (plan_.plugin == Plugin::pgoutput && catalog_.needs_look(relation)) {
-    gate.reset();
-    return gate.admits(transaction_.xid, now.mono);
-  }
-  OUTRIDER_TRY(const PartitionMap::Place place,
-               partitions_.place(relation, change_lsn_, transaction_.commit_lsn));
-  insert.root = place.root;
-  if (place.kind != PartitionMap::Kind::unknown) {
-    return true;
-  }
-  if (!gate.admits(transaction_.xid, now.mono)) {
-    return false;
-  }
-  OUTRIDER_TRY(const bool unproven,
-               partitions_.check_stranger(relation, change_lsn_, transaction_.commit_lsn));
-  if (unproven) {
-    note(LogLevel::warn, "rows of a table that looks like the outbox are not relayed",
-         {{"table", quote_table_name(relation.name)},
-          {"lsn", transaction_.commit_lsn.to_string()},
-          {"hint", "if they are no events, list it in source.foreign_tables"}});
-  }
-  return true;
-}
-
-Result<bool> WalSource::on_held(Change& change, Now now) {
-  if (held_for_facts_) {
-    // The facts may be newer than the row: so they are for whoever reads pgoutput.
-    std::optional<QueryResult> rows = watch_.take_lookup();
-    if (!rows) return false;
-    held_for_facts_ = false;
-    const Relation& relation = *std::get<Insert>(*held_).relation;
-    relation.facts = std::make_shared<TableFacts>(take_table_facts(relation, *rows));
-  } else if (watch_.gate().waiting_since()) {
-    return false;
-  }
-  change = *std::exchange(held_, std::nullopt);
-  apply_reading();
-  return on_change(change, now);
 }
 
 void WalSource::set_reading(bool on) {
@@ -421,7 +326,7 @@ void WalSource::set_reading(bool on) {
 }
 
 /// While a row waits for the catalogue, what lies behind it must not wake anybody.
-void WalSource::apply_reading() { stream_.set_reading(reading_ && !held_ && !bound_reached_); }
+void WalSource::apply_reading() { stream_.set_reading(reading_ && !holding() && !bound_reached_); }
 
 Result<> WalSource::send_status(const StandbyStatus& status, Now now) {
   OUTRIDER_CHECK(step_ == Step::streaming, "a status needs a stream");
@@ -438,8 +343,7 @@ void WalSource::finish() {
   OUTRIDER_CHECK(step_ == Step::streaming, "only a stream can be finished");
   step_ = Step::finishing;
   deferred_reply_.reset();
-  held_.reset();
-  held_for_facts_ = false;
+  resolver_->drop_held();
   // A failure shows when the answer is read.
   (void)stream_.finish();
 }
@@ -465,8 +369,8 @@ bool WalSource::has_buffered() const {
   if (step_ != Step::streaming && step_ != Step::finishing) {
     return false;
   }
-  if (held_) {
-    return !held_for_facts_ && !watch_.gate().waiting_since();
+  if (holding()) {
+    return resolver_->can_resume();
   }
   return start_pending_ || (!bound_reached_ && stream_.has_buffered());
 }
@@ -477,7 +381,7 @@ std::optional<MonoTime> WalSource::deadline() const {
       return std::nullopt;
     case Step::streaming: {
       std::optional<MonoTime> at = earlier(stream_.deadline(), watch_.deadline());
-      if (reading_ && !held_) {
+      if (reading_ && !holding()) {
         at = earlier(at, silence_.deadline());
       }
       return deferred_reply_ ? earlier(at, reply_allowed_) : at;

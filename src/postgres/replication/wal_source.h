@@ -26,6 +26,7 @@
 #include "postgres/client/notes.h"
 #include "postgres/preflight/preflight.h"
 #include "postgres/replication/message_encoding.h"
+#include "postgres/replication/relation_resolver.h"
 #include "postgres/replication/replication_protocol.h"
 #include "postgres/replication/replication_stream.h"
 #include "postgres/replication/silence_judge.h"
@@ -172,10 +173,7 @@ class WalSource final : public SlotSource {
   Result<bool> on_message(std::span<char> message, Change& change, Now now);
   bool on_keepalive(const PrimaryKeepalive& keepalive, Change& change, Now now);
   tl::unexpected<Error> close_with(Error error);
-  Result<bool> on_change(Change& change, Now now);
-  Result<bool> on_insert(Insert& insert, Now now);
-  Result<bool> place(const Relation& relation, Insert& insert, Now now);
-  Result<bool> on_held(Change& change, Now now);
+  bool holding() const { return resolver_ && resolver_->holding(); }
   Error with_last_good(Error error) const;
   void apply_reading();
   Error judge_repeated(Error error);
@@ -232,14 +230,9 @@ class WalSource final : public SlotSource {
   bool reading_ = true;
   StreamBound bound_;
   bool bound_reached_ = false;
-  bool in_transaction_ = false;  ///< Between Begin and Commit of the stream.
   int walsender_pid_ = 0;
-  Begin transaction_;               ///< The one being received.
-  Lsn change_lsn_;                  ///< Where the last change was written.
   std::string_view refused_bytes_;  ///< Of the message that the decoder has just refused.
-  std::optional<Change> held_;      ///< Waits for the catalogue's answer.
-  bool held_for_facts_ = false;     ///< `held_` waits for its table's TableFacts.
-  bool table_at_fault_ = false;     ///< The last error of next() is about a table, not the link.
+  std::optional<RelationResolver> resolver_;
   std::optional<Keepalive> deferred_reply_;
   MonoTime reply_allowed_{};
   StandbyStatus last_status_;

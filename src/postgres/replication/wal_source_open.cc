@@ -23,7 +23,7 @@ constexpr milliseconds kNoteInterval{60'000};
 
 void WalSource::open(std::optional<Lsn> resume_from, Now) {
   waited_ = false;
-  slot_created_now_ = bound_reached_ = in_transaction_ = false;
+  slot_created_now_ = bound_reached_ = false;
   OUTRIDER_CHECK(step_ == Step::closed, "a source is opened when closed");
   resume_from_ = resume_from;
   step_ = Step::control_connecting;
@@ -489,6 +489,7 @@ Result<bool> WalSource::on_started(Now now) {
   }
   step_ = Step::streaming;
   streamed_timeline_ = identity_.timeline;
+  resolver_.emplace(plan_.plugin, route_.router, partitions_, catalog_, watch_, note_);
   stream_.begin(now);
   apply_reading();
   watch_.begin(walsender_pid_, application_name_, now);
