@@ -38,7 +38,7 @@ WalsenderActivity activity_of(bool exists, const std::string& wait_event) {
              : WalsenderActivity::working;
 }
 
-StreamWatch::StreamWatch(Connection& control, const SourceConfig& source, CatalogWatch& catalog,
+StreamWatch::StreamWatch(SqlConnection& control, const SourceConfig& source, CatalogWatch& catalog,
                          PartitionMap& partitions, SlotWatch& slot, const NoteSink& note)
     : control_(control),
       source_(source),

@@ -43,7 +43,7 @@ class StreamWatch {
   /// The catalogue is looked at every so many watch_interval_ms.
   static constexpr int kCatalogTurns = 3;
 
-  StreamWatch(Connection& control, const SourceConfig& source, CatalogWatch& catalog,
+  StreamWatch(SqlConnection& control, const SourceConfig& source, CatalogWatch& catalog,
               PartitionMap& partitions, SlotWatch& slot, const NoteSink& note);
 
   void begin(int walsender_pid, std::string application_name, Now now);
@@ -81,7 +81,7 @@ class StreamWatch {
   Result<> ask(Asking answered, Now now);
   std::string state_sql() const;
 
-  Connection& control_;
+  SqlConnection& control_;
   const SourceConfig& source_;
   CatalogWatch& catalog_;
   PartitionMap& partitions_;

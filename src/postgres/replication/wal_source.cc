@@ -14,7 +14,6 @@ using std::chrono::milliseconds;
 
 /// A server that shuts down asks for replies tens of thousands of times a second.
 constexpr milliseconds kReplyGap{5};
-constexpr milliseconds kSlotTimeout{30'000};
 
 ConnectionOptions connection_options(const SourceConfig& source, const DsnProvider& dsn,
                                      bool replication) {
@@ -36,10 +35,6 @@ bool passes_by_itself(std::string_view code) {
          code.starts_with("55");
 }
 
-std::optional<MonoTime> earlier(std::optional<MonoTime> a, std::optional<MonoTime> b) {
-  return a && b ? std::min(*a, *b) : (a ? a : b);
-}
-
 }  // namespace
 
 Result<std::unique_ptr<WalSource>> WalSource::create(EventLoop& loop, const SourceConfig& source,
@@ -50,31 +45,31 @@ Result<std::unique_ptr<WalSource>> WalSource::create(EventLoop& loop, const Sour
   Result<PartitionMap> partitions =
       PartitionMap::create(source.former_partitions, source.foreign_tables);
   if (!partitions) return fail(std::move(partitions).error());
-  return std::unique_ptr<WalSource>(new WalSource(loop, source, outbox, route, dsn, std::move(note),
-                                                  std::move(*partitions), leave_nothing));
+  return std::unique_ptr<WalSource>(new WalSource(
+      loop, {source, outbox, route, std::move(note), leave_nothing}, dsn, std::move(*partitions)));
 }
 
-WalSource::WalSource(EventLoop& loop, const SourceConfig& source, const OutboxConfig& outbox,
-                     const RouteConfig& route, const DsnProvider& dsn, NoteSink note,
-                     PartitionMap partitions, bool leave_nothing)
-    : source_(source),
-      outbox_(outbox),
-      route_(route),
-      note_(std::move(note)),
-      leave_nothing_(leave_nothing),
-      control_(loop, connection_options(source, dsn, false)),
-      stream_(loop, connection_options(source, dsn, true),
-              std::chrono::microseconds(source.read_pause_us)),
-      catalog_(source, outbox),
-      slot_watch_(source_.slot, milliseconds(source_.watch_interval_ms), note_),
+WalSource::WalSource(EventLoop& loop, WalSettings settings, const DsnProvider& dsn,
+                     PartitionMap partitions)
+    : settings_(std::move(settings)),
+      control_(libpq_connector(loop, connection_options(settings_.source, dsn, false))),
+      stream_(loop, connection_options(settings_.source, dsn, true),
+              std::chrono::microseconds(settings_.source.read_pause_us)),
+      catalog_(settings_.source, settings_.outbox),
+      slot_watch_(settings_.source.slot, milliseconds(settings_.source.watch_interval_ms),
+                  settings_.note),
       partitions_(std::move(partitions)),
-      watch_(control_, source_, catalog_, partitions_, slot_watch_, note_),
-      silence_(milliseconds(source.silence_probe_ms)),
-      application_name_(walsender_application_name(source.slot)) {}
+      watch_(control_.connection(), settings_.source, catalog_, partitions_, slot_watch_,
+             settings_.note),
+      silence_(milliseconds(settings_.source.silence_probe_ms)) {}
 
-void WalSource::note(LogLevel level, std::string message,
-                     std::vector<std::pair<std::string, std::string>> fields) const {
-  note_(SourceNote{level, std::move(message), std::move(fields)});
+void WalSource::open(std::optional<Lsn> resume_from, Now) {
+  OUTRIDER_CHECK(step_ == Step::closed, "a source is opened when closed");
+  opener_.emplace(settings_, control_, stream_.connection(), slot_watch_, partitions_, history_,
+                  resume_from, replay_from_);
+  step_ = Step::opening;
+  bound_reached_ = false;
+  ++opens_;
 }
 
 void WalSource::close() {
@@ -82,8 +77,7 @@ void WalSource::close() {
   control_.close();
   watch_.end();
   slot_watch_.lost();
-  slot_asked_ = false;
-  preflight_.reset();
+  opener_.reset();
   resolver_.reset();
   deferred_reply_.reset();
   start_pending_ = false;
@@ -99,7 +93,7 @@ tl::unexpected<Error> WalSource::close_with(Error error) {
 // What preflight refuses at a reconnect may have been so for a while.
 Error WalSource::with_last_good(Error error) const {
   std::optional<Lsn> good = catalog_.last_good();
-  if (good && step_ == Step::preflight && error.kind == ErrorKind::configuration &&
+  if (good && in_phase(SlotOpener::Phase::preflight) && error.kind == ErrorKind::configuration &&
       error.code.empty()) {
     error.message += "; the catalogue was last seen good at " + good->to_string() +
                      ", and rows written since may never arrive";
@@ -110,7 +104,7 @@ Error WalSource::with_last_good(Error error) const {
 // A row that the server cannot decode ends the stream each time it is reached. It must not be
 // skipped, and to try for ever would only hide it.
 Error WalSource::judge_repeated(Error error) {
-  bool in_stream = step_ == Step::streaming || step_ == Step::starting;
+  bool in_stream = step_ == Step::streaming || in_phase(SlotOpener::Phase::starting);
   if (!in_stream || error.kind != ErrorKind::transient || error.code.empty() ||
       passes_by_itself(error.code)) {
     return error;
@@ -131,31 +125,46 @@ Error WalSource::judge_repeated(Error error) {
 
 Result<> WalSource::drive(Now now) {
   if (step_ == Step::closed) return {};
-  bool streams = step_ == Step::streaming || step_ == Step::finishing;
-  if (Result<> driven = streams ? drive_streaming(now) : drive_opening(now); !driven) {
-    Error error = std::move(driven).error();
-    if (step_ == Step::control_connecting || step_ == Step::stream_connecting) {
-      error = login_.judge(std::move(error), now.mono);
-    }
-    return close_with(std::move(error));
+  if (Result<> driven = opener_ ? drive_opening(now) : drive_streaming(now); !driven) {
+    return close_with(std::move(driven).error());
   }
   return {};
 }
 
-Result<> WalSource::ask_about_slot(Now now) {
-  if (control_.state() != Connection::State::idle || !slot_watch_.due(now.mono)) {
+Result<> WalSource::drive_opening(Now now) {
+  OUTRIDER_TRY(opener_->drive(now));
+  if (!in_phase(SlotOpener::Phase::started)) {
     return {};
   }
-  slot_asked_ = true;
-  return control_.send(slot_watch_.ask(control_.server_version(), now), now, kSlotTimeout);
-}
-
-bool WalSource::take_slot_answer(const Answer& answer) {
-  if (!std::exchange(slot_asked_, false)) {
-    return false;
+  slot_ = opener_->slot();
+  opener_.reset();
+  const StartPlan& plan = slot_.plan;
+  // Layout ids are unique within one decoder only, and rows of the last stream may be in flight.
+  if (decoder_ == nullptr) {
+    decoder_ = plan.plugin == Plugin::wal2json
+                   ? make_wal2json_decoder()
+                   : make_pgoutput_decoder(settings_.route.router == RouterKind::debezium);
   }
-  slot_watch_.take(answer);
-  return true;
+  decoder_->reset();
+  catalog_.begin({plan.plugin, plan.server_version_num, slot_.start_lsn, slot_.created,
+                  plan.confirmed_flush_lsn, slot_.decoded ? Lsn() : slot_.restart_lsn});
+  watch_.begin(slot_.walsender_pid, walsender_application_name(settings_.source.slot), now);
+  step_ = Step::streaming;
+  message_encoding_ = MessageEncoding(plan.encoding, settings_.outbox, settings_.route);
+  resolver_.emplace(plan.plugin, settings_.route.router, partitions_, catalog_, watch_,
+                    settings_.note);
+  stream_.begin(now);
+  apply_reading();
+  silence_.restart(now.mono);
+  start_pending_ = true;
+  last_status_ = StandbyStatus{};
+  settings_.note({LogLevel::info,
+                  "streaming",
+                  {{"slot", settings_.source.slot},
+                   {"plugin", to_string(plan.plugin)},
+                   {"lsn", slot_.start_lsn.to_string()},
+                   {"walsender_pid", std::to_string(slot_.walsender_pid)}}});
+  return {};
 }
 
 Result<> WalSource::drive_streaming(Now now) {
@@ -166,10 +175,11 @@ Result<> WalSource::drive_streaming(Now now) {
   OUTRIDER_TRY(watch_.drive(now));
   OUTRIDER_TRY(resolver_->check_timeout(now));
   // A stream from a standby outlives its promotion.
-  if (watch_.timeline() > identity_.timeline) {
-    note(LogLevel::warn, "the server was promoted while it streams to us",
-         {{"timeline", std::to_string(watch_.timeline())}});
-    identity_.timeline = watch_.timeline();
+  if (watch_.timeline() > slot_.identity.timeline) {
+    settings_.note({LogLevel::warn,
+                    "the server was promoted while it streams to us",
+                    {{"timeline", std::to_string(watch_.timeline())}}});
+    slot_.identity.timeline = watch_.timeline();
   }
   return judge_silence(now);
 }
@@ -192,7 +202,7 @@ Result<> WalSource::judge_silence(Now now) {
       break;
   }
   return fail(ErrorKind::transient, "the server has been silent for " +
-                                        std::to_string(2 * source_.silence_probe_ms) +
+                                        std::to_string(2 * settings_.source.silence_probe_ms) +
                                         " ms and does not answer: the link is dead");
 }
 
@@ -202,12 +212,10 @@ Result<bool> WalSource::next(Change& change, Now now) {
   }
   if (start_pending_) {
     start_pending_ = false;
-    catalog_.begin({plan_.plugin, plan_.server_version_num, started_from_, slot_created_now_,
-                    plan_.confirmed_flush_lsn, slot_decoded_ ? Lsn() : slot_restart_lsn_});
-    change = StreamStart{started_from_,    milliseconds(plan_.wal_sender_timeout_ms),
-                         waited_,          slot_created_now_,
-                         server_wal_end_,  plan_.confirmed_flush_lsn,
-                         slot_restart_lsn_};
+    change = StreamStart{slot_.start_lsn,      milliseconds(slot_.plan.wal_sender_timeout_ms),
+                         slot_.waited,         slot_.created,
+                         slot_.server_wal_end, slot_.plan.confirmed_flush_lsn,
+                         slot_.restart_lsn};
     return true;
   }
   if (deferred_reply_ && now.mono >= reply_allowed_) {
@@ -224,19 +232,16 @@ Result<bool> WalSource::next(Change& change, Now now) {
   return given;
 }
 
-Error WalSource::replication_error(const ServerError& error) const {
-  return explain_replication_error(error.sqlstate, error.message, error.hint, source_, plan_);
-}
-
 std::optional<Lsn> WalSource::fork_of(std::uint32_t timeline) const {
-  const auto fork = forks_.find(timeline);
-  return fork == forks_.end() ? std::nullopt : std::optional(fork->second);
+  return latest().fork_of(timeline);
 }
 
-void WalSource::allow_creation() { creation_allowed_ = true; }
+void WalSource::allow_creation() {
+  if (opener_) opener_->allow_creation();
+}
 
 void WalSource::watch_catalog(const std::optional<StoredPosition>& stored) {
-  catalog_.remember(stored ? stored->catalog : std::string_view(), !stored && !slot_decoded_,
+  catalog_.remember(stored ? stored->catalog : std::string_view(), !stored && !slot_.decoded,
                     {std::max(told_flushed_lsn_, stored ? stored->point.lsn : Lsn()),
                      std::max(told_flushed_lsn_, stored ? stored->flushed : Lsn())});
   watch_.watch_catalog();
@@ -257,7 +262,7 @@ Result<bool> WalSource::pull_change(Change& change, Now now) {
   for (;;) {
     auto pulled = receive_time_.run([&] { return stream_.pull(now); });
     if (!pulled) {
-      return fail(explain_stream_error(std::move(pulled).error(), source_, plan_));
+      return fail(explain_stream_error(std::move(pulled).error(), settings_.source, slot_.plan));
     }
     switch (pulled->what) {
       case ReplicationStream::Pulled::What::nothing:
@@ -352,16 +357,13 @@ SourceState WalSource::state() const {
   switch (step_) {
     case Step::closed:
       return SourceState::closed;
-    case Step::waiting:
-      return SourceState::waiting;
-    case Step::asking:
-      return SourceState::asking;
     case Step::streaming:
       return SourceState::streaming;
     case Step::finishing:
       return SourceState::finishing;
     default:
-      return SourceState::opening;
+      if (in_phase(SlotOpener::Phase::waiting)) return SourceState::waiting;
+      return in_phase(SlotOpener::Phase::asking) ? SourceState::asking : SourceState::opening;
   }
 }
 
@@ -380,26 +382,16 @@ std::optional<MonoTime> WalSource::deadline() const {
     case Step::closed:
       return std::nullopt;
     case Step::streaming: {
-      std::optional<MonoTime> at = earlier(stream_.deadline(), watch_.deadline());
+      std::optional<MonoTime> at = first_deadline(stream_.deadline(), watch_.deadline());
       if (reading_ && !holding()) {
-        at = earlier(at, silence_.deadline());
+        at = first_deadline(at, silence_.deadline());
       }
-      return deferred_reply_ ? earlier(at, reply_allowed_) : at;
+      return deferred_reply_ ? first_deadline(at, reply_allowed_) : at;
     }
     case Step::finishing:
       return stream_.deadline();
-    default: {
-      if (control_.state() == Connection::State::closed) {
-        return MonoTime{};  // drive() has to begin.
-      }
-      std::optional<MonoTime> at = earlier(control_.deadline(), stream_.connection().deadline());
-      bool polls = step_ == Step::waiting || step_ == Step::creating_slot;
-      const bool idle = control_.state() == Connection::State::idle;
-      if (step_ == Step::waiting && idle) {
-        at = earlier(at, slot_watch_.deadline());
-      }
-      return polls && idle ? earlier(at, next_poll_) : at;
-    }
+    default:
+      return opener_->deadline();
   }
 }
 

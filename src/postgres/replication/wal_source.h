@@ -9,7 +9,6 @@
 #pragma once
 
 #include <cstdint>
-#include <map>
 #include <memory>
 #include <optional>
 #include <string>
@@ -21,15 +20,14 @@
 #include "outrider/ports/source.h"
 #include "postgres/catalog/catalog_watch.h"
 #include "postgres/catalog/partition_map.h"
-#include "postgres/client/connection.h"
-#include "postgres/client/login_patience.h"
 #include "postgres/client/notes.h"
-#include "postgres/preflight/preflight.h"
+#include "postgres/client/sql_runner.h"
 #include "postgres/replication/message_encoding.h"
 #include "postgres/replication/relation_resolver.h"
 #include "postgres/replication/replication_protocol.h"
 #include "postgres/replication/replication_stream.h"
 #include "postgres/replication/silence_judge.h"
+#include "postgres/replication/slot_opener.h"
 #include "postgres/replication/slot_source.h"
 #include "postgres/replication/slot_watch.h"
 #include "postgres/replication/stream_watch.h"
@@ -64,7 +62,7 @@ class WalSource final : public SlotSource {
 
   void open(std::optional<Lsn> resume_from, Now now) override;
   void replay_from(Lsn lsn) override { replay_from_ = lsn; }
-  std::chrono::microseconds clock_ahead() const override { return plan_.clock_ahead; }
+  std::chrono::microseconds clock_ahead() const override { return slot_.plan.clock_ahead; }
   Result<> drive(Now now) override;
   Result<bool> next(Change& change, Now now) override;
   std::string_view refused_bytes() const override { return refused_bytes_; }
@@ -72,7 +70,7 @@ class WalSource final : public SlotSource {
   Result<> send_status(const StandbyStatus& status, Now now) override;
   void finish() override;
   void close() override;
-  const SlotIdentity& identity() const override { return identity_; }
+  const SlotIdentity& identity() const override { return latest().identity; }
   std::optional<Lsn> fork_of(std::uint32_t timeline) const override;
   Result<> join(std::optional<StoredPosition>& stored, StreamStart& start, Lsn flushed) override;
   /// What join() does for a stream behind a snapshot too: the catalogue is watched from here on.
@@ -82,7 +80,7 @@ class WalSource final : public SlotSource {
   const Coverage& coverage() const { return catalog_.coverage(); }
   Lsn covered_until() const { return catalog_.last_good().value_or(Lsn()); }
   void note_rows_after(std::string created_at) { catalog_.note_rows_after(std::move(created_at)); }
-  Lsn wal_end() const override { return server_wal_end_; }
+  Lsn wal_end() const override { return latest().server_wal_end; }
   void allow_creation() override;
   SourceState state() const override;
   bool has_buffered() const override;
@@ -94,16 +92,16 @@ class WalSource final : public SlotSource {
   bool bound_reached() const { return bound_reached_; }
 
   const std::string* exported_snapshot() const override {
-    return step_ == Step::exporting ? &exported_snapshot_ : nullptr;
+    return opener_ ? opener_->exported_snapshot() : nullptr;
   }
-  void snapshot_taken() override { exported_snapshot_.clear(); }
+  void snapshot_taken() override {
+    if (opener_) opener_->snapshot_taken();
+  }
 
-  /// What the last successful preflight found; for logs, metrics and the witness.
-  const StartPlan& plan() const { return plan_; }
-  int walsender_pid() const { return walsender_pid_; }
+  /// Of the last stream.
+  const StartPlan& plan() const { return slot_.plan; }
   std::uint64_t opens() const { return opens_; }  ///< Less one: reconnects of the stream.
   std::uint64_t control_reconnects() const { return watch_.reconnects(); }
-  bool slot_created() const { return slot_created_; }  ///< By this process.
   /// What the server says about the slot, asked every watch_interval_ms while streaming and while
   /// waiting; nothing while there is no control connection.
   const std::optional<SlotHealth>& slot_health() const { return slot_watch_.health(); }
@@ -112,61 +110,15 @@ class WalSource final : public SlotSource {
   double decode_seconds() const { return decode_time_.seconds(); }
 
  private:
-  enum class Step : std::uint8_t {
-    closed,
-    control_connecting,
-    preflight,
-    preparing,
-    waiting,
-    stream_connecting,
-    identifying,
-    reading_history,
-    asking,
-    arming,
-    creating_slot,
-    exporting,
-    rechecking,
-    starting,
-    streaming,
-    finishing,
-  };
+  enum class Step : std::uint8_t { closed, opening, streaming, finishing };
 
-  WalSource(EventLoop& loop, const SourceConfig& source, const OutboxConfig& outbox,
-            const RouteConfig& route, const DsnProvider& dsn, NoteSink note,
-            PartitionMap partitions, bool leave_nothing);
+  WalSource(EventLoop& loop, WalSettings settings, const DsnProvider& dsn, PartitionMap partitions);
 
-  // wal_source_open.cc: from closed to streaming. Each step says whether it moved on.
+  const OpenedSlot& latest() const {
+    return opener_ && opener_->identified() ? opener_->slot() : slot_;
+  }
+  bool in_phase(SlotOpener::Phase phase) const { return opener_ && opener_->phase() == phase; }
   Result<> drive_opening(Now now);
-  Result<bool> advance(Now now);
-  Result<bool> on_control_connected(Now now);
-  Result<bool> on_preflight(Now now);
-  Result<bool> on_judged(Now now);
-  Result<> check_dry_run() const;
-  Result<bool> begin_preparing(Now now);
-  Result<bool> on_preparing(Now now);
-  Result<bool> on_waiting(Now now);
-  Result<bool> begin_preflight(Now now);
-  Result<bool> send_statement(Now now);
-  Result<bool> on_stream_connected(Now now);
-  Result<bool> on_identified(Now now);
-  Result<bool> on_history(Now now);
-  Result<> check_promotion() const;
-  Result<bool> begin_slot(Now now);
-  Result<bool> on_allowed(Now now);
-  Result<bool> on_armed(Now now);
-  Result<bool> on_creating_slot(Now now);
-  Result<bool> on_slot_refused(const ServerError& error, Now now);
-  Result<> watch_slot_creation(Now now);
-  Result<bool> begin_recheck(Now now);
-  Result<bool> on_rechecked(Now now);
-  Result<bool> on_started(Now now);
-  Result<> choose_decoder();
-  void wait_for_slot(Now now, const std::string& holder_pid);
-  Error replication_error(const ServerError& error) const;
-
-  // wal_source.cc: the stream, and the slot's health beside the wait.
-  Result<> ask_about_slot(Now now);
-  bool take_slot_answer(const Answer& answer);
   Result<> drive_streaming(Now now);
   Result<> judge_silence(Now now);
   Result<bool> pull_change(Change& change, Now now);
@@ -177,60 +129,31 @@ class WalSource final : public SlotSource {
   Error with_last_good(Error error) const;
   void apply_reading();
   Error judge_repeated(Error error);
-  void note(LogLevel level, std::string message,
-            std::vector<std::pair<std::string, std::string>> fields = {}) const;
 
-  SourceConfig source_;
-  OutboxConfig outbox_;
-  RouteConfig route_;
-  NoteSink note_;
-  bool leave_nothing_ = false;
-  Connection control_;
+  const WalSettings settings_;
+  SqlRunner control_;
   ReplicationStream stream_;
   CatalogWatch catalog_;
   SlotWatch slot_watch_;
   PartitionMap partitions_;
   StreamWatch watch_;
   SilenceJudge silence_;
-  LoginPatience login_;
 
   Step step_ = Step::closed;
   Lsn replay_from_ = Lsn::max();
-  std::optional<Lsn> resume_from_;
-  std::unique_ptr<Preflight> preflight_;
-  StartPlan plan_;
-  std::size_t statement_ = 0;
-  std::string application_name_;
-
-  // Waiting for the slot, or for its creation.
-  MonoTime next_poll_{};
-  MonoTime next_note_{};
-  bool recheck_sent_ = false;
-  bool slot_asked_ = false;  ///< SlotWatch's question is under way while waiting.
-  bool slot_created_ = false;
-  bool slot_created_now_ = false;  ///< Since open().
-  bool slot_decoded_ = true;       ///< Some transaction was read from it, before this stream.
-  bool creation_allowed_ = false;
-  std::string exported_snapshot_;
-  SlotIdentity identity_;
-  std::uint32_t streamed_timeline_ = 0;  ///< Of the last stream.
-  std::map<std::uint32_t, Lsn> forks_;   ///< Where each ancestor of our timeline ended.
-  Lsn slot_restart_lsn_;
-  Lsn server_wal_end_;  ///< When the stream's connection was made.
+  SlotOpener::History history_;
+  std::optional<SlotOpener> opener_;  ///< From open() until the stream runs.
+  OpenedSlot slot_;                   ///< Of the last stream.
 
   // The stream.
   MessageEncoding message_encoding_;
   std::unique_ptr<Decoder> decoder_;
   StageTimer receive_time_;
   StageTimer decode_time_;
-  Plugin decoder_plugin_ = Plugin::pgoutput;
-  Lsn started_from_;
   bool start_pending_ = false;
-  bool waited_ = false;  ///< For the slot, since open().
   bool reading_ = true;
   StreamBound bound_;
   bool bound_reached_ = false;
-  int walsender_pid_ = 0;
   std::string_view refused_bytes_;  ///< Of the message that the decoder has just refused.
   std::optional<RelationResolver> resolver_;
   std::optional<Keepalive> deferred_reply_;

@@ -1,0 +1,417 @@
+#include "postgres/replication/slot_opener.h"
+
+#include <algorithm>
+#include <chrono>
+#include <functional>
+#include <utility>
+
+#include "outrider/base/parse_number.h"
+#include "postgres/client/sql_text.h"
+#include "postgres/replication/timeline_history.h"
+
+namespace outrider {
+namespace {
+
+using std::chrono::milliseconds;
+
+constexpr milliseconds kQueryTimeout{30'000};
+constexpr milliseconds kStartTimeout{60'000};
+/// How long the creation of a slot may take before the log says what it waits for.
+constexpr milliseconds kBlockersDelay{2'000};
+constexpr milliseconds kNoteInterval{60'000};
+
+std::string slot_recheck_sql(const std::string& slot) {
+  return "SELECT pg_catalog.current_setting('synchronous_standby_names') AS names, "
+         "s.confirmed_flush_lsn AS confirmed, s.restart_lsn AS restart, "
+         "(EXTRACT(EPOCH FROM pg_catalog.clock_timestamp()) * 1000000)::bigint AS clock, "
+         "(SELECT t.total_txns > 0 FROM pg_catalog.pg_stat_replication_slots t"
+         " WHERE t.slot_name = s.slot_name) AS decoded "
+         "FROM (SELECT 1) AS one LEFT JOIN pg_catalog.pg_replication_slots s ON s.slot_name = " +
+         quote_literal(slot);
+}
+
+}  // namespace
+
+SlotOpener::SlotOpener(const WalSettings& settings, SqlRunner& control, SqlConnection& walsender,
+                       SlotWatch& slot_watch, PartitionMap& partitions, History& history,
+                       std::optional<Lsn> resume_from, Lsn replay_from)
+    : settings_(settings),
+      source_(settings.source),
+      control_(control),
+      walsender_(walsender),
+      slot_watch_(slot_watch),
+      partitions_(partitions),
+      history_(history),
+      resume_from_(resume_from),
+      replay_from_(replay_from) {}
+
+SqlRunner::OnAnswer SlotOpener::expect_rows(std::string what, OnRows then) {
+  return
+      [what = std::move(what), then = std::move(then)](const Answer& answer, Now now) -> Result<> {
+        if (answer.error) return fail(classify_server_error(what, *answer.error));
+        return then(answer.rows, now);
+      };
+}
+
+Result<> SlotOpener::drive(Now now) {
+  Result<> driven = advance(now);
+  if (!driven && phase_ == Phase::connecting) {
+    return fail(history_.login.judge(std::move(driven).error(), now.mono));
+  }
+  return driven;
+}
+
+Result<> SlotOpener::advance(Now now) {
+  if (control_.closed()) {
+    OUTRIDER_TRY(control_.open(now, std::bind_front(&SlotOpener::begin_preflight, this)));
+  }
+  OUTRIDER_TRY(control_.poll(now));
+  if (!walsender_.closed()) {
+    OUTRIDER_TRY(walsender_.poll(now));
+  }
+  OUTRIDER_TRY(control_.dispatch(now));
+  OUTRIDER_TRY(walsender_.dispatch(now));
+  switch (phase_) {
+    case Phase::waiting:
+      return poll_holder(now);
+    case Phase::asking:
+      return creation_allowed_ ? create_slot(now) : Result<>();
+    case Phase::creating:
+      return poll_blockers(now);
+    case Phase::exporting:
+      return exported_snapshot_.empty() ? recheck(now) : Result<>();
+    default:
+      return {};
+  }
+}
+
+std::optional<MonoTime> SlotOpener::deadline() const {
+  if (control_.closed()) {
+    return MonoTime{};  // drive() has to begin.
+  }
+  if (control_.idle() && phase_ == Phase::waiting) {
+    return std::min(next_poll_, slot_watch_.deadline());
+  }
+  const bool polls = control_.idle() && phase_ == Phase::creating;
+  return first_deadline(polls ? next_poll_ : control_.deadline(),
+                        walsender_.connection().deadline());
+}
+
+Result<> SlotOpener::begin_preflight(Now now) {
+  SourceConfig source = source_;
+  source.create_slot = true;  // require_slot() and the core decide that.
+  preflight_.emplace(source, settings_.outbox, settings_.route);
+  phase_ = Phase::preflight;
+  return continue_preflight(now);
+}
+
+Result<> SlotOpener::continue_preflight(Now now) {
+  if (const std::optional<std::string> sql = preflight_->next_statement()) {
+    const auto take = [this](const QueryResult& rows, Now at) {
+      preflight_->take(rows);
+      return continue_preflight(at);
+    };
+    return control_.submit(*sql, now, kQueryTimeout,
+                           expect_rows("cannot read the catalogue", take));
+  }
+  OUTRIDER_TRY(slot_.plan, preflight_->judge());
+  if (slot_.plan.slot_active) {
+    wait_for_slot(now, std::to_string(slot_.plan.slot_active_pid));
+    return {};
+  }
+  history_.next_standby_note = MonoTime{};
+  return prepare(now);
+}
+
+void SlotOpener::wait_for_slot(Now now, const std::string& holder_pid) {
+  slot_.waited = true;
+  history_.login.let_in();
+  phase_ = Phase::waiting;
+  walsender_.close();
+  next_poll_ = now.mono + milliseconds(source_.slot_poll_interval_ms);
+  if (now.mono >= history_.next_standby_note) {
+    history_.next_standby_note = now.mono + kNoteInterval;
+    settings_.note({LogLevel::info,
+                    "standby: the slot is held by another process, waiting for it",
+                    {{"slot", source_.slot}, {"holder_pid", holder_pid}}});
+  }
+}
+
+Result<> SlotOpener::poll_holder(Now now) {
+  if (control_.idle() && now.mono >= next_poll_) {
+    return control_.submit(
+        holder_sql(source_.slot, source_.evict_holder_after_ms), now, kQueryTimeout,
+        expect_rows("cannot look at the slot", std::bind_front(&SlotOpener::on_holder, this)));
+  }
+  if (control_.idle() && slot_watch_.due(now.mono)) {
+    return control_.submit(slot_watch_.ask(control_.connection().server_version(), now), now,
+                           kQueryTimeout, [this](const Answer& answer, Now) {
+                             slot_watch_.take(answer);
+                             return Result<>();
+                           });
+  }
+  return {};
+}
+
+// Once the slot is free or gone, the preflight runs again: a standby may have waited for days.
+Result<> SlotOpener::on_holder(const QueryResult& rows, Now now) {
+  if (rows.rows.empty() || rows.text(0, "active") != "t") {
+    return begin_preflight(now);
+  }
+  if (source_.evict_holder_after_ms != 0 && rows.text(0, "evicted") == "t") {
+    settings_.note({LogLevel::warn,
+                    "the process that held the slot had reported nothing: it was ended",
+                    {{"slot", source_.slot},
+                     {"holder_pid", rows.text(0, "active_pid")},
+                     {"silent_ms", rows.text(0, "silent_ms")}}});
+  }
+  wait_for_slot(now, rows.text(0, "active_pid"));
+  return {};
+}
+
+Result<> SlotOpener::prepare(Now now) {
+  StartPlan& plan = slot_.plan;
+  if (settings_.dry_run && plan.create_slot && resume_from_) {
+    return fail(ErrorKind::fatal,
+                "the temporary slot of the dry run ended with its connection, and what was "
+                "committed since cannot be shown",
+                "start the dry run again");
+  }
+  if (settings_.dry_run && !plan.statements.empty()) {
+    return fail(
+        ErrorKind::configuration,
+        "publication \"" + source_.publication +
+            "\" does not exist, and a dry run makes nothing that stays",
+        "set source.plugin: wal2json for the dry run, or run first: " + plan.statements.front());
+  }
+  for (const std::string& warning : plan.warnings) {
+    settings_.note({LogLevel::warn, warning, {}});
+  }
+  partitions_.begin(plan);
+  partitions_.extend_filter(plan);
+  phase_ = Phase::preparing;
+  return run_statement(0, now);
+}
+
+/// The plan's statements from `index` on, then the replication connection.
+Result<> SlotOpener::run_statement(std::size_t index, Now now) {
+  if (index == slot_.plan.statements.size()) {
+    phase_ = Phase::connecting;
+    return walsender_.closed() ? walsender_.open(now, std::bind_front(&SlotOpener::identify, this))
+                               : identify(now);
+  }
+  const std::string& sql = slot_.plan.statements[index];
+  const auto done = [this, index, sql](const QueryResult&, Now at) {
+    settings_.note({LogLevel::info, "statement done", {{"statement", sql}}});
+    return run_statement(index + 1, at);
+  };
+  return control_.submit(sql, now, milliseconds(source_.lock_timeout_ms) + kQueryTimeout,
+                         expect_rows("cannot run \"" + sql + "\"", done));
+}
+
+// Every role that may replicate may ask this, and it is asked where the stream will run.
+Result<> SlotOpener::identify(Now now) {
+  history_.login.let_in();
+  slot_.walsender_pid = walsender_.connection().backend_pid();
+  phase_ = Phase::preparing;
+  return walsender_.submit(
+      "IDENTIFY_SYSTEM", now, kQueryTimeout,
+      expect_rows("cannot identify the server", std::bind_front(&SlotOpener::on_identified, this)));
+}
+
+Result<> SlotOpener::on_identified(const QueryResult& rows, Now now) {
+  const auto timeline = parse_number<std::uint32_t>(rows.text(0, "timeline")).value_or(0);
+  slot_.identity = {rows.text(0, "systemid"), rows.text(0, "dbname"), source_.slot, timeline};
+  slot_.server_wal_end = Lsn::parse(rows.text(0, "xlogpos")).value_or(Lsn());
+  slot_.forks.clear();
+  if (timeline <= 1) {
+    return require_slot(now);
+  }
+  const auto take = [this](const QueryResult& history, Now at) -> Result<> {
+    slot_.forks = parse_timeline_history(history.text(0, "content"));
+    OUTRIDER_TRY(check_promotion());
+    return require_slot(at);
+  };
+  return walsender_.submit("TIMELINE_HISTORY " + std::to_string(timeline), now, kQueryTimeout,
+                           expect_rows("cannot read the server's timeline history", take));
+}
+
+// After the fork our positions name other rows on the new timeline. Checked before anything is sent
+// to the slot, which would take such a position for its own.
+Result<> SlotOpener::check_promotion() const {
+  const std::uint32_t streamed = history_.streamed_timeline;
+  if (!resume_from_ || streamed == 0 || streamed == slot_.identity.timeline) {
+    return {};
+  }
+  const std::optional<Lsn> fork = slot_.fork_of(streamed);
+  if (fork && *resume_from_ <= *fork) {
+    return {};
+  }
+  return fail(ErrorKind::fatal,
+              "the server was promoted: timeline " + std::to_string(streamed) +
+                  (fork ? " ended at " + fork->to_string() : " is none of its ancestors") +
+                  ", this relay is at " + resume_from_->to_string() +
+                  "; records beyond the end are phantoms, the new primary does not have their rows",
+              "start the relay again: it goes on from the new primary's slot", "SERVER_PROMOTED");
+}
+
+// A slot that was there and is gone took events with it: a new one begins after them, and after the
+// next start nobody would know.
+Result<> SlotOpener::require_slot(Now now) {
+  if (!slot_.plan.create_slot) {
+    return recheck(now);
+  }
+  if (resume_from_) {
+    return fail(ErrorKind::fatal,
+                "slot \"" + source_.slot +
+                    "\" is gone while the relay runs; rows committed between " +
+                    resume_from_->to_string() + " and " + slot_.server_wal_end.to_string() +
+                    " may be missing in Kafka, and all later ones until there is a new slot",
+                "find out who dropped it (a failover slot that was still temporary goes at a "
+                "promotion), start once with delivery.on_slot_lost: recreate, and only when it "
+                "streams send the rows of the whole gap again (\"outrider republish\")",
+                "SLOT_MISSING");
+  }
+  phase_ = Phase::asking;
+  creation_allowed_ = settings_.dry_run;
+  return {};
+}
+
+// An SQL statement starts the server's timer for client_connection_check_interval (pinned before).
+// CREATE_REPLICATION_SLOT does not, but with the timer running it notices that its client is gone
+// and drops the unfinished slot.
+Result<> SlotOpener::create_slot(Now now) {
+  phase_ = Phase::preparing;
+  return walsender_.submit("SELECT 1", now, kQueryTimeout, [this](const Answer&, Now armed) {
+    phase_ = Phase::creating;
+    next_poll_ = armed.mono + kBlockersDelay;
+    const std::string sql = create_slot_sql(source_.slot, slot_.plan, settings_.dry_run,
+                                            source_.snapshot != SnapshotMode::never);
+    // No timeout of our own: lock_timeout bounds each wait at the server.
+    return walsender_.submit(sql, armed, milliseconds(0), [this](const Answer& answer, Now at) {
+      return answer.error ? on_slot_refused(*answer.error, at) : on_slot_created(answer.rows, at);
+    });
+  });
+}
+
+Result<> SlotOpener::poll_blockers(Now now) {
+  if (!control_.idle() || now.mono < next_poll_) {
+    return {};
+  }
+  next_poll_ = now.mono + kNoteInterval;
+  const auto report = [this](const Answer& answer, Now) {
+    const QueryResult& rows = answer.rows;
+    for (std::size_t row = 0; !answer.error && row < rows.rows.size(); ++row) {
+      settings_.note({LogLevel::warn,
+                      "creating the slot waits for a transaction to end",
+                      {{"slot", source_.slot},
+                       {"pid", rows.text(row, "pid")},
+                       {"user", rows.text(row, "usename")},
+                       {"application_name", rows.text(row, "application_name")},
+                       {"state", rows.text(row, "state")},
+                       {"since", rows.text(row, "xact_start")}}});
+    }
+    return Result<>();
+  };
+  return control_.submit(blockers_sql(slot_.walsender_pid), now, kQueryTimeout, report);
+}
+
+Result<> SlotOpener::on_slot_created(const QueryResult& rows, Now now) {
+  control_.cancel();  // Who blocked it no longer matters.
+  slot_.created = true;
+  StartPlan& plan = slot_.plan;
+  const std::string consistent_point = rows.rows.empty() ? "" : rows.text(0, "consistent_point");
+  plan.confirmed_flush_lsn = Lsn::parse(consistent_point).value_or(Lsn());
+  slot_.server_wal_end = std::max(slot_.server_wal_end, plan.confirmed_flush_lsn);
+  settings_.note({LogLevel::info,
+                  settings_.dry_run ? "temporary slot created" : "slot created",
+                  {{"slot", source_.slot},
+                   {"plugin", to_string(plan.plugin)},
+                   {"why", plan.plugin_reason},
+                   {"consistent_point", consistent_point}}});
+  if (source_.snapshot == SnapshotMode::never) {
+    return recheck(now);
+  }
+  exported_snapshot_ = rows.text(0, "snapshot_name");
+  phase_ = Phase::exporting;
+  return {};
+}
+
+// Not every role can see beforehand whether the server has and allows wal2json.
+Result<> SlotOpener::on_slot_refused(const ServerError& error, Now now) {
+  const std::optional<Plugin> fallback = slot_.plan.fallback_plugin;
+  if (!fallback || !control_.idle() ||
+      !is_plugin_unavailable(error.sqlstate, error.message, slot_.plan.plugin)) {
+    return fail(explain(error));
+  }
+  settings_.note({LogLevel::warn,
+                  "the server does not have or allow the preferred output plugin",
+                  {{"plugin", to_string(slot_.plan.plugin)},
+                   {"instead", to_string(*fallback)},
+                   {"error", error.message}}});
+  OUTRIDER_TRY(slot_.plan, preflight_->judge(fallback));
+  return prepare(now);
+}
+
+// Creating may have taken long: check again whether commits would wait for us, and where the slot
+// stands now, as late as possible before the stream starts.
+Result<> SlotOpener::recheck(Now now) {
+  const Plugin plugin = slot_.plan.plugin;
+  if (history_.plugin && *history_.plugin != plugin) {
+    return fail(ErrorKind::fatal,
+                "slot \"" + source_.slot + "\" was made with " + to_string(*history_.plugin) +
+                    " when the relay started and is now one of " + to_string(plugin),
+                "find out who dropped and made the slot anew, then start the relay again");
+  }
+  history_.plugin = plugin;
+  phase_ = Phase::preparing;
+  control_.when_idle([this](Now at) {
+    return control_.submit(
+        slot_recheck_sql(source_.slot), at, kQueryTimeout,
+        expect_rows("cannot look at the slot", std::bind_front(&SlotOpener::start, this)));
+  });
+  return control_.dispatch(now);
+}
+
+Result<> SlotOpener::start(const QueryResult& rows, Now now) {
+  const std::string application_name = walsender_application_name(source_.slot);
+  const std::string names = rows.text(0, "names");
+  if (counts_as_synchronous(names, application_name)) {
+    return fail(synchronous_error(application_name, names));
+  }
+  StartPlan& plan = slot_.plan;
+  plan.confirmed_flush_lsn =
+      std::max(plan.confirmed_flush_lsn, Lsn::parse(rows.text(0, "confirmed")).value_or(Lsn()));
+  plan.clock_ahead =
+      WallTime(std::chrono::microseconds(rows.number(0, "clock").value_or(0))) - now.wall;
+  slot_.restart_lsn = Lsn::parse(rows.text(0, "restart")).value_or(Lsn());
+  slot_.decoded = rows.text(0, "decoded") == "t";
+  slot_.start_lsn =
+      std::max(std::min(resume_from_.value_or(Lsn()), replay_from_), plan.confirmed_flush_lsn);
+  phase_ = Phase::starting;
+  return walsender_.submit(start_replication_sql(source_.slot, slot_.start_lsn, plan), now,
+                           kStartTimeout, std::bind_front(&SlotOpener::on_started, this));
+}
+
+Result<> SlotOpener::on_started(const Answer& answer, Now now) {
+  if (answer.error && answer.error->sqlstate == "55006") {  // object_in_use
+    wait_for_slot(now, "");
+    return {};
+  }
+  if (answer.error) {
+    return fail(explain(*answer.error));
+  }
+  if (walsender_.connection().state() != SqlConnection::State::copy_both) {
+    return fail(ErrorKind::fatal,
+                "the server did not begin to stream from slot \"" + source_.slot + "\"");
+  }
+  history_.streamed_timeline = slot_.identity.timeline;
+  phase_ = Phase::started;
+  return {};
+}
+
+Error SlotOpener::explain(const ServerError& error) const {
+  return explain_replication_error(error.sqlstate, error.message, error.hint, source_, slot_.plan);
+}
+
+}  // namespace outrider

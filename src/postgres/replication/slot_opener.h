@@ -1,0 +1,112 @@
+// SlotOpener: one attempt to get from no connection to a running START_REPLICATION.
+//
+// On the control connection it runs the preflight, waits as a standby while another process holds
+// the slot, and creates the publication. On the replication connection it identifies the server,
+// creates the slot once that is allowed, and starts the stream. Borrows both connections. Thread:
+// loop; nothing blocks. Errors end the attempt: the caller closes the connections.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <optional>
+#include <string>
+
+#include "postgres/catalog/partition_map.h"
+#include "postgres/client/login_patience.h"
+#include "postgres/client/sql_runner.h"
+#include "postgres/replication/slot_watch.h"
+#include "postgres/replication/wal_context.h"
+
+namespace outrider {
+
+class SlotOpener {
+ public:
+  /// What one attempt has to know of the earlier ones.
+  struct History {
+    LoginPatience login;
+    MonoTime next_standby_note{};
+    std::optional<Plugin> plugin;         ///< Cannot change: there is one decoder for all streams.
+    std::uint32_t streamed_timeline = 0;  ///< Where the last stream began.
+  };
+
+  /// As far as it matters to the caller, or to the meaning of an error.
+  enum class Phase : std::uint8_t {
+    connecting,
+    preflight,
+    waiting,    ///< For another process to release the slot.
+    preparing,  ///< Any statement that has no phase of its own.
+    asking,     ///< For allow_creation().
+    creating,
+    exporting,  ///< Until snapshot_taken().
+    starting,
+    started,
+  };
+
+  /// `resume_from` and `replay_from` are those of ChangeSource. Both connections are closed.
+  SlotOpener(const WalSettings& settings, SqlRunner& control, SqlConnection& walsender,
+             SlotWatch& slot_watch, PartitionMap& partitions, History& history,
+             std::optional<Lsn> resume_from, Lsn replay_from);
+  ~SlotOpener() { control_.cancel(); }
+  SlotOpener(const SlotOpener&) = delete;
+  SlotOpener& operator=(const SlotOpener&) = delete;
+
+  Result<> drive(Now now);
+  std::optional<MonoTime> deadline() const;
+
+  Phase phase() const { return phase_; }
+  /// Filled in as the attempt goes on, and complete in phase `started`.
+  const OpenedSlot& slot() const { return slot_; }
+  bool identified() const { return !slot_.identity.slot.empty(); }
+
+  void allow_creation() { creation_allowed_ = true; }
+  const std::string* exported_snapshot() const {
+    return phase_ == Phase::exporting ? &exported_snapshot_ : nullptr;
+  }
+  void snapshot_taken() { exported_snapshot_.clear(); }
+
+ private:
+  using OnRows = std::function<Result<>(const QueryResult&, Now)>;
+
+  /// A server error ends the attempt with the message `what`.
+  static SqlRunner::OnAnswer expect_rows(std::string what, OnRows then);
+
+  Result<> advance(Now now);
+  Result<> begin_preflight(Now now);
+  Result<> continue_preflight(Now now);
+  void wait_for_slot(Now now, const std::string& holder_pid);
+  Result<> poll_holder(Now now);
+  Result<> on_holder(const QueryResult& rows, Now now);
+  Result<> prepare(Now now);
+  Result<> run_statement(std::size_t index, Now now);
+  Result<> identify(Now now);
+  Result<> on_identified(const QueryResult& rows, Now now);
+  Result<> check_promotion() const;
+  Result<> require_slot(Now now);
+  Result<> create_slot(Now now);
+  Result<> poll_blockers(Now now);
+  Result<> on_slot_created(const QueryResult& rows, Now now);
+  Result<> on_slot_refused(const ServerError& error, Now now);
+  Result<> recheck(Now now);
+  Result<> start(const QueryResult& rows, Now now);
+  Result<> on_started(const Answer& answer, Now now);
+  Error explain(const ServerError& error) const;
+
+  const WalSettings& settings_;
+  const SourceConfig& source_;
+  SqlRunner& control_;
+  SqlRunner walsender_;
+  SlotWatch& slot_watch_;
+  PartitionMap& partitions_;
+  History& history_;
+  const std::optional<Lsn> resume_from_;
+  const Lsn replay_from_;
+
+  Phase phase_ = Phase::connecting;
+  std::optional<Preflight> preflight_;
+  OpenedSlot slot_;
+  MonoTime next_poll_{};  ///< For the slot's holder, or for who blocks its creation.
+  bool creation_allowed_ = false;
+  std::string exported_snapshot_;
+};
+
+}  // namespace outrider

@@ -1,0 +1,48 @@
+// What the parts of WalSource share: its settings, and what was learned when the slot was opened.
+#pragma once
+
+#include <algorithm>
+#include <cstdint>
+#include <map>
+#include <optional>
+
+#include "outrider/base/clock.h"
+#include "outrider/config/config.h"
+#include "outrider/ports/position.h"
+#include "postgres/client/notes.h"
+#include "postgres/preflight/preflight.h"
+
+namespace outrider {
+
+struct WalSettings {
+  SourceConfig source;
+  OutboxConfig outbox;
+  RouteConfig route;
+  NoteSink note;
+  bool dry_run = false;
+};
+
+struct OpenedSlot {
+  StartPlan plan;
+  SlotIdentity identity;
+  std::map<std::uint32_t, Lsn> forks;  ///< Where each ancestor of the server's timeline ended.
+  Lsn server_wal_end;                  ///< When the replication connection was made.
+  Lsn restart_lsn;
+  Lsn start_lsn;  ///< As given to START_REPLICATION.
+  int walsender_pid = 0;
+  bool waited = false;   ///< As a standby, in this attempt.
+  bool created = false;  ///< In this attempt.
+  bool decoded = true;   ///< Some transaction was read from the slot before.
+
+  std::optional<Lsn> fork_of(std::uint32_t timeline) const {
+    const auto fork = forks.find(timeline);
+    return fork == forks.end() ? std::nullopt : std::optional(fork->second);
+  }
+};
+
+inline std::optional<MonoTime> first_deadline(std::optional<MonoTime> a,
+                                              std::optional<MonoTime> b) {
+  return a && b ? std::min(*a, *b) : (a ? a : b);
+}
+
+}  // namespace outrider
