@@ -1,6 +1,6 @@
 // The catalogue's question behind TableFacts: one statement, and what its rows say.
 //
-// Pure; asked over the control connection by WalSource. By names and type OIDs of the stream's
+// Pure; asked over the control connection by StreamWatch. By names and type OIDs of the stream's
 // Relation, so that a column which is gone by now still has a type. No errors: what the catalogue
 // does not know stays at its default.
 #pragma once

@@ -1,11 +1,10 @@
 // WalSource: a replication slot as the relay's ChangeSource.
 //
-// Opens a control connection, runs the preflight on it, waits as a standby while another relay
-// holds the slot, creates what it was told to create, opens the walsender's connection and streams.
-// The control connection stays open beside the stream (StreamWatch). Owns both connections, the
-// decoder and the partition map; the last two live as long as the source, across connections.
-// Outlived by the loop. Thread: loop; nothing blocks. Errors that end a connection close the
-// source; a server error that comes back at the same place kSameErrorMax times is `fatal`.
+// Owns what survives a reconnect: the control and replication connections, the decoder, and what
+// is known of the catalog. A SlotOpener exists for each attempt to connect, then a WalStream for as
+// long as the connection lasts. Outlived by the loop. Thread: loop; nothing blocks. Errors that end
+// a connection close the source; a server error that comes back at the same place kSameErrorMax
+// times is `fatal`.
 #pragma once
 
 #include <cstdint>
@@ -13,7 +12,6 @@
 #include <optional>
 #include <string>
 
-#include "outrider/base/stage_timer.h"
 #include "outrider/config/config.h"
 #include "outrider/decode/decoder.h"
 #include "outrider/loop/event_loop.h"
@@ -22,31 +20,14 @@
 #include "postgres/catalog/partition_map.h"
 #include "postgres/client/notes.h"
 #include "postgres/client/sql_runner.h"
-#include "postgres/replication/message_encoding.h"
-#include "postgres/replication/relation_resolver.h"
-#include "postgres/replication/replication_protocol.h"
 #include "postgres/replication/replication_stream.h"
-#include "postgres/replication/silence_judge.h"
 #include "postgres/replication/slot_opener.h"
 #include "postgres/replication/slot_source.h"
 #include "postgres/replication/slot_watch.h"
 #include "postgres/replication/stream_watch.h"
+#include "postgres/replication/wal_stream.h"
 
 namespace outrider {
-
-/// Where a run ends: before the first transaction that was committed at or behind one of these.
-struct StreamBound {
-  std::optional<Lsn> lsn;
-  std::optional<WallTime> time;
-
-  bool passed_by(const Change& change) const {
-    if (const auto* begin = std::get_if<Begin>(&change)) {
-      return (lsn && begin->commit_lsn >= *lsn) || (time && begin->commit_time >= *time);
-    }
-    const auto* message = std::get_if<LogicalMessage>(&change);  // Alone it has no time.
-    return message != nullptr && !message->transactional && lsn && message->lsn > *lsn;
-  }
-};
 
 class WalSource final : public SlotSource {
  public:
@@ -65,7 +46,9 @@ class WalSource final : public SlotSource {
   std::chrono::microseconds clock_ahead() const override { return slot_.plan.clock_ahead; }
   Result<> drive(Now now) override;
   Result<bool> next(Change& change, Now now) override;
-  std::string_view refused_bytes() const override { return refused_bytes_; }
+  std::string_view refused_bytes() const override {
+    return stream_ ? stream_->refused_bytes() : std::string_view();
+  }
   void set_reading(bool on) override;
   Result<> send_status(const StandbyStatus& status, Now now) override;
   void finish() override;
@@ -87,9 +70,9 @@ class WalSource final : public SlotSource {
   std::optional<MonoTime> deadline() const override;
 
   /// Give nothing that lies behind the bound.
-  void stop_before(const StreamBound& bound) { bound_ = bound; }
+  void stop_before(const StreamBound& bound) { progress_.bound = bound; }
   /// Everything before the bound was given; for a time only if something came behind it.
-  bool bound_reached() const { return bound_reached_; }
+  bool bound_reached() const { return progress_.bound_reached; }
 
   const std::string* exported_snapshot() const override {
     return opener_ ? opener_->exported_snapshot() : nullptr;
@@ -106,11 +89,15 @@ class WalSource final : public SlotSource {
   /// waiting; nothing while there is no control connection.
   const std::optional<SlotHealth>& slot_health() const { return slot_watch_.health(); }
   /// Estimates of the time spent on taking messages from the connection, and on decoding them.
-  double receive_seconds() const { return receive_time_.seconds(); }
-  double decode_seconds() const { return decode_time_.seconds(); }
+  double receive_seconds() const { return progress_.receive_time.seconds(); }
+  double decode_seconds() const { return progress_.decode_time.seconds(); }
 
  private:
-  enum class Step : std::uint8_t { closed, opening, streaming, finishing };
+  struct RepeatedError {
+    Lsn at;
+    std::string code;
+    int count = 0;
+  };
 
   WalSource(EventLoop& loop, WalSettings settings, const DsnProvider& dsn, PartitionMap partitions);
 
@@ -120,53 +107,32 @@ class WalSource final : public SlotSource {
   bool in_phase(SlotOpener::Phase phase) const { return opener_ && opener_->phase() == phase; }
   Result<> drive_opening(Now now);
   Result<> drive_streaming(Now now);
-  Result<> judge_silence(Now now);
-  Result<bool> pull_change(Change& change, Now now);
-  Result<bool> on_message(std::span<char> message, Change& change, Now now);
-  bool on_keepalive(const PrimaryKeepalive& keepalive, Change& change, Now now);
   tl::unexpected<Error> close_with(Error error);
-  bool holding() const { return resolver_ && resolver_->holding(); }
   Error with_last_good(Error error) const;
-  void apply_reading();
   Error judge_repeated(Error error);
 
   const WalSettings settings_;
+  // The connections outlive an attempt, since they remember which hosts did not answer.
   SqlRunner control_;
-  ReplicationStream stream_;
+  ReplicationStream replication_;
   CatalogWatch catalog_;
   SlotWatch slot_watch_;
   PartitionMap partitions_;
   StreamWatch watch_;
-  SilenceJudge silence_;
-
-  Step step_ = Step::closed;
-  Lsn replay_from_ = Lsn::max();
-  SlotOpener::History history_;
-  std::optional<SlotOpener> opener_;  ///< From open() until the stream runs.
-  OpenedSlot slot_;                   ///< Of the last stream.
-
-  // The stream.
-  MessageEncoding message_encoding_;
   std::unique_ptr<Decoder> decoder_;
-  StageTimer receive_time_;
-  StageTimer decode_time_;
-  bool start_pending_ = false;
-  bool reading_ = true;
-  StreamBound bound_;
-  bool bound_reached_ = false;
-  std::string_view refused_bytes_;  ///< Of the message that the decoder has just refused.
-  std::optional<RelationResolver> resolver_;
-  std::optional<Keepalive> deferred_reply_;
-  MonoTime reply_allowed_{};
-  StandbyStatus last_status_;
+
+  SlotOpener::History history_;
+  OpenedSlot slot_;  ///< Of the last stream.
+  WalStream::Progress progress_;
+  RepeatedError repeated_;
+  Lsn replay_from_ = Lsn::max();
   Lsn told_flushed_lsn_;  ///< Highest ever, over all connections.
+  bool reading_ = true;
   std::uint64_t opens_ = 0;
 
-  // Judging an error that comes again and again.
-  Lsn furthest_;
-  Lsn error_at_;
-  std::string error_code_;
-  int same_errors_ = 0;
+  // At most one of them exists; neither while the source is closed.
+  std::optional<SlotOpener> opener_;
+  std::optional<WalStream> stream_;
 };
 
 }  // namespace outrider

@@ -1,0 +1,207 @@
+#include "postgres/replication/wal_stream.h"
+
+#include <algorithm>
+#include <chrono>
+#include <string>
+#include <utility>
+
+#include "outrider/base/check.h"
+
+namespace outrider {
+namespace {
+
+/// A server that shuts down asks for replies tens of thousands of times a second.
+constexpr std::chrono::milliseconds kReplyGap{5};
+
+}  // namespace
+
+WalStream::WalStream(const WalSettings& settings, const OpenedSlot& slot,
+                     ReplicationStream& connection, Decoder& decoder, StreamWatch& watch,
+                     RelationResolver resolver, Progress& progress, Now now)
+    : source_(settings.source),
+      slot_(slot),
+      connection_(connection),
+      decoder_(decoder),
+      watch_(watch),
+      progress_(progress),
+      resolver_(std::move(resolver)),
+      message_encoding_(slot.plan.encoding, settings.outbox, settings.route),
+      silence_(std::chrono::milliseconds(source_.silence_probe_ms)) {
+  decoder_.reset();
+  connection_.begin(now);
+  silence_.restart(now.mono);
+}
+
+Result<> WalStream::drive(Now now) {
+  OUTRIDER_TRY(connection_.drive(now));
+  if (finishing_) {
+    return {};
+  }
+  OUTRIDER_TRY(watch_.drive(now));
+  OUTRIDER_TRY(resolver_.check_timeout(now));
+  return check_silence(now);
+}
+
+Result<> WalStream::check_silence(Now now) {
+  if (!reading_ || resolver_.holding()) {
+    silence_.restart(now.mono);
+    return {};
+  }
+  const WalsenderActivity activity = watch_.activity_since(silence_.overdue_since());
+  switch (silence_.judge(now.mono, connection_.last_heard(), activity)) {
+    case SilenceJudge::Verdict::fine:
+      return {};
+    case SilenceJudge::Verdict::probe:
+      return connection_.send_status(last_status_, true, now);
+    case SilenceJudge::Verdict::ask:
+      watch_.ask_now(now);
+      return {};
+    case SilenceJudge::Verdict::dead:
+      break;
+  }
+  return fail(ErrorKind::transient, "the server has been silent for " +
+                                        std::to_string(2 * source_.silence_probe_ms) +
+                                        " ms and does not answer: the link is dead");
+}
+
+Result<bool> WalStream::next(Change& change, Now now) {
+  if (start_pending_) {
+    start_pending_ = false;
+    change = StreamStart{
+        .confirmed_flush_lsn = slot_.start_lsn,
+        .wal_sender_timeout = std::chrono::milliseconds(slot_.plan.wal_sender_timeout_ms),
+        .after_standby = slot_.waited,
+        .created = slot_.created,
+        .server_wal_end = slot_.server_wal_end,
+        .slot_confirmed_lsn = slot_.plan.confirmed_flush_lsn,
+        .slot_restart_lsn = slot_.restart_lsn,
+    };
+    return true;
+  }
+  if (deferred_reply_ && now.mono >= reply_allowed_) {
+    change = *std::exchange(deferred_reply_, std::nullopt);
+    reply_allowed_ = now.mono + kReplyGap;
+    return true;
+  }
+  if (!resolver_.holding()) [[likely]] {
+    return pull(change, now);
+  }
+  Result<bool> resumed = resolver_.resume(change, now);
+  apply_reading();
+  return resumed;
+}
+
+Result<bool> WalStream::pull(Change& change, Now now) {
+  if (progress_.bound_reached && !finishing_) {
+    return false;
+  }
+  for (;;) {
+    auto pulled = progress_.receive_time.run([&] { return connection_.pull(now); });
+    if (!pulled) {
+      return fail(explain_stream_error(std::move(pulled).error(), source_, slot_.plan));
+    }
+    switch (pulled->what) {
+      case ReplicationStream::Pulled::What::nothing:
+        return false;
+      case ReplicationStream::Pulled::What::ended:
+        change = StreamEnd{};
+        return true;
+      case ReplicationStream::Pulled::What::message:
+        break;
+    }
+    OUTRIDER_TRY(const bool given, on_message(pulled->message, change, now));
+    if (given) {
+      return true;
+    }
+    if (resolver_.holding() || progress_.bound_reached) {
+      apply_reading();
+      return false;
+    }
+  }
+}
+
+Result<bool> WalStream::on_message(std::span<char> message, Change& change, Now now) {
+  OUTRIDER_TRY(ServerMessage parsed, parse_server_message(message));
+  if (const auto* keepalive = std::get_if<PrimaryKeepalive>(&parsed)) {
+    return on_keepalive(*keepalive, change, now);
+  }
+  const XLogData& data = std::get<XLogData>(parsed);
+  progress_.furthest = std::max(progress_.furthest, data.wal_start);
+  Result<Change> decoded =
+      progress_.decode_time.run([&] { return decoder_.decode(data.wal_start, data.payload); });
+  if (!decoded) {
+    refused_bytes_ = {data.payload.data(), data.payload.size()};
+    return fail(std::move(decoded).error());
+  }
+  change = *decoded;
+  if (const auto* begin = std::get_if<Begin>(&change)) {
+    connection_.note_transaction(begin->commit_time, data.sent_at);
+  } else if (auto* logical = std::get_if<LogicalMessage>(&change)) {
+    message_encoding_.to_utf8(*logical);
+  }
+  if (progress_.bound.passed_by(change)) {
+    progress_.bound_reached = true;
+    return false;
+  }
+  return resolver_.resolve(change, data.wal_start, now);
+}
+
+/// A request for a reply inside the gap is kept for later, never forgotten.
+bool WalStream::on_keepalive(const PrimaryKeepalive& keepalive, Change& change, Now now) {
+  const bool reply = keepalive.reply_requested;
+  if (reply && now.mono < reply_allowed_) {
+    deferred_reply_ = Keepalive{keepalive.wal_end, true};
+    return false;
+  }
+  if (reply) {
+    reply_allowed_ = now.mono + kReplyGap;
+    deferred_reply_.reset();
+  }
+  change = Keepalive{keepalive.wal_end, reply};
+  const std::optional<Lsn>& bound = progress_.bound.lsn;
+  progress_.bound_reached = bound && !resolver_.in_transaction() && keepalive.wal_end >= *bound;
+  return true;
+}
+
+void WalStream::set_reading(bool on) {
+  reading_ = on;
+  apply_reading();
+}
+
+/// While a change waits for the catalog, those after it must not wake the loop.
+void WalStream::apply_reading() {
+  connection_.set_reading(reading_ && !resolver_.holding() && !progress_.bound_reached);
+}
+
+Result<> WalStream::send_status(const StandbyStatus& status, Now now) {
+  OUTRIDER_CHECK(status.flushed_lsn >= last_status_.flushed_lsn, "a status never goes back");
+  last_status_ = status;
+  return connection_.send_status(status, false, now);
+}
+
+void WalStream::finish() {
+  finishing_ = true;
+  deferred_reply_.reset();
+  resolver_.drop_held();
+  (void)connection_.finish();  // A failure shows when the answer is read.
+}
+
+bool WalStream::has_buffered() const {
+  if (resolver_.holding()) {
+    return resolver_.can_resume();
+  }
+  return start_pending_ || (!progress_.bound_reached && connection_.has_buffered());
+}
+
+std::optional<MonoTime> WalStream::deadline() const {
+  if (finishing_) {
+    return connection_.deadline();
+  }
+  std::optional<MonoTime> at = first_deadline(connection_.deadline(), watch_.deadline());
+  if (reading_ && !resolver_.holding()) {
+    at = first_deadline(at, silence_.deadline());
+  }
+  return deferred_reply_ ? first_deadline(at, reply_allowed_) : at;
+}
+
+}  // namespace outrider

@@ -1,0 +1,93 @@
+// WalStream: the changes of one replication connection, from StreamStart to its end.
+//
+// Decodes messages, paces replies to keepalives, notices a dead connection and stops at the bound
+// of a run. Made when START_REPLICATION has been answered; all that it refers to outlives it.
+// Thread: loop. Errors: the caller closes the connection, unless a row or a table is at fault.
+#pragma once
+
+#include <optional>
+#include <span>
+#include <string_view>
+
+#include "outrider/base/stage_timer.h"
+#include "outrider/decode/decoder.h"
+#include "postgres/replication/message_encoding.h"
+#include "postgres/replication/relation_resolver.h"
+#include "postgres/replication/replication_protocol.h"
+#include "postgres/replication/replication_stream.h"
+#include "postgres/replication/silence_judge.h"
+#include "postgres/replication/stream_watch.h"
+#include "postgres/replication/wal_context.h"
+
+namespace outrider {
+
+/// Where a run ends: before the first transaction that was committed at or after one of these.
+struct StreamBound {
+  std::optional<Lsn> lsn;
+  std::optional<WallTime> time;
+
+  bool passed_by(const Change& change) const {
+    if (const auto* begin = std::get_if<Begin>(&change)) {
+      return (lsn && begin->commit_lsn >= *lsn) || (time && begin->commit_time >= *time);
+    }
+    const auto* message = std::get_if<LogicalMessage>(&change);  // Alone it has no time.
+    return message != nullptr && !message->transactional && lsn && message->lsn > *lsn;
+  }
+};
+
+class WalStream {
+ public:
+  /// Kept up by each stream, and still read after it has ended.
+  struct Progress {
+    StreamBound bound;
+    bool bound_reached = false;
+    Lsn furthest;  ///< Of all messages.
+    StageTimer receive_time;
+    StageTimer decode_time;
+  };
+
+  WalStream(const WalSettings& settings, const OpenedSlot& slot, ReplicationStream& connection,
+            Decoder& decoder, StreamWatch& watch, RelationResolver resolver, Progress& progress,
+            Now now);
+
+  // As in ChangeSource.
+  Result<> drive(Now now);
+  Result<bool> next(Change& change, Now now);
+  std::string_view refused_bytes() const { return refused_bytes_; }
+  void set_reading(bool on);
+  Result<> send_status(const StandbyStatus& status, Now now);
+  void finish();
+  bool has_buffered() const;
+  std::optional<MonoTime> deadline() const;
+
+  bool finishing() const { return finishing_; }
+  /// After an error of next(): it is about a table, and the connection is still good.
+  bool take_table_fault() { return resolver_.take_table_fault(); }
+
+ private:
+  Result<> check_silence(Now now);
+  Result<bool> pull(Change& change, Now now);
+  Result<bool> on_message(std::span<char> message, Change& change, Now now);
+  bool on_keepalive(const PrimaryKeepalive& keepalive, Change& change, Now now);
+  void apply_reading();
+
+  const SourceConfig& source_;
+  const OpenedSlot& slot_;
+  ReplicationStream& connection_;
+  Decoder& decoder_;
+  StreamWatch& watch_;
+  Progress& progress_;
+
+  RelationResolver resolver_;
+  MessageEncoding message_encoding_;
+  SilenceJudge silence_;
+  bool start_pending_ = true;
+  bool reading_ = true;
+  bool finishing_ = false;
+  std::string_view refused_bytes_;
+  std::optional<Keepalive> deferred_reply_;
+  MonoTime reply_allowed_{};
+  StandbyStatus last_status_;
+};
+
+}  // namespace outrider
