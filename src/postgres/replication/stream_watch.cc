@@ -4,6 +4,7 @@
 #include <array>
 #include <cctype>
 #include <charconv>
+#include <functional>
 #include <string_view>
 #include <utility>
 
@@ -38,7 +39,7 @@ WalsenderActivity activity_of(bool exists, const std::string& wait_event) {
              : WalsenderActivity::working;
 }
 
-StreamWatch::StreamWatch(SqlConnection& control, const SourceConfig& source, CatalogWatch& catalog,
+StreamWatch::StreamWatch(SqlRunner& control, const SourceConfig& source, CatalogWatch& catalog,
                          PartitionMap& partitions, SlotWatch& slot, const NoteSink& note)
     : control_(control),
       source_(source),
@@ -54,15 +55,16 @@ void StreamWatch::begin(int walsender_pid, std::string application_name, Now now
   walsender_pid_ = walsender_pid;
   application_name_ = std::move(application_name);
   next_ask_ = now.mono;
-  next_open_ = now.mono;
+  control_.retry_at(now.mono);
 }
 
 void StreamWatch::end() {
-  asking_ = Asking::nothing;
+  control_.cancel();
+  probed_last_ = false;
   lookup_.reset();
   lookup_rows_.reset();
   activity_ = WalsenderActivity::unknown;
-  asked_at_ = answered_question_at_ = MonoTime{};
+  answered_question_at_ = MonoTime{};
   next_look_.reset();
   gate_.reset();
   gate_.connection_lost();
@@ -71,41 +73,36 @@ void StreamWatch::end() {
 }
 
 Result<> StreamWatch::drive(Now now) {
-  if (control_.state() == Connection::State::closed) {
-    if (now.mono < next_open_) {
+  if (control_.closed()) {
+    if (now.mono < control_.retry_at()) {
       return {};
     }
-    next_open_ = now.mono + std::chrono::milliseconds(source_.watch_interval_ms);
+    control_.retry_at(now.mono + std::chrono::milliseconds(source_.watch_interval_ms));
     ++reconnects_;
-    if (Result<> opened = control_.open(now); !opened) {
+    if (Result<> opened = control_.open(now, std::bind_front(&StreamWatch::on_control_back, this));
+        !opened) {
       return on_control_lost(opened.error(), now);
     }
   }
-  bool was_idle = control_.state() == Connection::State::idle;
-  if (Result<> driven = control_.drive(now); !driven) {
-    return on_control_lost(driven.error(), now);
+  if (Result<> polled = control_.poll(now); !polled) {
+    return on_control_lost(polled.error(), now);
   }
-  if (control_.state() != Connection::State::idle) {
-    return {};
+  OUTRIDER_TRY(control_.dispatch(now));
+  return control_.idle() ? ask(now) : Result<>();
+}
+
+Result<> StreamWatch::on_control_back(Now now) {
+  down_noted_ = false;
+  note_(SourceNote{LogLevel::info, "control connection is back", {}});
+  if (next_look_) {
+    next_look_ = now.mono;
   }
-  const Asking answered = asking_;
-  if (std::optional<Answer> answer = control_.take_answer()) {
-    OUTRIDER_TRY(on_answer(std::move(*answer), now));
-  }
-  if (!was_idle && down_noted_) {
-    down_noted_ = false;
-    note_(SourceNote{LogLevel::info, "control connection is back", {}});
-    if (next_look_) {
-      next_look_ = now.mono;
-    }
-  }
-  return ask(answered, now);
+  return {};
 }
 
 // A lost control connection says nothing about the stream, unless the server goes down: then it
 // waits for the walsender, which waits for our confirmation, and only leaving lets it finish.
 Result<> StreamWatch::on_control_lost(const Error& error, Now now) {
-  asking_ = Asking::nothing;
   slot_.lost();
   gate_.connection_lost();
   fresh_connection_ = true;
@@ -116,7 +113,7 @@ Result<> StreamWatch::on_control_lost(const Error& error, Now now) {
   if (error.code == "57P01" || error.code == "57P02") {
     // An administrator, or the server's end: the next connect tells.
     shutdown_suspected_ = true;
-    next_open_ = now.mono;
+    control_.retry_at(now.mono);
     next_ask_ = now.mono;
   }
   if (!down_noted_) {
@@ -128,39 +125,29 @@ Result<> StreamWatch::on_control_lost(const Error& error, Now now) {
   return {};
 }
 
-Result<> StreamWatch::on_answer(Answer answer, Now now) {
-  Asking asked = std::exchange(asking_, Asking::nothing);
-  shutdown_suspected_ = false;
-  if (asked == Asking::catalog) {
-    return on_catalog(answer);
-  }
-  if (asked == Asking::probe) {
-    if (gate_.take(answer) && next_look_) {
-      next_look_ = now.mono;
-    }
-    return {};
-  }
-  if (asked == Asking::slot) {
-    slot_.take(answer);
-    return {};
-  }
-  if (asked == Asking::heartbeat) {
-    heartbeat_.take(answer);
-    return {};
-  }
+Result<> StreamWatch::on_lookup(Answer answer, Now) {
   if (answer.error) {
     return fail(classify_server_error("cannot ask the catalogue", *answer.error));
   }
-  if (asked == Asking::lookup) {
-    lookup_.reset();
-    lookup_rows_ = std::move(answer.rows);
-    return {};
-  }
-  return asked == Asking::state ? on_state(answer.rows, now) : Result<>();
+  lookup_.reset();
+  lookup_rows_ = std::move(answer.rows);
+  return {};
 }
 
-Result<> StreamWatch::on_state(const QueryResult& rows, Now now) {
-  answered_question_at_ = asked_at_;
+Result<> StreamWatch::on_probe(const Answer& answer, Now now) {
+  probed_last_ = true;
+  if (gate_.take(answer) && next_look_) {
+    next_look_ = now.mono;
+  }
+  return {};
+}
+
+Result<> StreamWatch::on_state(const Answer& answer, MonoTime asked_at, Now now) {
+  if (answer.error) {
+    return fail(classify_server_error("cannot ask the catalogue", *answer.error));
+  }
+  const QueryResult& rows = answer.rows;
+  answered_question_at_ = asked_at;
   if (rows.rows.empty()) {
     return {};
   }
@@ -245,7 +232,7 @@ void StreamWatch::release_waiting_commits(Now now) {
       "SET LOCAL synchronous_commit = local; "
       "PERFORM pg_catalog.pg_logical_emit_message(true, 'outrider.left', ''); END $outrider$";
   // Only a help: without it the commits go on later.
-  (void)control_.send(sql, now, kAnswerTimeout);
+  (void)control_.submit(sql, now, kAnswerTimeout, {});
 }
 
 std::string StreamWatch::state_sql() const {
@@ -265,34 +252,49 @@ std::string StreamWatch::state_sql() const {
 }
 
 // Rows wait for a probe, so it goes first; but not twice in a row, or nothing else would.
-Result<> StreamWatch::ask(Asking answered, Now now) {
-  const std::optional<MonoTime> probe = gate_.deadline();
-  std::string sql;
+Result<> StreamWatch::ask(Now now) {
+  const bool after_probe = std::exchange(probed_last_, false);
+  const std::chrono::milliseconds interval(source_.watch_interval_ms);
   if (lookup_) {
-    asking_ = Asking::lookup;
-    sql = *lookup_;
-  } else if (probe && now.mono >= *probe && answered != Asking::probe) {
-    asking_ = Asking::probe;
-    sql = gate_.ask(catalog_.probe(), now.mono);
-  } else if (now.mono >= next_ask_) {
-    asking_ = Asking::state;
-    asked_at_ = now.mono;
-    next_ask_ = now.mono + std::chrono::milliseconds(source_.watch_interval_ms);
-    sql = state_sql();
-  } else if (slot_.due(now.mono)) {
-    asking_ = Asking::slot;
-    sql = slot_.ask(control_.server_version(), now);
-  } else if (next_look_ && now.mono >= *next_look_) {
-    asking_ = Asking::catalog;
-    next_look_ = now.mono + kCatalogTurns * std::chrono::milliseconds(source_.watch_interval_ms);
-    sql = catalog_.statement();
-  } else if (heartbeat_.due(now.mono)) {
-    asking_ = Asking::heartbeat;
-    sql = heartbeat_.ask(now);
-  } else {
-    return {};
+    return submit(*lookup_, now, std::bind_front(&StreamWatch::on_lookup, this));
   }
-  if (Result<> sent = control_.send(sql, now, kAnswerTimeout); !sent) {
+  if (const auto probe = gate_.deadline(); probe && now.mono >= *probe && !after_probe) {
+    return submit(gate_.ask(catalog_.probe(), now.mono), now,
+                  std::bind_front(&StreamWatch::on_probe, this));
+  }
+  if (now.mono >= next_ask_) {
+    next_ask_ = now.mono + interval;
+    return submit(state_sql(), now, [this, asked_at = now.mono](const Answer& answer, Now at) {
+      return on_state(answer, asked_at, at);
+    });
+  }
+  if (slot_.due(now.mono)) {
+    return submit(slot_.ask(control_.connection().server_version(), now), now,
+                  [this](const Answer& answer, Now) {
+                    slot_.take(answer);
+                    return Result<>();
+                  });
+  }
+  if (next_look_ && now.mono >= *next_look_) {
+    next_look_ = now.mono + kCatalogTurns * interval;
+    return submit(catalog_.statement(), now,
+                  [this](const Answer& answer, Now) { return on_catalog(answer); });
+  }
+  if (heartbeat_.due(now.mono)) {
+    return submit(heartbeat_.ask(now), now, [this](const Answer& answer, Now) {
+      heartbeat_.take(answer);
+      return Result<>();
+    });
+  }
+  return {};
+}
+
+Result<> StreamWatch::submit(const std::string& sql, Now now, SqlRunner::OnAnswer then) {
+  auto on_answer = [this, then = std::move(then)](Answer answer, Now at) {
+    shutdown_suspected_ = false;  // Any answer shows that the server is up.
+    return then(std::move(answer), at);
+  };
+  if (Result<> sent = control_.submit(sql, now, kAnswerTimeout, std::move(on_answer)); !sent) {
     return on_control_lost(sent.error(), now);
   }
   return {};
@@ -307,20 +309,15 @@ WalsenderActivity StreamWatch::activity_since(MonoTime asked) const {
 }
 
 std::optional<MonoTime> StreamWatch::deadline() const {
-  switch (control_.state()) {
-    case Connection::State::closed:
-      return next_open_;
-    case Connection::State::idle: {
-      if (lookup_) {
-        return MonoTime{};
-      }
-      const MonoTime next = std::min(next_ask_, slot_.deadline());
-      return std::min({next, next_look_.value_or(next), heartbeat_.deadline().value_or(next),
-                       gate_.deadline().value_or(next)});
-    }
-    default:
-      return control_.deadline();
+  if (!control_.idle()) {
+    return control_.deadline();
   }
+  if (lookup_) {
+    return MonoTime{};
+  }
+  const MonoTime next = std::min(next_ask_, slot_.deadline());
+  return std::min({next, next_look_.value_or(next), heartbeat_.deadline().value_or(next),
+                   gate_.deadline().value_or(next)});
 }
 
 }  // namespace outrider

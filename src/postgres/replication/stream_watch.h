@@ -20,8 +20,8 @@
 #include "postgres/catalog/catalog_gate.h"
 #include "postgres/catalog/catalog_watch.h"
 #include "postgres/catalog/partition_map.h"
-#include "postgres/client/connection.h"
 #include "postgres/client/notes.h"
+#include "postgres/client/sql_runner.h"
 #include "postgres/replication/heartbeat.h"
 #include "postgres/replication/slot_watch.h"
 
@@ -43,7 +43,7 @@ class StreamWatch {
   /// The catalogue is looked at every so many watch_interval_ms.
   static constexpr int kCatalogTurns = 3;
 
-  StreamWatch(SqlConnection& control, const SourceConfig& source, CatalogWatch& catalog,
+  StreamWatch(SqlRunner& control, const SourceConfig& source, CatalogWatch& catalog,
               PartitionMap& partitions, SlotWatch& slot, const NoteSink& note);
 
   void begin(int walsender_pid, std::string application_name, Now now);
@@ -71,17 +71,18 @@ class StreamWatch {
   std::uint64_t reconnects() const { return reconnects_; }
 
  private:
-  enum class Asking : std::uint8_t { nothing, state, lookup, probe, catalog, slot, heartbeat };
-
   Result<> on_control_lost(const Error& error, Now now);
-  Result<> on_answer(Answer answer, Now now);
-  Result<> on_state(const QueryResult& rows, Now now);
+  Result<> on_control_back(Now now);
+  Result<> on_lookup(Answer answer, Now now);
+  Result<> on_probe(const Answer& answer, Now now);
+  Result<> on_state(const Answer& answer, MonoTime asked_at, Now now);
   Result<> on_catalog(const Answer& answer);
   void release_waiting_commits(Now now);
-  Result<> ask(Asking answered, Now now);
+  Result<> ask(Now now);
+  Result<> submit(const std::string& sql, Now now, SqlRunner::OnAnswer then);
   std::string state_sql() const;
 
-  SqlConnection& control_;
+  SqlRunner& control_;
   const SourceConfig& source_;
   CatalogWatch& catalog_;
   PartitionMap& partitions_;
@@ -91,12 +92,10 @@ class StreamWatch {
   CatalogGate gate_;
   int walsender_pid_ = 0;
   std::string application_name_;
-  Asking asking_ = Asking::nothing;
+  bool probed_last_ = false;
   std::optional<std::string> lookup_;
   std::optional<QueryResult> lookup_rows_;
   MonoTime next_ask_{};
-  MonoTime next_open_{};
-  MonoTime asked_at_{};
   MonoTime answered_question_at_{};
   std::optional<MonoTime> next_look_;  ///< Nothing: the catalogue is not watched yet.
   std::string look_trouble_;           ///< The last look's error, told once.

@@ -56,8 +56,7 @@ WalSource::WalSource(EventLoop& loop, WalSettings settings, const DsnProvider& d
       slot_watch_(settings_.source.slot, milliseconds(settings_.source.watch_interval_ms),
                   settings_.note),
       partitions_(std::move(partitions)),
-      watch_(control_.connection(), settings_.source, catalog_, partitions_, slot_watch_,
-             settings_.note) {}
+      watch_(control_, settings_.source, catalog_, partitions_, slot_watch_, settings_.note) {}
 
 void WalSource::open(std::optional<Lsn> resume_from, Now) {
   OUTRIDER_CHECK(!opener_ && !stream_, "a source is opened when closed");
