@@ -64,13 +64,13 @@ tl::unexpected<Error> rows_are_gone(const QualifiedName& table) {
 }  // namespace
 
 void SnapshotReader::open() {
-  OUTRIDER_CHECK(step_ == Step::closed, "a reader is opened when closed");
-  step_ = Step::connecting;
+  OUTRIDER_CHECK(phase_ == Phase::closed, "a reader is opened when closed");
+  phase_ = Phase::opening;
 }
 
 void SnapshotReader::take(std::string exported, SnapshotProgress from) {
   OUTRIDER_CHECK(!holds(), "one snapshot at a time");
-  if (step_ == Step::closed) {
+  if (phase_ == Phase::closed) {
     open();
   }
   wanted_ = true;
@@ -80,119 +80,65 @@ void SnapshotReader::take(std::string exported, SnapshotProgress from) {
 }
 
 void SnapshotReader::close() {
-  connection_.close();
-  step_ = Step::closed;
+  sql_.close();
+  phase_ = Phase::closed;
   wanted_ = asking_ = unwanted_ = false;
-  unchecked_.reset();
   page_.reset();
 }
 
-void SnapshotReader::rest() { holds() ? connection_.rest() : close(); }
+void SnapshotReader::rest() { holds() ? sql_.connection().rest() : close(); }
 
 void SnapshotReader::wake() {
-  if (step_ != Step::closed && connection_.hung_up()) {
+  if (phase_ != Phase::closed && sql_.connection().hung_up()) {
     close();
   }
-  connection_.wake();
+  sql_.connection().wake();
 }
 
 Result<> SnapshotReader::drive(Now now) {
-  if (step_ == Step::closed) {
+  if (phase_ == Phase::closed) {
     return {};
   }
-  Result<> driven;
-  if (connection_.state() == Connection::State::closed) {
-    driven = connection_.open(now);
+  Result<> driven = advance(now);
+  if (!driven) {
+    close();
   }
-  if (driven) {
-    driven = connection_.drive(now);
-  }
-  while (driven) {
-    Result<bool> moved = advance(now);
-    if (!moved) {
-      driven = fail(std::move(moved).error());
-    } else if (!*moved) {
-      return {};
-    }
-  }
-  close();
   return driven;
 }
 
-Result<bool> SnapshotReader::advance(Now now) {
-  if (connection_.state() != Connection::State::idle) {
-    return false;
-  }
-  if (step_ == Step::connecting) {
-    step_ = Step::looking;
-    OUTRIDER_TRY(send(paged_tables_sql(names_), now));
-    return true;
-  }
-  if (step_ == Step::looked && wanted_) {
-    return begin_taking(now);
-  }
-  std::optional<Answer> answer = connection_.take_answer();
-  return answer ? on_answer(std::move(*answer), now) : Result<bool>(false);
+Result<> SnapshotReader::advance(Now now) {
+  OUTRIDER_TRY(sql_.drive(now, [this](Now at) {
+    return send(paged_tables_sql(names_), at, std::bind_front(&SnapshotReader::on_looked, this));
+  }));
+  return phase_ == Phase::looked && wanted_ ? begin_taking(now) : Result<>();
 }
 
-Result<bool> SnapshotReader::on_answer(Answer answer, Now now) {
-  if (step_ == Step::counting) {
-    return on_counted(answer, now);
-  }
-  if (answer.error) {
-    return fail(judged(*answer.error));
-  }
-  switch (step_) {
-    case Step::looking:
-      return on_looked(answer.rows, now);
-    case Step::describing:
-      facts_.push_back(std::make_shared<TableFacts>(
-          take_table_facts(relation_of(tables_[facts_.size()]), answer.rows)));
-      return ask_for_facts(now);
-    case Step::judging:
-      return next_check(now);
-    case Step::taking:
-      step_ = Step::naming;
-      OUTRIDER_TRY(
-          send("SELECT (EXTRACT(EPOCH FROM pg_catalog.now()) * 1000000)::bigint AS at, "
-               "pg_catalog.pg_backend_pid() AS pid",
-               now));
-      return true;
-    case Step::naming:
-      return on_taken(answer.rows, now);
-    case Step::bounding:
-      on_last_key(answer.rows);
-      return next_bound(now);
-    case Step::marking:
-      return on_marks(answer.rows, now);
-    case Step::limiting:
-      step_ = Step::counting;
-      return next_count(now);
-    case Step::unlimiting:
-      finish_counting();
-      return true;
-    case Step::ready:
-      return on_page(std::move(answer.rows), now);
-    default:
-      return false;
-  }
+Result<> SnapshotReader::send(const std::string& sql, Now now, OnRows then) {
+  return sql_.submit(sql, now, kPatience, expect_rows(ready(), std::move(then)));
+}
+
+SqlRunner::OnAnswer SnapshotReader::expect_rows(bool conditional, OnRows then) const {
+  return [this, conditional, then = std::move(then)](Answer answer, Now now) -> Result<> {
+    if (answer.error) {
+      return fail(judged(*answer.error, conditional));
+    }
+    return then(std::move(answer.rows), now);
+  };
 }
 
 /// With a condition, which a user wrote, an error that would come again is the condition's. What
 /// was found at the start and is not there any more was altered since, and an exported snapshot
 /// ends with its session: both are looked at again.
-Error SnapshotReader::judged(const ServerError& error) const {
+Error SnapshotReader::judged(const ServerError& error, bool conditional) const {
   Error out = classify_server_error("cannot read the outbox tables", error);
-  const bool conditional =
-      step_ == Step::judging || step_ == Step::counting || step_ == Step::ready;
   const bool gone = error.sqlstate == "42P01" || error.sqlstate == "42703";
-  if (step_ == Step::taking || (gone && step_ > Step::taking)) {
+  if (phase_ == Phase::taking || (gone && holds())) {
     out.kind = ErrorKind::transient;
   } else if (conditional && !conditions_.empty() && !is_passing(error.sqlstate)) {
     out.kind = ErrorKind::configuration;
     if (error.hint.empty() && error.sqlstate != "42501") {
       out.hint =
-          step_ == Step::judging && error.sqlstate == "42601"
+          !looked() && error.sqlstate == "42601"
               ? "--where has to be one whole SQL condition, with all its brackets, quotes and "
                 "comments closed, such as \"event_type = 'OrderPaid'\""
               : "correct what --where, --ids or --since says";
@@ -201,7 +147,7 @@ Error SnapshotReader::judged(const ServerError& error) const {
   return out;
 }
 
-Result<bool> SnapshotReader::on_looked(const QueryResult& rows, Now now) {
+Result<> SnapshotReader::on_looked(const QueryResult& rows, Now now) {
   OUTRIDER_TRY(tables_, take_paged_tables(rows, names_));
   conditions_.clear();
   checks_.clear();
@@ -221,27 +167,27 @@ Result<bool> SnapshotReader::on_looked(const QueryResult& rows, Now now) {
     }
   }
   facts_.clear();
-  step_ = Step::describing;
   return ask_for_facts(now);
 }
 
-Result<bool> SnapshotReader::ask_for_facts(Now now) {
-  if (with_facts_ && facts_.size() < tables_.size()) {
-    OUTRIDER_TRY(send(table_facts_sql(relation_of(tables_[facts_.size()])), now));
-    return true;
+Result<> SnapshotReader::ask_for_facts(Now now) {
+  if (!with_facts_ || facts_.size() == tables_.size()) {
+    return next_check(0, now);
   }
-  step_ = Step::judging;
-  question_ = 0;
-  return next_check(now);
+  const Relation relation = relation_of(tables_[facts_.size()]);
+  return send(table_facts_sql(relation), now, [this, relation](const QueryResult& rows, Now at) {
+    facts_.push_back(std::make_shared<TableFacts>(take_table_facts(relation, rows)));
+    return ask_for_facts(at);
+  });
 }
 
-Result<bool> SnapshotReader::next_check(Now now) {
-  if (question_ < checks_.size()) {
-    OUTRIDER_TRY(connection_.send_single(checks_[question_++], now, kPatience));
-  } else {
-    step_ = Step::looked;
+Result<> SnapshotReader::next_check(std::size_t check, Now now) {
+  if (check == checks_.size()) {
+    phase_ = Phase::looked;
+    return {};
   }
-  return true;
+  const auto next = [this, check](const QueryResult&, Now at) { return next_check(check + 1, at); };
+  return sql_.submit_single(checks_[check], now, kPatience, expect_rows(true, next));
 }
 
 PageRange SnapshotReader::wanted(std::size_t table, PageRange range) const {
@@ -252,30 +198,32 @@ PageRange SnapshotReader::wanted(std::size_t table, PageRange range) const {
 }
 
 // The export ends with the next command of the connection that made the slot, so this comes first.
-Result<bool> SnapshotReader::begin_taking(Now now) {
-  step_ = Step::taking;
+Result<> SnapshotReader::begin_taking(Now now) {
+  phase_ = Phase::taking;
   std::string sql = std::string(kSession) + "; BEGIN ISOLATION LEVEL REPEATABLE READ READ ONLY";
   if (!exported_.empty()) {
     sql += "; SET TRANSACTION SNAPSHOT " + quote_literal(exported_);
   }
-  OUTRIDER_TRY(send(sql + "; " + kSavepoint, now));
-  return true;
+  return send(sql + "; " + kSavepoint, now, [this](const QueryResult&, Now at) {
+    phase_ = Phase::holding;
+    return send(
+        "SELECT (EXTRACT(EPOCH FROM pg_catalog.now()) * 1000000)::bigint AS at, "
+        "pg_catalog.pg_backend_pid() AS pid",
+        at, std::bind_front(&SnapshotReader::on_taken, this));
+  });
 }
 
-Result<bool> SnapshotReader::on_taken(const QueryResult& rows, Now now) {
+Result<> SnapshotReader::on_taken(const QueryResult& rows, Now now) {
   taken_at_ = WallTime(std::chrono::microseconds(rows.number(0, "at").value_or(0)));
   progress_.id = rows.text(0, "at") + "-" + rows.text(0, "pid");
-  left_ = 0;
   missing_ = 0;
   replaced_.clear();
-  question_ = 0;
   if (!resumed_) {
     progress_.tables.clear();
     for (const QualifiedName& name : names_) {
       progress_.tables.push_back({quote_table_name(name), {}});
     }
-    step_ = Step::bounding;
-    return next_bound(now);
+    return next_bound(0, now);
   }
   bool same = progress_.tables.size() == names_.size();
   for (std::size_t i = 0; same && i < names_.size(); ++i) {
@@ -291,43 +239,37 @@ Result<bool> SnapshotReader::on_taken(const QueryResult& rows, Now now) {
 }
 
 /// Of each table the last key.
-Result<bool> SnapshotReader::next_bound(Now now) {
-  if (question_ < tables_.size()) {
-    OUTRIDER_TRY(send(last_key_sql(tables_[question_]), now));
-    return true;
+Result<> SnapshotReader::next_bound(std::size_t table, Now now) {
+  if (table == tables_.size()) {
+    return ask_for_marks(now);
   }
-  return ask_for_marks(now);
+  return send(last_key_sql(tables_[table]), now, [this, table](const QueryResult& rows, Now at) {
+    for (std::size_t i = 0; !rows.rows.empty() && i < rows.columns.size(); ++i) {
+      progress_.tables[table].until.push_back(rows.rows[0][i].value_or(""));
+    }
+    return next_bound(table + 1, at);
+  });
 }
 
-void SnapshotReader::on_last_key(const QueryResult& rows) {
-  SnapshotKey& until = progress_.tables[question_++].until;
-  for (std::size_t i = 0; !rows.rows.empty() && i < rows.columns.size(); ++i) {
-    until.push_back(rows.rows[0][i].value_or(""));
-  }
-}
-
-Result<bool> SnapshotReader::ask_for_marks(Now now) {
-  step_ = Step::marking;
+Result<> SnapshotReader::ask_for_marks(Now now) {
   std::vector<TableMark> known;
   for (const SnapshotTable& table : progress_.tables) {
     known.push_back(table.mark);
   }
-  OUTRIDER_TRY(send(table_marks_sql(names_, known), now));
-  return true;
+  return send(table_marks_sql(names_, known), now,
+              std::bind_front(&SnapshotReader::on_marks, this));
 }
 
 /// Then of each table the number of rows, for which there is not much time.
-Result<bool> SnapshotReader::on_marks(const QueryResult& rows, Now now) {
+Result<> SnapshotReader::on_marks(const QueryResult& rows, Now now) {
   const std::vector<SeenTable> seen = take_table_marks(rows, names_.size());
   for (std::size_t i = progress_.table; i < names_.size(); ++i) {
     OUTRIDER_TRY(compare(i, seen[i]));
   }
-  question_ = progress_.table;
-  step_ = Step::limiting;
   const std::string patience =
       std::to_string(std::chrono::duration_cast<std::chrono::milliseconds>(kCountPatience).count());
-  OUTRIDER_TRY(send(std::string(kUnlock) + "; SET LOCAL statement_timeout = " + patience, now));
-  return true;
+  return send(std::string(kUnlock) + "; SET LOCAL statement_timeout = " + patience, now,
+              [this](const QueryResult&, Now at) { return next_count(progress_.table, 0, at); });
 }
 
 /// With what is noted of it, if rows of it are still to come.
@@ -356,83 +298,69 @@ Result<> SnapshotReader::compare(std::size_t table, const SeenTable& seen) {
   return {};
 }
 
-Result<bool> SnapshotReader::next_count(Now now) {
-  while (question_ < tables_.size() && progress_.tables[question_].until.empty()) {
-    ++question_;
-  }
-  if (question_ == tables_.size()) {
-    return end_counting(now);
-  }
-  const SnapshotTable& table = progress_.tables[question_];
-  const PageRange range{question_ == progress_.table ? progress_.after : SnapshotKey{},
-                        table.until};
-  OUTRIDER_TRY(connection_.send_single(count_sql(tables_[question_], wanted(question_, range)), now,
-                                       kPatience));
-  return true;
-}
-
 /// Where it takes too long nobody knows how many rows there are.
-Result<bool> SnapshotReader::on_counted(const Answer& answer, Now now) {
-  if (answer.error && answer.error->sqlstate != kCanceled) {
-    return fail(judged(*answer.error));
+Result<> SnapshotReader::next_count(std::size_t table, std::uint64_t counted, Now now) {
+  while (table < tables_.size() && progress_.tables[table].until.empty()) {
+    ++table;
   }
-  if (answer.error) {
-    left_.reset();
-    return end_counting(now);
+  if (table == tables_.size()) {
+    return end_counting(counted, now);
   }
-  *left_ += static_cast<std::uint64_t>(answer.rows.number(0, "count").value_or(0));
-  ++question_;
-  return next_count(now);
+  const PageRange range{table == progress_.table ? progress_.after : SnapshotKey{},
+                        progress_.tables[table].until};
+  const auto add = [this, table, counted](const Answer& answer, Now at) -> Result<> {
+    if (answer.error && answer.error->sqlstate != kCanceled) {
+      return fail(judged(*answer.error, true));
+    }
+    if (answer.error) {
+      return end_counting(std::nullopt, at);
+    }
+    const auto count = static_cast<std::uint64_t>(answer.rows.number(0, "count").value_or(0));
+    return next_count(table + 1, counted + count, at);
+  };
+  return sql_.submit_single(count_sql(tables_[table], wanted(table, range)), now, kPatience, add);
 }
 
-Result<bool> SnapshotReader::end_counting(Now now) {
-  step_ = Step::unlimiting;
-  OUTRIDER_TRY(send(kUnlock, now));
-  return true;
-}
-
-void SnapshotReader::finish_counting() {
-  if (resumed_ && left_ && progress_.total) {
-    const std::uint64_t expected = *progress_.total - std::min(*progress_.total, progress_.rows);
-    missing_ = expected - std::min(expected, *left_);
-  }
-  progress_.total = left_ ? std::optional(progress_.rows + *left_) : std::nullopt;
-  step_ = Step::ready;
-}
-
-Result<> SnapshotReader::send(const std::string& sql, Now now) {
-  return connection_.send(sql, now, kPatience);
+Result<> SnapshotReader::end_counting(std::optional<std::uint64_t> left, Now now) {
+  return send(kUnlock, now, [this, left](const QueryResult&, Now) {
+    if (resumed_ && left && progress_.total) {
+      const std::uint64_t expected = *progress_.total - std::min(*progress_.total, progress_.rows);
+      missing_ = expected - std::min(expected, *left);
+    }
+    progress_.total = left ? std::optional(progress_.rows + *left) : std::nullopt;
+    phase_ = Phase::ready;
+    return Result<>();
+  });
 }
 
 Result<> SnapshotReader::ask(std::size_t table, const PageRange& range, Now now) {
   OUTRIDER_CHECK(ready() && !asking_, "one page at a time");
   asking_ = true;
-  asked_of_ = table;
   page_.reset();
   const std::string sql = page_sql(tables_[table], wanted(table, range));
-  if (Result<> sent = connection_.send_single(sql, now, kPatience); !sent) {
+  Result<> sent =
+      sql_.submit_single(sql, now, kPatience,
+                         expect_rows(true, std::bind_front(&SnapshotReader::on_page, this, table)));
+  if (!sent) {
     close();
-    return sent;
   }
-  return {};
+  return sent;
 }
 
 /// The page, then whether it was whole, asked while its lock is still there.
-Result<bool> SnapshotReader::on_page(QueryResult rows, Now now) {
-  if (!unchecked_) {
-    unchecked_ = std::move(rows);
-    OUTRIDER_TRY(send(table_marks_sql({names_[asked_of_]}, {}) + "; " + kUnlock, now));
-    return true;
-  }
-  if (!take_table_marks(rows, 1).front().intact) {
-    return rows_are_gone(names_[asked_of_]);
-  }
-  asking_ = false;
-  std::optional<QueryResult> page = std::exchange(unchecked_, std::nullopt);
-  if (!std::exchange(unwanted_, false)) {
-    page_ = std::move(page);
-  }
-  return false;
+Result<> SnapshotReader::on_page(std::size_t table, QueryResult page, Now now) {
+  auto check = [this, table, page = std::move(page)](const QueryResult& marks,
+                                                     Now) mutable -> Result<> {
+    if (!take_table_marks(marks, 1).front().intact) {
+      return rows_are_gone(names_[table]);
+    }
+    asking_ = false;
+    if (!std::exchange(unwanted_, false)) {
+      page_ = std::move(page);
+    }
+    return {};
+  };
+  return send(table_marks_sql({names_[table]}, {}) + "; " + kUnlock, now, std::move(check));
 }
 
 std::optional<QueryResult> SnapshotReader::take_page() {
@@ -445,11 +373,7 @@ void SnapshotReader::forget_page() {
 }
 
 std::optional<MonoTime> SnapshotReader::deadline() const {
-  if (step_ == Step::closed) {
-    return std::nullopt;
-  }
-  return connection_.state() == Connection::State::closed ? std::optional(MonoTime{})
-                                                          : connection_.deadline();
+  return closed() ? std::nullopt : sql_.deadline();
 }
 
 std::unique_ptr<RowReader> make_snapshot_reader(EventLoop& loop, const SourceConfig& source,
@@ -457,7 +381,7 @@ std::unique_ptr<RowReader> make_snapshot_reader(EventLoop& loop, const SourceCon
                                                 std::vector<QualifiedName> tables,
                                                 ConditionsOf conditions) {
   return std::make_unique<SnapshotReader>(
-      loop, reader_options(source, dsn), std::move(tables), std::move(conditions),
+      libpq_connector(loop, reader_options(source, dsn)), std::move(tables), std::move(conditions),
       route.router == RouterKind::debezium,
       source.snapshot_after_polling ? source.polling.order_by : std::string());
 }

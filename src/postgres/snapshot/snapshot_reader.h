@@ -16,7 +16,7 @@
 
 #include "outrider/config/config.h"
 #include "outrider/loop/event_loop.h"
-#include "postgres/client/connection.h"
+#include "postgres/client/sql_runner.h"
 #include "postgres/snapshot/row_reader.h"
 
 namespace outrider {
@@ -28,9 +28,9 @@ class SnapshotReader final : public RowReader {
  public:
   static constexpr std::chrono::seconds kCountPatience{10};
 
-  SnapshotReader(EventLoop& loop, ConnectionOptions options, std::vector<QualifiedName> tables,
+  SnapshotReader(std::unique_ptr<SqlConnection> connection, std::vector<QualifiedName> tables,
                  ConditionsOf conditions, bool with_facts, std::string order_by = {})
-      : connection_(loop, std::move(options)),
+      : sql_(std::move(connection)),
         names_(std::move(tables)),
         conditions_of_(std::move(conditions)),
         with_facts_(with_facts),
@@ -43,10 +43,10 @@ class SnapshotReader final : public RowReader {
   void rest() override;
   void wake() override;
 
-  bool closed() const override { return step_ == Step::closed; }
-  bool looked() const override { return step_ >= Step::looked; }
-  bool holds() const override { return step_ > Step::taking; }
-  bool ready() const override { return step_ == Step::ready; }
+  bool closed() const override { return phase_ == Phase::closed; }
+  bool looked() const override { return phase_ >= Phase::looked; }
+  bool holds() const override { return phase_ > Phase::taking; }
+  bool ready() const override { return phase_ == Phase::ready; }
 
   const std::vector<PagedTable>& tables() const override { return tables_; }
   std::shared_ptr<const TableFacts> facts(std::size_t table) const override {
@@ -66,45 +66,29 @@ class SnapshotReader final : public RowReader {
   std::optional<MonoTime> deadline() const override;
 
  private:
-  enum class Step : std::uint8_t {
-    closed,
-    connecting,
-    looking,
-    describing,
-    judging,
-    looked,
-    taking,
-    naming,
-    bounding,
-    marking,
-    limiting,
-    counting,
-    unlimiting,
-    ready,
-  };
+  /// What RowReader tells apart.
+  enum class Phase : std::uint8_t { closed, opening, looked, taking, holding, ready };
+  using OnRows = std::function<Result<>(QueryResult, Now)>;
 
-  Result<bool> advance(Now now);
-  Result<bool> on_answer(Answer answer, Now now);
-  Result<bool> on_looked(const QueryResult& rows, Now now);
-  Result<bool> ask_for_facts(Now now);
-  Result<bool> next_check(Now now);
-  Result<bool> begin_taking(Now now);
-  Result<bool> on_taken(const QueryResult& rows, Now now);
-  void on_last_key(const QueryResult& rows);
-  Result<bool> next_bound(Now now);
-  Result<bool> ask_for_marks(Now now);
-  Result<bool> on_marks(const QueryResult& rows, Now now);
+  Result<> advance(Now now);
+  Result<> on_looked(const QueryResult& rows, Now now);
+  Result<> ask_for_facts(Now now);
+  Result<> next_check(std::size_t check, Now now);
+  Result<> begin_taking(Now now);
+  Result<> on_taken(const QueryResult& rows, Now now);
+  Result<> next_bound(std::size_t table, Now now);
+  Result<> ask_for_marks(Now now);
+  Result<> on_marks(const QueryResult& rows, Now now);
   Result<> compare(std::size_t table, const SeenTable& seen);
-  Result<bool> next_count(Now now);
-  Result<bool> on_counted(const Answer& answer, Now now);
-  Result<bool> end_counting(Now now);
-  void finish_counting();
-  Result<bool> on_page(QueryResult rows, Now now);
-  Error judged(const ServerError& error) const;
-  Result<> send(const std::string& sql, Now now);
+  Result<> next_count(std::size_t table, std::uint64_t counted, Now now);
+  Result<> end_counting(std::optional<std::uint64_t> left, Now now);
+  Result<> on_page(std::size_t table, QueryResult page, Now now);
+  Error judged(const ServerError& error, bool conditional) const;
+  SqlRunner::OnAnswer expect_rows(bool conditional, OnRows then) const;
+  Result<> send(const std::string& sql, Now now, OnRows then);
   PageRange wanted(std::size_t table, PageRange range) const;
 
-  Connection connection_;
+  SqlRunner sql_;
   const std::vector<QualifiedName> names_;
   const ConditionsOf conditions_of_;
   const bool with_facts_;
@@ -113,22 +97,18 @@ class SnapshotReader final : public RowReader {
   std::vector<std::vector<std::string>> conditions_;  ///< Of each table.
   std::vector<std::string> checks_;                   ///< Of the conditions.
   std::vector<std::shared_ptr<const TableFacts>> facts_;
-  Step step_ = Step::closed;
+  Phase phase_ = Phase::closed;
 
   bool wanted_ = false;  ///< take() was called.
   std::string exported_;
   SnapshotProgress progress_;
   bool resumed_ = false;
-  std::size_t question_ = 0;  ///< The table being asked about, or the check.
-  std::optional<std::uint64_t> left_;
   std::uint64_t missing_ = 0;
   std::vector<std::string> replaced_;
   WallTime taken_at_{};
 
   bool asking_ = false;
-  bool unwanted_ = false;     ///< The page under way.
-  std::size_t asked_of_ = 0;  ///< Its table.
-  std::optional<QueryResult> unchecked_;
+  bool unwanted_ = false;  ///< The page under way.
   std::optional<QueryResult> page_;
 };
 
