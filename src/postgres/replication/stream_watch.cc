@@ -52,24 +52,17 @@ StreamWatch::StreamWatch(SqlRunner& control, const SourceConfig& source, Catalog
 
 void StreamWatch::begin(int walsender_pid, std::string application_name, Now now) {
   end();
-  walsender_pid_ = walsender_pid;
-  application_name_ = std::move(application_name);
-  next_ask_ = now.mono;
+  stream_.walsender_pid = walsender_pid;
+  stream_.application_name = std::move(application_name);
+  stream_.next_ask = now.mono;
   control_.retry_at(now.mono);
 }
 
 void StreamWatch::end() {
   control_.cancel();
-  probed_last_ = false;
-  lookup_.reset();
-  lookup_rows_.reset();
-  activity_ = WalsenderActivity::unknown;
-  answered_question_at_ = MonoTime{};
-  next_look_.reset();
+  stream_ = PerStream{};
   gate_.reset();
   gate_.connection_lost();
-  gone_answers_ = 0;
-  shutdown_suspected_ = down_noted_ = fresh_connection_ = false;
 }
 
 Result<> StreamWatch::drive(Now now) {
@@ -92,10 +85,10 @@ Result<> StreamWatch::drive(Now now) {
 }
 
 Result<> StreamWatch::on_control_back(Now now) {
-  down_noted_ = false;
+  stream_.down_noted = false;
   note_(SourceNote{LogLevel::info, "control connection is back", {}});
-  if (next_look_) {
-    next_look_ = now.mono;
+  if (stream_.next_look) {
+    stream_.next_look = now.mono;
   }
   return {};
 }
@@ -105,19 +98,19 @@ Result<> StreamWatch::on_control_back(Now now) {
 Result<> StreamWatch::on_control_lost(const Error& error, Now now) {
   slot_.lost();
   gate_.connection_lost();
-  fresh_connection_ = true;
-  if (error.code == "57P03" || shutdown_suspected_) {
+  stream_.fresh_connection = true;
+  if (error.code == "57P03" || stream_.shutdown_suspected) {
     return fail(ErrorKind::transient, "the server is shutting down: " + error.message, error.hint,
                 error.code);
   }
   if (error.code == "57P01" || error.code == "57P02") {
     // An administrator, or the server's end: the next connect tells.
-    shutdown_suspected_ = true;
+    stream_.shutdown_suspected = true;
     control_.retry_at(now.mono);
-    next_ask_ = now.mono;
+    stream_.next_ask = now.mono;
   }
-  if (!down_noted_) {
-    down_noted_ = true;
+  if (!stream_.down_noted) {
+    stream_.down_noted = true;
     note_(SourceNote{LogLevel::warn,
                      "control connection lost, the stream goes on",
                      {{"error", describe(error)}}});
@@ -129,15 +122,15 @@ Result<> StreamWatch::on_lookup(Answer answer, Now) {
   if (answer.error) {
     return fail(classify_server_error("cannot ask the catalogue", *answer.error));
   }
-  lookup_.reset();
-  lookup_rows_ = std::move(answer.rows);
+  stream_.lookup.reset();
+  stream_.lookup_rows = std::move(answer.rows);
   return {};
 }
 
 Result<> StreamWatch::on_probe(const Answer& answer, Now now) {
-  probed_last_ = true;
-  if (gate_.take(answer) && next_look_) {
-    next_look_ = now.mono;
+  stream_.probed_last = true;
+  if (gate_.take(answer) && stream_.next_look) {
+    stream_.next_look = now.mono;
   }
   return {};
 }
@@ -147,23 +140,23 @@ Result<> StreamWatch::on_state(const Answer& answer, MonoTime asked_at, Now now)
     return fail(classify_server_error("cannot ask the catalogue", *answer.error));
   }
   const QueryResult& rows = answer.rows;
-  answered_question_at_ = asked_at;
+  stream_.answered_question_at = asked_at;
   if (rows.rows.empty()) {
     return {};
   }
   std::string sync_state = rows.text(0, "sync_state");
   std::string names = rows.text(0, "names");
   if ((!sync_state.empty() && sync_state != "async") ||
-      counts_as_synchronous(names, application_name_)) {
+      counts_as_synchronous(names, stream_.application_name)) {
     release_waiting_commits(now);
-    return fail(synchronous_error(application_name_, names));
+    return fail(synchronous_error(stream_.application_name, names));
   }
   const std::string timeline = rows.text(0, "timeline");
-  std::from_chars(timeline.data(), timeline.data() + timeline.size(), timeline_, 16);
-  activity_ = activity_of(rows.text(0, "exists") == "t", rows.text(0, "wait_event"));
-  bool fresh = std::exchange(fresh_connection_, false);
-  gone_answers_ = activity_ == WalsenderActivity::gone ? gone_answers_ + 1 : 0;
-  if (gone_answers_ >= 2 || (gone_answers_ == 1 && fresh)) {
+  std::from_chars(timeline.data(), timeline.data() + timeline.size(), stream_.timeline, 16);
+  stream_.activity = activity_of(rows.text(0, "exists") == "t", rows.text(0, "wait_event"));
+  bool fresh = std::exchange(stream_.fresh_connection, false);
+  stream_.gone_answers = stream_.activity == WalsenderActivity::gone ? stream_.gone_answers + 1 : 0;
+  if (stream_.gone_answers >= 2 || (stream_.gone_answers == 1 && fresh)) {
     return fail(ErrorKind::transient, "the walsender is gone from the server");
   }
   return {};
@@ -171,14 +164,14 @@ Result<> StreamWatch::on_state(const Answer& answer, MonoTime asked_at, Now now)
 
 void StreamWatch::watch_catalog() {
   if (catalog_.has_tables()) {
-    next_look_ = MonoTime{};  // At once.
+    stream_.next_look = MonoTime{};  // At once.
   }
 }
 
 // A look that fails leaves the rest as it is: the bounds of the next report are the wider for it.
 Result<> StreamWatch::on_catalog(const Answer& answer) {
   if (answer.error && catalog_.failed()) {
-    next_look_ = MonoTime{};
+    stream_.next_look = MonoTime{};
     return {};
   }
   if (answer.error) {
@@ -196,7 +189,7 @@ Result<> StreamWatch::on_catalog(const Answer& answer) {
     case CatalogReport::Kind::nothing:
       break;
     case CatalogReport::Kind::repeat:
-      next_look_ = MonoTime{};
+      stream_.next_look = MonoTime{};
       return {};
     case CatalogReport::Kind::changed:
       note_(SourceNote{LogLevel::info, "the catalogue changed", {{"what", report.what}}});
@@ -227,7 +220,7 @@ void StreamWatch::release_waiting_commits(Now now) {
   const std::string sql =
       "DO $outrider$ BEGIN FOR i IN 1..100 LOOP "
       "EXIT WHEN NOT EXISTS (SELECT FROM pg_catalog.pg_stat_replication WHERE pid = " +
-      std::to_string(walsender_pid_) +
+      std::to_string(stream_.walsender_pid) +
       "); PERFORM pg_catalog.pg_sleep(0.01); END LOOP; "
       "SET LOCAL synchronous_commit = local; "
       "PERFORM pg_catalog.pg_logical_emit_message(true, 'outrider.left', ''); END $outrider$";
@@ -236,7 +229,7 @@ void StreamWatch::release_waiting_commits(Now now) {
 }
 
 std::string StreamWatch::state_sql() const {
-  std::string pid = std::to_string(walsender_pid_);
+  std::string pid = std::to_string(stream_.walsender_pid);
   return "SELECT (SELECT sync_state FROM pg_catalog.pg_stat_replication WHERE pid = " + pid +
          " LIMIT 1) AS sync_state, "
          "pg_catalog.current_setting('synchronous_standby_names') AS names, "
@@ -253,17 +246,17 @@ std::string StreamWatch::state_sql() const {
 
 // Rows wait for a probe, so it goes first; but not twice in a row, or nothing else would.
 Result<> StreamWatch::ask(Now now) {
-  const bool after_probe = std::exchange(probed_last_, false);
+  const bool after_probe = std::exchange(stream_.probed_last, false);
   const std::chrono::milliseconds interval(source_.watch_interval_ms);
-  if (lookup_) {
-    return submit(*lookup_, now, std::bind_front(&StreamWatch::on_lookup, this));
+  if (stream_.lookup) {
+    return submit(*stream_.lookup, now, std::bind_front(&StreamWatch::on_lookup, this));
   }
   if (const auto probe = gate_.deadline(); probe && now.mono >= *probe && !after_probe) {
     return submit(gate_.ask(catalog_.probe(), now.mono), now,
                   std::bind_front(&StreamWatch::on_probe, this));
   }
-  if (now.mono >= next_ask_) {
-    next_ask_ = now.mono + interval;
+  if (now.mono >= stream_.next_ask) {
+    stream_.next_ask = now.mono + interval;
     return submit(state_sql(), now, [this, asked_at = now.mono](const Answer& answer, Now at) {
       return on_state(answer, asked_at, at);
     });
@@ -275,8 +268,8 @@ Result<> StreamWatch::ask(Now now) {
                     return Result<>();
                   });
   }
-  if (next_look_ && now.mono >= *next_look_) {
-    next_look_ = now.mono + kCatalogTurns * interval;
+  if (stream_.next_look && now.mono >= *stream_.next_look) {
+    stream_.next_look = now.mono + kCatalogTurns * interval;
     return submit(catalog_.statement(), now,
                   [this](const Answer& answer, Now) { return on_catalog(answer); });
   }
@@ -291,7 +284,7 @@ Result<> StreamWatch::ask(Now now) {
 
 Result<> StreamWatch::submit(const std::string& sql, Now now, SqlRunner::OnAnswer then) {
   auto on_answer = [this, then = std::move(then)](Answer answer, Now at) {
-    shutdown_suspected_ = false;  // Any answer shows that the server is up.
+    stream_.shutdown_suspected = false;  // Any answer shows that the server is up.
     return then(std::move(answer), at);
   };
   if (Result<> sent = control_.submit(sql, now, kAnswerTimeout, std::move(on_answer)); !sent) {
@@ -301,22 +294,22 @@ Result<> StreamWatch::submit(const std::string& sql, Now now, SqlRunner::OnAnswe
 }
 
 std::optional<QueryResult> StreamWatch::take_lookup() {
-  return std::exchange(lookup_rows_, std::nullopt);
+  return std::exchange(stream_.lookup_rows, std::nullopt);
 }
 
 WalsenderActivity StreamWatch::activity_since(MonoTime asked) const {
-  return answered_question_at_ >= asked ? activity_ : WalsenderActivity::unknown;
+  return stream_.answered_question_at >= asked ? stream_.activity : WalsenderActivity::unknown;
 }
 
 std::optional<MonoTime> StreamWatch::deadline() const {
   if (!control_.idle()) {
     return control_.deadline();
   }
-  if (lookup_) {
+  if (stream_.lookup) {
     return MonoTime{};
   }
-  const MonoTime next = std::min(next_ask_, slot_.deadline());
-  return std::min({next, next_look_.value_or(next), heartbeat_.deadline().value_or(next),
+  const MonoTime next = std::min(stream_.next_ask, slot_.deadline());
+  return std::min({next, stream_.next_look.value_or(next), heartbeat_.deadline().value_or(next),
                    gate_.deadline().value_or(next)});
 }
 

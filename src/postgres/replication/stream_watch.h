@@ -52,11 +52,11 @@ class StreamWatch {
   Result<> drive(Now now);
 
   /// Ask the catalogue once the connection is free; asked again if the connection is lost.
-  void look_up(std::string sql) { lookup_ = std::move(sql); }
+  void look_up(std::string sql) { stream_.lookup = std::move(sql); }
   std::optional<QueryResult> take_lookup();
 
   /// Ask soon; `activity_since` tells when the answer is there.
-  void ask_now(Now now) { next_ask_ = now.mono; }
+  void ask_now(Now now) { stream_.next_ask = now.mono; }
   WalsenderActivity activity_since(MonoTime asked) const;
 
   /// Look at the catalogue from now on.
@@ -65,12 +65,29 @@ class StreamWatch {
   const CatalogGate& gate() const { return gate_; }
 
   /// The timeline that the server writes, when last asked; 0: not asked yet, or it is a standby.
-  std::uint32_t timeline() const { return timeline_; }
+  std::uint32_t timeline() const { return stream_.timeline; }
 
   std::optional<MonoTime> deadline() const;
   std::uint64_t reconnects() const { return reconnects_; }
 
  private:
+  struct PerStream {
+    int walsender_pid = 0;
+    std::string application_name;
+    bool probed_last = false;
+    std::optional<std::string> lookup;
+    std::optional<QueryResult> lookup_rows;
+    MonoTime next_ask{};
+    MonoTime answered_question_at{};
+    std::optional<MonoTime> next_look;  ///< Nothing: the catalogue is not watched yet.
+    WalsenderActivity activity = WalsenderActivity::unknown;
+    std::uint32_t timeline = 0;
+    int gone_answers = 0;
+    bool shutdown_suspected = false;
+    bool down_noted = false;
+    bool fresh_connection = false;
+  };
+
   Result<> on_control_lost(const Error& error, Now now);
   Result<> on_control_back(Now now);
   Result<> on_lookup(Answer answer, Now now);
@@ -90,21 +107,8 @@ class StreamWatch {
   const NoteSink& note_;
   Heartbeat heartbeat_;
   CatalogGate gate_;
-  int walsender_pid_ = 0;
-  std::string application_name_;
-  bool probed_last_ = false;
-  std::optional<std::string> lookup_;
-  std::optional<QueryResult> lookup_rows_;
-  MonoTime next_ask_{};
-  MonoTime answered_question_at_{};
-  std::optional<MonoTime> next_look_;  ///< Nothing: the catalogue is not watched yet.
-  std::string look_trouble_;           ///< The last look's error, told once.
-  WalsenderActivity activity_ = WalsenderActivity::unknown;
-  std::uint32_t timeline_ = 0;
-  int gone_answers_ = 0;
-  bool shutdown_suspected_ = false;
-  bool down_noted_ = false;
-  bool fresh_connection_ = false;
+  PerStream stream_;
+  std::string look_trouble_;  ///< The last look's error, told once.
   std::uint64_t reconnects_ = 0;
 };
 
