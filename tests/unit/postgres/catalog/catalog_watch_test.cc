@@ -12,45 +12,7 @@ using Kind = CatalogReport::Kind;
 using ::testing::HasSubstr;
 using ::testing::Not;
 
-/// One look at one healthy outbox table; tests change a field.
-Row healthy() {
-  return {{"lsn", "0/1000"},
-          {"oldest_xid", "900"},
-          {"next_xid", "901"},
-          {"catalog_xmin", std::nullopt},
-          {"restart_lsn", std::nullopt},
-          {"schema_name", "public"},
-          {"table_name", "outbox"},
-          {"oid", "16400"},
-          {"owner", "10"},
-          {"relkind", "r"},
-          {"relpersistence", "p"},
-          {"relispartition", "f"},
-          {"type_xmin", "700"},
-          {"publication", "16500"},
-          {"publication_xmin", "710"},
-          {"puballtables", "f"},
-          {"pubinsert", "t"},
-          {"pubviaroot", "t"},
-          {"member", "16501"},
-          {"member_xmin", "710"},
-          {"schema_member", std::nullopt},
-          {"schema_member_xmin", std::nullopt},
-          {"has_filter", "f"},
-          {"column_list", std::nullopt},
-          {"leaves", std::nullopt},
-          {"bad_leaf", std::nullopt},
-          {"bad_child", std::nullopt},
-          {"members", std::nullopt},
-          {"past_members", std::nullopt},
-          {"recorded_gaps", std::nullopt},
-          {"recorded_since", std::nullopt},
-          {"next_bookmark", std::nullopt},
-          {"traces", "t16400"},
-          {"moved_schema", "public"},
-          {"moved_table", "outbox"},
-          {"xmaxes", "0,0,0,0,0"}};
-}
+Row healthy() { return healthy_catalog_row(); }
 
 SourceConfig source_config() {
   SourceConfig source;
