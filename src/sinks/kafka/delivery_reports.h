@@ -5,11 +5,16 @@
 // so one missing offset puts the rest of the event in doubt too. Thread: the caller's.
 #pragma once
 
+#include <string_view>
 #include <utility>
 
 #include "sinks/kafka/client/handles.h"
 
 namespace outrider {
+
+inline std::string_view topic_of(const rd_kafka_message_t& message) {
+  return message.rkt == nullptr ? "" : rd_kafka_topic_name(message.rkt);
+}
 
 class DeliveryReports {
  public:

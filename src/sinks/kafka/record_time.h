@@ -6,11 +6,16 @@
 
 #include <cstdint>
 
+#include "outrider/base/clock.h"
 #include "outrider/base/result.h"
 #include "outrider/model/kafka_record.h"
 #include "sinks/kafka/producer.h"
 
 namespace outrider {
+
+inline std::int64_t wall_ms(Now now) {
+  return std::chrono::duration_cast<std::chrono::milliseconds>(now.wall.time_since_epoch()).count();
+}
 
 /// The topic would delete the record at its next retention check, acknowledged or not.
 bool is_expired(std::int64_t timestamp_ms, const TopicLimits& limits, std::int64_t now_ms);

@@ -43,21 +43,21 @@ endfunction()
 
 # Delivered is what librdkafka has in its queue.
 outrider_wrong_build(confirms_on_produce src/sinks/kafka/producer_sink.cc
-  "std::string random_name() {"
-  "std::deque<std::uint64_t> settled_early;\n\nstd::string random_name() {"
-  "  ++open_;\n  if (exactly_once()) {\n"
-  "  ++open_;\n  if (!exactly_once()) settled_early.push_back(sequence);\n  if (exactly_once()) {\n"
-  "  if (const auto sequence = transactions_.take_finished()) {\n"
+  "std::string event_id_of("
+  "std::deque<std::uint64_t> settled_early;\n\nstd::string event_id_of("
+  "  ++reporting_.open;\n"
+  "  ++reporting_.open;\n  if (!client_.exactly_once()) settled_early.push_back(sequence);\n"
+  "  if (const auto sequence = client_.transactions().take_finished()) {\n"
   "  if (!settled_early.empty()) {
     report = Delivered{settled_early.front()};
     settled_early.pop_front();
     return true;
   }
-  if (const auto sequence = transactions_.take_finished()) {\n"
+  if (const auto sequence = client_.transactions().take_finished()) {\n"
   "    report = Delivered{sequence_of(message)};\n  }\n  return true;"
   "    return false;\n  }\n  return true;"
-  "  session_.detach();\n  reports_.reset();"
-  "  session_.detach();\n  settled_early.clear();\n  reports_.reset();")
+  "  reporting_ = {};"
+  "  reporting_ = {};\n  settled_early.clear();")
 
 # The records' transaction is committed first, then the position in a transaction of its own, at
 # most once a second.

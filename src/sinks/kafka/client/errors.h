@@ -8,6 +8,7 @@
 
 #include <span>
 #include <string>
+#include <string_view>
 
 #include "outrider/base/result.h"
 #include "outrider/ports/sink.h"
@@ -28,6 +29,10 @@ const KafkaErrorRow* find_kafka_error(rd_kafka_resp_err_t code);
 
 /// "what: librdkafka's text", with the kind, the hint and the name of the code.
 Error kafka_error(rd_kafka_resp_err_t code, const std::string& what);
+
+inline std::string quoted_topic(std::string_view name) {
+  return "topic \"" + std::string(name) + "\"";
+}
 
 /// The error as the core takes it: with the reason that its code stands for.
 Rejection to_rejection(Error error);

@@ -1,0 +1,239 @@
+#include "sinks/kafka/checkpoints/kafka_checkpoint_store.h"
+
+#include <array>
+#include <cstdio>
+#include <random>
+#include <utility>
+
+#include "sinks/kafka/checkpoints/position_record.h"
+#include "sinks/kafka/client/errors.h"
+#include "sinks/kafka/hand_over.h"
+#include "sinks/kafka/record_time.h"
+#include "sinks/kafka/transactions/transaction_step.h"
+
+namespace outrider {
+namespace {
+
+std::string random_name() {
+  std::random_device random;
+  std::array<char, 24> text{};
+  std::snprintf(text.data(), text.size(), "%08x%08x", random(), random());
+  return text.data();
+}
+
+}  // namespace
+
+KafkaCheckpointStore::KafkaCheckpointStore(EventLoop& loop, KafkaClient& client, LogFunction log)
+    : client_(client), writer_(random_name()), session_(loop, std::move(log)) {}
+
+void KafkaCheckpointStore::open(const SlotIdentity& identity, Now now) {
+  client_.set_time(now);
+  if (!client_.usable()) return;  // The sink's restart() comes first.
+  if (client_.exactly_once()) {
+    if (client_.transactions().busy()) {
+      client_.lose(
+          {ErrorKind::transient, "the stream began anew within a Kafka transaction", "", ""});
+      return;
+    }
+    // A producer fences its predecessors only once, when it is initialised.
+    const std::string id =
+        make_transactional_id(identity.system_id, identity.database, identity.slot);
+    if (use_.opened || id != client_.transactional_id()) {
+      client_.set_transactional_id(id);
+      replace_producer();
+    }
+  }
+  begin_session(identity);
+}
+
+void KafkaCheckpointStore::begin_session(const SlotIdentity& identity) {
+  if (client_.start_failure()) return;
+  use_.opened = true;
+  session_.attach(client_.handle(), client_.instance().queue());
+  session_.begin(identity, client_.settings(), client_.now());
+}
+
+void KafkaCheckpointStore::replace_producer() {
+  session_.detach();
+  schedule_.lost();
+  use_ = {};
+  client_.replace_producer();
+}
+
+void KafkaCheckpointStore::replace_producer_and_reopen() {
+  const bool opened = use_.opened;
+  replace_producer();
+  if (opened) begin_session(session_.identity());
+}
+
+void KafkaCheckpointStore::mark(const ResumePoint& point, bool whole, Now now) {
+  client_.set_time(now);
+  if (is_open()) client_.transactions().mark(point, whole);
+}
+
+void KafkaCheckpointStore::note_snapshot(const std::string& snapshot, Now now) {
+  client_.set_time(now);
+  if (snapshot == snapshot_) return;
+  snapshot_ = snapshot;
+  schedule_.changed();
+  client_.transactions().note_snapshot(snapshot);
+}
+
+void KafkaCheckpointStore::note_catalog(std::string_view catalog, Now now) {
+  client_.set_time(now);
+  if (catalog == catalog_) return;
+  catalog_ = catalog;
+  schedule_.changed();
+}
+
+void KafkaCheckpointStore::save(Lsn lsn, SaveMode mode, Now now) {
+  client_.set_time(now);
+  if (client_.exactly_once()) {
+    if (is_open()) client_.transactions().reserve(lsn);
+  } else if (config().witness && mode == SaveMode::lazy) {
+    schedule_.reserve(lsn);
+  } else if (config().witness && is_open()) {
+    schedule_.settle(lsn);
+  }
+}
+
+Lsn KafkaCheckpointStore::durable() const {
+  if (client_.exactly_once()) return client_.transactions().committed();
+  return config().witness ? schedule_.limit() : Lsn::max();
+}
+
+Result<> KafkaCheckpointStore::drive(bool records_in_flight) {
+  if (write_failure_) return fail(*write_failure_);
+  if (const KafkaClient::Loss* loss = client_.loss()) {
+    // What the client called fatal while the store was being opened is for people to mend.
+    const bool opening = client_.exactly_once() && use_.opened && !session_.open();
+    if (!opening || loss->error.kind != ErrorKind::configuration) return {};
+    return fail(session_.explained(loss->error));
+  }
+  if (!session_.open()) {
+    if (auto driven = session_.drive(client_.link().connected(), client_.now()); !driven) {
+      if (driven.error().kind == ErrorKind::configuration) return driven;
+      client_.lose_transaction(std::move(driven).error());
+      return {};
+    }
+    if (!session_.open()) return {};
+    schedule_.open();
+    client_.transactions().open(session_.durable().is_valid() ? session_.stored()->point
+                                                              : ResumePoint{});
+  }
+  return client_.exactly_once() ? drive_transactions(records_in_flight) : write_ahead();
+}
+
+Result<> KafkaCheckpointStore::write_ahead() {
+  // One at a time, also across open(): a report must not be taken for that of a later checkpoint.
+  if (!config().witness || use_.writes_in_flight > 0) return {};
+  const std::optional<Lsn> lsn = schedule_.due(client_.now().mono);
+  if (!lsn) return {};
+  OUTRIDER_TRY(const bool written,
+               write(ResumePoint{*lsn, Lsn{}, 0, 0, snapshot_}, schedule_.wanted()));
+  if (written) schedule_.written(*lsn, client_.now().mono);
+  return {};
+}
+
+Result<> KafkaCheckpointStore::drive_transactions(bool records_in_flight) {
+  Transactions& transactions = client_.transactions();
+  const MonoTime now = client_.now().mono;
+  OUTRIDER_TRY(const std::optional<ResumePoint> point, transactions.due(now));
+  if (point) {
+    if (auto begun = transactions.begin(client_.handle(), now); !begun) {
+      client_.lose_transaction(std::move(begun).error());
+      return {};
+    }
+    OUTRIDER_TRY(const bool written, write(*point, point->lsn));
+    if (written) {
+      transactions.position_written();
+    } else {
+      transactions.position_waits();
+    }
+  }
+  if (!client_.usable()) return {};
+  const bool waiting = records_in_flight || use_.writes_in_flight > 0;
+  Result<> step = transactions.probe(client_.handle(), waiting, now);
+  if (step) step = transactions.commit(client_.handle(), waiting, now);
+  if (!step) client_.lose_transaction(std::move(step).error());
+  return {};
+}
+
+// False: the queue is full, or the producer is lost.
+Result<bool> KafkaCheckpointStore::write(const ResumePoint& point, Lsn flushed) {
+  const StoredPosition position{session_.identity(),    point,   flushed,
+                                client_.exactly_once(), writer_, catalog_};
+  const std::string key = encode_position_key(position.identity);
+  const std::string value = encode_position(position, client_.now().wall);
+  KafkaRecord record;
+  record.topic = config().position_topic;
+  record.key = key;
+  record.value = value;
+  record.timestamp_ms = wall_ms(client_.now());
+  const ErrorHandle failure =
+      hand_over(client_.handle(), session_.topic(), 0, record, kCheckpointOpaque);
+  if (failure == nullptr) {
+    ++use_.writes_in_flight;
+    return true;
+  }
+  const rd_kafka_resp_err_t code = rd_kafka_error_code(failure.get());
+  if (code == RD_KAFKA_RESP_ERR__QUEUE_FULL || client_.note_fatal_error()) return false;
+  Error error = kafka_error(code, "cannot write the position");
+  if (error.kind != ErrorKind::transient) return fail(write_error(std::move(error)));
+  client_.lose_transaction(std::move(error));
+  return false;
+}
+
+void KafkaCheckpointStore::take_answer(rd_kafka_event_t* event) {
+  if (session_.take_answer(event, client_.now())) client_.link().note_life();
+}
+
+void KafkaCheckpointStore::take_report(const rd_kafka_message_t& message) {
+  --use_.writes_in_flight;
+  client_.transactions().wake();
+  if (client_.reports()->outcome_unknown()) {
+    client_.lose_unknown_outcome(message);
+    return;
+  }
+  if (message.err == RD_KAFKA_RESP_ERR_NO_ERROR) {
+    client_.link().note_acknowledgement();
+    if (!client_.exactly_once()) schedule_.durable();
+    return;
+  }
+  schedule_.lost();
+  Error error = kafka_error(message.err, "cannot write the position");
+  if (error.kind == ErrorKind::configuration || error.kind == ErrorKind::poison) {
+    write_failure_ = write_error(std::move(error));
+    return;
+  }
+  client_.lose_unless_fatal(std::move(error));
+}
+
+Error KafkaCheckpointStore::write_error(Error error) const {
+  error.kind = ErrorKind::configuration;
+  error.message += " (" + quoted_topic(config().position_topic) + ")";
+  if (error.code == rd_kafka_err2name(RD_KAFKA_RESP_ERR_TOPIC_AUTHORIZATION_FAILED)) {
+    error.hint = "grant the relay's Kafka user WRITE on the position topic";
+  } else if (error.code == rd_kafka_err2name(RD_KAFKA_RESP_ERR_INVALID_TIMESTAMP)) {
+    error.hint =
+        "set this machine's clock right, or message.timestamp.type=LogAppendTime on the topic";
+  }
+  return error;
+}
+
+std::string KafkaCheckpointStore::trouble() const {
+  if (std::string opening = session_.trouble(client_.now()); !opening.empty()) return opening;
+  return client_.transactions().trouble(client_.now().mono);
+}
+
+std::optional<MonoTime> KafkaCheckpointStore::deadline(bool records_in_flight) const {
+  const std::optional<MonoTime> due = session_.deadline();
+  if (!session_.open()) return due;
+  const bool writing = use_.writes_in_flight > 0;
+  if (client_.exactly_once()) {
+    return sooner(due, client_.transactions().deadline(records_in_flight || writing));
+  }
+  return writing ? due : sooner(due, schedule_.deadline());
+}
+
+}  // namespace outrider

@@ -1,0 +1,72 @@
+// KafkaCheckpointStore: a slot's checkpoints in the position topic (docs/adr/0013 and 0015).
+//
+// At least once, a checkpoint is a record of its own, written ahead of the slot. Exactly once, it
+// is the last record of each Kafka transaction, so the store also commits those. Thread: loop.
+#pragma once
+
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <string_view>
+
+#include "outrider/ports/checkpoint_store.h"
+#include "sinks/kafka/checkpoints/session.h"
+#include "sinks/kafka/checkpoints/witness.h"
+#include "sinks/kafka/kafka_client.h"
+
+namespace outrider {
+
+/// The opaque of a checkpoint's record; no sequence looks like it.
+constexpr std::uintptr_t kCheckpointOpaque = ~std::uintptr_t{0};
+
+class KafkaCheckpointStore final : public CheckpointStore, public Transactional {
+ public:
+  KafkaCheckpointStore(EventLoop& loop, KafkaClient& client, LogFunction log);
+
+  void open(const SlotIdentity& identity, Now now) override;
+  bool is_open() const override { return session_.open() && client_.usable(); }
+  std::optional<StoredPosition> loaded() const override { return session_.stored(); }
+  void note_snapshot(const std::string& snapshot, Now now) override;
+  void note_catalog(std::string_view catalog, Now now) override;
+  void save(Lsn lsn, SaveMode mode, Now now) override;
+  Lsn durable() const override;
+  std::string_view writer() const override { return writer_; }
+  void mark(const ResumePoint& point, bool whole, Now now) override;
+  void note_history(const HistoryMark& mark) override { client_.transactions().note_history(mark); }
+
+  /// Closes the store and has the client replace its producer.
+  void replace_producer();
+  /// The same, and opens the store again if it had been opened.
+  void replace_producer_and_reopen();
+
+  Result<> drive(bool records_in_flight);
+  void take_answer(rd_kafka_event_t* event);
+  void take_report(const rd_kafka_message_t& message);
+  std::string trouble() const;
+  std::optional<MonoTime> deadline(bool records_in_flight) const;
+
+ private:
+  /// What ends with one producer.
+  struct ProducerUse {
+    bool opened = false;
+    std::uint64_t writes_in_flight = 0;
+  };
+
+  void begin_session(const SlotIdentity& identity);
+  Result<> write_ahead();
+  Result<> drive_transactions(bool records_in_flight);
+  Result<bool> write(const ResumePoint& point, Lsn flushed);
+  Error write_error(Error error) const;
+  const DeliveryConfig& config() const { return client_.settings().delivery; }
+
+  KafkaClient& client_;
+  const std::string writer_;
+  Session session_;
+  WitnessBook schedule_;  ///< At least once only.
+  std::string snapshot_;
+  std::string catalog_;
+  ProducerUse use_;
+  std::optional<Error> write_failure_;
+};
+
+}  // namespace outrider

@@ -1,0 +1,318 @@
+#include "sinks/kafka/kafka_client.h"
+
+#include <algorithm>
+#include <array>
+#include <chrono>
+#include <utility>
+
+#include "sinks/kafka/client/client_conf.h"
+#include "sinks/kafka/client/errors.h"
+#include "sinks/kafka/transactions/transaction_step.h"
+
+namespace outrider {
+namespace {
+
+using std::chrono::milliseconds;
+
+constexpr milliseconds kSlowStop{100};
+constexpr milliseconds kCredentialInterval{2'000};
+/// For the abort of a transaction that is left behind; without one its readers wait for the
+/// broker's timeout, or for the next producer.
+constexpr milliseconds kAbortTimeout{300};
+constexpr int kAbortPollMs = 2;
+constexpr int kPurgeUnsent = RD_KAFKA_PURGE_F_QUEUE | RD_KAFKA_PURGE_F_NON_BLOCKING;
+
+}  // namespace
+
+KafkaClient::KafkaClient(EventLoop& loop, ProducerSettings settings, SettingsProvider provider,
+                         LogFunction log)
+    : loop_(loop),
+      settings_(std::move(settings)),
+      provider_(std::move(provider)),
+      log_(std::move(log)),
+      link_(log_),
+      topics_(settings_.topics, log_),
+      transactions_(settings_.delivery) {}
+
+Result<> KafkaClient::start() {
+  const bool waits = exactly_once() && transactional_id_.empty();
+  OUTRIDER_TRY(ConfHandle conf, waits ? make_waiting_conf(settings_)
+                                      : make_producer_conf(settings_, transactional_id_));
+  std::int64_t bytes = get_number(conf.get(), "batch.size");
+  if (topic_batch_bytes_ && *topic_batch_bytes_ < bytes) {
+    bytes = *topic_batch_bytes_;
+    OUTRIDER_TRY(set_property(conf.get(), "batch.size", std::to_string(bytes)));
+  }
+  const bool compressed = get_property(conf.get(), "compression.codec") != "none";
+  const std::string partitioner = get_property(conf.get(), "partitioner");
+  const milliseconds sticky_for(get_number(conf.get(), "sticky.partitioning.linger.ms"));
+  OUTRIDER_TRY(auto created, ClientInstance::create(loop_, std::move(conf), settings_.oauth));
+  rd_kafka_t* const client = created->client();
+  topics_.attach(client, created->queue());
+  producer_.reset(new Producer{.instance = std::move(created),
+                               .queues = {client, Partitioner(partitioner, sticky_for)},
+                               .refresh = MetadataRefresh(client),
+                               .credentials = Credentials(settings_),
+                               .batch_bytes = bytes,
+                               .compresses = compressed,
+                               .murmur2 = partitioner.starts_with("murmur2")});
+  return {};
+}
+
+void KafkaClient::stop() {
+  if (producer_ == nullptr) return;
+  abort_open_transaction();
+  // Requests, events and topic handles must be gone before the instance.
+  std::unique_ptr<ClientInstance> old = std::move(producer_->instance);
+  producer_.reset();
+  topics_.detach();
+  stats_.client_gone();
+  transactions_.reset();
+  const MonoTime begin = std::chrono::steady_clock::now();
+  old.reset();
+  const auto took =
+      std::chrono::duration_cast<milliseconds>(std::chrono::steady_clock::now() - begin);
+  if (took > kSlowStop) {
+    log_(LogLevel::warn, "the Kafka client took " + std::to_string(took.count()) +
+                             " ms to stop: name look-ups are slow");
+  }
+}
+
+void KafkaClient::abort_open_transaction() {
+  if (!transactions_.abortable() || !link_.connected()) return;
+  if (rd_kafka_fatal_error(handle(), nullptr, 0) != RD_KAFKA_RESP_ERR_NO_ERROR) return;
+  producer_->reports.reset();
+  const MonoTime end = std::chrono::steady_clock::now() + kAbortTimeout;
+  std::string last_error;
+  while (std::chrono::steady_clock::now() < end) {
+    const ErrorHandle error(rd_kafka_abort_transaction(handle(), kStepMs));
+    const Result<bool> done = finish_step(error, "cannot abort a Kafka transaction", last_error);
+    if (!done || *done) return;
+    // The abort waits for the reports of what it purges.
+    const EventHandle event(rd_kafka_queue_poll(instance().queue(), kAbortPollMs));
+  }
+}
+
+void KafkaClient::replace_producer() {
+  stop();
+  link_.reset(now_.mono);
+  start_failure_.reset();
+  reload_settings();
+  if (auto started = start(); !started) start_failure_ = std::move(started).error();
+}
+
+void KafkaClient::reload_settings() {
+  Result<ProducerSettings> fresh = provider_();
+  Result<> checked = fresh ? check_producer_settings(*fresh) : Result<>{};
+  if (fresh && checked) {
+    settings_ = std::move(*fresh);
+    return;
+  }
+  const Error& error = fresh ? checked.error() : fresh.error();
+  log_(LogLevel::warn,
+       "the kafka settings cannot be read again, the old ones stay in force: " + error.message);
+}
+
+void KafkaClient::cap_batches(std::string_view topic, std::int64_t bytes) {
+  if (topic_batch_bytes_ && bytes >= *topic_batch_bytes_) return;
+  log_(LogLevel::warn, quoted_topic(topic) + " takes at most " + std::to_string(bytes) +
+                           " bytes a batch: all batches become that small; raise its "
+                           "max.message.bytes to " +
+                           std::to_string(batch_bytes()));
+  topic_batch_bytes_ = std::max<std::int64_t>(bytes, 1);
+}
+
+Result<> KafkaClient::drive() {
+  send_batches();
+  link_.drive(handle(), now_.mono);
+  poll_credentials();
+  topics_.drive(now_, link_.connected());
+  if (usable()) {
+    auto refreshed = producer_->refresh.drive(topics_, queues(), link_.connected(), now_.mono);
+    if (!refreshed) lose(std::move(refreshed).error());
+  }
+  if (topics_.failure()) return fail(*topics_.failure());
+  if (auto refused = link_.refused(milliseconds(settings_.login_patience_ms), now_.mono)) {
+    return fail(std::move(*refused));
+  }
+  return {};
+}
+
+void KafkaClient::send_batches() {
+  if (!usable()) return;
+  const ErrorHandle failure = queues().send_batches(now_.mono);
+  if (failure == nullptr) return;
+  // The rows come again, and the next producer meets a lasting fault with the row at hand.
+  Error error = kafka_error(rd_kafka_error_code(failure.get()), "cannot send queued records");
+  error.kind = ErrorKind::transient;
+  if (exactly_once()) {
+    lose_transaction(abort_reason(handle()).value_or(std::move(error)));
+  } else {
+    lose_unless_fatal(std::move(error));
+  }
+}
+
+// Takes up a rotated password or certificate while there is no connection. A new password is set on
+// the running producer, which loses nothing by it.
+void KafkaClient::poll_credentials() {
+  if (!usable() || now_.mono < poll_credentials_at_ || link_.trouble(now_.mono).empty()) return;
+  poll_credentials_at_ = now_.mono + kCredentialInterval;
+  Result<ProducerSettings> fresh = provider_();
+  if (!fresh || !check_producer_settings(*fresh)) return;  // Half of a change: poll again.
+  const Credentials::Change change = producer_->credentials.compare(*fresh);
+  if (change == Credentials::Change::none) {
+    // The file may hold a newer token than the one that is refused.
+    if (fresh->oauth.read) static_cast<void>(give_oauth_token(handle(), fresh->oauth));
+    return;
+  }
+  const auto user = fresh->properties.find("sasl.username");
+  const auto password = fresh->properties.find("sasl.password");
+  if (change == Credentials::Change::password && user != fresh->properties.end() &&
+      password != fresh->properties.end()) {
+    const ErrorHandle refused(
+        rd_kafka_sasl_set_credentials(handle(), user->second.c_str(), password->second.c_str()));
+    if (refused == nullptr) {
+      settings_ = std::move(*fresh);
+      producer_->credentials = Credentials(settings_);
+      link_.expect_login();
+      log_(LogLevel::info, "the Kafka login has changed: the next connection uses the new one");
+      return;
+    }
+  }
+  if (!can_start(*fresh)) return;
+  lose({ErrorKind::transient,
+        "the Kafka settings or certificates have changed: a new producer uses them", "", ""});
+}
+
+// Two files are never replaced at once, so a certificate and a key that do not fit are half of a
+// change: better no connection for a while longer than a relay that has ended.
+bool KafkaClient::can_start(const ProducerSettings& fresh) {
+  Result<ConfHandle> conf = make_producer_conf(fresh);
+  if (!conf) return false;
+  const auto trial = ClientInstance::create(loop_, std::move(*conf), fresh.oauth);
+  if (!trial) link_.warn("login", describe(trial.error()), now_.mono);
+  return trial.has_value();
+}
+
+EventHandle KafkaClient::serve_event() {
+  EventHandle event = instance().poll();
+  if (event == nullptr) {
+    producer_->events_pending = false;
+    return nullptr;
+  }
+  switch (rd_kafka_event_type(event.get())) {
+    case RD_KAFKA_EVENT_DR:
+      producer_->reports.emplace(std::move(event));
+      break;
+    case RD_KAFKA_EVENT_ERROR:
+      stats_.failed(rd_kafka_err2name(rd_kafka_event_error(event.get())));
+      if (!note_fatal_error()) link_.take_client_error(event.get(), now_.mono);
+      break;
+    case RD_KAFKA_EVENT_LOG:
+      link_.take_log_line(event.get(), now_.mono);
+      break;
+    case RD_KAFKA_EVENT_STATS:
+      take_statistics(event.get());
+      break;
+    default:
+      const auto question = reinterpret_cast<std::uintptr_t>(rd_kafka_event_opaque(event.get()));
+      if (question > kSecondCatalogQuestions) return event;
+      if (topics_.take_answer(event.get(), now_)) link_.note_life();
+  }
+  return nullptr;
+}
+
+void KafkaClient::take_statistics(rd_kafka_event_t* event) {
+  const char* json = rd_kafka_event_stats(event);
+  if (json == nullptr) return;
+  if (auto statistics = read_client_statistics(json)) {
+    stats_.take(std::move(*statistics), now_.mono);
+  }
+}
+
+void KafkaClient::release_reports() {
+  producer_->reports.reset();
+  queues().room_freed();
+}
+
+// What was handed over and not sent stays unsent, so that nothing passes what failed; what was sent
+// already still gets its real outcome.
+void KafkaClient::lose(Error error) {
+  if (producer_->loss) return;
+  producer_->loss = Loss{std::move(error), now_.mono, queues().queued()};
+  static_cast<void>(rd_kafka_purge(handle(), kPurgeUnsent));
+}
+
+// An event of a fatal error carries the code of its cause, so the client itself is asked.
+bool KafkaClient::note_fatal_error() {
+  std::array<char, 512> text{};
+  const rd_kafka_resp_err_t cause = rd_kafka_fatal_error(handle(), text.data(), text.size());
+  if (cause == RD_KAFKA_RESP_ERR_NO_ERROR) return false;
+  Error error = kafka_error(cause, {});
+  error.message = std::string("the Kafka producer cannot go on: ") + text.data();
+  lose(explain_fencing(std::move(error)));
+  return true;
+}
+
+void KafkaClient::lose_unless_fatal(Error error) {
+  if (usable() && !note_fatal_error()) lose(std::move(error));
+}
+
+// The broker refuses the topics of a transaction, not its records; then every record that was not
+// sent is a suspect, so that the relay finds the right one.
+void KafkaClient::lose_transaction(Error error) {
+  if (note_fatal_error()) return;
+  const bool of_topic =
+      error.code == rd_kafka_err2name(RD_KAFKA_RESP_ERR_TOPIC_AUTHORIZATION_FAILED);
+  if (!of_topic && error.kind == ErrorKind::poison) error.kind = ErrorKind::transient;
+  lose(std::move(error));
+  producer_->loss->of_topic = of_topic;
+}
+
+// The record is never reported, so it is sent again; an open Kafka transaction is aborted.
+void KafkaClient::lose_unknown_outcome(const rd_kafka_message_t& message) {
+  Error error = kafka_error(RD_KAFKA_RESP_ERR__INCONSISTENT, {});
+  error.message = "a record for " + quoted_topic(topic_of(message)) +
+                  " was reported as delivered without an offset: its outcome is unknown";
+  stats_.failed(error.code.c_str());
+  lose(std::move(error));
+}
+
+// Brokers fence the producer of a transaction that was open for too long as well.
+Error KafkaClient::explain_fencing(Error error) const {
+  if (error.code != rd_kafka_err2name(RD_KAFKA_RESP_ERR__FENCED)) return error;
+  const auto open_for =
+      std::chrono::duration_cast<milliseconds>(now_.mono - transactions_.begun_at());
+  if (transactions_.busy() && open_for >= milliseconds(settings_.delivery.transaction_timeout_ms)) {
+    return Error{ErrorKind::transient,
+                 "the broker ended a Kafka transaction that was open for " +
+                     std::to_string(open_for.count()) + " ms",
+                 "nothing to do: the producer is made anew and the stream rewinds",
+                 rd_kafka_err2name(RD_KAFKA_RESP_ERR_INVALID_PRODUCER_EPOCH)};
+  }
+  error.message = "another relay took over the slot's Kafka transactions: " + error.message;
+  return error;
+}
+
+bool KafkaClient::has_work() const {
+  return producer_ == nullptr || producer_->reports || producer_->events_pending ||
+         (usable() && producer_->queues.batches_due(now_.mono));
+}
+
+std::optional<MonoTime> KafkaClient::deadline(bool records_in_flight) const {
+  const milliseconds login_timeout(settings_.login_patience_ms);
+  auto due = sooner(topics_.deadline(), link_.deadline(login_timeout, now_.mono));
+  if (!usable()) return due;
+  if (!link_.trouble(now_.mono).empty()) due = sooner(due, poll_credentials_at_);
+  return sooner(due, producer_->refresh.deadline(records_in_flight));
+}
+
+std::string KafkaClient::trouble() const {
+  if (start_failure_) return start_failure_->message;
+  if (const Loss* lost = loss()) return lost->error.message;
+  if (std::string outage = link_.trouble(now_.mono); !outage.empty()) return outage;
+  if (std::string topic = topics_.trouble(now_); !topic.empty()) return topic;
+  return link_.answered() ? "" : "no Kafka broker has answered yet";
+}
+
+}  // namespace outrider

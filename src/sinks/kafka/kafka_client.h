@@ -1,0 +1,146 @@
+// KafkaClient: the librdkafka producer that the sink and the checkpoint store share.
+//
+// Exactly once needs records and checkpoints in one transaction, and so on one producer. A producer
+// that is lost stays lost until replace_producer(). Its queue's descriptor is written only when the
+// queue goes from empty to non-empty, so events count as pending until it has said null once.
+// Thread: loop.
+#pragma once
+
+#include <cstdint>
+#include <memory>
+#include <optional>
+#include <string>
+#include <string_view>
+
+#include "sinks/kafka/client/credentials.h"
+#include "sinks/kafka/client/instance.h"
+#include "sinks/kafka/client/link_watch.h"
+#include "sinks/kafka/client/metadata_refresh.h"
+#include "sinks/kafka/delivery_reports.h"
+#include "sinks/kafka/partition_queues.h"
+#include "sinks/kafka/producer.h"
+#include "sinks/kafka/topic_catalog.h"
+#include "sinks/kafka/transactions/transactions.h"
+
+namespace outrider {
+
+inline std::optional<MonoTime> sooner(std::optional<MonoTime> a, std::optional<MonoTime> b) {
+  return !a || (b && *b < *a) ? b : a;
+}
+
+class KafkaClient {
+ public:
+  struct Loss {
+    Error error;
+    MonoTime since;
+    std::uint64_t unsent = 0;  ///< Records that librdkafka was never given; they get no report.
+    bool of_topic = false;     ///< Purged records are refused for this reason.
+  };
+
+  KafkaClient(EventLoop& loop, ProducerSettings settings, SettingsProvider provider,
+              LogFunction log);
+  ~KafkaClient() { stop(); }
+
+  Result<> start();
+  /// Reads the settings again. Topic handles that others hold must be given up first.
+  void replace_producer();
+  /// Why there is no producer.
+  const std::optional<Error>& start_failure() const { return start_failure_; }
+  bool usable() const { return producer_ != nullptr && !producer_->loss; }
+  /// Null unless the producer is lost.
+  const Loss* loss() const { return producer_ && producer_->loss ? &*producer_->loss : nullptr; }
+
+  /// The time of the latest call to the sink or the store.
+  Now now() const { return now_; }
+  void set_time(Now now) { now_ = now; }
+  const ProducerSettings& settings() const { return settings_; }
+  bool exactly_once() const { return settings_.delivery.guarantee == Delivery::exactly_once; }
+  const std::string& transactional_id() const { return transactional_id_; }
+  /// These two take effect with the next producer.
+  void set_transactional_id(const std::string& id) { transactional_id_ = id; }
+  void cap_batches(std::string_view topic, std::int64_t bytes);
+
+  LinkWatch& link() { return link_; }
+  TopicCatalog& topics() { return topics_; }
+  const TopicCatalog& topics() const { return topics_; }
+  Transactions& transactions() { return transactions_; }
+  SinkStats& stats() { return stats_; }
+  const SinkStats& stats() const { return stats_; }
+
+  /// A turn is due at once.
+  bool has_work() const;
+  std::optional<MonoTime> deadline(bool records_in_flight) const;
+  /// Empty once a broker has answered, while the producer, its connection and its topics are well.
+  std::string trouble() const;
+
+  // Everything below needs a producer.
+
+  ClientInstance& instance() { return *producer_->instance; }
+  rd_kafka_t* handle() const { return producer_->instance->client(); }
+  PartitionQueues& queues() { return producer_->queues; }
+  std::int64_t batch_bytes() const { return producer_->batch_bytes; }
+  bool compresses() const { return producer_->compresses; }
+  bool partitions_by_murmur2() const { return producer_->murmur2; }
+
+  /// Sends the batches that are due and looks after the connection, the login and the topics.
+  Result<> drive();
+
+  void take_wake() { producer_->events_pending |= producer_->instance->take_wake(); }
+  /// False while reports() has to be used up first.
+  bool has_events() const { return producer_->events_pending && !producer_->reports; }
+  /// Takes one event. Returns it if it answers a question about the position topic.
+  EventHandle serve_event();
+  /// The delivery event whose messages are being taken, or null.
+  DeliveryReports* reports() { return producer_->reports ? &*producer_->reports : nullptr; }
+  void release_reports();
+
+  /// Gives the producer up; the first cause stays.
+  void lose(Error error);
+  /// Gives the producer up if librdkafka has a fatal error, and says whether it has.
+  bool note_fatal_error();
+  /// As lose(), but librdkafka's fatal error, if there is one, is the better cause.
+  void lose_unless_fatal(Error error);
+  void lose_transaction(Error error);
+  void lose_unknown_outcome(const rd_kafka_message_t& message);
+
+ private:
+  /// What ends with one librdkafka producer.
+  struct Producer {
+    std::unique_ptr<ClientInstance> instance;
+    PartitionQueues queues;
+    MetadataRefresh refresh;
+    Credentials credentials;
+    std::int64_t batch_bytes;
+    bool compresses;
+    bool murmur2;
+    bool events_pending = true;
+    std::optional<DeliveryReports> reports = {};
+    std::optional<Loss> loss = {};
+  };
+
+  void stop();
+  void abort_open_transaction();
+  void reload_settings();
+  void poll_credentials();
+  bool can_start(const ProducerSettings& fresh);
+  void send_batches();
+  void take_statistics(rd_kafka_event_t* event);
+  Error explain_fencing(Error error) const;
+
+  EventLoop& loop_;
+  ProducerSettings settings_;
+  const SettingsProvider provider_;
+  const LogFunction log_;
+  Now now_{};
+  MonoTime poll_credentials_at_{};
+  std::string transactional_id_;                   ///< Known once the slot is held.
+  std::optional<std::int64_t> topic_batch_bytes_;  ///< Smallest limit of the topics seen.
+  LinkWatch link_;
+  TopicCatalog topics_;
+  Transactions transactions_;
+  SinkStats stats_;
+  std::unique_ptr<Producer> producer_;
+  std::optional<Error> start_failure_;
+};
+
+}  // namespace outrider
