@@ -70,6 +70,9 @@ void FakeSink::append(const Copy& copy) {
   } else {
     invariants_.appended(copy.id, copy.topic, copy.key, copy.value,
                          (copy.sequence & DeadLetterRetry::kSequenceBit) != 0);
+    if (broker_.on_append) {
+      broker_.on_append(copy.key, copy.value);
+    }
   }
 }
 

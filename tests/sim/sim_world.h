@@ -12,6 +12,7 @@
 
 #include <cstdint>
 #include <deque>
+#include <functional>
 #include <map>
 #include <memory>
 #include <optional>
@@ -97,6 +98,8 @@ struct Broker {
   MonoTime down_until{};
   std::optional<StoredPosition> stored;
   std::map<std::string, MonoTime> topic_down_until;
+  /// A consumer of the events, if set.
+  std::function<void(const std::string& key, const std::string& value)> on_append;
 };
 
 /// The dead-letter table.

@@ -158,7 +158,9 @@ class ScriptedSink final : public EventSink, public CheckpointStore {
   std::deque<SinkReport> reports;
   bool busy = false;
   bool acknowledge_at_once = false;
+  std::vector<std::pair<std::string, std::string>> written;  ///< Key and value, if acknowledged.
   std::optional<Error> produce_error;
+  RejectReason produce_reason = RejectReason::other;
   std::string refuse_key;  ///< A record of this key is refused, at once and each time.
   Rejection refusal{{ErrorKind::poison, "too large", "", "MSG_SIZE_TOO_LARGE"},
                     RejectReason::too_large};
@@ -171,7 +173,7 @@ class ScriptedSink final : public EventSink, public CheckpointStore {
   ProduceResult produce(const KafkaRecord& record, std::uint64_t sequence, ProduceOptions,
                         Now) override {
     if (produce_error) {
-      return tl::unexpected(Rejection{*produce_error});
+      return tl::unexpected(Rejection{*produce_error, produce_reason});
     }
     if (busy || failures_.now()) {
       return ProduceStatus::busy;
@@ -185,7 +187,9 @@ class ScriptedSink final : public EventSink, public CheckpointStore {
     if (!refuse_key.empty() && record.key == refuse_key) {
       reports.push_back(Refused{sequence, refusal, std::string(refuse_key), "t"});
       reports.push_back(SinkLost{Error{ErrorKind::transient, "a record was refused", "", ""}});
-    } else if (acknowledge_at_once) {
+      lost_ = true;
+    } else if (acknowledge_at_once && !lost_) {
+      written.emplace_back(record.key.value_or(""), record.value.value_or(""));
       reports.push_back(Delivered{sequence});
     }
     return ProduceStatus::accepted;
@@ -201,6 +205,7 @@ class ScriptedSink final : public EventSink, public CheckpointStore {
   void restart(Now) override {
     trace_.push_back("restart");
     reports.clear();
+    lost_ = false;
   }
   void open(const SlotIdentity&, Now) override { note("session"); }
   bool is_open() const override { return true; }
@@ -227,6 +232,7 @@ class ScriptedSink final : public EventSink, public CheckpointStore {
     }
   }
   std::string snapshot_;
+  bool lost_ = false;
 
  public:
   void set_waking(bool on) override { waking = on; }
