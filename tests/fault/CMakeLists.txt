@@ -12,4 +12,12 @@ if(TARGET outrider_kafka)
       PROPERTIES LABELS fault TIMEOUT 240
                  ENVIRONMENT "GTEST_TOTAL_SHARDS=2;GTEST_SHARD_INDEX=${shard}")
   endforeach()
+
+  add_executable(sink_contract sink_contract.cc ../support/mock_broker.cc ../sim/fake_sink.cc
+                               ../sim/invariants.cc)
+  target_link_libraries(sink_contract PRIVATE outrider_kafka outrider_stdout outrider_relay
+                                              outrider_postgres)
+  outrider_gtest(sink_contract)
+  add_test(NAME sink_contract COMMAND sink_contract)
+  set_tests_properties(sink_contract PROPERTIES LABELS fault TIMEOUT 240)
 endif()

@@ -1,0 +1,212 @@
+// Every sink against support/sink_contract.h: the real ones, and the fakes that stand in for them.
+#include "support/sink_contract.h"
+
+#include <unistd.h>
+
+#include <cstdio>
+#include <optional>
+#include <random>
+#include <sstream>
+
+#include "outrider/base/json.h"
+#include "outrider/loop/event_loop.h"
+#include "sim/sim_world.h"
+#include "sinks/kafka/producer.h"
+#include "sinks/stdout/ndjson_sink.h"
+#include "support/mock_broker.h"
+#include "support/scripted_ports.h"
+
+namespace outrider::test {
+namespace {
+
+using namespace std::chrono_literals;
+
+// The mock cluster shows uncommitted records to every consumer; the end-to-end tests cover
+// read_committed on a real broker.
+class KafkaHarness final : public SinkHarness {
+ public:
+  explicit KafkaHarness(Delivery guarantee) {
+    settings_.bootstrap_servers = broker_.bootstrap_servers();
+    settings_.properties = {{"retry.backoff.ms", "10"}};
+    settings_.delivery.guarantee = guarantee;
+    settings_.delivery.transaction_ms = 20;
+    broker_.create_topic(settings_.delivery.position_topic, 1);
+    broker_.create_topic(kContractTopic, 2);
+    replace_process();
+  }
+
+  EventSink& sink() override { return *sink_; }
+  CheckpointStore& store() override { return sink_->checkpoints(); }
+  Now now() const override { return SystemClock().now(); }
+  void wait() override {
+    loop_->wait(std::min(now().mono + 10ms, sink_->deadline().value_or(MonoTime::max())));
+  }
+
+  std::vector<SeenRecord> read() override {
+    std::vector<SeenRecord> seen;
+    for (const StoredRecord& record : read_topic(broker_.bootstrap_servers(), kContractTopic)) {
+      seen.push_back({record.key.value(), record.value.value()});
+    }
+    return seen;
+  }
+
+  // SinkFault::busy needs nothing: the sink is busy while it looks a topic up.
+  void set_fault(SinkFault fault) override {
+    broker_.clear_errors(kProduceRequest);
+    broker_.set_topic_error(kContractTopic, fault == SinkFault::forbidden_topic
+                                                ? RD_KAFKA_RESP_ERR_TOPIC_AUTHORIZATION_FAILED
+                                                : RD_KAFKA_RESP_ERR_NO_ERROR);
+    if (fault == SinkFault::too_large) {
+      broker_.push_errors(kProduceRequest, {RD_KAFKA_RESP_ERR_MSG_SIZE_TOO_LARGE});
+    } else if (fault == SinkFault::stalled) {
+      broker_.push_errors(kProduceRequest,
+                          std::vector(10'000, RD_KAFKA_RESP_ERR_NOT_ENOUGH_REPLICAS));
+    }
+  }
+
+  void replace_process() override {
+    sink_.reset();
+    const auto settings = [this]() -> Result<ProducerSettings> { return settings_; };
+    sink_ = KafkaProducerSink::create(*loop_, settings, [](LogLevel, std::string_view) {}).value();
+  }
+
+ private:
+  MockBroker broker_;
+  ProducerSettings settings_;
+  std::unique_ptr<EventLoop> loop_ = EventLoop::create().value();
+  std::unique_ptr<KafkaProducerSink> sink_;
+};
+
+/// For sinks that wait for nothing real.
+class SimulatedTimeHarness : public SinkHarness {
+ public:
+  Now now() const override { return now_; }
+  void wait() override { now_.mono += 1ms; }
+
+ private:
+  Now now_{};
+};
+
+class StdoutHarness final : public SimulatedTimeHarness {
+ public:
+  ~StdoutHarness() override { std::fclose(file_); }
+
+  EventSink& sink() override { return sink_; }
+  CheckpointStore& store() override { return store_; }
+
+  // Reads the descriptor, so that what the stream has only buffered does not count.
+  std::vector<SeenRecord> read() override {
+    std::string text(1 << 20, '\0');
+    text.resize(static_cast<std::size_t>(pread(fileno(file_), text.data(), text.size(), 0)));
+    std::istringstream lines(text);
+    std::vector<SeenRecord> seen;
+    for (std::string line; std::getline(lines, line);) {
+      const JsonDom record = JsonDom::parse(line).value();
+      seen.push_back({record["key"].text(), record["value"].text()});
+    }
+    return seen;
+  }
+
+ private:
+  std::FILE* file_ = std::tmpfile();
+  NdjsonSink sink_{file_};
+  NoCheckpoints store_;
+};
+
+class ScriptedHarness final : public SimulatedTimeHarness {
+ public:
+  ScriptedHarness() { sink_.acknowledge_at_once = true; }
+
+  EventSink& sink() override { return sink_; }
+  CheckpointStore& store() override { return sink_; }
+
+  std::vector<SeenRecord> read() override {
+    std::vector<SeenRecord> seen;
+    for (const auto& [key, value] : sink_.written) seen.push_back({key, value});
+    return seen;
+  }
+
+  void set_fault(SinkFault fault) override {
+    sink_.busy = fault == SinkFault::busy;
+    sink_.refuse_key = fault == SinkFault::too_large ? "key-0" : "";
+    sink_.produce_error.reset();
+    if (fault == SinkFault::forbidden_topic) {
+      sink_.produce_error = Error{ErrorKind::configuration, "not authorised", "", ""};
+      sink_.produce_reason = RejectReason::not_authorised;
+    }
+  }
+
+ private:
+  testing::Trace trace_;
+  testing::Failures failures_;
+  testing::ScriptedSink sink_{trace_, failures_};
+};
+
+class SimulatorHarness final : public SimulatedTimeHarness {
+ public:
+  explicit SimulatorHarness(Delivery guarantee) {
+    odds_.transactional = guarantee == Delivery::exactly_once;
+    broker_.on_append = [this](const std::string& key, const std::string& value) {
+      seen_.push_back({key, value});
+    };
+    replace_process();
+  }
+
+  EventSink& sink() override { return *sink_; }
+  CheckpointStore& store() override { return *sink_; }
+  void wait() override {
+    SimulatedTimeHarness::wait();
+    sink_->exchange(now());
+  }
+  std::vector<SeenRecord> read() override { return seen_; }
+
+  void set_fault(SinkFault fault) override {
+    const auto until = [fault](SinkFault one) {
+      return fault == one ? MonoTime::max() : MonoTime{};
+    };
+    odds_.busy = fault == SinkFault::busy ? 1 : 0;
+    broker_.topic_down_until[kContractTopic] = until(SinkFault::forbidden_topic);
+    broker_.down_until = until(SinkFault::stalled);
+    invariants_.bad_row(std::to_string(kRejectedSequence), fault == SinkFault::too_large);
+  }
+
+  void replace_process() override { sink_.emplace(random_, broker_, odds_, invariants_); }
+
+ private:
+  std::mt19937_64 random_{1};
+  sim::Broker broker_;
+  sim::Odds odds_;
+  sim::Invariants invariants_;
+  std::vector<SeenRecord> seen_;
+  std::optional<sim::FakeSink> sink_;
+};
+
+template <typename Harness, auto... arguments>
+std::unique_ptr<SinkHarness> make() {
+  return std::make_unique<Harness>(arguments...);
+}
+
+constexpr SinkUnderTest kKafka{"Kafka", make<KafkaHarness, Delivery::at_least_once>};
+constexpr SinkUnderTest kKafkaExact{"KafkaExactlyOnce", make<KafkaHarness, Delivery::exactly_once>};
+constexpr SinkUnderTest kStdout{"Stdout", make<StdoutHarness>};
+constexpr SinkUnderTest kScripted{"Scripted", make<ScriptedHarness>};
+constexpr SinkUnderTest kSim{"Simulator", make<SimulatorHarness, Delivery::at_least_once>};
+constexpr SinkUnderTest kSimExact{"SimulatorExactlyOnce",
+                                  make<SimulatorHarness, Delivery::exactly_once>};
+
+using ::testing::PrintToStringParamName;
+using ::testing::Values;
+
+INSTANTIATE_TEST_SUITE_P(Sinks, SinkContract,
+                         Values(kKafka, kKafkaExact, kStdout, kScripted, kSim, kSimExact),
+                         PrintToStringParamName());
+INSTANTIATE_TEST_SUITE_P(Sinks, RejectingSinkContract,
+                         Values(kKafka, kKafkaExact, kScripted, kSim, kSimExact),
+                         PrintToStringParamName());
+INSTANTIATE_TEST_SUITE_P(Sinks, DurableSinkContract, Values(kKafka, kKafkaExact, kSim, kSimExact),
+                         PrintToStringParamName());
+INSTANTIATE_TEST_SUITE_P(Sinks, TransactionalSinkContract, Values(kKafkaExact, kSimExact),
+                         PrintToStringParamName());
+
+}  // namespace
+}  // namespace outrider::test
