@@ -17,14 +17,14 @@ constexpr std::chrono::milliseconds kReplyGap{5};
 
 WalStream::WalStream(const WalSettings& settings, const OpenedSlot& slot,
                      ReplicationStream& connection, Decoder& decoder, StreamWatch& watch,
-                     RelationResolver resolver, Progress& progress, Now now)
+                     const RelationResolver& resolver, Progress& progress, Now now)
     : source_(settings.source),
       slot_(slot),
       connection_(connection),
       decoder_(decoder),
       watch_(watch),
       progress_(progress),
-      resolver_(std::move(resolver)),
+      resolver_(resolver),
       message_encoding_(slot.plan.encoding, settings.outbox, settings.route),
       silence_(std::chrono::milliseconds(source_.silence_probe_ms)) {
   decoder_.reset();

@@ -47,8 +47,8 @@ class WalStream {
   };
 
   WalStream(const WalSettings& settings, const OpenedSlot& slot, ReplicationStream& connection,
-            Decoder& decoder, StreamWatch& watch, RelationResolver resolver, Progress& progress,
-            Now now);
+            Decoder& decoder, StreamWatch& watch, const RelationResolver& resolver,
+            Progress& progress, Now now);
 
   // As in ChangeSource.
   Result<> drive(Now now);
