@@ -1,5 +1,7 @@
 #include "cli/man_page.h"
 
+#include "outrider/base/text.h"
+
 namespace outrider {
 namespace {
 
@@ -19,11 +21,6 @@ std::string escaped(const std::string& text) {
     at_line_start = c == '\n';
   }
   return out;
-}
-
-std::string upper(std::string text) {
-  for (char& c : text) c = c >= 'a' && c <= 'z' ? static_cast<char>(c - 'a' + 'A') : c;
-  return text;
 }
 
 std::string value_name(const CommandOption& option) { return option.is_path ? "PATH" : "VALUE"; }
@@ -60,7 +57,7 @@ void add_command(const CommandTree& command, const std::string& path, std::strin
 }  // namespace
 
 std::string man_page(const CommandTree& tree, const std::string& version) {
-  std::string text = ".TH " + upper(tree.name) + " 1 \"\" \"outrider " + escaped(version) +
+  std::string text = ".TH " + to_upper(tree.name) + " 1 \"\" \"outrider " + escaped(version) +
                      "\" \"User Commands\"\n.SH NAME\noutrider \\- relays committed outbox rows "
                      "from PostgreSQL to Kafka\n.SH SYNOPSIS\n\\fBoutrider\\fR \\fICOMMAND\\fR "
                      "[\\fIFLAGS\\fR]\n.SH DESCRIPTION\n" +

@@ -11,6 +11,7 @@
 #include "config/suggest.h"
 #include "config/values.h"
 #include "config/yaml.h"
+#include "outrider/base/text.h"
 
 namespace outrider {
 namespace {
@@ -50,26 +51,13 @@ std::string join(const std::vector<std::string>& parts, std::string_view separat
   return out;
 }
 
-std::string mapped(std::string_view text, char from, char to, int case_shift) {
-  std::string out(text);
-  for (char& c : out) {
-    bool upper = c >= 'A' && c <= 'Z';
-    bool lower = c >= 'a' && c <= 'z';
-    if (c == from) {
-      c = to;
-    } else if ((case_shift < 0 && lower) || (case_shift > 0 && upper)) {
-      c = static_cast<char>(c + (lower ? 'A' - 'a' : 'a' - 'A'));
-    }
-  }
-  return out;
+std::string mapped(std::string text, char from, char to) {
+  std::replace(text.begin(), text.end(), from, to);
+  return text;
 }
 
-std::string to_lower(std::string_view text) { return mapped(text, 0, 0, 1); }
-std::string to_upper(std::string_view text) { return mapped(text, 0, 0, -1); }
-
 bool is_number(std::string_view text) {
-  return !text.empty() && text.size() <= 6 &&
-         std::all_of(text.begin(), text.end(), [](char c) { return c >= '0' && c <= '9'; });
+  return !text.empty() && text.size() <= 6 && std::all_of(text.begin(), text.end(), is_digit);
 }
 
 std::size_t number_of(std::string_view text) {
@@ -176,7 +164,7 @@ class OverrideLayer {
     std::vector<std::string> names;
     for (std::size_t i = 0; i < pipelines.size(); ++i) {
       const std::string& name = pipelines[i].name;
-      names.push_back(each.from_environment() ? mapped(name, '-', '_', 0) : name);
+      names.push_back(each.from_environment() ? mapped(name, '-', '_') : name);
       if (names.back() == wanted) {
         return i;
       }
@@ -206,7 +194,7 @@ class OverrideLayer {
         target.option = &option;
         std::string key = path.substr(option.path.size() + 1);
         // A variable's name has no dots: SASL_PASSWORD stands for sasl.password.
-        target.map_key = each.from_environment() ? mapped(key, '_', '.', 0) : key;
+        target.map_key = each.from_environment() ? mapped(key, '_', '.') : key;
       }
     }
     if (target.option == nullptr || (target.option->path != path && target.map_key.empty())) {

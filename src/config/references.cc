@@ -2,6 +2,8 @@
 
 #include <algorithm>
 
+#include "outrider/base/text.h"
+
 namespace outrider {
 namespace {
 
@@ -9,10 +11,7 @@ constexpr char kHowToWrite[] =
     "write ${env:NAME} or ${file:/path}, and $${ where a literal ${ is meant";
 
 bool is_variable_name(std::string_view name) {
-  auto letter = [](char c) { return (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || c == '_'; };
-  return !name.empty() && letter(name.front()) &&
-         std::all_of(name.begin(), name.end(),
-                     [&](char c) { return letter(c) || (c >= '0' && c <= '9'); });
+  return !name.empty() && !is_digit(name.front()) && is_alnum_or(name, "_");
 }
 
 // The reference whose inside (between the braces) is `inside`; kind none if it is malformed.
@@ -154,9 +153,7 @@ std::vector<ConninfoValue> key_value_values(const Glyphs& glyphs) {
 
 }  // namespace
 
-bool Glyph::is_space() const {
-  return kind == ReferenceKind::none && (literal == ' ' || (literal >= '\t' && literal <= '\r'));
-}
+bool Glyph::is_space() const { return kind == ReferenceKind::none && outrider::is_space(literal); }
 
 Result<Glyphs> split_references(std::string_view text) {
   Glyphs glyphs;

@@ -15,6 +15,7 @@
 
 #include "config/references.h"
 #include "outrider/base/java_properties.h"
+#include "outrider/base/text.h"
 
 namespace outrider {
 namespace {
@@ -75,15 +76,13 @@ std::string escape(const std::string& value, ConninfoForm form) {
   std::string out;
   for (char c : value) {
     unsigned char byte = static_cast<unsigned char>(c);
-    bool is_space = c == ' ' || (c >= '\t' && c <= '\r');
     if (form == ConninfoForm::percent) {
-      bool unreserved = (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') ||
-                        (c >= '0' && c <= '9') || c == '-' || c == '.' || c == '_' || c == '~';
+      bool unreserved = is_alnum(c) || c == '-' || c == '.' || c == '_' || c == '~';
       if (!unreserved) {
         out += fmt::format("%{:02X}", byte);
         continue;
       }
-    } else if (c == '\'' || c == '\\' || (is_space && form == ConninfoForm::unquoted)) {
+    } else if (c == '\'' || c == '\\' || (is_space(c) && form == ConninfoForm::unquoted)) {
       out += '\\';
     }
     out += c;
@@ -100,16 +99,8 @@ bool all_references(const Glyphs& glyphs, std::size_t begin, std::size_t end) {
   return begin < end;
 }
 
-std::string lower(std::string_view text) {
-  std::string out(text);
-  for (char& c : out) {
-    c = c >= 'A' && c <= 'Z' ? static_cast<char>(c - 'A' + 'a') : c;
-  }
-  return out;
-}
-
 bool is_secret_parameter(std::string_view key) {
-  std::string name = lower(key);
+  std::string name = to_lower(key);
   // A percent sign may hide the name's letters; such a value is hidden too.
   return name.find("password") != std::string::npos || name.find("secret") != std::string::npos ||
          name.starts_with("scram_") || name.find('%') != std::string::npos;
@@ -295,7 +286,7 @@ std::string mask_conninfo(std::string_view conninfo) {
 }
 
 bool is_secret_property(std::string_view name) {
-  std::string key = lower(name);
+  std::string key = to_lower(name);
   auto has = [&](std::string_view part) { return key.find(part) != std::string::npos; };
   return has("password") || has("secret") || has("passphrase") || has("jaas.config") ||
          has("oauthbearer.config") || has("key.pem");

@@ -7,6 +7,7 @@
 
 #include "config/layers.h"
 #include "config/references.h"
+#include "outrider/base/text.h"
 #include "outrider/config/secrets.h"
 
 namespace outrider {
@@ -18,7 +19,7 @@ constexpr std::size_t kTopicBytesMax = 249;
 constexpr std::size_t kPrefixBytesMax = 100;
 constexpr std::size_t kSocketPathBytesMax = 107;  // sockaddr_un, unix(7).
 
-bool is_lower_or_digit(char c) { return (c >= 'a' && c <= 'z') || (c >= '0' && c <= '9'); }
+bool is_lower_or_digit(char c) { return is_lower(c) || is_digit(c); }
 
 bool is_pipeline_name(std::string_view name) {
   return std::all_of(name.begin(), name.end(),
@@ -65,19 +66,12 @@ bool is_broker(std::string_view text) {
 /// As the broker takes it (Topic.validate in Apache Kafka).
 bool is_topic_name(std::string_view name) {
   return !name.empty() && name.size() <= kTopicBytesMax && name != "." && name != ".." &&
-         std::all_of(name.begin(), name.end(), [](char c) {
-           return is_lower_or_digit(c) || (c >= 'A' && c <= 'Z') || c == '.' || c == '_' ||
-                  c == '-';
-         });
+         is_alnum_or(name, "._-");
 }
 
 /// What wal2json can filter by: its list knows no way to write a comma, a blank or a backslash.
 bool is_message_prefix(std::string_view prefix) {
-  return !prefix.empty() && prefix.size() <= kPrefixBytesMax &&
-         std::all_of(prefix.begin(), prefix.end(), [](char c) {
-           return is_lower_or_digit(c) || (c >= 'A' && c <= 'Z') ||
-                  std::string_view("_-.:/").find(c) != std::string_view::npos;
-         });
+  return !prefix.empty() && prefix.size() <= kPrefixBytesMax && is_alnum_or(prefix, "_-.:/");
 }
 
 class Validator {

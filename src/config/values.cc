@@ -8,6 +8,7 @@
 #include <utility>
 
 #include "config/suggest.h"
+#include "outrider/base/text.h"
 #include "outrider/config/secrets.h"
 
 namespace outrider {
@@ -94,9 +95,8 @@ Fault take(const Option& option, std::int64_t& field, const Node& node) {
   if (digits.starts_with('-')) {
     digits.remove_prefix(1);
   }
-  bool whole =
-      !digits.empty() && (digits.size() == 1 || digits.front() != '0') &&
-      std::all_of(digits.begin(), digits.end(), [](char c) { return c >= '0' && c <= '9'; });
+  bool whole = !digits.empty() && (digits.size() == 1 || digits.front() != '0') &&
+               std::all_of(digits.begin(), digits.end(), is_digit);
   std::int64_t value = 0;
   const char* end = node.text.data() + node.text.size();
   if (!whole || std::from_chars(node.text.data(), end, value).ec != std::errc{} ||
@@ -253,21 +253,14 @@ bool plain_is_safe(std::string_view text) {
   // Only what every YAML reader takes for text: a letter or an underscore first, no reserved word.
   static constexpr std::array<std::string_view, 8> kReserved = {"true", "false", "null", "yes",
                                                                 "no",   "on",    "off",  "y"};
-  if (text.empty() || !(text.front() == '_' || (text.front() >= 'a' && text.front() <= 'z') ||
-                        (text.front() >= 'A' && text.front() <= 'Z'))) {
+  if (text.empty() || !(text.front() == '_' || is_letter(text.front()))) {
     return false;
   }
-  std::string lower(text);
-  for (char& c : lower) {
-    c = c >= 'A' && c <= 'Z' ? static_cast<char>(c - 'A' + 'a') : c;
-  }
+  const std::string lower = to_lower(text);
   if (lower == "n" || std::find(kReserved.begin(), kReserved.end(), lower) != kReserved.end()) {
     return false;
   }
-  return std::all_of(text.begin(), text.end(), [](char c) {
-    return (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || (c >= '0' && c <= '9') || c == '_' ||
-           c == '.' || c == '-' || c == '/';
-  });
+  return is_alnum_or(text, "_.-/");
 }
 
 }  // namespace

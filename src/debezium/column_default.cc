@@ -6,16 +6,14 @@
 
 #include "debezium/java/java_values.h"
 #include "debezium/postgres_text.h"
+#include "outrider/base/text.h"
 
 namespace outrider {
 namespace {
 
 using What = ColumnKind::What;
 
-bool is_name_character(char c) {
-  return (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || (c >= '0' && c <= '9') || c == '_' ||
-         c == '.';
-}
+bool is_name_character(char c) { return is_alnum(c) || c == '_' || c == '.'; }
 
 /// A call at the front, "now()" or "(now() + ...", or one of the words for the present.
 bool is_function(std::string_view expression) {

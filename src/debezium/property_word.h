@@ -4,9 +4,7 @@
 // Pure. Errors are `configuration` and name the words there are.
 #pragma once
 
-#include <algorithm>
 #include <array>
-#include <cctype>
 #include <cstddef>
 #include <map>
 #include <string>
@@ -14,6 +12,7 @@
 #include <utility>
 
 #include "outrider/base/result.h"
+#include "outrider/base/text.h"
 
 namespace outrider {
 
@@ -25,10 +24,7 @@ inline std::string_view trimmed(std::string_view text) {
 }
 
 inline bool is_word(std::string_view text, std::string_view word) {
-  text = trimmed(text);
-  return std::equal(text.begin(), text.end(), word.begin(), word.end(), [](char a, char b) {
-    return std::tolower(static_cast<unsigned char>(a)) == static_cast<unsigned char>(b);
-  });
+  return to_lower(trimmed(text)) == word;
 }
 
 template <typename Word, std::size_t kCount>

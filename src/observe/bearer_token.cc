@@ -3,17 +3,15 @@
 #include <algorithm>
 #include <cstddef>
 
+#include "outrider/base/text.h"
+
 namespace outrider {
 namespace {
 
 constexpr std::string_view kScheme = "bearer ";
 
-char lower(char c) { return c >= 'A' && c <= 'Z' ? static_cast<char>(c - 'A' + 'a') : c; }
-
 bool has_scheme(std::string_view text) {
-  return text.size() > kScheme.size() &&
-         std::equal(kScheme.begin(), kScheme.end(), text.begin(),
-                    [](char wanted, char c) { return wanted == lower(c); });
+  return text.size() > kScheme.size() && to_lower(text.substr(0, kScheme.size())) == kScheme;
 }
 
 }  // namespace

@@ -16,6 +16,7 @@
 
 #include "observe/text_escape.h"
 #include "outrider/base/check.h"
+#include "outrider/base/text.h"
 
 namespace outrider {
 
@@ -75,10 +76,7 @@ prometheus::Labels to_labels(const MetricInfo& info, const Values& values) {
 }
 
 bool is_label_name(std::string_view name) {
-  constexpr std::string_view kAllowed =
-      "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ_0123456789";
-  return !name.empty() && name.find_first_not_of(kAllowed) == std::string_view::npos &&
-         (name[0] < '0' || name[0] > '9');
+  return !name.empty() && !is_digit(name[0]) && is_alnum_or(name, "_");
 }
 
 template <typename Metric, typename Cell>

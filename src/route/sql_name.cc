@@ -4,8 +4,8 @@
 #include <cstddef>
 #include <string_view>
 
+#include "outrider/base/text.h"
 #include "outrider/route/outbox_layout.h"
-#include "route/ascii.h"
 
 namespace outrider {
 namespace {
@@ -114,11 +114,8 @@ constexpr std::array<std::string_view, 101> kReserved{"all",
                                                       "window",
                                                       "with"};
 
-constexpr bool is_space(char c) { return c == ' ' || (c >= '\t' && c <= '\r'); }
-constexpr bool is_lower(char c) { return c >= 'a' && c <= 'z'; }
-constexpr bool is_upper(char c) { return c >= 'A' && c <= 'Z'; }
 constexpr bool may_begin(char c) {
-  return is_lower(c) || is_upper(c) || c == '_' || static_cast<unsigned char>(c) >= 0x80;
+  return is_letter(c) || c == '_' || static_cast<unsigned char>(c) >= 0x80;
 }
 constexpr bool may_follow(char c) { return may_begin(c) || is_digit(c) || c == '$'; }
 
@@ -178,7 +175,7 @@ class NameReader {
     std::string name;
     while (at_ < text_.size() && may_follow(text_[at_])) {
       char c = text_[at_++];
-      name.push_back(is_upper(c) ? static_cast<char>(c - 'A' + 'a') : c);
+      name.push_back(to_lower(c));
     }
     return name;
   }

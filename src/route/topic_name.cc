@@ -4,14 +4,15 @@
 
 #include <algorithm>
 
+#include "outrider/base/text.h"
+
 namespace outrider {
 namespace {
 
 constexpr std::size_t kShownBytesMax = 80;
 
 constexpr bool is_topic_character(char c) {
-  return (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || (c >= '0' && c <= '9') || c == '.' ||
-         c == '_' || c == '-';
+  return is_alnum(c) || c == '.' || c == '_' || c == '-';
 }
 
 /// "U+00E9" for the character at the start of `text`, "byte 0xFF" where there is none.

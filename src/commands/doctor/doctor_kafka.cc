@@ -17,10 +17,7 @@ std::string quoted(const std::string& topic) { return "topic \"" + topic + "\"";
 
 /// A word for a shell, in quotes where it is not plain.
 std::string shell_word(const std::string& word) {
-  const bool plain = !word.empty() &&
-                     word.find_first_not_of(
-                         "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_.,:=-") ==
-                         std::string::npos;
+  const bool plain = !word.empty() && is_alnum_or(word, "_.,:=-");
   if (plain) return word;
   std::string out = "'";
   for (const char c : word) out += c == '\'' ? "'\\''" : std::string(1, c);

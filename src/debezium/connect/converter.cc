@@ -1,13 +1,13 @@
 #include "debezium/connect/converter.h"
 
-#include <algorithm>
 #include <array>
-#include <cctype>
 #include <unordered_map>
 #include <utility>
 
 #include "debezium/connect/connect_json.h"
 #include "debezium/connect/connect_text.h"
+#include "debezium/property_word.h"
+#include "outrider/base/text.h"
 
 namespace outrider {
 namespace {
@@ -138,16 +138,6 @@ class JsonConverter : public Converter {
   std::unordered_map<const ConnectSchema*, Written> written_;
 };
 
-std::string lower(std::string_view text) {
-  const auto is_blank = [](char c) { return static_cast<unsigned char>(c) <= ' '; };
-  while (!text.empty() && is_blank(text.front())) text.remove_prefix(1);
-  while (!text.empty() && is_blank(text.back())) text.remove_suffix(1);
-  std::string word(text);
-  std::transform(word.begin(), word.end(), word.begin(),
-                 [](unsigned char c) { return static_cast<char>(std::tolower(c)); });
-  return word;
-}
-
 Result<std::unique_ptr<Converter>> make_json(const DebeziumProperties& properties,
                                              const std::string& prefix) {
   OUTRIDER_TRY(const bool schemas, read_switch(properties, prefix + ".schemas.enable", true));
@@ -155,7 +145,7 @@ Result<std::unique_ptr<Converter>> make_json(const DebeziumProperties& propertie
   OUTRIDER_TRY(format.nulls_to_defaults,
                read_switch(properties, prefix + ".replace.null.with.default", true));
   if (const auto found = properties.find(prefix + ".decimal.format"); found != properties.end()) {
-    const std::string word = lower(found->second);
+    const std::string word = to_lower(trimmed(found->second));
     if (word != "base64" && word != "numeric") {
       return fail(ErrorKind::configuration,
                   "Debezium property " + found->first + " is \"" + found->second + "\"",
@@ -191,7 +181,7 @@ ConverterKind kind_of_converter(std::string_view name) {
 Result<bool> read_switch(const DebeziumProperties& properties, const std::string& key, bool spare) {
   const auto found = properties.find(key);
   if (found == properties.end()) return spare;
-  const std::string word = lower(found->second);
+  const std::string word = to_lower(trimmed(found->second));
   if (word == "true" || word == "false") return word == "true";
   return fail(ErrorKind::configuration,
               "Debezium property " + key + " is \"" + found->second + "\"",

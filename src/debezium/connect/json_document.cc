@@ -5,12 +5,11 @@
 #include <cstdlib>
 #include <system_error>
 
+#include "outrider/base/text.h"
 #include "outrider/base/utf8.h"
 
 namespace outrider {
 namespace {
-
-bool is_digit(char c) { return c >= '0' && c <= '9'; }
 
 /// UTF-16 units, which is what Java counts.
 std::size_t java_length(std::string_view text) {

@@ -9,6 +9,7 @@
 #include "debezium/import/import_database.h"
 #include "debezium/import/import_tables.h"
 #include "debezium/import/import_transforms.h"
+#include "outrider/base/text.h"
 
 namespace outrider {
 namespace {
@@ -17,8 +18,7 @@ constexpr char kRouterPrefix[] = "transforms.outbox.";
 
 bool is_whole_number(std::string_view text) {
   text.remove_prefix(text.starts_with('-') ? 1 : 0);
-  return !text.empty() && text.size() < 19 &&
-         std::all_of(text.begin(), text.end(), [](char c) { return c >= '0' && c <= '9'; });
+  return !text.empty() && text.size() < 19 && std::all_of(text.begin(), text.end(), is_digit);
 }
 
 /// For keys on which every record depends; empty for those that can be left out.

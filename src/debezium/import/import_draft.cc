@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <cstddef>
 
+#include "outrider/base/text.h"
+
 namespace outrider {
 namespace {
 
@@ -92,12 +94,8 @@ bool has_reference(std::string_view value) {
 }
 
 std::string variable_of(std::string_view key) {
-  std::string name(key);
-  std::transform(name.begin(), name.end(), name.begin(), [](char c) {
-    const bool lower = c >= 'a' && c <= 'z';
-    const bool kept = (c >= 'A' && c <= 'Z') || (c >= '0' && c <= '9');
-    return lower ? static_cast<char>(c - 'a' + 'A') : kept ? c : '_';
-  });
+  std::string name = to_upper(key);
+  for (char& c : name) c = is_alnum(c) ? c : '_';
   return name;
 }
 
@@ -113,10 +111,6 @@ std::vector<std::string> list_items(std::string_view list, char separator) {
   return items;
 }
 
-bool is_true(std::string_view value) {
-  const std::string_view word = without_blanks(value);
-  return word.size() == 4 && (word[0] | 0x20) == 't' && (word[1] | 0x20) == 'r' &&
-         (word[2] | 0x20) == 'u' && (word[3] | 0x20) == 'e';
-}
+bool is_true(std::string_view value) { return to_lower(without_blanks(value)) == "true"; }
 
 }  // namespace outrider

@@ -1,6 +1,7 @@
 // How a connector reaches its database, its slot and its publication.
 #include "debezium/import/connector_keys.h"
 #include "debezium/property_word.h"
+#include "outrider/base/text.h"
 
 namespace outrider {
 namespace {
@@ -19,10 +20,7 @@ KeyVerdict take_class(ImportDraft& /*draft*/, const std::string& value) {
 KeyVerdict take_name(ImportDraft& draft, const std::string& value) {
   std::string name;
   for (char c : value) {
-    const char lower = c >= 'A' && c <= 'Z' ? static_cast<char>(c - 'A' + 'a') : c;
-    const bool kept =
-        (lower >= 'a' && lower <= 'z') || (lower >= '0' && lower <= '9') || lower == '-';
-    name += kept ? lower : '_';
+    name += is_alnum(c) || c == '-' ? to_lower(c) : '_';
   }
   draft.yaml.set_text("name", name.empty() ? "debezium" : name, "name");
   return {kMapped, {}};

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "outrider/base/json.h"
+#include "outrider/base/text.h"
 
 namespace outrider {
 namespace {
@@ -13,10 +14,7 @@ namespace {
 constexpr int kItemDepth = 2;
 
 std::string key_text(const std::string& key) {
-  const bool plain = !key.empty() && std::all_of(key.begin(), key.end(), [](char c) {
-    return (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || (c >= '0' && c <= '9') || c == '_' ||
-           c == '.' || c == '-';
-  });
+  const bool plain = !key.empty() && is_alnum_or(key, "_.-");
   return plain && key.front() != '-' ? key : json_quoted(key);
 }
 

@@ -22,10 +22,7 @@ std::string may(const char* alias, const char* privilege) {
 
 /// A word for a shell, in quotes where it is not plain.
 std::string shell_word(const std::string& word) {
-  const bool plain =
-      !word.empty() && word.find_first_not_of(
-                           "abcdefghijklmnopqrstuvwxyz"
-                           "ABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_.-") == std::string::npos;
+  const bool plain = !word.empty() && is_alnum_or(word, "_.-");
   if (plain) {
     return word;
   }

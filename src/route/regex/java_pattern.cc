@@ -6,7 +6,7 @@
 #include <optional>
 #include <utility>
 
-#include "route/ascii.h"
+#include "outrider/base/text.h"
 #include "route/regex/java_class.h"
 #include "route/regex/java_place.h"
 #include "route/regex/java_property.h"
@@ -14,7 +14,6 @@
 namespace outrider {
 namespace {
 
-constexpr bool is_letter(char c) { return (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z'); }
 constexpr bool is_ascii(char c) { return static_cast<unsigned char>(c) < 0x80; }
 
 std::optional<std::uint32_t> parse_number(std::string_view digits, std::uint32_t base) {

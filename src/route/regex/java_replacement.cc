@@ -1,15 +1,12 @@
-#include "route/ascii.h"
 #include "route/regex/java_replacement.h"
 
 #include <cstddef>
 #include <utility>
 
+#include "outrider/base/text.h"
+
 namespace outrider {
 namespace {
-
-constexpr bool is_name_character(char c) {
-  return (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || is_digit(c);
-}
 
 tl::unexpected<Error> refuse(const std::string& reason) {
   return fail(ErrorKind::configuration, "route.replacement: " + reason,
@@ -24,7 +21,7 @@ struct Reference {
 
 Result<Reference> parse_name(std::string_view text, const JavaPattern& pattern) {
   std::size_t end = 1;
-  while (end < text.size() && is_name_character(text[end])) {
+  while (end < text.size() && is_alnum(text[end])) {
     ++end;
   }
   std::string_view name = text.substr(1, end - 1);

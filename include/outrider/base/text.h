@@ -1,0 +1,24 @@
+// Helpers for ASCII text. Pure, and independent of the locale; other bytes are in no class.
+#pragma once
+
+#include <string>
+#include <string_view>
+
+namespace outrider {
+
+constexpr bool is_digit(char c) { return c >= '0' && c <= '9'; }
+constexpr bool is_lower(char c) { return c >= 'a' && c <= 'z'; }
+constexpr bool is_upper(char c) { return c >= 'A' && c <= 'Z'; }
+constexpr bool is_letter(char c) { return is_lower(c) || is_upper(c); }
+constexpr bool is_alnum(char c) { return is_letter(c) || is_digit(c); }
+constexpr bool is_space(char c) { return c == ' ' || (c >= '\t' && c <= '\r'); }
+
+/// Whether each character is a letter, a digit or one of `others`. True for an empty text.
+bool is_alnum_or(std::string_view text, std::string_view others);
+
+constexpr char to_lower(char c) { return is_upper(c) ? static_cast<char>(c - 'A' + 'a') : c; }
+constexpr char to_upper(char c) { return is_lower(c) ? static_cast<char>(c - 'a' + 'A') : c; }
+std::string to_lower(std::string_view text);
+std::string to_upper(std::string_view text);
+
+}  // namespace outrider
