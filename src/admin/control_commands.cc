@@ -9,6 +9,7 @@
 
 #include "admin/control_status.h"
 #include "admin/republish_job.h"
+#include "outrider/base/text.h"
 
 namespace outrider {
 namespace {
@@ -356,12 +357,6 @@ Result<std::vector<ControlTarget*>> ControlCommands::targets_of(
               "this relay has: " + names());
 }
 
-std::string ControlCommands::names() const {
-  std::string text;
-  for (const ControlTarget* target : targets_) {
-    text += (text.empty() ? "" : ", ") + target->name();
-  }
-  return text;
-}
+std::string ControlCommands::names() const { return join(targets_, ", ", &ControlTarget::name); }
 
 }  // namespace outrider

@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <vector>
 
+#include "outrider/base/text.h"
+
 namespace outrider {
 namespace {
 
@@ -26,8 +28,7 @@ std::vector<Place> places_of(const CommandTree& tree) {
 }
 
 std::string words_of(const CommandTree& command) {
-  std::string words;
-  for (const CommandTree& each : command.commands) words += (words.empty() ? "" : " ") + each.name;
+  std::string words = join(command.commands, " ", &CommandTree::name);
   for (const CommandOption& option : command.options) {
     for (const std::string& name : option.names) words += (words.empty() ? "" : " ") + name;
   }
@@ -45,9 +46,7 @@ std::string value_flags(const CommandTree& tree, bool paths) {
       }
     }
   }
-  std::string text;
-  for (const std::string& name : names) text += (text.empty() ? "" : "|") + name;
-  return text;
+  return join(names, "|");
 }
 
 /// Text within single quotes, and without what _arguments and _describe read as their own.

@@ -32,10 +32,9 @@ std::string options_text(const CommandTree& command) {
     if (option.names.empty()) {
       text += "\\fI" + escaped(option.argument) + "\\fR\n";
     } else {
-      std::string names;
-      for (const std::string& name : option.names) {
-        names += (names.empty() ? "" : ", ") + ("\\fB" + escaped(name) + "\\fR");
-      }
+      const std::string names = join(option.names, ", ", [](const std::string& name) {
+        return "\\fB" + escaped(name) + "\\fR";
+      });
       text += names + (option.takes_value ? " \\fI" + value_name(option) + "\\fR" : "") + "\n";
     }
     text += escaped(option.help) +

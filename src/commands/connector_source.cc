@@ -18,10 +18,7 @@ constexpr char kName[] = "outrider_import";
 
 /// Every table with the columns, and for a partition each table above it in a row of its own.
 std::string search_statement(const std::vector<std::string>& wanted) {
-  std::string columns;
-  for (const std::string& column : wanted) {
-    columns += (columns.empty() ? "" : ", ") + quote_literal(column);
-  }
+  const std::string columns = join(wanted, ", ", quote_literal);
   return "SELECT n.nspname, c.relname, an.nspname, a.relname FROM pg_class c "
          "JOIN pg_namespace n ON n.oid = c.relnamespace "
          "LEFT JOIN LATERAL pg_partition_ancestors(c.oid) p(relid) ON p.relid <> c.oid "

@@ -19,6 +19,7 @@
 #include "commands/check_config.h"
 #include "commands/control_text.h"
 #include "outrider/base/exit_code.h"
+#include "outrider/base/text.h"
 #include "outrider/control/control_server.h"
 #include "outrider/model/dead_letter.h"
 
@@ -212,11 +213,7 @@ std::optional<std::int64_t> parse_age(std::string_view text) {
 }
 
 std::string letter_reasons() {
-  std::string text;
-  for (DeadLetterReason reason : kReasons) {
-    text += std::string(text.empty() ? "" : ", ") + to_string(reason);
-  }
-  return text;
+  return join(kReasons, ", ", [](DeadLetterReason reason) { return to_string(reason); });
 }
 
 Result<ControlArguments> control_arguments(const CommandFlags& flags) {

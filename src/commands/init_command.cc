@@ -41,12 +41,8 @@ std::vector<std::string> sets_of(const InitFlags& flags) {
   if (!flags.publication.empty()) {
     sets.push_back(pipeline + ".source.publication=" + flags.publication);
   }
-  std::string tables;
-  for (const std::string& table : flags.tables) {
-    tables += (tables.empty() ? "" : ", ") + quoted_yaml(table);
-  }
-  if (!tables.empty()) {
-    sets.push_back(pipeline + ".outbox.tables=[" + tables + "]");
+  if (!flags.tables.empty()) {
+    sets.push_back(pipeline + ".outbox.tables=[" + join(flags.tables, ", ", quoted_yaml) + "]");
   }
   return sets;
 }

@@ -8,6 +8,7 @@
 #include "config/layers.h"
 #include "config/suggest.h"
 #include "config/values.h"
+#include "outrider/base/text.h"
 
 namespace outrider {
 namespace {
@@ -15,7 +16,7 @@ namespace {
 constexpr std::size_t kKeyShownMax = 60;
 constexpr char kVersion[] = "version";
 
-std::string join(std::string_view section, std::string_view key) {
+std::string path_of(std::string_view section, std::string_view key) {
   return section.empty() ? std::string(key) : std::string(section) + "." + std::string(key);
 }
 
@@ -116,11 +117,7 @@ class FileLayer {
   void section(const Node& node, const std::string& pattern, const std::string& path,
                const Scope& scope) {
     if (node.kind != Node::Kind::map) {
-      std::string keys;
-      for (const std::string& key : keys_under(pattern)) {
-        keys += (keys.empty() ? "" : ", ") + key;
-      }
-      problem(node, path, "must be a map with keys out of: " + keys);
+      problem(node, path, "must be a map with keys out of: " + join(keys_under(pattern), ", "));
       return;
     }
     std::map<std::string, int> seen;
@@ -139,7 +136,7 @@ class FileLayer {
     }
     auto [first, is_new] = seen.emplace(key.text, key.line);
     if (!is_new) {
-      problem(key, join(path, key.text.substr(0, kKeyShownMax)),
+      problem(key, path_of(path, key.text.substr(0, kKeyShownMax)),
               "is written twice, first in line " + std::to_string(first->second) +
                   "; keep one of them");
     }
@@ -148,8 +145,8 @@ class FileLayer {
 
   void entry(const Node& key, const Node& value, const std::string& pattern,
              const std::string& path, const Scope& scope) {
-    std::string child_pattern = join(pattern, key.text);
-    std::string child_path = join(path, key.text);
+    std::string child_pattern = path_of(pattern, key.text);
+    std::string child_path = path_of(path, key.text);
     if (child_path == kVersion) {
       return;  // Was judged first.
     }
@@ -178,13 +175,14 @@ class FileLayer {
       }
     }
     if (std::optional<ValueFault> fault = assign(option, field, value)) {
-      problem(*fault->at, fault->map_key.empty() ? path : join(path, fault->map_key), fault->what);
+      problem(*fault->at, fault->map_key.empty() ? path : path_of(path, fault->map_key),
+              fault->what);
       return;
     }
     loaded_.origins[path] = origin(value);
     if (is_map(field)) {
       for (const Node& key : value.keys) {
-        loaded_.origins[join(path, key.text)] = origin(key);
+        loaded_.origins[path_of(path, key.text)] = origin(key);
       }
     }
   }
@@ -219,10 +217,7 @@ class FileLayer {
     } else if (!elsewhere.empty()) {
       what += "did you mean \"" + elsewhere + "\", each part nested under the one before?";
     } else {
-      what += "allowed here:";
-      for (const std::string& each : keys) {
-        what += (each == keys.front() ? " " : ", ") + each;
-      }
+      what += "allowed here: " + join(keys, ", ");
     }
     problem(key, path, what);
   }

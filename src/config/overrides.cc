@@ -43,7 +43,7 @@ std::vector<std::string> split(std::string_view text, std::string_view separator
   return parts;
 }
 
-std::string join(const std::vector<std::string>& parts, std::string_view separator) {
+std::string join_segments(const std::vector<std::string>& parts, std::string_view separator) {
   std::string out;
   for (std::size_t i = 0; i < parts.size(); ++i) {
     out += (i > 0 ? std::string(separator) : "") + parts[i];
@@ -183,7 +183,7 @@ class OverrideLayer {
       segments.erase(segments.begin());
       segments[0] = "pipelines[]";
     }
-    std::string path = join(segments, ".");
+    std::string path = join_segments(segments, ".");
     Target target;
     for (const Option& option : options()) {
       DefaultScope defaults;
@@ -272,12 +272,12 @@ class OverrideLayer {
         parts.insert(parts.begin(), "pipelines");
       }
       candidates.push_back(each.from_environment()
-                               ? std::string(kPrefix) + to_upper(join(parts, "__"))
-                               : join(parts, "."));
+                               ? std::string(kPrefix) + to_upper(join_segments(parts, "__"))
+                               : join_segments(parts, "."));
     }
-    std::string near =
-        nearest(each.from_environment() ? to_upper(each.origin.name) : join(each.segments, "."),
-                candidates);
+    std::string near = nearest(
+        each.from_environment() ? to_upper(each.origin.name) : join_segments(each.segments, "."),
+        candidates);
     problem(each, "",
             std::string("names no option") + (near.empty()
                                                   ? "; every option is in docs/CONFIGURATION.md"

@@ -6,6 +6,7 @@
 
 #include "config/options.h"
 #include "config/values.h"
+#include "outrider/base/text.h"
 #include "outrider/config/load.h"
 #include "outrider/config/secrets.h"
 
@@ -16,15 +17,7 @@ constexpr std::size_t kPipelineIndent = 4;
 
 using Texts = std::vector<std::string_view>;
 
-Texts split_dots(std::string_view path) {
-  Texts parts;
-  while (!path.empty()) {
-    std::size_t dot = path.find('.');
-    parts.push_back(path.substr(0, dot));
-    path = dot == std::string_view::npos ? std::string_view{} : path.substr(dot + 1);
-  }
-  return parts;
-}
+Texts split_dots(std::string_view path) { return path.empty() ? Texts{} : split_at(path, '.'); }
 
 std::string entry_value(const std::string&, const std::string& value) { return value; }
 

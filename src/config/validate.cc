@@ -417,12 +417,9 @@ class Validator {
 
 Result<> check_bootstrap_servers(std::string_view servers) {
   std::size_t number = 0;
-  while (true) {
+  for (const std::string_view part : split_at(servers, ',')) {
     ++number;
-    const std::size_t comma = servers.find(',');
-    std::string_view one = servers.substr(0, comma);
-    one.remove_prefix(std::min(one.find_first_not_of(' '), one.size()));
-    one = one.substr(0, one.find_last_not_of(' ') + 1);
+    const std::string_view one = trim(part, " ");
     if (!is_broker(one)) {
       const bool scheme = one.find("://") != std::string_view::npos;
       return fail(ErrorKind::configuration,
@@ -433,11 +430,8 @@ Result<> check_bootstrap_servers(std::string_view servers) {
                                            "kafka.properties"
                                          : ""));
     }
-    if (comma == std::string_view::npos) {
-      return {};
-    }
-    servers.remove_prefix(comma + 1);
   }
+  return {};
 }
 
 void validate(const std::string& source, bool complete, LoadedConfig& loaded, Problems& problems) {

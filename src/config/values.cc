@@ -218,11 +218,7 @@ Fault take(const Option& option, std::map<std::string, Value>& field, const Node
 }
 
 std::string list_text(const std::vector<std::string>& texts) {
-  std::string out = "[";
-  for (const std::string& text : texts) {
-    out += (out.size() > 1 ? ", " : "") + quoted(text);
-  }
-  return out + "]";
+  return "[" + join(texts, ", ", quoted) + "]";
 }
 
 struct Renderer {
@@ -309,11 +305,7 @@ std::string allowed_text(const Option& option) {
     return "true or false";
   }
   if (!rule.words.empty()) {
-    std::string out = "one of ";
-    for (std::string_view word : rule.words) {
-      out += std::string(word == rule.words.front() ? "" : ", ") + std::string(word);
-    }
-    return out;
+    return "one of " + join(rule.words, ", ");
   }
   if (std::holds_alternative<std::vector<HeaderColumn>*>(field)) {
     return "a list of `column` or `column:header`";

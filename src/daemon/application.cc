@@ -7,6 +7,7 @@
 
 #include <unistd.h>
 
+#include "outrider/base/text.h"
 #include "outrider/base/version.h"
 #include "outrider/config/load.h"
 
@@ -147,11 +148,10 @@ void Application::tell_service_manager(Now now) {
   if (!notify_ || !notify_->due(now)) {
     return;
   }
-  std::string status;
-  for (const auto& pipeline : pipelines_) {
-    status += (status.empty() ? "" : "; ") + pipeline->name() + ": " + pipeline->readiness().reason;
-  }
-  notify_->beat(now, status);
+  const auto status_of = [](const auto& pipeline) {
+    return pipeline->name() + ": " + pipeline->readiness().reason;
+  };
+  notify_->beat(now, join(pipelines_, "; ", status_of));
 }
 
 std::optional<MonoTime> Application::next_deadline(Now now) const {

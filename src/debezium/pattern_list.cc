@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <utility>
 
+#include "outrider/base/text.h"
+
 namespace outrider {
 namespace {
 
@@ -20,8 +22,7 @@ std::vector<std::string> split(std::string_view list) {
     }
   }
   for (std::string& item : items) {
-    item.erase(0, std::min(item.find_first_not_of(" \t\r\n"), item.size()));
-    item.erase(item.find_last_not_of(" \t\r\n") + 1);
+    item = std::string(trim(item, " \t\r\n"));
   }
   std::erase(items, "");
   return items;

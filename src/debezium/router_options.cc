@@ -1,5 +1,6 @@
 #include "debezium/router_options.h"
 #include "debezium/property_word.h"
+#include "outrider/base/text.h"
 
 #include <algorithm>
 #include <array>
@@ -15,13 +16,7 @@ constexpr const char* kPlacementKey = "table.fields.additional.placement";
 /// String.split: what follows the last part that is not empty is no part.
 std::vector<std::string_view> split(std::string_view text, char at) {
   if (text.empty()) return {text};
-  std::vector<std::string_view> parts;
-  while (true) {
-    const std::size_t end = text.find(at);
-    parts.push_back(text.substr(0, end));
-    if (end == std::string_view::npos) break;
-    text.remove_prefix(end + 1);
-  }
+  std::vector<std::string_view> parts = split_at(text, at);
   while (!parts.empty() && parts.back().empty()) parts.pop_back();
   return parts;
 }

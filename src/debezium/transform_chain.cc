@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "debezium/pattern_list.h"
+#include "outrider/base/text.h"
 
 namespace outrider {
 namespace {
@@ -22,13 +23,10 @@ struct Transform {
 std::vector<Transform> list_transforms(const DebeziumProperties& properties) {
   std::vector<Transform> transforms;
   const auto found = properties.find("transforms");
-  std::string_view names = found == properties.end() ? std::string_view{} : found->second;
-  while (!names.empty()) {
-    std::string_view name = names.substr(0, names.find(','));
-    names.remove_prefix(std::min(name.size() + 1, names.size()));
-    const std::size_t first = name.find_first_not_of(" \t\r\n");
-    if (first == std::string_view::npos) continue;
-    name = name.substr(first, name.find_last_not_of(" \t\r\n") - first + 1);
+  if (found == properties.end()) return transforms;
+  for (const std::string_view part : split_at(found->second, ',')) {
+    const std::string_view name = trim(part, " \t\r\n");
+    if (name.empty()) continue;
     Transform transform{std::string(name), {}, {}};
     const std::string prefix = "transforms." + transform.name + ".";
     for (auto each = properties.lower_bound(prefix);

@@ -4,6 +4,7 @@
 
 #include "metrics/pipeline_metrics.h"
 #include "outrider/base/clock.h"
+#include "outrider/base/text.h"
 #include "outrider/observe/metrics.h"
 
 namespace outrider {
@@ -71,10 +72,8 @@ std::string metrics_markdown() {
   const PipelineMetrics metrics(registry, clock);
   std::string out = kIntro;
   for (const MetricInfo& family : registry.families()) {
-    std::string labels;
-    for (const std::string& label : family.labels) {
-      labels += (labels.empty() ? "`" : ", `") + label + "`";
-    }
+    const std::string labels =
+        join(family.labels, ", ", [](const std::string& label) { return "`" + label + "`"; });
     out += "| `" + family.name + "` | " + to_string(family.type) + " | " + unit_of(family) + " | " +
            labels + " | " + source_of(family) + " | " + family.help + " |\n";
   }

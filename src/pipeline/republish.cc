@@ -61,12 +61,8 @@ Result<std::vector<std::string>> conditions_of(const PagedTable& table,
   if (!order.ids.empty()) {
     OUTRIDER_TRY(const OutboxLayout layout,
                  find_outbox_layout(table.columns, config.outbox, config.route));
-    std::vector<std::string> ids;
-    for (const std::string& id : order.ids) {
-      ids.push_back(quote_literal(id));
-    }
-    conditions.push_back(quote_always(table.columns[layout.id].name) + " IN (" + join(ids, ", ") +
-                         ")");
+    conditions.push_back(quote_always(table.columns[layout.id].name) + " IN (" +
+                         join(order.ids, ", ", quote_literal) + ")");
   }
   if (!order.since.empty()) {
     if (column_named(table, "created_at") == nullptr) {

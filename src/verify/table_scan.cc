@@ -159,9 +159,7 @@ class TableScan {
       return {};
     }
     row_.event_id = mapped_.event.event_id;
-    SnapshotKey key = key_of(plan.selected, page, index);
-    for (std::string& part : key) part = quote_literal(part);
-    row_.primary_key = join(key, ",");
+    row_.primary_key = join(key_of(plan.selected, page, index), ",", quote_literal);
     row_.facts = {.table = plan.table, .write_order = write_order(values_.back())};
     if (const std::optional<std::size_t> at = plan.time_column) {
       row_.facts.time_ms = earliest_time_ms(plan.relation.columns[*at], values_[*at].text);

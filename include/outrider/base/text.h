@@ -1,8 +1,10 @@
 // Helpers for ASCII text. Pure, and independent of the locale; other bytes are in no class.
 #pragma once
 
+#include <functional>
 #include <string>
 #include <string_view>
+#include <vector>
 
 namespace outrider {
 
@@ -20,5 +22,22 @@ constexpr char to_lower(char c) { return is_upper(c) ? static_cast<char>(c - 'A'
 constexpr char to_upper(char c) { return is_lower(c) ? static_cast<char>(c - 'a' + 'A') : c; }
 std::string to_lower(std::string_view text);
 std::string to_upper(std::string_view text);
+
+/// `text` without the characters of `blanks` at either end.
+std::string_view trim(std::string_view text, std::string_view blanks);
+
+/// The parts between separators, empty ones included.
+std::vector<std::string_view> split_at(std::string_view text, char separator);
+
+/// "a, b, c", of `text_of(item)` for each item. Empty texts at the front get no separator.
+template <typename Items = std::vector<std::string>, typename TextOf = std::identity>
+std::string join(const Items& items, std::string_view separator, TextOf text_of = {}) {
+  std::string text;
+  for (const auto& item : items) {
+    if (!text.empty()) text += separator;
+    text += std::invoke(text_of, item);
+  }
+  return text;
+}
 
 }  // namespace outrider

@@ -1,6 +1,5 @@
 #include "debezium/import/import_draft.h"
 
-#include <algorithm>
 #include <cstddef>
 
 #include "outrider/base/text.h"
@@ -9,11 +8,6 @@ namespace outrider {
 namespace {
 
 constexpr std::string_view kBlanks = " \t\r\n\f";
-
-std::string_view without_blanks(std::string_view text) {
-  text.remove_prefix(std::min(text.find_first_not_of(kBlanks), text.size()));
-  return text.substr(0, text.find_last_not_of(kBlanks) + 1);
-}
 
 /// "${provider:key}" or "${provider:path:key}", as Kafka's ConfigTransformer finds it.
 struct Reference {
@@ -101,16 +95,14 @@ std::string variable_of(std::string_view key) {
 
 std::vector<std::string> list_items(std::string_view list, char separator) {
   std::vector<std::string> items;
-  while (!list.empty()) {
-    const std::size_t comma = std::min(list.find(separator), list.size());
-    if (const std::string_view item = without_blanks(list.substr(0, comma)); !item.empty()) {
+  for (const std::string_view part : split_at(list, separator)) {
+    if (const std::string_view item = trim(part, kBlanks); !item.empty()) {
       items.emplace_back(item);
     }
-    list.remove_prefix(std::min(comma + 1, list.size()));
   }
   return items;
 }
 
-bool is_true(std::string_view value) { return to_lower(without_blanks(value)) == "true"; }
+bool is_true(std::string_view value) { return to_lower(trim(value, kBlanks)) == "true"; }
 
 }  // namespace outrider

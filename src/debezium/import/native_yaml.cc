@@ -32,10 +32,8 @@ NativeYaml::Node& NativeYaml::child(Node& parent, std::string_view key) {
 
 NativeYaml::Node& NativeYaml::find(std::string_view path) {
   Node* node = &root_;
-  while (!path.empty()) {
-    const std::size_t dot = std::min(path.find('.'), path.size());
-    node = &child(*node, path.substr(0, dot));
-    path.remove_prefix(std::min(dot + 1, path.size()));
+  for (const std::string_view key : split_at(path, '.')) {
+    node = &child(*node, key);
   }
   return *node;
 }
@@ -68,11 +66,7 @@ void NativeYaml::set_secret(std::string_view path, const Secret& value, std::str
 
 void NativeYaml::set_list(std::string_view path, const std::vector<std::string>& values,
                           std::string_view comment) {
-  std::string list;
-  for (const std::string& value : values) {
-    list += (list.empty() ? "" : ", ") + json_quoted(value);
-  }
-  set_plain(path, "[" + list + "]", comment);
+  set_plain(path, "[" + join(values, ", ", json_quoted) + "]", comment);
 }
 
 void NativeYaml::set_entry(std::string_view path, std::string_view key, const Secret& value,

@@ -8,23 +8,14 @@
 #include <string_view>
 #include <vector>
 
+#include "outrider/base/text.h"
+
 namespace outrider {
 namespace {
 
-std::vector<std::string> split_commas(const std::string& text) {
-  std::vector<std::string> items(1);
-  for (char c : text) {
-    if (c == ',') {
-      items.emplace_back();
-    } else {
-      items.back() += c;
-    }
-  }
-  return items;
-}
-
 void rotate_list(std::string& text, std::size_t rotation) {
-  std::vector<std::string> items = split_commas(text);
+  const std::vector<std::string_view> parts = split_at(text, ',');
+  std::vector<std::string> items(parts.begin(), parts.end());
   if (items.size() < 2) {
     return;
   }

@@ -73,27 +73,6 @@ std::vector<std::string> split_setting_list(std::string_view text) {
   return items;
 }
 
-std::string join(const std::vector<std::string>& items, std::string_view separator) {
-  std::string text;
-  for (const std::string& item : items) {
-    if (!text.empty()) {
-      text += separator;
-    }
-    text += item;
-  }
-  return text;
-}
-
-std::vector<std::string_view> split_at(std::string_view text, char separator) {
-  std::vector<std::string_view> parts;
-  for (std::size_t end = text.find(separator); end != text.npos; end = text.find(separator)) {
-    parts.push_back(text.substr(0, end));
-    text.remove_prefix(end + 1);
-  }
-  parts.push_back(text);
-  return parts;
-}
-
 std::string table_tree_sql(std::string_view root_oid) {
   return "ARRAY(WITH RECURSIVE table_tree(relid) AS (SELECT " + std::string(root_oid) +
          "::pg_catalog.oid UNION SELECT pg_catalog.unnest(ARRAY(SELECT inhrelid FROM "

@@ -9,6 +9,8 @@
 #include <string_view>
 #include <vector>
 
+#include "outrider/base/text.h"
+
 namespace outrider {
 
 /// 'text' for ordinary SQL, right whatever standard_conforming_strings says.
@@ -28,9 +30,6 @@ inline constexpr char kWalEndSql[] =
 /// The items of a comma-separated GUC list such as `pgoutput, "my plugin"`, unquoted and trimmed.
 std::vector<std::string> split_setting_list(std::string_view text);
 
-/// The parts between separators, empty ones included.
-std::vector<std::string_view> split_at(std::string_view text, char separator);
-
 /// The expression for an array of the OIDs of a table and its partitions or inheritance children at
 /// any depth. Unlike pg_partition_tree() it locks none of them.
 std::string table_tree_sql(std::string_view root_oid);
@@ -40,8 +39,5 @@ std::string table_tree_sql(std::string_view root_oid);
 inline constexpr char kNextXidSql[] =
     "(pg_catalog.pg_snapshot_xmax(s)::text::numeric + "
     "greatest(pg_catalog.age(pg_catalog.xid(pg_catalog.pg_snapshot_xmax(s))), 0))";
-
-/// "a, b, c".
-std::string join(const std::vector<std::string>& items, std::string_view separator);
 
 }  // namespace outrider

@@ -35,5 +35,23 @@ TEST(Text, AlnumOrOthers) {
   EXPECT_FALSE(is_alnum_or(std::string("a\0", 2), ".-"));
 }
 
+TEST(Text, TrimRemovesOnlyTheGivenBlanks) {
+  EXPECT_EQ(trim(" \ta b\n ", " \t"), "a b\n");
+  EXPECT_EQ(trim("  ", " "), "");
+  EXPECT_EQ(trim("", " "), "");
+}
+
+TEST(Text, SplitKeepsEmptyParts) {
+  using Parts = std::vector<std::string_view>;
+  EXPECT_EQ(split_at(",a,,b,", ','), (Parts{"", "a", "", "b", ""}));
+  EXPECT_EQ(split_at("", ','), Parts{""});
+}
+
+TEST(Text, Join) {
+  EXPECT_EQ(join({}, ", "), "");
+  EXPECT_EQ(join({"", "a", "", "b"}, ","), "a,,b");
+  EXPECT_EQ(join(std::vector{1, 2}, "+", [](int n) { return std::to_string(n); }), "1+2");
+}
+
 }  // namespace
 }  // namespace outrider
