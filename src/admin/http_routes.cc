@@ -8,6 +8,7 @@
 
 #include "admin/control_status.h"
 #include "admin/status_page.h"
+#include "outrider/base/text.h"
 #include "outrider/config/secrets.h"
 #include "outrider/observe/bearer_token.h"
 
@@ -69,11 +70,7 @@ std::optional<HttpResponse> refusal_of(const HttpRequest& request,
 
 HttpResponse status_page_response() {
   const std::string nonce = new_nonce();
-  std::string page(kStatusPage);
-  for (std::size_t at = page.find(kNonceMark); at != std::string::npos;
-       at = page.find(kNonceMark, at + nonce.size())) {
-    page.replace(at, kNonceMark.size(), nonce);
-  }
+  std::string page = replace_all(kStatusPage, kNonceMark, nonce);
   return HttpResponse{
       200,
       "text/html; charset=utf-8",

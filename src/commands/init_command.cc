@@ -23,13 +23,7 @@ namespace {
 
 constexpr char kName[] = "outrider_init";
 
-std::string quoted_yaml(const std::string& text) {
-  std::string out = "'";
-  for (char c : text) {
-    out += c == '\'' ? "''" : std::string(1, c);
-  }
-  return out + "'";
-}
+std::string quoted_yaml(const std::string& text) { return quote_doubling(text, '\''); }
 
 /// --slot, --publication and --table are --set in short, so that they are judged like it.
 std::vector<std::string> sets_of(const InitFlags& flags) {

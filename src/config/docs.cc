@@ -4,6 +4,7 @@
 
 #include "config/options.h"
 #include "config/values.h"
+#include "outrider/base/text.h"
 
 namespace outrider {
 namespace {
@@ -124,13 +125,7 @@ std::string type_text(const Option& option) {
   return option.rule.words.empty() ? std::string(type_name(field)) : allowed_text(option);
 }
 
-std::string cell(std::string_view text) {
-  std::string out;
-  for (char c : text) {
-    out += c == '|' ? std::string("\\|") : std::string(1, c);
-  }
-  return out;
-}
+std::string cell(std::string_view text) { return replace_all(text, "|", "\\|"); }
 
 std::string code_unless_word(const std::string& text) {
   return text == "required" || text == "empty" ? text : "`" + cell(text) + "`";

@@ -51,11 +51,6 @@ std::string join_segments(const std::vector<std::string>& parts, std::string_vie
   return out;
 }
 
-std::string mapped(std::string text, char from, char to) {
-  std::replace(text.begin(), text.end(), from, to);
-  return text;
-}
-
 bool is_number(std::string_view text) {
   return !text.empty() && text.size() <= 6 && std::all_of(text.begin(), text.end(), is_digit);
 }
@@ -164,7 +159,7 @@ class OverrideLayer {
     std::vector<std::string> names;
     for (std::size_t i = 0; i < pipelines.size(); ++i) {
       const std::string& name = pipelines[i].name;
-      names.push_back(each.from_environment() ? mapped(name, '-', '_') : name);
+      names.push_back(each.from_environment() ? replace_all(name, "-", "_") : name);
       if (names.back() == wanted) {
         return i;
       }
@@ -194,7 +189,7 @@ class OverrideLayer {
         target.option = &option;
         std::string key = path.substr(option.path.size() + 1);
         // A variable's name has no dots: SASL_PASSWORD stands for sasl.password.
-        target.map_key = each.from_environment() ? mapped(key, '_', '.') : key;
+        target.map_key = each.from_environment() ? replace_all(key, "_", ".") : key;
       }
     }
     if (target.option == nullptr || (target.option->path != path && target.map_key.empty())) {
@@ -321,11 +316,8 @@ std::vector<Override> set_overrides(const LoadRequest& request, Problems& proble
       continue;
     }
     std::string path = text.substr(0, equals);
-    std::string dotted;
-    for (char c : path) {
-      // pipelines[0].source.slot, as errors write it, is understood too.
-      dotted += c == '[' ? std::string(".") : c == ']' ? std::string() : std::string(1, c);
-    }
+    // pipelines[0].source.slot, as errors write it, is understood too.
+    const std::string dotted = replace_all(replace_all(path, "[", "."), "]", "");
     Override& added = overrides.emplace_back();
     added.origin = {OriginKind::set, std::move(path), 0, 0};
     added.segments = split(dotted, ".");

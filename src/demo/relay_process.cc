@@ -7,6 +7,8 @@
 #include <sstream>
 #include <utility>
 
+#include "outrider/base/text.h"
+
 namespace outrider::demo {
 namespace {
 
@@ -16,11 +18,7 @@ constexpr const char* kDsnVariable = "DEMO_DSN";
 constexpr std::size_t kLogLinesShown = 15;
 
 /// In single quotes, where YAML knows one escape only.
-std::string yaml_text(const std::string& text) {
-  std::string quoted = "'";
-  for (char c : text) quoted += c == '\'' ? std::string("''") : std::string(1, c);
-  return quoted + "'";
-}
+std::string yaml_text(const std::string& text) { return quote_doubling(text, '\''); }
 
 std::int64_t number_after(const std::string& text, const std::string& name) {
   const std::size_t at = text.find("\n" + name + ":");

@@ -221,11 +221,7 @@ std::string quote_identifier(const std::string& name) {
   if (plain && !std::binary_search(kReserved.begin(), kReserved.end(), name)) {
     return name;
   }
-  std::string quoted = "\"";
-  for (char c : name) {
-    quoted.append(c == '"' ? 2 : 1, c);
-  }
-  return quoted + '"';
+  return quote_doubling(name, '"');
 }
 
 std::string quote_table_name(const QualifiedName& name) {

@@ -40,4 +40,12 @@ std::string join(const Items& items, std::string_view separator, TextOf text_of 
   return text;
 }
 
+/// `from` must not be empty.
+std::string replace_all(std::string_view text, std::string_view from, std::string_view to);
+
+/// In quotes, with those inside doubled, as SQL and YAML have it: 'it''s'.
+std::string quote_doubling(std::string_view text, char quote);
+/// In quotes, with a backslash before each quote or backslash inside, as libpq has it: 'it\'s'.
+std::string quote_escaping(std::string_view text, char quote);
+
 }  // namespace outrider

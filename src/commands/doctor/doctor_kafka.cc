@@ -19,9 +19,7 @@ std::string quoted(const std::string& topic) { return "topic \"" + topic + "\"";
 std::string shell_word(const std::string& word) {
   const bool plain = !word.empty() && is_alnum_or(word, "_.,:=-");
   if (plain) return word;
-  std::string out = "'";
-  for (const char c : word) out += c == '\'' ? "'\\''" : std::string(1, c);
-  return out + "'";
+  return "'" + replace_all(word, "'", "'\\''") + "'";
 }
 
 /// The head of a command of Kafka's own tools; a cluster with logins wants an administrator's.

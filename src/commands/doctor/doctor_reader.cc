@@ -5,6 +5,7 @@
 #include <memory>
 #include <utility>
 
+#include "outrider/base/text.h"
 #include "outrider/config/secrets.h"
 #include "outrider/debezium/outbox_columns.h"
 #include "outrider/route/outbox_layout.h"
@@ -32,16 +33,9 @@ void unblock_signals() {
 
 /// A conninfo of these parameters.
 std::string conninfo_of(const std::map<std::string, std::string>& parameters) {
-  std::string text;
-  for (const auto& [name, value] : parameters) {
-    text += (text.empty() ? "" : " ") + name + "='";
-    for (const char c : value) {
-      if (c == '\'' || c == '\\') text += '\\';
-      text += c;
-    }
-    text += "'";
-  }
-  return text;
+  return join(parameters, " ", [](const auto& each) {
+    return each.first + "=" + quote_escaping(each.second, '\'');
+  });
 }
 
 class Reader {

@@ -3,6 +3,7 @@
 #include <string_view>
 
 #include "debezium/import/connector_keys.h"
+#include "outrider/base/text.h"
 #include "outrider/debezium/connector_import.h"
 
 namespace outrider {
@@ -109,13 +110,7 @@ constexpr Difference kDifferences[] = {
      "PostgreSQL's text of the value"},
 };
 
-std::string cell(std::string_view text) {
-  std::string out;
-  for (char c : text) {
-    out += c == '|' ? std::string("\\|") : std::string(1, c);
-  }
-  return out;
-}
+std::string cell(std::string_view text) { return replace_all(text, "|", "\\|"); }
 
 std::string note_of(const KeyRule& rule) {
   if (!rule.note.empty()) {

@@ -2,6 +2,8 @@
 
 #include <string_view>
 
+#include "outrider/base/text.h"
+
 namespace outrider {
 namespace {
 
@@ -27,13 +29,7 @@ constexpr Part kParts[] = {
 };
 
 /// In single quotes; what a reference stands for is escaped when it is read.
-std::string conninfo_quoted(const std::string& text) {
-  std::string out = "'";
-  for (char c : text) {
-    out += c == '\'' || c == '\\' ? std::string{'\\', c} : std::string(1, c);
-  }
-  return out + "'";
-}
+std::string conninfo_quoted(const std::string& text) { return quote_escaping(text, '\''); }
 
 }  // namespace
 

@@ -4,32 +4,18 @@ namespace outrider {
 
 namespace {
 
-std::string quote_with(std::string_view text, char quote, bool double_backslash) {
-  std::string quoted(1, quote);
-  for (const char c : text) {
-    if (c == quote || (double_backslash && c == '\\')) {
-      quoted += c;
-    }
-    quoted += c;
-  }
-  quoted += quote;
-  return quoted;
-}
-
 bool is_blank(char c) { return c == ' ' || c == '\t' || c == '\n' || c == '\r' || c == '\f'; }
 
 }  // namespace
 
 std::string quote_literal(std::string_view text) {
-  const bool has_backslash = text.find('\\') != std::string_view::npos;
-  return (has_backslash ? " E" : "") + quote_with(text, '\'', has_backslash);
+  if (text.find('\\') == std::string_view::npos) return quote_doubling(text, '\'');
+  return " E" + quote_doubling(replace_all(text, "\\", "\\\\"), '\'');
 }
 
-std::string quote_replication_literal(std::string_view text) {
-  return quote_with(text, '\'', false);
-}
+std::string quote_replication_literal(std::string_view text) { return quote_doubling(text, '\''); }
 
-std::string quote_always(std::string_view name) { return quote_with(name, '"', false); }
+std::string quote_always(std::string_view name) { return quote_doubling(name, '"'); }
 
 std::vector<std::string> split_setting_list(std::string_view text) {
   std::vector<std::string> items;

@@ -26,11 +26,7 @@ std::string shell_word(const std::string& word) {
   if (plain) {
     return word;
   }
-  std::string out = "'";
-  for (const char c : word) {
-    out += c == '\'' ? "'\\''" : std::string(1, c);
-  }
-  return out + "'";
+  return "'" + replace_all(word, "'", "'\\''") + "'";
 }
 
 bool is_true(const QueryResult& facts, std::string_view name) { return facts.text(0, name) == "t"; }

@@ -53,5 +53,16 @@ TEST(Text, Join) {
   EXPECT_EQ(join(std::vector{1, 2}, "+", [](int n) { return std::to_string(n); }), "1+2");
 }
 
+TEST(Text, ReplaceAllDoesNotSearchWhatItInserted) {
+  EXPECT_EQ(replace_all("a|b||", "|", "\\|"), "a\\|b\\|\\|");
+  EXPECT_EQ(replace_all("aaa", "aa", ""), "a");
+}
+
+TEST(Text, Quoting) {
+  EXPECT_EQ(quote_doubling(R"(it's "\)", '\''), R"('it''s "\')");
+  EXPECT_EQ(quote_escaping(R"(it's "\)", '\''), R"('it\'s "\\')");
+  EXPECT_EQ(quote_doubling("", '"'), "\"\"");
+}
+
 }  // namespace
 }  // namespace outrider
