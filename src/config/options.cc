@@ -9,30 +9,25 @@ void add_process_options(std::vector<Option>& rows) {
                   "Version of this file's format, the first thing to write. This release reads "
                   "version 1.",
                   {.min = 1, .max = 1, .required = true, .file_only = true}});
-  rows.push_back({"log.level",
-                  [](Scope s) -> Field { return word(s.config->log.level); },
+  rows.push_back({PROCESS_OPTION(log.level),
                   "Least important log line that is still written. Read again at SIGHUP; "
                   "`outrider log-level` changes it until then.",
                   {.words = {"debug", "info", "warn", "error"}, .reloads = true}});
-  rows.push_back({"log.format",
-                  [](Scope s) -> Field { return word(s.config->log.format); },
+  rows.push_back({PROCESS_OPTION(log.format),
                   "Form of a log line on standard error: text for people, json for collectors.",
                   {.words = {"text", "json"}}});
-  rows.push_back({"http.listen",
-                  [](Scope s) -> Field { return &s.config->http.listen; },
+  rows.push_back({PROCESS_OPTION(http.listen),
                   "Address and port, as `host:port` or `[ipv6]:port`, that serves the status "
                   "page, /status, /metrics, /livez and /readyz. Empty: no HTTP.",
                   {.may_be_empty = true}});
-  rows.push_back({"http.token",
-                  [](Scope s) -> Field { return &s.config->http.token; },
+  rows.push_back({PROCESS_OPTION(http.token),
                   "Bearer token that /status and /metrics then ask for (`Authorization: Bearer "
                   "…`); /livez, /readyz and the page itself, which holds no figure, stay open. "
                   "Read again at each request. Write it as `${env:NAME}` or `${file:/path}`. "
                   "Empty: no token.",
                   {.may_be_empty = true, .hidden = true}});
   rows.push_back(
-      {"control.socket",
-       [](Scope s) -> Field { return &s.config->control.socket; },
+      {PROCESS_OPTION(control.socket),
        "Absolute path of the Unix socket through which `outrider status`, `pause`, "
        "`resume`, `log-level`, `republish` and `dead-letters` reach this process, for example "
        "`/run/outrider-shop/control.sock`. Only the relay's user and root may use it; "
@@ -41,141 +36,116 @@ void add_process_options(std::vector<Option>& rows) {
 }
 
 void add_source_options(std::vector<Option>& rows) {
-  rows.push_back({"pipelines[].name",
-                  [](Scope s) -> Field { return &s.pipeline->name; },
+  rows.push_back({PIPELINE_OPTION(name),
                   "Name of the pipeline in logs, metrics and overrides: a-z, 0-9, _ and -. Must be "
                   "unique.",
                   {.required = true}});
-  rows.push_back({"pipelines[].source.mode",
-                  [](Scope s) -> Field { return word(s.pipeline->source.mode); },
+  rows.push_back({PIPELINE_OPTION(source.mode),
                   "How rows are found. wal: a replication slot streams them, in commit order. "
                   "polling: they are selected from the table and marked there, which needs no "
                   "right to replicate.",
                   {.words = {"wal", "polling"}}});
   rows.push_back(
-      {"pipelines[].source.dsn",
-       [](Scope s) -> Field { return &s.pipeline->source.dsn; },
+      {PIPELINE_OPTION(source.dsn),
        "How to reach the database: any libpq connection string, URI or key=value, several "
        "hosts allowed. Write the password as `${env:NAME}` or `${file:/path}`.",
        {.required = true, .conninfo = true}});
-  rows.push_back({"pipelines[].source.slot",
-                  [](Scope s) -> Field { return &s.pipeline->source.slot; },
+  rows.push_back({PIPELINE_OPTION(source.slot),
                   "Name of the logical replication slot: 1 to 63 of a-z, 0-9 and _. Each pipeline "
                   "needs its own.",
                   {}});
-  rows.push_back({"pipelines[].source.create_slot",
-                  [](Scope s) -> Field { return &s.pipeline->source.create_slot; },
+  rows.push_back({PIPELINE_OPTION(source.create_slot),
                   "Create the slot when it does not exist. Rows written before that moment are not "
                   "relayed.",
                   {}});
   rows.push_back(
-      {"pipelines[].source.snapshot",
-       [](Scope s) -> Field { return word(s.pipeline->source.snapshot); },
+      {PIPELINE_OPTION(source.snapshot),
        "Rows that are in the outbox tables before the slot is made. never: they are not relayed. "
        "initial: the relay makes the slot if it is missing, publishes those rows in the order of "
        "their primary key, then what was committed since. only: the same, and it ends when they "
        "are published. A slot that is there already gets no snapshot.",
        {.words = {"never", "initial", "only"}}});
-  rows.push_back({"pipelines[].source.plugin",
-                  [](Scope s) -> Field { return word(s.pipeline->source.plugin); },
+  rows.push_back({PIPELINE_OPTION(source.plugin),
                   "Output plugin of the slot. With auto an existing slot keeps its own; a new one "
                   "takes wal2json where the server has and allows it, else pgoutput.",
                   {.words = {"auto", "wal2json", "pgoutput"}}});
-  rows.push_back({"pipelines[].source.publication",
-                  [](Scope s) -> Field { return &s.pipeline->source.publication; },
+  rows.push_back({PIPELINE_OPTION(source.publication),
                   "Name of the publication that pgoutput reads. Not used with wal2json.",
                   {}});
-  rows.push_back({"pipelines[].source.create_publication",
-                  [](Scope s) -> Field { return &s.pipeline->source.create_publication; },
+  rows.push_back({PIPELINE_OPTION(source.create_publication),
                   "Create an insert-only publication of the outbox tables when it does not exist.",
                   {}});
 }
 
 void add_source_timing(std::vector<Option>& rows) {
-  rows.push_back({"pipelines[].source.connect_timeout_ms",
-                  [](Scope s) -> Field { return &s.pipeline->source.connect_timeout_ms; },
+  rows.push_back({PIPELINE_OPTION(source.connect_timeout_ms),
                   "Longest time for one attempt to connect.",
                   {.min = 100, .max = kHourMs}});
-  rows.push_back({"pipelines[].source.status_interval_ms",
-                  [](Scope s) -> Field { return &s.pipeline->source.status_interval_ms; },
+  rows.push_back({PIPELINE_OPTION(source.status_interval_ms),
                   "Longest time between two status messages to the server. A short "
                   "wal_sender_timeout shortens it further.",
                   {.min = 10, .max = kHourMs}});
-  rows.push_back({"pipelines[].source.confirm_interval_ms",
-                  [](Scope s) -> Field { return &s.pipeline->source.confirm_interval_ms; },
+  rows.push_back({PIPELINE_OPTION(source.confirm_interval_ms),
                   "How long acknowledged positions are gathered before they are confirmed to the "
                   "server. Longer means more repeats after a crash; at most status_interval_ms.",
                   {.min = 0, .max = kHourMs}});
   rows.push_back(
-      {"pipelines[].source.wal_sender_timeout_ms",
-       [](Scope s) -> Field { return &s.pipeline->source.wal_sender_timeout_ms; },
+      {PIPELINE_OPTION(source.wal_sender_timeout_ms),
        "wal_sender_timeout of our own session, after which the server frees the slot of a "
        "dead relay. 0 keeps the server's setting.",
        {.min = 0, .max = 24 * kHourMs}});
-  rows.push_back({"pipelines[].source.silence_probe_ms",
-                  [](Scope s) -> Field { return &s.pipeline->source.silence_probe_ms; },
+  rows.push_back({PIPELINE_OPTION(source.silence_probe_ms),
                   "After so long without a word from the server a reply is asked for; after twice "
                   "the time the connection counts as lost.",
                   {.min = 100, .max = kHourMs}});
-  rows.push_back({"pipelines[].source.reconnect_first_ms",
-                  [](Scope s) -> Field { return &s.pipeline->source.reconnect_first_ms; },
+  rows.push_back({PIPELINE_OPTION(source.reconnect_first_ms),
                   "Pause before the first new attempt to connect; it doubles, with jitter, up to "
                   "reconnect_max_ms.",
                   {.min = 1, .max = kHourMs}});
-  rows.push_back({"pipelines[].source.reconnect_max_ms",
-                  [](Scope s) -> Field { return &s.pipeline->source.reconnect_max_ms; },
+  rows.push_back({PIPELINE_OPTION(source.reconnect_max_ms),
                   "Longest pause between two attempts to connect.",
                   {.min = 1, .max = kHourMs}});
 }
 
 void add_source_watches(std::vector<Option>& rows) {
-  rows.push_back({"pipelines[].source.slot_poll_interval_ms",
-                  [](Scope s) -> Field { return &s.pipeline->source.slot_poll_interval_ms; },
+  rows.push_back({PIPELINE_OPTION(source.slot_poll_interval_ms),
                   "How often a standby relay looks whether the slot has become free.",
                   {.min = 10, .max = kHourMs}});
   rows.push_back(
-      {"pipelines[].source.evict_holder_after_ms",
-       [](Scope s) -> Field { return &s.pipeline->source.evict_holder_after_ms; },
+      {PIPELINE_OPTION(source.evict_holder_after_ms),
        "A standby ends the server process of a holder that has reported nothing for so long (a "
        "frozen relay, a dead link), sooner than wal_sender_timeout would. At least twice "
        "status_interval_ms. 0: never.",
        {.min = 0, .max = kHourMs}});
   rows.push_back(
-      {"pipelines[].source.watch_interval_ms",
-       [](Scope s) -> Field { return &s.pipeline->source.watch_interval_ms; },
+      {PIPELINE_OPTION(source.watch_interval_ms),
        "How often the server is asked whether it counts this relay as a synchronous standby, and "
        "what it says about the slot; every third time also about publication and table.",
        {.min = 10, .max = kHourMs}});
-  rows.push_back({"pipelines[].source.lock_timeout_ms",
-                  [](Scope s) -> Field { return &s.pipeline->source.lock_timeout_ms; },
+  rows.push_back({PIPELINE_OPTION(source.lock_timeout_ms),
                   "Longest wait for a lock while the slot or the publication is created.",
                   {.min = 1, .max = kHourMs}});
-  rows.push_back({"pipelines[].source.read_pause_us",
-                  [](Scope s) -> Field { return &s.pipeline->source.read_pause_us; },
+  rows.push_back({PIPELINE_OPTION(source.read_pause_us),
                   "Longest pause, in microseconds, between two reads of a dense stream (from about "
                   "3,000 events a second on); it saves wake-ups. A backlog from a server on this "
                   "host has pauses of up to 100 ms. 0: neither.",
                   {.min = 0, .max = 100'000}});
-  rows.push_back({"pipelines[].source.heartbeat_sql",
-                  [](Scope s) -> Field { return &s.pipeline->source.heartbeat_sql; },
+  rows.push_back({PIPELINE_OPTION(source.heartbeat_sql),
                   "Statement that is run every heartbeat_interval_ms while the relay streams, for "
                   "readers that want a sign of life: an insert into the outbox table becomes a "
                   "record like any other. Name tables with their schema. Nothing else needs it; "
                   "WAL is freed without. Empty: "
                   "none.",
                   {.may_be_empty = true}});
-  rows.push_back({"pipelines[].source.heartbeat_interval_ms",
-                  [](Scope s) -> Field { return &s.pipeline->source.heartbeat_interval_ms; },
+  rows.push_back({PIPELINE_OPTION(source.heartbeat_interval_ms),
                   "Time between two runs of heartbeat_sql.",
                   {.min = 100, .max = 24 * kHourMs}});
-  rows.push_back({"pipelines[].source.former_partitions",
-                  [](Scope s) -> Field { return &s.pipeline->source.former_partitions; },
+  rows.push_back({PIPELINE_OPTION(source.former_partitions),
                   "Partitions that were detached or dropped while they held rows not yet relayed. "
                   "Their rows count as events of the outbox table.",
                   {.may_be_empty = true}});
   rows.push_back(
-      {"pipelines[].source.foreign_tables",
-       [](Scope s) -> Field { return &s.pipeline->source.foreign_tables; },
+      {PIPELINE_OPTION(source.foreign_tables),
        "Tables whose rows never are events. With a partitioned outbox wal2json sends every "
        "table of the database: one with the outbox table's columns that is no partition "
        "of it (the outbox of another service) has to be listed here, a busy one may be, "
@@ -184,63 +154,51 @@ void add_source_watches(std::vector<Option>& rows) {
 }
 
 void add_kafka_options(std::vector<Option>& rows) {
-  rows.push_back({"pipelines[].kafka.bootstrap_servers",
-                  [](Scope s) -> Field { return &s.pipeline->kafka.bootstrap_servers; },
+  rows.push_back({PIPELINE_OPTION(kafka.bootstrap_servers),
                   "Brokers to ask first: `host:port`, several with commas.",
                   {.required = true}});
-  rows.push_back({"pipelines[].kafka.properties",
-                  [](Scope s) -> Field { return &s.pipeline->kafka.properties; },
+  rows.push_back({PIPELINE_OPTION(kafka.properties),
                   "Any producer property of librdkafka by its own name. Those that would break the "
                   "delivery guarantees are refused with the reason.",
                   {.may_be_empty = true}});
-  rows.push_back({"pipelines[].kafka.oauth.token_file",
-                  [](Scope s) -> Field { return &s.pipeline->kafka.oauth.token_file; },
+  rows.push_back({PIPELINE_OPTION(kafka.oauth.token_file),
                   "File with the token for `sasl.mechanism: OAUTHBEARER`, kept fresh by somebody "
                   "else and replaced by a rename. It is read when four fifths of the last token's "
                   "time are over (`exp` of a JWT; any other token: every four minutes).",
                   {.may_be_empty = true}});
-  rows.push_back({"pipelines[].kafka.oauth.extensions",
-                  [](Scope s) -> Field { return &s.pipeline->kafka.oauth.extensions; },
+  rows.push_back({PIPELINE_OPTION(kafka.oauth.extensions),
                   "SASL extensions sent with the token, such as `logicalCluster`.",
                   {.may_be_empty = true}});
-  rows.push_back({"pipelines[].kafka.topics.create",
-                  [](Scope s) -> Field { return &s.pipeline->kafka.topics.create; },
+  rows.push_back({PIPELINE_OPTION(kafka.topics.create),
                   "Create a topic that does not exist. Otherwise the relay waits for it, not "
                   "ready, until somebody makes it.",
                   {}});
-  rows.push_back({"pipelines[].kafka.topics.partitions",
-                  [](Scope s) -> Field { return &s.pipeline->kafka.topics.partitions; },
+  rows.push_back({PIPELINE_OPTION(kafka.topics.partitions),
                   "Partitions of a created topic; -1 takes the broker's default.",
                   {.min = -1, .max = 100'000}});
-  rows.push_back({"pipelines[].kafka.topics.replication_factor",
-                  [](Scope s) -> Field { return &s.pipeline->kafka.topics.replication_factor; },
+  rows.push_back({PIPELINE_OPTION(kafka.topics.replication_factor),
                   "Replicas of a created topic; -1 takes the broker's default.",
                   {.min = -1, .max = 1'000}});
-  rows.push_back({"pipelines[].kafka.topics.config",
-                  [](Scope s) -> Field { return &s.pipeline->kafka.topics.config; },
+  rows.push_back({PIPELINE_OPTION(kafka.topics.config),
                   "Settings of a created topic by Kafka's own names, such as `retention.ms`.",
                   {.may_be_empty = true}});
   rows.push_back(
-      {"pipelines[].kafka.fatal_errors_max",
-       [](Scope s) -> Field { return &s.pipeline->kafka.fatal_errors_max; },
+      {PIPELINE_OPTION(kafka.fatal_errors_max),
        "So many lost producers within one minute end the relay; fewer mean a new producer "
        "and a replay.",
        {.min = 1, .max = 1'000}});
 }
 
 void add_limit_options(std::vector<Option>& rows) {
-  rows.push_back({"pipelines[].limits.in_flight_records_max",
-                  [](Scope s) -> Field { return &s.pipeline->limits.in_flight_records_max; },
+  rows.push_back({PIPELINE_OPTION(limits.in_flight_records_max),
                   "Records waiting for Kafka's acknowledgement at which reading pauses; it goes on "
                   "at half. Read again at SIGHUP; the Kafka client's own queue is sized when a "
                   "producer is made, and holds twice the limit of that time.",
                   {.min = 1, .max = 10'000'000, .reloads = true}});
-  rows.push_back({"pipelines[].limits.in_flight_bytes_max",
-                  [](Scope s) -> Field { return &s.pipeline->limits.in_flight_bytes_max; },
+  rows.push_back({PIPELINE_OPTION(limits.in_flight_bytes_max),
                   "The same in bytes. One larger event still passes, alone. Read again at SIGHUP.",
                   {.min = 1'024, .max = 16 * kGiB, .reloads = true}});
-  rows.push_back({"pipelines[].limits.shutdown_timeout_ms",
-                  [](Scope s) -> Field { return &s.pipeline->limits.shutdown_timeout_ms; },
+  rows.push_back({PIPELINE_OPTION(limits.shutdown_timeout_ms),
                   "Longest time from SIGTERM to the last acknowledgement. Past it the relay ends "
                   "with its own exit code and duplicates are possible. Read again at SIGHUP.",
                   {.min = 0, .max = 24 * kHourMs, .reloads = true}});

@@ -33,13 +33,23 @@ using Field = std::variant<std::string*, SecretText*, std::int64_t*, bool*, std:
                            std::vector<std::string>*, std::vector<HeaderColumn>*,
                            std::map<std::string, std::string>*, std::map<std::string, SecretText>*>;
 
-/// Any enum as a field: the number of its enumerator, counted from 0, in the order of the row's
-/// words. The one alias that a pointer to another type may have is a byte, hence the underlying
-/// type.
-template <typename Word>
-requires std::is_same_v<std::underlying_type_t<Word>, std::uint8_t> Field word(Word& field) {
-  return reinterpret_cast<std::uint8_t*>(&field);
+/// A member as a field. An enum is the number of its enumerator, counted from 0, in the order of
+/// the row's words. The one alias that a pointer to another type may have is a byte, hence the
+/// underlying type.
+template <typename Member>
+Field field_of(Member& member) {
+  if constexpr (std::is_enum_v<Member>) {
+    static_assert(std::is_same_v<std::underlying_type_t<Member>, std::uint8_t>);
+    return reinterpret_cast<std::uint8_t*>(&member);
+  } else {
+    return &member;
+  }
 }
+
+/// `path` and `field` of a row whose path is that of its member in Config or in PipelineConfig.
+#define PROCESS_OPTION(path) #path, [](Scope s) { return field_of(s.config->path); }
+#define PIPELINE_OPTION(path) \
+  "pipelines[]." #path, [](Scope s) { return field_of(s.pipeline->path); }
 
 struct OptionRule {
   std::int64_t min = 0;  ///< Of integers.
