@@ -217,7 +217,7 @@ void ControlCommands::turn(Now now) {
 std::optional<MonoTime> ControlCommands::deadline() const {
   std::optional<MonoTime> due;
   for (const Running& each : running_) {
-    due = due ? std::min(*due, each.job->deadline()) : each.job->deadline();
+    due = earliest(due, each.job->deadline());
   }
   return due;
 }

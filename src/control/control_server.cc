@@ -4,7 +4,6 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-#include <algorithm>
 #include <array>
 #include <cerrno>
 #include <utility>
@@ -308,13 +307,12 @@ void ControlServer::finish(std::uint64_t session, std::string_view json) {
 
 std::optional<MonoTime> ControlServer::deadline() const {
   std::optional<MonoTime> due = accept_again_;
-  const auto consider = [&due](MonoTime time) { due = due ? std::min(*due, time) : time; };
   for (const auto& [number, session] : sessions_) {
     if (!session->asked && !session->answered) {
-      consider(session->accepted_at + kControlRequestMax);
+      due = earliest(due, session->accepted_at + kControlRequestMax);
     }
     if (session->waiting() > 0) {
-      consider(session->moved_at + kControlStallMax);
+      due = earliest(due, session->moved_at + kControlStallMax);
     }
   }
   return due;

@@ -155,29 +155,24 @@ void Application::tell_service_manager(Now now) {
 }
 
 std::optional<MonoTime> Application::next_deadline(Now now) const {
-  std::optional<MonoTime> earliest;
-  auto consider = [&earliest](std::optional<MonoTime> time) {
-    if (time && (!earliest || *time < *earliest)) {
-      earliest = time;
-    }
-  };
+  std::optional<MonoTime> due;
   for (const auto& pipeline : pipelines_) {
-    consider(pipeline->deadline(now));
+    due = earliest(due, pipeline->deadline(now));
   }
   for (const RunEnd& end : ends_) {
-    consider(end.deadline());
+    due = earliest(due, end.deadline());
   }
   if (control_) {
-    consider(control_->deadline());
-    consider(commands_->deadline());
+    due = earliest(due, control_->deadline());
+    due = earliest(due, commands_->deadline());
   }
   if (http_) {
-    consider(http_->deadline());
+    due = earliest(due, http_->deadline());
   }
   if (notify_) {
-    consider(notify_->deadline());
+    due = earliest(due, notify_->deadline());
   }
-  return earliest;
+  return due;
 }
 
 ExitCode Application::run() {

@@ -225,8 +225,7 @@ void HttpEndpoint::drive(Now now) {
 std::optional<MonoTime> HttpEndpoint::deadline() const {
   std::optional<MonoTime> due = server_->library_deadline;
   for (const auto& entry : server_->open_since) {
-    const MonoTime end = entry.second + kHttpConnectionAgeMax;
-    due = due ? std::min(*due, end) : end;
+    due = earliest(due, entry.second + kHttpConnectionAgeMax);
   }
   return due;
 }

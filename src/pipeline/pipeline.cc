@@ -193,9 +193,7 @@ void Pipeline::turn(Now now) {
 }
 
 std::optional<MonoTime> Pipeline::deadline(Now now) const {
-  std::optional<MonoTime> at = relay_->deadline(now);
-  const std::optional<MonoTime> cleaning = cleaner_ ? cleaner_->deadline() : std::nullopt;
-  return at && cleaning ? std::min(*at, *cleaning) : (at ? at : cleaning);
+  return earliest(relay_->deadline(now), cleaner_ ? cleaner_->deadline() : std::nullopt);
 }
 
 /// While older rows are read from the tables, and at a standby, none may go.

@@ -587,31 +587,26 @@ std::optional<MonoTime> Relay::deadline(Now now) const {
       source_.has_buffered()) {
     return now.mono;
   }
-  std::optional<MonoTime> earliest = sink_.deadline();
-  auto consider = [&earliest](std::optional<MonoTime> time) {
-    if (time && (!earliest || *time < *earliest)) {
-      earliest = time;
-    }
-  };
-  consider(shutdown_.deadline());
+  std::optional<MonoTime> due = sink_.deadline();
+  due = earliest(due, shutdown_.deadline());
   if (place_ != nullptr) {
-    consider(place_->deadline());
-    consider(stopping() ? std::nullopt : publisher_.retry_deadline(now));
+    due = earliest(due, place_->deadline());
+    due = earliest(due, stopping() ? std::nullopt : publisher_.retry_deadline(now));
   }
   if (pending_.held && publisher_.held_until() > now.mono) {
-    consider(publisher_.held_until());
+    due = earliest(due, publisher_.held_until());
   }
   if (source_.state() == SourceState::closed) {
     if (phase_ == Phase::backing_off || phase_ == Phase::draining) {
-      consider(retry_at_);
+      due = earliest(due, retry_at_);
     }
   } else {
-    consider(source_.deadline());
+    due = earliest(due, source_.deadline());
   }
   if (source_.state() == SourceState::streaming && recovery_.link_up()) {
-    consider(confirmer_.deadline(confirmable()));
+    due = earliest(due, confirmer_.deadline(confirmable()));
   }
-  return earliest;
+  return due;
 }
 
 // ---- losing the link, the producer, or time ----------------------------------------------------

@@ -2,6 +2,7 @@
 #pragma once
 
 #include <chrono>
+#include <optional>
 
 namespace outrider {
 
@@ -13,6 +14,11 @@ struct Now {
   MonoTime mono;  ///< For deadlines and durations; never goes back.
   WallTime wall;  ///< For showing to people and for latencies against the server's commit time.
 };
+
+/// The earlier of two deadlines; no deadline is later than any.
+constexpr std::optional<MonoTime> earliest(std::optional<MonoTime> a, std::optional<MonoTime> b) {
+  return a && (!b || *a <= *b) ? a : b;
+}
 
 class Clock {
  public:
