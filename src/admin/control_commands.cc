@@ -2,13 +2,13 @@
 
 #include <algorithm>
 #include <array>
-#include <charconv>
 #include <set>
 #include <string_view>
 #include <utility>
 
 #include "admin/control_status.h"
 #include "admin/republish_job.h"
+#include "outrider/base/parse_number.h"
 #include "outrider/base/text.h"
 
 namespace outrider {
@@ -37,10 +37,8 @@ tl::unexpected<Error> refused(std::string what) {
 
 Result<std::int64_t> whole_number(const std::string& name, const std::string& text,
                                   std::int64_t max) {
-  std::int64_t number = 0;
-  const char* end = text.data() + text.size();
-  const auto [parsed, failed] = std::from_chars(text.data(), end, number);
-  if (failed != std::errc{} || parsed != end || number < 1 || number > max) {
+  const std::int64_t number = parse_number(text).value_or(0);
+  if (number < 1 || number > max) {
     return refused("\"" + text + "\" is no " + name + ": a whole number from 1");
   }
   return number;

@@ -3,6 +3,7 @@
 #include <cstddef>
 #include <cstdint>
 
+#include "outrider/base/parse_number.h"
 #include "outrider/base/utf8.h"
 
 namespace outrider {
@@ -14,19 +15,7 @@ bool is_blank(char c) { return c == ' ' || c == '\t' || c == '\f'; }
 bool is_line_end(char c) { return c == '\n' || c == '\r'; }
 
 std::optional<std::uint32_t> hex_unit(std::string_view digits) {
-  if (digits.size() < kHexDigits) {
-    return std::nullopt;
-  }
-  std::uint32_t unit = 0;
-  for (char c : digits.substr(0, kHexDigits)) {
-    const bool lower = c >= 'a' && c <= 'f';
-    if (!lower && !(c >= 'A' && c <= 'F') && !(c >= '0' && c <= '9')) {
-      return std::nullopt;
-    }
-    const int digit = c <= '9' ? c - '0' : (lower ? c - 'a' : c - 'A') + 10;
-    unit = unit * 16 + static_cast<std::uint32_t>(digit);
-  }
-  return unit;
+  return digits.size() < kHexDigits ? std::nullopt : parse_hex(digits.substr(0, kHexDigits));
 }
 
 class Reader {

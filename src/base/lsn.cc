@@ -1,30 +1,18 @@
 #include "outrider/base/lsn.h"
 
-#include <charconv>
 #include <cstdio>
 
+#include "outrider/base/parse_number.h"
+
 namespace outrider {
-namespace {
-
-std::optional<std::uint32_t> parse_half(std::string_view text) {
-  std::uint32_t value = 0;
-  const char* end = text.data() + text.size();
-  auto [stopped_at, error] = std::from_chars(text.data(), end, value, 16);
-  if (text.empty() || text.size() > 8 || error != std::errc{} || stopped_at != end) {
-    return std::nullopt;
-  }
-  return value;
-}
-
-}  // namespace
 
 std::optional<Lsn> Lsn::parse(std::string_view text) {
   std::size_t slash = text.find('/');
   if (slash == std::string_view::npos) {
     return std::nullopt;
   }
-  auto high = parse_half(text.substr(0, slash));
-  auto low = parse_half(text.substr(slash + 1));
+  auto high = parse_hex(text.substr(0, slash));
+  auto low = parse_hex(text.substr(slash + 1));
   if (!high || !low) {
     return std::nullopt;
   }

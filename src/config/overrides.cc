@@ -1,5 +1,4 @@
 #include <algorithm>
-#include <charconv>
 #include <optional>
 #include <set>
 #include <string>
@@ -11,6 +10,7 @@
 #include "config/suggest.h"
 #include "config/values.h"
 #include "config/yaml.h"
+#include "outrider/base/parse_number.h"
 #include "outrider/base/text.h"
 
 namespace outrider {
@@ -55,11 +55,7 @@ bool is_number(std::string_view text) {
   return !text.empty() && text.size() <= 6 && std::all_of(text.begin(), text.end(), is_digit);
 }
 
-std::size_t number_of(std::string_view text) {
-  std::size_t number = 0;
-  std::from_chars(text.data(), text.data() + text.size(), number);
-  return number;
-}
+std::size_t number_of(std::string_view text) { return parse_number<std::size_t>(text).value_or(0); }
 
 bool names_pipeline_by_number(const Override& each) {
   return each.segments.size() >= 2 && each.segments[0] == "pipelines" &&

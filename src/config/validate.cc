@@ -1,5 +1,4 @@
 #include <algorithm>
-#include <charconv>
 #include <map>
 #include <string>
 #include <string_view>
@@ -7,6 +6,7 @@
 
 #include "config/layers.h"
 #include "config/references.h"
+#include "outrider/base/parse_number.h"
 #include "outrider/base/text.h"
 #include "outrider/config/secrets.h"
 
@@ -34,10 +34,8 @@ bool is_slot_name(std::string_view name) {
 }
 
 bool is_port(std::string_view text, int least) {
-  int number = -1;
-  auto [end, failed] = std::from_chars(text.data(), text.data() + text.size(), number);
-  return failed == std::errc{} && end == text.data() + text.size() && number >= least &&
-         number <= kPortMax;
+  const int number = parse_number<int>(text).value_or(-1);
+  return number >= least && number <= kPortMax;
 }
 
 bool is_listen_address(std::string_view text) {

@@ -4,10 +4,10 @@
 
 #include <algorithm>
 #include <array>
-#include <charconv>
 #include <utility>
 
 #include "config/suggest.h"
+#include "outrider/base/parse_number.h"
 #include "outrider/base/text.h"
 #include "outrider/config/secrets.h"
 
@@ -95,15 +95,12 @@ Fault take(const Option& option, std::int64_t& field, const Node& node) {
   if (digits.starts_with('-')) {
     digits.remove_prefix(1);
   }
-  bool whole = !digits.empty() && (digits.size() == 1 || digits.front() != '0') &&
-               std::all_of(digits.begin(), digits.end(), is_digit);
-  std::int64_t value = 0;
-  const char* end = node.text.data() + node.text.size();
-  if (!whole || std::from_chars(node.text.data(), end, value).ec != std::errc{} ||
-      value < option.rule.min || value > option.rule.max) {
+  const bool leading_zero = digits.size() > 1 && digits.front() == '0';
+  const std::optional<std::int64_t> value = parse_number(node.text);
+  if (!value || leading_zero || *value < option.rule.min || *value > option.rule.max) {
     return mismatch(option, node, false);
   }
-  field = value;
+  field = *value;
   return {};
 }
 

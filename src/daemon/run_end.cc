@@ -2,8 +2,9 @@
 
 #include <algorithm>
 #include <cctype>
-#include <charconv>
 #include <ctime>
+
+#include "outrider/base/parse_number.h"
 
 namespace outrider {
 namespace {
@@ -48,14 +49,12 @@ std::optional<seconds> offset_of(std::string_view text) {
 }  // namespace
 
 Result<WallTime> parse_time(const std::string& text) {
-  std::int64_t since_1970 = 0;
   if (text.starts_with('@')) {
-    const char* end = text.data() + text.size();
-    const auto [parsed, failed] = std::from_chars(text.data() + 1, end, since_1970);
-    if (failed != std::errc{} || parsed != end) {
+    const std::optional<std::int64_t> since_1970 = parse_number(text.substr(1));
+    if (!since_1970) {
       return no_time(text);
     }
-    return WallTime(seconds(std::clamp(since_1970, -kSecondsMax, kSecondsMax)));
+    return WallTime(seconds(std::clamp(*since_1970, -kSecondsMax, kSecondsMax)));
   }
   std::tm parts{};
   const char* rest = strptime(text.c_str(), "%Y-%m-%dT%H:%M:%S", &parts);

@@ -6,9 +6,10 @@
 #include <unistd.h>
 
 #include <cerrno>
-#include <charconv>
 #include <cstring>
 #include <memory>
+
+#include "outrider/base/parse_number.h"
 
 namespace outrider {
 namespace {
@@ -90,10 +91,7 @@ Result<ListenAddress> parse_listen_address(const std::string& listen) {
   } else if (address.host.find_first_of(":[]") != std::string::npos) {
     return bad_address(listen);
   }
-  unsigned port = 0;
-  const char* end = address.port.data() + address.port.size();
-  auto [parsed, error] = std::from_chars(address.port.data(), end, port);
-  if (error != std::errc() || parsed != end || port > 65535) {
+  if (!parse_number<std::uint16_t>(address.port)) {
     return bad_address(listen);
   }
   return address;

@@ -6,23 +6,14 @@
 
 #include <algorithm>
 #include <cerrno>
-#include <charconv>
 #include <cstddef>
 #include <cstdint>
 #include <cstring>
 
+#include "outrider/base/parse_number.h"
+
 namespace outrider {
 namespace {
-
-std::optional<std::int64_t> number_of(const std::string& text) {
-  std::int64_t number = 0;
-  const char* end = text.data() + text.size();
-  auto [parsed, error] = std::from_chars(text.data(), end, number);
-  if (error != std::errc() || parsed != end || text.empty()) {
-    return std::nullopt;
-  }
-  return number;
-}
 
 /// One line, without control bytes, and no character of UTF-8 cut in two.
 std::string status_line(std::string_view status) {
@@ -48,9 +39,9 @@ ServiceNotifySettings ServiceNotifySettings::from_environment(
     if (name == "NOTIFY_SOCKET") {
       settings.socket = value;
     } else if (name == "WATCHDOG_USEC") {
-      watchdog_us = number_of(value);
+      watchdog_us = parse_number(value);
     } else if (name == "WATCHDOG_PID") {
-      for_us = number_of(value) == own_pid;
+      for_us = parse_number(value) == own_pid;
     }
   }
   if (watchdog_us && *watchdog_us > 0 && for_us) {

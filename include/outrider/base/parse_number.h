@@ -25,4 +25,13 @@ std::optional<T> parse_number(const char* text) {
   return text == nullptr ? std::nullopt : parse_number<T>(std::string_view(text));
 }
 
+/// The same for hexadecimal digits of either case, at most eight of them.
+inline std::optional<std::uint32_t> parse_hex(std::string_view text) {
+  std::uint32_t number = 0;
+  const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), number, 16);
+  if (error != std::errc{} || end != text.data() + text.size() || text.size() > 8)
+    return std::nullopt;
+  return number;
+}
+
 }  // namespace outrider

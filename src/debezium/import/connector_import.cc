@@ -1,6 +1,5 @@
 #include "outrider/debezium/connector_import.h"
 
-#include <algorithm>
 #include <cstddef>
 #include <utility>
 
@@ -9,7 +8,7 @@
 #include "debezium/import/import_database.h"
 #include "debezium/import/import_tables.h"
 #include "debezium/import/import_transforms.h"
-#include "outrider/base/text.h"
+#include "outrider/base/parse_number.h"
 
 namespace outrider {
 namespace {
@@ -18,7 +17,7 @@ constexpr char kRouterPrefix[] = "transforms.outbox.";
 
 bool is_whole_number(std::string_view text) {
   text.remove_prefix(text.starts_with('-') ? 1 : 0);
-  return !text.empty() && text.size() < 19 && std::all_of(text.begin(), text.end(), is_digit);
+  return text.size() < 19 && parse_number<std::uint64_t>(text);
 }
 
 /// For keys on which every record depends; empty for those that can be left out.

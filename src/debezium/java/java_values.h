@@ -4,7 +4,6 @@
 // a numeric of PostgreSQL has at most 131,072 digits before the point and 16,383 behind it.
 #pragma once
 
-#include <charconv>
 #include <cstddef>
 #include <cstdint>
 #include <optional>
@@ -13,6 +12,7 @@
 #include <vector>
 
 #include "debezium/postgres_text.h"
+#include "outrider/base/parse_number.h"
 #include "outrider/debezium/connect_data.h"
 
 namespace outrider {
@@ -23,12 +23,7 @@ std::optional<Integer> read_integer(std::string_view text) {
   if (text.starts_with('+') && text.size() > 1 && text[1] != '-') {
     text.remove_prefix(1);
   }
-  Integer value = 0;
-  auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), value);
-  if (error != std::errc() || end != text.data() + text.size()) {
-    return std::nullopt;
-  }
-  return value;
+  return parse_number<Integer>(text);
 }
 
 /// "-12.30": unscaled -1230, scale 2. No exponents, which PostgreSQL never prints.

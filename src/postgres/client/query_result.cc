@@ -1,9 +1,9 @@
 #include "postgres/client/query_result.h"
 
 #include <algorithm>
-#include <charconv>
 
 #include "outrider/base/check.h"
+#include "outrider/base/parse_number.h"
 
 namespace outrider {
 
@@ -28,11 +28,7 @@ char QueryResult::letter(std::size_t row, std::string_view name) const {
 }
 
 std::optional<std::int64_t> QueryResult::number(std::size_t row, std::string_view name) const {
-  const std::string digits = text(row, name);
-  std::int64_t parsed = 0;
-  const auto [end, error] = std::from_chars(digits.data(), digits.data() + digits.size(), parsed);
-  const bool whole = error == std::errc() && end == digits.data() + digits.size();
-  return whole ? std::optional(parsed) : std::nullopt;
+  return parse_number(text(row, name));
 }
 
 }  // namespace outrider

@@ -1,8 +1,8 @@
 #include "postgres/schema/schema_upgrade.h"
 
 #include <array>
-#include <charconv>
 
+#include "outrider/base/parse_number.h"
 #include "postgres/dead_letters/dead_letter_facts.h"
 #include "postgres/schema/dead_letter_schema.h"
 
@@ -38,9 +38,8 @@ std::string schema_version_sql() { return dead_letter_version_sql(); }
 
 Result<int> parse_schema_version(const std::optional<std::string>& text) {
   if (!text) return 0;
-  int version = -1;
-  const auto [end, error] = std::from_chars(text->data(), text->data() + text->size(), version);
-  if (error != std::errc{} || end != text->data() + text->size() || version < 0) {
+  const int version = parse_number<int>(*text).value_or(-1);
+  if (version < 0) {
     return fail(ErrorKind::configuration,
                 "outrider.schema_version holds the version \"" + *text + "\", which is no version",
                 "find out who changed it");

@@ -6,6 +6,7 @@
 #include <optional>
 #include <utility>
 
+#include "outrider/base/parse_number.h"
 #include "outrider/base/text.h"
 #include "route/regex/java_class.h"
 #include "route/regex/java_place.h"
@@ -15,28 +16,6 @@ namespace outrider {
 namespace {
 
 constexpr bool is_ascii(char c) { return static_cast<unsigned char>(c) < 0x80; }
-
-std::optional<std::uint32_t> parse_number(std::string_view digits, std::uint32_t base) {
-  if (digits.empty() || digits.size() > 8) {
-    return std::nullopt;
-  }
-  std::uint32_t value = 0;
-  for (char c : digits) {
-    std::uint32_t digit = 99;
-    if (is_digit(c)) {
-      digit = static_cast<std::uint32_t>(c - '0');
-    } else if (c >= 'a' && c <= 'f') {
-      digit = static_cast<std::uint32_t>(c - 'a') + 10;
-    } else if (c >= 'A' && c <= 'F') {
-      digit = static_cast<std::uint32_t>(c - 'A') + 10;
-    }
-    if (digit >= base) {
-      return std::nullopt;
-    }
-    value = value * base + digit;
-  }
-  return value;
-}
 
 std::string code_point(std::uint32_t code) { return fmt::format("\\x{{{:x}}}", code); }
 
@@ -359,7 +338,7 @@ Result<> Translator::take_quoted() {
 
 Result<std::uint32_t> Translator::four_digits(std::size_t from) {
   std::string_view digits = in_.substr(from, 4);
-  std::optional<std::uint32_t> code = parse_number(digits, 16);
+  std::optional<std::uint32_t> code = parse_hex(digits);
   if (digits.size() != 4 || !code) {
     return refuse("\\u without four hexadecimal digits");
   }
@@ -392,7 +371,7 @@ Result<> Translator::take_hexadecimal() {
     digits = in_.substr(at_ + 3, end == std::string_view::npos ? end : end - at_ - 3);
     size = digits.size() + 4;
   }
-  std::optional<std::uint32_t> code = parse_number(digits, 16);
+  std::optional<std::uint32_t> code = parse_hex(digits);
   bool complete = peek(2) == '{' ? at_ + size <= in_.size() : digits.size() == 2;
   if (!code || !complete || *code > 0x10FFFF || (*code >= 0xD800 && *code <= 0xDFFF)) {
     return refuse("\\x that names no character");
