@@ -20,6 +20,7 @@
 #include "commands/control_text.h"
 #include "outrider/base/exit_code.h"
 #include "outrider/base/text.h"
+#include "outrider/base/unique_fd.h"
 #include "outrider/control/control_server.h"
 #include "outrider/model/dead_letter.h"
 
@@ -48,15 +49,6 @@ tl::unexpected<Error> no_relay(const std::string& path, int error) {
 class Line {
  public:
   explicit Line(int fd) : fd_(fd) {}
-  Line(Line&& other) noexcept : fd_(std::exchange(other.fd_, -1)) {}
-  Line& operator=(Line&&) = delete;
-  Line(const Line&) = delete;
-  Line& operator=(const Line&) = delete;
-  ~Line() {
-    if (fd_ >= 0) {
-      close(fd_);
-    }
-  }
 
   static Result<Line> connect(const std::string& path) {
     if (path.empty() || path.size() > kControlPathBytesMax) {
@@ -66,8 +58,8 @@ class Line {
     sockaddr_un address{};
     address.sun_family = AF_UNIX;
     std::memcpy(address.sun_path, path.data(), path.size());
-    if (line.fd_ < 0 ||
-        ::connect(line.fd_, reinterpret_cast<const sockaddr*>(&address), sizeof(address)) != 0) {
+    if (line.fd_.get() < 0 || ::connect(line.fd_.get(), reinterpret_cast<const sockaddr*>(&address),
+                                        sizeof(address)) != 0) {
       return no_relay(path, errno);
     }
     return line;
@@ -76,7 +68,7 @@ class Line {
   /// A relay that does not want the request answers before it has read it all: no error here.
   void send_all(const std::string& text) const {
     for (std::size_t sent = 0; sent < text.size();) {
-      const ssize_t count = send(fd_, text.data() + sent, text.size() - sent, MSG_NOSIGNAL);
+      const ssize_t count = send(fd_.get(), text.data() + sent, text.size() - sent, MSG_NOSIGNAL);
       if (count < 0 && errno != EINTR) {
         return;
       }
@@ -104,7 +96,7 @@ class Line {
 
  private:
   Result<bool> read_more() {
-    pollfd wanted{fd_, POLLIN, 0};
+    pollfd wanted{fd_.get(), POLLIN, 0};
     int ready = 0;
     do {
       ready = poll(&wanted, 1, kSilenceMs);
@@ -115,14 +107,14 @@ class Line {
                   "see its log and /livez; the command may still have been carried out");
     }
     std::array<char, 65536> bytes;
-    const ssize_t count = recv(fd_, bytes.data(), bytes.size(), 0);
+    const ssize_t count = recv(fd_.get(), bytes.data(), bytes.size(), 0);
     if (count > 0) {
       buffer_.append(bytes.data(), static_cast<std::size_t>(count));
     }
     return count > 0 || (count < 0 && errno == EINTR);
   }
 
-  int fd_;
+  UniqueFd fd_;
   std::string buffer_;
 };
 

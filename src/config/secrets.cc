@@ -16,27 +16,12 @@
 #include "config/references.h"
 #include "outrider/base/java_properties.h"
 #include "outrider/base/text.h"
+#include "outrider/base/unique_fd.h"
 
 namespace outrider {
 namespace {
 
 using Entries = std::vector<std::pair<std::string, std::string>>;
-
-class FileHandle {
- public:
-  explicit FileHandle(int fd) : fd_(fd) {}
-  FileHandle(const FileHandle&) = delete;
-  FileHandle& operator=(const FileHandle&) = delete;
-  ~FileHandle() {
-    if (fd_ >= 0) {
-      ::close(fd_);
-    }
-  }
-  int get() const { return fd_; }
-
- private:
-  int fd_;
-};
 
 tl::unexpected<Error> unreadable(const std::string& path, const std::string& why) {
   return fail(ErrorKind::configuration, "cannot read the secret file \"" + path + "\": " + why,
@@ -169,7 +154,7 @@ std::vector<Range> secret_ranges(const Glyphs& glyphs) {
 
 Result<std::string> read_secret_file(const std::string& path) {
   // O_NONBLOCK: a pipe put there by mistake must not hang the relay.
-  FileHandle file(::open(path.c_str(), O_RDONLY | O_CLOEXEC | O_NONBLOCK));
+  const UniqueFd file(::open(path.c_str(), O_RDONLY | O_CLOEXEC | O_NONBLOCK));
   struct stat info {};
   if (file.get() < 0 || ::fstat(file.get(), &info) != 0) {
     return unreadable(path, std::strerror(errno));

@@ -9,6 +9,7 @@
 #include <utility>
 
 #include "control/socket_file.h"
+#include "outrider/base/unique_fd.h"
 
 namespace outrider {
 namespace {
@@ -37,18 +38,12 @@ struct ControlServer::Place {
 
 struct ControlServer::Session {
   Session(std::uint64_t session_number, int descriptor) : number(session_number), fd(descriptor) {}
-  ~Session() {
-    watch.reset();  // Before its descriptor.
-    close(fd);
-  }
-  Session(const Session&) = delete;
-  Session& operator=(const Session&) = delete;
 
   std::size_t waiting() const { return output.size() - sent; }
 
   const std::uint64_t number;
-  const int fd;
-  std::unique_ptr<FdWatch> watch;
+  const UniqueFd fd;
+  std::unique_ptr<FdWatch> watch;  // Declared after its descriptor: goes before it.
   std::uint32_t uid = 0;
   std::int32_t pid = 0;
   std::string input;
@@ -159,7 +154,7 @@ void ControlServer::read_from(Session& session) {
   std::array<char, kReadBytes> bytes;
   // Enough for one whole request a turn; more is a fault.
   for (std::size_t taken = 0; taken <= kControlRequestBytesMax && !session.input_end;) {
-    const ssize_t count = recv(session.fd, bytes.data(), bytes.size(), 0);
+    const ssize_t count = recv(session.fd.get(), bytes.data(), bytes.size(), 0);
     if (count < 0) {
       session.gone = errno != EAGAIN && errno != EWOULDBLOCK && errno != EINTR;
       break;
@@ -191,7 +186,7 @@ void ControlServer::read_from(Session& session) {
     }
   }
   if (session.input_end && !session.gone) {
-    session.gone = is_hung_up(session.fd) || (!session.asked && session.input.empty());
+    session.gone = is_hung_up(session.fd.get()) || (!session.asked && session.input.empty());
     if (!session.asked && !session.answered && !session.gone) {
       take_line(session, session.input.size());  // A last line without its line break.
     }
@@ -232,8 +227,8 @@ void ControlServer::write_to(Session& session, Now now) {
     session.moved_at = now.mono;
   }
   while (session.waiting() > 0) {
-    const ssize_t count = send(session.fd, session.output.data() + session.sent, session.waiting(),
-                               MSG_NOSIGNAL | MSG_DONTWAIT);
+    const ssize_t count = send(session.fd.get(), session.output.data() + session.sent,
+                               session.waiting(), MSG_NOSIGNAL | MSG_DONTWAIT);
     if (count < 0) {
       session.gone = errno != EAGAIN && errno != EWOULDBLOCK && errno != EINTR;
       break;

@@ -20,24 +20,6 @@ namespace {
 constexpr int kBacklog = 16;
 constexpr int kLockPauseMs = 20;
 
-/// A descriptor that is closed with its scope.
-class Descriptor {
- public:
-  explicit Descriptor(int fd) : fd_(fd) {}
-  ~Descriptor() {
-    if (fd_ >= 0) {
-      close(fd_);
-    }
-  }
-  Descriptor(const Descriptor&) = delete;
-  Descriptor& operator=(const Descriptor&) = delete;
-  int get() const { return fd_; }
-  int release() { return std::exchange(fd_, -1); }
-
- private:
-  int fd_;
-};
-
 tl::unexpected<Error> refused(const std::string& path, const std::string& why,
                               const std::string& hint) {
   return fail(ErrorKind::configuration, "cannot open the control socket \"" + path + "\": " + why,
@@ -90,7 +72,7 @@ Result<> clear_the_way(const std::string& path) {
     return refused(path, "something else than a socket has this name",
                    "move it away, or set control.socket to another path");
   }
-  const Descriptor probe(unix_socket());
+  const UniqueFd probe(unix_socket());
   if (probe.get() < 0) {
     return refused(path, errno);
   }
@@ -124,20 +106,10 @@ Result<> lock_folder(const std::string& path, int folder) {
 
 }  // namespace
 
-SocketFile::SocketFile(SocketFile&& other) noexcept
-    : fd_(std::exchange(other.fd_, -1)),
-      path_(std::move(other.path_)),
-      device_(other.device_),
-      inode_(other.inode_) {}
-
 SocketFile::~SocketFile() {
-  if (fd_ < 0) {
-    return;
-  }
-  if (is_in_place()) {
+  if (fd() >= 0 && is_in_place()) {
     (void)unlink(path_.c_str());
   }
-  close(fd_);
 }
 
 bool SocketFile::is_in_place() const {
@@ -152,14 +124,14 @@ Result<SocketFile> SocketFile::open(const std::string& path) {
                        " bytes, none of them zero",
                    "set control.socket to a shorter path");
   }
-  const Descriptor folder(
+  const UniqueFd folder(
       ::open(folder_of(path).c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC | O_NONBLOCK));
   if (folder.get() < 0) {
     return refused(path, errno);
   }
   OUTRIDER_TRY(lock_folder(path, folder.get()));
   OUTRIDER_TRY(clear_the_way(path));
-  Descriptor socket(unix_socket());
+  UniqueFd socket(unix_socket());
   const sockaddr_un address = address_of(path);
   struct stat made {};
   if (socket.get() < 0 || fchmod(socket.get(), S_IRUSR | S_IWUSR) != 0 ||
@@ -168,7 +140,7 @@ Result<SocketFile> SocketFile::open(const std::string& path) {
     return refused(path, errno);
   }
   SocketFile file;
-  file.fd_ = socket.release();
+  file.fd_ = std::move(socket);
   file.path_ = path;
   file.device_ = made.st_dev;
   file.inode_ = made.st_ino;

@@ -11,27 +11,25 @@
 #include <string>
 
 #include "outrider/base/result.h"
+#include "outrider/base/unique_fd.h"
 
 namespace outrider {
 
 class SocketFile {
  public:
   SocketFile() = default;
-  SocketFile(SocketFile&& other) noexcept;
-  SocketFile& operator=(SocketFile&&) = delete;
-  SocketFile(const SocketFile&) = delete;
-  SocketFile& operator=(const SocketFile&) = delete;
+  SocketFile(SocketFile&&) = default;
   ~SocketFile();
 
   static Result<SocketFile> open(const std::string& path);
 
-  int fd() const { return fd_; }
+  int fd() const { return fd_.get(); }
   const std::string& path() const { return path_; }
   /// The file is the one that was made; somebody may have removed or replaced it.
   bool is_in_place() const;
 
  private:
-  int fd_ = -1;
+  UniqueFd fd_;
   std::string path_;
   dev_t device_ = 0;
   ino_t inode_ = 0;

@@ -70,30 +70,20 @@ Result<MockKafka> MockKafka::start(const std::vector<std::string>& topics, int p
   if (socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, ends.data()) != 0) {
     return fail(ErrorKind::fatal, "no socket pair");
   }
+  UniqueFd ours(ends[0]);
   auto process =
       ChildProcess::fork_body(ends[1], [&] { return serve(ends[1], topics, partitions); });
   close(ends[1]);
   if (!process) {
-    close(ends[0]);
     return fail(process.error());
   }
-  MockKafka kafka(std::move(*process), ends[0]);
+  MockKafka kafka(std::move(*process), std::move(ours));
   OUTRIDER_TRY(kafka.bootstrap_servers_, read_line(ends[0]));
   return kafka;
 }
 
-MockKafka::~MockKafka() {
-  stop();
-  if (control_fd_ >= 0) close(control_fd_);
-}
-
-MockKafka::MockKafka(MockKafka&& other) noexcept
-    : process_(std::move(other.process_)),
-      control_fd_(std::exchange(other.control_fd_, -1)),
-      bootstrap_servers_(std::move(other.bootstrap_servers_)) {}
-
 Result<> MockKafka::ask(char command) {
-  if (send(control_fd_, &command, 1, MSG_NOSIGNAL) != 1) {
+  if (send(control_fd_.get(), &command, 1, MSG_NOSIGNAL) != 1) {
     return fail(ErrorKind::fatal, "the in-process Kafka is gone");
   }
   return {};
@@ -105,7 +95,7 @@ Result<> MockKafka::ask_up() { return ask(kUp); }
 
 bool MockKafka::answered() {
   char answer = 0;
-  return readable(control_fd_, 0) && read(control_fd_, &answer, 1) == 1;
+  return readable(control_fd_.get(), 0) && read(control_fd_.get(), &answer, 1) == 1;
 }
 
 void MockKafka::stop() { process_.kill(); }

@@ -11,16 +11,13 @@
 
 #include "demo/child_process.h"
 #include "outrider/base/result.h"
+#include "outrider/base/unique_fd.h"
 
 namespace outrider::demo {
 
 class MockKafka {
  public:
   static Result<MockKafka> start(const std::vector<std::string>& topics, int partitions);
-
-  ~MockKafka();
-  MockKafka(MockKafka&& other) noexcept;
-  MockKafka& operator=(MockKafka&&) = delete;
 
   const std::string& bootstrap_servers() const { return bootstrap_servers_; }
   pid_t pid() const { return process_.pid(); }
@@ -34,12 +31,12 @@ class MockKafka {
   void stop();
 
  private:
-  MockKafka(ChildProcess process, int control_fd)
-      : process_(std::move(process)), control_fd_(control_fd) {}
+  MockKafka(ChildProcess process, UniqueFd control_fd)
+      : control_fd_(std::move(control_fd)), process_(std::move(process)) {}
   Result<> ask(char command);
 
+  UniqueFd control_fd_;
   ChildProcess process_;
-  int control_fd_;
   std::string bootstrap_servers_;
 };
 

@@ -65,7 +65,7 @@ FdWatch::~FdWatch() {
   loop_.watches_.erase(owner);
   if (registered_) {
     // May fail when the descriptor was closed before its watch: then epoll has dropped it already.
-    (void)epoll_ctl(loop_.epoll_fd_, EPOLL_CTL_DEL, fd_, nullptr);
+    (void)epoll_ctl(loop_.epoll_fd_.get(), EPOLL_CTL_DEL, fd_, nullptr);
   }
 }
 
@@ -92,7 +92,7 @@ bool FdWatch::control(int operation) {
   event.events =
       (want_read_ ? std::uint32_t{EPOLLIN} : 0U) | (want_write_ ? std::uint32_t{EPOLLOUT} : 0U);
   event.data.u64 = token_of(fd_, generation_);
-  if (epoll_ctl(loop_.epoll_fd_, operation, fd_, &event) != 0) {
+  if (epoll_ctl(loop_.epoll_fd_.get(), operation, fd_, &event) != 0) {
     return false;
   }
   registered_ = true;
@@ -117,29 +117,22 @@ Result<std::unique_ptr<EventLoop>> EventLoop::create() {
   // Best effort: without it timeouts are only less exact.
   (void)prctl(PR_SET_TIMERSLACK, 1UL, 0UL, 0UL, 0UL);
 
-  const int epoll_fd = epoll_create1(EPOLL_CLOEXEC);
-  if (epoll_fd < 0) {
+  std::unique_ptr<EventLoop> loop(new EventLoop);
+  loop->epoll_fd_ = UniqueFd(epoll_create1(EPOLL_CLOEXEC));
+  if (loop->epoll_fd_.get() < 0) {
     return system_failure("epoll_create1");
   }
-  const int signal_fd = signalfd(-1, &signals, SFD_NONBLOCK | SFD_CLOEXEC);
-  if (signal_fd < 0) {
-    auto failure = system_failure("signalfd");
-    close(epoll_fd);
-    return failure;
+  loop->signal_fd_ = UniqueFd(signalfd(-1, &signals, SFD_NONBLOCK | SFD_CLOEXEC));
+  if (loop->signal_fd_.get() < 0) {
+    return system_failure("signalfd");
   }
-  std::unique_ptr<EventLoop> loop(new EventLoop(epoll_fd, signal_fd));
   epoll_event event{};
   event.events = EPOLLIN;
   event.data.u64 = kSignalToken;
-  if (epoll_ctl(epoll_fd, EPOLL_CTL_ADD, signal_fd, &event) != 0) {
+  if (epoll_ctl(loop->epoll_fd_.get(), EPOLL_CTL_ADD, loop->signal_fd_.get(), &event) != 0) {
     return system_failure("epoll_ctl");
   }
   return loop;
-}
-
-EventLoop::~EventLoop() {
-  close(signal_fd_);
-  close(epoll_fd_);
 }
 
 std::unique_ptr<FdWatch> EventLoop::watch(int fd, bool readable, bool writable) {
@@ -174,8 +167,8 @@ int EventLoop::wait_once(std::optional<MonoTime> deadline) {
     if (deadline) {
       timeout = to_timespec(time_left(*deadline));
     }
-    count = epoll_pwait2(epoll_fd_, events.data(), kEventsPerWaitMax, deadline ? &timeout : nullptr,
-                         nullptr);
+    count = epoll_pwait2(epoll_fd_.get(), events.data(), kEventsPerWaitMax,
+                         deadline ? &timeout : nullptr, nullptr);
     // Older container run times answer EPERM for system calls that they do not know.
     if (count < 0 && (errno == ENOSYS || errno == EPERM)) {
       nanoseconds_ = false;
@@ -183,7 +176,7 @@ int EventLoop::wait_once(std::optional<MonoTime> deadline) {
     }
   } else {
     const int timeout_ms = deadline ? to_milliseconds_up(time_left(*deadline)) : -1;
-    count = epoll_wait(epoll_fd_, events.data(), kEventsPerWaitMax, timeout_ms);
+    count = epoll_wait(epoll_fd_.get(), events.data(), kEventsPerWaitMax, timeout_ms);
   }
   OUTRIDER_CHECK(count >= 0 || errno == EINTR, strerror(errno));
   for (int i = 0; i < count; ++i) {
@@ -209,14 +202,14 @@ void EventLoop::dispatch(std::uint64_t token, std::uint32_t events) {
   watch.writable_ = watch.writable_ || broken || (events & EPOLLOUT) != 0;
   if (broken && !watch.want_read_ && !watch.want_write_) {
     // Comes back with the next interest; until then it would wake every turn for nothing.
-    (void)epoll_ctl(epoll_fd_, EPOLL_CTL_DEL, fd, nullptr);
+    (void)epoll_ctl(epoll_fd_.get(), EPOLL_CTL_DEL, fd, nullptr);
     watch.registered_ = false;
   }
 }
 
 void EventLoop::drain_signals() {
   signalfd_siginfo info{};
-  while (read(signal_fd_, &info, sizeof(info)) == static_cast<ssize_t>(sizeof(info))) {
+  while (read(signal_fd_.get(), &info, sizeof(info)) == static_cast<ssize_t>(sizeof(info))) {
     if (info.ssi_signo == static_cast<std::uint32_t>(SIGHUP)) {
       ++signals_.reload;
     } else {

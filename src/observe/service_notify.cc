@@ -82,8 +82,6 @@ ServiceNotify::ServiceNotify(int fd, std::string address, const ServiceNotifySet
   }
 }
 
-ServiceNotify::~ServiceNotify() { close(fd_); }
-
 void ServiceNotify::stopping(Now now) {
   stopping_ = true;
   next_beat_ = now.mono;
@@ -118,8 +116,9 @@ bool ServiceNotify::send(const std::string& message) const {
   address.sun_family = AF_UNIX;
   std::memcpy(address.sun_path, address_.data(), address_.size());
   const auto size = static_cast<socklen_t>(offsetof(sockaddr_un, sun_path) + address_.size());
-  const ssize_t sent = sendto(fd_, message.data(), message.size(), MSG_NOSIGNAL | MSG_DONTWAIT,
-                              reinterpret_cast<const sockaddr*>(&address), size);
+  const ssize_t sent =
+      sendto(fd_.get(), message.data(), message.size(), MSG_NOSIGNAL | MSG_DONTWAIT,
+             reinterpret_cast<const sockaddr*>(&address), size);
   return sent == static_cast<ssize_t>(message.size());
 }
 

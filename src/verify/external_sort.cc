@@ -39,7 +39,7 @@ class ExternalSort::RunReader {
       block_.resize(kept + wanted);
       errno = EIO;  // For a file that ends early.
       const ssize_t got =
-          pread(sort_.file_, block_.data() + kept, wanted, static_cast<off_t>(unread_.begin));
+          pread(sort_.file_.get(), block_.data() + kept, wanted, static_cast<off_t>(unread_.begin));
       if (got <= 0) return sort_.file_error("read");
       block_.resize(kept + static_cast<std::size_t>(got));
       unread_.begin += static_cast<std::uint64_t>(got);
@@ -58,10 +58,6 @@ ExternalSort::ExternalSort(std::string directory, Heartbeat heartbeat, std::size
     : directory_(std::move(directory)),
       heartbeat_(std::move(heartbeat)),
       buffer_bytes_(buffer_bytes) {}
-
-ExternalSort::~ExternalSort() {
-  if (file_ >= 0) close(file_);
-}
 
 Result<> ExternalSort::add(std::string_view entry) {
   const std::size_t used = buffer_.size() + entries_.size() * sizeof(std::string_view);
@@ -119,13 +115,13 @@ Result<> ExternalSort::write_run(const std::function<Result<>(const Visitor&)>& 
 }
 
 Result<> ExternalSort::append_to_file(std::string_view bytes) {
-  if (file_ < 0) {
+  if (file_.get() < 0) {
     std::string path = directory_ + "/outrider-verify-" + std::string(6, 'X');
-    file_ = mkostemp(path.data(), O_CLOEXEC);
-    if (file_ < 0 || unlink(path.c_str()) != 0) return file_error("create");
+    file_ = UniqueFd(mkostemp(path.data(), O_CLOEXEC));
+    if (file_.get() < 0 || unlink(path.c_str()) != 0) return file_error("create");
   }
   while (!bytes.empty()) {
-    const ssize_t written = write(file_, bytes.data(), bytes.size());
+    const ssize_t written = write(file_.get(), bytes.data(), bytes.size());
     if (written < 0) return file_error("write");
     bytes.remove_prefix(static_cast<std::size_t>(written));
     file_bytes_ += static_cast<std::uint64_t>(written);

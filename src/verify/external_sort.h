@@ -14,6 +14,7 @@
 #include <vector>
 
 #include "outrider/base/result.h"
+#include "outrider/base/unique_fd.h"
 
 namespace outrider::verify {
 
@@ -28,7 +29,6 @@ class ExternalSort {
   using Heartbeat = std::function<Result<>()>;
 
   ExternalSort(std::string directory, Heartbeat heartbeat, std::size_t buffer_bytes = kBufferBytes);
-  ~ExternalSort();
   ExternalSort(const ExternalSort&) = delete;
   ExternalSort& operator=(const ExternalSort&) = delete;
 
@@ -59,7 +59,7 @@ class ExternalSort {
   std::string buffer_;
   std::vector<std::string_view> entries_;  ///< Into buffer_, which never grows while they live.
   std::vector<Run> runs_;
-  int file_ = -1;
+  UniqueFd file_;
   std::uint64_t file_bytes_ = 0;
   std::uint64_t size_ = 0;
 };

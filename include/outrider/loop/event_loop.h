@@ -16,6 +16,7 @@
 
 #include "outrider/base/clock.h"
 #include "outrider/base/result.h"
+#include "outrider/base/unique_fd.h"
 
 namespace outrider {
 
@@ -65,7 +66,6 @@ class EventLoop {
   /// child that is started with exec must unblock them first. Also sets this thread's timer slack
   /// to its minimum; without that every timeout is late by up to 50 microseconds.
   static Result<std::unique_ptr<EventLoop>> create();
-  ~EventLoop();
 
   std::unique_ptr<FdWatch> watch(int fd, bool readable, bool writable);
 
@@ -85,13 +85,13 @@ class EventLoop {
   friend class FdWatch;
   EventLoop(const EventLoop&) = delete;
   EventLoop& operator=(const EventLoop&) = delete;
-  EventLoop(int epoll_fd, int signal_fd) : epoll_fd_(epoll_fd), signal_fd_(signal_fd) {}
+  EventLoop() = default;
   int wait_once(std::optional<MonoTime> deadline);
   void dispatch(std::uint64_t token, std::uint32_t events);
   void drain_signals();
 
-  int epoll_fd_;
-  int signal_fd_;
+  UniqueFd epoll_fd_;
+  UniqueFd signal_fd_;
   bool nanoseconds_ = true;
   bool waited_ = false;  ///< Since take_signals().
   std::uint32_t next_generation_ = 0;

@@ -19,6 +19,7 @@
 
 #include "outrider/base/clock.h"
 #include "outrider/base/result.h"
+#include "outrider/base/unique_fd.h"
 
 namespace outrider {
 
@@ -40,9 +41,6 @@ class ServiceNotify {
  public:
   /// Null when the settings name no socket.
   static Result<std::unique_ptr<ServiceNotify>> create(const ServiceNotifySettings& settings);
-  ~ServiceNotify();
-  ServiceNotify(const ServiceNotify&) = delete;
-  ServiceNotify& operator=(const ServiceNotify&) = delete;
 
   /// Whether the next beat is due; the first one is at once.
   bool due(Now now) const { return now.mono >= next_beat_; }
@@ -58,7 +56,7 @@ class ServiceNotify {
   ServiceNotify(int fd, std::string address, const ServiceNotifySettings& settings);
   bool send(const std::string& message) const;
 
-  int fd_;
+  UniqueFd fd_;
   std::string address_;  ///< Bytes of sun_path, an abstract name with its leading zero byte.
   bool watchdog_ = false;
   std::chrono::microseconds interval_ = kServiceBeatMax;
