@@ -5,6 +5,8 @@
 #include <limits>
 #include <string>
 
+#include "outrider/base/calendar.h"
+
 namespace outrider {
 namespace {
 
@@ -54,22 +56,6 @@ bool is_leap(std::int64_t year) { return year % 4 == 0 && (year % 100 != 0 || ye
 std::int64_t days_of_month(std::int64_t year, std::int64_t month) {
   constexpr std::int64_t kDays[] = {31, 28, 31, 30, 31, 30, 31, 31, 30, 31, 30, 31};
   return kDays[month - 1] + (month == 2 && is_leap(year) ? 1 : 0);
-}
-
-std::int64_t floor_divide(std::int64_t value, std::int64_t by) {
-  return value / by - (value % by < 0 ? 1 : 0);
-}
-
-/// Days since 1970-01-01 in the proleptic Gregorian calendar; year 0 is 1 BC.
-std::int64_t days_since_epoch(std::int64_t year, std::int64_t month, std::int64_t day) {
-  constexpr std::int64_t kBeforeMonth[] = {0, 31, 59, 90, 120, 151, 181, 212, 243, 273, 304, 334};
-  constexpr std::int64_t kDaysBefore1970 = 719'162;  // From 0001-01-01.
-  std::int64_t past = year - 1;
-  std::int64_t leap_days =
-      floor_divide(past, 4) - floor_divide(past, 100) + floor_divide(past, 400);
-  std::int64_t day_of_year =
-      kBeforeMonth[month - 1] + (month > 2 && is_leap(year) ? 1 : 0) + day - 1;
-  return past * 365 + leap_days + day_of_year - kDaysBefore1970;
 }
 
 bool scan_fraction(Scanner& scanner, std::int64_t& microseconds) {

@@ -5,6 +5,8 @@
 #include <cstdlib>
 #include <limits>
 
+#include "outrider/base/calendar.h"
+
 namespace outrider {
 namespace {
 
@@ -53,49 +55,18 @@ class Scanner {
   std::string_view text_;
 };
 
-// Both by Howard Hinnant's method: years that begin in March, in eras of 400.
-std::int64_t day_of(std::int64_t year, std::int64_t month, std::int64_t day) {
-  year -= month <= 2 ? 1 : 0;
-  const std::int64_t era = (year >= 0 ? year : year - 399) / 400;
-  const std::int64_t year_of_era = year - era * 400;
-  const std::int64_t day_of_year = (153 * (month + (month > 2 ? -3 : 9)) + 2) / 5 + day - 1;
-  const std::int64_t day_of_era =
-      year_of_era * 365 + year_of_era / 4 - year_of_era / 100 + day_of_year;
-  return era * 146'097 + day_of_era - 719'468;
-}
-
-struct Civil {
-  std::int64_t year;
-  std::int64_t month;
-  std::int64_t day;
-};
-
-Civil civil_of(std::int64_t epoch_day) {
-  const std::int64_t days = epoch_day + 719'468;
-  const std::int64_t era = (days >= 0 ? days : days - 146'096) / 146'097;
-  const std::int64_t day_of_era = days - era * 146'097;
-  const std::int64_t year_of_era =
-      (day_of_era - day_of_era / 1'460 + day_of_era / 36'524 - day_of_era / 146'096) / 365;
-  const std::int64_t day_of_year =
-      day_of_era - (365 * year_of_era + year_of_era / 4 - year_of_era / 100);
-  const std::int64_t shifted = (5 * day_of_year + 2) / 153;
-  const std::int64_t month = shifted < 10 ? shifted + 3 : shifted - 9;
-  return {year_of_era + era * 400 + (month <= 2 ? 1 : 0), month,
-          day_of_year - (153 * shifted + 2) / 5 + 1};
-}
-
-std::optional<Civil> scan_date(Scanner& in) {
+std::optional<CivilDate> scan_date(Scanner& in) {
   const auto year = in.digits();
   if (!year || !in.take("-")) return std::nullopt;
   const auto month = in.digits();
   if (!month || !in.take("-")) return std::nullopt;
   const auto day = in.digits();
   if (!day) return std::nullopt;
-  return Civil{*year, *month, *day};
+  return CivilDate{*year, *month, *day};
 }
 
-std::int64_t with_era(Scanner& in, const Civil& date) {
-  return day_of(in.take(" BC") ? 1 - date.year : date.year, date.month, date.day);
+std::int64_t with_era(Scanner& in, const CivilDate& date) {
+  return days_since_epoch(in.take(" BC") ? 1 - date.year : date.year, date.month, date.day);
 }
 
 std::optional<std::int64_t> scan_time(Scanner& in) {
@@ -333,7 +304,7 @@ std::optional<double> read_double(std::string_view text) { return read_number(te
 std::optional<float> read_float(std::string_view text) { return read_number(text, std::strtof); }
 
 std::string iso_date(std::int64_t epoch_day) {
-  const Civil date = civil_of(epoch_day);
+  const CivilDate date = civil_date(epoch_day);
   const std::string year = padded(std::abs(date.year), 4);
   return (date.year < 0 ? "-" : (date.year > 9'999 ? "+" : "")) + year + "-" +
          padded(date.month, 2) + "-" + padded(date.day, 2);
@@ -353,12 +324,8 @@ std::string iso_time(std::int64_t micros_of_day, int digits) {
 }
 
 std::string iso_timestamp(Instant instant, int digits) {
-  std::int64_t day = instant.seconds / kDaySeconds;
-  std::int64_t second = instant.seconds % kDaySeconds;
-  if (second < 0) {
-    second += kDaySeconds;
-    --day;
-  }
+  const std::int64_t day = floor_divide(instant.seconds, kDaySeconds);
+  const std::int64_t second = instant.seconds - day * kDaySeconds;
   return iso_date(day) + "T" + iso_time(second * kSecondMicros + instant.micros, digits);
 }
 

@@ -12,13 +12,13 @@
 #include <chrono>
 #include <cmath>
 #include <cstdio>
-#include <ctime>
 #include <unordered_map>
 #include <utility>
 #include <vector>
 
 #include "observe/text_escape.h"
 #include "outrider/base/json.h"
+#include "outrider/base/timestamp_text.h"
 
 namespace outrider {
 namespace {
@@ -49,21 +49,9 @@ spdlog::level::level_enum to_spdlog(LogLevel level) {
 }
 
 /// "2026-11-30T19:01:02.123Z".
-void append_utc(std::string& out, std::chrono::system_clock::time_point time) {
-  const auto since_epoch = std::chrono::floor<std::chrono::milliseconds>(time.time_since_epoch());
-  const auto seconds = std::chrono::floor<std::chrono::seconds>(since_epoch);
-  const auto milliseconds = static_cast<int>((since_epoch - seconds).count());
-  const auto unix_seconds = static_cast<std::time_t>(seconds.count());
-  std::tm utc{};
-  gmtime_r(&unix_seconds, &utc);
-  std::array<char, 32> buffer{};
-  const std::size_t size = strftime(buffer.data(), buffer.size(), "%Y-%m-%dT%H:%M:%S", &utc);
-  out.append(buffer.data(), size);
-  out += '.';
-  out += static_cast<char>('0' + milliseconds / 100);
-  out += static_cast<char>('0' + milliseconds / 10 % 10);
-  out += static_cast<char>('0' + milliseconds % 10);
-  out += 'Z';
+std::string utc_now() {
+  const auto now = std::chrono::system_clock::now().time_since_epoch();
+  return rfc3339_text(std::chrono::floor<std::chrono::milliseconds>(now).count()).value_or("");
 }
 
 /// A value that stands bare in a text line is printable ASCII without the characters of the form.
@@ -116,8 +104,7 @@ void append_json_fields(JsonWriter& json, Fields fields) {
 
 std::string text_line(LogLevel level, std::string_view message, Fields fields, Fields more) {
   constexpr std::size_t kLevelWidth = 5;
-  std::string line;
-  append_utc(line, std::chrono::system_clock::now());
+  std::string line = utc_now();
   line += ' ';
   line += to_string(level);
   line.append(kLevelWidth - to_string(level).size() + 1, ' ');
@@ -129,10 +116,8 @@ std::string text_line(LogLevel level, std::string_view message, Fields fields, F
 }
 
 std::string json_line(LogLevel level, std::string_view message, Fields fields, Fields more) {
-  std::string time;
-  append_utc(time, std::chrono::system_clock::now());
   JsonWriter json;
-  json.open_object().name("time").text(time).name("level").text(to_string(level));
+  json.open_object().name("time").text(utc_now()).name("level").text(to_string(level));
   json.name("message").raw(quoted_value(message));
   append_json_fields(json, fields);
   append_json_fields(json, more);
