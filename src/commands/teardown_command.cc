@@ -65,11 +65,7 @@ Result<Found> look(SqlSession& session, const PipelineConfig& pipeline, bool tab
   found.has_trigger = !rows.rows.empty();
   found.may_remove_trigger = found.has_trigger && rows.text(0, "may_remove") == "t";
   if (!tables) return found;
-  std::vector<QualifiedName> wanted;
-  for (const std::string& text : pipeline.outbox.tables) {
-    OUTRIDER_TRY(QualifiedName name, parse_table_name(text));
-    wanted.push_back(std::move(name));
-  }
+  OUTRIDER_TRY(const std::vector<QualifiedName> wanted, parse_table_names(pipeline.outbox.tables));
   if (!wanted.empty()) {
     OUTRIDER_TRY(rows, session.query(doctor_tables_statement(wanted)));
     take_doctor_tables(rows, found.more);

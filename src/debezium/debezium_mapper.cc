@@ -136,13 +136,6 @@ class DebeziumMapper final : public RecordMapper {
   RoutedRecord routed_;
 };
 
-std::optional<std::size_t> find_column(const Relation& relation, const std::string& name) {
-  for (std::size_t i = 0; i < relation.columns.size(); ++i) {
-    if (relation.columns[i].name == name) return i;
-  }
-  return std::nullopt;
-}
-
 std::string_view text_or_empty(const Insert& insert, std::optional<std::size_t> column) {
   if (!column || insert.values[*column].state != ColumnValue::State::text) return {};
   return insert.values[*column].text;
@@ -164,9 +157,9 @@ TablePlan DebeziumMapper::make_plan(const QualifiedName& name, const Relation& r
   plan.table = quote_table_name(name);
   plan.columns = relation.columns;
   plan.schema = schema_of(name, relation);
-  plan.id = find_column(relation, parts_.transforms.options().id);
-  plan.key = find_column(relation, parts_.transforms.options().key);
-  plan.type = find_column(relation, parts_.transforms.options().type);
+  plan.id = find_column(relation.columns, parts_.transforms.options().id);
+  plan.key = find_column(relation.columns, parts_.transforms.options().key);
+  plan.type = find_column(relation.columns, parts_.transforms.options().type);
   return plan;
 }
 
@@ -357,15 +350,6 @@ Result<> DebeziumMapper::convert(KafkaRecord& record) {
   return {};
 }
 
-Result<std::vector<QualifiedName>> parse_tables(const OutboxConfig& outbox) {
-  std::vector<QualifiedName> tables;
-  for (const std::string& text : outbox.tables) {
-    OUTRIDER_TRY(QualifiedName name, parse_table_name(text));
-    tables.push_back(std::move(name));
-  }
-  return tables;
-}
-
 /// What the connector's column lists hide is in no row.
 Result<> check_hidden(const std::vector<QualifiedName>& tables, const ColumnSettings& columns,
                       const RouterOptions& options) {
@@ -409,7 +393,7 @@ Result<std::unique_ptr<RecordMapper>> make_debezium_mapper(const OutboxConfig& o
                 "set it as in the connector: headers and schema names begin with it");
   }
   OUTRIDER_TRY(const bool has_context, read_switch(properties, "extended.headers.enabled", true));
-  OUTRIDER_TRY(std::vector<QualifiedName> tables, parse_tables(outbox));
+  OUTRIDER_TRY(std::vector<QualifiedName> tables, parse_table_names(outbox.tables));
   OUTRIDER_TRY(ColumnSettings columns, ColumnSettings::from(properties));
   OUTRIDER_TRY(TransformChain transforms, TransformChain::create(properties));
   OUTRIDER_TRY(check_hidden(tables, columns, transforms.options()));

@@ -48,12 +48,6 @@ class PassedOver final : public DeadLetterWriter {
   std::deque<std::uint64_t> sequences_;
 };
 
-const Column* column_named(const PagedTable& table, std::string_view name) {
-  const auto found = std::find_if(table.columns.begin(), table.columns.end(),
-                                  [name](const Column& column) { return column.name == name; });
-  return found == table.columns.end() ? nullptr : &*found;
-}
-
 Result<std::vector<std::string>> conditions_of(const PagedTable& table,
                                                const PipelineConfig& config,
                                                const RepublishOrder& order) {
@@ -65,7 +59,7 @@ Result<std::vector<std::string>> conditions_of(const PagedTable& table,
                          join(order.ids, ", ", quote_literal) + ")");
   }
   if (!order.since.empty()) {
-    if (column_named(table, "created_at") == nullptr) {
+    if (!find_column(table.columns, "created_at")) {
       return fail(ErrorKind::configuration,
                   "table " + quote_table_name(table.name) + " has no column created_at",
                   "name the column that holds the time: --where \"my_column >= '…'\"");
@@ -128,10 +122,7 @@ Result<std::unique_ptr<Republish>> Republish::create(EventLoop& loop, Log& log, 
                                                      const RepublishOrder& order) {
   const PipelineConfig config = with_native_columns(given);
   auto parts = std::make_unique<Parts>(log, clock, config, live, order.dry_run);
-  std::vector<QualifiedName> tables;
-  for (const std::string& text : config.outbox.tables) {
-    OUTRIDER_TRY(tables.emplace_back(), parse_table_name(text));
-  }
+  OUTRIDER_TRY(std::vector<QualifiedName> tables, parse_table_names(config.outbox.tables));
   RelayLog& observer = parts->observer;
   parts->source = std::make_unique<TableSource>(
       make_snapshot_reader(

@@ -14,15 +14,6 @@ namespace {
 /// FirstNormalObjectId in the server: types with a smaller one are PostgreSQL's own.
 constexpr std::uint32_t kFirstUserOid = 16'384;
 
-std::optional<std::size_t> find_column(std::span<const Column> columns, std::string_view name) {
-  for (std::size_t i = 0; i < columns.size(); ++i) {
-    if (columns[i].name == name) {
-      return i;
-    }
-  }
-  return std::nullopt;
-}
-
 std::optional<std::size_t> find_role(std::span<const Column> columns, const std::string& mapped,
                                      std::span<const std::string_view> names) {
   if (!mapped.empty()) {
@@ -168,6 +159,15 @@ std::optional<std::size_t> find_route_column(std::span<const Column> columns,
 }
 
 }  // namespace
+
+std::optional<std::size_t> find_column(std::span<const Column> columns, std::string_view name) {
+  for (std::size_t i = 0; i < columns.size(); ++i) {
+    if (columns[i].name == name) {
+      return i;
+    }
+  }
+  return std::nullopt;
+}
 
 WantedMessages wanted_messages(const OutboxConfig& outbox, const RouteConfig& route) {
   if (route.router == RouterKind::debezium) {

@@ -214,6 +214,14 @@ Result<QualifiedName> parse_table_name(const std::string& text) {
   return QualifiedName{*first, *second};
 }
 
+Result<std::vector<QualifiedName>> parse_table_names(const std::vector<std::string>& texts) {
+  std::vector<QualifiedName> names;
+  for (const std::string& text : texts) {
+    OUTRIDER_TRY(names.emplace_back(), parse_table_name(text));
+  }
+  return names;
+}
+
 std::string quote_identifier(const std::string& name) {
   bool plain = !name.empty() && !is_digit(name[0]) &&
                std::all_of(name.begin(), name.end(),

@@ -56,10 +56,7 @@ class TableScan {
     PipelineConfig mapping = config_;
     mapping.route.topics_max = std::max(mapping.route.topics_max, kScannedTopicsMax);
     OUTRIDER_TRY(mapper_, make_mapper(mapping, activity_.now().wall));
-    std::vector<QualifiedName> names;
-    for (const std::string& text : config_.outbox.tables) {
-      OUTRIDER_TRY(names.emplace_back(), parse_table_name(text));
-    }
+    OUTRIDER_TRY(const std::vector<QualifiedName> names, parse_table_names(config_.outbox.tables));
     OUTRIDER_TRY(QueryResult rows, database_.query(paged_tables_sql(names)));
     OUTRIDER_TRY(result_.tables, take_paged_tables(rows, names));
     OUTRIDER_TRY(rows,

@@ -8,6 +8,7 @@
 #include <optional>
 #include <span>
 #include <string>
+#include <string_view>
 #include <vector>
 
 #include "outrider/base/result.h"
@@ -54,6 +55,9 @@ WantedMessages wanted_messages(const OutboxConfig& outbox, const RouteConfig& ro
 /// "schema.table" in SQL syntax (quotes, doubled quotes, dots inside quotes) to a name. An
 /// unquoted part is folded to lower case as PostgreSQL does; a missing schema means "public".
 Result<QualifiedName> parse_table_name(const std::string& text);
+Result<std::vector<QualifiedName>> parse_table_names(const std::vector<std::string>& texts);
+
+std::optional<std::size_t> find_column(std::span<const Column> columns, std::string_view name);
 
 /// The reverse: quoted where SQL needs it.
 std::string quote_table_name(const QualifiedName& name);

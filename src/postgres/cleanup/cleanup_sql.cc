@@ -37,10 +37,7 @@ CleanupSql::CleanupSql(const PipelineConfig& config)
 
 Result<CleanupSql> CleanupSql::create(const PipelineConfig& config) {
   CleanupSql sql(config);
-  for (const std::string& text : config.outbox.tables) {
-    OUTRIDER_TRY(QualifiedName name, parse_table_name(text));
-    sql.tables_.push_back(std::move(name));
-  }
+  OUTRIDER_TRY(sql.tables_, parse_table_names(config.outbox.tables));
   return sql;
 }
 

@@ -62,18 +62,9 @@ std::string wal2json_tables(const std::vector<QualifiedName>& names) {
   return join(items, ",");
 }
 
-Result<std::vector<QualifiedName>> table_names(const std::vector<std::string>& texts) {
-  std::vector<QualifiedName> names;
-  for (const std::string& text : texts) {
-    OUTRIDER_TRY(QualifiedName name, parse_table_name(text));
-    names.push_back(std::move(name));
-  }
-  return names;
-}
-
 /// Tables the server need not send although it sends all others.
 Result<std::vector<QualifiedName>> foreign_tables(const Case& known, const StartPlan& plan) {
-  OUTRIDER_TRY(std::vector<QualifiedName> names, table_names(known.source.foreign_tables));
+  OUTRIDER_TRY(std::vector<QualifiedName> names, parse_table_names(known.source.foreign_tables));
   for (const QualifiedName& name : names) {
     const bool is_outbox =
         std::find(known.wanted.begin(), known.wanted.end(), name) != known.wanted.end();

@@ -321,11 +321,7 @@ bool keeps_dead_letters_here(const PipelineConfig& pipeline) {
 
 Result<std::vector<InitStatement>> init_statements(const PipelineConfig& pipeline,
                                                    const InitOptions& options) {
-  std::vector<QualifiedName> tables;
-  for (const std::string& text : pipeline.outbox.tables) {
-    OUTRIDER_TRY(QualifiedName name, parse_table_name(text));
-    tables.push_back(std::move(name));
-  }
+  OUTRIDER_TRY(const std::vector<QualifiedName> tables, parse_table_names(pipeline.outbox.tables));
   if (tables.empty() && !wanted_messages(pipeline.outbox, pipeline.route).any) {
     return fail(ErrorKind::configuration, "no outbox table is configured",
                 "set outbox.tables to at least one table, or outbox.messages.prefixes");
