@@ -4,4 +4,4 @@ outrider_unity_group(outrider_commands doctor
                      "/(doctor/[a-z_]+|teardown_command|change_over)\\.cc$")
 outrider_unity_group(outrider_commands text "/control_text\\.cc$")
 outrider_unity_group(outrider_commands flags "/command_flags\\.cc$")
-outrider_file_local(outrider_commands kName kNoServer reachable)
+outrider_file_local(outrider_commands kName reachable)

@@ -7,6 +7,17 @@
 #include "commands/doctor/doctor_input.h"
 
 namespace outrider {
+namespace {
+
+Outcome run_check(const CheckRow& row, const DoctorInput& input) {
+  const bool needs_server = row.needs == Needs::server || row.needs == Needs::slot;
+  if (needs_server && !input.has_server()) return skipped(kNoServer);
+  if (row.needs == Needs::slot && !input.server.slot) return skipped(kNoSlot);
+  if (row.needs == Needs::kafka && !input.has_kafka()) return skipped(kNoKafka);
+  return row.judge(input);
+}
+
+}  // namespace
 
 const char* to_string(Verdict verdict) {
   switch (verdict) {
@@ -56,7 +67,7 @@ std::vector<Check> judge_all(const DoctorInput& input) {
     const bool skip =
         polling && std::find(kOfTheLog.begin(), kOfTheLog.end(), row.number) != kOfTheLog.end();
     checks.push_back({row.number, row.group, row.name,
-                      skip ? skipped("source.mode is polling") : row.judge(input)});
+                      skip ? skipped("source.mode is polling") : run_check(row, input)});
   }
   return checks;
 }

@@ -38,11 +38,19 @@ struct Outcome {
   Fix fix = {};
 };
 
+/// What must have been reached for a check to run; otherwise it is skipped.
+enum class Needs : std::uint8_t { nothing, server, slot, kafka };
+
+inline constexpr char kNoServer[] = "not looked at: the server was not reached (10)";
+inline constexpr char kNoSlot[] = "there is no slot yet (30)";
+inline constexpr char kNoKafka[] = "not looked at: no broker was reached (60)";
+
 struct CheckRow {
   int number;
   const char* group;
   const char* name;
   Outcome (*judge)(const DoctorInput&);
+  Needs needs = Needs::nothing;
 };
 
 std::span<const CheckRow> configuration_checks();

@@ -11,8 +11,6 @@
 namespace outrider {
 namespace {
 
-constexpr char kNoKafka[] = "not looked at: no broker was reached (60)";
-
 std::string quoted(const std::string& topic) { return "topic \"" + topic + "\""; }
 
 /// A word for a shell, in quotes where it is not plain.
@@ -125,7 +123,6 @@ Outcome reachable(const DoctorInput& in) {
 }
 
 Outcome producer_id(const DoctorInput& in) {
-  if (!in.has_kafka()) return skipped(kNoKafka);
   if (!in.kafka.producer_id_fault) return passed("the brokers gave a producer id");
   Outcome outcome{Verdict::fail, in.kafka.producer_id_fault->message};
   outcome.fix.note = in.kafka.producer_id_fault->hint;
@@ -181,7 +178,6 @@ void judge_missing(const DoctorInput& in, const TopicFacts& topic, Gathered& gat
 }
 
 Outcome topics(const DoctorInput& in) {
-  if (!in.has_kafka()) return skipped(kNoKafka);
   Gathered gathered(admin_note(in));
   for (const TopicFacts& topic : in.kafka.topics) {
     if (topic.use != TopicUse::positions) judge_missing(in, topic, gathered);
@@ -195,7 +191,6 @@ Outcome topics(const DoctorInput& in) {
 }
 
 Outcome write_grants(const DoctorInput& in) {
-  if (!in.has_kafka()) return skipped(kNoKafka);
   if (in.kafka.mock) return skipped("a mock cluster has no grants");
   Gathered gathered(admin_note(in));
   std::size_t asked = 0;
@@ -214,7 +209,6 @@ Outcome write_grants(const DoctorInput& in) {
 }
 
 Outcome size_limits(const DoctorInput& in) {
-  if (!in.has_kafka()) return skipped(kNoKafka);
   Gathered gathered(admin_note(in));
   std::size_t known = 0;
   const std::int64_t own = in.kafka.client_message_bytes_max;
@@ -270,7 +264,6 @@ void judge_replicas(const DoctorInput& in, const TopicFacts& topic, Gathered& ga
 }
 
 Outcome in_sync(const DoctorInput& in) {
-  if (!in.has_kafka()) return skipped(kNoKafka);
   Gathered gathered(admin_note(in));
   std::size_t known = 0;
   for (const TopicFacts& topic : in.kafka.topics) {
@@ -350,11 +343,11 @@ constexpr char kKafka[] = "Kafka";
 
 constexpr std::array kKafkaRows = {
     CheckRow{60, kKafka, "brokers reachable", reachable},
-    CheckRow{61, kKafka, "producer id", producer_id},
-    CheckRow{62, kKafka, "topics", topics},
-    CheckRow{63, kKafka, "right to write", write_grants},
-    CheckRow{64, kKafka, "size limits", size_limits},
-    CheckRow{65, kKafka, "replicas and acks", in_sync},
+    CheckRow{61, kKafka, "producer id", producer_id, Needs::kafka},
+    CheckRow{62, kKafka, "topics", topics, Needs::kafka},
+    CheckRow{63, kKafka, "right to write", write_grants, Needs::kafka},
+    CheckRow{64, kKafka, "size limits", size_limits, Needs::kafka},
+    CheckRow{65, kKafka, "replicas and acks", in_sync, Needs::kafka},
     CheckRow{66, kKafka, "position topic", position_topic},
     CheckRow{67, kKafka, "rights on positions", position_grants},
     CheckRow{68, kKafka, "transactional id", transactions},

@@ -14,8 +14,6 @@
 namespace outrider {
 namespace {
 
-constexpr char kNoServer[] = "not looked at: the server was not reached (10)";
-constexpr char kNoSlot[] = "there is no slot yet (30)";
 constexpr int kHasFailover = 170000;
 constexpr std::int64_t kManyRows = 100'000;
 
@@ -68,7 +66,6 @@ std::string create_sql(const DoctorInput& in, Plugin plugin) {
 // Slot -----------------------------------------------------------------------------------------
 
 Outcome slot_exists(const DoctorInput& in) {
-  if (!in.has_server()) return skipped(kNoServer);
   if (in.server.slot) {
     return passed(slot_name(in) + ", confirmed up to " +
                   in.server.slot->confirmed_flush_lsn.to_string());
@@ -84,8 +81,6 @@ Outcome slot_exists(const DoctorInput& in) {
 }
 
 Outcome slot_fits(const DoctorInput& in) {
-  if (!in.has_server()) return skipped(kNoServer);
-  if (!in.server.slot) return skipped(kNoSlot);
   // The rules look at the health after the fit; this is about the first half.
   ServerFacts healthy = in.server;
   healthy.slot->wal_status = "reserved";
@@ -99,8 +94,6 @@ Outcome slot_fits(const DoctorInput& in) {
 }
 
 Outcome slot_free(const DoctorInput& in) {
-  if (!in.has_server()) return skipped(kNoServer);
-  if (!in.server.slot) return skipped(kNoSlot);
   const SlotFacts& slot = *in.server.slot;
   if (!slot.active) return passed("nobody reads it at the moment");
   const std::string holder = "process " + std::to_string(slot.active_pid);
@@ -118,8 +111,6 @@ Outcome slot_free(const DoctorInput& in) {
 }
 
 Outcome slot_health(const DoctorInput& in) {
-  if (!in.has_server()) return skipped(kNoServer);
-  if (!in.server.slot) return skipped(kNoSlot);
   const SlotFacts& slot = *in.server.slot;
   std::string told = "wal_status " + slot.wal_status + ", keeps " +
                      size_text(in.more.retained_bytes) + " of WAL, " +
@@ -181,7 +172,6 @@ Outcome synced_copy(const StandbyFacts& standby, const DoctorInput& in) {
 }
 
 Outcome failover_slot(const DoctorInput& in) {
-  if (!in.has_server()) return skipped(kNoServer);
   if (in.server.version_num < kHasFailover) {
     return skipped("failover slots came with PostgreSQL 17");
   }
@@ -217,7 +207,6 @@ Outcome failover_slot(const DoctorInput& in) {
 }
 
 Outcome plugin_usable(const DoctorInput& in) {
-  if (!in.has_server()) return skipped(kNoServer);
   const auto [plan, fault] = plugin_plan(in);
   const std::string name = to_string(plan.plugin);
   if (fault) {
@@ -246,7 +235,6 @@ bool messages_only(const DoctorInput& in) {
 }
 
 Outcome outbox_tables(const DoctorInput& in) {
-  if (!in.has_server()) return skipped(kNoServer);
   if (messages_only(in)) return passed("none is needed: events are logical messages");
   std::vector<Error> faults;
   const std::vector<OutboxTable> tables = good_tables(in, &faults);
@@ -272,7 +260,6 @@ Outcome outbox_tables(const DoctorInput& in) {
 }
 
 Outcome publication(const DoctorInput& in) {
-  if (!in.has_server()) return skipped(kNoServer);
   const auto [plan, fault] = plugin_plan(in);
   if (plan.plugin != Plugin::pgoutput) return skipped("wal2json reads no publication");
   const std::vector<OutboxTable> tables = good_tables(in, nullptr);
@@ -331,7 +318,6 @@ Outcome ddl_recorded(const DoctorInput& in) {
 }
 
 Outcome old_rows(const DoctorInput& in) {
-  if (!in.has_server()) return skipped(kNoServer);
   if (in.pipeline.cleanup.retention_ms > 0) {
     return passed("the relay removes them; \"outrider cleanup --dry-run\" tells whether it can");
   }
@@ -436,18 +422,18 @@ constexpr char kOutbox[] = "Outbox";
 constexpr char kLetters[] = "Dead letters";
 
 constexpr std::array kSlotRows = {
-    CheckRow{30, kSlot, "slot exists", slot_exists},
-    CheckRow{31, kSlot, "slot fits", slot_fits},
-    CheckRow{32, kSlot, "slot is free", slot_free},
-    CheckRow{33, kSlot, "slot is healthy", slot_health},
-    CheckRow{34, kSlot, "failover slot", failover_slot},
-    CheckRow{35, kSlot, "output plugin", plugin_usable},
+    CheckRow{30, kSlot, "slot exists", slot_exists, Needs::server},
+    CheckRow{31, kSlot, "slot fits", slot_fits, Needs::slot},
+    CheckRow{32, kSlot, "slot is free", slot_free, Needs::slot},
+    CheckRow{33, kSlot, "slot is healthy", slot_health, Needs::slot},
+    CheckRow{34, kSlot, "failover slot", failover_slot, Needs::server},
+    CheckRow{35, kSlot, "output plugin", plugin_usable, Needs::server},
 };
 
 constexpr std::array kOutboxRows = {
-    CheckRow{40, kOutbox, "outbox tables", outbox_tables},
-    CheckRow{41, kOutbox, "publication", publication},
-    CheckRow{42, kOutbox, "old rows are removed", old_rows},
+    CheckRow{40, kOutbox, "outbox tables", outbox_tables, Needs::server},
+    CheckRow{41, kOutbox, "publication", publication, Needs::server},
+    CheckRow{42, kOutbox, "old rows are removed", old_rows, Needs::server},
     CheckRow{43, kOutbox, "table can be polled", polled_table},
     CheckRow{44, kOutbox, "DDL is recorded", ddl_recorded},
     CheckRow{50, kLetters, "dead-letter place", dead_letter_place},

@@ -13,7 +13,6 @@
 namespace outrider {
 namespace {
 
-constexpr char kNoServer[] = "not looked at: the server was not reached (10)";
 constexpr std::int64_t kClockToleranceMs = 2'000;
 constexpr std::int64_t kKeepSmallMb = 1'024;
 constexpr std::int64_t kKeepAdvisedGb = 10;
@@ -122,7 +121,6 @@ Outcome reachable(const DoctorInput& in) {
 }
 
 Outcome version(const DoctorInput& in) {
-  if (!in.has_server()) return skipped(kNoServer);
   const int major = in.server.version_num / 10000;
   const int oldest = in.pipeline.source.mode == SourceMode::polling ? 12 : 14;
   if (major < oldest) {
@@ -139,7 +137,6 @@ Outcome version(const DoctorInput& in) {
 }
 
 Outcome wal_level(const DoctorInput& in) {
-  if (!in.has_server()) return skipped(kNoServer);
   Outcome outcome = from(check_wal_level(in.server), "logical");
   if (outcome.verdict == Verdict::fail) {
     outcome.fix.note = "restart PostgreSQL afterwards";
@@ -148,7 +145,6 @@ Outcome wal_level(const DoctorInput& in) {
 }
 
 Outcome role(const DoctorInput& in) {
-  if (!in.has_server()) return skipped(kNoServer);
   const std::string name = "role \"" + in.server.role + "\"";
   if (!in.server.may_replicate) {
     Fix fix{FixKind::sql, "ALTER ROLE " + quote_identifier(in.server.role) + " REPLICATION", {}};
@@ -166,7 +162,6 @@ Outcome role(const DoctorInput& in) {
 }
 
 Outcome walsender(const DoctorInput& in) {
-  if (!in.has_server()) return skipped(kNoServer);
   if (!in.walsender_asked) return skipped("not looked at: the role may not replicate (13)");
   if (!in.walsender_fault) return passed("opened, and closed again");
   Outcome outcome = failed(*in.walsender_fault);
@@ -177,7 +172,6 @@ Outcome walsender(const DoctorInput& in) {
 }
 
 Outcome senders(const DoctorInput& in) {
-  if (!in.has_server()) return skipped(kNoServer);
   const std::int64_t most = in.server.senders_max;
   const std::string used = std::to_string(in.server.senders_used) + " of " + std::to_string(most) +
                            " walsenders are in use";
@@ -189,7 +183,6 @@ Outcome senders(const DoctorInput& in) {
 }
 
 Outcome slots(const DoctorInput& in) {
-  if (!in.has_server()) return skipped(kNoServer);
   const std::int64_t most = in.server.slots_max;
   const std::string used = std::to_string(in.server.slots_used) + " of " + std::to_string(most) +
                            " replication slots are in use";
@@ -201,7 +194,6 @@ Outcome slots(const DoctorInput& in) {
 }
 
 Outcome synchronous(const DoctorInput& in) {
-  if (!in.has_server()) return skipped(kNoServer);
   const std::string& names = in.server.synchronous_standby_names;
   const std::string& state = in.more.holder_sync_state;
   if (auto judged = check_synchronous(in.known()); !judged) return failed(judged.error());
@@ -214,7 +206,6 @@ Outcome synchronous(const DoctorInput& in) {
 }
 
 Outcome database(const DoctorInput& in) {
-  if (!in.has_server()) return skipped(kNoServer);
   if (in.server.encoding == "SQL_ASCII") {
     return {Verdict::fail,
             "database \"" + in.server.database +
@@ -240,7 +231,6 @@ Outcome database(const DoctorInput& in) {
 }
 
 Outcome clock_difference(const DoctorInput& in) {
-  if (!in.has_server()) return skipped(kNoServer);
   const std::int64_t ahead = in.clock_ahead_ms;
   std::array<char, 96> text{};
   std::snprintf(text.data(), text.size(), "the server's clock is %.1f s %s this machine's",
@@ -266,7 +256,6 @@ std::string lasting(const DoctorInput& in, std::int64_t keep_bytes) {
 }
 
 Outcome keep_size(const DoctorInput& in) {
-  if (!in.has_server()) return skipped(kNoServer);
   const std::int64_t keep = in.server.max_slot_wal_keep_mb;
   const std::int64_t advised_mb = std::max(kKeepAdvisedGb * 1'024, 4 * in.more.max_wal_size_mb);
   const Fix fix{FixKind::sql,
@@ -293,7 +282,6 @@ Outcome keep_size(const DoctorInput& in) {
 }
 
 Outcome idle_timeout(const DoctorInput& in) {
-  if (!in.has_server()) return skipped(kNoServer);
   if (in.server.version_num < kHasIdleTimeout) {
     return skipped("idle_replication_slot_timeout came with PostgreSQL 18");
   }
@@ -310,7 +298,6 @@ Outcome idle_timeout(const DoctorInput& in) {
 }
 
 Outcome sender_timeout(const DoctorInput& in) {
-  if (!in.has_server()) return skipped(kNoServer);
   const std::int64_t own = in.pipeline.source.wal_sender_timeout_ms;
   const std::int64_t timeout = own > 0 ? own : in.server.wal_sender_timeout_ms;
   const std::string told = "a relay that is gone without goodbye is noticed after " +
@@ -344,18 +331,18 @@ constexpr std::array kConfigurationRows = {
 
 constexpr std::array kServerRows = {
     CheckRow{10, kServer, "server reachable", reachable},
-    CheckRow{11, kServer, "server version", version},
-    CheckRow{12, kServer, "wal_level", wal_level},
-    CheckRow{13, kServer, "role", role},
-    CheckRow{14, kServer, "replication connection", walsender},
-    CheckRow{15, kServer, "room for a walsender", senders},
-    CheckRow{16, kServer, "room for a slot", slots},
-    CheckRow{17, kServer, "not a synchronous standby", synchronous},
-    CheckRow{18, kServer, "database", database},
-    CheckRow{19, kServer, "clock", clock_difference},
-    CheckRow{20, kSettings, "max_slot_wal_keep_size", keep_size},
-    CheckRow{21, kSettings, "idle slot timeout", idle_timeout},
-    CheckRow{22, kSettings, "wal_sender_timeout", sender_timeout},
+    CheckRow{11, kServer, "server version", version, Needs::server},
+    CheckRow{12, kServer, "wal_level", wal_level, Needs::server},
+    CheckRow{13, kServer, "role", role, Needs::server},
+    CheckRow{14, kServer, "replication connection", walsender, Needs::server},
+    CheckRow{15, kServer, "room for a walsender", senders, Needs::server},
+    CheckRow{16, kServer, "room for a slot", slots, Needs::server},
+    CheckRow{17, kServer, "not a synchronous standby", synchronous, Needs::server},
+    CheckRow{18, kServer, "database", database, Needs::server},
+    CheckRow{19, kServer, "clock", clock_difference, Needs::server},
+    CheckRow{20, kSettings, "max_slot_wal_keep_size", keep_size, Needs::server},
+    CheckRow{21, kSettings, "idle slot timeout", idle_timeout, Needs::server},
+    CheckRow{22, kSettings, "wal_sender_timeout", sender_timeout, Needs::server},
 };
 
 }  // namespace
