@@ -2,11 +2,11 @@
 
 #include <librdkafka/rdkafka.h>
 
-#include <array>
 #include <cstring>
 #include <utility>
 
 #include "demo/interrupt.h"
+#include "demo/kafka_client.h"
 
 namespace outrider::demo {
 namespace {
@@ -15,31 +15,16 @@ using namespace std::chrono_literals;
 
 constexpr int kQueryTimeoutMs = 1'000;
 
-Result<rd_kafka_t*> make_client(const std::string& bootstrap_servers, bool quick_fetch) {
-  const std::array<std::pair<const char*, std::string>, 6> properties = {{
+Result<KafkaHandle> make_client(const std::string& bootstrap_servers, bool quick_fetch) {
+  const std::map<std::string, std::string> properties = {
       {"bootstrap.servers", bootstrap_servers},
       {"client.id", "outrider-demo-consumer"},
       {"fetch.wait.max.ms", quick_fetch ? "2" : "100"},
       {"fetch.error.backoff.ms", "20"},
       {"reconnect.backoff.ms", "20"},
       {"reconnect.backoff.max.ms", "200"},
-  }};
-  std::array<char, 256> text{};
-  rd_kafka_conf_t* conf = rd_kafka_conf_new();
-  rd_kafka_conf_set_log_cb(conf, nullptr);
-  for (const auto& [name, value] : properties) {
-    if (rd_kafka_conf_set(conf, name, value.c_str(), text.data(), text.size()) !=
-        RD_KAFKA_CONF_OK) {
-      rd_kafka_conf_destroy(conf);
-      return fail(ErrorKind::configuration, text.data());
-    }
-  }
-  rd_kafka_t* client = rd_kafka_new(RD_KAFKA_CONSUMER, conf, text.data(), text.size());
-  if (client == nullptr) {
-    rd_kafka_conf_destroy(conf);
-    return fail(ErrorKind::configuration, text.data());
-  }
-  return client;
+  };
+  return make_quiet_client(RD_KAFKA_CONSUMER, properties);
 }
 
 /// Where a partition ends now. A topic just made may have no leader for a moment.
@@ -80,8 +65,8 @@ std::string text_of(const void* data, std::size_t size) {
 }  // namespace
 
 struct Consumer::Client {
-  rd_kafka_t* client = nullptr;
-  rd_kafka_queue_t* queue = nullptr;
+  KafkaHandle client;
+  QueueHandle queue;
   std::vector<std::pair<rd_kafka_topic_t*, int>> topics;
 
   ~Client() {
@@ -91,8 +76,6 @@ struct Consumer::Client {
       }
       rd_kafka_topic_destroy(topic);
     }
-    if (queue != nullptr) rd_kafka_queue_destroy(queue);
-    if (client != nullptr) rd_kafka_destroy_flags(client, RD_KAFKA_DESTROY_F_NO_CONSUMER_CLOSE);
   }
 };
 
@@ -101,13 +84,13 @@ Result<Consumer> Consumer::create(const std::string& bootstrap_servers,
                                   bool quick_fetch) {
   auto client = std::make_unique<Client>();
   OUTRIDER_TRY(client->client, make_client(bootstrap_servers, quick_fetch));
-  client->queue = rd_kafka_queue_new(client->client);
+  client->queue.reset(rd_kafka_queue_new(client->client.get()));
   for (const std::string& name : topics) {
-    rd_kafka_topic_t* topic = rd_kafka_topic_new(client->client, name.c_str(), nullptr);
+    rd_kafka_topic_t* topic = rd_kafka_topic_new(client->client.get(), name.c_str(), nullptr);
     client->topics.emplace_back(topic, 0);
     for (std::int32_t partition = 0; partition < partitions; ++partition) {
-      OUTRIDER_TRY(std::int64_t begin, end_offset(client->client, name, partition));
-      if (rd_kafka_consume_start_queue(topic, partition, begin, client->queue) != 0) {
+      OUTRIDER_TRY(std::int64_t begin, end_offset(client->client.get(), name, partition));
+      if (rd_kafka_consume_start_queue(topic, partition, begin, client->queue.get()) != 0) {
         return fail(ErrorKind::fatal, "cannot read topic \"" + name + "\"");
       }
       client->topics.back().second = partition + 1;
@@ -123,7 +106,7 @@ Consumer& Consumer::operator=(Consumer&&) noexcept = default;
 
 std::optional<ReadRecord> Consumer::next(std::chrono::milliseconds wait) {
   rd_kafka_message_t* message =
-      rd_kafka_consume_queue(client_->queue, static_cast<int>(wait.count()));
+      rd_kafka_consume_queue(client_->queue.get(), static_cast<int>(wait.count()));
   if (message == nullptr) return std::nullopt;
   std::optional<ReadRecord> record;
   // Anything else is an outage, and the client comes back by itself.

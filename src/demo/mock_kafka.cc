@@ -11,6 +11,7 @@
 #include <utility>
 
 #include "demo/interrupt.h"
+#include "demo/kafka_client.h"
 
 namespace outrider::demo {
 namespace {
@@ -26,12 +27,10 @@ bool write_all(int fd, const std::string& text) {
 
 /// The child: serve commands until the demo closes its end.
 int serve(int fd, const std::vector<std::string>& topics, int partitions) {
-  rd_kafka_conf_t* conf = rd_kafka_conf_new();
-  rd_kafka_conf_set_log_cb(conf, nullptr);
-  std::array<char, 256> text{};
-  rd_kafka_t* client = rd_kafka_new(RD_KAFKA_PRODUCER, conf, text.data(), text.size());
-  if (client == nullptr) return 1;
-  rd_kafka_mock_cluster_t* cluster = rd_kafka_mock_cluster_new(client, 1);
+  auto client = make_quiet_client(RD_KAFKA_PRODUCER, {});
+  if (!client) return 1;
+  // Never destroyed: the process ends with this function.
+  rd_kafka_mock_cluster_t* cluster = rd_kafka_mock_cluster_new(client->release(), 1);
   if (cluster == nullptr) return 1;
   for (const std::string& topic : topics) {
     if (rd_kafka_mock_topic_create(cluster, topic.c_str(), partitions, 1) != 0) return 1;

@@ -11,9 +11,6 @@
 namespace outrider::verify {
 namespace {
 
-using PartitionList = std::unique_ptr<rd_kafka_topic_partition_list_t,
-                                      KafkaRelease<rd_kafka_topic_partition_list_destroy>>;
-
 constexpr rd_kafka_resp_err_t kNoError = RD_KAFKA_RESP_ERR_NO_ERROR;
 /// An attempt cannot be interrupted, so they start short.
 constexpr int kFirstAttemptMs = 1'000;
@@ -113,7 +110,7 @@ Result<std::vector<std::int64_t>> KafkaClient::offsets(const std::string& topic,
                                                        std::int64_t which) {
   std::vector<std::int64_t> found(static_cast<std::size_t>(partitions));
   const Request list_offsets = [&](int timeout_ms) {
-    const PartitionList list(rd_kafka_topic_partition_list_new(partitions));
+    const PartitionListHandle list(rd_kafka_topic_partition_list_new(partitions));
     for (std::int32_t i = 0; i < partitions; ++i) {
       rd_kafka_topic_partition_list_add(list.get(), topic.c_str(), i)->offset = which;
     }
@@ -159,7 +156,7 @@ Result<std::optional<TopicPolicy>> KafkaClient::policy(const std::string& topic)
 // After finding its queue full, a broker thread of librdkafka 2.0 sleeps for up to a second unless
 // it has a request to send. Any request will do, and its answer does not matter.
 void KafkaClient::resume_fetching(const std::string& topic, std::int32_t partition) {
-  const PartitionList list(rd_kafka_topic_partition_list_new(1));
+  const PartitionListHandle list(rd_kafka_topic_partition_list_new(1));
   rd_kafka_topic_partition_list_add(list.get(), topic.c_str(), partition)->offset =
       RD_KAFKA_OFFSET_END;
   rd_kafka_offsets_for_times(instance_->client(), list.get(), kFirstAttemptMs);
