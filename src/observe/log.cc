@@ -270,7 +270,7 @@ void Log::write(LogLevel level, std::string_view message, std::span<const LogFie
 
 void Log::write_limited(LogLevel level, std::string_view key, Now now,
                         std::chrono::milliseconds interval, std::string_view message,
-                        std::initializer_list<LogField> fields) {
+                        const std::vector<LogField>& fields) {
   if (!enabled(level)) {
     return;
   }
@@ -284,8 +284,7 @@ void Log::write_limited(LogLevel level, std::string_view key, Now now,
     more.emplace_back("suppressed", limited.suppressed);
   }
   limited = Sink::Limited{now.mono + interval, 0};
-  sink_->write(level, message, std::span<const LogField>(fields.begin(), fields.size()),
-               std::move(more));
+  sink_->write(level, message, fields, std::move(more));
 }
 
 void Log::set_level(LogLevel level) { sink_->logger.set_level(to_spdlog(level)); }

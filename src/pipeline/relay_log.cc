@@ -11,19 +11,23 @@ void RelayLog::remember(std::string_view side, const Error& error) {
   recent_.add(side, error, clock_.now().wall);
 }
 
+std::vector<LogField> RelayLog::tagged(std::initializer_list<LogField> fields) const {
+  std::vector<LogField> all = {{"pipeline", pipeline_}, {"slot", slot_}};
+  all.insert(all.end(), fields);
+  return all;
+}
+
 void RelayLog::on_phase(Phase from, Phase to) {
   // What a change of phase means to people has a line of its own; this one is for tracing.
-  log_.write(
-      LogLevel::debug, "phase changed",
-      {{"pipeline", pipeline_}, {"slot", slot_}, {"from", to_string(from)}, {"to", to_string(to)}});
+  log_.write(LogLevel::debug, "phase changed",
+             tagged({{"from", to_string(from)}, {"to", to_string(to)}}));
 }
 
 void RelayLog::on_stream_start(Lsn from, bool resumed) {
   source_trouble_.clear();
   // The first start is told by the source, with plugin and process; a resumption is news.
   log_.write(resumed ? LogLevel::info : LogLevel::debug,
-             resumed ? "stream resumed" : "stream started",
-             {{"pipeline", pipeline_}, {"slot", slot_}, {"lsn", from}});
+             resumed ? "stream resumed" : "stream started", tagged({{"lsn", from}}));
 }
 
 void RelayLog::on_source_lost(const Error& error, std::chrono::milliseconds delay) {
@@ -34,51 +38,41 @@ void RelayLog::on_source_lost(const Error& error, std::chrono::milliseconds dela
                      error.code == "FILTER_OUTDATED" ? "reopening the stream"
                      : error.code == "HELD_TOO_LONG" ? "Kafka is slow, trying again"
                                                      : "no link to the database, trying again",
-                     {{"pipeline", pipeline_},
-                      {"slot", slot_},
-                      {"error", error.message},
-                      {"code", error.code},
-                      {"hint", error.hint},
-                      {"retry_in_ms", delay}});
+                     tagged({{"error", error.message},
+                             {"code", error.code},
+                             {"hint", error.hint},
+                             {"retry_in_ms", delay}}));
 }
 
 void RelayLog::on_sink_restart(const Error& error, Lsn rewind_to) {
   remember("kafka", error);
-  log_.write(LogLevel::warn,
-             "producer replaced: delivery of some records is unknown, they are sent again",
-             {{"pipeline", pipeline_},
-              {"slot", slot_},
-              {"error", error.message},
-              {"code", error.code},
-              {"rewind_to_lsn", rewind_to}});
+  log_.write(
+      LogLevel::warn, "producer replaced: delivery of some records is unknown, they are sent again",
+      tagged({{"error", error.message}, {"code", error.code}, {"rewind_to_lsn", rewind_to}}));
 }
 
 void RelayLog::on_row_refused(const OutboxEvent& event, Lsn commit_lsn, const Error& error) {
   remember("row", error);
   log_.write(LogLevel::error, "row cannot be relayed",
-             {{"pipeline", pipeline_},
-              {"slot", slot_},
-              {"table", event.table},
-              {"event_id", event.event_id},
-              {"event_type", event.event_type},
-              {"aggregate_id", event.aggregate_id},
-              {"commit_lsn", commit_lsn},
-              {"attempt", 1},
-              {"error", error.message},
-              {"code", error.code},
-              {"hint", error.hint}});
+             tagged({{"table", event.table},
+                     {"event_id", event.event_id},
+                     {"event_type", event.event_type},
+                     {"aggregate_id", event.aggregate_id},
+                     {"commit_lsn", commit_lsn},
+                     {"attempt", 1},
+                     {"error", error.message},
+                     {"code", error.code},
+                     {"hint", error.hint}}));
 }
 
 void RelayLog::on_stop_reason(const Error& error) {
   source_trouble_ = describe(error);
   remember("relay", error);
   log_.write(LogLevel::error, "pipeline stops",
-             {{"pipeline", pipeline_},
-              {"slot", slot_},
-              {"kind", to_string(error.kind)},
-              {"error", error.message},
-              {"code", error.code},
-              {"hint", error.hint}});
+             tagged({{"kind", to_string(error.kind)},
+                     {"error", error.message},
+                     {"code", error.code},
+                     {"hint", error.hint}}));
 }
 
 void RelayLog::on_dead_letter(const OutboxEvent& event, const RowPlace& row,
@@ -95,56 +89,49 @@ void RelayLog::on_dead_letter(const OutboxEvent& event, const RowPlace& row,
       follower ? "/follower/" + std::string(event.aggregate_id)
                : "/letter/" + row.commit_lsn.to_string() + "/" + std::to_string(row.index);
   log_.write_limited(LogLevel::warn, pipeline_ + line, clock_.now(), kRepeatInterval, what,
-                     {{"pipeline", pipeline_},
-                      {"slot", slot_},
-                      {"reason", to_string(reason)},
-                      {"table", event.table},
-                      {"event_id", event.event_id},
-                      {"event_type", event.event_type},
-                      {"aggregate_id", event.aggregate_id},
-                      {"commit_lsn", row.commit_lsn},
-                      {"index", row.index},
-                      {"error", error.message},
-                      {"code", error.code},
-                      {"hint", error.hint}});
+                     tagged({{"reason", to_string(reason)},
+                             {"table", event.table},
+                             {"event_id", event.event_id},
+                             {"event_type", event.event_type},
+                             {"aggregate_id", event.aggregate_id},
+                             {"commit_lsn", row.commit_lsn},
+                             {"index", row.index},
+                             {"error", error.message},
+                             {"code", error.code},
+                             {"hint", error.hint}}));
 }
 
 void RelayLog::on_isolation(const Error& error, std::size_t suspects) {
   remember("kafka", error);
   log_.write(LogLevel::warn, "a batch was refused, its rows are sent again one by one",
-             {{"pipeline", pipeline_},
-              {"slot", slot_},
-              {"rows", suspects},
-              {"error", error.message},
-              {"code", error.code}});
+             tagged({{"rows", suspects}, {"error", error.message}, {"code", error.code}}));
 }
 
 void RelayLog::on_rows_held(const std::string& why) {
   if (why.empty()) {
     log_.write_limited(LogLevel::info, pipeline_ + "/flow", clock_.now(), kRepeatInterval,
-                       "rows flow again", {{"pipeline", pipeline_}, {"slot", slot_}});
+                       "rows flow again", tagged());
     return;
   }
   remember("relay", Error{ErrorKind::transient, "rows wait: " + why, {}, {}});
   log_.write_limited(LogLevel::error, pipeline_ + "/held/" + why, clock_.now(), kRepeatInterval,
-                     "rows wait", {{"pipeline", pipeline_}, {"slot", slot_}, {"reason", why}});
+                     "rows wait", tagged({{"reason", why}}));
 }
 
 void RelayLog::on_slot_verdict(bool adopted, const std::vector<std::string>& warnings) {
   if (adopted) {
     log_.write(LogLevel::info,
                "no position of this slot is stored in Kafka yet: the slot is adopted as it is",
-               {{"pipeline", pipeline_}, {"slot", slot_}});
+               tagged());
   }
   for (const std::string& warning : warnings) {
     remember("slot", Error{ErrorKind::fatal, warning, {}, {}});
-    log_.write(LogLevel::warn, warning, {{"pipeline", pipeline_}, {"slot", slot_}});
+    log_.write(LogLevel::warn, warning, tagged());
   }
 }
 
 void RelayLog::on_retried(std::int64_t number, const std::string& event_id, const Error* refused) {
-  std::vector<LogField> fields = {
-      {"pipeline", pipeline_}, {"slot", slot_}, {"number", number}, {"event_id", event_id}};
+  std::vector<LogField> fields = tagged({{"number", number}, {"event_id", event_id}});
   if (refused != nullptr) {
     remember("row", *refused);
     fields.emplace_back("error", refused->message);
@@ -156,7 +143,7 @@ void RelayLog::on_retried(std::int64_t number, const std::string& event_id, cons
 
 void RelayLog::note(LogLevel level, std::string_view message,
                     const std::vector<std::pair<std::string, std::string>>& fields) {
-  std::vector<LogField> all = {{"pipeline", pipeline_}, {"slot", slot_}};
+  std::vector<LogField> all = tagged();
   Error trouble{ErrorKind::transient, std::string(message), {}, {}};
   for (const auto& [name, value] : fields) {
     if (name != "slot") {  // Said already; a JSON line must not say it twice.

@@ -43,6 +43,8 @@ class RelayLog final : public RelayObserver {
   const RecentTroubles& recent() const { return recent_; }
 
  private:
+  /// The pipeline and the slot, then `fields`.
+  std::vector<LogField> tagged(std::initializer_list<LogField> fields = {}) const;
   void remember(std::string_view side, const Error& error);
 
   Log& log_;

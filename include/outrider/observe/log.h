@@ -17,6 +17,7 @@
 #include <span>
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include "outrider/base/clock.h"
 #include "outrider/base/lsn.h"
@@ -68,7 +69,7 @@ class Log {
   /// held back ("suppressed=N"). Keys over the limit share one.
   void write_limited(LogLevel level, std::string_view key, Now now,
                      std::chrono::milliseconds interval, std::string_view message,
-                     std::initializer_list<LogField> fields = {});
+                     const std::vector<LogField>& fields = {});
 
   void set_level(LogLevel level);
   LogLevel level() const;
