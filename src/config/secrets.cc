@@ -75,6 +75,31 @@ std::string escape(const std::string& value, ConninfoForm form) {
   return out;
 }
 
+/// What a reference within one of `values` stands for is escaped for that place.
+Result<std::string> resolve_glyphs(const Glyphs& glyphs, const std::vector<ConninfoValue>& values) {
+  std::string out;
+  for (std::size_t i = 0; i < glyphs.size(); ++i) {
+    if (glyphs[i].kind == ReferenceKind::none) {
+      out += glyphs[i].literal;
+      continue;
+    }
+    OUTRIDER_TRY(std::string value, read_reference(glyphs[i]));
+    auto inside = std::find_if(values.begin(), values.end(), [i](const ConninfoValue& each) {
+      return each.begin <= i && i < each.end;
+    });
+    if (inside == values.end()) {
+      out += value;
+    } else if (value.empty() && inside->form == ConninfoForm::unquoted &&
+               inside->end - inside->begin == 1) {
+      // libpq would take the next word for the value of "key= ".
+      out += "''";
+    } else {
+      out += escape(value, inside->form);
+    }
+  }
+  return out;
+}
+
 bool all_references(const Glyphs& glyphs, std::size_t begin, std::size_t end) {
   for (std::size_t i = begin; i < end; ++i) {
     if (glyphs[i].kind == ReferenceKind::none) {
@@ -192,42 +217,12 @@ Result<std::string> read_secret_file(const std::string& path) {
 
 Result<std::string> resolve_secret(const SecretText& secret) {
   OUTRIDER_TRY(Glyphs glyphs, split_references(secret.raw));
-  std::string out;
-  for (const Glyph& glyph : glyphs) {
-    if (glyph.kind == ReferenceKind::none) {
-      out += glyph.literal;
-      continue;
-    }
-    OUTRIDER_TRY(std::string value, read_reference(glyph));
-    out += value;
-  }
-  return out;
+  return resolve_glyphs(glyphs, {});
 }
 
 Result<std::string> resolve_conninfo(const SecretText& conninfo) {
   OUTRIDER_TRY(Glyphs glyphs, split_references(conninfo.raw));
-  std::vector<ConninfoValue> values = conninfo_values(glyphs);
-  std::string out;
-  for (std::size_t i = 0; i < glyphs.size(); ++i) {
-    if (glyphs[i].kind == ReferenceKind::none) {
-      out += glyphs[i].literal;
-      continue;
-    }
-    OUTRIDER_TRY(std::string value, read_reference(glyphs[i]));
-    auto inside = std::find_if(values.begin(), values.end(), [i](const ConninfoValue& each) {
-      return each.begin <= i && i < each.end;
-    });
-    if (inside == values.end()) {
-      out += value;
-    } else if (value.empty() && inside->form == ConninfoForm::unquoted &&
-               inside->end - inside->begin == 1) {
-      // libpq would take the next word for the value of "key= ".
-      out += "''";
-    } else {
-      out += escape(value, inside->form);
-    }
-  }
-  return out;
+  return resolve_glyphs(glyphs, conninfo_values(glyphs));
 }
 
 Result<std::string> resolve_with_stand_ins(const SecretText& secret) {
