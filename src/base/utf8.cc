@@ -2,11 +2,16 @@
 
 #include <utf8.h>
 
+#include <algorithm>
 #include <iterator>
 
 namespace outrider {
 
 bool is_utf8(std::string_view text) { return utf8::is_valid(text.begin(), text.end()); }
+
+std::size_t count_characters(std::string_view text) {
+  return text.size() - static_cast<std::size_t>(std::ranges::count_if(text, is_continuation));
+}
 
 Utf8Character front_character(std::string_view text) {
   const std::string_view longest = text.substr(0, 4);

@@ -30,15 +30,8 @@ constexpr std::array<Column, 8> kColumns = {{
     {"MESSAGE", "message", 0},
 }};
 
-/// Columns of a terminal, roughly: one a character.
-std::size_t columns_of(const std::string& text) {
-  return static_cast<std::size_t>(std::count_if(text.begin(), text.end(), [](char c) {
-    return (static_cast<unsigned char>(c) & 0xC0U) != 0x80U;
-  }));
-}
-
 std::string padded(std::string text, std::size_t width) {
-  const std::size_t columns = columns_of(text);
+  const std::size_t columns = count_characters(text);  // Of a terminal, roughly.
   if (width > 0) {
     text.append(columns + 2 > width ? 2 : width - columns, ' ');
   }

@@ -12,6 +12,13 @@ namespace outrider {
 
 bool is_utf8(std::string_view text);
 
+constexpr bool is_continuation(char byte) {
+  return (static_cast<unsigned char>(byte) & 0xC0U) == 0x80U;
+}
+
+/// The bytes that are no continuation bytes.
+std::size_t count_characters(std::string_view text);
+
 struct Utf8Character {
   std::uint32_t code;
   std::string_view bytes;  ///< The encoding of `code`.

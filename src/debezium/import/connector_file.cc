@@ -8,6 +8,7 @@
 
 #include "outrider/base/java_properties.h"
 #include "outrider/base/json.h"
+#include "outrider/base/utf8.h"
 
 namespace outrider {
 namespace {
@@ -50,11 +51,8 @@ Error not_a_connector(const std::string& why) {
 std::string place_in(std::string_view text, std::size_t byte) {
   const std::string_view before = text.substr(0, byte);
   const std::string_view line = before.substr(before.rfind('\n') + 1);
-  const auto characters = std::count_if(line.begin(), line.end(), [](char c) {
-    return (static_cast<unsigned char>(c) & 0xC0U) != 0x80U;
-  });
   return "line " + std::to_string(std::count(before.begin(), before.end(), '\n') + 1) +
-         ", column " + std::to_string(characters + 1);
+         ", column " + std::to_string(count_characters(line) + 1);
 }
 
 class JsonForm final : private JsonHandler {

@@ -1,6 +1,6 @@
 #include "route/regex/java_place.h"
 
-#include <algorithm>
+#include "outrider/base/utf8.h"
 
 namespace outrider {
 
@@ -8,11 +8,7 @@ std::string place_in(std::string_view pattern, std::size_t byte) {
   if (byte >= pattern.size()) {
     return " at its end";
   }
-  const auto before = pattern.substr(0, byte);
-  const auto characters = std::count_if(before.begin(), before.end(), [](char c) {
-    return (static_cast<unsigned char>(c) & 0xC0U) != 0x80U;
-  });
-  return " at character " + std::to_string(characters + 1);
+  return " at character " + std::to_string(count_characters(pattern.substr(0, byte)) + 1);
 }
 
 std::string place_in_java(const JavaPattern& made, std::string_view pattern, std::size_t byte) {

@@ -35,5 +35,7 @@ TEST(Utf8, EncodesASurrogateAndDoesNotReadIt) {
   EXPECT_EQ(front_character(text).size, 1U);
 }
 
+TEST(Utf8, CountsCharactersAndNotBytes) { EXPECT_EQ(count_characters("aé€😀"), 4U); }
+
 }  // namespace
 }  // namespace outrider
