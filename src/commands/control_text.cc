@@ -337,26 +337,25 @@ int ControlText::letters_result(const JsonDom& tree) const {
     }
     return none ? kExitUsage : kExitOk;
   }
-  std::FILE* out = json_ ? nullptr : stdout;
-  if (out == nullptr) {
+  if (json_) {
     return code;
   }
   if (none && !tree.has("sent")) {
-    std::fputs("nothing matches\n", out);
+    std::fputs("nothing matches\n", stdout);
   } else if (dry_run_ || command_ == "dead-letters.list") {
-    std::fprintf(out, "%s%s\n", letters_counted(tree["matched"]).c_str(),
-                 dry_run_ ? ", nothing was changed (--dry-run)" : "");
+    std::printf("%s%s\n", letters_counted(tree["matched"]).c_str(),
+                dry_run_ ? ", nothing was changed (--dry-run)" : "");
   } else if (tree.has("queued")) {
-    std::fprintf(out, "%s back at the first attempt, to be sent by polling\n",
-                 letters_counted(tree["queued"]).c_str());
+    std::printf("%s back at the first attempt, to be sent by polling\n",
+                letters_counted(tree["queued"]).c_str());
   } else if (tree.has("discarded")) {
-    std::fprintf(out, "discarded %s\n", letters_counted(tree["discarded"]).c_str());
+    std::printf("discarded %s\n", letters_counted(tree["discarded"]).c_str());
   } else {
-    std::fprintf(out, "sent %s: %s delivered, %s refused, %s left behind a refused one\n",
-                 letters_counted(tree["sent"]).c_str(), tree["delivered"].text().c_str(),
-                 tree["refused"].text().c_str(), tree["skipped"].text().c_str());
+    std::printf("sent %s: %s delivered, %s refused, %s left behind a refused one\n",
+                letters_counted(tree["sent"]).c_str(), tree["delivered"].text().c_str(),
+                tree["refused"].text().c_str(), tree["skipped"].text().c_str());
     if (code == kExitPoison) {
-      std::fputs("outrider dead-letters show NUMBER says why\n", out);
+      std::fputs("outrider dead-letters show NUMBER says why\n", stdout);
     }
   }
   return code;

@@ -84,7 +84,6 @@ struct SlotFamilies {
 
  private:
   struct Row;
-  void show_status(const Pipeline& pipeline);
 
   std::vector<GaugeFamily> gauges_;
   GaugeFamily wal_status_;

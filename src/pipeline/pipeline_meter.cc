@@ -36,7 +36,6 @@ std::string error_class(const Error& error) {
 }
 
 void PipelineMeter::on_stream_start(Lsn from, bool resumed) {
-  ++stream_starts_;
   next_.on_stream_start(from, resumed);
 }
 

@@ -63,7 +63,6 @@ class PipelineMeter final : public RelayObserver {
   const Counts& stop_errors() const { return stop_errors_; }
   std::uint64_t retried_delivered() const { return retried_delivered_; }
   std::uint64_t retried_refused() const { return retried_refused_; }
-  std::uint64_t stream_starts() const { return stream_starts_; }
   const LatencyCounts& commit_to_ack() const { return commit_to_ack_; }
   const LatencyCounts& batch_duration() const { return batch_duration_; }
   const UnpublishedAge& age() const { return age_; }
@@ -79,7 +78,6 @@ class PipelineMeter final : public RelayObserver {
   Counts stop_errors_;
   std::uint64_t retried_delivered_ = 0;
   std::uint64_t retried_refused_ = 0;
-  std::uint64_t stream_starts_ = 0;
   LatencyCounts commit_to_ack_;
   LatencyCounts batch_duration_;
   UnpublishedAge age_;

@@ -18,7 +18,6 @@ class ByteReader {
   std::uint16_t u16() { return static_cast<std::uint16_t>(unsigned_of(2)); }
   std::uint32_t u32() { return static_cast<std::uint32_t>(unsigned_of(4)); }
   std::uint64_t u64() { return unsigned_of(8); }
-  std::int16_t i16() { return static_cast<std::int16_t>(u16()); }
   std::int32_t i32() { return static_cast<std::int32_t>(u32()); }
   std::int64_t i64() { return static_cast<std::int64_t>(u64()); }
 

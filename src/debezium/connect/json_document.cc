@@ -79,7 +79,7 @@ class Parser {
       ++at;
     }
   }
-  bool literal(std::string_view word, JsonNode& node);
+  bool literal(std::string_view word);
   bool container(std::size_t depth, JsonNode& node);
   bool string(std::size_t length_max, std::string& out);
   bool escape(std::string& out);
@@ -109,18 +109,18 @@ bool Parser::value(std::size_t depth, JsonNode& node) {
     case 't':
       node.integer = 1;
       node.kind = JsonNode::Kind::boolean;
-      return literal("true", node);
+      return literal("true");
     case 'f':
       node.kind = JsonNode::Kind::boolean;
-      return literal("false", node);
+      return literal("false");
     case 'n':
-      return literal("null", node);
+      return literal("null");
     default:
       return number(node);
   }
 }
 
-bool Parser::literal(std::string_view word, JsonNode& /*node*/) {
+bool Parser::literal(std::string_view word) {
   if (!text_.substr(at).starts_with(word)) return wrong("a value is expected");
   at += word.size();
   return true;
