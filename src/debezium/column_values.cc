@@ -81,9 +81,7 @@ Result<ColumnSettings> ColumnSettings::from(const Properties& properties) {
     }
     settings.money_digits = *number;
   }
-  if (const auto prefix = properties.find("topic.prefix"); prefix != properties.end()) {
-    settings.topic_prefix = prefix->second;
-  }
+  settings.topic_prefix = find_property(properties, "topic.prefix").value_or(settings.topic_prefix);
   return settings;
 }
 

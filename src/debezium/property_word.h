@@ -7,6 +7,7 @@
 #include <array>
 #include <cstddef>
 #include <map>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <utility>
@@ -25,6 +26,12 @@ inline std::string_view trimmed(std::string_view text) {
 
 inline bool is_word(std::string_view text, std::string_view word) {
   return to_lower(trimmed(text)) == word;
+}
+
+inline std::optional<std::string> find_property(
+    const std::map<std::string, std::string>& properties, const std::string& key) {
+  const auto found = properties.find(key);
+  return found == properties.end() ? std::nullopt : std::optional(found->second);
 }
 
 template <typename Word, std::size_t kCount>

@@ -86,18 +86,10 @@ void read_texts(const DebeziumProperties& properties, RouterOptions& options) {
       {"route.topic.replacement", &options.replacement},
   }};
   for (const auto& [key, target] : required) {
-    if (const auto found = properties.find(key); found != properties.end()) {
-      *target = found->second;
-    }
+    *target = find_property(properties, key).value_or(*target);
   }
-  if (const auto found = properties.find("table.field.event.timestamp");
-      found != properties.end()) {
-    options.timestamp = found->second;
-  }
-  if (const auto found = properties.find("table.field.event.schema.version");
-      found != properties.end()) {
-    options.schema_version = found->second;
-  }
+  options.timestamp = find_property(properties, "table.field.event.timestamp");
+  options.schema_version = find_property(properties, "table.field.event.schema.version");
 }
 
 }  // namespace
@@ -121,8 +113,8 @@ Result<RouterOptions> RouterOptions::from(const DebeziumProperties& properties) 
                read_switch(properties, "route.tombstone.on.empty.payload", false));
   OUTRIDER_TRY(const bool has_telemetry, read_switch(properties, kTelemetryKey, false));
   if (has_telemetry) {
-    const auto found = properties.find("tracing.span.context.field");
-    options.trace = found == properties.end() ? "tracingspancontext" : found->second;
+    options.trace =
+        find_property(properties, "tracing.span.context.field").value_or("tracingspancontext");
   }
   if (options.expand) {  // Else nobody looks at the word.
     using Names = JsonRules::Names;

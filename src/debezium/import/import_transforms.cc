@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "debezium/pattern_list.h"
+#include "debezium/property_word.h"
 
 namespace outrider {
 namespace {
@@ -78,13 +79,9 @@ Result<std::optional<TopicMatch>> topics_of(const ImportDraft& draft, const std:
 
 /// Those in `transforms` that are of this class.
 std::vector<std::string> aliases_of(const KeyValues& properties, std::string_view type) {
-  const auto value_of = [&properties](const std::string& key) {
-    const auto found = properties.find(key);
-    return found == properties.end() ? std::string() : found->second;
-  };
   std::vector<std::string> aliases;
-  for (std::string& alias : list_items(value_of("transforms"))) {
-    if (value_of("transforms." + alias + ".type") == type) {
+  for (std::string& alias : list_items(find_property(properties, "transforms").value_or(""))) {
+    if (find_property(properties, "transforms." + alias + ".type") == type) {
       aliases.push_back(std::move(alias));
     }
   }
