@@ -136,11 +136,6 @@ class DebeziumMapper final : public RecordMapper {
   RoutedRecord routed_;
 };
 
-std::string_view text_or_empty(const Insert& insert, std::optional<std::size_t> column) {
-  if (!column || insert.values[*column].state != ColumnValue::State::text) return {};
-  return insert.values[*column].text;
-}
-
 std::string_view text_or_empty(const ConnectStruct& row, const std::string& name) {
   const std::optional<std::size_t> place = row.schema->find(name);
   const auto* text = place ? row.values[*place].get<std::string>() : nullptr;
@@ -222,9 +217,9 @@ Result<MapOutcome> DebeziumMapper::map(const Insert& insert, const RowContext& c
     return fail(ErrorKind::poison, plan.table + ": a row has not as many values as columns",
                 "publish all columns of the outbox table");
   }
-  row.event.event_id = text_or_empty(insert, plan.id);
-  row.event.event_type = text_or_empty(insert, plan.type);
-  row.event.aggregate_id = text_or_empty(insert, plan.key);
+  row.event.event_id = insert.text_or_empty(plan.id);
+  row.event.event_type = insert.text_or_empty(plan.type);
+  row.event.aggregate_id = insert.text_or_empty(plan.key);
   if (plan.schema == nullptr) {
     return fail(ErrorKind::poison,
                 plan.table + ": the types of a row's columns are not known at the moment",

@@ -27,13 +27,6 @@ constexpr std::string_view kIdHeader = "id";
 /// Layout ids are never used twice, so each reconnect brings new ones; past this all are forgotten.
 constexpr std::size_t kPlansMax = 4096;
 
-std::string_view text_or_empty(const Insert& insert, std::optional<std::size_t> column) {
-  if (!column || insert.values[*column].state != ColumnValue::State::text) {
-    return {};
-  }
-  return insert.values[*column].text;
-}
-
 /// What Java's String.trim() leaves empty.
 bool is_blank(std::string_view text) {
   return std::all_of(text.begin(), text.end(),
@@ -148,9 +141,9 @@ Result<MapOutcome> OutboxRecordMapper::map(const Insert& insert, const RowContex
                     " values for " + std::to_string(insert.relation->columns.size()) + " columns",
                 "publish all columns of the outbox table");
   }
-  row.event.event_id = text_or_empty(insert, plan.named.id);
-  row.event.event_type = text_or_empty(insert, plan.named.event_type);
-  row.event.aggregate_id = text_or_empty(insert, plan.named.aggregate_id);
+  row.event.event_id = insert.text_or_empty(plan.named.id);
+  row.event.event_type = insert.text_or_empty(plan.named.event_type);
+  row.event.aggregate_id = insert.text_or_empty(plan.named.aggregate_id);
   if (!plan.layout) {
     return fail(plan.fault);
   }
@@ -223,7 +216,7 @@ Result<> OutboxRecordMapper::fill_headers(const ColumnPlan& plan, const Insert& 
       record.headers.push_back(RecordHeader{outbox_.headers[i].header, value});
     }
   }
-  if (const std::string_view trace = text_or_empty(insert, plan.layout->trace_context);
+  if (const std::string_view trace = insert.text_or_empty(plan.layout->trace_context);
       !trace.empty()) {
     event_headers_.add_trace(trace, record);
   }

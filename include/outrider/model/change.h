@@ -9,6 +9,7 @@
 
 #include <cstdint>
 #include <memory>
+#include <optional>
 #include <span>
 #include <string>
 #include <string_view>
@@ -117,6 +118,12 @@ struct Insert {
   std::span<const ColumnValue> values;  ///< As many as `relation->columns`; none of a truncate.
   /// Null for an insert; else only from a source that was asked for other changes too.
   const RowChange* change = nullptr;
+
+  /// Empty where there is no such column, or its value is no text.
+  std::string_view text_or_empty(std::optional<std::size_t> column) const {
+    return column && values[*column].state == ColumnValue::State::text ? values[*column].text
+                                                                       : std::string_view();
+  }
 };
 
 /// A change that never becomes an event: counted, nothing more.
