@@ -87,11 +87,9 @@ Result<std::unique_ptr<EventSink>> make_sink(EventLoop& loop, const PipelineConf
   if (dry_run_out != nullptr) {
     return std::make_unique<NdjsonSink>(dry_run_out);
   }
-  OUTRIDER_TRY(
-      std::unique_ptr<EventSink> sink,
-      KafkaProducerSink::create(
-          loop, [&config] { return producer_settings(config); },
-          [&observer](LogLevel level, std::string_view line) { observer.note(level, line, {}); }));
+  OUTRIDER_TRY(std::unique_ptr<EventSink> sink,
+               KafkaProducerSink::create(
+                   loop, [&config] { return producer_settings(config); }, observer.kafka_notes()));
   return sink;
 }
 
@@ -102,9 +100,7 @@ std::unique_ptr<DeadLetterTable> make_dead_letter_table(EventLoop& loop,
       config.dead_letters.dsn.empty() ? config.source.dsn : config.dead_letters.dsn;
   return std::make_unique<DeadLetterTable>(
       loop, dead_letter_table_options(config, [dsn] { return resolve_conninfo(dsn); }),
-      [&observer](const SourceNote& note) {
-        observer.note(note.level, note.message, note.fields);
-      });
+      observer.source_notes());
 }
 
 }  // namespace
@@ -161,20 +157,14 @@ Result<std::unique_ptr<Pipeline>> Pipeline::create(EventLoop& loop, Log& log, co
       std::make_unique<Relay>(relay_options(pipeline->config_, dry_run_out != nullptr), ports);
   if (dry_run_out == nullptr && config.cleanup.retention_ms > 0) {
     OUTRIDER_TRY(pipeline->cleaner_,
-                 OutboxCleaner::create(loop, config, pipeline->source_dsn(), pipeline->notes(),
-                                       pipeline->source_.get()));
+                 OutboxCleaner::create(loop, config, pipeline->source_dsn(),
+                                       observer.source_notes(), pipeline->source_.get()));
   }
   return pipeline;
 }
 
 DsnProvider Pipeline::source_dsn() const {
   return [secret = config_.source.dsn] { return resolve_conninfo(secret); };
-}
-
-NoteSink Pipeline::notes() const {
-  return [&observer = *observer_](const SourceNote& line) {
-    observer.note(line.level, line.message, line.fields);
-  };
 }
 
 void Pipeline::turn(Now now) {
@@ -210,7 +200,7 @@ std::optional<Lsn> Pipeline::cleaned_until() const {
 Result<ChangeSource*> Pipeline::make_source(bool dry_run) {
   const PipelineConfig known = with_native_columns(config_);
   const DsnProvider dsn = source_dsn();
-  const NoteSink note = notes();
+  const NoteSink note = observer_->source_notes();
   if (polls(config_)) {
     if (dry_run) {
       return fail(ErrorKind::configuration,

@@ -123,7 +123,6 @@ class Pipeline {
   std::string snapshot_words() const;
   Result<ChangeSource*> make_source(bool dry_run);
   DsnProvider source_dsn() const;
-  NoteSink notes() const;
   std::optional<Lsn> cleaned_until() const;
 
   EventLoop& loop_;

@@ -37,6 +37,13 @@ class RelayLog final : public RelayObserver {
   /// A line of another room of this pipeline, which limits its own repeats.
   void note(LogLevel level, std::string_view message,
             const std::vector<std::pair<std::string, std::string>>& fields);
+  /// Callbacks that lead to note(), for a source and for the Kafka client.
+  auto source_notes() {
+    return [this](const auto& line) { note(line.level, line.message, line.fields); };
+  }
+  auto kafka_notes() {
+    return [this](LogLevel level, std::string_view line) { note(level, line, {}); };
+  }
 
   /// Why the database link is down, until it is up again.
   const std::string& source_trouble() const { return source_trouble_; }

@@ -129,16 +129,12 @@ Result<std::unique_ptr<Republish>> Republish::create(EventLoop& loop, Log& log, 
           loop, config.source, config.route,
           [dsn = config.source.dsn] { return resolve_conninfo(dsn); }, std::move(tables),
           [config, order](const PagedTable& table) { return conditions_of(table, config, order); }),
-      [&observer](const SourceNote& note) {
-        observer.note(note.level, note.message, note.fields);
-      });
+      observer.source_notes());
   if (!order.dry_run) {
     OUTRIDER_TRY(parts->mapper, make_mapper(given, clock.now().wall));
     OUTRIDER_TRY(parts->sink, KafkaProducerSink::create(
                                   loop, [&own = parts->config] { return producer_settings(own); },
-                                  [&observer](LogLevel level, std::string_view line) {
-                                    observer.note(level, line, {});
-                                  }));
+                                  observer.kafka_notes()));
     parts->relay = std::make_unique<Relay>(
         relay_options(config), RelayPorts{*parts->source, *parts->sink, parts->sink->checkpoints(),
                                           *parts->mapper, observer, &parts->passed_over});
