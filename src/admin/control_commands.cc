@@ -142,12 +142,8 @@ class OrderReader {
 }  // namespace
 
 std::optional<LetterCommand> letter_command_of(std::string_view name) {
-  for (const CommandRow& row : kLetterCommands) {
-    if (row.name == name) {
-      return row.command;
-    }
-  }
-  return std::nullopt;
+  const auto* row = std::ranges::find(kLetterCommands, name, &CommandRow::name);
+  return row == kLetterCommands.end() ? std::nullopt : std::optional(row->command);
 }
 
 Result<LogLevel> log_level_of(const ControlArguments& arguments) {

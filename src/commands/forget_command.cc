@@ -22,8 +22,7 @@ Result<const PipelineConfig*> pipeline_named(const Config& config, const std::st
   if (name.empty() && config.pipelines.size() == 1) {
     return &config.pipelines.front();
   }
-  const auto found = std::find_if(config.pipelines.begin(), config.pipelines.end(),
-                                  [&](const PipelineConfig& one) { return one.name == name; });
+  const auto found = std::ranges::find(config.pipelines, name, &PipelineConfig::name);
   if (found == config.pipelines.end()) {
     return fail(ErrorKind::configuration,
                 name.empty() ? "the configuration has several pipelines"

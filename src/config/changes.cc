@@ -20,8 +20,7 @@ bool same_value(const Field& left, const Field& right) {
 }
 
 PipelineConfig* named(Config& config, const std::string& name) {
-  const auto found = std::find_if(config.pipelines.begin(), config.pipelines.end(),
-                                  [&](const PipelineConfig& each) { return each.name == name; });
+  const auto found = std::ranges::find(config.pipelines, name, &PipelineConfig::name);
   return found == config.pipelines.end() ? nullptr : &*found;
 }
 

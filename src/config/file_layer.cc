@@ -98,8 +98,7 @@ class FileLayer {
 
   // Its other keys are looked at all the same: most are right, and typos in them are typos.
   void version(const Node& root) {
-    auto key = std::find_if(root.keys.begin(), root.keys.end(),
-                            [](const Node& each) { return each.text == kVersion; });
+    auto key = std::ranges::find(root.keys, std::string_view(kVersion), &Node::text);
     if (key == root.keys.end()) {
       problem(root, kVersion, "is missing; write \"version: 1\" as the first line");
       return;

@@ -1,5 +1,7 @@
 #include "config/options.h"
 
+#include <algorithm>
+
 namespace outrider {
 namespace {
 
@@ -249,12 +251,8 @@ const std::vector<Option>& options() {
 }
 
 const Option* find_option(std::string_view path) {
-  for (const Option& option : options()) {
-    if (option.path == path) {
-      return &option;
-    }
-  }
-  return nullptr;
+  const auto found = std::ranges::find(options(), path, &Option::path);
+  return found == options().end() ? nullptr : &*found;
 }
 
 const std::vector<Section>& sections() {

@@ -1,5 +1,6 @@
 #include "debezium/column_default.h"
 
+#include <algorithm>
 #include <array>
 #include <optional>
 #include <string>
@@ -19,9 +20,7 @@ bool is_name_character(char c) { return is_alnum(c) || c == '_' || c == '.'; }
 bool is_function(std::string_view expression) {
   constexpr std::array<std::string_view, 5> kPresent = {
       "CURRENT_TIMESTAMP", "CURRENT_TIME", "CURRENT_DATE", "LOCALTIME", "LOCALTIMESTAMP"};
-  for (const std::string_view word : kPresent) {
-    if (expression == word) return true;
-  }
+  if (std::ranges::find(kPresent, expression) != kPresent.end()) return true;
   std::size_t at = expression.starts_with('(') ? 1 : 0;
   const std::size_t name = at;
   while (at < expression.size() && is_name_character(expression[at])) ++at;

@@ -1,5 +1,6 @@
 #include "debezium/column_kind.h"
 
+#include <algorithm>
 #include <array>
 #include <string>
 #include <utility>
@@ -252,10 +253,7 @@ std::optional<ColumnKind> scalar_kind(const TypeFacts& type, std::int32_t modifi
 bool has_no_array(std::string_view element) {
   constexpr std::array<std::string_view, 7> kNone = {"money", "name",  "interval", "varbit",
                                                      "xml",   "point", "refcursor"};
-  for (const std::string_view each : kNone) {
-    if (each == element) return true;
-  }
-  return false;
+  return std::ranges::find(kNone, element) != kNone.end();
 }
 
 /// Elements of these arrays may not be null, by an omission: one null loses the whole value.

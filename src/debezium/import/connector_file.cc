@@ -88,8 +88,7 @@ class JsonForm final : private JsonHandler {
 
   // A member written twice: the last one counts.
   void add(const std::string& key, std::string value) {
-    auto found = std::find_if(settings_.begin(), settings_.end(),
-                              [&key](const ConnectorSetting& each) { return each.key == key; });
+    auto found = std::ranges::find(settings_, key, &ConnectorSetting::key);
     if (found == settings_.end()) {
       settings_.push_back({key, std::move(value), key});
     } else {

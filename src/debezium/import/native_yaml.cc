@@ -21,8 +21,7 @@ std::string key_text(const std::string& key) {
 }  // namespace
 
 NativeYaml::Node& NativeYaml::child(Node& parent, std::string_view key) {
-  auto found = std::find_if(parent.children.begin(), parent.children.end(),
-                            [key](const Node& each) { return each.key == key; });
+  auto found = std::ranges::find(parent.children, key, &Node::key);
   if (found != parent.children.end()) {
     return *found;
   }
