@@ -172,7 +172,7 @@ void append_letter_summary(JsonWriter& json, const Pipeline& pipeline, Now now) 
   const LetterSummary* summary = pipeline.letter_summary();
   std::optional<double> age;
   if (summary != nullptr && summary->oldest) {
-    age = std::max(0.0, std::chrono::duration<double>(now.wall - *summary->oldest).count());
+    age = std::max(0.0, to_seconds(now.wall - *summary->oldest));
   }
   number_or_null(json, "in_table",
                  summary != nullptr ? std::optional(summary->letters) : std::nullopt);

@@ -4,6 +4,8 @@
 #include <chrono>
 #include <utility>
 
+#include "outrider/base/clock.h"
+
 namespace outrider {
 namespace {
 
@@ -67,10 +69,6 @@ constexpr const char* kRoles[] = {"active", "standby", "none"};
 
 /// A record holds the front when it has done so for longer than a delivery takes.
 constexpr double kFrontSeconds = 1;
-
-double seconds(std::chrono::steady_clock::duration time) {
-  return std::chrono::duration<double>(time).count();
-}
 
 std::string partition_of(const Pipeline& pipeline, const std::string& topic,
                          const AckTracker::Front& front) {
@@ -247,7 +245,7 @@ void RelayFamilies::show(const Pipeline& pipeline, Now now) {
     received_lsn_.with(label).set(as_double(pipeline.at_server(tracker.received_lsn())));
     flushed_lsn_.with(label).set(as_double(pipeline.at_server(tracker.flushed_lsn())));
     confirmed_lsn_.with(label).set(as_double(pipeline.at_server(relay.confirmed_lsn())));
-    confirmed_age_.with(label).set(seconds(now.mono - meter.confirmed_at()));
+    confirmed_age_.with(label).set(to_seconds(now.mono - meter.confirmed_at()));
   }
   if (const SnapshotSource* snapshot = pipeline.snapshot()) {
     const SnapshotStatus status = snapshot->status();
@@ -282,7 +280,7 @@ void RelayFamilies::show_front(const Pipeline& pipeline, Now now) {
   if (!front) {
     return;
   }
-  const double age = std::chrono::duration<double>(now.wall - front->commit_time).count();
+  const double age = to_seconds(now.wall - front->commit_time);
   if (age < kFrontSeconds) {
     return;
   }

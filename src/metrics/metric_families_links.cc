@@ -15,10 +15,6 @@ constexpr std::chrono::seconds kTurnWindow{30};
 /// librdkafka's statistics come every 5 s; older ones say nothing about now.
 constexpr std::chrono::seconds kStatisticsStale{15};
 
-double seconds(std::chrono::steady_clock::duration time) {
-  return std::chrono::duration<double>(time).count();
-}
-
 void set_or_clear(Gauge gauge, std::optional<double> value) {
   value ? gauge.set(*value) : gauge.clear();
 }
@@ -59,9 +55,9 @@ LoopFamilies::LoopFamilies(MetricsRegistry& registry) {
 }
 
 void LoopFamilies::observe_turn(Now begin, Now end) {
-  const double took = seconds(end.mono - begin.mono);
+  const double took = to_seconds(end.mono - begin.mono);
   if (last_end_ != MonoTime{}) {
-    idle_seconds_ += seconds(begin.mono - last_end_);
+    idle_seconds_ += to_seconds(begin.mono - last_end_);
   }
   busy_seconds_ += took;
   last_end_ = end.mono;
@@ -168,7 +164,7 @@ void SlotFamilies::show(const Pipeline& pipeline, Now now) {
     seen_at_[pipeline.name()] = health->seen_at;
   }
   if (const auto seen = seen_at_.find(pipeline.name()); seen != seen_at_.end()) {
-    seen_age_.with(label).set(seconds(now.mono - seen->second));
+    seen_age_.with(label).set(to_seconds(now.mono - seen->second));
   }
 }
 
@@ -264,7 +260,7 @@ void KafkaFamilies::show_statistics(const std::string& name, const SinkStats& st
   }
   show(brokers_up_, up);
   if (stats.statistics_at() != MonoTime{}) {
-    statistics_age_.with({name}).set(seconds(now.mono - stats.statistics_at()));
+    statistics_age_.with({name}).set(to_seconds(now.mono - stats.statistics_at()));
   }
 }
 
@@ -308,14 +304,13 @@ void LetterFamilies::show(const Pipeline& pipeline, Now now) {
   if (summary != nullptr) {
     stored = static_cast<double>(summary->letters);
     if (summary->oldest) {
-      const double since = std::chrono::duration<double>(now.wall - *summary->oldest).count();
-      age = std::max(0.0, since);
+      age = std::max(0.0, to_seconds(now.wall - *summary->oldest));
     }
   }
   set_or_clear(stored_.with(label), stored);
   set_or_clear(oldest_age_.with(label), age);
   if (const MonoTime at = pipeline.letter_summary_at(); at != MonoTime{}) {
-    seen_age_.with(label).set(seconds(now.mono - at));
+    seen_age_.with(label).set(to_seconds(now.mono - at));
   }
 }
 
@@ -348,7 +343,7 @@ void CleanupFamilies::show(const Pipeline& pipeline, Now now) {
   partitions_.with({pipeline.name(), "made"})
       .set_total(static_cast<double>(counts.made_partitions));
   if (counts.round_ended != MonoTime{}) {
-    age_.with({pipeline.name()}).set(seconds(now.mono - counts.round_ended));
+    age_.with({pipeline.name()}).set(to_seconds(now.mono - counts.round_ended));
   }
 }
 

@@ -43,7 +43,7 @@ CatchUp::View CatchUp::view() const {
   const Sample& oldest = samples_.front();
   const Sample& newest = samples_.back();
   view.bytes_left = newest.left();
-  const double seconds = std::chrono::duration<double>(newest.asked - oldest.asked).count();
+  const double seconds = to_seconds(newest.asked - oldest.asked);
   const bool measured = newest.asked - oldest.asked >= kRateMin;
   if (measured) {
     const auto rate = [seconds](Lsn from, Lsn to) {

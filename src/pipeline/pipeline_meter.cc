@@ -78,12 +78,12 @@ void PipelineMeter::on_retried(std::int64_t number, const std::string& event_id,
 }
 
 void PipelineMeter::on_transaction_acked(WallTime commit_time, std::uint64_t records, Now now) {
-  commit_to_ack_.add(std::chrono::duration<double>(now.wall - commit_time).count());
+  commit_to_ack_.add(to_seconds(now.wall - commit_time));
   next_.on_transaction_acked(commit_time, records, now);
 }
 
 void PipelineMeter::on_group_acked(MonoTime since, std::uint64_t transactions, Now now) {
-  batch_duration_.add(std::chrono::duration<double>(now.mono - since).count());
+  batch_duration_.add(to_seconds(now.mono - since));
   next_.on_group_acked(since, transactions, now);
 }
 

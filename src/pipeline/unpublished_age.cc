@@ -37,13 +37,13 @@ void UnpublishedAge::published(Lsn position) {
 
 UnpublishedAge::Age UnpublishedAge::at(Now now, std::optional<WallTime> oldest) const {
   if (oldest) {
-    return {std::max(0.0, std::chrono::duration<double>(now.wall - *oldest).count()), false};
+    return {std::max(0.0, to_seconds(now.wall - *oldest)), false};
   }
   const auto since = now.mono - caught_up_at_;
   if (since <= tolerance_) {
     return {};
   }
-  return {std::chrono::duration<double>(since).count(), true};
+  return {to_seconds(since), true};
 }
 
 }  // namespace outrider

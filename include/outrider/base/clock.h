@@ -15,6 +15,8 @@ struct Now {
   WallTime wall;  ///< For showing to people and for latencies against the server's commit time.
 };
 
+constexpr double to_seconds(std::chrono::duration<double> time) { return time.count(); }
+
 /// The earlier of two deadlines; no deadline is later than any.
 constexpr std::optional<MonoTime> earliest(std::optional<MonoTime> a, std::optional<MonoTime> b) {
   return a && (!b || *a <= *b) ? a : b;
