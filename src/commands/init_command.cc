@@ -60,7 +60,9 @@ Error with_administrator_hint(Error error, const InitFlags& flags) {
   return error;
 }
 
-bool is_permission(const Error& error) { return error.code == "42501"; }
+Error with_hint_if_denied(Error error, const InitFlags& flags) {
+  return error.code == "42501" ? with_administrator_hint(std::move(error), flags) : error;
+}
 
 struct Step {
   InitStatement statement;
@@ -103,9 +105,7 @@ Result<> run_steps(SqlSession& session, const std::vector<Step>& steps, const In
       error.kind = ErrorKind::configuration;
       error.hint = "it belongs to another database of the server: choose another name (--slot)";
     }
-    return fail(is_permission(error) && step.statement.part != InitPart::slot
-                    ? with_administrator_hint(std::move(error), flags)
-                    : std::move(error));
+    return fail(step.statement.part == InitPart::slot ? error : with_hint_if_denied(error, flags));
   }
   return {};
 }
@@ -163,9 +163,7 @@ Result<> apply(SqlSession& session, const PipelineConfig& pipeline, const InitOp
     }
   }
   if (auto able = check_init(facts, missing); !able) {
-    return fail(is_permission(able.error())
-                    ? with_administrator_hint(std::move(able).error(), flags)
-                    : std::move(able).error());
+    return fail(with_hint_if_denied(able.error(), flags));
   }
   if (!missing.empty() && missing.back().part == InitPart::slot) {
     OUTRIDER_TRY(check_plugin(pipeline, facts, options.plugin == Plugin::wal2json));
@@ -228,9 +226,7 @@ Result<> upgrade(SqlSession& session, const ServerFacts& facts, const InitFlags&
   }
   // Statements that are sent together are one transaction (manual, "Simple Query").
   if (auto done = session.query(sql); !done) {
-    return fail(is_permission(done.error())
-                    ? with_administrator_hint(std::move(done).error(), flags)
-                    : std::move(done).error());
+    return fail(with_hint_if_denied(done.error(), flags));
   }
   std::printf("%s is upgraded from version %d to %d\n", where.c_str(), *version,
               kDeadLetterSchemaVersion);
