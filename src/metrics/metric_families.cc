@@ -9,59 +9,9 @@
 namespace outrider {
 namespace {
 
-using Labels = std::vector<std::string>;
-
-/// One counter of the core and the family that shows it.
-struct CounterRow {
-  const char* name;
-  const char* help;
-  std::uint64_t RelayCounters::*member;
-};
-
-constexpr CounterRow kCounters[] = {
-    {"outbox_events_published_total",
-     "Events whose record the broker has acknowledged (exactly once: whose Kafka transaction is "
-     "committed); each once, dead letters and records sent twice not counted",
-     &RelayCounters::acknowledged},
-    {"outbox_events_produced_total",
-     "Events handed to the Kafka client, those sent again after a lost producer included",
-     &RelayCounters::events},
-    {"outbox_dead_letters_total",
-     "Rows that became dead letters, followers of parked keys included",
-     &RelayCounters::dead_letters},
-    {"outbox_followers_total", "Of these, rows behind a parked key", &RelayCounters::followers},
-    {"outbox_isolations_total", "Refused batches whose rows were sent again one by one",
-     &RelayCounters::isolations},
-    {"outbox_topic_faults_total", "Attempts that failed because of the topic, not the row",
-     &RelayCounters::topic_faults},
-    {"outbox_produced_bytes_total", "Bytes of keys, values and headers handed to the Kafka client",
-     &RelayCounters::bytes},
-    {"outbox_transactions_total", "Transactions with at least one event",
-     &RelayCounters::transactions},
-    {"outbox_empty_transactions_total", "Transactions without an event that the server sent",
-     &RelayCounters::empty_transactions},
-    {"outbox_other_table_rows_total", "Rows received of tables that are no outbox",
-     &RelayCounters::other_tables},
-    {"outbox_updates_ignored_total", "Updates of an outbox table, which never are events",
-     &RelayCounters::updates},
-    {"outbox_deletes_ignored_total", "Deletes in an outbox table, which never are events",
-     &RelayCounters::deletes},
-    {"outbox_truncates_ignored_total", "Truncates of an outbox table, which never are events",
-     &RelayCounters::truncates},
-    {"outbox_messages_ignored_total", "Logical messages received that are no events",
-     &RelayCounters::messages},
-    {"outbox_known_rows_total", "Rows the server sent again and the relay left out",
-     &RelayCounters::known_rows},
-    {"outbox_status_updates_total", "Standby status updates sent to the server",
-     &RelayCounters::statuses},
-    {"outbox_pauses_total",
-     "Times reading stopped because too much was in flight, or a row had to wait",
-     &RelayCounters::pauses},
-    {"outbox_source_losses_total", "Times the database link was lost or could not be made",
-     &RelayCounters::source_losses},
-    {"outbox_producer_restarts_total", "Times the Kafka producer was replaced and records resent",
-     &RelayCounters::sink_restarts},
-};
+using enum MetricType;
+using S = const Scrape&;
+using Metrics = std::vector<PipelineMetric>;
 
 constexpr Phase kPhases[] = {Phase::starting, Phase::streaming, Phase::paused, Phase::backing_off,
                              Phase::draining, Phase::finishing, Phase::stopped};
@@ -69,6 +19,8 @@ constexpr const char* kRoles[] = {"active", "standby", "none"};
 
 /// A record holds the front when it has done so for longer than a delivery takes.
 constexpr double kFrontSeconds = 1;
+/// librdkafka's statistics come every 5 s; older ones say nothing about now.
+constexpr std::chrono::seconds kStatisticsStale{15};
 
 std::string partition_of(const Pipeline& pipeline, const std::string& topic,
                          const AckTracker::Front& front) {
@@ -81,267 +33,474 @@ std::string partition_of(const Pipeline& pipeline, const std::string& topic,
   return number ? std::to_string(*number) : "unknown";
 }
 
-double as_double(Lsn lsn) { return static_cast<double>(lsn.to_wire()); }
-
-std::vector<double> latency_bounds() {
-  return {LatencyCounts::kBounds.begin(), LatencyCounts::kBounds.end()};
+template <std::uint64_t RelayCounters::*kMember>
+void core_counter(S s) {
+  s.put(s.relay().counters().*kMember);
 }
 
-}  // namespace
-
-RelayFamilies::RelayFamilies(MetricsRegistry& registry) {
-  add_counters(registry);
-  add_load(registry);
-  add_ages(registry);
-  add_state(registry);
+template <std::uint64_t TableTraffic::*kMember>
+void by_table(S s) {
+  for (const TableTraffic& table : s.relay().traffic().tables()) {
+    s.put(table.*kMember, {table.table.empty() ? "unknown" : table.table});
+  }
 }
 
-void RelayFamilies::add_counters(MetricsRegistry& registry) {
-  const Labels label = {"pipeline"};
-  for (const CounterRow& row : kCounters) {
-    counters_.push_back(registry.counters(row.name, row.help, label));
+template <std::uint64_t SinkStats::Topic::*kMember>
+void by_topic(S s) {
+  for (const SinkStats::Topic& topic : s.kafka().topics()) {
+    s.put(topic.*kMember, {topic.name});
   }
-  failed_ = registry.counters("outbox_events_failed_total",
-                              "Rows that could not be decoded, routed or sent, by event type "
-                              "(unknown: it could not be read); rows behind a parked key are no "
-                              "failures, and topics that make a row wait are none either",
-                              {"pipeline", "event_type"});
-  received_records_ = registry.counters(
-      "outbox_received_records_total",
-      "Rows of an outbox table received and taken on, each once however often the server sends it",
-      {"pipeline", "table"});
-  received_bytes_ = registry.counters(
-      "outbox_received_bytes_total",
-      "Bytes of these rows' values, as the output plugin prints them", {"pipeline", "table"});
-  stage_seconds_ = registry.counters(
-      "outbox_stage_seconds_total",
-      "Time of the loop spent on receive (taking messages from the connection), decode (output "
-      "plugin's bytes to rows) and produce (handing records to the Kafka client); an estimate from "
-      "one call in 16; its rate is the stage's saturation, 1 being all of the one thread",
-      {"pipeline", "stage"});
-  errors_ = registry.counters(
-      "outbox_errors_total",
-      "Errors by side and class: database (the link was lost or could not be made; first two "
-      "characters of the SQLSTATE, or transient), kafka (client or record; librdkafka's name), row "
-      "(a row failed; code or reason), stop (the pipeline ends)",
-      {"pipeline", "side", "class"});
-  reconnects_ =
-      registry.counters("outbox_reconnects_total",
-                        "Connections made again: stream (attempts included), control, dead_letters "
-                        "(losses), kafka (broker connections lost, idle ones included)",
-                        {"pipeline", "link"});
 }
 
-void RelayFamilies::add_load(MetricsRegistry& registry) {
-  const Labels label = {"pipeline"};
-  pending_ = registry.gauges(
-      "outbox_events_pending",
-      "Rows received from the server whose record or dead letter is not durable yet; what was not "
-      "received is not in it, see outbox_slot_backlog_bytes",
-      label);
-  in_flight_records_ = registry.gauges(
-      "outbox_in_flight_records",
-      "Records from the oldest unacknowledged one to the newest: what the limit is compared with",
-      label);
-  in_flight_bytes_ = registry.gauges("outbox_in_flight_bytes",
-                                     "Memory counted for records not yet acknowledged", label);
-  in_flight_records_limit_ = registry.gauges("outbox_in_flight_records_limit",
-                                             "Records in flight at which reading pauses", label);
-  in_flight_bytes_limit_ = registry.gauges("outbox_in_flight_bytes_limit",
-                                           "Bytes in flight at which reading pauses", label);
+template <double BrokerStatistics::*kMember>
+void by_broker(S s) {
+  for (const BrokerStatistics& broker : s.kafka().statistics()->brokers) {
+    if (broker.up) s.put(broker.*kMember, {std::to_string(broker.id)});
+  }
 }
 
-void RelayFamilies::add_ages(MetricsRegistry& registry) {
-  const Labels label = {"pipeline"};
-  oldest_age_ = registry.gauges(
-      "outbox_oldest_unconfirmed_age_seconds",
-      "Now minus the commit time of the oldest transaction received and not acknowledged (the "
-      "server's clock against the relay's). With none: 0, or once everything up to the end of the "
-      "server's WAL was last seen published longer ago than 3 questions (3 s at least), the time "
-      "since then, see outbox_oldest_age_is_upper_bound. Until that was seen once it counts from "
-      "the start of the process",
-      label);
-  oldest_is_bound_ = registry.gauges(
-      "outbox_oldest_age_is_upper_bound",
-      "1 while outbox_oldest_unconfirmed_age_seconds is an upper bound: nothing received is "
-      "unacknowledged, but what the server has beyond is not known (paused, cut, hung, standby)",
-      label);
-  front_age_ = registry.gauges(
-      "outbox_front_record_age_seconds",
-      "Age since commit of the record that holds the front: nothing behind it is confirmed; only "
-      "while older than 1 s. partition: unknown where the record's own key does not tell it; topic "
-      "dead_letters: a letter on its way to its table",
-      {"pipeline", "topic", "partition"}, 1000);
+template <Lsn SlotHealth::*kMember>
+void slot_position(S s) {
+  if ((s.slot().*kMember).is_valid()) s.put((s.slot().*kMember).to_wire());
 }
 
-void RelayFamilies::add_state(MetricsRegistry& registry) {
-  const Labels label = {"pipeline"};
-  phase_ = registry.gauges("outbox_phase", "1 for the phase the relay is in, 0 for the others",
-                           {"pipeline", "phase"});
-  role_ = registry.gauges("outbox_role",
-                          "1 for the role: active (has the slot and streams), standby (another "
-                          "process has the slot), none (no link, or connecting); 0 for the others",
-                          {"pipeline", "role"});
-  operator_pause_ =
-      registry.gauges("outbox_paused_by_operator", "1 while outrider pause is in force", label);
-  received_lsn_ = registry.gauges(
-      "outbox_received_lsn_bytes",
-      "WAL position up to which everything was received; 0 before the first stream", label);
-  flushed_lsn_ = registry.gauges(
-      "outbox_flushed_lsn_bytes",
-      "WAL position up to which everything is durable in Kafka; 0 before the first stream", label);
-  confirmed_lsn_ = registry.gauges(
-      "outbox_confirmed_lsn_bytes",
-      "WAL position last confirmed to the server by this process; 0 before the first stream",
-      label);
-  confirmed_age_ = registry.gauges(
-      "outbox_confirmed_lsn_age_seconds",
-      "Time since the slot's confirmed position was last seen to grow, by whichever relay; grows "
-      "on "
-      "a server that writes nothing, too, so look at outbox_slot_backlog_bytes with it",
-      label);
-  snapshot_running_ = registry.gauges(
-      "outbox_snapshot_running",
-      "1 while rows that are older than the slot are published; only with source.snapshot", label);
-  snapshot_rows_ = registry.gauges("outbox_snapshot_published_rows",
-                                   "Rows older than the slot that are in Kafka", label);
-  snapshot_total_ = registry.gauges(
-      "outbox_snapshot_rows", "All rows older than the slot; 0 where they were not counted", label);
-  commit_to_ack_ = registry.histograms(
-      "outbox_commit_to_ack_seconds",
-      "From a transaction's commit to the acknowledgement of its last record, by the server's and "
-      "the relay's clocks; one value a transaction with events",
-      label, latency_bounds());
-  batch_duration_ = registry.histograms(
-      "outbox_batch_duration_seconds",
-      "A batch is the group of transactions whose acknowledgement became complete in the same turn "
-      "of the loop (exactly once: those of one Kafka transaction, committed together); from the "
-      "hand-over of its oldest transaction's first record to that turn",
-      label, latency_bounds());
+template <std::string SlotHealth::*kMember>
+void slot_text(S s) {
+  if (!(s.slot().*kMember).empty()) s.put(1, {s.slot().*kMember});
 }
 
-void RelayFamilies::show(const Pipeline& pipeline, Now now) {
-  const Labels label = {pipeline.name()};
-  const Relay& relay = pipeline.relay();
-  const AckTracker& tracker = relay.tracker();
-  for (std::size_t i = 0; i < counters_.size(); ++i) {
-    counters_[i].with(label).set_total(static_cast<double>(relay.counters().*kCounters[i].member));
-  }
-  pending_.with(label).set(static_cast<double>(relay.pending_records()));
-  in_flight_records_.with(label).set(static_cast<double>(tracker.span()));
-  in_flight_bytes_.with(label).set(static_cast<double>(tracker.in_flight_bytes()));
-  const LimitConfig& limits = pipeline.config().limits;
-  in_flight_records_limit_.with(label).set(static_cast<double>(limits.in_flight_records_max));
-  in_flight_bytes_limit_.with(label).set(static_cast<double>(limits.in_flight_bytes_max));
-  for (Phase phase : kPhases) {
-    phase_.with({pipeline.name(), to_string(phase)}).set(relay.phase() == phase ? 1 : 0);
-  }
-  for (const char* role : kRoles) {
-    role_.with({pipeline.name(), role}).set(std::string_view(pipeline.role()) == role ? 1 : 0);
-  }
-  operator_pause_.with(label).set(relay.paused_by_operator() ? 1 : 0);
-  const PipelineMeter& meter = pipeline.meter();
-  if (pipeline.wal() != nullptr) {
-    received_lsn_.with(label).set(as_double(pipeline.at_server(tracker.received_lsn())));
-    flushed_lsn_.with(label).set(as_double(pipeline.at_server(tracker.flushed_lsn())));
-    confirmed_lsn_.with(label).set(as_double(pipeline.at_server(relay.confirmed_lsn())));
-    confirmed_age_.with(label).set(to_seconds(now.mono - meter.confirmed_at()));
-  }
-  if (const SnapshotSource* snapshot = pipeline.snapshot()) {
-    const SnapshotStatus status = snapshot->status();
-    snapshot_running_.with(label).set(status.state == SnapshotStatus::State::reading ? 1 : 0);
-    snapshot_rows_.with(label).set(static_cast<double>(status.rows));
-    snapshot_total_.with(label).set(static_cast<double>(status.total.value_or(0)));
-  }
-  commit_to_ack_.with(label).set_totals(meter.commit_to_ack().counts(),
-                                        meter.commit_to_ack().sum());
-  batch_duration_.with(label).set_totals(meter.batch_duration().counts(),
-                                         meter.batch_duration().sum());
-  show_age(pipeline, now);
-  show_front(pipeline, now);
-  show_traffic(pipeline);
-  show_errors(pipeline);
+UnpublishedAge::Age unconfirmed_age(S s) {
+  return s.meter().age().at(s.now, s.relay().tracker().oldest_commit_time());
 }
 
-void RelayFamilies::show_age(const Pipeline& pipeline, Now now) {
-  const UnpublishedAge::Age age =
-      pipeline.meter().age().at(now, pipeline.relay().tracker().oldest_commit_time());
-  oldest_age_.with({pipeline.name()}).set(age.seconds);
-  oldest_is_bound_.with({pipeline.name()}).set(age.upper_bound ? 1 : 0);
-}
-
-void RelayFamilies::show_front(const Pipeline& pipeline, Now now) {
-  if (auto shown = fronts_.find(pipeline.name()); shown != fronts_.end()) {
-    shown->second.clear();
-    fronts_.erase(shown);
-  }
-  const Relay& relay = pipeline.relay();
-  const std::optional<AckTracker::Front> front = relay.tracker().front();
-  if (!front) {
-    return;
-  }
-  const double age = to_seconds(now.wall - front->commit_time);
+void front_age(S s) {
+  const std::optional<AckTracker::Front> front = s.relay().tracker().front();
+  const double age = front ? to_seconds(s.now.wall - front->commit_time) : 0;
   if (age < kFrontSeconds) {
     return;
   }
-  std::string topic(relay.traffic().topic_name(front->topic));
-  std::string partition = partition_of(pipeline, topic, *front);
   if (front->place == AckTracker::Place::dead_letters) {
-    topic = "dead_letters";
-    partition = "none";
+    s.put(age, {"dead_letters", "none"});
+    return;
   }
-  Gauge gauge = front_age_.with({pipeline.name(), topic, partition});
-  gauge.set(age);
-  fronts_[pipeline.name()] = gauge;
+  const std::string topic(s.relay().traffic().topic_name(front->topic));
+  s.put(age, {topic, partition_of(s.pipeline, topic, *front)});
 }
 
-void RelayFamilies::show_traffic(const Pipeline& pipeline) {
-  const std::string& name = pipeline.name();
-  for (const TableTraffic& table : pipeline.relay().traffic().tables()) {
-    const std::string shown = table.table.empty() ? "unknown" : table.table;
-    received_records_.with({name, shown}).set_total(static_cast<double>(table.rows));
-    received_bytes_.with({name, shown}).set_total(static_cast<double>(table.bytes));
+void stage_seconds(S s) {
+  if (const WalSource* wal = s.pipeline.wal()) {
+    s.put(wal->receive_seconds(), {"receive"});
+    s.put(wal->decode_seconds(), {"decode"});
   }
-  if (const WalSource* wal = pipeline.wal()) {
-    stage_seconds_.with({name, "receive"}).set_total(wal->receive_seconds());
-    stage_seconds_.with({name, "decode"}).set_total(wal->decode_seconds());
-  }
-  if (pipeline.kafka() != nullptr) {
-    const double produce = pipeline.kafka()->stats().produce_time.seconds();
-    stage_seconds_.with({name, "produce"}).set_total(produce);
+  if (s.pipeline.kafka() != nullptr) {
+    s.put(s.kafka().produce_time.seconds(), {"produce"});
   }
 }
 
-void RelayFamilies::show_errors(const Pipeline& pipeline) {
-  const std::string& name = pipeline.name();
-  const PipelineMeter& meter = pipeline.meter();
-  for (const auto& [type, count] : meter.failed_by_type()) {
-    failed_.with({name, type}).set_total(static_cast<double>(count));
-  }
+void errors_by_side(S s) {
   const auto side = [&](const char* which, const PipelineMeter::Counts& counts) {
     for (const auto& [code, count] : counts) {
-      errors_.with({name, which, code}).set_total(static_cast<double>(count));
+      s.put(count, {which, code});
     }
   };
-  side("database", meter.database_errors());
-  side("row", meter.row_errors());
-  side("stop", meter.stop_errors());
-  const auto link = [&](const char* which, std::uint64_t count) {
-    reconnects_.with({name, which}).set_total(static_cast<double>(count));
+  side("database", s.meter().database_errors());
+  side("row", s.meter().row_errors());
+  side("stop", s.meter().stop_errors());
+  if (s.pipeline.kafka() != nullptr) {
+    side("kafka", s.kafka().errors());
+  }
+}
+
+void reconnects_by_link(S s) {
+  if (const WalSource* wal = s.pipeline.wal()) {
+    s.put(wal->opens() > 0 ? wal->opens() - 1 : 0, {"stream"});
+    s.put(wal->control_reconnects(), {"control"});
+  } else if (const std::uint64_t opens = s.pipeline.polling()->opens(); opens > 0) {
+    s.put(opens - 1, {"polling"});
+  }
+  if (const DeadLetterTable* table = s.pipeline.letter_table()) {
+    s.put(table->reconnects(), {"dead_letters"});
+  }
+  if (s.pipeline.kafka() != nullptr) {
+    s.put(s.kafka().totals().disconnects, {"kafka"});
+  }
+}
+
+const Metrics kRelayMetrics = {
+    {counter, "outbox_events_published_total",
+     "Events whose record the broker has acknowledged (exactly once: whose Kafka transaction is "
+     "committed); each once, dead letters and records sent twice not counted",
+     core_counter<&RelayCounters::acknowledged>},
+    {counter, "outbox_events_produced_total",
+     "Events handed to the Kafka client, those sent again after a lost producer included",
+     core_counter<&RelayCounters::events>},
+    {counter, "outbox_dead_letters_total",
+     "Rows that became dead letters, followers of parked keys included",
+     core_counter<&RelayCounters::dead_letters>},
+    {counter, "outbox_followers_total", "Of these, rows behind a parked key",
+     core_counter<&RelayCounters::followers>},
+    {counter, "outbox_isolations_total", "Refused batches whose rows were sent again one by one",
+     core_counter<&RelayCounters::isolations>},
+    {counter, "outbox_topic_faults_total", "Attempts that failed because of the topic, not the row",
+     core_counter<&RelayCounters::topic_faults>},
+    {counter, "outbox_produced_bytes_total",
+     "Bytes of keys, values and headers handed to the Kafka client",
+     core_counter<&RelayCounters::bytes>},
+    {counter, "outbox_transactions_total", "Transactions with at least one event",
+     core_counter<&RelayCounters::transactions>},
+    {counter, "outbox_empty_transactions_total",
+     "Transactions without an event that the server sent",
+     core_counter<&RelayCounters::empty_transactions>},
+    {counter, "outbox_other_table_rows_total", "Rows received of tables that are no outbox",
+     core_counter<&RelayCounters::other_tables>},
+    {counter, "outbox_updates_ignored_total", "Updates of an outbox table, which never are events",
+     core_counter<&RelayCounters::updates>},
+    {counter, "outbox_deletes_ignored_total", "Deletes in an outbox table, which never are events",
+     core_counter<&RelayCounters::deletes>},
+    {counter, "outbox_truncates_ignored_total",
+     "Truncates of an outbox table, which never are events",
+     core_counter<&RelayCounters::truncates>},
+    {counter, "outbox_messages_ignored_total", "Logical messages received that are no events",
+     core_counter<&RelayCounters::messages>},
+    {counter, "outbox_known_rows_total", "Rows the server sent again and the relay left out",
+     core_counter<&RelayCounters::known_rows>},
+    {counter, "outbox_status_updates_total", "Standby status updates sent to the server",
+     core_counter<&RelayCounters::statuses>},
+    {counter, "outbox_pauses_total",
+     "Times reading stopped because too much was in flight, or a row had to wait",
+     core_counter<&RelayCounters::pauses>},
+    {counter, "outbox_source_losses_total", "Times the database link was lost or could not be made",
+     core_counter<&RelayCounters::source_losses>},
+    {counter, "outbox_producer_restarts_total",
+     "Times the Kafka producer was replaced and records resent",
+     core_counter<&RelayCounters::sink_restarts>},
+    {counter,
+     "outbox_events_failed_total",
+     "Rows that could not be decoded, routed or sent, by event type (unknown: it could not be "
+     "read); rows behind a parked key are no failures, and topics that make a row wait are none "
+     "either",
+     [](S s) {
+       for (const auto& [type, count] : s.meter().failed_by_type()) s.put(count, {type});
+     },
+     {"event_type"}},
+    {counter,
+     "outbox_received_records_total",
+     "Rows of an outbox table received and taken on, each once however often the server sends it",
+     by_table<&TableTraffic::rows>,
+     {"table"}},
+    {counter,
+     "outbox_received_bytes_total",
+     "Bytes of these rows' values, as the output plugin prints them",
+     by_table<&TableTraffic::bytes>,
+     {"table"}},
+    {counter,
+     "outbox_stage_seconds_total",
+     "Time of the loop spent on receive (taking messages from the connection), decode (output "
+     "plugin's bytes to rows) and produce (handing records to the Kafka client); an estimate from "
+     "one call in 16; its rate is the stage's saturation, 1 being all of the one thread",
+     stage_seconds,
+     {"stage"}},
+    {counter,
+     "outbox_errors_total",
+     "Errors by side and class: database (the link was lost or could not be made; first two "
+     "characters of the SQLSTATE, or transient), kafka (client or record; librdkafka's name), row "
+     "(a row failed; code or reason), stop (the pipeline ends)",
+     errors_by_side,
+     {"side", "class"}},
+    {counter,
+     "outbox_reconnects_total",
+     "Connections made again: stream (attempts included), control, dead_letters (losses), kafka "
+     "(broker connections lost, idle ones included)",
+     reconnects_by_link,
+     {"link"}},
+    {gauge, "outbox_events_pending",
+     "Rows received from the server whose record or dead letter is not durable yet; what was not "
+     "received is not in it, see outbox_slot_backlog_bytes",
+     [](S s) { s.put(s.relay().pending_records()); }},
+    {gauge, "outbox_in_flight_records",
+     "Records from the oldest unacknowledged one to the newest: what the limit is compared with",
+     [](S s) { s.put(s.relay().tracker().span()); }},
+    {gauge, "outbox_in_flight_bytes", "Memory counted for records not yet acknowledged",
+     [](S s) { s.put(s.relay().tracker().in_flight_bytes()); }},
+    {gauge, "outbox_in_flight_records_limit", "Records in flight at which reading pauses",
+     [](S s) { s.put(s.pipeline.config().limits.in_flight_records_max); }},
+    {gauge, "outbox_in_flight_bytes_limit", "Bytes in flight at which reading pauses",
+     [](S s) { s.put(s.pipeline.config().limits.in_flight_bytes_max); }},
+    {gauge, "outbox_oldest_unconfirmed_age_seconds",
+     "Now minus the commit time of the oldest transaction received and not acknowledged (the "
+     "server's clock against the relay's). With none: 0, or once everything up to the end of the "
+     "server's WAL was last seen published longer ago than 3 questions (3 s at least), the time "
+     "since then, see outbox_oldest_age_is_upper_bound. Until that was seen once it counts from "
+     "the start of the process",
+     [](S s) { s.put(unconfirmed_age(s).seconds); }},
+    {gauge, "outbox_oldest_age_is_upper_bound",
+     "1 while outbox_oldest_unconfirmed_age_seconds is an upper bound: nothing received is "
+     "unacknowledged, but what the server has beyond is not known (paused, cut, hung, standby)",
+     [](S s) { s.put(unconfirmed_age(s).upper_bound); }},
+    {gauge,
+     "outbox_front_record_age_seconds",
+     "Age since commit of the record that holds the front: nothing behind it is confirmed; only "
+     "while older than 1 s. partition: unknown where the record's own key does not tell it; topic "
+     "dead_letters: a letter on its way to its table",
+     front_age,
+     {"topic", "partition"},
+     1000},
+    {gauge,
+     "outbox_phase",
+     "1 for the phase the relay is in, 0 for the others",
+     [](S s) {
+       for (Phase phase : kPhases) s.put(s.relay().phase() == phase, {to_string(phase)});
+     },
+     {"phase"}},
+    {gauge,
+     "outbox_role",
+     "1 for the role: active (has the slot and streams), standby (another process has the slot), "
+     "none (no link, or connecting); 0 for the others",
+     [](S s) {
+       for (const char* role : kRoles) s.put(std::string_view(s.pipeline.role()) == role, {role});
+     },
+     {"role"}},
+    {gauge, "outbox_paused_by_operator", "1 while outrider pause is in force",
+     [](S s) { s.put(s.relay().paused_by_operator()); }},
+    {histogram, "outbox_commit_to_ack_seconds",
+     "From a transaction's commit to the acknowledgement of its last record, by the server's and "
+     "the relay's clocks; one value a transaction with events",
+     [](S s) { s.put(s.meter().commit_to_ack()); }},
+    {histogram, "outbox_batch_duration_seconds",
+     "A batch is the group of transactions whose acknowledgement became complete in the same turn "
+     "of the loop (exactly once: those of one Kafka transaction, committed together); from the "
+     "hand-over of its oldest transaction's first record to that turn",
+     [](S s) { s.put(s.meter().batch_duration()); }},
+    {gauge, "outbox_slot_seen_age_seconds",
+     "Time since the server was last asked about the slot and answered; stays when the other "
+     "figures about slot and server disappear",
+     [](S s) { s.put_age(s.slot_seen_at); }},
+    {gauge, "outbox_dead_letters_seen_age_seconds", "Time since they were last counted",
+     [](S s) { s.put_age(s.pipeline.letter_summary_at()); }},
+    {gauge, "outbox_parked_keys", "Keys whose rows go to the dead letters (on_poison: park_key)",
+     [](S s) { s.put(s.relay().parked_keys()); }},
+    {counter,
+     "outbox_dead_letters_retried_total",
+     "Dead letters sent again, by outcome: delivered, refused",
+     [](S s) {
+       s.put(s.meter().retried_delivered(), {"delivered"});
+       s.put(s.meter().retried_refused(), {"refused"});
+     },
+     {"outcome"}},
+};
+
+const Metrics kWalMetrics = {
+    {gauge, "outbox_received_lsn_bytes",
+     "WAL position up to which everything was received; 0 before the first stream",
+     [](S s) { s.put(s.pipeline.at_server(s.relay().tracker().received_lsn()).to_wire()); }},
+    {gauge, "outbox_flushed_lsn_bytes",
+     "WAL position up to which everything is durable in Kafka; 0 before the first stream",
+     [](S s) { s.put(s.pipeline.at_server(s.relay().tracker().flushed_lsn()).to_wire()); }},
+    {gauge, "outbox_confirmed_lsn_bytes",
+     "WAL position last confirmed to the server by this process; 0 before the first stream",
+     [](S s) { s.put(s.pipeline.at_server(s.relay().confirmed_lsn()).to_wire()); }},
+    {gauge, "outbox_confirmed_lsn_age_seconds",
+     "Time since the slot's confirmed position was last seen to grow, by whichever relay; grows on "
+     "a server that writes nothing, too, so look at outbox_slot_backlog_bytes with it",
+     [](S s) { s.put(to_seconds(s.now.mono - s.meter().confirmed_at())); }},
+};
+
+const Metrics kSnapshotMetrics = {
+    {gauge, "outbox_snapshot_running",
+     "1 while rows that are older than the slot are published; only with source.snapshot",
+     [](S s) { s.put(s.pipeline.snapshot()->status().state == SnapshotStatus::State::reading); }},
+    {gauge, "outbox_snapshot_published_rows", "Rows older than the slot that are in Kafka",
+     [](S s) { s.put(s.pipeline.snapshot()->status().rows); }},
+    {gauge, "outbox_snapshot_rows", "All rows older than the slot; 0 where they were not counted",
+     [](S s) { s.put(s.pipeline.snapshot()->status().total.value_or(0)); }},
+};
+
+const Metrics kSlotMetrics = {
+    {gauge, "outbox_slot_exists", "1 if the server has the slot, 0 if not",
+     [](S s) { s.put(s.slot().exists); }},
+    {gauge, "outbox_slot_active", "1 if a process reads from the slot, 0 if not",
+     [](S s) { s.put(s.slot().active); }},
+    {gauge, "outbox_server_in_recovery", "1 if the server asked is a standby of another one",
+     [](S s) { s.put(s.slot().server_in_recovery); }},
+    {gauge, "outbox_server_wal_end_bytes",
+     "WAL position up to which the server has written (a standby: has replayed)",
+     slot_position<&SlotHealth::wal_end>},
+    {gauge, "outbox_slot_confirmed_lsn_bytes",
+     "confirmed_flush_lsn: WAL position confirmed to the slot",
+     slot_position<&SlotHealth::confirmed_lsn>},
+    {gauge, "outbox_slot_restart_lsn_bytes",
+     "restart_lsn: WAL position from which on the slot keeps WAL; none when it is lost",
+     slot_position<&SlotHealth::restart_lsn>},
+    {gauge, "outbox_slot_backlog_bytes",
+     "WAL from the slot's confirmed position to the end: what may still hold unpublished rows, "
+     "foreign WAL included",
+     [](S s) {
+       if (s.slot().confirmed_lsn.is_valid()) s.put(s.slot().backlog_bytes());
+     }},
+    {gauge, "outbox_slot_retained_bytes", "WAL that the server keeps because of the slot",
+     [](S s) {
+       if (s.slot().restart_lsn.is_valid()) s.put(s.slot().retained_bytes());
+     }},
+    {gauge, "outbox_slot_safe_wal_bytes",
+     "safe_wal_size: WAL that can be written before the slot is in danger of losing its own; only "
+     "with max_slot_wal_keep_size set, 0 once it is past",
+     [](S s) { s.put(s.slot().safe_wal_bytes); }},
+    {gauge, "outbox_slot_catalog_xmin_age_transactions",
+     "age(catalog_xmin): transactions since the oldest whose catalogue rows the slot keeps from "
+     "being vacuumed",
+     [](S s) { s.put(s.slot().catalog_xmin_age); }},
+    {gauge, "outbox_slot_spilled_transactions",
+     "Transactions that the server decoded on disk, since its statistics were reset (PostgreSQL 14 "
+     "and later)",
+     [](S s) { s.put(s.slot().spilled_transactions); }},
+    {gauge, "outbox_slot_spilled_bytes", "Bytes of these (PostgreSQL 14 and later)",
+     [](S s) { s.put(s.slot().spilled_bytes); }},
+    {gauge, "outbox_slot_decoded_transactions",
+     "Transactions that the server decoded for the slot, since its statistics were reset "
+     "(PostgreSQL 14 and later)",
+     [](S s) { s.put(s.slot().decoded_transactions); }},
+    {gauge,
+     "outbox_slot_wal_status",
+     "1 for the slot's wal_status: reserved, extended, unreserved, lost",
+     slot_text<&SlotHealth::wal_status>,
+     {"status"}},
+    {gauge,
+     "outbox_slot_invalidated",
+     "1 while the slot is invalidated, with the server's reason (16: conflicting; 17 and later)",
+     slot_text<&SlotHealth::invalidation_reason>,
+     {"reason"}},
+};
+
+const Metrics kKafkaMetrics = {
+    {counter,
+     "outbox_sent_records_total",
+     "Records that a broker has acknowledged, by topic: repeats and dead letters included (exactly "
+     "once: those of transactions that were aborted later, too), positions not",
+     by_topic<&SinkStats::Topic::records>,
+     {"topic"}},
+    {counter,
+     "outbox_sent_bytes_total",
+     "Bytes of these records' keys and values, uncompressed",
+     by_topic<&SinkStats::Topic::bytes>,
+     {"topic"}},
+    {counter, "outbox_kafka_retries_total", "Requests that the Kafka client sent again",
+     [](S s) { s.put(s.kafka().totals().retries); }},
+    {counter, "outbox_kafka_request_timeouts_total", "Requests that no broker answered in time",
+     [](S s) { s.put(s.kafka().totals().request_timeouts); }},
+    {counter, "outbox_kafka_network_sent_bytes_total",
+     "Bytes sent to brokers, compressed, requests included",
+     [](S s) { s.put(s.kafka().totals().sent_bytes); }},
+    {counter, "outbox_expired_records_total", "Records older than their topic keeps records",
+     [](S s) { s.put(s.pipeline.kafka()->expired_records()); }},
+    {histogram, "outbox_produce_latency_seconds",
+     "From the hand-over of a record to the Kafka client to the broker's acknowledgement; one "
+     "value a record",
+     [](S s) { s.put(s.kafka().produce_latency()); }},
+    {gauge, "outbox_kafka_healthy", "1 while a broker answers and no topic is waited for",
+     [](S s) { s.put(s.pipeline.kafka()->healthy()); }},
+    {gauge, "outbox_kafka_statistics_age_seconds",
+     "Time since the Kafka client last gave its statistics",
+     [](S s) { s.put_age(s.kafka().statistics_at()); }},
+};
+
+const Metrics kClientMetrics = {
+    {gauge, "outbox_kafka_queue_records",
+     "Records in the Kafka client, waiting or sent and not answered, positions included",
+     [](S s) { s.put(s.kafka().statistics()->queue_records); }},
+    {gauge, "outbox_kafka_queue_bytes", "Bytes of these records",
+     [](S s) { s.put(s.kafka().statistics()->queue_bytes); }},
+    {gauge, "outbox_kafka_brokers_connected", "Brokers with a connection; idle ones may have none",
+     [](S s) {
+       s.put(std::ranges::count_if(s.kafka().statistics()->brokers, &BrokerStatistics::up));
+     }},
+    {gauge,
+     "outbox_kafka_broker_rtt_avg_seconds",
+     "Mean time from a request to its answer, of those since the client's statistics before; 0: "
+     "there was none",
+     by_broker<&BrokerStatistics::rtt_avg_s>,
+     {"broker"}},
+    {gauge,
+     "outbox_kafka_broker_rtt_p99_seconds",
+     "99th percentile of the same",
+     by_broker<&BrokerStatistics::rtt_p99_s>,
+     {"broker"}},
+    {gauge,
+     "outbox_kafka_broker_throttle_avg_seconds",
+     "Mean delay that the broker's quotas asked for",
+     by_broker<&BrokerStatistics::throttle_avg_s>,
+     {"broker"}},
+};
+
+bool has_client_statistics(S s) {
+  return s.pipeline.kafka() != nullptr && s.kafka().statistics() &&
+         s.now.mono - s.kafka().statistics_at() <= kStatisticsStale;
+}
+
+const Metrics kDeadLetterMetrics = {
+    {gauge, "outbox_dead_letters_stored",
+     "Dead letters of this slot in the table, as counted every 10 s by the active relay; no line "
+     "with dead_letters.topic, or with on_poison: stop",
+     [](S s) { s.put(s.pipeline.letter_summary()->letters); }},
+    {gauge, "outbox_dead_letter_oldest_age_seconds",
+     "Time since the first failure of the oldest of them; no line when there is none",
+     [](S s) {
+       if (const auto& oldest = s.pipeline.letter_summary()->oldest) {
+         s.put(std::max(0.0, to_seconds(s.now.wall - *oldest)));
+       }
+     }},
+};
+
+const Metrics kCleanupMetrics = {
+    {counter, "outbox_cleanup_removed_rows_total",
+     "Published rows deleted from the outbox tables; those of partitions that went as a whole not "
+     "counted",
+     [](S s) { s.put(s.pipeline.cleaner()->counts().removed_rows); }},
+    {counter,
+     "outbox_cleanup_partitions_total",
+     "Partitions of the outbox tables by what was done: ended (dropped or detached), made",
+     [](S s) {
+       s.put(s.pipeline.cleaner()->counts().ended_partitions, {"ended"});
+       s.put(s.pipeline.cleaner()->counts().made_partitions, {"made"});
+     },
+     {"done"}},
+    {gauge, "outbox_cleanup_age_seconds",
+     "Time since the clean-up last got through all tables; no line before, and without "
+     "cleanup.retention_ms",
+     [](S s) { s.put_age(s.pipeline.cleaner()->counts().round_ended); }},
+};
+
+}  // namespace
+
+const std::vector<MetricGroup>& pipeline_metric_groups() {
+  static const std::vector<MetricGroup> groups = {
+      {[](S) { return true; }, kRelayMetrics},
+      {[](S s) { return s.pipeline.wal() != nullptr; }, kWalMetrics},
+      {[](S s) { return s.pipeline.snapshot() != nullptr; }, kSnapshotMetrics},
+      {[](S s) { return s.pipeline.slot_health().has_value(); }, kSlotMetrics},
+      {[](S s) { return s.pipeline.kafka() != nullptr; }, kKafkaMetrics},
+      {has_client_statistics, kClientMetrics},
+      {[](S s) { return s.pipeline.letter_summary() != nullptr; }, kDeadLetterMetrics},
+      {[](S s) { return s.pipeline.cleaner() != nullptr; }, kCleanupMetrics},
   };
-  if (const WalSource* wal = pipeline.wal()) {
-    link("stream", wal->opens() > 0 ? wal->opens() - 1 : 0);
-    link("control", wal->control_reconnects());
-  } else if (const std::uint64_t opens = pipeline.polling()->opens(); opens > 0) {
-    link("polling", opens - 1);
+  return groups;
+}
+
+void Scrape::put_number(double value, Labels labels) const {
+  labels.insert(labels.begin(), pipeline.name());
+  if (auto* counters = std::get_if<CounterFamily>(&family)) {
+    counters->with(labels).set_total(value);
+  } else {
+    std::get<GaugeFamily>(family).with(labels).set(value);
   }
-  if (const DeadLetterTable* table = pipeline.letter_table()) {
-    link("dead_letters", table->reconnects());
-  }
-  if (const KafkaProducerSink* kafka = pipeline.kafka()) {
-    side("kafka", kafka->stats().errors());
-    link("kafka", kafka->stats().totals().disconnects);
-  }
+}
+
+void Scrape::put(const LatencyCounts& latencies) const {
+  Histogram shown = std::get<HistogramFamily>(family).with({pipeline.name()});
+  shown.set_totals(latencies.counts(), latencies.sum());
+}
+
+void Scrape::put_age(MonoTime since) const {
+  if (since != MonoTime{}) put(to_seconds(now.mono - since));
 }
 
 }  // namespace outrider

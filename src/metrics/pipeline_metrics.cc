@@ -1,19 +1,45 @@
 #include "metrics/pipeline_metrics.h"
 
-#include "metrics/metric_families.h"
+#include <algorithm>
+#include <chrono>
+#include <utility>
+
 #include "outrider/base/version.h"
 
 namespace outrider {
+namespace {
+
+/// Two windows of this length are kept, so that every scraper sees a long turn for a while.
+constexpr std::chrono::seconds kTurnWindow{30};
+
+Scrape::Family register_family(MetricsRegistry& registry, const PipelineMetric& metric) {
+  Scrape::Labels labels = metric.labels;
+  labels.insert(labels.begin(), "pipeline");
+  if (metric.type == MetricType::counter) {
+    return registry.counters(metric.name, metric.help, labels, metric.label_sets_max);
+  }
+  if (metric.type == MetricType::gauge) {
+    return registry.gauges(metric.name, metric.help, labels, metric.label_sets_max);
+  }
+  return registry.histograms(metric.name, metric.help, labels,
+                             {LatencyCounts::kBounds.begin(), LatencyCounts::kBounds.end()});
+}
+
+}  // namespace
 
 PipelineMetrics::PipelineMetrics(MetricsRegistry& registry, const Clock& clock)
-    : registry_(registry),
-      clock_(clock),
-      relay_(std::make_unique<RelayFamilies>(registry)),
-      loop_(std::make_unique<LoopFamilies>(registry)),
-      slot_(std::make_unique<SlotFamilies>(registry)),
-      kafka_(std::make_unique<KafkaFamilies>(registry)),
-      letters_(std::make_unique<LetterFamilies>(registry)),
-      cleanup_(std::make_unique<CleanupFamilies>(registry)) {
+    : registry_(registry), clock_(clock) {
+  for (const MetricGroup& group : pipeline_metric_groups()) {
+    for (const PipelineMetric& metric : group.metrics) {
+      families_.push_back({group, metric, register_family(registry, metric)});
+    }
+  }
+  busy_ = registry.counter("outbox_loop_busy_seconds_total",
+                           "Time the one thread of all pipelines worked; its rate is the "
+                           "saturation of the process, 1 being all of one core");
+  idle_ = registry.counter("outbox_loop_idle_seconds_total", "Time it waited for something to do");
+  longest_turn_ = registry.gauge("outbox_loop_longest_turn_seconds",
+                                 "Longest turn of the loop within the last 30 to 60 s");
   registry.gauges("outbox_build_info", "1; the version, from git, is the label", {"version"})
       .with({kVersion})
       .set(1);
@@ -22,11 +48,22 @@ PipelineMetrics::PipelineMetrics(MetricsRegistry& registry, const Clock& clock)
 
 PipelineMetrics::~PipelineMetrics() { registry_.remove_on_collect(callback_); }
 
-void PipelineMetrics::add(Pipeline& pipeline) { pipelines_.push_back(&pipeline); }
+void PipelineMetrics::add(Pipeline& pipeline) { pipelines_.push_back({pipeline}); }
 
 void PipelineMetrics::observe_turn(Now begin, Now end) {
-  loop_->observe_turn(begin, end);
-  for (Pipeline* pipeline : pipelines_) {
+  const double took = to_seconds(end.mono - begin.mono);
+  if (last_end_ != MonoTime{}) {
+    idle_.add(to_seconds(begin.mono - last_end_));
+  }
+  busy_.add(took);
+  last_end_ = end.mono;
+  if (end.mono - window_begin_ >= kTurnWindow) {
+    window_begin_ = end.mono;
+    longest_before_ = std::exchange(longest_now_, 0);
+  }
+  longest_now_ = std::max(longest_now_, took);
+  for (const Scraped& each : pipelines_) {
+    Pipeline* const pipeline = &each.pipeline;
     const Relay& relay = pipeline->relay();
     pipeline->meter().note_turn(pipeline->slot_health(), relay.tracker().flushed_lsn(),
                                 relay.confirmed_lsn(), end);
@@ -38,13 +75,23 @@ void PipelineMetrics::observe_turn(Now begin, Now end) {
 
 void PipelineMetrics::collect() {
   const Now now = clock_.now();
-  loop_->show(now);
-  for (const Pipeline* pipeline : pipelines_) {
-    relay_->show(*pipeline, now);
-    slot_->show(*pipeline, now);
-    kafka_->show(*pipeline, now);
-    letters_->show(*pipeline, now);
-    cleanup_->show(*pipeline, now);
+  const bool fresh = now.mono - window_begin_ < 2 * kTurnWindow;
+  longest_turn_.set(fresh ? std::max(longest_now_, longest_before_) : longest_now_);
+  for (Scraped& each : pipelines_) {
+    if (const std::optional<SlotHealth>& health = each.pipeline.slot_health()) {
+      each.slot_seen_at = health->seen_at;
+    }
+  }
+  for (Registered& registered : families_) {
+    if (auto* gauges = std::get_if<GaugeFamily>(&registered.family)) {
+      gauges->clear();
+    }
+    for (const Scraped& each : pipelines_) {
+      const Scrape scrape{each.pipeline, now, each.slot_seen_at, registered.family};
+      if (registered.group.applies(scrape)) {
+        registered.metric.read(scrape);
+      }
+    }
   }
 }
 

@@ -6,20 +6,13 @@
 // said where it is registered, and nowhere else: docs/METRICS.md is made from that.
 #pragma once
 
-#include <memory>
 #include <vector>
 
+#include "metrics/metric_families.h"
 #include "outrider/observe/metrics.h"
 #include "pipeline/pipeline.h"
 
 namespace outrider {
-
-struct RelayFamilies;
-struct LoopFamilies;
-struct SlotFamilies;
-struct KafkaFamilies;
-struct LetterFamilies;
-struct CleanupFamilies;
 
 class PipelineMetrics {
  public:
@@ -32,17 +25,29 @@ class PipelineMetrics {
   void observe_turn(Now begin, Now end);
 
  private:
+  struct Registered {
+    const MetricGroup& group;
+    const PipelineMetric& metric;
+    Scrape::Family family;
+  };
+  struct Scraped {
+    Pipeline& pipeline;
+    MonoTime slot_seen_at{};
+  };
+
   void collect();
 
   MetricsRegistry& registry_;
   const Clock& clock_;
-  std::unique_ptr<RelayFamilies> relay_;
-  std::unique_ptr<LoopFamilies> loop_;
-  std::unique_ptr<SlotFamilies> slot_;
-  std::unique_ptr<KafkaFamilies> kafka_;
-  std::unique_ptr<LetterFamilies> letters_;
-  std::unique_ptr<CleanupFamilies> cleanup_;
-  std::vector<Pipeline*> pipelines_;
+  std::vector<Registered> families_;
+  std::vector<Scraped> pipelines_;
+  Counter busy_;
+  Counter idle_;
+  Gauge longest_turn_;
+  MonoTime last_end_{};
+  MonoTime window_begin_{};
+  double longest_now_ = 0;     ///< In the window that runs.
+  double longest_before_ = 0;  ///< In the one before.
   std::uint64_t callback_ = 0;
 };
 
