@@ -43,6 +43,22 @@ struct KeyRule {
   KeyVerdict (*take)(ImportDraft& draft, const std::string& value) = nullptr;
 };
 
+// The usual kinds of rule.
+constexpr KeyRule ignored_key(std::string_view key, std::string_view why) {
+  return {key, kIgnored, why};
+}
+constexpr KeyRule rejected_key(std::string_view key, std::string_view why) {
+  return {key, kRejected, why};
+}
+/// Becomes a property of librdkafka: `to`, or the one of the same name.
+constexpr KeyRule client_key(std::string_view key, std::string_view to = {}) {
+  return {key, to.empty() ? kHonoured : kMapped, {}, KeyForm::client, to.empty() ? key : to};
+}
+constexpr KeyRule custom_key(std::string_view key, KeyBin bin, std::string_view note,
+                             decltype(KeyRule::take) take) {
+  return {.key = key, .bin = bin, .note = note, .take = take};
+}
+
 struct KeySection {
   std::string_view title;
   std::string_view prose;
