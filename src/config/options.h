@@ -87,15 +87,6 @@ struct Section {
 };
 
 const std::vector<Option>& options();
-/// The rows of one section each, in files of their own (options_*.cc).
-void add_polling_options(std::vector<Option>& rows);
-void add_outbox_options(std::vector<Option>& rows);
-void add_record_options(std::vector<Option>& rows);
-void add_route_options(std::vector<Option>& rows);
-void add_debezium_options(std::vector<Option>& rows);
-void add_delivery_options(std::vector<Option>& rows);
-void add_dead_letter_options(std::vector<Option>& rows);
-void add_cleanup_options(std::vector<Option>& rows);
 /// The row of that path ("pipelines[].source.slot"), or null.
 const Option* find_option(std::string_view path);
 const std::vector<Section>& sections();

@@ -1,0 +1,432 @@
+// Every option, in the order of the documentation.
+#include "config/options.h"
+
+namespace outrider {
+namespace {
+
+constexpr std::string_view kOneTopic = "pipelines[].route.topic";
+constexpr std::string_view kLetterTopic = "pipelines[].dead_letters.topic";
+
+const std::vector<Option> kOptions = {
+    {"version",
+     [](Scope s) -> Field { return s.version; },
+     "Version of this file's format, the first thing to write. This release reads "
+     "version 1.",
+     {.min = 1, .max = 1, .required = true, .file_only = true}},
+    {PROCESS_OPTION(log.level),
+     "Least important log line that is still written. Read again at SIGHUP; "
+     "`outrider log-level` changes it until then.",
+     {.words = {"debug", "info", "warn", "error"}, .reloads = true}},
+    {PROCESS_OPTION(log.format),
+     "Form of a log line on standard error: text for people, json for collectors.",
+     {.words = {"text", "json"}}},
+    {PROCESS_OPTION(http.listen),
+     "Address and port, as `host:port` or `[ipv6]:port`, that serves the status "
+     "page, /status, /metrics, /livez and /readyz. Empty: no HTTP.",
+     {.may_be_empty = true}},
+    {PROCESS_OPTION(http.token),
+     "Bearer token that /status and /metrics then ask for (`Authorization: Bearer "
+     "…`); /livez, /readyz and the page itself, which holds no figure, stay open. "
+     "Read again at each request. Write it as `${env:NAME}` or `${file:/path}`. "
+     "Empty: no token.",
+     {.may_be_empty = true, .hidden = true}},
+    {PROCESS_OPTION(control.socket),
+     "Absolute path of the Unix socket through which `outrider status`, `pause`, "
+     "`resume`, `log-level`, `republish` and `dead-letters` reach this process, for example "
+     "`/run/outrider-shop/control.sock`. Only the relay's user and root may use it; "
+     "its folder has to exist. Empty: no such commands.",
+     {.may_be_empty = true}},
+    {PIPELINE_OPTION(name),
+     "Name of the pipeline in logs, metrics and overrides: a-z, 0-9, _ and -. Must be "
+     "unique.",
+     {.required = true}},
+    {PIPELINE_OPTION(source.mode),
+     "How rows are found. wal: a replication slot streams them, in commit order. "
+     "polling: they are selected from the table and marked there, which needs no "
+     "right to replicate.",
+     {.words = {"wal", "polling"}}},
+    {PIPELINE_OPTION(source.dsn),
+     "How to reach the database: any libpq connection string, URI or key=value, several "
+     "hosts allowed. Write the password as `${env:NAME}` or `${file:/path}`.",
+     {.required = true, .conninfo = true}},
+    {PIPELINE_OPTION(source.slot),
+     "Name of the logical replication slot: 1 to 63 of a-z, 0-9 and _. Each pipeline "
+     "needs its own.",
+     {}},
+    {PIPELINE_OPTION(source.create_slot),
+     "Create the slot when it does not exist. Rows written before that moment are not "
+     "relayed.",
+     {}},
+    {PIPELINE_OPTION(source.snapshot),
+     "Rows that are in the outbox tables before the slot is made. never: they are not relayed. "
+     "initial: the relay makes the slot if it is missing, publishes those rows in the order of "
+     "their primary key, then what was committed since. only: the same, and it ends when they "
+     "are published. A slot that is there already gets no snapshot.",
+     {.words = {"never", "initial", "only"}}},
+    {PIPELINE_OPTION(source.plugin),
+     "Output plugin of the slot. With auto an existing slot keeps its own; a new one "
+     "takes wal2json where the server has and allows it, else pgoutput.",
+     {.words = {"auto", "wal2json", "pgoutput"}}},
+    {PIPELINE_OPTION(source.publication),
+     "Name of the publication that pgoutput reads. Not used with wal2json.",
+     {}},
+    {PIPELINE_OPTION(source.create_publication),
+     "Create an insert-only publication of the outbox tables when it does not exist.",
+     {}},
+    {PIPELINE_OPTION(source.connect_timeout_ms),
+     "Longest time for one attempt to connect.",
+     {.min = 100, .max = kHourMs}},
+    {PIPELINE_OPTION(source.status_interval_ms),
+     "Longest time between two status messages to the server. A short "
+     "wal_sender_timeout shortens it further.",
+     {.min = 10, .max = kHourMs}},
+    {PIPELINE_OPTION(source.confirm_interval_ms),
+     "How long acknowledged positions are gathered before they are confirmed to the "
+     "server. Longer means more repeats after a crash; at most status_interval_ms.",
+     {.min = 0, .max = kHourMs}},
+    {PIPELINE_OPTION(source.wal_sender_timeout_ms),
+     "wal_sender_timeout of our own session, after which the server frees the slot of a "
+     "dead relay. 0 keeps the server's setting.",
+     {.min = 0, .max = 24 * kHourMs}},
+    {PIPELINE_OPTION(source.silence_probe_ms),
+     "After so long without a word from the server a reply is asked for; after twice "
+     "the time the connection counts as lost.",
+     {.min = 100, .max = kHourMs}},
+    {PIPELINE_OPTION(source.reconnect_first_ms),
+     "Pause before the first new attempt to connect; it doubles, with jitter, up to "
+     "reconnect_max_ms.",
+     {.min = 1, .max = kHourMs}},
+    {PIPELINE_OPTION(source.reconnect_max_ms),
+     "Longest pause between two attempts to connect.",
+     {.min = 1, .max = kHourMs}},
+    {PIPELINE_OPTION(source.slot_poll_interval_ms),
+     "How often a standby relay looks whether the slot has become free.",
+     {.min = 10, .max = kHourMs}},
+    {PIPELINE_OPTION(source.evict_holder_after_ms),
+     "A standby ends the server process of a holder that has reported nothing for so long (a "
+     "frozen relay, a dead link), sooner than wal_sender_timeout would. At least twice "
+     "status_interval_ms. 0: never.",
+     {.min = 0, .max = kHourMs}},
+    {PIPELINE_OPTION(source.watch_interval_ms),
+     "How often the server is asked whether it counts this relay as a synchronous standby, and "
+     "what it says about the slot; every third time also about publication and table.",
+     {.min = 10, .max = kHourMs}},
+    {PIPELINE_OPTION(source.lock_timeout_ms),
+     "Longest wait for a lock while the slot or the publication is created.",
+     {.min = 1, .max = kHourMs}},
+    {PIPELINE_OPTION(source.read_pause_us),
+     "Longest pause, in microseconds, between two reads of a dense stream (from about "
+     "3,000 events a second on); it saves wake-ups. A backlog from a server on this "
+     "host has pauses of up to 100 ms. 0: neither.",
+     {.min = 0, .max = 100'000}},
+    {PIPELINE_OPTION(source.heartbeat_sql),
+     "Statement that is run every heartbeat_interval_ms while the relay streams, for "
+     "readers that want a sign of life: an insert into the outbox table becomes a "
+     "record like any other. Name tables with their schema. Nothing else needs it; "
+     "WAL is freed without. Empty: "
+     "none.",
+     {.may_be_empty = true}},
+    {PIPELINE_OPTION(source.heartbeat_interval_ms),
+     "Time between two runs of heartbeat_sql.",
+     {.min = 100, .max = 24 * kHourMs}},
+    {PIPELINE_OPTION(source.former_partitions),
+     "Partitions that were detached or dropped while they held rows not yet relayed. "
+     "Their rows count as events of the outbox table.",
+     {.may_be_empty = true}},
+    {PIPELINE_OPTION(source.foreign_tables),
+     "Tables whose rows never are events. With a partitioned outbox wal2json sends every "
+     "table of the database: one with the outbox table's columns that is no partition "
+     "of it (the outbox of another service) has to be listed here, a busy one may be, "
+     "so that the server need not send it. Other set-ups do not need it.",
+     {.may_be_empty = true}},
+    {PIPELINE_OPTION(source.polling.ordering),
+     "per_key: rows of one key are published in the order of insertion, across all "
+     "relays; while one is refused the later ones of its key wait. none: a row that "
+     "waits holds up nobody, and rows of one key may pass each other.",
+     {.words = {"per_key", "none"}}},
+    {PIPELINE_OPTION(source.polling.on_success),
+     "What becomes of a row that Kafka has acknowledged. mark: `processed_at` is "
+     "set. delete: the row is removed.",
+     {.words = {"mark", "delete"}}},
+    {PIPELINE_OPTION(source.polling.order_by),
+     "Column that tells the order of insertion: an identity or a sequence with "
+     "CACHE 1. With a time such as `created_at` rows go in the order in which their "
+     "transactions began, which need not be the order of their commits.",
+     {}},
+    {PIPELINE_OPTION(source.polling.batch_rows_max),
+     "Rows that are selected, locked and published at once. More: higher throughput, "
+     "and more repeats after a crash.",
+     {.min = 1, .max = 10'000}},
+    {PIPELINE_OPTION(source.polling.batch_bytes_max),
+     "The same in bytes as the table stores them. One larger row still passes, alone.",
+     {.min = 1'024, .max = kGiB}},
+    {PIPELINE_OPTION(source.polling.interval_ms),
+     "How often an idle relay looks for rows when no notification wakes it "
+     "(`sql/outbox_notify.sql`).",
+     {.min = 10, .max = kHourMs}},
+    {PIPELINE_OPTION(source.polling.hold_max_ms),
+     "Longest time that rows stay locked while Kafka does not acknowledge them. Then "
+     "they are given back, and tried again.",
+     {.min = 100, .max = kHourMs}},
+    {PIPELINE_OPTION(outbox.tables),
+     "Outbox tables, as `schema.table`, quoted as in SQL where the name needs it. An "
+     "empty list with `messages.prefixes`: events come as messages only.",
+     {.may_be_empty = true}},
+    {PIPELINE_OPTION(outbox.columns.id),
+     "Column with the event's id, sent as header `id`. Empty: recognised from the "
+     "table.",
+     {.may_be_empty = true, .native_router = true}},
+    {PIPELINE_OPTION(outbox.columns.event_type),
+     "Column with the event's type. Empty: recognised from the table.",
+     {.may_be_empty = true, .native_router = true}},
+    {PIPELINE_OPTION(outbox.columns.aggregate_type),
+     "Column with the kind of thing the event is about. Empty: recognised from the "
+     "table.",
+     {.may_be_empty = true, .native_router = true}},
+    {PIPELINE_OPTION(outbox.columns.aggregate_id),
+     "Column that becomes the record's key. Empty: recognised from the table.",
+     {.may_be_empty = true, .native_router = true}},
+    {PIPELINE_OPTION(outbox.columns.payload),
+     "Column that becomes the record's value, byte for byte. Empty: recognised from the "
+     "table.",
+     {.may_be_empty = true, .native_router = true}},
+    {PIPELINE_OPTION(outbox.columns.timestamp),
+     "Column with the record's timestamp: timestamptz, timestamp (read as UTC) or "
+     "bigint (milliseconds since 1970). Empty, or NULL in a row: the time of the "
+     "commit.",
+     {.may_be_empty = true, .native_router = true}},
+    {PIPELINE_OPTION(outbox.columns.partition),
+     "Column with the number of the record's partition: smallint, integer or bigint. "
+     "Empty, or NULL in a row: the key decides.",
+     {.may_be_empty = true, .native_router = true}},
+    {PIPELINE_OPTION(outbox.columns.trace_context),
+     "Column with a W3C trace context, sent as headers `traceparent` and "
+     "`tracestate`: a traceparent, or properties text with entries of these names, "
+     "which Debezium's outbox libraries write into `tracingspancontext`.",
+     {.may_be_empty = true, .native_router = true}},
+    {PIPELINE_OPTION(outbox.headers),
+     "Further columns sent as record headers, each `column` or `column:header`.",
+     {.may_be_empty = true, .native_router = true}},
+    {PIPELINE_OPTION(outbox.messages.prefixes),
+     "Prefixes of logical messages that are events, as `outrider`, which is that of "
+     "`outrider.emit_message()`: a-z, A-Z, 0-9 and `_ - . : /`. Empty: no message is "
+     "an event, and the server is not asked for any.",
+     {.may_be_empty = true, .native_router = true}},
+    {PIPELINE_OPTION(outbox.messages.non_transactional),
+     "Whether non-transactional messages of these prefixes are events too. They are sent as soon "
+     "as they are in the log, also when the transaction that wrote them rolls back.",
+     {.native_router = true}},
+    {PIPELINE_OPTION(outbox.envelope),
+     "Further columns sent in the value, each `column` or `column:name`: the value is "
+     "then a JSON object of `payload` and these.",
+     {.may_be_empty = true, .native_router = true}},
+    {PIPELINE_OPTION(outbox.missing_columns),
+     "A column of headers or envelope that the table does not have. refuse: the relay "
+     "does not start, and a row written without it is refused. ignore: it is left "
+     "out.",
+     {.words = {"refuse", "ignore"}, .native_router = true}},
+    {PIPELINE_OPTION(outbox.empty_payload),
+     "A payload of no bytes or white space only, and with an envelope also NULL. "
+     "send: as it is. tombstone: a null value. Without an envelope NULL always is a "
+     "null value.",
+     {.words = {"send", "tombstone"}, .native_router = true}},
+    {PIPELINE_OPTION(outbox.position_headers),
+     "Send where the row stands in the database's log, as headers `outrider.xid`, "
+     "`outrider.commit_lsn` and `outrider.index` (of the transaction's events, from "
+     "0).",
+     {.native_router = true}},
+    {PIPELINE_OPTION(outbox.cloudevents.source),
+     "`source` of the events, a URI reference such as `/shop/orders`. Makes each "
+     "record a CloudEvent 1.0 in binary mode. Empty: no such headers.",
+     {.may_be_empty = true, .native_router = true}},
+    {PIPELINE_OPTION(outbox.cloudevents.content_type),
+     "What the payload is, sent as header `content-type`.",
+     {.native_router = true}},
+    {PIPELINE_OPTION(route.router),
+     "How a row becomes a record. native: as the options of this section and of "
+     "`outbox` say. debezium: byte for byte as Debezium's Outbox Event Router and its "
+     "converters do it, by the settings in `debezium.properties`; then `by`, "
+     "`pattern`, `replacement`, `topic`, `outbox.columns` and `outbox.headers` are "
+     "not used.",
+     {.words = {"native", "debezium"}}},
+    {PIPELINE_OPTION(route.topic),
+     "One topic for every event. Excludes by, pattern and replacement.",
+     {.may_be_empty = true, .native_router = true}},
+    {PIPELINE_OPTION(route.by),
+     "What the topic is made from: event_type, aggregate_type or a column's name.",
+     {.excluded_by = kOneTopic, .native_router = true}},
+    {PIPELINE_OPTION(route.pattern),
+     "Regular expression that the value of `by` has to match as a whole; with "
+     "Debezium's meaning.",
+     {.excluded_by = kOneTopic, .native_router = true}},
+    {PIPELINE_OPTION(route.replacement),
+     "Topic name, in which `${name}` or `$1` stands for a group of the pattern.",
+     {.excluded_by = kOneTopic, .native_router = true}},
+    {PIPELINE_OPTION(route.topics_max),
+     "So many different topics in one run; an event for one more is refused.",
+     {.min = 1, .max = 1'000'000}},
+    {PIPELINE_OPTION(debezium.properties),
+     "Debezium's own keys and values, as in the connector's JSON file: "
+     "`topic.prefix`, `value.converter`, `transforms.outbox.table.field.event.id`. "
+     "Only with `route.router: debezium`.",
+     {.may_be_empty = true}},
+    {PIPELINE_OPTION(kafka.bootstrap_servers),
+     "Brokers to ask first: `host:port`, several with commas.",
+     {.required = true}},
+    {PIPELINE_OPTION(kafka.properties),
+     "Any producer property of librdkafka by its own name. Those that would break the "
+     "delivery guarantees are refused with the reason.",
+     {.may_be_empty = true}},
+    {PIPELINE_OPTION(kafka.oauth.token_file),
+     "File with the token for `sasl.mechanism: OAUTHBEARER`, kept fresh by somebody "
+     "else and replaced by a rename. It is read when four fifths of the last token's "
+     "time are over (`exp` of a JWT; any other token: every four minutes).",
+     {.may_be_empty = true}},
+    {PIPELINE_OPTION(kafka.oauth.extensions),
+     "SASL extensions sent with the token, such as `logicalCluster`.",
+     {.may_be_empty = true}},
+    {PIPELINE_OPTION(kafka.topics.create),
+     "Create a topic that does not exist. Otherwise the relay waits for it, not "
+     "ready, until somebody makes it.",
+     {}},
+    {PIPELINE_OPTION(kafka.topics.partitions),
+     "Partitions of a created topic; -1 takes the broker's default.",
+     {.min = -1, .max = 100'000}},
+    {PIPELINE_OPTION(kafka.topics.replication_factor),
+     "Replicas of a created topic; -1 takes the broker's default.",
+     {.min = -1, .max = 1'000}},
+    {PIPELINE_OPTION(kafka.topics.config),
+     "Settings of a created topic by Kafka's own names, such as `retention.ms`.",
+     {.may_be_empty = true}},
+    {PIPELINE_OPTION(kafka.fatal_errors_max),
+     "So many lost producers within one minute end the relay; fewer mean a new producer "
+     "and a replay.",
+     {.min = 1, .max = 1'000}},
+    {PIPELINE_OPTION(delivery.guarantee),
+     "at_least_once: nothing is lost, a crash may repeat records. exactly_once: nor "
+     "repeated, for consumers that read committed records only.",
+     {.words = {"at_least_once", "exactly_once"}}},
+    {PIPELINE_OPTION(delivery.witness),
+     "At least once: keep in Kafka how far the slot may have been confirmed, so that "
+     "a slot that was dropped, advanced or restored is noticed at the next start. "
+     "Exactly once needs it.",
+     {}},
+    {PIPELINE_OPTION(delivery.position_topic),
+     "Compacted topic for the witness or the stored position; the relay makes it. "
+     "Several pipelines may share one.",
+     {}},
+    {PIPELINE_OPTION(delivery.on_slot_lost),
+     "The slot is missing or does not fit what is stored in Kafka. stop: end and say "
+     "which rows may be missing. recreate: make a new slot, log that gap and go on.",
+     {.words = {"stop", "recreate"}}},
+    {PIPELINE_OPTION(delivery.on_expired),
+     "An event older than its topic's retention, which Kafka may delete at once. warn: "
+     "send it as it is. stamp_now: with the present time, its own in a header. stop: "
+     "end.",
+     {.words = {"warn", "stamp_now", "stop"}}},
+    {PIPELINE_OPTION(delivery.on_large_transaction),
+     "Exactly once only: a PostgreSQL transaction over the limits below. split: it is sent in "
+     "several Kafka transactions, and readers may see a part of it for a while. stop: the relay "
+     "ends and readers have seen nothing of it.",
+     {.words = {"split", "stop"}}},
+    {PIPELINE_OPTION(delivery.transaction_records_max),
+     "Exactly once only: records in one Kafka transaction.",
+     {.min = 1, .max = 10'000'000}},
+    {PIPELINE_OPTION(delivery.transaction_bytes_max),
+     "Exactly once only: bytes in one Kafka transaction.",
+     {.min = 1'024, .max = 16 * kGiB}},
+    {PIPELINE_OPTION(delivery.transaction_ms),
+     "Exactly once only: a Kafka transaction is ended after so long, at the end of a "
+     "PostgreSQL transaction. Readers wait for it; shorter means more transactions.",
+     {.min = 1, .max = kHourMs}},
+    {PIPELINE_OPTION(delivery.transaction_max_ms),
+     "Exactly once only: longest time for one PostgreSQL transaction, then "
+     "on_large_transaction. At least transaction_ms.",
+     {.min = 1, .max = kHourMs}},
+    {PIPELINE_OPTION(delivery.transaction_timeout_ms),
+     "Exactly once only: after so long the broker gives up a transaction of a relay "
+     "that is gone, and until then readers wait. More than transaction_max_ms, at "
+     "most the broker's `transaction.max.timeout.ms`.",
+     {.min = 1'000, .max = kHourMs}},
+    {PIPELINE_OPTION(dead_letters.on_poison),
+     "A row at fault. dead_letter: it leaves its place, later rows of its key go on. "
+     "park_key: they follow it, in order, until it is released or retried. stop: the "
+     "relay ends with exit code 65. A table that is polled keeps its refused rows: "
+     "there `source.polling.ordering` decides, unless this is stop.",
+     {.words = {"dead_letter", "park_key", "stop"}}},
+    {PIPELINE_OPTION(dead_letters.on_topic_error),
+     "A topic at fault. wait: not ready, until somebody makes or allows the topic. "
+     "stop: the relay ends. dead_letter: its rows become dead letters.",
+     {.words = {"wait", "stop", "dead_letter"}}},
+    {PIPELINE_OPTION(dead_letters.dsn),
+     "Database with the table of dead letters, needed when the source is a standby, "
+     "which takes no writes. Empty: source.dsn.",
+     {.may_be_empty = true, .excluded_by = kLetterTopic, .conninfo = true}},
+    {PIPELINE_OPTION(dead_letters.topic),
+     "Topic for dead letters in place of the table. There is no retry from a topic, "
+     "and no park_key.",
+     {.may_be_empty = true}},
+    {PIPELINE_OPTION(dead_letters.parked_keys_max),
+     "Keys parked at once under park_key. At one more the relay pauses, not ready, "
+     "until one is released.",
+     {.min = 1, .max = 10'000'000}},
+    {PIPELINE_OPTION(dead_letters.burst),
+     "So many dead letters at once; then per_minute. When more come the relay pauses, "
+     "not ready, for then something else than the rows is wrong.",
+     {.min = 1, .max = 1'000'000}},
+    {PIPELINE_OPTION(dead_letters.per_minute),
+     "So many dead letters a minute in the long run.",
+     {.min = 1, .max = 1'000'000}},
+    {PIPELINE_OPTION(dead_letters.automatic_retry),
+     "Send dead letters again by itself. auto: only with park_key, where that keeps "
+     "the order of a key. An outage of Kafka uses up no attempt.",
+     {.words = {"auto", "on", "off"}, .excluded_by = kLetterTopic}},
+    {PIPELINE_OPTION(dead_letters.max_attempts),
+     "So many refusals, the first one counted, and a letter is not sent again by "
+     "itself; `outrider dead-letters retry` still does.",
+     {.min = 1, .max = 1'000, .excluded_by = kLetterTopic}},
+    {PIPELINE_OPTION(dead_letters.retry_first_ms),
+     "Pause before the first automatic retry of a letter; it doubles with each, up to "
+     "retry_max_ms.",
+     {.min = 100, .max = 24 * kHourMs, .excluded_by = kLetterTopic}},
+    {PIPELINE_OPTION(dead_letters.retry_max_ms),
+     "Longest pause between two automatic retries of a letter.",
+     {.min = 100, .max = 24 * kHourMs, .excluded_by = kLetterTopic}},
+    {PIPELINE_OPTION(cleanup.retention_ms),
+     "Published rows are removed from the outbox tables when they are this old. 0: "
+     "nothing is removed.",
+     {.min = 0, .max = 10 * 365 * 24 * kHourMs}},
+    {PIPELINE_OPTION(cleanup.method),
+     "rows: they are deleted. drop_partitions, detach_partitions: whole partitions go, "
+     "and new ones are made ahead; for a table like that of "
+     "`sql/outbox_table_partitioned.sql`.",
+     {.words = {"rows", "drop_partitions", "detach_partitions"}}},
+    {PIPELINE_OPTION(cleanup.time_column),
+     "Column that tells how old a row is. A time without zone is taken as UTC. With "
+     "`source.mode: polling` it is `processed_at` instead, for rows.",
+     {}},
+    {PIPELINE_OPTION(cleanup.rows_per_second),
+     "At most so many rows are deleted in a second, on average.",
+     {.min = 1, .max = 1'000'000}},
+    {PIPELINE_OPTION(cleanup.days_ahead),
+     "How many days ahead partitions are made; not with `method: rows`.",
+     {.min = 1, .max = 366}},
+    {PIPELINE_OPTION(limits.in_flight_records_max),
+     "Records waiting for Kafka's acknowledgement at which reading pauses; it goes on "
+     "at half. Read again at SIGHUP; the Kafka client's own queue is sized when a "
+     "producer is made, and holds twice the limit of that time.",
+     {.min = 1, .max = 10'000'000, .reloads = true}},
+    {PIPELINE_OPTION(limits.in_flight_bytes_max),
+     "The same in bytes. One larger event still passes, alone. Read again at SIGHUP.",
+     {.min = 1'024, .max = 16 * kGiB, .reloads = true}},
+    {PIPELINE_OPTION(limits.shutdown_timeout_ms),
+     "Longest time from SIGTERM to the last acknowledgement. Past it the relay ends "
+     "with its own exit code and duplicates are possible. Read again at SIGHUP.",
+     {.min = 0, .max = 24 * kHourMs, .reloads = true}},
+};
+
+}  // namespace
+
+const std::vector<Option>& options() { return kOptions; }
+
+}  // namespace outrider
