@@ -1,10 +1,10 @@
 #include "admin/letter_jobs.h"
 #include "outrider/base/hex.h"
+#include "outrider/base/timestamp_text.h"
 #include "outrider/base/utf8.h"
 
 #include <chrono>
 #include <cstddef>
-#include <cstdio>
 #include <optional>
 #include <utility>
 #include <vector>
@@ -310,17 +310,8 @@ class RetryJob final : public BaseJob {
 }  // namespace
 
 std::string time_text(WallTime time) {
-  using std::chrono::floor;
-  const auto day = floor<std::chrono::days>(time);
-  const std::chrono::year_month_day date(day);
-  const std::chrono::hh_mm_ss clock(floor<std::chrono::milliseconds>(time - day));
-  char text[48];
-  std::snprintf(
-      text, sizeof text, "%04d-%02u-%02uT%02d:%02d:%02d.%03dZ", static_cast<int>(date.year()),
-      static_cast<unsigned>(date.month()), static_cast<unsigned>(date.day()),
-      static_cast<int>(clock.hours().count()), static_cast<int>(clock.minutes().count()),
-      static_cast<int>(clock.seconds().count()), static_cast<int>(clock.subseconds().count()));
-  return text;
+  const auto ms = std::chrono::floor<std::chrono::milliseconds>(time.time_since_epoch());
+  return rfc3339_text(ms.count()).value_or("");
 }
 
 namespace {
