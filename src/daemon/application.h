@@ -5,7 +5,7 @@
 // then each pipeline (Kafka's reports free space, then changes are pulled, then status), then the
 // control socket, then HTTP.
 // Thread: it is the loop thread. A second SIGTERM or SIGINT ends at once; SIGHUP reads the
-// configuration again (application_reload.cc).
+// configuration again.
 #pragma once
 
 #include <memory>
