@@ -12,12 +12,15 @@ endif()
 option(OUTRIDER_TESTS "Build the tests" OFF)
 option(OUTRIDER_FUZZ "Build the fuzzers with libFuzzer (clang)" OFF)
 option(OUTRIDER_WERROR "Warnings are errors" OFF)
+option(OUTRIDER_SANITIZED_CORE "Also link the core's tests with a sanitized core" OFF)
 set(OUTRIDER_SANITIZE "" CACHE STRING "Sanitizers, e.g. address,undefined")
 
 find_program(OUTRIDER_CCACHE ccache)
 if(OUTRIDER_CCACHE)
-  # Relative paths, so that checkouts in different folders share the cache.
-  set(CMAKE_CXX_COMPILER_LAUNCHER env CCACHE_BASEDIR=${CMAKE_SOURCE_DIR} ${OUTRIDER_CCACHE})
+  # Relative paths, so that checkouts in different folders share the cache. Without this sloppiness
+  # ccache stores nothing that uses a precompiled header.
+  set(CMAKE_CXX_COMPILER_LAUNCHER env CCACHE_BASEDIR=${CMAKE_SOURCE_DIR}
+                                  CCACHE_SLOPPINESS=pch_defines,time_macros ${OUTRIDER_CCACHE})
 endif()
 
 add_compile_options(-Wall -Wextra -Wpedantic -Wconversion -Wshadow -Wnon-virtual-dtor
@@ -29,9 +32,9 @@ endif()
 if(OUTRIDER_WERROR)
   add_compile_options(-Werror)
 endif()
+set(OUTRIDER_SANITIZER_FLAGS -fno-omit-frame-pointer -fno-sanitize-recover=all)
 if(OUTRIDER_SANITIZE)
-  add_compile_options(-fsanitize=${OUTRIDER_SANITIZE} -fno-omit-frame-pointer
-                      -fno-sanitize-recover=all)
+  add_compile_options(-fsanitize=${OUTRIDER_SANITIZE} ${OUTRIDER_SANITIZER_FLAGS})
   add_link_options(-fsanitize=${OUTRIDER_SANITIZE})
 endif()
 

@@ -25,7 +25,27 @@ function(outrider_unity_group target group regex)
   get_target_property(sources ${target} SOURCES)
   list(FILTER sources INCLUDE REGEX "${regex}")
   if(sources)
-    set_source_files_properties(${sources} PROPERTIES UNITY_GROUP ${group})
+    set_source_files_properties(${sources} TARGET_DIRECTORY ${target}
+                                PROPERTIES UNITY_GROUP ${group})
+  endif()
+endfunction()
+
+# outrider_optimise_group(<target> <group> <flag>): as outrider_optimise, for one unit. The flag is
+# set on the generated file, since CMake takes a source with flags of its own out of its unit.
+function(outrider_optimise_group target group flag)
+  set_source_files_properties(
+    ${CMAKE_CURRENT_BINARY_DIR}/CMakeFiles/${target}.dir/Unity/unity_${group}_cxx.cxx
+    PROPERTIES COMPILE_OPTIONS $<$<CONFIG:Release,RelWithDebInfo>:${flag}>)
+endfunction()
+
+# outrider_cold(<target> [<regex>]): no row passes through this module, or through its matching
+# sources, so they are optimised only lightly.
+function(outrider_cold target)
+  if(ARGC EQUAL 1)
+    outrider_optimise(${target} -O1)
+  else()
+    outrider_unity_group(${target} cold "${ARGV1}")
+    outrider_optimise_group(${target} cold -O1)
   endif()
 endfunction()
 

@@ -1,4 +1,5 @@
 outrider_module(admin outrider_pipeline outrider_control outrider_version)
+outrider_cold(outrider_admin)
 outrider_unity_group(outrider_admin republish "/republish_job\\.cc$")
 
 # The page goes into the binary; a change of it is a reason to read it again.

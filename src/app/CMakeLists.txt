@@ -1,6 +1,14 @@
-add_executable(outrider main.cc)
-target_link_libraries(outrider PRIVATE outrider_verify outrider_commands outrider_cli outrider_demo
-                                       outrider_version CLI11::CLI11)
+outrider_module(app outrider_verify outrider_commands outrider_cli outrider_demo outrider_version)
+target_link_libraries(outrider_app PRIVATE CLI11::CLI11)
+# CLI11 parses one command line, in less time than it takes to optimise any function of it.
+outrider_optimise(outrider_app -O0)
+
+# Of an inline function the linker keeps the first copy, so the fully optimised objects go first.
+add_executable(outrider)
+foreach(module relay decode route postgres kafka debezium base loop pipeline stdout)
+  target_sources(outrider PRIVATE $<FILTER:$<TARGET_OBJECTS:outrider_${module}>,EXCLUDE,unity_cold>)
+endforeach()
+target_link_libraries(outrider PRIVATE outrider_app)
 # malloc for the whole process, the libraries included (docs/adr/0028). Sanitizers bring their own.
 if(NOT OUTRIDER_SANITIZE)
   find_library(OUTRIDER_MIMALLOC mimalloc REQUIRED)

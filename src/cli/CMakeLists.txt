@@ -1,2 +1,3 @@
 outrider_module(cli outrider_config)
 target_link_libraries(outrider_cli PRIVATE CLI11::CLI11)
+outrider_optimise(outrider_cli -O0)  # CLI11, as in src/app.

@@ -1,1 +1,2 @@
 outrider_module(control outrider_base outrider_loop)
+outrider_cold(outrider_control)

@@ -1,1 +1,2 @@
 outrider_module(daemon outrider_admin outrider_metrics outrider_version)
+outrider_cold(outrider_daemon)

@@ -1,1 +1,2 @@
 outrider_module(metrics outrider_pipeline outrider_version)
+outrider_cold(outrider_metrics)

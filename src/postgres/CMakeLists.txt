@@ -1,8 +1,9 @@
 pkg_check_modules(LIBPQ REQUIRED IMPORTED_TARGET libpq)
 outrider_module(postgres outrider_base outrider_loop outrider_decode outrider_route
                 PkgConfig::LIBPQ)
-outrider_unity_group(outrider_postgres setup
-                     "/postgres/(schema/|preflight/|catalog/|cleanup/|client/sql_session)")
+outrider_cold(outrider_postgres
+              "/postgres/(schema/|preflight/|catalog/|cleanup/|client/sql_session)")
+outrider_unity_group(outrider_postgres main "/catalog/(partition_map|catalog_gate)\\.cc$")
 outrider_unity_group(outrider_postgres tables "/postgres/(dead_letters|polling|snapshot)/")
 
 # `outrider init` installs the same objects as the shipped files (embedded_sql.h).

@@ -1,1 +1,2 @@
 outrider_module(verify outrider_commands)
+outrider_cold(outrider_verify)

@@ -1,23 +1,32 @@
 # The simulator over the real core, and the same simulator over deliberately broken cores.
-set(sim_sources sim_main.cc sim_world.cc fake_source.cc fake_reader.cc fake_sink.cc
-                fake_place.cc invariants.cc)
-
-# Compiled once for the real core and for every mutant that changes no header.
-add_library(sim_objects OBJECT ${sim_sources})
+file(GLOB sources CONFIGURE_DEPENDS *.cc)
+add_library(sim_objects OBJECT ${sources})
 target_include_directories(sim_objects PRIVATE ${CMAKE_SOURCE_DIR}/tests)
 target_link_libraries(sim_objects PUBLIC outrider_relay outrider_postgres)
+outrider_unity(sim_objects)
+outrider_file_local(sim_objects link_error)
 
-add_executable(sim $<TARGET_OBJECTS:sim_objects>)
-target_link_libraries(sim PRIVATE outrider_postgres outrider_relay outrider_decode outrider_route
-                                  outrider_base)
+add_executable(sim)
+target_link_libraries(sim PRIVATE sim_objects)
 add_test(NAME sim_seeds COMMAND sim --seeds 10000)
-set_tests_properties(sim_seeds PROPERTIES LABELS sim TIMEOUT 300)
+set_tests_properties(sim_seeds PROPERTIES LABELS sim TIMEOUT 300 COST 100)
+outrider_sanitized_test(sim sim_objects MODULES relay postgres route decode base
+                        ARGUMENTS --seeds 300)
 
 add_custom_target(simulators DEPENDS sim)
 
 include(${CMAKE_SOURCE_DIR}/tests/support/mutant.cmake)
 
-# A mutant is the core with a piece of text replaced; further pairs may follow.
+# A mutant's file is linked ahead of this core, and the linker keeps the first definition of each
+# function. That replaces every call only because nothing here is inlined.
+outrider_precompile(relay_headers <outrider/relay/relay.h> <algorithm>)
+target_link_libraries(relay_headers PRIVATE outrider_relay)
+add_library(unoptimised_relay STATIC)
+outrider_recompile(unoptimised_relay relay)
+outrider_unoptimised(unoptimised_relay relay_headers)
+
+# A mutant is the core with a piece of text replaced; further pairs may follow. In a header it must
+# leave the layout of the types alone, since the simulator itself is not compiled again.
 function(outrider_mutant name file from to)
   set(dir ${CMAKE_CURRENT_BINARY_DIR}/mutants/${name})
 
@@ -31,32 +40,22 @@ function(outrider_mutant name file from to)
     math(EXPR at "${at} + 2")
   endwhile()
   set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS ${source})
-  set(simulator $<TARGET_OBJECTS:sim_objects>)
+  string(REGEX REPLACE "^(include|src)/" "${dir}/" changed ${file})
+  outrider_write(${changed} "${text}")
+
+  add_library(mutant_${name} OBJECT)
+  target_link_libraries(mutant_${name} PRIVATE outrider_relay)
   if(file MATCHES "\\.h$")
-    # Everything that may include the header is compiled anew, the core in one piece.
-    file(GLOB sources CONFIGURE_DEPENDS RELATIVE ${CMAKE_SOURCE_DIR}/src
-         ${CMAKE_SOURCE_DIR}/src/relay/*.cc)
-    list(TRANSFORM sources REPLACE "(.+)" "#include \"\\1\"\n")
-    list(JOIN sources "" includes)
-    set(sources ${dir}/core.cc)
-    outrider_write(${sources} "${includes}")
-    set(simulator ${sim_sources})
-    string(REGEX REPLACE "^include/" "" relative ${file})
-    outrider_write(${dir}/include/${relative} "${text}")
+    outrider_recompile(mutant_${name} relay)
+    target_include_directories(mutant_${name} BEFORE PRIVATE ${dir})
+    outrider_unoptimised(mutant_${name})
   else()
-    # Of the library the linker then takes all files but the one that has this one's symbols.
-    get_filename_component(base ${file} NAME)
-    set(sources ${dir}/${base})
-    outrider_write(${sources} "${text}")
+    target_sources(mutant_${name} PRIVATE ${changed})
+    outrider_unoptimised(mutant_${name} relay_headers)
   endif()
-  add_executable(sim_${name} ${simulator} ${sources})
-  # A mutant runs only until its first breach, which takes less time than optimising it.
-  target_compile_options(sim_${name} PRIVATE -O0
-                         $<$<CXX_COMPILER_ID:GNU>:-Wno-subobject-linkage>)
-  target_include_directories(sim_${name} BEFORE PRIVATE ${dir}/include)
-  target_include_directories(sim_${name} PRIVATE ${CMAKE_SOURCE_DIR}/tests)
-  target_link_libraries(sim_${name} PRIVATE outrider_postgres outrider_relay outrider_decode
-                                            outrider_route outrider_base)
+  add_executable(sim_${name} $<TARGET_OBJECTS:mutant_${name}>)
+  target_link_libraries(sim_${name} PRIVATE unoptimised_relay sim_objects)
+  target_link_options(sim_${name} PRIVATE LINKER:--allow-multiple-definition)
   add_dependencies(simulators sim_${name})
   add_test(NAME sim_catches_${name} COMMAND sim_${name} --seeds 3000 --expect-breach)
   set_tests_properties(sim_catches_${name} PROPERTIES LABELS sim TIMEOUT 300)

@@ -13,6 +13,10 @@ from pathlib import Path
 REVISION = "4cbaf54"
 _ROOT = Path(__file__).resolve().parents[2]
 _FOLDER = _ROOT / "build" / "released"
+_QUICKLY = [
+    "-DCMAKE_CXX_FLAGS_RELEASE=-O0 -DNDEBUG -w",
+    f"-DCMAKE_PROJECT_INCLUDE={Path(__file__).resolve().with_suffix('.cmake')}",
+]
 
 
 def binary(optimised=False):
@@ -23,7 +27,7 @@ def binary(optimised=False):
     with open(_FOLDER / "lock", "w", encoding="ascii") as lock:
         fcntl.flock(lock, fcntl.LOCK_EX)
         if not path.exists():
-            _build(path, "-O3" if optimised else "-O0")
+            _build(path, [] if optimised else _QUICKLY)
     return str(path)
 
 
@@ -38,14 +42,13 @@ def extract(folder):
     (folder / "VERSION").write_text(f"0.1.0-{REVISION}\n")
 
 
-def _build(path, level):
+def _build(path, options):
     source = _FOLDER / "source"
     shutil.rmtree(source, ignore_errors=True)
     source.mkdir()
     extract(source)
-    flags = f"-DCMAKE_CXX_FLAGS_RELEASE={level} -DNDEBUG"
     for arguments in (
-        ["--preset", "release", "-Wno-dev", "--log-level=WARNING", flags],
+        ["--preset", "release", "-Wno-dev", "--log-level=WARNING", *options],
         ["--build", "build/release", "--target", "outrider"],
     ):
         subprocess.run(["cmake", *arguments], cwd=source, stdout=sys.stderr, check=True)

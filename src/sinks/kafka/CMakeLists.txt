@@ -1,3 +1,3 @@
 pkg_check_modules(rdkafka REQUIRED IMPORTED_TARGET GLOBAL rdkafka>=2.0.2)
 outrider_module(kafka outrider_base outrider_loop PkgConfig::rdkafka)
-outrider_unity_group(outrider_kafka doctor "/doctor_probe\\.cc$")
+outrider_cold(outrider_kafka "/doctor_probe\\.cc$")

@@ -6,9 +6,6 @@
 include(${CMAKE_CURRENT_LIST_DIR}/../../support/mutant.cmake)
 
 if(NOT CMAKE_SCRIPT_MODE_FILE)
-  add_library(wrong_builds_main OBJECT EXCLUDE_FROM_ALL ${CMAKE_SOURCE_DIR}/src/app/main.cc)
-  target_link_libraries(wrong_builds_main PUBLIC outrider_verify outrider_commands outrider_cli
-                                                 outrider_demo CLI11::CLI11)
   add_custom_target(wrong_builds)
 endif()
 
@@ -28,16 +25,18 @@ function(outrider_wrong_build name file)
     return()
   endif()
   set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS ${source})
-  # Of the library the linker then takes all files but the one that has this one's symbols; so
-  # that one must not be compiled in a piece with others.
-  string(REGEX MATCH "^src/(sinks/)?[a-z]+" module ${file})
-  set_source_files_properties(${source} DIRECTORY ${CMAKE_SOURCE_DIR}/${module}
-                              PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
   get_filename_component(base ${file} NAME)
   set(changed ${CMAKE_CURRENT_BINARY_DIR}/wrong_builds/${name}/${base})
   outrider_write(${changed} "${text}")
-  add_executable(outrider_${name} EXCLUDE_FROM_ALL ${changed})
-  target_link_libraries(outrider_${name} PRIVATE wrong_builds_main)
+  # The module is compiled again with the changed file, so the linker takes nothing of its
+  # library.
+  string(REGEX REPLACE "^src/(sinks/)?([a-z]+)/.*" "\\2" module ${file})
+  add_executable(outrider_${name} EXCLUDE_FROM_ALL)
+  outrider_recompile(outrider_${name} ${module})
+  get_target_property(sources outrider_${name} SOURCES)
+  list(REMOVE_ITEM sources ${source})
+  set_property(TARGET outrider_${name} PROPERTY SOURCES ${sources} ${changed})
+  target_link_libraries(outrider_${name} PRIVATE outrider_app)
   add_dependencies(wrong_builds outrider_${name})
 endfunction()
 
