@@ -93,8 +93,7 @@ std::optional<MonoTime> SlotOpener::deadline() const {
     return std::min(next_poll_, slot_watch_.deadline());
   }
   const bool polls = control_.idle() && phase_ == Phase::creating;
-  return first_deadline(polls ? next_poll_ : control_.deadline(),
-                        walsender_.connection().deadline());
+  return earliest(polls ? next_poll_ : control_.deadline(), walsender_.connection().deadline());
 }
 
 Result<> SlotOpener::begin_preflight(Now now) {

@@ -40,9 +40,4 @@ struct OpenedSlot {
   }
 };
 
-inline std::optional<MonoTime> first_deadline(std::optional<MonoTime> a,
-                                              std::optional<MonoTime> b) {
-  return a && b ? std::min(*a, *b) : (a ? a : b);
-}
-
 }  // namespace outrider

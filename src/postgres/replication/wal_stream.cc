@@ -197,11 +197,11 @@ std::optional<MonoTime> WalStream::deadline() const {
   if (finishing_) {
     return connection_.deadline();
   }
-  std::optional<MonoTime> at = first_deadline(connection_.deadline(), watch_.deadline());
+  std::optional<MonoTime> at = earliest(connection_.deadline(), watch_.deadline());
   if (reading_ && !resolver_.holding()) {
-    at = first_deadline(at, silence_.deadline());
+    at = earliest(at, silence_.deadline());
   }
-  return deferred_reply_ ? first_deadline(at, reply_allowed_) : at;
+  return deferred_reply_ ? earliest(at, reply_allowed_) : at;
 }
 
 }  // namespace outrider
