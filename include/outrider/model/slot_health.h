@@ -19,7 +19,6 @@ namespace outrider {
 
 struct SlotHealth {
   MonoTime seen_at{};  ///< When it was asked: the answer is at least as new.
-  WallTime seen_at_wall{};
   std::chrono::milliseconds clock_ahead{0};  ///< The server's, of ours.
   /// So long an asynchronous commit may lie behind wal_end (manual, "Asynchronous Commit").
   std::chrono::milliseconds write_delay{0};

@@ -63,7 +63,6 @@ std::optional<SlotHealth> read_slot_health(const QueryResult& rows, Now asked) {
   }
   SlotHealth health;
   health.seen_at = asked.mono;
-  health.seen_at_wall = asked.wall;
   if (const std::optional<std::int64_t> now_ms = rows.number(0, "now_ms")) {
     health.clock_ahead = std::chrono::duration_cast<std::chrono::milliseconds>(
         WallTime(std::chrono::milliseconds(*now_ms)) - asked.wall);

@@ -301,10 +301,10 @@ bool KafkaClient::has_work() const {
 
 std::optional<MonoTime> KafkaClient::deadline(bool records_in_flight) const {
   const milliseconds login_timeout(settings_.login_patience_ms);
-  auto due = sooner(topics_.deadline(), link_.deadline(login_timeout, now_.mono));
+  auto due = earliest(topics_.deadline(), link_.deadline(login_timeout, now_.mono));
   if (!usable()) return due;
-  if (!link_.trouble(now_.mono).empty()) due = sooner(due, poll_credentials_at_);
-  return sooner(due, producer_->refresh.deadline(records_in_flight));
+  if (!link_.trouble(now_.mono).empty()) due = earliest(due, poll_credentials_at_);
+  return earliest(due, producer_->refresh.deadline(records_in_flight));
 }
 
 std::string KafkaClient::trouble() const {

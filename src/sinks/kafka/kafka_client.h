@@ -24,10 +24,6 @@
 
 namespace outrider {
 
-inline std::optional<MonoTime> sooner(std::optional<MonoTime> a, std::optional<MonoTime> b) {
-  return !a || (b && *b < *a) ? b : a;
-}
-
 class KafkaClient {
  public:
   struct Loss {

@@ -354,8 +354,8 @@ std::optional<MonoTime> ProducerSink::deadline() const {
   if (client_.has_work()) return client_.now().mono;
   const std::optional<MonoTime> due = client_.deadline(reports_due());
   const KafkaClient::Loss* loss = client_.loss();
-  if (loss == nullptr) return sooner(due, store_.deadline(reports_due()));
-  return reporting_.loss_told ? due : sooner(due, loss->since + kLossDelay);
+  if (loss == nullptr) return earliest(due, store_.deadline(reports_due()));
+  return reporting_.loss_told ? due : earliest(due, loss->since + kLossDelay);
 }
 
 }  // namespace outrider

@@ -231,9 +231,9 @@ std::optional<MonoTime> KafkaCheckpointStore::deadline(bool records_in_flight) c
   if (!session_.open()) return due;
   const bool writing = use_.writes_in_flight > 0;
   if (client_.exactly_once()) {
-    return sooner(due, client_.transactions().deadline(records_in_flight || writing));
+    return earliest(due, client_.transactions().deadline(records_in_flight || writing));
   }
-  return writing ? due : sooner(due, schedule_.deadline());
+  return writing ? due : earliest(due, schedule_.deadline());
 }
 
 }  // namespace outrider

@@ -191,10 +191,9 @@ std::string LinkWatch::outage_text() const {
 
 std::optional<MonoTime> LinkWatch::deadline(milliseconds patience, MonoTime now) const {
   std::optional<MonoTime> due;
-  const auto consider = [&due](MonoTime time) { due = due ? std::min(*due, time) : time; };
-  if (!answered_ || outage_) consider(look_at_);
-  if (outage_ && !in_outage(now)) consider(outage_->since + kOutageGrace);
-  if (login_ && !acknowledged_) consider(login_->since + patience);
+  if (!answered_ || outage_) due = look_at_;
+  if (outage_ && !in_outage(now)) due = earliest(due, outage_->since + kOutageGrace);
+  if (login_ && !acknowledged_) due = earliest(due, login_->since + patience);
   return due;
 }
 
