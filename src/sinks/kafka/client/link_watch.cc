@@ -67,8 +67,10 @@ void LinkWatch::reset(MonoTime now) {
 }
 
 void LinkWatch::take_client_error(rd_kafka_event_t* event, MonoTime now) {
-  rd_kafka_resp_err_t code = rd_kafka_event_error(event);
-  std::string text = text_of(rd_kafka_event_error_string(event));
+  take_client_error(rd_kafka_event_error(event), text_of(rd_kafka_event_error_string(event)), now);
+}
+
+void LinkWatch::take_client_error(rd_kafka_resp_err_t code, const std::string& text, MonoTime now) {
   if (code == RD_KAFKA_RESP_ERR__TRANSPORT && refuses_certificate(text)) {
     code = RD_KAFKA_RESP_ERR__SSL;
   }
@@ -78,7 +80,10 @@ void LinkWatch::take_client_error(rd_kafka_event_t* event, MonoTime now) {
     error.hint += kScramHint;
   }
   error.message = "no connection to Kafka: " + text;
-  if (error.kind == ErrorKind::configuration && !login_) login_ = Complaint{error, now};
+  if (error.kind == ErrorKind::configuration) {
+    // The latest cause: a handshake that a restart cut short must not hide a refused password.
+    login_ = Complaint{error, login_ ? login_->since : now};
+  }
   if (error.kind == ErrorKind::configuration || code == RD_KAFKA_RESP_ERR__ALL_BROKERS_DOWN) {
     if (!outage_) {
       outage_ = Complaint{error, now};

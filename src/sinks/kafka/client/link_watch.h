@@ -25,6 +25,7 @@ class LinkWatch {
 
   /// An error event that is not a fatal error of the producer.
   void take_client_error(rd_kafka_event_t* event, MonoTime now);
+  void take_client_error(rd_kafka_resp_err_t code, const std::string& text, MonoTime now);
   void take_log_line(rd_kafka_event_t* event, MonoTime now);
 
   /// A broker answered.
