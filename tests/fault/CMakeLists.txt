@@ -4,12 +4,12 @@ if(TARGET outrider_kafka)
   add_executable(fault_kafka ${sources} ${CMAKE_CURRENT_SOURCE_DIR}/../support/mock_broker.cc)
   target_link_libraries(fault_kafka PRIVATE outrider_kafka)
   outrider_gtest(fault_kafka)
-  # They mostly wait, so a part of them waits beside the other.
+  # They mostly wait, so they start first (COST) and wait beside the other tests.
   foreach(shard 0 1)
     add_test(NAME fault_kafka_${shard} COMMAND fault_kafka)
     set_tests_properties(
       fault_kafka_${shard}
-      PROPERTIES LABELS fault TIMEOUT 240
+      PROPERTIES LABELS fault TIMEOUT 240 COST 90
                  ENVIRONMENT "GTEST_TOTAL_SHARDS=2;GTEST_SHARD_INDEX=${shard}")
   endforeach()
 
@@ -19,5 +19,5 @@ if(TARGET outrider_kafka)
                                               outrider_postgres)
   outrider_gtest(sink_contract)
   add_test(NAME sink_contract COMMAND sink_contract)
-  set_tests_properties(sink_contract PROPERTIES LABELS fault TIMEOUT 240)
+  set_tests_properties(sink_contract PROPERTIES LABELS fault TIMEOUT 240 COST 80)
 endif()

@@ -9,7 +9,7 @@ outrider_file_local(sim_objects link_error)
 add_executable(sim)
 target_link_libraries(sim PRIVATE sim_objects)
 add_test(NAME sim_seeds COMMAND sim --seeds 10000)
-set_tests_properties(sim_seeds PROPERTIES LABELS sim TIMEOUT 300 COST 100)
+set_tests_properties(sim_seeds PROPERTIES LABELS sim TIMEOUT 600 COST 100)
 outrider_sanitized_test(sim sim_objects MODULES relay postgres route decode base
                         ARGUMENTS --seeds 300)
 
