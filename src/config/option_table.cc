@@ -13,6 +13,11 @@ const std::vector<Option> kOptions = {
      "Version of this file's format, the first thing to write. This release reads "
      "version 1.",
      {.min = 1, .max = 1, .required = true, .file_only = true}},
+    {PROCESS_OPTION(on_pipeline_failure),
+     "When a pipeline stops on an error. exit: the process ends. isolate: the others go on, "
+     "`outrider restart` starts it again, and a fenced one becomes a standby; the process ends "
+     "when no pipeline is left.",
+     {.words = {"exit", "isolate"}}},
     {PROCESS_OPTION(log.level),
      "Least important log line that is still written. Read again at SIGHUP; "
      "`outrider log-level` changes it until then.",
@@ -32,8 +37,8 @@ const std::vector<Option> kOptions = {
      {.may_be_empty = true, .hidden = true}},
     {PROCESS_OPTION(control.socket),
      "Absolute path of the Unix socket through which `outrider status`, `pause`, "
-     "`resume`, `log-level`, `republish` and `dead-letters` reach this process, for example "
-     "`/run/outrider-shop/control.sock`. Only the relay's user and root may use it; "
+     "`resume`, `restart`, `log-level`, `republish` and `dead-letters` reach this process, for "
+     "example `/run/outrider-shop/control.sock`. Only the relay's user and root may use it; "
      "its folder has to exist. Empty: no such commands.",
      {.may_be_empty = true}},
     {PIPELINE_OPTION(name),
@@ -49,6 +54,11 @@ const std::vector<Option> kOptions = {
      "How to reach the database: any libpq connection string, URI or key=value, several "
      "hosts allowed. Write the password as `${env:NAME}` or `${file:/path}`.",
      {.required = true, .conninfo = true}},
+    {PIPELINE_OPTION(source.name),
+     "Name of the database server, up to 63 of a-z, 0-9 and _. It keeps the checkpoints of "
+     "servers apart that have the same database and slot names and share a position topic. The "
+     "same for a primary and its standbys. Empty: none.",
+     {.may_be_empty = true}},
     {PIPELINE_OPTION(source.slot),
      "Name of the logical replication slot: 1 to 63 of a-z, 0-9 and _. Each pipeline "
      "needs its own.",
@@ -56,6 +66,10 @@ const std::vector<Option> kOptions = {
     {PIPELINE_OPTION(source.create_slot),
      "Create the slot when it does not exist. Rows written before that moment are not "
      "relayed.",
+     {}},
+    {PIPELINE_OPTION(source.failover_slot),
+     "Create the slot as a failover slot, which PostgreSQL 17 and later copy to standbys. Never "
+     "list such a slot under Patroni's `slots`.",
      {}},
     {PIPELINE_OPTION(source.snapshot),
      "Rows that are in the outbox tables before the slot is made. never: they are not relayed. "
@@ -299,8 +313,8 @@ const std::vector<Option> kOptions = {
      "Settings of a created topic by Kafka's own names, such as `retention.ms`.",
      {.may_be_empty = true}},
     {PIPELINE_OPTION(kafka.fatal_errors_max),
-     "So many lost producers within one minute end the relay; fewer mean a new producer "
-     "and a replay.",
+     "After so many lost producers within one minute, each further replacement waits with "
+     "backoff, and the pipeline is not ready.",
      {.min = 1, .max = 1'000}},
     {PIPELINE_OPTION(delivery.guarantee),
      "at_least_once: nothing is lost, a crash may repeat records. exactly_once: nor "
@@ -317,7 +331,8 @@ const std::vector<Option> kOptions = {
      {}},
     {PIPELINE_OPTION(delivery.on_slot_lost),
      "The slot is missing or does not fit what is stored in Kafka. stop: end and say "
-     "which rows may be missing. recreate: make a new slot, log that gap and go on.",
+     "which rows may be missing. recreate: make a new slot, log that gap and go on; also while "
+     "the relay runs, and on a new server.",
      {.words = {"stop", "recreate"}}},
     {PIPELINE_OPTION(delivery.on_expired),
      "An event older than its topic's retention, which Kafka may delete at once. warn: "
@@ -423,6 +438,11 @@ const std::vector<Option> kOptions = {
      "Longest time from SIGTERM to the last acknowledgement. Past it the relay ends "
      "with its own exit code and duplicates are possible. Read again at SIGHUP.",
      {.min = 0, .max = 24 * kHourMs, .reloads = true}},
+    {PIPELINE_OPTION(limits.stall_timeout_ms),
+     "The pipeline is not ready when its oldest pending record, dead letter or checkpoint has "
+     "had no acknowledgement for so long. Exactly once waits at least 2 s longer than "
+     "delivery.transaction_max_ms. Read again at SIGHUP.",
+     {.min = 100, .max = 24 * kHourMs, .reloads = true}},
 };
 
 }  // namespace

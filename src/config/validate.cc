@@ -358,6 +358,10 @@ class Validator {
                                         "\"; allowed in the name of a replication slot: 1 to 63 of "
                                         "a-z, 0-9 and _");
     }
+    if (const std::string& server = config.source.name; !server.empty() && !is_slot_name(server)) {
+      problem(at_ + ".source.name",
+              "found \"" + server + "\"; allowed: at most 63 of a-z, 0-9 and _");
+    }
     unique(names_, config.name, ".name", "the name of");
     unique(slots_, slot, ".source.slot", "the slot of");
   }

@@ -47,9 +47,11 @@ struct PollingConfig {
 struct SourceConfig {
   SourceMode mode = SourceMode::wal;
   PollingConfig polling;
-  SecretText dsn;  ///< libpq conninfo, URI or key=value; several hosts allowed.
+  SecretText dsn;    ///< libpq conninfo, URI or key=value; several hosts allowed.
+  std::string name;  ///< Of the server, in the checkpoint's key; empty: none.
   std::string slot = "outrider";
   bool create_slot = false;
+  bool failover_slot = false;
   SnapshotMode snapshot = SnapshotMode::never;
   /// Of the rows in the snapshot those that polling has left, in its order: `outrider change-over`.
   bool snapshot_after_polling = false;
@@ -63,7 +65,7 @@ struct SourceConfig {
   std::int64_t silence_probe_ms =
       15'000;  ///< Nothing heard for so long: ask for a reply; twice: lost.
   std::int64_t reconnect_first_ms = 100;
-  std::int64_t reconnect_max_ms = 10'000;
+  std::int64_t reconnect_max_ms = 3'000;
   std::int64_t slot_poll_interval_ms =
       250;                                 ///< How often a standby looks whether the slot is free.
   std::int64_t evict_holder_after_ms = 0;  ///< End a silent holder's backend; 0: never.
@@ -175,7 +177,7 @@ struct KafkaConfig {
       properties;  ///< Any librdkafka property that keeps the contract.
   OauthConfig oauth;
   TopicConfig topics;
-  std::int64_t fatal_errors_max = 5;  ///< So many producer losses within a minute end the relay.
+  std::int64_t fatal_errors_max = 5;  ///< Producer losses within a minute before backoff.
 };
 
 enum class OnPoison : std::uint8_t { dead_letter, park_key, stop };
@@ -220,6 +222,7 @@ struct LimitConfig {
   std::int64_t in_flight_records_max = 20'000;
   std::int64_t in_flight_bytes_max = 5 * 1024 * 1024;
   std::int64_t shutdown_timeout_ms = 30'000;
+  std::int64_t stall_timeout_ms = 15'000;  ///< No acknowledgement for so long: not ready.
 };
 
 /// rows: one by one. The others end whole partitions of a table that is partitioned by time.
@@ -263,7 +266,11 @@ struct ControlConfig {
   std::string socket;  ///< Absolute path of the Unix socket for commands; empty: none.
 };
 
+/// exit: a pipeline that fails ends the process. isolate: the others go on.
+enum class OnPipelineFailure : std::uint8_t { exit, isolate };
+
 struct Config {
+  OnPipelineFailure on_pipeline_failure = OnPipelineFailure::exit;
   LogConfig log;
   HttpConfig http;
   ControlConfig control;
