@@ -8,6 +8,7 @@
 
 #include "admin/control_status.h"
 #include "admin/republish_job.h"
+#include "admin/restart_job.h"
 #include "outrider/base/parse_number.h"
 #include "outrider/base/text.h"
 
@@ -185,8 +186,8 @@ Result<LetterOrder> letter_order_of(LetterCommand command, const ControlArgument
 }
 
 ControlCommands::ControlCommands(ControlServer& server, Log& log,
-                                 std::vector<ControlTarget*> targets)
-    : server_(server), log_(log), targets_(std::move(targets)) {}
+                                 std::vector<ControlTarget*> targets, CommandAccess access)
+    : server_(server), log_(log), targets_(std::move(targets)), access_(std::move(access)) {}
 
 void ControlCommands::turn(Now now) {
   started_ = started_ ? started_ : now.mono;
@@ -205,6 +206,19 @@ void ControlCommands::turn(Now now) {
     const bool reads = each.job->reads();
     const bool at_place = !reads || taken.insert(each.target).second;
     return each.job->step(at_place, now);
+  });
+}
+
+void ControlCommands::end_jobs_of(const ControlTarget& target) {
+  const Error stopped{ErrorKind::transient,
+                      "pipeline \"" + target.name() + "\" stopped before the command was done",
+                      "give the command again when the pipeline runs",
+                      {}};
+  running_.remove_if([&](const Running& each) {
+    if (each.target == &target && server_.is_open(each.session)) {
+      server_.finish(each.session, control_error_line(stopped));
+    }
+    return each.target == &target;
   });
 }
 
@@ -227,7 +241,8 @@ Result<> ControlCommands::begin(const ControlRequest& request, Now now) {
     return begin_republish(request, now);
   }
   const bool sets = request.command == "pause" || request.command == "resume";
-  if (!sets && request.command != "status") {
+  const bool restarts = request.command == "restart";
+  if (!sets && !restarts && request.command != "status") {
     return fail(ErrorKind::configuration, "this relay has no command \"" + request.command + "\"",
                 "use the outrider of the same version as the running relay");
   }
@@ -236,6 +251,9 @@ Result<> ControlCommands::begin(const ControlRequest& request, Now now) {
     if (name != "pipeline") {
       return refused("argument \"" + name + "\" is unknown");
     }
+  }
+  if (restarts) {
+    return begin_restart(request, targets, now);
   }
   if (sets) {
     set_paused(request, targets, now);
@@ -249,7 +267,7 @@ void ControlCommands::status(const ControlRequest& request,
                              const std::vector<ControlTarget*>& targets, Now now) {
   JsonWriter json;
   json.open_object().name("result");
-  append_process_status(json, *started_, {targets.begin(), targets.end()}, now);
+  append_process_status(json, *started_, {targets.begin(), targets.end()}, now, access_);
   json.close_object();
   server_.finish(request.session, json.json());
 }
@@ -286,6 +304,26 @@ void ControlCommands::set_paused(const ControlRequest& request,
   server_.finish(request.session, json.json());
 }
 
+Result<> ControlCommands::begin_restart(const ControlRequest& request,
+                                        const std::vector<ControlTarget*>& targets, Now now) {
+  std::vector<ControlTarget*> failed = targets;
+  std::erase_if(failed, [](const ControlTarget* target) { return !target->health().failure; });
+  if (failed.empty() && request.arguments.contains("pipeline")) {
+    return fail(ErrorKind::configuration,
+                "pipeline \"" + targets.front()->name() +
+                    "\" has not failed: " + targets.front()->health().reason,
+                "only a failed pipeline can be restarted; the others retry by themselves");
+  }
+  for (ControlTarget* target : failed) {
+    OUTRIDER_TRY(target->request_restart());
+    log_.write(LogLevel::warn, "restart requested by an operator",
+               {{"pipeline", target->name()}, {"uid", request.uid}});
+  }
+  running_.push_back({nullptr, request.session,
+                      make_restart_job(server_, request.session, std::move(failed), now)});
+  return {};
+}
+
 Result<> ControlCommands::begin_letters(const ControlRequest& request, LetterCommand command,
                                         Now now) {
   OUTRIDER_TRY(LetterOrder order, letter_order_of(command, request.arguments));
@@ -300,8 +338,8 @@ Result<> ControlCommands::begin_letters(const ControlRequest& request, LetterCom
                 "the dead letters cannot be read yet" + (trouble.empty() ? "" : ": " + trouble),
                 "ask the relay that holds the slot, or wait until this one is ready");
   }
-  running_.push_back(
-      {&target, make_letter_job(server_, request.session, target, std::move(order), now)});
+  running_.push_back({&target, request.session,
+                      make_letter_job(server_, request.session, target, std::move(order), now)});
   return {};
 }
 
@@ -317,7 +355,7 @@ Result<> ControlCommands::begin_republish(const ControlRequest& request, Now now
   }
   OUTRIDER_TRY(auto republish, target->republish(order));
   running_.push_back(
-      {target,
+      {target, request.session,
        make_republish_job(server_, request.session, std::move(republish), order.dry_run, now),
        true});
   return {};

@@ -1,9 +1,9 @@
 // ControlCommands: carries out what comes over the control socket, a piece a turn.
 //
-// Commands: status, pause, resume, log-level, republish, dead-letters.list|show|retry|discard|
-// release; the arguments and answers of each are in docs/adr/0016-control-socket.md. Owns the jobs
-// under way, bounded by the server's clients. Server, log and targets outlive it. Thread: loop.
-// Errors: told to the client.
+// Commands: status, pause, resume, restart, log-level, republish, dead-letters.list|show|retry|
+// discard|release; the arguments and answers of each are in docs/adr/0016-control-socket.md. Owns
+// the jobs under way, bounded by the server's clients. Server, log and targets outlive it. Thread:
+// loop. Errors: told to the client.
 #pragma once
 
 #include <list>
@@ -22,17 +22,22 @@ namespace outrider {
 
 class ControlCommands {
  public:
-  ControlCommands(ControlServer& server, Log& log, std::vector<ControlTarget*> targets);
+  ControlCommands(ControlServer& server, Log& log, std::vector<ControlTarget*> targets,
+                  CommandAccess access = {});
 
   /// Take new requests and go on with what is under way. Each turn, after the server's drive().
   void turn(Now now);
+
+  /// The pipeline has stopped: ends the jobs that use it, with an error for their clients.
+  void end_jobs_of(const ControlTarget& target);
 
   /// When turn() is due even if no descriptor becomes ready.
   std::optional<MonoTime> deadline() const;
 
  private:
   struct Running {
-    ControlTarget* target;
+    ControlTarget* target;  ///< Null for a job that uses no pipeline's connections.
+    std::uint64_t session;
     std::unique_ptr<LetterJob> job;
     bool republishes = false;
   };
@@ -42,6 +47,8 @@ class ControlCommands {
   Result<> set_log_level(const ControlRequest& request);
   void set_paused(const ControlRequest& request, const std::vector<ControlTarget*>& targets,
                   Now now);
+  Result<> begin_restart(const ControlRequest& request, const std::vector<ControlTarget*>& targets,
+                         Now now);
   Result<> begin_letters(const ControlRequest& request, LetterCommand command, Now now);
   Result<> begin_republish(const ControlRequest& request, Now now);
   Result<ControlTarget*> only_target_of(const ControlRequest& request) const;
@@ -51,6 +58,7 @@ class ControlCommands {
   ControlServer& server_;
   Log& log_;
   std::vector<ControlTarget*> targets_;
+  const CommandAccess access_;
   std::list<Running> running_;
   std::optional<MonoTime> started_;
 };

@@ -46,13 +46,20 @@ void append_error(JsonWriter& json, const Error& error) {
 }  // namespace
 
 void append_process_status(JsonWriter& json, MonoTime started,
-                           const std::vector<const ControlTarget*>& targets, Now now) {
+                           const std::vector<const ControlTarget*>& targets, Now now,
+                           const CommandAccess& access) {
   json.open_object().name("schema_version").number(kStatusSchemaVersion);
   json.name("version").text(kVersion).name("pid").number(std::int64_t{getpid()});
   json.name("uptime_s")
       .number(std::int64_t{
           std::chrono::duration_cast<std::chrono::seconds>(now.mono - started).count()});
-  json.name("pipelines").open_array();
+  json.name("control_socket");
+  access.control_socket.empty() ? json.null() : json.text(access.control_socket);
+  json.name("config_args").open_array();
+  for (const std::string& word : access.config_args) {
+    json.text(word);
+  }
+  json.close_array().name("pipelines").open_array();
   for (const ControlTarget* target : targets) {
     target->append_status(json, now);
   }
@@ -60,17 +67,17 @@ void append_process_status(JsonWriter& json, MonoTime started,
 }
 
 void PipelineTarget::append_status(JsonWriter& json, Now now) const {
-  const Relay& relay = pipeline_.relay();
-  const Pipeline::Readiness readiness = pipeline_.readiness();
-  const PipelineConfig& config = pipeline_.config();
-  json.open_object().name("name").text(pipeline_.name());
+  const Relay& relay = current().relay();
+  const Pipeline::Readiness readiness = supervised_.readiness();
+  const PipelineConfig& config = current().config();
+  json.open_object().name("name").text(current().name());
   json.name("phase").text(to_string(relay.phase()));
   json.name("ready").boolean(readiness.ready).name("reason").text(readiness.reason);
-  json.name("role").text(pipeline_.role());
+  json.name("role").text(current().role());
   json.name("paused_by_operator").boolean(relay.paused_by_operator());
   json.name("guarantee")
       .text(config.delivery.guarantee == Delivery::exactly_once ? "exactly_once" : "at_least_once");
-  const WalSource* wal = pipeline_.wal();
+  const WalSource* wal = current().wal();
   json.name("mode").text(wal != nullptr ? "wal" : "polling");
   json.name("slot").text(wal != nullptr ? config.source.slot : std::string());
   json.name("plugin");
@@ -83,29 +90,30 @@ void PipelineTarget::append_status(JsonWriter& json, Now now) const {
   json.number(std::int64_t{std::chrono::duration_cast<std::chrono::seconds>(age).count()});
   append_snapshot(json);
   append_counters(json);
-  append_limits(json, pipeline_);
-  append_catch_up(json, pipeline_, now);
-  append_slot_health(json, pipeline_, now);
-  append_latency(json, pipeline_);
-  append_kafka(json, pipeline_, now);
+  append_limits(json, current());
+  append_catch_up(json, current(), now);
+  append_slot_health(json, current(), now);
+  append_latency(json, current());
+  append_kafka(json, current(), now);
   append_letters(json, now);
   append_links(json);
-  append_recent_errors(json, pipeline_);
+  append_failure(json);
+  append_recent_errors(json, current());
   json.close_object();
 }
 
 void PipelineTarget::append_positions(JsonWriter& json) const {
-  const Relay& relay = pipeline_.relay();
+  const Relay& relay = current().relay();
   const AckTracker& tracker = relay.tracker();
-  json.name("received_lsn").text(pipeline_.at_server(tracker.received_lsn()).to_string());
-  json.name("flushed_lsn").text(pipeline_.at_server(tracker.flushed_lsn()).to_string());
-  json.name("confirmed_lsn").text(pipeline_.at_server(relay.confirmed_lsn()).to_string());
+  json.name("received_lsn").text(current().at_server(tracker.received_lsn()).to_string());
+  json.name("flushed_lsn").text(current().at_server(tracker.flushed_lsn()).to_string());
+  json.name("confirmed_lsn").text(current().at_server(relay.confirmed_lsn()).to_string());
   json.name("in_flight_records").number(tracker.in_flight_records());
   json.name("in_flight_bytes").number(tracker.in_flight_bytes());
 }
 
 void PipelineTarget::append_snapshot(JsonWriter& json) const {
-  const SnapshotSource* snapshot = pipeline_.snapshot();
+  const SnapshotSource* snapshot = current().snapshot();
   const SnapshotStatus status = snapshot != nullptr ? snapshot->status() : SnapshotStatus{};
   json.name("snapshot").open_object().name("state").text(to_string(status.state));
   json.name("table").text(status.table).name("published").number(status.rows).name("total");
@@ -116,73 +124,118 @@ void PipelineTarget::append_snapshot(JsonWriter& json) const {
 void PipelineTarget::append_counters(JsonWriter& json) const {
   json.name("counters").open_object();
   for (const CounterRow& row : kCounters) {
-    json.name(row.name).number(pipeline_.relay().counters().*row.member);
+    json.name(row.name).number(current().relay().counters().*row.member);
   }
   json.close_object();
 }
 
 void PipelineTarget::append_letters(JsonWriter& json, Now now) const {
-  const RetryProgress& retry = pipeline_.relay().retry_progress();
-  const DeadLetterReader* place = pipeline_.dead_letters();
+  const RetryProgress& retry = current().relay().retry_progress();
+  const DeadLetterReader* place = current().dead_letters();
   json.name("dead_letters").open_object();
-  json.name("place").text(place_of(pipeline_.config()));
+  json.name("place").text(place_of(current().config()));
   json.name("ready").boolean(place != nullptr && place->ready());
   json.name("trouble").text(place != nullptr ? place->trouble() : std::string());
-  json.name("stored").number(pipeline_.relay().counters().dead_letters);
-  json.name("parked_keys").number(std::uint64_t{pipeline_.relay().parked_keys()});
+  json.name("stored").number(current().relay().counters().dead_letters);
+  json.name("parked_keys").number(std::uint64_t{current().relay().parked_keys()});
   json.name("retry_running").boolean(retry.running);
-  append_letter_summary(json, pipeline_, now);
+  append_letter_summary(json, current(), now);
   json.close_object();
 }
 
 void PipelineTarget::append_links(JsonWriter& json) const {
-  json.name("database_trouble").text(pipeline_.observer().source_trouble());
-  json.name("kafka_trouble").text(pipeline_.sink().healthy() ? "" : pipeline_.sink().trouble());
-  json.name("relay_trouble").text(pipeline_.relay().trouble());
+  json.name("database_trouble").text(current().observer().source_trouble());
+  json.name("kafka_trouble").text(current().kafka_trouble());
+  json.name("relay_trouble").text(current().relay_trouble());
   json.name("stop_error");
-  if (const std::optional<Error>& error = pipeline_.relay().stop_error()) {
+  if (const std::optional<Error>& error = current().relay().stop_error()) {
     append_error(json, *error);
   } else {
     json.null();
   }
 }
 
-void PipelineTarget::pause(Now) { pipeline_.relay().pause(); }
+void PipelineTarget::append_failure(JsonWriter& json) const {
+  json.name("failed").boolean(supervised_.failed());
+  json.name("restarting").boolean(supervised_.restarting());
+  json.name("restarts").number(supervised_.restarts());
+  json.name("stall");
+  if (const std::optional<Stall> stall = current().stall()) {
+    json.open_object().name("seconds").number(std::int64_t{stall->duration.count()});
+    json.name("side").text(stall->side).name("code").text(stall->code);
+    json.name("reason").text(stall->reason).close_object();
+  } else {
+    json.null();
+  }
+}
 
-void PipelineTarget::resume(Now) { pipeline_.relay().resume(); }
+ControlTarget::Health PipelineTarget::health() const {
+  Pipeline::Readiness readiness = supervised_.readiness();
+  return {readiness.ready, supervised_.failed() ? supervised_.error() : std::nullopt,
+          std::move(readiness.reason)};
+}
+
+Result<> PipelineTarget::request_restart() {
+  if (!load_) {
+    return supervised_.request_restart(current().config());
+  }
+  OUTRIDER_TRY(PipelineConfig config, load_(name()));
+  return supervised_.request_restart(std::move(config));
+}
+
+Error PipelineTarget::not_running() const {
+  return {ErrorKind::transient,
+          "pipeline \"" + name() + "\" is not running",
+          "see why with outrider status, and start it with outrider restart",
+          {}};
+}
+
+Result<std::unique_ptr<Republish>> PipelineTarget::republish(const RepublishOrder& order) {
+  if (current().released()) {
+    return fail(not_running());
+  }
+  return current().republish(order);
+}
+
+void PipelineTarget::pause(Now) { current().relay().pause(); }
+
+void PipelineTarget::resume(Now) { current().relay().resume(); }
 
 Error PipelineTarget::no_letters() const {
-  const DeadLetterConfig& config = pipeline_.config().dead_letters;
+  if (current().released()) {
+    return not_running();
+  }
+  const DeadLetterConfig& config = current().config().dead_letters;
   if (!config.topic.empty()) {
     return {ErrorKind::configuration,
-            "pipeline \"" + pipeline_.name() + "\" keeps its dead letters in the topic \"" +
+            "pipeline \"" + current().name() + "\" keeps its dead letters in the topic \"" +
                 config.topic + "\"",
             "read them there with a consumer; only a table can be listed and retried from",
             {}};
   }
   return {ErrorKind::configuration,
-          "pipeline \"" + pipeline_.name() + "\" keeps no dead letters",
+          "pipeline \"" + current().name() + "\" keeps no dead letters",
           "set dead_letters.on_poison to dead_letter or park_key to keep them in a table",
           {}};
 }
 
 bool PipelineTarget::start_retry(const RetryRequest& request) {
-  if (PollingLetters* letters = pipeline_.polled_letters()) {
+  if (PollingLetters* letters = current().polled_letters()) {
     return letters->start_retry(request.filter);
   }
-  return pipeline_.relay().start_retry(request);
+  return current().relay().start_retry(request);
 }
 
-bool PipelineTarget::hold_retries(bool on) { return pipeline_.relay().hold_retries(on); }
+bool PipelineTarget::hold_retries(bool on) { return current().relay().hold_retries(on); }
 
 RetryProgress PipelineTarget::retry_progress() const {
-  if (const PollingLetters* letters = pipeline_.polled_letters()) {
+  if (const PollingLetters* letters = current().polled_letters()) {
     RetryProgress progress;
     progress.running = letters->retrying();
     progress.queued = letters->retried();
     return progress;
   }
-  return pipeline_.relay().retry_progress();
+  return current().relay().retry_progress();
 }
 
 }  // namespace outrider

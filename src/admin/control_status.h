@@ -4,11 +4,13 @@
 // docs/adr/0016-control-socket.md. Owns nothing. Outlived by the pipeline. Thread: loop.
 #pragma once
 
+#include <functional>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "admin/control_target.h"
-#include "pipeline/pipeline.h"
+#include "pipeline/supervised_pipeline.h"
 
 namespace outrider {
 
@@ -17,33 +19,43 @@ inline constexpr std::int64_t kStatusSchemaVersion = 1;
 
 /// The whole status of this process, as one object.
 void append_process_status(JsonWriter& json, MonoTime started,
-                           const std::vector<const ControlTarget*>& targets, Now now);
+                           const std::vector<const ControlTarget*>& targets, Now now,
+                           const CommandAccess& access = {});
 
 class PipelineTarget final : public ControlTarget {
  public:
-  explicit PipelineTarget(Pipeline& pipeline) : pipeline_(pipeline) {}
+  /// The named pipeline's settings as they are now.
+  using ConfigLoader = std::function<Result<PipelineConfig>(const std::string& name)>;
 
-  const std::string& name() const override { return pipeline_.name(); }
+  /// Without a loader, a restart keeps the settings.
+  explicit PipelineTarget(SupervisedPipeline& supervised, ConfigLoader load = {})
+      : supervised_(supervised), load_(std::move(load)) {}
+
+  const std::string& name() const override { return current().name(); }
   void append_status(JsonWriter& json, Now now) const override;
   void pause(Now now) override;
   void resume(Now now) override;
-  DeadLetterReader* letters() override { return pipeline_.dead_letters(); }
+  Health health() const override;
+  Result<> request_restart() override;
+  DeadLetterReader* letters() override { return current().dead_letters(); }
   Error no_letters() const override;
-  Result<std::unique_ptr<Republish>> republish(const RepublishOrder& order) override {
-    return pipeline_.republish(order);
-  }
+  Result<std::unique_ptr<Republish>> republish(const RepublishOrder& order) override;
   bool start_retry(const RetryRequest& request) override;
   bool hold_retries(bool on) override;
   RetryProgress retry_progress() const override;
 
  private:
+  Pipeline& current() const { return supervised_.current(); }
+  Error not_running() const;
+  void append_failure(JsonWriter& json) const;
   void append_positions(JsonWriter& json) const;
   void append_snapshot(JsonWriter& json) const;
   void append_counters(JsonWriter& json) const;
   void append_letters(JsonWriter& json, Now now) const;
   void append_links(JsonWriter& json) const;
 
-  Pipeline& pipeline_;
+  SupervisedPipeline& supervised_;
+  const ConfigLoader load_;
 };
 
 }  // namespace outrider

@@ -5,7 +5,9 @@
 #pragma once
 
 #include <memory>
+#include <optional>
 #include <string>
+#include <vector>
 
 #include "outrider/base/clock.h"
 #include "outrider/base/json.h"
@@ -14,6 +16,12 @@
 #include "pipeline/republish.h"
 
 namespace outrider {
+
+/// How a command on this host names this process, so that the status page can print whole ones.
+struct CommandAccess {
+  std::string control_socket;            ///< Empty: none.
+  std::vector<std::string> config_args;  ///< Such as -c and an absolute path; never a --set value.
+};
 
 class ControlTarget {
  public:
@@ -25,6 +33,15 @@ class ControlTarget {
 
   virtual void pause(Now now) = 0;
   virtual void resume(Now now) = 0;
+
+  struct Health {
+    bool ready = false;
+    std::optional<Error> failure;  ///< Stopped by this, and no restart is on its way.
+    std::string reason;
+  };
+  virtual Health health() const = 0;
+  /// Of a failed pipeline. Errors: its configuration is refused, or the process is stopping.
+  virtual Result<> request_restart() = 0;
 
   /// The commands' seat at the table of dead letters; null when there is none.
   virtual DeadLetterReader* letters() = 0;

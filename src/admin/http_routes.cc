@@ -20,7 +20,7 @@ constexpr std::string_view kNonceMark = "{{nonce}}";
 constexpr std::chrono::minutes kRepeatInterval{1};
 
 bool is_open(const std::string& path) {
-  return path == "/" || path == "/livez" || path == "/readyz";
+  return path == "/" || path == "/livez" || path == "/readyz" || path == "/readyz/any";
 }
 
 /// A number that nobody can guess, made anew for each answer.
@@ -83,20 +83,25 @@ HttpResponse status_page_response() {
 }
 
 HttpRoutes::HttpRoutes(HttpEndpoint& http, const HttpConfig& config, Log& log, const Clock& clock,
-                       MetricsRegistry& registry)
-    : config_(config), log_(log), clock_(clock), started_(clock.now().mono) {
+                       MetricsRegistry& registry, CommandAccess access)
+    : config_(config),
+      log_(log),
+      clock_(clock),
+      started_(clock.now().mono),
+      access_(std::move(access)) {
   http.set_guard([this](const HttpRequest& request) { return guard(request); });
   http.add_route("/", [](const HttpRequest&) { return status_page_response(); });
   http.add_route("/livez", [this](const HttpRequest&) { return livez(); });
-  http.add_route("/readyz", [this](const HttpRequest&) { return readyz(); });
+  http.add_route("/readyz", [this](const HttpRequest&) { return readyz(false); });
+  http.add_route("/readyz/any", [this](const HttpRequest&) { return readyz(true); });
   http.add_route("/status", [this](const HttpRequest&) { return status(); });
   http.add_route("/metrics", [&registry](const HttpRequest&) {
     return HttpResponse{200, std::string(kMetricsContentType), registry.text()};
   });
 }
 
-void HttpRoutes::add(const Pipeline& pipeline, const ControlTarget& target) {
-  const SourceConfig& source = pipeline.config().source;
+void HttpRoutes::add(const SupervisedPipeline& pipeline, const ControlTarget& target) {
+  const SourceConfig& source = pipeline.current().config().source;
   const std::chrono::milliseconds interval(
       std::max(source.status_interval_ms, source.watch_interval_ms));
   watched_.push_back({&pipeline, LifeWatch(started_, interval)});
@@ -105,7 +110,8 @@ void HttpRoutes::add(const Pipeline& pipeline, const ControlTarget& target) {
 
 void HttpRoutes::note_turn(Now after) {
   for (Watched& each : watched_) {
-    each.life.note(after.mono, each.pipeline->owes_progress(after), each.pipeline->progress_mark());
+    const Pipeline& pipeline = each.pipeline->current();
+    each.life.note(after.mono, pipeline.owes_progress(after), pipeline.progress_mark());
   }
 }
 
@@ -128,27 +134,29 @@ HttpResponse HttpRoutes::livez() const {
   for (const Watched& each : watched_) {
     if (const std::optional<std::chrono::seconds> since = each.life.stuck(now)) {
       stuck += each.pipeline->name() + ": nothing has moved for " + std::to_string(since->count()) +
-               " s although it was due (phase " + to_string(each.pipeline->relay().phase()) + ")\n";
+               " s although it was due (phase " +
+               to_string(each.pipeline->current().relay().phase()) + ")\n";
     }
   }
   return HttpResponse{stuck.empty() ? 200 : 503, kText, stuck.empty() ? "ok\n" : stuck};
 }
 
-HttpResponse HttpRoutes::readyz() const {
-  bool ready = true;
+HttpResponse HttpRoutes::readyz(bool any) const {
+  std::size_t ready = 0;
   std::string body;
   for (const Watched& each : watched_) {
     const Pipeline::Readiness readiness = each.pipeline->readiness();
-    ready = ready && readiness.ready;
+    ready += readiness.ready ? 1 : 0;
     body += each.pipeline->name() + ": " + (readiness.ready ? "ready: " : "not ready: ") +
             readiness.reason + "\n";
   }
-  return HttpResponse{ready ? 200 : 503, kText, body};
+  const bool enough = any ? ready > 0 : ready == watched_.size();
+  return HttpResponse{enough ? 200 : 503, kText, body};
 }
 
 HttpResponse HttpRoutes::status() const {
   JsonWriter json;
-  append_process_status(json, started_, targets_, clock_.now());
+  append_process_status(json, started_, targets_, clock_.now(), access_);
   return HttpResponse{200, "application/json", json.json() + "\n"};
 }
 

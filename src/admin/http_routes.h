@@ -1,9 +1,10 @@
 // HttpRoutes: what the relay answers over HTTP, by path. Reads only.
 //
-// /livez and /readyz are for probes and open to all who reach the port; so is the status page at /,
-// which holds no figure. /status and /metrics ask for http.token where one is set; it is read anew
-// for each request, so a rotated one counts at once. Owns what /livez remembers of each pipeline.
-// Endpoint, registry, log, pipelines and targets outlive it. Thread: loop.
+// /livez, /readyz and /readyz/any are for probes and open to all who reach the port; so is the
+// status page at /, which holds no figure. /status and /metrics ask for http.token where one is
+// set; it is read anew for each request, so a rotated one counts at once. Owns what /livez
+// remembers of each pipeline. Endpoint, registry, log, pipelines and targets outlive it. Thread:
+// loop.
 #pragma once
 
 #include <memory>
@@ -18,7 +19,7 @@
 #include "outrider/observe/log.h"
 #include "outrider/observe/metrics.h"
 #include "pipeline/life_watch.h"
-#include "pipeline/pipeline.h"
+#include "pipeline/supervised_pipeline.h"
 
 namespace outrider {
 
@@ -36,29 +37,31 @@ HttpResponse status_page_response();
 class HttpRoutes {
  public:
   HttpRoutes(HttpEndpoint& http, const HttpConfig& config, Log& log, const Clock& clock,
-             MetricsRegistry& registry);
+             MetricsRegistry& registry, CommandAccess access = {});
 
   /// From now on the pipeline is part of every answer.
-  void add(const Pipeline& pipeline, const ControlTarget& target);
+  void add(const SupervisedPipeline& pipeline, const ControlTarget& target);
 
   /// After each turn of all pipelines.
   void note_turn(Now after);
 
  private:
   struct Watched {
-    const Pipeline* pipeline;
+    const SupervisedPipeline* pipeline;
     LifeWatch life;
   };
 
   std::optional<HttpResponse> guard(const HttpRequest& request);
   HttpResponse livez() const;
-  HttpResponse readyz() const;
+  /// `any`: one ready pipeline is enough.
+  HttpResponse readyz(bool any) const;
   HttpResponse status() const;
 
   HttpConfig config_;
   Log& log_;
   const Clock& clock_;
   MonoTime started_;
+  const CommandAccess access_;
   std::vector<Watched> watched_;
   std::vector<const ControlTarget*> targets_;
 };

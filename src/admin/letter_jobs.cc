@@ -2,6 +2,7 @@
 #include "outrider/base/hex.h"
 #include "outrider/base/timestamp_text.h"
 #include "outrider/base/utf8.h"
+#include "outrider/route/raw_row.h"
 
 #include <chrono>
 #include <cstddef>
@@ -327,11 +328,43 @@ void append_bytes(JsonWriter& json, const std::optional<std::string>& bytes) {
   }
 }
 
+/// A row's columns, or a message's prefix and content; null for bytes that were never decoded.
+void append_columns(JsonWriter& json, const std::string& raw_row) {
+  json.name("columns");
+  const Result<std::unique_ptr<RawRow>> decoded = RawRow::decode(raw_row);
+  if (!decoded) {
+    json.null();
+    return;
+  }
+  const auto add = [&json](std::string_view name, std::optional<std::string_view> value) {
+    json.open_array().text(name);
+    append_bytes(json, value ? std::optional<std::string>(*value) : std::nullopt);
+    json.close_array();
+  };
+  RawRow& row = **decoded;
+  json.open_array();
+  if (const std::optional<LogicalMessage>& message = row.message()) {
+    add("prefix", message->prefix);
+    add("content", message->content);
+  }
+  const std::span<const ColumnValue> values = row.insert(0).values;
+  for (std::size_t i = 0; i < values.size(); ++i) {
+    const bool null = values[i].state != ColumnValue::State::text;
+    add(row.relation().columns[i].name, null ? std::nullopt : std::optional(values[i].text));
+  }
+  json.close_array().name("headers").open_array();
+  for (const RecordHeader& header : row.annotations()) {
+    add(header.name, header.value);
+  }
+  json.close_array();
+}
+
 void append_content(JsonWriter& json, const StoredLetter& letter) {
   json.name("mapped").boolean(letter.mapped);
   if (!letter.mapped) {
     json.name("raw_row");
     append_bytes(json, letter.raw_row);
+    append_columns(json, letter.raw_row);
     return;
   }
   json.name("partition");

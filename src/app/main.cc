@@ -114,8 +114,8 @@ void add_run(CLI::App& app, CommandLine& line) {
   add_connector_flags(*run, line.flags);
   add_connector_tables(*run, line.flags.connector);
   run->add_flag("--dry-run", line.request.dry_run,
-                "print records as JSON lines until interrupted; touch neither Kafka nor the slot's "
-                "position (the slot must be free)");
+                "print records as JSON lines until interrupted; reads a temporary copy of the "
+                "slot, and does not touch Kafka");
   run->add_option("--until-lsn", line.until.lsn,
                   "end when all that was committed before this position is published; nothing "
                   "behind it is");
@@ -185,6 +185,8 @@ void add_init(CLI::App& app, CommandLine& line) {
   init->add_option("--table", flags.tables,
                    "an outbox table, in place of outbox.tables (may be repeated)");
   init->add_flag("--apply", flags.apply, "run the statements instead of printing them");
+  init->add_flag("--failover", flags.failover,
+                 "create a failover slot (PostgreSQL 17 and later), as source.failover_slot does");
   init->add_flag("--no-event-trigger", flags.no_event_trigger,
                  "leave out the event trigger that records DDL on the outbox");
   init->add_flag(
@@ -295,6 +297,8 @@ void add_forget(CLI::App& app, CommandLine& line) {
   forget->add_option("--pipeline", line.forget.pipeline, "which one, if the file has several");
   forget->add_option("--database", line.forget.database,
                      "the database's name (default: as source.dsn says)");
+  forget->add_flag("--force", line.forget.force,
+                   "also if another server's relay may still use the position");
   forget->footer(
       "Removes what Kafka knows about the slot's position. Stop the relay first; do it only when\n"
       "you know why slot and position disagree: the relay cannot tell a gap from a move "
@@ -431,6 +435,13 @@ void add_running(CLI::App& app, CommandLine& line) {
               "take no more rows; acknowledgements and retries go on, WAL is kept", "pause")
       ->group(kRunning);
   add_control(app, line, "resume", "go on after pause", "resume")->group(kRunning);
+  CLI::App* restart =
+      add_control(app, line, "restart",
+                  "start failed pipelines again (on_pipeline_failure: isolate)", "restart");
+  restart->group(kRunning);
+  restart->footer(
+      "Without --pipeline, all that have failed. The relay reads their settings again. The exit\n"
+      "code is that of a pipeline which fails again within 15 s, or else 0.\n");
   CLI::App* level = add_control(app, line, "log-level",
                                 "change the log level until the next SIGHUP or start", "log-level");
   level->group(kRunning);

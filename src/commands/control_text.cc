@@ -8,6 +8,7 @@
 #include <utility>
 
 #include "outrider/base/exit_code.h"
+#include "outrider/base/parse_number.h"
 #include "outrider/base/utf8.h"
 
 namespace outrider {
@@ -67,6 +68,17 @@ std::string bytes_text(const JsonDom& bytes) {
   return out + shown_text(part);
 }
 
+/// One line for each [name, bytes].
+std::string pairs_text(const char* label, const JsonDom& pairs) {
+  std::string out;
+  for (const JsonDom& each : pairs.elements()) {
+    if (const std::vector<JsonDom> pair = each.elements(); pair.size() == 2) {
+      out += line_of(label, shown_text(pair[0].text()) + ": " + bytes_text(pair[1]));
+    }
+  }
+  return out;
+}
+
 std::string counted(const JsonDom& number, const char* one, const char* many) {
   return number.text() + " " + (number.text() == "1" ? one : many);
 }
@@ -105,6 +117,10 @@ std::string pipeline_text(const JsonDom& pipeline) {
   const JsonDom& counters = pipeline["counters"];
   if (pipeline["paused_by_operator"].is_true()) {
     out += line_of("paused", "by an operator, until: outrider resume");
+  }
+  if (pipeline["failed"].is_true()) {
+    out += line_of("failed", "remove the cause, then: outrider restart --pipeline " +
+                                 shown_text(pipeline["name"].text()));
   }
   const std::string slot = pipeline["slot"].text();
   out += line_of(
@@ -190,16 +206,15 @@ std::string letter_text(const JsonDom& letter) {
     out += line_if(name, letter[member]);
   }
   out += line_if("parked key", letter["parked_key"]) + line_if("topic", letter["topic"]);
+  if (letter["columns"].kind() == JsonKind::array) {
+    return out + pairs_text("header", letter["headers"]) + pairs_text("column", letter["columns"]);
+  }
   if (!letter["mapped"].is_true()) {
-    return out + "columns as they came:\n" + bytes_text(letter["raw_row"]) + "\n";
+    return out + "row as received:\n" + bytes_text(letter["raw_row"]) + "\n";
   }
   out += line_if("partition", letter["partition"]) + line_if("timestamp", letter["timestamp_ms"]);
   out += line_of("key", bytes_text(letter["key"]));
-  for (const JsonDom& header : letter["headers"].elements()) {
-    if (const std::vector<JsonDom> pair = header.elements(); pair.size() == 2) {
-      out += line_of("header", shown_text(pair[0].text()) + ": " + bytes_text(pair[1]));
-    }
-  }
+  out += pairs_text("header", letter["headers"]);
   return out + "payload:\n" + bytes_text(letter["value"]) + "\n";
 }
 
@@ -296,6 +311,9 @@ int ControlText::result(const JsonDom& tree) {
   if (command_ == "republish") {
     return republish_result(tree);
   }
+  if (command_ == "restart") {
+    return restart_result(tree);
+  }
   if (json_) {
     return kExitOk;
   }
@@ -312,6 +330,22 @@ int ControlText::result(const JsonDom& tree) {
                 pipeline["paused_by_operator"].is_true() ? "is paused" : "goes on");
   }
   return kExitOk;
+}
+
+int ControlText::restart_result(const JsonDom& tree) const {
+  const std::vector<JsonDom> pipelines = tree["pipelines"].elements();
+  std::string out = pipelines.empty() ? "no pipeline has failed\n" : "";
+  int code = kExitOk;
+  for (const JsonDom& pipeline : pipelines) {
+    out += "pipeline " + shown_text(pipeline["name"].text()) +
+           " restarted: " + (pipeline["ready"].is_true() ? "ready, " : "NOT READY, ") +
+           shown_text(pipeline["reason"].text()) + "\n";
+    if (code == kExitOk) {
+      code = parse_number<int>(pipeline["exit_code"].text()).value_or(kExitFatal);
+    }
+  }
+  std::fputs(json_ ? "" : out.c_str(), stdout);
+  return code;
 }
 
 int ControlText::republish_result(const JsonDom& tree) const {

@@ -29,6 +29,7 @@ class ControlText {
   void progress(const JsonDom& tree);
   void row(const JsonDom& tree);
   int result(const JsonDom& tree);
+  int restart_result(const JsonDom& tree) const;
   int republish_result(const JsonDom& tree) const;
   int letters_result(const JsonDom& tree) const;
 

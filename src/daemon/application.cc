@@ -1,7 +1,9 @@
 #include "daemon/application.h"
 
 #include <algorithm>
+#include <chrono>
 #include <cstdio>
+#include <filesystem>
 #include <string>
 #include <utility>
 
@@ -16,6 +18,20 @@
 namespace outrider {
 namespace {
 
+/// A Kafka client that closes has a last small write to make; with no broker it is not waited for.
+constexpr std::chrono::milliseconds kCloseTimeout{600};
+
+CommandAccess command_access(const Config& config, const LoadRequest& load) {
+  CommandAccess access{config.control.socket, {}};
+  if (load.path) {
+    std::error_code failed;
+    const std::filesystem::path path = std::filesystem::absolute(*load.path, failed);
+    access.config_args = {load.translate ? "--debezium" : "-c",
+                          failed ? *load.path : path.string()};
+  }
+  return access;
+}
+
 std::string guarantees_of(const Config& config) {
   std::string text;
   for (const PipelineConfig& pipeline : config.pipelines) {
@@ -28,18 +44,38 @@ std::string guarantees_of(const Config& config) {
   return text;
 }
 
-Result<Config> load_again(LoadRequest request) {
+Result<Config> read_again(LoadRequest request) {
   request.may_wait = false;
   OUTRIDER_TRY(LoadedConfig loaded, load_config(request));
-  for (const PipelineConfig& pipeline : loaded.config.pipelines) {
-    PipelineCheck check = check_pipeline(pipeline);
-    if (!check.problems.empty()) {
-      Error& first = check.problems.front();
-      first.message = "pipeline \"" + pipeline.name + "\": " + first.message;
-      return fail(std::move(first));
-    }
-  }
   return std::move(loaded.config);
+}
+
+Result<> first_problem(const PipelineConfig& pipeline) {
+  PipelineCheck check = check_pipeline(pipeline);
+  if (check.problems.empty()) {
+    return {};
+  }
+  Error& first = check.problems.front();
+  first.message = "pipeline \"" + pipeline.name + "\": " + first.message;
+  return fail(std::move(first));
+}
+
+Result<Config> load_again(const LoadRequest& request) {
+  OUTRIDER_TRY(Config config, read_again(request));
+  for (const PipelineConfig& pipeline : config.pipelines) {
+    OUTRIDER_TRY(first_problem(pipeline));
+  }
+  return config;
+}
+
+Result<> check_until(const PipelineConfig& pipeline, const RunUntil& until) {
+  if (polls(pipeline) && (until.bound.lsn || until.bound.time)) {
+    return fail(ErrorKind::configuration,
+                "pipeline \"" + pipeline.name +
+                    "\" polls its table, which does not tell when a row was committed",
+                "use --until-idle in place of --until-lsn and --until-time");
+  }
+  return {};
 }
 
 std::string paths_of(const std::vector<SettingChange>& changes, bool reloads) {
@@ -57,9 +93,10 @@ std::string paths_of(const std::vector<SettingChange>& changes, bool reloads) {
 Result<std::unique_ptr<Application>> Application::create(const Config& config,
                                                          const RunRequest& request, Log& log,
                                                          const Clock& clock) {
-  std::unique_ptr<Application> app(new Application(log, clock));
+  std::unique_ptr<Application> app(new Application(log, clock, config.pipelines.size()));
   app->dry_run_ = request.dry_run;
   app->load_ = request.load;
+  app->until_ = request.until;
   app->config_ = config;
   OUTRIDER_TRY(app->loop_, EventLoop::create());
   // HTTP first: /readyz gives its reason before the first connection is made.
@@ -67,25 +104,11 @@ Result<std::unique_ptr<Application>> Application::create(const Config& config,
   if (!config.http.listen.empty() && !request.dry_run) {
     OUTRIDER_TRY(app->http_, HttpEndpoint::create(*app->loop_, config.http.listen));
     OUTRIDER_TRY(http_token(config.http));
-    app->routes_ =
-        std::make_unique<HttpRoutes>(*app->http_, config.http, log, clock, app->registry_);
+    app->routes_ = std::make_unique<HttpRoutes>(
+        *app->http_, config.http, log, clock, app->registry_, command_access(config, request.load));
   }
   for (const PipelineConfig& pipeline : config.pipelines) {
-    if (polls(pipeline) && (request.until.bound.lsn || request.until.bound.time)) {
-      return fail(ErrorKind::configuration,
-                  "pipeline \"" + pipeline.name +
-                      "\" polls its table, which does not tell when a row was committed",
-                  "use --until-idle in place of --until-lsn and --until-time");
-    }
-    OUTRIDER_TRY(auto made, Pipeline::create(*app->loop_, log, clock, pipeline,
-                                             request.dry_run ? stdout : nullptr));
-    app->metrics_.add(*made);
-    app->targets_.push_back(std::make_unique<PipelineTarget>(*made));
-    if (app->routes_) {
-      app->routes_->add(*made, *app->targets_.back());
-    }
-    app->ends_.emplace_back(*made, request.until);
-    app->pipelines_.push_back(std::move(made));
+    OUTRIDER_TRY(app->add_pipeline(pipeline));
   }
   if (!config.control.socket.empty() && !request.dry_run) {
     OUTRIDER_TRY(app->open_control(config.control.socket));
@@ -105,20 +128,90 @@ Result<std::unique_ptr<Application>> Application::create(const Config& config,
 
 Application::~Application() = default;
 
+Result<> Application::add_pipeline(const PipelineConfig& config) {
+  OUTRIDER_TRY(check_until(config, until_));
+  const OnPipelineFailure policy = config_.on_pipeline_failure;
+  const PipelineStart start{.defer_sink_error = policy == OnPipelineFailure::isolate};
+  OUTRIDER_TRY(auto first,
+               Pipeline::create(*loop_, log_, clock_, config, dry_run_ ? stdout : nullptr, start));
+  Member& member = members_.emplace_back(
+      std::move(first), policy, [this](const std::string& name) { return load_pipeline(name); });
+  member.end.emplace(member.pipeline.current(), until_);
+  metrics_.add(member.pipeline);
+  if (routes_) {
+    routes_->add(member.pipeline, member.target);
+  }
+  return {};
+}
+
+/// What mends a failure is often a setting, so a restart on command reads the file again.
+Result<PipelineConfig> Application::load_pipeline(const std::string& name) {
+  OUTRIDER_TRY(Config fresh, read_again(load_));
+  const auto found = std::ranges::find(fresh.pipelines, name, &PipelineConfig::name);
+  if (found == fresh.pipelines.end()) {
+    return fail(ErrorKind::configuration,
+                "the configuration no longer has a pipeline named \"" + name + "\"",
+                "put it back, or restart the process to drop it");
+  }
+  OUTRIDER_TRY(first_problem(*found));
+  OUTRIDER_TRY(check_until(*found, until_));
+  *std::ranges::find(config_.pipelines, name, &PipelineConfig::name) = *found;
+  return std::move(*found);
+}
+
 Result<> Application::open_control(const std::string& path) {
   OUTRIDER_TRY(control_, ControlServer::create(*loop_, path));
   std::vector<ControlTarget*> targets;
-  for (const auto& target : targets_) {
-    targets.push_back(target.get());
+  for (Member& member : members_) {
+    targets.push_back(&member.target);
   }
-  commands_ = std::make_unique<ControlCommands>(*control_, log_, std::move(targets));
+  commands_ = std::make_unique<ControlCommands>(*control_, log_, std::move(targets),
+                                                command_access(config_, load_));
   return {};
 }
 
 bool Application::all_stopped() const {
-  return std::all_of(pipelines_.begin(), pipelines_.end(), [](const auto& pipeline) {
-    return pipeline->relay().phase() == Phase::stopped;
-  });
+  return std::all_of(members_.begin(), members_.end(),
+                     [](const Member& member) { return member.pipeline.ended(); });
+}
+
+void Application::stop_all(Now now) {
+  stopping_ = true;
+  for (Member& member : members_) {
+    member.pipeline.request_stop(now);
+  }
+}
+
+/// A pipeline has stopped and the process goes on.
+void Application::release(Member& member, Now now) {
+  if (commands_) {
+    commands_->end_jobs_of(member.target);
+  }
+  metrics_.save_counters(member.pipeline);
+  member.pipeline.release(now);
+  if (member.pipeline.failed() && !stopping_) {
+    const std::string& name = member.pipeline.name();
+    log_.write(LogLevel::error, "pipeline failed, the others go on",
+               {{"pipeline", name},
+                {"error", member.pipeline.error()->message},
+                {"hint", control_ ? "remove the cause, then: outrider restart --pipeline " + name
+                                  : "remove the cause and restart the process; with "
+                                    "control.socket set, one pipeline can be restarted"}});
+  }
+}
+
+void Application::restart(Member& member, Now now) {
+  if (const Result<> restarted = member.pipeline.restart(now); !restarted) {
+    log_.write(LogLevel::error, "pipeline cannot be restarted",
+               {{"pipeline", member.pipeline.name()},
+                {"error", restarted.error().message},
+                {"hint", restarted.error().hint}});
+    return;
+  }
+  metrics_.continue_counters(member.pipeline);
+  member.end.emplace(member.pipeline.current(), until_);
+  log_.write(LogLevel::info, "pipeline restarted",
+             {{"pipeline", member.pipeline.name()}, {"restarts", member.pipeline.restarts()}});
 }
 
 bool Application::handle_signals(Now now) {
@@ -137,9 +230,7 @@ bool Application::handle_signals(Now now) {
   log_.write(LogLevel::info,
              "stopping: reading to the end of the transaction, waiting for acknowledgements; a "
              "second signal ends at once");
-  for (const auto& pipeline : pipelines_) {
-    pipeline->relay().request_stop(now);
-  }
+  stop_all(now);
   if (notify_) {
     notify_->stopping(now);
   }
@@ -148,14 +239,15 @@ bool Application::handle_signals(Now now) {
 
 /// Each pipeline for itself; the process ends with the last one.
 void Application::end_what_is_over(Now now) {
-  for (std::size_t i = 0; i < ends_.size(); ++i) {
-    Relay& relay = pipelines_[i]->relay();
+  for (Member& member : members_) {
+    const Relay& relay = member.pipeline.current().relay();
     if (relay.stopping() || relay.phase() == Phase::stopped) {
       continue;
     }
-    if (const std::optional<std::string> why = ends_[i].reached(now)) {
-      log_.write(LogLevel::info, "the run is over: " + *why, {{"pipeline", pipelines_[i]->name()}});
-      relay.request_stop(now);
+    if (const std::optional<std::string> why = member.end->reached(now)) {
+      log_.write(LogLevel::info, "the run is over: " + *why,
+                 {{"pipeline", member.pipeline.name()}});
+      member.pipeline.request_stop(now);
     }
   }
 }
@@ -174,19 +266,20 @@ void Application::tell_service_manager(Now now) {
   if (!notify_ || !notify_->due(now)) {
     return;
   }
-  const auto status_of = [](const auto& pipeline) {
-    return pipeline->name() + ": " + pipeline->readiness().reason;
+  const auto status_of = [](const Member& member) {
+    return member.pipeline.name() + ": " + member.pipeline.readiness().reason;
   };
-  notify_->beat(now, join(pipelines_, "; ", status_of));
+  notify_->beat(now, join(members_, "; ", status_of));
 }
 
 std::optional<MonoTime> Application::next_deadline(Now now) const {
   std::optional<MonoTime> due;
-  for (const auto& pipeline : pipelines_) {
-    due = earliest(due, pipeline->deadline(now));
-  }
-  for (const RunEnd& end : ends_) {
-    due = earliest(due, end.deadline());
+  for (const Member& member : members_) {
+    due = earliest(due, member.pipeline.deadline(now));
+    // A run that is stopping is no longer asked, and its deadline would stay in the past.
+    if (!member.pipeline.current().relay().stopping()) {
+      due = earliest(due, member.end->deadline());
+    }
   }
   if (control_) {
     due = earliest(due, control_->deadline());
@@ -206,27 +299,43 @@ ExitCode Application::run() {
   // The process ends without destructors, and the socket's file has to go.
   commands_.reset();
   control_.reset();
+  if (all_stopped()) {
+    close_pipelines();
+  }
   return code;
+}
+
+/// All at once, so that their waits overlap.
+void Application::close_pipelines() {
+  const MonoTime end = clock_.now().mono + kCloseTimeout;
+  for (Member& member : members_) {
+    if (member.pipeline.release_due()) {
+      member.pipeline.release(clock_.now());
+    }
+  }
+  for (Member& member : members_) {
+    member.pipeline.current().wait_closed(end);
+  }
 }
 
 ExitCode Application::turn_until_stopped() {
   Now now = clock_.now();
-  bool errors_told = false;
   while (!all_stopped()) {
     loop_->wait(next_deadline(now));
     now = clock_.now();
     if (!handle_signals(now)) {
       return kExitUnconfirmed;
     }
-    for (const auto& pipeline : pipelines_) {
-      pipeline->turn(now);
-      // One pipeline that has to stop takes the process with it: half a relay is not healthy, and
-      // the supervisor sees exit codes, not pipelines.
-      if (pipeline->relay().stop_error() && !errors_told) {
-        errors_told = true;
-        for (const auto& other : pipelines_) {
-          other->relay().request_stop(now);
-        }
+    for (Member& member : members_) {
+      if (member.pipeline.release_due()) {
+        release(member, now);
+      } else if (member.pipeline.restart_due(now)) {
+        restart(member, now);
+      }
+      member.pipeline.current().turn(now);
+      if (member.pipeline.failed() && !stopping_ &&
+          config_.on_pipeline_failure == OnPipelineFailure::exit) {
+        stop_all(now);
       }
     }
     end_what_is_over(now);
@@ -251,12 +360,14 @@ ExitCode Application::turn_until_stopped() {
 ExitCode Application::verdict() const {
   ExitCode code = kExitOk;
   std::optional<ExitCode> failed;
-  for (const auto& pipeline : pipelines_) {
+  for (const Member& member : members_) {
+    const Pipeline* const pipeline = &member.pipeline.current();
     const Relay& relay = pipeline->relay();
-    if (relay.stop_error() && !failed) {
+    const bool missed_restart = relay.stop_error() && relay.stop_error()->restarts;
+    if (relay.stop_error() && !missed_restart && !failed) {
       failed = exit_code_of(*relay.stop_error());
     }
-    if (!relay.confirmed_all()) {
+    if (!relay.confirmed_all() || missed_restart) {
       code = kExitUnconfirmed;
     }
     log_.write(relay.confirmed_all() ? LogLevel::info : LogLevel::warn, farewell(relay),
@@ -318,9 +429,9 @@ void Application::reload() {
   log_.set_level(fresh->log.level);
   config_.log.level = fresh->log.level;
   for (const PipelineConfig& wanted : fresh->pipelines) {
-    for (std::size_t i = 0; i < pipelines_.size(); ++i) {
-      if (pipelines_[i]->name() == wanted.name) {
-        pipelines_[i]->set_limits(wanted.limits);
+    for (std::size_t i = 0; i < members_.size(); ++i) {
+      if (members_[i].pipeline.name() == wanted.name) {
+        members_[i].pipeline.current().set_limits(wanted.limits);
         config_.pipelines[i].limits = wanted.limits;
       }
     }

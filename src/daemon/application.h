@@ -8,10 +8,11 @@
 // configuration again.
 #pragma once
 
+#include <deque>
 #include <memory>
 #include <optional>
 #include <string_view>
-#include <vector>
+#include <utility>
 
 #include "admin/control_commands.h"
 #include "admin/control_status.h"
@@ -27,7 +28,7 @@
 #include "outrider/observe/log.h"
 #include "outrider/observe/metrics.h"
 #include "outrider/observe/service_notify.h"
-#include "pipeline/pipeline.h"
+#include "pipeline/supervised_pipeline.h"
 
 namespace outrider {
 
@@ -50,9 +51,26 @@ class Application {
   bool interrupted() const { return stop_signals_ > 0; }
 
  private:
-  Application(Log& log, const Clock& clock)
-      : log_(log), clock_(clock), metrics_(registry_, clock) {}
+  /// One configured pipeline, and what the process keeps beside it.
+  struct Member {
+    Member(std::unique_ptr<Pipeline> first, OnPipelineFailure policy,
+           PipelineTarget::ConfigLoader load)
+        : pipeline(std::move(first), policy), target(pipeline, std::move(load)) {}
 
+    SupervisedPipeline pipeline;
+    PipelineTarget target;
+    std::optional<RunEnd> end;  ///< Of the current pipeline.
+  };
+
+  Application(Log& log, const Clock& clock, std::size_t pipelines)
+      : log_(log), clock_(clock), metrics_(registry_, clock, pipelines) {}
+
+  Result<> add_pipeline(const PipelineConfig& config);
+  Result<PipelineConfig> load_pipeline(const std::string& name);
+  void stop_all(Now now);
+  void close_pipelines();
+  void release(Member& member, Now now);
+  void restart(Member& member, Now now);
   Result<> open_control(const std::string& path);
   ExitCode turn_until_stopped();
   void find_service_manager();
@@ -69,19 +87,19 @@ class Application {
   Log& log_;
   const Clock& clock_;
   LoadRequest load_;
+  RunUntil until_;
   Config config_;  ///< In force, also where a reload has changed it.
   MetricsRegistry registry_;
   PipelineMetrics metrics_;
   std::unique_ptr<EventLoop> loop_;
   std::unique_ptr<HttpEndpoint> http_;
   std::unique_ptr<HttpRoutes> routes_;
-  std::vector<std::unique_ptr<Pipeline>> pipelines_;
-  std::vector<RunEnd> ends_;  ///< Of each pipeline.
-  std::vector<std::unique_ptr<PipelineTarget>> targets_;
+  std::deque<Member> members_;  ///< In the order of config_.pipelines.
   std::unique_ptr<ControlServer> control_;
   std::unique_ptr<ControlCommands> commands_;
   std::unique_ptr<ServiceNotify> notify_;  ///< Null where no service manager wants to know.
   std::uint32_t stop_signals_ = 0;
+  bool stopping_ = false;
   bool dry_run_ = false;
 };
 

@@ -260,6 +260,27 @@ const Metrics kRelayMetrics = {
        for (const char* role : kRoles) s.put(std::string_view(s.pipeline.role()) == role, {role});
      },
      {"role"}},
+    {gauge, "outbox_pipeline_ready", "1 while /readyz calls the pipeline ready",
+     [](S s) { s.put(s.supervised.readiness().ready); }},
+    {gauge, "outbox_pipeline_failed",
+     "1 while the pipeline is stopped by an error and waits for outrider restart",
+     [](S s) { s.put(s.supervised.failed()); }},
+    {counter, "outbox_pipeline_restarts_total",
+     "Times the pipeline was restarted within this process, by command or by itself",
+     // Each run counts its own start; the earlier ones are carried over like any counter.
+     [](S s) { s.put(s.supervised.restarts() > 0); }},
+    {gauge,
+     "outbox_stall_seconds",
+     "Time without an acknowledgement of the oldest pending write; only past "
+     "limits.stall_timeout_ms. side: kafka, dead_letters or relay. code: the error's name, such as "
+     "NOT_ENOUGH_REPLICAS, or unknown",
+     [](S s) {
+       if (const std::optional<Stall> stall = s.pipeline.stall()) {
+         s.put(stall->duration.count(),
+               {stall->side, stall->code.empty() ? "unknown" : stall->code});
+       }
+     },
+     {"side", "code"}},
     {gauge, "outbox_paused_by_operator", "1 while outrider pause is in force",
      [](S s) { s.put(s.relay().paused_by_operator()); }},
     {histogram, "outbox_commit_to_ack_seconds",
@@ -396,8 +417,9 @@ const Metrics kKafkaMetrics = {
      "From the hand-over of a record to the Kafka client to the broker's acknowledgement; one "
      "value a record",
      [](S s) { s.put(s.kafka().produce_latency()); }},
-    {gauge, "outbox_kafka_healthy", "1 while a broker answers and no topic is waited for",
-     [](S s) { s.put(s.pipeline.kafka()->healthy()); }},
+    {gauge, "outbox_kafka_healthy",
+     "1 while a broker answers, no topic is waited for and no write to Kafka is stalled",
+     [](S s) { s.put(s.pipeline.kafka_trouble().empty()); }},
     {gauge, "outbox_kafka_statistics_age_seconds",
      "Time since the Kafka client last gave its statistics",
      [](S s) { s.put_age(s.kafka().statistics_at()); }},

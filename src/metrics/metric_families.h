@@ -10,7 +10,7 @@
 #include <vector>
 
 #include "outrider/observe/metrics.h"
-#include "pipeline/pipeline.h"
+#include "pipeline/supervised_pipeline.h"
 
 namespace outrider {
 
@@ -19,7 +19,8 @@ struct Scrape {
   using Labels = std::vector<std::string>;
   using Family = std::variant<CounterFamily, GaugeFamily, HistogramFamily>;
 
-  const Pipeline& pipeline;
+  const SupervisedPipeline& supervised;
+  const Pipeline& pipeline;  ///< The current one.
   Now now;
   MonoTime slot_seen_at;  ///< Stays when the rest of the slot's health is lost.
   Family& family;
@@ -49,8 +50,8 @@ struct PipelineMetric {
   const char* name;
   const char* help;
   void (*read)(const Scrape&);
-  Scrape::Labels labels = {};  ///< After "pipeline".
-  std::size_t label_sets_max = kLabelSetsMax;
+  Scrape::Labels labels = {};                  ///< After "pipeline".
+  std::size_t label_sets_max = kLabelSetsMax;  ///< For each pipeline of the process.
 };
 
 struct MetricGroup {

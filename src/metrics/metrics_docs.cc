@@ -16,8 +16,8 @@ constexpr char kIntro[] = R"(# Metrics
                           R"(outrider metrics-docs > docs/METRICS.md -->
 
 `GET /metrics` on `http.listen` returns Prometheus text. Counters restart with the process, and a
-series appears when it first has a value. Labels taken from data are bounded (most at 200 sets), and
-the rest is counted under `other`. [Alerts](ALERTS.md) says how to react.
+series appears when it first has a value. Labels taken from data are bounded (most at 200 sets a
+pipeline), and the rest is counted under `other`. [Alerts](ALERTS.md) says how to react.
 
 The column *stays* gives each value's source. While that source is unavailable the series
 disappears, and its age metric remains:

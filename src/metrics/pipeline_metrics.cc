@@ -12,26 +12,29 @@ namespace {
 /// Two windows of this length are kept, so that every scraper sees a long turn for a while.
 constexpr std::chrono::seconds kTurnWindow{30};
 
-Scrape::Family register_family(MetricsRegistry& registry, const PipelineMetric& metric) {
+Scrape::Family register_family(MetricsRegistry& registry, const PipelineMetric& metric,
+                               std::size_t pipelines) {
+  const std::size_t limit = metric.label_sets_max * pipelines;
   Scrape::Labels labels = metric.labels;
   labels.insert(labels.begin(), "pipeline");
   if (metric.type == MetricType::counter) {
-    return registry.counters(metric.name, metric.help, labels, metric.label_sets_max);
+    return registry.counters(metric.name, metric.help, labels, limit);
   }
   if (metric.type == MetricType::gauge) {
-    return registry.gauges(metric.name, metric.help, labels, metric.label_sets_max);
+    return registry.gauges(metric.name, metric.help, labels, limit);
   }
   return registry.histograms(metric.name, metric.help, labels,
-                             {LatencyCounts::kBounds.begin(), LatencyCounts::kBounds.end()});
+                             {LatencyCounts::kBounds.begin(), LatencyCounts::kBounds.end()}, limit);
 }
 
 }  // namespace
 
-PipelineMetrics::PipelineMetrics(MetricsRegistry& registry, const Clock& clock)
+PipelineMetrics::PipelineMetrics(MetricsRegistry& registry, const Clock& clock,
+                                 std::size_t pipelines)
     : registry_(registry), clock_(clock) {
   for (const MetricGroup& group : pipeline_metric_groups()) {
     for (const PipelineMetric& metric : group.metrics) {
-      families_.push_back({group, metric, register_family(registry, metric)});
+      families_.push_back({group, metric, register_family(registry, metric, pipelines)});
     }
   }
   busy_ = registry.counter("outbox_loop_busy_seconds_total",
@@ -48,7 +51,33 @@ PipelineMetrics::PipelineMetrics(MetricsRegistry& registry, const Clock& clock)
 
 PipelineMetrics::~PipelineMetrics() { registry_.remove_on_collect(callback_); }
 
-void PipelineMetrics::add(Pipeline& pipeline) { pipelines_.push_back({pipeline}); }
+void PipelineMetrics::add(SupervisedPipeline& pipeline) { pipelines_.push_back({pipeline}); }
+
+void PipelineMetrics::save_counters(const SupervisedPipeline& pipeline) {
+  for (Registered& registered : families_) {
+    if (registered.metric.type != MetricType::gauge) {
+      read(registered, pipeline, clock_.now(), {});
+    }
+  }
+}
+
+void PipelineMetrics::continue_counters(const SupervisedPipeline& pipeline) {
+  for (Registered& registered : families_) {
+    if (auto* counters = std::get_if<CounterFamily>(&registered.family)) {
+      counters->rebase(pipeline.name());
+    } else if (auto* histograms = std::get_if<HistogramFamily>(&registered.family)) {
+      histograms->rebase(pipeline.name());
+    }
+  }
+}
+
+void PipelineMetrics::read(Registered& registered, const SupervisedPipeline& pipeline, Now now,
+                           MonoTime slot_seen_at) {
+  const Scrape scrape{pipeline, pipeline.current(), now, slot_seen_at, registered.family};
+  if (registered.group.applies(scrape)) {
+    registered.metric.read(scrape);
+  }
+}
 
 void PipelineMetrics::observe_turn(Now begin, Now end) {
   const double took = to_seconds(end.mono - begin.mono);
@@ -63,7 +92,7 @@ void PipelineMetrics::observe_turn(Now begin, Now end) {
   }
   longest_now_ = std::max(longest_now_, took);
   for (const Scraped& each : pipelines_) {
-    Pipeline* const pipeline = &each.pipeline;
+    Pipeline* const pipeline = &each.supervised.current();
     const Relay& relay = pipeline->relay();
     pipeline->meter().note_turn(pipeline->slot_health(), relay.tracker().flushed_lsn(),
                                 relay.confirmed_lsn(), end);
@@ -78,7 +107,7 @@ void PipelineMetrics::collect() {
   const bool fresh = now.mono - window_begin_ < 2 * kTurnWindow;
   longest_turn_.set(fresh ? std::max(longest_now_, longest_before_) : longest_now_);
   for (Scraped& each : pipelines_) {
-    if (const std::optional<SlotHealth>& health = each.pipeline.slot_health()) {
+    if (const std::optional<SlotHealth>& health = each.supervised.current().slot_health()) {
       each.slot_seen_at = health->seen_at;
     }
   }
@@ -87,10 +116,7 @@ void PipelineMetrics::collect() {
       gauges->clear();
     }
     for (const Scraped& each : pipelines_) {
-      const Scrape scrape{each.pipeline, now, each.slot_seen_at, registered.family};
-      if (registered.group.applies(scrape)) {
-        registered.metric.read(scrape);
-      }
+      read(registered, each.supervised, now, each.slot_seen_at);
     }
   }
 }

@@ -10,17 +10,22 @@
 
 #include "metrics/metric_families.h"
 #include "outrider/observe/metrics.h"
-#include "pipeline/pipeline.h"
+#include "pipeline/supervised_pipeline.h"
 
 namespace outrider {
 
 class PipelineMetrics {
  public:
-  PipelineMetrics(MetricsRegistry& registry, const Clock& clock);
+  /// The limits on label sets grow with the number of pipelines.
+  PipelineMetrics(MetricsRegistry& registry, const Clock& clock, std::size_t pipelines = 1);
   ~PipelineMetrics();
 
   /// From now on the pipeline is part of every scrape.
-  void add(Pipeline& pipeline);
+  void add(SupervisedPipeline& pipeline);
+  /// Before it is released: takes the last values of its counters.
+  void save_counters(const SupervisedPipeline& pipeline);
+  /// After its restart: its counters go on from those values.
+  void continue_counters(const SupervisedPipeline& pipeline);
   /// One turn of the loop took from `begin` to `end`; before it, the loop slept.
   void observe_turn(Now begin, Now end);
 
@@ -31,11 +36,13 @@ class PipelineMetrics {
     Scrape::Family family;
   };
   struct Scraped {
-    Pipeline& pipeline;
+    SupervisedPipeline& supervised;
     MonoTime slot_seen_at{};
   };
 
   void collect();
+  static void read(Registered& registered, const SupervisedPipeline& pipeline, Now now,
+                   MonoTime slot_seen_at);
 
   MetricsRegistry& registry_;
   const Clock& clock_;

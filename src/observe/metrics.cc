@@ -224,6 +224,17 @@ Counter CounterFamily::with(const std::vector<std::string>& given) {
       &state_->hidden.emplace(std::move(values), CounterCell{cell->metric, 0}).first->second);
 }
 
+void CounterFamily::rebase(std::string_view first_label) {
+  OUTRIDER_CHECK(state_ != nullptr, "a family comes from the registry");
+  for (auto* cells : {&state_->shown, &state_->hidden}) {
+    for (auto& [values, cell] : *cells) {
+      if (!values.empty() && values.front() == first_label) {
+        cell.total = 0;
+      }
+    }
+  }
+}
+
 Gauge GaugeFamily::with(const std::vector<std::string>& values) {
   OUTRIDER_CHECK(state_ != nullptr, "a family comes from the registry");
   return Gauge(state_
@@ -250,6 +261,16 @@ Histogram HistogramFamily::with(const std::vector<std::string>& values) {
                    return HistogramCell{&state_->family.Add(labels, state_->bounds), {}, 0};
                  })
           .cell);
+}
+
+void HistogramFamily::rebase(std::string_view first_label) {
+  OUTRIDER_CHECK(state_ != nullptr, "a family comes from the registry");
+  for (auto& [values, cell] : state_->shown) {
+    if (!values.empty() && values.front() == first_label) {
+      cell.counts.clear();
+      cell.sum = 0;
+    }
+  }
 }
 
 struct MetricsRegistry::State {

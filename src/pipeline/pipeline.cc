@@ -1,12 +1,10 @@
 #include "pipeline/pipeline.h"
 
-#include <array>
-#include <bit>
 #include <limits>
-#include <numeric>
 #include <random>
 #include <utility>
 
+#include "outrider/base/check.h"
 #include "outrider/config/secrets.h"
 #include "outrider/debezium/debezium_mapper.h"
 #include "outrider/debezium/outbox_columns.h"
@@ -33,6 +31,7 @@ Result<ProducerSettings> producer_settings(const PipelineConfig& config) {
   settings.oauth = oauth_source(config.kafka.oauth);
   settings.topics = config.kafka.topics;
   settings.delivery = config.delivery;
+  settings.source_name = config.source.name;
   settings.in_flight_records_max = config.limits.in_flight_records_max;
   settings.in_flight_bytes_max = config.limits.in_flight_bytes_max;
   return settings;
@@ -68,6 +67,7 @@ RelayOptions relay_options(const PipelineConfig& config, bool dry_run) {
   options.sink_losses_max = static_cast<std::uint32_t>(config.kafka.fatal_errors_max);
   options.random_seed = std::random_device{}();
   options.confirm = !dry_run;
+  options.retry_configuration_errors = !dry_run;
   options.slot = SlotPolicy{config.delivery.witness && !dry_run, config.delivery.on_slot_lost,
                             makes_slot(config.source)};
   options.dead_letters = config.dead_letters;
@@ -80,6 +80,29 @@ RelayOptions relay_options(const PipelineConfig& config, bool dry_run) {
   }
   return options;
 }
+
+/// In place of a sink that could not be made: stops the pipeline at its first turn.
+class FailedSink final : public EventSink {
+ public:
+  explicit FailedSink(Error error) : error_(std::move(error)) {
+    error_.stops = true;
+    if (error_.kind == ErrorKind::transient) {
+      error_.kind = ErrorKind::fatal;  // restart() would not make a client.
+    }
+  }
+
+  Result<> drive(Now) override { return fail(error_); }
+  std::optional<MonoTime> deadline() const override { return std::nullopt; }
+  ProduceResult produce(const Record&, std::uint64_t, ProduceOptions, Now) override {
+    return ProduceStatus::busy;
+  }
+  bool next_report(SinkReport&) override { return false; }
+  void restart(Now) override {}
+  std::string trouble() const override { return error_.message; }
+
+ private:
+  Error error_;
+};
 
 /// `config` outlives the sink, which looks at its limits again for every new producer.
 Result<std::unique_ptr<EventSink>> make_sink(EventLoop& loop, const PipelineConfig& config,
@@ -121,8 +144,8 @@ Result<std::unique_ptr<RecordMapper>> make_mapper(const PipelineConfig& config, 
 
 Result<std::unique_ptr<Pipeline>> Pipeline::create(EventLoop& loop, Log& log, const Clock& clock,
                                                    const PipelineConfig& config,
-                                                   std::FILE* dry_run_out) {
-  std::unique_ptr<Pipeline> pipeline(new Pipeline(loop, log, clock, config));
+                                                   std::FILE* dry_run_out, PipelineStart start) {
+  std::unique_ptr<Pipeline> pipeline(new Pipeline(loop, log, clock, config, dry_run_out));
   if (polls(config)) {
     // Positions that are made up are no witness of anything.
     pipeline->config_.delivery.witness = false;
@@ -137,7 +160,11 @@ Result<std::unique_ptr<Pipeline>> Pipeline::create(EventLoop& loop, Log& log, co
                                       clock.now().mono);
   OUTRIDER_TRY(pipeline->mapper_, make_mapper(config, clock.now().wall));
   OUTRIDER_TRY(ChangeSource* const source, pipeline->make_source(dry_run_out != nullptr));
-  OUTRIDER_TRY(pipeline->sink_, make_sink(loop, pipeline->config_, observer, dry_run_out));
+  auto sink = make_sink(loop, pipeline->config_, observer, dry_run_out);
+  if (!sink && !start.defer_sink_error) {
+    return fail(std::move(sink).error());
+  }
+  pipeline->sink_ = sink ? std::move(*sink) : std::make_unique<FailedSink>(sink.error());
   auto* const kafka = dynamic_cast<KafkaProducerSink*>(pipeline->sink_.get());
   pipeline->kafka_ = kafka;
   CheckpointStore& checkpoints =
@@ -153,8 +180,9 @@ Result<std::unique_ptr<Pipeline>> Pipeline::create(EventLoop& loop, Log& log, co
     ports.letter_writer = pipeline->polled_letters_.get();
     ports.letter_reader = pipeline->polled_letters_.get();
   }
-  pipeline->relay_ =
-      std::make_unique<Relay>(relay_options(pipeline->config_, dry_run_out != nullptr), ports);
+  RelayOptions options = relay_options(pipeline->config_, dry_run_out != nullptr);
+  options.proven = start.proven;
+  pipeline->relay_ = std::make_unique<Relay>(options, ports);
   if (dry_run_out == nullptr && config.cleanup.retention_ms > 0) {
     OUTRIDER_TRY(pipeline->cleaner_,
                  OutboxCleaner::create(loop, config, pipeline->source_dsn(),
@@ -163,11 +191,47 @@ Result<std::unique_ptr<Pipeline>> Pipeline::create(EventLoop& loop, Log& log, co
   return pipeline;
 }
 
+Result<std::unique_ptr<Pipeline>> Pipeline::successor(const PipelineConfig& config,
+                                                      PipelineStart start) const {
+  OUTRIDER_TRY(auto next, create(loop_, log_, clock_, config, dry_run_out_, start));
+  next->observer_->inherit_recent(*observer_);
+  if (relay_->paused_by_operator()) {
+    next->relay_->pause();
+  }
+  return next;
+}
+
+void Pipeline::release(Now now) {
+  OUTRIDER_CHECK(relay_->phase() == Phase::stopped, "only a stopped relay leaves its ports alone");
+  cleaner_.reset();
+  desk_.reset();
+  letters_.reset();
+  polled_letters_.reset();
+  if (kafka_ == nullptr) {
+    sink_.reset();
+    return;
+  }
+  // Aborting a transaction and joining librdkafka's threads may take seconds.
+  std::exchange(kafka_, nullptr)->leave_loop();
+  closing_.emplace(
+      [sink = std::move(sink_)]() mutable {
+        sink.reset();
+        return true;
+      },
+      now.mono);
+}
+
 DsnProvider Pipeline::source_dsn() const {
   return [secret = config_.source.dsn] { return resolve_conninfo(secret); };
 }
 
 void Pipeline::turn(Now now) {
+  if (released()) {
+    if (closing_ && closing_->poll(now.mono).has_value()) {
+      closing_.reset();
+    }
+    return;
+  }
   // It takes a system call, and only a turn that is late needs to know.
   if (now.mono - work_noted_at_ >= std::chrono::milliseconds(10)) {
     work_noted_at_ = now.mono;
@@ -180,10 +244,15 @@ void Pipeline::turn(Now now) {
   if (cleaner_) {
     cleaner_->drive(now, cleaned_until());
   }
+  watch_progress(now);
 }
 
 std::optional<MonoTime> Pipeline::deadline(Now now) const {
-  return earliest(relay_->deadline(now), cleaner_ ? cleaner_->deadline() : std::nullopt);
+  if (released()) {
+    return closing_ ? std::optional(closing_->deadline()) : std::nullopt;
+  }
+  return earliest(earliest(relay_->deadline(now), stall_deadline()),
+                  cleaner_ ? cleaner_->deadline() : std::nullopt);
 }
 
 /// While older rows are read from the tables, and at a standby, none may go.
@@ -267,88 +336,6 @@ void Pipeline::set_limits(const LimitConfig& limits) {
   relay_->set_limits(static_cast<std::uint64_t>(limits.in_flight_records_max),
                      static_cast<std::uint64_t>(limits.in_flight_bytes_max),
                      milliseconds(limits.shutdown_timeout_ms));
-}
-
-Pipeline::Readiness Pipeline::readiness() const {
-  const Phase phase = relay_->phase();
-  const std::string doing = to_string(phase);
-  if (relay_->stop_error()) {
-    return {false, "stopped: " + describe(*relay_->stop_error())};
-  }
-  if (phase == Phase::draining || phase == Phase::finishing || phase == Phase::stopped) {
-    return {false, doing + ": asked to stop"};
-  }
-  const bool waits = std::string_view(role()) == "standby";
-  std::string reasons;
-  if (!waits && phase != Phase::streaming && phase != Phase::paused) {
-    const std::string& trouble = observer_->source_trouble();
-    if (relay_->source_state() != SourceState::streaming) {
-      reasons += ": database: " + (trouble.empty() ? "connecting" : trouble);
-    } else if (sink_->healthy()) {
-      reasons += ": kafka: reading the slot's position";
-    }
-  }
-  if (std::string held = relay_->trouble(); !held.empty()) {
-    reasons += (reasons.empty() ? ": " : "; ") + held;
-  }
-  if (!sink_->healthy()) {
-    reasons += (reasons.empty() ? ": kafka: " : "; kafka: ") + sink_->trouble();
-  }
-  if (!reasons.empty()) {
-    return {false, doing + reasons};
-  }
-  if (waits) {
-    return {true, polling_ ? "standby: a slot exists, so the log is relayed and not polled"
-                           : "standby: the slot is held by another process"};
-  }
-  return {true, doing + snapshot_words()};
-}
-
-std::string Pipeline::snapshot_words() const {
-  const SnapshotStatus status = snapshot_ ? snapshot_->status() : SnapshotStatus{};
-  if (status.state != SnapshotStatus::State::reading) {
-    return {};
-  }
-  return ": publishing rows older than the slot, " + std::to_string(status.rows) +
-         (status.total ? " of " + std::to_string(*status.total) : "") + " so far";
-}
-
-const char* Pipeline::role() const {
-  if (polling_ && polling_->stands_by()) {
-    return "standby";
-  }
-  switch (relay_->source_state()) {
-    case SourceState::waiting:
-      return "standby";
-    case SourceState::streaming:
-    case SourceState::finishing:
-      return "active";
-    case SourceState::closed:
-    case SourceState::opening:
-    case SourceState::asking:
-      break;
-  }
-  return "none";
-}
-
-std::uint64_t Pipeline::progress_mark() const {
-  using Numbers = std::array<std::uint64_t, sizeof(RelayCounters) / sizeof(std::uint64_t)>;
-  const auto counters = std::bit_cast<Numbers>(relay_->counters());
-  std::uint64_t mark = std::accumulate(counters.begin(), counters.end(), std::uint64_t{0});
-  mark += polling_ ? polling_->opens() + polling_->batches() + polling_->answers()
-                   : source_->opens() + source_->control_reconnects();
-  mark += relay_->tracker().received_lsn().to_wire() + relay_->tracker().flushed_lsn().to_wire();
-  mark += static_cast<std::uint64_t>(relay_->source_state()) +
-          (static_cast<std::uint64_t>(relay_->phase()) << 8U);
-  if (const std::optional<SlotHealth>& health = slot_health()) {
-    mark += static_cast<std::uint64_t>(health->seen_at.time_since_epoch().count());
-  }
-  return mark;
-}
-
-bool Pipeline::owes_progress(Now now) const {
-  const std::optional<MonoTime> due = relay_->deadline(now);
-  return (due && *due <= now.mono) || (source_ && source_->state() == SourceState::streaming);
 }
 
 }  // namespace outrider

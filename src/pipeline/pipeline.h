@@ -2,10 +2,11 @@
 //
 // Owns all four and the observer. Thread: loop. Outlives: loop, log and metrics registry must
 // outlive it. Errors: create() for what is wrong before any connection is made; later ones end in
-// relay().stop_error().
+// relay().stop_error(). It runs once: a restart makes a successor (supervised_pipeline.h).
 #pragma once
 
 #include <algorithm>
+#include <chrono>
 #include <cstdio>
 #include <memory>
 #include <optional>
@@ -13,6 +14,7 @@
 
 #include "outrider/base/thread_time.h"
 #include "outrider/config/config.h"
+#include "outrider/loop/blocking_call.h"
 #include "outrider/loop/event_loop.h"
 #include "outrider/observe/log.h"
 #include "outrider/relay/relay.h"
@@ -21,6 +23,7 @@
 #include "pipeline/pipeline_meter.h"
 #include "pipeline/relay_log.h"
 #include "pipeline/republish.h"
+#include "pipeline/stall_watch.h"
 #include "postgres/cleanup/outbox_cleaner.h"
 #include "postgres/dead_letters/dead_letter_table.h"
 #include "postgres/polling/polling_letters.h"
@@ -48,12 +51,44 @@ inline bool polls(const PipelineConfig& config) {
   return config.source.mode == SourceMode::polling;
 }
 
+struct PipelineStart {
+  /// An earlier pipeline of this process has streamed with these settings.
+  bool proven = false;
+  /// A Kafka client that cannot be made, say for a missing secret, is the pipeline's stop error
+  /// and not an error of create().
+  bool defer_sink_error = false;
+};
+
+/// No acknowledgement for limits.stall_timeout_ms.
+struct Stall {
+  std::chrono::seconds duration;
+  const char* side;  ///< "kafka", "dead_letters" or "relay".
+  std::string reason;
+  std::string code;  ///< The error's name, if the reason has one.
+};
+
 class Pipeline {
  public:
   /// `dry_run_out` set: records are printed there, Kafka is not touched, nothing is confirmed.
   static Result<std::unique_ptr<Pipeline>> create(EventLoop& loop, Log& log, const Clock& clock,
                                                   const PipelineConfig& config,
-                                                  std::FILE* dry_run_out);
+                                                  std::FILE* dry_run_out, PipelineStart start = {});
+  /// A new pipeline that keeps this one's recent errors and an operator's pause.
+  Result<std::unique_ptr<Pipeline>> successor(const PipelineConfig& config,
+                                              PipelineStart start) const;
+
+  /// Once the relay has stopped: closes every connection, without blocking. The stopped relay stays
+  /// for its counters. What dead_letters() returned is no longer valid.
+  void release(Now now);
+  bool released() const { return sink_ == nullptr; }
+  /// Released, and the Kafka client is gone: it can no longer write, or fence a successor.
+  bool closed() const { return released() && !closing_; }
+  /// Blocks until then, or until `end`: only for a process that is about to exit.
+  void wait_closed(MonoTime end) const {
+    if (closing_) {
+      closing_->wait_until(end);
+    }
+  }
 
   /// Rows that are still in the tables, once more (pipeline/republish.h).
   Result<std::unique_ptr<Republish>> republish(const RepublishOrder& order) const {
@@ -69,6 +104,11 @@ class Pipeline {
     std::string reason;  ///< Never empty: what it is doing, or why it is not ready.
   };
   Readiness readiness() const;
+  std::optional<Stall> stall() const;
+  /// Why Kafka takes no records, a stall included; empty if it does.
+  std::string kafka_trouble() const;
+  /// Relay::trouble(); empty once released.
+  std::string relay_trouble() const { return released() ? std::string() : relay_->trouble(); }
   /// "active", "standby" or "none", as status and metrics say it.
   const char* role() const;
 
@@ -98,12 +138,11 @@ class Pipeline {
   const SnapshotSource* snapshot() const { return snapshot_.get(); }
   /// What the server knows of a position of the core's: rows of a snapshot lie below the slot's.
   Lsn at_server(Lsn own) const { return snapshot_ ? std::max(own, snapshot_->joint()) : own; }
-  const EventSink& sink() const { return *sink_; }
   RelayLog& observer() { return *observer_; }
   const RelayLog& observer() const { return *observer_; }
   PipelineMeter& meter() { return *meter_; }
   const PipelineMeter& meter() const { return *meter_; }
-  /// Null in a dry run.
+  /// Null in a dry run, and once released.
   const KafkaProducerSink* kafka() const { return kafka_; }
   /// Null where the policy needs no table.
   const DeadLetterTable* letter_table() const { return letters_.get(); }
@@ -118,9 +157,23 @@ class Pipeline {
   DeadLetterReader* dead_letters();
 
  private:
-  Pipeline(EventLoop& loop, Log& log, const Clock& clock, PipelineConfig config)
-      : loop_(loop), log_(log), clock_(clock), config_(std::move(config)) {}
+  Pipeline(EventLoop& loop, Log& log, const Clock& clock, PipelineConfig config,
+           std::FILE* dry_run_out)
+      : loop_(loop),
+        log_(log),
+        clock_(clock),
+        config_(std::move(config)),
+        dry_run_out_(dry_run_out) {}
+
+  // In pipeline_health.cc.
+  void watch_progress(Now now);
+  StallWatch::Sample progress_sample() const;
+  std::optional<MonoTime> waiting_since() const;
+  std::optional<MonoTime> stall_deadline() const;
+  std::string sink_trouble() const;
+  std::string connection_trouble() const;
   std::string snapshot_words() const;
+
   Result<ChangeSource*> make_source(bool dry_run);
   DsnProvider source_dsn() const;
   std::optional<Lsn> cleaned_until() const;
@@ -129,13 +182,14 @@ class Pipeline {
   Log& log_;
   const Clock& clock_;
   PipelineConfig config_;
+  std::FILE* const dry_run_out_;
   std::unique_ptr<RelayLog> observer_;
   std::unique_ptr<PipelineMeter> meter_;
   std::unique_ptr<WalSource> source_;
   std::unique_ptr<PollingSource> polling_;
   std::unique_ptr<SnapshotSource> snapshot_;
   std::unique_ptr<EventSink> sink_;
-  const KafkaProducerSink* kafka_ = nullptr;  ///< `sink_`, if it is one.
+  KafkaProducerSink* kafka_ = nullptr;  ///< `sink_`, if it is one.
   NoCheckpoints no_checkpoints_;
   std::unique_ptr<RecordMapper> mapper_;
   std::unique_ptr<DeadLetterTable> letters_;
@@ -144,6 +198,13 @@ class Pipeline {
   std::unique_ptr<Relay> relay_;
   std::unique_ptr<OutboxCleaner> cleaner_;
   MonoTime work_noted_at_{};
+  StallWatch stall_watch_;
+  struct Stalled {
+    MonoTime since;
+    MonoTime logged_at;
+  };
+  std::optional<Stalled> stalled_;
+  std::optional<BlockingCall<bool>> closing_;  ///< The Kafka client's destruction.
 };
 
 }  // namespace outrider

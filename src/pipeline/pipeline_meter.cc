@@ -2,12 +2,13 @@
 
 #include <algorithm>
 
+#include "pipeline/error_origin.h"
+
 namespace outrider {
 namespace {
 
 constexpr std::string_view kRest = "other";
 constexpr std::string_view kUnknown = "unknown";
-constexpr std::size_t kSqlstateLength = 5;
 constexpr std::size_t kSqlstateClassLength = 2;
 
 void count(PipelineMeter::Counts& counts, std::string_view name, std::size_t most) {
@@ -18,12 +19,6 @@ void count(PipelineMeter::Counts& counts, std::string_view name, std::size_t mos
     found = counts.try_emplace(std::string(name), 0).first;
   }
   ++found->second;
-}
-
-bool is_sqlstate(std::string_view code) {
-  return code.size() == kSqlstateLength && std::all_of(code.begin(), code.end(), [](char c) {
-           return (c >= '0' && c <= '9') || (c >= 'A' && c <= 'Z');
-         });
 }
 
 }  // namespace
@@ -78,6 +73,7 @@ void PipelineMeter::on_retried(std::int64_t number, const std::string& event_id,
 }
 
 void PipelineMeter::on_transaction_acked(WallTime commit_time, std::uint64_t records, Now now) {
+  ++transactions_acked_;
   commit_to_ack_.add(to_seconds(now.wall - commit_time));
   next_.on_transaction_acked(commit_time, records, now);
 }

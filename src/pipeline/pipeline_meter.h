@@ -61,6 +61,7 @@ class PipelineMeter final : public RelayObserver {
   const Counts& database_errors() const { return database_errors_; }
   const Counts& row_errors() const { return row_errors_; }
   const Counts& stop_errors() const { return stop_errors_; }
+  std::uint64_t transactions_acked() const { return transactions_acked_; }
   std::uint64_t retried_delivered() const { return retried_delivered_; }
   std::uint64_t retried_refused() const { return retried_refused_; }
   const LatencyCounts& commit_to_ack() const { return commit_to_ack_; }
@@ -76,6 +77,7 @@ class PipelineMeter final : public RelayObserver {
   Counts database_errors_;
   Counts row_errors_;
   Counts stop_errors_;
+  std::uint64_t transactions_acked_ = 0;
   std::uint64_t retried_delivered_ = 0;
   std::uint64_t retried_refused_ = 0;
   LatencyCounts commit_to_ack_;

@@ -1,5 +1,7 @@
 #include "pipeline/relay_log.h"
 
+#include "pipeline/error_origin.h"
+
 namespace outrider {
 namespace {
 
@@ -46,9 +48,12 @@ void RelayLog::on_source_lost(const Error& error, std::chrono::milliseconds dela
 
 void RelayLog::on_sink_restart(const Error& error, Lsn rewind_to) {
   remember("kafka", error);
-  log_.write(
-      LogLevel::warn, "producer replaced: delivery of some records is unknown, they are sent again",
-      tagged({{"error", error.message}, {"code", error.code}, {"rewind_to_lsn", rewind_to}}));
+  log_.write(LogLevel::warn,
+             "producer replaced: delivery of some records is unknown, they are sent again",
+             tagged({{"error", error.message},
+                     {"code", error.code},
+                     {"hint", error.hint},
+                     {"rewind_to_lsn", rewind_to}}));
 }
 
 void RelayLog::on_row_refused(const OutboxEvent& event, Lsn commit_lsn, const Error& error) {
@@ -67,8 +72,9 @@ void RelayLog::on_row_refused(const OutboxEvent& event, Lsn commit_lsn, const Er
 
 void RelayLog::on_stop_reason(const Error& error) {
   source_trouble_ = describe(error);
-  remember("relay", error);
-  log_.write(LogLevel::error, "pipeline stops",
+  remember(side_of_code(error.code), error);
+  log_.write(error.restarts ? LogLevel::warn : LogLevel::error,
+             error.restarts ? "pipeline restarts" : "pipeline stops",
              tagged({{"kind", to_string(error.kind)},
                      {"error", error.message},
                      {"code", error.code},
@@ -113,7 +119,8 @@ void RelayLog::on_rows_held(const std::string& why) {
                        "rows flow again", tagged());
     return;
   }
-  remember("relay", Error{ErrorKind::transient, "rows wait: " + why, {}, {}});
+  remember(side_of_code(error_name_in(why)),
+           Error{ErrorKind::transient, "rows wait: " + why, {}, {}});
   log_.write_limited(LogLevel::error, pipeline_ + "/held/" + why, clock_.now(), kRepeatInterval,
                      "rows wait", tagged({{"reason", why}}));
 }
@@ -141,7 +148,21 @@ void RelayLog::on_retried(std::int64_t number, const std::string& event_id, cons
              refused == nullptr ? "dead letter delivered" : "dead letter refused again", fields);
 }
 
-void RelayLog::note(LogLevel level, std::string_view message,
+void RelayLog::on_stall(std::string_view side, const Error& cause,
+                        std::chrono::milliseconds waited) {
+  remember(side, cause);
+  log_.write(LogLevel::error, "pipeline is stalled: nothing is acknowledged",
+             tagged({{"side", side},
+                     {"reason", cause.message},
+                     {"code", cause.code},
+                     {"waited_ms", waited}}));
+}
+
+void RelayLog::on_stall_over(std::chrono::milliseconds lasted) {
+  log_.write(LogLevel::info, "pipeline is no longer stalled", tagged({{"lasted_ms", lasted}}));
+}
+
+void RelayLog::note(std::string_view side, LogLevel level, std::string_view message,
                     const std::vector<std::pair<std::string, std::string>>& fields) {
   std::vector<LogField> all = tagged();
   Error trouble{ErrorKind::transient, std::string(message), {}, {}};
@@ -158,7 +179,7 @@ void RelayLog::note(LogLevel level, std::string_view message,
     }
   }
   if (level >= LogLevel::warn) {
-    remember("relay", trouble);
+    remember(side, trouble);
   }
   log_.write(level, message, all);
 }

@@ -34,20 +34,25 @@ class RelayLog final : public RelayObserver {
   void on_slot_verdict(bool adopted, const std::vector<std::string>& warnings) override;
   void on_retried(std::int64_t number, const std::string& event_id, const Error* refused) override;
 
+  /// When a stall begins, and once a minute while it lasts.
+  void on_stall(std::string_view side, const Error& cause, std::chrono::milliseconds waited);
+  void on_stall_over(std::chrono::milliseconds lasted);
+
   /// A line of another room of this pipeline, which limits its own repeats.
-  void note(LogLevel level, std::string_view message,
+  void note(std::string_view side, LogLevel level, std::string_view message,
             const std::vector<std::pair<std::string, std::string>>& fields);
   /// Callbacks that lead to note(), for a source and for the Kafka client.
   auto source_notes() {
-    return [this](const auto& line) { note(line.level, line.message, line.fields); };
+    return [this](const auto& line) { note("relay", line.level, line.message, line.fields); };
   }
   auto kafka_notes() {
-    return [this](LogLevel level, std::string_view line) { note(level, line, {}); };
+    return [this](LogLevel level, std::string_view line) { note("kafka", level, line, {}); };
   }
 
   /// Why the database link is down, until it is up again.
   const std::string& source_trouble() const { return source_trouble_; }
   const RecentTroubles& recent() const { return recent_; }
+  void inherit_recent(const RelayLog& earlier) { recent_ = earlier.recent_; }
 
  private:
   /// The pipeline and the slot, then `fields`.

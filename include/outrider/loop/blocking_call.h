@@ -32,6 +32,9 @@ class BlockingCall {
     return std::nullopt;
   }
 
+  /// Blocks: only for a loop that has nothing else left to do.
+  void wait_until(MonoTime end) const { result_.wait_until(end); }
+
   MonoTime deadline() const { return poll_at_; }
 
  private:

@@ -97,6 +97,9 @@ class CounterFamily {
  public:
   CounterFamily() = default;
   Counter with(const std::vector<std::string>& values);
+  /// The source of the sets with this first label counts from zero again: its next totals are
+  /// added to what they show.
+  void rebase(std::string_view first_label);
 
  private:
   friend class MetricsRegistry;
@@ -121,6 +124,8 @@ class HistogramFamily {
  public:
   HistogramFamily() = default;
   Histogram with(const std::vector<std::string>& values);
+  /// As CounterFamily::rebase().
+  void rebase(std::string_view first_label);
 
  private:
   friend class MetricsRegistry;

@@ -91,6 +91,11 @@ class FakeTarget final : public ControlTarget {
   }
   void pause(Now) override { paused = true; }
   void resume(Now) override { paused = false; }
+  Health health() const override { return state; }
+  Result<> request_restart() override {
+    state = {false, std::nullopt, "restarting"};
+    return {};
+  }
   DeadLetterReader* letters() override { return has_place ? &desk.for_commands() : nullptr; }
   Error no_letters() const override { return {ErrorKind::configuration, "no table", "h", {}}; }
   bool start_retry(const RetryRequest& request) override {
@@ -107,6 +112,7 @@ class FakeTarget final : public ControlTarget {
 
   FakePlace place;
   LetterDesk desk{place};
+  Health state{true, std::nullopt, "streaming"};
   bool has_place = true;
   bool paused = false;
   RetryProgress progress;
@@ -199,6 +205,41 @@ class ControlCommandsTest : public ::testing::Test {
   std::vector<int> clients_;
   Now now_{std::chrono::steady_clock::now(), {}};
 };
+
+TEST_F(ControlCommandsTest, RestartsOnlyWhatHasFailed) {
+  EXPECT_THAT(answer("restart"), ElementsAre(R"({"result":{"pipelines":[]}})"));
+  EXPECT_THAT(answer("restart", {{"pipeline", {"orders"}}}),
+              ElementsAre(HasSubstr("has not failed")));
+  EXPECT_TRUE(orders_.state.ready);
+}
+
+TEST_F(ControlCommandsTest, RestartWaitsForTheOutcomeButNotForEver) {
+  const Error gone{ErrorKind::fatal, "gone", "", ""};
+  orders_.state = {false, gone, "failed"};
+  const int fd = ask("restart");
+  turn();
+  EXPECT_TRUE(lines(fd).empty());
+  orders_.state = {false, gone, "failed"};
+  turn();
+  EXPECT_THAT(lines(fd), ElementsAre(HasSubstr(R"("reason":"failed","exit_code":69)")));
+  const int second = ask("restart");
+  turn();
+  now_.mono += seconds(16);
+  turn();
+  EXPECT_THAT(lines(second), ElementsAre(HasSubstr(R"("reason":"restarting","exit_code":0)")));
+}
+
+TEST_F(ControlCommandsTest, AJobEndsWithItsPipeline) {
+  orders_.place.answers = false;
+  const int fd = ask("dead-letters.list");
+  turn();
+  commands_->end_jobs_of(bills_);
+  EXPECT_TRUE(commands_->deadline());
+  commands_->end_jobs_of(orders_);
+  EXPECT_FALSE(commands_->deadline());
+  turn();
+  EXPECT_THAT(lines(fd), ElementsAre(HasSubstr("stopped before the command was done")));
+}
 
 TEST_F(ControlCommandsTest, TellsTheStatusOfEachPipeline) {
   const auto found = answer("status");

@@ -34,7 +34,7 @@ TEST(HttpAccess, WithoutATokenEverythingIsOpen) {
 
 TEST(HttpAccess, WithATokenOnlyProbesAndTheEmptyPageAreOpen) {
   const Result<std::string> token = std::string("s3cret");
-  for (const char* path : {"/", "/livez", "/readyz"}) {
+  for (const char* path : {"/", "/livez", "/readyz", "/readyz/any"}) {
     EXPECT_FALSE(refusal_of(request_of(path), token)) << path;
   }
   for (const char* path :
@@ -93,7 +93,8 @@ class LivezTest : public ::testing::Test {
     config_.name = "orders";
     config_.source.dsn.raw = "host=127.0.0.1 port=1 dbname=x user=x";
     config_.route.topic = "t";
-    pipeline_ = std::move(*Pipeline::create(*loop_, log_, clock_, config_, out_));
+    pipeline_ = std::make_unique<SupervisedPipeline>(
+        std::move(*Pipeline::create(*loop_, log_, clock_, config_, out_)), OnPipelineFailure::exit);
     target_ = std::make_unique<PipelineTarget>(*pipeline_);
     routes_.add(*pipeline_, *target_);
   }
@@ -138,7 +139,7 @@ class LivezTest : public ::testing::Test {
   std::unique_ptr<HttpEndpoint> http_ = std::move(*HttpEndpoint::create(*loop_, "127.0.0.1:0"));
   HttpRoutes routes_{*http_, HttpConfig{}, log_, clock_, registry_};
   PipelineConfig config_;
-  std::unique_ptr<Pipeline> pipeline_;
+  std::unique_ptr<SupervisedPipeline> pipeline_;
   std::unique_ptr<PipelineTarget> target_;
 };
 
@@ -150,7 +151,7 @@ TEST_F(LivezTest, FailsForAPipelineThatIsDueAndDoesNothing) {
   EXPECT_THAT(answer, HasSubstr(" 503 "));
   EXPECT_THAT(answer, HasSubstr("orders: nothing has moved for 6"));
   EXPECT_THAT(ask("/readyz"), HasSubstr(" 503 "));
-  pipeline_->turn(clock_.now());  // It begins to connect: an outage is movement.
+  pipeline_->current().turn(clock_.now());  // It begins to connect: an outage is movement.
   seconds(1);
   EXPECT_THAT(ask("/livez"), HasSubstr("200 OK"));
 }

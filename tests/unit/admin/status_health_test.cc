@@ -27,8 +27,9 @@ class StatusHealthTest : public ::testing::Test {
     loop_ = std::move(*EventLoop::create());
     Result<std::unique_ptr<Pipeline>> made = Pipeline::create(*loop_, log_, clock_, config_, out_);
     EXPECT_TRUE(made) << made.error().message;
-    pipeline_ = std::move(*made);
-    target_ = std::make_unique<PipelineTarget>(*pipeline_);
+    pipeline_ = made->get();
+    supervised_ = std::make_unique<SupervisedPipeline>(std::move(*made), OnPipelineFailure::exit);
+    target_ = std::make_unique<PipelineTarget>(*supervised_);
   }
   ~StatusHealthTest() override { std::fclose(out_); }
 
@@ -51,7 +52,8 @@ class StatusHealthTest : public ::testing::Test {
   Log log_{LogConfig{LogLevel::error, LogFormat::text}};
   PipelineConfig config_;
   std::unique_ptr<EventLoop> loop_;
-  std::unique_ptr<Pipeline> pipeline_;
+  std::unique_ptr<SupervisedPipeline> supervised_;
+  Pipeline* pipeline_ = nullptr;
   std::unique_ptr<PipelineTarget> target_;
 };
 

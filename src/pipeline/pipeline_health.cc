@@ -1,0 +1,226 @@
+// The part of Pipeline that says how it is doing: readiness, stalls, role and liveness.
+#include <array>
+#include <bit>
+#include <numeric>
+#include <string_view>
+
+#include "pipeline/error_origin.h"
+#include "pipeline/pipeline.h"
+
+namespace outrider {
+namespace {
+
+constexpr std::chrono::minutes kStallLogInterval{1};
+/// Exactly once, records are acknowledged by a commit, which may be transaction_max_ms away.
+constexpr std::chrono::milliseconds kCommitAllowance{2'000};
+
+std::chrono::milliseconds stall_timeout(const PipelineConfig& config) {
+  const std::chrono::milliseconds timeout(config.limits.stall_timeout_ms);
+  if (config.delivery.guarantee != Delivery::exactly_once) {
+    return timeout;
+  }
+  return std::max(timeout,
+                  std::chrono::milliseconds(config.delivery.transaction_max_ms) + kCommitAllowance);
+}
+
+/// Several parts may report the same error.
+void add_cause(std::string& causes, std::string_view label, const std::string& cause) {
+  if (causes.find(cause) == std::string::npos) {
+    causes.append(causes.empty() ? "" : "; ").append(label).append(cause);
+  }
+}
+
+}  // namespace
+
+StallWatch::Sample Pipeline::progress_sample() const {
+  // Rows wait for an operator or for the database too, and readiness says that by itself.
+  const bool excused = relay_->paused_by_operator() || !observer_->source_trouble().empty() ||
+                       relay_->source_state() == SourceState::waiting;
+  const bool pending =
+      relay_->pending_records() > 0 && (!excused || !sink_->stall_reason().empty());
+  // A polled batch that is given back begins again, so only whole ones count.
+  const std::optional<AckTracker::Front> front = relay_->tracker().front();
+  return {pending, meter_->transactions_acked(), front && !polling_ ? front->row.index : 0};
+}
+
+std::optional<MonoTime> Pipeline::waiting_since() const {
+  if (relay_->phase() == Phase::stopped) {
+    return std::nullopt;
+  }
+  const bool saves = kafka_ != nullptr && relay_->source_state() == SourceState::streaming;
+  return earliest(stall_watch_.waiting_since(),
+                  saves ? kafka_->checkpoint_pending_since() : std::nullopt);
+}
+
+void Pipeline::watch_progress(Now now) {
+  const auto elapsed = [now](MonoTime since) {
+    return std::chrono::duration_cast<std::chrono::milliseconds>(now.mono - since);
+  };
+  if (relay_->phase() == Phase::stopped) {
+    stalled_.reset();
+    return;
+  }
+  stall_watch_.note(progress_sample(), now.mono);
+  const std::optional<MonoTime> since = waiting_since();
+  if (!since || now.mono - *since < stall_timeout(config_)) {
+    if (stalled_) {
+      observer_->on_stall_over(elapsed(stalled_->since));
+      stalled_.reset();
+    }
+    return;
+  }
+  if (!stalled_ || now.mono >= stalled_->logged_at + kStallLogInterval) {
+    stalled_ = Stalled{stalled_ ? stalled_->since : *since, now.mono};
+    const Stall found = *stall();
+    observer_->on_stall(found.side, {ErrorKind::transient, found.reason, {}, found.code},
+                        elapsed(stalled_->since));
+  }
+}
+
+std::optional<MonoTime> Pipeline::stall_deadline() const {
+  const std::optional<MonoTime> since = waiting_since();
+  if (!since) {
+    return std::nullopt;
+  }
+  const MonoTime due =
+      stalled_ ? stalled_->logged_at + kStallLogInterval : *since + stall_timeout(config_);
+  return earliest(due, stall_watch_.deadline());
+}
+
+std::optional<Stall> Pipeline::stall() const {
+  if (!stalled_ || released()) {
+    return std::nullopt;
+  }
+  const auto because = [this](const char* side, const std::string& reason) {
+    const auto waited = clock_.now().mono - stalled_->since;
+    return Stall{std::chrono::duration_cast<std::chrono::seconds>(waited), side, reason,
+                 error_name_in(reason)};
+  };
+  if (const std::string overdue = sink_->stall_reason(); !overdue.empty()) {
+    return because("kafka", overdue);
+  }
+  // Before the sink's trouble: exactly once, a dead letter that is not stored holds up the commit.
+  const std::string table = letters_ ? letters_->trouble() : std::string();
+  if (relay_->tracker().in_flight(AckTracker::Place::dead_letters) > 0 || !table.empty()) {
+    return because("dead_letters", table.empty() ? "the table has not answered a write" : table);
+  }
+  if (const std::string kafka = sink_trouble(); !kafka.empty()) {
+    return because("kafka", kafka);
+  }
+  if (const std::string held = relay_->trouble(); !held.empty()) {
+    return because("relay", held);
+  }
+  return because("kafka", "no broker has acknowledged the oldest write");
+}
+
+std::string Pipeline::sink_trouble() const {
+  std::string causes;
+  if (const std::optional<Error>& error = relay_->sink_error()) {
+    causes = describe(*error);
+  }
+  add_cause(causes, "", sink_->trouble());
+  return causes;
+}
+
+std::string Pipeline::kafka_trouble() const {
+  if (released()) {
+    return {};
+  }
+  std::string causes = sink_trouble();
+  if (const auto found = stall(); found && std::string_view(found->side) == "kafka") {
+    add_cause(causes, "", found->reason);
+  }
+  return causes;
+}
+
+/// Why a pipeline that is no standby does not stream.
+std::string Pipeline::connection_trouble() const {
+  if (relay_->source_state() == SourceState::streaming) {
+    return sink_trouble().empty() ? "kafka: reading the slot's position" : "";
+  }
+  const std::string& trouble = observer_->source_trouble();
+  if (trouble.empty()) {
+    return relay_->sink_error() ? "" : "database: connecting";
+  }
+  return "database: " + trouble;
+}
+
+Pipeline::Readiness Pipeline::readiness() const {
+  const Phase phase = relay_->phase();
+  if (relay_->stop_error()) {
+    return {false, "stopped: " + describe(*relay_->stop_error())};
+  }
+  if (phase == Phase::draining || phase == Phase::finishing || phase == Phase::stopped) {
+    return {false, std::string(to_string(phase)) + ": asked to stop"};
+  }
+  const bool standby = std::string_view(role()) == "standby";
+  const bool streams = phase == Phase::streaming || phase == Phase::paused;
+  std::string causes = standby || streams ? std::string() : connection_trouble();
+  add_cause(causes, "", relay_->trouble());
+  add_cause(causes, "kafka: ", kafka_trouble());
+  if (const std::optional<Stall> found = stall()) {
+    add_cause(causes, "dead letters: ", found->reason);  // The other sides are in already.
+    return {false, "stalled: nothing acknowledged for " + std::to_string(found->duration.count()) +
+                       " s: " + causes};
+  }
+  // The phase `paused` is backpressure as well, and to people the word means an operator's pause.
+  const bool backpressure = phase == Phase::paused && !relay_->paused_by_operator();
+  if (!causes.empty()) {
+    return {false, std::string(backpressure ? "waiting" : to_string(phase)) + ": " + causes};
+  }
+  if (standby) {
+    return {true, polling_ ? "standby: a slot exists, so the log is relayed and not polled"
+                           : "standby: the slot is held by another process"};
+  }
+  return {true, (backpressure ? "streaming, waiting for acknowledgements" : to_string(phase)) +
+                    snapshot_words()};
+}
+
+std::string Pipeline::snapshot_words() const {
+  const SnapshotStatus status = snapshot_ ? snapshot_->status() : SnapshotStatus{};
+  if (status.state != SnapshotStatus::State::reading) {
+    return {};
+  }
+  return ": publishing rows older than the slot, " + std::to_string(status.rows) +
+         (status.total ? " of " + std::to_string(*status.total) : "") + " so far";
+}
+
+const char* Pipeline::role() const {
+  if (polling_ && polling_->stands_by()) {
+    return "standby";
+  }
+  switch (relay_->source_state()) {
+    case SourceState::waiting:
+      return "standby";
+    case SourceState::streaming:
+    case SourceState::finishing:
+      return "active";
+    case SourceState::closed:
+    case SourceState::opening:
+    case SourceState::asking:
+      break;
+  }
+  return "none";
+}
+
+std::uint64_t Pipeline::progress_mark() const {
+  using Numbers = std::array<std::uint64_t, sizeof(RelayCounters) / sizeof(std::uint64_t)>;
+  const auto counters = std::bit_cast<Numbers>(relay_->counters());
+  std::uint64_t mark = std::accumulate(counters.begin(), counters.end(), std::uint64_t{0});
+  mark += polling_ ? polling_->opens() + polling_->batches() + polling_->answers()
+                   : source_->opens() + source_->control_reconnects();
+  mark += relay_->tracker().received_lsn().to_wire() + relay_->tracker().flushed_lsn().to_wire();
+  mark += static_cast<std::uint64_t>(relay_->source_state()) +
+          (static_cast<std::uint64_t>(relay_->phase()) << 8U);
+  if (const std::optional<SlotHealth>& health = slot_health()) {
+    mark += static_cast<std::uint64_t>(health->seen_at.time_since_epoch().count());
+  }
+  return mark;
+}
+
+bool Pipeline::owes_progress(Now now) const {
+  const std::optional<MonoTime> due = relay_->deadline(now);
+  return (due && *due <= now.mono) || (source_ && source_->state() == SourceState::streaming);
+}
+
+}  // namespace outrider

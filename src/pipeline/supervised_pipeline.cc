@@ -1,0 +1,94 @@
+#include "pipeline/supervised_pipeline.h"
+
+#include <chrono>
+#include <random>
+#include <utility>
+
+#include "outrider/base/exit_code.h"
+
+namespace outrider {
+namespace {
+
+constexpr std::chrono::milliseconds kRestartDelayFirst{200};
+constexpr std::chrono::milliseconds kRestartDelayMax{30'000};
+/// A pipeline that ran for so long restarts at once. Two that fence each other slow down.
+constexpr std::chrono::minutes kStableRun{1};
+
+}  // namespace
+
+SupervisedPipeline::SupervisedPipeline(std::unique_ptr<Pipeline> first, OnPipelineFailure policy)
+    : current_(std::move(first)),
+      isolated_(policy == OnPipelineFailure::isolate),
+      backoff_(kRestartDelayFirst, kRestartDelayMax, std::random_device{}()) {}
+
+bool SupervisedPipeline::restarting() const {
+  if (stop_requested_ || !error()) {
+    return false;
+  }
+  return requested_ || error()->restarts || (isolated_ && error()->code == kFencedCode);
+}
+
+Pipeline::Readiness SupervisedPipeline::readiness() const {
+  if (restarting()) {
+    return {false, "restarting after: " + describe(*error())};
+  }
+  if (isolated_ && failed()) {
+    return {false, "failed: " + describe(*error())};
+  }
+  return current_->readiness();
+}
+
+void SupervisedPipeline::request_stop(Now now) {
+  stop_requested_ = true;
+  current_->relay().request_stop(now);
+}
+
+Result<> SupervisedPipeline::request_restart(PipelineConfig config) {
+  if (stop_requested_) {
+    return fail(ErrorKind::transient, "pipeline \"" + name() + "\" was asked to stop",
+                "start the relay again when it has ended");
+  }
+  requested_ = std::move(config);
+  restart_at_ = MonoTime{};
+  return {};
+}
+
+void SupervisedPipeline::release(Now now) {
+  current_->release(now);
+  if (restarts_ == 0 || requested_ || now.mono - restarted_at_ >= kStableRun) {
+    backoff_.reset();
+  } else {
+    restart_at_ = now.mono + backoff_.next();
+  }
+}
+
+bool SupervisedPipeline::restart_due(Now now) const {
+  return restarting() && current_->closed() && now.mono >= restart_at_;
+}
+
+Result<> SupervisedPipeline::restart(Now now) {
+  // On command it is a first start, whose errors the operator waits to see.
+  const std::optional<PipelineConfig> requested = std::exchange(requested_, std::nullopt);
+  auto next = requested ? current_->successor(*requested, {.defer_sink_error = true})
+                        : current_->successor(current_->config(), {.proven = true});
+  if (!next) {
+    restart_at_ = now.mono + backoff_.next();
+    return fail(std::move(next).error());
+  }
+  current_ = std::move(*next);
+  restarted_at_ = now.mono;
+  ++restarts_;
+  return {};
+}
+
+std::optional<MonoTime> SupervisedPipeline::deadline(Now now) const {
+  if (release_due()) {
+    return now.mono;
+  }
+  if (restarting() && current_->closed()) {
+    return restart_at_;
+  }
+  return current_->deadline(now);
+}
+
+}  // namespace outrider
