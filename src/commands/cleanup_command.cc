@@ -40,21 +40,29 @@ Result<std::string> stored_catalog(const PipelineConfig& config, SqlSession& ses
   ServerFacts facts;
   take_server(rows, facts);
   SlotIdentity identity;
+  identity.system_id = system_identifier_of(session);
   identity.database = facts.database;
   identity.slot = config.source.slot;
   const SystemClock clock;
   OUTRIDER_TRY(const auto loop, EventLoop::create());
-  OUTRIDER_TRY(const auto reader, PositionReader::create(*loop, settings, identity));
-  const MonoTime until = clock.now().mono + kPatience;
+  OUTRIDER_TRY(
+      const auto reader,
+      PositionReader::create(loop.get(), settings, PositionSearch(identity, settings.source_name),
+                             PositionRead::committed_if_needed));
+  MonoTime until = clock.now().mono + kPatience;
   while (true) {
     OUTRIDER_TRY(const bool done, reader->drive());
     if (done) {
-      return reader->found() ? reader->found()->catalog : std::string();
+      OUTRIDER_TRY(const auto found, reader->search().checkpoint());
+      return found ? found->catalog : std::string();
+    }
+    if (reader->take_progress()) {
+      until = clock.now().mono + kPatience;
     }
     if (clock.now().mono >= until || loop->take_signals().stop > 0) {
       return fail(ErrorKind::transient,
                   "what the relay has noted about slot \"" + config.source.slot +
-                      "\" could not be read: no broker answered",
+                      "\" could not be read: " + reader->wait_reason(),
                   "see that kafka.bootstrap_servers can be reached, then run the command again");
     }
     loop->wait(reader->has_more() ? MonoTime{} : until);

@@ -32,6 +32,11 @@ Result<const PipelineConfig*> pipeline_named(const Config& config, const std::st
   return &*found;
 }
 
+std::string system_identifier_of(SqlSession& session) {
+  const auto rows = session.query("SELECT system_identifier FROM pg_catalog.pg_control_system()");
+  return rows ? rows->text(0, "system_identifier") : std::string();
+}
+
 namespace {
 
 Result<std::string> database_of(const PipelineConfig& pipeline, const ForgetFlags& flags) {
@@ -51,26 +56,28 @@ Result<std::string> database_of(const PipelineConfig& pipeline, const ForgetFlag
 }
 
 /// A relay that streams would go on without what tells it of a gap. Where the database does not
-/// answer, which is usual in the middle of a move, nobody can tell.
-Result<> check_slot_is_free(const PipelineConfig& pipeline) {
+/// answer, which is usual in the middle of a move, nobody can tell. Returns the server's system
+/// identifier, empty if it is not known.
+Result<std::string> check_slot_is_free(const PipelineConfig& pipeline) {
   OUTRIDER_TRY(const std::string conninfo, resolve_conninfo(pipeline.source.dsn));
   ServerFacts facts;
+  std::string system_id;
   const auto look = [&]() -> Result<> {
     OUTRIDER_TRY(const auto session, SqlSession::open(conninfo, {.application_name = kName}));
     OUTRIDER_TRY(QueryResult rows, session->query(server_statement(kName)));
     take_server(rows, facts);
     OUTRIDER_TRY(rows, session->query(slot_statement(facts.version_num, pipeline.source.slot)));
     take_slot(rows, facts);
+    system_id = system_identifier_of(*session);
     return {};
   };
   if (auto looked = look(); !looked) {
     std::fprintf(stderr,
                  "outrider: warning: nobody could look whether a relay reads slot \"%s\": %s\n",
                  pipeline.source.slot.c_str(), looked.error().message.c_str());
-    return {};
   }
   if (!facts.slot || !facts.slot->active) {
-    return {};
+    return system_id;
   }
   return fail(ErrorKind::configuration,
               "slot \"" + pipeline.source.slot + "\" is in use (process " +
@@ -87,7 +94,10 @@ Result<> forget_command(const LoadRequest& request, const ForgetFlags& flags) {
   SlotIdentity identity;
   OUTRIDER_TRY(identity.database, database_of(*pipeline, flags));
   identity.slot = pipeline->source.slot;
-  OUTRIDER_TRY(check_slot_is_free(*pipeline));
+  OUTRIDER_TRY(identity.system_id, check_slot_is_free(*pipeline));
+  if (!flags.force) {
+    OUTRIDER_TRY(check_position_unused(settings, identity));
+  }
   OUTRIDER_TRY(forget_position(settings, identity));
   std::printf(
       "the position of slot \"%s\" in database \"%s\" is forgotten: the next start adopts the slot "

@@ -75,7 +75,7 @@ Result<std::unique_ptr<KafkaClient>> KafkaClient::connect(const ProducerSettings
   for (const auto& [name, value] : kConsumerSettings) {
     OUTRIDER_TRY(set_property(conf.get(), name, value));
   }
-  OUTRIDER_TRY(auto instance, ClientInstance::create(activity.loop(), std::move(conf),
+  OUTRIDER_TRY(auto instance, ClientInstance::create(&activity.loop(), std::move(conf),
                                                      settings.oauth, RD_KAFKA_CONSUMER));
   std::unique_ptr<KafkaClient> client(new KafkaClient(std::move(instance), options, activity));
   const Request list_brokers = [&client](int timeout_ms) {

@@ -9,7 +9,7 @@
 #include "pipeline/pipeline.h"
 #include "postgres/client/sql_text.h"
 #include "postgres/polling/polling_sql.h"
-#include "sinks/kafka/checkpoints/position_record.h"
+#include "sinks/kafka/checkpoints/position_search.h"
 
 namespace outrider::verify {
 namespace {
@@ -24,6 +24,8 @@ constexpr char kLastRecordEndSql[] =
     "WHEN at % current_setting('wal_block_size')::int = 24 THEN 24 ELSE 0 END AS bytes "
     "FROM (SELECT CASE WHEN pg_is_in_recovery() THEN pg_last_wal_replay_lsn() "
     "ELSE pg_current_wal_insert_lsn() END - '0/0'::pg_lsn AS at) wal";
+
+constexpr char kSystemIdSql[] = "SELECT system_identifier AS id FROM pg_control_system()";
 
 constexpr char kLetterTableSql[] =
     "SELECT has_schema_privilege(n.oid, 'USAGE') AND has_table_privilege(c.oid, 'SELECT') AS "
@@ -80,15 +82,16 @@ Result<bool> RelayState::snapshot_is_due(bool has_slot) {
     SlotIdentity identity;
     identity.database = rows.text(0, "name");
     identity.slot = config_.source.slot;
-    const RecordVisitor keep_newest = [&](const KafkaRecord& record, RecordPlace) -> Result<> {
-      OUTRIDER_TRY(const PositionKeyIs key, judge_position_key(record.key.value_or(""), identity));
-      if (key != PositionKeyIs::ours) return {};
-      stored.reset();
-      if (!record.value) return {};
-      OUTRIDER_TRY(stored, decode_position(*record.value, identity));
-      return {};
+    if (!config_.source.name.empty()) {
+      OUTRIDER_TRY(const QueryResult system, database_.query(kSystemIdSql));
+      identity.system_id = system.text(0, "id");
+    }
+    PositionSearch search(identity, config_.source.name);
+    const RecordVisitor keep_newest = [&](const KafkaRecord& record, RecordPlace place) {
+      return search.take(record.key.value_or(""), record.value, place.offset);
     };
     OUTRIDER_TRY(read_whole_topic(config_.delivery.position_topic, keep_newest));
+    OUTRIDER_TRY(stored, search.checkpoint());
   }
   if (stored) return !stored->point.snapshot.empty();
   return !has_slot && config_.source.snapshot != SnapshotMode::never;

@@ -20,9 +20,7 @@ using testing::HasSubstr;
 constexpr const char* kPositions = "outrider.positions";
 constexpr std::uint64_t kAhead = 16 * 1024 * 1024;
 
-std::size_t stored_records(const MockBroker& broker) {
-  return test::read_topic(broker.bootstrap_servers(), kPositions).size();
-}
+std::size_t stored_records(const MockBroker& broker) { return test::count_checkpoints(broker); }
 
 TEST(KafkaSession, OpensWithNothingStoredAndConfirmsOnlyWhatAWitnessCovers) {
   MockBroker broker;

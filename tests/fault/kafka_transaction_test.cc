@@ -79,7 +79,7 @@ TEST_F(KafkaTransaction, ManyTransactionsOneAfterTheOther) {
   ASSERT_TRUE(driver->turn_until([&] { return driver->delivered_.size() == 2'000; }));
   EXPECT_EQ(driver->delivered_, test::numbers_up_to(2'000));
   EXPECT_EQ(driver->checkpoints().durable(), lsn(2'000));
-  EXPECT_GE(test::read_topic(broker_.bootstrap_servers(), kPositions).size(), 40u);
+  EXPECT_GE(test::count_checkpoints(broker_), 40u);
   EXPECT_TRUE(driver->lost_.empty());
 }
 
@@ -270,6 +270,7 @@ TEST_F(KafkaTransaction, LargeOneEndsTheRelayIfItMayNotBeSplit) {
   ASSERT_TRUE(driver->end_);
   EXPECT_EQ(driver->end_->kind, ErrorKind::configuration);
   EXPECT_THAT(driver->end_->hint, HasSubstr("transaction_records_max"));
+  EXPECT_TRUE(driver->end_->stops);
   EXPECT_TRUE(driver->delivered_.empty());
 }
 
@@ -283,7 +284,7 @@ TEST_F(KafkaTransaction, IdlePositionsAreWrittenAtMostOnceASecond) {
         return false;
       },
       2'500ms);
-  const auto stored = test::read_topic(broker_.bootstrap_servers(), kPositions).size();
+  const auto stored = test::count_checkpoints(broker_);
   EXPECT_GE(stored, 2u);
   EXPECT_LE(stored, 3u);
   EXPECT_GT(driver->checkpoints().durable(), lsn(1'000));

@@ -14,6 +14,7 @@
 #include <vector>
 
 #include "outrider/loop/event_loop.h"
+#include "sinks/kafka/checkpoints/position_record.h"
 #include "sinks/kafka/producer.h"
 #include "support/mock_broker.h"
 
@@ -165,6 +166,13 @@ inline std::vector<std::uint64_t> stored_numbers(const MockBroker& broker) {
     numbers.push_back(std::stoull(record.value.value_or("0")));
   }
   return numbers;
+}
+
+inline std::size_t count_checkpoints(const MockBroker& broker) {
+  const auto records = read_topic(broker.bootstrap_servers(), DeliveryConfig{}.position_topic);
+  return static_cast<std::size_t>(std::ranges::count_if(records, [](const StoredRecord& record) {
+    return record.key == encode_position_key(kIdentity);
+  }));
 }
 
 inline std::vector<std::uint64_t> numbers_up_to(std::uint64_t end) {

@@ -5,10 +5,15 @@
 
 #include "outrider/base/check.h"
 #include "sinks/kafka/checkpoints/position_record.h"
+#include "sinks/kafka/checkpoints/position_search.h"
 
 extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {
   const outrider::SlotIdentity whose{"1", "shop", "outrider", 1};
   const std::string_view text(reinterpret_cast<const char*>(data), size);
+  outrider::PositionSearch search(whose, "eu");
+  if (search.take(text, text, 0)) {
+    OUTRIDER_CHECK(search.has_own() || search.end_offset() == 0, "a key is no checkpoint");
+  }
   if (const auto position = outrider::decode_position(text, whose)) {
     const auto again = outrider::decode_position(outrider::encode_position(*position, {}), whose);
     OUTRIDER_CHECK(again && again->point.history == position->point.history, "a mark is read back");

@@ -19,6 +19,7 @@ import queue
 import socket
 import struct
 import threading
+from collections.abc import Callable
 
 from support import cleanup, kafka_wire
 from support.kafka_errors import error_response, has_error
@@ -39,6 +40,7 @@ class Action:
     # TCP cannot lose one message and go on, so a drop closes the connection.
     drop_request: bool = False
     drop_response: bool = False
+    edit: Callable[[dict], None] | None = None  # May change the body of the response.
 
 
 PASS = Action()
@@ -177,15 +179,17 @@ class KafkaProxy:
         if not action.refuse or api == "Metadata":
             kafka_wire.send_frame(link.broker, request.frame)
             frame = kafka_wire.receive_frame(link.broker)
-            if api in _WITH_ADDRESSES or action.fail:
+            if api in _WITH_ADDRESSES or action.fail or action.edit:
                 body = kafka_wire.decode(api, version, "Response", frame)[1]
             if action.fail and has_error(body):
                 # "Appended, but..." would be a lie: the broker's own error stands.
                 action, code = dataclasses.replace(action, fail=0), 0
-            if not (body and self._redirect(body)) and not code:
+            if not (body and self._redirect(body)) and not code and not action.edit:
                 return action, frame
         if code:
             body = error_response(api, request.body, code, body)
+        if action.edit:
+            action.edit(body)
         return action, kafka_wire.encode(api, version, "Response", request.correlation_id, body)
 
     def _redirect(self, body):

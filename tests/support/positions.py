@@ -1,11 +1,12 @@
 """Stored positions and slots that disagree with them, for the restore and upgrade tests."""
 
 import json
+import subprocess
 from pathlib import Path
 
 from support.cleanup import wait_until
 from support.consumer import Consumer
-from support.relay import EXIT_POISON
+from support.relay import EXIT_POISON, binary, environment
 
 # Kafka transactions of 11 rows, and a relay that ends at a row without an id.
 SPLITTING = {
@@ -26,6 +27,37 @@ def stored_position(rig):
         if json.loads(record.key)["slot"] == rig.slot
     ]
     return json.loads(values[-1]) if values else {}
+
+
+def fill_positions(kafka, topic, count):
+    """Append so many checkpoints of other slots, of about 350 bytes each."""
+    value = {"v": 1, "kind": "witness", "system_id": "7", "timeline": 1, "lsn": "0/2"}
+    value |= {"flushed_lsn": "0/1", "writer": "filler", "catalog": "c" * 150}
+    keys = [{"v": 1, "database": "other", "slot": f"slot_{number}"} for number in range(1_000)]
+    lines = [f"{json.dumps(key)}|{json.dumps(value)}\n" for key in keys]
+    words = ["kcat", "-P", "-b", kafka.bootstrap_servers, "-t", topic, "-p", "0", "-K", "|"]
+    with subprocess.Popen([*words, "-X", "batch.size=16384"], stdin=subprocess.PIPE) as kcat:
+        for done in range(0, count, len(lines)):
+            kcat.stdin.write("".join(lines[: count - done]).encode())
+    assert kcat.returncode == 0
+
+
+def run_command(relay, *words):
+    """The finished `outrider WORDS` for that relay's configuration."""
+    return subprocess.run(
+        [binary(), *words, "-c", relay.config_path],
+        capture_output=True,
+        text=True,
+        timeout=90,
+        check=False,
+        env=environment(),
+    )
+
+
+def doctor_checks(relay):
+    """{number: check}."""
+    checks = json.loads(run_command(relay, "doctor", "--json").stdout)["checks"]
+    return {check["number"]: check for check in checks}
 
 
 def stop_in_split_transaction(rig):

@@ -95,6 +95,10 @@ class EventSink : public Pollable {
   virtual std::string trouble() const = 0;
   bool healthy() const { return trouble().empty(); }
 
+  /// What the broker's state says about records or checkpoints that are overdue, for people; empty
+  /// if none is. It may be set during a short delay, so the caller decides when that is an outage.
+  virtual std::string stall_reason() const { return {}; }
+
   /// Null for at-least-once delivery. The same for the sink's whole life.
   virtual Transactional* transactional() { return nullptr; }
 

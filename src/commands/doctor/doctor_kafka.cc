@@ -13,13 +13,6 @@ namespace {
 
 std::string quoted(const std::string& topic) { return "topic \"" + topic + "\""; }
 
-/// A word for a shell, in quotes where it is not plain.
-std::string shell_word(const std::string& word) {
-  const bool plain = !word.empty() && is_alnum_or(word, "_.,:=-");
-  if (plain) return word;
-  return "'" + replace_all(word, "'", "'\\''") + "'";
-}
-
 /// The head of a command of Kafka's own tools; a cluster with logins wants an administrator's.
 std::string tool(const DoctorInput& in, const char* name) {
   return std::string(name) + " --bootstrap-server " + shell_word(in.bootstrap_servers) +
@@ -52,15 +45,17 @@ Fix grant_fix(const DoctorInput& in, const std::vector<std::string>& operations,
 std::string on_topic(const TopicFacts& topic) { return "--topic " + shell_word(topic.name); }
 
 std::vector<std::string> writing(const TopicFacts& topic) {
-  if (topic.use == TopicUse::positions) return {"Read", "Write", "Describe"};
+  if (topic.use == TopicUse::positions) return {"Read", "Write", "Describe", "DescribeConfigs"};
   return {"Write", "Describe", "DescribeConfigs"};
 }
 
 std::string create_command(const DoctorInput& in, const TopicFacts& topic) {
   ProducerSettings settings;
   settings.topics = in.pipeline.kafka.topics;
-  const TopicConfig config =
-      topic.use == TopicUse::positions ? position_topic_config(settings, true) : settings.topics;
+  // The fewest settings: providers refuse the others.
+  const TopicConfig config = topic.use == TopicUse::positions
+                                 ? position_topic_configs(settings, true).back()
+                                 : settings.topics;
   std::string command = tool(in, "kafka-topics.sh") + " --create " + on_topic(topic) +
                         " --partitions " + std::to_string(config.partitions);
   if (config.replication_factor > 0) {
@@ -114,6 +109,15 @@ Outcome reachable(const DoctorInput& in) {
   if (in.kafka.unreachable) {
     Outcome outcome{Verdict::fail, in.kafka.unreachable->message};
     outcome.fix.note = in.kafka.unreachable->hint;
+    return outcome;
+  }
+  if (in.bootstrap_servers.find(".servicebus.") != std::string::npos &&
+      in.kafka.compression != "none") {
+    Outcome outcome{Verdict::warn,
+                    "this is Azure Event Hubs, whose Standard tier takes no "
+                    "compressed batch, and compression.codec is " +
+                        in.kafka.compression};
+    outcome.fix.note = "set compression.codec: none in kafka.properties";
     return outcome;
   }
   return passed(
@@ -190,8 +194,12 @@ Outcome topics(const DoctorInput& in) {
   return gathered.or_passed(found);
 }
 
+constexpr char kWriteUnknown[] =
+    "whether the relay may write is unknown: Redpanda tells that only to a client that writes";
+
 Outcome write_grants(const DoctorInput& in) {
   if (in.kafka.mock) return skipped("a mock cluster has no grants");
+  if (in.kafka.redpanda) return skipped(kWriteUnknown);
   Gathered gathered(admin_note(in));
   std::size_t asked = 0;
   for (const TopicFacts& topic : in.kafka.topics) {
@@ -284,6 +292,23 @@ const TopicFacts* positions(const DoctorInput& in) {
   return nullptr;
 }
 
+void judge_checkpoint(const DoctorInput& in, Gathered& gathered) {
+  if (const std::optional<Error>& fault = in.kafka.checkpoint_fault) {
+    gathered.add(fault->kind == ErrorKind::transient ? Verdict::warn : Verdict::fail,
+                 fault->message, "", fault->hint);
+  }
+  const std::string& system_id = in.kafka.checkpoint_system_id;
+  if (system_id.empty() || system_id == in.system_id) return;
+  gathered.add(
+      in.pipeline.delivery.on_slot_lost == OnSlotLost::stop ? Verdict::fail : Verdict::warn,
+      "the checkpoint under these database and slot names belongs to another server (system "
+      "identifier " +
+          system_id + ", this one has " + in.system_id + ")",
+      "",
+      "if both servers are in use, give this one a source.name; only if it replaces the other, "
+      "run outrider forget-position");
+}
+
 Outcome position_topic(const DoctorInput& in) {
   if (!stores_positions(in.pipeline)) return skipped("delivery.witness is false");
   if (!in.has_kafka()) return skipped(kNoKafka);
@@ -297,6 +322,14 @@ Outcome position_topic(const DoctorInput& in) {
         quoted(topic->name) + " is not compacted: positions are lost when they are old",
         set_command(in, *topic, "cleanup.policy=compact"));
   }
+  if (topic->exists && !topic->settings_known) {
+    const bool refused = topic->settings_fault && is_refused(*topic->settings_fault);
+    gathered.add(Verdict::warn,
+                 "whether " + quoted(topic->name) + " is compacted is unknown" +
+                     (topic->settings_fault ? ": " + topic->settings_fault->message : ""),
+                 refused ? grant(in, {"DescribeConfigs"}, on_topic(*topic)) : "");
+  }
+  judge_checkpoint(in, gathered);
   if (topic->exists && topic->partitions > 1) {
     gathered.add(Verdict::warn,
                  quoted(topic->name) + " has " + std::to_string(topic->partitions) +
@@ -322,6 +355,9 @@ Outcome position_grants(const DoctorInput& in) {
                  refused ? grant(in, writing(*topic), on_topic(*topic)) : "",
                  refused ? "" : fault->hint);
     if (refused) break;  // The command grants both.
+  }
+  if (in.kafka.redpanda && !topic->read) {
+    return skipped("may read " + quoted(topic->name) + "; " + kWriteUnknown);
   }
   return gathered.or_passed("may write and read " + quoted(topic->name));
 }

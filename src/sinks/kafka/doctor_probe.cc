@@ -8,6 +8,7 @@
 #include <utility>
 
 #include "outrider/base/parse_number.h"
+#include "sinks/kafka/checkpoints/position_reader.h"
 #include "sinks/kafka/checkpoints/position_topic.h"
 #include "sinks/kafka/client/client_conf.h"
 #include "sinks/kafka/client/errors.h"
@@ -23,6 +24,7 @@ constexpr milliseconds kReachPatience{10'000};
 /// All brokers refuse the connection for so long: they are down, not starting.
 constexpr milliseconds kDownPatience{3'000};
 constexpr milliseconds kAnswerPatience{5'000};
+constexpr std::chrono::seconds kCheckpointReadLimit{10};
 constexpr int kProbeStepMs = 250;
 constexpr char kNoProducerId[] = "the brokers give this client no producer id";
 constexpr char kProbeKey[] = "outrider-doctor";
@@ -70,7 +72,7 @@ class Probe {
   void choose_topics();
   void look_up(TopicFacts& topic);
   void ask_settings();
-  void ask_creations();
+  void ask_creations(std::size_t attempt);
 
  private:
   /// The next event within a step; notes errors and statistics on the way.
@@ -116,10 +118,9 @@ void Probe::note_error(rd_kafka_event_t* event) {
     facts_.producer_id_fault = kafka_error(code, kNoProducerId);
     return;
   }
-  Error error = kafka_error(code, "cannot reach Kafka");
-  if (const char* told = rd_kafka_event_error_string(event); told != nullptr) {
-    error.message = std::string("cannot reach Kafka: ") + told;
-  }
+  const std::string told = rd_kafka_event_error_string(event);
+  Error error = kafka_error(connection_error_code(code, told), {});
+  error.message = "cannot reach Kafka: " + told;
   if (!trouble_ || trouble_->kind != ErrorKind::configuration) trouble_ = std::move(error);
 }
 
@@ -163,6 +164,7 @@ bool Probe::reach() {
     rd_kafka_mem_free(client_.get(), id);
   }
   facts_.mock = facts_.cluster_id.starts_with("mockCluster");
+  facts_.redpanda = facts_.cluster_id.starts_with("redpanda.");
   return true;
 }
 
@@ -297,10 +299,8 @@ void Probe::ask_settings() {
   for (std::size_t i = 0; i < count; ++i) take_settings(answers[i]);
 }
 
-NewTopicHandle wish_for(const TopicFacts& topic, const ProducerSettings& settings,
+NewTopicHandle wish_for(const TopicFacts& topic, const TopicConfig& config,
                         std::optional<Error>& refused) {
-  const TopicConfig config =
-      topic.use == TopicUse::positions ? position_topic_config(settings, true) : settings.topics;
   std::array<char, 256> text{};
   NewTopicHandle wish(rd_kafka_NewTopic_new(topic.name.c_str(), static_cast<int>(config.partitions),
                                             static_cast<int>(config.replication_factor),
@@ -318,14 +318,19 @@ NewTopicHandle wish_for(const TopicFacts& topic, const ProducerSettings& setting
   return wish;
 }
 
-void Probe::ask_creations() {
+// As the relay does, a later attempt asks for the position topic with fewer settings.
+void Probe::ask_creations(std::size_t attempt) {
+  const std::vector<TopicConfig> configs = position_topic_configs(question_.settings, true);
   std::vector<NewTopicHandle> owned;
   std::vector<rd_kafka_NewTopic_t*> wishes;
   for (TopicFacts& topic : facts_.topics) {
     const bool made_by_relay = topic.use == TopicUse::positions || question_.settings.topics.create;
     if (topic.exists || topic.fault || !made_by_relay) continue;
+    const bool positions = topic.use == TopicUse::positions;
+    if (attempt > 0 && !positions) continue;
     topic.creation_asked = true;
-    NewTopicHandle wish = wish_for(topic, question_.settings, topic.creation);
+    NewTopicHandle wish = wish_for(
+        topic, positions ? configs.at(attempt) : question_.settings.topics, topic.creation);
     if (wish == nullptr) continue;
     wishes.push_back(wish.get());
     owned.push_back(std::move(wish));
@@ -351,8 +356,17 @@ void Probe::ask_creations() {
       if (topic.name != name || !topic.creation_asked) continue;
       const rd_kafka_resp_err_t code = rd_kafka_topic_result_error(results[i]);
       topic.creation.reset();
-      if (code != RD_KAFKA_RESP_ERR_NO_ERROR && code != RD_KAFKA_RESP_ERR_TOPIC_ALREADY_EXISTS) {
-        topic.creation = kafka_error(code, quoted(topic.name) + " cannot be created");
+      if (code == RD_KAFKA_RESP_ERR_NO_ERROR || code == RD_KAFKA_RESP_ERR_TOPIC_ALREADY_EXISTS) {
+        continue;
+      }
+      topic.creation = kafka_error(code, quoted(topic.name) + " cannot be created");
+      const char* reason = rd_kafka_topic_result_error_string(results[i]);
+      if (reason != nullptr && !topic.creation->message.ends_with(reason)) {
+        topic.creation->message += std::string(": ") + reason;
+      }
+      if (topic.use == TopicUse::positions && refuses_topic_settings(code) &&
+          attempt + 1 < configs.size()) {
+        ask_creations(attempt + 1);
       }
     }
   }
@@ -449,6 +463,19 @@ std::optional<Error> read_fault(const ProducerSettings& settings, const std::str
   return fault;
 }
 
+void read_checkpoint(const KafkaQuestion& question, KafkaFacts& facts) {
+  const Result<PositionSearch> search =
+      read_position(question.settings, PositionSearch(question.slot, question.settings.source_name),
+                    kCheckpointReadLimit);
+  if (!search) {
+    facts.checkpoint_fault = search.error();
+  } else if (const auto stored = search->checkpoint(); !stored) {
+    facts.checkpoint_fault = stored.error();
+  } else if (*stored) {
+    facts.checkpoint_system_id = (*stored)->identity.system_id;
+  }
+}
+
 }  // namespace
 
 KafkaFacts probe_kafka(const KafkaQuestion& question) {
@@ -460,6 +487,7 @@ KafkaFacts probe_kafka(const KafkaQuestion& question) {
   }
   static_cast<void>(set_property(conf->get(), "statistics.interval.ms", "200"));
   facts.client_message_bytes_max = get_number(conf->get(), "message.max.bytes");
+  facts.compression = get_property(conf->get(), "compression.codec");
   Result<KafkaHandle> client =
       make_client(std::move(*conf), RD_KAFKA_PRODUCER, question.settings.oauth);
   if (!client) {
@@ -472,13 +500,14 @@ KafkaFacts probe_kafka(const KafkaQuestion& question) {
   probe.choose_topics();
   for (TopicFacts& topic : facts.topics) probe.look_up(topic);
   probe.ask_settings();
-  probe.ask_creations();
+  probe.ask_creations(0);
   if (facts.mock) return facts;
-  ask_writes(question, facts);
+  if (!facts.redpanda) ask_writes(question, facts);
   for (TopicFacts& topic : facts.topics) {
     if (topic.use != TopicUse::positions || !topic.exists) continue;
     topic.read_asked = true;
     topic.read = read_fault(question.settings, topic.name);
+    if (!topic.read && !question.slot.system_id.empty()) read_checkpoint(question, facts);
   }
   return facts;
 }

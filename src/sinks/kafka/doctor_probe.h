@@ -3,7 +3,8 @@
 // Nothing is written: topics that are missing are only validated (CreateTopics, validate only), and
 // the right to write is asked for by a record that no broker may take. Apache Kafka looks at a
 // record's rights before it looks at its acks, and refuses acks=2 for everybody; so a refusal of
-// the acks says that the right is there. A mock cluster does not look at either and is not asked.
+// the acks says that the right is there. Redpanda looks at the acks first, and a mock cluster at
+// neither, so they are not asked.
 // A command, not part of the relay: blocks, each question for at most a few seconds, and stops with
 // the first question if no broker answers. Errors are facts here: nothing fails.
 #pragma once
@@ -14,6 +15,7 @@
 #include <vector>
 
 #include "outrider/base/result.h"
+#include "outrider/ports/position.h"
 #include "sinks/kafka/client/producer_config.h"
 
 namespace outrider {
@@ -55,6 +57,7 @@ struct KafkaQuestion {
   std::string sample;               ///< Asked about where no topic of events is known.
   std::string dead_letter_topic;    ///< Empty: none.
   bool positions = true;            ///< Whether the relay stores positions.
+  SlotIdentity slot;                ///< Its checkpoint is read if the system identifier is known.
 };
 
 struct KafkaFacts {
@@ -62,6 +65,10 @@ struct KafkaFacts {
   int brokers = 0;
   std::string cluster_id;
   bool mock = false;
+  bool redpanda = false;
+  std::string compression;
+  std::string checkpoint_system_id;  ///< Of the slot's checkpoint; empty if none was found.
+  std::optional<Error> checkpoint_fault = {};
   bool producer_id = false;                     ///< The brokers gave one: idempotence works.
   std::optional<Error> producer_id_fault = {};  ///< Why not.
   std::int64_t client_message_bytes_max = 0;

@@ -5,6 +5,7 @@
 #include <chrono>
 #include <utility>
 
+#include "sinks/kafka/checkpoints/position_topic.h"
 #include "sinks/kafka/client/client_conf.h"
 #include "sinks/kafka/client/errors.h"
 #include "sinks/kafka/transactions/transaction_step.h"
@@ -14,7 +15,6 @@ namespace {
 
 using std::chrono::milliseconds;
 
-constexpr milliseconds kSlowStop{100};
 constexpr milliseconds kCredentialInterval{2'000};
 /// For the abort of a transaction that is left behind; without one its readers wait for the
 /// broker's timeout, or for the next producer.
@@ -31,7 +31,7 @@ KafkaClient::KafkaClient(EventLoop& loop, ProducerSettings settings, SettingsPro
       provider_(std::move(provider)),
       log_(std::move(log)),
       link_(log_),
-      topics_(settings_.topics, log_),
+      topics_({settings_.topics}, log_),
       transactions_(settings_.delivery) {}
 
 Result<> KafkaClient::start() {
@@ -46,12 +46,14 @@ Result<> KafkaClient::start() {
   const bool compressed = get_property(conf.get(), "compression.codec") != "none";
   const std::string partitioner = get_property(conf.get(), "partitioner");
   const milliseconds sticky_for(get_number(conf.get(), "sticky.partitioning.linger.ms"));
-  OUTRIDER_TRY(auto created, ClientInstance::create(loop_, std::move(conf), settings_.oauth));
+  const std::optional<int> log_level = StallDiagnosis::configure(conf.get());
+  OUTRIDER_TRY(auto created, ClientInstance::create(&loop_, std::move(conf), settings_.oauth));
   rd_kafka_t* const client = created->client();
   topics_.attach(client, created->queue());
   producer_.reset(new Producer{.instance = std::move(created),
                                .queues = {client, Partitioner(partitioner, sticky_for)},
                                .refresh = MetadataRefresh(client),
+                               .stall = StallDiagnosis(client, log_level),
                                .credentials = Credentials(settings_),
                                .batch_bytes = bytes,
                                .compresses = compressed,
@@ -63,19 +65,11 @@ void KafkaClient::stop() {
   if (producer_ == nullptr) return;
   abort_open_transaction();
   // Requests, events and topic handles must be gone before the instance.
-  std::unique_ptr<ClientInstance> old = std::move(producer_->instance);
+  const std::unique_ptr<ClientInstance> old = std::move(producer_->instance);
   producer_.reset();
   topics_.detach();
   stats_.client_gone();
   transactions_.reset();
-  const MonoTime begin = std::chrono::steady_clock::now();
-  old.reset();
-  const auto took =
-      std::chrono::duration_cast<milliseconds>(std::chrono::steady_clock::now() - begin);
-  if (took > kSlowStop) {
-    log_(LogLevel::warn, "the Kafka client took " + std::to_string(took.count()) +
-                             " ms to stop: name look-ups are slow");
-  }
 }
 
 void KafkaClient::abort_open_transaction() {
@@ -128,7 +122,10 @@ Result<> KafkaClient::drive() {
   poll_credentials();
   topics_.drive(now_, link_.connected());
   if (usable()) {
-    auto refreshed = producer_->refresh.drive(topics_, queues(), link_.connected(), now_.mono);
+    StallDiagnosis& stall = producer_->stall;
+    if (stall.check_due(now_.mono)) stall.watch(oldest_in_flight(), now_.mono);
+    auto refreshed =
+        producer_->refresh.drive(topics_, queues(), link_.connected(), stall.stalled(), now_.mono);
     if (!refreshed) lose(std::move(refreshed).error());
   }
   if (topics_.failure()) return fail(*topics_.failure());
@@ -189,7 +186,7 @@ void KafkaClient::poll_credentials() {
 bool KafkaClient::can_start(const ProducerSettings& fresh) {
   Result<ConfHandle> conf = make_producer_conf(fresh);
   if (!conf) return false;
-  const auto trial = ClientInstance::create(loop_, std::move(*conf), fresh.oauth);
+  const auto trial = ClientInstance::create(&loop_, std::move(*conf), fresh.oauth);
   if (!trial) link_.warn("login", describe(trial.error()), now_.mono);
   return trial.has_value();
 }
@@ -209,7 +206,9 @@ EventHandle KafkaClient::serve_event() {
       if (!note_fatal_error()) link_.take_client_error(event.get(), now_.mono);
       break;
     case RD_KAFKA_EVENT_LOG:
-      link_.take_log_line(event.get(), now_.mono);
+      if (!producer_->stall.take_log_line(event.get(), now_.mono)) {
+        link_.take_log_line(event.get(), now_.mono);
+      }
       break;
     case RD_KAFKA_EVENT_STATS:
       take_statistics(event.get());
@@ -226,6 +225,7 @@ void KafkaClient::take_statistics(rd_kafka_event_t* event) {
   const char* json = rd_kafka_event_stats(event);
   if (json == nullptr) return;
   if (auto statistics = read_client_statistics(json)) {
+    producer_->stall.take_statistics(*statistics, now_.mono);
     stats_.take(std::move(*statistics), now_.mono);
   }
 }
@@ -304,7 +304,29 @@ std::optional<MonoTime> KafkaClient::deadline(bool records_in_flight) const {
   auto due = earliest(topics_.deadline(), link_.deadline(login_timeout, now_.mono));
   if (!usable()) return due;
   if (!link_.trouble(now_.mono).empty()) due = earliest(due, poll_credentials_at_);
-  return earliest(due, producer_->refresh.deadline(records_in_flight));
+  const bool waiting = records_in_flight || producer_->checkpoint_sent_at;
+  return earliest(due, producer_->refresh.deadline(waiting));
+}
+
+std::optional<BatchInFlight> KafkaClient::oldest_in_flight() const {
+  std::optional<BatchInFlight> oldest = producer_->queues.oldest_in_flight();
+  const std::optional<MonoTime> checkpoint = producer_->checkpoint_sent_at;
+  if (!checkpoint || (oldest && oldest->since <= *checkpoint)) return oldest;
+  return BatchInFlight{settings_.delivery.position_topic, kPositionPartition, *checkpoint};
+}
+
+std::string KafkaClient::stall_reason() const {
+  if (!usable()) return {};
+  const StallDiagnosis& stall = producer_->stall;
+  const std::optional<BatchInFlight> batch = stall.stalled() ? oldest_in_flight() : std::nullopt;
+  if (batch && now_.mono - batch->since >= StallDiagnosis::kOverdue) {
+    const TopicLimits* limits = topics_.limits(batch->topic);
+    return stall.reason(*batch, producer_->refresh.answer_since(batch->since),
+                        limits == nullptr ? std::nullopt : limits->in_sync_min, now_.mono);
+  }
+  if (batch || transactions_.trouble(now_.mono).empty()) return {};
+  return "the transaction coordinator does not complete the commit (COORDINATOR_NOT_AVAILABLE)" +
+         stall.connection_note(now_.mono);
 }
 
 std::string KafkaClient::trouble() const {

@@ -16,6 +16,7 @@
 #include "sinks/kafka/client/instance.h"
 #include "sinks/kafka/client/link_watch.h"
 #include "sinks/kafka/client/metadata_refresh.h"
+#include "sinks/kafka/client/stall_diagnosis.h"
 #include "sinks/kafka/delivery_reports.h"
 #include "sinks/kafka/partition_queues.h"
 #include "sinks/kafka/producer.h"
@@ -68,6 +69,7 @@ class KafkaClient {
   std::optional<MonoTime> deadline(bool records_in_flight) const;
   /// Empty once a broker has answered, while the producer, its connection and its topics are well.
   std::string trouble() const;
+  std::string stall_reason() const;
 
   // Everything below needs a producer.
 
@@ -75,6 +77,10 @@ class KafkaClient {
   rd_kafka_t* handle() const { return producer_->instance->client(); }
   PartitionQueues& queues() { return producer_->queues; }
   std::int64_t batch_bytes() const { return producer_->batch_bytes; }
+  /// The checkpoint store's record, which passes no partition queue.
+  void set_checkpoint_in_flight(bool on) {
+    producer_->checkpoint_sent_at = on ? std::optional(now_.mono) : std::nullopt;
+  }
   bool compresses() const { return producer_->compresses; }
   bool partitions_by_murmur2() const { return producer_->murmur2; }
 
@@ -105,6 +111,7 @@ class KafkaClient {
     std::unique_ptr<ClientInstance> instance;
     PartitionQueues queues;
     MetadataRefresh refresh;
+    StallDiagnosis stall;
     Credentials credentials;
     std::int64_t batch_bytes;
     bool compresses;
@@ -112,6 +119,7 @@ class KafkaClient {
     bool events_pending = true;
     std::optional<DeliveryReports> reports = {};
     std::optional<Loss> loss = {};
+    std::optional<MonoTime> checkpoint_sent_at = {};
   };
 
   void stop();
@@ -120,6 +128,7 @@ class KafkaClient {
   void poll_credentials();
   bool can_start(const ProducerSettings& fresh);
   void send_batches();
+  std::optional<BatchInFlight> oldest_in_flight() const;
   void take_statistics(rd_kafka_event_t* event);
   Error explain_fencing(Error error) const;
 

@@ -5,6 +5,7 @@
 #include <cstring>
 #include <utility>
 
+#include "outrider/base/large_buffers.h"
 #include "sinks/kafka/client/client_conf.h"
 #include "sinks/kafka/record_size.h"
 
@@ -170,17 +171,22 @@ void PartitionQueues::acknowledged(const rd_kafka_message_t& message, MonoTime n
   Partition& partition = topics_.at(message.rkt).at(static_cast<std::size_t>(message.partition));
   --open_.records;
   open_.bytes -= static_cast<std::int64_t>(message.len);
+  discard_if_large({static_cast<const char*>(message.payload), message.len});
   if (--partition.in_flight > 0) return;
   partition.active_until = now + kActiveFor;
   if (!partition.queue.empty()) ready_.push_back(&partition);
 }
 
-bool PartitionQueues::in_flight_since(MonoTime time) const {
-  return std::ranges::any_of(topics_, [time](const auto& topic) {
-    return std::ranges::any_of(topic.second, [time](const Partition& partition) {
-      return partition.in_flight > 0 && partition.sent_at < time;
-    });
-  });
+std::optional<BatchInFlight> PartitionQueues::oldest_in_flight() const {
+  const Partition* oldest = nullptr;
+  for (const auto& topic : topics_) {
+    for (const Partition& partition : topic.second) {
+      if (partition.in_flight == 0) continue;
+      if (oldest == nullptr || partition.sent_at < oldest->sent_at) oldest = &partition;
+    }
+  }
+  if (oldest == nullptr) return std::nullopt;
+  return BatchInFlight{rd_kafka_topic_name(oldest->topic), oldest->number, oldest->sent_at};
 }
 
 bool PartitionQueues::open_beyond(const rd_kafka_topic_t* topic, std::int32_t count) const {

@@ -9,6 +9,7 @@
 
 #include <cstdint>
 #include <deque>
+#include <optional>
 #include <unordered_map>
 #include <vector>
 
@@ -16,6 +17,7 @@
 #include "outrider/base/result.h"
 #include "outrider/model/kafka_record.h"
 #include "sinks/kafka/client/handles.h"
+#include "sinks/kafka/client/stall_diagnosis.h"
 #include "sinks/kafka/hand_over.h"
 #include "sinks/kafka/partitioner.h"
 
@@ -45,8 +47,8 @@ class PartitionQueues {
 
   /// No record was added yet.
   bool unused() const { return topics_.empty(); }
-  /// Some batch has been in flight since before that time.
-  bool in_flight_since(MonoTime time) const;
+  /// Walks all partitions.
+  std::optional<BatchInFlight> oldest_in_flight() const;
   /// Records are open for partitions that a topic of `count` partitions does not have.
   bool open_beyond(const rd_kafka_topic_t* topic, std::int32_t count) const;
 

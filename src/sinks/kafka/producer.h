@@ -47,6 +47,8 @@ struct TopicLimits {
   std::optional<bool> compacts;  ///< cleanup.policy has "compact".
   bool deletes = true;           ///< cleanup.policy has "delete".
   TopicPartitions partitions = {};
+  std::optional<std::int64_t> in_sync_min = {};
+  bool settings_denied = false;  ///< No DESCRIBE_CONFIGS.
 };
 
 class KafkaProducerSink : public EventSink {
@@ -57,6 +59,13 @@ class KafkaProducerSink : public EventSink {
 
   /// The checkpoints in the position topic. Driven with this sink, and valid as long as it is.
   virtual CheckpointStore& checkpoints() = 0;
+
+  /// Since when a checkpoint waits for its acknowledgement or commit.
+  virtual std::optional<MonoTime> checkpoint_pending_since() const = 0;
+
+  /// Gives up every descriptor watch. Only the destructor may follow, on any thread; it calls
+  /// neither the log nor the settings provider.
+  virtual void leave_loop() = 0;
 
   /// Nothing before the topic was first produced to.
   virtual const TopicLimits* topic_limits(std::string_view topic) const = 0;

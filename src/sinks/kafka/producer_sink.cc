@@ -5,6 +5,7 @@
 
 #include "outrider/base/check.h"
 #include "outrider/base/murmur2.h"
+#include "sinks/kafka/client/client_conf.h"
 #include "sinks/kafka/client/errors.h"
 #include "sinks/kafka/record_size.h"
 #include "sinks/kafka/record_time.h"
@@ -51,6 +52,11 @@ void ProducerSink::restart(Now now) {
   store_.replace_producer();
 }
 
+void ProducerSink::leave_loop() {
+  store_.leave_loop();
+  if (!client_.start_failure()) client_.instance().leave_loop();
+}
+
 const TopicLimits* ProducerSink::topic_limits(std::string_view topic) const {
   return client_.topics().limits(topic);
 }
@@ -64,6 +70,13 @@ std::optional<std::int32_t> ProducerSink::partition_of(std::string_view topic,
 
 Result<> ProducerSink::drive(Now now) {
   client_.set_time(now);
+  Result<> driven = drive_parts();
+  reporting_.drive_failed = !driven;
+  if (!driven || !client_.usable()) store_.suspend();
+  return driven;
+}
+
+Result<> ProducerSink::drive_parts() {
   if (client_.start_failure()) return fail(*client_.start_failure());
   client_.take_wake();
   pump();
@@ -233,6 +246,11 @@ Result<ProduceStatus> ProducerSink::not_enqueued(const rd_kafka_error_t* failure
   if (client_.note_fatal_error()) return ProduceStatus::busy;
   Error error = kafka_error(code, "cannot send to " + quoted_topic(record.topic));
   if (code == RD_KAFKA_RESP_ERR__UNKNOWN_PARTITION) error.kind = ErrorKind::transient;
+  if (code == RD_KAFKA_RESP_ERR_MSG_SIZE_TOO_LARGE) {
+    error.message += ": the record takes " + std::to_string(lone_batch_bytes(record)) +
+                     " bytes, message.max.bytes in kafka.properties is " +
+                     get_property(rd_kafka_conf(client_.handle()), "message.max.bytes");
+  }
   if (error.kind == ErrorKind::poison || error.kind == ErrorKind::configuration) {
     return fail(std::move(error));
   }
@@ -313,10 +331,30 @@ bool ProducerSink::take_failure(const rd_kafka_message_t& message, SinkReport& r
   return true;
 }
 
+// What the broker's error code leaves out.
+std::string ProducerSink::refusal_detail(const rd_kafka_message_t& message) const {
+  if (message.err == RD_KAFKA_RESP_ERR_UNSUPPORTED_FOR_MESSAGE_FORMAT ||
+      message.err == RD_KAFKA_RESP_ERR_UNSUPPORTED_COMPRESSION_TYPE) {
+    return "; compression.codec is " +
+           get_property(rd_kafka_conf(client_.handle()), "compression.codec");
+  }
+  if (message.err != RD_KAFKA_RESP_ERR_MSG_SIZE_TOO_LARGE &&
+      message.err != RD_KAFKA_RESP_ERR_RECORD_LIST_TOO_LARGE) {
+    return {};
+  }
+  const TopicLimits* limits = topic_limits(topic_of(message));
+  return ": key and value take " + std::to_string(message.key_len + message.len) +
+         " bytes before compression, max.message.bytes of the topic is " +
+         (limits != nullptr && limits->message_bytes_max
+              ? std::to_string(*limits->message_bytes_max)
+              : "unknown (the relay cannot read the topic's settings)");
+}
+
 Refused ProducerSink::refusal(const rd_kafka_message_t& message) {
   const std::string topic = quoted_topic(topic_of(message));
   client_.stats().failed(rd_kafka_err2name(message.err));
   Error error = kafka_error(message.err, "cannot send to " + topic);
+  error.message += refusal_detail(message);
   if (message.err == RD_KAFKA_RESP_ERR__UNKNOWN_PARTITION) {
     // It existed when the record was taken: the topic was deleted, or recreated smaller.
     error.kind = ErrorKind::transient;
@@ -351,6 +389,7 @@ std::string ProducerSink::trouble() const {
 }
 
 std::optional<MonoTime> ProducerSink::deadline() const {
+  if (reporting_.drive_failed) return std::nullopt;  // The caller decides when to restart.
   if (client_.has_work()) return client_.now().mono;
   const std::optional<MonoTime> due = client_.deadline(reports_due());
   const KafkaClient::Loss* loss = client_.loss();

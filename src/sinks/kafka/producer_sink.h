@@ -30,6 +30,11 @@ class ProducerSink final : public KafkaProducerSink {
   CheckpointStore& checkpoints() override { return store_; }
   void set_waking(bool on) override;
   std::string trouble() const override;
+  std::string stall_reason() const override { return client_.stall_reason(); }
+  std::optional<MonoTime> checkpoint_pending_since() const override {
+    return store_.pending_since();
+  }
+  void leave_loop() override;
   std::optional<MonoTime> deadline() const override;
   const TopicLimits* topic_limits(std::string_view topic) const override;
   std::uint64_t expired_records() const override { return expired_; }
@@ -43,6 +48,7 @@ class ProducerSink final : public KafkaProducerSink {
     std::uint64_t open = 0;   ///< Records accepted and not reported.
     std::string first_cause;  ///< Of the first record that failed by itself.
     bool loss_told = false;
+    bool drive_failed = false;
   };
 
   Result<ProduceStatus> try_produce(const KafkaRecord& record, std::uint64_t sequence,
@@ -56,10 +62,12 @@ class ProducerSink final : public KafkaProducerSink {
                                             rd_kafka_topic_t* topic,
                                             const TopicPartitions& partitions);
   Result<ProduceStatus> not_enqueued(const rd_kafka_error_t* failure, const KafkaRecord& record);
+  Result<> drive_parts();
   void pump();
   bool reports_due() const;
   bool take_report(const rd_kafka_message_t& message, SinkReport& report);
   bool take_failure(const rd_kafka_message_t& message, SinkReport& report);
+  std::string refusal_detail(const rd_kafka_message_t& message) const;
   Refused refusal(const rd_kafka_message_t& message);
   bool take_loss(SinkReport& report);
 

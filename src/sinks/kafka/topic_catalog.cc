@@ -49,6 +49,7 @@ TopicLimits read_limits(const rd_kafka_ConfigResource_t* resource, TopicPartitio
     if (name == "message.timestamp.before.max.ms") {
       limits.timestamp_before_max_ms = parse_number(value);
     }
+    if (name == "min.insync.replicas") limits.in_sync_min = parse_number(value);
     if (name == "retention.ms") limits.retention_ms = parse_number(value);
     if (name == "cleanup.policy" && value != nullptr) {
       const std::string_view policy(value);
@@ -92,8 +93,9 @@ std::string quoted(std::string_view name) { return "topic \"" + std::string(name
 
 }  // namespace
 
-TopicCatalog::TopicCatalog(TopicConfig config, LogFunction log, std::uintptr_t questions)
-    : config_(std::move(config)), log_(std::move(log)), questions_(questions) {}
+TopicCatalog::TopicCatalog(std::vector<TopicConfig> configs, LogFunction log,
+                           std::uintptr_t questions)
+    : configs_(std::move(configs)), log_(std::move(log)), questions_(questions) {}
 
 void TopicCatalog::attach(rd_kafka_t* client, rd_kafka_queue_t* queue) {
   client_ = client;
@@ -203,10 +205,11 @@ void TopicCatalog::describe(const std::string& name, Now now) {
 }
 
 void TopicCatalog::create(const std::string& name, Topic& topic, Now now) {
+  const TopicConfig& config = configs_.at(topic.config);
   std::array<char, 256> text{};
-  const NewTopicHandle wish(rd_kafka_NewTopic_new(
-      name.c_str(), static_cast<int>(config_.partitions),
-      static_cast<int>(config_.replication_factor), text.data(), text.size()));
+  const NewTopicHandle wish(rd_kafka_NewTopic_new(name.c_str(), static_cast<int>(config.partitions),
+                                                  static_cast<int>(config.replication_factor),
+                                                  text.data(), text.size()));
   if (wish == nullptr) {
     topic.fault = Error{ErrorKind::configuration,
                         "cannot create " + quoted(name) + ": " + text.data(),
@@ -215,7 +218,7 @@ void TopicCatalog::create(const std::string& name, Topic& topic, Now now) {
     ask_again(topic, kFirstDelay, now);
     return;
   }
-  for (const auto& [key, value] : config_.config) {
+  for (const auto& [key, value] : config.config) {
     static_cast<void>(rd_kafka_NewTopic_set_config(wish.get(), key.c_str(), value.c_str()));
   }
   const AdminOptionsHandle options = ask(name, RD_KAFKA_ADMIN_OP_CREATETOPICS, now);
@@ -252,6 +255,7 @@ bool TopicCatalog::take_description(rd_kafka_event_t* event, Now now) {
   } else if (is_missing_topic(answer.code)) {
     not_found(name, topic, now);
   } else if (answer.answered && kafka_error(answer.code, {}).kind == ErrorKind::configuration) {
+    topic.limits.settings_denied = answer.code == RD_KAFKA_RESP_ERR_TOPIC_AUTHORIZATION_FAILED;
     topic.state = State::probing;
   } else {
     ask_again(topic, kFirstDelay, now);
@@ -297,6 +301,12 @@ void TopicCatalog::take_creation(rd_kafka_event_t* event, Now now) {
   }
   Error error = kafka_error(code, "cannot create " + quoted(name));
   if (!text.empty()) error.message = "cannot create " + quoted(name) + ": " + text;
+  if (refuses_topic_settings(code) && topic.config + 1 < configs_.size()) {
+    log_(LogLevel::info, error.message + "; trying again with fewer settings");
+    ++topic.config;
+    create(name, topic, now);
+    return;
+  }
   if (code == RD_KAFKA_RESP_ERR_TOPIC_AUTHORIZATION_FAILED ||
       code == RD_KAFKA_RESP_ERR_CLUSTER_AUTHORIZATION_FAILED) {
     error.hint = "grant the relay's Kafka user CREATE on the topic, or create the topic by hand";
@@ -382,11 +392,12 @@ void TopicCatalog::not_found(const std::string& name, Topic& topic, Now now) {
     return;
   }
   if (!topic.missing) {
-    log_(LogLevel::warn, quoted(name) + " does not exist" +
-                             (config_.create ? "; creating it" : "; waiting until it does"));
+    log_(LogLevel::warn,
+         quoted(name) + " does not exist" +
+             (configs_.front().create ? "; creating it" : "; waiting until it does"));
   }
   topic.missing = true;
-  if (config_.create) {
+  if (configs_.front().create) {
     create(name, topic, now);
     return;
   }

@@ -20,6 +20,7 @@
 #include <optional>
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include "outrider/base/clock.h"
 #include "outrider/config/config.h"
@@ -41,7 +42,8 @@ constexpr std::uintptr_t kSecondCatalogQuestions = std::uintptr_t{1} << 48;
 
 class TopicCatalog {
  public:
-  TopicCatalog(TopicConfig config, LogFunction log, std::uintptr_t questions = 0);
+  /// A topic is created with the first of `configs` that the broker's rules allow.
+  TopicCatalog(std::vector<TopicConfig> configs, LogFunction log, std::uintptr_t questions = 0);
 
   /// Work with this client from now on; all topics are looked up again.
   void attach(rd_kafka_t* client, rd_kafka_queue_t* queue);
@@ -98,6 +100,7 @@ class TopicCatalog {
     bool missing = false;    ///< The last answer was that it does not exist.
     bool created = false;    ///< We created it; brokers may not know it yet.
     bool described = false;  ///< The last description found it; other brokers may lag.
+    std::size_t config = 0;  ///< Which of `configs_` is tried.
     MonoTime due{};
     MonoTime waiting_since{};
     std::chrono::milliseconds delay{};
@@ -133,7 +136,7 @@ class TopicCatalog {
   void blame(Topic& topic, Error error);
   void ask_again(Topic& topic, std::chrono::milliseconds first, Now now);
 
-  const TopicConfig config_;
+  const std::vector<TopicConfig> configs_;
   const LogFunction log_;
   rd_kafka_t* client_ = nullptr;
   rd_kafka_queue_t* queue_ = nullptr;

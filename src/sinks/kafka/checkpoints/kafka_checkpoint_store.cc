@@ -1,6 +1,7 @@
 #include "sinks/kafka/checkpoints/kafka_checkpoint_store.h"
 
 #include <array>
+#include <chrono>
 #include <cstdio>
 #include <random>
 #include <utility>
@@ -14,6 +15,9 @@
 namespace outrider {
 namespace {
 
+/// For the tombstone of the session marker. Without it, forget-position may ask for --force.
+constexpr std::chrono::milliseconds kUnmarkTimeout{500};
+
 std::string random_name() {
   std::random_device random;
   std::array<char, 24> text{};
@@ -26,8 +30,32 @@ std::string random_name() {
 KafkaCheckpointStore::KafkaCheckpointStore(EventLoop& loop, KafkaClient& client, LogFunction log)
     : client_(client), writer_(random_name()), session_(loop, std::move(log)) {}
 
+KafkaCheckpointStore::~KafkaCheckpointStore() {
+  begin_unmarking();
+  if (unmarking_ != nullptr) static_cast<void>(unmarking_->wait(unmark_until_));
+}
+
+void KafkaCheckpointStore::leave_loop() {
+  session_.leave_loop();
+  begin_unmarking();
+}
+
+// A relay without a producer may have been fenced, and the marker is then its successor's.
+void KafkaCheckpointStore::begin_unmarking() {
+  if (unmarking_ != nullptr || !session_.marked() || !client_.usable()) return;
+  if (!client_.link().connected()) return;
+  const ProducerSettings& settings = client_.settings();
+  const std::string key =
+      encode_position_key(marker_identity(session_.identity()), settings.source_name);
+  unmark_until_ = std::chrono::steady_clock::now() + kUnmarkTimeout;
+  if (auto writer = PositionWriter::create(nullptr, settings, key, std::nullopt)) {
+    unmarking_ = std::move(*writer);
+  }
+}
+
 void KafkaCheckpointStore::open(const SlotIdentity& identity, Now now) {
   client_.set_time(now);
+  pending_since_.reset();
   if (!client_.usable()) return;  // The sink's restart() comes first.
   if (client_.exactly_once()) {
     if (client_.transactions().busy()) {
@@ -36,8 +64,8 @@ void KafkaCheckpointStore::open(const SlotIdentity& identity, Now now) {
       return;
     }
     // A producer fences its predecessors only once, when it is initialised.
-    const std::string id =
-        make_transactional_id(identity.system_id, identity.database, identity.slot);
+    const std::string id = make_transactional_id(identity.system_id, identity.database,
+                                                 identity.slot, client_.settings().source_name);
     if (use_.opened || id != client_.transactional_id()) {
       client_.set_transactional_id(id);
       replace_producer();
@@ -57,6 +85,7 @@ void KafkaCheckpointStore::replace_producer() {
   session_.detach();
   schedule_.lost();
   use_ = {};
+  failure_.reset();
   client_.replace_producer();
 }
 
@@ -103,7 +132,7 @@ Lsn KafkaCheckpointStore::durable() const {
 }
 
 Result<> KafkaCheckpointStore::drive(bool records_in_flight) {
-  if (write_failure_) return fail(*write_failure_);
+  if (failure_) return fail(*failure_);
   if (const KafkaClient::Loss* loss = client_.loss()) {
     // What the client called fatal while the store was being opened is for people to mend.
     const bool opening = client_.exactly_once() && use_.opened && !session_.open();
@@ -112,7 +141,10 @@ Result<> KafkaCheckpointStore::drive(bool records_in_flight) {
   }
   if (!session_.open()) {
     if (auto driven = session_.drive(client_.link().connected(), client_.now()); !driven) {
-      if (driven.error().kind == ErrorKind::configuration) return driven;
+      if (driven.error().kind == ErrorKind::configuration) {
+        failure_ = driven.error();
+        return driven;
+      }
       client_.lose_transaction(std::move(driven).error());
       return {};
     }
@@ -156,6 +188,7 @@ Result<> KafkaCheckpointStore::drive_transactions(bool records_in_flight) {
   Result<> step = transactions.probe(client_.handle(), waiting, now);
   if (step) step = transactions.commit(client_.handle(), waiting, now);
   if (!step) client_.lose_transaction(std::move(step).error());
+  if (!transactions.busy()) pending_since_.reset();
   return {};
 }
 
@@ -163,7 +196,7 @@ Result<> KafkaCheckpointStore::drive_transactions(bool records_in_flight) {
 Result<bool> KafkaCheckpointStore::write(const ResumePoint& point, Lsn flushed) {
   const StoredPosition position{session_.identity(),    point,   flushed,
                                 client_.exactly_once(), writer_, catalog_};
-  const std::string key = encode_position_key(position.identity);
+  const std::string key = encode_position_key(position.identity, client_.settings().source_name);
   const std::string value = encode_position(position, client_.now().wall);
   KafkaRecord record;
   record.topic = config().position_topic;
@@ -174,12 +207,14 @@ Result<bool> KafkaCheckpointStore::write(const ResumePoint& point, Lsn flushed) 
       hand_over(client_.handle(), session_.topic(), 0, record, kCheckpointOpaque);
   if (failure == nullptr) {
     ++use_.writes_in_flight;
+    client_.set_checkpoint_in_flight(true);
+    if (!pending_since_) pending_since_ = client_.now().mono;
     return true;
   }
   const rd_kafka_resp_err_t code = rd_kafka_error_code(failure.get());
   if (code == RD_KAFKA_RESP_ERR__QUEUE_FULL || client_.note_fatal_error()) return false;
-  Error error = kafka_error(code, "cannot write the position");
-  if (error.kind != ErrorKind::transient) return fail(write_error(std::move(error)));
+  Error error = position_write_error(code, config().position_topic);
+  if (error.kind == ErrorKind::configuration) return fail(std::move(error));
   client_.lose_transaction(std::move(error));
   return false;
 }
@@ -190,6 +225,7 @@ void KafkaCheckpointStore::take_answer(rd_kafka_event_t* event) {
 
 void KafkaCheckpointStore::take_report(const rd_kafka_message_t& message) {
   --use_.writes_in_flight;
+  client_.set_checkpoint_in_flight(false);
   client_.transactions().wake();
   if (client_.reports()->outcome_unknown()) {
     client_.lose_unknown_outcome(message);
@@ -197,28 +233,18 @@ void KafkaCheckpointStore::take_report(const rd_kafka_message_t& message) {
   }
   if (message.err == RD_KAFKA_RESP_ERR_NO_ERROR) {
     client_.link().note_acknowledgement();
-    if (!client_.exactly_once()) schedule_.durable();
+    if (client_.exactly_once()) return;
+    schedule_.durable();
+    pending_since_.reset();
     return;
   }
   schedule_.lost();
-  Error error = kafka_error(message.err, "cannot write the position");
-  if (error.kind == ErrorKind::configuration || error.kind == ErrorKind::poison) {
-    write_failure_ = write_error(std::move(error));
+  Error error = position_write_error(message.err, config().position_topic);
+  if (error.kind == ErrorKind::configuration) {
+    failure_ = std::move(error);
     return;
   }
   client_.lose_unless_fatal(std::move(error));
-}
-
-Error KafkaCheckpointStore::write_error(Error error) const {
-  error.kind = ErrorKind::configuration;
-  error.message += " (" + quoted_topic(config().position_topic) + ")";
-  if (error.code == rd_kafka_err2name(RD_KAFKA_RESP_ERR_TOPIC_AUTHORIZATION_FAILED)) {
-    error.hint = "grant the relay's Kafka user WRITE on the position topic";
-  } else if (error.code == rd_kafka_err2name(RD_KAFKA_RESP_ERR_INVALID_TIMESTAMP)) {
-    error.hint =
-        "set this machine's clock right, or message.timestamp.type=LogAppendTime on the topic";
-  }
-  return error;
 }
 
 std::string KafkaCheckpointStore::trouble() const {

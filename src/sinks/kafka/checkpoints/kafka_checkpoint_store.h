@@ -5,6 +5,7 @@
 #pragma once
 
 #include <cstdint>
+#include <memory>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -22,6 +23,8 @@ constexpr std::uintptr_t kCheckpointOpaque = ~std::uintptr_t{0};
 class KafkaCheckpointStore final : public CheckpointStore, public Transactional {
  public:
   KafkaCheckpointStore(EventLoop& loop, KafkaClient& client, LogFunction log);
+  /// Removes the session marker, waiting half a second at most. Any thread, after leave_loop().
+  ~KafkaCheckpointStore() override;
 
   void open(const SlotIdentity& identity, Now now) override;
   bool is_open() const override { return session_.open() && client_.usable(); }
@@ -42,6 +45,10 @@ class KafkaCheckpointStore final : public CheckpointStore, public Transactional 
   Result<> drive(bool records_in_flight);
   void take_answer(rd_kafka_event_t* event);
   void take_report(const rd_kafka_message_t& message);
+  void leave_loop();
+  /// It will not be driven until the producer is replaced, so its clients must not wake the loop.
+  void suspend() { session_.leave_loop(); }
+  std::optional<MonoTime> pending_since() const { return pending_since_; }
   std::string trouble() const;
   std::optional<MonoTime> deadline(bool records_in_flight) const;
 
@@ -56,7 +63,7 @@ class KafkaCheckpointStore final : public CheckpointStore, public Transactional 
   Result<> write_ahead();
   Result<> drive_transactions(bool records_in_flight);
   Result<bool> write(const ResumePoint& point, Lsn flushed);
-  Error write_error(Error error) const;
+  void begin_unmarking();
   const DeliveryConfig& config() const { return client_.settings().delivery; }
 
   KafkaClient& client_;
@@ -66,7 +73,10 @@ class KafkaCheckpointStore final : public CheckpointStore, public Transactional 
   std::string snapshot_;
   std::string catalog_;
   ProducerUse use_;
-  std::optional<Error> write_failure_;
+  std::optional<Error> failure_;  ///< Reported until the producer is replaced.
+  std::optional<MonoTime> pending_since_;
+  std::unique_ptr<PositionWriter> unmarking_;
+  MonoTime unmark_until_{};
 };
 
 }  // namespace outrider

@@ -153,11 +153,17 @@ bool read_signature(std::string_view text, StoredPosition& position) {
 
 }  // namespace
 
-std::string encode_position_key(const SlotIdentity& identity) {
+std::string encode_position_key(const SlotIdentity& identity, std::string_view source_name) {
+  const std::string slot =
+      source_name.empty() ? identity.slot : std::string(source_name) + "/" + identity.slot;
   JsonWriter json;
   json.open_object().name("v").number(std::int64_t{kPositionVersion});
-  json.name("database").text(identity.database).name("slot").text(identity.slot).close_object();
+  json.name("database").text(identity.database).name("slot").text(slot).close_object();
   return json.json();
+}
+
+SlotIdentity marker_identity(const SlotIdentity& identity) {
+  return {identity.system_id, identity.database, identity.slot + "#" + identity.system_id, 0};
 }
 
 std::string encode_position(const StoredPosition& position, WallTime written_at) {
@@ -191,13 +197,25 @@ std::string encode_position(const StoredPosition& position, WallTime written_at)
   return json.json();
 }
 
-Result<PositionKeyIs> judge_position_key(std::string_view key, const SlotIdentity& identity) {
+Result<PositionKeyIs> judge_position_key(std::string_view key, const SlotIdentity& identity,
+                                         std::string* source_name) {
   if (key == encode_position_key(identity)) return PositionKeyIs::ours;
   Members members;
   std::string strange;
   if (!read_members(key, members, strange) || !members.version) return PositionKeyIs::foreign;
-  if (members.database && *members.database != identity.database) return PositionKeyIs::anothers;
-  if (members.slot && *members.slot != identity.slot) return PositionKeyIs::anothers;
+  // Compared as encoded, since a name that is not UTF-8 does not come back as it was.
+  const auto encoded = [](const std::string& database) {
+    return encode_position_key({"", database, "", 0});
+  };
+  if (members.slot && *members.slot != identity.slot) {
+    if (!members.slot->ends_with("/" + identity.slot)) return PositionKeyIs::anothers;
+    if (source_name != nullptr) {
+      *source_name = members.slot->substr(0, members.slot->size() - identity.slot.size() - 1);
+    }
+  }
+  if (members.database && encoded(*members.database) != encoded(identity.database)) {
+    return PositionKeyIs::anothers;
+  }
   if (*members.version != kPositionVersion) return wrong_version(identity, *members.version);
   if (!members.database || !members.slot || !strange.empty()) return PositionKeyIs::foreign;
   return PositionKeyIs::ours;

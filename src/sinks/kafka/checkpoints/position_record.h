@@ -6,6 +6,7 @@
 // "retried_commit_lsn" and "retried_index",
 // while a snapshot is published "snapshot" (docs/adr/0022). The HistoryMark stands in "writer",
 // as name;kind;lsn;xid;microseconds.
+// With source.name the key's slot is "name/slot", which released readers take for another slot.
 // The system is not in the key, so that a record of another system is found and judged. Reading is
 // strict; another version is a configuration error. Pure. Format and reasons:
 // docs/adr/0013-witness-and-stored-position.md.
@@ -24,17 +25,24 @@ namespace outrider {
 
 constexpr int kPositionVersion = 1;
 
-std::string encode_position_key(const SlotIdentity& identity);
+std::string encode_position_key(const SlotIdentity& identity, std::string_view source_name = {});
 std::string encode_position(const StoredPosition& position, WallTime written_at);
 
+/// The slot under whose key the relays of one server put their session marker. No slot has its
+/// name.
+SlotIdentity marker_identity(const SlotIdentity& identity);
+inline constexpr std::string_view kSessionMarker = R"({"v":1,"kind":"session"})";
+
 enum class PositionKeyIs : std::uint8_t {
-  ours,
+  ours,      ///< Of this slot and database, under any source name.
   anothers,  ///< Of another slot or database.
   foreign,   ///< Not written by an Outrider.
 };
 
 /// A configuration error if another version of Outrider wrote it and it may be ours.
-Result<PositionKeyIs> judge_position_key(std::string_view key, const SlotIdentity& identity);
+/// `source_name` gets the name in the key, if it has one.
+Result<PositionKeyIs> judge_position_key(std::string_view key, const SlotIdentity& identity,
+                                         std::string* source_name = nullptr);
 
 /// `whose`: database and slot, as the key says.
 Result<StoredPosition> decode_position(std::string_view value, const SlotIdentity& whose);

@@ -2,18 +2,20 @@
 
 namespace outrider {
 
-TopicConfig position_topic_config(const ProducerSettings& settings, bool create) {
-  TopicConfig config;
-  config.create = create;
-  config.partitions = 1;
-  config.replication_factor = settings.topics.replication_factor;
-  // LogAppendTime: the broker refuses times too far from its own clock, and ours may be wrong.
-  config.config = {{"cleanup.policy", "compact"},
-                   {"message.timestamp.type", "LogAppendTime"},
-                   {"segment.bytes", "1048576"},
-                   {"segment.ms", "600000"},
-                   {"min.cleanable.dirty.ratio", "0.01"}};
-  return config;
+std::vector<TopicConfig> position_topic_configs(const ProducerSettings& settings, bool create) {
+  TopicConfig least;
+  least.create = create;
+  least.partitions = 1;
+  least.replication_factor = settings.topics.replication_factor;
+  least.config = {{"cleanup.policy", "compact"}};
+  // The broker refuses times too far from its own clock, and ours may be wrong.
+  TopicConfig stamped = least;
+  stamped.config.emplace("message.timestamp.type", "LogAppendTime");
+  TopicConfig best = stamped;
+  best.config.insert({{"segment.bytes", "1048576"},
+                      {"segment.ms", "600000"},
+                      {"min.cleanable.dirty.ratio", "0.01"}});
+  return {best, stamped, least};
 }
 
 }  // namespace outrider

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "sinks/kafka/checkpoints/position_record.h"
 #include "sinks/kafka/checkpoints/position_topic.h"
 #include "sinks/kafka/client/errors.h"
 #include "sinks/kafka/transactions/transaction_step.h"
@@ -14,12 +15,14 @@ using std::chrono::milliseconds;
 
 constexpr milliseconds kInitFirst{2};
 constexpr milliseconds kInitMax{100};
-constexpr milliseconds kReadAgainFirst{100};
-constexpr milliseconds kReadAgainMax{5'000};
+constexpr milliseconds kLoadAgainFirst{100};
+constexpr milliseconds kLoadAgainMax{2'000};
 /// So long a step may take before it is called trouble.
 constexpr milliseconds kStepPatience{2'000};
-/// So long the stored position may take to be read before the topic is looked for again.
-constexpr milliseconds kReaderPatience{15'000};
+/// Without progress for so long, loading starts over with new connections, and so leaves a frozen
+/// or stale broker behind. The timeout doubles, for a link that is merely slow.
+constexpr milliseconds kLoadTimeoutFirst{5'000};
+constexpr milliseconds kLoadTimeoutMax{40'000};
 
 }  // namespace
 
@@ -29,14 +32,21 @@ void Session::begin(const SlotIdentity& identity, const ProducerSettings& settin
   settings_ = settings;
   if (!(identity_ == identity)) stored_.reset();
   identity_ = identity;
+  marker_.reset();
   reader_.reset();
   last_trouble_.clear();
+  timeout_ = kLoadTimeoutFirst;
   if (!stores()) {
     enter(State::open, now);
     return;
   }
+  look_for_topic(now);
+}
+
+void Session::look_for_topic(Now now) {
   if (topic_ == nullptr) {
-    catalog_.emplace(position_topic_config(settings_, !topic_seen_), log_, kSecondCatalogQuestions);
+    catalog_.emplace(position_topic_configs(settings_, !topic_seen_), log_,
+                     kSecondCatalogQuestions);
     catalog_->attach(client_, queue_);
   }
   enter(State::finding_topic, now);
@@ -47,7 +57,13 @@ void Session::attach(rd_kafka_t* client, rd_kafka_queue_t* queue) {
   queue_ = queue;
 }
 
+void Session::leave_loop() {
+  if (marker_) marker_->leave_loop();
+  if (reader_) reader_->leave_loop();
+}
+
 void Session::detach() {
+  marker_.reset();
   reader_.reset();
   catalog_.reset();
   topic_ = nullptr;
@@ -62,6 +78,7 @@ void Session::enter(State state, Now now) {
   due_ = now.mono;
   delay_ = milliseconds(0);
   entered_ = true;
+  wait_logged_ = false;
 }
 
 Result<> Session::drive(bool connected, Now now) {
@@ -69,6 +86,11 @@ Result<> Session::drive(bool connected, Now now) {
   if (catalog_) {
     catalog_->drive(now, connected);
     if (catalog_->failure()) return fail(*catalog_->failure());
+  }
+  const bool waits = state_ == State::initialising || state_ == State::loading;
+  if (waits && !wait_logged_ && now.mono - since_ >= kStepPatience) {
+    wait_logged_ = true;
+    log_(LogLevel::info, trouble(now));
   }
   switch (state_) {
     case State::closed:
@@ -78,34 +100,38 @@ Result<> Session::drive(bool connected, Now now) {
       return find_topic(connected, now);
     case State::initialising:
       return initialise(now);
-    case State::reading:
-      return read(now);
+    case State::loading:
+      return load(now);
   }
   return {};
 }
 
 Result<> Session::find_topic(bool connected, Now now) {
-  const std::string& name = settings_.delivery.position_topic;
-  Result<rd_kafka_topic_t*> topic = catalog_->use(name, now, connected);
-  if (!topic) {
-    Error error = topic.error();
-    if (topic_seen_ && error.code == rd_kafka_err2name(RD_KAFKA_RESP_ERR_UNKNOWN_TOPIC_OR_PART)) {
-      error.message = "the position topic \"" + name + "\" vanished while the relay ran";
-      error.hint = "find out who deleted it; a restart makes it anew and takes the slot as it is";
-    } else {
-      error.hint =
-          "grant the relay's Kafka user READ, WRITE, DESCRIBE and CREATE on the topic, or create "
-          "it by hand (1 partition, cleanup.policy=compact)" +
-          std::string(exactly_once() ? "" : ", or set delivery.witness: false");
-    }
-    return fail(std::move(error));
-  }
+  Result<rd_kafka_topic_t*> topic =
+      catalog_->use(settings_.delivery.position_topic, now, connected);
+  if (!topic) return fail(topic_error(std::move(topic).error()));
   if (*topic == nullptr) return {};
   topic_ = *topic;
   topic_seen_ = true;
   OUTRIDER_TRY(judge_topic(now));
-  enter(exactly_once() ? State::initialising : State::reading, now);
+  enter(exactly_once() ? State::initialising : State::loading, now);
   return drive(connected, now);
+}
+
+Error Session::topic_error(Error error) {
+  if (topic_seen_ && error.code == rd_kafka_err2name(RD_KAFKA_RESP_ERR_UNKNOWN_TOPIC_OR_PART)) {
+    topic_vanished_ = true;
+    error.message = "the position topic \"" + settings_.delivery.position_topic +
+                    "\" vanished while the relay ran";
+    error.hint = "find out who deleted it; a restart makes it anew and takes the slot as it is";
+    return error;
+  }
+  error.hint = error.code.find("AUTHORIZATION") != std::string::npos
+                   ? "grant the relay's Kafka user READ, WRITE, DESCRIBE and CREATE on the topic"
+                   : "set kafka.topics.replication_factor as the broker's rules ask";
+  error.hint += ", or create it by hand (1 partition, cleanup.policy=compact)";
+  if (!exactly_once()) error.hint += ", or set delivery.witness: false";
+  return error;
 }
 
 // A topic that is not compacted loses positions once they are old, and the session of an idle
@@ -113,6 +139,11 @@ Result<> Session::find_topic(bool connected, Now now) {
 Result<> Session::judge_topic(Now) {
   const std::string& name = settings_.delivery.position_topic;
   const TopicLimits* limits = catalog_->limits(name);
+  if (limits != nullptr && limits->settings_denied && !std::exchange(topic_told_, true)) {
+    log_(LogLevel::warn,
+         "it is unknown whether the position topic \"" + name +
+             "\" is compacted: grant the relay's Kafka user DESCRIBE_CONFIGS on it");
+  }
   if (limits == nullptr || limits->compacts.value_or(true)) return {};
   Error error{ErrorKind::configuration,
               "the position topic \"" + name + "\" is not compacted",
@@ -129,8 +160,8 @@ Result<> Session::initialise(Now now) {
   Result<bool> done = init_step(client_, last_trouble_);
   if (!done) return fail(explained(std::move(done).error()));
   if (*done) {
-    enter(State::reading, now);
-    return read(now);
+    enter(State::loading, now);
+    return load(now);
   }
   delay_ = std::clamp(delay_ * 3 / 2, kInitFirst, kInitMax);
   due_ = now.mono + delay_;
@@ -146,54 +177,93 @@ Error Session::explained(Error error) const {
   return error;
 }
 
-Result<> Session::read(Now now) {
-  if (reader_ == nullptr) {
-    if (now.mono < due_) return {};
-    OUTRIDER_TRY(reader_, PositionReader::create(loop_, settings_, identity_));
-  }
-  const Result<bool> done = reader_->drive();
-  if (!done) {
-    reader_.reset();
-    if (done.error().kind == ErrorKind::configuration) {
-      Error error = done.error();
-      if (error.code == rd_kafka_err2name(RD_KAFKA_RESP_ERR_TOPIC_AUTHORIZATION_FAILED)) {
-        error.hint = "grant the relay's Kafka user READ on topic \"" +
-                     settings_.delivery.position_topic + "\"" +
-                     (exactly_once() ? "" : ", or set delivery.witness: false");
-      }
-      return fail(std::move(error));
-    }
-    last_trouble_ = done.error().message;
-    delay_ = std::clamp(delay_ * 2, kReadAgainFirst, kReadAgainMax);
-    due_ = now.mono + delay_;
-    return {};
-  }
-  if (!*done) return find_again(now);
-  stored_ = reader_->found();
-  if (reader_->foreign_records() > 0) {
-    log_(LogLevel::warn, std::to_string(reader_->foreign_records()) +
-                             " records of the position topic \"" +
-                             settings_.delivery.position_topic + "\" were not written by Outrider");
-  }
+Result<> Session::load(Now now) {
+  if (now.mono < due_) return {};
+  Result<bool> done = mark_and_read(now);
+  if (done && *done) return take_checkpoint(now);
+  if (done) return now.mono - since_ < timeout_ ? Result<>() : time_out(now);
+  marker_.reset();
   reader_.reset();
+  Error error = std::move(done).error();
+  if (error.kind == ErrorKind::configuration) {
+    const bool denied = error.code.find("AUTHORIZATION") != std::string::npos;
+    if (denied && !exactly_once()) error.hint += ", or set delivery.witness: false";
+    return fail(std::move(error));
+  }
+  std::string cause = error.message + (error.code.empty() ? "" : " (" + error.code + ")");
+  if (cause != last_trouble_) log_(LogLevel::warn, cause + ": trying again");
+  last_trouble_ = std::move(cause);
+  wait_logged_ = true;
+  delay_ = std::clamp(delay_ * 2, kLoadAgainFirst, kLoadAgainMax);
+  due_ = now.mono + delay_;
+  return {};
+}
+
+Result<bool> Session::mark_and_read(Now now) {
+  if (marker_ == nullptr && reader_ == nullptr) {
+    const std::string key = encode_position_key(marker_identity(identity_), settings_.source_name);
+    OUTRIDER_TRY(marker_, PositionWriter::create(&loop_, settings_, key, kSessionMarker));
+    since_ = now.mono;
+  }
+  if (marker_ != nullptr) {
+    OUTRIDER_TRY(const bool written, marker_->drive());
+    if (!written) return false;
+    marked_ = true;
+    const PositionRead mode =
+        exactly_once() ? PositionRead::committed : PositionRead::committed_if_needed;
+    OUTRIDER_TRY(reader_, PositionReader::create(&loop_, settings_,
+                                                 PositionSearch(identity_, settings_.source_name),
+                                                 mode, marker_->offset() + 1));
+    marker_.reset();
+    last_trouble_.clear();
+    wait_logged_ = false;
+    since_ = now.mono;
+  }
+  OUTRIDER_TRY(const bool done, reader_->drive());
+  if (reader_->take_progress()) since_ = now.mono;
+  return done;
+}
+
+Result<> Session::take_checkpoint(Now now) {
+  const PositionSearch search = reader_->search();
+  reader_.reset();
+  OUTRIDER_TRY(stored_, search.checkpoint());
+  const std::string topic = "the position topic \"" + settings_.delivery.position_topic + "\"";
+  if (search.foreign_records() > 0) {
+    log_(LogLevel::warn, std::to_string(search.foreign_records()) + " records of " + topic +
+                             " were not written by Outrider");
+  }
+  if (stored_ && !search.has_own()) {
+    log_(LogLevel::info, "source.name \"" + settings_.source_name +
+                             "\" has no checkpoint yet: going on from this server's unnamed one");
+  } else if (const auto other = search.has_own() ? std::nullopt : search.other_name()) {
+    log_(LogLevel::warn, topic + " has a checkpoint of this slot under source.name \"" + *other +
+                             "\", which is not used: unless that is a clone's, restore the name");
+  }
+  if (std::exchange(topic_vanished_, false) && !stored_) {
+    log_(LogLevel::warn, topic +
+                             " is back without this slot's checkpoint: the slot is not "
+                             "checked, and rows that were in flight may be repeated");
+  }
   last_trouble_.clear();
   enter(State::open, now);
   return {};
 }
 
-/// A reader of a topic that is not there waits for ever and says nothing.
-Result<> Session::find_again(Now now) {
-  if (reader_->held_up() || now.mono - since_ < kReaderPatience) return {};
-  log_(LogLevel::warn, "nothing has been read from the position topic \"" +
-                           settings_.delivery.position_topic + "\" for " +
-                           std::to_string(kReaderPatience.count() / 1'000) +
-                           " s: asking for it again; if this repeats, look at the broker, and at "
-                           "this process's limits on memory and threads");
+// The topic is looked for again too: a client of one that is not there says nothing.
+Result<> Session::time_out(Now now) {
+  const std::optional<Error> refused =
+      marker_ ? marker_->connection_error() : reader_->connection_error();
+  last_trouble_.clear();
+  last_trouble_ = trouble(now);
+  marker_.reset();
   reader_.reset();
+  if (refused && refused->kind == ErrorKind::configuration) return fail(*refused);
+  log_(LogLevel::warn, last_trouble_ + "; trying again after " +
+                           std::to_string(timeout_.count() / 1'000) + " s without progress");
+  timeout_ = std::min(timeout_ * 2, kLoadTimeoutMax);
   topic_ = nullptr;
-  catalog_.emplace(position_topic_config(settings_, !topic_seen_), log_, kSecondCatalogQuestions);
-  catalog_->attach(client_, queue_);
-  enter(State::finding_topic, now);
+  look_for_topic(now);
   return {};
 }
 
@@ -216,27 +286,24 @@ std::string Session::trouble(Now now) const {
     const std::string trouble = catalog_->trouble(now);
     if (!trouble.empty()) return trouble;
   }
-  if (state_ == State::initialising && now.mono - since_ >= kStepPatience) {
-    return "waiting for the transaction coordinator";
-  }
-  if (reader_ != nullptr && reader_->held_up()) {
-    return "reading the stored position from " + topic +
-           ": waiting for the end of another relay's open transaction";
-  }
-  return "reading the stored position from " + topic;
+  std::string reading = "reading the stored position from " + topic;
+  if (now.mono - since_ < kStepPatience) return reading;
+  if (state_ == State::initialising) return "waiting for the transaction coordinator";
+  if (reader_ != nullptr) return reading + ": " + reader_->wait_reason();
+  if (marker_ == nullptr) return reading;
+  return reading + ": " +
+         (marker_->connection_error() ? marker_->connection_error()->message
+                                      : "its leader does not acknowledge a write");
 }
 
 std::optional<MonoTime> Session::deadline() const {
-  std::optional<MonoTime> due = catalog_ ? catalog_->deadline() : std::nullopt;
-  const bool waits = (state_ == State::finding_topic && entered_) ||
-                     state_ == State::initialising ||
-                     (state_ == State::reading && (reader_ == nullptr || reader_->has_more()));
-  if (waits) due = due ? std::min(*due, due_) : due_;
-  if (state_ == State::reading && reader_ != nullptr && !reader_->held_up()) {
-    const MonoTime look = since_ + kReaderPatience;
-    due = due ? std::min(*due, look) : look;
+  const std::optional<MonoTime> due = catalog_ ? catalog_->deadline() : std::nullopt;
+  if (state_ == State::loading && (marker_ || (reader_ && !reader_->has_more()))) {
+    return earliest(due, since_ + (wait_logged_ ? timeout_ : kStepPatience));
   }
-  return due;
+  const bool waits = (state_ == State::finding_topic && entered_) ||
+                     state_ == State::initialising || state_ == State::loading;
+  return waits ? earliest(due, due_) : due;
 }
 
 }  // namespace outrider

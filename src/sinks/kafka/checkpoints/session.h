@@ -1,11 +1,12 @@
 // Session: everything that has to be known before the first record of a held slot goes out.
 //
-// In order: the position topic exists (made if missing, compacted, one partition), with
-// transactions the producer is initialised (which fences whoever produced for the slot before),
-// the newest stored position is read, the session is open. Owns the reader and the position topic's
-// handle; uses the sink's client. Errors of drive(): configuration ends the relay, others lose the
-// producer. Thread: loop; init_transactions blocks for at most a millisecond a call.
-// Rules: docs/adr/0013 and 0015.
+// In order: the position topic exists (made if missing, compacted, one partition); with
+// transactions the producer is initialised (which fences whoever produced for the slot before); a
+// session marker is written; the newest checkpoint before that marker is read. Only the true leader
+// can acknowledge the marker, so a read that reaches it has missed nothing. Owns the marker's
+// writer, the reader and the position topic's handle; uses the sink's client. Errors of drive():
+// kind configuration is the caller's to report, others lose the producer. Thread: loop;
+// init_transactions blocks for at most a millisecond a call. Rules: docs/adr/0013 and 0015.
 #pragma once
 
 #include <chrono>
@@ -15,6 +16,7 @@
 
 #include "outrider/ports/position.h"
 #include "sinks/kafka/checkpoints/position_reader.h"
+#include "sinks/kafka/checkpoints/position_writer.h"
 #include "sinks/kafka/producer.h"
 #include "sinks/kafka/topic_catalog.h"
 
@@ -31,6 +33,7 @@ class Session {
   void attach(rd_kafka_t* client, rd_kafka_queue_t* queue);
   /// Give up everything of the client's; the session is closed.
   void detach();
+  void leave_loop();
 
   Result<> drive(bool connected, Now now);
 
@@ -38,6 +41,8 @@ class Session {
   bool take_answer(rd_kafka_event_t* event, Now now);
 
   bool open() const { return state_ == State::open; }
+  /// A marker says that this relay runs.
+  bool marked() const { return marked_; }
   const SlotIdentity& identity() const { return identity_; }
   const std::optional<StoredPosition>& stored() const { return stored_; }
   /// Up to where the stored position lets this very slot be confirmed; zero: nowhere.
@@ -56,15 +61,19 @@ class Session {
     closed,
     finding_topic,
     initialising,
-    reading,
+    loading,  ///< The marker is written, then the checkpoint read.
     open,
   };
 
+  void look_for_topic(Now now);
   Result<> find_topic(bool connected, Now now);
+  Error topic_error(Error error);
   Result<> judge_topic(Now now);
   Result<> initialise(Now now);
-  Result<> read(Now now);
-  Result<> find_again(Now now);
+  Result<> load(Now now);
+  Result<bool> mark_and_read(Now now);
+  Result<> take_checkpoint(Now now);
+  Result<> time_out(Now now);
   void enter(State state, Now now);
   bool exactly_once() const { return settings_.delivery.guarantee == Delivery::exactly_once; }
   bool stores() const { return exactly_once() || settings_.delivery.witness; }
@@ -73,6 +82,7 @@ class Session {
   const LogFunction log_;
   ProducerSettings settings_;
   std::optional<TopicCatalog> catalog_;
+  std::unique_ptr<PositionWriter> marker_;
   std::unique_ptr<PositionReader> reader_;
   rd_kafka_t* client_ = nullptr;
   rd_kafka_queue_t* queue_ = nullptr;
@@ -81,10 +91,14 @@ class Session {
   std::optional<StoredPosition> stored_;
   State state_ = State::closed;
   bool entered_ = false;  ///< Nothing was asked in this state yet, so no answer will wake us.
-  MonoTime since_{};
+  MonoTime since_{};      ///< The last progress.
   MonoTime due_{};
   std::chrono::milliseconds delay_{};
-  bool topic_seen_ = false;   ///< It was there once; should it vanish, it is not made again.
+  std::chrono::milliseconds timeout_{};  ///< Of loading, from the last progress.
+  bool wait_logged_ = false;
+  bool marked_ = false;
+  bool topic_seen_ = false;  ///< It was there once; should it vanish, it is not made again.
+  bool topic_vanished_ = false;
   bool topic_told_ = false;   ///< Its settings were judged.
   std::string last_trouble_;  ///< Of a step that is tried again.
 };

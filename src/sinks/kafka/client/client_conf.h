@@ -18,6 +18,9 @@ Result<ConfHandle> make_producer_conf(const ProducerSettings& settings,
 /// no producer id and must produce nothing.
 Result<ConfHandle> make_waiting_conf(const ProducerSettings& settings);
 
+/// A plain producer for single records of the position topic, which soon reports a broker's error.
+Result<ConfHandle> make_writer_conf(const ProducerSettings& settings);
+
 /// A consumer without a group that reads what is committed, for the position topic.
 Result<ConfHandle> make_reader_conf(const ProducerSettings& settings);
 

@@ -1,6 +1,7 @@
 #include "sinks/kafka/client/errors.h"
 
 #include <algorithm>
+#include <array>
 #include <utility>
 
 namespace outrider {
@@ -33,6 +34,9 @@ constexpr const char* kTls =
     "check security.protocol and the ssl.* files and names in kafka.properties";
 constexpr const char* kVersion = "use Apache Kafka 2.0 or newer";
 constexpr const char* kCodec = "set compression.codec to one that the broker accepts";
+constexpr const char* kFormat =
+    "set compression.codec: none in kafka.properties if the broker takes no compressed batches, as "
+    "Azure Event Hubs Standard; else use Apache Kafka 2.0 or newer";
 constexpr const char* kCreate = "correct kafka.topics, or create the topic by hand";
 constexpr const char* kSettings = "correct the named property in kafka.properties";
 constexpr const char* kWait = "nothing to do if it passes; else look at the brokers";
@@ -43,7 +47,7 @@ constexpr const char* kRewind =
 constexpr const char* kFenced =
     "look which other process relays this slot; only one may, and this one has stopped";
 constexpr const char* kNetwork =
-    "check kafka.bootstrap_servers, the brokers and the network between";
+    "check kafka.bootstrap_servers, security.protocol, the brokers and the network between";
 
 // Sorted by meaning: the record's fault, then settings and grants, then what heals.
 constexpr KafkaErrorRow kTable[] = {
@@ -70,7 +74,7 @@ constexpr KafkaErrorRow kTable[] = {
     {RD_KAFKA_RESP_ERR__SSL, kConfiguration, kTls},
     {RD_KAFKA_RESP_ERR_UNSUPPORTED_VERSION, kConfiguration, kVersion},
     {RD_KAFKA_RESP_ERR__UNSUPPORTED_FEATURE, kConfiguration, kVersion},
-    {RD_KAFKA_RESP_ERR_UNSUPPORTED_FOR_MESSAGE_FORMAT, kConfiguration, kVersion},
+    {RD_KAFKA_RESP_ERR_UNSUPPORTED_FOR_MESSAGE_FORMAT, kConfiguration, kFormat},
     {RD_KAFKA_RESP_ERR_UNSUPPORTED_COMPRESSION_TYPE, kConfiguration, kCodec},
     {RD_KAFKA_RESP_ERR__BAD_COMPRESSION, kConfiguration, kCodec},
     {RD_KAFKA_RESP_ERR_INVALID_REQUIRED_ACKS, kConfiguration, kSettings},
@@ -135,7 +139,45 @@ constexpr KafkaErrorRow kTable[] = {
     {RD_KAFKA_RESP_ERR_OFFSET_OUT_OF_RANGE, kTransient, kWait},
 };
 
+/// Under TLS 1.3 a broker refuses our certificate by an alert behind the handshake, and the library
+/// calls that a lost connection. The alerts about certificates and protocols: RFC 8446, 6.2.
+bool refuses_certificate(std::string_view text) {
+  constexpr std::string_view kAlert = "SSL alert number ";
+  constexpr std::array<std::string_view, 12> kRefusals = {"40", "42", "43", "44", "45", "46",
+                                                          "47", "48", "49", "70", "71", "116"};
+  const std::size_t at = text.find(kAlert);
+  if (at == text.npos) return false;
+  std::string_view number = text.substr(at + kAlert.size());
+  number = number.substr(0, number.find_first_not_of("0123456789"));
+  return std::find(kRefusals.begin(), kRefusals.end(), number) != kRefusals.end();
+}
+
+/// The peer went away in the middle of a handshake, as a balancer without a backend does.
+bool handshake_cut(std::string_view text) {
+  constexpr std::array<std::string_view, 5> kCuts = {
+      "unexpected eof", "Disconnected", "SSL transport error", "Local: Broker transport failure",
+      "Local: Timed out"};
+  return std::ranges::any_of(kCuts, [text](auto cut) { return text.find(cut) != text.npos; });
+}
+
 }  // namespace
+
+rd_kafka_resp_err_t connection_error_code(rd_kafka_resp_err_t code, std::string_view text) {
+  if (code == RD_KAFKA_RESP_ERR__TRANSPORT && refuses_certificate(text)) {
+    return RD_KAFKA_RESP_ERR__SSL;
+  }
+  const bool handshake =
+      code == RD_KAFKA_RESP_ERR__SSL || code == RD_KAFKA_RESP_ERR__AUTHENTICATION;
+  return handshake && handshake_cut(text) ? RD_KAFKA_RESP_ERR__TRANSPORT : code;
+}
+
+void note_connection_error(rd_kafka_event_t* event, std::optional<Error>& last) {
+  const rd_kafka_resp_err_t code = rd_kafka_event_error(event);
+  if (code == RD_KAFKA_RESP_ERR__ALL_BROKERS_DOWN) return;
+  const std::string text = rd_kafka_event_error_string(event);
+  last = kafka_error(connection_error_code(code, text), {});
+  last->message = text;
+}
 
 std::span<const KafkaErrorRow> kafka_error_table() { return kTable; }
 
@@ -171,6 +213,10 @@ Rejection to_rejection(Error error) {
 
 bool is_purge(rd_kafka_resp_err_t code) {
   return code == RD_KAFKA_RESP_ERR__PURGE_QUEUE || code == RD_KAFKA_RESP_ERR__PURGE_INFLIGHT;
+}
+
+bool refuses_topic_settings(rd_kafka_resp_err_t code) {
+  return code == RD_KAFKA_RESP_ERR_POLICY_VIOLATION || code == RD_KAFKA_RESP_ERR_INVALID_CONFIG;
 }
 
 bool is_missing_topic(rd_kafka_resp_err_t code) {

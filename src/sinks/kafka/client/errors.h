@@ -1,11 +1,12 @@
 // What a librdkafka error means for the relay: one table from code to kind and hint.
 //
 // A code without a row is transient: the outcome is unknown, so the producer is made anew and the
-// stream rewinds; repeated for a minute that ends the relay, so nothing loops for ever.
+// stream rewinds.
 #pragma once
 
 #include <librdkafka/rdkafka.h>
 
+#include <optional>
 #include <span>
 #include <string>
 #include <string_view>
@@ -30,6 +31,13 @@ const KafkaErrorRow* find_kafka_error(rd_kafka_resp_err_t code);
 /// "what: librdkafka's text", with the kind, the hint and the name of the code.
 Error kafka_error(rd_kafka_resp_err_t code, const std::string& what);
 
+/// What a failed connection really was. librdkafka calls a handshake that was merely closed a TLS
+/// or login error, and a refused certificate a lost connection.
+rd_kafka_resp_err_t connection_error_code(rd_kafka_resp_err_t code, std::string_view text);
+
+/// Keeps an error event in `last`, unless it only repeats that no broker is connected.
+void note_connection_error(rd_kafka_event_t* event, std::optional<Error>& last);
+
 inline std::string quoted_topic(std::string_view name) {
   return "topic \"" + std::string(name) + "\"";
 }
@@ -39,6 +47,9 @@ Rejection to_rejection(Error error);
 
 /// The record left the client because another one failed or a purge was asked for: never a cause.
 bool is_purge(rd_kafka_resp_err_t code);
+
+/// The broker would create the topic, but perhaps not with these settings.
+bool refuses_topic_settings(rd_kafka_resp_err_t code);
 
 /// The broker or the client says that the topic does not exist.
 bool is_missing_topic(rd_kafka_resp_err_t code);

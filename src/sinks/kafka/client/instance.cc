@@ -1,8 +1,10 @@
 #include "sinks/kafka/client/instance.h"
 
+#include <poll.h>
 #include <sys/eventfd.h>
 #include <unistd.h>
 
+#include <algorithm>
 #include <array>
 #include <cerrno>
 #include <cstring>
@@ -20,7 +22,7 @@ constexpr int kPurgeAll =
 
 }  // namespace
 
-Result<std::unique_ptr<ClientInstance>> ClientInstance::create(EventLoop& loop, ConfHandle conf,
+Result<std::unique_ptr<ClientInstance>> ClientInstance::create(EventLoop* loop, ConfHandle conf,
                                                                const OauthSource& oauth,
                                                                rd_kafka_type_t type) {
   const int tokens = oauth.read ? RD_KAFKA_EVENT_OAUTHBEARER_TOKEN_REFRESH : 0;
@@ -32,8 +34,8 @@ Result<std::unique_ptr<ClientInstance>> ClientInstance::create(EventLoop& loop, 
   if (fetches) rd_kafka_conf_enable_sasl_queue(conf.get(), 1);
   const int wake_fd = eventfd(0, EFD_NONBLOCK | EFD_CLOEXEC);
   if (wake_fd < 0) {
-    return fail(ErrorKind::fatal, std::string("cannot create an eventfd: ") + strerror(errno),
-                "raise the limit on open files for this process and start it again");
+    return fail(ErrorKind::transient, std::string("cannot create an eventfd: ") + strerror(errno),
+                "raise the limit on open files for this process");
   }
   std::array<char, 512> text{};
   KafkaHandle client(rd_kafka_new(type, conf.get(), text.data(), text.size()));
@@ -41,9 +43,8 @@ Result<std::unique_ptr<ClientInstance>> ClientInstance::create(EventLoop& loop, 
     const bool no_thread = rd_kafka_last_error() == RD_KAFKA_RESP_ERR__CRIT_SYS_RESOURCE;
     close(wake_fd);
     const std::string message = std::string("cannot create the Kafka client: ") + text.data();
-    return no_thread ? fail(ErrorKind::fatal, message,
-                            "raise the limits on threads (pids) and memory for this process and "
-                            "start it again")
+    return no_thread ? fail(ErrorKind::transient, message,
+                            "raise the limits on threads (pids) and memory for this process")
                      : fail(ErrorKind::configuration, message,
                             "correct the named setting in kafka.properties");
   }
@@ -61,12 +62,12 @@ Result<std::unique_ptr<ClientInstance>> ClientInstance::create(EventLoop& loop, 
       new ClientInstance(loop, wake_fd, std::move(client), oauth));
 }
 
-ClientInstance::ClientInstance(EventLoop& loop, int wake_fd, KafkaHandle client, OauthSource oauth)
+ClientInstance::ClientInstance(EventLoop* loop, int wake_fd, KafkaHandle client, OauthSource oauth)
     : oauth_(std::move(oauth)),
       wake_fd_(wake_fd),
       client_(std::move(client)),
       queue_(rd_kafka_queue_get_main(client_.get())),
-      watch_(loop.watch(wake_fd, true, false)) {
+      watch_(loop == nullptr ? nullptr : loop->watch(wake_fd, true, false)) {
   rd_kafka_set_log_queue(client_.get(), queue_.get());
   rd_kafka_queue_io_event_enable(queue_.get(), wake_fd_, &kWakeToken, sizeof(kWakeToken));
 }
@@ -90,12 +91,21 @@ void ClientInstance::set_waking(bool on) {
 
 bool ClientInstance::take_wake() {
   if (!waking_) return true;
-  if (!watch_->readable()) return false;
-  watch_->clear();
+  if (watch_ != nullptr) {
+    if (!watch_->readable()) return false;
+    watch_->clear();
+  }
   std::uint64_t count = 0;
   // EAGAIN only means that somebody drained it before: the queue is looked at either way.
   static_cast<void>(!read(wake_fd_, &count, sizeof(count)));
   return true;
+}
+
+void ClientInstance::wait(MonoTime until) {
+  const auto left =
+      std::chrono::ceil<std::chrono::milliseconds>(until - std::chrono::steady_clock::now());
+  pollfd wake{wake_fd_, POLLIN, 0};
+  static_cast<void>(::poll(&wake, 1, static_cast<int>(std::max<std::int64_t>(left.count(), 0))));
 }
 
 EventHandle ClientInstance::poll() {

@@ -4,7 +4,7 @@
 // handles and events of it must be gone before it goes. Its destruction joins librdkafka's threads:
 // 0.1 to 31 ms measured with brokers up, frozen and refusing connections; a thread caught in a name
 // look-up ends when the resolver gives up (name brokers by address, or keep its timeout short).
-// Thread: loop. Errors: create() only, kind configuration.
+// Thread: loop. Errors: create() only; transient when threads or descriptors are short.
 #pragma once
 
 #include <cstdint>
@@ -19,7 +19,8 @@ namespace outrider {
 
 class ClientInstance {
  public:
-  static Result<std::unique_ptr<ClientInstance>> create(EventLoop& loop, ConfHandle conf,
+  /// Without a loop the caller waits with wait().
+  static Result<std::unique_ptr<ClientInstance>> create(EventLoop* loop, ConfHandle conf,
                                                         const OauthSource& oauth,
                                                         rd_kafka_type_t type = RD_KAFKA_PRODUCER);
   ~ClientInstance();
@@ -32,6 +33,11 @@ class ClientInstance {
   /// True if the queue may have become non-empty since the last call: drain it until null.
   bool take_wake();
 
+  /// Blocks until the queue may have become non-empty, or until that time.
+  void wait(MonoTime until);
+  /// From now on nothing touches the loop, so another thread may destroy the instance.
+  void leave_loop() { watch_.reset(); }
+
   /// While off, events do not end the loop's wait, and take_wake() is always true.
   void set_waking(bool on);
 
@@ -40,7 +46,7 @@ class ClientInstance {
   EventHandle poll();
 
  private:
-  ClientInstance(EventLoop& loop, int wake_fd, KafkaHandle client, OauthSource oauth);
+  ClientInstance(EventLoop* loop, int wake_fd, KafkaHandle client, OauthSource oauth);
 
   const OauthSource oauth_;
   int wake_fd_;

@@ -1,7 +1,6 @@
 #include "sinks/kafka/client/link_watch.h"
 
 #include <algorithm>
-#include <array>
 #include <cstdint>
 #include <string_view>
 #include <utility>
@@ -36,19 +35,6 @@ LogLevel to_log_level(int syslog_level) {
 
 std::string text_of(const char* text) { return text == nullptr ? "" : text; }
 
-/// Under TLS 1.3 a broker refuses our certificate by an alert behind the handshake, and the library
-/// calls that a lost connection. The alerts about certificates and protocols: RFC 8446, 6.2.
-bool refuses_certificate(std::string_view text) {
-  constexpr std::string_view kAlert = "SSL alert number ";
-  constexpr std::array<std::string_view, 12> kRefusals = {"40", "42", "43", "44", "45", "46",
-                                                          "47", "48", "49", "70", "71", "116"};
-  const std::size_t at = text.find(kAlert);
-  if (at == text.npos) return false;
-  std::string_view number = text.substr(at + kAlert.size());
-  number = number.substr(0, number.find_first_not_of("0123456789"));
-  return std::find(kRefusals.begin(), kRefusals.end(), number) != kRefusals.end();
-}
-
 std::string suppressed(std::uint64_t held_back) {
   return held_back == 0 ? "" : "; suppressed=" + std::to_string(held_back);
 }
@@ -71,9 +57,7 @@ void LinkWatch::take_client_error(rd_kafka_event_t* event, MonoTime now) {
 }
 
 void LinkWatch::take_client_error(rd_kafka_resp_err_t code, const std::string& text, MonoTime now) {
-  if (code == RD_KAFKA_RESP_ERR__TRANSPORT && refuses_certificate(text)) {
-    code = RD_KAFKA_RESP_ERR__SSL;
-  }
+  code = connection_error_code(code, text);
   if (code != RD_KAFKA_RESP_ERR__ALL_BROKERS_DOWN) last_failure_ = text;
   Error error = kafka_error(code, "no connection to Kafka");
   if (text.find("mechanism SCRAM") != text.npos && rd_kafka_version() < kScramFixed) {
@@ -124,7 +108,7 @@ void LinkWatch::take_log_line(rd_kafka_event_t* event, MonoTime now) {
 }
 
 void LinkWatch::note_life() {
-  answered_ = true;
+  answered_ = ever_answered_ = true;
   login_.reset();
   if (!outage_) return;
   if (outage_told_) log_(LogLevel::info, "Kafka answers again");
@@ -179,7 +163,9 @@ bool LinkWatch::in_outage(MonoTime now) const {
 
 std::optional<Error> LinkWatch::refused(milliseconds patience, MonoTime now) const {
   if (!login_ || acknowledged_ || now - login_->since < patience) return std::nullopt;
-  return login_->error;
+  Error error = login_->error;
+  error.stops = !ever_answered_;  // A login that has never worked is our own setting.
+  return error;
 }
 
 std::string LinkWatch::trouble(MonoTime now) const {

@@ -64,7 +64,8 @@ class LinkWatch {
 
   const LogFunction log_;
   LogLimiter limiter_;
-  bool answered_ = false;      ///< A broker has answered this client.
+  bool answered_ = false;  ///< A broker has answered this client.
+  bool ever_answered_ = false;
   bool acknowledged_ = false;  ///< A record was ever acknowledged.
   MonoTime look_at_{};         ///< When to look for signs of life again.
   std::chrono::milliseconds look_delay_{};

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <string>
+#include <utility>
 
 #include "sinks/kafka/client/client_conf.h"
 #include "sinks/kafka/client/errors.h"
@@ -9,7 +10,7 @@
 namespace outrider {
 namespace {
 
-/// Also the request's timeout, and the time after which a batch is overdue.
+/// Also the request's timeout.
 constexpr std::chrono::milliseconds kRefreshCheckInterval{1'000};
 
 Result<> apply_metadata(const rd_kafka_metadata_t& metadata, TopicCatalog& catalog,
@@ -40,21 +41,22 @@ MetadataRefresh::MetadataRefresh(rd_kafka_t* client)
       interval_(get_number(rd_kafka_conf(client), "topic.metadata.refresh.interval.ms")) {}
 
 Result<> MetadataRefresh::drive(TopicCatalog& catalog, const PartitionQueues& queues,
-                                bool connected, MonoTime now) {
+                                bool connected, bool stalled, MonoTime now) {
   if (request_) {
-    const std::optional<MetadataAnswer> answer = request_->poll(now);
+    std::optional<MetadataAnswer> answer = request_->poll(now);
     if (!answer) return {};
     request_.reset();
     if (answer->metadata == nullptr) return {};
-    refreshed_at_ = now;
-    return apply_metadata(*answer->metadata, catalog, queues);
+    refreshed_at_ = answered_at_ = now;
+    answer_ = std::move(answer->metadata);
+    return apply_metadata(*answer_, catalog, queues);
   }
   if (queues.unused()) refreshed_at_ = now;
   if (now < check_at_) return {};
   const bool periodic = interval_.count() > 0;
   check_at_ = now + (periodic ? std::min(interval_, kRefreshCheckInterval) : kRefreshCheckInterval);
-  if (connected && ((periodic && now - refreshed_at_ >= interval_) || catalog.lacks_leaders() ||
-                    queues.in_flight_since(now - kRefreshCheckInterval))) {
+  if (connected &&
+      ((periodic && now - refreshed_at_ >= interval_) || catalog.lacks_leaders() || stalled)) {
     request_ = request_metadata(client_, nullptr, kRefreshCheckInterval, now);
   }
   return {};

@@ -20,8 +20,12 @@ class MetadataRefresh {
   explicit MetadataRefresh(rd_kafka_t* client);
 
   /// Fails, as transient, when open records have lost their partition: the producer must go.
-  Result<> drive(TopicCatalog& catalog, const PartitionQueues& queues, bool connected,
+  Result<> drive(TopicCatalog& catalog, const PartitionQueues& queues, bool connected, bool stalled,
                  MonoTime now);
+  /// The last answer if it came after that time, else null.
+  const rd_kafka_metadata_t* answer_since(MonoTime time) const {
+    return answered_at_ > time ? answer_.get() : nullptr;
+  }
   std::optional<MonoTime> deadline(bool records_open) const;
 
  private:
@@ -30,6 +34,8 @@ class MetadataRefresh {
   MonoTime refreshed_at_{};
   MonoTime check_at_{};
   std::optional<MetadataRequest> request_;
+  MetadataHandle answer_;
+  MonoTime answered_at_{};
 };
 
 }  // namespace outrider

@@ -15,6 +15,9 @@ namespace {
 
 constexpr std::int64_t kMaxInFlightRequests = 5;  // More, and idempotence does not hold.
 
+// A batch at a frozen broker goes to the partition's next leader only after this timeout.
+constexpr std::int64_t kSocketTimeoutMs = 15'000;
+
 struct Setting {
   const char* name;
   const char* value;
@@ -263,6 +266,13 @@ Result<ConfHandle> make_producer_conf(const ProducerSettings& settings,
   for (const Setting& setting : kDefaults) {
     OUTRIDER_TRY(set_property(conf.get(), setting.name, setting.value));
   }
+  // The library refuses one above the transaction's timeout.
+  const std::int64_t socket_ms =
+      transactional_id.empty()
+          ? kSocketTimeoutMs
+          : std::clamp<std::int64_t>(settings.delivery.transaction_timeout_ms - 100, 900,
+                                     kSocketTimeoutMs);
+  OUTRIDER_TRY(set_all(conf.get(), {{"socket.timeout.ms", socket_ms}}));
   OUTRIDER_TRY(set_queue_limits(conf.get(), settings));
   OUTRIDER_TRY(check_oauth(conf.get(), settings));
   for (const auto& [name, value] : settings.properties) {
@@ -283,6 +293,14 @@ Result<ConfHandle> make_waiting_conf(const ProducerSettings& settings) {
   OUTRIDER_TRY(ConfHandle conf, make_producer_conf(settings));
   OUTRIDER_TRY(set_property(conf.get(), "enable.gapless.guarantee", "false"));
   OUTRIDER_TRY(set_property(conf.get(), "enable.idempotence", "false"));
+  return conf;
+}
+
+Result<ConfHandle> make_writer_conf(const ProducerSettings& settings) {
+  OUTRIDER_TRY(ConfHandle conf, make_waiting_conf(settings));
+  OUTRIDER_TRY(set_property(conf.get(), "compression.codec", "none"));
+  OUTRIDER_TRY(
+      set_all(conf.get(), {{"retries", 3}, {"linger.ms", 0}, {"statistics.interval.ms", 0}}));
   return conf;
 }
 

@@ -23,6 +23,7 @@ struct ProducerSettings {
   std::int64_t in_flight_records_max = LimitConfig{}.in_flight_records_max;
   std::int64_t in_flight_bytes_max = LimitConfig{}.in_flight_bytes_max;
   DeliveryConfig delivery;
+  std::string source_name;  ///< Part of the checkpoint key and the transactional id.
   std::int64_t login_patience_ms = 10'000;  ///< Refused logins for so long at start end the relay.
 };
 

@@ -99,10 +99,11 @@ bool ends_transactions(rd_kafka_resp_err_t code) {
   }
 }
 
-// No part but the database's name may hold a hyphen, so two slots never share an id.
+// No part but the database's name may hold a hyphen or a dot, so two slots never share an id.
 std::string make_transactional_id(const std::string& system_id, const std::string& database,
-                                  const std::string& slot) {
-  return "outrider-" + system_id + "-" + database + "-" + slot;
+                                  const std::string& slot, const std::string& source_name) {
+  return "outrider-" + system_id + "-" + database + "-" + slot +
+         (source_name.empty() ? "" : "." + source_name);
 }
 
 }  // namespace outrider

@@ -46,8 +46,8 @@ std::optional<Error> abort_reason(rd_kafka_t* client);
 /// Errors of a record's report that are not about the record but end the transactional producer.
 bool ends_transactions(rd_kafka_resp_err_t code);
 
-/// "outrider-<system>-<database>-<slot>": the same for every relay of that slot.
+/// "outrider-<system>-<database>-<slot>[.<source name>]": the same for every relay of that slot.
 std::string make_transactional_id(const std::string& system_id, const std::string& database,
-                                  const std::string& slot);
+                                  const std::string& slot, const std::string& source_name = {});
 
 }  // namespace outrider

@@ -146,13 +146,14 @@ ResumePoint Transactions::reserve_point() const {
 
 Error Transactions::too_large(MonoTime now) const {
   const std::string option = std::string("delivery.") + plan_.passed_limit(now);
-  return Error{ErrorKind::configuration,
-               "a PostgreSQL transaction passes " + option + " and may not be split",
-               "raise " + option + ", or set delivery.on_large_transaction: split" +
-                   (option.ends_with("_ms") ? "; the time in which its rows waited counts, so mend "
-                                              "first what they waited for, if the log says so"
-                                            : ""),
-               "TRANSACTION_TOO_LARGE"};
+  return never_retried(
+      {ErrorKind::configuration,
+       "a PostgreSQL transaction passes " + option + " and may not be split",
+       "raise " + option + ", or set delivery.on_large_transaction: split" +
+           (option.ends_with("_ms") ? "; the time in which its rows waited counts, so mend "
+                                      "first what they waited for, if the log says so"
+                                    : ""),
+       "TRANSACTION_TOO_LARGE"});
 }
 
 std::string Transactions::trouble(MonoTime now) const {

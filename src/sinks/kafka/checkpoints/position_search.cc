@@ -1,0 +1,61 @@
+#include "sinks/kafka/checkpoints/position_search.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "sinks/kafka/checkpoints/position_record.h"
+
+namespace outrider {
+
+PositionSearch::PositionSearch(SlotIdentity identity, std::string source_name)
+    : identity_(std::move(identity)), source_name_(std::move(source_name)) {}
+
+Result<> PositionSearch::take(std::string_view key, std::optional<std::string_view> value,
+                              std::int64_t offset) {
+  std::string name;
+  OUTRIDER_TRY(const PositionKeyIs kind, judge_position_key(key, identity_, &name));
+  if (kind == PositionKeyIs::foreign) ++foreign_;
+  if (kind != PositionKeyIs::ours) return {};
+  const bool needed = name == source_name_ || name.empty() || newest_.contains(name);
+  if (!needed && newest_.size() >= kSourceNamesMax) return {};
+  Newest& newest = newest_[name];
+  if (offset <= newest.offset) return {};
+  newest.offset = offset;
+  newest.value = value;
+  return {};
+}
+
+void PositionSearch::clear() {
+  newest_.clear();
+  foreign_ = 0;
+}
+
+std::optional<StoredPosition> PositionSearch::of_this_server(const std::string& name) const {
+  const auto found = newest_.find(name);
+  if (found == newest_.end() || !found->second.value) return std::nullopt;
+  Result<StoredPosition> position = decode_position(*found->second.value, identity_);
+  if (!position || position->identity.system_id != identity_.system_id) return std::nullopt;
+  return std::move(*position);
+}
+
+Result<std::optional<StoredPosition>> PositionSearch::checkpoint() const {
+  const auto found = newest_.find(has_own() ? source_name_ : "");
+  if (found == newest_.end() || !found->second.value) return std::nullopt;
+  OUTRIDER_TRY(StoredPosition position, decode_position(*found->second.value, identity_));
+  if (!has_own() && position.identity.system_id != identity_.system_id) return std::nullopt;
+  return std::optional(std::move(position));
+}
+
+std::int64_t PositionSearch::end_offset() const {
+  const std::int64_t own = has_own() ? newest_.at(source_name_).offset : -1;
+  return 1 + std::max(own, of_this_server("") ? newest_.at("").offset : -1);
+}
+
+std::optional<std::string> PositionSearch::other_name() const {
+  for (const auto& entry : newest_) {
+    if (entry.first != source_name_ && of_this_server(entry.first)) return entry.first;
+  }
+  return std::nullopt;
+}
+
+}  // namespace outrider

@@ -1,0 +1,53 @@
+// PositionWriter: writes one record to the position topic and tells its offset.
+//
+// It has a client of its own, without idempotence or transactions, so it works beside either kind
+// of producer and asks for no grant but WRITE. The record may be written twice. Errors: kind
+// configuration if a grant or a setting must change, else transient. Thread: any one; only wait()
+// blocks.
+#pragma once
+
+#include <cstdint>
+#include <memory>
+#include <optional>
+#include <string>
+#include <string_view>
+
+#include "outrider/base/clock.h"
+#include "sinks/kafka/client/instance.h"
+#include "sinks/kafka/client/producer_config.h"
+
+namespace outrider {
+
+class PositionWriter {
+ public:
+  /// No value writes a tombstone. Without a loop, use wait().
+  static Result<std::unique_ptr<PositionWriter>> create(EventLoop* loop,
+                                                        const ProducerSettings& settings,
+                                                        std::string_view key,
+                                                        std::optional<std::string_view> value);
+
+  /// True once all in-sync replicas have the record.
+  Result<bool> drive();
+  Result<> wait(MonoTime until);
+  void leave_loop() { client_->leave_loop(); }
+
+  std::int64_t offset() const { return offset_; }
+  /// Why the client last failed to connect; it keeps trying.
+  const std::optional<Error>& connection_error() const { return connection_error_; }
+
+ private:
+  PositionWriter(std::unique_ptr<ClientInstance> client, std::string topic);
+
+  Result<> take_report(EventHandle event);
+
+  std::unique_ptr<ClientInstance> client_;
+  const std::string topic_;
+  TopicHandle handle_;
+  std::int64_t offset_ = -1;
+  std::optional<Error> connection_error_;
+};
+
+/// A refused write to the position topic, with what to do about it. No row is ever at fault.
+Error position_write_error(rd_kafka_resp_err_t code, const std::string& topic);
+
+}  // namespace outrider

@@ -1,0 +1,150 @@
+#include "sinks/kafka/client/stall_diagnosis.h"
+
+#include <span>
+#include <utility>
+
+#include "sinks/kafka/client/client_conf.h"
+#include "sinks/kafka/client/errors.h"
+
+namespace outrider {
+namespace {
+
+constexpr int kSyslogDebug = 7;
+constexpr std::chrono::seconds kStallCheckInterval{1};
+constexpr std::chrono::seconds kRefusalHolds{20};
+/// The client repeats a connection error only every 30 s.
+constexpr std::chrono::seconds kNoteHolds{60};
+
+template <typename T>
+std::span<const T> array_of(const T* first, int count) {
+  return {first, static_cast<std::size_t>(count)};
+}
+
+std::string named_error(rd_kafka_resp_err_t code) {
+  return std::string(rd_kafka_err2str(code)) + " (" + rd_kafka_err2name(code) + ")";
+}
+
+struct PartitionView {
+  rd_kafka_resp_err_t topic_error = RD_KAFKA_RESP_ERR_NO_ERROR;
+  const rd_kafka_metadata_partition_t* partition = nullptr;
+  std::string leader = "its leader";
+};
+
+PartitionView view_partition(const rd_kafka_metadata_t* metadata, const BatchInFlight& batch) {
+  PartitionView view;
+  if (metadata == nullptr) return view;
+  for (const auto& topic : array_of(metadata->topics, metadata->topic_cnt)) {
+    if (topic.topic != batch.topic) continue;
+    view.topic_error = topic.err;
+    for (const auto& partition : array_of(topic.partitions, topic.partition_cnt)) {
+      if (partition.id == batch.partition) view.partition = &partition;
+    }
+  }
+  for (const auto& broker : array_of(metadata->brokers, metadata->broker_cnt)) {
+    if (view.partition == nullptr || broker.id != view.partition->leader) continue;
+    view.leader += ", broker " + std::to_string(broker.id) + " at " + broker.host + ":" +
+                   std::to_string(broker.port) + ",";
+  }
+  return view;
+}
+
+}  // namespace
+
+std::optional<int> StallDiagnosis::configure(rd_kafka_conf_t* conf) {
+  if (!get_property(conf, "debug").empty() || !set_property(conf, "debug", "msg")) {
+    return std::nullopt;
+  }
+  return static_cast<int>(get_number(conf, "log_level"));
+}
+
+StallDiagnosis::StallDiagnosis(rd_kafka_t* client, std::optional<int> log_level)
+    : client_(client), log_level_(log_level) {
+  if (log_level_) rd_kafka_set_log_level(client_, *log_level_);
+}
+
+bool StallDiagnosis::check_due(MonoTime now) {
+  if (now < check_at_) return false;
+  check_at_ = now + kStallCheckInterval;
+  return true;
+}
+
+void StallDiagnosis::watch(std::optional<BatchInFlight> oldest, MonoTime now) {
+  // Early, so that the broker's error is known by the time the batch counts as overdue.
+  if (oldest && now - oldest->since < kStallCheckInterval) oldest.reset();
+  if (oldest == batch_) return;
+  batch_ = std::move(oldest);
+  refusal_ = {};
+  if (log_level_) rd_kafka_set_log_level(client_, batch_ ? kSyslogDebug : *log_level_);
+}
+
+bool StallDiagnosis::take_log_line(rd_kafka_event_t* event, MonoTime now) {
+  const char* facility = nullptr;
+  const char* text = nullptr;
+  int level = 0;
+  if (rd_kafka_event_log(event, &facility, &text, &level) != 0) return false;
+  if (facility == nullptr || text == nullptr) return false;
+  const std::string_view name = facility;
+  if (name == "MSGSET") take_produce_line(text, now);
+  if (name == "FAIL" && level < kSyslogDebug) connection_ = {text, now + kNoteHolds};
+  return log_level_ && level > *log_level_;
+}
+
+// "… orders [0]: MessageSet with … encountered error: Broker: Request timed out (actions …)"
+void StallDiagnosis::take_produce_line(std::string_view text, MonoTime now) {
+  if (!batch_ || text.find("encountered error: ") == text.npos) return;
+  const std::string partition =
+      " " + batch_->topic + " [" + std::to_string(batch_->partition) + "]";
+  if (text.find(partition) == text.npos) return;
+  for (const KafkaErrorRow& row : kafka_error_table()) {
+    const std::string error = std::string("error: ") + rd_kafka_err2str(row.code) + " (";
+    if (row.code > 0 && text.find(error) != text.npos) {
+      refusal_ = {named_error(row.code), now + kRefusalHolds};
+    }
+  }
+}
+
+void StallDiagnosis::take_statistics(const ClientStatistics& statistics, MonoTime now) {
+  for (const BrokerStatistics& broker : statistics.brokers) {
+    if (broker.throttle_avg_s < 1) continue;
+    throttling_ = {"broker " + std::to_string(broker.id) + " throttles this client by " +
+                       std::to_string(static_cast<std::int64_t>(broker.throttle_avg_s)) +
+                       " s a request: it is over its quota (THROTTLING_QUOTA_EXCEEDED)",
+                   now + kNoteHolds};
+  }
+}
+
+std::string StallDiagnosis::reason(const BatchInFlight& batch, const rd_kafka_metadata_t* metadata,
+                                   std::optional<std::int64_t> in_sync_min, MonoTime now) const {
+  const std::string head =
+      "partition " + std::to_string(batch.partition) + " of " + quoted_topic(batch.topic);
+  const PartitionView view = view_partition(metadata, batch);
+  if (view.topic_error != RD_KAFKA_RESP_ERR_NO_ERROR) {
+    return head + ": " + named_error(view.topic_error);
+  }
+  std::string replicas;
+  if (const auto* partition = view.partition) {
+    if (partition->leader < 0) return head + " has no leader (LEADER_NOT_AVAILABLE)";
+    const std::string count = " has " + std::to_string(partition->isr_cnt) + " of " +
+                              std::to_string(partition->replica_cnt) + " replicas in sync";
+    // Kafka 4 asks for no more in-sync replicas than the partition has.
+    if (partition->isr_cnt < partition->replica_cnt) {
+      if (partition->isr_cnt < in_sync_min.value_or(0)) {
+        return head + count + ", below min.insync.replicas " +
+               std::to_string(in_sync_min.value_or(0)) + " (NOT_ENOUGH_REPLICAS)";
+      }
+      replicas = "; it" + count;
+    }
+  }
+  if (batch == batch_ && refusal_.holds(now)) {
+    return head + ": " + view.leader + " answers " + refusal_.text + replicas;
+  }
+  if (throttling_.holds(now)) return head + ": " + throttling_.text;
+  return head + ": " + view.leader + " sends no acknowledgement (REQUEST_TIMED_OUT)" + replicas +
+         connection_note(now);
+}
+
+std::string StallDiagnosis::connection_note(MonoTime now) const {
+  return connection_.holds(now) ? "; last connection error: " + connection_.text : "";
+}
+
+}  // namespace outrider

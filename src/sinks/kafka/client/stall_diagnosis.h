@@ -1,0 +1,72 @@
+// StallDiagnosis: says why the oldest batch in flight is not acknowledged.
+//
+// librdkafka retries silently and names the broker's error only in its debug log. So that log is
+// turned on by configure(), filtered out by level, and let through only while a batch is overdue.
+// Metadata, throttling and connection errors add to it. One instance serves one client.
+// Thread: loop.
+#pragma once
+
+#include <chrono>
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <string_view>
+
+#include "outrider/base/clock.h"
+#include "sinks/kafka/client/client_statistics.h"
+#include "sinks/kafka/client/handles.h"
+
+namespace outrider {
+
+struct BatchInFlight {
+  std::string topic;
+  std::int32_t partition = 0;
+  MonoTime since{};
+
+  bool operator==(const BatchInFlight&) const = default;
+};
+
+class StallDiagnosis {
+ public:
+  static constexpr std::chrono::seconds kOverdue{2};
+
+  /// Call before the client is made. Returns the log level to keep; nothing if the operator has a
+  /// debug log of their own, which is then left alone.
+  static std::optional<int> configure(rd_kafka_conf_t* conf);
+  StallDiagnosis(rd_kafka_t* client, std::optional<int> log_level);
+
+  /// True once a second; the caller then passes the oldest batch to watch().
+  bool check_due(MonoTime now);
+  void watch(std::optional<BatchInFlight> oldest, MonoTime now);
+  bool stalled() const { return batch_.has_value(); }
+
+  /// True if the line was asked for by this class only, and is not for the relay's log.
+  bool take_log_line(rd_kafka_event_t* event, MonoTime now);
+  void take_statistics(const ClientStatistics& statistics, MonoTime now);
+
+  /// `metadata` may be null. The text has an error's name in parentheses.
+  std::string reason(const BatchInFlight& batch, const rd_kafka_metadata_t* metadata,
+                     std::optional<std::int64_t> in_sync_min, MonoTime now) const;
+  /// "; last connection error: …" if there was one lately.
+  std::string connection_note(MonoTime now) const;
+
+ private:
+  struct Note {
+    std::string text;
+    MonoTime until{};
+
+    bool holds(MonoTime now) const { return !text.empty() && now < until; }
+  };
+
+  void take_produce_line(std::string_view text, MonoTime now);
+
+  rd_kafka_t* client_;
+  std::optional<int> log_level_;
+  MonoTime check_at_{};
+  std::optional<BatchInFlight> batch_;
+  Note refusal_;  ///< Of `batch_`.
+  Note throttling_;
+  Note connection_;
+};
+
+}  // namespace outrider

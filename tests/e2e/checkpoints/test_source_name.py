@@ -1,0 +1,133 @@
+"""Two servers with the same database and slot names, and one position topic."""
+
+import copy
+import threading
+
+import pytest
+
+from support import released
+from support.consumer import Consumer
+from support.field_faults import EXACTLY_ONCE, GUARANTEES, arrive, relayed
+from support.positions import doctor_checks, run_command, save_slot, wait_slot_free
+from support.postgres_cluster import PostgresCluster
+from support.relay import EXIT_CONFIGURATION, EXIT_FATAL, EXIT_OK, Relay
+from support.rig import OUTBOX
+
+
+@pytest.fixture(scope="module")
+def second_server():
+    with PostgresCluster() as cluster:
+        yield cluster
+
+
+@pytest.fixture
+def twin(second_server):
+    """Make a relay with a rig's configuration for the second server, and a topic of its own."""
+    made = []
+
+    def make(r):
+        second_server.create_database(r.dbname)
+        second_server.query(OUTBOX.format(table="outbox", payload="text"), dbname=r.dbname)
+        pipeline = copy.deepcopy(r.pipeline)
+        pipeline["source"]["dsn"] = second_server.dsn(r.dbname)
+        pipeline["route"]["topic"] = r.topic + ".twin"
+        made.append(Relay(pipeline))
+        return made[-1]
+
+    yield make
+    for relay in made:
+        relay.close()
+
+
+def set_name(relay, name):
+    relay.config["pipelines"][0]["source"]["name"] = name
+    relay.write_config()
+
+
+def refuses_to_forget(relay):
+    done = run_command(relay, "forget-position")
+    return done.returncode == EXIT_CONFIGURATION and "source.name" in done.stderr
+
+
+@GUARANTEES
+def test_a_collision_is_named_and_a_name_ends_it(rig, twin, second_server, delivery):
+    r = rig(over=delivery)
+    relayed(r)
+    r.start()
+    second = twin(r)
+    check = doctor_checks(second)[66]
+    assert check["verdict"] == "fail" and "source.name" in check["fix"]["note"]
+    assert second.start(wait_ready=False).wait() == EXIT_FATAL
+    assert "source.name" in second.log_text()
+    assert refuses_to_forget(second)
+
+    set_name(second, "second")
+    second.start()
+    second_server.query("INSERT INTO outbox (payload) VALUES ('twin')", dbname=r.dbname)
+    assert Consumer(r.kafka.bootstrap_servers).read_until(r.topic + ".twin", 1)[0].value == b"twin"
+    assert second.stop() == EXIT_OK
+    assert run_command(second, "forget-position").returncode == EXIT_OK
+
+    assert r.relay.stop() == EXIT_OK
+    r.start(program=released.binary()).insert("2")
+    arrive(r, [1, 2])
+    assert r.relay.log_text().count("adopted") == 1
+    assert "not written by Outrider" not in r.relay.log_text()
+
+
+@GUARANTEES
+def test_a_planned_move_needs_no_force(rig, twin, delivery):
+    r = rig(over=delivery)
+    relayed(r)
+    moved = twin(r)
+    done = run_command(moved, "forget-position")
+    assert done.returncode == EXIT_OK, done.stderr
+    assert "adopted" in moved.start().log_text()
+
+
+def test_the_position_of_a_killed_relay_is_forgotten_by_force(rig, twin):
+    r = rig(over=EXACTLY_ONCE).start()
+    r.insert("1")
+    r.wait_confirmed()
+    r.relay.kill()
+    moved = twin(r)
+    assert refuses_to_forget(moved)
+    assert run_command(moved, "forget-position", "--force").returncode == EXIT_OK
+    assert "adopted" in moved.start().log_text()
+
+
+def test_a_position_that_a_released_relay_is_writing_is_not_forgotten(rig, twin):
+    r = rig(over=EXACTLY_ONCE).start(program=released.binary())
+    r.insert("0")
+    r.wait_confirmed()
+    second, done = twin(r), threading.Event()
+
+    def write():
+        while not done.wait(0.1):
+            r.insert("1")
+
+    writer = threading.Thread(target=write)
+    writer.start()
+    try:
+        assert refuses_to_forget(second)
+    finally:
+        done.set()
+        writer.join()
+
+
+def test_a_pipeline_that_gets_a_name_keeps_its_checkpoint(rig):
+    """The slot goes back, so only the checkpoint keeps the rows from being sent again."""
+    r = rig(over=EXACTLY_ONCE).start()
+    rewind = save_slot(r)
+    r.singles(5)
+    arrive(r, range(1, 6))
+    assert r.relay.stop() == EXIT_OK
+    rewind()
+    set_name(r.relay, "first")
+    r.start().insert("6")
+    r.wait_confirmed(30)
+    arrive(r, range(1, 7))
+    assert r.relay.log_text().count("adopted") == 1
+    assert r.relay.stop() == EXIT_OK
+    wait_slot_free(r)
+    assert run_command(r.relay, "verify").returncode == EXIT_OK

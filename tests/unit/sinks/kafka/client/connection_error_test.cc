@@ -1,0 +1,45 @@
+#include <gtest/gtest.h>
+
+#include <chrono>
+
+#include "sinks/kafka/client/errors.h"
+#include "sinks/kafka/client/link_watch.h"
+
+namespace outrider {
+namespace {
+
+TEST(ConnectionError, AHandshakeThatIsMerelyClosedIsTransient) {
+  for (const char* text :
+       {"SSL handshake failed: error:0A000126:SSL routines::unexpected eof while reading",
+        "SSL handshake failed: SSL transport error: Broken pipe"}) {
+    EXPECT_EQ(connection_error_code(RD_KAFKA_RESP_ERR__SSL, text), RD_KAFKA_RESP_ERR__TRANSPORT);
+  }
+  EXPECT_EQ(connection_error_code(
+                RD_KAFKA_RESP_ERR__AUTHENTICATION,
+                "SASL PLAIN mechanism handshake failed: Local: Broker transport failure"),
+            RD_KAFKA_RESP_ERR__TRANSPORT);
+}
+
+TEST(ConnectionError, ARefusalStaysOne) {
+  EXPECT_EQ(connection_error_code(RD_KAFKA_RESP_ERR__SSL, "certificate verify failed"),
+            RD_KAFKA_RESP_ERR__SSL);
+  EXPECT_EQ(
+      connection_error_code(RD_KAFKA_RESP_ERR__AUTHENTICATION, "Invalid username or password"),
+      RD_KAFKA_RESP_ERR__AUTHENTICATION);
+}
+
+TEST(ConnectionError, OnlyALoginThatNeverWorkedStopsAtAnyTime) {
+  const std::chrono::seconds timeout(10);
+  for (const bool worked : {false, true}) {
+    LinkWatch link([](LogLevel, const auto&) {});
+    if (worked) link.note_life();
+    link.reset(MonoTime{});
+    link.take_client_error(RD_KAFKA_RESP_ERR__AUTHENTICATION, "wrong password", MonoTime{});
+    const std::optional<Error> refused = link.refused(timeout, MonoTime{} + timeout);
+    ASSERT_TRUE(refused);
+    EXPECT_EQ(refused->stops, !worked);
+  }
+}
+
+}  // namespace
+}  // namespace outrider
