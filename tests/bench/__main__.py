@@ -53,7 +53,7 @@ def plan(arguments, found):
     rows, seconds = plans.SIZES[profile]
     rows, seconds = arguments.rows or rows, arguments.seconds or seconds
     guests = [one.name for one in found.values()
-              if not one.script.startswith(os.path.join(contestants.HERE, ""))]
+              if not one.script.startswith(os.path.join(contestants.HERE, "contestants", ""))]
     items = []
     for item in plans.PROFILES[profile](rows, seconds):
         names = [name for name in (*item.contestants, *guests)
