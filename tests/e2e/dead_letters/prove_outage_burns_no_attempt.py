@@ -21,6 +21,7 @@ PARKED_KEYS = 5
 ROWS_OF_A_KEY = 4
 WITHOUT_KEY = 3
 MAX_ATTEMPTS = 5
+LIMITS_TRUSTED_S = 2
 
 
 def prove(short):
@@ -73,6 +74,8 @@ def _outage(r, load, seconds, rate, first_ms):
     r.kafka.admin.alter_topic(LEDGER, {"cleanup.policy": "delete"})
     r.kafka.stop()
     began = time.monotonic()
+    # The relay trusts a limit that it has just read, and a refusal by it is a real attempt.
+    time.sleep(LIMITS_TRUSTED_S + 0.5)
     before = _letters(r)
     say(f"{len(before)} dead letters with attempts {sorted(before.values())}, causes fixed, broker "
         f"gone; max_attempts {MAX_ATTEMPTS}, retries from {first_ms / 1000:g} s on")

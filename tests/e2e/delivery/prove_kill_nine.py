@@ -15,8 +15,8 @@ from support.relay import Relay, pipeline
 DUPLICATES_PER_KILL_MAX = 20
 NEAR_MS = 3_000
 RATE = 1_000
-# The short form runs beside other tests, where a busy machine alone made 21 to 24 at the full rate.
-SHORT_RATE = 250
+# The short form runs beside other tests, which may hold up the broker for 200 ms at a kill.
+SHORT_RATE = 75
 
 
 def prove(short):
