@@ -26,7 +26,8 @@ Result<> AckTracker::stream_started(Lsn flushed) {
                 "the slot's confirmed position is " + flushed.to_string() +
                     ", ahead of this relay's own " + flushed_lsn_.to_string(),
                 "somebody else advanced the slot; rows between the two positions may be missing in "
-                "Kafka; check them, then restart the relay");
+                "Kafka; check them, then restart the relay",
+                "SLOT_ADVANCED");
   }
   return {};
 }
@@ -288,6 +289,12 @@ void AckTracker::hand_over(Lsn flushed) {
   lost_records_ = 0;
   resume_ = ResumePoint{};
   set_flushed(flushed);
+}
+
+Lsn AckTracker::furthest_lsn() const {
+  const Lsn partial =
+      std::max(resume_.partial_commit_lsn, ring_.empty() ? Lsn{} : ring_.back().commit_lsn);
+  return std::max(received_lsn_, Lsn::from_wire(partial.to_wire() + 1));
 }
 
 std::optional<WallTime> AckTracker::oldest_commit_time() const {

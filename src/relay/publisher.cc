@@ -267,10 +267,16 @@ Result<bool> Publisher::send_letter(const OutgoingRow& row, const DeadLetter& le
   if (!producer_.isolator.quiet()) {
     return false;
   }
+  if (const auto why = std::exchange(letter_topic_refusal_, std::nullopt)) {
+    return hold(now.mono + kLetterTopicPause, "dead-letter topic: " + describe(*why));
+  }
   const Record& record = letter_record_.make(letter, letter_topic_, now.wall);
   auto produced = ports_.sink.produce(record, row.sequence, row.transaction.produce_options, now);
   if (!produced && produced.error().kind == ErrorKind::configuration) {
     return hold(now.mono + kLetterTopicPause, "dead-letter topic: " + describe(produced.error()));
+  }
+  if (!produced && produced.error().kind == ErrorKind::transient) {
+    return fail(std::move(produced).error());
   }
   if (!produced) {
     return fail(letter_topic_failed(std::move(produced).error()));
@@ -335,6 +341,10 @@ Result<> Publisher::refused(Refused refused, Now now) {
   const RowPlace place = tracker_.place_of(refused.sequence);
   refusals_.suspect(place);
   if (how == Sent::in_batch) {
+    return {};
+  }
+  if (how == Sent::as_dead_letter && refused.error.kind == ErrorKind::configuration) {
+    letter_topic_refusal_ = std::move(refused.error);  // The row comes again, and waits.
     return {};
   }
   if (how == Sent::as_dead_letter) {

@@ -124,6 +124,22 @@ Result<Lsn> Recovery::fork_of(std::uint32_t timeline) const {
   return *fork;
 }
 
+/// The warning, if the policy gives up the checkpoint of another server.
+std::optional<std::string> Recovery::replaced_server() const {
+  const std::optional<StoredPosition> stored = ports_.checkpoints.loaded();
+  const SlotIdentity& identity = ports_.source.identity();
+  if (policy_.on_slot_lost != OnSlotLost::recreate || !stored ||
+      stored->identity.system_id == identity.system_id) {
+    return std::nullopt;
+  }
+  return "the checkpoint of slot \"" + identity.slot +
+         "\" is of another server (system identifier " + stored->identity.system_id +
+         ", this one has " + identity.system_id + "): rows committed there after " +
+         stored->flushed.to_string() +
+         " may be missing in Kafka; going on because delivery.on_slot_lost says recreate; if both "
+         "servers are in use, give each pipeline its own source.name";
+}
+
 /// A checkpoint from before a promotion holds up to where the timelines fork; beyond that the same
 /// positions name other rows.
 Result<std::optional<StoredPosition>> Recovery::checkpoint_in_this_history() const {
@@ -131,16 +147,23 @@ Result<std::optional<StoredPosition>> Recovery::checkpoint_in_this_history() con
   const SlotIdentity& identity = ports_.source.identity();
   if (ever_streamed_ && identity.timeline != joined_timeline_) {
     OUTRIDER_TRY(const Lsn fork, fork_of(joined_timeline_));
-    if (tracker_.received_lsn() > fork || !tracker_.idle()) {
+    // What is in flight from before the fork comes again as it was.
+    if (tracker_.furthest_lsn() > fork) {
       return fail(ErrorKind::fatal,
                   "the server was promoted: timeline " + std::to_string(joined_timeline_) +
                       " ended at " + fork.to_string() + ", this relay had read up to " +
-                      tracker_.received_lsn().to_string() +
+                      tracker_.furthest_lsn().to_string() +
                       "; records beyond the end are phantoms, the new primary does not have their "
                       "rows",
-                  "start the relay again: it goes on from the new primary's slot",
-                  "SERVER_PROMOTED");
+                  "a new start goes on from the new primary's slot", "SERVER_PROMOTED");
     }
+  }
+  if (replaced_server()) {
+    stored.reset();
+  }
+  if (stored && ever_streamed_) {
+    // Two servers that started together on one key have both found it empty.
+    OUTRIDER_TRY(check_same_cluster(identity, *stored));
   }
   if (stored && stored->identity.system_id == identity.system_id &&
       stored->identity.timeline < identity.timeline) {
@@ -165,7 +188,10 @@ Result<Recovery::Joined> Recovery::join(Now now) {
   const bool first = !ever_streamed_;
   const bool moved = slot_moved(start_);
   if (first || moved) {
-    OUTRIDER_TRY(const SlotVerdict verdict, judge_slot(source.identity(), start_, stored, policy_));
+    OUTRIDER_TRY(SlotVerdict verdict, judge_slot(source.identity(), start_, stored, policy_));
+    if (auto warning = replaced_server()) {
+      verdict = {false, {std::move(*warning)}};
+    }
     if ((first && !start_.created) || !verdict.warnings.empty()) {  // Else create_slot() has.
       report(verdict);
     }
@@ -197,6 +223,7 @@ Result<Recovery::Joined> Recovery::join(Now now) {
   ports_.observer.on_stream_start(position(), ever_streamed_);
   fresh_ = false;
   joined_ = ever_streamed_ = true;
+  joined_at_ = now.mono;
   joined_timeline_ = source.identity().timeline;
   // For every checkpoint from here on, also at a stop before the first row: else the rest of a
   // snapshot would count as published. And never with a position from before the slot existed.

@@ -9,7 +9,11 @@
 namespace outrider {
 namespace {
 
-constexpr std::chrono::minutes kSinkLossWindow{1};
+using Side = StopRule::Side;
+using Action = StopRule::Action;
+
+/// An idle stream may need no checkpoint; the sink then counts as working after so long.
+constexpr std::chrono::seconds kIdleProof{5};
 /// So long a report may wait for a turn that comes anyway.
 constexpr std::chrono::milliseconds kReportPatience{2};
 
@@ -73,8 +77,10 @@ Relay::Relay(const RelayOptions& options, const RelayPorts& ports)
       confirmer_(options),
       shutdown_(options.shutdown_timeout),
       freeze_(options.frozen_after),
+      rule_(options),
       backoff_(options.reconnect_first, options.reconnect_max, options.random_seed),
-      sink_losses_max_(options.sink_losses_max) {}
+      sink_losses_max_(options.sink_losses_max),
+      relapses_(options) {}
 
 void Relay::turn(Now now) {
   if (phase_ == Phase::stopped) {
@@ -90,6 +96,7 @@ void Relay::turn(Now now) {
   serve_place(now);
   drive_source(now);
   advance_session(now);
+  note_what_works(now);
   serve_retry(now);
   pull_changes(now);
   advance_stop(now);
@@ -150,9 +157,15 @@ void Relay::stop_with(Error error, Now now) {
 // ---- the parts of a turn ---------------------------------------------------------------------
 
 void Relay::drive_sink(Now now) {
-  if (auto driven = sink_.drive(now); !driven) {
+  auto driven = sink_.drive(now);
+  if (driven) {
+    return;
+  }
+  if (rule_.decide(driven.error(), Side::sink) != Action::retry) {
     shutdown_.skip_drain();
     stop_with(std::move(driven).error(), now);
+  } else if (!sink_error_ || now.mono >= retry_at_) {
+    back_off_from_sink(std::move(driven).error(), now);
   }
 }
 
@@ -194,7 +207,9 @@ void Relay::serve_place(Now now) {
     return;
   }
   place_->set_storing(recovery_.ready() || stopping());
-  if (auto driven = place_->drive(now); !driven) {
+  // After an error the store backs off by itself.
+  if (auto driven = place_->drive(now);
+      !driven && rule_.decide(driven.error(), Side::dead_letters) != Action::retry) {
     stop_with(std::move(driven).error(), now);
     if (tracker_.in_flight(AckTracker::Place::dead_letters) > 0) {
       shutdown_.skip_drain();
@@ -337,6 +352,10 @@ void Relay::pull_changes(Now now) {
     }
     update_gate();
   }
+  if (!pending_.held) {
+    source_.release_change();
+    handler_.release_row();
+  }
   if (!pending_.held && !stopping()) {
     publisher_.note_held({});
   }
@@ -390,6 +409,8 @@ void Relay::handle_pending(Now now) {
   auto handled = handler_.handle(pending_, now);
   if (!handled && handled.error().of_stream) {
     lose_source(std::move(handled).error(), now);
+  } else if (!handled && handled.error().kind == ErrorKind::transient) {
+    back_off_from_sink(std::move(handled).error(), now);  // It did not take the row.
   } else if (!handled) {
     stop_with(std::move(handled).error(), now);
   } else if (*handled == TransactionHandler::Handled::committed) {
@@ -633,7 +654,8 @@ void Relay::lose_source(Error error, Now now) {
   recovery_.link_lost();
   tracker_.link_lost();
   source_.close();
-  if (error.kind != ErrorKind::transient) {
+  if (const Action action = rule_.decide(error, Side::source); action != Action::retry) {
+    error.restarts = action == Action::restart;
     // When the slot is gone, what is in flight may be the only copy left: wait for its acks. After
     // a configuration error the server still has it all.
     const bool may_be_only_copy = error.kind == ErrorKind::fatal && phase_ != Phase::finishing;
@@ -643,6 +665,10 @@ void Relay::lose_source(Error error, Now now) {
   }
   ++counters_.source_losses;
   auto delay = backoff_.next();
+  if (error.kind == ErrorKind::configuration) {
+    relapses_.add(now.mono);
+    delay = std::max(delay, relapses_.next_delay());
+  }
   retry_at_ = now.mono + delay;
   observer_.on_source_lost(error, delay);
   if (phase_ == Phase::finishing) {
@@ -669,26 +695,34 @@ void Relay::lose_sink(Error error, Now now) {
     shutdown_.skip_drain();  // Nothing more will come.
     return;
   }
-  if (error.kind != ErrorKind::transient) {
+  if (rule_.decide(error, Side::sink) != Action::retry) {
     shutdown_.skip_drain();
     stop_with(std::move(error), now);
+    return;
+  }
+  if (error.kind != ErrorKind::transient || relapses_.recent(now.mono) >= sink_losses_max_) {
+    back_off_from_sink(std::move(error), now);
     return;
   }
   ++counters_.sink_restarts;
-  sink_losses_.push_back(now.mono);
-  while (now.mono - sink_losses_.front() > kSinkLossWindow) {
-    sink_losses_.pop_front();
-  }
-  if (sink_losses_.size() > sink_losses_max_) {
-    error.kind = ErrorKind::fatal;
-    error.message = "the producer was lost " + std::to_string(sink_losses_.size()) +
-                    " times within a minute, last: " + error.message;
-    shutdown_.skip_drain();
-    stop_with(std::move(error), now);
-    return;
-  }
+  relapses_.add(now.mono);
   replace_producer(now);
   observer_.on_sink_restart(error, recovery_.position());
+}
+
+/// A new producer would fail alike just now. The slot is released meanwhile, so that a standby that
+/// can reach the broker takes over.
+void Relay::back_off_from_sink(Error error, Now now) {
+  if (stopping()) {
+    shutdown_.skip_drain();
+    return;
+  }
+  ++counters_.sink_restarts;
+  relapses_.add(now.mono);
+  publisher_.restart_sink(now);
+  rewind(now.mono + relapses_.next_delay());
+  observer_.on_sink_restart(error, recovery_.position());
+  sink_error_ = std::move(error);
 }
 
 /// A new producer in mid-stream; the stream comes again only if it has to.
@@ -696,18 +730,49 @@ void Relay::replace_producer(Now now) {
   publisher_.restart_sink(now);
   if (tracker_.lost_records() == 0) {
     recovery_.sink_restarted(now);
-    return;
+  } else {
+    rewind(phase_ == Phase::backing_off ? retry_at_ : now.mono);
   }
+}
+
+/// Closes the stream, which comes again from the flushed position at that time.
+void Relay::rewind(MonoTime at) {
   pending_.held = false;
   recovery_.link_lost();
+  tracker_.link_lost();
   source_.close();
+  retry_at_ = at;
   if (phase_ == Phase::finishing) {
     enter(Phase::stopped);
-  } else if (phase_ == Phase::draining) {
-    retry_at_ = now.mono;
-  } else if (phase_ != Phase::backing_off) {
-    retry_at_ = now.mono;
+  } else if (phase_ != Phase::draining) {
     enter(Phase::backing_off);
+  }
+}
+
+void Relay::note_what_works(Now now) {
+  if (rule_.settled() && !sink_error_) {
+    return;
+  }
+  const SourceState source = source_.state();
+  const bool standby = source == SourceState::waiting;
+  const bool publishes = recovery_.ready();
+  const bool checkpointed = publishes && checkpoints_.durable().is_valid();
+  if (standby || source == SourceState::streaming) {
+    rule_.prove(Side::source);
+  }
+  if (standby || publishes) {
+    rule_.prove(Side::dead_letters);
+  }
+  const bool idle = publishes && now.mono - recovery_.joined_at() >= kIdleProof;
+  if ((standby || checkpointed || idle) && sink_.healthy()) {
+    rule_.prove(Side::sink);
+    sink_error_.reset();
+  }
+  if (publishes) {
+    rule_.note_streamed();
+  }
+  if (checkpointed || (publishes && checkpoints_.loaded())) {
+    rule_.note_checkpoint();
   }
 }
 

@@ -13,19 +13,12 @@ std::string between(Lsn from, Lsn to) {
 constexpr const char* kRepublishHint =
     "start once with delivery.on_slot_lost: recreate, so that a slot is there and goes on; only "
     "when it streams, send the rows of the whole gap again (\"outrider republish\", "
-    "docs/TROUBLESHOOTING.md, \"Lost slot\")";
+    "docs/TROUBLESHOOTING.md, \"Lost slot\"); Patroni drops a slot that is not listed under "
+    "\"slots:\" (\"outrider doctor\" prints the setting)";
 
 /// A position of another server, or of a history that this server does not have.
 Result<> judge_server(const SlotIdentity& identity, Lsn wal_end, const StoredPosition& stored) {
-  if (stored.identity.system_id != identity.system_id) {
-    return fail(ErrorKind::fatal,
-                "the position stored in Kafka for " + named(identity) +
-                    " belongs to another database cluster (system identifier " +
-                    stored.identity.system_id + ", this server has " + identity.system_id + ")",
-                "point source.dsn at the right server; after a planned move (pg_upgrade, a new "
-                "cluster) run \"outrider forget-position\" and start again",
-                "OTHER_CLUSTER");
-  }
+  OUTRIDER_TRY(check_same_cluster(identity, stored));
   if (identity.timeline < stored.identity.timeline) {
     return fail(ErrorKind::fatal,
                 "the server is on timeline " + std::to_string(identity.timeline) +
@@ -59,6 +52,21 @@ std::string promotion_warning(const SlotIdentity& identity, Lsn from,
 }
 
 }  // namespace
+
+Result<> check_same_cluster(const SlotIdentity& identity, const StoredPosition& stored) {
+  if (stored.identity.system_id != identity.system_id) {
+    return fail(ErrorKind::fatal,
+                "the position stored in Kafka for " + named(identity) +
+                    " belongs to another database cluster (system identifier " +
+                    stored.identity.system_id + ", this server has " + identity.system_id + ")",
+                "if another relay reads a slot of this name on that server, set source.name in "
+                "this pipeline and leave the position alone; else point source.dsn at the right "
+                "server; only when that server is gone for good (pg_upgrade, a new cluster) run "
+                "\"outrider forget-position\" and start again",
+                "OTHER_CLUSTER");
+  }
+  return {};
+}
 
 Result<SlotVerdict> judge_missing_slot(const SlotIdentity& identity, Lsn wal_end,
                                        const std::optional<StoredPosition>& stored,

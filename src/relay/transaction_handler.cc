@@ -297,15 +297,15 @@ bool TransactionHandler::resumes_split() const {
 }
 
 Error TransactionHandler::split_differs() const {
-  return Error{
-      ErrorKind::configuration,
-      "the first " + std::to_string(recovery_.resumed().partial_rows) + " rows of transaction " +
-          open_.context.commit_lsn.to_string() +
-          " are in Kafka, but it begins with other rows now: the outbox tables, message prefixes, "
-          "publication or id column were changed in its middle",
-      "start with the earlier settings until this transaction is through; or run \"outrider "
-      "forget-position\", and what the slot has not confirmed is sent again, some of it twice",
-      "SPLIT_TRANSACTION_DIFFERS"};
+  return never_retried(
+      {ErrorKind::configuration,
+       "the first " + std::to_string(recovery_.resumed().partial_rows) + " rows of transaction " +
+           open_.context.commit_lsn.to_string() +
+           " are in Kafka, but it begins with other rows now: the outbox tables, message prefixes, "
+           "publication or id column were changed in its middle",
+       "start with the earlier settings until this transaction is through; or run \"outrider "
+       "forget-position\", and what the slot has not confirmed is sent again, some of it twice",
+       "SPLIT_TRANSACTION_DIFFERS"});
 }
 
 void TransactionHandler::count_skipped(Skipped::What what) {

@@ -41,6 +41,11 @@ class TcpProxy:
         for link in links:
             link.reset()
 
+    def lead_to(self, port):
+        """As a balancer that switches: reset every connection, and send new ones to that port."""
+        self._target = (self._target[0], port)
+        self.cut()
+
     def cut_after(self, count):
         """Reset whichever connection next brings the count of bytes from the server to this."""
         with self._lock:

@@ -12,12 +12,12 @@
 
 namespace outrider {
 
-/// What an error means for the relay; the only thing the core decides by.
+/// What an error means. What a pipeline does about it is decided in relay/stop_rule.h.
 enum class ErrorKind {
   transient,  ///< Heals by itself: connection lost, broker down, slot held by another. Back off.
-  configuration,  ///< Somebody has to change a setting, a grant or an object. Stop, exit 78.
+  configuration,  ///< Somebody has to change a setting, a grant or an object. Exit 78.
   poison,         ///< One row cannot be decoded, routed or sent. Policy of the row; exit 65.
-  fatal,          ///< The slot, the catalogue or the server state is wrong. Stop, exit 69.
+  fatal,          ///< Going on could lose or corrupt events. Exit 69.
 };
 
 const char* to_string(ErrorKind kind);
@@ -29,7 +29,17 @@ struct Error {
   std::string message;
   std::string hint;
   std::string code;
+  /// A configuration error that is never retried: it is the pipeline's own, or could hide a loss.
+  bool stops = false;
+  /// Set by the core on the error that ended it: a new pipeline can go on without a person.
+  bool restarts = false;
 };
+
+/// The error, with `stops` set.
+inline Error never_retried(Error error) {
+  error.stops = true;
+  return error;
+}
 
 /// "message (code); hint: …", for places that have one line only.
 std::string describe(const Error& error);

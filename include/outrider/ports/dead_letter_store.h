@@ -3,9 +3,9 @@
 // A dead letter counts as done when it is durable there, exactly as a record does when the broker
 // acknowledged it: until then the position stays. Stores are pipelined and reported by sequence.
 // The adapter is a table in PostgreSQL (dead_letter_table.h); a dead-letter topic needs
-// none, its letters are records. Thread: loop; nothing blocks. Errors: a place that fails for good
-// (missing table, no grant, wrong schema version) ends the pipeline; a lost connection is retried
-// inside, without an end, and named by trouble().
+// none, its letters are records. Thread: loop; nothing blocks. Errors: a store retries all of them
+// with backoff and names them by trouble(). drive() also returns those that may need a person
+// (missing table, no grant, wrong schema version), and the core decides whether to stop.
 #pragma once
 
 #include <algorithm>

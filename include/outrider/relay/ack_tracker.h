@@ -102,6 +102,8 @@ class AckTracker {
 
   Lsn flushed_lsn() const { return flushed_lsn_; }
   Lsn received_lsn() const { return received_lsn_; }
+  /// The same, or just behind the start of the commit record of a partly relayed transaction.
+  Lsn furthest_lsn() const;
   bool in_transaction() const { return in_transaction_; }
   /// Some rows of a transaction are handed over, its commit is not seen yet.
   bool has_partial() const { return !ring_.empty() && !ring_.back().committed; }

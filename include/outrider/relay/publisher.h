@@ -128,6 +128,7 @@ class Publisher {
   RefusalBook refusals_;
   FailurePolicy policy_;
   DeadLetterRecord letter_record_;
+  std::optional<Error> letter_topic_refusal_;  ///< Until the next dead letter has paused for it.
   KnownLetters known_letters_;
   DeadLetterRetry retry_;
   bool retry_has_turn_ = false;

@@ -78,6 +78,7 @@ class Recovery {
   bool joined() const { return joined_; }
   /// Rows may be published.
   bool ready() const { return state_ == State::open && ports_.checkpoints.is_open(); }
+  MonoTime joined_at() const { return joined_at_; }
   bool ever_streamed() const { return ever_streamed_; }
   const StreamStart& start() const { return start_; }
   /// The checkpoint from which this process went on.
@@ -89,6 +90,7 @@ class Recovery {
   void load_checkpoint(Now now);
   bool slot_moved(const StreamStart& start) const;
   Result<std::optional<StoredPosition>> checkpoint_in_this_history() const;
+  std::optional<std::string> replaced_server() const;
   Result<Lsn> fork_of(std::uint32_t timeline) const;
   Result<> start_tracker();
   Result<> apply(const StoredPosition& stored, Joined& joined);
@@ -110,6 +112,7 @@ class Recovery {
   bool fresh_ = false;               ///< It was loaded since the last stream was joined.
   StreamStart start_;
   bool joined_ = true;  ///< The stream of `start_`.
+  MonoTime joined_at_{};
   bool ever_streamed_ = false;
   std::uint32_t joined_timeline_ = 0;
   WalHistory history_;

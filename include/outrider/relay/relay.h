@@ -8,7 +8,6 @@
 
 #include <chrono>
 #include <cstdint>
-#include <deque>
 #include <optional>
 #include <string>
 
@@ -26,6 +25,7 @@
 #include "outrider/relay/relay_parts.h"
 #include "outrider/relay/shutdown.h"
 #include "outrider/relay/slot_judge.h"
+#include "outrider/relay/stop_rule.h"
 #include "outrider/relay/traffic.h"
 #include "outrider/relay/transaction_handler.h"
 #include "outrider/route/record_mapper.h"
@@ -66,6 +66,8 @@ class Relay {
 
   /// Why rows wait although both links are up; empty when they do not.
   std::string trouble() const;
+  /// Why it backs off from the sink, until that works again.
+  const std::optional<Error>& sink_error() const { return sink_error_; }
   std::size_t parked_keys() const { return publisher_.parked_keys(); }
 
   Phase phase() const { return phase_; }
@@ -104,7 +106,10 @@ class Relay {
   void finish_or_stop(Now now);
   void lose_source(Error error, Now now);
   void lose_sink(Error error, Now now);
+  void back_off_from_sink(Error error, Now now);
   void replace_producer(Now now);
+  void rewind(MonoTime at);
+  void note_what_works(Now now);
   void notice_freeze(Now now);
   void update_gate();
 
@@ -150,6 +155,7 @@ class Relay {
   Confirmer confirmer_;
   Shutdown shutdown_;
   FreezeDetector freeze_;
+  StopRule rule_;
 
   Phase phase_ = Phase::starting;
   bool opened_ = false;
@@ -158,7 +164,8 @@ class Relay {
   Backoff backoff_;
   MonoTime retry_at_{};
   const std::uint32_t sink_losses_max_;
-  std::deque<MonoTime> sink_losses_;
+  Relapses relapses_;
+  std::optional<Error> sink_error_;
 };
 
 }  // namespace outrider

@@ -36,8 +36,12 @@ struct RelayOptions {
   std::chrono::milliseconds reconnect_first{100};
   std::chrono::milliseconds reconnect_max{10'000};
   std::chrono::milliseconds shutdown_timeout{30'000};
-  /// So many producer losses within a minute end the relay.
+  /// After so many producer losses within a minute, each further one backs off.
   std::uint32_t sink_losses_max = 5;
+  /// False for a command that a person waits for, such as a dry run. See StopRule.
+  bool retry_configuration_errors = false;
+  /// An earlier pipeline of this process has run with these settings.
+  bool proven = false;
   std::uint64_t random_seed = 0;
   /// False for a dry run: positions are tracked but never told to the server.
   bool confirm = true;

@@ -28,6 +28,9 @@ struct SlotVerdict {
   std::vector<std::string> warnings;
 };
 
+/// The checkpoint is of this server, or of one that it replicates.
+Result<> check_same_cluster(const SlotIdentity& identity, const StoredPosition& stored);
+
 /// The slot is missing; may a new one be made? `wal_end`: the server's.
 Result<SlotVerdict> judge_missing_slot(const SlotIdentity& identity, Lsn wal_end,
                                        const std::optional<StoredPosition>& stored,

@@ -29,9 +29,8 @@ constexpr std::array kTable = {
     SqlstateRow{"40", kTransient, ""},
     SqlstateRow{"42501", kConfiguration, "grant the role what sql/least_privilege_role.sql lists"},
     SqlstateRow{"42601", kConfiguration, "this server's version may not be supported"},
-    SqlstateRow{"42704", kFatal,
-                "an object the stream needs is gone: see docs/TROUBLESHOOTING.md, \"Lost slot\" "
-                "and \"Dropped publication\""},
+    SqlstateRow{"42704", kConfiguration,
+                "a role, slot or publication is gone: see docs/TROUBLESHOOTING.md"},
     SqlstateRow{"42710", kTransient, ""},
     SqlstateRow{"42P01", kConfiguration, "name an existing table in outbox.tables"},
     SqlstateRow{"42", kConfiguration, ""},
@@ -39,7 +38,7 @@ constexpr std::array kTable = {
     SqlstateRow{"53300", kTransient, "raise max_connections or max_wal_senders, or free some"},
     SqlstateRow{"53400", kTransient, "raise max_replication_slots, or drop an unused slot"},
     SqlstateRow{"54", kFatal, "a row or transaction is beyond a limit of the server"},
-    SqlstateRow{"55000", kFatal,
+    SqlstateRow{"55000", kConfiguration,
                 "if the message speaks of a slot, see docs/TROUBLESHOOTING.md, \"Lost slot\"; "
                 "else bring the server into the state it asks for"},
     SqlstateRow{"55006", kTransient, "another process holds the slot"},
@@ -50,7 +49,7 @@ constexpr std::array kTable = {
     SqlstateRow{"57P01", kTransient, ""},
     SqlstateRow{"57P02", kTransient, ""},
     SqlstateRow{"57P03", kTransient, ""},
-    SqlstateRow{"57P04", kFatal, "the database was dropped, and the slot with it"},
+    SqlstateRow{"57P04", kTransient, "the database was dropped"},
     SqlstateRow{"58030", kTransient, ""},
     SqlstateRow{"58P01", kFatal,
                 "a file the server needs is gone: WAL that was removed, or the "
@@ -175,6 +174,10 @@ Error classify_connect_failure(std::string_view text, bool needs_password) {
   }
   error.message = last;
   Error out = classify_server_error("cannot connect to PostgreSQL", error);
+  if (error.sqlstate == "55000") {
+    out.kind = ErrorKind::transient;
+    out.hint = "wait until the database allows connections again (ALLOW_CONNECTIONS)";
+  }
   if (error.sqlstate.empty() && (needs_password || is_lasting(last))) {
     out.kind = ErrorKind::configuration;
     out.hint = needs_password ? "give a password in source.dsn or in a password file"

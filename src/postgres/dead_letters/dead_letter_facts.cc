@@ -20,15 +20,6 @@ std::string may(const char* alias, const char* privilege) {
          "'), false) AS \"" + alias + "." + privilege + "\"";
 }
 
-/// A word for a shell, in quotes where it is not plain.
-std::string shell_word(const std::string& word) {
-  const bool plain = !word.empty() && is_alnum_or(word, "_.-");
-  if (plain) {
-    return word;
-  }
-  return "'" + replace_all(word, "'", "'\\''") + "'";
-}
-
 bool is_true(const QueryResult& facts, std::string_view name) { return facts.text(0, name) == "t"; }
 
 }  // namespace
@@ -65,10 +56,10 @@ std::string dead_letter_install_hint(const QueryResult& facts, bool own_dsn) {
          shell_word(facts.text(0, "role")) + " --apply)";
 }
 
-Result<> judge_dead_letter_facts(const QueryResult& facts, bool own_dsn) {
+Result<> judge_dead_letter_facts(const QueryResult& facts, bool own_dsn, bool read_only_passes) {
   const std::string where =
       "the dead-letter table in database \"" + facts.text(0, "database") + "\"";
-  if (is_true(facts, "standby") || is_true(facts, "read_only")) {
+  if (is_true(facts, "standby") || (is_true(facts, "read_only") && !read_only_passes)) {
     const std::string what = is_true(facts, "standby") ? "a standby" : "read-only";
     return fail(ErrorKind::configuration, where + " cannot be written: the server is " + what,
                 own_dsn ? "point dead_letters.dsn at the primary, or list all its hosts"

@@ -20,7 +20,8 @@ std::string dead_letter_facts_sql();
 std::string dead_letter_version_sql();
 
 /// `own_dsn`: the table has a dsn of its own (dead_letters.dsn), not the source's.
-Result<> judge_dead_letter_facts(const QueryResult& facts, bool own_dsn);
+Result<> judge_dead_letter_facts(const QueryResult& facts, bool own_dsn,
+                                 bool read_only_passes = false);
 Result<> judge_dead_letter_version(const QueryResult& version, const QueryResult& facts,
                                    bool own_dsn);
 

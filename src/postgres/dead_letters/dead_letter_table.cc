@@ -190,13 +190,24 @@ Result<> DeadLetterTable::drive(Now now) {
   if (failure_) {
     return fail(*failure_);
   }
+  Result<> driven = advance(now);
+  if (driven) {
+    return {};
+  }
+  // The next session reads the dsn anew and validates the table again.
+  drop_connection(now);
+  times_missing_ = 0;
+  back_off(driven.error(), now);
+  return driven.error().kind == ErrorKind::transient ? Result<>() : driven;
+}
+
+Result<> DeadLetterTable::advance(Now now) {
   const auto on_connected = [this](Now) -> Result<> {
-    login_.let_in();
     request_ = &DeadLetterTable::read_facts;
     return {};
   };
   if (Result<> polled = runner_.poll(now, on_connected); !polled) {
-    return on_lost(polled.error(), now);
+    return on_lost(polled.error());
   }
   OUTRIDER_TRY(runner_.dispatch(now));
   if (runner_.in_flight() && trouble_.empty() && now.mono - asked_at_ >= kSlow) {
@@ -220,7 +231,7 @@ Result<> DeadLetterTable::send(const Statement& statement, OnRows on_rows, Now n
   Result<> sent = statement.parameters.empty()
                       ? runner_.submit(statement.sql, now, timeout, then)
                       : runner_.submit(statement.sql, statement.parameters, now, timeout, then);
-  return sent ? Result<>() : on_lost(sent.error(), now);
+  return sent ? Result<>() : on_lost(sent.error());
 }
 
 Result<> DeadLetterTable::read_facts(Now now) {
@@ -332,17 +343,9 @@ Statement DeadLetterTable::removals() {
   return delete_statement(*identity_, numbers, row);
 }
 
-Result<> DeadLetterTable::on_facts(const QueryResult& rows, Now now) {
+Result<> DeadLetterTable::on_facts(const QueryResult& rows, Now /*now*/) {
   facts_ = rows;
-  Result<> judged = judge_dead_letter_facts(facts_, options_.own_dsn);
-  if (!judged) {
-    // Whoever could be written once is being replaced, or its disk is full: wait for that to pass.
-    if (!ready_ || judged.error().code != "25006") {
-      return judged;
-    }
-    drop_connection(now);
-    return back_off(judged.error(), now);
-  }
+  OUTRIDER_TRY(judge_dead_letter_facts(facts_, options_.own_dsn, /*read_only_passes=*/true));
   request_ = &DeadLetterTable::read_version;
   return {};
 }
@@ -350,15 +353,16 @@ Result<> DeadLetterTable::on_facts(const QueryResult& rows, Now now) {
 Result<> DeadLetterTable::on_version(const QueryResult& rows, Now now) {
   OUTRIDER_TRY(judge_dead_letter_version(rows, facts_, options_.own_dsn));
   request_ = ready_ ? &DeadLetterTable::serve : &DeadLetterTable::load_parked_keys;
-  return ready_ ? recovered(now) : Result<>();
+  return ready_ && work_.empty() ? recovered(now) : Result<>();
 }
 
 Result<> DeadLetterTable::on_parked_keys(const QueryResult& rows, Now now) {
   if (rows.rows.size() > options_.parked_keys_max) {
-    return fail(ErrorKind::configuration,
-                "the dead-letter table holds more than " +
-                    std::to_string(options_.parked_keys_max) + " parked keys of this slot",
-                "raise dead_letters.parked_keys_max");
+    return fail(
+        never_retried({ErrorKind::configuration,
+                       "the dead-letter table holds more than " +
+                           std::to_string(options_.parked_keys_max) + " parked keys of this slot",
+                       "raise dead_letters.parked_keys_max", ""}));
   }
   OUTRIDER_TRY(parked_keys_, read_parked_keys(rows));
   ready_ = true;
@@ -371,8 +375,8 @@ Result<> DeadLetterTable::on_summary(const QueryResult& rows, Now now) {
   summary_ = read_summary(rows);
   summary_at_ = asked_at_;
   next_summary_ = std::max(next_summary_, now.mono + kSummaryCost * (now.mono - asked_at_));
-  runner_.reset_backoff();
-  return recovered(now);
+  // A read says nothing about the writes that are waiting.
+  return has_work() ? Result<>() : recovered(now);
 }
 
 Result<> DeadLetterTable::on_work_done(const QueryResult& rows, Now now) {
@@ -413,34 +417,36 @@ void DeadLetterTable::finish(Work& work) {
 Result<> DeadLetterTable::on_refused(const ServerError& refusal, Now now) {
   under_way_ = 0;
   Error error = named(classify_server_error("the dead-letter table cannot be used", refusal));
-  if (error.code == "25006" && ready_) {
-    drop_connection(now);  // Another host of the list may be the primary now.
-    return back_off(error, now);
+  if (error.code == "25006") {
+    return fail(std::move(error));  // Another host of the list may be the primary now.
   }
   if (blames_the_table(error.code)) {
     error.kind = ErrorKind::configuration;
     error.hint = facts_.rows.empty() ? "" : dead_letter_install_hint(facts_, options_.own_dsn);
   }
-  return error.kind == ErrorKind::transient ? back_off(error, now) : fail(std::move(error));
+  if (error.kind != ErrorKind::transient) {
+    return fail(std::move(error));
+  }
+  back_off(error, now);
+  return {};
 }
 
-Result<> DeadLetterTable::on_lost(Error error, Now now) {
+Result<> DeadLetterTable::on_lost(Error error) {
   ++reconnects_;
-  drop_connection(now);
-  error = login_.judge(named(std::move(error)), now.mono);
-  return error.kind == ErrorKind::transient ? back_off(error, now) : fail(std::move(error));
+  return fail(named(std::move(error)));
 }
 
-Result<> DeadLetterTable::back_off(const Error& error, Now now) {
+void DeadLetterTable::back_off(const Error& error, Now now) {
   runner_.back_off(now);
   const bool is_new = trouble_.empty();
   trouble_ = "the dead-letter table cannot be reached: " + describe(error);
   if (is_new) {
     note_(SourceNote{LogLevel::warn,
-                     "dead-letter table cannot be used, trying again",
+                     error.kind == ErrorKind::transient
+                         ? "dead-letter table cannot be used, trying again"
+                         : "dead-letter table cannot be used",
                      {{"error", describe(error)}}});
   }
-  return {};
 }
 
 /// Hints speak of the source's dsn; this session may have another.

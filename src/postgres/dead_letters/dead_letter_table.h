@@ -6,8 +6,8 @@
 // nothing: a row has one name, an outcome one token. Owns the connection; the loop outlives it.
 // Counts the letters every kSummaryInterval, between the work.
 // Thread: loop; nothing blocks but name look-up in libpq. Errors of drive(): what somebody has to
-// put right (no table, no grant, another version, a server that cannot be written). All else, a
-// full disk included, is tried again for ever and named by trouble().
+// put right (no table, no grant, another version, a standby). These and all others, a full disk or
+// a read-only server included, are retried with backoff and named by trouble().
 // Limits: letters waiting, by number and bytes (one is always taken); parked keys at open().
 #pragma once
 
@@ -23,7 +23,6 @@
 #include "outrider/config/config.h"
 #include "outrider/loop/event_loop.h"
 #include "outrider/ports/dead_letter_store.h"
-#include "postgres/client/login_patience.h"
 #include "postgres/client/notes.h"
 #include "postgres/client/sql_runner.h"
 #include "postgres/dead_letters/dead_letter_sql.h"
@@ -104,6 +103,7 @@ class DeadLetterTable final : public DeadLetterWriter, public DeadLetterReader {
   using Request = Result<> (DeadLetterTable::*)(Now);
   using OnRows = Result<> (DeadLetterTable::*)(const QueryResult&, Now);
 
+  Result<> advance(Now now);
   Result<> read_facts(Now now);
   Result<> read_version(Now now);
   Result<> load_parked_keys(Now now);
@@ -120,8 +120,8 @@ class DeadLetterTable final : public DeadLetterWriter, public DeadLetterReader {
   Result<> on_work_done(const QueryResult& rows, Now now);
   Result<> take_work_result(const QueryResult& rows);
   Result<> on_refused(const ServerError& refusal, Now now);
-  Result<> on_lost(Error error, Now now);
-  Result<> back_off(const Error& error, Now now);
+  Result<> on_lost(Error error);
+  void back_off(const Error& error, Now now);
   Error named(Error error) const;
   bool has_work() const;
   void finish(Work& work);
@@ -131,7 +131,6 @@ class DeadLetterTable final : public DeadLetterWriter, public DeadLetterReader {
   DeadLetterTableOptions options_;
   NoteSink note_;
   SqlRunner runner_;
-  LoginPatience login_;
   std::mt19937_64 tokens_;
   std::optional<SlotIdentity> identity_;
   std::optional<Error> failure_;

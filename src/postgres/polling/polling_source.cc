@@ -123,9 +123,7 @@ Result<> PollingSource::drive(Now now) {
 
 Result<> PollingSource::advance(Now now) {
   prepared_ = prepared_ && !runner_.closed();
-  if (Result<> polled = runner_.poll(now, [this](Now at) { return on_connected(at); }); !polled) {
-    return fail(login_.judge(std::move(polled).error(), now.mono));
-  }
+  OUTRIDER_TRY(runner_.poll(now, [this](Now at) { return on_connected(at); }));
   if (runner_.connection().take_notifications()) {
     schedule_.expect_rows();
   }
@@ -151,12 +149,14 @@ Result<> PollingSource::send(const std::string& sql, OnRows on_rows, Now now) {
 Error PollingSource::explain(const ServerError& refusal) const {
   if (prepared_ && refuses_marks(refusal.sqlstate)) {
     const bool silent = refusal.sqlstate == kNotMarked;
-    return {ErrorKind::configuration,
-            "published rows of " + quote_table_name(name_) + " cannot be marked" +
-                (silent ? "" : ": " + refusal.message),
-            "a trigger, rule or constraint keeps them as they are: remove it, or let it pass the "
-            "relay's role",
-            refusal.sqlstate};
+    // Each retry would publish the same rows once more.
+    return never_retried(
+        {ErrorKind::configuration,
+         "published rows of " + quote_table_name(name_) + " cannot be marked" +
+             (silent ? "" : ": " + refusal.message),
+         "a trigger, rule or constraint keeps them as they are: remove it, or let it pass the "
+         "relay's role",
+         refusal.sqlstate});
   }
   Error error = classify_server_error("cannot poll the outbox table", refusal);
   if (prepared_ && refusal.sqlstate == kNoSuchColumn) {
@@ -166,7 +166,6 @@ Error PollingSource::explain(const ServerError& refusal) const {
 }
 
 Result<> PollingSource::on_connected(Now now) {
-  login_.let_in();
   ++opens_;
   return send(paged_tables_sql({name_}), &PollingSource::on_columns, now);
 }

@@ -23,7 +23,6 @@
 #include "outrider/config/config.h"
 #include "outrider/loop/event_loop.h"
 #include "outrider/ports/source.h"
-#include "postgres/client/login_patience.h"
 #include "postgres/client/notes.h"
 #include "postgres/client/sql_runner.h"
 #include "postgres/polling/poll_schedule.h"
@@ -109,7 +108,6 @@ class PollingSource final : public ChangeSource {
   const std::chrono::milliseconds hold_max_;
   ConnectionOptions options_;
   SqlRunner runner_;
-  LoginPatience login_;
   std::mt19937_64 random_;
   PollSchedule schedule_;
   PolledBatch batch_;

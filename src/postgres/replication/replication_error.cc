@@ -63,19 +63,17 @@ Error explain_permission(const Refusal& refusal) {
 Error explain_missing_object(const Refusal& refusal) {
   if (refusal.names_publication()) {
     // Preflight has just seen or made it, and the server decodes with the catalogue of the past.
-    return refusal.error(
-        ErrorKind::fatal,
-        "publication \"" + refusal.source.publication +
-            "\" was missing when rows were written that " + refusal.slot() +
-            " still has to send; to make it now does not help, PostgreSQL "
-            "decodes with the catalogue of that time",
-        "find those rows in the table and move the slot behind them: see "
-        "docs/TROUBLESHOOTING.md, \"Dropped publication\"");
+    return refusal.error(ErrorKind::fatal,
+                         "publication \"" + refusal.source.publication +
+                             "\" was missing when rows were written that " + refusal.slot() +
+                             " still has to send; to make it now does not help, PostgreSQL "
+                             "decodes with the catalogue of that time",
+                         "find those rows in the table and move the slot behind them: see "
+                         "docs/TROUBLESHOOTING.md, \"Dropped publication\"");
   }
-  return refusal.error(ErrorKind::fatal, refusal.slot() + " is gone",
-                       "find out who dropped it, then make it anew (outrider init, or "
-                       "source.create_slot: true); events committed in between must be looked for "
-                       "in the table");
+  // Preflight has just seen it, so the two connections may have reached different servers.
+  return refusal.error(ErrorKind::transient, refusal.slot() + " is gone",
+                       "the next attempt looks for it again");
 }
 
 Error explain_state(const Refusal& refusal) {
@@ -111,7 +109,7 @@ Error explain_missing_file(const Refusal& refusal) {
 
 Error explain_limit(const Refusal& refusal) {
   if (refusal.sqlstate == "53400") {
-    return refusal.error(ErrorKind::configuration, "all replication slots are in use",
+    return refusal.error(ErrorKind::transient, "all replication slots are in use",
                          "drop an unused one, or raise max_replication_slots and restart "
                          "PostgreSQL");
   }
@@ -173,13 +171,13 @@ Error explain_replication_error(const std::string& sqlstate, const std::string& 
 }
 
 Error unfinished_snapshot() {
-  return {
-      ErrorKind::configuration,
-      "a snapshot of the outbox tables is not finished, and source.snapshot is never: older rows "
-      "that it has not reached would not be published",
-      "run an interrupted \"outrider change-over --to wal\" again; or set source.snapshot: "
-      "initial, which goes on with it; or give those rows up with \"outrider forget-position\"",
-      "SNAPSHOT_UNFINISHED"};
+  return never_retried(
+      {ErrorKind::configuration,
+       "a snapshot of the outbox tables is not finished, and source.snapshot is never: older rows "
+       "that it has not reached would not be published",
+       "run an interrupted \"outrider change-over --to wal\" again; or set source.snapshot: "
+       "initial, which goes on with it; or give those rows up with \"outrider forget-position\"",
+       "SNAPSHOT_UNFINISHED"});
 }
 
 Error explain_stream_error(Error error, const SourceConfig& source, const StartPlan& plan) {

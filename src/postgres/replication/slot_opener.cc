@@ -54,14 +54,6 @@ SqlRunner::OnAnswer SlotOpener::expect_rows(std::string what, OnRows then) {
 }
 
 Result<> SlotOpener::drive(Now now) {
-  Result<> driven = advance(now);
-  if (!driven && phase_ == Phase::connecting) {
-    return fail(history_.login.judge(std::move(driven).error(), now.mono));
-  }
-  return driven;
-}
-
-Result<> SlotOpener::advance(Now now) {
   if (control_.closed()) {
     OUTRIDER_TRY(control_.open(now, std::bind_front(&SlotOpener::begin_preflight, this)));
   }
@@ -113,8 +105,14 @@ Result<> SlotOpener::continue_preflight(Now now) {
     return control_.submit(*sql, now, kQueryTimeout,
                            expect_rows("cannot read the catalogue", take));
   }
+  // Before any verdict on the slot: a standby has none, or a copy that leaves the real one unread.
+  if (history_.was_primary && preflight_->facts().in_recovery) {
+    return fail(ErrorKind::transient, "source.dsn led to a primary before, and now to a standby",
+                "wait for the switchover to end, and list all hosts in source.dsn with "
+                "target_session_attrs=read-write; to stream from this standby, restart the relay");
+  }
   OUTRIDER_TRY(slot_.plan, preflight_->judge());
-  if (slot_.plan.slot_active) {
+  if (slot_.plan.slot_active && !settings_.dry_run) {
     wait_for_slot(now, std::to_string(slot_.plan.slot_active_pid));
     return {};
   }
@@ -124,7 +122,7 @@ Result<> SlotOpener::continue_preflight(Now now) {
 
 void SlotOpener::wait_for_slot(Now now, const std::string& holder_pid) {
   slot_.waited = true;
-  history_.login.let_in();
+  history_.was_primary = !preflight_->facts().in_recovery;
   phase_ = Phase::waiting;
   walsender_.close();
   next_poll_ = now.mono + milliseconds(source_.slot_poll_interval_ms);
@@ -170,7 +168,8 @@ Result<> SlotOpener::on_holder(const QueryResult& rows, Now now) {
 
 Result<> SlotOpener::prepare(Now now) {
   StartPlan& plan = slot_.plan;
-  if (settings_.dry_run && plan.create_slot && resume_from_) {
+  if (settings_.dry_run && resume_from_ &&
+      (plan.create_slot || plan.confirmed_flush_lsn > *resume_from_)) {
     return fail(ErrorKind::fatal,
                 "the temporary slot of the dry run ended with its connection, and what was "
                 "committed since cannot be shown",
@@ -210,7 +209,6 @@ Result<> SlotOpener::run_statement(std::size_t index, Now now) {
 
 // Every role that may replicate may ask this, and it is asked where the stream will run.
 Result<> SlotOpener::identify(Now now) {
-  history_.login.let_in();
   slot_.walsender_pid = walsender_.connection().backend_pid();
   phase_ = Phase::preparing;
   return walsender_.submit(
@@ -226,24 +224,48 @@ Result<> SlotOpener::on_identified(const QueryResult& rows, Now now) {
   if (timeline <= 1) {
     return require_slot(now);
   }
-  const auto take = [this](const QueryResult& history, Now at) -> Result<> {
-    slot_.forks = parse_timeline_history(history.text(0, "content"));
-    OUTRIDER_TRY(check_promotion());
+  const auto take = [this](const Answer& answer, Now at) -> Result<> {
+    // The file may have been removed. It is needed only for a position of an earlier timeline.
+    if (answer.error && answer.error->sqlstate != "58P01") {
+      return fail(
+          classify_server_error("cannot read the server's timeline history", *answer.error));
+    }
+    if (!answer.error) {
+      slot_.forks = parse_timeline_history(answer.rows.text(0, "content"));
+    }
     return require_slot(at);
   };
   return walsender_.submit("TIMELINE_HISTORY " + std::to_string(timeline), now, kQueryTimeout,
-                           expect_rows("cannot read the server's timeline history", take));
+                           take);
 }
 
-// After the fork our positions name other rows on the new timeline. Checked before anything is sent
-// to the slot, which would take such a position for its own.
-Result<> SlotOpener::check_promotion() const {
+// On another server, or after the fork, our positions name other rows. Checked before anything is
+// sent to the slot, which would take such a position for its own.
+Result<> SlotOpener::check_same_server() const {
   const std::uint32_t streamed = history_.streamed_timeline;
-  if (!resume_from_ || streamed == 0 || streamed == slot_.identity.timeline) {
+  if (!resume_from_ || streamed == 0) {
     return {};
   }
+  if (slot_.identity.system_id != history_.streamed_system_id) {
+    return fail(ErrorKind::fatal,
+                "source.dsn now leads to another database cluster (system identifier " +
+                    slot_.identity.system_id + ", before " + history_.streamed_system_id +
+                    "); rows committed on the earlier one after " + resume_from_->to_string() +
+                    " may be missing in Kafka",
+                "point source.dsn at the right server; for a planned move see "
+                "docs/HIGH_AVAILABILITY.md",
+                "OTHER_CLUSTER");
+  }
+  if (slot_.identity.timeline < streamed) {
+    return fail(ErrorKind::transient,
+                "the server is on timeline " + std::to_string(slot_.identity.timeline) +
+                    ", and this relay has followed timeline " + std::to_string(streamed),
+                "this is an old primary or a restored backup: let source.dsn lead to the server "
+                "that was promoted",
+                "OLD_TIMELINE");
+  }
   const std::optional<Lsn> fork = slot_.fork_of(streamed);
-  if (fork && *resume_from_ <= *fork) {
+  if (streamed == slot_.identity.timeline || (fork && *resume_from_ <= *fork)) {
     return {};
   }
   return fail(ErrorKind::fatal,
@@ -251,14 +273,15 @@ Result<> SlotOpener::check_promotion() const {
                   (fork ? " ended at " + fork->to_string() : " is none of its ancestors") +
                   ", this relay is at " + resume_from_->to_string() +
                   "; records beyond the end are phantoms, the new primary does not have their rows",
-              "start the relay again: it goes on from the new primary's slot", "SERVER_PROMOTED");
+              "a new start goes on from the new primary's slot", "SERVER_PROMOTED");
 }
 
 // A slot that was there and is gone took events with it: a new one begins after them, and after the
 // next start nobody would know.
 Result<> SlotOpener::require_slot(Now now) {
+  OUTRIDER_TRY(check_same_server());
   if (!slot_.plan.create_slot) {
-    return recheck(now);
+    return settings_.dry_run ? copy_slot(now) : recheck(now);
   }
   if (resume_from_) {
     return fail(ErrorKind::fatal,
@@ -266,7 +289,8 @@ Result<> SlotOpener::require_slot(Now now) {
                     "\" is gone while the relay runs; rows committed between " +
                     resume_from_->to_string() + " and " + slot_.server_wal_end.to_string() +
                     " may be missing in Kafka, and all later ones until there is a new slot",
-                "find out who dropped it (a failover slot that was still temporary goes at a "
+                "find out who dropped it (Patroni drops a slot that is not listed under "
+                "\"slots:\"; a failover slot that was still temporary goes at a "
                 "promotion), start once with delivery.on_slot_lost: recreate, and only when it "
                 "streams send the rows of the whole gap again (\"outrider republish\")",
                 "SLOT_MISSING");
@@ -274,6 +298,21 @@ Result<> SlotOpener::require_slot(Now now) {
   phase_ = Phase::asking;
   creation_allowed_ = settings_.dry_run;
   return {};
+}
+
+std::string SlotOpener::streamed_slot() const {
+  return settings_.dry_run ? "outrider_dry_run_" + std::to_string(slot_.walsender_pid)
+                           : source_.slot;
+}
+
+// On the replication connection, since a temporary slot belongs to the session that made it.
+Result<> SlotOpener::copy_slot(Now now) {
+  const std::string sql = "SELECT pg_catalog.pg_copy_logical_replication_slot(" +
+                          quote_literal(source_.slot) + ", " + quote_literal(streamed_slot()) +
+                          ", true)";
+  return walsender_.submit(sql, now, kStartTimeout, [this](const Answer& answer, Now at) {
+    return answer.error ? Result<>(fail(explain(*answer.error))) : recheck(at);
+  });
 }
 
 // An SQL statement starts the server's timer for client_connection_check_interval (pinned before).
@@ -284,7 +323,7 @@ Result<> SlotOpener::create_slot(Now now) {
   return walsender_.submit("SELECT 1", now, kQueryTimeout, [this](const Answer&, Now armed) {
     phase_ = Phase::creating;
     next_poll_ = armed.mono + kBlockersDelay;
-    const std::string sql = create_slot_sql(source_.slot, slot_.plan, settings_.dry_run,
+    const std::string sql = create_slot_sql(streamed_slot(), slot_.plan, settings_.dry_run,
                                             source_.snapshot != SnapshotMode::never);
     // No timeout of our own: lock_timeout bounds each wait at the server.
     return walsender_.submit(sql, armed, milliseconds(0), [this](const Answer& answer, Now at) {
@@ -360,13 +399,14 @@ Result<> SlotOpener::recheck(Now now) {
     return fail(ErrorKind::fatal,
                 "slot \"" + source_.slot + "\" was made with " + to_string(*history_.plugin) +
                     " when the relay started and is now one of " + to_string(plugin),
-                "find out who dropped and made the slot anew, then start the relay again");
+                "find out who dropped and made the slot anew, then start the relay again",
+                "SLOT_RECREATED");
   }
   history_.plugin = plugin;
   phase_ = Phase::preparing;
   control_.when_idle([this](Now at) {
     return control_.submit(
-        slot_recheck_sql(source_.slot), at, kQueryTimeout,
+        slot_recheck_sql(slot_.created ? streamed_slot() : source_.slot), at, kQueryTimeout,
         expect_rows("cannot look at the slot", std::bind_front(&SlotOpener::start, this)));
   });
   return control_.dispatch(now);
@@ -388,7 +428,7 @@ Result<> SlotOpener::start(const QueryResult& rows, Now now) {
   slot_.start_lsn =
       std::max(std::min(resume_from_.value_or(Lsn()), replay_from_), plan.confirmed_flush_lsn);
   phase_ = Phase::starting;
-  return walsender_.submit(start_replication_sql(source_.slot, slot_.start_lsn, plan), now,
+  return walsender_.submit(start_replication_sql(streamed_slot(), slot_.start_lsn, plan), now,
                            kStartTimeout, std::bind_front(&SlotOpener::on_started, this));
 }
 
@@ -401,10 +441,12 @@ Result<> SlotOpener::on_started(const Answer& answer, Now now) {
     return fail(explain(*answer.error));
   }
   if (walsender_.connection().state() != SqlConnection::State::copy_both) {
-    return fail(ErrorKind::fatal,
+    return fail(ErrorKind::transient,
                 "the server did not begin to stream from slot \"" + source_.slot + "\"");
   }
   history_.streamed_timeline = slot_.identity.timeline;
+  history_.streamed_system_id = slot_.identity.system_id;
+  history_.was_primary = !preflight_->facts().in_recovery;
   phase_ = Phase::started;
   return {};
 }

@@ -12,7 +12,6 @@
 #include <string>
 
 #include "postgres/catalog/partition_map.h"
-#include "postgres/client/login_patience.h"
 #include "postgres/client/sql_runner.h"
 #include "postgres/replication/slot_watch.h"
 #include "postgres/replication/wal_context.h"
@@ -23,10 +22,11 @@ class SlotOpener {
  public:
   /// What one attempt has to know of the earlier ones.
   struct History {
-    LoginPatience login;
     MonoTime next_standby_note{};
     std::optional<Plugin> plugin;         ///< Cannot change: there is one decoder for all streams.
-    std::uint32_t streamed_timeline = 0;  ///< Where the last stream began.
+    std::uint32_t streamed_timeline = 0;  ///< Of the last stream.
+    std::string streamed_system_id;
+    bool was_primary = false;  ///< The server, when the slot was last streamed or waited for.
   };
 
   /// As far as it matters to the caller, or to the meaning of an error.
@@ -70,7 +70,6 @@ class SlotOpener {
   /// A server error ends the attempt with the message `what`.
   static SqlRunner::OnAnswer expect_rows(std::string what, OnRows then);
 
-  Result<> advance(Now now);
   Result<> begin_preflight(Now now);
   Result<> continue_preflight(Now now);
   void wait_for_slot(Now now, const std::string& holder_pid);
@@ -80,8 +79,9 @@ class SlotOpener {
   Result<> run_statement(std::size_t index, Now now);
   Result<> identify(Now now);
   Result<> on_identified(const QueryResult& rows, Now now);
-  Result<> check_promotion() const;
+  Result<> check_same_server() const;
   Result<> require_slot(Now now);
+  Result<> copy_slot(Now now);
   Result<> create_slot(Now now);
   Result<> poll_blockers(Now now);
   Result<> on_slot_created(const QueryResult& rows, Now now);
@@ -90,6 +90,8 @@ class SlotOpener {
   Result<> start(const QueryResult& rows, Now now);
   Result<> on_started(const Answer& answer, Now now);
   Error explain(const ServerError& error) const;
+  /// A dry run streams from a temporary slot, so that it never holds a relay's.
+  std::string streamed_slot() const;
 
   const WalSettings& settings_;
   const SourceConfig& source_;

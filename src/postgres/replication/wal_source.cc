@@ -29,7 +29,7 @@ ConnectionOptions connection_options(const SourceConfig& source, const DsnProvid
 /// Passes when the server is up again or has room, however often it comes.
 bool passes_by_itself(std::string_view code) {
   return code.starts_with("57") || code.starts_with("08") || code.starts_with("53") ||
-         code.starts_with("55");
+         code.starts_with("55") || code.starts_with("40") || code == "58030";
 }
 
 }  // namespace
@@ -84,12 +84,23 @@ tl::unexpected<Error> WalSource::close_with(Error error) {
 // What preflight refuses at a reconnect may have been so for a while.
 Error WalSource::with_last_good(Error error) const {
   std::optional<Lsn> good = catalog_.last_good();
-  if (good && in_phase(SlotOpener::Phase::preflight) && error.kind == ErrorKind::configuration &&
-      error.code.empty()) {
+  if (good && in_phase(SlotOpener::Phase::preflight) && error.stops && error.code.empty()) {
     error.message += "; the catalogue was last seen good at " + good->to_string() +
                      ", and rows written since may never arrive";
   }
   return error;
+}
+
+/// A configuration error within the stream that meets the same row each time.
+bool WalSource::comes_again(const Error& error) {
+  return error.kind == ErrorKind::configuration && !passes_by_itself(error.code) &&
+         count_repeats(error.code) >= kSameErrorMax;
+}
+
+int WalSource::count_repeats(const std::string& code) {
+  const bool same = code == repeated_.code && progress_.furthest == repeated_.at;
+  repeated_ = {progress_.furthest, code, same ? repeated_.count + 1 : 1};
+  return repeated_.count;
 }
 
 // A row that the server cannot decode ends the stream each time it is reached. It must not be
@@ -100,9 +111,7 @@ Error WalSource::judge_repeated(Error error) {
       passes_by_itself(error.code)) {
     return error;
   }
-  const bool same = error.code == repeated_.code && progress_.furthest == repeated_.at;
-  repeated_ = {progress_.furthest, error.code, same ? repeated_.count + 1 : 1};
-  if (repeated_.count >= kSameErrorMax) {
+  if (count_repeats(error.code) >= kSameErrorMax) {
     error.kind = ErrorKind::fatal;
     error.message = "the server failed " + std::to_string(repeated_.count) +
                     " times at the same place (" + repeated_.at.to_string() + "): " + error.message;
@@ -136,7 +145,8 @@ Result<> WalSource::drive_opening(Now now) {
                    : make_pgoutput_decoder(settings_.route.router == RouterKind::debezium);
   }
   catalog_.begin({plan.plugin, plan.server_version_num, slot_.start_lsn, slot_.created,
-                  plan.confirmed_flush_lsn, slot_.decoded ? Lsn() : slot_.restart_lsn});
+                  plan.confirmed_flush_lsn, slot_.decoded ? Lsn() : slot_.restart_lsn,
+                  plan.used_columns});
   watch_.begin(slot_.walsender_pid, walsender_application_name(settings_.source.slot), now);
   stream_.emplace(settings_, slot_, replication_, *decoder_, watch_,
                   RelationResolver(plan.plugin, settings_.route.router, partitions_, catalog_,
@@ -159,7 +169,8 @@ Result<> WalSource::drive_streaming(Now now) {
     settings_.note({LogLevel::warn,
                     "the server was promoted while it streams to us",
                     {{"timeline", std::to_string(watch_.timeline())}}});
-    slot_.identity.timeline = watch_.timeline();
+    slot_.identity.timeline = history_.streamed_timeline = watch_.timeline();
+    history_.was_primary = true;
   }
   return {};
 }
@@ -169,6 +180,7 @@ Result<bool> WalSource::next(Change& change, Now now) {
   Result<bool> given = stream_ ? stream_->next(change, now) : Result<bool>(false);
   if (!given) {
     if (!stream_->take_table_fault() && given.error().kind != ErrorKind::poison) {
+      given.error().stops = given.error().stops || comes_again(given.error());
       given = close_with(std::move(given.error()));
     }
   } else if (*given && std::holds_alternative<StreamEnd>(change)) {

@@ -49,6 +49,9 @@ class WalSource final : public SlotSource {
   std::string_view refused_bytes() const override {
     return stream_ ? stream_->refused_bytes() : std::string_view();
   }
+  void release_change() override {
+    if (stream_) stream_->release_change();
+  }
   void set_reading(bool on) override;
   Result<> send_status(const StandbyStatus& status, Now now) override;
   void finish() override;
@@ -110,6 +113,8 @@ class WalSource final : public SlotSource {
   tl::unexpected<Error> close_with(Error error);
   Error with_last_good(Error error) const;
   Error judge_repeated(Error error);
+  bool comes_again(const Error& error);
+  int count_repeats(const std::string& code);
 
   const WalSettings settings_;
   // The connections outlive an attempt, since they remember which hosts did not answer.

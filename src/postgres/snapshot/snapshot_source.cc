@@ -251,7 +251,7 @@ Result<> SnapshotSource::no_snapshot(bool anything_stored) {
       "to have them as well, drop the slot if nobody has used it and let the relay make it, or "
       "send them with \"outrider republish\"";
   if (mode_ == SnapshotMode::only) {
-    return fail(ErrorKind::configuration, message, hint);
+    return fail(never_retried({ErrorKind::configuration, message, hint, ""}));
   }
   note(LogLevel::warn, message, {{"hint", hint}});
   return {};

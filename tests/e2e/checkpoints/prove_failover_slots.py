@@ -31,7 +31,7 @@ _SYNC = {"sync_replication_slots": "on"}
 
 def prove(short):
     rows = 2_000 if short else 5_000
-    cases = [_Synced, _StillTemporary, _BehindTheRelay, _BehindOnceAndRestarted]
+    cases = [_Synced, _WithinATransaction, _StillTemporary, _BehindTheRelay, _BehindOnceAndRestarted]
     if not short:
         cases += [_BehindAndRestarted, _BehindOnce]
     with shared_broker() as kafka:
@@ -43,6 +43,7 @@ def prove(short):
 class _Case:
     title = ""
     delivery = {}
+    over = {}
 
     def __init__(self, kafka, primary, rows):
         self._primary = primary
@@ -69,7 +70,7 @@ class _Case:
                                       "reconnect_first_ms": 20, "reconnect_max_ms": 200},
                               kafka={"topics": {"create": True, "partitions": 1,
                                                 "replication_factor": 1}})
-            with Relay({**config, "delivery": self.delivery}) as relay:
+            with Relay({**config, **self.over, "delivery": self.delivery}) as relay:
                 self.steps(relay)
 
     def _prepare(self):
@@ -144,6 +145,35 @@ class _Synced(_Case):
             f"{len(seen) - len(wanted)} duplicates")
 
 
+class _WithinATransaction(_Synced):
+    title = "the same, in the middle of a large transaction"
+    over = {"limits": {"in_flight_records_max": 100}}
+
+    def steps(self, relay):
+        rows = 10 * self._rows
+        relay.start()
+        self._insert(self._primary, 1, 1)
+        self._seen(1)
+        self._wait_synced()
+        self._kafka.freeze()
+        try:
+            # More than the sockets hold.
+            self._primary.query("INSERT INTO outbox (payload) SELECT rpad(i::text, 1000)"
+                                " FROM generate_series(2, %s) AS i", (rows,))
+            wait_until(lambda: relay.metric("outbox_in_flight_records") >= 100, 20, "rows to wait")
+            self._fail_over()
+        finally:
+            self._kafka.thaw()
+        self._insert(self._standby, rows + 1, rows + 1)
+        wait_until(lambda: not relay.running() or self._seen(1)[-1] == rows + 1, 90,
+                   "the row of the new primary, or a stop", 1)
+        assert relay.running(), self._stop_line(relay)
+        assert self._seen(rows + 1) == list(range(1, rows + 2))
+        assert "phantom" not in relay.log_text()
+        stop_cleanly(relay)
+        say(f"{self.title}: {rows + 1:,} rows, each once and in order, without a stop")
+
+
 class _BehindTheRelay(_Case):
     """What the relay has acknowledged lies past the fork of the two histories."""
 
@@ -175,10 +205,7 @@ class _BehindTheRelay(_Case):
         self._come_back(relay)
         wait_until(lambda: last in self._seen(2 * rows) or not relay.running(), 60,
                    "the last row, or a stop")
-        if not relay.running():
-            say(f"{self.title}: exit {relay.exit_code()}: {self._stop_line(relay)}")
-            assert relay.exit_code() == EXIT_FATAL and "SERVER_PROMOTED" in relay.log_text()
-            relay.start()
+        assert relay.running(), self._stop_line(relay)
         seen = self._seen(last)
         stop_cleanly(relay)
         lost = sorted(set(range(1, last + 1)) - set(seen))

@@ -379,15 +379,18 @@ def test_a_missing_grant_is_told(postgres, database, role, make):
 def test_another_version_and_a_read_only_server_are_told(postgres, prepared, make):
     dsn = postgres.dsn(prepared, user=ROLE)
     postgres.query(f"ALTER ROLE {ROLE} SET default_transaction_read_only = on")
-    failed = make(dsn, opened=False, own_dsn=True).error()
-    assert failed["code"] == "25006" and "point dead_letters.dsn" in failed["hint"]
+    table = make(dsn, own_dsn=True)
+    table.store(1, topic="t")
+    cleanup.wait_until(lambda: "25006" in table.status()["trouble"], 20, "the refusal")
+    assert "point dead_letters.dsn" in table.status()["trouble"] and table.sequences() == []
     postgres.query(f"ALTER ROLE {ROLE} RESET default_transaction_read_only")
+    table.stored(1)
     postgres.query("UPDATE outrider.schema_version SET version = 2", dbname=prepared)
     failed = make(dsn, opened=False).error()
     assert failed["kind"] == "configuration" and "newer release" in failed["hint"]
 
 
-def test_a_grant_taken_away_while_running_ends_the_place(postgres, prepared, table):
+def test_a_grant_taken_away_while_running_is_reported(postgres, prepared, table):
     postgres.query(f"REVOKE INSERT ON outrider.dead_letters FROM {ROLE}", dbname=prepared)
     table.store(1, topic="t")
     failed = table.error()

@@ -180,18 +180,17 @@ def test_row_too_big_for_the_dead_letter_topic_as_well_is_not_dropped(rig, victi
     assert len(letter.value) == 130 * 32
 
 
-def test_dead_letter_table_that_goes_away_stops_and_drops_nothing(rig):
-    """Somebody drops the table while the relay runs; the row comes again with the table."""
+def test_dead_letter_table_that_goes_away_waits_and_drops_nothing(rig):
+    """Somebody drops the table while the relay runs; the row waits for the table."""
     r = rig().start()
     r.insert("1")
     r.records(1)
     r.sql("ALTER TABLE outrider.dead_letters RENAME TO elsewhere")
     poison(r)
     r.insert("3")
-    assert r.relay.wait(30) in (EXIT_FATAL, EXIT_CONFIGURATION), r.relay.log_text()[-3000:]
-    assert "dead_letters" in r.relay.log_text()
+    wait_until(lambda: "dead_letters" in r.relay.get("/readyz")[1], 20, "the table's name")
+    assert not r.relay.ready() and "dead_letters" in r.relay.log_text()
     r.sql("ALTER TABLE outrider.elsewhere RENAME TO dead_letters")
-    r.relay.start()
     letters(r, 1)
     r.wait_confirmed()
     assert first_appearances(r.values()) == ["1", "3"]
@@ -414,6 +413,28 @@ def test_missing_right_on_a_topic_is_visible_and_burns_no_row(rig, guarded_kafka
     arrive(r, range(1, 502), timeout_s=60)
     assert r.sql(LETTERS) == []
     wait_until(r.relay.ready, 20, "ready")
+
+
+@pytest.mark.parametrize("topic", ["positions", "dead"])
+def test_right_on_the_relays_own_topic_that_is_revoked_for_a_while(rig, guarded_kafka, topic):
+    """The pipeline waits, not ready, and then stores what was due."""
+    names = {"positions": f"positions-{topic}", "dead": f"dead-{topic}"}
+    guarded_kafka.create_topics(names["dead"], partitions=1)
+    over = {"dead_letters": {"topic": names["dead"]},
+            "delivery": {"position_topic": names["positions"], "guarantee": "exactly_once"}}
+    r = guarded_rig(rig, guarded_kafka, **over).start()
+    r.insert("1")
+    arrive(r, [1])
+    r.wait_confirmed()
+    acl(guarded_kafka, "--add", "--topic", names[topic])
+    poison(r)
+    r.insert("3")
+    wait_until(lambda: "uthori" in r.relay.get("/readyz")[1], 20, "the cause")
+    acl(guarded_kafka, "--remove", "--topic", names[topic])
+    arrive(r, [1, 3], timeout_s=60)
+    assert len(Consumer(guarded_kafka.bootstrap_servers, read_committed=True)
+               .read_until(names["dead"], 1, 30)) == 1
+    assert r.relay.stop() == EXIT_OK
 
 
 def test_missing_right_of_a_transactional_id_is_named(rig, guarded_kafka):

@@ -162,19 +162,20 @@ TEST_F(RelayTest, AnUnknownOutcomeRewindsToTheFlushedPosition) {
   EXPECT_EQ(std::count(trace_.begin(), trace_.end(), "produce 1 a"), 1);
 }
 
-TEST_F(RelayTest, ManyLostProducersInAMinuteEndTheRelay) {
+TEST_F(RelayTest, ManyLostProducersInAMinuteBackOff) {
   RelayOptions options = quiet_options();
   options.sink_losses_max = 2;
   make(options);
   for (int i = 0; i < 3; ++i) {
     settle();
     sink_.reports.push_back(SinkLost{Error{ErrorKind::transient, "sequence", "", ""}});
-    settle();
+    turn();
+    EXPECT_EQ(relay_->sink_error().has_value(), i == 2);
   }
+  EXPECT_EQ(relay_->phase(), Phase::backing_off);
   settle();
-  EXPECT_EQ(relay_->phase(), Phase::stopped);
-  ASSERT_TRUE(relay_->stop_error());
-  EXPECT_EQ(relay_->stop_error()->kind, ErrorKind::fatal);
+  EXPECT_EQ(relay_->phase(), Phase::streaming);
+  EXPECT_FALSE(relay_->sink_error());
 }
 
 TEST_F(RelayTest, ARowThatCannotBeRoutedStopsBehindEverythingBeforeIt) {

@@ -256,16 +256,19 @@ TEST(DeadLetterTable, ASlowStatementIsNamedThenGivenUp) {
   EXPECT_TRUE(rig.reports(1));
 }
 
-TEST(DeadLetterTable, ARefusedLoginIsRetriedForAMinuteAfterOneSucceeded) {
+TEST(DeadLetterTable, ARefusedLoginIsReportedAndRetriedWithBackoff) {
   FakePostgres server;
   TableRig rig(server);
   ASSERT_TRUE(rig.ready());
   server.refuse_connections = Error{ErrorKind::configuration, "wrong password", "", "28P01"};
   server.drop_connections();
-  const MonoTime began = rig.loop.now.mono;
+  rig.store(1);
   ASSERT_TRUE(rig.loop.run_until([&] { return rig.error.has_value(); }));
   EXPECT_EQ(rig.error->kind, ErrorKind::configuration);
-  EXPECT_TRUE(rig.loop.now.mono - began >= LoginPatience::kPatience);
+  EXPECT_GT(rig.table.deadline(), rig.loop.now.mono);
+  server.refuse_connections.reset();
+  EXPECT_TRUE(rig.reports(1));
+  EXPECT_EQ(rig.table.trouble(), "");
 }
 
 }  // namespace

@@ -1,0 +1,63 @@
+// StopRule: whether an error is retried, restarts the pipeline, or stops it.
+//
+// A pipeline stops only when going on could lose or corrupt events, when its own configuration is
+// wrong, or when a policy says so. Settings that have worked once are not wrong: a later refusal is
+// a state of the server, and may pass. Thread: loop. Pure. Rules: docs/DELIVERY.md.
+#pragma once
+
+#include <array>
+#include <chrono>
+#include <cstdint>
+#include <deque>
+#include <optional>
+
+#include "outrider/base/backoff.h"
+#include "outrider/relay/relay_parts.h"
+
+namespace outrider {
+
+class StopRule {
+ public:
+  enum class Side : std::uint8_t { source, sink, dead_letters };
+  enum class Action : std::uint8_t { retry, restart, stop };
+
+  explicit StopRule(const RelayOptions& options);
+
+  /// The settings of that side have worked.
+  void prove(Side side) { proven_.at(static_cast<std::size_t>(side)) = true; }
+  void note_streamed() { streamed_ = true; }
+  /// A new pipeline would find a checkpoint to compare the slot with.
+  void note_checkpoint() { checkpointed_ = true; }
+  /// There is nothing more to learn from the three calls above.
+  bool settled() const;
+
+  Action decide(const Error& error, Side side) const;
+
+ private:
+  bool new_start_mends(const Error& error) const;
+
+  const bool unattended_;
+  const SlotPolicy slot_;
+  std::array<bool, 3> proven_;
+  bool streamed_ = false;
+  bool checkpointed_ = false;
+};
+
+/// A backoff for errors that return right after each successful reconnect, which would reset an
+/// ordinary one. It starts anew after a minute without any.
+class Relapses {
+ public:
+  explicit Relapses(const RelayOptions& options)
+      : backoff_(options.reconnect_first, options.reconnect_max, options.random_seed) {}
+
+  void add(MonoTime now);
+  /// How many there were within the last minute.
+  std::size_t recent(MonoTime now);
+  std::chrono::milliseconds next_delay() { return backoff_.next(); }
+
+ private:
+  std::deque<MonoTime> times_;
+  Backoff backoff_;
+};
+
+}  // namespace outrider
