@@ -26,6 +26,7 @@ A small complete file:
 
 ```yaml
 version: 1
+on_pipeline_failure: isolate
 pipelines:
   - name: orders
     source:
@@ -78,7 +79,8 @@ outrider run --set pipelines.0.name=orders \
   `OUTRIDER_PIPELINES__0__KAFKA__PROPERTIES__LINGER_MS=20`. The whole map is replaced by
   `{linger.ms: 20}`.
 - A variable that begins with `OUTRIDER_` and names no option is an error. Left alone are
-  `OUTRIDER_CONFIG` and the variables that Kubernetes makes for a service named `outrider`
+  `OUTRIDER_CONFIG`, a variable that the configuration refers to (`${env:OUTRIDER_DB_PASSWORD}`),
+  and the variables that Kubernetes makes for a service named `outrider`
   (`OUTRIDER_SERVICE_HOST`, `OUTRIDER_PORT_9640_TCP`, …).
 
 ## Secrets
@@ -100,6 +102,22 @@ whole connection string, or for a host, is inserted as it is. A variable that is
 that cannot be read stops the relay with exit code 78 and names the variable or the path.
 
 `check-config --print` shows references as written and hides passwords that are not.
+
+## Limits of the files
+
+A file past one of these is refused with exit code 78, its name and the limit.
+
+| what | at most |
+|---|---|
+| size of a configuration, connector or secret file | 1 MiB |
+| levels of nested lists and maps | 32 |
+| values, counting each copy that an anchor or alias makes | 100,000 |
+| text, counted the same way | 16 MiB |
+| opening brackets and commas | 200,000 |
+| pipelines | 1,000 |
+| references in one option; `kafka.properties` is one | 32 |
+| keys of a connector | 1,000 |
+| values of a connector, with their references resolved | 1 MiB |
 
 ## Options
 

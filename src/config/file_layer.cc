@@ -14,6 +14,7 @@ namespace outrider {
 namespace {
 
 constexpr std::size_t kKeyShownMax = 60;
+constexpr std::size_t kPipelinesMax = 1'000;
 constexpr char kVersion[] = "version";
 
 std::string path_of(std::string_view section, std::string_view key) {
@@ -189,6 +190,12 @@ class FileLayer {
   void pipelines(const Node& node, const std::string& pattern, const std::string& path) {
     if (node.kind != Node::Kind::list) {
       problem(node, path, "must be a list: each pipeline begins with \"- name: …\"");
+      return;
+    }
+    if (node.items.size() > kPipelinesMax) {
+      problem(node, path,
+              "has more than " + std::to_string(kPipelinesMax) +
+                  " pipelines; spread them over several processes");
       return;
     }
     loaded_.config.pipelines.resize(node.items.size());

@@ -6,6 +6,7 @@
 #pragma once
 
 #include <string>
+#include <string_view>
 
 #include "config/node.h"
 #include "config/options.h"
@@ -22,14 +23,16 @@ Result<LoadedConfig> load_config_text(const std::string& name, const std::string
 void apply_file(const std::string& name, const Node& root, LoadedConfig& loaded,
                 Problems& problems);
 
-/// Environment, then --set.
-void apply_overrides(const LoadRequest& request, LoadedConfig& loaded, Problems& problems);
+/// Environment, then --set. A variable that names no option is a problem, unless `file_text` or an
+/// override refers to it.
+void apply_overrides(const LoadRequest& request, std::string_view file_text, LoadedConfig& loaded,
+                     Problems& problems);
 
 /// What cannot be seen in one value alone. `source` is the place for what stands nowhere;
 /// `complete` as in LoadRequest.
 void validate(const std::string& source, bool complete, LoadedConfig& loaded, Problems& problems);
 
-/// The variable that names the file; the only OUTRIDER_ variable that is no option.
+/// The variable that names the file.
 inline constexpr char kConfigVariable[] = "OUTRIDER_CONFIG";
 
 }  // namespace outrider

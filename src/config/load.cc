@@ -53,14 +53,15 @@ ConfigReport to_report(LoadedConfig loaded, const Problems& problems) {
 }
 
 ConfigReport finish(const std::string& source, LoadedConfig loaded, Problems& problems,
-                    const LoadRequest& request) {
-  apply_overrides(request, loaded, problems);
+                    const LoadRequest& request, std::string_view written) {
+  apply_overrides(request, written, loaded, problems);
   validate(source, request.complete, loaded, problems);
   return to_report(std::move(loaded), problems);
 }
 
+/// `written`: the file itself, of which `text` may be a translation.
 ConfigReport report_text(const std::string& name, const std::string& text,
-                         const LoadRequest& request) {
+                         const LoadRequest& request, std::string_view written) {
   LoadedConfig loaded;
   Problems problems;
   if (text.size() > kConfigBytesMax) {
@@ -77,7 +78,7 @@ ConfigReport report_text(const std::string& name, const std::string& text,
     return to_report(std::move(loaded), problems);
   }
   apply_file(name, *root, loaded, problems);
-  return finish(name, std::move(loaded), problems, request);
+  return finish(name, std::move(loaded), problems, request, written);
 }
 
 Result<LoadedConfig> all_or_nothing(ConfigReport report) {
@@ -117,7 +118,7 @@ Origin LoadedConfig::origin_of(std::string_view path) const {
 
 Result<LoadedConfig> load_config_text(const std::string& name, const std::string& text,
                                       const LoadRequest& request) {
-  return all_or_nothing(report_text(name, text, request));
+  return all_or_nothing(report_text(name, text, request, text));
 }
 
 Result<ConfigReport> report_config(const LoadRequest& request) {
@@ -129,14 +130,19 @@ Result<ConfigReport> report_config(const LoadRequest& request) {
   }
   if (!path) {
     Problems problems;
-    return finish(kNoFile, {}, problems, request);
+    return finish(kNoFile, {}, problems, request, {});
   }
-  OUTRIDER_TRY(std::string text, read_config_file(*path, request.may_wait));
-  if (request.translate) {
-    OUTRIDER_TRY(text, request.translate(text));
-    return report_text(*path + " as YAML", text, request);
+  OUTRIDER_TRY(const std::string text, read_config_file(*path, request.may_wait));
+  // Of a file that is too large only the beginning was read, which must not be translated.
+  if (!request.translate || text.size() > kConfigBytesMax) {
+    return report_text(*path, text, request, text);
   }
-  return report_text(*path, text, request);
+  Result<std::string> yaml = request.translate(text);
+  if (!yaml) {
+    yaml.error().message = *path + ": " + yaml.error().message;
+    return fail(std::move(yaml).error());
+  }
+  return report_text(*path + " as YAML", *yaml, request, text);
 }
 
 Result<LoadedConfig> load_config(const LoadRequest& request) {

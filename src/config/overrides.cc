@@ -22,6 +22,7 @@ struct Override {
   Origin origin;
   std::vector<std::string> segments;
   std::string value;
+  bool referenced = false;  ///< A variable that some ${env:NAME} stands for.
 
   bool from_environment() const { return origin.kind == OriginKind::environment; }
 };
@@ -189,7 +190,9 @@ class OverrideLayer {
       }
     }
     if (target.option == nullptr || (target.option->path != path && target.map_key.empty())) {
-      unknown(each);
+      if (!each.referenced) {
+        unknown(each);
+      }
       return {};
     }
     if (target.option->rule.file_only) {
@@ -279,7 +282,20 @@ class OverrideLayer {
   Problems& problems_;
 };
 
-std::vector<Override> environment_overrides(const LoadRequest& request) {
+// By the text, since a connector's references are resolved before any option has a value.
+bool is_referenced(const std::string& name, const LoadRequest& request,
+                   std::string_view file_text) {
+  const auto refers = [reference = "${env:" + name + "}"](std::string_view text) {
+    return text.find(reference) != std::string_view::npos;
+  };
+  return refers(file_text) || std::ranges::any_of(request.sets, refers) ||
+         std::ranges::any_of(request.environment, [&refers](const auto& variable) {
+           return variable.first.starts_with(kPrefix) && refers(variable.second);
+         });
+}
+
+std::vector<Override> environment_overrides(const LoadRequest& request,
+                                            std::string_view file_text) {
   std::vector<Override> overrides;
   for (const auto& [name, value] : request.environment) {
     if (!name.starts_with(kPrefix) || name == kConfigVariable || is_service_link(name, value)) {
@@ -294,6 +310,7 @@ std::vector<Override> environment_overrides(const LoadRequest& request) {
       added.segments = split(to_lower(rest), "__");
     }
     added.value = value;
+    added.referenced = is_referenced(name, request, file_text);
   }
   // Numbered pipelines first: they may give the names that others go by.
   std::stable_partition(overrides.begin(), overrides.end(), names_pipeline_by_number);
@@ -324,9 +341,10 @@ std::vector<Override> set_overrides(const LoadRequest& request, Problems& proble
 
 }  // namespace
 
-void apply_overrides(const LoadRequest& request, LoadedConfig& loaded, Problems& problems) {
+void apply_overrides(const LoadRequest& request, std::string_view file_text, LoadedConfig& loaded,
+                     Problems& problems) {
   OverrideLayer layer(loaded, problems);
-  layer.apply(environment_overrides(request));
+  layer.apply(environment_overrides(request, file_text));
   layer.apply(set_overrides(request, problems));
 }
 

@@ -32,6 +32,7 @@ Glyph reference_of(std::string_view inside, std::size_t at) {
 bool split(std::string_view text, Glyphs& glyphs) {
   bool well_formed = true;
   std::size_t i = 0;
+  std::size_t close = 0;  // The next "}", which many "${" may share.
   auto literal = [&](std::size_t at) {
     Glyph glyph;
     glyph.literal = text[at];
@@ -46,7 +47,7 @@ bool split(std::string_view text, Glyphs& glyphs) {
       continue;
     }
     if (text.substr(i).starts_with("${")) {
-      std::size_t close = text.find('}', i);
+      close = close > i ? close : text.find('}', i);
       if (close != std::string_view::npos) {
         Glyph glyph = reference_of(text.substr(i + 2, close - i - 2), i);
         if (glyph.kind != ReferenceKind::none) {
@@ -155,10 +156,25 @@ std::vector<ConninfoValue> key_value_values(const Glyphs& glyphs) {
 
 bool Glyph::is_space() const { return kind == ReferenceKind::none && outrider::is_space(literal); }
 
+std::size_t count_references(const Glyphs& glyphs) {
+  return static_cast<std::size_t>(std::ranges::count_if(
+      glyphs, [](const Glyph& glyph) { return glyph.kind != ReferenceKind::none; }));
+}
+
+Error too_many_references() {
+  return {ErrorKind::configuration,
+          "has more than " + std::to_string(kReferencesMax) + " references",
+          "put a whole value into one variable or file",
+          {}};
+}
+
 Result<Glyphs> split_references(std::string_view text) {
   Glyphs glyphs;
   if (!split(text, glyphs)) {
     return fail(ErrorKind::configuration, "has a \"${\" that is no reference", kHowToWrite);
+  }
+  if (count_references(glyphs) > kReferencesMax) {
+    return fail(too_many_references());
   }
   return glyphs;
 }

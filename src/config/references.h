@@ -30,7 +30,14 @@ struct Glyph {
 
 using Glyphs = std::vector<Glyph>;
 
-/// Errors: a reference that is not closed, or is neither env nor file. The text is not shown.
+/// In one option. Each may stand for a file of kSecretBytesMax.
+inline constexpr std::size_t kReferencesMax = 32;
+
+std::size_t count_references(const Glyphs& glyphs);
+Error too_many_references();
+
+/// Errors: a reference that is not closed, or is neither env nor file; too many of them. The text
+/// is not shown.
 Result<Glyphs> split_references(std::string_view text);
 
 /// The same where a malformed reference is just text; for masking, which cannot fail.

@@ -17,6 +17,7 @@
 #include "outrider/base/java_properties.h"
 #include "outrider/base/text.h"
 #include "outrider/base/unique_fd.h"
+#include "outrider/base/utf8.h"
 
 namespace outrider {
 namespace {
@@ -205,7 +206,7 @@ Result<std::string> read_secret_file(const std::string& path) {
   if (size > kSecretBytesMax) {
     return unreadable(path, "larger than " + std::to_string(kSecretBytesMax) + " bytes");
   }
-  content.resize(size);
+  content = without_byte_order_mark(std::string_view(content).substr(0, size));
   while (!content.empty() && (content.back() == '\n' || content.back() == '\r')) {
     content.pop_back();
   }

@@ -4,8 +4,10 @@
 
 #include <algorithm>
 #include <array>
+#include <type_traits>
 #include <utility>
 
+#include "config/references.h"
 #include "config/suggest.h"
 #include "outrider/base/parse_number.h"
 #include "outrider/base/text.h"
@@ -208,6 +210,16 @@ Fault take(const Option& option, std::map<std::string, Value>& field, const Node
     }
     if (Fault fault = take_entry(option, entries, key.text, node.items[i])) {
       return fault;
+    }
+  }
+  if constexpr (std::is_same_v<Value, SecretText>) {
+    std::size_t references = 0;
+    for (const auto& entry : entries) {
+      references += count_references(split_leniently(entry.second.raw));
+    }
+    if (references > kReferencesMax) {
+      const Error error = too_many_references();
+      return ValueFault{&node, {}, error.message + "; " + error.hint};
     }
   }
   field = std::move(entries);

@@ -4,6 +4,7 @@
 #include <yaml-cpp/exceptions.h>
 #include <yaml-cpp/parser.h>
 
+#include <algorithm>
 #include <exception>
 #include <map>
 #include <sstream>
@@ -12,12 +13,39 @@
 namespace outrider {
 namespace {
 
-std::size_t count(const Node& node) {
-  std::size_t sum = 1 + node.keys.size();
-  for (const Node& item : node.items) {
-    sum += count(item);
+/// Valid YAML, as far as it was read, that is past a limit.
+struct LimitExceeded : YAML::Exception {
+  using YAML::Exception::Exception;
+};
+
+struct Extent {
+  std::size_t nodes = 1;
+  std::size_t text_bytes = 0;
+  std::size_t depth = 0;  ///< Levels of lists and maps.
+};
+
+Extent extent_of(const Node& node) {
+  Extent extent{.text_bytes = node.text.size()};
+  for (const std::vector<Node>* children : {&node.keys, &node.items}) {
+    for (const Node& child : *children) {
+      const Extent inner = extent_of(child);
+      extent.nodes += inner.nodes;
+      extent.text_bytes += inner.text_bytes;
+      extent.depth = std::max(extent.depth, inner.depth);
+    }
   }
-  return sum;
+  if (node.kind == Node::Kind::list || node.kind == Node::Kind::map) {
+    ++extent.depth;
+  }
+  return extent;
+}
+
+// The library tokenises a whole bracketed value before its first event, at some 200 bytes a
+// bracket.
+bool has_too_many_tokens(const std::string& text) {
+  const auto tokens =
+      std::ranges::count_if(text, [](char c) { return c == '[' || c == '{' || c == ','; });
+  return static_cast<std::size_t>(tokens) > 2 * kYamlNodesMax;
 }
 
 // Builds the tree from the parser's events. Line and column of a Mark begin at zero.
@@ -32,7 +60,7 @@ class TreeBuilder final : public YAML::EventHandler {
 
   void OnScalar(const YAML::Mark& mark, const std::string& tag, YAML::anchor_t anchor,
                 const std::string& value) override {
-    Node node = make(Node::Kind::scalar, mark);
+    Node node = make(Node::Kind::scalar, mark, value.size());
     node.text = value;
     node.plain = tag == "?";
     add(std::move(node), anchor);
@@ -44,7 +72,7 @@ class TreeBuilder final : public YAML::EventHandler {
       throw YAML::ParserException(mark, "an alias of a value that contains it");
     }
     // Checked before the copy: nested aliases grow without bound from few bytes.
-    charge(count(found->second), mark);
+    charge(extent_of(found->second), mark);
     place(found->second);
   }
 
@@ -68,19 +96,32 @@ class TreeBuilder final : public YAML::EventHandler {
     YAML::anchor_t anchor;
   };
 
-  Node make(Node::Kind kind, const YAML::Mark& mark) {
-    charge(1, mark);
+  Node make(Node::Kind kind, const YAML::Mark& mark, std::size_t text_bytes = 0) {
     Node node;
     node.kind = kind;
     node.line = mark.line + 1;
     node.column = mark.column + 1;
+    Extent extent = extent_of(node);
+    extent.text_bytes = text_bytes;
+    charge(extent, mark);
     return node;
   }
 
-  void charge(std::size_t nodes, const YAML::Mark& mark) {
-    nodes_ += nodes;
+  void charge(const Extent& extent, const YAML::Mark& mark) {
+    nodes_ += extent.nodes;
+    text_bytes_ += extent.text_bytes;
+    if (open_.size() + extent.depth > kYamlDepthMax) {
+      throw LimitExceeded(mark, "is nested more than " + std::to_string(kYamlDepthMax) +
+                                    " levels deep; look for a bracket that is not closed");
+    }
     if (nodes_ > kYamlNodesMax) {
-      throw YAML::ParserException(mark, "too many values");
+      throw LimitExceeded(mark, "has too many values: more than " + std::to_string(kYamlNodesMax) +
+                                    " with its aliases expanded");
+    }
+    if (text_bytes_ > kYamlTextBytesMax) {
+      throw LimitExceeded(mark, "is larger than " + std::to_string(kYamlTextBytesMax) +
+                                    " bytes with its aliases expanded; put long texts into files "
+                                    "and refer to them as ${file:/path}");
     }
   }
 
@@ -92,6 +133,10 @@ class TreeBuilder final : public YAML::EventHandler {
 
   void add(Node node, YAML::anchor_t anchor) {
     if (anchor != YAML::NullAnchor) {
+      YAML::Mark mark;
+      mark.line = node.line - 1;
+      mark.column = node.column - 1;
+      charge(extent_of(node), mark);
       anchors_[anchor] = node;
     }
     place(std::move(node));
@@ -111,11 +156,16 @@ class TreeBuilder final : public YAML::EventHandler {
   std::vector<Open> open_;
   std::map<YAML::anchor_t, Node> anchors_;
   std::size_t nodes_ = 0;
+  std::size_t text_bytes_ = 0;
 };
 
 }  // namespace
 
 tl::expected<Node, YamlFault> parse_yaml(const std::string& text) {
+  if (has_too_many_tokens(text)) {
+    return tl::unexpected(YamlFault{"has too many values, or is nested too deeply: more than " +
+                                    std::to_string(2 * kYamlNodesMax) + " brackets and commas"});
+  }
   try {
     std::istringstream stream(text);
     YAML::Parser parser(stream);
@@ -130,6 +180,8 @@ tl::expected<Node, YamlFault> parse_yaml(const std::string& text) {
           YamlFault{"a second document begins; only one is allowed", second.line, second.column});
     }
     return builder.take();
+  } catch (const LimitExceeded& fault) {
+    return tl::unexpected(YamlFault{fault.msg, fault.mark.line + 1, fault.mark.column + 1});
   } catch (const YAML::Exception& fault) {
     return tl::unexpected(
         YamlFault{"not valid YAML: " + fault.msg, fault.mark.line + 1, fault.mark.column + 1});

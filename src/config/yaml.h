@@ -1,7 +1,7 @@
 // YAML text to Node, one document, aliases expanded; the door of the YAML library.
 //
-// Errors: not YAML, more than one document, an alias of something unfinished, or more than
-// kYamlNodesMax values (aliases multiply). Their message has line and column and no content.
+// Errors: not YAML, more than one document, an alias of something unfinished, or past a limit
+// below. Their message has line and column and no content.
 #pragma once
 
 #include <cstddef>
@@ -12,7 +12,10 @@
 
 namespace outrider {
 
+/// These two count every copy that an anchor or an alias makes.
 inline constexpr std::size_t kYamlNodesMax = 100'000;
+inline constexpr std::size_t kYamlTextBytesMax = std::size_t{16} << 20U;
+inline constexpr std::size_t kYamlDepthMax = 32;
 
 struct YamlFault {
   std::string message;

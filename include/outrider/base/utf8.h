@@ -10,6 +10,12 @@
 
 namespace outrider {
 
+/// Windows editors put one at the start of a file.
+inline std::string_view without_byte_order_mark(std::string_view text) {
+  constexpr std::string_view kMark = "\xEF\xBB\xBF";
+  return text.substr(text.starts_with(kMark) ? kMark.size() : 0);
+}
+
 bool is_utf8(std::string_view text);
 
 constexpr bool is_continuation(char byte) {

@@ -17,6 +17,8 @@ constexpr char kForms[] =
     "give the JSON that Kafka Connect gets, {\"connector.class\": …} or {\"name\": …, \"config\": "
     "{…}}, or Debezium Server's application.properties";
 
+constexpr std::size_t kSettingsMax = 1'000;
+
 struct Prefix {
   std::string_view server;
   std::string_view connector;
@@ -45,6 +47,10 @@ constexpr Format kFormats[] = {
 
 Error not_a_connector(const std::string& why) {
   return {ErrorKind::configuration, "this is no connector's configuration: " + why, kForms, {}};
+}
+
+std::string too_many_settings() {
+  return "it has more than " + std::to_string(kSettingsMax) + " keys";
 }
 
 /// "line 3, column 7", counted from 1.
@@ -83,7 +89,7 @@ class JsonForm final : private JsonHandler {
       nested_ = key;
     }
     add(std::string(key), std::string(value.text));
-    return true;
+    return settings_.size() <= kSettingsMax || refuse(too_many_settings());
   }
 
   // A member written twice: the last one counts.
@@ -138,13 +144,17 @@ Result<std::vector<ConnectorSetting>> read_properties(const std::string& text) {
     std::erase_if(settings,
                   [&setting](const ConnectorSetting& each) { return each.key == setting.key; });
     settings.push_back(std::move(setting));
+    if (settings.size() > kSettingsMax) {
+      return fail(not_a_connector(too_many_settings()));
+    }
   }
   return settings;
 }
 
 }  // namespace
 
-Result<std::vector<ConnectorSetting>> read_connector_file(const std::string& text) {
+Result<std::vector<ConnectorSetting>> read_connector_file(const std::string& file) {
+  const std::string text(without_byte_order_mark(file));
   const std::size_t begin = text.find_first_not_of(" \t\r\n");
   const bool is_json = begin != std::string::npos && text[begin] == '{';
   OUTRIDER_TRY(std::vector<ConnectorSetting> settings,

@@ -18,6 +18,6 @@ struct ConnectorSetting {
   std::string written;  ///< The key as it stands in the file: "debezium.source.slot.name".
 };
 
-Result<std::vector<ConnectorSetting>> read_connector_file(const std::string& text);
+Result<std::vector<ConnectorSetting>> read_connector_file(const std::string& file);
 
 }  // namespace outrider

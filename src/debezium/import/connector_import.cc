@@ -14,6 +14,7 @@ namespace outrider {
 namespace {
 
 constexpr char kRouterPrefix[] = "transforms.outbox.";
+constexpr std::size_t kResolvedBytesMax = std::size_t{1} << 20U;
 
 bool is_whole_number(std::string_view text) {
   text.remove_prefix(text.starts_with('-') ? 1 : 0);
@@ -48,8 +49,16 @@ class Importer {
       draft_.values[setting.key] = setting.value;
     }
     OUTRIDER_TRY(find_router(draft_));
+    std::size_t bytes = 0;
     for (ConnectorSetting& setting : settings_) {
       OUTRIDER_TRY(setting.value, resolved(setting));
+      bytes += setting.value.size();
+      if (bytes > kResolvedBytesMax) {
+        return fail(ErrorKind::configuration,
+                    "is larger than " + std::to_string(kResolvedBytesMax) +
+                        " bytes with its references resolved, at \"" + setting.written + "\"",
+                    "check which files the references name");
+      }
       draft_.values[setting.key] = setting.value;
     }
     draft_.yaml.order({"name", "source.dsn", "outbox", "route.router", "debezium",

@@ -21,7 +21,8 @@ std::optional<Reference> reference_at(std::string_view text) {
   if (!text.starts_with("${")) {
     return std::nullopt;
   }
-  const std::size_t close = text.find('}');
+  constexpr std::size_t kReferenceBytesMax = 8192;  // Twice the longest path.
+  const std::size_t close = text.substr(0, kReferenceBytesMax).find('}');
   const std::string_view inside =
       close == std::string_view::npos ? std::string_view() : text.substr(2, close - 2);
   const std::size_t colon = inside.find(':');
