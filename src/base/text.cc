@@ -55,6 +55,11 @@ std::string quote_doubling(std::string_view text, char quote) {
   return out;
 }
 
+std::string shell_word(std::string_view word) {
+  if (!word.empty() && is_alnum_or(word, "_.,:=-")) return std::string(word);
+  return "'" + replace_all(word, "'", "'\\''") + "'";
+}
+
 std::string quote_escaping(std::string_view text, char quote) {
   std::string out(1, quote);
   for (const char c : text) {

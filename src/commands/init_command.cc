@@ -7,12 +7,14 @@
 #include <utility>
 #include <vector>
 
+#include "commands/doctor/doctor_reader.h"
 #include "outrider/config/secrets.h"
 #include "outrider/debezium/outbox_columns.h"
 #include "outrider/route/outbox_layout.h"
 #include "postgres/client/sql_session.h"
 #include "postgres/client/sql_text.h"
 #include "postgres/dead_letters/dead_letter_facts.h"
+#include "postgres/preflight/platform.h"
 #include "postgres/preflight/preflight_judge.h"
 #include "postgres/preflight/server_facts.h"
 #include "postgres/schema/init_sql.h"
@@ -35,6 +37,9 @@ std::vector<std::string> sets_of(const InitFlags& flags) {
   if (!flags.publication.empty()) {
     sets.push_back(pipeline + ".source.publication=" + flags.publication);
   }
+  if (flags.failover) {
+    sets.push_back(pipeline + ".source.failover_slot=true");
+  }
   if (!flags.tables.empty()) {
     sets.push_back(pipeline + ".outbox.tables=[" + join(flags.tables, ", ", quoted_yaml) + "]");
   }
@@ -46,9 +51,7 @@ Error with_administrator_hint(Error error, const InitFlags& flags) {
   if (error.kind != ErrorKind::configuration) {
     return error;
   }
-  const std::string who =
-      "a superuser, or from PostgreSQL 16 on the owner of the database with CREATEROLE and "
-      "REPLICATION";
+  const std::string who = "a superuser, or the database's owner with CREATEROLE and REPLICATION";
   if (flags.dsn.empty()) {
     error.hint =
         "source.dsn is the relay's connection and init needs an administrator's: give it as --dsn "
@@ -78,36 +81,116 @@ Result<std::vector<Step>> look(SqlSession& session, std::vector<InitStatement> s
   return steps;
 }
 
-Result<> run_steps(SqlSession& session, const std::vector<Step>& steps, const InitFlags& flags) {
-  std::size_t number = 0;
-  for (const Step& step : steps) {
-    std::printf("[%zu/%zu] %s ... ", ++number, steps.size(), step.statement.purpose.c_str());
+/// Runs statements in order, and says what each did.
+class StepRunner {
+ public:
+  StepRunner(SqlSession& session, const ServerFacts& facts, const InitFlags& flags,
+             std::size_t total)
+      : session_(session), facts_(facts), flags_(flags), total_(total) {}
+
+  Result<> run(const Step& step, std::size_t number) {
+    const InitStatement& statement = step.statement;
+    std::printf("[%zu/%zu] %s ... ", number, total_, statement.purpose.c_str());
     std::fflush(stdout);
     if (step.is_there) {
       std::printf("already there\n");
-      continue;
+      return {};
     }
-    auto done = session.query(step.statement.sql);
-    if (done && step.statement.part == InitPart::event_trigger) {
-      done = session.query(step.statement.present);
+    auto done = session_.query(statement.sql);
+    if (done && statement.part == InitPart::event_trigger) {
+      done = session_.query(statement.present);
       if (done && done->rows.empty()) {
         std::printf("skipped: this role may not install it\n");
-        continue;
+        return {};
       }
     }
     std::printf("%s\n", done ? "done" : "failed");
     std::fflush(stdout);
-    if (done) {
-      continue;
-    }
-    Error error = std::move(done).error();
-    if (step.statement.part == InitPart::slot && error.code == "42710") {
+    return done ? Result<>() : fail(explain(std::move(done).error(), statement.part));
+  }
+
+ private:
+  Error explain(Error error, InitPart part) const {
+    if (part == InitPart::slot && error.code == "42710") {
       error.kind = ErrorKind::configuration;
       error.hint = "it belongs to another database of the server: choose another name (--slot)";
+    } else if (part == InitPart::slot &&
+               is_plugin_unavailable(error.code, error.message, Plugin::wal2json)) {
+      error.kind = ErrorKind::configuration;
+      error.hint = "install and allow wal2json on the server, or set source.plugin: pgoutput";
+    } else if (error.code == "42501") {
+      error.hint = "role \"" + facts_.role + "\" needs " + privilege_needed(part, facts_.database) +
+                   (flags_.dsn.empty() ? "; give an administrator's connection as --dsn" : "");
     }
-    return fail(step.statement.part == InitPart::slot ? error : with_hint_if_denied(error, flags));
+    return error;
   }
-  return {};
+
+  SqlSession& session_;
+  const ServerFacts& facts_;
+  const InitFlags& flags_;
+  const std::size_t total_;
+};
+
+/// What run would decide about the slot. Tables that are missing get a layout that suits both
+/// plugins.
+class SlotChoice {
+ public:
+  SlotChoice(const PipelineConfig& pipeline, const ServerFacts& facts,
+             std::vector<QualifiedName> wanted)
+      : pipeline_(pipeline), facts_(facts), wanted_(std::move(wanted)) {}
+
+  /// `plan` names a plugin even where that cannot be used.
+  Result<> choose(StartPlan& plan, std::optional<Plugin> instead = std::nullopt) const {
+    const Case known{facts_, pipeline_.source, pipeline_.outbox, pipeline_.route, wanted_};
+    return choose_plugin(known, usable_tables(known), instead, plan);
+  }
+
+  /// A script cannot fall back, so it names wal2json only where the server is known to allow it.
+  Plugin for_script() const {
+    StartPlan plan;
+    static_cast<void>(choose(plan));
+    StartPlan safe;
+    const bool unsure = plan.fallback_plugin && !facts_.output_plugin_libraries;
+    return unsure && choose(safe, plan.fallback_plugin) ? safe.plugin : plan.plugin;
+  }
+
+  /// Whether a failover slot, if that is asked for, is there or can be created.
+  Result<> check_failover() const {
+    if (!pipeline_.source.failover_slot || pipeline_.source.mode == SourceMode::polling) return {};
+    OUTRIDER_TRY(check_new_failover_slot(facts_));
+    if (!facts_.slot || facts_.slot->failover) return {};
+    return fail(
+        ErrorKind::configuration,
+        "slot \"" + pipeline_.source.slot + "\" exists and is no failover slot",
+        "stop the relay and run " + make_failover_slot_command(facts_, pipeline_.source.slot));
+  }
+
+ private:
+  const PipelineConfig& pipeline_;
+  const ServerFacts& facts_;
+  const std::vector<QualifiedName> wanted_;
+};
+
+/// Each line begins with `prefix`, which makes it a comment in a script.
+void print_patroni_advice(const char* prefix, const PipelineConfig& pipeline,
+                          const ServerFacts& facts, Plugin plugin) {
+  const SourceConfig& source = pipeline.source;
+  if (facts.platform != Platform::patroni || source.mode == SourceMode::polling) return;
+  std::vector<std::string> lines;
+  if (source.failover_slot || (facts.slot && facts.slot->failover)) {
+    lines = {"Patroni runs this server. From 4.1 on it leaves a failover slot alone: do not list",
+             "the slot under slots:, and let PostgreSQL copy it to the standbys:",
+             "  " + patroni_sync_slots_command(facts)};
+  } else {
+    lines = {"WARNING: Patroni runs this server, and drops any slot that it does not know of. As",
+             "soon as the slot exists, and not before, list it (unless it is listed already):",
+             "  " + patroni_keep_slot_command(facts, source.slot, to_string(plugin))};
+  }
+  std::printf("\n");
+  for (const std::string& line : lines) {
+    // A line break in a name must not end the comment.
+    std::printf("%s%s\n", prefix, replace_all(replace_all(line, "\n", "\\n"), "\r", "\\r").c_str());
+  }
 }
 
 void print_next_steps(const PipelineConfig& pipeline, const InitFlags& flags) {
@@ -140,46 +223,49 @@ void print_next_steps(const PipelineConfig& pipeline, const InitFlags& flags) {
   std::printf("  - outrider check-config -c FILE, then outrider run -c FILE\n");
 }
 
-Result<> check_plugin(const PipelineConfig& pipeline, const ServerFacts& facts, bool allowed) {
-  if (pipeline.source.plugin != PluginChoice::wal2json || !facts.output_plugin_libraries ||
-      allowed) {
-    return {};
-  }
-  return fail(ErrorKind::configuration,
-              "output plugin \"wal2json\" is not allowed by output_plugin_libraries (" +
-                  *facts.output_plugin_libraries + ")",
-              "run " + allow_plugin_sql(facts.output_plugin_libraries, "wal2json") +
-                  ", or set source.plugin: pgoutput");
+Result<std::vector<Step>> plan_steps(SqlSession& session, const PipelineConfig& pipeline,
+                                     const InitOptions& options) {
+  OUTRIDER_TRY(std::vector<InitStatement> statements, init_statements(pipeline, options));
+  return look(session, std::move(statements));
 }
 
-Result<> apply(SqlSession& session, const PipelineConfig& pipeline, const InitOptions& options,
-               const ServerFacts& facts, const InitFlags& flags) {
-  OUTRIDER_TRY(std::vector<InitStatement> statements, init_statements(pipeline, options));
-  OUTRIDER_TRY(const std::vector<Step> steps, look(session, std::move(statements)));
-  std::vector<InitStatement> missing;
+Result<> apply(SqlSession& session, const PipelineConfig& pipeline, InitOptions options,
+               const ServerFacts& facts, const SlotChoice& choice, const InitFlags& flags) {
+  StartPlan plan;
+  const Result<> usable = choice.choose(plan);
+  options.plugin = plan.plugin;
+  OUTRIDER_TRY(std::vector<Step> steps, plan_steps(session, pipeline, options));
   for (const Step& step : steps) {
-    if (!step.is_there) {
-      missing.push_back(step.statement);
+    const InitPart part = step.statement.part;
+    if (!step.is_there && (part == InitPart::publication || part == InitPart::slot)) {
+      OUTRIDER_TRY(check_wal_level(facts));
+    }
+    if (!step.is_there && part == InitPart::slot && !usable && !facts.slot) {
+      return usable;
     }
   }
-  if (auto able = check_init(facts, missing); !able) {
-    return fail(with_hint_if_denied(able.error(), flags));
+  StepRunner runner(session, facts, flags, steps.size());
+  std::size_t index = 0;
+  OUTRIDER_TRY(session.query("BEGIN"));
+  for (; index < steps.size() && !steps[index].statement.alone; ++index) {
+    if (Result<> done = runner.run(steps[index], index + 1); !done) {
+      std::printf("rolled back: nothing was changed\n");  // By the end of the session.
+      return done;
+    }
   }
-  if (!missing.empty() && missing.back().part == InitPart::slot) {
-    OUTRIDER_TRY(check_plugin(pipeline, facts, options.plugin == Plugin::wal2json));
+  OUTRIDER_TRY(session.query("COMMIT"));
+  Result<> slot = index < steps.size() ? runner.run(steps.back(), steps.size()) : Result<>();
+  if (!slot && plan.fallback_plugin &&
+      is_plugin_unavailable(slot.error().code, slot.error().message, plan.plugin)) {
+    std::printf("the server does not have or allow wal2json: the slot is made with pgoutput\n");
+    OUTRIDER_TRY(choice.choose(plan, plan.fallback_plugin));
+    options.plugin = plan.plugin;
+    OUTRIDER_TRY(steps, plan_steps(session, pipeline, options));
+    slot = runner.run(steps.back(), steps.size());
   }
-  auto done = run_steps(session, steps, flags);
-  if (!done && pipeline.source.plugin == PluginChoice::automatic &&
-      is_plugin_unavailable(done.error().code, done.error().message, options.plugin) &&
-      options.plugin == Plugin::wal2json) {
-    std::printf(
-        "the server allows wal2json and does not have it: the slot is made with pgoutput\n");
-    InitOptions instead = options;
-    instead.plugin = Plugin::pgoutput;
-    return apply(session, pipeline, instead, facts, flags);
-  }
-  OUTRIDER_TRY(std::move(done));
+  OUTRIDER_TRY(std::move(slot));
   print_next_steps(pipeline, flags);
+  print_patroni_advice("", pipeline, facts, plan.plugin);
   return {};
 }
 
@@ -204,8 +290,9 @@ Result<std::optional<int>> schema_version(SqlSession& session) {
   return std::optional<int>(version);
 }
 
-Result<> upgrade(SqlSession& session, const ServerFacts& facts, const InitFlags& flags) {
-  const std::string where = "schema outrider of database \"" + facts.database + "\"";
+Result<> upgrade(SqlSession& session, const InitFlags& flags) {
+  OUTRIDER_TRY(const QueryResult server, session.query(server_statement(kName)));
+  const std::string where = "schema outrider of database \"" + server.text(0, "database") + "\"";
   OUTRIDER_TRY(const std::optional<int> version, schema_version(session));
   if (!version) {
     return fail(ErrorKind::configuration,
@@ -230,6 +317,12 @@ Result<> upgrade(SqlSession& session, const ServerFacts& facts, const InitFlags&
   }
   std::printf("%s is upgraded from version %d to %d\n", where.c_str(), *version,
               kDeadLetterSchemaVersion);
+  return {};
+}
+
+Result<> print_script(const PipelineConfig& pipeline, const InitOptions& options) {
+  OUTRIDER_TRY(const std::string script, init_sql(pipeline, options));
+  std::fputs(script.c_str(), stdout);
   return {};
 }
 
@@ -266,49 +359,41 @@ Result<> init_command(const LoadRequest& request, const InitFlags& flags) {
   InitOptions options;
   options.role = flags.role;
   options.event_trigger = !flags.no_event_trigger;
-  std::unique_ptr<SqlSession> session;
+  if (conninfo.empty()) {
+    if (!flags.upgrade && !flags.apply) return print_script(pipeline, options);
+    return fail(
+        ErrorKind::configuration,
+        std::string(flags.upgrade ? "--upgrade" : "--apply") + " needs a database to connect to",
+        "give --dsn, or -c with a file whose pipeline has source.dsn");
+  }
+  auto opened = SqlSession::open(conninfo, {.application_name = kName});
+  if (!opened) {
+    return fail(flags.dsn.empty() ? with_administrator_hint(std::move(opened).error(), flags)
+                                  : std::move(opened).error());
+  }
+  SqlSession& session = **opened;
+  if (flags.upgrade) return upgrade(session, flags);
   ServerFacts facts;
-  if (!conninfo.empty()) {
-    auto opened = SqlSession::open(conninfo, {.application_name = kName});
-    if (!opened) {
-      return fail(flags.dsn.empty() ? with_administrator_hint(std::move(opened).error(), flags)
-                                    : std::move(opened).error());
-    }
-    session = std::move(*opened);
-    OUTRIDER_TRY(const QueryResult rows, session->query(server_statement(kName)));
-    take_server(rows, facts);
-    options.database = facts.database;
-    options.wal_level = facts.wal_level;
-    // A row that is hidden from the role, or a server without the setting: not known.
-    const auto libraries = split_setting_list(facts.output_plugin_libraries.value_or(""));
-    const bool allowed =
-        std::find(libraries.begin(), libraries.end(), "wal2json") != libraries.end();
-    options.plugin = allowed ? Plugin::wal2json : Plugin::pgoutput;
+  OUTRIDER_TRY(read_catalogue(session, pipeline, facts));
+  options.database = facts.database;
+  OUTRIDER_TRY(std::vector<QualifiedName> tables, parse_table_names(pipeline.outbox.tables));
+  const SlotChoice choice(pipeline, facts, std::move(tables));
+  OUTRIDER_TRY(choice.check_failover());
+  OUTRIDER_TRY(const bool polled, comes_from_polling(session, pipeline));
+  if (polled) {
+    options.create_slot = false;
+    std::printf(
+        "-- The table is set up for polling: its slot is left to outrider change-over --to wal.\n");
   }
-  if (flags.upgrade) {
-    if (session) return upgrade(*session, facts, flags);
-    return fail(ErrorKind::configuration, "--upgrade needs a database to connect to",
-                "give --dsn, or -c with a file whose pipeline has source.dsn");
+  if (flags.apply) return apply(session, pipeline, options, facts, choice, flags);
+  if (facts.wal_level != "logical" && pipeline.source.mode != SourceMode::polling) {
+    std::printf("-- wal_level is '%s' on this server. First %s.\n", facts.wal_level.c_str(),
+                setting_hint(facts, {"wal_level", "logical"}).c_str());
   }
-  if (session) {
-    OUTRIDER_TRY(const bool polled, comes_from_polling(*session, pipeline));
-    if (polled) {
-      options.create_slot = false;
-      std::printf(
-          "-- The table is set up for polling: its slot is left to outrider change-over --to "
-          "wal.\n");
-    }
-  }
-  if (!flags.apply) {
-    OUTRIDER_TRY(std::string script, init_sql(pipeline, options));
-    std::fputs(script.c_str(), stdout);
-    return {};
-  }
-  if (!session) {
-    return fail(ErrorKind::configuration, "--apply needs a database to connect to",
-                "give --dsn, or -c with a file whose pipeline has source.dsn");
-  }
-  return apply(*session, pipeline, options, facts, flags);
+  options.plugin = choice.for_script();
+  OUTRIDER_TRY(print_script(pipeline, options));
+  print_patroni_advice("-- ", pipeline, facts, options.plugin);
+  return {};
 }
 
 }  // namespace outrider

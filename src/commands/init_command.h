@@ -1,9 +1,9 @@
 // `outrider init`: print the SQL that prepares a database for the relay, or apply it.
 //
-// Printing connects only when a dsn is known, to learn the server's plugins and the database's
-// name. Applying looks first what is there and whether the rest can be done at all, then runs
-// statement after statement on one connection and says what each did. Blocks: it is a command of
-// its own, not part of the loop.
+// Printing connects only when a dsn is known, to choose the plugin and learn the database's name.
+// Applying looks first what is there, then tries the rest in one transaction, so that a refusal
+// leaves nothing half done; only the slot comes after it. Blocks: it is a command of its own, not
+// part of the loop.
 #pragma once
 
 #include <string>
@@ -23,7 +23,8 @@ struct InitFlags {
   std::vector<std::string> tables;
   bool apply = false;
   bool no_event_trigger = false;
-  bool upgrade = false;  ///< Of Outrider's own schema, instead of all the rest.
+  bool failover = false;  ///< Short for source.failover_slot.
+  bool upgrade = false;   ///< Of Outrider's own schema, instead of all the rest.
 };
 
 /// The configuration may be incomplete or not there: the defaults stand for what is missing.

@@ -57,7 +57,7 @@ Result<Found> look(SqlSession& session, const PipelineConfig& pipeline, bool tab
   const int version = found.server.version_num;
   OUTRIDER_TRY(rows, session.query(slot_statement(version, pipeline.source.slot)));
   take_slot(rows, found.server);
-  OUTRIDER_TRY(rows, session.query(doctor_slot_statement(version, pipeline.source.slot)));
+  OUTRIDER_TRY(rows, session.query(doctor_slot_statement(pipeline.source.slot)));
   take_doctor_slot(rows, found.more);
   OUTRIDER_TRY(rows, session.query(publication_statement(pipeline.source.publication)));
   found.has_publication = !rows.rows.empty();

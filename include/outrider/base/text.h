@@ -47,5 +47,7 @@ std::string replace_all(std::string_view text, std::string_view from, std::strin
 std::string quote_doubling(std::string_view text, char quote);
 /// In quotes, with a backslash before each quote or backslash inside, as libpq has it: 'it\'s'.
 std::string quote_escaping(std::string_view text, char quote);
+/// One word for a shell, in quotes unless it is plain.
+std::string shell_word(std::string_view word);
 
 }  // namespace outrider

@@ -27,12 +27,11 @@ struct LetterFacts {
   DeadLetterColumns columns;
 };
 
-/// A standby that source.dsn names beside the primary.
+/// A host that source.dsn names beside the primary.
 struct StandbyFacts {
-  std::optional<Error> unreachable;
-  int version_num = 0;
-  std::string host;
-  std::optional<SlotFacts> slot;
+  std::string address;  ///< host:port
+  std::optional<Error> unreachable = {};
+  std::optional<SlotFacts> slot = {};
 };
 
 struct DoctorInput {
@@ -45,6 +44,7 @@ struct DoctorInput {
   std::map<std::string, std::string> connection;
   std::optional<Error> server_fault;  ///< Not reached, or lost while it was asked.
   ServerFacts server;
+  std::string system_id;  ///< Empty if it is not known.
   DoctorFacts more;
   std::vector<QualifiedName> wanted;
   /// Of source.mode: polling; the first that is a fault, and the rest warnings.
@@ -53,7 +53,7 @@ struct DoctorInput {
   bool walsender_asked = false;
   std::optional<Error> walsender_fault;
   std::int64_t clock_ahead_ms = 0;  ///< The server's clock against this machine's.
-  std::optional<StandbyFacts> standby;
+  std::vector<StandbyFacts> standbys;
   std::optional<LetterFacts> letters;
 
   std::string bootstrap_servers;
@@ -68,6 +68,13 @@ struct DoctorInput {
 
 /// An error as an outcome: its hint is the fix, as exact SQL where it holds some.
 Outcome failed(const Error& error);
+
+/// Checks 34 and 36: whether the slot survives a failover (doctor_failover.cc).
+Outcome check_failover_slot(const DoctorInput& in);
+Outcome check_patroni(const DoctorInput& in);
+
+/// The plugin of the slot, or the one to create it with by hand.
+std::string slot_plugin(const DoctorInput& in);
 
 /// The statement within a hint, empty if there is none.
 std::string sql_of_hint(const std::string& hint);

@@ -14,7 +14,6 @@
 namespace outrider {
 namespace {
 
-constexpr int kHasFailover = 170000;
 constexpr std::int64_t kManyRows = 100'000;
 
 std::string slot_name(const DoctorInput& in) { return "slot \"" + in.pipeline.source.slot + "\""; }
@@ -23,26 +22,10 @@ std::string drop_sql(const DoctorInput& in) {
   return "SELECT pg_drop_replication_slot(" + quote_literal(in.pipeline.source.slot) + ")";
 }
 
-/// The tables that are there and can be read; a fault of one does not hide the others.
-std::vector<OutboxTable> good_tables(const DoctorInput& in, std::vector<Error>* faults) {
-  std::vector<OutboxTable> tables;
-  for (const QualifiedName& name : in.wanted) {
-    const std::vector<QualifiedName> one = {name};
-    auto judged =
-        check_tables({in.server, in.pipeline.source, in.pipeline.outbox, in.pipeline.route, one});
-    if (judged) {
-      tables.insert(tables.end(), judged->begin(), judged->end());
-    } else if (faults != nullptr) {
-      faults->push_back(judged.error());
-    }
-  }
-  return tables;
-}
-
 /// The plugin of the slot, or the one a new slot would get; its fault if it cannot be used.
 std::pair<StartPlan, std::optional<Error>> plugin_plan(const DoctorInput& in) {
   StartPlan plan;
-  auto chosen = choose_plugin(in.known(), good_tables(in, nullptr), std::nullopt, plan);
+  auto chosen = choose_plugin(in.known(), usable_tables(in.known()), std::nullopt, plan);
   return {plan, chosen ? std::nullopt : std::optional(chosen.error())};
 }
 
@@ -58,7 +41,9 @@ Plugin plugin_by_hand(const DoctorInput& in) {
 }
 
 std::string create_sql(const DoctorInput& in, Plugin plugin) {
-  const bool failover = in.more.failover;
+  const bool failover =
+      in.server.version_num >= kHasFailoverSlots &&
+      (in.pipeline.source.failover_slot || (in.server.slot && in.server.slot->failover));
   return "SELECT pg_create_logical_replication_slot(" + quote_literal(in.pipeline.source.slot) +
          ", " + quote_literal(to_string(plugin)) + (failover ? ", false, false, true)" : ")");
 }
@@ -85,7 +70,7 @@ Outcome slot_fits(const DoctorInput& in) {
   ServerFacts healthy = in.server;
   healthy.slot->wal_status = "reserved";
   healthy.slot->invalidation_reason.clear();
-  healthy.slot->synced = healthy.slot->temporary = false;
+  healthy.in_recovery = healthy.slot->temporary = false;
   healthy.slot->active = true;
   const Case known{healthy, in.pipeline.source, in.pipeline.outbox, in.pipeline.route, in.wanted};
   if (auto judged = check_slot(known); !judged) return failed(judged.error());
@@ -117,7 +102,7 @@ Outcome slot_health(const DoctorInput& in) {
                      size_text(in.more.unconfirmed_bytes) + " of it not confirmed";
   if (slot.wal_status == "lost" || !slot.invalidation_reason.empty()) {
     ServerFacts facts = in.server;
-    facts.slot->synced = facts.slot->temporary = false;
+    facts.in_recovery = facts.slot->temporary = false;
     const Case known{facts, in.pipeline.source, in.pipeline.outbox, in.pipeline.route, in.wanted};
     Outcome outcome{Verdict::fail, slot_name(in) + " was invalidated by the server"};
     if (auto judged = check_slot(known); !judged) outcome.found = judged.error().message;
@@ -137,73 +122,6 @@ Outcome slot_health(const DoctorInput& in) {
   if (in.more.safe_wal_bytes)
     told += ", lost after " + size_text(*in.more.safe_wal_bytes) + " more";
   return passed(told);
-}
-
-Outcome synced_copy(const StandbyFacts& standby, const DoctorInput& in) {
-  const std::string there = slot_name(in) + " on standby \"" + standby.host + "\"";
-  if (!standby.slot) {
-    return {Verdict::fail,
-            there + " is not there: a failover loses it",
-            {FixKind::none,
-             {},
-             "on the standby set sync_replication_slots = on, hot_standby_feedback = on, "
-             "primary_slot_name, and a dbname in primary_conninfo"}};
-  }
-  if (!standby.slot->synced) {
-    return {Verdict::fail,
-            there + " is a slot of its own and no copy of the primary's",
-            {FixKind::none, {}, "on the standby drop it: " + drop_sql(in)}};
-  }
-  if (standby.slot->temporary) {
-    return {Verdict::fail,
-            there + " is synced but still temporary: a failover loses it",
-            {FixKind::none,
-             {},
-             "wait until the slot on the primary has moved past the copy's position: write an "
-             "event, let the relay confirm it, then run outrider doctor again"}};
-  }
-  if (standby.slot->wal_status == "lost" || !standby.slot->invalidation_reason.empty()) {
-    return {
-        Verdict::fail,
-        there + " is invalidated",
-        {FixKind::none, {}, "on the standby drop it, so that it is copied anew: " + drop_sql(in)}};
-  }
-  return passed(there + " is synced and not temporary");
-}
-
-Outcome failover_slot(const DoctorInput& in) {
-  if (in.server.version_num < kHasFailover) {
-    return skipped("failover slots came with PostgreSQL 17");
-  }
-  if (!in.server.slot) return skipped(kNoSlot);
-  if (in.server.in_recovery) {
-    return in.server.slot->synced
-               ? synced_copy({{}, in.server.version_num, "source.dsn", in.server.slot}, in)
-               : skipped("the slot is a standby's own");
-  }
-  if (in.standby && !in.standby->unreachable && in.more.failover) {
-    return synced_copy(*in.standby, in);
-  }
-  if (in.more.failover) {
-    const std::string why =
-        in.standby ? in.standby->unreachable->message : "source.dsn names no other host";
-    return {Verdict::warn,
-            slot_name(in) + " is a failover slot; its copy could not be looked at: " + why,
-            {FixKind::none,
-             {},
-             "name primary and standby in source.dsn, with "
-             "target_session_attrs=read-write"}};
-  }
-  if (in.more.physical_slots == 0 && !in.standby) {
-    return skipped("no standby is known, and the slot is no failover slot");
-  }
-  return {Verdict::warn,
-          slot_name(in) + " is no failover slot: the promotion of a standby loses it",
-          {FixKind::shell,
-           "psql -d 'dbname=" + in.server.database +
-               " replication=database' -c 'ALTER_REPLICATION_SLOT " +
-               quote_identifier(in.pipeline.source.slot) + " (FAILOVER true)'",
-           "with the relay stopped, as a role with REPLICATION, at the primary"}};
 }
 
 Outcome plugin_usable(const DoctorInput& in) {
@@ -237,7 +155,7 @@ bool messages_only(const DoctorInput& in) {
 Outcome outbox_tables(const DoctorInput& in) {
   if (messages_only(in)) return passed("none is needed: events are logical messages");
   std::vector<Error> faults;
-  const std::vector<OutboxTable> tables = good_tables(in, &faults);
+  const std::vector<OutboxTable> tables = usable_tables(in.known(), &faults);
   if (faults.empty() && !tables.empty()) {
     std::vector<std::string> names;
     for (const OutboxTable& table : tables) names.push_back(quote_table_name(table.facts->name));
@@ -262,7 +180,7 @@ Outcome outbox_tables(const DoctorInput& in) {
 Outcome publication(const DoctorInput& in) {
   const auto [plan, fault] = plugin_plan(in);
   if (plan.plugin != Plugin::pgoutput) return skipped("wal2json reads no publication");
-  const std::vector<OutboxTable> tables = good_tables(in, nullptr);
+  const std::vector<OutboxTable> tables = usable_tables(in.known());
   if (tables.empty() && !messages_only(in)) {
     return skipped("not looked at: no outbox table is there (40)");
   }
@@ -426,8 +344,9 @@ constexpr std::array kSlotRows = {
     CheckRow{31, kSlot, "slot fits", slot_fits, Needs::slot},
     CheckRow{32, kSlot, "slot is free", slot_free, Needs::slot},
     CheckRow{33, kSlot, "slot is healthy", slot_health, Needs::slot},
-    CheckRow{34, kSlot, "failover slot", failover_slot, Needs::server},
+    CheckRow{34, kSlot, "failover slot", check_failover_slot, Needs::server},
     CheckRow{35, kSlot, "output plugin", plugin_usable, Needs::server},
+    CheckRow{36, kSlot, "Patroni keeps the slot", check_patroni, Needs::server},
 };
 
 constexpr std::array kOutboxRows = {
@@ -441,6 +360,10 @@ constexpr std::array kOutboxRows = {
 };
 
 }  // namespace
+
+std::string slot_plugin(const DoctorInput& in) {
+  return in.server.slot ? in.server.slot->plugin : to_string(plugin_by_hand(in));
+}
 
 std::span<const CheckRow> slot_checks() { return kSlotRows; }
 std::span<const CheckRow> outbox_checks() { return kOutboxRows; }

@@ -5,6 +5,7 @@
 #include <memory>
 #include <utility>
 
+#include "commands/forget_command.h"
 #include "outrider/base/text.h"
 #include "outrider/config/secrets.h"
 #include "outrider/debezium/outbox_columns.h"
@@ -53,8 +54,8 @@ class Reader {
   Result<> clock(SqlSession& session);
   Result<> more(SqlSession& session, const std::string& statement, Take take);
   void walsender(const std::string& conninfo);
-  void standby(const std::map<std::string, std::string>& parameters);
-  Result<> read_standby(SqlSession& session, StandbyFacts& facts) const;
+  void standbys(const std::map<std::string, std::string>& parameters);
+  Result<bool> read_standby(const std::string& conninfo, StandbyFacts& facts) const;
   void letters(SqlSession* of_source);
   Result<> read_letters(SqlSession& session, LetterFacts& facts) const;
   KafkaQuestion question(ProducerSettings settings) const;
@@ -128,9 +129,12 @@ void Reader::postgres() {
   }
   auto read = read_catalogue(**session, in_.pipeline, in_.server);
   if (read) read = clock(**session);
-  if (read) {
-    read = more(**session, doctor_slot_statement(in_.server.version_num, in_.pipeline.source.slot),
-                take_doctor_slot);
+  if (read) in_.system_id = system_identifier_of(**session);
+  const bool reads_wal = !polls(in_.pipeline) && in_.server.wal_level == "logical";
+  if (read && reads_wal) {
+    // Only adds an estimate to one check, so a server may refuse it.
+    static_cast<void>(more(**session, doctor_wal_rate_statement(), take_doctor_wal_rate));
+    read = more(**session, doctor_slot_statement(in_.pipeline.source.slot), take_doctor_slot);
   }
   if (read && !in_.wanted.empty()) {
     read = more(**session, doctor_tables_statement(in_.wanted), take_doctor_tables);
@@ -144,9 +148,9 @@ void Reader::postgres() {
   if (read) read = polling(**session);
   if (!read) in_.server_fault = std::move(read).error();
   letters(session->get());
-  if (in_.server_fault) return;
+  if (in_.server_fault || !reads_wal) return;
   if (in_.server.may_replicate) walsender(*conninfo);
-  standby(*parameters);
+  if (!in_.server.in_recovery) standbys(*parameters);
 }
 
 void Reader::walsender(const std::string& conninfo) {
@@ -161,35 +165,38 @@ void Reader::walsender(const std::string& conninfo) {
   }
 }
 
-void Reader::standby(const std::map<std::string, std::string>& parameters) {
-  const auto hosts = parameters.find("host");
-  if (in_.server.in_recovery || hosts == parameters.end() ||
-      hosts->second.find(',') == std::string::npos) {
-    return;
+// libpq pairs the lists of host, hostaddr and port by position; a single port counts for all.
+void Reader::standbys(const std::map<std::string, std::string>& parameters) {
+  std::map<std::string, std::vector<std::string_view>> lists;
+  std::size_t count = 0;
+  for (const char* name : {"host", "hostaddr", "port"}) {
+    if (const auto list = parameters.find(name); list != parameters.end()) {
+      lists[name] = split_at(list->second, ',');
+      count = std::max(count, lists[name].size());
+    }
   }
-  std::map<std::string, std::string> other = parameters;
-  other["target_session_attrs"] = "standby";
-  StandbyFacts facts;
-  auto session = SqlSession::open(conninfo_of(other), {.application_name = kName});
-  if (!session) {
-    facts.unreachable = std::move(session).error();
-  } else if (auto read = read_standby(**session, facts); !read) {
-    facts.unreachable = std::move(read).error();
+  for (std::size_t i = 0; count > 1 && i < count; ++i) {
+    std::map<std::string, std::string> one = parameters;
+    one["target_session_attrs"] = "any";
+    for (const auto& [name, items] : lists) one[name] = items[std::min(i, items.size() - 1)];
+    StandbyFacts facts{one[lists.contains("host") ? "host" : "hostaddr"]};
+    if (lists.contains("port")) facts.address += ":" + one["port"];
+    Result<bool> is_standby = read_standby(conninfo_of(one), facts);
+    if (!is_standby) facts.unreachable = is_standby.error();
+    if (is_standby.value_or(true)) in_.standbys.push_back(std::move(facts));
   }
-  in_.standby = std::move(facts);
 }
 
-Result<> Reader::read_standby(SqlSession& session, StandbyFacts& facts) const {
-  facts.host = session.host();
+Result<bool> Reader::read_standby(const std::string& conninfo, StandbyFacts& facts) const {
+  OUTRIDER_TRY(const auto session, SqlSession::open(conninfo, {.application_name = kName}));
   ServerFacts server;
-  OUTRIDER_TRY(const QueryResult rows, session.query(server_statement(kName)));
+  OUTRIDER_TRY(const QueryResult rows, session->query(server_statement(kName)));
   take_server(rows, server);
-  facts.version_num = server.version_num;
   OUTRIDER_TRY(const QueryResult slot,
-               session.query(slot_statement(server.version_num, in_.pipeline.source.slot)));
+               session->query(slot_statement(server.version_num, in_.pipeline.source.slot)));
   take_slot(slot, server);
   facts.slot = server.slot;
-  return {};
+  return server.in_recovery;
 }
 
 void Reader::letters(SqlSession* of_source) {
@@ -242,6 +249,7 @@ KafkaQuestion Reader::question(ProducerSettings settings) const {
   }
   question.dead_letter_topic = in_.pipeline.dead_letters.topic;
   question.positions = stores_positions(in_.pipeline);
+  question.slot = {in_.system_id, in_.server.database, in_.pipeline.source.slot, 0};
   return question;
 }
 

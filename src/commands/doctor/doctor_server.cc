@@ -8,7 +8,7 @@
 #include "commands/doctor/doctor_check.h"
 #include "commands/doctor/doctor_input.h"
 #include "outrider/route/outbox_layout.h"
-#include "postgres/client/sql_text.h"
+#include "postgres/preflight/platform.h"
 
 namespace outrider {
 namespace {
@@ -19,8 +19,13 @@ constexpr std::int64_t kKeepAdvisedGb = 10;
 constexpr std::int64_t kSenderTimeoutLongMs = 300'000;
 constexpr int kHasIdleTimeout = 180000;
 
-Outcome from(const Result<>& judged, std::string found) {
-  return judged ? passed(std::move(found)) : failed(judged.error());
+Fix setting_fix(const DoctorInput& in, const SettingChange& change, const std::string& note) {
+  const std::string command = setting_command(in.server, change);
+  if (command.empty()) {
+    const std::string more = change.needs_restart || note.empty() ? "" : "; " + note;
+    return {FixKind::none, {}, setting_hint(in.server, change) + more};
+  }
+  return {in.server.platform == Platform::patroni ? FixKind::shell : FixKind::sql, command, note};
 }
 
 // Configuration --------------------------------------------------------------------------------
@@ -137,21 +142,18 @@ Outcome version(const DoctorInput& in) {
 }
 
 Outcome wal_level(const DoctorInput& in) {
-  Outcome outcome = from(check_wal_level(in.server), "logical");
-  if (outcome.verdict == Verdict::fail) {
-    outcome.fix.note = "restart PostgreSQL afterwards";
-  }
-  return outcome;
+  const Result<> checked = check_wal_level(in.server);
+  if (checked) return passed("logical");
+  return {Verdict::fail, checked.error().message,
+          setting_fix(in, {"wal_level", "logical"}, "restart PostgreSQL afterwards")};
 }
 
 Outcome role(const DoctorInput& in) {
   const std::string name = "role \"" + in.server.role + "\"";
   if (!in.server.may_replicate) {
-    Fix fix{FixKind::sql, "ALTER ROLE " + quote_identifier(in.server.role) + " REPLICATION", {}};
-    if (in.server.lends_replication) {
-      fix.text = "GRANT rds_replication TO " + quote_identifier(in.server.role);
-    }
-    return {Verdict::fail, name + " lacks the REPLICATION attribute", std::move(fix)};
+    return {Verdict::fail,
+            name + " lacks the REPLICATION attribute",
+            {FixKind::sql, grant_replication_sql(in.server), {}}};
   }
   if (in.server.is_superuser) {
     return {Verdict::warn,
@@ -162,7 +164,10 @@ Outcome role(const DoctorInput& in) {
 }
 
 Outcome walsender(const DoctorInput& in) {
-  if (!in.walsender_asked) return skipped("not looked at: the role may not replicate (13)");
+  if (!in.walsender_asked) {
+    return skipped(in.server.may_replicate ? "not looked at: wal_level is not logical (12)"
+                                           : "not looked at: the role may not replicate (13)");
+  }
   if (!in.walsender_fault) return passed("opened, and closed again");
   Outcome outcome = failed(*in.walsender_fault);
   if (outcome.fix.note.empty() && outcome.fix.text.empty()) {
@@ -176,10 +181,9 @@ Outcome senders(const DoctorInput& in) {
   const std::string used = std::to_string(in.server.senders_used) + " of " + std::to_string(most) +
                            " walsenders are in use";
   if (in.server.senders_used < most) return passed(used);
-  return {Verdict::fail,
-          used + " (max_wal_senders)",
-          {FixKind::sql, "ALTER SYSTEM SET max_wal_senders = " + std::to_string(most + 4),
-           "restart PostgreSQL afterwards"}};
+  return {Verdict::fail, used + " (max_wal_senders)",
+          setting_fix(in, {"max_wal_senders", std::to_string(most + 4)},
+                      "restart PostgreSQL afterwards")};
 }
 
 Outcome slots(const DoctorInput& in) {
@@ -187,10 +191,9 @@ Outcome slots(const DoctorInput& in) {
   const std::string used = std::to_string(in.server.slots_used) + " of " + std::to_string(most) +
                            " replication slots are in use";
   if (in.server.slot || in.server.slots_used < most) return passed(used);
-  return {Verdict::fail,
-          used + " (max_replication_slots)",
-          {FixKind::sql, "ALTER SYSTEM SET max_replication_slots = " + std::to_string(most + 4),
-           "restart PostgreSQL afterwards, or drop a slot that nobody needs"}};
+  return {Verdict::fail, used + " (max_replication_slots)",
+          setting_fix(in, {"max_replication_slots", std::to_string(most + 4)},
+                      "restart PostgreSQL afterwards, or drop a slot that nobody needs")};
 }
 
 Outcome synchronous(const DoctorInput& in) {
@@ -258,11 +261,10 @@ std::string lasting(const DoctorInput& in, std::int64_t keep_bytes) {
 Outcome keep_size(const DoctorInput& in) {
   const std::int64_t keep = in.server.max_slot_wal_keep_mb;
   const std::int64_t advised_mb = std::max(kKeepAdvisedGb * 1'024, 4 * in.more.max_wal_size_mb);
-  const Fix fix{FixKind::sql,
-                "ALTER SYSTEM SET max_slot_wal_keep_size = '" + std::to_string(advised_mb / 1'024) +
-                    "GB'; SELECT pg_reload_conf()",
-                "choose a limit above the WAL of the longest outage you want to survive, and with "
-                "room for it on the disk"};
+  const Fix fix =
+      setting_fix(in, {"max_slot_wal_keep_size", std::to_string(advised_mb / 1'024) + "GB", false},
+                  "choose a limit above the WAL of the longest outage you want to survive, and "
+                  "with room for it on the disk");
   if (keep < 0) {
     return {Verdict::warn,
             "max_slot_wal_keep_size is unlimited: no outage loses the slot, but one that is long "
@@ -291,10 +293,7 @@ Outcome idle_timeout(const DoctorInput& in) {
   return {Verdict::warn,
           "idle_replication_slot_timeout is " + in.server.idle_slot_timeout +
               ": a relay that is stopped for longer loses its slot",
-          {FixKind::sql,
-           "ALTER SYSTEM SET idle_replication_slot_timeout = 0; SELECT "
-           "pg_reload_conf()",
-           {}}};
+          setting_fix(in, {"idle_replication_slot_timeout", "0", false}, {})};
 }
 
 Outcome sender_timeout(const DoctorInput& in) {

@@ -31,9 +31,6 @@ class SqlSession {
 
   Result<QueryResult> query(const std::string& sql);
 
-  /// Where the connection leads.
-  std::string host() const { return connection_->host(); }
-
  private:
   SqlSession() = default;
 

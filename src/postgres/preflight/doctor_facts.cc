@@ -6,11 +6,6 @@
 #include "postgres/client/sql_text.h"
 
 namespace outrider {
-namespace {
-
-constexpr int kHasFailover = 170000;
-
-}  // namespace
 
 std::string doctor_server_statement() {
   return "SELECT pg_catalog.current_setting('server_version') AS version, "
@@ -18,12 +13,11 @@ std::string doctor_server_statement() {
          "coalesce((SELECT ssl FROM pg_catalog.pg_stat_ssl WHERE pid = "
          "pg_catalog.pg_backend_pid()), false) AS tls, "
          "(SELECT setting FROM pg_catalog.pg_settings WHERE name = 'max_wal_size') "
-         "AS max_wal_size_mb, w.wal_bytes::bigint AS wal_bytes, "
-         "extract(epoch FROM pg_catalog.now() - w.stats_reset)::bigint AS wal_seconds, "
+         "AS max_wal_size_mb, "
          "(SELECT pg_catalog.count(*) FROM pg_catalog.pg_replication_slots "
          "WHERE slot_type = 'physical') AS physical_slots, "
          "pg_catalog.pg_has_role(CURRENT_USER, 'pg_read_all_settings', 'USAGE') "
-         "AS sees_all_settings FROM pg_catalog.pg_stat_wal w";
+         "AS sees_all_settings";
 }
 
 void take_doctor_server(const QueryResult& rows, DoctorFacts& facts) {
@@ -34,21 +28,31 @@ void take_doctor_server(const QueryResult& rows, DoctorFacts& facts) {
   facts.clock_ms = rows.number(0, "clock_ms").value_or(0);
   facts.tls = rows.text(0, "tls") == "t";
   facts.max_wal_size_mb = rows.number(0, "max_wal_size_mb").value_or(0);
-  facts.wal_bytes = rows.number(0, "wal_bytes").value_or(0);
-  facts.wal_seconds = rows.number(0, "wal_seconds").value_or(0);
   facts.physical_slots = rows.number(0, "physical_slots").value_or(0);
   facts.sees_all_settings = rows.text(0, "sees_all_settings") == "t";
 }
 
+std::string doctor_wal_rate_statement() {
+  return "SELECT wal_bytes::bigint AS wal_bytes, "
+         "extract(epoch FROM pg_catalog.now() - stats_reset)::bigint AS wal_seconds "
+         "FROM pg_catalog.pg_stat_wal";
+}
+
+void take_doctor_wal_rate(const QueryResult& rows, DoctorFacts& facts) {
+  if (rows.rows.empty()) {
+    return;
+  }
+  facts.wal_bytes = rows.number(0, "wal_bytes").value_or(0);
+  facts.wal_seconds = rows.number(0, "wal_seconds").value_or(0);
+}
+
 // The name of another role's session is hidden from a plain role (manual, "pg_stat_activity").
-std::string doctor_slot_statement(int version_num, const std::string& slot) {
+std::string doctor_slot_statement(const std::string& slot) {
   const std::string end = kWalEndSql;
   return "SELECT pg_catalog.pg_wal_lsn_diff(" + end +
          ", s.restart_lsn)::bigint AS retained_bytes, pg_catalog.pg_wal_lsn_diff(" + end +
          ", s.confirmed_flush_lsn)::bigint AS unconfirmed_bytes, "
-         "s.safe_wal_size AS safe_wal_bytes, " +
-         (version_num >= kHasFailover ? "s.failover" : "false") +
-         " AS failover, r.application_name AS holder, r.sync_state "
+         "s.safe_wal_size AS safe_wal_bytes, r.application_name AS holder, r.sync_state "
          "FROM pg_catalog.pg_replication_slots s "
          "LEFT JOIN pg_catalog.pg_stat_replication r ON r.pid = s.active_pid "
          "WHERE s.slot_name = " +
@@ -62,7 +66,6 @@ void take_doctor_slot(const QueryResult& rows, DoctorFacts& facts) {
   facts.retained_bytes = rows.number(0, "retained_bytes").value_or(0);
   facts.unconfirmed_bytes = rows.number(0, "unconfirmed_bytes").value_or(0);
   facts.safe_wal_bytes = rows.number(0, "safe_wal_bytes");
-  facts.failover = rows.text(0, "failover") == "t";
   facts.holder_application = rows.text(0, "holder");
   facts.holder_sync_state = rows.text(0, "sync_state");
 }

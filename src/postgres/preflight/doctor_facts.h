@@ -37,7 +37,6 @@ struct DoctorFacts {
   std::int64_t retained_bytes = 0;     ///< Of the slot.
   std::int64_t unconfirmed_bytes = 0;  ///< Of the slot.
   std::optional<std::int64_t> safe_wal_bytes;
-  bool failover = false;
   std::string holder_application;  ///< Empty: another role's, or nobody.
   std::string holder_sync_state;
 
@@ -46,10 +45,12 @@ struct DoctorFacts {
 };
 
 std::string doctor_server_statement();
-std::string doctor_slot_statement(int version_num, const std::string& slot);
+std::string doctor_wal_rate_statement();  ///< Aurora refuses it.
+std::string doctor_slot_statement(const std::string& slot);
 std::string doctor_tables_statement(const std::vector<QualifiedName>& tables);
 
 void take_doctor_server(const QueryResult& rows, DoctorFacts& facts);
+void take_doctor_wal_rate(const QueryResult& rows, DoctorFacts& facts);
 void take_doctor_slot(const QueryResult& rows, DoctorFacts& facts);
 void take_doctor_tables(const QueryResult& rows, DoctorFacts& facts);
 

@@ -2,6 +2,7 @@
 #include <algorithm>
 
 #include "postgres/client/sql_text.h"
+#include "postgres/preflight/platform.h"
 #include "postgres/preflight/preflight_judge.h"
 #include "postgres/replication/message_encoding.h"
 
@@ -12,6 +13,7 @@ namespace {
 constexpr int kOldestServer = 140000;
 constexpr int kDecodesPrepared = 150000;
 constexpr int kDecodesOnStandby = 160000;
+constexpr char kUsePrimary[] = "point source.dsn at the primary (target_session_attrs=read-write)";
 
 std::string drop_slot_sql(const std::string& slot) {
   return "SELECT pg_drop_replication_slot(" + quote_literal(slot) + ")";
@@ -79,6 +81,12 @@ std::string prevention(const std::string& reason) {
 
 Result<> check_slot_health(const SlotFacts& slot, const Case& known) {
   const std::string name = "replication slot \"" + known.source.slot + "\"";
+  // Its state says nothing of the primary's slot. A former primary keeps one that is not synced.
+  if ((slot.synced || slot.failover) && known.facts.in_recovery) {
+    return fail(ErrorKind::transient,
+                name + " on this standby is a synchronised copy, usable only after promotion",
+                kUsePrimary);
+  }
   if (slot.wal_status == "lost" || !slot.invalidation_reason.empty()) {
     const std::string why =
         slot.invalidation_reason.empty() ? "wal_status lost" : slot.invalidation_reason;
@@ -92,11 +100,6 @@ Result<> check_slot_health(const SlotFacts& slot, const Case& known) {
                     prevention(why),
                 "55000");
   }
-  if (slot.synced && known.facts.in_recovery) {
-    return fail(ErrorKind::transient,
-                name + " on this standby is a synchronised copy, usable only after promotion",
-                "point source.dsn at the primary (target_session_attrs=read-write)");
-  }
   if (slot.temporary) {
     return fail(ErrorKind::transient,
                 name + " exists as a temporary slot of another session (process " +
@@ -108,6 +111,38 @@ Result<> check_slot_health(const SlotFacts& slot, const Case& known) {
                 "remove it and let it be made again: " + drop_slot_sql(known.source.slot));
   }
   return {};
+}
+
+/// A limit of 0 is a setting to change; any other can pass when somebody else is done.
+Error used_up(const ServerFacts& facts, const std::string& what, const std::string& setting,
+              std::int64_t limit, const std::string& remedy, const char* sqlstate) {
+  const std::string raise = setting_hint(facts, {setting, std::to_string(limit + 4)});
+  if (limit == 0) {
+    return {ErrorKind::configuration, "the server allows no " + what + " (" + setting + " is 0)",
+            raise, sqlstate};
+  }
+  return {ErrorKind::transient,
+          "all " + std::to_string(limit) + " " + what + " are in use (" + setting + ")",
+          remedy + ", or " + raise, sqlstate};
+}
+
+void add_failover_warnings(const Case& known, StartPlan& plan) {
+  const ServerFacts& facts = known.facts;
+  if (known.source.failover_slot && facts.slot && !facts.slot->failover) {
+    plan.warnings.push_back("source.failover_slot is set, but replication slot \"" +
+                            known.source.slot +
+                            "\" was created without it; outrider doctor tells how to change it");
+  }
+  if (facts.in_recovery) {
+    plan.warnings.push_back(
+        "server is a standby: the slot is lost to the relay when it conflicts "
+        "with recovery, and nothing can be created there but slots");
+  }
+  if (facts.in_recovery && facts.platform == Platform::patroni) {
+    plan.warnings.push_back(
+        std::string("if this slot is Patroni's copy, the primary's slot retains WAL for ever: ") +
+        kUsePrimary);
+  }
 }
 
 /// Every shipped layout may have processed_at; the two others come only with polling.
@@ -131,7 +166,7 @@ Result<> check_wal_level(const ServerFacts& facts) {
   }
   return fail(ErrorKind::configuration,
               "wal_level is \"" + facts.wal_level + "\", logical decoding needs \"logical\"",
-              "run ALTER SYSTEM SET wal_level = 'logical' and restart PostgreSQL");
+              setting_hint(facts, {"wal_level", "logical"}));
 }
 
 Result<> check_server(const Case& known) {
@@ -151,7 +186,7 @@ Result<> check_server(const Case& known) {
   if (!facts.may_replicate) {
     return fail(ErrorKind::configuration,
                 "role \"" + facts.role + "\" lacks the REPLICATION attribute",
-                "run ALTER ROLE " + quote_identifier(facts.role) + " REPLICATION");
+                "run " + grant_replication_sql(facts));
   }
   if (facts.encoding == "SQL_ASCII") {
     return fail(ErrorKind::configuration,
@@ -171,21 +206,45 @@ Result<> check_synchronous(const Case& known) {
   return fail(synchronous_error(name, names));
 }
 
+// Transient: cluster managers and operators set such a list for a while, and the relay does no harm
+// as long as it stays away.
 Error synchronous_error(const std::string& application_name, const std::string& setting) {
-  return Error{ErrorKind::configuration,
+  return Error{ErrorKind::transient,
                "synchronous_standby_names = '" + setting + "' counts the relay (application_name " +
                    application_name +
                    ") as a synchronous standby: an outage of Kafka would hang every commit",
                "name the real standbys only, ALTER SYSTEM SET synchronous_standby_names = "
                "'FIRST 1 (standby_1, standby_2)'; SELECT pg_reload_conf() (an empty list if there "
-               "are none), and start the relay again",
+               "are none); Patroni's synchronous_mode_strict sets * until a replica is back",
                {}};
+}
+
+Result<> check_new_failover_slot(const ServerFacts& facts) {
+  if (facts.version_num < kHasFailoverSlots) {
+    return fail(ErrorKind::configuration,
+                "PostgreSQL " + std::to_string(facts.version_num / 10000) +
+                    " has no failover slots, they came with 17",
+                "leave out source.failover_slot (--failover); under Patroni, list an ordinary slot "
+                "under slots: instead");
+  }
+  if (facts.in_recovery) {
+    return fail(ErrorKind::transient, "a failover slot cannot be created on a standby",
+                kUsePrimary);
+  }
+  return {};
 }
 
 Result<> check_slot(const Case& known) {
   if (known.facts.slot) {
-    OUTRIDER_TRY(check_slot_fit(*known.facts.slot, known));
+    if (Result<> fits = check_slot_fit(*known.facts.slot, known); !fits) {
+      // If the relay has streamed, its own slot was replaced: waiting would hide the gap.
+      fits.error().stops = true;
+      return fits;
+    }
     return check_slot_health(*known.facts.slot, known);
+  }
+  if (known.source.failover_slot) {
+    OUTRIDER_TRY(check_new_failover_slot(known.facts));
   }
   if (!makes_slot(known.source)) {
     const char* plugin = known.source.plugin == PluginChoice::wal2json ? "wal2json" : "pgoutput";
@@ -202,21 +261,14 @@ Result<> check_slot(const Case& known) {
 Result<> check_capacity(const Case& known) {
   const ServerFacts& facts = known.facts;
   if (!facts.slot && facts.slots_used >= facts.slots_max) {
-    return fail(ErrorKind::configuration,
-                "all " + std::to_string(facts.slots_max) +
-                    " replication slots are in use (max_replication_slots)",
-                "drop one that nobody needs (SELECT slot_name, active FROM pg_replication_slots), "
-                "or run ALTER SYSTEM SET max_replication_slots = " +
-                    std::to_string(facts.slots_max + 4) + " and restart PostgreSQL",
-                "53400");
+    return fail(
+        used_up(facts, "replication slots", "max_replication_slots", facts.slots_max,
+                "drop one that nobody needs (SELECT slot_name, active FROM pg_replication_slots)",
+                "53400"));
   }
   if (facts.senders_used >= facts.senders_max) {
-    return fail(
-        ErrorKind::transient,
-        "all " + std::to_string(facts.senders_max) + " walsenders are in use (max_wal_senders)",
-        "wait for one to become free, or run ALTER SYSTEM SET max_wal_senders = " +
-            std::to_string(facts.senders_max + 4) + " and restart PostgreSQL",
-        "53300");
+    return fail(used_up(facts, "walsenders", "max_wal_senders", facts.senders_max,
+                        "wait for one to become free", "53300"));
   }
   return {};
 }
@@ -264,11 +316,7 @@ void add_warnings(const Case& known, StartPlan& plan) {
                             std::to_string(known.source.wal_sender_timeout_ms) +
                             " ms), which the relay's session uses instead");
   }
-  if (facts.in_recovery) {
-    plan.warnings.push_back(
-        "server is a standby: the slot is lost to the relay when it conflicts "
-        "with recovery, and nothing can be created there but slots");
-  }
+  add_failover_warnings(known, plan);
 }
 
 }  // namespace outrider

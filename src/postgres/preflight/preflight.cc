@@ -52,13 +52,16 @@ struct Preflight::Facts {
 };
 
 void Preflight::Facts::ask_objects(const SourceConfig& source) {
-  if (server.may_read_control) {
-    questions.push_back({control_statement(), take_control});
+  const bool streams = source.mode != SourceMode::polling;  // Polling also runs on PostgreSQL 12.
+  // No logical slot exists at a lower wal_level, where Aurora refuses the WAL functions.
+  if (streams && server.wal_level == "logical") {
+    questions.push_back({slot_statement(server.version_num, source.slot), take_slot});
   }
-  questions.push_back({slot_statement(server.version_num, source.slot), take_slot});
-  questions.push_back({publication_statement(source.publication), take_publication});
-  questions.push_back(
-      {published_tables_statement(server.version_num, source.publication), take_published_tables});
+  if (streams) {
+    questions.push_back({publication_statement(source.publication), take_publication});
+    questions.push_back({published_tables_statement(server.version_num, source.publication),
+                         take_published_tables});
+  }
   if (!wanted.empty()) {
     questions.push_back({tables_statement(wanted), take_tables});
   }

@@ -11,6 +11,7 @@
 #include <map>
 #include <memory>
 #include <optional>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -35,8 +36,6 @@ inline bool makes_slot(const SourceConfig& source) {
 /// What to do to begin streaming, once everything that can be judged beforehand is right.
 struct StartPlan {
   int server_version_num = 0;
-  std::string system_identifier;
-  std::uint32_t timeline = 0;
   std::string encoding;                      ///< Of the database.
   std::chrono::microseconds clock_ahead{0};  ///< The server's, of ours, when the stream starts.
   Plugin plugin = Plugin::pgoutput;
@@ -52,6 +51,7 @@ struct StartPlan {
   std::vector<std::string> statements;
 
   bool create_slot = false;
+  bool failover = false;     ///< A slot that is created is a failover slot.
   bool slot_active = false;  ///< Held by another process: wait as standby.
   int slot_active_pid = 0;
   Lsn confirmed_flush_lsn;                 ///< Of the existing slot.
@@ -65,7 +65,8 @@ struct StartPlan {
   /// The columns no event can do without, by outbox table: how PartitionMap knows a leaf that the
   /// catalogue does not. Names only, since their types may have been changed since.
   std::map<QualifiedName, std::vector<std::string>> event_columns;
-  bool follows_all_tables = false;  ///< wal2json sends every table: an outbox is partitioned.
+  std::set<std::string> used_columns;  ///< What a publication's column list must not omit.
+  bool follows_all_tables = false;     ///< wal2json sends every table: an outbox is partitioned.
 
   std::vector<std::string> warnings;  ///< Worth a log line each.
 };
@@ -83,7 +84,7 @@ class Preflight {
   void take(const QueryResult& rows);
 
   /// Errors: configuration or fatal, distinct per cause; transient for what heals by itself
-  /// (senders used up, a temporary slot of that name, a server in recovery that will be promoted).
+  /// (slots or senders used up, a temporary slot of that name, a standby, a synchronous relay).
   /// `instead` overrides what `automatic` would choose for a new slot (StartPlan::fallback_plugin).
   Result<StartPlan> judge(std::optional<Plugin> instead = std::nullopt) const;
 

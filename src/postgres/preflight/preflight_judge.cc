@@ -157,6 +157,20 @@ std::string allow_plugin_sql(const std::optional<std::string>& output_plugin_lib
          "; SELECT pg_reload_conf()";
 }
 
+std::vector<OutboxTable> usable_tables(const Case& known, std::vector<Error>* faults) {
+  std::vector<OutboxTable> tables;
+  for (const QualifiedName& name : known.wanted) {
+    const std::vector<QualifiedName> one = {name};
+    auto checked = check_tables({known.facts, known.source, known.outbox, known.route, one});
+    if (checked) {
+      tables.insert(tables.end(), checked->begin(), checked->end());
+    } else if (faults != nullptr) {
+      faults->push_back(checked.error());
+    }
+  }
+  return tables;
+}
+
 Result<> choose_plugin(const Case& known, const std::vector<OutboxTable>& tables,
                        std::optional<Plugin> instead, StartPlan& plan) {
   if (known.facts.slot) {
@@ -196,8 +210,6 @@ Result<> plan_stream(const Case& known, const std::vector<OutboxTable>& tables, 
 Result<StartPlan> judge_case(const Case& known, std::optional<Plugin> instead) {
   StartPlan plan;
   plan.server_version_num = known.facts.version_num;
-  plan.system_identifier = known.facts.system_identifier;
-  plan.timeline = known.facts.timeline;
   plan.encoding = known.facts.encoding;
   plan.output_plugin_libraries = known.facts.output_plugin_libraries;
   OUTRIDER_TRY(check_server(known));
@@ -211,6 +223,7 @@ Result<StartPlan> judge_case(const Case& known, std::optional<Plugin> instead) {
   OUTRIDER_TRY(check_capacity(known));
   OUTRIDER_TRY(plan_stream(known, tables, plan));
   plan.create_slot = !known.facts.slot;
+  plan.failover = known.source.failover_slot;
   if (known.facts.slot) {
     plan.slot_active = known.facts.slot->active;
     plan.slot_active_pid = known.facts.slot->active_pid;

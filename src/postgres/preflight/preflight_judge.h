@@ -37,10 +37,14 @@ struct OutboxTable {
 Result<> check_wal_level(const ServerFacts& facts);
 Result<> check_server(const Case& known);
 Result<> check_synchronous(const Case& known);
+Result<> check_new_failover_slot(const ServerFacts& facts);
 Result<> check_slot(const Case& known);
 Result<> check_capacity(const Case& known);
 
 Result<std::vector<OutboxTable>> check_tables(const Case& known);
+
+/// The tables that pass check_tables one by one; the errors of the others go to `faults`.
+std::vector<OutboxTable> usable_tables(const Case& known, std::vector<Error>* faults = nullptr);
 
 /// What is wrong with these tables under this plugin; nothing if all is well.
 std::optional<Error> plugin_obstacle(const Case& known, const std::vector<OutboxTable>& tables,

@@ -34,6 +34,30 @@ OutboxFacts* find_by_oid(ServerFacts& facts, const std::string& oid) {
   return nullptr;
 }
 
+std::string role_exists(std::string_view name) {
+  return "EXISTS (SELECT 1 FROM pg_catalog.pg_roles h WHERE h.rolname = " + quote_literal(name) +
+         ")";
+}
+
+// Patroni keeps a session open, and passes these settings on the command line of each server that
+// it starts. Managed services are known by their administrative roles.
+std::string platform_sql() {
+  return "CASE WHEN EXISTS (SELECT 1 FROM pg_catalog.pg_stat_get_activity(NULL) a"
+         " WHERE a.application_name IN ('Patroni', 'Patroni heartbeat', 'Patroni restapi'))"
+         " OR (SELECT pg_catalog.count(*) = 4 FROM pg_catalog.pg_settings"
+         " WHERE source = 'command line' AND name IN ('cluster_name', 'wal_log_hints',"
+         " 'track_commit_timestamp', 'max_locks_per_transaction')) THEN 'patroni' WHEN " +
+         role_exists("rds_replication") + " THEN 'rds' WHEN " + role_exists("cloudsqlsuperuser") +
+         " THEN 'cloud_sql' WHEN " + role_exists("azure_pg_admin") + " THEN 'azure' END";
+}
+
+Platform platform_named(const std::string& name) {
+  if (name == "patroni") return Platform::patroni;
+  if (name == "rds") return Platform::rds;
+  if (name == "cloud_sql") return Platform::cloud_sql;
+  return name == "azure" ? Platform::azure : Platform::plain;
+}
+
 }  // namespace
 
 // output_plugin_libraries is shown to members of pg_read_all_settings only, and current_setting()
@@ -57,14 +81,12 @@ std::string server_statement(const std::string& own_application_name) {
          "(r.rolsuper OR r.rolreplication OR EXISTS (SELECT 1 FROM pg_catalog.pg_roles h"
          " WHERE h.rolname = 'rds_replication' AND pg_catalog.pg_has_role(r.oid, h.oid, 'USAGE')))"
          " AS may_replicate, "
-         "r.rolsuper AS is_superuser, r.rolcreaterole AS may_create_role, "
-         "EXISTS (SELECT 1 FROM pg_catalog.pg_roles h WHERE h.rolname = 'rds_replication')"
-         " AS lends_replication, "
+         "r.rolsuper AS is_superuser, " +
+         role_exists("rds_replication") + " AS lends_replication, " + platform_sql() +
+         " AS platform, " + setting("cluster_name") +
+         " AS cluster_name, "
          "pg_catalog.has_database_privilege(pg_catalog.current_database(), 'CREATE')"
-         " AS may_create_in_database, "
-         "pg_catalog.has_function_privilege('pg_catalog.pg_control_system()', 'EXECUTE')"
-         " AND pg_catalog.has_function_privilege('pg_catalog.pg_control_checkpoint()', 'EXECUTE')"
-         " AS may_read_control, " +
+         " AS may_create_in_database, " +
          setting("synchronous_standby_names") + " AS synchronous_standby_names, " +
          setting("output_plugin_libraries") + " AS output_plugin_libraries, " +
          setting("wal_sender_timeout") + " AS wal_sender_timeout_ms, " +
@@ -90,31 +112,15 @@ void take_server(const QueryResult& rows, ServerFacts& facts) {
   facts.role = rows.text(0, "role");
   facts.may_replicate = flag(rows, 0, "may_replicate");
   facts.is_superuser = flag(rows, 0, "is_superuser");
-  facts.may_create_role = flag(rows, 0, "may_create_role");
+  facts.platform = platform_named(rows.text(0, "platform"));
+  facts.cluster_name = rows.text(0, "cluster_name");
   facts.lends_replication = flag(rows, 0, "lends_replication");
   facts.may_create_in_database = flag(rows, 0, "may_create_in_database");
-  facts.may_read_control = flag(rows, 0, "may_read_control");
   facts.synchronous_standby_names = rows.text(0, "synchronous_standby_names");
   facts.output_plugin_libraries = rows.value(0, "output_plugin_libraries");
   facts.wal_sender_timeout_ms = number(rows, 0, "wal_sender_timeout_ms");
   facts.max_slot_wal_keep_mb = number<std::int64_t>(rows, 0, "max_slot_wal_keep_mb", -1);
   facts.idle_slot_timeout = rows.text(0, "idle_slot_timeout");
-}
-
-// The control file's timeline is the last checkpoint's, which lags after a promotion; the name of
-// the WAL file being written has the present one.
-std::string control_statement() {
-  return "SELECT s.system_identifier, CASE WHEN pg_catalog.pg_is_in_recovery()"
-         " THEN c.timeline_id::text ELSE (('x' || pg_catalog.substr(pg_catalog.pg_walfile_name("
-         "pg_catalog.pg_current_wal_insert_lsn()), 1, 8))::bit(32)::bigint)::text END AS timeline "
-         "FROM pg_catalog.pg_control_system() s, pg_catalog.pg_control_checkpoint() c";
-}
-
-void take_control(const QueryResult& rows, ServerFacts& facts) {
-  if (!rows.rows.empty()) {
-    facts.system_identifier = rows.text(0, "system_identifier");
-    facts.timeline = number<std::uint32_t>(rows, 0, "timeline");
-  }
 }
 
 std::string slot_statement(int version_num, const std::string& slot) {
@@ -128,8 +134,10 @@ std::string slot_statement(int version_num, const std::string& slot) {
          "wal_status, " +
          std::string(version_num >= 140000 ? "two_phase" : "false") + " AS two_phase, " +
          std::string(kWalEndSql) + " AS server_wal_end, " + invalidation +
-         " AS invalidation_reason, " + (version_num >= 170000 ? "synced" : "false") +
-         " AS synced FROM pg_catalog.pg_replication_slots WHERE slot_name = " + quote_literal(slot);
+         " AS invalidation_reason, " +
+         (version_num >= kHasFailoverSlots ? "synced AS synced, failover"
+                                           : "false AS synced, false AS failover") +
+         " FROM pg_catalog.pg_replication_slots WHERE slot_name = " + quote_literal(slot);
 }
 
 void take_slot(const QueryResult& rows, ServerFacts& facts) {
@@ -150,6 +158,7 @@ void take_slot(const QueryResult& rows, ServerFacts& facts) {
   slot.wal_status = rows.text(0, "wal_status");
   slot.invalidation_reason = rows.text(0, "invalidation_reason");
   slot.synced = flag(rows, 0, "synced");
+  slot.failover = flag(rows, 0, "failover");
   facts.slot = slot;
 }
 

@@ -31,6 +31,7 @@ struct SlotFacts {
   std::string wal_status;           ///< reserved, extended, unreserved, lost.
   std::string invalidation_reason;  ///< From 17 on; 16 says only that it conflicts.
   bool synced = false;              ///< Copied from a primary (17 and later).
+  bool failover = false;            ///< To be copied to standbys (17 and later).
 };
 
 struct PublicationFacts {
@@ -68,8 +69,15 @@ struct OutboxFacts {
   std::vector<PartitionFacts> partitions;  ///< Or inheritance children, at any depth.
 };
 
+/// Who runs the server, as far as it changes our advice (platform.h).
+enum class Platform : std::uint8_t { plain, patroni, rds, cloud_sql, azure };
+
+inline constexpr int kHasFailoverSlots = 170000;
+
 struct ServerFacts {
   int version_num = 0;
+  Platform platform = Platform::plain;
+  std::string cluster_name;  ///< Under Patroni, its scope.
   std::string wal_level;
   std::int64_t slots_max = 0;
   std::int64_t slots_used = 0;
@@ -81,12 +89,8 @@ struct ServerFacts {
   std::string role;
   bool may_replicate = false;
   bool is_superuser = false;
-  bool may_create_role = false;
   bool lends_replication = false;  ///< The role rds_replication exists, which gives REPLICATION.
   bool may_create_in_database = false;
-  bool may_read_control = false;
-  std::string system_identifier;  ///< Empty when our role may not read it.
-  std::uint32_t timeline = 0;
   std::string synchronous_standby_names;
   std::optional<std::string> output_plugin_libraries;  ///< Nothing: absent, or hidden from us.
   std::int64_t wal_sender_timeout_ms = 0;
@@ -100,7 +104,6 @@ struct ServerFacts {
 };
 
 std::string server_statement(const std::string& own_application_name);
-std::string control_statement();
 std::string slot_statement(int version_num, const std::string& slot);
 std::string publication_statement(const std::string& publication);
 std::string published_tables_statement(int version_num, const std::string& publication);
@@ -109,7 +112,6 @@ std::string columns_statement(const std::vector<std::string>& oids);
 std::string partitions_statement(const std::vector<std::string>& oids);
 
 void take_server(const QueryResult& rows, ServerFacts& facts);
-void take_control(const QueryResult& rows, ServerFacts& facts);
 void take_slot(const QueryResult& rows, ServerFacts& facts);
 void take_publication(const QueryResult& rows, ServerFacts& facts);
 void take_published_tables(const QueryResult& rows, ServerFacts& facts);

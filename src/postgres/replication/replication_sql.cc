@@ -25,13 +25,13 @@ std::string start_replication_sql(const std::string& slot, Lsn from, const Start
 
 std::string create_slot_sql(const std::string& slot, const StartPlan& plan, bool temporary,
                             bool export_snapshot) {
-  const bool listed = plan.server_version_num >= kOptionListServer;
-  std::string snapshot = listed ? " (SNAPSHOT 'nothing')" : " NOEXPORT_SNAPSHOT";
-  if (export_snapshot) {
-    snapshot = listed ? " (SNAPSHOT 'export')" : " EXPORT_SNAPSHOT";
+  std::string options = export_snapshot ? " EXPORT_SNAPSHOT" : " NOEXPORT_SNAPSHOT";
+  if (plan.server_version_num >= kOptionListServer) {
+    options = std::string(" (SNAPSHOT ") + (export_snapshot ? "'export'" : "'nothing'") +
+              (plan.failover && !temporary ? ", FAILOVER true)" : ")");
   }
   return "CREATE_REPLICATION_SLOT " + quote_always(slot) + (temporary ? " TEMPORARY" : "") +
-         " LOGICAL " + quote_always(to_string(plan.plugin)) + snapshot;
+         " LOGICAL " + quote_always(to_string(plan.plugin)) + options;
 }
 
 std::string blockers_sql(int pid) {

@@ -280,7 +280,9 @@ InitStatement create_slot(const SourceConfig& source, const InitOptions& options
   return {InitPart::slot,
           "slot " + source.slot + ": from here on the server keeps WAL until the relay confirms it",
           "SELECT pg_catalog.pg_create_logical_replication_slot(" + name + ", " +
-              quote_literal(to_string(plugin)) + ")\nWHERE NOT EXISTS (SELECT " + there + ")",
+              quote_literal(to_string(plugin)) +
+              (source.failover_slot ? ", failover => true" : "") + ")\nWHERE NOT EXISTS (SELECT " +
+              there + ")",
           "SELECT 1 " + there, true};
 }
 
@@ -298,13 +300,6 @@ InitStatement grant_on(const QualifiedName& table, const std::string& role,
               " AND pg_catalog.to_regclass(" + quote_literal(name) +
               ") IS NOT NULL AND pg_catalog.has_table_privilege(r.oid, pg_catalog.to_regclass(" +
               quote_literal(name) + "), " + quote_literal(right) + ")"};
-}
-
-constexpr int kReplicationCanBeGiven = 160000;  ///< By others than superusers.
-
-bool needs(const std::vector<InitStatement>& missing, InitPart part) {
-  return std::any_of(missing.begin(), missing.end(),
-                     [part](const InitStatement& each) { return each.part == part; });
 }
 
 }  // namespace
@@ -379,55 +374,36 @@ Result<std::vector<InitStatement>> init_statements(const PipelineConfig& pipelin
   return statements;
 }
 
-Result<> check_init(const ServerFacts& facts, const std::vector<InitStatement>& missing) {
-  if (missing.empty()) {
-    return {};
+std::string privilege_needed(InitPart part, const std::string& database) {
+  switch (part) {
+    case InitPart::role:
+      return "CREATEROLE and, unless the table is polled, the right to give REPLICATION (a "
+             "superuser's before PostgreSQL 16); or create the relay's role by other means and "
+             "name it with --role, or pass --role ''";
+    case InitPart::schema:
+    case InitPart::publication:
+      return "CREATE on database \"" + database + "\" and, to publish a table, to own it";
+    case InitPart::slot:
+      return "REPLICATION; or run init again with the relay's own role, since the rest is there";
+    case InitPart::grant:
+    case InitPart::table:
+    case InitPart::functions:
+    case InitPart::dead_letters:
+    case InitPart::event_trigger:
+      break;
   }
-  if (needs(missing, InitPart::publication) || needs(missing, InitPart::slot)) {
-    OUTRIDER_TRY(check_wal_level(facts));
-  }
-  if (facts.is_superuser) {
-    return {};
-  }
-  std::vector<std::string> lacks;
-  if (needs(missing, InitPart::role)) {
-    if (facts.version_num < kReplicationCanBeGiven && !facts.lends_replication) {
-      lacks.emplace_back("SUPERUSER (to make a role with REPLICATION, before PostgreSQL 16)");
-    } else if (!facts.may_create_role) {
-      lacks.emplace_back("CREATEROLE");
-    }
-  }
-  if (needs(missing, InitPart::slot) && !facts.may_replicate) {
-    lacks.emplace_back("REPLICATION");
-  }
-  if ((needs(missing, InitPart::publication) || needs(missing, InitPart::schema)) &&
-      !facts.may_create_in_database) {
-    lacks.push_back("CREATE on database \"" + facts.database + "\"");
-  }
-  if (lacks.empty()) {
-    return {};
-  }
-  return fail(ErrorKind::configuration,
-              "role \"" + facts.role + "\" may not do this, it lacks " + join(lacks, " and "), {},
-              "42501");
+  return "CREATE on database \"" + database + "\" and on the schema, and to own what is there";
 }
 
 Result<std::string> init_sql(const PipelineConfig& pipeline, const InitOptions& options) {
   OUTRIDER_TRY(const std::vector<InitStatement> statements, init_statements(pipeline, options));
   std::string script =
-      "-- Prepares a database for Outrider. Run it with psql as a superuser, or (PostgreSQL 16 "
-      "and\n"
-      "-- later) as the owner of the database with CREATEROLE and REPLICATION. Every statement "
-      "can\n"
-      "-- be run again.\n";
+      "-- Prepares a database for Outrider. Run it with psql as a superuser, or as the owner of\n"
+      "-- the database with CREATEROLE and REPLICATION. Every statement can be run again.\n";
   if (pipeline.source.mode == SourceMode::polling) {
     script += "-- The table is polled: no slot is made, and wal_level does not matter.\n";
-  } else if (options.wal_level.empty() || options.wal_level == "logical") {
-    script += "-- wal_level must be 'logical'.\n";
   } else {
-    script += "-- wal_level is '" + options.wal_level +
-              "' on this server and must be 'logical' first: run ALTER SYSTEM SET wal_level =\n"
-              "-- 'logical' and restart PostgreSQL.\n";
+    script += "-- wal_level must be 'logical'.\n";
   }
   if (!pipeline.dead_letters.dsn.empty() && pipeline.dead_letters.topic.empty()) {
     script +=

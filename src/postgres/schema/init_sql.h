@@ -4,8 +4,7 @@
 // slot (a slot decodes with the publication as it was when the WAL was written). The slot comes
 // last and in a transaction of its own: the server refuses to make one in a transaction that has
 // written. Pure; errors are `configuration` (a table name that cannot be read, a server without
-// logical decoding, an administrator who may not do it). Runs as a superuser, or as what
-// check_init() asks for.
+// logical decoding). Who may run them differs between services, so they are tried, not predicted.
 #pragma once
 
 #include <cstdint>
@@ -15,13 +14,11 @@
 #include "outrider/base/result.h"
 #include "outrider/config/config.h"
 #include "postgres/preflight/preflight.h"
-#include "postgres/preflight/server_facts.h"
 
 namespace outrider {
 
 struct InitOptions {
   std::string database = {};            ///< For GRANT CONNECT; empty: leave the grant out.
-  std::string wal_level = {};           ///< The server's, for a note in the script; empty: unknown.
   std::string role = "outrider_relay";  ///< Empty: no role.
   Plugin plugin = Plugin::pgoutput;     ///< For the slot, where source.plugin is automatic.
   bool create_tables = true;            ///< Outbox tables that are missing, in the default layout.
@@ -69,9 +66,8 @@ std::string polled_present_sql(const QualifiedName& table);
 void add_polling_statements(const QualifiedName& table, const PipelineConfig& pipeline,
                             const std::string& role, std::vector<InitStatement>& statements);
 
-/// Whether the server and the connected role can run `missing`, the statements that are needed,
-/// to the end. Asked before the first, so that nothing is half done.
-Result<> check_init(const ServerFacts& facts, const std::vector<InitStatement>& missing);
+/// What a role needs for a statement of this part, and any way around it; for a hint.
+std::string privilege_needed(InitPart part, const std::string& database);
 
 /// All of them as a psql script.
 Result<std::string> init_sql(const PipelineConfig& pipeline, const InitOptions& options);

@@ -1,6 +1,6 @@
 """8: each set-up that cannot work is refused with its own message, the fix and exit code 78.
 
-What can heal (walsenders used up, a lock) is not an end: the relay waits, not ready, with the
+What can heal (slots or walsenders used up, a lock) is no end: the relay waits, not ready, with the
 reason. A plugin that the server refuses is replaced where the choice was left to the relay. A
 synchronous_standby_names that counts the relay does not hang the database's commits while the
 broker is down, whether it is set before the start or while the relay streams.
@@ -52,9 +52,8 @@ PGOUTPUT = {"plugin": "pgoutput", "create_publication": False}
 CASES = (
     Case("wal_level", ("wal_level", "ALTER SYSTEM SET wal_level = 'logical'"),
          settings={"wal_level": "replica"}),
-    Case("slots used up", ("replication slots are in use", "max_replication_slots"),
-         sql=PLAIN + "SELECT pg_create_physical_replication_slot('other');",
-         settings={"max_replication_slots": "1"}),
+    Case("no slots allowed", ("allows no replication slots", "max_replication_slots"),
+         settings={"max_replication_slots": "0"}),
     Case("plugin not in output_plugin_libraries",
          ("is not allowed", "ALTER SYSTEM SET output_plugin_libraries = 'pgoutput', "
           "'test_decoding', 'wal2json'; SELECT pg_reload_conf()"),
@@ -127,6 +126,7 @@ def prove(short):
             fault = _run(kafka, shared, number, case)
             if fault:
                 failures.append(f"{case.name}: {fault}")
+        _slots_used_up(kafka)
         _senders_used_up(kafka)
         _lock_held(kafka, shared)
         for reads_settings in (True, False):
@@ -200,6 +200,20 @@ def _receiver(cluster, name):
         "SELECT 1 FROM pg_stat_replication WHERE application_name = %s AND state = 'streaming'",
         (name,)), 15, "pg_receivewal")
     return process
+
+
+def _slots_used_up(kafka):
+    with PostgresCluster(settings={"max_replication_slots": "1"}) as cluster:
+        cluster.psql(PLAIN + "SELECT pg_create_physical_replication_slot('other');")
+        line = pipeline(cluster.dsn(), kafka.bootstrap_servers, topic="slots")
+        with Relay(line, log_format="json") as relay:
+            relay.start(wait_ready=False)
+            relay.wait_for_log("max_replication_slots", 15)
+            reason = _not_ready(relay, "max_replication_slots")
+            cluster.query("SELECT pg_drop_replication_slot('other')")
+            relay.wait_ready(30)
+            assert relay.stop() == 0
+        _show("slots used up", "waits, then healed", reason)
 
 
 def _senders_used_up(kafka):
@@ -298,10 +312,11 @@ def _synchronous(cluster, relay, names):
         took = _set_and_wait(cluster, relay, names, alone)
     _judge(commits, relay, f"synchronous_standby_names = {names}, set while it streams",
            None if alone else COMMIT_WHILE_S_MAX, f", {took:.1f} s after the reload")
+    relay.kill()
     cluster.set("synchronous_standby_names", names)
     with contextlib.nullcontext() if alone else _Commits(cluster) as commits:
         relay.start(wait_ready=False)
-        assert relay.wait(10) == EXIT_CONFIGURATION, relay.log_text()[-2000:]
+        _wait_left(cluster, relay)
         time.sleep(0.5)
     _judge(commits, relay, f"synchronous_standby_names = {names}, set before the start",
            COMMIT_BEFORE_S_MAX)
@@ -309,13 +324,23 @@ def _synchronous(cluster, relay, names):
     receiver.wait()
 
 
+def _wait_left(cluster, relay):
+    """Until the relay, alive, has no walsender and says why."""
+    def left():
+        assert relay.running(), relay.log_text()[-2000:]
+        return ("synchronous_standby_names" in relay.get("/readyz")[1]
+                and not cluster.slot("outrider")["active"])
+
+    cleanup.wait_until(left, 10, "the relay to leave the stream")
+
+
 def _set_and_wait(cluster, relay, names, alone):
-    """Set the list while commits go on; seconds until the relay has ended."""
+    """Set the list while commits go on; seconds until the relay has left the stream."""
     time.sleep(0.3)
     cluster.query(f"ALTER SYSTEM SET synchronous_standby_names = '{names}'")
     began = time.monotonic()
     cluster.reload()
-    assert relay.wait(10) == EXIT_CONFIGURATION, relay.log_text()[-2000:]
+    _wait_left(cluster, relay)
     took = time.monotonic() - began
     if alone:
         cluster.set("synchronous_standby_names", "")
@@ -327,8 +352,8 @@ def _judge(commits, relay, title, limit_s, more=""):
     figures = ""
     if commits:
         figures = f"; {commits.done} commits, slowest {commits.slowest_s * 1000:.0f} ms"
-    _show(f"{title}, broker down", f"{EXIT_CONFIGURATION}{more}{figures}", *_stop_reason(relay))
-    assert "synchronous_standby_names" in _stop_reason(relay)[0]
+    assert relay.running(), relay.log_text()[-2000:]
+    _show(f"{title}, broker down", f"waits{more}{figures}", relay.get("/readyz")[1].strip())
     assert not (commits and limit_s) or commits.slowest_s <= limit_s, (
         f"{title}: a commit took {commits.slowest_s:.1f} s")
 

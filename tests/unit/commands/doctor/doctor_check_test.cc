@@ -253,6 +253,11 @@ const Fault kFaults[] = {
      [](DoctorInput& in) { in.kafka.topics[0].in_sync_min = 1; }},
     {66, Verdict::warn, FixKind::shell, "cleanup.policy=compact",
      [](DoctorInput& in) { in.kafka.topics[1].compacts = false; }},
+    {60, Verdict::warn, FixKind::none, "",
+     [](DoctorInput& in) {
+       in.bootstrap_servers = "shop.servicebus.windows.net:9093";
+       in.kafka.compression = "lz4";
+     }},
     {67, Verdict::fail, FixKind::shell, "--operation Read --operation Write",
      [](DoctorInput& in) { in.kafka.topics[1].read = error_of("TOPIC_AUTHORIZATION_FAILED"); }},
 };
@@ -301,15 +306,34 @@ TEST(Doctor, ARelayThatHoldsItsSlotIsNoFault) {
 TEST(Doctor, AFailoverSlotIsRightOnlyWhereItsCopyIsSyncedAndNotTemporary) {
   DoctorInput in = good();
   in.server.version_num = 170011;
-  in.more.failover = true;
+  in.server.slot->failover = true;
   EXPECT_EQ(verdict_of(in, 34), Verdict::warn);  // No other host is known.
-  in.standby = StandbyFacts{{}, 170011, "b", in.server.slot};
-  in.standby->slot->synced = true;
+  in.standbys = {{"b", {}, in.server.slot}};
+  in.standbys[0].slot->synced = true;
   EXPECT_EQ(verdict_of(in, 34), Verdict::pass);
-  in.standby->slot->temporary = true;
+  in.standbys.push_back(in.standbys[0]);
+  in.standbys[1].slot->temporary = true;
   EXPECT_EQ(verdict_of(in, 34), Verdict::fail);
-  in.standby->slot.reset();
+  in.standbys[1].slot.reset();
   EXPECT_EQ(verdict_of(in, 34), Verdict::fail);
+}
+
+TEST(Doctor, UnderPatroniEveryStandbyNeedsACopyAndTheTwoKindsAreNotMixed) {
+  DoctorInput in = good();
+  in.server.version_num = 170011;
+  in.server.platform = Platform::patroni;
+  in.more.physical_slots = 2;
+  EXPECT_EQ(verdict_of(in, 34), Verdict::not_applicable);
+  EXPECT_EQ(verdict_of(in, 36), Verdict::warn);
+  in.standbys = {{"b", {}, in.server.slot}, {"c"}};
+  EXPECT_THAT(outcome_of(in, 36).found, HasSubstr("on standby \"c\" is not there"));
+  EXPECT_THAT(outcome_of(in, 36).fix.text, HasSubstr("slots.outrider={type: logical"));
+  in.standbys[1].slot = in.server.slot;
+  EXPECT_EQ(verdict_of(in, 36), Verdict::pass);
+  in.server.slot->failover = true;
+  in.standbys = {{"b"}};
+  EXPECT_THAT(outcome_of(in, 34).fix.text, HasSubstr("--pg sync_replication_slots=on"));
+  EXPECT_EQ(outcome_of(in, 36).fix.text, "");
 }
 
 TEST(Doctor, ATopicThatCanBeMadeIsNotMissed) {

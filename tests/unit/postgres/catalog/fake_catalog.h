@@ -47,6 +47,13 @@ inline Row healthy_catalog_row() {
           {"relpersistence", "p"},
           {"relispartition", "f"},
           {"type_xmin", "700"},
+          {"type_command", "2"},
+          {"written_with_indexes", "f"},
+          {"created_xmin", "700"},
+          {"schema_xmin", "700"},
+          {"other_slots", "f"},
+          {"publication_command", "0"},
+          {"member_command", "0"},
           {"publication", "16500"},
           {"publication_xmin", "710"},
           {"puballtables", "f"},
@@ -106,10 +113,10 @@ struct FakeCatalog {
                 {"role", "relay"},
                 {"may_replicate", "t"},
                 {"is_superuser", "f"},
-                {"may_create_role", "f"},
+                {"platform", std::nullopt},
+                {"cluster_name", ""},
                 {"lends_replication", "f"},
                 {"may_create_in_database", "t"},
-                {"may_read_control", "t"},
                 {"synchronous_standby_names", ""},
                 {"output_plugin_libraries", std::nullopt},
                 {"wal_sender_timeout_ms", "60000"},
@@ -134,7 +141,8 @@ struct FakeCatalog {
                {"wal_status", "reserved"},
                {"invalidation_reason", std::nullopt},
                {"two_phase", "f"},
-               {"synced", "f"}};
+               {"synced", "f"},
+               {"failover", "f"}};
   }
 
   void have_publication() {
@@ -167,9 +175,6 @@ struct FakeCatalog {
     };
     if (about("server_version_num")) {
       return rows_of({server});
-    }
-    if (about("pg_control_system")) {
-      return rows_of({{{"system_identifier", "7714043951656354439"}, {"timeline", "3"}}});
     }
     if (about("pg_publication_tables")) {
       return rows_of(published);

@@ -38,31 +38,24 @@ TEST(DoctorFacts, ReadsWhatTheServerSays) {
                                {"clock_ms", "1700000000123"},
                                {"tls", "t"},
                                {"max_wal_size_mb", "1024"},
-                               {"wal_bytes", "5000"},
-                               {"wal_seconds", std::nullopt},
                                {"physical_slots", "2"},
                                {"sees_all_settings", "f"}}}),
                      facts);
   EXPECT_EQ(facts.clock_ms, 1700000000123);
   EXPECT_TRUE(facts.tls);
+  take_doctor_wal_rate(rows_of({{{"wal_bytes", "5000"}, {"wal_seconds", std::nullopt}}}), facts);
+  EXPECT_EQ(facts.wal_bytes, 5000);
   EXPECT_EQ(facts.wal_seconds, 0);
   EXPECT_EQ(facts.physical_slots, 2);
   take_doctor_slot(rows_of({{{"retained_bytes", "10"},
                              {"unconfirmed_bytes", std::nullopt},
                              {"safe_wal_bytes", std::nullopt},
-                             {"failover", "t"},
                              {"holder", "psql"},
                              {"sync_state", "async"}}}),
                    facts);
   EXPECT_EQ(facts.retained_bytes, 10);
   EXPECT_FALSE(facts.safe_wal_bytes);
-  EXPECT_TRUE(facts.failover);
   EXPECT_EQ(facts.holder_application, "psql");
-}
-
-TEST(DoctorFacts, AsksForFailoverWhereItExists) {
-  EXPECT_EQ(doctor_slot_statement(160000, "s").find("s.failover"), std::string::npos);
-  EXPECT_NE(doctor_slot_statement(170000, "s").find("s.failover"), std::string::npos);
 }
 
 }  // namespace

@@ -174,21 +174,9 @@ TEST(PreflightPlan, RefusesAForeignTableThatIsAPartition) {
   EXPECT_NE(judged.error().message.find("public.outbox_1"), std::string::npos);
 }
 
-TEST(PreflightPlan, CarriesTheIdentityOfTheServer) {
+TEST(PreflightPlan, CarriesTheVersionOfTheServer) {
   FakeSetup setup;
-  const StartPlan plan = plan_of(setup);
-  EXPECT_EQ(plan.system_identifier, "7714043951656354439");
-  EXPECT_EQ(plan.timeline, 3U);
-  EXPECT_EQ(plan.server_version_num, 150020);
-}
-
-TEST(PreflightPlan, DoesNotAskForWhatItsRoleMayNotRead) {
-  FakeSetup setup;
-  setup.catalog.server["may_read_control"] = "f";
-  const StartPlan plan = plan_of(setup);
-  EXPECT_EQ(plan.system_identifier, "");
-  EXPECT_THAT(setup.catalog.asked, Not(Contains(HasSubstr("pg_control_system()  s"))));
-  EXPECT_THAT(setup.catalog.asked, Not(Contains(HasSubstr("FROM pg_catalog.pg_control_system"))));
+  EXPECT_EQ(plan_of(setup).server_version_num, 150020);
 }
 
 TEST(PreflightPlan, AsksEachVersionOnlyForColumnsItHas) {

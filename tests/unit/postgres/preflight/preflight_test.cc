@@ -54,12 +54,16 @@ const std::vector<RefusalCase>& server_cases() {
        kConfiguration, "has encoding LATIN1, which wal2json sends unconverted",
        "set source.plugin: pgoutput"},
       {"SynchronousForAll",
-       [](FakeSetup& s) { s.catalog.server["synchronous_standby_names"] = "*"; }, kConfiguration,
+       [](FakeSetup& s) { s.catalog.server["synchronous_standby_names"] = "*"; }, kTransient,
        "counts the relay (application_name outrider_orders) as a synchronous standby",
        "ALTER SYSTEM SET synchronous_standby_names = 'FIRST 1 (standby_1, standby_2)'"},
-      {"SlotsUsedUp", [](FakeSetup& s) { s.catalog.server["slots_used"] = "10"; }, kConfiguration,
+      {"SlotsUsedUp", [](FakeSetup& s) { s.catalog.server["slots_used"] = "10"; }, kTransient,
        "all 10 replication slots are in use (max_replication_slots)",
        "ALTER SYSTEM SET max_replication_slots = 14 and restart PostgreSQL"},
+      {"NoSendersAllowed", [](FakeSetup& s) { s.catalog.server["senders_max"] = "0"; },
+       kConfiguration, "the server allows no walsenders", "ALTER SYSTEM SET max_wal_senders = 4"},
+      {"FailoverSlotBefore17", [](FakeSetup& s) { s.source.failover_slot = true; }, kConfiguration,
+       "PostgreSQL 15 has no failover slots", "leave out source.failover_slot"},
       {"SendersUsedUp", [](FakeSetup& s) { s.catalog.server["senders_used"] = "10"; }, kTransient,
        "all 10 walsenders are in use (max_wal_senders)", "ALTER SYSTEM SET max_wal_senders = 14"},
       {"PluginNotListed",
@@ -147,6 +151,15 @@ const std::vector<RefusalCase>& slot_cases() {
          s.catalog.server["in_recovery"] = "t";
          s.catalog.have_slot("pgoutput");
          (*s.catalog.slot)["synced"] = "t";
+       },
+       kTransient, "usable only after promotion", "point source.dsn at the primary"},
+      {"SlotInvalidatedOnAFormerPrimary",
+       [](FakeSetup& s) {
+         s.catalog.server["version_num"] = "170004";
+         s.catalog.server["in_recovery"] = "t";
+         s.catalog.have_slot("pgoutput");
+         (*s.catalog.slot)["failover"] = "t";
+         (*s.catalog.slot)["wal_status"] = "lost";
        },
        kTransient, "usable only after promotion", "point source.dsn at the primary"},
       {"SlotNeverCompleted",

@@ -1,0 +1,161 @@
+// Checks 34 and 36: whether the standbys hold a copy of the slot that a failover can use.
+//
+// PostgreSQL copies failover slots, and Patroni copies the ordinary slots that it is told of.
+// Patroni's configuration cannot be read through SQL, so the copies are the evidence.
+#include <algorithm>
+#include <utility>
+
+#include "commands/doctor/doctor_check.h"
+#include "commands/doctor/doctor_input.h"
+#include "postgres/client/sql_text.h"
+#include "postgres/preflight/platform.h"
+
+namespace outrider {
+namespace {
+
+constexpr char kNameAllHosts[] =
+    "name the primary and every standby in source.dsn, with target_session_attrs=read-write";
+
+using CopyCheck = Outcome (*)(const StandbyFacts&, const DoctorInput&);
+
+std::string the_slot(const DoctorInput& in) { return "slot \"" + in.pipeline.source.slot + "\""; }
+
+std::string the_copy(const StandbyFacts& standby, const DoctorInput& in) {
+  return the_slot(in) + " on standby \"" + standby.address + "\"";
+}
+
+bool is_invalidated(const SlotFacts& slot) {
+  return slot.wal_status == "lost" || !slot.invalidation_reason.empty();
+}
+
+/// The first failure, or else the first warning, or else what was found on each standby.
+Outcome check_copies(const DoctorInput& in, CopyCheck check) {
+  std::vector<Outcome> outcomes;
+  for (const StandbyFacts& standby : in.standbys) {
+    if (standby.unreachable) {
+      outcomes.push_back(
+          {Verdict::warn,
+           the_copy(standby, in) + " could not be read: " + standby.unreachable->message,
+           {FixKind::none, {}, "run outrider doctor again when that host is back"}});
+    } else {
+      outcomes.push_back(check(standby, in));
+    }
+  }
+  for (const Verdict verdict : {Verdict::fail, Verdict::warn}) {
+    const auto found =
+        std::find_if(outcomes.begin(), outcomes.end(),
+                     [verdict](const Outcome& each) { return each.verdict == verdict; });
+    if (found != outcomes.end()) return *found;
+  }
+  return passed(join(outcomes, "; ", &Outcome::found));
+}
+
+Outcome synced_copy(const StandbyFacts& standby, const DoctorInput& in) {
+  const std::string copy = the_copy(standby, in);
+  const std::string drop =
+      "SELECT pg_drop_replication_slot(" + quote_literal(in.pipeline.source.slot) + ")";
+  if (!standby.slot) {
+    Fix fix{FixKind::none,
+            {},
+            "on the standby set sync_replication_slots = on, hot_standby_feedback = on, "
+            "primary_slot_name, and a dbname in primary_conninfo"};
+    if (in.server.platform == Platform::patroni) {
+      fix = {FixKind::shell, patroni_sync_slots_command(in.server), {}};
+    }
+    return {Verdict::fail, copy + " is not there: a failover loses it", std::move(fix)};
+  }
+  if (!standby.slot->synced) {
+    return {Verdict::fail,
+            copy + " is a slot of its own and no copy of the primary's",
+            {FixKind::none, {}, "on the standby drop it: " + drop}};
+  }
+  if (standby.slot->temporary) {
+    return {Verdict::fail,
+            copy + " is synced but still temporary: a failover loses it",
+            {FixKind::none,
+             {},
+             "wait until the slot on the primary has moved past the copy's position: write an "
+             "event, let the relay confirm it, then run outrider doctor again"}};
+  }
+  if (is_invalidated(*standby.slot)) {
+    return {Verdict::fail,
+            copy + " is invalidated",
+            {FixKind::none, {}, "on the standby drop it, so that it is copied anew: " + drop}};
+  }
+  return passed(copy + " is synced and not temporary");
+}
+
+Fix keep_slot(const DoctorInput& in, const std::string& note) {
+  return {FixKind::shell,
+          patroni_keep_slot_command(in.server, in.pipeline.source.slot, slot_plugin(in)), note};
+}
+
+Outcome patroni_copy(const StandbyFacts& standby, const DoctorInput& in) {
+  const std::string copy = the_copy(standby, in);
+  if (!standby.slot) {
+    return {Verdict::warn,
+            copy +
+                " is not there: a failover loses the slot, and Patroni drops it at the next "
+                "restart unless it is listed under slots: or ignore_slots:",
+            keep_slot(in, "Patroni then restarts each replica once, to copy the slot")};
+  }
+  if (is_invalidated(*standby.slot)) {
+    return {Verdict::warn,
+            copy + " is invalidated",
+            {FixKind::none, {}, "Patroni copies it again; see its log on that standby"}};
+  }
+  return passed(copy + " is at " + standby.slot->confirmed_flush_lsn.to_string());
+}
+
+}  // namespace
+
+Outcome check_failover_slot(const DoctorInput& in) {
+  const bool wanted = in.pipeline.source.failover_slot;
+  if (wanted && !in.server.slot) {
+    if (auto possible = check_new_failover_slot(in.server); !possible) {
+      return failed(possible.error());
+    }
+  }
+  if (in.server.version_num < kHasFailoverSlots) {
+    return skipped("failover slots came with PostgreSQL 17");
+  }
+  if (!in.server.slot) return skipped(kNoSlot);
+  if (in.server.in_recovery) {
+    return in.server.slot->synced ? synced_copy({"source.dsn", {}, in.server.slot}, in)
+                                  : skipped("the slot is a standby's own");
+  }
+  if (in.server.slot->failover) {
+    if (!in.standbys.empty()) return check_copies(in, synced_copy);
+    return {Verdict::warn,
+            the_slot(in) + " is a failover slot, and source.dsn names no standby to check",
+            {FixKind::none, {}, kNameAllHosts}};
+  }
+  if (!wanted && in.server.platform == Platform::patroni) {
+    return skipped("an ordinary slot, which is for Patroni to copy (36)");
+  }
+  if (!wanted && in.more.physical_slots == 0 && in.standbys.empty()) {
+    return skipped("no standby is known, and the slot is no failover slot");
+  }
+  return {Verdict::warn,
+          the_slot(in) + " is no failover slot: the promotion of a standby loses it",
+          {FixKind::shell, make_failover_slot_command(in.server, in.pipeline.source.slot),
+           "with the relay stopped, as a role with REPLICATION, at the primary"}};
+}
+
+Outcome check_patroni(const DoctorInput& in) {
+  if (in.server.platform != Platform::patroni) return skipped("Patroni does not run this server");
+  if (in.server.slot ? in.server.slot->failover : in.pipeline.source.failover_slot) {
+    return passed("Patroni 4.1 leaves a failover slot alone (34); do not list it under slots:");
+  }
+  if (!in.server.slot) {
+    return {Verdict::warn, "Patroni drops " + the_slot(in) + " unless it is listed under slots:",
+            keep_slot(in, "as soon as the slot exists, with the plugin that it then has")};
+  }
+  if (!in.standbys.empty()) return check_copies(in, patroni_copy);
+  return {Verdict::warn,
+          "Patroni drops " + the_slot(in) +
+              " unless it is listed under slots:, and source.dsn names no standby to show that",
+          keep_slot(in, std::string("unless it is listed; for a real check, ") + kNameAllHosts)};
+}
+
+}  // namespace outrider

@@ -1,0 +1,39 @@
+// Advice that depends on who runs the server: Patroni, a managed service, or its own administrator.
+//
+// ALTER SYSTEM is refused by managed services, and loses against Patroni's command line. run, init
+// and doctor all take their wording from here. Pure, and nothing fails.
+#pragma once
+
+#include <string>
+
+#include "postgres/preflight/server_facts.h"
+
+namespace outrider {
+
+struct SettingChange {
+  std::string name;
+  std::string value;
+  bool needs_restart = true;
+};
+
+/// SQL, or under Patroni a shell command; empty on a managed service.
+std::string setting_command(const ServerFacts& facts, const SettingChange& change);
+
+/// A sentence for a hint, on every platform.
+std::string setting_hint(const ServerFacts& facts, const SettingChange& change);
+
+/// The statement that lets the connected role replicate.
+std::string grant_replication_sql(const ServerFacts& facts);
+
+/// The shell command that lists an ordinary logical slot under Patroni's `slots:`. Patroni drops a
+/// slot that is not listed, and replaces one whose database or plugin differs from the entry.
+std::string patroni_keep_slot_command(const ServerFacts& facts, const std::string& slot,
+                                      const std::string& plugin);
+
+/// The shell command that makes PostgreSQL itself copy failover slots in a Patroni cluster.
+std::string patroni_sync_slots_command(const ServerFacts& facts);
+
+/// The shell command that turns an inactive slot into a failover slot.
+std::string make_failover_slot_command(const ServerFacts& facts, const std::string& slot);
+
+}  // namespace outrider
