@@ -103,7 +103,8 @@ BEGIN
       SELECT c.oid, c.relname, c.relkind, c.relpersistence, c.relispartition, n.nspname,
              format('%I.%I', n.nspname, c.relname) AS name, to_jsonb(r) AS listed,
              (pub.puballtables OR n.oid = ANY (schemas)) IS TRUE AS covered,
-             concat_ws(' ', n.xmin, r.oid, (SELECT xmin FROM pg_type WHERE oid = c.reltype)) AS trace
+             concat_ws(' ', n.xmin, r.oid, (SELECT xmin FROM pg_type WHERE oid = c.reltype)) AS trace,
+             concat_ws(' ', n.nspowner, c.relowner) AS owners
       FROM pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace
       LEFT JOIN pg_publication_rel r ON r.prpubid = pub.oid AND r.prrelid = c.oid
       WHERE c.oid = ANY (ARRAY(SELECT relid FROM tree))
@@ -121,7 +122,10 @@ BEGIN
         WHEN covered THEN NULL
         WHEN listed IS NULL THEN name || ' was not in the publication'
         WHEN listed ->> 'prqual' IS NOT NULL THEN name || ' had a row filter' END),
-      'columns', string_agg(DISTINCT listed ->> 'prattrs', ' '),
+      'omitted', (SELECT jsonb_agg(DISTINCT a.attname) FROM member m
+                  JOIN pg_attribute a ON a.attrelid = m.oid AND a.attnum > 0 AND NOT a.attisdropped
+                  WHERE m.listed ->> 'prattrs' IS NOT NULL
+                    AND NOT m.listed -> 'prattrs' @> to_jsonb(a.attnum)),
       -- A table without a replica identity refuses UPDATE and DELETE once these are published.
       'to_add', jsonb_agg(oid ORDER BY oid) FILTER (
         WHERE oid <> root AND NOT relispartition AND relkind = 'r' AND relpersistence = 'p'
@@ -130,10 +134,18 @@ BEGIN
                OR EXISTS (SELECT FROM pg_index WHERE indrelid = member.oid AND indisprimary))
           AND EXISTS (SELECT FROM member m
                       WHERE m.oid = root AND (m.covered OR m.listed IS NOT NULL))),
+      'owners', hashtextextended(concat(pub.pubowner, string_agg(owners, ',' ORDER BY oid)), 0),
       -- Gives away changes for which no trigger fired, even if they were undone.
       'traces', hashtextextended(concat(pub.version, string_agg(trace, ',' ORDER BY oid)), 0)))
     FROM member);
 END $$;
+
+-- Whether a recorded state still holds. REASSIGN OWNED fires no event trigger, and hides no row.
+CREATE OR REPLACE FUNCTION outrider_ddl.holds(was jsonb, state jsonb) RETURNS boolean
+LANGUAGE sql IMMUTABLE AS $$
+  SELECT (was = state OR was -> 'owners' <> state -> 'owners'
+                         AND was - 'owners' - 'traces' = state - 'owners' - 'traces') IS TRUE
+$$;
 
 CREATE OR REPLACE FUNCTION outrider_ddl.newest(w outrider_ddl.watched) RETURNS outrider_ddl.log
 LANGUAGE sql STABLE AS $$
@@ -152,15 +164,17 @@ $$;
 CREATE OR REPLACE FUNCTION outrider_ddl.gaps(w outrider_ddl.watched, was jsonb, state jsonb)
 RETURNS jsonb LANGUAGE sql AS $$
   SELECT coalesce(jsonb_agg(jsonb_strip_nulls(to_jsonb(g))), '[]') FROM (
-    VALUES ('unlogged', $3 ->> 'unlogged', NULL::pg_lsn, NULL::xid8),
-           ('unpublished', $3 ->> 'unpublished', NULL, NULL),
-           ('unpublished', CASE WHEN was IS NOT NULL
-                                 AND $3 ->> 'columns' <> coalesce(was ->> 'columns', '')
-                                THEN 'the publication got another column list' END, NULL, NULL)
+    VALUES ('unlogged', $3 ->> 'unlogged', NULL::pg_lsn, NULL::xid8, NULL::text),
+           ('unpublished', $3 ->> 'unpublished', NULL, NULL, NULL)
+    UNION ALL
+    -- Only the relay knows which columns it uses.
+    SELECT 'unpublished', format('the publication left out column %I', c), NULL, NULL, c
+    FROM jsonb_array_elements_text($3 -> 'omitted') c
+    WHERE was IS NOT NULL AND (was -> 'omitted' ? c) IS NOT TRUE
     UNION ALL
     -- Rows written before a table joined. A replacement for the outbox may hold copies by design.
     SELECT 'joined', format('%s joined it with rows already in it', m::oid::regclass),
-           e.lsn, e.oldest_xid
+           e.lsn, e.oldest_xid, NULL
     FROM jsonb_object_keys($3 -> 'members') m, LATERAL (
       SELECT l.lsn, l.oldest_xid, (l.state -> 'members' ? m) IS TRUE AS was_member
       FROM outrider_ddl.log l WHERE l.watched = w.id
@@ -168,7 +182,7 @@ RETURNS jsonb LANGUAGE sql AS $$
     WHERE (was -> 'members' ? m) IS NOT TRUE
       AND CASE WHEN e.was_member OR was -> 'root' = $3 -> 'root'
                THEN pg_relation_size(m::oid) > 0 END
-  ) g(kind, what, lsn, oldest_xid) WHERE what IS NOT NULL
+  ) g(kind, what, lsn, oldest_xid, omitted) WHERE what IS NOT NULL
 $$;
 
 -- PostgreSQL publishes new partitions by itself, but not new inheritance children.
@@ -213,7 +227,8 @@ BEGIN
   IF present = previous.state AND present_epoch = previous.epoch THEN
     RETURN;
   END IF;
-  IF tag IS NULL OR present_epoch IS DISTINCT FROM previous.epoch THEN
+  IF tag IS NULL AND NOT outrider_ddl.holds(previous.state, present)
+     OR present_epoch IS DISTINCT FROM previous.epoch THEN
     since := pg_current_wal_insert_lsn();
   END IF;
   tables := ARRAY(
@@ -262,14 +277,16 @@ LANGUAGE plpgsql SECURITY DEFINER
 SET search_path = pg_catalog, pg_temp SET lock_timeout = '200ms' SET jit = off AS $$
 DECLARE
   stack text;
-  -- Reading the log there could fail the user's COMMIT with a serialization error.
+  may_unlog boolean;
+  -- Writing the log there could fail a user's COMMIT with a serialization error.
   is_serializable boolean := current_setting('transaction_isolation') = 'serializable';
 BEGIN
   GET DIAGNOSTICS stack = PG_CONTEXT;
+  may_unlog := current_query() || stack ~* 'set\s+unlogged';
   IF stack ~ 'outrider_ddl\.(add|remove)_children\(' THEN
     RETURN;
   ELSIF TG_EVENT = 'ddl_command_start' THEN
-    IF (TG_TAG = 'ALTER PUBLICATION' OR current_query() || stack ~* 'set\s+unlogged')
+    IF (TG_TAG = 'ALTER PUBLICATION' OR may_unlog)
        AND NOT is_serializable AND outrider_ddl.epoch() IS NOT NULL THEN
       PERFORM outrider_ddl.remove_children();
     END IF;
@@ -277,7 +294,14 @@ BEGIN
          FROM pg_event_trigger_ddl_commands()) THEN
     RETURN;
   ELSIF is_serializable THEN
-    PERFORM setval('outrider_ddl.unrecorded', pg_current_xact_id()::text::bigint);
+    -- Other DDL, such as pg_repack's, leaves the log complete. The first two tests cover objects
+    -- that are newer than this transaction's snapshot.
+    IF may_unlog OR TG_TAG ~ 'PUBLICATION' OR EXISTS (
+      SELECT FROM outrider_ddl.watched w, outrider_ddl.newest(w) n
+      WHERE NOT outrider_ddl.holds(n.state, outrider_ddl.state(w, (n.state ->> 'root')::oid))
+    ) THEN
+      PERFORM setval('outrider_ddl.unrecorded', pg_current_xact_id()::text::bigint);
+    END IF;
   ELSE
     PERFORM outrider_ddl.record(w, TG_TAG) FROM outrider_ddl.watched w;
   END IF;
@@ -323,7 +347,8 @@ BEGIN
   newest := outrider_ddl.newest(w);
   oldest := outrider_ddl.oldest_needed(w);
   IF newest.epoch = outrider_ddl.epoch()
-     AND newest.state = outrider_ddl.state(w, (newest.state ->> 'root')::oid) THEN
+     AND outrider_ddl.holds(newest.state,
+                            outrider_ddl.state(w, (newest.state ->> 'root')::oid)) THEN
     recorded_since := newest.complete_since;
   END IF;
   unread := ARRAY(
@@ -342,11 +367,13 @@ BEGIN
     WHERE l.watched = w.id AND l.id >= oldest GROUP BY 1, 2, 3 ORDER BY 1, 2, 3) x;
   SELECT json_agg(x) INTO recorded_gaps FROM (
     SELECT g.kind, format('%s (%s)', g.what, (array_agg(l.command ORDER BY l.id))[1]) AS what,
-           min(coalesce(g.lsn, l.lsn)) AS lsn,
+           g.omitted, min(coalesce(g.lsn, l.lsn)) AS lsn,
            min(coalesce(g.oldest_xid, l.oldest_xid)::text::numeric) AS xid
     FROM outrider_ddl.log l,
-         jsonb_to_recordset(l.gaps) g(kind text, what text, lsn pg_lsn, oldest_xid xid8)
-    WHERE l.watched = w.id AND l.id = ANY (unread) GROUP BY g.kind, g.what ORDER BY 3) x;
+         jsonb_to_recordset(l.gaps) g(kind text, what text, lsn pg_lsn, oldest_xid xid8,
+                                      omitted text)
+    WHERE l.watched = w.id AND l.id = ANY (unread)
+    GROUP BY g.kind, g.what, g.omitted ORDER BY 4) x;
   RETURN NEXT;
 END $$;
 

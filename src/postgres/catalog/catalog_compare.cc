@@ -66,6 +66,19 @@ bool joined_at_birth(const CatalogTable& table) {
   return !table.member_oid.empty() && table.member_xmin == table.type_xmin;
 }
 
+/// The table was published by a later transaction than `xid`, whose command `command` is known.
+/// A savepoint has an xid of its own but continues the numbering of commands.
+bool published_later(const CatalogTable& table, std::uint32_t xid, std::int64_t command) {
+  return xid_precedes(xid, table.member_xmin) && table.member_command <= command;
+}
+
+/// The publication has covered the table since the transaction that last wrote the publication.
+bool published_from_the_start(const CatalogFacts& facts, const CatalogTable& table) {
+  const CatalogPublication& publication = facts.publication;
+  return publication.all_tables || table.member_xmin == publication.xmin ||
+         table.schema_member_xmin == publication.xmin;
+}
+
 Findings publication_flaws(const CatalogFacts& seen, const CatalogRules& rules) {
   Findings found;
   const std::string title = publication_title(rules);
@@ -175,8 +188,17 @@ Findings publication_changes(const CatalogFacts& good, const CatalogFacts& seen,
   const CatalogPublication& after = seen.publication;
   const std::string title = publication_title(rules);
   if (before.oid != after.oid) {
-    return {{Weight::drift,
-             title + " was dropped and made again" + change(before.oid, after.oid),
+    // A row written while there was no publication ends the stream by itself.
+    const bool late =
+        std::any_of(seen.tables.begin(), seen.tables.end(), [&](const CatalogTable& table) {
+          return !published_from_the_start(seen, table) &&
+                 (table.member_oid.empty() ? xid_precedes(after.xmin, table.schema_member_xmin)
+                                           : published_later(table, after.xmin, after.command));
+        });
+    return {{late ? Weight::drift : Weight::doubt,
+             title + " was dropped and made again" + change(before.oid, after.oid) +
+                 (late ? ", and got an outbox table only afterwards"
+                       : ", and what the old one last published is not known"),
              "",
              {}}};
   }
@@ -187,19 +209,43 @@ Findings publication_changes(const CatalogFacts& good, const CatalogFacts& seen,
       {Weight::gap, title + " was altered, and what it published meanwhile is not known", "", {}}};
 }
 
-CatalogFinding replaced(const Look& look, const CatalogTable& before, bool covered) {
+CatalogFinding replaced(const Look& look, const CatalogTable& before, const CatalogFacts& good,
+                        bool covered) {
+  const CatalogTable& table = look.table;
   const std::string what =
-      look.title() + " was replaced by another table" + change(before.oid, look.table.oid);
-  if (!look.is_pgoutput() || covered) {
+      look.title() + " was replaced by another table" + change(before.oid, table.oid);
+  // OWNER TO hides which transaction gave the table its name.
+  const bool named_then = !table.written_with_indexes;
+  const bool published_before =
+      !table.member_oid.empty() && (xid_precedes(table.member_xmin, good.oldest_xid) ||
+                                    (named_then && table.member_command == 0 &&
+                                     xid_precedes(table.member_xmin, table.type_xmin)));
+  if (!look.is_pgoutput() || covered || published_before) {
     return look.finding(Weight::harmless, what + ", and no row was missed");
   }
-  if (joined_at_birth(look.table)) {
+  if (joined_at_birth(table)) {
     return look.finding(Weight::harmless, what +
                                               ", and no row was missed unless that transaction "
                                               "inserted one before its ALTER PUBLICATION");
   }
-  return look.finding(Weight::drift,
-                      what + ", which came into " + look.publication() + " only afterwards");
+  const bool late = named_then ? published_later(table, table.type_xmin, table.type_command)
+                               : table.member_command == 0;
+  if (late || table.member_oid.empty()) {
+    return look.finding(Weight::drift,
+                        what + ", which came into " + look.publication() + " only afterwards");
+  }
+  return look.finding(Weight::doubt, what + ", which came into " + look.publication() +
+                                         " in a savepoint or in another transaction");
+}
+
+/// OWNER TO overwrites the trace of a rename, which hides rows only from wal2json's table filter.
+CatalogFinding owner_changed(const Look& look) {
+  const std::string what = look.title() + " was given to another owner";
+  if (look.is_pgoutput() || look.table.kind == 'p') {
+    return look.finding(Weight::harmless, what);
+  }
+  return look.finding(Weight::doubt,
+                      what + ", and whether it had another name before is not known");
 }
 
 std::string membership_text(const CatalogTable& table) {
@@ -210,25 +256,32 @@ std::string membership_text(const CatalogTable& table) {
 Findings table_changes(const Look& look, const CatalogTable& before, const CatalogFacts& good) {
   const CatalogTable& after = look.table;
   const bool covered = stayed_covered(good, before, look.facts, after);
+  const bool same_publication = good.publication.oid == look.facts.publication.oid;
+  // The rules below let a new table or publication pass; preflight has not seen its column list.
+  if (look.is_pgoutput() && (before.oid != after.oid || !same_publication) &&
+      !after.column_list.empty() && after.column_list != before.column_list) {
+    return {look.finding(Weight::drift, look.title() + " has a new column list in " +
+                                            look.publication() + ": " + after.column_list)};
+  }
   if (before.oid != after.oid) {
-    return {replaced(look, before, covered)};
+    return {replaced(look, before, good, covered)};
   }
   Findings found;
   const bool same_member = !before.member_oid.empty() && before.member_oid == after.member_oid &&
                            before.member_xmin == after.member_xmin;
-  if (look.is_pgoutput() && !covered && !same_member) {
+  if (look.is_pgoutput() && same_publication && !covered && !same_member) {
     found.push_back(
         look.finding(Weight::drift, look.title() + " was taken out of " + look.publication() +
                                         " and added again" +
                                         change(membership_text(before), membership_text(after))));
   }
-  if (before.type_xmin != after.type_xmin && before.owner == after.owner) {
-    found.push_back(
-        look.finding(Weight::drift, look.title() + " had another name or schema for a while"));
-  } else if (before.owner != after.owner) {
-    found.push_back(look.finding(
-        Weight::gap,
-        look.title() + " has another owner, which would hide it if it had another name meanwhile"));
+  if (before.type_xmin != after.type_xmin) {
+    const bool by_owner = (before.owner != after.owner || after.written_with_indexes) &&
+                          before.schema_xmin == after.schema_xmin;
+    found.push_back(by_owner
+                        ? owner_changed(look)
+                        : look.finding(Weight::drift,
+                                       look.title() + " had another name or schema for a while"));
   }
   if (before.leaves != after.leaves) {
     found.push_back(look.finding(
@@ -250,15 +303,26 @@ bool slot_has_to_pass(const CatalogFacts& seen, std::uint32_t xid) {
          xid_precedes(xid, seen.next_xid);
 }
 
+/// A schema that is older than its outbox table, or a child that the publication was created with.
+bool is_setup_trace(const CatalogFacts& seen, TraceKind kind, std::uint32_t xid) {
+  if (kind == TraceKind::late_child) {
+    return xid == seen.publication.xmin;
+  }
+  return kind == TraceKind::schema &&
+         std::any_of(seen.tables.begin(), seen.tables.end(), [xid](const CatalogTable& table) {
+           return !xid_precedes(table.created_xmin, xid);
+         });
+}
+
 /// Stands in for a missing checkpoint: all traces but those of transactions that are still to come.
-Traces passed_traces(const CatalogFacts& seen) {
+Traces passed_traces(const CatalogFacts& seen, bool inherited) {
   Traces passed = seen.checkpoint.traces;
-  std::erase_if(passed, [&seen](const std::string& trace) {
+  std::erase_if(passed, [&](const std::string& trace) {
     const auto kind = static_cast<TraceKind>(trace.front());
     const bool is_xid = kind == TraceKind::rewrite || kind == TraceKind::schema ||
                         kind == TraceKind::late_child || kind == TraceKind::loaded;
-    return is_xid &&
-           slot_has_to_pass(seen, parse_number<std::uint32_t>(trace.substr(1)).value_or(0));
+    const std::uint32_t xid = parse_number<std::uint32_t>(trace.substr(1)).value_or(0);
+    return is_xid && slot_has_to_pass(seen, xid) && !(inherited && is_setup_trace(seen, kind, xid));
   });
   return passed;
 }
@@ -318,13 +382,18 @@ std::string identity_of(const CatalogFacts& seen) {
   return std::to_string(murmur2(all)) + '-' + std::to_string(seen.tables.size());
 }
 
-Findings find_remade(const CatalogFacts& seen, const CatalogRules& rules) {
+Findings find_remade(const CatalogFacts& seen, const CatalogRules& rules, bool inherited) {
   Findings found;
   if (!seen.slot_catalog_xmin) {
     return found;
   }
   const auto since = [&seen](std::uint32_t xid) { return slot_has_to_pass(seen, xid); };
-  if (rules.plugin == Plugin::pgoutput && since(seen.publication.xmin)) {
+  // Had the publication been created after the slot, a row written before would end the stream.
+  const auto is_setup = [&](const CatalogTable& table) {
+    return inherited && published_from_the_start(seen, table);
+  };
+  if (rules.plugin == Plugin::pgoutput && since(seen.publication.xmin) &&
+      std::none_of(seen.tables.begin(), seen.tables.end(), is_setup)) {
     found.push_back(
         {Weight::gap,
          publication_title(rules) + " was made or altered" + by_transaction(seen.publication.xmin),
@@ -338,21 +407,25 @@ Findings find_remade(const CatalogFacts& seen, const CatalogRules& rules) {
     }
     const std::uint32_t joined =
         covered_whole(seen, table) ? table.schema_member_xmin : table.member_xmin;
-    if (look.is_pgoutput() && since(joined)) {
+    const bool touched = since(table.type_xmin) && table.type_xmin != table.created_xmin;
+    if (look.is_pgoutput() && since(joined) && !is_setup(table)) {
       found.push_back(look.finding(Weight::gap, look.title() + " was added to " +
                                                     look.publication() + by_transaction(joined)));
-    } else if (since(table.type_xmin)) {
-      found.push_back(look.finding(
-          Weight::gap, look.title() + " was created, renamed, moved or given to another owner" +
-                           by_transaction(table.type_xmin)));
+    } else if (touched && table.written_with_indexes &&
+               (!since(table.schema_xmin) || table.schema_xmin == table.created_xmin)) {
+      found.push_back(owner_changed(look));
+    } else if (touched) {
+      found.push_back(
+          look.finding(Weight::gap, look.title() + " was renamed, moved or given to another owner" +
+                                        by_transaction(table.type_xmin)));
     }
   }
   return found;
 }
 
 Findings find_doubts(const std::optional<CatalogCheckpoint>& before, const CatalogFacts& seen,
-                     const CatalogRules& rules) {
-  const Traces old = before ? before->traces : passed_traces(seen);
+                     const CatalogRules& rules, bool inherited) {
+  const Traces old = before ? before->traces : passed_traces(seen, inherited);
   const auto is_new = [&](TraceKind kind) { return has_trace(seen.checkpoint.traces, kind, old); };
   // PostgreSQL refuses SET UNLOGGED for a table that a publication lists by name.
   const bool stays_logged =

@@ -44,12 +44,15 @@ std::vector<CatalogFinding> find_drift(const CatalogFacts& good, const CatalogFa
 std::string identity_of(const CatalogFacts& seen);
 
 /// Made or changed by a transaction whose effect the slot has still to decode. Needs the slot's
-/// catalog_xmin.
-std::vector<CatalogFinding> find_remade(const CatalogFacts& seen, const CatalogRules& rules);
+/// catalog_xmin. `inherited`: that may be older than the slot, so what merely looks like the
+/// initial setup does not count.
+std::vector<CatalogFinding> find_remade(const CatalogFacts& seen, const CatalogRules& rules,
+                                        bool inherited);
 
 /// What new traces mean where the event trigger has no record. Without `before`, those count that
-/// the slot has still to pass.
+/// the slot has still to pass; `inherited` is as above.
 std::vector<CatalogFinding> find_doubts(const std::optional<CatalogCheckpoint>& before,
-                                        const CatalogFacts& seen, const CatalogRules& rules);
+                                        const CatalogFacts& seen, const CatalogRules& rules,
+                                        bool inherited);
 
 }  // namespace outrider

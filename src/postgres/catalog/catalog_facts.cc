@@ -68,7 +68,7 @@ std::vector<CatalogMember> take_members(std::string_view json) {
 std::vector<RecordedGap> take_gaps(std::string_view json) {
   std::vector<RecordedGap> gaps;
   for (const JsonDom& row : aggregated_rows(json)) {
-    gaps.push_back({row["kind"].text(), row["what"].text(),
+    gaps.push_back({row["kind"].text(), row["what"].text(), row["omitted"].text(),
                     Lsn::parse(row["lsn"].text()).value_or(Lsn()), xid_of(row["xid"].text())});
   }
   return gaps;
@@ -83,10 +83,24 @@ std::string slot_column_sql(const std::string& column, const std::string& slot) 
          " FROM pg_catalog.pg_replication_slots WHERE slot_name = " + quote_literal(slot) + ")";
 }
 
-/// The transaction that tied an object of that catalog to its table.
-std::string tied_by_sql(const std::string& catalog, const std::string& oid) {
+/// The transaction that tied an object of that catalog to its table, or to what `to` selects.
+std::string tied_by_sql(const std::string& catalog, const std::string& oid,
+                        const std::string& to = "d.deptype = 'i'") {
   return "(SELECT d.xmin FROM pg_catalog.pg_depend d WHERE d.classid = 'pg_catalog." + catalog +
-         "'::pg_catalog.regclass AND d.objid = " + oid + " AND d.deptype = 'i' LIMIT 1)";
+         "'::pg_catalog.regclass AND d.objid = " + oid + " AND " + to + " LIMIT 1)";
+}
+
+/// One row `o` about how the row type `ty` of outbox table `c` was last written.
+std::string origin_join() {
+  return "LEFT JOIN LATERAL (SELECT greatest(ty.cmin::text::int8, "
+         "pg_catalog.max(x.cmin::text::int8)) AS type_command, "
+         "pg_catalog.bool_or(x.cmin = ty.cmin) AS written_with_indexes, " +
+         tied_by_sql("pg_type", "c.reltype") + " AS created_xmin, " +
+         tied_by_sql("pg_class", "c.oid",
+                     "d.refclassid = 'pg_catalog.pg_namespace'::pg_catalog.regclass") +
+         " AS schema_xmin FROM pg_catalog.pg_class x WHERE x.xmin = ty.xmin AND x.oid = ANY "
+         "(c.reltoastrelid || ARRAY(SELECT indexrelid FROM pg_catalog.pg_index "
+         "WHERE indrelid = c.oid))) o ON true ";
 }
 
 // ALTER TABLE's rewrite gives a table another TOAST table; TRUNCATE, VACUUM FULL and CLUSTER keep
@@ -235,7 +249,8 @@ std::string facts_columns(int version_num) {
              "c.relpersistence, "
              "c.relispartition, ty.xmin AS type_xmin, p.oid AS publication, "
              "p.xmin AS publication_xmin, p.puballtables, p.pubinsert, p.pubviaroot, "
-             "pr.oid AS member, pr.xmin AS member_xmin, ") +
+             "pr.oid AS member, pr.xmin AS member_xmin, pr.cmin AS member_command, "
+             "p.cmin AS publication_command, o.*, ") +
          (since_15 ? "pn.oid AS schema_member, pn.xmin AS schema_member_xmin, "
                      "pr.prqual IS NOT NULL AS has_filter, "
                      "(SELECT pg_catalog.string_agg(a.attname::text, ', ' ORDER BY a.attnum)"
@@ -263,10 +278,13 @@ bool xid_precedes(std::uint32_t a, std::uint32_t b) {
 // after the first. A filter or list is compared as it is stored: printing it would lock the table.
 std::string catalog_statement(const CatalogQuestion& question) {
   const bool since_15 = question.version_num >= 150000;
-  std::string slot = "NULL AS catalog_xmin, NULL AS restart_lsn";
+  std::string slot = "NULL AS catalog_xmin, NULL AS restart_lsn, false AS other_slots";
   if (!question.slot.empty()) {
     slot = slot_column_sql("catalog_xmin", question.slot) + " AS catalog_xmin, " +
-           slot_column_sql("restart_lsn", question.slot) + " AS restart_lsn";
+           slot_column_sql("restart_lsn", question.slot) +
+           " AS restart_lsn, EXISTS (SELECT FROM pg_catalog.pg_replication_slots "
+           "WHERE catalog_xmin IS NOT NULL AND slot_name <> " +
+           quote_literal(question.slot) + ") AS other_slots";
   }
   return before_look(question) + "SELECT w.lsn, w.oldest_xid, w.next_xid, " + slot +
          ", f.* FROM (SELECT CASE WHEN pg_catalog.pg_is_in_recovery()"
@@ -289,7 +307,7 @@ std::string catalog_statement(const CatalogQuestion& question) {
          (since_15 ? "LEFT JOIN pg_catalog.pg_publication_namespace pn ON pn.pnpubid = p.oid"
                      " AND pn.pnnspid = c.relnamespace "
                    : "") +
-         members_join(question) + history_join(question) +
+         origin_join() + members_join(question) + history_join(question) +
          "WHERE w.lsn IS NOT NULL ORDER BY t.number OFFSET 0) f";
 }
 
@@ -313,6 +331,7 @@ CatalogFacts take_catalog(const QueryResult& rows) {
   for (std::size_t row = 0; row < rows.rows.size(); ++row) {
     const auto flag = [&](std::string_view name) { return rows.text(row, name) == "t"; };
     const auto xid = [&](std::string_view name) { return xid_of(rows.text(row, name)); };
+    const auto command = [&](std::string_view name) { return rows.number(row, name).value_or(0); };
     facts.lsn = Lsn::parse(rows.text(row, "lsn")).value_or(Lsn());
     facts.oldest_xid = xid("oldest_xid");
     facts.next_xid = xid("next_xid");
@@ -320,10 +339,12 @@ CatalogFacts take_catalog(const QueryResult& rows) {
       facts.slot_catalog_xmin = xid("catalog_xmin");
     }
     facts.slot_restart_lsn = Lsn::parse(rows.text(row, "restart_lsn")).value_or(Lsn());
+    facts.other_slots = flag("other_slots");
     facts.settled = facts.settled && !any_unfinished(rows.text(row, "xmaxes"), facts.oldest_xid);
     facts.publication = CatalogPublication{
         .oid = rows.text(row, "publication"),
         .xmin = xid("publication_xmin"),
+        .command = command("publication_command"),
         .all_tables = flag("puballtables"),
         .publishes_insert = flag("pubinsert"),
         .via_root = flag("pubviaroot"),
@@ -336,8 +357,13 @@ CatalogFacts take_catalog(const QueryResult& rows) {
         .persistence = rows.letter(row, "relpersistence"),
         .is_partition = flag("relispartition"),
         .type_xmin = xid("type_xmin"),
+        .type_command = command("type_command"),
+        .written_with_indexes = flag("written_with_indexes"),
+        .created_xmin = xid("created_xmin"),
+        .schema_xmin = xid("schema_xmin"),
         .member_oid = rows.text(row, "member"),
         .member_xmin = xid("member_xmin"),
+        .member_command = command("member_command"),
         .schema_member_oid = rows.text(row, "schema_member"),
         .schema_member_xmin = xid("schema_member_xmin"),
         .has_filter = flag("has_filter"),

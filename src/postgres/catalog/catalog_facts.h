@@ -26,6 +26,7 @@ bool xid_precedes(std::uint32_t a, std::uint32_t b);
 struct CatalogPublication {
   std::string oid;  ///< Empty: there is none.
   std::uint32_t xmin = 0;
+  std::int64_t command = 0;  ///< The cmin: how many commands of that transaction had written.
   bool all_tables = false;
   bool publishes_insert = false;
   bool via_root = false;
@@ -42,6 +43,7 @@ struct CatalogMember {
 struct RecordedGap {
   std::string kind;  ///< unlogged, unpublished or joined.
   std::string what;
+  std::string column;  ///< Only this column was left out; empty: whole rows.
   Lsn lsn;
   std::uint32_t xid = 0;  ///< The oldest transaction that was running then.
 };
@@ -53,9 +55,15 @@ struct CatalogTable {
   char kind = 'r';
   char persistence = 'p';
   bool is_partition = false;
-  std::uint32_t type_xmin = 0;  ///< Who last created, renamed, moved or gave away the table.
-  std::string member_oid;       ///< In pg_publication_rel; empty: not a member by itself.
+  std::uint32_t type_xmin = 0;    ///< Who last created, renamed, moved or gave away the table.
+  std::int64_t type_command = 0;  ///< Its last command that wrote the type or an index.
+  /// One command wrote the type and an index or the TOAST table, as OWNER TO does and RENAME not.
+  bool written_with_indexes = false;
+  std::uint32_t created_xmin = 0;
+  std::uint32_t schema_xmin = 0;  ///< Who put the table into its schema.
+  std::string member_oid;         ///< In pg_publication_rel; empty: not a member by itself.
   std::uint32_t member_xmin = 0;
+  std::int64_t member_command = 0;
   std::string schema_member_oid;  ///< In pg_publication_namespace (15 and later).
   std::uint32_t schema_member_xmin = 0;
   bool has_filter = false;
@@ -80,6 +88,7 @@ struct CatalogFacts {
   std::vector<CatalogTable> tables;
   std::optional<std::uint32_t> slot_catalog_xmin;  ///< Only if asked for.
   Lsn slot_restart_lsn;
+  bool other_slots = false;      ///< A new slot starts with the oldest catalog_xmin of these.
   CatalogCheckpoint checkpoint;  ///< Without a bookmark if nothing new was recorded.
 };
 
@@ -90,9 +99,9 @@ struct CatalogQuestion {
   std::vector<QualifiedName> tables;
   std::vector<std::string> known_oids;  ///< As many as tables, or none.
   bool wal2json = false;
-  std::string log_of_slot;  ///< Empty: do not read the event trigger's log.
+  std::string log_of_slot;                      ///< Empty: do not read the event trigger's log.
   std::optional<CatalogCheckpoint> checkpoint;  ///< Of the last good look.
-  bool resume_log = false;  ///< Start that log again if it is out of date.
+  bool resume_log = false;                      ///< Start that log again if it is out of date.
 };
 
 /// Set on a partition by the clean-up, in the transaction that creates and attaches it.

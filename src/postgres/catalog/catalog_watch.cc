@@ -75,13 +75,17 @@ void CatalogWatch::remember(std::string_view seen, bool unused, const Known& kno
       !coverage_.since.is_valid()) {
     cover_from(stream_.confirmed, known.confirmed.is_valid() && coverage_.since.is_valid());
   }
+  const std::string_view head = seen.substr(0, seen.find(kBetween));
+  std::optional<CatalogCheckpoint> stored = CatalogCheckpoint::parse(head);
+  if (stored && stored->lsn > floor_.lsn) {
+    good_.reset();  // Another relay held the slot, and has dealt with the changes of its time.
+  }
   if (!good_) {
-    const std::string_view head = seen.substr(0, seen.find(kBetween));
     identity_ = head.substr(0, head.find(';'));
-    checkpoint_ = CatalogCheckpoint::parse(head);
+    checkpoint_ = std::move(stored);
     sign();
   }
-  stream_.new_slot = stream_.new_slot || unused;
+  unused_ = unused;
 }
 
 /// Rows committed before may never have come; those behind it do, until a gap shows.
@@ -113,7 +117,7 @@ std::string CatalogWatch::statement() const {
   question.checkpoint = checkpoint_;
   if (log_ == Log::read) {
     question.log_of_slot = slot_;
-    question.resume_log = !good_ || !good_->checkpoint.recorded_since.is_valid();
+    question.resume_log = !good_ || log_may_be_stale_;
   }
   if (!good_ && !stream_.new_slot) {
     question.slot = slot_;
@@ -171,20 +175,30 @@ CatalogWatch::Floor CatalogWatch::floor_of(const CatalogFacts& seen) const {
   return {std::min(slot.lsn, checkpoint_->lsn), std::min(slot.xid, checkpoint_->xid, xid_precedes)};
 }
 
+bool CatalogWatch::matters(const RecordedGap& gap) const {
+  if (gap.kind == "unpublished" && rules_.plugin == Plugin::wal2json) {
+    return false;
+  }
+  return gap.column.empty() || stream_.used_columns.empty() ||
+         stream_.used_columns.contains(gap.column);
+}
+
 /// From the catalog alone. At the first look that is known only from the transactions that wrote
 /// its rows.
 std::vector<CatalogFinding> CatalogWatch::infer(const CatalogFacts& seen) const {
   std::vector<CatalogFinding> found =
       good_ ? find_drift(*good_, seen, rules_) : find_flaws(seen, rules_);
+  // A slot starts with the catalog_xmin of older slots and open transactions.
+  const bool inherited = identity_.empty() && (unused_ || seen.other_slots);
   if (!good_ && found.empty() && identity_ != identity_of(seen)) {
     CatalogFacts unseen = seen;
     if (unseen.slot_catalog_xmin) {
       unseen.slot_catalog_xmin = floor_of(seen).xid;  // The slot may have passed the change.
     }
-    found = find_remade(unseen, rules_);
+    found = find_remade(unseen, rules_, inherited);
   }
   if (heaviest(found) != Weight::drift) {
-    const std::vector<CatalogFinding> doubts = find_doubts(checkpoint_, seen, rules_);
+    const std::vector<CatalogFinding> doubts = find_doubts(checkpoint_, seen, rules_, inherited);
     found.insert(found.end(), doubts.begin(), doubts.end());
   }
   return found;
@@ -200,7 +214,7 @@ CatalogReport CatalogWatch::look(const CatalogFacts& seen) const {
   }
   for (const CatalogTable& table : seen.tables) {
     for (const RecordedGap& gap : table.gaps) {
-      if (gap.kind == "unpublished" && rules_.plugin == Plugin::wal2json) {
+      if (!matters(gap)) {
         continue;
       }
       // As without the trigger: a running relay stops, and the next start warns and goes on.
@@ -229,7 +243,7 @@ void CatalogWatch::update_coverage(const CatalogFacts& seen, CatalogReport::Kind
     return has_trace(seen.checkpoint.traces, trace, old);
   };
   const bool missed = kind >= CatalogReport::Kind::doubt;
-  if (!missed && !good_ && stream_.new_slot) {
+  if (!missed && !good_ && (stream_.new_slot || unused_)) {
     return;
   }
   if (!missed && identity_.empty()) {
@@ -266,7 +280,10 @@ void CatalogWatch::settle(CatalogFacts seen) {
     looks_since_checkpoint_ = 0;
   }
   checkpoint_ = seen.checkpoint;
-  identity_ = identity_of(seen);
+  // REASSIGN OWNED changes the identity and fires no event trigger.
+  const std::string identity = identity_of(seen);
+  log_may_be_stale_ = !seen.checkpoint.recorded_since.is_valid() || identity != identity_;
+  identity_ = identity;
   probe_ = catalog_probe(tables_, seen.checkpoint.recorded_since.is_valid());
   sign();
   good_ = std::move(seen);
@@ -296,10 +313,10 @@ CatalogReport CatalogWatch::report(const std::vector<CatalogFinding>& findings,
   if (weight == Weight::doubt) {
     result.kind = CatalogReport::Kind::doubt;
   }
-  result.rows =
-      "rows written after " + floor.lsn.to_string() +
-      (repairs.empty() ? " and before " + seen.lsn.to_string() + " may never arrive"
-                       : " may never arrive (seen at " + seen.lsn.to_string() + ", and it lasts)");
+  result.rows = "rows written after " + floor.lsn.to_string() +
+                (repairs.empty() ? " and before " + seen.lsn.to_string() + " may never arrive"
+                                 : " may never arrive (the change was still in force at " +
+                                       seen.lsn.to_string() + ")");
   result.hint =
       "run \"outrider verify --republish-missing\", or send again what the table still has: " +
       republish(findings, seen, floor) + " (docs/TROUBLESHOOTING.md, \"Missing rows\")";

@@ -62,12 +62,13 @@ class CatalogWatch {
     bool new_slot = false;  ///< Nothing before it is owed.
     Lsn confirmed = {};     ///< By the slot, when the stream began.
     Lsn restart = {};       ///< The slot's restart_lsn then, if nobody has read from it yet.
+    std::set<std::string> used_columns = {};  ///< Empty: not known, so any column may matter.
   };
   void begin(const Stream& stream);
 
   /// From an earlier process: what seen() was, or nothing. `unused`: no relay has read the slot
-  /// yet, so that none has passed a row by. A slot beyond what is `known` is another one.
-  /// Before the first look.
+  /// yet. A slot beyond what is `known` is another one. Before the first look of each stream: what
+  /// another relay has seen meanwhile replaces what this one saw.
   struct Known {
     Lsn confirmed = {};  ///< Up to where we or that process may have confirmed.
     Lsn flushed = {};    ///< What is known to be published: an old slot began to read before it.
@@ -109,6 +110,7 @@ class CatalogWatch {
 
   bool is_recorded(const CatalogFacts& seen) const;
   Floor floor_of(const CatalogFacts& seen) const;
+  bool matters(const RecordedGap& gap) const;
   std::vector<CatalogFinding> infer(const CatalogFacts& seen) const;
   CatalogReport look(const CatalogFacts& seen) const;
   void update_coverage(const CatalogFacts& seen, CatalogReport::Kind kind);
@@ -128,8 +130,10 @@ class CatalogWatch {
   std::string identity_;  ///< Of good_; until there is one, from the process before.
   std::optional<CatalogCheckpoint> checkpoint_;  ///< Likewise.
   Coverage coverage_;
-  std::string seen_;  ///< All three.
+  std::string seen_;     ///< All three.
+  bool unused_ = false;  ///< As told to remember().
   Log log_ = Log::absent;
+  bool log_may_be_stale_ = false;
   int looks_since_checkpoint_ = 0;
   std::string probe_;
   Floor floor_;  ///< Where the catalogue was last seen good and nobody was changing it.

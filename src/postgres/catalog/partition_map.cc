@@ -1,7 +1,10 @@
 #include "postgres/catalog/partition_map.h"
 
 #include <algorithm>
+#include <optional>
+#include <string_view>
 
+#include "outrider/base/parse_number.h"
 #include "outrider/route/outbox_layout.h"
 #include "postgres/preflight/preflight_judge.h"
 
@@ -121,6 +124,22 @@ const QualifiedName* PartitionMap::lookalike(const Relation& relation) const {
   return nullptr;
 }
 
+// Both name the copy after the OID of the original; pg_squeeze keeps it in the original's schema.
+bool PartitionMap::is_rebuild_copy(const QualifiedName& table) const {
+  const auto oid_after = [&table](std::string_view prefix) {
+    return table.table.starts_with(prefix)
+               ? parse_number<std::uint32_t>(table.table.substr(prefix.size()))
+               : std::nullopt;
+  };
+  if (table.schema == "repack" && oid_after("table_")) {
+    return true;
+  }
+  const std::optional<std::uint32_t> original = oid_after("tmp_");
+  return original && std::any_of(members_.begin(), members_.end(), [&](const auto& each) {
+           return each.first.second == *original && each.first.first.schema == table.schema;
+         });
+}
+
 Result<PartitionMap::Layout> PartitionMap::judge(const Relation& relation) const {
   if (tables_.contains(relation.name)) {
     return Layout{.otherwise = Kind::own};
@@ -135,7 +154,8 @@ Result<PartitionMap::Layout> PartitionMap::judge(const Relation& relation) const
     }
     return Layout{{Member{alike, Lsn::max(), 0, {}, {}}}};
   }
-  Layout layout{.otherwise = alike == nullptr ? Kind::foreign : Kind::unknown};
+  const bool holds_no_events = alike == nullptr || is_rebuild_copy(relation.name);
+  Layout layout{.otherwise = holds_no_events ? Kind::foreign : Kind::unknown};
   for (const auto& [key, member] : members_) {
     const auto& [name, oid] = key;
     if (relation.oid == 0 ? name != relation.name : oid != relation.oid) {

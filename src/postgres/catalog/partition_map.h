@@ -82,6 +82,8 @@ class PartitionMap {
   void extend(Member& member, const QualifiedName* root, Lsn until) const;
   void update_members(const CatalogFacts& facts);
   Result<Layout> judge(const Relation& relation) const;
+  /// Whether pg_repack or pg_squeeze made the table, to copy a table's rows into it.
+  bool is_rebuild_copy(const QualifiedName& table) const;
   /// The outbox table whose events this table's rows could be; null if none.
   const QualifiedName* lookalike(const Relation& relation) const;
 

@@ -163,6 +163,7 @@ Result<> check_columns(const Case& known, const OutboxTable& table, const std::s
            published.columns.end();
   };
   for (const Column& column : table.used_columns) {
+    plan.used_columns.insert(column.name);
     if (is_published(column.name)) {
       continue;
     }
@@ -181,6 +182,28 @@ Result<> check_columns(const Case& known, const OutboxTable& table, const std::s
       plan.warnings.push_back(publication_name(known) + " has a column list for " + name +
                               ": it has to be extended before another column can be used");
       break;
+    }
+  }
+  return {};
+}
+
+Result<> check_carries_every_row(const Case& known, const std::vector<OutboxTable>& tables,
+                                 StartPlan& plan) {
+  OUTRIDER_TRY(check_publishes(known, tables));
+  OUTRIDER_TRY(check_membership(known, tables));
+  for (const OutboxTable& table : tables) {
+    for (const QualifiedName& member : published_names(*table.facts)) {
+      const PublishedTable& published = known.facts.published.at(member);
+      const std::string name = quote_table_name(member);
+      if (published.has_row_filter) {
+        return fail(ErrorKind::configuration,
+                    publication_name(known) + " has a row filter for " + name +
+                        ", the rows it hides would be passed over",
+                    add_again(known, name) + passed_rows_warning(known));
+      }
+      if (published.columns_known) {
+        OUTRIDER_TRY(check_columns(known, table, name, published, plan));
+      }
     }
   }
   return {};
@@ -209,22 +232,10 @@ Result<> check_publication(const Case& known, const std::vector<OutboxTable>& ta
   if (tables.empty()) {
     return {};  // The server wants one to be named, and reads it for rows only.
   }
-  OUTRIDER_TRY(check_publishes(known, tables));
-  OUTRIDER_TRY(check_membership(known, tables));
-  for (const OutboxTable& table : tables) {
-    for (const QualifiedName& member : published_names(*table.facts)) {
-      const PublishedTable& published = known.facts.published.at(member);
-      const std::string name = quote_table_name(member);
-      if (published.has_row_filter) {
-        return fail(ErrorKind::configuration,
-                    publication_name(known) + " has a row filter for " + name +
-                        ", the rows it hides would be passed over",
-                    add_again(known, name) + passed_rows_warning(known));
-      }
-      if (published.columns_known) {
-        OUTRIDER_TRY(check_columns(known, table, name, published, plan));
-      }
-    }
+  // The server skips rows while this lasts, and the mended catalog may not show it. Rows written
+  // without any publication end the stream by themselves.
+  if (Result<> whole = check_carries_every_row(known, tables, plan); !whole) {
+    return fail(never_retried(std::move(whole).error()));
   }
   if (known.facts.publication->all_tables) {
     plan.warnings.push_back(publication_name(known) +

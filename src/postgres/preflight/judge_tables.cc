@@ -121,7 +121,11 @@ Result<OutboxTable> check_table(const Case& known, const QualifiedName& name) {
   if (table == nullptr) {
     return fail(missing_table(known, name));
   }
-  OUTRIDER_TRY(check_storage(*table));
+  // Rows bypass the WAL meanwhile, and the mended catalog may not show it. A table that was missing
+  // does leave a trace, so that error is retried.
+  if (Result<> stored = check_storage(*table); !stored) {
+    return fail(never_retried(std::move(stored).error()));
+  }
   OutboxTable outbox{table, {}, {}};
   if (known.route.router == RouterKind::debezium) {
     auto columns = find_router_columns(table->columns, known.outbox);

@@ -137,7 +137,7 @@ Result<> StreamWatch::on_probe(const Answer& answer, Now now) {
 
 Result<> StreamWatch::on_state(const Answer& answer, MonoTime asked_at, Now now) {
   if (answer.error) {
-    return fail(classify_server_error("cannot ask the catalogue", *answer.error));
+    return on_state_refused(*answer.error, now);
   }
   const QueryResult& rows = answer.rows;
   stream_.answered_question_at = asked_at;
@@ -149,16 +149,38 @@ Result<> StreamWatch::on_state(const Answer& answer, MonoTime asked_at, Now now)
   if ((!sync_state.empty() && sync_state != "async") ||
       counts_as_synchronous(names, stream_.application_name)) {
     release_waiting_commits(now);
-    return fail(synchronous_error(stream_.application_name, names));
+    Error error = synchronous_error(stream_.application_name, names);
+    error.kind = ErrorKind::transient;  // A cluster manager sets this while a replica is away.
+    return fail(std::move(error));
   }
   const std::string timeline = rows.text(0, "timeline");
   std::from_chars(timeline.data(), timeline.data() + timeline.size(), stream_.timeline, 16);
+  if (std::exchange(stream_.on_standby, timeline.empty()) && timeline == "0") {
+    return fail(ErrorKind::transient, "the standby was promoted",
+                "nothing to do: a new connection learns its timeline");
+  }
   stream_.activity = activity_of(rows.text(0, "exists") == "t", rows.text(0, "wait_event"));
   bool fresh = std::exchange(stream_.fresh_connection, false);
   stream_.gone_answers = stream_.activity == WalsenderActivity::gone ? stream_.gone_answers + 1 : 0;
   if (stream_.gone_answers >= 2 || (stream_.gone_answers == 1 && fresh)) {
     return fail(ErrorKind::transient, "the walsender is gone from the server");
   }
+  return {};
+}
+
+// The stream is safe without the timeline and the walsender's state, so ask for less.
+Result<> StreamWatch::on_state_refused(const ServerError& refusal, Now now) {
+  Error error = classify_server_error("cannot ask the server about its state", refusal);
+  if (error.kind == ErrorKind::transient || stream_.state_query == StateQuery::settings_only) {
+    return fail(std::move(error));
+  }
+  const bool first = stream_.state_query == StateQuery::full;
+  stream_.state_query = first ? StateQuery::without_timeline : StateQuery::settings_only;
+  stream_.next_ask = now.mono;
+  note_({LogLevel::info,
+         first ? "going on without asking for the timeline"
+               : "going on without asking for the walsender's state",
+         {{"error", error.message}}});
   return {};
 }
 
@@ -203,8 +225,10 @@ Result<> StreamWatch::on_catalog(const Answer& answer) {
                        {{"what", report.what}, {"rows", report.rows}, {"hint", report.hint}}});
       break;
     case CatalogReport::Kind::drift:
-      return fail(ErrorKind::fatal, "the catalogue drifted: " + report.what + "; " + report.rows,
-                  report.hint);
+      return fail(
+          ErrorKind::fatal,
+          "a schema change may have hidden outbox rows: " + report.what + "; " + report.rows,
+          report.hint);
   }
   if (const std::optional<CatalogFacts>& facts = catalog_.facts()) {
     OUTRIDER_TRY(partitions_.learn(*facts));
@@ -229,19 +253,23 @@ void StreamWatch::release_waiting_commits(Now now) {
 }
 
 std::string StreamWatch::state_sql() const {
-  std::string pid = std::to_string(stream_.walsender_pid);
-  return "SELECT (SELECT sync_state FROM pg_catalog.pg_stat_replication WHERE pid = " + pid +
-         " LIMIT 1) AS sync_state, "
-         "pg_catalog.current_setting('synchronous_standby_names') AS names, "
-         "EXISTS (SELECT 1 FROM pg_catalog.pg_stat_activity WHERE pid = " +
-         pid +
-         ") AS exists, "
-         "(SELECT wait_event FROM pg_catalog.pg_stat_activity WHERE pid = " +
-         pid +
-         " LIMIT 1) AS wait_event, "
-         // The first eight digits of a WAL file's name are its timeline.
-         "CASE WHEN pg_catalog.pg_is_in_recovery() THEN '' ELSE pg_catalog.substr("
-         "pg_catalog.pg_walfile_name(pg_catalog.pg_current_wal_lsn()), 1, 8) END AS timeline";
+  const std::string ours = " WHERE pid = " + std::to_string(stream_.walsender_pid) + " LIMIT 1)";
+  const std::string walsender =
+      stream_.state_query == StateQuery::settings_only
+          ? "NULL AS sync_state, true AS exists, NULL AS wait_event"
+          : "(SELECT sync_state FROM pg_catalog.pg_stat_replication" + ours +
+                " AS sync_state, EXISTS (SELECT 1 FROM pg_catalog.pg_stat_activity" + ours +
+                " AS exists, (SELECT wait_event FROM pg_catalog.pg_stat_activity" + ours +
+                " AS wait_event";
+  // The first eight digits of a WAL file's name are its timeline.
+  const std::string timeline =
+      stream_.state_query == StateQuery::full
+          ? "pg_catalog.substr(pg_catalog.pg_walfile_name(pg_catalog.pg_current_wal_lsn()), 1, 8)"
+          : "'0'";
+  return "SELECT " + walsender +
+         ", pg_catalog.current_setting('synchronous_standby_names') AS names, "
+         "CASE WHEN pg_catalog.pg_is_in_recovery() THEN '' ELSE " +
+         timeline + " END AS timeline";
 }
 
 // Rows wait for a probe, so it goes first; but not twice in a row, or nothing else would.

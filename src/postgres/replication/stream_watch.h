@@ -5,7 +5,7 @@
 // asks about the slot for SlotWatch, looks at the catalogue for CatalogWatch, writes the heartbeat
 // if there is one, and sends the gate's probes and look-ups in between. Uses, does not own, the
 // control connection and both watches: opens it again when it is lost, without disturbing the
-// stream; only a server that shuts down ends the stream, and a catalogue that drifted. Thread:
+// stream; only a server that shuts down ends the stream, and a change that hides rows. Thread:
 // loop. Errors: whatever drive() returns must close the stream.
 #pragma once
 
@@ -64,13 +64,16 @@ class StreamWatch {
   CatalogGate& gate() { return gate_; }
   const CatalogGate& gate() const { return gate_; }
 
-  /// The timeline that the server writes, when last asked; 0: not asked yet, or it is a standby.
+  /// The timeline that the server writes, when last asked; 0: not known, or it is a standby.
   std::uint32_t timeline() const { return stream_.timeline; }
 
   std::optional<MonoTime> deadline() const;
   std::uint64_t reconnects() const { return reconnects_; }
 
  private:
+  /// How much the role may ask about the server's state.
+  enum class StateQuery : std::uint8_t { full, without_timeline, settings_only };
+
   struct PerStream {
     int walsender_pid = 0;
     std::string application_name;
@@ -81,7 +84,9 @@ class StreamWatch {
     MonoTime answered_question_at{};
     std::optional<MonoTime> next_look;  ///< Nothing: the catalogue is not watched yet.
     WalsenderActivity activity = WalsenderActivity::unknown;
+    StateQuery state_query = StateQuery::full;
     std::uint32_t timeline = 0;
+    bool on_standby = false;
     int gone_answers = 0;
     bool shutdown_suspected = false;
     bool down_noted = false;
@@ -93,6 +98,7 @@ class StreamWatch {
   Result<> on_lookup(Answer answer, Now now);
   Result<> on_probe(const Answer& answer, Now now);
   Result<> on_state(const Answer& answer, MonoTime asked_at, Now now);
+  Result<> on_state_refused(const ServerError& refusal, Now now);
   Result<> on_catalog(const Answer& answer);
   void release_waiting_commits(Now now);
   Result<> ask(Now now);

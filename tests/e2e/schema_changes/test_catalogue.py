@@ -29,7 +29,7 @@ def rig(rig, victim_postgres):
 def stopped_for(relay, *words):
     assert relay.wait(timeout_s=15) == EXIT_FATAL, relay.log_text()[-3000:]
     stop = relay.log_text().splitlines()
-    stop = [line for line in stop if "the catalogue drifted" in line][-1]
+    stop = [line for line in stop if "may have hidden outbox rows" in line][-1]
     for word in words:
         assert word in stop, stop
     return stop
@@ -80,7 +80,7 @@ def test_dropped_membership_stops_and_the_next_start_is_refused_until_it_is_back
     r = rig(over=FAST).start()
     looked(r)
     r.sql(f"ALTER PUBLICATION {r.slot} DROP TABLE outbox")
-    stopped_for(r.relay, "is not in publication", "it lasts",
+    stopped_for(r.relay, "is not in publication", "still in force",
                 f"ALTER PUBLICATION {r.slot} ADD TABLE public.outbox")
     r.relay.start(wait_ready=False)
     assert r.relay.wait() == EXIT_CONFIGURATION
@@ -189,7 +189,7 @@ def test_refusal_at_a_reconnect_names_the_last_good_position(rig):
     r.cluster.query("SELECT pg_terminate_backend(pid) FROM pg_stat_replication")
     r.sql(f"ALTER PUBLICATION {r.slot} DROP TABLE outbox")
     assert r.relay.wait() in (EXIT_CONFIGURATION, EXIT_FATAL)
-    assert "last seen good at" in r.relay.log_text() or "drifted" in r.relay.log_text()
+    assert "last seen good at" in r.relay.log_text() or "hidden outbox" in r.relay.log_text()
 
 
 def test_look_waits_for_no_lock(rig):
@@ -275,16 +275,20 @@ def test_membership_made_anew_while_stopped_is_reported_at_the_start(rig):
 AWAY_AND_BACK = "ALTER TABLE outbox RENAME TO events; ALTER TABLE events RENAME TO outbox;"
 
 
-@pytest.mark.parametrize("statements", [
-    "ALTER PUBLICATION {slot} SET (publish = 'update'); INSERT INTO outbox (payload) VALUES ('');"
-    "ALTER PUBLICATION {slot} SET (publish = 'insert, update')",
-    AWAY_AND_BACK + "ALTER TABLE outbox OWNER TO pg_monitor",
+@pytest.mark.parametrize("plugin, statements, warning", [
+    ("pgoutput",
+     "ALTER PUBLICATION {slot} SET (publish = 'update'); INSERT INTO outbox (payload) VALUES ('');"
+     "ALTER PUBLICATION {slot} SET (publish = 'insert, update')", "rows may be missing"),
+    ("wal2json",
+     "ALTER TABLE outbox RENAME TO events; INSERT INTO events (payload) VALUES ('');"
+     "ALTER TABLE events RENAME TO outbox; ALTER TABLE outbox OWNER TO pg_monitor",
+     "cannot rule out missing rows"),
 ], ids=["publish", "owner"])
-def test_a_harmless_change_does_not_cover_one_that_hid_rows(rig, statements):
-    r = rig(over=FAST).start()
+def test_a_harmless_change_does_not_cover_one_that_hid_rows(rig, plugin, statements, warning):
+    r = rig(plugin=plugin, over=FAST).start()
     looked(r)
     r.sql(statements.format(slot=r.slot))
-    r.relay.wait_for_log("rows may be missing")
+    r.relay.wait_for_log(warning)
 
 
 @pytest.mark.parametrize("members, statements", [

@@ -58,7 +58,8 @@ TEST_F(CatalogWatchTest, NamesBoundsAndRepairWhenTheTableLeftThePublication) {
   CatalogReport report = then(row);
   EXPECT_EQ(report.kind, Kind::drift);
   EXPECT_THAT(report.what, HasSubstr("public.outbox is not in publication \"orders\""));
-  EXPECT_THAT(report.rows, HasSubstr("written after 0/1000 may never arrive (seen at 0/2000"));
+  EXPECT_THAT(report.rows, HasSubstr("written after 0/1000 may never arrive"));
+  EXPECT_THAT(report.rows, HasSubstr("still in force at 0/2000"));
   EXPECT_THAT(report.hint, HasSubstr("ALTER PUBLICATION orders ADD TABLE public.outbox"));
   EXPECT_THAT(report.hint, HasSubstr("DELETE FROM public.outbox WHERE age(xmin) <= "
                                      "age('900'::xid) RETURNING *"));
@@ -187,11 +188,36 @@ TEST_F(CatalogWatchTest, Wal2jsonDoesNotCareForPublications) {
   EXPECT_EQ(then(row).kind, Kind::nothing);
 }
 
-TEST_F(CatalogWatchTest, AnotherOwnerIsNoDriftButMayCoverARename) {
+TEST_F(CatalogWatchTest, AnotherOwnerMayCoverARenameOnlyUnderWal2json) {
+  for (const auto& [plugin, kind] :
+       {std::pair(Plugin::pgoutput, Kind::changed), std::pair(Plugin::wal2json, Kind::doubt)}) {
+    watch_ = CatalogWatch(source_config(), outbox_config());
+    begin(plugin);
+    Row row = healthy();
+    row["owner"] = "11";
+    row["type_xmin"] = "940";
+    EXPECT_EQ(then(row).kind, kind);
+    row["type_xmin"] = "941";  // To a third owner and back.
+    row["written_with_indexes"] = "t";
+    EXPECT_EQ(look(row).kind, kind);
+    row["type_xmin"] = row["schema_xmin"] = "942";  // SET SCHEMA writes the indexes too.
+    EXPECT_EQ(look(row).kind, Kind::drift);
+  }
+}
+
+TEST_F(CatalogWatchTest, ASwapThatPublishesInASavepointOrBeforehandDoesNotStop) {
   Row row = healthy();
-  row["owner"] = "11";
+  row["oid"] = "16700";
   row["type_xmin"] = "940";
-  EXPECT_EQ(then(row).kind, Kind::gap);
+  row["member"] = "16502";
+  row["member_xmin"] = "941";
+  row["member_command"] = "3";
+  EXPECT_EQ(then(row).kind, Kind::doubt);
+  row["oid"] = "16800";
+  row["type_xmin"] = "960";
+  row["member"] = "16503";
+  row["member_xmin"] = "945";
+  EXPECT_EQ(look(row).kind, Kind::changed);
 }
 
 TEST_F(CatalogWatchTest, AnAttachedPartitionIsNoDriftButAnUnloggedOneIs) {
@@ -252,8 +278,15 @@ TEST_F(CatalogWatchTest, ReportsAPublicationThatWasDroppedAndMadeAgain) {
   row["publication_xmin"] = row["member_xmin"] = "940";
   row["member"] = "16901";
   CatalogReport report = then(row);
-  EXPECT_EQ(report.kind, Kind::drift);
+  EXPECT_EQ(report.kind, Kind::doubt);
   EXPECT_THAT(report.what, HasSubstr("dropped and made again (16500 -> 16900)"));
+  row["publication"] = "17000";
+  row["publication_xmin"] = "960";
+  row["member_xmin"] = "961";
+  EXPECT_EQ(look(row).kind, Kind::drift);
+  row["member_xmin"] = "960";
+  row["column_list"] = "id, payload";
+  EXPECT_EQ(look(row).kind, Kind::drift);
 }
 
 TEST_F(CatalogWatchTest, ReportsAGapButGoesOnAfterAnAlterThatShowsNothing) {
@@ -364,10 +397,32 @@ TEST_F(CatalogWatchTest, CoversRowsFromWhereTheSlotBeganUntilAGap) {
   EXPECT_EQ(watch_.coverage().since, Lsn::from_wire(0x1000));
 }
 
-TEST_F(CatalogWatchTest, OwesNothingThatLiesBeforeASlotsFirstUse) {
-  watch_.remember("", true, {});
-  EXPECT_THAT(watch_.statement(), Not(HasSubstr("slot_name")));
-  EXPECT_EQ(look(healthy()).kind, Kind::nothing);
+TEST_F(CatalogWatchTest, TellsTheInitialSetupFromALaterChangeWhenTheSlotsXminMayBeInherited) {
+  for (const bool unused : {true, false}) {
+    for (const bool added_later : {false, true}) {
+      watch_ = CatalogWatch(source_config(), outbox_config());
+      begin(Plugin::pgoutput);
+      watch_.remember("", unused, {});
+      Row row = healthy();
+      row["catalog_xmin"] = "600";
+      row["other_slots"] = unused ? "f" : "t";
+      row["member_xmin"] = added_later ? "720" : "710";
+      EXPECT_EQ(look(row).kind, added_later ? Kind::gap : Kind::nothing);
+    }
+  }
+}
+
+TEST_F(CatalogWatchTest, TakesOverWhatAnotherRelayHasSeenSince) {
+  look(healthy());
+  CatalogWatch other(source_config(), outbox_config());
+  other.begin({Plugin::pgoutput, 150020, Lsn::from_wire(0x2000), false});
+  Row row = healthy();
+  row["lsn"] = "0/3000";
+  row["member"] = "16502";
+  other.take(rows_of({row}));
+  begin(Plugin::pgoutput);
+  watch_.remember(other.seen(), false, {});
+  EXPECT_EQ(look(row).kind, Kind::nothing);
 }
 
 TEST_F(CatalogWatchTest, DoesNotWarnOfATableThatJoinedAtItsBirth) {
@@ -382,9 +437,10 @@ TEST_F(CatalogWatchTest, WarnsAtTheStartOfATableNamedSinceUnderWal2json) {
   begin(Plugin::wal2json);
   Row row = healthy();
   row["catalog_xmin"] = "700";
+  row["created_xmin"] = "650";
   CatalogReport report = look(row);
   EXPECT_EQ(report.kind, Kind::gap);
-  EXPECT_THAT(report.what, HasSubstr("created, renamed, moved"));
+  EXPECT_THAT(report.what, HasSubstr("was renamed, moved"));
 }
 
 TEST_F(CatalogWatchTest, ComparesTransactionsAsTheServerDoes) {

@@ -120,6 +120,15 @@ TEST_F(PartitionMapTest, StopsLoudlyAtALeafOfAnOlderShape) {
   EXPECT_FALSE(map_->check_stranger(relation(1, "outbox_2023", older), Lsn(), Lsn()));
 }
 
+TEST_F(PartitionMapTest, TakesTheCopiesOfPgRepackAndPgSqueezeForForeign) {
+  make();
+  ASSERT_TRUE(map_->learn(look_with({{16410, kLeaf}})));
+  EXPECT_EQ(map_->place({1, {"repack", "table_16410"}, kColumns})->kind, Kind::foreign);
+  EXPECT_EQ(map_->place(relation(2, "tmp_16410"))->kind, Kind::foreign);
+  EXPECT_EQ(map_->place(relation(3, "tmp_2023"))->kind, Kind::unknown);
+  EXPECT_EQ(map_->place(relation(4, "table_16410"))->kind, Kind::unknown);
+}
+
 TEST_F(PartitionMapTest, TakesAListedFormerPartitionForALeaf) {
   make({"public.outbox_2023"});
   auto placed = map_->place(relation(1, "outbox_2023"));

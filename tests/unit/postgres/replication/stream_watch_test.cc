@@ -68,6 +68,9 @@ class WatchRig {
       EXPECT_EQ(prepared_in_, statement.session) << "the probe went with its session";
       return reply("probe", {probe});
     }
+    if (!revoked.empty() && statement.has(revoked)) {
+      return Answer{{}, ServerError{"42501", "permission denied", "", ""}};
+    }
     if (statement.has("AS sync_state")) return reply("state", {state});
     if (statement.has("AS xmaxes")) return reply("catalog", {table});
     if (statement.has("AS found")) return reply("slot", {});
@@ -94,6 +97,7 @@ class WatchRig {
                {"timeline", "00000002"}};
   Row probe = {{"snapshot", "900:901:"}, {"digest", "1"}};
   Row table = healthy_catalog_row();
+  std::string revoked;             ///< Statements that name it are refused.
   std::set<std::string> answered;  ///< Kinds of statements whose answer has reached the client.
 
   CatalogWatch catalog{source_, OutboxConfig()};
@@ -129,7 +133,7 @@ TEST(StreamWatchCutConnection, ACutCatalogCheckNeverCountsAsPassed) {
     const Result<> ran = rig.run_until([&rig] { return rig.admits(950); });
     ASSERT_FALSE(ran) << "the transaction was let through";
     EXPECT_EQ(ran.error().kind, ErrorKind::fatal);
-    EXPECT_THAT(ran.error().message, HasSubstr("the catalogue drifted"));
+    EXPECT_THAT(ran.error().message, HasSubstr("may have hidden outbox rows"));
     EXPECT_EQ(rig.catalog.last_good(), Lsn::from_wire(0x1000));
   });
 }
@@ -140,7 +144,7 @@ TEST(StreamWatchCutConnection, ASynchronousWalsenderAlwaysEndsTheStream) {
     rig.state["sync_state"] = "sync";
     const Result<> ran = rig.run_until_error();
     ASSERT_FALSE(ran);
-    EXPECT_EQ(ran.error().kind, ErrorKind::configuration);
+    EXPECT_EQ(ran.error().kind, ErrorKind::transient);
     EXPECT_THAT(ran.error().message, HasSubstr("synchronous standby"));
   });
   EXPECT_TRUE(statements.back().has("outrider.left"));
@@ -155,6 +159,21 @@ TEST(StreamWatchCutConnection, AWalsenderThatIsGoneAlwaysEndsTheStream) {
     EXPECT_EQ(ran.error().kind, ErrorKind::transient);
     EXPECT_EQ(ran.error().message, "the walsender is gone from the server");
   });
+}
+
+TEST(StreamWatchTest, GoesOnWithoutRevokedFunctionsAndStillNoticesAPromotion) {
+  for (const char* revoked : {"pg_walfile_name", "pg_stat_activity"}) {
+    FakePostgres server;
+    WatchRig rig(server);
+    rig.revoked = revoked;
+    rig.state["timeline"] = "";
+    ASSERT_TRUE(rig.run_until([&rig] { return rig.answered.contains("state"); }));
+    rig.state["timeline"] = "0";
+    const Result<> ran = rig.run_until_error();
+    ASSERT_FALSE(ran);
+    EXPECT_EQ(ran.error().kind, ErrorKind::transient);
+    EXPECT_EQ(ran.error().message, "the standby was promoted");
+  }
 }
 
 TEST(StreamWatchTest, AServerThatShutsDownEndsTheStream) {

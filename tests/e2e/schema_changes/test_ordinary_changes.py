@@ -1,0 +1,259 @@
+"""Maintenance and migrations that hide no row never stop the relay; changes that do stay loud."""
+
+import pytest
+
+from support.changing_outbox import CREATE_PUBLICATION, PARTITIONED, PLAIN, ChangingOutbox
+from support.cleanup import free_port, wait_until
+from support.pg_repack import repack
+from support.positions import stored_position
+from support.relay import EXIT_CONFIGURATION, EXIT_FATAL
+
+PLUGINS = pytest.mark.parametrize("plugin", ["pgoutput", "wal2json"])
+TRIGGER = pytest.mark.parametrize("trigger", [False, True], ids=["bare", "trigger"])
+SWAP = f"ALTER TABLE outbox RENAME TO old; {PLAIN}"
+PUBLISH = "ALTER PUBLICATION {slot} ADD TABLE outbox"
+USED_COLUMNS = "id, aggregate_type, aggregate_id, event_type, payload"
+
+
+@pytest.fixture
+def outbox(victim_postgres, victim_kafka):
+    made = []
+
+    def make(layout=PLAIN, trigger=False, **options):
+        over = {"cleanup": {"retention_ms": 0}, "source": {"watch_interval_ms": 30}}
+        made.append(
+            ChangingOutbox(
+                victim_postgres, victim_kafka, layout, trigger=trigger, over=over, **options
+            )
+        )
+        return made[-1]
+
+    yield make
+    for r in made:
+        print(*r.complaints(), sep="\n")
+        r.close()
+
+
+def checked(r):
+    """Waits until the relay has checked the catalog as it is now."""
+    starts = set()
+    since = r.sql("SELECT clock_timestamp()")[0][0]
+
+    def a_second_check_began():
+        assert r.relay.running(), r.relay.log_text()[-3000:]
+        starts.update(
+            r.cluster.observe(
+                "SELECT query_start FROM pg_stat_activity WHERE datname = %s AND query_start > %s"
+                " AND application_name = 'outrider_control' AND query LIKE '%%SELECT w.lsn%%'",
+                (r.dbname, since),
+            )
+        )
+        return len(starts) >= 2
+
+    wait_until(a_second_check_began, 30, "two checks of the catalog", 0.005)
+    return r
+
+
+def assert_all_arrive(r, *earlier):
+    r.write("last")
+    checked(r).wait_confirmed(60)
+    assert r.arrived() == [*earlier, "last"]
+    assert "rows may be missing" not in r.relay.log_text()
+
+
+def create_slot(r, name, plugin):
+    r.sql("SELECT pg_create_logical_replication_slot(%s, %s)", (name, plugin))
+
+
+@pytest.mark.parametrize(
+    "plugin, members, trigger",
+    [
+        ("wal2json", "TABLE outbox", False),
+        ("wal2json", "TABLE outbox", True),
+        ("pgoutput", "ALL TABLES", True),
+    ],
+)
+def test_pg_repack_of_a_partition(outbox, plugin, members, trigger):
+    r = outbox(PARTITIONED, trigger, plugin=plugin, members=members)
+    checked(r.start()).write("first")
+    repack(r.cluster, r.dbname, "--table", "app.child")
+    assert_all_arrive(r, "first")
+    assert not trigger or r.gaps() == []
+
+
+def test_a_copy_named_as_pg_squeeze_names_it_is_no_partition(outbox):
+    r = checked(outbox(PARTITIONED, plugin="wal2json").start())
+    r.write("first")
+    ((oid,),) = r.sql("SELECT 'child'::regclass::oid")
+    r.sql(f"CREATE TABLE tmp_{oid} AS TABLE child; DROP TABLE tmp_{oid}")
+    assert_all_arrive(r, "first")
+
+
+@TRIGGER
+@pytest.mark.parametrize(
+    "migration",
+    [
+        f"BEGIN; {SWAP}; SAVEPOINT s; {PUBLISH}; RELEASE s; COMMIT",
+        "DROP PUBLICATION {slot}; " + CREATE_PUBLICATION.replace("{members}", "TABLE outbox"),
+    ],
+    ids=["savepoint", "publication"],
+)
+def test_an_atomic_migration_does_not_stop_the_relay(outbox, migration, trigger):
+    r = checked(outbox(trigger=trigger).start())
+    r.write("first")
+    r.sql(migration.format(slot=r.slot))
+    assert_all_arrive(r, "first")
+    assert not trigger or r.gaps() == []
+
+
+def test_a_swap_for_a_table_that_was_published_beforehand(outbox):
+    r = checked(outbox().start())
+    r.sql("CREATE TABLE next (LIKE outbox INCLUDING ALL)")
+    r.sql(f"ALTER PUBLICATION {r.slot} ADD TABLE next")
+    r.sql("ALTER TABLE outbox RENAME TO old; ALTER TABLE next RENAME TO outbox")
+    assert_all_arrive(r)
+    assert r.gaps() == []
+
+
+@PLUGINS
+def test_another_owner_and_back_without_the_trigger(outbox, plugin):
+    r = checked(outbox(plugin=plugin).start())
+    r.sql("ALTER TABLE outbox OWNER TO pg_monitor")
+    checked(r).sql("ALTER TABLE outbox OWNER TO postgres; ALTER TABLE outbox OWNER TO pg_monitor")
+    checked(r).wait_confirmed(60)
+    wait_until(lambda: stored_position(r).get("catalog"), 60, "a stored checkpoint")
+    assert r.relay.stop() == 0
+    r.sql("ALTER TABLE outbox OWNER TO postgres")
+    assert_all_arrive(r.start())
+    assert plugin == "wal2json" or r.gaps() == []
+
+
+@PLUGINS
+def test_what_the_trigger_cannot_record_does_not_break_its_log(outbox, plugin):
+    r = checked(outbox(trigger=True, plugin=plugin).start())
+    r.sql(f"CREATE ROLE {r.slot} SUPERUSER; ALTER TABLE outbox OWNER TO {r.slot}")
+    r.sql(f"ALTER PUBLICATION {r.slot} OWNER TO {r.slot}; ALTER SCHEMA app OWNER TO {r.slot}")
+    r.sql(f"REASSIGN OWNED BY {r.slot} TO postgres; DROP ROLE {r.slot}")
+    r.sql("BEGIN ISOLATION LEVEL SERIALIZABLE; ALTER TABLE outbox ADD more int")
+    r.sql("ALTER TABLE outbox ALTER more TYPE bigint; COMMIT")
+    assert_all_arrive(r)
+    assert r.gaps() == []
+    assert r.sql("SELECT count(DISTINCT complete_since) FROM outrider_ddl.log") == [(1,)]
+
+
+def test_a_column_list_stops_the_relay_only_if_it_omits_a_used_column(outbox):
+    r = checked(outbox(trigger=True).start())
+    publish = f"ALTER PUBLICATION {r.slot} SET TABLE outbox"
+    r.sql(f"{publish} ({USED_COLUMNS})")
+    assert_all_arrive(r)
+    assert r.gaps() == []
+    r.sql(f"{publish} ({USED_COLUMNS.replace(', event_type', '')})")
+    assert r.relay.wait() == EXIT_FATAL
+    assert "left out column event_type" in r.relay.log_text()
+
+
+@PLUGINS
+def test_a_failed_first_start_beside_an_older_slot_raises_no_alarm(outbox, victim_postgres, plugin):
+    victim_postgres.query("SELECT pg_create_logical_replication_slot('older', 'pgoutput')")
+    r = outbox(plugin=plugin)
+    create_slot(r, r.slot, plugin)
+    r.write("first")
+    brokers = r.pipeline["kafka"]["bootstrap_servers"]
+    r.pipeline["kafka"]["bootstrap_servers"] = f"127.0.0.1:{free_port()}"
+    r.relay.write_config()
+    r.start(wait_ready=False)
+    decoded = "SELECT FROM pg_stat_replication_slots WHERE slot_name = %s AND total_txns > 0"
+    wait_until(lambda: r.cluster.observe(decoded, (r.slot,)), 30, "the slot to be read")
+    r.relay.kill()
+    r.pipeline["kafka"]["bootstrap_servers"] = brokers
+    r.relay.write_config()
+    assert_all_arrive(r.start(), "first")
+    assert r.gaps() == []
+
+
+@pytest.mark.parametrize(
+    "plugin, hide, table, undo",
+    [
+        ("pgoutput", "ALTER PUBLICATION {slot} DROP TABLE outbox", "outbox", PUBLISH),
+        (
+            "wal2json",
+            "ALTER TABLE outbox RENAME TO away",
+            "away",
+            "ALTER TABLE away RENAME TO outbox",
+        ),
+    ],
+    ids=["unpublished", "renamed"],
+)
+def test_rows_hidden_before_the_very_first_start_are_reported(outbox, plugin, hide, table, undo):
+    r = outbox(plugin=plugin)
+    create_slot(r, r.slot, plugin)
+    r.sql(hide.format(slot=r.slot))
+    row = r.write("hidden", table)
+    r.sql(undo.format(slot=r.slot))
+    r.start().relay.wait_for_log("rows may be missing")
+    assert any(gap.covers(row) for gap in r.gaps())
+
+
+def change_while_disconnected(r, statement):
+    r.relay.freeze()
+    r.sql(
+        "SELECT pg_terminate_backend(pid, 10000) FROM pg_stat_activity"
+        " WHERE datname = current_database() AND application_name LIKE 'outrider%'"
+    )
+    r.sql(statement)
+    r.relay.thaw()
+
+
+@pytest.mark.parametrize(
+    "statement",
+    ["ALTER TABLE child SET UNLOGGED", "ALTER PUBLICATION {slot} SET (publish = 'update')"],
+    ids=["unlogged", "publish"],
+)
+def test_a_reconnect_does_not_wait_out_a_change_that_hides_rows(outbox, statement):
+    r = checked(outbox(PARTITIONED).start())
+    change_while_disconnected(r, statement.format(slot=r.slot))
+    assert r.relay.wait() == EXIT_CONFIGURATION
+    assert "rows written since may never arrive" in r.relay.log_text()
+
+
+@TRIGGER
+def test_a_reconnect_waits_for_a_missing_table_and_then_accounts_for_its_rows(outbox, trigger):
+    r = checked(outbox(trigger=trigger, plugin="wal2json").start())
+    change_while_disconnected(r, "ALTER TABLE outbox RENAME TO away")
+    wait_until(lambda: "does not exist" in r.relay.get("/readyz")[1], 30, "the cause")
+    row = r.write("meanwhile", "away")
+    r.sql("ALTER TABLE away RENAME TO outbox")
+    if trigger:
+        assert_all_arrive(r, "meanwhile")
+    else:
+        assert r.relay.wait() == EXIT_FATAL
+        assert any(gap.covers(row) for gap in r.gaps())
+
+
+def test_revoked_monitoring_functions_are_done_without(outbox):
+    r = outbox()
+    role = r.slot
+    r.sql(f"CREATE ROLE {role} LOGIN REPLICATION")
+    r.cluster.install_dead_letters(r.dbname, role)
+    r.sql("REVOKE EXECUTE ON FUNCTION pg_walfile_name, pg_control_system FROM PUBLIC")
+    r.pipeline["source"]["dsn"] = r.cluster.dsn(r.dbname, role)
+    r.relay.write_config()
+    assert_all_arrive(r.start())
+    r.sql("REVOKE SELECT ON pg_stat_replication FROM PUBLIC")
+    r.relay.wait_for_log("going on without asking for the walsender's state")
+    assert_all_arrive(r, "last")
+    assert r.relay.metric("outbox_source_losses_total") == 0
+    r.relay.stop()
+    r.sql(f"DROP OWNED BY {role}; DROP ROLE {role}")
+
+
+def test_the_relay_leaves_while_it_counts_as_a_synchronous_standby(outbox):
+    r = checked(outbox().start())
+    r.sql("SET synchronous_commit = local")
+    r.cluster.set("synchronous_standby_names", "*")
+    wait_until(lambda: "synchronous" in r.relay.get("/readyz")[1], 30, "the cause")
+    wait_until(lambda: not r.cluster.walsender_pids(), 30, "the walsender to end")
+    r.write("meanwhile")
+    r.cluster.set("synchronous_standby_names", None)
+    assert_all_arrive(r, "meanwhile")
+    assert "never arrive" not in r.relay.log_text()
