@@ -138,7 +138,7 @@ void append_kafka(JsonWriter& json, const Pipeline& pipeline, Now now) {
   const auto known = [fresh](std::uint64_t value) {
     return fresh ? std::optional(value) : std::nullopt;
   };
-  json.open_object().name("healthy").boolean(kafka->healthy());
+  json.open_object().name("healthy").boolean(pipeline.kafka_trouble().empty());
   number_or_null(json, "queue_records", known(statistics ? statistics->queue_records : 0));
   number_or_null(json, "queue_bytes", known(statistics ? statistics->queue_bytes : 0));
   json.name("brokers").open_array();
@@ -180,6 +180,11 @@ void append_letter_summary(JsonWriter& json, const Pipeline& pipeline, Now now) 
   json.name("seen_age_s");
   summary != nullptr ? json.number(milliseconds_since(pipeline.letter_summary_at(), now) / 1'000)
                      : json.null();
+  const auto& recent = pipeline.observer().recent().letters();
+  json.name("count_outdated")
+      .boolean(summary != nullptr && !recent.empty() &&
+               now.wall - recent.front().when < now.mono - pipeline.letter_summary_at());
+  json.name("topic").text(pipeline.config().dead_letters.topic);
   json.name("by_reason").open_object();
   if (summary != nullptr) {
     for (const auto& [reason, count] : summary->by_reason) {

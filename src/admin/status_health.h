@@ -22,7 +22,7 @@ void append_latency(JsonWriter& json, const Pipeline& pipeline);
 void append_kafka(JsonWriter& json, const Pipeline& pipeline, Now now);
 /// recent_errors
 void append_recent_errors(JsonWriter& json, const Pipeline& pipeline);
-/// Of dead_letters: in_table, oldest_age_s, seen_age_s, by_reason, recent
+/// Of dead_letters: in_table, oldest_age_s, seen_age_s, count_outdated, topic, by_reason, recent
 void append_letter_summary(JsonWriter& json, const Pipeline& pipeline, Now now);
 
 }  // namespace outrider

@@ -4,6 +4,7 @@ import contextlib
 
 import pytest
 
+from support.browser import Browser
 from support.kafka_admin import KafkaError
 from support.kafka_broker import KafkaBroker
 from support.postgres_cluster import PostgresCluster
@@ -66,3 +67,18 @@ def rig(victim_postgres, victim_kafka):
     yield make
     for one in made:
         one.close()
+
+
+@pytest.fixture(scope="module")
+def _browser():
+    with Browser() as browser:
+        yield browser
+
+
+@pytest.fixture
+def browser(_browser):
+    """A page without memory of the test before."""
+    _browser.open("about:blank")
+    _browser.errors.clear()
+    _browser.requests.clear()
+    return _browser

@@ -3,13 +3,10 @@
 The screenshots stay in the folder that OUTRIDER_SCREENSHOTS names, if it does.
 """
 
-import os
 import re
 
-import pytest
-
-from support.browser import Browser
 from support.cleanup import wait_until
+from support.status_page import CONTRAST, keep
 
 PIPELINE = '[data-pipeline="test"] '
 TOKEN = "page-token-1"
@@ -19,30 +16,8 @@ def field(name):
     return f'{PIPELINE}[data-field="{name}"]'
 
 
-@pytest.fixture(scope="module")
-def _browser():
-    with Browser() as browser:
-        yield browser
-
-
-@pytest.fixture
-def browser(_browser):
-    """A page without memory of the test before."""
-    _browser.open("about:blank")
-    _browser.errors.clear()
-    _browser.requests.clear()
-    return _browser
-
-
 def url(r):
     return f"http://127.0.0.1:{r.relay.http_port}/"
-
-
-def keep(browser, name):
-    folder = os.environ.get("OUTRIDER_SCREENSHOTS")
-    if folder:
-        os.makedirs(folder, exist_ok=True)
-        browser.screenshot(os.path.join(folder, name + ".png"))
 
 
 def number_in(text):
@@ -145,34 +120,6 @@ def test_the_page_takes_a_token_once_and_keeps_it_for_the_tab(rig, browser):
     browser.wait_text("#ask", "asks for a token")
     assert browser.script("sessionStorage.getItem('outrider.token')") is None
     assert browser.text(field("state")) is None
-
-
-CONTRAST = """
-(() => {
-  const parse = (c) => c.match(/[\\d.]+/g).slice(0, 3).map(Number);
-  const light = (c) => {
-    const [r, g, b] = parse(c).map((v) => v / 255)
-      .map((v) => v <= 0.03928 ? v / 12.92 : ((v + 0.055) / 1.055) ** 2.4);
-    return 0.2126 * r + 0.7152 * g + 0.0722 * b;
-  };
-  const back = (e) => {
-    for (; e; e = e.parentElement) {
-      const colour = getComputedStyle(e).backgroundColor;
-      if (colour !== "rgba(0, 0, 0, 0)") return colour;
-    }
-    return "rgb(255, 255, 255)";
-  };
-  const bad = [];
-  for (const e of document.querySelectorAll("body *")) {
-    const own = [...e.childNodes].some((n) => n.nodeType === 3 && n.data.trim());
-    if (!own || e.offsetParent === null) continue;
-    const [a, b] = [light(getComputedStyle(e).color), light(back(e))];
-    const ratio = (Math.max(a, b) + 0.05) / (Math.min(a, b) + 0.05);
-    if (ratio < 4.5) bad.push(e.textContent.trim().slice(0, 40) + " " + ratio.toFixed(2));
-  }
-  return bad;
-})()
-"""
 
 
 def test_light_and_dark_are_readable_and_everything_has_a_name(rig, browser, victim_postgres):
