@@ -83,10 +83,10 @@ ConnectValue money(const ColumnKind& kind, std::string_view text) {
   }
 }
 
-ConnectValue binary(const std::string& bytes, ColumnSettings::Binary mode) {
+ConnectValue binary(std::string bytes, ColumnSettings::Binary mode) {
   switch (mode) {
     case ColumnSettings::Binary::bytes:
-      return value(ConnectBytes{bytes, false});
+      return value(ConnectBytes{std::move(bytes), false});
     case ColumnSettings::Binary::base64:
       return value(base64(bytes, Base64::standard));
     case ColumnSettings::Binary::base64_url_safe:

@@ -19,6 +19,7 @@
 #include "debezium/message_filter.h"
 #include "debezium/transform_chain.h"
 #include "outrider/base/check.h"
+#include "outrider/base/large_buffers.h"
 #include "outrider/debezium/column_values.h"
 #include "outrider/route/outbox_layout.h"
 #include "outrider/route/topic_name.h"
@@ -107,6 +108,7 @@ class DebeziumMapper final : public RecordMapper {
   Result<MapOutcome> map(const Insert& insert, const RowContext& context, MappedRow& row) override;
   Result<MapOutcome> map_message(const LogicalMessage& message, const RowContext& context,
                                  MappedRow& row) override;
+  void release_row() override;
 
  private:
   const TablePlan& plan_of(const Insert& insert);
@@ -118,6 +120,8 @@ class DebeziumMapper final : public RecordMapper {
   Result<bool> send(const OutboxChange& change, const RowContext& context, KafkaRecord& record);
   Result<bool> try_to_send(OutboxChange change, const RowContext& context, KafkaRecord& record);
   Result<> convert(KafkaRecord& record);
+  Result<> convert_value(KafkaRecord& record);
+  bool convert_large_text(KafkaRecord& record);
 
   Parts parts_;
   std::unique_ptr<ContextHeaders> context_;
@@ -129,6 +133,8 @@ class DebeziumMapper final : public RecordMapper {
   const TablePlan* last_plan_ = nullptr;
 
   ConnectStruct row_;
+  bool large_row_ = false;
+  std::span<const ColumnValue> columns_;  ///< That `row_` was made from; none for a message.
   /// By their names: schemas of the rows since which the transforms remember their own.
   std::map<std::optional<std::string>, ConnectSchemaPtr> known_rows_;
   ConnectValue old_key_;
@@ -225,6 +231,9 @@ Result<MapOutcome> DebeziumMapper::map(const Insert& insert, const RowContext& c
                 plan.table + ": the types of a row's columns are not known at the moment",
                 "send it again once the table has had a new row");
   }
+  release_row();
+  columns_ = insert.values;
+  large_row_ = std::ranges::any_of(columns_, is_large, &ColumnValue::text);
   OutboxChange change;
   change.headers = context_->all();
   if (insert.change != nullptr) note_update(*plan.schema, insert, change);
@@ -275,6 +284,9 @@ Result<MapOutcome> DebeziumMapper::map_message(const LogicalMessage& message,
   message_name_.assign("message:").append(message.prefix);
   row.event = OutboxEvent{};
   row.event.table = message_name_;
+  release_row();
+  columns_ = {};
+  large_row_ = is_large(message.content);
   Result<ConnectStruct> decoded = decode_message_content(message.content, *with_nulls);
   Result<bool> sent = true;
   if (decoded) {
@@ -334,7 +346,10 @@ Result<bool> DebeziumMapper::try_to_send(OutboxChange change, const RowContext& 
 Result<> DebeziumMapper::convert(KafkaRecord& record) {
   Converters& converters = parts_.converters;
   OUTRIDER_TRY(record.key, converters.key->convert(routed_.key.schema, *routed_.key.value));
-  OUTRIDER_TRY(record.value, converters.value->convert(routed_.value.schema, *routed_.value.value));
+  record.value_movable = false;
+  if (!large_row_) {
+    OUTRIDER_TRY(convert_value(record));
+  }
   record.headers.clear();
   for (std::size_t i = 0; i < routed_.headers.size(); ++i) {
     const auto& [name, datum] = routed_.headers[i];
@@ -342,7 +357,46 @@ Result<> DebeziumMapper::convert(KafkaRecord& record) {
                  converters.headers[i]->convert(datum.schema, *datum.value));
     record.headers.push_back({name, bytes});
   }
+  // Last, since a failure is tried again with the same `row_`.
+  return !large_row_ || convert_large_text(record) ? Result<>() : convert_value(record);
+}
+
+Result<> DebeziumMapper::convert_value(KafkaRecord& record) {
+  OUTRIDER_TRY(record.value,
+               parts_.converters.value->convert(routed_.value.schema, *routed_.value.value));
   return {};
+}
+
+/// Converts a value that is a column's text from the column itself, and frees its copy in `row_`
+/// first. False if the value is anything else.
+bool DebeziumMapper::convert_large_text(KafkaRecord& record) {
+  const auto is_value = [this](const ConnectValue* other) { return other == routed_.value.value; };
+  const auto field = std::ranges::find_if(row_.values, is_value, [](auto& each) { return &each; });
+  auto* const copy = field == row_.values.end() ? nullptr : std::get_if<std::string>(&field->data);
+  const bool shared =
+      is_value(routed_.key.value) ||
+      std::ranges::any_of(routed_.headers, is_value, [](auto& each) { return each.datum.value; });
+  if (copy == nullptr || !is_large(*copy) || shared) return false;
+  const auto column = std::ranges::find(columns_, std::string_view(*copy), &ColumnValue::text);
+  if (column == columns_.end()) return false;
+  release_if_large(*copy);
+  record.value = parts_.converters.value->convert_text(routed_.value.schema, column->text);
+  if (!record.value) {
+    *copy = column->text;
+    return false;
+  }
+  record.value_movable = record.value->data() != column->text.data();
+  return true;
+}
+
+void DebeziumMapper::release_row() {
+  if (!std::exchange(large_row_, false)) return;
+  row_.values.clear();
+  old_key_ = {};
+  parts_.transforms.release_record();
+  parts_.converters.key->release();
+  parts_.converters.value->release();
+  for (const auto& converter : parts_.converters.headers) converter->release();
 }
 
 /// What the connector's column lists hide is in no row.

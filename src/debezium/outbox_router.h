@@ -58,6 +58,9 @@ class OutboxRouter {
   /// Those of the values made so far.
   void forget_schemas();
 
+  /// Frees the memory of the last record.
+  void release_record() { expanded_ = envelope_ = {}; }
+
   const RouterOptions& options() const { return options_; }
 
  private:

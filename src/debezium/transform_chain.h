@@ -27,6 +27,8 @@ class TransformChain {
   /// As after a restart of Debezium's task.
   void forget_schemas() { router_.forget_schemas(); }
 
+  void release_record() { router_.release_record(); }
+
   const RouterOptions& options() const { return router_.options(); }
 
   /// Whether logical messages are events, and if so whether their null members count.

@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "outrider/base/json.h"
+#include "outrider/base/large_buffers.h"
 #include "outrider/base/timestamp_text.h"
 
 namespace outrider {
@@ -216,6 +217,14 @@ Result<Change> Wal2jsonDecoder::decode(Lsn /*wal_start*/, std::span<char> payloa
     return handler.lacks_type_oid() ? missing("typeoid", "\"include-type-oids\" \"true\"")
                                     : malformed(*error);
   }
+  Result<Change> change = to_change(message);
+  if (change) {
+    discard_if_large({payload.data(), payload.size()});  // The change points into the scratch.
+  }
+  return change;
+}
+
+Result<Change> Wal2jsonDecoder::to_change(const Message& message) {
   if (!message.action) {
     return missing("action", "\"format-version\" \"2\"");
   }
@@ -259,6 +268,8 @@ Result<Change> Wal2jsonDecoder::decode(Lsn /*wal_start*/, std::span<char> payloa
   }
   return unreadable("action");
 }
+
+void Wal2jsonDecoder::release_change() { release_if_large(scratch_); }
 
 void Wal2jsonDecoder::reset() { layouts_.clear(); }
 

@@ -18,12 +18,14 @@ namespace outrider {
 class Wal2jsonDecoder final : public Decoder {
  public:
   Result<Change> decode(Lsn wal_start, std::span<char> payload) override;
+  void release_change() override;
   void reset() override;
 
  private:
   struct Message;
   class Handler;
 
+  Result<Change> to_change(const Message& message);
   Result<Change> to_insert(const Message& message);
 
   LayoutCache layouts_;

@@ -41,10 +41,8 @@ Result<Envelope> Envelope::create(const std::vector<HeaderColumn>& members) {
 }
 
 Result<> Envelope::begin(const Field& payload) {
-  if (text_.capacity() > kScratchKeptMax && payload.value.text.size() <= kScratchKeptMax) {
-    std::string().swap(text_);
-  }
   text_ = "{\"payload\":";
+  reserve_if_large(text_, payload.value.text);
   return value(payload);
 }
 
@@ -68,7 +66,9 @@ Result<> Envelope::value(const Field& field) {
   } else if (type == kBoolOid) {
     text_ += *text == "t" ? "true" : "false";
   } else {
-    text_ += json_quoted(*text);
+    text_ += '"';
+    append_json_escaped(text_, *text);
+    text_ += '"';
   }
   return {};
 }

@@ -10,6 +10,7 @@
 #include <string_view>
 #include <vector>
 
+#include "outrider/base/large_buffers.h"
 #include "outrider/config/config.h"
 #include "outrider/route/outbox_layout.h"
 #include "route/field_bytes.h"
@@ -28,6 +29,7 @@ class Envelope {
   Result<> add(std::size_t member, const Field& field);
   /// Valid until the next begin().
   std::string_view end();
+  void release() { release_if_large(text_); }
 
  private:
   Result<> value(const Field& field);

@@ -23,9 +23,6 @@ constexpr std::array<std::uint8_t, 256> make_digit_table() {
 constexpr std::array<std::uint8_t, 256> kHexValues = make_digit_table();
 
 bool decode_hex(std::string_view hex, std::string& bytes) {
-  if (bytes.capacity() > kScratchKeptMax && hex.size() / 2 <= kScratchKeptMax) {
-    std::string().swap(bytes);
-  }
   bytes.resize(hex.size() / 2);
   unsigned bad = 0;
   for (std::size_t i = 0; i < bytes.size(); ++i) {

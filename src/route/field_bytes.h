@@ -15,9 +15,6 @@
 
 namespace outrider {
 
-/// Memory of one huge value is given back when the next is small.
-inline constexpr std::size_t kScratchKeptMax = 1024 * 1024;
-
 /// A column of a row, with what an error has to name.
 struct Field {
   const Column& column;

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <cstddef>
+#include <functional>
 #include <span>
 #include <utility>
 
@@ -27,6 +28,7 @@ Result<> MessageReader::read(std::string_view content) {
   parts_ = Parts{};
   parts_.headers = std::move(headers);
   in_headers_ = false;
+  content_ = content;
   if (const auto error = read_json_object(content, scratch_, *this)) {
     return fail(ErrorKind::poison,
                 "is no JSON object that can be read, at byte " + std::to_string(error->at) + ": " +
@@ -39,6 +41,12 @@ Result<> MessageReader::read(std::string_view content) {
                 "send annotations as a message of their own, by outrider.annotate()");
   }
   return {};
+}
+
+bool MessageReader::owns(std::string_view part) const {
+  const std::less<> before;
+  return !before(part.data(), scratch_.data()) &&
+         before(part.data(), scratch_.data() + scratch_.size());
 }
 
 bool MessageReader::begin_headers(std::string_view key) {
@@ -65,6 +73,11 @@ bool MessageReader::leave(JsonKind /*kind*/, unsigned /*size*/) {
 
 bool MessageReader::value(std::string_view key, const JsonValue& value) {
   const auto text = value.kind == JsonKind::null ? std::nullopt : std::optional(value.text);
+  if (value.is_nested() && is_large(value.text)) {
+    // It is a view of the message, so its parsed copy is not needed.
+    const auto at = static_cast<std::size_t>(value.text.data() - content_.data());
+    discard_if_large({scratch_.data() + at, value.text.size()});
+  }
   if (in_headers_) {
     parts_.headers.push_back({key, text});
     return true;

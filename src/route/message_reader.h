@@ -12,6 +12,7 @@
 #include <vector>
 
 #include "outrider/base/json.h"
+#include "outrider/base/large_buffers.h"
 #include "outrider/base/result.h"
 #include "outrider/model/kafka_record.h"
 
@@ -39,6 +40,9 @@ class MessageReader final : private JsonHandler {
 
   Result<> read(std::string_view content);
   const Parts& parts() const { return parts_; }
+  /// False for a part that is a view of the message.
+  bool owns(std::string_view part) const;
+  void release() { release_if_large(scratch_); }
 
  private:
   bool enter(std::string_view key, JsonKind kind) override;
@@ -47,6 +51,7 @@ class MessageReader final : private JsonHandler {
   bool begin_headers(std::string_view key);
 
   std::string route_by_;
+  std::string_view content_;
   std::string scratch_;
   Parts parts_;
   bool in_headers_ = false;

@@ -4,6 +4,8 @@
 #include <optional>
 #include <utility>
 
+#include "outrider/base/large_buffers.h"
+
 namespace outrider {
 namespace {
 
@@ -131,6 +133,7 @@ std::string encode_raw_row(const Insert& insert, std::span<const RecordHeader> a
     text += "column " + std::to_string(column.type_oid) + (null ? " null " : " text ") +
             std::to_string(column.name.size()) + ' ' +
             std::to_string(null ? 0 : value.text.size()) + '\n' + column.name + '\n';
+    reserve_if_large(text, value.text);
     if (!null) text += value.text;
     text += '\n';
   }
@@ -145,6 +148,7 @@ std::string encode_raw_row(const LogicalMessage& message,
   text += message.lsn.to_string() + ' ' + std::to_string(message.prefix.size()) + ' ' +
           std::to_string(message.content.size()) + '\n';
   text.append(message.prefix) += '\n';
+  reserve_if_large(text, message.content);
   text.append(message.content) += '\n';
   add_annotations(text, annotations);
   return text;

@@ -11,6 +11,7 @@
 #include <vector>
 
 #include "outrider/base/check.h"
+#include "outrider/base/large_buffers.h"
 #include "route/column_plan.h"
 #include "route/envelope.h"
 #include "route/event_headers.h"
@@ -61,6 +62,7 @@ class OutboxRecordMapper final : public RecordMapper {
   Result<MapOutcome> map(const Insert& insert, const RowContext& context, MappedRow& row) override;
   Result<MapOutcome> map_message(const LogicalMessage& message, const RowContext& context,
                                  MappedRow& row) override;
+  void release_row() override;
 
  private:
   const ColumnPlan& plan_of(const Insert& insert);
@@ -93,6 +95,14 @@ class OutboxRecordMapper final : public RecordMapper {
   std::vector<std::string> message_names_;  ///< OutboxEvent::table, for each prefix.
   MessageReader message_;
 };
+
+void OutboxRecordMapper::release_row() {
+  release_if_large(key_scratch_);
+  release_if_large(value_scratch_);
+  std::ranges::for_each(header_scratch_, release_if_large);
+  envelope_.release();
+  message_.release();
+}
 
 ColumnPlan OutboxRecordMapper::make_plan(const QualifiedName& name,
                                          const Relation& relation) const {
@@ -161,6 +171,8 @@ Result<> OutboxRecordMapper::fill_record(const ColumnPlan& plan, const Insert& i
   OUTRIDER_TRY(record.topic, topic_of(plan, insert));
   OUTRIDER_TRY(record.key, field_bytes(field(layout.aggregate_id), key_scratch_));
   OUTRIDER_TRY(record.value, value_of(plan, insert));
+  record.value_movable =
+      record.value && (envelope_.is_used() || record.value->data() == value_scratch_.data());
   stamp(context, record);
   if (layout.timestamp) {
     OUTRIDER_TRY(const std::optional<std::int64_t> time, field_epoch_ms(field(*layout.timestamp)));
@@ -187,6 +199,7 @@ Result<std::optional<std::string_view>> OutboxRecordMapper::value_of(const Colum
   if (!envelope_.is_used()) {
     return payload;
   }
+  release_if_large(value_scratch_);  // An envelope takes bytea as text.
   OUTRIDER_TRY(envelope_.begin(field(layout.payload)));
   for (std::size_t i = 0; i < layout.envelope.size(); ++i) {
     if (layout.envelope[i]) {
@@ -291,6 +304,7 @@ Result<> OutboxRecordMapper::fill_from_message(const RowContext& context, Mapped
     OUTRIDER_TRY(record.topic, topic_of_message());
     record.key = parts.aggregate_id.text;
     record.value = parts.payload.text;
+    record.value_movable = record.value && message_.owns(*record.value);
     record.headers.push_back(RecordHeader{kIdHeader, parts.id.text});
   }
   for (const RecordHeader& header : parts.headers) {

@@ -21,6 +21,9 @@ class Decoder {
   /// Decode one message. `wal_start` is XLogData's dataStart; `payload` may be changed in place.
   virtual Result<Change> decode(Lsn wal_start, std::span<char> payload) = 0;
 
+  /// The last change is no longer needed: frees the scratch memory of a large one.
+  virtual void release_change() {}
+
   /// A new connection begins: forget the relations. Layout ids go on counting.
   virtual void reset() = 0;
 };

@@ -33,6 +33,9 @@ struct Record {
   std::int64_t timestamp_ms = 0;
   std::int64_t committed_ms = 0;          ///< By the database's clock; not sent, 0 if not known.
   std::optional<std::int32_t> partition;  ///< Set only where a column names it.
+  /// The value is in the mapper's scratch memory and nothing else points there, so whoever accepts
+  /// the record may move a large one away (base/large_buffers.h) instead of copying it.
+  bool value_movable = false;
 };
 
 using KafkaRecord = Record;

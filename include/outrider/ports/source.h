@@ -93,6 +93,9 @@ class ChangeSource : public Pollable {
   /// The bytes of the change that next() just refused with kind poison; valid until the next call.
   virtual std::string_view refused_bytes() const { return {}; }
 
+  /// The views of the last change are no longer needed. Lets a huge row go while reading pauses.
+  virtual void release_change() {}
+
   /// True if next() may have a change without waiting for the socket.
   virtual bool has_buffered() const = 0;
 

@@ -34,6 +34,9 @@ class TransactionHandler {
   /// A row, Begin, Commit or Skipped.
   Outcome handle(const PendingChange& pending, Now now);
 
+  /// No change is held: the mapper may free a huge row.
+  void release_row() { mapper_.release_row(); }
+
   /// A transactional sink may commit behind the rows that the open transaction has brought so far.
   void mark_rows(Now now);
 

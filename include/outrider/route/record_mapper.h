@@ -47,6 +47,9 @@ class RecordMapper {
   /// nothing, however large it is.
   virtual Result<MapOutcome> map_message(const LogicalMessage& message, const RowContext& context,
                                          MappedRow& row) = 0;
+
+  /// The last row's views are no longer needed: frees the scratch memory of a large one.
+  virtual void release_row() {}
 };
 
 /// Errors are `configuration`: a bad table name, pattern, replacement, topic or header.

@@ -11,6 +11,7 @@
 #include "debezium/java/java_number.h"
 #include "debezium/java/java_values.h"
 #include "outrider/base/base64.h"
+#include "outrider/base/large_buffers.h"
 
 namespace outrider {
 namespace {
@@ -284,6 +285,7 @@ Result<> put_parts(const ConnectSchema& schema, const JsonFormat& format, std::s
 }  // namespace
 
 void put_json_text(std::string_view text, std::string& out) {
+  reserve_if_large(out, text);
   out += '"';
   std::size_t plain = 0;  // Where the run of plain characters begins that is not yet written.
   for (std::size_t i = 0; i < text.size();) {

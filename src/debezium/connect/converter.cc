@@ -7,6 +7,7 @@
 #include "debezium/connect/connect_json.h"
 #include "debezium/connect/connect_text.h"
 #include "debezium/property_word.h"
+#include "outrider/base/large_buffers.h"
 #include "outrider/base/text.h"
 
 namespace outrider {
@@ -37,6 +38,12 @@ class StringConverter : public Converter {
     return Bytes{text_};
   }
 
+  Bytes convert_text(const ConnectSchemaPtr& /*schema*/, std::string_view text) override {
+    return has_lone_surrogate(text) ? Bytes{} : Bytes{text};
+  }
+
+  void release() override { release_if_large(text_); }
+
  private:
   std::string text_;
 };
@@ -52,6 +59,11 @@ class SimpleHeaderConverter : public Converter {
     text_.clear();
     put_java_utf8(text, text_);
     return Bytes{text_};
+  }
+
+  void release() override {
+    plain_.release();
+    release_if_large(text_);
   }
 
  private:
@@ -88,6 +100,14 @@ class BinaryDataConverter : public Converter {
     return delegate_->convert(schema, value);
   }
 
+  Bytes convert_text(const ConnectSchemaPtr& schema, std::string_view text) override {
+    return delegate_ == nullptr ? Bytes{} : delegate_->convert_text(schema, text);
+  }
+
+  void release() override {
+    if (delegate_ != nullptr) delegate_->release();
+  }
+
  private:
   std::unique_ptr<Converter> delegate_;
 };
@@ -99,22 +119,39 @@ class JsonConverter : public Converter {
 
   Result<Bytes> convert(const ConnectSchemaPtr& schema, const ConnectValue& value) override {
     if (schema == nullptr && value.is_null()) return Bytes{};
-    json_.clear();
-    if (with_schemas_) {
-      json_ += "{\"schema\":";
-      OUTRIDER_TRY(put_schema(schema));
-      json_ += ",\"payload\":";
-    }
+    OUTRIDER_TRY(begin(schema));
     OUTRIDER_TRY(put_json_value(schema.get(), value, format_, json_));
-    if (with_schemas_) json_ += '}';
-    return Bytes{json_};
+    return end();
   }
+
+  Bytes convert_text(const ConnectSchemaPtr& schema, std::string_view text) override {
+    if (schema == nullptr || schema->type != ConnectType::string || !begin(schema)) return {};
+    put_json_text(text, json_);
+    return end();
+  }
+
+  void release() override { release_if_large(json_); }
 
  private:
   struct Written {
     ConnectSchemaPtr schema;  ///< Keeps the address taken.
     std::string json;
   };
+
+  Result<> begin(const ConnectSchemaPtr& schema) {
+    json_.clear();
+    if (with_schemas_) {
+      json_ += "{\"schema\":";
+      OUTRIDER_TRY(put_schema(schema));
+      json_ += ",\"payload\":";
+    }
+    return {};
+  }
+
+  Bytes end() {
+    if (with_schemas_) json_ += '}';
+    return json_;
+  }
 
   Result<> put_schema(const ConnectSchemaPtr& schema) {
     if (schema == nullptr) {

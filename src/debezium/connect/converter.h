@@ -36,6 +36,16 @@ class Converter {
   /// Nothing is a null of Kafka. The view is of `value` or of own memory, until the next call.
   virtual Result<std::optional<std::string_view>> convert(const ConnectSchemaPtr& schema,
                                                           const ConnectValue& value) = 0;
+
+  /// The same for a string that no ConnectValue has to hold; the view may be of `text`. Nothing:
+  /// use convert().
+  virtual std::optional<std::string_view> convert_text(const ConnectSchemaPtr& /*schema*/,
+                                                       std::string_view /*text*/) {
+    return std::nullopt;
+  }
+
+  /// The last bytes are no longer needed: frees them if they are large.
+  virtual void release() {}
 };
 
 /// "true" or "false" in any case, blanks round them allowed; `spare` if the key is not there.

@@ -10,6 +10,7 @@
 #include <vector>
 
 #include "outrider/base/check.h"
+#include "outrider/base/large_buffers.h"
 #include "postgres/client/conninfo.h"
 
 namespace outrider {
@@ -24,8 +25,10 @@ std::string field(const PGresult* result, int code) {
   return text == nullptr ? std::string() : std::string(text);
 }
 
-void copy_rows(const PGresult* result, QueryResult& rows) {
+/// Large values are left unreadable in `result`; returns whether there were any.
+bool move_rows(PGresult* result, QueryResult& rows) {
   rows = QueryResult{};
+  bool large = false;
   int columns = PQnfields(result);
   for (int column = 0; column < columns; ++column) {
     rows.columns.emplace_back(PQfname(result, column));
@@ -36,11 +39,14 @@ void copy_rows(const PGresult* result, QueryResult& rows) {
       if (PQgetisnull(result, row, column) != 0) {
         out.emplace_back(std::nullopt);
       } else {
-        out.emplace_back(std::string(PQgetvalue(result, row, column),
-                                     static_cast<std::size_t>(PQgetlength(result, row, column))));
+        const std::string_view value(PQgetvalue(result, row, column),
+                                     static_cast<std::size_t>(PQgetlength(result, row, column)));
+        large = large || is_large(value);
+        out.emplace_back(move_to_string(value));
       }
     }
   }
+  return large;
 }
 
 std::size_t bytes_waiting(int fd) {
@@ -74,7 +80,7 @@ void Connection::close() {
     conn_ = nullptr;
   }
   state_ = State::closed;
-  pinning_ = polled_once_ = copy_both_seen_ = false;
+  pinning_ = polled_once_ = copy_both_seen_ = large_values_ = false;
   deadline_.reset();
   answer_.reset();
   pending_ = Answer{};
@@ -258,15 +264,17 @@ Result<> Connection::send(const std::string& sql, const std::vector<SqlParameter
     const bool empty = parameter.bytes && parameter.bytes->empty();
     values.push_back(empty ? "" : parameter.bytes ? parameter.bytes->data() : nullptr);
     lengths.push_back(parameter.bytes ? static_cast<int>(parameter.bytes->size()) : 0);
+    large_values_ = large_values_ || is_large(parameter.bytes.value_or(""));
   }
   const std::vector<int> formats(parameters.size(), kBinary);
   answer_.reset();
   pending_ = Answer{};
   copy_both_seen_ = false;
   state_ = State::querying;
-  const int sent =
-      PQsendQueryParams(conn_, sql.c_str(), static_cast<int>(parameters.size()), types.data(),
-                        values.data(), lengths.data(), formats.data(), kBinary);
+  const int sent = heap_.run([&] {
+    return PQsendQueryParams(conn_, sql.c_str(), static_cast<int>(parameters.size()), types.data(),
+                             values.data(), lengths.data(), formats.data(), kBinary);
+  });
   return after_send(sent != 0, now, timeout);
 }
 
@@ -314,6 +322,9 @@ Result<> Connection::drive_query(Now now) {
   watch_->clear();
   bool alive = read_input().ok;
   bool complete = collect();
+  if (complete && alive && !copy_both_seen_ && std::exchange(large_values_, false)) {
+    alive = shrink_buffers();
+  }
   if (!alive || PQstatus(conn_) == CONNECTION_BAD) {
     if (pending_.error && !pending_.error->sqlstate.empty()) {
       fatal_notice_ = pending_.error;
@@ -337,14 +348,14 @@ Result<> Connection::drive_query(Now now) {
 
 /// True when the statement's last result is in.
 bool Connection::collect() {
-  while (PQisBusy(conn_) == 0) {
+  while (heap_.run([this] { return PQisBusy(conn_); }) == 0) {
     ResultPtr result(PQgetResult(conn_), &PQclear);
     if (result == nullptr) {
       return true;
     }
     switch (PQresultStatus(result.get())) {
       case PGRES_TUPLES_OK:
-        copy_rows(result.get(), pending_.rows);
+        large_values_ = move_rows(result.get(), pending_.rows) || large_values_;
         break;
       case PGRES_COPY_BOTH:
         copy_both_seen_ = true;
@@ -360,6 +371,15 @@ bool Connection::collect() {
     }
   }
   return false;
+}
+
+/// False: the connection is lost.
+bool Connection::shrink_buffers() {
+  if (!read_input().ok) {
+    return false;
+  }
+  heap_.discard_idle_buffers();
+  return true;
 }
 
 void Connection::finish_statement() {
@@ -388,7 +408,7 @@ Connection::Read Connection::read_input() {
   for (int turn = 0; turn < kTlsReadsMax; ++turn) {
     std::size_t waiting = bytes_waiting(PQsocket(conn_));
     read.bytes += waiting;
-    if (PQconsumeInput(conn_) == 0) {
+    if (heap_.run([this] { return PQconsumeInput(conn_); }) == 0) {
       read.ok = false;
       return read;
     }
@@ -404,6 +424,14 @@ Connection::Read Connection::read_input() {
   }
   read.more = true;
   return read;
+}
+
+int Connection::get_copy_data(char** message) {
+  const int size = heap_.run([&] { return PQgetCopyData(conn_, message, 1); });
+  if (size >= static_cast<int>(kLargeBytes)) [[unlikely]] {
+    heap_.discard_original({*message, static_cast<std::size_t>(size)});
+  }
+  return size;
 }
 
 bool Connection::hung_up() const {

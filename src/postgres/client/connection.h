@@ -22,6 +22,7 @@
 #include "outrider/base/clock.h"
 #include "outrider/base/result.h"
 #include "outrider/loop/event_loop.h"
+#include "postgres/client/libpq_heap.h"
 #include "postgres/client/notes.h"
 #include "postgres/client/query_result.h"
 #include "postgres/client/sqlstate.h"
@@ -147,6 +148,9 @@ class Connection final : public SqlConnection {
   };
   Read read_input();
 
+  /// PQgetCopyData, without waiting. A large message is not left in libpq's buffer as well.
+  int get_copy_data(char** message);
+
   /// pgoutput has skipped a change because its publication did not exist then. Before PostgreSQL 18
   /// that is an error; since, only a warning.
   bool publication_skipped() const { return publication_skipped_; }
@@ -161,6 +165,7 @@ class Connection final : public SqlConnection {
   Result<> drive_query(Now now);
   Result<> drive_idle();
   bool collect();
+  bool shrink_buffers();
   void finish_statement();
   Result<> begin_statement(const std::string& sql, Now now, std::chrono::milliseconds timeout);
   Result<> after_send(bool sent, Now now, std::chrono::milliseconds timeout);
@@ -169,12 +174,14 @@ class Connection final : public SqlConnection {
 
   EventLoop& loop_;
   ConnectionOptions options_;
+  LibpqHeap heap_;
   pg_conn* conn_ = nullptr;
   std::unique_ptr<FdWatch> watch_;
   State state_ = State::closed;
   bool pinning_ = false;
   bool polled_once_ = false;
   bool copy_both_seen_ = false;
+  bool large_values_ = false;  ///< The statement has enlarged libpq's buffers.
   bool publication_skipped_ = false;
   std::size_t host_rotation_ = 0;  ///< Hosts that answered nothing go to the end of the list.
   std::optional<MonoTime> deadline_;

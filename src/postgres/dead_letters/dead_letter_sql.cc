@@ -5,6 +5,7 @@
 #include <limits>
 #include <utility>
 
+#include "outrider/base/large_buffers.h"
 #include "outrider/model/change.h"
 #include "postgres/client/binary_values.h"
 
@@ -45,6 +46,11 @@ constexpr std::array kLetterColumns = {
     LetterColumn{"parked_key", kByteaOid},
     LetterColumn{"attempts", kInt4Oid},
 };
+
+constexpr std::size_t letter_column(std::string_view name) {
+  return static_cast<std::size_t>(std::ranges::find(kLetterColumns, name, &LetterColumn::name) -
+                                  kLetterColumns.begin());
+}
 
 /// The first of them, which name a row.
 constexpr std::size_t kRowColumns = 3;
@@ -131,11 +137,11 @@ EncodedLetter encode_letter(const DeadLetter& letter) {
       std::string(record.topic),
       record.partition ? std::optional(binary_int4(*record.partition)) : std::nullopt,
       copy_of(record.key),
-      copy_of(record.value),
+      std::nullopt,
       binary_bytea_array(names),
       binary_bytea_array(values),
       binary_int8(record.timestamp_ms),
-      std::string(letter.raw_row),
+      std::nullopt,
       binary_int8(static_cast<std::int64_t>(encoded.bytes)),
       std::string(to_string(letter.reason)),
       plain_code(letter.code),
@@ -143,6 +149,10 @@ EncodedLetter encode_letter(const DeadLetter& letter) {
       copy_of(letter.parked_key),
       binary_int4(static_cast<std::int32_t>(std::min(letter.attempts, kAttemptsMax))),
   };
+  // These two may be huge, and the list above is copied once more.
+  encoded.columns[letter_column("payload")] =
+      record.value && record.value_movable ? move_to_string(*record.value) : copy_of(record.value);
+  encoded.columns[letter_column("raw_row")] = std::string(letter.raw_row);
   return encoded;
 }
 

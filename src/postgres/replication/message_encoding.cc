@@ -42,17 +42,16 @@ void MessageEncoding::to_utf8(LogicalMessage& message) {
       is_utf8(message.content)) {
     return;
   }
-  std::string input(message.content);  // iconv() takes no pointer to const.
-  std::string output(input.size() * kUtf8GrowthMax, '\0');
-  char* from = input.data();
-  char* to = output.data();
-  std::size_t left = input.size();
-  std::size_t room = output.size();
+  std::size_t left = message.content.size();
+  std::size_t room = left * kUtf8GrowthMax;
+  const auto output = std::make_unique_for_overwrite<char[]>(room);
+  char* from = const_cast<char*>(message.content.data());  // iconv() does not write there.
+  char* to = output.get();
   iconv(converter_.get(), &from, &left, &to, &room);
   iconv(converter_.get(), nullptr, nullptr, &to, &room);  // Some hold back the last character.
   if (left > 0) return;
-  output.resize(output.size() - room);
-  converted_ = std::move(output);
+  discard_if_large(message.content);
+  converted_ = move_to_string({output.get(), to});
   message.content = converted_;
 }
 

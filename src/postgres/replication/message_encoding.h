@@ -10,6 +10,7 @@
 #include <string_view>
 #include <vector>
 
+#include "outrider/base/large_buffers.h"
 #include "outrider/config/config.h"
 #include "outrider/model/change.h"
 
@@ -24,9 +25,10 @@ class MessageEncoding {
   /// Messages may need conversion, and the C library has no converter for the encoding.
   bool unsupported() const { return !prefixes_.empty() && converter_ == nullptr; }
 
-  /// The new content is valid until the next call. Bytes that are no text in the database's
-  /// encoding either are left alone.
+  /// The new content is valid until the next call, and the old one is spent. Bytes that are no text
+  /// in the database's encoding either are left alone.
   void to_utf8(LogicalMessage& message);
+  void release() { release_if_large(converted_); }
 
  private:
   struct Close {

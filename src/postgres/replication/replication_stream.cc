@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "outrider/base/check.h"
+#include "outrider/base/large_buffers.h"
 #include "postgres/replication/replication_protocol.h"
 
 namespace outrider {
@@ -43,8 +44,16 @@ void ReplicationStream::begin(Now now) {
   update_interest();
 }
 
-void ReplicationStream::close() {
+void ReplicationStream::release_message() {
+  if (buffer_bytes_ >= kLargeBytes) [[unlikely]] {
+    discard_if_large({buffer_.get(), buffer_bytes_});
+  }
+  buffer_bytes_ = 0;
   buffer_.reset();
+}
+
+void ReplicationStream::close() {
+  release_message();
   pending_status_.reset();
   buffered_ = tls_more_ = broken_ = unflushed_ = false;
   ending_ = finish_wanted_ = copy_done_sent_ = false;
@@ -187,7 +196,7 @@ void ReplicationStream::read(Now now) {
 }
 
 Result<ReplicationStream::Pulled> ReplicationStream::pull(Now now) {
-  buffer_.reset();
+  release_message();
   if (connection_.state() != Connection::State::copy_both) {
     return Pulled{};
   }
@@ -196,7 +205,7 @@ Result<ReplicationStream::Pulled> ReplicationStream::pull(Now now) {
       return resolve_end(now);
     }
     char* raw = nullptr;
-    int size = PQgetCopyData(connection_.raw(), &raw, 1);
+    int size = connection_.get_copy_data(&raw);
     buffer_.reset(raw);
     if (connection_.publication_skipped() && !finish_wanted_) {
       close();
@@ -207,7 +216,8 @@ Result<ReplicationStream::Pulled> ReplicationStream::pull(Now now) {
       if (finish_wanted_) {
         continue;
       }
-      return Pulled{Pulled::What::message, std::span<char>(raw, static_cast<std::size_t>(size))};
+      buffer_bytes_ = static_cast<std::size_t>(size);
+      return Pulled{Pulled::What::message, std::span<char>(raw, buffer_bytes_)};
     }
     if (size < 0) {
       ending_ = true;

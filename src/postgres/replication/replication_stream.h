@@ -44,6 +44,8 @@ class ReplicationStream {
     std::span<char> message;  ///< Stays until the next pull; may be changed in place.
   };
   Result<Pulled> pull(Now now);
+  /// Frees the last message before the next pull.
+  void release_message();
 
   void set_reading(bool on);
 
@@ -82,6 +84,7 @@ class ReplicationStream {
   std::optional<BacklogRest> rest_;  ///< Only for a server on this host.
   std::size_t taken_bytes_ = 0;      ///< Of the messages since the last read.
   std::unique_ptr<char, FreeBuffer> buffer_;
+  std::size_t buffer_bytes_ = 0;
   std::optional<std::string> pending_status_;
   MonoTime last_heard_{};
   bool reading_ = true;

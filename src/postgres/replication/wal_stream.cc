@@ -163,6 +163,15 @@ bool WalStream::on_keepalive(const PrimaryKeepalive& keepalive, Change& change, 
   return true;
 }
 
+void WalStream::release_change() {
+  if (resolver_.holding()) {
+    return;  // The last message is still to be handed out.
+  }
+  connection_.release_message();
+  decoder_.release_change();
+  message_encoding_.release();
+}
+
 void WalStream::set_reading(bool on) {
   reading_ = on;
   apply_reading();

@@ -54,6 +54,7 @@ class WalStream {
   Result<> drive(Now now);
   Result<bool> next(Change& change, Now now);
   std::string_view refused_bytes() const { return refused_bytes_; }
+  void release_change();
   void set_reading(bool on);
   Result<> send_status(const StandbyStatus& status, Now now);
   void finish();

@@ -1,8 +1,11 @@
 #include "sinks/kafka/hand_over.h"
 
 #include <array>
+#include <cstdlib>
 #include <optional>
 #include <string_view>
+
+#include "outrider/base/large_buffers.h"
 
 namespace outrider {
 namespace {
@@ -29,7 +32,8 @@ void set_bytes(rd_kafka_vu_t& value, const std::optional<std::string_view>& cont
 }
 
 ErrorHandle produce_with(rd_kafka_t* client, rd_kafka_topic_t* topic, std::int32_t partition,
-                         const KafkaRecord& record, HeadersHandle& headers, std::uintptr_t opaque) {
+                         const KafkaRecord& record, HeadersHandle& headers, std::uintptr_t opaque,
+                         int flags = RD_KAFKA_MSG_F_COPY) {
   std::array<rd_kafka_vu_t, 8> fields;  // Not zeroed: 576 bytes a record, of which few are read.
   fields[0].vtype = RD_KAFKA_VTYPE_RKT;
   fields[0].u.rkt = topic;
@@ -42,7 +46,7 @@ ErrorHandle produce_with(rd_kafka_t* client, rd_kafka_topic_t* topic, std::int32
   fields[4].vtype = RD_KAFKA_VTYPE_TIMESTAMP;
   fields[4].u.i64 = record.timestamp_ms;
   fields[5].vtype = RD_KAFKA_VTYPE_MSGFLAGS;
-  fields[5].u.i = RD_KAFKA_MSG_F_COPY;
+  fields[5].u.i = flags;
   fields[6].vtype = RD_KAFKA_VTYPE_OPAQUE;
   fields[6].u.ptr = reinterpret_cast<void*>(opaque);
   fields[7].vtype = RD_KAFKA_VTYPE_HEADERS;
@@ -52,11 +56,31 @@ ErrorHandle produce_with(rd_kafka_t* client, rd_kafka_topic_t* topic, std::int32
   return error;
 }
 
+// After an error the record is used again, so the value is moved back.
+ErrorHandle produce_moving(rd_kafka_t* client, rd_kafka_topic_t* topic, std::int32_t partition,
+                           KafkaRecord record, HeadersHandle& headers, std::uintptr_t opaque) {
+  const std::string_view value = *record.value;
+  auto* const moved = static_cast<char*>(std::malloc(value.size()));
+  if (moved == nullptr) return produce_with(client, topic, partition, record, headers, opaque);
+  move_bytes(value, moved);
+  record.value.emplace(moved, value.size());
+  ErrorHandle error =
+      produce_with(client, topic, partition, record, headers, opaque, RD_KAFKA_MSG_F_FREE);
+  if (error != nullptr) {
+    move_bytes(*record.value, const_cast<char*>(value.data()));
+    std::free(moved);
+  }
+  return error;
+}
+
 }  // namespace
 
 ErrorHandle hand_over(rd_kafka_t* client, rd_kafka_topic_t* topic, std::int32_t partition,
                       const KafkaRecord& record, std::uintptr_t opaque) {
   HeadersHandle headers = make_headers(record);
+  if (record.value_movable && is_large(record.value.value_or(""))) [[unlikely]] {
+    return produce_moving(client, topic, partition, record, headers, opaque);
+  }
   return produce_with(client, topic, partition, record, headers, opaque);
 }
 

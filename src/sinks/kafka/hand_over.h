@@ -1,4 +1,4 @@
-// The call that gives one record to librdkafka, with everything copied. Private to the room.
+// The call that gives one record to librdkafka, with everything copied or moved.
 #pragma once
 
 #include <cstdint>

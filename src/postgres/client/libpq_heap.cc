@@ -1,0 +1,62 @@
+#include "postgres/client/libpq_heap.h"
+
+#include <mimalloc.h>
+
+#include <cstddef>
+
+#include "outrider/base/large_buffers.h"
+
+// Null in the programs that are not linked with mimalloc.
+#pragma weak mi_heap_new
+#pragma weak mi_heap_delete
+#pragma weak mi_heap_set_default
+#pragma weak mi_heap_visit_blocks
+
+namespace outrider {
+
+LibpqHeap::LibpqHeap() {
+  if (&mi_heap_new != nullptr) heap_ = mi_heap_new();
+}
+
+// Blocks that are still allocated, such as OpenSSL's, go over to the thread's heap.
+LibpqHeap::~LibpqHeap() {
+  if (heap_ != nullptr) mi_heap_delete(heap_);
+}
+
+mi_heap_s* LibpqHeap::make_default(mi_heap_s* heap) {
+  return heap == nullptr ? nullptr : mi_heap_set_default(heap);
+}
+
+std::vector<std::string_view> LibpqHeap::large_blocks() const {
+  std::vector<std::string_view> blocks;
+  const auto visit = [](const mi_heap_t*, const mi_heap_area_t*, void* block, std::size_t size,
+                        void* found) {
+    if (block != nullptr && size >= kLargeBytes) {
+      static_cast<std::vector<std::string_view>*>(found)->emplace_back(static_cast<char*>(block),
+                                                                       size);
+    }
+    return true;
+  };
+  if (heap_ != nullptr) mi_heap_visit_blocks(heap_, true, visit, &blocks);
+  return blocks;
+}
+
+// A message begins with its WAL position and the time it was sent. libpq has parsed up to its end,
+// so the first place that holds exactly these bytes will not be read again.
+void LibpqHeap::discard_original(std::string_view message) {
+  constexpr std::size_t kHeaderBytes = 25;
+  for (const std::string_view block : large_blocks()) {
+    const std::size_t at = block.find(message.substr(0, kHeaderBytes));
+    if (at == std::string_view::npos) continue;
+    const std::string_view found = block.substr(at, message.size());
+    if (found.data() != message.data() && found == message) discard_if_large(found);
+  }
+}
+
+void LibpqHeap::discard_idle_buffers() {
+  for (const std::string_view block : large_blocks()) {
+    discard_if_large(block.substr(kLargeBytes));
+  }
+}
+
+}  // namespace outrider
