@@ -170,31 +170,46 @@ void DeadLetterRetry::prepare(DeadLetterReader& place, Now now) {
   }
 }
 
-Result<> DeadLetterRetry::build(const StoredLetter& letter) {
-  if (letter.mapped) {
-    Record record;
-    record.topic = letter.topic;
-    if (letter.key) record.key = *letter.key;
-    if (letter.value) record.value = *letter.value;
-    for (const auto& [name, value] : letter.headers) {
-      record.headers.push_back(
-          {name, value ? std::optional<std::string_view>(*value) : std::nullopt});
-    }
-    record.timestamp_ms = letter.timestamp_ms;
-    record.partition = letter.partition;
-    record_ = std::move(record);
-  } else {
-    OUTRIDER_TRY(raw_, RawRow::decode(letter.raw_row));
-    const RowContext context{0, letter.row.commit_lsn, letter.commit_time, letter.row.index};
-    const std::optional<LogicalMessage>& message = raw_->message();
-    OUTRIDER_TRY(const MapOutcome outcome,
-                 message
-                     ? mapper_.map_message(*message, context, mapped_)
-                     : mapper_.map(raw_->insert(layout_of(raw_->relation())), context, mapped_));
-    OUTRIDER_TRY(check_outcome(outcome, message.has_value()));
-    put_annotations(raw_->annotations(), mapped_.record.headers);
-    record_ = mapped_.record;
+/// Copies the record into the letter: rows use the mapper's memory again before it is sent.
+Result<> DeadLetterRetry::map_raw_row(StoredLetter& letter) {
+  OUTRIDER_TRY(const std::unique_ptr<RawRow> raw, RawRow::decode(std::move(letter.raw_row)));
+  const RowContext context{0, letter.row.commit_lsn, letter.commit_time, letter.row.index};
+  const std::optional<LogicalMessage>& message = raw->message();
+  MappedRow mapped;
+  OUTRIDER_TRY(const MapOutcome outcome,
+               message ? mapper_.map_message(*message, context, mapped)
+                       : mapper_.map(raw->insert(layout_of(raw->relation())), context, mapped));
+  OUTRIDER_TRY(check_outcome(outcome, message.has_value()));
+  Record& record = mapped.record;
+  put_annotations(raw->annotations(), record.headers);
+  letter.topic = record.topic;
+  letter.key = record.key;
+  letter.value = record.value;
+  letter.headers.clear();
+  for (const RecordHeader& header : record.headers) {
+    letter.headers.emplace_back(header.name, header.value);
   }
+  letter.timestamp_ms = record.timestamp_ms;
+  letter.partition = record.partition;
+  return {};
+}
+
+Result<> DeadLetterRetry::build(StoredLetter& letter) {
+  if (!letter.mapped) {
+    OUTRIDER_TRY(map_raw_row(letter));
+  }
+  Record& record = record_.emplace(Record{});
+  record.topic = letter.topic;
+  if (letter.key) record.key = *letter.key;
+  if (letter.value) record.value = *letter.value;
+  for (const auto& [name, value] : letter.headers) {
+    record.headers.push_back(
+        {name, value ? std::optional<std::string_view>(*value) : std::nullopt});
+  }
+  record.timestamp_ms = letter.timestamp_ms;
+  record.committed_ms =
+      std::chrono::floor<milliseconds>(letter.commit_time).time_since_epoch().count();
+  record.partition = letter.partition;
   if (!job_->request.topic.empty()) {
     record_->topic = job_->request.topic;
     record_->partition.reset();
@@ -253,7 +268,6 @@ void DeadLetterRetry::finish_letter(DeadLetterReader& place, const Error* error,
 void DeadLetterRetry::put_down(bool with_followers, Now now) {
   const bool parked = letters_.front().parked_key.has_value();
   record_.reset();
-  raw_.reset();
   letters_.pop_front();
   sent_ = false;
   if (with_followers && parked) {

@@ -101,7 +101,8 @@ class DeadLetterRetry {
 
   void take_batch(std::vector<StoredLetter> letters);
   void prepare(DeadLetterReader& place, Now now);
-  Result<> build(const StoredLetter& letter);
+  Result<> build(StoredLetter& letter);
+  Result<> map_raw_row(StoredLetter& letter);
   void finish_letter(DeadLetterReader& place, const Error* error, Now now);
   void end_job(Now now);
   bool end_automatic_run();
@@ -121,8 +122,6 @@ class DeadLetterRetry {
   bool fetching_ = false;
   bool key_grew_ = false;
   std::optional<Record> record_;
-  std::unique_ptr<RawRow> raw_;
-  MappedRow mapped_;
   bool sent_ = false;
   std::uint64_t attempt_ = 0;
   MonoTime rest_until_{};
