@@ -76,7 +76,8 @@ def test_dry_run_without_a_slot_leaves_none_behind(rig, plugin):
     with r.another_relay(arguments=["--dry-run"]) as dry:
         start_dry(dry)
         dry.kill()
-        cleanup.wait_until(lambda: r.slot_state() is None, 10, "the temporary slot to go")
+        cleanup.wait_until(lambda: not r.sql("SELECT 1 FROM pg_replication_slots WHERE temporary"),
+                           10, "the temporary slot to go")
 
 
 def test_dry_run_does_not_go_on_with_a_gap_when_its_slot_went_with_the_link(rig):
@@ -85,7 +86,7 @@ def test_dry_run_does_not_go_on_with_a_gap_when_its_slot_went_with_the_link(rig)
     with r.another_relay(arguments=["--dry-run"]) as dry:
         start_dry(dry)
         r.cluster.query("SELECT pg_terminate_backend(active_pid) FROM pg_replication_slots"
-                        " WHERE slot_name = %s", (r.slot,))
+                        " WHERE temporary AND database = %s", (r.dbname,))
         assert dry.wait(10) == 69
         assert "start the dry run again" in dry.log_text()
     assert r.slot_state() is None
