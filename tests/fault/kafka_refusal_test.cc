@@ -19,6 +19,8 @@ TEST(KafkaRefusal, ClientSideRefusalIsFollowedByTheLossAndNothingLaterGetsIn) {
   broker.create_topic(kTopic, 1);
   broker.create_topic("other", 1);
   SinkDriver driver(broker.bootstrap_servers(), {{"linger.ms", "700"},
+                                                 {"log_level", "0"},
+                                                 {"statistics.interval.ms", "0"},
                                                  {"topic.metadata.refresh.interval.ms", "50"},
                                                  {"topic.metadata.propagation.max.ms", "0"}});
   for (const char* topic : {"other", kTopic}) {
@@ -31,6 +33,8 @@ TEST(KafkaRefusal, ClientSideRefusalIsFollowedByTheLossAndNothingLaterGetsIn) {
   for (std::uint64_t i = 2; i < 10; ++i) static_cast<void>(driver.try_produce(i, kTopic));
   for (std::uint64_t i = 10; i < 20; ++i) static_cast<void>(driver.try_produce(i, "other"));
   broker.set_topic_error(kTopic, RD_KAFKA_RESP_ERR_UNKNOWN_TOPIC_OR_PART);
+  // Else the sink's own metadata request may notice first, and purge the record.
+  driver.wait_for_event();
   ASSERT_TRUE(driver.turn_until([&] { return !driver.lost_.empty(); }));
   ASSERT_EQ(driver.refused_.size(), 1u) << "the others were queued behind it";
   EXPECT_EQ(driver.refused_[0].error.kind, ErrorKind::transient);

@@ -79,6 +79,9 @@ class SinkDriver {
     loop_->wait(until);
   }
 
+  /// Until the client has an event, without giving the sink a turn.
+  void wait_for_event() { loop_->wait(std::chrono::steady_clock::now() + 10s); }
+
   bool turn_until(const std::function<bool()>& done, std::chrono::milliseconds limit = 10s) {
     const MonoTime end = std::chrono::steady_clock::now() + limit;
     while (!done()) {

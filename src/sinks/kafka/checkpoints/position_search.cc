@@ -6,15 +6,26 @@
 #include "sinks/kafka/checkpoints/position_record.h"
 
 namespace outrider {
+namespace {
+
+constexpr std::size_t kCachedKeysMax = 4'096;
+constexpr std::size_t kCachedKeyBytesMax = 512;
+
+}  // namespace
 
 PositionSearch::PositionSearch(SlotIdentity identity, std::string source_name)
     : identity_(std::move(identity)), source_name_(std::move(source_name)) {}
 
 Result<> PositionSearch::take(std::string_view key, std::optional<std::string_view> value,
                               std::int64_t offset) {
+  if (others_.contains(key)) return {};
   std::string name;
   OUTRIDER_TRY(const PositionKeyIs kind, judge_position_key(key, identity_, &name));
   if (kind == PositionKeyIs::foreign) ++foreign_;
+  if (kind == PositionKeyIs::anothers && others_.size() < kCachedKeysMax &&
+      key.size() <= kCachedKeyBytesMax) {
+    others_.emplace(key);
+  }
   if (kind != PositionKeyIs::ours) return {};
   const bool needed = name == source_name_ || name.empty() || newest_.contains(name);
   if (!needed && newest_.size() >= kSourceNamesMax) return {};

@@ -2,13 +2,15 @@
 //
 // Records may come in any order, and the highest offset of a key counts. A source with a name that
 // has no record under it yet continues from the unnamed checkpoint, if its own server wrote that.
-// Pure. Limits: kSourceNamesMax names besides its own.
+// Pure. Limits: kSourceNamesMax names besides its own, and a bounded cache of other slots' keys.
 #pragma once
 
 #include <cstddef>
 #include <cstdint>
+#include <functional>
 #include <map>
 #include <optional>
+#include <set>
 #include <string>
 #include <string_view>
 
@@ -51,7 +53,8 @@ class PositionSearch {
 
   SlotIdentity identity_;
   std::string source_name_;
-  std::map<std::string, Newest> newest_;  ///< By source name.
+  std::map<std::string, Newest> newest_;       ///< By source name.
+  std::set<std::string, std::less<>> others_;  ///< Keys that need not be parsed again.
   std::uint64_t foreign_ = 0;
 };
 
