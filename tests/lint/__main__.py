@@ -82,6 +82,8 @@ def plan(options: argparse.Namespace) -> list[tuple[str, Check, list[str]]]:
         return clang_tidy.check(files, options.build, options.deep, options.jobs)
 
     chosen = options.files or new_files(options.since)
+    if unknown := [path for path in options.files if language(path) is None]:
+        raise LintError(f'"{unknown[0]}" is not C++, Python or shell')
     cpp, python, shell = (
         [path for path in chosen if language(path) == name] for name in ("c++", "python", "shell")
     )

@@ -174,7 +174,7 @@ def _run(unit: Unit, command: list[str]) -> list[str]:
 
 
 def _place(finding: str) -> str:
-    return os.path.normpath(finding.partition(":")[0])
+    return os.path.normpath(re.split(r":\d+:", finding, maxsplit=1)[0])
 
 
 @cache

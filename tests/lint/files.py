@@ -63,8 +63,11 @@ def _moves(changes: str) -> Iterator[tuple[str, str]]:
 
 
 def language(path: str) -> str | None:
-    if suffix := Path(path).suffix:
-        return _SUFFIXES.get(suffix)
+    suffix = Path(path).suffix
+    if suffix in _SUFFIXES:
+        return _SUFFIXES[suffix]
+    if suffix in (".cpp", ".cxx", ".hpp", ".hh"):
+        raise LintError(f'"{path}": C++ files end in .cc or .h here; rename it')
     with open(path, "rb") as file:
         interpreter = re.match(rb"#!.*\b(?:(python)|(?:ba|da)?sh\b)", file.readline(200))
     if not interpreter:
