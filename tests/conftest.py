@@ -22,7 +22,7 @@ _numbers = itertools.count(1)
 _LONGEST = """test_cluster_audit test_security test_schema_changes test_faults_kafka
     prove_audit_exactly_once prove_cleanup test_cleanup test_faults_postgres test_demo prove_audit
     test_snapshot test_field_faults_delivery test_field_faults test_catalogue test_audit
-    test_verify""".split()
+    test_verify prove_patroni prove_ordinary_operations""".split()
 
 
 def pytest_configure():
