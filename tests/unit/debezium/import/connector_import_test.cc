@@ -321,12 +321,12 @@ TEST(ConnectorImport, PutsEachValueInItsBin) {
 
 TEST(ConnectorImport, IsDocumented) {
   std::ifstream file("../docs/DEBEZIUM.md");
-  ASSERT_TRUE(file) << "run: outrider debezium-docs > docs/DEBEZIUM.md";
+  ASSERT_TRUE(file) << "see docs/CONTRIBUTING.md, Generated files";
   std::stringstream text;
   text << file.rdbuf();
   // What follows is made from the recorded cases (tests/support/debezium_cases.py).
   EXPECT_TRUE(text.str().starts_with(debezium_markdown()))
-      << "the table of keys has changed; run: outrider debezium-docs > docs/DEBEZIUM.md";
+      << "the table of keys has changed; see docs/CONTRIBUTING.md, Generated files";
 }
 
 }  // namespace
