@@ -19,7 +19,7 @@ constexpr std::int64_t kKeepAdvisedGb = 10;
 constexpr std::int64_t kSenderTimeoutLongMs = 300'000;
 constexpr int kHasIdleTimeout = 180000;
 
-Fix setting_fix(const DoctorInput& in, const SettingChange& change, const std::string& note) {
+Fix setting_fix(const DoctorInput& in, const ServerSetting& change, const std::string& note) {
   const std::string command = setting_command(in.server, change);
   if (command.empty()) {
     const std::string more = change.needs_restart || note.empty() ? "" : "; " + note;

@@ -84,7 +84,9 @@ Result<> check_slot_health(const SlotFacts& slot, const Case& known) {
   // Its state says nothing of the primary's slot. A former primary keeps one that is not synced.
   if ((slot.synced || slot.failover) && known.facts.in_recovery) {
     return fail(ErrorKind::transient,
-                name + " on this standby is a synchronised copy, usable only after promotion",
+                name + " on this standby is " +
+                    (slot.synced ? "a synchronised copy, usable only after promotion"
+                                 : "left over from its time as the primary"),
                 kUsePrimary);
   }
   if (slot.wal_status == "lost" || !slot.invalidation_reason.empty()) {

@@ -14,7 +14,7 @@ std::string edit_config(const ServerFacts& facts) {
 }
 
 /// Managed services derive wal_level from a switch of their own.
-std::string service_setting(Platform platform, const SettingChange& change) {
+std::string service_setting(Platform platform, const ServerSetting& change) {
   if (change.name == "wal_level" && platform == Platform::rds) {
     return "rds.logical_replication to 1";
   }
@@ -26,7 +26,7 @@ std::string service_setting(Platform platform, const SettingChange& change) {
 
 }  // namespace
 
-std::string setting_command(const ServerFacts& facts, const SettingChange& change) {
+std::string setting_command(const ServerFacts& facts, const ServerSetting& change) {
   if (facts.platform == Platform::patroni) {
     return edit_config(facts) + " --pg " + change.name + "=" + change.value;
   }
@@ -39,7 +39,7 @@ std::string setting_command(const ServerFacts& facts, const SettingChange& chang
          (change.needs_restart ? "" : "; SELECT pg_reload_conf()");
 }
 
-std::string setting_hint(const ServerFacts& facts, const SettingChange& change) {
+std::string setting_hint(const ServerFacts& facts, const ServerSetting& change) {
   const std::string restart = change.needs_restart ? " and restart PostgreSQL" : "";
   const std::string set = "set " + service_setting(facts.platform, change);
   switch (facts.platform) {

@@ -10,17 +10,17 @@
 
 namespace outrider {
 
-struct SettingChange {
+struct ServerSetting {
   std::string name;
   std::string value;
   bool needs_restart = true;
 };
 
 /// SQL, or under Patroni a shell command; empty on a managed service.
-std::string setting_command(const ServerFacts& facts, const SettingChange& change);
+std::string setting_command(const ServerFacts& facts, const ServerSetting& change);
 
 /// A sentence for a hint, on every platform.
-std::string setting_hint(const ServerFacts& facts, const SettingChange& change);
+std::string setting_hint(const ServerFacts& facts, const ServerSetting& change);
 
 /// The statement that lets the connected role replicate.
 std::string grant_replication_sql(const ServerFacts& facts);

@@ -161,7 +161,7 @@ const std::vector<RefusalCase>& slot_cases() {
          (*s.catalog.slot)["failover"] = "t";
          (*s.catalog.slot)["wal_status"] = "lost";
        },
-       kTransient, "usable only after promotion", "point source.dsn at the primary"},
+       kTransient, "left over from its time as the primary", "point source.dsn at the primary"},
       {"SlotNeverCompleted",
        [](FakeSetup& s) {
          s.catalog.have_slot("pgoutput");
