@@ -103,7 +103,8 @@ BEGIN
       SELECT c.oid, c.relname, c.relkind, c.relpersistence, c.relispartition, n.nspname,
              format('%I.%I', n.nspname, c.relname) AS name, to_jsonb(r) AS listed,
              (pub.puballtables OR n.oid = ANY (schemas)) IS TRUE AS covered,
-             concat_ws(' ', n.xmin, r.oid, (SELECT xmin FROM pg_type WHERE oid = c.reltype)) AS trace,
+             concat_ws(' ', n.xmin, r.oid,
+                       (SELECT xmin FROM pg_type WHERE oid = c.reltype)) AS trace,
              concat_ws(' ', n.nspowner, c.relowner) AS owners
       FROM pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace
       LEFT JOIN pg_publication_rel r ON r.prpubid = pub.oid AND r.prrelid = c.oid
