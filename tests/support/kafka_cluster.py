@@ -25,11 +25,11 @@ _REPLICATED = {
 class KafkaCluster:
     """Owns `brokers`, by node id. A partition is named by (topic, index)."""
 
-    def __init__(self, settings=None):
+    def __init__(self, settings=None, broker_type=KafkaBroker):
         quorum = Quorum(new_id(), {node: cleanup.free_port() for node in NODES})
         settings = {**_REPLICATED, **(settings or {})}
         self.brokers = {
-            node: KafkaBroker(settings=settings, start=False, node_id=node, quorum=quorum)
+            node: broker_type(settings=settings, start=False, node_id=node, quorum=quorum)
             for node in NODES
         }
         self.bootstrap_servers = ",".join(one.bootstrap_servers for one in self.brokers.values())

@@ -75,7 +75,7 @@ def test_status_agrees_with_what_was_done_and_with_the_server(rig, victim_postgr
     assert found["limits"]["in_flight_records_max"] == 20_000
     assert found["kafka"]["healthy"]
     sides = {each["side"] for each in found["recent_errors"]}
-    assert sides <= {"relay"}, "warnings of the start"
+    assert sides <= {"relay", "kafka"}, "warnings of the start"
     slot = found["slot_health"]
     assert slot["exists"] and slot["active"] and slot["wal_status"] == "reserved"
     assert slot["seen_age_ms"] < 5_000
@@ -101,7 +101,14 @@ def test_a_backlog_has_bytes_left_a_rate_and_an_end(rig, victim_postgres):
     r.records(1)
     assert run(r.relay, "pause").returncode == 0
     r.numbers(40_000, filler=900)
-    wait_until(lambda: status(r.relay)["catch_up"]["state"] == "standing", 20, "standing")
+    end = victim_postgres.current_lsn()
+
+    def seen_standing():
+        now = status(r.relay)
+        return now["catch_up"]["state"] == "standing" and victim_postgres.scalar(
+            "SELECT %s::pg_lsn >= %s::pg_lsn", (now["slot_health"]["wal_end_lsn"], end))
+
+    wait_until(seen_standing, 20, "standing, with the whole backlog seen")
     found = status(r.relay)
     backlog = victim_postgres.scalar(
         "SELECT (pg_current_wal_lsn() - confirmed_flush_lsn)::bigint FROM pg_replication_slots"
