@@ -1,5 +1,6 @@
 # The relay of docker/compose.yaml. The image sets http.listen to all addresses of the container.
 version: 1
+on_pipeline_failure: isolate
 control:
   socket: /run/outrider/control.sock
 pipelines:

@@ -4,12 +4,15 @@
 # Every option: outrider options, or /usr/share/doc/outrider/CONFIGURATION.md
 version: 1
 
+# A pipeline that fails leaves the others running; outrider restart starts it again.
+on_pipeline_failure: isolate
+
 http:
   # /metrics, /livez and /readyz. Another port for each relay of this machine.
   listen: 127.0.0.1:9640
 
 control:
-  # For outrider status, pause, resume and dead-letters. The unit makes /run/outrider-NAME.
+  # For outrider status, pause, resume, restart and dead-letters. The unit makes /run/outrider-NAME.
   socket: /run/outrider-example/control.sock
 
 pipelines:

@@ -42,6 +42,13 @@ ROWS = [
          "What each relay does."),
         ("Version", "none", "stat", [('count by (version) (outbox_build_info{job=~"$job"})', "{{version}}")],
          "Relays by version."),
+        ("Failed and not ready", "none", "lines",
+         [value("outbox_pipeline_failed", "{{pipeline}} failed"),
+          (f"1 - min by (pipeline) (outbox_pipeline_ready{{{PER}}})", "{{pipeline}} not ready")],
+         "1 if so on any relay. A failed pipeline waits for outrider restart."),
+        ("Stalls", "s", "lines",
+         [value("outbox_stall_seconds", "{{pipeline}} {{side}} {{code}}", fold="max by (pipeline, side, code)")],
+         "Time without an acknowledgement, once past limits.stall_timeout_ms."),
     ]),
     ("Do events arrive?", [
         ("Events published", "ops", "lines",

@@ -30,7 +30,7 @@ tests:
         exp_alerts:
           - exp_labels: {severity: warning, job: outrider, instance: a, pipeline: shop}
             exp_annotations:
-              summary: no broker answers relay a, or a topic is waited for
+              summary: relay a cannot write to Kafka
               runbook: docs/ALERTS.md#outriderkafkaunhealthy
       - {eval_time: 4m, alertname: OutriderPipelineGone, exp_alerts: []}
       - {eval_time: 4m, alertname: OutriderNoActiveRelay, exp_alerts: []}
@@ -385,3 +385,45 @@ tests:
             exp_annotations:
               summary: the slot of shop keeps 50M transactions from vacuum
               runbook: docs/ALERTS.md#outridercatalogheldback
+
+  - name: one pipeline fails, one retries, one is paused
+    interval: 15s
+    input_series:
+      - {series: 'outbox_pipeline_failed{job="outrider", instance="a", pipeline="shop"}', values: '0x3 1x36'}
+      - {series: 'outbox_pipeline_ready{job="outrider", instance="a", pipeline="shop"}', values: '1x3 0x36'}
+      - {series: 'outbox_pipeline_failed{job="outrider", instance="a", pipeline="mail"}', values: '0x40'}
+      - {series: 'outbox_pipeline_ready{job="outrider", instance="a", pipeline="mail"}', values: '1x3 0x36'}
+      - {series: 'outbox_pipeline_ready{job="outrider", instance="a", pipeline="audit"}', values: '0x40'}
+      - {series: 'outbox_paused_by_operator{job="outrider", instance="a", pipeline="audit"}', values: '1x40'}
+    alert_rule_test:
+      - {eval_time: 30s, alertname: OutriderPipelineFailed, exp_alerts: []}
+      - {eval_time: 5m30s, alertname: OutriderNotReady, exp_alerts: []}
+      - eval_time: 1m15s
+        alertname: OutriderPipelineFailed
+        exp_alerts:
+          - exp_labels: {severity: critical, job: outrider, instance: a, pipeline: shop}
+            exp_annotations:
+              summary: pipeline shop has failed on a
+              runbook: docs/ALERTS.md#outriderpipelinefailed
+      - eval_time: 7m
+        alertname: OutriderNotReady
+        exp_alerts:
+          - exp_labels: {severity: warning, job: outrider, instance: a, pipeline: mail}
+            exp_annotations:
+              summary: pipeline mail is not ready on a
+              runbook: docs/ALERTS.md#outridernotready
+
+  - name: brokers answer and acknowledge nothing
+    interval: 15s
+    input_series:
+      - {series: 'outbox_stall_seconds{job="outrider", instance="a", pipeline="shop", side="kafka", code="NOT_ENOUGH_REPLICAS"}', values: '15+15x10 stale'}
+    alert_rule_test:
+      - {eval_time: 1m, alertname: OutriderStalled, exp_alerts: []}
+      - eval_time: 1m45s
+        alertname: OutriderStalled
+        exp_alerts:
+          - exp_labels: {severity: critical, job: outrider, pipeline: shop}
+            exp_annotations:
+              summary: nothing of shop was acknowledged for 2m 0s
+              runbook: docs/ALERTS.md#outriderstalled
+      - {eval_time: 3m, alertname: OutriderStalled, exp_alerts: []}

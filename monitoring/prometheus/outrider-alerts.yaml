@@ -29,6 +29,26 @@ groups:
           summary: no relay serves pipeline {{ $labels.pipeline }}
           runbook: docs/ALERTS.md#outriderpipelinegone
 
+      - alert: OutriderPipelineFailed
+        # With on_pipeline_failure: isolate the process stays up, so no supervisor notices.
+        expr: outbox_pipeline_failed == 1
+        labels: {severity: critical}
+        annotations:
+          summary: pipeline {{ $labels.pipeline }} has failed on {{ $labels.instance }}
+          runbook: docs/ALERTS.md#outriderpipelinefailed
+
+      - alert: OutriderNotReady
+        # What the relay retries without end, such as a revoked grant; also on a standby.
+        expr: |
+          outbox_pipeline_ready == 0
+          unless outbox_pipeline_failed == 1
+          unless outbox_paused_by_operator == 1
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: pipeline {{ $labels.pipeline }} is not ready on {{ $labels.instance }}
+          runbook: docs/ALERTS.md#outridernotready
+
       - alert: OutriderNoActiveRelay
         expr: sum by (job, pipeline) (outbox_role{role="active"}) == 0
         for: 2m
@@ -56,6 +76,14 @@ groups:
           runbook: docs/ALERTS.md#outriderrestarting
 
       # Do events arrive? ----------------------------------------------------------------------
+      - alert: OutriderStalled
+        # Without `code`, which may change while the stall lasts.
+        expr: max by (job, pipeline) (outbox_stall_seconds) >= 90
+        labels: {severity: critical}
+        annotations:
+          summary: nothing of {{ $labels.pipeline }} was acknowledged for {{ $value | humanizeDuration }}
+          runbook: docs/ALERTS.md#outriderstalled
+
       - alert: OutriderEventsOld
         # The smallest: each relay shows the age or an upper bound of it.
         expr: min by (job, pipeline) (outbox_oldest_unconfirmed_age_seconds) > 60
@@ -128,7 +156,7 @@ groups:
         for: 2m
         labels: {severity: warning}
         annotations:
-          summary: no broker answers relay {{ $labels.instance }}, or a topic is waited for
+          summary: relay {{ $labels.instance }} cannot write to Kafka
           runbook: docs/ALERTS.md#outriderkafkaunhealthy
 
       - alert: OutriderPaused

@@ -20,7 +20,7 @@ SIZE_MAX_MB = 100
 
 _SERVICE_KEYS = {"image", "build", "command", "entrypoint", "environment", "ports", "volumes",
                  "healthcheck", "depends_on", "secrets", "stop_grace_period", "restart",
-                 "read_only", "tmpfs", "cap_drop", "security_opt"}
+                 "read_only", "tmpfs", "cap_drop", "security_opt", "mem_limit"}
 _CONDITIONS = {"service_started", "service_healthy", "service_completed_successfully"}
 _CONTAINER_KEYS = {"name", "image", "ports", "livenessProbe", "readinessProbe", "resources",
                    "securityContext", "volumeMounts", "args", "env"}
@@ -212,7 +212,7 @@ def _pod_findings(pod):
         if own.get("capabilities") != {"drop": ["ALL"]}:
             findings.append("capabilities are left")
         ports = {port["name"] for port in container["ports"]}
-        for probe, path in (("livenessProbe", "/livez"), ("readinessProbe", "/readyz")):
+        for probe, path in (("livenessProbe", "/livez"), ("readinessProbe", "/readyz/any")):
             get = container[probe]["httpGet"]
             if get["path"] != path or get["port"] not in ports:
                 findings.append(f"{probe}: {get}")

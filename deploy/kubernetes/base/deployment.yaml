@@ -5,8 +5,9 @@ metadata:
 spec:
   # Active and standby: whoever gets the slot. More than two only wait longer.
   replicas: 2
-  # The new pod becomes a standby before an old one goes. Not ready (a server is away) holds the
-  # roll-out back, and that is right.
+  # The new pod becomes a standby before an old one goes. Its first ready pipeline makes it ready,
+  # and the others get this long to follow.
+  minReadySeconds: 10
   strategy:
     type: RollingUpdate
     rollingUpdate: {maxSurge: 1, maxUnavailable: 0}
@@ -45,15 +46,15 @@ spec:
             periodSeconds: 10
             timeoutSeconds: 5
             failureThreshold: 6
-          # Streaming, or a healthy standby.
+          # At least one pipeline streams or stands by, so a broken one does not block a rollout.
           readinessProbe:
-            httpGet: {path: /readyz, port: http}
+            httpGet: {path: /readyz/any, port: http}
             periodSeconds: 5
             timeoutSeconds: 5
           resources:
             requests: {cpu: 100m, memory: 64Mi}
-            # Above what limits.in_flight_bytes_max and the largest event need: docs/INSTALLATION.md.
-            limits: {memory: 256Mi}
+            # Enough for rows of 150 MB in one pipeline: docs/RECORDS.md#size-limits
+            limits: {memory: 512Mi}
           securityContext:
             allowPrivilegeEscalation: false
             readOnlyRootFilesystem: true

@@ -1,4 +1,5 @@
 version: 1
+on_pipeline_failure: isolate
 log:
   format: json
 control:
