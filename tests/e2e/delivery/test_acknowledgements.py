@@ -49,12 +49,14 @@ def proxied(victim_postgres, forgetful):
             one.close()
 
 
-def next_batch_gets(r, action, topic=None, holding=b""):
+def next_batch_gets(r, action, topic=None, idempotent=False):
     """Returns an event that is set when it has happened."""
     happened = threading.Event()
 
     def script(request):
-        if request.topic != (topic or r.topic) or holding not in request.frame or happened.is_set():
+        if request.topic != (topic or r.topic) or happened.is_set():
+            return None
+        if idempotent and request.producer_id < 0:
             return None
         happened.set()
         return action
@@ -210,7 +212,7 @@ def test_a_dead_letter_without_offset_is_sent_again(proxied, topic):
 @GUARANTEES
 def test_a_position_without_offset_is_written_again(proxied, delivery, topic):
     r = proxied(merged(delivery, {"delivery": {"position_topic": topic}}))
-    happened = next_batch_gets(r, NO_OFFSET, topic, holding=b"flushed_lsn")
+    happened = next_batch_gets(r, NO_OFFSET, topic, idempotent=True)  # Not the session marker.
     r.start().insert("1")
     r.wait_confirmed(30)
     r.relay.kill()
