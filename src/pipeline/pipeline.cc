@@ -282,6 +282,9 @@ Result<ChangeSource*> Pipeline::make_source(bool dry_run) {
   }
   OUTRIDER_TRY(source_, WalSource::create(loop_, config_.source, known.outbox, known.route, dsn,
                                           note, dry_run));
+  if (!config_.delivery.witness) {
+    source_->expect_no_checkpoints();
+  }
   if (config_.source.snapshot == SnapshotMode::never) {
     return source_.get();
   }

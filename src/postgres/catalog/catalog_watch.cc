@@ -189,7 +189,7 @@ std::vector<CatalogFinding> CatalogWatch::infer(const CatalogFacts& seen) const 
   std::vector<CatalogFinding> found =
       good_ ? find_drift(*good_, seen, rules_) : find_flaws(seen, rules_);
   // A slot starts with the catalog_xmin of older slots and open transactions.
-  const bool inherited = identity_.empty() && (unused_ || seen.other_slots);
+  const bool inherited = identity_.empty() && (unused_ || (seen.other_slots && keeps_checkpoints_));
   if (!good_ && found.empty() && identity_ != identity_of(seen)) {
     CatalogFacts unseen = seen;
     if (unseen.slot_catalog_xmin) {

@@ -74,6 +74,8 @@ class CatalogWatch {
     Lsn flushed = {};    ///< What is known to be published: an old slot began to read before it.
   };
   void remember(std::string_view seen, bool unused, const Known& known);
+  /// No checkpoint is ever stored, so its absence does not mean that the slot is young.
+  void expect_no_checkpoints() { keeps_checkpoints_ = false; }
   /// The catalogue as it was last seen good, in a few letters, with the coverage; what cannot come
   /// back is in it.
   std::string_view seen() const { return seen_; }
@@ -132,6 +134,7 @@ class CatalogWatch {
   Coverage coverage_;
   std::string seen_;     ///< All three.
   bool unused_ = false;  ///< As told to remember().
+  bool keeps_checkpoints_ = true;
   Log log_ = Log::absent;
   bool log_may_be_stale_ = false;
   int looks_since_checkpoint_ = 0;

@@ -65,6 +65,7 @@ class WalSource final : public SlotSource {
   /// Of the outbox tables by the slot, up to where the catalogue was last seen good.
   const Coverage& coverage() const { return catalog_.coverage(); }
   Lsn covered_until() const { return catalog_.last_good().value_or(Lsn()); }
+  void expect_no_checkpoints() { catalog_.expect_no_checkpoints(); }
   void note_rows_after(std::string created_at) { catalog_.note_rows_after(std::move(created_at)); }
   Lsn wal_end() const override { return latest().server_wal_end; }
   void allow_creation() override;

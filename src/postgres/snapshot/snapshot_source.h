@@ -58,6 +58,7 @@ class SnapshotSource final : public ChangeSource, public SlotRecovery {
   Result<> drive(Now now) override;
   Result<bool> next(Change& change, Now now) override;
   std::string_view refused_bytes() const override { return inner_.refused_bytes(); }
+  void release_change() override { inner_.release_change(); }
   void set_reading(bool on) override;
   Result<> send_status(const StandbyStatus& status, Now now) override;
   void finish() override;

@@ -194,6 +194,23 @@ def test_rows_hidden_before_the_very_first_start_are_reported(outbox, plugin, hi
     assert any(gap.covers(row) for gap in r.gaps())
 
 
+def test_without_checkpoints_another_slot_does_not_excuse_a_recreated_publication(outbox):
+    r = outbox()
+    create_slot(r, "other", "pgoutput")
+    r.pipeline["delivery"] = {"witness": False}
+    r.relay.write_config()
+    r.start().write("first")
+    r.wait_confirmed()
+    r.relay.stop()
+    after = len(r.relay.log_text())
+    r.sql(f"ALTER PUBLICATION {r.slot} DROP TABLE outbox")
+    row = r.write("hidden")
+    create = CREATE_PUBLICATION.format(slot=r.slot, members="TABLE outbox")
+    r.sql(f"DROP PUBLICATION {r.slot}; {create}")
+    r.start().relay.wait_for_log("rows may be missing", after=after)
+    assert any(gap.covers(row) for gap in r.gaps())
+
+
 def change_while_disconnected(r, statement):
     r.relay.freeze()
     r.sql(

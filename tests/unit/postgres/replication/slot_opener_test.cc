@@ -245,6 +245,7 @@ TEST(SlotOpenerCutConnection, LosingTheRaceForTheSlotLeadsToWaiting) {
 void promote(OpenerRig& rig) {
   rig.catalog.have_slot("wal2json");
   rig.history.streamed_timeline = 1;
+  rig.history.streamed_system_id = "77";
   rig.timeline = "2";
 }
 
@@ -281,16 +282,15 @@ TEST(SlotOpenerCutConnection, ASlotThatVanishedIsNeverRecreated) {
   });
 }
 
-TEST(SlotOpenerTest, ARefusedLoginIsRetriedOnlyAfterAnEarlierAttemptGotIn) {
+TEST(SlotOpenerTest, ARefusedLoginKeepsItsKindForTheStopRule) {
   FakePostgres server;
   OpenerRig rig(server);
   rig.catalog.have_slot("wal2json");
-  const Error refusal{ErrorKind::configuration, "wrong password", "", "28P01"};
-  for (const ErrorKind kind : {ErrorKind::configuration, ErrorKind::transient}) {
-    server.refuse_connections = refusal;
+  for (int attempt = 0; attempt < 2; ++attempt) {
+    server.refuse_connections = Error{ErrorKind::configuration, "wrong password", "", "28P01"};
     const Result<OpenedSlot> refused = rig.attempt();
     ASSERT_FALSE(refused);
-    EXPECT_EQ(refused.error().kind, kind);
+    EXPECT_EQ(refused.error().kind, ErrorKind::configuration);
     server.refuse_connections.reset();
     ASSERT_TRUE(rig.attempt());
   }
