@@ -70,6 +70,7 @@ const std::vector<Library>& libraries() {
       {"utf8.h", {"base"}, true},
       {"libpq-fe.h", {"postgres", "client"}, false},
       {"libpq/", {"postgres"}, true},
+      {"mimalloc.h", {"postgres"}, true},
       {"librdkafka/", {"sinks/kafka", "client"}, false},
       {"spdlog/", {"observe"}, true},
       {"prometheus/", {"observe"}, true},
