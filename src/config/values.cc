@@ -107,13 +107,16 @@ Fault take(const Option& option, std::int64_t& field, const Node& node) {
 }
 
 Fault take(const Option& option, bool& field, const Node& node) {
-  if (node.kind != Node::Kind::scalar || (node.text != "true" && node.text != "false")) {
+  // YAML 1.2's spellings; templates written in Python give the second.
+  const bool yes = node.text == "true" || node.text == "True" || node.text == "TRUE";
+  const bool no = node.text == "false" || node.text == "False" || node.text == "FALSE";
+  if (node.kind != Node::Kind::scalar || !(yes || no)) {
     return mismatch(option, node, false);
   }
   if (!node.plain) {
     return mismatch(option, node, false, "write it without quotes");
   }
-  field = node.text == "true";
+  field = yes;
   return {};
 }
 

@@ -8,7 +8,10 @@
 #include <exception>
 #include <map>
 #include <sstream>
+#include <string_view>
 #include <utility>
+
+#include "outrider/base/text.h"
 
 namespace outrider {
 namespace {
@@ -46,6 +49,24 @@ bool has_too_many_tokens(const std::string& text) {
   const auto tokens =
       std::ranges::count_if(text, [](char c) { return c == '[' || c == '{' || c == ','; });
   return static_cast<std::size_t>(tokens) > 2 * kYamlNodesMax;
+}
+
+/// What an editor does not show, and the library calls an illegal value or entry.
+std::string invisible_cause(std::string_view text, const YAML::Mark& mark) {
+  const std::vector<std::string_view> lines = split_at(text, '\n');
+  if (mark.line < 0 || mark.line >= std::ssize(lines)) {
+    return {};
+  }
+  const std::string_view line = trim(lines[static_cast<std::size_t>(mark.line)], " \r");
+  if (line.starts_with('\t')) {
+    return "; the line is indented with a tab, use spaces";
+  }
+  if (line.find('\r') != std::string_view::npos) {
+    return "; lines end in CR alone, save the file with LF or CRLF";
+  }
+  // After a key it is no separator, which shows only in the next line.
+  const bool no_break = text.find("\xC2\xA0") != std::string_view::npos;
+  return no_break ? "; the file has a no-break space (U+00A0), replace it with a space" : "";
 }
 
 // Builds the tree from the parser's events. Line and column of a Mark begin at zero.
@@ -184,7 +205,8 @@ tl::expected<Node, YamlFault> parse_yaml(const std::string& text) {
     return tl::unexpected(YamlFault{fault.msg, fault.mark.line + 1, fault.mark.column + 1});
   } catch (const YAML::Exception& fault) {
     return tl::unexpected(
-        YamlFault{"not valid YAML: " + fault.msg, fault.mark.line + 1, fault.mark.column + 1});
+        YamlFault{"not valid YAML: " + fault.msg + invisible_cause(text, fault.mark),
+                  fault.mark.line + 1, fault.mark.column + 1});
   } catch (const std::exception& fault) {
     return tl::unexpected(YamlFault{std::string("not valid YAML: ") + fault.what(), 0, 0});
   }

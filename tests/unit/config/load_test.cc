@@ -103,7 +103,8 @@ TEST(LoadConfig, RefusesUnknownKeysWithTheNearestOne) {
             "\"bootstrap_servers\"?\n"
             "  o.yaml:3:5: pipelines[0].kafka.bootstrap_servers: is required and has no default");
   EXPECT_THAT(problem_of(minimal_file() + "kafak: {}\n"),
-              HasSubstr("o.yaml:6:1: unknown key \"kafak\"; allowed here: version, log, http, "
+              HasSubstr("o.yaml:6:1: unknown key \"kafak\"; allowed here: version, "
+                        "on_pipeline_failure, log, http, "
                         "control, pipelines"));
   EXPECT_THAT(problem_of(minimal_file() + "lgo: {}\n"), HasSubstr("did you mean \"log\"?"));
   EXPECT_THAT(problem_of(minimal_file("    kafka.bootsrap: k\n")),
@@ -133,7 +134,7 @@ TEST(LoadConfig, RefusesWrongTypes) {
                 HasSubstr("a whole number from 1"))
         << number;
   }
-  for (const char* flag : {"yes", "on", "1", "True", "\"true\"", "[true]"}) {
+  for (const char* flag : {"yes", "on", "1", "tRUE", "\"true\"", "[true]"}) {
     EXPECT_THAT(problem_of(minimal_file("    kafka2: 1\n    route: {topic: {a: b}}\n")),
                 HasSubstr("route.topic: found a map"));
     EXPECT_THAT(
