@@ -35,8 +35,7 @@ const std::vector<Section>& sections() {
       {"control", "How the commands that talk to a running relay find it."},
       {"pipelines[]",
        "A list, at least one. A pipeline is one database, one slot, one set of outbox tables and "
-       "one Kafka cluster; pipelines share nothing but the process, which ends with the first that "
-       "has to stop."},
+       "one Kafka cluster; pipelines share nothing but the process; see `on_pipeline_failure`."},
       {"pipelines[].source", "The PostgreSQL side: connection, slot, plugin and timing."},
       {"pipelines[].source.polling",
        "Only for `source.mode: polling`. What the table needs, and what this mode promises: "
