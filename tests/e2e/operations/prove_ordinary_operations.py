@@ -17,6 +17,7 @@ import psycopg2
 import pytest
 
 from support import audit as audits
+from support.cleanup import wait_until
 from support.consumer import Consumer
 from support.deployment import DATABASE, Deployment
 from support.kafka_broker import KafkaBroker
@@ -90,9 +91,15 @@ class _Run:
         seconds = self.elapsed()
         self._read_logs()
         self._step = "the audit"
-        for relay in deployment.relays:
-            if (code := relay.stop()) != 0:
-                self._find(f"exit code {code} after SIGTERM")
+        first, second = deployment.relays
+        self._stop(first)
+        # A relay that is stopped in the middle of a takeover rightly exits with 75.
+        wait_until(
+            lambda: "standby" not in (answer := second.get("/readyz"))[1] and answer[0] == 200,
+            _RECOVERY_MAX_S,
+            "the second relay to take over",
+        )
+        self._stop(second)
         consumer = Consumer(deployment.kafka.bootstrap_servers, read_committed=True)
         for outbox in deployment.outboxes:
             oracle = audits.load_oracle(
@@ -112,6 +119,10 @@ class _Run:
             f" {self._fenced} fenced pipelines became standbys,"
             f" slowest recovery {self._slowest_s:.1f} s"
         )
+
+    def _stop(self, relay):
+        if (code := relay.stop()) != 0:
+            self._find(f"exit code {code} after SIGTERM: {relay.log_text()[-2000:]}")
 
     def _find(self, text):
         self.findings.append(f"{self._step}: {text}")
