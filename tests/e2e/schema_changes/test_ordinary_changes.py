@@ -197,6 +197,7 @@ def test_rows_hidden_before_the_very_first_start_are_reported(outbox, plugin, hi
 def test_without_checkpoints_another_slot_does_not_excuse_a_recreated_publication(outbox):
     r = outbox()
     create_slot(r, "other", "pgoutput")
+    create_slot(r, r.slot, "pgoutput")
     r.pipeline["delivery"] = {"witness": False}
     r.relay.write_config()
     r.start().write("first")
