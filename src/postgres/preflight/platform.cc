@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "outrider/base/text.h"
+#include "outrider/route/outbox_layout.h"
 #include "postgres/client/sql_text.h"
 
 namespace outrider {

@@ -7,6 +7,7 @@
 
 #include "outrider/base/parse_number.h"
 #include "postgres/client/sql_text.h"
+#include "postgres/preflight/server_facts.h"
 #include "postgres/replication/timeline_history.h"
 
 namespace outrider {
