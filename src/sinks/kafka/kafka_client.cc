@@ -250,6 +250,14 @@ bool KafkaClient::note_fatal_error() {
   if (cause == RD_KAFKA_RESP_ERR_NO_ERROR) return false;
   Error error = kafka_error(cause, {});
   error.message = std::string("the Kafka producer cannot go on: ") + text.data();
+  // A refused checkpoint ends the producer before its report is read, so only the text tells why.
+  for (const rd_kafka_resp_err_t code : {RD_KAFKA_RESP_ERR_UNSUPPORTED_FOR_MESSAGE_FORMAT,
+                                         RD_KAFKA_RESP_ERR_UNSUPPORTED_COMPRESSION_TYPE}) {
+    if (error.message.find(rd_kafka_err2str(code)) == std::string::npos) continue;
+    error.message +=
+        "; compression.codec is " + get_property(rd_kafka_conf(handle()), "compression.codec");
+    error.hint = kafka_error(code, {}).hint;
+  }
   lose(explain_fencing(std::move(error)));
   return true;
 }

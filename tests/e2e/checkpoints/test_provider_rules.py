@@ -84,17 +84,21 @@ def test_compaction_that_cannot_be_read_is_called_unknown(behind_proxy):
     r.start().relay.wait_for_log("DESCRIBE_CONFIGS")
 
 
-def test_a_broker_that_takes_no_compressed_batch_is_answered_with_the_codec(behind_proxy):
+@pytest.mark.parametrize("refused", ["record", "checkpoint"])
+def test_a_broker_that_takes_no_compressed_batch_is_answered_with_the_codec(behind_proxy, refused):
     r = behind_proxy()
 
     def script(request):
         if request.api != "Produce":
             return None
-        codec = request.body["TopicData"][0]["PartitionData"][0]["Records"][22] & 7
-        return Action(refuse=Error.UNSUPPORTED_FOR_MESSAGE_FORMAT) if codec else None
+        records = request.body["TopicData"][0]["PartitionData"][0]["Records"]
+        # A checkpoint is compressed only if that happens to make it smaller.
+        compressed = records[22] & 7 or (refused == "checkpoint" and b"flushed" in records)
+        return Action(refuse=Error.UNSUPPORTED_FOR_MESSAGE_FORMAT) if compressed else None
 
     r.proxy.script = script
-    r.start().numbers(1, filler=1_000)
+    r.start(wait_ready=False).relay.wait_for_log("streaming")
+    r.numbers(1, filler=1_000)
     r.relay.wait_for_log("compression.codec is lz4")
     r.relay.wait_for_log("compression.codec: none")
 
