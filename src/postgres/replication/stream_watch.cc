@@ -148,10 +148,9 @@ Result<> StreamWatch::on_state(const Answer& answer, MonoTime asked_at, Now now)
   std::string names = rows.text(0, "names");
   if ((!sync_state.empty() && sync_state != "async") ||
       counts_as_synchronous(names, stream_.application_name)) {
-    release_waiting_commits(now);
     Error error = synchronous_error(stream_.application_name, names);
     error.kind = ErrorKind::transient;  // A cluster manager sets this while a replica is away.
-    return fail(std::move(error));
+    return leave(std::move(error), now);
   }
   const std::string timeline = rows.text(0, "timeline");
   std::from_chars(timeline.data(), timeline.data() + timeline.size(), stream_.timeline, 16);
@@ -237,12 +236,24 @@ Result<> StreamWatch::on_catalog(const Answer& answer) {
   return {};
 }
 
+// The last statement must outlive its client. The server's check for a lost client may be due at
+// any moment, so it is turned off a statement earlier.
+Result<> StreamWatch::leave(Error error, Now now) {
+  return submit(
+      "SELECT pg_catalog.set_config(name, '0', false) FROM pg_catalog.pg_settings "
+      "WHERE name = 'client_connection_check_interval'",
+      now, [this, error = std::move(error)](const Answer&, Now at) -> Result<> {
+        release_waiting_commits(at);
+        return fail(error);
+      });
+}
+
 // Commits that wait for us are released when another standby reports next, which on a quiet server
 // takes it up to its status interval (10 s by default). New WAL makes it report at once, so leave
 // some behind when the walsender is gone; the statement goes on without its client.
 void StreamWatch::release_waiting_commits(Now now) {
   const std::string sql =
-      "DO $outrider$ BEGIN FOR i IN 1..100 LOOP "
+      "DO $outrider$ BEGIN FOR i IN 1..1000 LOOP "
       "EXIT WHEN NOT EXISTS (SELECT FROM pg_catalog.pg_stat_replication WHERE pid = " +
       std::to_string(stream_.walsender_pid) +
       "); PERFORM pg_catalog.pg_sleep(0.01); END LOOP; "

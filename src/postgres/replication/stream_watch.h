@@ -100,6 +100,7 @@ class StreamWatch {
   Result<> on_state(const Answer& answer, MonoTime asked_at, Now now);
   Result<> on_state_refused(const ServerError& refusal, Now now);
   Result<> on_catalog(const Answer& answer);
+  Result<> leave(Error error, Now now);
   void release_waiting_commits(Now now);
   Result<> ask(Now now);
   Result<> submit(const std::string& sql, Now now, SqlRunner::OnAnswer then);

@@ -75,6 +75,7 @@ class WatchRig {
     if (statement.has("AS xmaxes")) return reply("catalog", {table});
     if (statement.has("AS found")) return reply("slot", {});
     if (statement.has("heartbeat")) return reply("heartbeat", {});
+    if (statement.has("client_connection_check_interval")) return reply("unchecked", {});
     if (statement.has("outrider.left")) return reply("release", {});
     EXPECT_EQ(statement.sql, "SELECT 'lookup'");
     return reply("lookup", {Row{{"fact", "42"}}});
