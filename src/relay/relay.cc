@@ -80,7 +80,8 @@ Relay::Relay(const RelayOptions& options, const RelayPorts& ports)
       rule_(options),
       backoff_(options.reconnect_first, options.reconnect_max, options.random_seed),
       sink_losses_max_(options.sink_losses_max),
-      relapses_(options) {}
+      source_relapses_(options),
+      sink_relapses_(options) {}
 
 void Relay::turn(Now now) {
   if (phase_ == Phase::stopped) {
@@ -666,8 +667,8 @@ void Relay::lose_source(Error error, Now now) {
   ++counters_.source_losses;
   auto delay = backoff_.next();
   if (error.kind == ErrorKind::configuration) {
-    relapses_.add(now.mono);
-    delay = std::max(delay, relapses_.next_delay());
+    source_relapses_.add(now.mono);
+    delay = std::max(delay, source_relapses_.next_delay());
   }
   retry_at_ = now.mono + delay;
   observer_.on_source_lost(error, delay);
@@ -700,12 +701,12 @@ void Relay::lose_sink(Error error, Now now) {
     stop_with(std::move(error), now);
     return;
   }
-  if (error.kind != ErrorKind::transient || relapses_.recent(now.mono) >= sink_losses_max_) {
+  if (error.kind != ErrorKind::transient || sink_relapses_.recent(now.mono) >= sink_losses_max_) {
     back_off_from_sink(std::move(error), now);
     return;
   }
   ++counters_.sink_restarts;
-  relapses_.add(now.mono);
+  sink_relapses_.add(now.mono);
   replace_producer(now);
   observer_.on_sink_restart(error, recovery_.position());
 }
@@ -718,9 +719,9 @@ void Relay::back_off_from_sink(Error error, Now now) {
     return;
   }
   ++counters_.sink_restarts;
-  relapses_.add(now.mono);
+  sink_relapses_.add(now.mono);
   publisher_.restart_sink(now);
-  rewind(now.mono + relapses_.next_delay());
+  rewind(now.mono + sink_relapses_.next_delay());
   observer_.on_sink_restart(error, recovery_.position());
   sink_error_ = std::move(error);
 }

@@ -164,7 +164,8 @@ class Relay {
   Backoff backoff_;
   MonoTime retry_at_{};
   const std::uint32_t sink_losses_max_;
-  Relapses relapses_;
+  Relapses source_relapses_;
+  Relapses sink_relapses_;
   std::optional<Error> sink_error_;
 };
 
