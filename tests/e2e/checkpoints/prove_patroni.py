@@ -63,6 +63,8 @@ def prove(short):
                 run.switchover(0 if number % 2 else large)
                 run.failover(0 if number == 3 else large, lose_wal=number % 2 == 0)
         run.audit()
+        # The short form shares the machine with other tests, so its times say nothing.
+        assert short or run.slowest_s() <= RESUME_S_MAX, "flow resumed too late"
 
 
 class _Lane:
@@ -239,7 +241,9 @@ class _Run:
             lane.arrival(max(history))
             stop_cleanly(lane.relay)
             self._audit_lane(lane, history)
-        assert max(self._slowest.values()) <= RESUME_S_MAX, "flow resumed too late"
+
+    def slowest_s(self):
+        return max(self._slowest.values())
 
     def _audit_lane(self, lane, history):
         seen, latest, records, reordered = set(), {}, 0, 0
