@@ -4,15 +4,11 @@ Today's tests run in a copy of the released sources, against the released binary
 ./dev test runs the same tests on today's code, so the short form only finds them.
 """
 
-import os
 import shutil
 import subprocess
-import tempfile
 from pathlib import Path
-from unittest import mock
 
-from support import released
-from support.named_tests import collected, node_of, run_pytest
+from support import released_tests
 from support.proofs import say
 from support.relay import ROOT
 
@@ -63,39 +59,13 @@ UNIT_TEST = "ADeadLetterLostWithItsProducerIsNotBlamedForTheNextRefusal"
 
 
 def prove(short):
-    nodes = [node_of(name) for names in TESTS.values() for name in names]
-    cases = len(collected(nodes))
     assert UNIT_TEST in Path(ROOT, UNIT_FILE).read_text()
     if short:
-        say(f"{cases + 1} cases for {len(TESTS) + 1} faults, which ./dev test runs on today's code")
+        released_tests.find(TESTS)
         return
-    with (
-        tempfile.TemporaryDirectory(prefix="outrider-released-") as folder,
-        mock.patch.dict(os.environ, OUTRIDER_BIN=released.binary()),
-    ):
-        tree = Path(folder)
-        released.extract(tree)
+    with released_tests.sources() as tree:
         _fail_the_unit_test(tree)
-        results = _run_python_tests(tree, nodes)
-    for fault, names in TESTS.items():
-        own = [result for result in results if result.name.startswith(tuple(names))]
-        failed = [result for result in own if result.outcome == "failed"]
-        say(f"{fault}: {len(failed)} of {len(own)} cases fail")
-        for result in failed:
-            say(f"    {_reason(result.message)}")
-        assert failed, f"no test finds: {fault}"
-
-
-def _reason(traceback):
-    return next(line for line in traceback.splitlines() if line.startswith("E "))[1:].strip()[:150]
-
-
-def _run_python_tests(tree, nodes):
-    shutil.copytree(Path(ROOT, "tests"), tree / "tests", dirs_exist_ok=True)
-    for fetched in ("kafka", "postgres"):
-        Path(ROOT, "build", fetched).mkdir(parents=True, exist_ok=True)
-        (tree / "build" / fetched).symlink_to(Path(ROOT, "build", fetched))
-    return run_pytest(nodes, say, str(tree / "tests"))
+        released_tests.expect_failures(tree, TESTS)
 
 
 def _fail_the_unit_test(tree):

@@ -1,0 +1,59 @@
+"""Today's tests, run in a copy of the released sources against the released binary.
+
+A table of tests is {fault: ["file.py::test", ...]}.
+"""
+
+import contextlib
+import os
+import shutil
+import tempfile
+from pathlib import Path
+from unittest import mock
+
+from support import released
+from support.named_tests import collected, node_of, run_pytest
+from support.proofs import say
+from support.relay import ROOT
+
+
+def find(tests):
+    """Fails unless pytest knows every test of the table."""
+    say(f"{len(collected(_nodes(tests)))} cases for {len(tests)} faults")
+
+
+@contextlib.contextmanager
+def sources():
+    with (
+        tempfile.TemporaryDirectory(prefix="outrider-released-") as folder,
+        mock.patch.dict(os.environ, OUTRIDER_BIN=released.binary()),
+    ):
+        released.extract(Path(folder))
+        yield Path(folder)
+
+
+def expect_failures(tree, tests):
+    """Each fault must make one of its tests fail. The reasons are printed, to be read."""
+    shutil.copytree(Path(ROOT, "tests"), tree / "tests", dirs_exist_ok=True)
+    (tree / "build").mkdir(exist_ok=True)
+    for fetched in ("kafka", "postgres", "patroni", "released"):
+        Path(ROOT, "build", fetched).mkdir(parents=True, exist_ok=True)
+        (tree / "build" / fetched).symlink_to(Path(ROOT, "build", fetched))
+    results = run_pytest(_nodes(tests), say, str(tree / "tests"))
+    unnoticed = []
+    for fault, names in tests.items():
+        own = [result for result in results if result.name.startswith(tuple(names))]
+        failed = [result for result in own if result.outcome == "failed"]
+        say(f"{fault}: {len(failed)} of {len(own)} cases fail")
+        for result in failed:
+            say(f"    {_reason(result.message)}")
+        if not failed:
+            unnoticed.append(fault)
+    assert not unnoticed, f"no test finds: {unnoticed}"
+
+
+def _nodes(tests):
+    return [node_of(name) for names in tests.values() for name in names]
+
+
+def _reason(traceback):
+    return next(line for line in traceback.splitlines() if line.startswith("E "))[1:].strip()[:150]
