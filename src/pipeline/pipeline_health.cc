@@ -36,8 +36,9 @@ StallWatch::Sample Pipeline::progress_sample() const {
   // Rows wait for an operator or for the database too, and readiness says that by itself.
   const bool excused = relay_->paused_by_operator() || !observer_->source_trouble().empty() ||
                        relay_->source_state() == SourceState::waiting;
+  const bool given_back = polling_ && polling_->rows_overdue() && !relay_->paused_by_operator();
   const bool pending =
-      relay_->pending_records() > 0 && (!excused || !sink_->stall_reason().empty());
+      given_back || (relay_->pending_records() > 0 && (!excused || !sink_->stall_reason().empty()));
   // A polled batch that is given back begins again, so only whole ones count.
   const std::optional<AckTracker::Front> front = relay_->tracker().front();
   return {pending, meter_->transactions_acked(), front && !polling_ ? front->row.index : 0};

@@ -1,8 +1,8 @@
 // StallWatch: since when the oldest pending record has waited for its acknowledgement.
 //
 // Only the oldest counts, so one stuck partition is a stall although the others are acknowledged.
-// A source that drops its records and reads them again, as polling does, has made no progress: the
-// time runs on unless nothing is pending for kGapMax. Pure. Thread: loop.
+// A source that drops its records and reads them again has made no progress: the time runs on
+// unless nothing is pending for kGapMax. Pure. Thread: loop.
 #pragma once
 
 #include <chrono>

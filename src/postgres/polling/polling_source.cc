@@ -266,6 +266,7 @@ Result<> PollingSource::on_holding(Now now) {
     return {};
   }
   give_back_ = true;
+  overdue_at_ = now.mono;
   return fail(ErrorKind::transient,
               "Kafka has not acknowledged " + std::to_string(batch_.size()) + " rows within " +
                   std::to_string(hold_max_.count()) + " ms: they are given back to the table",
@@ -283,6 +284,8 @@ Result<> PollingSource::release(Now now) {
   forget_batch();
   if (std::exchange(gave_back_, false)) {
     schedule_.pause(now, PollSchedule::kLongPause);
+  } else {
+    overdue_at_.reset();
   }
   const bool goes_on = schedule_.may_take(now) && reading_ && !finishing_ && started_;
   return goes_on ? take(end + "; ", now) : send(end, nullptr, now);

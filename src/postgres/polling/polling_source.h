@@ -73,6 +73,8 @@ class PollingSource final : public ChangeSource {
   MonoTime empty_at() const { return schedule_.empty_at(); }
   /// The last look found nothing to publish.
   bool caught_up() const { return schedule_.caught_up(); }
+  /// Rows were given back for want of an acknowledgement, and may still wait in the table.
+  bool rows_overdue() const { return overdue_at_ && empty_at() < *overdue_at_ && !stands_by(); }
   std::uint64_t opens() const { return opens_; }
   std::uint64_t answers() const { return answers_; }  ///< Of the server.
 
@@ -120,8 +122,9 @@ class PollingSource final : public ChangeSource {
   bool open_ = false;
   bool started_ = false;  ///< StreamStart was given since open().
   bool anew_ = false;
-  bool give_back_ = false;  ///< The batch is overdue: it ends with the next join().
-  bool gave_back_ = false;  ///< It was: the next one can wait a moment.
+  bool give_back_ = false;              ///< The batch is overdue: it ends with the next join().
+  bool gave_back_ = false;              ///< It was: the next one can wait a moment.
+  std::optional<MonoTime> overdue_at_;  ///< Cleared when a batch ends in time.
   bool reading_ = false;
   bool finishing_ = false;
   bool told_ = false;  ///< The first start was.

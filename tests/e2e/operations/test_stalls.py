@@ -1,5 +1,6 @@
 """Readiness follows acknowledgements, and its words say what is the case."""
 
+import contextlib
 import subprocess
 
 import pytest
@@ -9,6 +10,7 @@ from support.control import obeyed, socket_in
 from support.kafka_errors import Error
 from support.kafka_proxy import Action, KafkaProxy
 from support.outages import scripted, status_of, wait_status
+from support.polled import PolledRig
 from support.relay import binary, environment
 
 SOON = {"limits": {"stall_timeout_ms": 500}}
@@ -89,6 +91,22 @@ def test_a_checkpoint_that_cannot_be_written_is_a_stall(rig, proxy):
         assert found["stall"]["side"] == "kafka"
     r.wait_confirmed()
     r.relay.wait_ready()
+
+
+def test_polled_rows_that_were_given_back_are_still_a_stall(victim_postgres, victim_kafka, proxy):
+    over = through(proxy, source={"polling": {"hold_max_ms": 1_000}}, **SOON)
+    with contextlib.closing(PolledRig(victim_postgres, victim_kafka, over=over, tell=True)) as r:
+        r.start()
+        with scripted(proxy, refusing(r.topic)):
+            r.insert("1")
+            wait_status(r.relay, lambda now: now["stall"], "a stall")
+            # As a second relay does, which takes the rows as soon as they are given back.
+            r.sql("BEGIN; SELECT 1 FROM outbox FOR UPDATE")
+            wait_status(r.relay, lambda now: (now["stall"] or {}).get("seconds", 0) >= 5, "more")
+            assert "no longer stalled" not in r.relay.log_text()
+        r.sql("ROLLBACK")
+        wait_until(lambda: "1" in r.values(), 60, "the row")
+        r.relay.wait_ready()
 
 
 def test_an_operators_pause_is_no_stall(rig):
