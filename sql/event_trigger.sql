@@ -315,12 +315,32 @@ EXCEPTION WHEN OTHERS THEN
   END;
 END $$;
 
+-- A table that is watched under a new name keeps the log of its old one.
+CREATE OR REPLACE FUNCTION outrider_ddl.follow_renames(slot text) RETURNS void
+LANGUAGE plpgsql AS $$
+DECLARE
+  pair record;
+BEGIN
+  FOR pair IN
+    SELECT DISTINCT ON (w.id) was.id AS old_id, w.* FROM outrider_ddl.watched w
+    JOIN outrider_ddl.watched was USING (slot, publication), outrider_ddl.newest(was) n
+    WHERE w.slot = follow_renames.slot AND (outrider_ddl.newest(w)).id IS NULL
+      AND n.state -> 'members' -> (n.state ->> 'root')
+          = jsonb_build_array(w.schema_name, w.table_name)
+  LOOP
+    DELETE FROM outrider_ddl.watched WHERE id = pair.id;
+    UPDATE outrider_ddl.watched SET schema_name = pair.schema_name, table_name = pair.table_name
+    WHERE id = pair.old_id;
+  END LOOP;
+END $$;
+
 -- Starts the log again where it is out of date, as after a crash. Otherwise it changes nothing.
 CREATE OR REPLACE FUNCTION outrider_ddl.resume(slot text) RETURNS void
 LANGUAGE plpgsql SECURITY DEFINER
 SET search_path = pg_catalog, pg_temp SET lock_timeout = '200ms' SET jit = off AS $$
 BEGIN
   IF NOT current_setting('transaction_read_only')::boolean THEN
+    PERFORM outrider_ddl.follow_renames(slot);
     PERFORM outrider_ddl.record(w, NULL) FROM outrider_ddl.watched w
     WHERE w.slot = resume.slot AND outrider_ddl.epoch() IS NOT NULL;
   END IF;

@@ -115,6 +115,7 @@ class ChangingOutbox(Rig):
         for line in self.complaints():
             if lsns := re.search(r"rows written after (\S+) and before (\S+) may", line):
                 after, before = map(lsn_number, lsns.groups())
-                first, end = map(int, re.findall(r"age\('(\d+)'::xid\)", line)[:2])
+                # Without a statement the repair is `verify`, which reads every row.
+                first, end = map(int, re.findall(r"age\('(\d+)'::xid\)", line)[:2] or (0, 2**32))
                 gaps.append(Gap(range(after, before + 1), range(first, end)))
         return gaps

@@ -450,6 +450,7 @@ Findings find_doubts(const std::optional<CatalogCheckpoint>& before, const Catal
     add(Weight::doubt,
         "a table was attached to an outbox table or published as its child, and the rows that it "
         "had by then, however old, may not be relayed");
+    found.back().older_rows = true;
   }
   if (is_new(TraceKind::late_child)) {
     add(Weight::gap, "a child of an outbox table was added to " + publication_title(rules) +

@@ -27,6 +27,7 @@ struct CatalogFinding {
   std::string what;
   std::string repair;                 ///< SQL or words that put it back; empty: nothing to do.
   std::vector<QualifiedName> tables;  ///< Whose rows; empty: of all outbox tables.
+  bool older_rows = false;            ///< Rows of any age, which no range of xids selects.
 };
 
 struct CatalogRules {

@@ -221,7 +221,8 @@ CatalogReport CatalogWatch::look(const CatalogFacts& seen) const {
       found.push_back({good_ && gap.kind != "joined" ? Weight::drift : Weight::gap,
                        "outbox table " + quote_table_name(table.name) + ": " + gap.what,
                        "",
-                       {table.name}});
+                       {table.name},
+                       gap.kind == "joined"});
       floor = {std::min(floor.lsn, gap.lsn), std::min(floor.xid, gap.xid, xid_precedes)};
     }
   }
@@ -317,9 +318,15 @@ CatalogReport CatalogWatch::report(const std::vector<CatalogFinding>& findings,
                 (repairs.empty() ? " and before " + seen.lsn.to_string() + " may never arrive"
                                  : " may never arrive (the change was still in force at " +
                                        seen.lsn.to_string() + ")");
-  result.hint =
-      "run \"outrider verify --republish-missing\", or send again what the table still has: " +
-      republish(findings, seen, floor) + " (docs/TROUBLESHOOTING.md, \"Missing rows\")";
+  result.hint = "run \"outrider verify --republish-missing\"";
+  if (std::ranges::none_of(findings, &CatalogFinding::older_rows)) {
+    const Traces old = checkpoint_ ? checkpoint_->traces : Traces();
+    result.hint += has_trace(seen.checkpoint.traces, TraceKind::rewrite, old)
+                       ? ", or send again what may be every row, since a rewrite renews xmin: "
+                       : ", or send again what the table still has: ";
+    result.hint += republish(findings, seen, floor);
+  }
+  result.hint += " (docs/TROUBLESHOOTING.md, \"Missing rows\")";
   if (!repairs.empty()) {
     result.hint = "put it back: " + join(repairs, "; ") + "; start the relay, then " + result.hint;
   } else if (result.kind == CatalogReport::Kind::drift) {

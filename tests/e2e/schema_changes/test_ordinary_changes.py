@@ -7,6 +7,7 @@ from support.cleanup import free_port, wait_until
 from support.pg_repack import repack
 from support.positions import stored_position
 from support.relay import EXIT_CONFIGURATION, EXIT_FATAL
+from support.shipped_sql import run_file
 
 PLUGINS = pytest.mark.parametrize("plugin", ["pgoutput", "wal2json"])
 TRIGGER = pytest.mark.parametrize("trigger", [False, True], ids=["bare", "trigger"])
@@ -275,3 +276,31 @@ def test_the_relay_leaves_while_it_counts_as_a_synchronous_standby(outbox):
     r.cluster.set("synchronous_standby_names", None)
     assert_all_arrive(r, "meanwhile")
     assert "never arrive" not in r.relay.log_text()
+
+
+@PLUGINS
+def test_the_documented_rename_raises_no_alarm_with_the_trigger(outbox, plugin):
+    r = checked(outbox(trigger=True, plugin=plugin).start())
+    r.write("before")
+    r.wait_confirmed(60)
+    assert r.relay.stop() == 0
+    r.sql("ALTER TABLE outbox RENAME TO events")
+    r.write("meanwhile", "events")
+    names = {"slot": r.slot, "publication": r.slot, "schema": "app", "table": "events"}
+    run_file(r.cluster, r.dbname, "event_trigger.sql", **names)
+    r.relay.close()
+    r.pipeline["outbox"]["tables"] = ["app.events"]
+    r.relay = r.another_relay()
+    checked(r.start()).wait_confirmed(60)
+    assert r.arrived() == ["before", "meanwhile"]
+    assert "missing" not in r.relay.log_text()
+
+
+@TRIGGER
+def test_no_statement_is_offered_for_the_rows_of_an_attached_table(outbox, trigger):
+    r = outbox(PARTITIONED, trigger=trigger, plugin="pgoutput")
+    r.sql("CREATE TABLE loaded (LIKE outbox INCLUDING ALL); INSERT INTO loaded (part) VALUES (1)")
+    checked(r.start())
+    r.sql("ALTER TABLE outbox ATTACH PARTITION loaded FOR VALUES IN (1)")
+    r.relay.wait_for_log("verify --republish-missing")
+    assert "age(xmin)" not in r.relay.log_text()
