@@ -47,7 +47,15 @@ Result<QueryResult> Database::receive() {
   OUTRIDER_TRY(wait_until_idle());
   std::optional<Answer> answer = connection_.take_answer();
   OUTRIDER_CHECK(answer.has_value(), "receive() follows send()");
-  if (answer->error) return fail(classify_server_error("cannot read the database", *answer->error));
+  if (answer->error) {
+    Error error = classify_server_error("cannot read the database", *answer->error);
+    if (error.code == "42501") {
+      error.hint =
+          "verify needs SELECT on the outbox and dead-letter tables and USAGE on their schemas: "
+          "grant these, or give another login with --set (docs/VERIFY.md)";
+    }
+    return fail(std::move(error));
+  }
   return std::move(answer->rows);
 }
 

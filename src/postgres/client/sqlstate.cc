@@ -35,7 +35,9 @@ constexpr std::array kTable = {
     SqlstateRow{"42P01", kConfiguration, "name an existing table in outbox.tables"},
     SqlstateRow{"42", kConfiguration, ""},
     SqlstateRow{"53", kTransient, ""},
-    SqlstateRow{"53300", kTransient, "raise max_connections or max_wal_senders, or free some"},
+    SqlstateRow{"53300", kTransient,
+                "free some connections, or raise max_connections, max_wal_senders or the "
+                "CONNECTION LIMIT of the role or database"},
     SqlstateRow{"53400", kTransient, "raise max_replication_slots, or drop an unused slot"},
     SqlstateRow{"54", kFatal, "a row or transaction is beyond a limit of the server"},
     SqlstateRow{"55000", kConfiguration,

@@ -30,7 +30,7 @@ Error missing_table(const Case& known, const QualifiedName& name) {
   return {ErrorKind::configuration,
           "outbox table " + quote_table_name(name) + " does not exist in database \"" +
               known.facts.database + "\"",
-          near.empty() ? create
+          near.empty() ? "correct outbox.tables if the table was renamed, or " + create
                        : "set outbox.tables to one that exists (" + join(near, ", ") +
                              "; names with capitals need double quotes), or " + create,
           {}};
