@@ -2,7 +2,9 @@
 find_package(GTest REQUIRED)
 
 # There are some sixty programs, and gold links them in a fraction of the time.
-find_program(OUTRIDER_GOLD ld.gold)
+# Only the compiler's own: another's may not read its libraries.
+get_filename_component(tools ${CMAKE_LINKER} DIRECTORY)
+find_program(OUTRIDER_GOLD ld.gold PATHS ${tools} NO_DEFAULT_PATH)
 if(OUTRIDER_GOLD AND CMAKE_CXX_COMPILER_ID STREQUAL "GNU")
   add_link_options(-fuse-ld=gold)
 endif()

@@ -183,6 +183,7 @@ const char* syntax_error(const rapidjson::ParseResult& result, std::size_t at, b
       return "an escape is half of a surrogate pair";
     case kParseErrorStringUnicodeEscapeInvalidHex:
       return at_end ? "a string has no end" : "an escape has no four hex digits";
+    case kParseErrorStringInvalidEncoding:  // What versions after 1.1.0 call a control character.
     case kParseErrorStringEscapeInvalid:
     case kParseErrorStringMissQuotationMark:
       if (at_end) return "a string has no end";

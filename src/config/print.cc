@@ -29,11 +29,11 @@ std::string entry_value(const std::string& key, const SecretText& value) {
 std::string shown_value(const Option& option, const Field& field) {
   auto* const* secret = std::get_if<SecretText*>(&field);
   if (secret != nullptr && option.rule.conninfo) {
-    return quoted(mask_conninfo((*secret)->raw));
+    return yaml_quoted(mask_conninfo((*secret)->raw));
   }
   if (secret != nullptr && option.rule.hidden && !(*secret)->empty() &&
       !only_references((*secret)->raw)) {
-    return quoted(kMask);
+    return yaml_quoted(kMask);
   }
   return value_text(option, field);
 }
@@ -127,8 +127,8 @@ class Printer {
     for (const auto& [key, value] : entries) {
       entry_path.resize(path.size() + 1);
       entry_path += key;
-      line(quoted(key), quoted(entry_value(key, value)), loaded_.origin_of(entry_path), indent + 2,
-           out);
+      line(yaml_quoted(key), yaml_quoted(entry_value(key, value)), loaded_.origin_of(entry_path),
+           indent + 2, out);
     }
   }
 

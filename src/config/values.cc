@@ -123,6 +123,10 @@ Fault take(const Option& option, bool& field, const Node& node) {
 Fault take(const Option& option, std::uint8_t& word, const Node& node) {
   const auto& words = option.rule.words;
   auto found = std::find(words.begin(), words.end(), std::string_view(node.text));
+  // Tools that read YAML 1.1, such as Helm and Ansible, write on and off back as true and false.
+  if (found == words.end() && (node.text == "true" || node.text == "false")) {
+    found = std::find(words.begin(), words.end(), node.text == "true" ? "on" : "off");
+  }
   if (node.kind == Node::Kind::scalar && found != words.end()) {
     word = static_cast<std::uint8_t>(found - words.begin());
     return {};
@@ -230,14 +234,14 @@ Fault take(const Option& option, std::map<std::string, Value>& field, const Node
 }
 
 std::string list_text(const std::vector<std::string>& texts) {
-  return "[" + join(texts, ", ", quoted) + "]";
+  return "[" + join(texts, ", ", yaml_quoted) + "]";
 }
 
 struct Renderer {
   const Option& option;
 
-  std::string operator()(const std::string* text) const { return quoted(*text); }
-  std::string operator()(const SecretText* text) const { return quoted(text->raw); }
+  std::string operator()(const std::string* text) const { return yaml_quoted(*text); }
+  std::string operator()(const SecretText* text) const { return yaml_quoted(text->raw); }
   std::string operator()(const std::int64_t* number) const { return std::to_string(*number); }
   std::string operator()(const bool* flag) const { return *flag ? "true" : "false"; }
   std::string operator()(const std::vector<std::string>* texts) const { return list_text(*texts); }
@@ -253,7 +257,7 @@ struct Renderer {
     return "{}";
   }
   std::string operator()(const std::uint8_t* word) const {
-    return quoted(option.rule.words[*word]);
+    return yaml_quoted(option.rule.words[*word]);
   }
 };
 
@@ -335,7 +339,7 @@ std::string value_text(const Option& option, const Field& field) {
   return std::visit(Renderer{option}, field);
 }
 
-std::string quoted(std::string_view text) {
+std::string yaml_quoted(std::string_view text) {
   if (plain_is_safe(text)) {
     return std::string(text);
   }

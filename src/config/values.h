@@ -37,6 +37,6 @@ std::string_view type_name(const Field& field);
 std::string value_text(const Option& option, const Field& field);
 
 /// As a YAML scalar, in double quotes wherever a plain one could be read as something else.
-std::string quoted(std::string_view text);
+std::string yaml_quoted(std::string_view text);
 
 }  // namespace outrider

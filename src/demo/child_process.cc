@@ -4,9 +4,12 @@
 #include <fcntl.h>
 #include <grp.h>
 #include <sys/prctl.h>
+#include <sys/resource.h>
+#include <sys/syscall.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include <algorithm>
 #include <cstdio>
 #include <cstring>
 #include <utility>
@@ -46,6 +49,19 @@ void redirect(const char* output) {
   }
 }
 
+/// close_range came with Linux 5.9 and glibc 2.34; without it each descriptor is closed alone.
+void close_between(unsigned first, unsigned last) {
+#ifdef SYS_close_range
+  if (syscall(SYS_close_range, first, last, 0U) == 0) return;
+#endif
+  // Containers may allow a billion; the demo's own descriptors are the lowest.
+  constexpr rlim_t kDescriptorsMax = 65'536;
+  rlimit limit{kDescriptorsMax, kDescriptorsMax};
+  getrlimit(RLIMIT_NOFILE, &limit);
+  const rlim_t end = std::min({rlim_t{last} + 1, limit.rlim_cur, kDescriptorsMax});
+  for (rlim_t fd = first; fd < end; ++fd) close(static_cast<int>(fd));
+}
+
 void become(const UserId& user) {
   if (setgroups(0, nullptr) != 0 || setgid(user.gid) != 0 || setuid(user.uid) != 0) {
     _exit(kCannotRun);
@@ -67,7 +83,7 @@ Result<ChildProcess> ChildProcess::start(const ChildCommand& command) {
     if (command.user) become(*command.user);
     die_with(parent, command.death_signal);  // After the change of user, which clears it.
     reset_signals();
-    close_range(3, ~0U, 0);
+    close_between(3, ~0U);
     execve(arguments[0], arguments.data(), environment.data());
     _exit(kCannotRun);
   }
@@ -87,8 +103,8 @@ Result<ChildProcess> ChildProcess::fork_body(int keep_fd, const std::function<in
     reset_signals();
     die_with(parent, SIGKILL);
     const auto keep = static_cast<unsigned>(keep_fd);
-    if (keep > 3) close_range(3, keep - 1, 0);
-    close_range(keep + 1, ~0U, 0);
+    if (keep > 3) close_between(3, keep - 1);
+    close_between(keep + 1, ~0U);
     _exit(body());
   }
   if (pid < 0) {

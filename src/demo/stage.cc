@@ -40,8 +40,8 @@ Result<> Stage::build(Report& report) {
                        : "outrider demo: everything in a real server is named outrider_demo or "
                          "outrider-demo.*, and removed at the end");
   if (flags_.dsn.empty()) {
-    OUTRIDER_TRY(postgres_binaries_, find_postgres());
     OUTRIDER_TRY(postgres_user_, postgres_user());
+    OUTRIDER_TRY(postgres_binaries_, find_postgres(postgres_user_));
   }
   OUTRIDER_TRY(directory_, ScratchDirectory::create(postgres_user_));
   relay_settings_.topic_prefix = flags_.kafka.empty() ? "outbox.event." : "outrider-demo.";

@@ -2,9 +2,11 @@
 
 #include <dirent.h>
 #include <pwd.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include <chrono>
+#include <cstdio>
 #include <cstdlib>
 #include <fstream>
 #include <sstream>
@@ -44,6 +46,19 @@ std::string directory_on_path() {
   std::istringstream parts(path == nullptr ? "" : path);
   for (std::string directory; std::getline(parts, directory, ':');) {
     if (!directory.empty() && has_server(directory)) return directory;
+  }
+  return {};
+}
+
+/// The first folder on the way to `directory` that the user may not enter; empty if there is none.
+std::string closed_folder(const std::string& directory, const UserId& user) {
+  for (std::size_t end = 0; end != std::string::npos;) {
+    end = directory.find('/', end + 1);
+    std::string folder = directory.substr(0, end);
+    struct stat info {};
+    if (stat(folder.c_str(), &info) != 0) return folder;
+    const bool group = info.st_gid == user.gid && (info.st_mode & S_IXGRP) != 0;
+    if (info.st_uid != user.uid && !group && (info.st_mode & S_IXOTH) == 0) return folder;
   }
   return {};
 }
@@ -145,22 +160,28 @@ int major_of_version_text(const std::string& text) {
   return static_cast<int>(std::strtol(text.c_str() + digit, nullptr, 10));
 }
 
-Result<PostgresBinaries> find_postgres() {
-  PostgresBinaries found = newest_under(kDebianRoot);
-  if (found.major < kMajorMin) {
-    const std::string directory = directory_on_path();
-    if (!directory.empty()) {
-      found = {directory,
-               major_of_version_text(output_of("'" + directory + "/postgres' --version 2>&1"))};
-    }
+Result<PostgresBinaries> find_postgres(const std::optional<UserId>& user) {
+  PostgresBinaries on_path{directory_on_path()};
+  if (!on_path.directory.empty()) {
+    on_path.major =
+        major_of_version_text(output_of("'" + on_path.directory + "/postgres' --version 2>&1"));
   }
-  if (found.major < kMajorMin) {
+  std::string closed;
+  for (const PostgresBinaries& found : {on_path, newest_under(kDebianRoot)}) {
+    if (found.major < kMajorMin) continue;
+    closed = user ? closed_folder(found.directory, *user) : "";
+    if (closed.empty()) return found;
+  }
+  if (!closed.empty()) {
     return fail(ErrorKind::configuration,
-                "no PostgreSQL server 14 or later under \"/usr/lib/postgresql\" or on PATH",
-                "apt-get install -y --no-install-recommends postgresql-15 postgresql-15-wal2json, "
-                "or give a database of your own with --dsn");
+                "PostgreSQL does not run as root, and its programs are below \"" + closed +
+                    "\", which other users cannot enter",
+                "run the demo as another user than root, or move them to a folder that is open");
   }
-  return found;
+  return fail(
+      ErrorKind::configuration,
+      "no PostgreSQL server 14 or later on PATH or under \"/usr/lib/postgresql\"",
+      "install one (apt-get install postgresql), or give a database of your own with --dsn");
 }
 
 Result<std::optional<UserId>> postgres_user() {

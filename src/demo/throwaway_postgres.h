@@ -20,8 +20,8 @@ struct PostgresBinaries {
   int major = 0;
 };
 
-/// The newest server (14 or later) under /usr/lib/postgresql, else the one on PATH.
-Result<PostgresBinaries> find_postgres();
+/// A server (14 or later) that `user` can run: the one on PATH, else Debian's newest.
+Result<PostgresBinaries> find_postgres(const std::optional<UserId>& user);
 
 /// "postgres (PostgreSQL) 15.20 (Debian …)" → 15; 0 if there is no number.
 int major_of_version_text(const std::string& text);

@@ -4,6 +4,7 @@
 #include <sys/epoll.h>
 #include <sys/prctl.h>
 #include <sys/signalfd.h>
+#include <sys/syscall.h>
 #include <time.h>
 #include <unistd.h>
 
@@ -36,12 +37,28 @@ std::chrono::nanoseconds time_left(MonoTime deadline) {
   return deadline > now ? std::chrono::nanoseconds(deadline - now) : std::chrono::nanoseconds(0);
 }
 
-timespec to_timespec(std::chrono::nanoseconds duration) {
-  const auto seconds = std::chrono::duration_cast<std::chrono::seconds>(duration);
-  timespec result{};
-  result.tv_sec = static_cast<time_t>(seconds.count());
-  result.tv_nsec = static_cast<long>((duration - seconds).count());
-  return result;
+// epoll_pwait2 came with Linux 5.11 and glibc 2.35, and the release is built against older headers.
+#ifdef SYS_epoll_pwait2
+constexpr long kEpollPwait2 = SYS_epoll_pwait2;
+#elif defined(__x86_64__) || defined(__aarch64__)
+constexpr long kEpollPwait2 = 441;
+#else
+constexpr long kEpollPwait2 = -1;  // Answered with ENOSYS.
+#endif
+
+/// As epoll_wait, with a timeout in nanoseconds; ENOSYS from a kernel that cannot.
+int epoll_wait_precisely(int epoll_fd, epoll_event* events, std::optional<MonoTime> deadline) {
+  // The kernel's timespec, which has 64-bit fields on every machine.
+  struct {
+    std::int64_t seconds;
+    std::int64_t nanoseconds;
+  } timeout{};
+  if (deadline) {
+    const std::int64_t left = time_left(*deadline).count();
+    timeout = {left / std::nano::den, left % std::nano::den};
+  }
+  return static_cast<int>(syscall(kEpollPwait2, epoll_fd, events, kEventsPerWaitMax,
+                                  deadline ? &timeout : nullptr, nullptr, std::size_t{0}));
 }
 
 int to_milliseconds_up(std::chrono::nanoseconds duration) {
@@ -163,12 +180,7 @@ int EventLoop::wait_once(std::optional<MonoTime> deadline) {
   std::array<epoll_event, kEventsPerWaitMax> events;
   int count = 0;
   if (nanoseconds_) {
-    timespec timeout{};
-    if (deadline) {
-      timeout = to_timespec(time_left(*deadline));
-    }
-    count = epoll_pwait2(epoll_fd_.get(), events.data(), kEventsPerWaitMax,
-                         deadline ? &timeout : nullptr, nullptr);
+    count = epoll_wait_precisely(epoll_fd_.get(), events.data(), deadline);
     // Older container run times answer EPERM for system calls that they do not know.
     if (count < 0 && (errno == ENOSYS || errno == EPERM)) {
       nanoseconds_ = false;

@@ -89,7 +89,7 @@ Description read_description(rd_kafka_event_t* event) {
   return description;
 }
 
-std::string quoted(std::string_view name) { return "topic \"" + std::string(name) + "\""; }
+std::string topic_label(std::string_view name) { return "topic \"" + std::string(name) + "\""; }
 
 }  // namespace
 
@@ -212,7 +212,7 @@ void TopicCatalog::create(const std::string& name, Topic& topic, Now now) {
                                                   text.data(), text.size()));
   if (wish == nullptr) {
     topic.fault = Error{ErrorKind::configuration,
-                        "cannot create " + quoted(name) + ": " + text.data(),
+                        "cannot create " + topic_label(name) + ": " + text.data(),
                         "correct kafka.topics, or create the topic by hand",
                         {}};
     ask_again(topic, kFirstDelay, now);
@@ -295,12 +295,12 @@ void TopicCatalog::take_creation(rd_kafka_event_t* event, Now now) {
     topic.missing = false;
     topic.fault.reset();
     topic.delay = milliseconds(0);
-    if (code == RD_KAFKA_RESP_ERR_NO_ERROR) log_(LogLevel::info, "created " + quoted(name));
+    if (code == RD_KAFKA_RESP_ERR_NO_ERROR) log_(LogLevel::info, "created " + topic_label(name));
     ask_again(topic, kCreatedDelay, now);
     return;
   }
-  Error error = kafka_error(code, "cannot create " + quoted(name));
-  if (!text.empty()) error.message = "cannot create " + quoted(name) + ": " + text;
+  Error error = kafka_error(code, "cannot create " + topic_label(name));
+  if (!text.empty()) error.message = "cannot create " + topic_label(name) + ": " + text;
   if (refuses_topic_settings(code) && topic.config + 1 < configs_.size()) {
     log_(LogLevel::info, error.message + "; trying again with fewer settings");
     ++topic.config;
@@ -338,7 +338,7 @@ void TopicCatalog::take_probe(const MetadataAnswer& answer, Now now) {
   } else if (kafka_error(code, {}).kind == ErrorKind::transient) {
     ask_again(topic, kCreatedDelay, now);
   } else {
-    Error error = kafka_error(code, "cannot use " + quoted(name));
+    Error error = kafka_error(code, "cannot use " + topic_label(name));
     const bool of_topic = answered && code != RD_KAFKA_RESP_ERR_CLUSTER_AUTHORIZATION_FAILED;
     if (error.kind == ErrorKind::configuration) {
       if (of_topic) {
@@ -378,7 +378,7 @@ void TopicCatalog::blame(Topic& topic, Error error) {
 }
 
 void TopicCatalog::found(const std::string& name, Topic& topic) {
-  if (topic.missing) log_(LogLevel::info, quoted(name) + " exists now");
+  if (topic.missing) log_(LogLevel::info, topic_label(name) + " exists now");
   topic.missing = false;
   topic.fault.reset();
   topic.created = false;
@@ -393,7 +393,7 @@ void TopicCatalog::not_found(const std::string& name, Topic& topic, Now now) {
   }
   if (!topic.missing) {
     log_(LogLevel::warn,
-         quoted(name) + " does not exist" +
+         topic_label(name) + " does not exist" +
              (configs_.front().create ? "; creating it" : "; waiting until it does"));
   }
   topic.missing = true;
@@ -401,7 +401,7 @@ void TopicCatalog::not_found(const std::string& name, Topic& topic, Now now) {
     create(name, topic, now);
     return;
   }
-  topic.fault = Error{ErrorKind::configuration, quoted(name) + " does not exist",
+  topic.fault = Error{ErrorKind::configuration, topic_label(name) + " does not exist",
                       "create it, or set kafka.topics.create: true to have it created",
                       rd_kafka_err2name(RD_KAFKA_RESP_ERR_UNKNOWN_TOPIC_OR_PART)};
   ask_again(topic, kFirstDelay, now);
@@ -437,9 +437,9 @@ std::string TopicCatalog::trouble(Now now) const {
   if (denial != denied_.end()) return denial->second.error.message;
   const Topic& topic = topics_.find(wanted_)->second;
   if (topic.fault) return topic.fault->message + ": " + topic.fault->hint;
-  if (topic.missing) return quoted(wanted_) + " is being created";
+  if (topic.missing) return topic_label(wanted_) + " is being created";
   if (now.mono - topic.waiting_since < kPatience) return {};
-  return "waiting for the brokers' answer about " + quoted(wanted_);
+  return "waiting for the brokers' answer about " + topic_label(wanted_);
 }
 
 std::optional<MonoTime> TopicCatalog::deadline() const {

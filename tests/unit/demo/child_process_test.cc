@@ -1,6 +1,8 @@
 #include "demo/child_process.h"
 
+#include <fcntl.h>
 #include <gtest/gtest.h>
+#include <unistd.h>
 
 #include <chrono>
 #include <cstdlib>
@@ -43,6 +45,20 @@ TEST(ChildProcess, EndsWhatDoesNotListen) {
   child->end(SIGTERM, 50ms);
   EXPECT_FALSE(child->running());
   EXPECT_EQ(child->exit_code(), 128 + SIGKILL);
+}
+
+TEST(ChildProcess, InheritsOnlyTheDescriptorThatIsKept) {
+  const int below = open("/dev/null", O_RDONLY);
+  const int kept = fcntl(below, F_DUPFD, below + 1);
+  const int above = fcntl(below, F_DUPFD, 200);
+  auto child = ChildProcess::fork_body(kept, [&] {
+    const auto is_open = [](int fd) { return fcntl(fd, F_GETFD) >= 0; };
+    return !is_open(below) && is_open(kept) && !is_open(above) ? 0 : 1;
+  });
+  for (int fd : {below, kept, above}) close(fd);
+  ASSERT_TRUE(child);
+  ASSERT_TRUE(child->wait(30s));
+  EXPECT_EQ(child->exit_code(), 0);
 }
 
 TEST(ChildProcess, SaysThatAProgramCannotBeRun) {

@@ -92,6 +92,10 @@ TEST(EventLoop, TakesAVeryFarDeadline) {
   EXPECT_TRUE(watch->readable());
 }
 
+#ifndef SYS_epoll_pwait2
+#define SYS_epoll_pwait2 441
+#endif
+
 /// Make epoll_pwait2 fail with `error` in this process from now on.
 bool refuse_epoll_pwait2(int error) {
   std::array<sock_filter, 4> code{{
