@@ -60,7 +60,8 @@ The first of these that has a value wins:
 2. **Environment.** `OUTRIDER_` and the path in capitals, its parts joined by two underscores:
    `OUTRIDER_LOG__LEVEL=debug`, `OUTRIDER_PIPELINES__0__SOURCE__SLOT=orders`. A pipeline may go by
    its name here too, with `_` for `-`.
-3. **The file**, given by `-c` or by the variable `OUTRIDER_CONFIG`.
+3. **The file**, given by `-c` or by the variable `OUTRIDER_CONFIG`. Without either, the one that
+   `OUTRIDER_CONFIG_IF_EXISTS` names is read if it is there; the image sets that.
 4. **The default.**
 
 Pipelines count from 0; a name made only of digits is taken for such a number. The number after the
@@ -79,7 +80,7 @@ outrider run --set pipelines.0.name=orders \
   `OUTRIDER_PIPELINES__0__KAFKA__PROPERTIES__LINGER_MS=20`. The whole map is replaced by
   `{linger.ms: 20}`.
 - A variable that begins with `OUTRIDER_` and names no option is an error. Left alone are
-  `OUTRIDER_CONFIG`, a variable that the configuration refers to (`${env:OUTRIDER_DB_PASSWORD}`),
+  the two above, a variable that the configuration refers to (`${env:OUTRIDER_DB_PASSWORD}`),
   and the variables that Kubernetes makes for a service named `outrider`
   (`OUTRIDER_SERVICE_HOST`, `OUTRIDER_PORT_9640_TCP`, …).
 
@@ -99,7 +100,8 @@ References work in options of type *secret* and *map of secrets*. In `source.dsn
 value (`password=${env:PW}`), for a URI's password (`user:${env:PW}@host`) or for a URI parameter is
 inserted as data: the secret needs no quotes, backslashes or percent signs. One that stands for the
 whole connection string, or for a host, is inserted as it is. A variable that is not set or a file
-that cannot be read stops the relay with exit code 78 and names the variable or the path.
+that cannot be read stops the relay with exit code 78 and names the variable or the path. So
+does an empty one that stands for a whole connection string, or for its host, user or database.
 
 `check-config --print` shows references as written and hides passwords that are not.
 

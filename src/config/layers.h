@@ -15,7 +15,7 @@
 
 namespace outrider {
 
-/// Load `text` as if it were the file `name`; `request.path` is not looked at.
+/// Load `text` as if it were the file `name`; `request.path` is not opened.
 Result<LoadedConfig> load_config_text(const std::string& name, const std::string& text,
                                       const LoadRequest& request = {});
 
@@ -34,5 +34,7 @@ void validate(const std::string& source, bool complete, LoadedConfig& loaded, Pr
 
 /// The variable that names the file.
 inline constexpr char kConfigVariable[] = "OUTRIDER_CONFIG";
+/// The same for a file that need not be there, as in the image.
+inline constexpr char kOptionalConfigVariable[] = "OUTRIDER_CONFIG_IF_EXISTS";
 
 }  // namespace outrider

@@ -5,17 +5,20 @@
 #include <cerrno>
 #include <cstdio>
 #include <cstring>
+#include <filesystem>
 #include <memory>
 #include <string_view>
 #include <utility>
 
 #include "config/layers.h"
 #include "config/yaml.h"
+#include "outrider/base/text.h"
 
 namespace outrider {
 namespace {
 
 constexpr char kNoFile[] = "flags and environment";
+constexpr char kConfigNamePlaceholder[] = "${config_name}";
 
 struct CloseFile {
   void operator()(std::FILE* file) const { std::fclose(file); }
@@ -52,9 +55,40 @@ ConfigReport to_report(LoadedConfig loaded, const Problems& problems) {
   return {std::move(loaded), problems.lines(), problems.count()};
 }
 
+/// An empty variable counts as not set.
+std::optional<std::string> variable_of(const LoadRequest& request, std::string_view wanted) {
+  for (const auto& [name, value] : request.environment) {
+    if (name == wanted && !value.empty()) {
+      return value;
+    }
+  }
+  return std::nullopt;
+}
+
+/// A file that is there and cannot be read, or a dangling link, is not absent: it is an error.
+bool is_absent(const std::string& path) {
+  struct stat info {};
+  return ::lstat(path.c_str(), &info) != 0 && errno == ENOENT;
+}
+
+void expand_config_name(LoadedConfig& loaded, Problems& problems) {
+  std::string& socket = loaded.config.control.socket;
+  if (socket.find(kConfigNamePlaceholder) == std::string::npos) {
+    return;
+  }
+  if (loaded.config_name.empty()) {
+    problems.add(loaded.origin_of("control.socket").place(), "control.socket",
+                 "has ${config_name} in it, but no file is read; write the path out");
+    return;
+  }
+  socket = replace_all(socket, kConfigNamePlaceholder, loaded.config_name);
+}
+
 ConfigReport finish(const std::string& source, LoadedConfig loaded, Problems& problems,
                     const LoadRequest& request, std::string_view written) {
+  loaded.config_name = std::filesystem::path(request.path.value_or("")).stem().string();
   apply_overrides(request, written, loaded, problems);
+  expand_config_name(loaded, problems);
   validate(source, request.complete, loaded, problems);
   return to_report(std::move(loaded), problems);
 }
@@ -121,16 +155,30 @@ Result<LoadedConfig> load_config_text(const std::string& name, const std::string
   return all_or_nothing(report_text(name, text, request, text));
 }
 
-Result<ConfigReport> report_config(const LoadRequest& request) {
-  std::optional<std::string> path = request.path;
-  for (const auto& [name, value] : request.environment) {
-    if (!path && name == kConfigVariable && !value.empty()) {
-      path = value;
-    }
+std::optional<std::string> config_file_of(const LoadRequest& request) {
+  if (request.path) {
+    return request.path;
   }
+  if (std::optional<std::string> named = variable_of(request, kConfigVariable)) {
+    return named;
+  }
+  std::optional<std::string> optional = variable_of(request, kOptionalConfigVariable);
+  if (optional && is_absent(*optional)) {
+    return std::nullopt;
+  }
+  return optional;
+}
+
+Result<ConfigReport> report_config(const LoadRequest& given) {
+  LoadRequest request = given;
+  request.path = config_file_of(given);
+  const std::optional<std::string>& path = request.path;
   if (!path) {
+    // A file that was mounted in the wrong place shows here.
+    const std::optional<std::string> absent = variable_of(request, kOptionalConfigVariable);
     Problems problems;
-    return finish(kNoFile, {}, problems, request, {});
+    return finish(kNoFile + (absent ? " (there is no file " + *absent + ")" : std::string()), {},
+                  problems, request, {});
   }
   OUTRIDER_TRY(const std::string text, read_config_file(*path, request.may_wait));
   // Of a file that is too large only the beginning was read, which must not be translated.

@@ -298,7 +298,8 @@ std::vector<Override> environment_overrides(const LoadRequest& request,
                                             std::string_view file_text) {
   std::vector<Override> overrides;
   for (const auto& [name, value] : request.environment) {
-    if (!name.starts_with(kPrefix) || name == kConfigVariable || is_service_link(name, value)) {
+    if (!name.starts_with(kPrefix) || name == kConfigVariable || name == kOptionalConfigVariable ||
+        is_service_link(name, value)) {
       continue;
     }
     std::string_view rest = std::string_view(name).substr(kPrefix.size());

@@ -2,8 +2,9 @@
 //
 // Precedence: --set, then OUTRIDER_ variables, then the file, then the default. Strict: whatever
 // is not understood is an error, and up to kProblemsMax of them are told at once, each with its
-// place. Everything follows the one table of options in src/config/options.cc. Errors are of kind
-// configuration and never show a secret. No state; any thread; reads the file and nothing else.
+// place. Everything follows the one table of options in src/config/option_table.cc. Errors are of
+// kind configuration and never show a secret. No state; any thread; reads the file and nothing
+// else.
 #pragma once
 
 #include <cstddef>
@@ -41,7 +42,7 @@ struct Origin {
 };
 
 struct LoadRequest {
-  std::optional<std::string> path;  ///< Nothing: OUTRIDER_CONFIG, else no file at all.
+  std::optional<std::string> path;  ///< Nothing: see config_file_of().
   /// The process's environment; names that do not begin with OUTRIDER_ are ignored.
   std::vector<std::pair<std::string, std::string>> environment;
   std::vector<std::string> sets;  ///< "pipelines.0.source.slot=x"; a later one wins.
@@ -58,9 +59,13 @@ struct LoadedConfig {
   /// By path, "pipelines[0].source.slot"; map entries by "….properties.linger.ms", list items of
   /// `pipelines` by "pipelines[0]". What is not in here is the default.
   std::map<std::string, Origin, std::less<>> origins;
+  std::string config_name = {};  ///< The file's name without folder and extension; empty: no file.
 
   Origin origin_of(std::string_view path) const;
 };
+
+/// `request.path`, else OUTRIDER_CONFIG, else OUTRIDER_CONFIG_IF_EXISTS if it does; or no file.
+std::optional<std::string> config_file_of(const LoadRequest& request);
 
 Result<LoadedConfig> load_config(const LoadRequest& request);
 
