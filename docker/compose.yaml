@@ -37,7 +37,7 @@ services:
 
   # Once: role, tables, publication, slot. It changes nothing when they are there.
   init:
-    build: &image
+    build:
       context: ..
       dockerfile: docker/Dockerfile
     image: outrider:local
@@ -56,24 +56,29 @@ services:
       init: {condition: service_completed_successfully}
     environment:
       PGPASSWORD: ${POSTGRES_PASSWORD:?choose a password of the administrator}
-    secrets: [relay_password]
+      RELAY_PASSWORD: ${RELAY_PASSWORD:?choose a password of the relay}
     entrypoint: [bash, -ceu]
     command:
       - |
         psql -X -q -h postgres -U postgres -d shop -v ON_ERROR_STOP=1 <<'SQL'
-        \set password `cat /run/secrets/relay_password`
+        \getenv password RELAY_PASSWORD
         ALTER ROLE outrider_relay PASSWORD :'password';
         SQL
 
   relay:
-    build: *image
+    # Built once, for init: two builds of one name collide.
     image: outrider:local
+    pull_policy: never
     depends_on:
       password: {condition: service_completed_successfully}
       kafka: {condition: service_started}
     volumes:
       - ./relay.yaml:/etc/outrider/outrider.yaml:ro
-    secrets: [relay_password]
+      # For the temporary files of `outrider verify`.
+      - spill:/var/tmp
+    # Compose can give a read-only service a secret from a file only, not from a variable.
+    environment:
+      RELAY_PASSWORD: ${RELAY_PASSWORD:?choose a password of the relay}
     ports: ["127.0.0.1:9640:9640"]
     # Longer than limits.shutdown_timeout_ms.
     stop_grace_period: 60s
@@ -108,9 +113,6 @@ services:
       - ../monitoring/grafana/outrider.json:/var/lib/grafana/dashboards/outrider.json:ro
     ports: ["127.0.0.1:3000:3000"]
 
-secrets:
-  relay_password:
-    environment: RELAY_PASSWORD
-
 volumes:
   postgres:
+  spill:

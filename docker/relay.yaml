@@ -6,7 +6,7 @@ control:
 pipelines:
   - name: shop
     source:
-      dsn: postgresql://outrider_relay:${file:/run/secrets/relay_password}@postgres/shop
+      dsn: postgresql://outrider_relay:${env:RELAY_PASSWORD}@postgres/shop
     kafka:
       bootstrap_servers: kafka:9092
       topics:

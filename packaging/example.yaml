@@ -12,8 +12,9 @@ http:
   listen: 127.0.0.1:9640
 
 control:
-  # For outrider status, pause, resume, restart and dead-letters. The unit makes /run/outrider-NAME.
-  socket: /run/outrider-example/control.sock
+  # For outrider status, pause, resume, restart and dead-letters. ${config_name} is this file's
+  # NAME, and the unit makes /run/outrider-NAME.
+  socket: /run/outrider-${config_name}/control.sock
 
 pipelines:
   - name: example

@@ -7,6 +7,7 @@
 #include <string>
 #include <utility>
 
+#include <sys/resource.h>
 #include <unistd.h>
 
 #include "outrider/base/text.h"
@@ -20,6 +21,16 @@ namespace {
 
 /// A Kafka client that closes has a last small write to make; with no broker it is not waited for.
 constexpr std::chrono::milliseconds kCloseTimeout{600};
+
+/// Each pipeline takes descriptors for each broker, and shells and container runtimes start with a
+/// soft limit of 1,024. Best effort.
+void raise_open_files_limit() {
+  rlimit limit{};
+  if (getrlimit(RLIMIT_NOFILE, &limit) == 0 && limit.rlim_cur < limit.rlim_max) {
+    limit.rlim_cur = limit.rlim_max;
+    (void)setrlimit(RLIMIT_NOFILE, &limit);
+  }
+}
 
 CommandAccess command_access(const Config& config, const LoadRequest& load) {
   CommandAccess access{config.control.socket, {}};
@@ -93,6 +104,7 @@ std::string paths_of(const std::vector<SettingChange>& changes, bool reloads) {
 Result<std::unique_ptr<Application>> Application::create(const Config& config,
                                                          const RunRequest& request, Log& log,
                                                          const Clock& clock) {
+  raise_open_files_limit();
   std::unique_ptr<Application> app(new Application(log, clock, config.pipelines.size()));
   app->dry_run_ = request.dry_run;
   app->load_ = request.load;

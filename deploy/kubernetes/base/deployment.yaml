@@ -17,6 +17,7 @@ spec:
         prometheus.io/scrape: "true"
         prometheus.io/port: "9640"
         prometheus.io/path: /metrics
+        cluster-autoscaler.kubernetes.io/safe-to-evict-local-volumes: spill
     spec:
       serviceAccountName: outrider
       automountServiceAccountToken: false
@@ -65,6 +66,8 @@ spec:
             # connect, without a restart.
             - {name: secrets, mountPath: /run/secrets/outrider, readOnly: true}
             - {name: run, mountPath: /run/outrider}
+            # For the temporary files of `outrider verify`.
+            - {name: spill, mountPath: /var/tmp}
       volumes:
         - name: config
           configMap: {name: outrider}
@@ -72,3 +75,5 @@ spec:
           secret: {secretName: outrider, defaultMode: 0440}
         - name: run
           emptyDir: {medium: Memory, sizeLimit: 1Mi}
+        - name: spill
+          emptyDir: {}

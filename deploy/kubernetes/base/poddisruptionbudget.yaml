@@ -7,4 +7,6 @@ metadata:
 spec:
   minAvailable: 1
   unhealthyPodEvictionPolicy: AlwaysAllow
-  selector: {}
+  # Kustomize adds labels only where matchLabels exists, and an empty selector matches every pod.
+  selector:
+    matchLabels: {app.kubernetes.io/name: outrider}

@@ -6,6 +6,6 @@ metadata:
 spec:
   clusterIP: None
   publishNotReadyAddresses: true
-  selector: {}
+  selector: {app.kubernetes.io/name: outrider}
   ports:
     - {name: http, port: 9640, targetPort: http}

@@ -3,6 +3,7 @@ apiVersion: kustomize.config.k8s.io/v1beta1
 kind: Kustomization
 namespace: outrider
 resources:
+  - namespace.yaml
   - ../base
 images:
   - {name: outrider, newName: registry.example.com/outrider, newTag: "0.1.0"}
