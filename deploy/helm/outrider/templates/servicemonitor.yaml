@@ -1,0 +1,25 @@
+{{- if .Values.serviceMonitor.enabled }}
+{{- $http := (include "outrider.config" . | fromYaml).http | default dict }}
+{{- if and $http.token (not .Values.serviceMonitor.tokenSecret) }}
+{{- fail "http.token closes /metrics: name its Secret in serviceMonitor.tokenSecret" }}
+{{- end }}
+apiVersion: monitoring.coreos.com/v1
+kind: ServiceMonitor
+metadata:
+  {{- include "outrider.metadata" (list . (include "outrider.fullname" .) .Values.serviceMonitor.labels) | nindent 2 }}
+spec:
+  selector:
+    matchLabels:
+      {{- include "outrider.selectorLabels" . | nindent 6 }}
+  endpoints:
+    - port: http
+      path: /metrics
+      interval: {{ .Values.serviceMonitor.interval | quote }}
+      relabelings:
+        - {action: replace, targetLabel: job, replacement: {{ include "outrider.job" . | quote }}}
+      {{- with .Values.serviceMonitor.tokenSecret }}
+      authorization:
+        credentials:
+          {{- toYaml . | nindent 10 }}
+      {{- end }}
+{{- end }}
