@@ -12,6 +12,7 @@
 
 #include "demo/interrupt.h"
 #include "demo/kafka_client.h"
+#include "demo/relay_process.h"
 
 namespace outrider::demo {
 namespace {
@@ -35,6 +36,8 @@ int serve(int fd, const std::vector<std::string>& topics, int partitions) {
   for (const std::string& topic : topics) {
     if (rd_kafka_mock_topic_create(cluster, topic.c_str(), partitions, 1) != 0) return 1;
   }
+  // The relay cannot create it here: the mock cluster has no CreateTopics.
+  if (rd_kafka_mock_topic_create(cluster, kPositionTopic, 1, 1) != 0) return 1;
   if (!write_all(fd, rd_kafka_mock_cluster_bootstraps(cluster) + std::string("\n"))) return 1;
   for (char command = 0; read(fd, &command, 1) == 1;) {
     const rd_kafka_resp_err_t code = command == kDown
