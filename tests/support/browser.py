@@ -13,6 +13,7 @@ import select
 import shutil
 import subprocess
 import time
+import unittest
 
 from support import cleanup
 
@@ -30,7 +31,9 @@ def fetch():
                "--no-install-recommends", PACKAGE]
     done = _run(install)
     if done.returncode != 0:
-        _run([*as_root, "apt-get", "update", "-q"])
+        updated = _run([*as_root, "apt-get", "update", "-q"]).returncode == 0
+        if updated and _run(["apt-cache", "show", PACKAGE]).returncode != 0:
+            raise unittest.SkipTest(f"apt offers no {PACKAGE}, and no chromium is on the PATH")
         done = _run(install)
     if done.returncode != 0 or not _find():
         raise RuntimeError(f"the tests of the status page need a browser; run: sudo apt-get install"

@@ -1,4 +1,4 @@
-"""pg_repack, from Debian's postgresql-15-repack."""
+"""pg_repack, from Debian's package for the installed server."""
 
 import os
 import subprocess

@@ -1,7 +1,7 @@
 """promtool, which checks rules, runs their unit tests and parses queries.
 
-The one on PATH, or the one of Debian's package `prometheus`, unpacked into build/promtool and not
-installed: the package would start a server. A machine that cannot fetch it fails the test.
+The one on PATH, or Debian's, unpacked into build/promtool and not installed: where it is part of
+`prometheus`, that would start a server. A machine that cannot fetch it fails the test.
 """
 
 import glob
@@ -35,19 +35,24 @@ def _download(folder):
     if got.returncode != 0 and os.geteuid() == 0:
         subprocess.run(["apt-get", "update", "-q"], capture_output=True, check=False)
         got = _apt_download(folder)
-    packages = glob.glob(os.path.join(folder, "prometheus_*.deb"))
+    packages = glob.glob(os.path.join(folder, "*.deb"))
     if got.returncode != 0 or not packages:
-        raise RuntimeError("promtool is missing and Debian's package prometheus could not be "
+        raise RuntimeError("promtool is missing and its Debian package could not be "
                            "fetched; run: sudo apt-get update\n" + got.stderr)
     subprocess.run(["dpkg-deb", "-x", packages[0], folder], check=True)
     os.remove(packages[0])
     # The rest of the package is 100 MB that nobody needs.
-    os.remove(os.path.join(folder, "usr", "bin", "prometheus"))
+    for server in glob.glob(os.path.join(folder, "usr", "bin", "prometheus")):
+        os.remove(server)
 
 
 def _apt_download(folder):
-    return subprocess.run(["apt-get", "download", "-q", "prometheus"], cwd=folder,
-                          capture_output=True, text=True, check=False)
+    for package in ("promtool", "prometheus"):  # A package of its own since Debian 13.
+        got = subprocess.run(["apt-get", "download", "-q", package], cwd=folder,
+                             capture_output=True, text=True, check=False)
+        if got.returncode == 0:
+            break
+    return got
 
 
 def run(*arguments):

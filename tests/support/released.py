@@ -5,6 +5,7 @@ which compiles in a fraction of the time; the benchmark takes the optimised one.
 """
 
 import fcntl
+import re
 import shutil
 import subprocess
 import sys
@@ -42,11 +43,20 @@ def extract(folder):
     (folder / "VERSION").write_text(f"0.1.0-{REVISION}\n")
 
 
+def _rename_quoted(source):
+    """From GCC 14 on, <chrono> brings std::quoted, which wins over the release's own function."""
+    for path in [*source.glob("src/**/*.cc"), *source.glob("src/**/*.h")]:
+        text = path.read_text(encoding="utf-8")
+        if re.search(r"\bquoted\(", text):
+            path.write_text(re.sub(r"\bquoted\b", "quoted_text", text), encoding="utf-8")
+
+
 def _build(path, options):
     source = _FOLDER / "source"
     shutil.rmtree(source, ignore_errors=True)
     source.mkdir()
     extract(source)
+    _rename_quoted(source)
     for arguments in (
         ["--preset", "release", "-Wno-dev", "--log-level=WARNING", *options],
         ["--build", "build/release", "--target", "outrider"],

@@ -110,7 +110,8 @@ def test_rows_arrive_in_order_over_kills_and_a_restart_of_the_server(rig, major)
 
 
 def test_init_makes_the_slot_with_pgoutput_where_wal2json_is_allowed_and_not_there():
-    with MajorCluster(17, settings={"output_plugin_libraries": "pgoutput, wal2json"},
+    without_wal2json = 18 if postgres_majors.INSTALLED == 17 else 17
+    with MajorCluster(without_wal2json, settings={"output_plugin_libraries": "pgoutput, wal2json"},
                       dead_letters=False) as cluster:
         done = subprocess.run([binary(), "init", "--apply", "--dsn", cluster.dsn("postgres")],
                               env=environment(), capture_output=True, text=True, check=False)

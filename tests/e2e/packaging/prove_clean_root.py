@@ -30,8 +30,7 @@ def prove(short):
                warm_up="OUTRIDER_BIN" not in os.environ)  # Else nothing is built.
         return
     root = _make_root()
-    inside = ["chroot", root, "/usr/bin/env", "-i", "PATH=/usr/sbin:/usr/bin:/sbin:/bin",
-              "HOME=/tmp", "bash", "/src/dev"]
+    inside = clean_root.inside(root, "bash", "/src/dev")
     _timed("demo, first run", inside + ["demo"], FIRST_RUN_S_MAX)
     _timed("demo, second run", inside + ["demo"], SECOND_RUN_S_MAX)
     if os.environ.get("OUTRIDER_CLEAN_ROOT_DEMO_ONLY") != "1":

@@ -107,6 +107,8 @@ def test_init_chooses_the_plugin_as_run_does(server, kafka, consumer, unique, en
 
 
 def test_init_falls_back_where_the_role_cannot_see_that_wal2json_is_refused(server, name):
+    if not server.knows_plugin_list:
+        pytest.skip("this PostgreSQL minor release has no output_plugin_libraries")
     server.set("output_plugin_libraries", "pgoutput")
     try:
         dsn = server.dsn(name, "admin")
