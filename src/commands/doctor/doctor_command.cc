@@ -55,8 +55,9 @@ int doctor_command(const LoadRequest& request, const DoctorFlags& flags) {
       std::fprintf(stderr, "outrider: asking PostgreSQL and Kafka for pipeline \"%s\" ...\n",
                    pipeline.name.c_str());
     }
-    const DoctorInput input = read_input(report->loaded.config, with_native_columns(pipeline),
-                                         flags, problems_of(*report, pipeline));
+    DoctorInput input = read_input(report->loaded.config, with_native_columns(pipeline), flags,
+                                   problems_of(*report, pipeline));
+    input.config_name = report->loaded.config_name;
     const std::vector<Check> checks = judge_all(input);
     const std::string text =
         flags.json ? doctor_json(pipeline.name, checks) : doctor_text(pipeline.name, checks);

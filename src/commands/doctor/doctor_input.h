@@ -37,6 +37,8 @@ struct StandbyFacts {
 struct DoctorInput {
   PipelineConfig pipeline;
   std::string control_socket;
+  bool control_folder_exists = true;
+  std::string config_name;  ///< As in LoadedConfig.
   std::string http_listen;
   std::vector<Error> config_problems;
 

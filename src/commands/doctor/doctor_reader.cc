@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <csignal>
+#include <filesystem>
 #include <memory>
 #include <utility>
 
@@ -30,6 +31,13 @@ void unblock_signals() {
   sigaddset(&signals, SIGINT);
   sigaddset(&signals, SIGTERM);
   static_cast<void>(sigprocmask(SIG_UNBLOCK, &signals, nullptr));
+}
+
+/// Where this user may not look, the relay's user may: that counts as there.
+bool has_folder(const std::filesystem::path& file) {
+  std::error_code ignored;
+  const auto folder = std::filesystem::status(file.parent_path(), ignored);
+  return !std::filesystem::status_known(folder) || std::filesystem::is_directory(folder);
 }
 
 /// A conninfo of these parameters.
@@ -261,6 +269,7 @@ void Reader::kafka() {
   const auto protocol = properties.find("security.protocol");
   in_.kafka_login = protocol != properties.end() && protocol->second.raw != "plaintext" &&
                     protocol->second.raw != "PLAINTEXT";
+  in_.kafka_login = in_.kafka_login || in_.pipeline.kafka.aws_iam;
   Result<ProducerSettings> settings = producer_settings(in_.pipeline);
   if (!settings) {
     in_.kafka.unreachable = std::move(settings).error();
@@ -291,6 +300,7 @@ DoctorInput read_input(const Config& config, const PipelineConfig& pipeline,
   DoctorInput input;
   input.pipeline = pipeline;
   input.control_socket = config.control.socket;
+  input.control_folder_exists = has_folder(config.control.socket);
   input.http_listen = config.http.listen;
   input.config_problems = std::move(problems);
   Reader reader(input, flags);

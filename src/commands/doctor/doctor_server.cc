@@ -45,14 +45,26 @@ Outcome configuration(const DoctorInput& in) {
 }
 
 Outcome commands(const DoctorInput& in) {
+  const std::string unit_folder =
+      "/run/outrider-" + (in.config_name.empty() ? in.pipeline.name : in.config_name);
+  const Fix fix{FixKind::config, "control.socket: " + unit_folder + "/control.sock",
+                "the unit outrider@NAME makes /run/outrider-NAME for NAME.yaml; any other folder "
+                "has to exist and to belong to the relay's user"};
   if (!in.control_socket.empty()) {
-    return passed("control.socket is " + in.control_socket);
+    const std::string found = "control.socket is " + in.control_socket;
+    if (in.control_folder_exists) return passed(found);
+    // systemd removes the unit's folder while the relay is stopped.
+    const std::string folder = in.control_socket.substr(0, in.control_socket.rfind('/'));
+    if (!in.config_name.empty() && folder.ends_with(unit_folder)) {
+      return passed(found + "; its folder is there only while outrider@" + in.config_name +
+                    " runs");
+    }
+    return {Verdict::fail, found + ", whose folder does not exist: the relay would not start", fix};
   }
   return {Verdict::warn,
           "control.socket is not set: nobody can ask a running relay, pause it or send dead "
           "letters again",
-          {FixKind::config, "control.socket: /run/outrider-" + in.pipeline.name + "/control.sock",
-           "the folder has to exist and to belong to the relay's user"}};
+          fix};
 }
 
 Outcome endpoint(const DoctorInput& in) {

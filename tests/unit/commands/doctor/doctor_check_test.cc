@@ -115,6 +115,11 @@ const Fault kFaults[] = {
      [](DoctorInput& in) { in.config_problems = {error_of("")}; }},
     {2, Verdict::warn, FixKind::config, "control.socket: /run/outrider-shop/control.sock",
      [](DoctorInput& in) { in.control_socket.clear(); }},
+    {2, Verdict::fail, FixKind::config, "control.socket: /run/outrider-orders/control.sock",
+     [](DoctorInput& in) {
+       in.config_name = "orders";
+       in.control_folder_exists = false;
+     }},
     {3, Verdict::warn, FixKind::config, "http.listen",
      [](DoctorInput& in) { in.http_listen.clear(); }},
     {4, Verdict::warn, FixKind::config, "on_poison: dead_letter",
@@ -207,7 +212,7 @@ const Fault kFaults[] = {
      [](DoctorInput& in) { in.more.records_ddl = false; }},
     {42, Verdict::warn, FixKind::sql, "DELETE FROM public.outbox",
      [](DoctorInput& in) { in.more.tables.front().rows = 100'000; }},
-    {50, Verdict::fail, FixKind::shell, "psql -d app -v role=relay -f sql/dead_letters.sql",
+    {50, Verdict::fail, FixKind::shell, "outrider sql dead_letters | psql -d app -v role=relay",
      [](DoctorInput& in) {
        in.letters->facts.rows[0][in.letters->facts.column("has_table")] = "f";
      }},
