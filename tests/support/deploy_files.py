@@ -20,7 +20,7 @@ SIZE_MAX_MB = 100
 
 _SERVICE_KEYS = {"image", "build", "command", "entrypoint", "environment", "ports", "volumes",
                  "healthcheck", "depends_on", "secrets", "stop_grace_period", "restart",
-                 "read_only", "tmpfs", "cap_drop", "security_opt", "mem_limit"}
+                 "read_only", "tmpfs", "cap_drop", "security_opt", "mem_limit", "pull_policy"}
 _CONDITIONS = {"service_started", "service_healthy", "service_completed_successfully"}
 _CONTAINER_KEYS = {"name", "image", "ports", "livenessProbe", "readinessProbe", "resources",
                    "securityContext", "volumeMounts", "args", "env"}
@@ -60,7 +60,7 @@ def dockerfile_findings(text):
         findings.append("one stage only: the compiler would be in the image")
     for stage in stages:
         image = stage.split()[0]
-        if ":" not in image or image.endswith(":latest"):
+        if image != "scratch" and (":" not in image or image.endswith(":latest")):
             findings.append(f"FROM {image}: name a version")
     last = steps[max(i for i, step in enumerate(steps) if step[0] == "FROM"):]
     users = [rest for name, rest in last if name == "USER"]
@@ -122,6 +122,9 @@ def compose_findings(text):
         for secret in service.get("secrets", []):
             if secret not in compose.get("secrets", {}):
                 findings.append(f"{name}: there is no secret {secret}")
+            elif service.get("read_only") and "file" not in compose["secrets"][secret]:
+                # `docker compose config` passes it; creating the container fails.
+                findings.append(f"{name}: is read-only, so {secret} has to be a file")
     return findings
 
 

@@ -93,12 +93,20 @@ def test_the_user_of_the_image_is_the_one_of_the_manifests():
     ('"127.0.0.1:9640:9640"', '"9640:9640"'), ("service_healthy", "service_wealthy"),
     ("postgres: {condition", "postgrse: {condition"), ("read_only:", "readonly:"),
     ("relay.yaml:/etc/outrider/outrider.yaml:ro", "relay.yaml:/etc/outrider/outrider.yaml"),
-    ("secrets: [relay_password]", "secrets: [other]"),
+    ("    read_only: true\n", "    read_only: true\n    secrets: [other]\n"),
 ])
 def test_a_worse_compose_file_is_noticed(old, new):
     text = deploy_files.read(deploy_files.COMPOSE)
     assert old in text
     assert deploy_files.compose_findings(text.replace(old, new))
+
+
+@pytest.mark.parametrize("source, refused", [("environment", True), ("file", False)])
+def test_a_read_only_service_takes_secrets_from_files_only(source, refused):
+    compose = yaml.safe_load(deploy_files.read(deploy_files.COMPOSE))
+    compose["secrets"] = {"password": {source: "PASSWORD"}}
+    compose["services"]["relay"]["secrets"] = ["password"]
+    assert bool(deploy_files.compose_findings(yaml.safe_dump(compose))) == refused
 
 
 def test_prometheus_of_compose_takes_its_configuration():
@@ -170,7 +178,7 @@ def test_no_file_holds_a_real_secret():
     compose = deploy_files.read(deploy_files.COMPOSE)
     for line in compose.splitlines():
         if "PASSWORD" in line and not line.lstrip().startswith("#"):
-            assert ":?" in line or "environment: RELAY_PASSWORD" in line or "ALTER" in line, line
+            assert ":?" in line or "\\getenv" in line or "ALTER" in line, line
 
 
 def test_grafana_of_compose_is_given_files_that_parse():
