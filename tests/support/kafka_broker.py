@@ -1,4 +1,4 @@
-"""A real Apache Kafka broker: one KRaft node under Java 17, on free loopback ports.
+"""A real Apache Kafka broker: one KRaft node (Java 17 or later) on free loopback ports.
 
 Its jars come from Maven Central by pom.xml (fixed versions) into build/kafka/libs, once. Data and
 ports survive stop, start and kill; everything is removed at exit.

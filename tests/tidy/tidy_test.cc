@@ -42,7 +42,7 @@ const std::vector<SourceFile>& tree() {
       found.push_back({fs::relative(path, root).generic_string(), read(path)});
     };
     for (const char* folder : {"src", "include", "tests", "sql", "docker", "docs", "packaging",
-                               "monitoring", "deploy", "cmake"}) {
+                               "monitoring", "deploy", "cmake", "scripts"}) {
       if (!fs::exists(root / folder)) continue;
       for (const auto& entry : fs::recursive_directory_iterator(root / folder)) {
         if (entry.is_regular_file() && is_text(entry.path())) add(entry.path());
