@@ -9,13 +9,23 @@
 // Null in the programs that are not linked with mimalloc.
 #pragma weak mi_heap_new
 #pragma weak mi_heap_delete
-#pragma weak mi_heap_set_default
 #pragma weak mi_heap_visit_blocks
+#ifdef OUTRIDER_MIMALLOC_THEAP
+#pragma weak mi_heap_theap
+#pragma weak mi_theap_set_default
+#else
+#pragma weak mi_heap_set_default
+#endif
 
 namespace outrider {
 
 LibpqHeap::LibpqHeap() {
   if (&mi_heap_new != nullptr) heap_ = mi_heap_new();
+#ifdef OUTRIDER_MIMALLOC_THEAP
+  if (heap_ != nullptr) thread_heap_ = mi_heap_theap(heap_);
+#else
+  thread_heap_ = heap_;
+#endif
 }
 
 // Blocks that are still allocated, such as OpenSSL's, go over to the thread's heap.
@@ -23,8 +33,13 @@ LibpqHeap::~LibpqHeap() {
   if (heap_ != nullptr) mi_heap_delete(heap_);
 }
 
-mi_heap_s* LibpqHeap::make_default(mi_heap_s* heap) {
-  return heap == nullptr ? nullptr : mi_heap_set_default(heap);
+void* LibpqHeap::make_default(void* thread_heap) {
+  if (thread_heap == nullptr) return nullptr;
+#ifdef OUTRIDER_MIMALLOC_THEAP
+  return mi_theap_set_default(static_cast<mi_theap_t*>(thread_heap));
+#else
+  return mi_heap_set_default(static_cast<mi_heap_t*>(thread_heap));
+#endif
 }
 
 std::vector<std::string_view> LibpqHeap::large_blocks() const {

@@ -23,7 +23,7 @@ class LibpqHeap {
   /// `call` is one libpq call, and keeps no large allocation of ours.
   template <typename Call>
   int run(const Call& call) {
-    mi_heap_s* const before = make_default(heap_);
+    void* const before = make_default(thread_heap_);
     const int result = call();
     make_default(before);
     return result;
@@ -37,10 +37,11 @@ class LibpqHeap {
   void discard_idle_buffers();
 
  private:
-  static mi_heap_s* make_default(mi_heap_s* heap);
+  static void* make_default(void* thread_heap);
   std::vector<std::string_view> large_blocks() const;
 
   mi_heap_s* heap_ = nullptr;
+  void* thread_heap_ = nullptr;  ///< Its type depends on mimalloc's version.
 };
 
 }  // namespace outrider
