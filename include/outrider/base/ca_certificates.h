@@ -1,0 +1,20 @@
+// The host's CA certificates, for libraries that were built without knowing where it keeps them.
+#pragma once
+
+#include <string>
+
+namespace outrider {
+
+/// Either is empty if there is none.
+struct CaCertificates {
+  std::string file;
+  std::string directory;
+};
+
+/// Where the usual distributions keep them, below `root`.
+CaCertificates host_ca_certificates(const std::string& root = "");
+
+/// SSL_CERT_FILE and SSL_CERT_DIR if either is set, or else the host's.
+CaCertificates default_ca_certificates();
+
+}  // namespace outrider
