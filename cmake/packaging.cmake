@@ -1,8 +1,9 @@
-# What is installed, and the .deb that CPack makes of it (`./dev package`, packaging/build-deb.sh).
+# What is installed, and the .deb that CPack makes of it (`./dev package`).
 #
 # Used by the root CMakeLists.txt, with the binary of that build, and by packaging/CMakeLists.txt,
-# with a binary that is there already (OUTRIDER_PROGRAM, OUTRIDER_ROOT). Files below /etc and
-# /usr/lib/systemd are for a package: a plain `cmake --install` leaves them out.
+# with a binary that is there already (OUTRIDER_PROGRAM, OUTRIDER_ROOT; OUTRIDER_BUNDLE is the folder
+# with its libraries, SBOM and notices). Files below /etc and /usr/lib/systemd are for a package: a
+# plain `cmake --install` leaves them out.
 include(GNUInstallDirs)
 if(NOT OUTRIDER_PROGRAM)
   # The root build.
@@ -14,6 +15,13 @@ endif()
 
 set(doc ${CMAKE_INSTALL_DATADIR}/doc/outrider)
 install(PROGRAMS ${OUTRIDER_PROGRAM} DESTINATION bin RENAME outrider COMPONENT program)
+if(OUTRIDER_BUNDLE)
+  if(EXISTS ${OUTRIDER_BUNDLE}/lib/outrider)
+    install(DIRECTORY ${OUTRIDER_BUNDLE}/lib/outrider DESTINATION lib COMPONENT program)
+  endif()
+  install(FILES ${OUTRIDER_BUNDLE}/outrider.spdx.json ${OUTRIDER_BUNDLE}/THIRD-PARTY-NOTICES.txt
+          DESTINATION ${doc} COMPONENT program)
+endif()
 install(DIRECTORY ${OUTRIDER_ROOT}/sql/ DESTINATION ${CMAKE_INSTALL_DATADIR}/outrider/sql
         COMPONENT program FILES_MATCHING PATTERN "*.sql")
 install(DIRECTORY ${OUTRIDER_ROOT}/monitoring/ DESTINATION ${CMAKE_INSTALL_DATADIR}/outrider/monitoring
@@ -31,21 +39,7 @@ install(CODE "set(OUTRIDER_DATA \"${CMAKE_INSTALL_DATADIR}\")" COMPONENT program
 install(CODE "set(OUTRIDER_CHANGELOG \"${OUTRIDER_ROOT}/docs/CHANGELOG.md\")" COMPONENT program)
 install(SCRIPT ${OUTRIDER_ROOT}/packaging/install-generated.cmake COMPONENT program)
 
-# What applications compile against: headers alone, the same for every machine.
-string(REGEX MATCH "^[0-9.]+" numbers "${OUTRIDER_VERSION}")
-include(CMakePackageConfigHelpers)
-write_basic_package_version_file(${CMAKE_CURRENT_BINARY_DIR}/OutriderConfigVersion.cmake
-                                 VERSION ${numbers} COMPATIBILITY SameMinorVersion ARCH_INDEPENDENT)
-foreach(module outrider-emit outrider-inbox)
-  configure_file(${OUTRIDER_ROOT}/packaging/client/${module}.pc.in ${module}.pc @ONLY)
-  install(FILES ${CMAKE_CURRENT_BINARY_DIR}/${module}.pc
-          DESTINATION ${CMAKE_INSTALL_DATADIR}/pkgconfig COMPONENT dev)
-endforeach()
-install(FILES ${OUTRIDER_ROOT}/packaging/client/OutriderConfig.cmake
-              ${CMAKE_CURRENT_BINARY_DIR}/OutriderConfigVersion.cmake
-        DESTINATION ${CMAKE_INSTALL_DATADIR}/cmake/Outrider COMPONENT dev)
-install(DIRECTORY ${OUTRIDER_ROOT}/include/outrider/client DESTINATION include/outrider
-        COMPONENT dev)
+include(${OUTRIDER_ROOT}/packaging/client/install.cmake)
 install(DIRECTORY ${OUTRIDER_ROOT}/docs/examples DESTINATION ${doc}-dev COMPONENT dev)
 install(FILES ${OUTRIDER_ROOT}/packaging/debian/copyright DESTINATION ${doc}-dev COMPONENT dev)
 
@@ -82,8 +76,17 @@ Outrider reads PostgreSQL's write-ahead log through a logical replication slot
 and sends each committed row of an outbox table to a Kafka topic, in commit
 order, at least once or exactly once. A systemd unit runs one relay for each
 configuration in /etc/outrider.")
-set(CPACK_DEBIAN_RELAY_PACKAGE_SHLIBDEPS ON)
-set(CPACK_DEBIAN_RELAY_PACKAGE_DEPENDS "adduser")
+if(OUTRIDER_BUNDLE_KIND STREQUAL "portable")
+  # Said here, since the machine that packs need not have dpkg.
+  cmake_host_system_information(RESULT processor QUERY OS_PLATFORM)
+  string(REPLACE x86_64 amd64 processor ${processor})
+  string(REPLACE aarch64 arm64 CPACK_DEBIAN_RELAY_PACKAGE_ARCHITECTURE ${processor})
+  set(CPACK_DEBIAN_RELAY_PACKAGE_DEPENDS "adduser, libc6 (>= 2.28)")
+else()
+  set(CPACK_DEBIAN_RELAY_PACKAGE_SHLIBDEPS ON)
+  set(CPACK_DEBIAN_RELAY_PACKAGE_DEPENDS "adduser")
+endif()
+set(CPACK_DEBIAN_RELAY_PACKAGE_RECOMMENDS "ca-certificates")
 set(CPACK_DEBIAN_RELAY_PACKAGE_SUGGESTS "postgresql-client, prometheus")
 foreach(script conffiles postinst prerm postrm)
   list(APPEND CPACK_DEBIAN_RELAY_PACKAGE_CONTROL_EXTRA ${OUTRIDER_ROOT}/packaging/debian/${script})

@@ -3,7 +3,7 @@
 # Sets OUTRIDER_VERSION (a tag v1.2.3 is "1.2.3", five commits later "1.2.3-5-gabcdef0", before any
 # tag "0.1.0-abcdef0") and OUTRIDER_DEB_VERSION, which sorts as the history does: 1.2.3 <
 # 1.2.3+5.gabcdef0 < 1.2.4, and 0.1.0~412.gabcdef0 (412 commits) < 0.1.0. Without git both come from
-# the file VERSION that a source archive has, or say "unknown".
+# the file VERSION that a source archive has (a line each, or the first alone), or say "unknown".
 set(OUTRIDER_VERSION_NEXT "0.1.0")
 
 function(outrider_git result directory)
@@ -28,8 +28,11 @@ function(outrider_version directory)
   set(version "${OUTRIDER_VERSION_NEXT}-unknown")
   set(deb "${OUTRIDER_VERSION_NEXT}~unknown")
   if(EXISTS ${directory}/VERSION)
-    file(STRINGS ${directory}/VERSION version LIMIT_COUNT 1)
-    outrider_deb_version(deb "${version}")
+    file(STRINGS ${directory}/VERSION lines LIMIT_COUNT 2)
+    list(POP_FRONT lines version deb)
+    if(NOT deb)
+      outrider_deb_version(deb "${version}")
+    endif()
   else()
     # Each commit and checkout adds a line there: then the version is asked for again.
     outrider_git(log ${directory} rev-parse --path-format=absolute --git-path logs/HEAD)

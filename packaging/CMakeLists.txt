@@ -1,4 +1,4 @@
-# Makes the package of a binary that is there already; compiles nothing. packaging/make-deb.sh uses it.
+# The install rules for a binary that is there already; compiles nothing. packaging/common.sh uses it.
 cmake_minimum_required(VERSION 3.25)
 project(outrider LANGUAGES NONE)
 get_filename_component(OUTRIDER_ROOT ${CMAKE_SOURCE_DIR} DIRECTORY)
@@ -11,3 +11,16 @@ if(NOT OUTRIDER_PLAIN)
   set(OUTRIDER_PACKAGE ON)
 endif()
 include(${OUTRIDER_ROOT}/cmake/packaging.cmake)
+
+# For release-files.sh: the version of the source archive, and the .rpm's specification.
+file(WRITE ${CMAKE_BINARY_DIR}/VERSION "${OUTRIDER_VERSION}\n${OUTRIDER_DEB_VERSION}\n")
+set(private_libraries none)
+if(OUTRIDER_BUNDLE AND EXISTS ${OUTRIDER_BUNDLE}/lib/outrider)
+  set(private_directory /usr/lib/outrider)
+  file(GLOB private_libraries RELATIVE ${OUTRIDER_BUNDLE}/lib/outrider
+       ${OUTRIDER_BUNDLE}/lib/outrider/*.so*)
+  list(TRANSFORM private_libraries REPLACE "\\.so.*" "")
+  list(TRANSFORM private_libraries REPLACE "\\+" "[+]")
+  list(JOIN private_libraries "|" private_libraries)
+endif()
+configure_file(rpm/outrider.spec.in outrider.spec @ONLY)

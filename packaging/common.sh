@@ -1,21 +1,45 @@
-# Shared by the scripts of this folder: where things are, and installing packages of Debian.
+# Shared by the scripts of this folder: the files that every format is made of, and the .deb.
 # shellcheck shell=bash
 set -euo pipefail
 ROOT=$(cd "$(dirname "${BASH_SOURCE[0]}")/.." && pwd)
-export DEBIAN_FRONTEND=noninteractive
+export PYTHONDONTWRITEBYTECODE=1
 
 die() { printf '%s: %s\n' "$(basename "$0")" "$*" >&2; exit 1; }
 
-# apt_install <package…>: quietly, without recommended packages.
-apt_install() {
-  apt-get update -q >/dev/null
-  apt-get install -q -y --no-install-recommends "$@" >/dev/null
+# quietly <command…>: its output is shown only if it fails.
+quietly() {
+  "$@" >"$WORK/log" 2>&1 || { cat "$WORK/log" >&2; die "$1 failed"; }
 }
 
-# packages_of <name>: one of the lists in ./dev, so that there is one list.
-packages_of() {
-  awk -v name="$1" '
-    $0 ~ "^readonly " name "=\"" { inside = 1; sub(/^[^"]*"/, "") }
-    inside { line = $0; last = sub(/"$/, "", line); sub(/\\$/, "", line); printf "%s ", line }
-    inside && last { exit }' "$ROOT/dev"
+# prepare <binary> <output folder>: sets OUTPUT, VERSION, KIND (portable or system) and WORK, which
+# holds the binary with its libraries, SBOM and notices (bundle/), and their install rules (build/).
+# Times are those of the last commit, or SOURCE_DATE_EPOCH, so the same binary gives the same bytes.
+prepare() {
+  [[ -x $1 ]] || die "there is no binary \"$1\"; build it first"
+  mkdir -p "$2"
+  OUTPUT=$(cd "$2" && pwd)
+  WORK=$(mktemp -d)
+  trap 'rm -rf "$WORK"' EXIT
+  SOURCE_DATE_EPOCH=${SOURCE_DATE_EPOCH:-$(git -C "$ROOT" log -1 --format=%ct 2>/dev/null ||
+    stat -c %Y "$1")}
+  export SOURCE_DATE_EPOCH
+  # A folder of a package has the rights that the umask leaves it.
+  umask 022
+  local program=$WORK/bundle/bin/outrider
+  KIND=$("$ROOT/packaging/bundle.py" "$1" "$WORK/bundle")
+  quietly "$program" --version
+  VERSION=$(sed -n '1s/^outrider //p' "$WORK/log")
+  quietly "$ROOT/packaging/sbom.py" "$1" "$VERSION" "$WORK/bundle" "$program"
+  quietly cmake -S "$ROOT/packaging" -B "$WORK/build" -DCMAKE_INSTALL_PREFIX=/usr \
+    -DOUTRIDER_PROGRAM="$program" -DOUTRIDER_BUNDLE="$WORK/bundle" -DOUTRIDER_BUNDLE_KIND="$KIND"
+}
+
+# Prints the paths, the relay's last.
+make_deb() {
+  local package
+  quietly cpack --config "$WORK/build/CPackConfig.cmake" -B "$WORK/deb"
+  for package in "$WORK"/deb/outrider-dev_*.deb "$WORK"/deb/outrider_*.deb; do
+    cp "$package" "$OUTPUT/"
+    echo "$OUTPUT/$(basename "$package")"
+  done
 }

@@ -1,24 +1,56 @@
 #!/usr/bin/env bash
 # All that a release consists of: release-files.sh BINARY OUTPUT_FOLDER
 #
-# The .deb, the SBOM, the third-party notices, a bundle of the deployment files, and SHA256SUMS over
-# them, which `sha256sum -c SHA256SUMS` checks.
+# Tarball, .deb and .rpm with the same binary and libraries in each, the SBOM, the third-party
+# notices, the deployment files with the source, and SHA256SUMS over them.
 . "$(dirname "${BASH_SOURCE[0]}")/common.sh"
 [[ $# == 2 ]] || die "usage: release-files.sh BINARY OUTPUT_FOLDER"
-mkdir -p "$2"
-output=$(cd "$2" && pwd)
-rm -f "$output"/outrider* "$output"/THIRD-PARTY-NOTICES.txt "$output"/SHA256SUMS
-version=$("$1" --version)
-version=${version#outrider }
-SOURCE_DATE_EPOCH=${SOURCE_DATE_EPOCH:-$(git -C "$ROOT" log -1 --format=%ct 2>/dev/null ||
-  stat -c %Y "$1")}
-export SOURCE_DATE_EPOCH
 
-"$ROOT/packaging/make-deb.sh" "$1" "$output"
-"$ROOT/packaging/sbom.py" "$1" "$version" "$output"
-tar --sort=name --owner=0 --group=0 --numeric-owner --mtime="@$SOURCE_DATE_EPOCH" \
-  --exclude=__pycache__ -C "$ROOT" -cf - docker deploy monitoring sql |
-  gzip -9n >"$output/outrider-deployment.tar.gz"
-(cd "$output" && sha256sum outrider* THIRD-PARTY-NOTICES.txt >SHA256SUMS)
-echo "release-files.sh: in $output:"
-cat "$output/SHA256SUMS"
+# pack <file name> <tar argument…>
+pack() {
+  tar --sort=name --owner=0 --group=0 --numeric-owner --mode=go-w --mtime="@$SOURCE_DATE_EPOCH" \
+    -cf - "${@:2}" | gzip -n >"$OUTPUT/$1"
+}
+
+# An installation prefix: bin, lib, share and include, and the example in etc.
+make_tarball() {
+  local name=outrider-$VERSION
+  DESTDIR=$WORK/tarball quietly cmake --install "$WORK/build"
+  mv "$WORK/tarball/etc" "$WORK/tarball/usr/"
+  mv "$WORK/tarball/usr" "$WORK/tarball/$name"
+  pack "$name-linux-$(uname -m).tar.gz" -C "$WORK/tarball" "$name"
+}
+
+make_rpm() {
+  quietly rpmbuild -bb "$WORK/build/outrider.spec" --define "_topdir $WORK/rpm" \
+    --define "_tmppath $WORK" --define "_dbpath $WORK/rpm/db"
+  cp "$WORK"/rpm/RPMS/*/*.rpm "$OUTPUT/"
+}
+
+# With the whole source, which docker/Dockerfile builds. Of a checkout only what git tracks, so that
+# nobody's local secrets are released.
+make_deployment_files() {
+  if [[ -e $ROOT/.git ]]; then
+    git -C "$ROOT" ls-files -z | grep -zvxFf <(git -C "$ROOT" ls-files --deleted) >"$WORK/sources"
+  else
+    (cd "$ROOT" && find . \( -path ./build -o -path ./VERSION -o -samefile "$OUTPUT" \
+      -o -name __pycache__ \) -prune -o ! -type d -printf '%P\0') | sort -z >"$WORK/sources"
+  fi
+  pack outrider-deployment.tar.gz -C "$ROOT" --null -T "$WORK/sources" -C "$WORK/build" VERSION
+}
+
+command -v rpmbuild >/dev/null || die "install rpmbuild (package rpm or rpm-build)"
+prepare "$1" "$2"
+rm -f "$OUTPUT"/outrider* "$OUTPUT"/THIRD-PARTY-NOTICES.txt "$OUTPUT"/SHA256SUMS
+make_deb >/dev/null
+make_rpm
+make_tarball
+make_deployment_files
+cp "$WORK/bundle/outrider.spdx.json" "$WORK/bundle/THIRD-PARTY-NOTICES.txt" "$OUTPUT/"
+(cd "$OUTPUT" && sha256sum outrider* THIRD-PARTY-NOTICES.txt >SHA256SUMS)
+echo "release-files.sh: in $OUTPUT:"
+cat "$OUTPUT/SHA256SUMS"
+if [[ $KIND != portable ]]; then
+  echo "release-files.sh: these packages need this system's libraries; for portable ones with a" \
+    "current librdkafka, run ./dev package with micromamba or conda on the PATH" >&2
+fi

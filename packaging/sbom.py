@@ -1,10 +1,11 @@
-#!/usr/bin/python3
-"""SPDX SBOM and third-party notices of a binary, from Debian's own records.
+#!/usr/bin/env python3
+"""SPDX SBOM and third-party notices of a binary, from the records of conda and dpkg.
 
-Usage: sbom.py BINARY VERSION OUTPUT_FOLDER. Writes outrider.spdx.json (SPDX 2.3) with every package
-whose library the binary loads, directly or not, and every package whose headers or static library
-became part of it; and THIRD-PARTY-NOTICES.txt with their copyright files as Debian ships them. Times
-are SOURCE_DATE_EPOCH's, so the same binary on the same machine gives the same bytes.
+Usage: sbom.py BINARY VERSION OUTPUT_FOLDER [SHIPPED_BINARY]. Writes outrider.spdx.json (SPDX 2.3)
+with every package whose library the binary loads, directly or not, and every package whose headers
+or static library became part of it; and THIRD-PARTY-NOTICES.txt with their licences. The checksum
+is that of SHIPPED_BINARY, the copy that bundle.py made. Times are SOURCE_DATE_EPOCH's, so the same
+binary on the same machine gives the same bytes.
 """
 
 import datetime
@@ -14,56 +15,89 @@ import os
 import re
 import subprocess
 import sys
+from pathlib import Path
+
+import origins
 
 # Compiled into the binary: headers only, or a static library.
 COMPILED_IN = ("libcli11-dev", "libexpected-dev", "libspdlog-dev", "libfmt-dev",
-               "rapidjson-dev", "libutfcpp-dev", "prometheus-cpp-dev", "libstdc++-12-dev")
+               "rapidjson-dev", "libutfcpp-dev", "prometheus-cpp-dev", "libstdc++-*-dev")
+COMPILED_IN_CONDA = ("cli11", "cpp-expected", "rapidjson", "utfcpp")
+# conda-forge's package has no licence file; the header begins with the text.
+LICENCE_IN_HEADER = {"utfcpp": "include/utf8.h"}
+SPDX_EXPRESSION = r"[\w.+-]+( (AND|OR|WITH) [\w.+-]+)*"
 
 
-def output(*command):
-    return subprocess.run(command, capture_output=True, text=True, check=True).stdout
+def read(path):
+    return path.read_text(encoding="utf-8", errors="replace").rstrip()
 
 
-def loaded_libraries(binary):
-    """Real paths of all shared libraries, as the dynamic linker finds them."""
-    paths = re.findall(r"=> (/\S+)|^\s*(/\S+) \(", output("ldd", binary), flags=re.M)
-    found = sorted({os.path.realpath(a or b) for a, b in paths})
-    if "not found" in output("ldd", binary) or not found:
-        raise SystemExit(f"sbom.py: \"{binary}\" lacks a library on this machine")
-    return found
+def debian_packages(patterns, how):
+    """Those that are installed."""
+    fields = "${db:Status-Status}\\t${Package}\\t${Version}\\t${Architecture}\\t${Homepage}"
+    listed = subprocess.run(["dpkg-query", "-W", f"-f={fields}\\n", *patterns],
+                            capture_output=True, text=True, check=False).stdout
+    rows = [line.split("\t") for line in listed.splitlines()]
+    return list({row[1]: debian_package(*row[1:], how) for row in rows
+                 if row[0] == "installed"}.values())
 
 
-def owner(path):
-    """The package that owns a file; dpkg may know it by its place before the merge of /usr."""
-    for candidate in (path, path.removeprefix("/usr")):
-        done = subprocess.run(["dpkg-query", "-S", candidate], capture_output=True, text=True,
-                              check=False)
-        if done.returncode == 0:
-            return done.stdout.split(":")[0]
-    raise SystemExit(f"sbom.py: no package owns \"{path}\"")
+def debian_package(name, version, architecture, homepage, how):
+    path = Path(f"/usr/share/doc/{name}/copyright")
+    if not path.exists():
+        raise SystemExit(f"sbom.py: \"{path}\" is missing; documentation was left out when "
+                         "the package was installed")
+    escaped = version.replace(":", "%3A").replace("+", "%2B")
+    return {"name": name, "version": version, "homepage": homepage, "how": how,
+            "supplier": "Debian", "licence": "NOASSERTION", "notice": read(path),
+            "purl": f"pkg:deb/debian/{name}@{escaped}?arch={architecture}"}
 
 
-def package(name, how):
-    fields = "${Package}\\t${Version}\\t${Architecture}\\t${Homepage}\\t${source:Package}"
-    line = output("dpkg-query", "-W", f"-f={fields}\\n", name).splitlines()[0].split("\t")
-    return {**dict(zip(("name", "version", "architecture", "homepage", "source"), line)),
-            "how": how}
+def conda_licence_texts(package):
+    name = package.record["name"]
+    paths = sorted(path for path in package.unpacked("info/licenses").rglob("*") if path.is_file())
+    # librdkafka lists there the code of others that it contains.
+    paths += [package.unpacked(file) for file in sorted(package.record["files"])
+              if file.startswith("share/licenses/") or file.endswith("/LICENSES.txt")]
+    texts = [read(path) for path in paths]
+    if not texts and name in LICENCE_IN_HEADER:
+        texts = [read(package.unpacked(LICENCE_IN_HEADER[name])).partition("#ifndef")[0].rstrip()]
+    if not texts:
+        raise SystemExit(f"sbom.py: conda-forge's {name} has no licence text")
+    return list(dict.fromkeys(texts))
+
+
+def conda_package(package, how):
+    record = package.record
+    name, version, licence = record["name"], record["version"], record.get("license", "")
+    homepage = json.loads(package.unpacked("info/about.json").read_bytes()).get("home", "")
+    heading = f"Licence: {licence}\nHome: {homepage}\nBuild of conda-forge: {record['build']}"
+    return {"name": name, "version": version, "homepage": homepage, "how": how,
+            "supplier": "conda-forge",
+            "licence": licence if re.fullmatch(SPDX_EXPRESSION, licence) else "NOASSERTION",
+            "notice": "\n\n".join([heading, *conda_licence_texts(package)]),
+            "purl": f"pkg:conda/{name}@{version}?build={record['build']}&channel=conda-forge"
+                    f"&subdir={record['subdir']}"}
 
 
 def packages(binary):
-    found = {}
-    for path in loaded_libraries(binary):
-        name = owner(path)
-        found[name] = package(name, "DYNAMIC_LINK")
-    for name in COMPILED_IN:
-        known = subprocess.run(["dpkg-query", "-W", name], capture_output=True, check=False)
-        if known.returncode == 0:
-            found[name] = package(name, "STATIC_LINK")
-    return [found[name] for name in sorted(found)]
+    libraries = origins.libraries(binary)
+    portable = origins.portable(libraries)
+    conda = {library.conda.record["name"]: library.conda for library in libraries if library.conda}
+    found = [conda_package(package, "DYNAMIC_LINK") for package in conda.values()]
+    if portable:  # glibc is the host's, of whatever version.
+        found += [conda_package(package, "STATIC_LINK")
+                  for package in origins.conda_packages(conda["librdkafka"].prefix)
+                  if package.record["name"] in COMPILED_IN_CONDA]
+    else:
+        owners = origins.debian_owners([library.path for library in libraries if not library.conda])
+        found += debian_packages(owners, "DYNAMIC_LINK")
+        found += debian_packages(COMPILED_IN, "STATIC_LINK")
+    return sorted(found, key=lambda one: (one["name"], one["supplier"]))
 
 
-def spdx_id(name):
-    return "SPDXRef-" + re.sub(r"[^A-Za-z0-9.-]", "-", name)
+def spdx_id(one):
+    return "SPDXRef-" + re.sub(r"[^A-Za-z0-9.-]", "-", f"{one['supplier']}-{one['name']}")
 
 
 def sbom(binary, version, found):
@@ -76,15 +110,13 @@ def sbom(binary, version, found):
            "licenseConcluded": "Apache-2.0", "licenseDeclared": "Apache-2.0",
            "copyrightText": "NOASSERTION", "primaryPackagePurpose": "APPLICATION",
            "checksums": [{"algorithm": "SHA256", "checksumValue": digest}]}
-    others = [{"SPDXID": spdx_id(one["name"]), "name": one["name"], "versionInfo": one["version"],
+    others = [{"SPDXID": spdx_id(one), "name": one["name"], "versionInfo": one["version"],
                "downloadLocation": "NOASSERTION", "filesAnalyzed": False,
-               "licenseConcluded": "NOASSERTION", "licenseDeclared": "NOASSERTION",
-               "copyrightText": "NOASSERTION", "supplier": "Organization: Debian",
+               "licenseConcluded": "NOASSERTION", "licenseDeclared": one["licence"],
+               "copyrightText": "NOASSERTION", "supplier": f"Organization: {one['supplier']}",
                **({"homepage": one["homepage"]} if one["homepage"] else {}),
                "externalRefs": [{"referenceCategory": "PACKAGE-MANAGER", "referenceType": "purl",
-                                 "referenceLocator": f"pkg:deb/debian/{one['name']}@"
-                                 f"{one['version'].replace(':', '%3A').replace('+', '%2B')}"
-                                 f"?arch={one['architecture']}"}]} for one in found]
+                                 "referenceLocator": one["purl"]}]} for one in found]
     return {
         "spdxVersion": "SPDX-2.3", "dataLicense": "CC0-1.0", "SPDXID": "SPDXRef-DOCUMENT",
         "name": f"outrider-{version}",
@@ -95,33 +127,34 @@ def sbom(binary, version, found):
         "relationships": [{"spdxElementId": "SPDXRef-DOCUMENT", "relationshipType": "DESCRIBES",
                            "relatedSpdxElement": "SPDXRef-outrider"}]
         + [{"spdxElementId": "SPDXRef-outrider", "relationshipType": one["how"],
-            "relatedSpdxElement": spdx_id(one["name"])} for one in found],
+            "relatedSpdxElement": spdx_id(one)} for one in found],
     }
 
 
 def notices(version, found):
     parts = [f"Third-party notices of outrider {version}\n\nThe program loads or contains the "
-             "following packages of Debian. Their copyright files, as Debian ships\nthem, follow; "
-             "licences they name by reference are in /usr/share/common-licenses of a Debian "
-             "system.\n"]
+             "following packages. Their licences follow.\n"]
+    suppliers = {one["supplier"] for one in found}
+    if "conda-forge" in suppliers:
+        parts.append("The libraries in lib/outrider are conda-forge's builds, without debugging "
+                     "symbols and with\nother default paths. You may replace them. Each package's "
+                     "recipe (its conda-forge feedstock,\nalso in info/recipe of the package) "
+                     "names its source archive and holds its patches.\n")
+    if "Debian" in suppliers:
+        parts.append("Licences that Debian's packages name by reference are in "
+                     "/usr/share/common-licenses.\n")
     for one in found:
-        path = f"/usr/share/doc/{one['name']}/copyright"
-        if not os.path.exists(path):
-            raise SystemExit(f"sbom.py: \"{path}\" is missing; documentation was left out when "
-                             "the package was installed")
-        with open(path, encoding="utf-8", errors="replace") as file:
-            parts.append(f"{'=' * 79}\n{one['name']} {one['version']}\n{'=' * 79}\n\n"
-                         + file.read().rstrip() + "\n")
+        parts.append(f"{'=' * 79}\n{one['name']} {one['version']}\n{'=' * 79}\n\n{one['notice']}\n")
     return "\n".join(parts)
 
 
 def main():
-    if len(sys.argv) != 4:
-        raise SystemExit("usage: sbom.py BINARY VERSION OUTPUT_FOLDER")
-    binary, version, folder = sys.argv[1:]
-    found = packages(binary)
+    if len(sys.argv) not in (4, 5):
+        raise SystemExit("usage: sbom.py BINARY VERSION OUTPUT_FOLDER [SHIPPED_BINARY]")
+    binary, version, folder, *shipped = sys.argv[1:]
+    found = packages(Path(binary))
     with open(os.path.join(folder, "outrider.spdx.json"), "w", encoding="utf-8") as out:
-        json.dump(sbom(binary, version, found), out, indent=1)
+        json.dump(sbom(shipped[0] if shipped else binary, version, found), out, indent=1)
         out.write("\n")
     with open(os.path.join(folder, "THIRD-PARTY-NOTICES.txt"), "w", encoding="utf-8") as out:
         out.write(notices(version, found))

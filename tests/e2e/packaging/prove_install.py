@@ -151,7 +151,7 @@ def _configure(root, postgres, kafka, port):
     with open(os.path.join(root, "etc/outrider/example.yaml"), encoding="utf-8") as file:
         text = file.read()
     for old, new in (
-            ("127.0.0.1:9640", f"127.0.0.1:{port}"), ("outrider-example", "outrider-shop"),
+            ("127.0.0.1:9640", f"127.0.0.1:{port}"),
             ("name: example", "name: shop"),
             ("@db.internal/shop?sslmode=verify-full&sslrootcert="
              "/etc/ssl/certs/ca-certificates.crt", f"@127.0.0.1:{postgres.port}/shop"),

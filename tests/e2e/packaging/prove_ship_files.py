@@ -7,6 +7,7 @@ build out. The short form lints the files.
 """
 
 import os
+import shutil
 import subprocess
 import time
 import urllib.request
@@ -57,11 +58,14 @@ def _timed(what, root, *command, **more):
 
 
 def _stage_one():
-    """FROM debian:bookworm AS build; COPY . /src; RUN build-deb.sh"""
+    """FROM debian:bookworm AS build; COPY micromamba; COPY . /src; RUN build-deb.sh"""
+    assert shutil.which("micromamba"), "the image's build needs micromamba on the PATH"
     root = clean_root.make()
+    shutil.copy(shutil.which("micromamba"), os.path.join(root, "usr/local/bin"))
     clean_root.clone_into(root, working_tree=True)
     say("building in the clean root (some minutes)")
-    told = _timed("build-deb.sh", root, "/src/packaging/build-deb.sh", "/package")
+    told = _timed("build-deb.sh", root, "/src/packaging/build-deb.sh", "/package",
+                  environment={"PATH": "/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"})
     path = told.strip().splitlines()[-1]
     assert path.startswith("/package/outrider_") and path.endswith(".deb"), told[-500:]
     folder = cleanup.temporary_directory("outrider-ship-")
@@ -87,7 +91,7 @@ def _stage_two(package):
     before = _used_mb(root)
     told = _timed("image-root.sh", root, "/tmp/image-root.sh", "/tmp/outrider.deb")
     grown = _used_mb(root) - before
-    say(f"{told.strip().splitlines()[-1]}; the image grows by {grown:.0f} MB beyond its base "
+    say(f"{', '.join(told.strip().splitlines())}; the image grows by {grown:.0f} MB beyond its base "
         f"(at most {deploy_files.SIZE_MAX_MB})")
     assert grown <= deploy_files.SIZE_MAX_MB
     _container(root)
@@ -100,18 +104,18 @@ def _container(root):
     uid, gid = [rest for name, rest in steps if name == "USER"][-1].split(":")
     values = deploy_files.image_environment(text)
     with open(os.path.join(ROOT, "docker", "relay.yaml"), encoding="utf-8") as file:
-        config = file.read()
+        # Compose's names of the servers become a port of this machine where nobody listens.
+        nobody = f"127.0.0.1:{cleanup.free_port()}"
+        config = file.read().replace("@postgres/", f"@{nobody}/").replace("kafka:9092", nobody)
     with open(os.path.join(root, "etc/outrider/outrider.yaml"), "w", encoding="utf-8") as out:
         out.write(config)
-    os.makedirs(os.path.join(root, "run/secrets"), exist_ok=True)
-    with open(os.path.join(root, "run/secrets/relay_password"), "w", encoding="utf-8") as out:
-        out.write("x")
+    values["RELAY_PASSWORD"] = "x"
     # A mount of a container is readable for its user; so are the files of here.
     clean_root.run(root, "chown", f"root:{gid}", "/etc/outrider/outrider.yaml")
     port = cleanup.free_port()
     as_user = ["setpriv", f"--reuid={uid}", f"--regid={gid}", "--clear-groups", "--no-new-privs",
                "--bounding-set=-all", "--inh-caps=-all"]
-    values["OUTRIDER_HTTP__LISTEN"] = values["OUTRIDER_HTTP__LISTEN"].replace("9640", str(port))
+    values["OUTRIDER_HTTP__LISTEN"] = f"127.0.0.1:{port}"
     checked = clean_root.run(root, *as_user, "outrider", "check-config", environment=values)
     assert "configuration is right" in checked.stdout, checked.stdout
     log = os.path.join(root, "tmp/container.log")

@@ -1,5 +1,6 @@
 """The .deb, the systemd unit with its notifications, and the files of a release."""
 
+import glob
 import hashlib
 import json
 import os
@@ -13,7 +14,7 @@ import time
 
 import pytest
 
-from support import cleanup, debian_package
+from support import cleanup, debian_package, deploy_files
 from support.relay import EXIT_DUPLICATES_POSSIBLE, EXIT_OK, ROOT, Relay, binary, pipeline
 
 WATCHDOG_S = 2.0
@@ -40,10 +41,9 @@ def test_the_package_holds_what_it_should(package):
 
 def test_the_package_depends_on_the_libraries_the_binary_loads(package):
     depends = package.fields()["Depends"]
-    for library in ("libc6", "libpq5", "librdkafka1", "libspdlog1.10", "libyaml-cpp0.7",
-                    "libmimalloc2.0",
+    for library in ("libc6", "libpq5", "librdkafka1", "libspdlog", "libyaml-cpp", "libmimalloc",
                     "libmicrohttpd12", "libpcre2-8-0", "adduser"):
-        entry = rf"(^|, ){re.escape(library)}(-fmt[0-9]+)?( \(>= [^)]+\))?(,|$)"
+        entry = rf"(^|, ){re.escape(library)}[0-9.]*(t64)?(-fmt[0-9]+)?( \(>= [^)]+\))?(,|$)"
         assert re.search(entry, depends), f"{library}: {depends}"
     assert "-dev" not in depends
 
@@ -131,6 +131,15 @@ def test_a_source_archive_brings_its_version(tmp_path):
                       "message(\"${OUTRIDER_VERSION} ${OUTRIDER_DEB_VERSION}\")\n")
     done = subprocess.run(["cmake", "-P", str(script)], capture_output=True, text=True, check=True)
     assert done.stderr.split() == ["1.2.3-4-gabc", "1.2.3+4.gabc"]
+
+
+def test_a_source_archive_keeps_the_order_of_its_packages(tmp_path):
+    (tmp_path / "VERSION").write_text("0.1.0-abc\n0.1.0~7.gabc\n")
+    script = tmp_path / "v.cmake"
+    script.write_text(f"include({ROOT}/cmake/version.cmake)\noutrider_version({tmp_path})\n"
+                      "message(\"${OUTRIDER_VERSION} ${OUTRIDER_DEB_VERSION}\")\n")
+    done = subprocess.run(["cmake", "-P", str(script)], capture_output=True, text=True, check=True)
+    assert done.stderr.split() == ["0.1.0-abc", "0.1.0~7.gabc"]
 
 
 def test_the_configuration_stays_when_the_package_is_renewed(package):
@@ -344,6 +353,37 @@ def test_the_deployment_files_are_in_the_release(release):
                  "monitoring/prometheus/outrider-alerts.yaml", "monitoring/grafana/outrider.json"):
         assert name in names
     assert not [name for name in names if "__pycache__" in name]
+
+
+def test_the_deployment_files_hold_the_source_that_their_dockerfile_builds(release, tmp_path):
+    subprocess.run(["tar", "-xzf", os.path.join(release, "outrider-deployment.tar.gz")],
+                   cwd=tmp_path, check=True)
+    dockerfile = deploy_files.read(tmp_path / "docker" / "Dockerfile")
+    for script in ["../dev", *deploy_files.run_scripts(dockerfile)]:
+        assert os.access(tmp_path / "packaging" / script, os.X_OK), script
+    subprocess.run(["./dev", "help"], cwd=tmp_path, check=True, capture_output=True)
+    done = subprocess.run(["cmake", "--preset", "release"], cwd=tmp_path, capture_output=True,
+                          text=True, check=False)
+    assert done.returncode == 0, done.stderr
+    version = (tmp_path / "VERSION").read_text().split()[0]
+    assert "unknown" not in version
+    assert f'"{version}"' in (tmp_path / "build/release/src/base/version.cc").read_text()
+
+
+def test_the_rpm_and_the_tarball_hold_the_files_of_the_deb(release, package):
+    wanted = {path for path, (mode, _owner) in package.files().items() if mode[0] != "d"}
+    (rpm,) = glob.glob(os.path.join(release, "outrider-[0-9]*.rpm"))
+    listed = subprocess.check_output(["rpm", "-qpl", rpm], text=True).split()
+    assert wanted - set(listed) == {"/usr/share/zsh/vendor-completions/_outrider"}
+    assert "/usr/share/zsh/site-functions/_outrider" in listed
+    assert subprocess.check_output(["rpm", "-qpc", rpm], text=True).split() == [
+        "/etc/outrider/example.yaml"]
+    (tarball,) = glob.glob(os.path.join(release, "outrider-*-linux-*.tar.gz"))
+    with tarfile.open(tarball) as archive:
+        names = {"/" + name.partition("/")[2] for name in archive.getnames()}
+    assert {path.removeprefix("/usr") for path in wanted} <= names
+    assert {"/include/outrider/client/emit.h", "/share/doc/outrider/outrider.spdx.json",
+            "/share/doc/outrider/THIRD-PARTY-NOTICES.txt"} <= names
 
 
 def test_an_install_elsewhere_leaves_the_system_alone(tmp_path):
