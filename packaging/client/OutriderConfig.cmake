@@ -1,18 +1,26 @@
-# find_package(Outrider): the headers for applications, with the libraries that they need.
+# find_package(Outrider [COMPONENTS emit inbox]): the headers for applications, with their libraries.
 #
-#   target_link_libraries(my_service PRIVATE Outrider::inbox)   # or Outrider::emit, without Kafka
-include(CMakeFindDependencyMacro)
-find_dependency(PkgConfig)
+#   target_link_libraries(my_service PRIVATE Outrider::emit)    # needs libpq
+#   target_link_libraries(my_service PRIVATE Outrider::inbox)   # needs librdkafka too
 get_filename_component(OUTRIDER_INCLUDE_DIR "${CMAKE_CURRENT_LIST_DIR}/../../../include" ABSOLUTE)
+include("${CMAKE_CURRENT_LIST_DIR}/OutriderTargets.cmake")
+_outrider_add_targets("${OUTRIDER_INCLUDE_DIR}" _outrider_missing)
 
-if(NOT TARGET Outrider::emit)
-  pkg_check_modules(OUTRIDER_LIBPQ REQUIRED IMPORTED_TARGET libpq)
-  add_library(Outrider::emit INTERFACE IMPORTED)
-  target_compile_features(Outrider::emit INTERFACE cxx_std_17)
-  target_include_directories(Outrider::emit INTERFACE "${OUTRIDER_INCLUDE_DIR}")
-  target_link_libraries(Outrider::emit INTERFACE PkgConfig::OUTRIDER_LIBPQ)
-
-  pkg_check_modules(OUTRIDER_RDKAFKA REQUIRED IMPORTED_TARGET rdkafka)
-  add_library(Outrider::inbox INTERFACE IMPORTED)
-  target_link_libraries(Outrider::inbox INTERFACE Outrider::emit PkgConfig::OUTRIDER_RDKAFKA)
+foreach(_outrider_part emit inbox ${Outrider_FIND_COMPONENTS})
+  if(TARGET Outrider::${_outrider_part})
+    set(Outrider_${_outrider_part}_FOUND TRUE)
+    continue()
+  endif()
+  set(Outrider_${_outrider_part}_FOUND FALSE)
+  if(_outrider_part STREQUAL "emit" OR Outrider_FIND_REQUIRED_${_outrider_part})
+    set(Outrider_FOUND FALSE)
+    set(Outrider_NOT_FOUND_MESSAGE "${_outrider_missing}")
+    if(NOT _outrider_part MATCHES "^(emit|inbox)$")
+      set(Outrider_NOT_FOUND_MESSAGE "there is no component ${_outrider_part}: use emit or inbox")
+    endif()
+  endif()
+endforeach()
+if(_outrider_missing AND NOT Outrider_FIND_QUIETLY AND NOT Outrider_FIND_COMPONENTS)
+  message(STATUS "${_outrider_missing}")
 endif()
+unset(_outrider_missing)

@@ -3,7 +3,7 @@
 cmake_minimum_required(VERSION 3.16)
 project(email_service LANGUAGES CXX)
 
-find_package(Outrider REQUIRED)
+find_package(Outrider REQUIRED COMPONENTS inbox)
 find_package(PkgConfig REQUIRED)
 pkg_check_modules(PQXX REQUIRED IMPORTED_TARGET libpqxx)
 

@@ -2,9 +2,9 @@
 // in.
 //
 // For applications, not for the relay: C++17, libpq and nothing else, all of it in this header. The
-// database has the function outrider.emit() from sql/emit.sql, which checks the event. Thread: the
-// connection's. Errors are exceptions; after one of the server the transaction can only be rolled
-// back, as with any statement.
+// database has the function outrider.emit() (outrider init --with emit), which checks the event.
+// Thread: the connection's. Errors are exceptions; after one of the server the transaction can only
+// be rolled back, as with any statement.
 #pragma once
 
 #include <libpq-fe.h>
