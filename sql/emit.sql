@@ -3,7 +3,10 @@
 -- Who:   the owner of the outbox table, with CREATE on the database; once, after the table was made.
 -- How:   psql -d app -f sql/emit.sql [-v schema=public] [-v table=outbox] [-v app=ROLE], where ROLE
 --        is what the application connects as: it may then call the function and insert rows
--- Again: replaces the function. Do so after the table got another default for its id.
+--        Columns with other names: -v id_column=NAME, and likewise event_type_column,
+--        aggregate_id_column, aggregate_type_column and payload_column.
+-- Again: replaces the function. Do so after the table got another default for its id. With
+--        -v redirect=off a function that writes to another table is an error.
 -- Cost:  some microseconds more than the INSERT that it runs; the event is a row like any other.
 -- Call it in the transaction that the event tells of; arguments as in outrider.emit_message():
 --   SELECT outrider.emit('OrderPlaced', '17', '{"total": 4990}', aggregate_type => 'order');
@@ -15,6 +18,12 @@
 \set ON_ERROR_STOP on
 \if :{?schema} \else \set schema public \endif
 \if :{?table} \else \set table outbox \endif
+\if :{?id_column} \else \set id_column \endif
+\if :{?event_type_column} \else \set event_type_column \endif
+\if :{?aggregate_id_column} \else \set aggregate_id_column \endif
+\if :{?aggregate_type_column} \else \set aggregate_type_column \endif
+\if :{?payload_column} \else \set payload_column \endif
+\if :{?redirect} \else \set redirect on \endif
 
 SELECT 'CREATE SCHEMA outrider'
 WHERE NOT EXISTS (SELECT FROM pg_catalog.pg_namespace WHERE nspname = 'outrider') \gexec
@@ -23,26 +32,45 @@ WHERE NOT EXISTS (SELECT FROM pg_catalog.pg_namespace WHERE nspname = 'outrider'
 SELECT string_agg(quote_ident(attname), ', ' ORDER BY place) AS columns,
        string_agg(value || '::' || format_type(atttypid, NULL), ', ' ORDER BY place) AS arguments,
        string_agg('$' || place, ', ' ORDER BY place) AS places,
-       array_agg(attname) AS taken,
+       array_agg(attname ORDER BY place) AS taken,
        coalesce(max(pg_get_expr(adbin, adrelid)) FILTER (WHERE place = 2), 'NULL') AS new_id,
-       count(*) FILTER (WHERE place <> 6) < 4 AS incomplete
-FROM (VALUES (2, 'id', '{id}'),
-             (3, 'event_type', '{event_type,type,eventtype}'),
-             (4, 'aggregate_id', '{aggregate_id,aggregateid}'),
-             (5, 'payload', '{payload}'),
-             (6, 'coalesce(aggregate_type, '''')', '{aggregate_type,aggregatetype}'))
-       AS argument(place, value, names)
-JOIN pg_catalog.pg_attribute a ON attname = ANY (names::name[]) AND attnum > 0
-  AND attrelid = format('%I.%I', :'schema', :'table')::regclass
+       count(DISTINCT place) FILTER (WHERE place <> 6) < 4 AS incomplete
+FROM (
+  SELECT DISTINCT ON (attname) attrelid, attnum, attname, atttypid, place, value
+  FROM (VALUES (2, 'id', :'id_column', '{id}'),
+               (3, 'event_type', :'event_type_column', '{event_type,type,eventtype}'),
+               (4, 'aggregate_id', :'aggregate_id_column', '{aggregate_id,aggregateid}'),
+               (5, 'payload', :'payload_column', '{payload}'),
+               (6, 'coalesce(aggregate_type, '''')', :'aggregate_type_column',
+                '{aggregate_type,aggregatetype}'))
+         AS argument(place, value, given, names)
+  JOIN pg_catalog.pg_attribute ON attrelid = format('%I.%I', :'schema', :'table')::regclass
+    AND attnum > 0 AND (attname = given OR (given = '' AND attname = ANY (names::name[])))
+  ORDER BY attname, given = '', place) AS a
 LEFT JOIN pg_catalog.pg_attrdef ON adrelid = attrelid AND adnum = attnum \gset
 
 \if :incomplete
 DO $$ BEGIN
   RAISE EXCEPTION 'the outbox table has none of the three shipped layouts'
-    USING HINT = 'insert into it directly, or copy this function and change its columns';
+    USING ERRCODE = 'undefined_column',
+          HINT = 'name its columns for id, event type, aggregate id and payload (outbox.columns), '
+                 'or insert into it directly';
 END $$;
 \endif
 
+SELECT NOT :'redirect'::boolean AND EXISTS (
+  SELECT FROM pg_catalog.pg_proc WHERE pronamespace = 'outrider'::regnamespace AND proname = 'emit'
+    AND strpos(prosrc, format('INSERT INTO %I.%I (', :'schema', :'table')) = 0) AS refused \gset
+
+\if :refused
+DO $$ BEGIN
+  RAISE EXCEPTION 'outrider.emit() exists and writes to another table'
+    USING ERRCODE = 'duplicate_function',
+          HINT = 'to send its events to this table, run DROP FUNCTION outrider.emit first';
+END $$;
+\endif
+
+-- The body is quoted as a literal, since a name in it may contain any dollar quote.
 SELECT format($create$
 CREATE OR REPLACE FUNCTION outrider.emit(
   event_type     text,
@@ -50,9 +78,10 @@ CREATE OR REPLACE FUNCTION outrider.emit(
   payload        jsonb,
   headers        jsonb DEFAULT NULL,
   aggregate_type text  DEFAULT NULL,
-  id             uuid  DEFAULT %1$s
+  id             uuid  DEFAULT %s
 ) RETURNS uuid
-LANGUAGE plpgsql AS $function$
+LANGUAGE plpgsql AS %L
+$create$, :'new_id', format($function$
 DECLARE
   columns text;
   lacking text;
@@ -68,29 +97,28 @@ BEGIN
     RAISE EXCEPTION 'an event needs an id, and headers that are an object without "id"'
       USING ERRCODE = 'invalid_parameter_value';
   ELSIF headers IS NULL OR headers = '{}' THEN
-    INSERT INTO %2$s (%3$s) VALUES (%4$s);
+    INSERT INTO %1$s (%2$s) VALUES (%3$s);
     RETURN id;
   END IF;
 
   SELECT string_agg(quote_ident(header), ', '), min(header) FILTER (WHERE attname IS NULL)
   INTO columns, lacking
   FROM jsonb_object_keys(headers) AS header
-  LEFT JOIN pg_catalog.pg_attribute ON attrelid = %5$L::regclass AND attname = header
-    AND attnum > 0 AND attname <> ALL (%6$L::name[]);
+  LEFT JOIN pg_catalog.pg_attribute ON attrelid = %4$L::regclass AND attname = header
+    AND attnum > 0 AND attname <> ALL (%5$L::name[]);
   IF lacking IS NOT NULL THEN
     RAISE EXCEPTION 'the outbox table has no column for header "%%"', lacking
       USING ERRCODE = 'invalid_parameter_value',
             HINT = 'add a column of that name, and name it in outbox.headers of the relay';
   END IF;
-  EXECUTE %7$L || columns || %8$L || columns || %9$L USING headers, %4$s;
+  EXECUTE %6$L || columns || %7$L || columns || %8$L USING headers, %3$s;
   RETURN id;
 END
-$function$
-$create$,
-  :'new_id', outbox, :'columns', :'arguments', outbox,
+$function$,
+  outbox, :'columns', :'arguments', outbox,
   :'taken'::name[] || '{created_at,attempts,processed_at,number,retry_after,last_error}'::name[],
   'INSERT INTO ' || outbox || ' (' || :'columns' || ', ', ') SELECT ' || :'places' || ', ',
-  ' FROM jsonb_populate_record(NULL::' || outbox || ', $1)')
+  ' FROM jsonb_populate_record(NULL::' || outbox || ', $1)'))
 FROM format('%I.%I', :'schema', :'table') AS outbox \gexec
 
 \if :{?app}

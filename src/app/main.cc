@@ -15,6 +15,8 @@
 #include "cli/arguments.h"
 #include "cli/command_tree.h"
 #include "cli/completion_script.h"
+#include "cli/library_defaults.h"
+#include "cli/library_versions.h"
 #include "cli/likely_mistake.h"
 #include "cli/man_page.h"
 #include "commands/change_over.h"
@@ -25,13 +27,16 @@
 #include "commands/doctor/doctor_command.h"
 #include "commands/forget_command.h"
 #include "commands/init_command.h"
+#include "commands/sql_command.h"
 #include "commands/teardown_command.h"
 #include "daemon/application.h"
 #include "metrics/metrics_docs.h"
+#include "outrider/aws/credentials.h"
 #include "outrider/base/exit_code.h"
 #include "outrider/base/version.h"
 #include "outrider/config/docs.h"
 #include "outrider/config/load.h"
+#include "outrider/loop/detached.h"
 #include "verify/command.h"
 #ifdef OUTRIDER_DEMO
 #include "demo/demo.h"
@@ -95,6 +100,7 @@ struct CommandLine {
   UntilFlags until;
   bool print = false;
   InitFlags init;
+  std::string sql_file;
   ForgetFlags forget;
   CleanupFlags cleanup;
   ChangeOverFlags change_over;
@@ -177,7 +183,7 @@ void add_init(CLI::App& app, CommandLine& line) {
   add_connector_flags(*init, line.flags);
   init->add_option("--dsn", flags.dsn,
                    "an administrator's connection (default: the pipeline's source.dsn)");
-  init->add_option("--pipeline", flags.pipeline, "which one, if the file has several");
+  init->add_option("--pipeline", flags.pipeline, "this one only, if the file has several");
   init->add_option("--role", flags.role, "the relay's role; empty: make none")
       ->capture_default_str();
   init->add_option("--slot", flags.slot, "name of the slot, in place of source.slot");
@@ -192,16 +198,40 @@ void add_init(CLI::App& app, CommandLine& line) {
   init->add_flag(
       "--upgrade", flags.upgrade,
       "only bring Outrider's own schema to this release's version (prints; --apply runs)");
+  init->add_option("--with", flags.with, "also install these SQL helpers, such as emit,uuidv7")
+      ->delimiter(',')
+      ->excludes("--upgrade");
+  init->add_option("--only", flags.only, "install these SQL helpers and nothing else")
+      ->delimiter(',')
+      ->excludes("--with", "--upgrade");
+  init->add_option("--app-role", flags.app_role,
+                   "the application's role, which may then write the outbox and use the helpers")
+      ->excludes("--upgrade");
+  init->add_option("--write-config", flags.write_config,
+                   "write a starter configuration to this new file (see --bootstrap-servers)")
+      ->check([](const std::string& path) { return path.empty() ? "it is empty" : ""; })
+      ->excludes("--config", "--debezium", "--only", "--upgrade");
   init->footer(
       "A configuration is not needed, or may be incomplete: init looks at source and "
       "outbox only.\n"
-      "For the application there is more, each a file for psql: sql/emit.sql (a function that "
-      "writes events), sql/inbox.sql (what its consumers have processed), sql/uuidv7.sql. See "
-      "docs/APPLICATIONS.md.\n");
+      "Each pipeline of a file is prepared in the database that its source.dsn names.\n"
+      "outrider sql lists the helpers, such as emit (a function that writes events) and inbox\n"
+      "(what consumers have processed). See docs/APPLICATIONS.md.\n");
   init->callback([&line] {
     line.flags.connector.tables = line.init.tables;
     line.flags.connector.needs_kafka = false;
+    line.init.bootstrap_servers = line.flags.connector.bootstrap_servers;
     auto done = init_command(request_of(line.flags), line.init);
+    line.code = done ? kExitOk : report_error(done.error());
+  });
+}
+
+void add_sql(CLI::App& app, CommandLine& line) {
+  CLI::App* sql = app.add_subcommand("sql", "list the SQL helpers, or print one as a psql script");
+  sql->add_option("NAME", line.sql_file, "such as emit or uninstall");
+  sql->footer("outrider init installs them, with --with NAME or --only NAME.\n");
+  sql->callback([&line] {
+    auto done = sql_command(line.sql_file);
     line.code = done ? kExitOk : report_error(done.error());
   });
 }
@@ -480,6 +510,7 @@ void add_commands(CLI::App& app, CommandLine& line) {
   add_check_config(app, line);
   add_import(app, line);
   add_init(app, line);
+  add_sql(app, line);
   add_doctor(app, line);
   add_verify(app, line);
   add_teardown(app, line);
@@ -501,6 +532,16 @@ void add_commands(CLI::App& app, CommandLine& line) {
   add_generated(app);
 }
 
+// The libraries go to standard error, since scripts take all of standard output as the version.
+int print_version(const char* version) {
+  std::printf("%s\n", version);
+  std::fflush(stdout);
+  const std::string aws(aws_library_version());
+  std::fprintf(stderr, "%saws-c-auth %s\n", library_versions().c_str(),
+               aws.empty() ? "not built in (no IAM logins)" : aws.c_str());
+  return kExitOk;
+}
+
 int command_line(int argc, char** argv) {
   CLI::App app{"outrider: relays committed outbox rows from PostgreSQL to Kafka, in commit order",
                "outrider"};
@@ -513,6 +554,8 @@ int command_line(int argc, char** argv) {
   std::reverse(words.begin(), words.end());  // As CLI11 wants them.
   try {
     app.parse(std::move(words));
+  } catch (const CLI::CallForVersion& version) {
+    return print_version(version.what());
   } catch (const CLI::ParseError& error) {
     if (error.get_exit_code() != 0) {
       if (auto mistake = likely_mistake(app, argc, argv)) {
@@ -532,5 +575,11 @@ int main(int argc, char** argv) {
   // Best effort. Where huge pages are the default, each touched part of the heap would take 2 MiB.
   (void)prctl(PR_SET_THP_DISABLE, 1UL, 0UL, 0UL, 0UL);
   outrider::open_standard_descriptors();
-  return outrider::command_line(argc, argv);
+  outrider::set_library_defaults();
+  const int code = outrider::command_line(argc, argv);
+  if (outrider::detached_work_running()) {
+    std::fflush(nullptr);
+    std::_Exit(code);
+  }
+  return code;
 }

@@ -14,7 +14,7 @@ void add_config_flags(CLI::App& command, ConfigFlags& flags) {
 
 void add_connector_details(CLI::App& command, ConnectorFlags& flags) {
   command.add_option("--bootstrap-servers", flags.bootstrap_servers,
-                     "the brokers, HOST:PORT, which a connector's file does not name");
+                     "the brokers, HOST:PORT, for a connector's file or a starter configuration");
 }
 
 void add_connector_flags(CLI::App& command, ConfigFlags& flags) {

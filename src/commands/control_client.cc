@@ -127,8 +127,8 @@ Result<std::string> socket_path(const LoadRequest& request, const CommandFlags& 
   OUTRIDER_TRY(const LoadedConfig loaded, load_config(lenient));
   if (loaded.config.control.socket.empty()) {
     return fail(ErrorKind::configuration, "no control socket is configured",
-                "set control.socket in the relay's configuration and give it with -c, or give the "
-                "path with --socket");
+                "set control.socket in the relay's configuration (a path in a folder that its "
+                "user may write to) and give it with -c, or give the path with --socket");
   }
   return loaded.config.control.socket;
 }

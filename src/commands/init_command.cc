@@ -2,14 +2,15 @@
 
 #include <algorithm>
 #include <cstdio>
+#include <map>
 #include <memory>
 #include <optional>
 #include <utility>
 #include <vector>
 
 #include "commands/doctor/doctor_reader.h"
-#include "outrider/config/secrets.h"
-#include "outrider/debezium/outbox_columns.h"
+#include "commands/init_targets.h"
+#include "commands/starter_config.h"
 #include "outrider/route/outbox_layout.h"
 #include "postgres/client/sql_session.h"
 #include "postgres/client/sql_text.h"
@@ -17,6 +18,7 @@
 #include "postgres/preflight/platform.h"
 #include "postgres/preflight/preflight_judge.h"
 #include "postgres/preflight/server_facts.h"
+#include "postgres/schema/init_helpers.h"
 #include "postgres/schema/init_sql.h"
 #include "postgres/schema/schema_upgrade.h"
 
@@ -24,27 +26,6 @@ namespace outrider {
 namespace {
 
 constexpr char kName[] = "outrider_init";
-
-std::string quoted_yaml(const std::string& text) { return quote_doubling(text, '\''); }
-
-/// --slot, --publication and --table are --set in short, so that they are judged like it.
-std::vector<std::string> sets_of(const InitFlags& flags) {
-  const std::string pipeline = "pipelines." + (flags.pipeline.empty() ? "0" : flags.pipeline);
-  std::vector<std::string> sets;
-  if (!flags.slot.empty()) {
-    sets.push_back(pipeline + ".source.slot=" + flags.slot);
-  }
-  if (!flags.publication.empty()) {
-    sets.push_back(pipeline + ".source.publication=" + flags.publication);
-  }
-  if (flags.failover) {
-    sets.push_back(pipeline + ".source.failover_slot=true");
-  }
-  if (!flags.tables.empty()) {
-    sets.push_back(pipeline + ".outbox.tables=[" + join(flags.tables, ", ", quoted_yaml) + "]");
-  }
-  return sets;
-}
 
 /// Who may not do it is mostly the relay's own role, out of the configuration.
 Error with_administrator_hint(Error error, const InitFlags& flags) {
@@ -75,7 +56,10 @@ struct Step {
 Result<std::vector<Step>> look(SqlSession& session, std::vector<InitStatement> statements) {
   std::vector<Step> steps;
   for (InitStatement& statement : statements) {
-    OUTRIDER_TRY(QueryResult rows, session.query(statement.present));
+    QueryResult rows;
+    if (!statement.present.empty()) {
+      OUTRIDER_TRY(rows, session.query(statement.present));
+    }
     steps.push_back({std::move(statement), !rows.rows.empty()});
   }
   return steps;
@@ -96,7 +80,7 @@ class StepRunner {
       std::printf("already there\n");
       return {};
     }
-    auto done = session_.query(statement.sql);
+    auto done = execute(statement);
     if (done && statement.part == InitPart::event_trigger) {
       done = session_.query(statement.present);
       if (done && done->rows.empty()) {
@@ -110,6 +94,13 @@ class StepRunner {
   }
 
  private:
+  Result<QueryResult> execute(const InitStatement& statement) {
+    if (statement.script.empty()) return session_.query(statement.sql);
+    const RunStatement query = [this](const std::string& sql) { return session_.query(sql); };
+    OUTRIDER_TRY(run_psql_script(statement.script, statement.variables, query));
+    return QueryResult();
+  }
+
   Error explain(Error error, InitPart part) const {
     if (part == InitPart::slot && error.code == "42710") {
       error.kind = ErrorKind::configuration;
@@ -118,6 +109,10 @@ class StepRunner {
                is_plugin_unavailable(error.code, error.message, Plugin::wal2json)) {
       error.kind = ErrorKind::configuration;
       error.hint = "install and allow wal2json on the server, or set source.plugin: pgoutput";
+    } else if (error.code == "42704" && part == InitPart::grant) {
+      error.hint = "create the relay's role first, name it with --role, or pass --role ''";
+    } else if (error.code == "42704" && !flags_.app_role.empty()) {
+      error.hint = "--app-role names the role that the application has: create it first";
     } else if (error.code == "42501") {
       error.hint = "role \"" + facts_.role + "\" needs " + privilege_needed(part, facts_.database) +
                    (flags_.dsn.empty() ? "; give an administrator's connection as --dsn" : "");
@@ -172,10 +167,10 @@ class SlotChoice {
 };
 
 /// Each line begins with `prefix`, which makes it a comment in a script.
-void print_patroni_advice(const char* prefix, const PipelineConfig& pipeline,
-                          const ServerFacts& facts, Plugin plugin) {
+std::string patroni_advice(const char* prefix, const PipelineConfig& pipeline,
+                           const ServerFacts& facts, Plugin plugin) {
   const SourceConfig& source = pipeline.source;
-  if (facts.platform != Platform::patroni || source.mode == SourceMode::polling) return;
+  if (facts.platform != Platform::patroni || source.mode == SourceMode::polling) return {};
   std::vector<std::string> lines;
   if (source.failover_slot || (facts.slot && facts.slot->failover)) {
     lines = {"Patroni runs this server. From 4.1 on it leaves a failover slot alone: do not list",
@@ -186,14 +181,12 @@ void print_patroni_advice(const char* prefix, const PipelineConfig& pipeline,
              "soon as the slot exists, and not before, list it (unless it is listed already):",
              "  " + patroni_keep_slot_command(facts, source.slot, to_string(plugin))};
   }
-  std::printf("\n");
-  for (const std::string& line : lines) {
-    // A line break in a name must not end the comment.
-    std::printf("%s%s\n", prefix, replace_all(replace_all(line, "\n", "\\n"), "\r", "\\r").c_str());
-  }
+  std::string text = "\n";
+  for (const std::string& line : lines) text += prefix + as_comment_text(line) + "\n";
+  return text;
 }
 
-void print_next_steps(const PipelineConfig& pipeline, const InitFlags& flags) {
+void print_needed_settings(const PipelineConfig& pipeline, const InitFlags& flags) {
   const SourceConfig defaults;
   std::string settings;
   if (pipeline.source.slot != defaults.slot) {
@@ -202,25 +195,45 @@ void print_next_steps(const PipelineConfig& pipeline, const InitFlags& flags) {
   if (pipeline.source.publication != defaults.publication) {
     settings += ", source.publication: " + pipeline.source.publication;
   }
-  std::printf("\nNext:\n");
-  if (!flags.role.empty()) {
-    std::printf("  - give the role a password, if it has none yet, in psql: \\password %s\n",
-                flags.role.c_str());
-  }
   std::printf("  - in the configuration: source.dsn with %s%s\n",
               flags.role.empty() ? "the relay's role" : ("user " + flags.role).c_str(),
               settings.c_str());
-  if (!pipeline.dead_letters.dsn.empty() && pipeline.dead_letters.topic.empty()) {
-    std::printf("  - in the database of dead_letters.dsn: psql -f sql/dead_letters.sql%s%s\n",
-                flags.role.empty() ? "" : " -v role=", flags.role.c_str());
+}
+
+void print_next_steps(const std::vector<InitTarget>& targets, const InitFlags& flags,
+                      const InitOptions& options) {
+  const auto any = [&targets](bool (*holds)(const PipelineConfig&)) {
+    return std::ranges::any_of(targets, holds, &InitTarget::pipeline);
+  };
+  std::printf("\nNext:\n");
+  if (!flags.role.empty()) {
+    std::printf("  - give the role a password, if it has none yet, in psql: \\password %s\n",
+                quote_identifier(flags.role).c_str());
   }
-  if (!pipeline.outbox.tables.empty()) {
-    std::printf("  - let the application write the outbox: GRANT INSERT ON outbox TO app\n");
+  if (flags.write_config.empty()) {
+    print_needed_settings(targets.size() == 1 ? targets.front().pipeline : PipelineConfig(), flags);
+  } else {
+    std::printf("  - put the relay's password in the variable %s\n", kRelayPasswordVariable);
   }
-  if (needs_message_functions(pipeline)) {
-    std::printf("  - let the application send events: GRANT USAGE ON SCHEMA outrider TO app\n");
+  if (any([](const PipelineConfig& each) {
+        return !each.dead_letters.dsn.empty() && each.dead_letters.topic.empty();
+      })) {
+    std::printf(
+        "  - in the database of dead_letters.dsn: outrider init --only dead_letters --role %s "
+        "--dsn ADMINISTRATOR --apply\n",
+        shell_word(flags.role).c_str());
   }
-  std::printf("  - outrider check-config -c FILE, then outrider run -c FILE\n");
+  if (flags.app_role.empty()) {
+    if (any([](const PipelineConfig& each) { return !each.outbox.tables.empty(); })) {
+      std::printf("  - let the application write the outbox: GRANT INSERT ON outbox TO app\n");
+    }
+    if (options.wants("messages", any(needs_message_functions)) || options.wants("emit", false)) {
+      std::printf("  - let the application send events: GRANT USAGE ON SCHEMA outrider TO app\n");
+    }
+  }
+  const std::string file = flags.write_config.empty() ? "FILE" : shell_word(flags.write_config);
+  std::printf("  - outrider check-config -c %s, then outrider run -c %s\n", file.c_str(),
+              file.c_str());
 }
 
 Result<std::vector<Step>> plan_steps(SqlSession& session, const PipelineConfig& pipeline,
@@ -229,8 +242,9 @@ Result<std::vector<Step>> plan_steps(SqlSession& session, const PipelineConfig& 
   return look(session, std::move(statements));
 }
 
-Result<> apply(SqlSession& session, const PipelineConfig& pipeline, InitOptions options,
-               const ServerFacts& facts, const SlotChoice& choice, const InitFlags& flags) {
+/// Returns the plugin of the slot.
+Result<Plugin> apply(SqlSession& session, const PipelineConfig& pipeline, InitOptions options,
+                     const ServerFacts& facts, const SlotChoice& choice, const InitFlags& flags) {
   StartPlan plan;
   const Result<> usable = choice.choose(plan);
   options.plugin = plan.plugin;
@@ -241,7 +255,7 @@ Result<> apply(SqlSession& session, const PipelineConfig& pipeline, InitOptions 
       OUTRIDER_TRY(check_wal_level(facts));
     }
     if (!step.is_there && part == InitPart::slot && !usable && !facts.slot) {
-      return usable;
+      return fail(usable.error());
     }
   }
   StepRunner runner(session, facts, flags, steps.size());
@@ -250,7 +264,7 @@ Result<> apply(SqlSession& session, const PipelineConfig& pipeline, InitOptions 
   for (; index < steps.size() && !steps[index].statement.alone; ++index) {
     if (Result<> done = runner.run(steps[index], index + 1); !done) {
       std::printf("rolled back: nothing was changed\n");  // By the end of the session.
-      return done;
+      return fail(std::move(done).error());
     }
   }
   OUTRIDER_TRY(session.query("COMMIT"));
@@ -264,9 +278,7 @@ Result<> apply(SqlSession& session, const PipelineConfig& pipeline, InitOptions 
     slot = runner.run(steps.back(), steps.size());
   }
   OUTRIDER_TRY(std::move(slot));
-  print_next_steps(pipeline, flags);
-  print_patroni_advice("", pipeline, facts, plan.plugin);
-  return {};
+  return plan.plugin;
 }
 
 /// A slot ends polling, and does not see what polling has left.
@@ -326,74 +338,175 @@ Result<> print_script(const PipelineConfig& pipeline, const InitOptions& options
   return {};
 }
 
-}  // namespace
-
-Result<PipelineConfig> choose_pipeline(LoadRequest request, const InitFlags& flags) {
-  for (std::string& set : sets_of(flags)) {
-    request.sets.push_back(std::move(set));
+Result<std::unique_ptr<SqlSession>> open_session(const InitTarget& target, const InitFlags& flags) {
+  if (target.conninfo.empty()) {
+    const std::string flag = flags.upgrade ? "--upgrade"
+                             : flags.apply ? "--apply"
+                                           : "--write-config";
+    return fail(ErrorKind::configuration, flag + " needs a database to connect to",
+                "give --dsn, or -c with a file whose pipeline has source.dsn");
   }
-  request.complete = false;
-  OUTRIDER_TRY(LoadedConfig loaded, load_config(request));
-  std::vector<PipelineConfig>& pipelines = loaded.config.pipelines;
-  if (pipelines.empty() && flags.pipeline.empty()) {
-    return PipelineConfig{};
+  auto opened = SqlSession::open(target.conninfo, {.application_name = kName});
+  if (!opened && flags.dsn.empty()) {
+    return fail(with_administrator_hint(std::move(opened).error(), flags));
   }
-  std::string names;
-  for (PipelineConfig& pipeline : pipelines) {
-    if (flags.pipeline.empty() ? pipelines.size() == 1 : pipeline.name == flags.pipeline) {
-      return with_native_columns(std::move(pipeline));
-    }
-    names += (names.empty() ? "" : ", ") + pipeline.name;
-  }
-  return fail(
-      ErrorKind::configuration,
-      flags.pipeline.empty() ? "the configuration has several pipelines"
-                             : "there is no pipeline \"" + flags.pipeline + "\"",
-      names.empty() ? "give a configuration with -c" : "name one with --pipeline: " + names);
+  return opened;
 }
 
-Result<> init_command(const LoadRequest& request, const InitFlags& flags) {
-  OUTRIDER_TRY(PipelineConfig pipeline, choose_pipeline(request, flags));
-  OUTRIDER_TRY(std::string conninfo,
-               resolve_conninfo(flags.dsn.empty() ? pipeline.source.dsn : SecretText{flags.dsn}));
-  InitOptions options;
-  options.role = flags.role;
-  options.event_trigger = !flags.no_event_trigger;
-  if (conninfo.empty()) {
-    if (!flags.upgrade && !flags.apply) return print_script(pipeline, options);
-    return fail(
-        ErrorKind::configuration,
-        std::string(flags.upgrade ? "--upgrade" : "--apply") + " needs a database to connect to",
-        "give --dsn, or -c with a file whose pipeline has source.dsn");
+/// Prints or applies what one pipeline needs. Returns advice to print after all the rest.
+Result<std::string> prepare(const InitTarget& target, InitOptions options, const InitFlags& flags) {
+  const PipelineConfig& pipeline = target.pipeline;
+  if (target.conninfo.empty() && !flags.upgrade && !flags.apply) {
+    OUTRIDER_TRY(print_script(pipeline, options));
+    return std::string();
   }
-  auto opened = SqlSession::open(conninfo, {.application_name = kName});
-  if (!opened) {
-    return fail(flags.dsn.empty() ? with_administrator_hint(std::move(opened).error(), flags)
-                                  : std::move(opened).error());
+  OUTRIDER_TRY(const std::unique_ptr<SqlSession> session, open_session(target, flags));
+  if (flags.upgrade) {
+    OUTRIDER_TRY(upgrade(*session, flags));
+    return std::string();
   }
-  SqlSession& session = **opened;
-  if (flags.upgrade) return upgrade(session, flags);
   ServerFacts facts;
-  OUTRIDER_TRY(read_catalogue(session, pipeline, facts));
+  OUTRIDER_TRY(read_catalogue(*session, pipeline, facts));
   options.database = facts.database;
   OUTRIDER_TRY(std::vector<QualifiedName> tables, parse_table_names(pipeline.outbox.tables));
   const SlotChoice choice(pipeline, facts, std::move(tables));
+  if (options.helpers_only) {
+    if (flags.apply) {
+      OUTRIDER_TRY(apply(*session, pipeline, options, facts, choice, flags));
+    } else {
+      OUTRIDER_TRY(print_script(pipeline, options));
+    }
+    return std::string();
+  }
   OUTRIDER_TRY(choice.check_failover());
-  OUTRIDER_TRY(const bool polled, comes_from_polling(session, pipeline));
+  OUTRIDER_TRY(const bool polled, comes_from_polling(*session, pipeline));
   if (polled) {
     options.create_slot = false;
     std::printf(
         "-- The table is set up for polling: its slot is left to outrider change-over --to wal.\n");
   }
-  if (flags.apply) return apply(session, pipeline, options, facts, choice, flags);
+  if (flags.apply) {
+    OUTRIDER_TRY(const Plugin plugin, apply(*session, pipeline, options, facts, choice, flags));
+    return patroni_advice("", pipeline, facts, plugin);
+  }
   if (facts.wal_level != "logical" && pipeline.source.mode != SourceMode::polling) {
     std::printf("-- wal_level is '%s' on this server. First %s.\n", facts.wal_level.c_str(),
                 setting_hint(facts, {"wal_level", "logical"}).c_str());
   }
   options.plugin = choice.for_script();
   OUTRIDER_TRY(print_script(pipeline, options));
-  print_patroni_advice("-- ", pipeline, facts, options.plugin);
+  return patroni_advice("-- ", pipeline, facts, options.plugin);
+}
+
+Error naming_pipeline(Error error, const InitTarget& target, std::size_t targets) {
+  if (targets > 1) error.message = "pipeline \"" + target.pipeline.name + "\": " + error.message;
+  return error;
+}
+
+/// What can be refused before anything is changed or printed.
+Result<> check_targets(const std::vector<InitTarget>& targets, const InitOptions& options,
+                       const InitFlags& flags) {
+  std::map<std::string, std::string> emit_tables;  // By database.
+  bool polls = false;
+  for (const InitTarget& target : targets) {
+    polls = polls || target.pipeline.source.mode == SourceMode::polling;
+    if (auto statements = init_statements(target.pipeline, options); !statements) {
+      return fail(naming_pipeline(std::move(statements).error(), target, targets.size()));
+    }
+    if (!flags.apply && as_comment_text(target.database) != target.database) {
+      return fail(ErrorKind::configuration,
+                  "psql cannot connect to a database whose name has a line break",
+                  "use --apply, or print each pipeline's script with --pipeline");
+    }
+    if (!options.helpers.contains("emit")) continue;
+    OUTRIDER_TRY(const QualifiedName table, parse_table_name(target.pipeline.outbox.tables[0]));
+    const std::string name = quote_table_name(table);
+    if (emit_tables.try_emplace(target.database, name).first->second != name) {
+      return fail(
+          ErrorKind::configuration,
+          "outrider.emit() writes to one table, and the pipelines of a database have several",
+          "install it separately: outrider init --only emit --pipeline NAME");
+    }
+  }
+  for (const std::string helper : {"outbox_notify", "polling_refusals"}) {
+    if (polls || options.helpers_only || !options.helpers.contains(helper)) continue;
+    return fail(ErrorKind::configuration, "\"" + helper + "\" is for a table that is polled",
+                "set source.mode: polling, or leave it out");
+  }
   return {};
+}
+
+Result<> prepare_all(const std::vector<InitTarget>& targets, const InitOptions& options,
+                     const InitFlags& flags) {
+  std::string advice;
+  for (const InitTarget& target : targets) {
+    if (targets.size() > 1) {
+      std::printf("%s%spipeline \"%s\"\n", &target == &targets.front() ? "" : "\n",
+                  flags.apply ? "" : "-- ", target.pipeline.name.c_str());
+    }
+    if (!flags.apply && !target.database.empty()) {
+      std::printf("\\connect -reuse-previous=on %s\n", quote_always(target.database).c_str());
+    }
+    Result<std::string> done = prepare(target, options, flags);
+    if (!done) return fail(naming_pipeline(std::move(done).error(), target, targets.size()));
+    advice += *done;
+  }
+  if (flags.apply && !flags.upgrade && !options.helpers_only) {
+    print_next_steps(targets, flags, options);
+  }
+  std::fputs(advice.c_str(), stdout);
+  return {};
+}
+
+/// Returns whether the file is new.
+Result<bool> write_starter(const LoadedConfig& loaded, const InitTarget& target,
+                           const InitFlags& flags) {
+  if (flags.write_config == "-" || loaded.config.pipelines.size() > 1) {
+    return fail(ErrorKind::configuration, "--write-config writes one pipeline to a file",
+                "give it a file's name, and set options of one pipeline only");
+  }
+  OUTRIDER_TRY(const std::unique_ptr<SqlSession> session, open_session(target, flags));
+  OUTRIDER_TRY(const QueryResult who,
+               session->query("SELECT pg_catalog.current_database() AS name, session_user AS who"));
+  const AdminLogin admin{target.conninfo, who.text(0, "name"), who.text(0, "who")};
+  OUTRIDER_TRY(const std::string text, starter_config_text(loaded, flags, admin));
+  OUTRIDER_TRY(const bool created, create_config_file(flags.write_config, text));
+  std::printf("%sconfiguration %s ... %s\n", flags.apply ? "" : "-- ",
+              as_comment_text(flags.write_config).c_str(), created ? "written" : "already there");
+  return created;
+}
+
+}  // namespace
+
+Result<> init_command(LoadRequest request, InitFlags flags) {
+  InitOptions options;
+  options.role = flags.role;
+  options.event_trigger = !flags.no_event_trigger;
+  options.app_role = flags.app_role;
+  options.helpers_only = !flags.only.empty();
+  OUTRIDER_TRY(options.helpers, parse_helper_names(options.helpers_only ? flags.only : flags.with));
+  if (!flags.write_config.empty()) {
+    // The variable may name the file that is yet to be written.
+    std::erase_if(request.environment,
+                  [](const auto& each) { return each.first.starts_with("OUTRIDER_CONFIG"); });
+    if (!flags.pipeline.empty()) {
+      request.sets.push_back("pipelines.0.name=" + std::exchange(flags.pipeline, {}));
+    }
+  }
+  OUTRIDER_TRY(const LoadedConfig loaded, load_for_init(std::move(request), flags));
+  OUTRIDER_TRY(const std::vector<InitTarget> targets, init_targets(loaded.config, flags));
+  OUTRIDER_TRY(check_targets(targets, options, flags));
+  // First, so that a file which cannot be written leaves no slot behind.
+  bool created = false;
+  if (!flags.write_config.empty()) {
+    OUTRIDER_TRY(created, write_starter(loaded, targets.front(), flags));
+  }
+  Result<> done = prepare_all(targets, options, flags);
+  // The next attempt may have other flags, and would not overwrite it.
+  if (!done && created && std::remove(flags.write_config.c_str()) == 0) {
+    done.error().message += "; the configuration was not kept";
+  }
+  return done;
 }
 
 }  // namespace outrider

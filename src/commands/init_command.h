@@ -3,7 +3,7 @@
 // Printing connects only when a dsn is known, to choose the plugin and learn the database's name.
 // Applying looks first what is there, then tries the rest in one transaction, so that a refusal
 // leaves nothing half done; only the slot comes after it. Blocks: it is a command of its own, not
-// part of the loop.
+// part of the loop. Several pipelines are prepared one after the other, up to the first failure.
 #pragma once
 
 #include <string>
@@ -23,14 +23,16 @@ struct InitFlags {
   std::vector<std::string> tables;
   bool apply = false;
   bool no_event_trigger = false;
-  bool failover = false;  ///< Short for source.failover_slot.
-  bool upgrade = false;   ///< Of Outrider's own schema, instead of all the rest.
+  bool failover = false;          ///< Short for source.failover_slot.
+  bool upgrade = false;           ///< Of Outrider's own schema, instead of all the rest.
+  std::vector<std::string> with;  ///< Files of sql/ to install too.
+  std::vector<std::string> only;  ///< Files of sql/ to install, instead of all the rest.
+  std::string app_role;
+  std::string write_config;       ///< Path of a starter configuration; empty: none.
+  std::string bootstrap_servers;  ///< For that file.
 };
 
 /// The configuration may be incomplete or not there: the defaults stand for what is missing.
-Result<> init_command(const LoadRequest& request, const InitFlags& flags);
-
-/// The pipeline that is meant, with the names of the flags in place of its own.
-Result<PipelineConfig> choose_pipeline(LoadRequest request, const InitFlags& flags);
+Result<> init_command(LoadRequest request, InitFlags flags);
 
 }  // namespace outrider

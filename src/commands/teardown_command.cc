@@ -9,7 +9,7 @@
 #include <unistd.h>
 
 #include "commands/doctor/doctor_input.h"
-#include "commands/init_command.h"
+#include "commands/init_targets.h"
 #include "outrider/config/secrets.h"
 #include "outrider/route/outbox_layout.h"
 #include "postgres/client/sql_session.h"

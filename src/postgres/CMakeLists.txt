@@ -1,21 +1,27 @@
 pkg_check_modules(LIBPQ REQUIRED IMPORTED_TARGET libpq)
-outrider_module(postgres outrider_base outrider_loop outrider_decode outrider_route
+outrider_module(postgres outrider_base outrider_loop outrider_aws outrider_decode outrider_route
                 PkgConfig::LIBPQ)
 outrider_cold(outrider_postgres
-              "/postgres/(schema/|preflight/|catalog/|cleanup/|client/sql_session)")
+              "/postgres/(schema/|preflight/|catalog/|cleanup/|client/(sql_session|aws_iam))")
 outrider_unity_group(outrider_postgres main "/catalog/(partition_map|catalog_gate)\\.cc$")
 outrider_unity_group(outrider_postgres tables "/postgres/(dead_letters|polling|snapshot)/")
 
+# Later versions of mimalloc 3 share a heap among threads, and each allocates through a "theap".
+find_file(OUTRIDER_MIMALLOC_HEADER mimalloc.h REQUIRED)
+file(STRINGS ${OUTRIDER_MIMALLOC_HEADER} has_theap REGEX "mi_theap_set_default")
+if(has_theap)
+  target_compile_definitions(outrider_postgres PRIVATE OUTRIDER_MIMALLOC_THEAP)
+endif()
+
 # `outrider init` installs the same objects as the shipped files (embedded_sql.h).
-foreach(name dead_letters event_trigger messages)
-  set(file ${PROJECT_SOURCE_DIR}/sql/${name}.sql)
-  set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS ${file})
+file(GLOB files CONFIGURE_DEPENDS ${PROJECT_SOURCE_DIR}/sql/*.sql)
+set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS ${files})
+set(sql_files "")
+foreach(file ${files})
+  get_filename_component(name ${file} NAME_WE)
   file(READ ${file} text)
-  if(NOT text MATCHES "-- begin of objects\n(.*)-- end of objects")
-    message(FATAL_ERROR "${file} lacks the markers around its objects")
-  endif()
-  set(${name}_objects "${CMAKE_MATCH_1}")
+  string(APPEND sql_files "{\"${name}\", R\"sql(${text})sql\"},\n")
 endforeach()
-set(embedded ${CMAKE_CURRENT_BINARY_DIR}/generated/embedded_sql.cc)
+set(embedded ${CMAKE_CURRENT_BINARY_DIR}/generated/sql_files.cc)
 configure_file(schema/embedded_sql.cc.in ${embedded} @ONLY)
 target_sources(outrider_postgres PRIVATE ${embedded})

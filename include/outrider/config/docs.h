@@ -1,4 +1,4 @@
-// What an operator reads about the options, made from the one table in src/config/options.cc.
+// What an operator reads about the options, made from the one table in src/config/option_table.cc.
 //
 // Pure functions of the table: no file is read, nothing can fail.
 #pragma once

@@ -268,11 +268,10 @@ std::string letter_user(const DoctorInput& in) { return in.letters->facts.text(0
 Fix install(const DoctorInput& in) {
   const bool own_dsn = !in.pipeline.dead_letters.dsn.empty();
   const std::string hint = dead_letter_install_hint(in.letters->facts, own_dsn);
-  const std::size_t begin = hint.find("psql ");
+  const std::size_t begin = hint.find("outrider sql ");
   const std::size_t end = hint.find(" (or outrider init");
   return {FixKind::shell, hint.substr(begin, end == hint.npos ? end : end - begin),
-          "as an administrator; the file comes with Outrider, and outrider init --apply does the "
-          "same"};
+          "as an administrator; outrider init --apply does the same"};
 }
 
 Outcome letter_table(const DoctorInput& in) {

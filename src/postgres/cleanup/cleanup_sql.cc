@@ -126,7 +126,7 @@ Result<CleanupFacts> CleanupSql::take_facts(const QueryResult& rows) const {
       return fail(ErrorKind::configuration,
                   name + " is not partitioned by \"" + cleanup_.time_column + "\"",
                   "set cleanup.method: rows, or make the table with "
-                  "sql/outbox_table_partitioned.sql");
+                  "outrider init --with outbox_table_partitioned");
     }
     const bool is_day =
         table.by_time && rows.text(row, "is_child") == "t" && rows.text(row, "has_end") == "t";

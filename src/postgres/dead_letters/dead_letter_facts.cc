@@ -45,9 +45,9 @@ std::string dead_letter_version_sql() {
 }
 
 std::string dead_letter_install_hint(const QueryResult& facts, bool own_dsn) {
-  const std::string psql = "psql -d " + shell_word(facts.text(0, "database")) +
-                           " -v role=" + shell_word(facts.text(0, "role")) +
-                           " -f sql/dead_letters.sql";
+  const std::string psql = "outrider sql dead_letters | psql -d " +
+                           shell_word(facts.text(0, "database")) +
+                           " -v role=" + shell_word(facts.text(0, "role"));
   if (own_dsn) {
     return "as an administrator of the database in dead_letters.dsn run: " + psql;
   }

@@ -171,8 +171,8 @@ Result<> judge_polling(const PolledTable& table, const PollingFacts& facts,
             "has no table outrider.polling_refusals to note them in",
         "run ALTER TABLE " + name +
             " ADD COLUMN attempts integer NOT NULL DEFAULT 0, ADD COLUMN retry_after "
-            "timestamptz, or leave the table as it is and run: psql -d DATABASE -f "
-            "sql/polling_refusals.sql -v role=ROLE");
+            "timestamptz, or leave the table as it is and run: outrider init --only "
+            "polling_refusals --dsn 'an administrator' --role ROLE --apply");
   }
   if (facts.sequence_cache.value_or(1) > 1 && source.polling.ordering == PollingOrder::per_key) {
     const std::string column = quote_identifier(source.polling.order_by);

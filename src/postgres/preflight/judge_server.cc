@@ -289,8 +289,9 @@ void add_warnings(const Case& known, StartPlan& plan) {
         "with outrider republish --where \"processed_at IS NULL\"");
   }
   if (MessageEncoding(facts.encoding, known.outbox, known.route).unsupported()) {
-    plan.warnings.push_back("this system cannot convert messages from encoding " + facts.encoding +
-                            ": run sql/messages.sql again, whose functions write UTF-8");
+    plan.warnings.push_back(
+        "this system cannot convert messages from encoding " + facts.encoding +
+        ": run outrider init --only messages again, whose functions write UTF-8");
   }
   if (facts.slot && facts.slot->wal_status == "unreserved") {
     plan.warnings.push_back("replication slot \"" + known.source.slot +

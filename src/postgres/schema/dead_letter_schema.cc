@@ -11,7 +11,9 @@ constexpr char kMayUpdate[] = "attempts, last_failure, retry_after, code, messag
 
 }  // namespace
 
-std::string dead_letter_objects_sql() { return without_last_semicolon(kDeadLetterObjects); }
+std::string dead_letter_objects_sql() {
+  return without_last_semicolon(sql_file_objects("dead_letters"));
+}
 
 // The view is made last.
 std::string dead_letter_objects_present_sql() {

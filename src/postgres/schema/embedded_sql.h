@@ -1,16 +1,29 @@
-// SQL from the files in sql/, embedded at build time so that `outrider init` installs the same.
-//
-// Each text is what stands between the lines "-- begin of objects" and "-- end of objects".
+// The files of sql/, embedded at build time so that `outrider init` installs the same and needs no
+// checkout. Pure.
 #pragma once
 
+#include <span>
 #include <string>
 #include <string_view>
 
 namespace outrider {
 
-extern const std::string_view kDeadLetterObjects;    ///< sql/dead_letters.sql
-extern const std::string_view kEventTriggerObjects;  ///< sql/event_trigger.sql
-extern const std::string_view kMessageObjects;       ///< sql/messages.sql
+struct SqlFile {
+  std::string_view name;  ///< Without folder and extension.
+  std::string_view text;
+};
+
+/// Sorted by name.
+std::span<const SqlFile> sql_files();
+
+/// By a name as users write it: "dead_letters", "dead-letters" or "sql/dead_letters.sql"; or null.
+const SqlFile* find_sql_file(std::string_view name);
+
+/// The text of a file that exists.
+std::string_view sql_file_text(std::string_view name);
+
+/// What stands between its lines "-- begin of objects" and "-- end of objects".
+std::string_view sql_file_objects(std::string_view name);
 
 /// For a script that adds the semicolon itself.
 inline std::string without_last_semicolon(std::string_view objects) {

@@ -34,8 +34,9 @@ std::string select_if_installed(const std::string& columns, const std::string& c
 std::string install_event_trigger_body(const SourceConfig& source,
                                        const std::vector<QualifiedName>& tables) {
   return "  SET LOCAL client_min_messages = warning;\n  EXECUTE $objects$\n" +
-         std::string(kEventTriggerObjects) + "$objects$;\n  INSERT INTO outrider_ddl.watched (" +
-         kWatchedColumns + ")\n  " + watched_values(source, tables) +
+         std::string(sql_file_objects("event_trigger")) +
+         "$objects$;\n  INSERT INTO outrider_ddl.watched (" + kWatchedColumns + ")\n  " +
+         watched_values(source, tables) +
          " ON CONFLICT DO NOTHING;\n  PERFORM outrider_ddl.resume(" + quote_literal(source.slot) +
          ");\nEXCEPTION WHEN insufficient_privilege OR feature_not_supported THEN\n"
          "  RAISE WARNING 'the optional event trigger was not installed: %', SQLERRM;\n";

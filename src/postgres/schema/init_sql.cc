@@ -10,6 +10,7 @@
 #include "postgres/preflight/preflight_judge.h"
 #include "postgres/schema/dead_letter_schema.h"
 #include "postgres/schema/event_trigger.h"
+#include "postgres/schema/init_helpers.h"
 #include "postgres/schema/message_schema.h"
 
 namespace outrider {
@@ -149,8 +150,11 @@ void add_router_columns(const OutboxConfig& outbox, ColumnList& list) {
   }
 }
 
-std::string create_table_sql(const QualifiedName& table, const PipelineConfig& pipeline) {
+std::string create_table_sql(const QualifiedName& table, const PipelineConfig& pipeline,
+                             bool partitioned) {
   ColumnList list;
+  const std::string id = pipeline.outbox.columns.id.empty() ? "id" : pipeline.outbox.columns.id;
+  if (partitioned) list.add(id, "uuid NOT NULL DEFAULT gen_random_uuid()");
   if (pipeline.route.router == RouterKind::debezium) {
     add_router_columns(pipeline.outbox, list);
   } else {
@@ -164,11 +168,15 @@ std::string create_table_sql(const QualifiedName& table, const PipelineConfig& p
     list.add("retry_after", "timestamptz");
     list.add("last_error", "text");
   }
-  return "CREATE TABLE IF NOT EXISTS " + quote_table_name(table) + " (\n" + list.sql() + "\n)";
+  const std::string end = partitioned ? ",\n  PRIMARY KEY (" + quote_identifier(id) +
+                                            ", created_at)\n) PARTITION BY RANGE (created_at)"
+                                      : "\n)";
+  return "CREATE TABLE IF NOT EXISTS " + quote_table_name(table) + " (\n" + list.sql() + end;
 }
 
-void add_tables(const PipelineConfig& pipeline, const std::vector<QualifiedName>& tables,
-                std::vector<InitStatement>& statements) {
+Result<> add_tables(const PipelineConfig& pipeline, const std::vector<QualifiedName>& tables,
+                    const InitOptions& options, std::vector<InitStatement>& statements) {
+  const bool partitioned = options.helpers.contains("outbox_table_partitioned");
   for (const QualifiedName& table : tables) {
     if (table.schema != "public") {
       statements.push_back({
@@ -181,12 +189,23 @@ void add_tables(const PipelineConfig& pipeline, const std::vector<QualifiedName>
     statements.push_back({
         InitPart::table,
         "outbox table " + quote_table_name(table) + ", if it is missing",
-        create_table_sql(table, pipeline),
+        create_table_sql(table, pipeline, partitioned),
         "SELECT 1 FROM pg_catalog.pg_class c JOIN pg_catalog.pg_namespace n "
         "ON n.oid = c.relnamespace WHERE n.nspname = " +
             quote_literal(table.schema) + " AND c.relname = " + quote_literal(table.table),
     });
+    for (const char* file : {"outbox_table_simple", "outbox_table_debezium"}) {
+      if (!options.helpers.contains(file)) continue;
+      OUTRIDER_TRY(InitStatement fixed, fixed_layout_statement(file, table, pipeline));
+      fixed.present = statements.back().present;
+      statements.back() = std::move(fixed);
+    }
+    if (partitioned) statements.push_back(partitions_statement(table));
+    if (pipeline.source.mode == SourceMode::polling) {
+      add_polling_statements(table, pipeline, options.role, statements);
+    }
   }
+  return {};
 }
 
 void add_own_schema(std::vector<InitStatement>& statements) {
@@ -198,12 +217,13 @@ void add_own_schema(std::vector<InitStatement>& statements) {
   });
 }
 
-void add_message_functions(std::vector<InitStatement>& statements) {
+/// `replace`: also if they are there, as their file does.
+void add_message_functions(bool replace, std::vector<InitStatement>& statements) {
   statements.push_back({
       InitPart::functions,
       "functions outrider.emit_message and annotate: events without a table",
       message_functions_sql(),
-      message_functions_present_sql(),
+      replace ? std::string() : message_functions_present_sql(),
   });
 }
 
@@ -323,21 +343,16 @@ Result<std::vector<InitStatement>> init_statements(const PipelineConfig& pipelin
   }
   const bool polling = pipeline.source.mode == SourceMode::polling;
   std::vector<InitStatement> statements;
-  if (!options.role.empty()) {
+  if (!options.role.empty() && options.wants("least_privilege_role", true)) {
     statements.push_back(create_role(options.role, !polling));
     if (!options.database.empty()) {
       statements.push_back(grant_connect(options));
     }
   }
-  if (options.create_tables) {
-    add_tables(pipeline, tables, statements);
+  if (options.wants("outbox_table", options.create_tables) || wants_table_helper(options)) {
+    OUTRIDER_TRY(add_tables(pipeline, tables, options, statements));
   }
-  if (polling) {
-    for (const QualifiedName& table : tables) {
-      add_polling_statements(table, pipeline, options.role, statements);
-    }
-    return statements;
-  }
+  const bool streams = !polling && !options.helpers_only;
   const auto grant_on_tables = [&](const char* right) {
     for (const QualifiedName& table : tables) {
       if (!options.role.empty()) {
@@ -345,33 +360,42 @@ Result<std::vector<InitStatement>> init_statements(const PipelineConfig& pipelin
       }
     }
   };
-  if (pipeline.cleanup.retention_ms > 0) {
+  if (streams && pipeline.cleanup.retention_ms > 0) {
     grant_on_tables("DELETE");
   }
-  const bool functions = needs_message_functions(pipeline);
-  if (functions || keeps_dead_letters_here(pipeline)) {
+  const bool functions = options.wants("messages", streams && needs_message_functions(pipeline));
+  const bool dead_letters =
+      options.wants("dead_letters", streams && keeps_dead_letters_here(pipeline));
+  if (functions || dead_letters) {
     add_own_schema(statements);
   }
   if (functions) {
-    add_message_functions(statements);
+    add_message_functions(options.helpers.contains("messages"), statements);
   }
-  if (keeps_dead_letters_here(pipeline)) {
+  if (dead_letters) {
     add_dead_letters(options.role, statements);
   }
-  statements.push_back(create_publication(pipeline.source, tables));
-  if (options.event_trigger && !tables.empty()) {
+  OUTRIDER_TRY(add_helper_statements(pipeline, tables, options, statements));
+  if (options.wants("publication", streams)) {
+    statements.push_back(create_publication(pipeline.source, tables));
+  }
+  if (options.wants("event_trigger", streams && options.event_trigger) && !tables.empty()) {
     statements.push_back({InitPart::event_trigger,
                           "event trigger that records DDL on the outbox (optional)",
                           do_block(install_event_trigger_body(pipeline.source, tables)),
                           event_trigger_watches_sql(pipeline.source, tables)});
   }
-  if (pipeline.source.snapshot != SnapshotMode::never) {
+  if (streams && pipeline.source.snapshot != SnapshotMode::never) {
     // The relay makes the slot itself, with the snapshot that belongs to it.
     grant_on_tables("SELECT");
-  } else if (options.create_slot) {
+  } else if (streams && options.create_slot) {
     statements.push_back(create_slot(pipeline.source, options));
   }
   return statements;
+}
+
+std::string as_comment_text(std::string_view text) {
+  return replace_all(replace_all(text, "\n", "\\n"), "\r", "\\r");
 }
 
 std::string privilege_needed(InitPart part, const std::string& database) {
@@ -386,6 +410,7 @@ std::string privilege_needed(InitPart part, const std::string& database) {
     case InitPart::slot:
       return "REPLICATION; or run init again with the relay's own role, since the rest is there";
     case InitPart::grant:
+    case InitPart::app_grant:
     case InitPart::table:
     case InitPart::functions:
     case InitPart::dead_letters:
@@ -400,19 +425,25 @@ Result<std::string> init_sql(const PipelineConfig& pipeline, const InitOptions& 
   std::string script =
       "-- Prepares a database for Outrider. Run it with psql as a superuser, or as the owner of\n"
       "-- the database with CREATEROLE and REPLICATION. Every statement can be run again.\n";
-  if (pipeline.source.mode == SourceMode::polling) {
+  if (options.helpers_only) {
+    script = "-- Installs SQL helpers of Outrider. Run it with psql; it can be run again.\n";
+  } else if (pipeline.source.mode == SourceMode::polling) {
     script += "-- The table is polled: no slot is made, and wal_level does not matter.\n";
   } else {
     script += "-- wal_level must be 'logical'.\n";
   }
-  if (!pipeline.dead_letters.dsn.empty() && pipeline.dead_letters.topic.empty()) {
+  if (!options.helpers_only && !pipeline.dead_letters.dsn.empty() &&
+      pipeline.dead_letters.topic.empty()) {
     script +=
-        "-- The dead-letter table belongs into the database of dead_letters.dsn: there, run "
-        "psql -f\n-- sql/dead_letters.sql.\n";
+        "-- The dead-letter table belongs into the database of dead_letters.dsn: there, run\n"
+        "-- outrider init --only dead_letters, or psql -f sql/dead_letters.sql.\n";
   }
   script += "\\set ON_ERROR_STOP on\n";
   for (const InitStatement& statement : statements) {
-    script += "\n-- " + statement.purpose + "\n" + statement.sql + ";\n";
+    script += "\n-- " + as_comment_text(statement.purpose) + "\n";
+    script += statement.script.empty()
+                  ? statement.sql + ";\n"
+                  : psql_set_lines(statement.variables) + std::string(statement.script);
   }
   return script;
 }

@@ -8,14 +8,19 @@
 #pragma once
 
 #include <cstdint>
+#include <set>
 #include <string>
+#include <string_view>
 #include <vector>
 
 #include "outrider/base/result.h"
 #include "outrider/config/config.h"
 #include "postgres/preflight/preflight.h"
+#include "postgres/schema/psql_script.h"
 
 namespace outrider {
+
+using HelperNames = std::set<std::string, std::less<>>;
 
 struct InitOptions {
   std::string database = {};            ///< For GRANT CONNECT; empty: leave the grant out.
@@ -24,6 +29,14 @@ struct InitOptions {
   bool create_tables = true;            ///< Outbox tables that are missing, in the default layout.
   bool create_slot = true;
   bool event_trigger = false;
+  HelperNames helpers = {};   ///< Files of sql/ to install too (init_helpers.h).
+  bool helpers_only = false;  ///< Those and nothing else.
+  std::string app_role = {};  ///< Gets what an application needs of all that; empty: nobody.
+
+  /// Whether to install what that file of sql/ has.
+  bool wants(std::string_view helper, bool by_default) const {
+    return helpers.contains(helper) || (by_default && !helpers_only);
+  }
 };
 
 /// Whether events are messages of the prefix that outrider.emit_message() has.
@@ -35,6 +48,7 @@ bool keeps_dead_letters_here(const PipelineConfig& pipeline);
 enum class InitPart : std::uint8_t {
   role,
   grant,
+  app_grant,
   schema,
   table,
   functions,
@@ -48,8 +62,11 @@ struct InitStatement {
   InitPart part;
   std::string purpose;  ///< One line, for the comment or the progress report.
   std::string sql;      ///< Without the final semicolon.
-  std::string present;  ///< A query with a row where all of it is there and nothing need be done.
-  bool alone = false;   ///< Not inside a transaction with others.
+  /// A query with a row where all of it is there and nothing need be done. Empty: it always runs.
+  std::string present;
+  bool alone = false;            ///< Not inside a transaction with others.
+  std::string_view script = {};  ///< A file of sql/ in place of `sql`.
+  PsqlVariables variables = {};  ///< For `script`.
 };
 
 Result<std::vector<InitStatement>> init_statements(const PipelineConfig& pipeline,
@@ -68,6 +85,9 @@ void add_polling_statements(const QualifiedName& table, const PipelineConfig& pi
 
 /// What a role needs for a statement of this part, and any way around it; for a hint.
 std::string privilege_needed(InitPart part, const std::string& database);
+
+/// Text with its line breaks escaped, so that no name in it ends a comment.
+std::string as_comment_text(std::string_view text);
 
 /// All of them as a psql script.
 Result<std::string> init_sql(const PipelineConfig& pipeline, const InitOptions& options);

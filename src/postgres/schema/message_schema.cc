@@ -7,7 +7,7 @@ namespace outrider {
 std::string message_functions_sql() {
   // A psql variable, which the file sets by what the server has.
   constexpr std::string_view kNewId = ":new_id";
-  std::string sql = without_last_semicolon(kMessageObjects);
+  std::string sql = without_last_semicolon(sql_file_objects("messages"));
   return sql.replace(sql.find(kNewId), kNewId.size(), "gen_random_uuid()");
 }
 

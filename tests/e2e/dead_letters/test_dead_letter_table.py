@@ -364,7 +364,7 @@ def test_a_disk_that_is_full_is_waited_for(postgres, prepared, table):
 def test_a_missing_table_is_told_with_the_command(postgres, database, role, make):
     failed = make(postgres.dsn(database, user=ROLE), opened=False).error()
     assert failed["kind"] == "configuration" and failed["code"] == "3F000"
-    assert f"psql -d {database} -v role={ROLE} -f sql/dead_letters.sql" in failed["hint"]
+    assert f"outrider sql dead_letters | psql -d {database} -v role={ROLE}" in failed["hint"]
 
 
 def test_a_missing_grant_is_told(postgres, database, role, make):
@@ -395,7 +395,7 @@ def test_a_grant_taken_away_while_running_is_reported(postgres, prepared, table)
     table.store(1, topic="t")
     failed = table.error()
     assert failed["kind"] == "configuration" and failed["code"] == "42501"
-    assert "sql/dead_letters.sql" in failed["hint"]
+    assert "outrider sql dead_letters" in failed["hint"]
 
 
 def test_a_table_changed_by_hand_is_an_error_and_not_a_loop(postgres, prepared, table):

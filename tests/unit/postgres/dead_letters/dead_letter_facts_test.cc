@@ -41,7 +41,7 @@ TEST(DeadLetterFacts, EachFaultHasItsCodeAndACommand) {
     const char* hint;
   };
   const Case cases[] = {
-      {"has_schema", "f", "3F000", "psql -d shop -v role=relay -f sql/dead_letters.sql"},
+      {"has_schema", "f", "3F000", "outrider sql dead_letters | psql -d shop -v role=relay"},
       {"has_table", "f", "42P01", "outrider init"},
       {"has_version", "f", "42P01", "psql"},
       {"schema.USAGE", "f", "42501", "psql"},
@@ -64,7 +64,7 @@ TEST(DeadLetterFacts, ADsnOfItsOwnIsNamedInTheHint) {
   EXPECT_THAT(judge_dead_letter_facts(facts_with("standby", "t"), true).error().hint,
               HasSubstr("point dead_letters.dsn at the primary"));
   EXPECT_THAT(judge_dead_letter_facts(facts_with("has_table", "f"), true).error().hint,
-              HasSubstr("in dead_letters.dsn run: psql"));
+              HasSubstr("in dead_letters.dsn run: outrider sql dead_letters | psql"));
 }
 
 TEST(DeadLetterFacts, NamesStandInQuotesWhereTheShellNeedsThem) {

@@ -1,0 +1,188 @@
+#include "commands/init_targets.h"
+
+#include <algorithm>
+#include <initializer_list>
+#include <set>
+#include <utility>
+
+#include "config/references.h"
+#include "outrider/base/text.h"
+#include "outrider/config/secrets.h"
+#include "outrider/debezium/outbox_columns.h"
+
+namespace outrider {
+namespace {
+
+std::string quoted_yaml(const std::string& text) { return quote_doubling(text, '\''); }
+
+/// --slot, --publication and --table are --set in short, so that they are judged like it.
+std::vector<std::string> sets_of(const InitFlags& flags) {
+  const std::string pipeline = "pipelines." + (flags.pipeline.empty() ? "0" : flags.pipeline);
+  std::vector<std::string> sets;
+  if (!flags.slot.empty()) {
+    sets.push_back(pipeline + ".source.slot=" + flags.slot);
+  }
+  if (!flags.publication.empty()) {
+    sets.push_back(pipeline + ".source.publication=" + flags.publication);
+  }
+  if (flags.failover) {
+    sets.push_back(pipeline + ".source.failover_slot=true");
+  }
+  if (!flags.tables.empty()) {
+    sets.push_back(pipeline + ".outbox.tables=[" + join(flags.tables, ", ", quoted_yaml) + "]");
+  }
+  return sets;
+}
+
+Result<PipelineConfig> one_pipeline(const Config& config, const InitFlags& flags) {
+  const std::vector<PipelineConfig>& pipelines = config.pipelines;
+  if (pipelines.empty() && flags.pipeline.empty()) {
+    return PipelineConfig{};
+  }
+  for (const PipelineConfig& pipeline : pipelines) {
+    if (flags.pipeline.empty() ? pipelines.size() == 1 : pipeline.name == flags.pipeline) {
+      return with_native_columns(pipeline);
+    }
+  }
+  const std::string names = join(pipelines, ", ", &PipelineConfig::name);
+  return fail(
+      ErrorKind::configuration,
+      flags.pipeline.empty() ? "the configuration has several pipelines"
+                             : "there is no pipeline \"" + flags.pipeline + "\"",
+      names.empty() ? "give a configuration with -c" : "name one with --pipeline: " + names);
+}
+
+/// Of source.dsn. The relay's passwords are not read: an administrator need not have them.
+Result<ConninfoParameters> source_parameters(const PipelineConfig& pipeline) {
+  const std::string& raw = pipeline.source.dsn.raw;
+  const Glyphs glyphs = split_leniently(raw);
+  const auto offset = [&](std::size_t i) { return i < glyphs.size() ? glyphs[i].at : raw.size(); };
+  std::string text;
+  std::size_t copied = 0;
+  for (const ConninfoValue& value : conninfo_values(glyphs)) {
+    if (!value.key.ends_with("password") || offset(value.begin) < copied) continue;
+    text += raw.substr(copied, offset(value.begin) - copied) + "x";
+    copied = offset(value.end);
+  }
+  OUTRIDER_TRY(const std::string conninfo, resolve_conninfo({text + raw.substr(copied)}));
+  return parse_conninfo(conninfo, "source.dsn");
+}
+
+ConninfoParameters only_keys(const ConninfoParameters& all,
+                             std::initializer_list<const char*> keys) {
+  ConninfoParameters some;
+  for (const char* key : keys) {
+    if (const auto found = all.find(key); found != all.end()) some.insert(*found);
+  }
+  return some;
+}
+
+ConninfoParameters server_of(const ConninfoParameters& all) {
+  ConninfoParameters server = only_keys(all, {"host", "hostaddr", "port", "service"});
+  if (!server.contains("service")) server.try_emplace("port", "5432");
+  return server;
+}
+
+/// The databases that the pipelines' source.dsn name.
+struct SourceDatabases {
+  std::vector<ConninfoParameters> parameters;  ///< By pipeline.
+  std::set<ConninfoParameters> servers;
+  std::set<ConninfoParameters> names;  ///< Only "dbname", or empty.
+};
+
+Result<SourceDatabases> source_databases(const Config& config) {
+  SourceDatabases sources;
+  for (const PipelineConfig& pipeline : config.pipelines) {
+    OUTRIDER_TRY(ConninfoParameters parameters, source_parameters(pipeline));
+    sources.servers.insert(server_of(parameters));
+    sources.names.insert(only_keys(parameters, {"dbname"}));
+    sources.parameters.push_back(std::move(parameters));
+  }
+  const bool all_same = std::ranges::all_of(config.pipelines, [&](const PipelineConfig& each) {
+    return each.source.dsn == config.pipelines.front().source.dsn;
+  });
+  for (std::size_t i = 0; i < config.pipelines.size() && !all_same; ++i) {
+    if (sources.parameters[i].contains("dbname")) continue;
+    return fail(ErrorKind::configuration,
+                "source.dsn of pipeline \"" + config.pipelines[i].name + "\" names no database",
+                "add dbname to it, or prepare the pipelines one by one with --pipeline");
+  }
+  return sources;
+}
+
+Result<std::vector<InitTarget>> all_pipelines(const Config& config, const InitFlags& flags) {
+  OUTRIDER_TRY(const SourceDatabases sources, source_databases(config));
+  OUTRIDER_TRY(const std::string admin_conninfo, resolve_conninfo({flags.dsn}));
+  OUTRIDER_TRY(const ConninfoParameters admin, parse_conninfo(admin_conninfo, "--dsn"));
+  // These two are also for a consumer's database, or that of dead_letters.dsn.
+  const bool elsewhere = (flags.upgrade || !flags.only.empty()) && admin.contains("dbname") &&
+                         !sources.names.contains(only_keys(admin, {"dbname"}));
+  const bool one_server = sources.servers.size() == 1;
+  if (!one_server && !elsewhere && server_of(admin) != server_of({})) {
+    return fail(ErrorKind::configuration,
+                "the pipelines are on several servers, and --dsn names one",
+                "leave host and port out of --dsn to use its login on each, or name a pipeline of "
+                "that server with --pipeline");
+  }
+  std::vector<InitTarget> targets;
+  for (std::size_t i = 0; i < config.pipelines.size(); ++i) {
+    InitTarget& target = targets.emplace_back();
+    target.pipeline = with_native_columns(config.pipelines[i]);
+    SourceConfig& source = target.pipeline.source;
+    source.failover_slot = source.failover_slot || flags.failover;
+    target.conninfo = admin_conninfo;
+    if (elsewhere) continue;
+    ConninfoParameters own = only_keys(sources.parameters[i], {"dbname"});
+    if (!one_server) own.merge(server_of(sources.parameters[i]));
+    if (!one_server || sources.names.size() > 1) target.database = conninfo_text(own);
+    if (flags.dsn.empty()) {
+      OUTRIDER_TRY(target.conninfo, resolve_conninfo(source.dsn));
+      continue;
+    }
+    own.insert(admin.begin(), admin.end());
+    if (!one_server) {
+      // The administrator's password gets the protection that the relay's has.
+      own.merge(only_keys(sources.parameters[i], {"sslmode", "sslrootcert", "sslcrl", "sslcrldir",
+                                                  "channel_binding", "target_session_attrs"}));
+    }
+    target.conninfo = conninfo_text(own);
+  }
+  return targets;
+}
+
+}  // namespace
+
+std::string conninfo_text(const ConninfoParameters& parameters) {
+  return join(parameters, " ", [](const auto& parameter) {
+    const std::string& value = parameter.second;
+    const bool plain = !value.empty() && is_alnum_or(value, "_-.,:/");
+    return parameter.first + "=" + (plain ? value : quote_escaping(value, '\''));
+  });
+}
+
+Result<LoadedConfig> load_for_init(LoadRequest request, const InitFlags& flags) {
+  for (std::string& set : sets_of(flags)) {
+    request.sets.push_back(std::move(set));
+  }
+  request.complete = false;
+  return load_config(request);
+}
+
+Result<PipelineConfig> choose_pipeline(LoadRequest request, const InitFlags& flags) {
+  OUTRIDER_TRY(const LoadedConfig loaded, load_for_init(std::move(request), flags));
+  return one_pipeline(loaded.config, flags);
+}
+
+Result<std::vector<InitTarget>> init_targets(const Config& config, const InitFlags& flags) {
+  const bool names_one = !flags.pipeline.empty() || !flags.slot.empty() ||
+                         !flags.publication.empty() || !flags.tables.empty();
+  if (config.pipelines.size() > 1 && !names_one) return all_pipelines(config, flags);
+  std::vector<InitTarget> targets(1);
+  InitTarget& target = targets.front();
+  OUTRIDER_TRY(target.pipeline, one_pipeline(config, flags));
+  const SecretText dsn = flags.dsn.empty() ? target.pipeline.source.dsn : SecretText{flags.dsn};
+  OUTRIDER_TRY(target.conninfo, resolve_conninfo(dsn));
+  return targets;
+}
+
+}  // namespace outrider

@@ -1,0 +1,214 @@
+#include "commands/starter_config.h"
+
+#include <fcntl.h>
+#include <unistd.h>
+
+#include <algorithm>
+#include <cerrno>
+#include <cstdlib>
+#include <cstring>
+#include <filesystem>
+#include <utility>
+#include <vector>
+
+#include "commands/init_targets.h"
+#include "config/layers.h"
+#include "config/values.h"
+#include "outrider/base/text.h"
+#include "outrider/base/unique_fd.h"
+#include "outrider/base/utf8.h"
+#include "outrider/config/secrets.h"
+#include "outrider/control/control_server.h"
+
+namespace outrider {
+namespace {
+
+constexpr char kStarterHeader[] =
+    "# Check it with outrider doctor -c FILE. All options: outrider options\nversion: 1\n";
+
+/// A comment for the options that a first reader will wonder about.
+std::string_view starter_comment(std::string_view path) {
+  if (path == "on_pipeline_failure") return "A pipeline that fails leaves the others running.";
+  if (path == "control.socket") return "For outrider status, dead-letters, pause and resume.";
+  if (path == "pipelines[].kafka.topics.create") return "Create the topics that are missing.";
+  return {};
+}
+
+std::string relay_dsn(const ConninfoParameters& admin, const AdminLogin& login,
+                      const std::string& role) {
+  // Only what says where the server is and how it is verified; the rest is the administrator's own.
+  ConninfoParameters kept;
+  for (const char* key :
+       {"host", "hostaddr", "port", "service", "sslmode", "sslrootcert", "sslcrl", "sslcrldir",
+        "sslnegotiation", "channel_binding", "target_session_attrs", "aws_iam", "aws_region"}) {
+    const char* variable = std::getenv(("PG" + to_upper(key)).c_str());
+    if (const auto found = admin.find(key); found != admin.end()) {
+      kept.insert(*found);
+    } else if (variable != nullptr && !admin.contains("service")) {
+      kept[key] = variable;
+    }
+  }
+  const bool needs_password = !kept.contains("aws_iam") || kept["aws_iam"] == "off";
+  std::string dsn = conninfo_text(kept) + (kept.empty() ? "" : " ") +
+                    conninfo_text({{"dbname", login.database}, {"user", role}});
+  dsn = replace_all(dsn, "${", "$${");
+  return needs_password ? dsn + " password=${env:" + kRelayPasswordVariable + "}" : dsn;
+}
+
+std::string pipeline_name_for(const std::string& database) {
+  std::string name = to_lower(database);
+  const auto unfit = [](char c) { return !is_alnum(c) && c != '-'; };
+  std::ranges::replace_if(name, unfit, '_');
+  return std::ranges::any_of(name, is_letter) ? name : "outbox";
+}
+
+/// Beside the file, where its writer may create one too, unless no socket can have that path.
+std::string control_socket_for(const std::string& config_path) {
+  namespace fs = std::filesystem;
+  std::error_code ignored;
+  const fs::path file = fs::weakly_canonical(fs::absolute(config_path, ignored), ignored);
+  std::vector<std::string> candidates;
+  if (file.parent_path() == "/etc/outrider") {  // The unit outrider@NAME makes this folder.
+    candidates.push_back("/run/outrider-" + file.stem().string() + "/control.sock");
+  }
+  candidates.push_back(fs::path(file).replace_extension("sock").string());
+  const std::string unique =
+      "/.outrider-" + std::to_string(std::hash<std::string>()(file.string())) + ".sock";
+  const char* home = std::getenv("HOME");
+  if (home != nullptr && access(home, W_OK) == 0) candidates.push_back(home + unique);
+  for (const std::string& path : candidates) {
+    if (path.starts_with('/') && path.size() <= kControlPathBytesMax && path != file.string() &&
+        path.find("${") == std::string::npos && is_utf8(path)) {
+      return path;
+    }
+  }
+  return "/tmp" + unique;
+}
+
+tl::unexpected<Error> secret_in_starter(std::string_view option) {
+  return fail(ErrorKind::configuration,
+              "\"" + std::string(option) + "\" holds a secret, which is not written to a file",
+              "give the secret as ${env:NAME} or ${file:/path}");
+}
+
+/// What follows the option's key and colon.
+Result<std::string> starter_value(const Option& option, const Field& field, std::size_t indent) {
+  std::map<std::string, std::string> entries;
+  if (auto* const* texts = std::get_if<std::map<std::string, std::string>*>(&field)) {
+    entries = **texts;
+  } else if (auto* const* secrets = std::get_if<std::map<std::string, SecretText>*>(&field)) {
+    for (const auto& [key, value] : **secrets) entries[key] = value.raw;
+  } else {
+    auto* const* secret = std::get_if<SecretText*>(&field);
+    const std::string raw = secret == nullptr ? std::string() : (*secret)->raw;
+    if (!raw.empty() && !only_references(raw) &&
+        (option.rule.hidden || (option.rule.conninfo && mask_conninfo(raw) != raw))) {
+      return secret_in_starter(option.path);
+    }
+    return " " + value_text(option, field);
+  }
+  std::string text = entries.empty() ? " {}" : "";
+  for (const auto& [key, value] : entries) {
+    if (is_secret_property(key) && !only_references(value)) return secret_in_starter(key);
+    text += "\n" + std::string(indent + 2, ' ') + yaml_quoted(key) + ": " + yaml_quoted(value);
+  }
+  return text;
+}
+
+bool was_given(const LoadedConfig& loaded, const std::string& path) {
+  const auto entry = loaded.origins.lower_bound(path + ".");
+  return loaded.origins.contains(path) ||
+         (entry != loaded.origins.end() && entry->first.starts_with(path + "."));
+}
+
+/// The options of the process, or of the pipeline, that are not the default.
+Result<std::string> given_options_yaml(LoadedConfig& loaded, PipelineConfig* pipeline) {
+  const std::size_t margin = pipeline == nullptr ? 0 : 4;
+  std::int64_t version = 1;
+  std::string text;
+  std::vector<std::string_view> open_sections;
+  for (const Option& option : options()) {
+    if (option.in_pipeline() != (pipeline != nullptr)) continue;
+    if (!was_given(loaded, option.concrete_path(0))) continue;
+    std::vector<std::string_view> path = split_at(option.path, '.');
+    if (pipeline != nullptr) path.erase(path.begin());
+    path.pop_back();
+    const auto common = std::ranges::mismatch(path, open_sections).in1 - path.begin();
+    for (auto depth = static_cast<std::size_t>(common); depth < path.size(); ++depth) {
+      text.append(margin + 2 * depth, ' ').append(path[depth]).append(":\n");
+    }
+    const std::size_t indent = margin + 2 * path.size();
+    open_sections = std::move(path);
+    if (const std::string_view comment = starter_comment(option.path); !comment.empty()) {
+      text.append(indent, ' ').append("# ").append(comment).append("\n");
+    }
+    const Field field = option.field({&loaded.config, pipeline, &version});
+    OUTRIDER_TRY(const std::string value, starter_value(option, field, indent));
+    text.append(indent, ' ').append(option.key()).append(":" + value + "\n");
+  }
+  return text;
+}
+
+bool file_has_text(const std::string& path, const std::string& text) {
+  const UniqueFd file(::open(path.c_str(), O_RDONLY | O_CLOEXEC | O_NONBLOCK));
+  std::string found(text.size() + 1, '\0');
+  const ssize_t size = file.get() < 0 ? -1 : ::read(file.get(), found.data(), found.size());
+  return size >= 0 && found.substr(0, static_cast<std::size_t>(size)) == text;
+}
+
+}  // namespace
+
+Result<std::string> starter_config_text(LoadedConfig loaded, const InitFlags& flags,
+                                        const AdminLogin& admin) {
+  OUTRIDER_TRY(const ConninfoParameters parameters, parse_conninfo(admin.conninfo, "--dsn"));
+  Config& config = loaded.config;
+  config.pipelines.resize(1);
+  PipelineConfig& pipeline = config.pipelines.front();
+  const auto fill = [&loaded](const char* path, auto& field, const auto& value) {
+    if (loaded.origins.try_emplace(path).second) field = value;
+  };
+  fill("on_pipeline_failure", config.on_pipeline_failure, OnPipelineFailure::isolate);
+  fill("control.socket", config.control.socket, control_socket_for(flags.write_config));
+  fill("pipelines[0].name", pipeline.name, pipeline_name_for(admin.database));
+  fill("pipelines[0].source.dsn", pipeline.source.dsn.raw,
+       relay_dsn(parameters, admin, flags.role.empty() ? admin.user : flags.role));
+  fill("pipelines[0].kafka.bootstrap_servers", pipeline.kafka.bootstrap_servers.raw,
+       flags.bootstrap_servers.empty() ? "localhost:9092" : flags.bootstrap_servers);
+  fill("pipelines[0].kafka.topics.create", pipeline.kafka.topics.create, true);
+  if (const std::string& servers = pipeline.kafka.bootstrap_servers.raw;
+      servers.find("${") == std::string::npos) {
+    if (Result<> checked = check_bootstrap_servers(servers); !checked) {
+      checked.error().message.insert(0, "--bootstrap-servers: ");
+      return fail(std::move(checked).error());
+    }
+  }
+  OUTRIDER_TRY(const std::string process, given_options_yaml(loaded, nullptr));
+  OUTRIDER_TRY(std::string item, given_options_yaml(loaded, &pipeline));
+  std::string text = kStarterHeader + process + "pipelines:\n" + item.replace(0, 4, "  - ");
+  OUTRIDER_TRY(load_config_text(flags.write_config, text));
+  return text;
+}
+
+Result<bool> create_config_file(const std::string& path, const std::string& text) {
+  const auto failed = [&path](int error) {
+    return fail(ErrorKind::configuration, "cannot write \"" + path + "\": " + std::strerror(error),
+                "give --write-config a new file in a folder that you may write to");
+  };
+  const UniqueFd file(::open(path.c_str(), O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0644));
+  if (file.get() < 0 && errno != EEXIST) return failed(errno);
+  if (file.get() < 0) {
+    if (file_has_text(path, text)) return false;
+    return fail(ErrorKind::configuration, "\"" + path + "\" exists, and is not overwritten",
+                "give it with -c in place of --write-config, or choose another name");
+  }
+  errno = ENOSPC;  // What a short write means.
+  if (::write(file.get(), text.data(), text.size()) != static_cast<ssize_t>(text.size()) ||
+      ::fsync(file.get()) != 0) {
+    const int error = errno;
+    ::unlink(path.c_str());
+    return failed(error);
+  }
+  return true;
+}
+
+}  // namespace outrider

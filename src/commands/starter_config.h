@@ -1,0 +1,31 @@
+// The configuration file that `outrider init --write-config` writes.
+//
+// It holds the options that init was given, and what a first run needs besides: the relay's
+// connection, the brokers and a control socket. It never holds a password, and never replaces a
+// file. Errors are `configuration`.
+#pragma once
+
+#include <string>
+
+#include "commands/init_command.h"
+
+namespace outrider {
+
+/// The variable that the file takes the relay's password from.
+inline constexpr char kRelayPasswordVariable[] = "RELAY_PASSWORD";
+
+/// What init logged in with, and what the server says about it.
+struct AdminLogin {
+  std::string conninfo;  ///< Resolved.
+  std::string database;
+  std::string user;
+};
+
+/// `loaded`: of flags and environment, with one pipeline at most. The text is known to load.
+Result<std::string> starter_config_text(LoadedConfig loaded, const InitFlags& flags,
+                                        const AdminLogin& admin);
+
+/// False: the file is there with this very text. Any other file of that name is an error.
+Result<bool> create_config_file(const std::string& path, const std::string& text);
+
+}  // namespace outrider

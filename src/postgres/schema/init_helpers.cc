@@ -1,0 +1,206 @@
+#include "postgres/schema/init_helpers.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "outrider/route/outbox_layout.h"
+#include "postgres/client/sql_text.h"
+#include "postgres/schema/embedded_sql.h"
+
+namespace outrider {
+namespace {
+
+bool is_installable(std::string_view file) { return file != "queries" && file != "uninstall"; }
+
+bool is_table_file(std::string_view file) { return file.starts_with("outbox_table"); }
+
+InitStatement script_statement(std::string_view file, std::string purpose,
+                               PsqlVariables variables) {
+  InitStatement statement{InitPart::functions, std::move(purpose), {}, {}};
+  statement.script = sql_file_text(file);
+  statement.variables = std::move(variables);
+  return statement;
+}
+
+PsqlVariables table_variables(const QualifiedName& table) {
+  return {{"schema", table.schema}, {"table", table.table}};
+}
+
+/// Of the CREATE TABLE in a file, which has one column a line.
+std::vector<Column> columns_created_by(std::string_view file) {
+  std::string_view text = sql_file_text(file);
+  text.remove_prefix(text.find("\nCREATE TABLE"));
+  std::vector<Column> columns;
+  for (const std::string_view line : split_at(text, '\n')) {
+    if (!line.starts_with("  ")) continue;
+    columns.emplace_back().name = line.substr(2, line.find(' ', 2) - 2);
+  }
+  return columns;
+}
+
+/// Empty where emit.sql recognises the column by its name.
+ColumnMapping emit_columns(const OutboxConfig& outbox) {
+  ColumnMapping columns = outbox.columns;
+  for (const RouterColumn& each : outbox.router_columns) {
+    if (each.property != "table.field.event.type") continue;
+    columns.event_type = each.column == "type" ? std::string() : each.column;
+    if (columns.aggregate_type == each.column) columns.aggregate_type.clear();
+  }
+  return columns;
+}
+
+Result<InitStatement> emit_statement(const PipelineConfig& pipeline,
+                                     const std::vector<QualifiedName>& tables) {
+  if (tables.size() != 1) {
+    return fail(ErrorKind::configuration,
+                "outrider.emit() writes to one table, and the pipeline has " +
+                    std::to_string(tables.size()),
+                "install it separately: outrider init --only emit --table NAME");
+  }
+  const ColumnMapping columns = emit_columns(pipeline.outbox);
+  PsqlVariables variables = table_variables(tables.front());
+  variables.insert({{"id_column", columns.id},
+                    {"event_type_column", columns.event_type},
+                    {"aggregate_id_column", columns.aggregate_id},
+                    {"aggregate_type_column", columns.aggregate_type},
+                    {"payload_column", columns.payload},
+                    {"redirect", "off"}});
+  return script_statement(
+      "emit", "function outrider.emit(), which writes to " + quote_table_name(tables.front()),
+      std::move(variables));
+}
+
+InitStatement uuidv7_default(const QualifiedName& table, const std::string& id_column) {
+  const std::string name = quote_table_name(table);
+  const std::string block =
+      "BEGIN IF EXISTS (SELECT FROM pg_catalog.pg_attrdef JOIN pg_catalog.pg_attribute ON attrelid "
+      "= adrelid AND attnum = adnum WHERE adrelid = pg_catalog.to_regclass(" +
+      quote_literal(name) + ") AND attname = " + quote_literal(id_column) +
+      " AND pg_catalog.pg_get_expr(adbin, adrelid) = 'gen_random_uuid()') THEN ALTER TABLE " +
+      name + " ALTER COLUMN " + quote_identifier(id_column) +
+      " SET DEFAULT outrider.uuidv7(); END IF; END";
+  return {InitPart::table,
+          "ids of " + name + " from outrider.uuidv7(), if they are from gen_random_uuid()",
+          "DO " + quote_literal(block),
+          {}};
+}
+
+void add_app_grants(const PipelineConfig& pipeline, const std::vector<QualifiedName>& tables,
+                    const InitOptions& options, std::vector<InitStatement>& statements) {
+  const std::string to = " TO " + quote_identifier(options.app_role);
+  const auto grant = [&](const std::string& purpose, const std::string& sql) {
+    statements.push_back({InitPart::app_grant, "the application may " + purpose, sql, {}});
+  };
+  const bool emits = options.helpers.contains("emit");
+  if (!options.helpers_only || emits || wants_table_helper(options)) {
+    for (const QualifiedName& table : tables) {
+      const std::string name = quote_table_name(table);
+      std::string sql = "GRANT INSERT ON " + name + to;
+      if (table.schema != "public") {
+        sql += ";\nGRANT USAGE ON SCHEMA " + quote_identifier(table.schema) + to;
+      }
+      grant("insert into " + name, sql);
+    }
+  }
+  if (emits || options.wants("messages", needs_message_functions(pipeline))) {
+    grant("call the functions that send events", "GRANT USAGE ON SCHEMA outrider" + to);
+  }
+}
+
+}  // namespace
+
+Result<HelperNames> parse_helper_names(const std::vector<std::string>& names) {
+  HelperNames helpers;
+  for (const std::string& name : names) {
+    const SqlFile* file = find_sql_file(trim(name, " "));
+    if (file == nullptr) {
+      std::string known;
+      for (const SqlFile& each : sql_files()) {
+        if (is_installable(each.name)) known.append(known.empty() ? "" : ", ").append(each.name);
+      }
+      return fail(ErrorKind::configuration, "there is no SQL helper \"" + name + "\"",
+                  "use one of: " + known);
+    }
+    if (!is_installable(file->name)) {
+      return fail(ErrorKind::configuration, "\"" + name + "\" installs nothing",
+                  "print it with: outrider sql " + std::string(file->name));
+    }
+    helpers.emplace(file->name);
+  }
+  if (std::ranges::count_if(helpers, is_table_file) > 1) {
+    return fail(ErrorKind::configuration, "several layouts of the outbox table are asked for",
+                "name one outbox_table helper only");
+  }
+  return helpers;
+}
+
+bool wants_table_helper(const InitOptions& options) {
+  return std::ranges::any_of(options.helpers, is_table_file);
+}
+
+Result<InitStatement> fixed_layout_statement(std::string_view file, const QualifiedName& table,
+                                             const PipelineConfig& pipeline) {
+  const std::vector<Column> columns = columns_created_by(file);
+  std::string problem;
+  if (pipeline.source.mode == SourceMode::polling) {
+    problem = "it has no columns for polling";
+  } else if (pipeline.route.router == RouterKind::debezium) {
+    if (auto found = find_router_columns(columns, pipeline.outbox); !found) {
+      problem = found.error().message;
+    }
+  } else if (auto found = find_outbox_layout(columns, pipeline.outbox, pipeline.route); !found) {
+    problem = found.error().message;
+  }
+  if (!problem.empty()) {
+    return fail(ErrorKind::configuration,
+                "the table of \"" + std::string(file) + "\" does not suit the pipeline: " + problem,
+                "leave that helper out, and init creates a table with the configured columns");
+  }
+  return script_statement(file, "outbox table " + quote_table_name(table) + ", if it is missing",
+                          table_variables(table));
+}
+
+InitStatement partitions_statement(const QualifiedName& table) {
+  return script_statement("outbox_table_partitioned",
+                          "daily partitions of " + quote_table_name(table), table_variables(table));
+}
+
+Result<> add_helper_statements(const PipelineConfig& pipeline,
+                               const std::vector<QualifiedName>& tables, const InitOptions& options,
+                               std::vector<InitStatement>& statements) {
+  // Before emit, which copies the default of the id.
+  if (options.helpers.contains("uuidv7")) {
+    statements.push_back(script_statement("uuidv7", "function outrider.uuidv7()", {}));
+    const std::string& id = pipeline.outbox.columns.id;
+    for (const QualifiedName& table : tables) {
+      statements.push_back(uuidv7_default(table, id.empty() ? "id" : id));
+    }
+  }
+  if (options.helpers.contains("emit")) {
+    OUTRIDER_TRY(InitStatement emit, emit_statement(pipeline, tables));
+    statements.push_back(std::move(emit));
+  }
+  if (options.helpers.contains("inbox")) {
+    PsqlVariables variables;
+    if (!options.app_role.empty()) variables["app"] = options.app_role;
+    statements.push_back(
+        script_statement("inbox", "inbox table outrider.processed_events", std::move(variables)));
+  }
+  // Of a file's pipelines, those that read the WAL have no use for these two.
+  const bool polls = pipeline.source.mode == SourceMode::polling || options.helpers_only;
+  if (polls && options.helpers.contains("outbox_notify")) {
+    for (const QualifiedName& table : tables) {
+      statements.push_back(script_statement(
+          "outbox_notify", "trigger on " + quote_table_name(table) + " that wakes the relay",
+          table_variables(table)));
+    }
+  }
+  if (polls && options.helpers.contains("polling_refusals")) {
+    statements.push_back(script_statement("polling_refusals", "table outrider.polling_refusals",
+                                          {{"role", options.role}}));
+  }
+  if (!options.app_role.empty()) add_app_grants(pipeline, tables, options, statements);
+  return {};
+}
+
+}  // namespace outrider

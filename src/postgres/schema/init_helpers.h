@@ -1,0 +1,34 @@
+// The files of sql/ that `outrider init` installs on request (--with, --only).
+//
+// Each runs as it is shipped, with the pipeline's names as its psql variables. What init creates by
+// default (role, table, publication and so on) is in init_sql.cc, also when it is asked for by its
+// file's name. Pure; errors are `configuration`.
+#pragma once
+
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "postgres/schema/init_sql.h"
+
+namespace outrider {
+
+/// The names for InitOptions::helpers, of names as users write them.
+Result<HelperNames> parse_helper_names(const std::vector<std::string>& names);
+
+/// Whether a helper asks for the outbox table, in any layout.
+bool wants_table_helper(const InitOptions& options);
+
+/// Creates `table`, if it is missing, from the file of a layout with fixed columns.
+Result<InitStatement> fixed_layout_statement(std::string_view file, const QualifiedName& table,
+                                             const PipelineConfig& pipeline);
+
+/// The daily partitions of a partitioned `table`.
+InitStatement partitions_statement(const QualifiedName& table);
+
+/// The requested functions, triggers and side tables, and the grants for InitOptions::app_role.
+Result<> add_helper_statements(const PipelineConfig& pipeline,
+                               const std::vector<QualifiedName>& tables, const InitOptions& options,
+                               std::vector<InitStatement>& statements);
+
+}  // namespace outrider

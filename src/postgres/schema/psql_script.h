@@ -1,0 +1,27 @@
+// Runs a file of sql/ as psql would, so that `outrider init --apply` needs neither psql nor a
+// second copy of the SQL.
+//
+// Knows what those files use: \set, \if, \else, \endif, \gset, \gexec, and variables as :name,
+// :'name', :"name" and :{?name}. A variable's value is never read as script. Does no I/O itself.
+// Errors: the first of the server, or `fatal` for a script that uses anything else.
+#pragma once
+
+#include <functional>
+#include <map>
+#include <string>
+#include <string_view>
+
+#include "outrider/base/result.h"
+#include "postgres/client/query_result.h"
+
+namespace outrider {
+
+using PsqlVariables = std::map<std::string, std::string, std::less<>>;
+using RunStatement = std::function<Result<QueryResult>(const std::string&)>;
+
+Result<> run_psql_script(std::string_view script, PsqlVariables variables, const RunStatement& run);
+
+/// The \set lines that give psql these variables.
+std::string psql_set_lines(const PsqlVariables& variables);
+
+}  // namespace outrider
