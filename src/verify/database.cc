@@ -13,8 +13,8 @@ constexpr std::chrono::minutes kQueryTimeout{30};
 
 ConnectionOptions connection_options(const SourceConfig& source, const SecretText& dsn,
                                      const char* dsn_name) {
-  ConnectionOptions options = pooled_connection(
-      source, [dsn] { return resolve_conninfo(dsn); }, "outrider_verify");
+  const auto resolve = [dsn] { return resolve_conninfo(dsn); };
+  ConnectionOptions options = pooled_connection(source, resolve, "outrider_verify");
   options.dsn_name = dsn_name;
   return options;
 }

@@ -27,7 +27,7 @@ bool retention_may_explain(const RowFacts& row, const TopicState& topic) {
 
 /// Why a record may have been written although it was not read.
 Reason doubt_about(const RowFacts& row, const TopicState& topic) {
-  const auto any = [&topic](bool PartitionState::*flag) {
+  const auto any = [&topic](auto flag) {
     return std::any_of(topic.partitions.begin(), topic.partitions.end(),
                        [flag](const PartitionState& each) { return each.*flag; });
   };

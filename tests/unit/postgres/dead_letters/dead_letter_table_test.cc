@@ -124,9 +124,10 @@ class TableModel {
 };
 
 struct TableRig {
+  static void ignore(const SourceNote&) {}
+
   explicit TableRig(FakePostgres& server)
-      : table(
-            DeadlineLoop::events(), {}, [](const SourceNote&) {}, server.connector()) {
+      : table(DeadlineLoop::events(), {}, ignore, server.connector()) {
     server.handler = [this](const FakeStatement& statement) {
       return intercept && statement.has(intercepted) ? intercept() : model.run(statement);
     };
