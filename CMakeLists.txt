@@ -1,3 +1,9 @@
+# Inside another project (add_subdirectory, FetchContent) there is only the C++ client.
+if(NOT CMAKE_SOURCE_DIR STREQUAL CMAKE_CURRENT_SOURCE_DIR)
+  add_subdirectory(packaging/client)
+  return()
+endif()
+
 cmake_minimum_required(VERSION 3.25)
 project(outrider LANGUAGES C CXX)
 
@@ -44,7 +50,7 @@ find_package(fmt REQUIRED)
 find_package(CLI11 REQUIRED)
 
 include(cmake/modules.cmake)
-foreach(folder base decode route debezium relay loop config control observe postgres sinks/kafka
+foreach(folder base decode route debezium relay loop aws config control observe postgres sinks/kafka
                sinks/stdout pipeline metrics admin daemon commands cli verify demo app)
   add_subdirectory(src/${folder})
 endforeach()

@@ -30,10 +30,12 @@ const std::map<std::string, Room, std::less<>>& room_table() {
       {"route", {{"model"}, {}}},
       {"debezium", {{"model", "route"}, {}}},
       {"relay", {{"model", "ports", "route"}, {"decode/decoder.h"}}},
-      {"postgres", {{"model", "ports", "loop"}, {"decode/decoder.h", "route/outbox_layout.h"}}},
+      {"postgres",
+       {{"model", "ports", "loop", "aws"}, {"decode/decoder.h", "route/outbox_layout.h"}}},
       {"sinks/kafka", {{"model", "ports", "loop"}, {}}},
       {"sinks/stdout", {{"model", "ports", "loop"}, {}}},
       {"loop", {}},
+      {"aws", {{"loop"}, {}}},
       {"observe", {{"loop"}, {}}},
       {"control", {{"model", "ports", "loop"}, {}}},
       {"config", {}},
@@ -72,6 +74,7 @@ const std::vector<Library>& libraries() {
       {"libpq/", {"postgres"}, true},
       {"mimalloc.h", {"postgres"}, true},
       {"librdkafka/", {"sinks/kafka", "client"}, false},
+      {"aws/", {"aws"}, false},
       {"spdlog/", {"observe"}, true},
       {"prometheus/", {"observe"}, true},
       {"microhttpd.h", {"observe"}, true},
@@ -88,10 +91,10 @@ const std::vector<Library>& libraries() {
 
 /// Headers of the system that are no library of somebody else.
 bool is_system_header(std::string_view name) {
-  static constexpr std::array<std::string_view, 18> kNames = {
-      "unistd.h", "fcntl.h",  "signal.h",   "poll.h",   "pwd.h",     "grp.h",
-      "dirent.h", "getopt.h", "execinfo.h", "netdb.h",  "ifaddrs.h", "termios.h",
-      "sched.h",  "errno.h",  "time.h",     "endian.h", "spawn.h",   "iconv.h"};
+  static constexpr std::array<std::string_view, 19> kNames = {
+      "unistd.h", "fcntl.h",    "signal.h", "poll.h",    "pwd.h",     "grp.h",   "dirent.h",
+      "getopt.h", "execinfo.h", "netdb.h",  "ifaddrs.h", "termios.h", "sched.h", "errno.h",
+      "time.h",   "endian.h",   "spawn.h",  "malloc.h",  "dlfcn.h"};
   static constexpr std::array<std::string_view, 4> kFolders = {"sys/", "netinet/", "arpa/",
                                                                "linux/"};
   if (name.find('.') == std::string_view::npos) return true;  // The standard library.

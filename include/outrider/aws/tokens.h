@@ -1,0 +1,38 @@
+// The tokens of IAM logins to Amazon MSK and RDS: URLs presigned by Signature Version 4.
+//
+// Signing is local and does not wait. A token is a secret, and no error shows one. Thread: any.
+#pragma once
+
+#include <string>
+#include <string_view>
+
+#include "outrider/aws/credentials.h"
+
+namespace outrider {
+
+struct AwsToken {
+  std::string value;
+  WallTime expires_at{};  ///< After 15 minutes, or with its credentials.
+};
+
+/// `configured` if it is not empty, else the region in the name of an AWS `host`, else AWS_REGION
+/// or AWS_DEFAULT_REGION. `setting` is where to configure one.
+Result<std::string> find_aws_region(const std::string& configured, std::string_view host,
+                                    const std::string& setting);
+
+/// For SASL/OAUTHBEARER.
+Result<AwsToken> sign_msk_token(const AwsCredentials& credentials, const std::string& region,
+                                WallTime now);
+
+struct RdsLogin {
+  std::string host;
+  std::string port;
+  std::string user;
+  std::string region;
+};
+
+/// In place of the password.
+Result<AwsToken> sign_rds_token(const AwsCredentials& credentials, const RdsLogin& login,
+                                WallTime now);
+
+}  // namespace outrider

@@ -1,0 +1,18 @@
+// Work on a thread that nobody joins, for library calls that may hang on a remote service.
+//
+// The work must own all that it touches. Where no thread can be started, it runs in the caller.
+// Thread: any.
+#pragma once
+
+#include <chrono>
+#include <functional>
+
+namespace outrider {
+
+/// Returns when the work is done, or after `wait` while it goes on.
+void run_detached(std::function<void()> work, std::chrono::milliseconds wait = {});
+
+/// If so, the process must end by _Exit: exit handlers would take libraries from under the work.
+bool detached_work_running();
+
+}  // namespace outrider

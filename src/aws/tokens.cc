@@ -1,0 +1,87 @@
+#include "outrider/aws/tokens.h"
+
+#include <algorithm>
+#include <chrono>
+#include <utility>
+#include <vector>
+
+#include "aws/library.h"
+#include "outrider/base/base64.h"
+#include "outrider/base/text.h"
+
+namespace outrider {
+namespace {
+
+constexpr std::chrono::seconds kTokenLifetime{900};
+
+std::string percent_encoded(std::string_view text) {
+  constexpr std::string_view kHex = "0123456789ABCDEF";
+  std::string encoded;
+  for (const char c : text) {
+    const auto byte = static_cast<unsigned char>(c);
+    if (is_alnum_or({&c, 1}, "-._~")) {
+      encoded += c;
+    } else {
+      encoded += {'%', kHex[byte >> 4U], kHex[byte & 15U]};
+    }
+  }
+  return encoded;
+}
+
+/// ….REGION.rds.amazonaws.com, ….rds.REGION.amazonaws.com.cn, ….kafka.REGION.amazonaws.com
+std::string region_in_host(std::string_view host) {
+  const std::string name = to_lower(host);
+  const std::size_t end = name.rfind(".amazonaws.com");
+  if (end == std::string::npos) return {};
+  std::vector<std::string_view> labels = split_at(std::string_view(name).substr(0, end), '.');
+  if (labels.size() > 1 && labels.back() == "rds") labels.pop_back();
+  const std::string_view last = labels.back();
+  const bool is_region = std::ranges::count(last, '-') >= 2 && is_digit(last.back());
+  return is_region ? std::string(last) : std::string();
+}
+
+AwsToken token_of(std::string value, const AwsCredentials& credentials, WallTime now) {
+  const WallTime end = std::chrono::floor<std::chrono::seconds>(now) + kTokenLifetime;
+  return {std::move(value), std::min(end, credentials.expires_at.value_or(end))};
+}
+
+}  // namespace
+
+Result<std::string> find_aws_region(const std::string& configured, std::string_view host,
+                                    const std::string& setting) {
+  for (const std::string& region : {configured, region_in_host(host), aws_variable("AWS_REGION"),
+                                    aws_variable("AWS_DEFAULT_REGION")}) {
+    if (region.empty()) continue;
+    if (is_alnum_or(region, "-")) return region;
+    return fail(ErrorKind::configuration, "\"" + region + "\" is no AWS region",
+                "set " + setting + " to a name such as eu-west-1");
+  }
+  return fail(ErrorKind::configuration,
+              "the AWS region of \"" + std::string(host) + "\" is not known",
+              "set " + setting + ", or AWS_REGION");
+}
+
+Result<AwsToken> sign_msk_token(const AwsCredentials& credentials, const std::string& region,
+                                WallTime now) {
+  const std::string host = "kafka." + region + ".amazonaws.com";
+  OUTRIDER_TRY(
+      const std::string target,
+      presign({"kafka-cluster", region, host, "/?Action=kafka-cluster%3AConnect", kTokenLifetime},
+              credentials, now));
+  // As in AWS's signers, the user agent is not signed.
+  std::string value = base64("https://" + host + target + "&User-Agent=outrider", Base64::url_safe);
+  value.erase(value.find_last_not_of('=') + 1);
+  return token_of(std::move(value), credentials, now);
+}
+
+Result<AwsToken> sign_rds_token(const AwsCredentials& credentials, const RdsLogin& login,
+                                WallTime now) {
+  const std::string host = to_lower(login.host) + ":" + login.port;
+  OUTRIDER_TRY(const std::string target,
+               presign({"rds-db", login.region, host,
+                        "/?Action=connect&DBUser=" + percent_encoded(login.user), kTokenLifetime},
+                       credentials, now));
+  return token_of(host + target, credentials, now);
+}
+
+}  // namespace outrider

@@ -1,0 +1,37 @@
+// Signatures are compared with those of AWS's signers in tests/e2e/security/test_aws_tokens.py.
+#include "outrider/aws/tokens.h"
+
+#include <gmock/gmock.h>
+
+#include <cstdlib>
+
+namespace outrider {
+namespace {
+
+std::string region_of(const std::string& configured, const char* host) {
+  const Result<std::string> region = find_aws_region(configured, host, "the.setting");
+  return region ? *region : describe(region.error());
+}
+
+TEST(AwsRegion, ComesFromTheSettingThenTheHostThenTheEnvironment) {
+  setenv("AWS_REGION", "ap-south-1", 1);
+  EXPECT_EQ(region_of("us-east-2", "db.abc.eu-west-1.rds.amazonaws.com"), "us-east-2");
+  EXPECT_EQ(region_of("", "db.cluster-abc.EU-WEST-1.rds.amazonaws.com"), "eu-west-1");
+  EXPECT_EQ(region_of("", "db.abc.rds.cn-north-1.amazonaws.com.cn"), "cn-north-1");
+  EXPECT_EQ(region_of("", "b-1.c.x.c2.kafka.us-gov-west-1.amazonaws.com:9098"), "us-gov-west-1");
+  EXPECT_EQ(region_of("", "boot-x.c1.kafka-serverless.eu-north-1.amazonaws.com"), "eu-north-1");
+  for (const char* host : {"db.internal", ".amazonaws.com", "rds.amazonaws.com", ""}) {
+    EXPECT_EQ(region_of("", host), "ap-south-1") << host;
+  }
+  unsetenv("AWS_REGION");
+}
+
+TEST(AwsRegion, ThatIsUnknownOrMalformedNamesTheSetting) {
+  unsetenv("AWS_REGION");
+  unsetenv("AWS_DEFAULT_REGION");
+  EXPECT_THAT(region_of("", "db.internal"), testing::HasSubstr("set the.setting, or AWS_REGION"));
+  EXPECT_THAT(region_of("eu/west", "db.internal"), testing::HasSubstr("is no AWS region"));
+}
+
+}  // namespace
+}  // namespace outrider
