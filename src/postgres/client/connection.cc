@@ -19,6 +19,10 @@ namespace {
 using ResultPtr = std::unique_ptr<PGresult, decltype(&PQclear)>;
 
 constexpr int kTlsReadsMax = 8;
+constexpr char kIamRefusedHint[] =
+    "check that the user has the role rds_iam, the AWS identity may rds-db:connect, host and "
+    "region "
+    "are the endpoint's own, and for streaming that rds.iam_auth_for_replication is 1";
 
 std::string field(const PGresult* result, int code) {
   const char* text = PQresultErrorField(result, code);
@@ -90,7 +94,24 @@ Result<> Connection::open(Now now) {
   OUTRIDER_CHECK(state_ == State::closed, "a connection is opened once");
   fatal_notice_.reset();
   OUTRIDER_TRY(std::string dsn, options_.dsn());
-  OUTRIDER_TRY(auto values, connection_parameters(dsn, options_, host_rotation_));
+  OUTRIDER_TRY(parameters_, connection_parameters(dsn, options_, host_rotation_));
+  OUTRIDER_TRY(iam_, take_aws_parameters(parameters_, options_.dsn_name));
+  return start_connecting(now);
+}
+
+Result<> Connection::start_connecting(Now now) {
+  state_ = State::closed;
+  deadline_.reset();
+  if (iam_) {
+    OUTRIDER_TRY(std::optional<std::string> token, poll_rds_password(*iam_, now.wall));
+    if (!token) {
+      state_ = State::connecting;
+      deadline_ = now.mono + kAwsPollInterval;
+      return {};
+    }
+    parameters_["password"] = std::move(*token);
+  }
+  const ConninfoValues values = std::exchange(parameters_, {});
   std::vector<const char*> keywords;
   std::vector<const char*> texts;
   for (const auto& [keyword, text] : values) {
@@ -152,7 +173,8 @@ void Connection::set_interest(bool readable, bool writable) {
 Result<> Connection::drive(Now now) {
   switch (state_) {
     case State::connecting:
-      return conn_ != nullptr && pinning_ ? drive_query(now) : drive_connecting(now);
+      if (conn_ == nullptr) return start_connecting(now);
+      return pinning_ ? drive_query(now) : drive_connecting(now);
     case State::querying:
       return drive_query(now);
     case State::idle:
@@ -203,6 +225,7 @@ Result<> Connection::poll_connect(Now now) {
     default: {
       Error error =
           classify_connect_failure(PQerrorMessage(conn_), PQconnectionNeedsPassword(conn_) != 0);
+      if (iam_ && error.code.starts_with("28")) error.hint = kIamRefusedHint;
       close();
       return fail(std::move(error));
     }
@@ -435,7 +458,10 @@ int Connection::get_copy_data(char** message) {
 }
 
 bool Connection::hung_up() const {
-  if (conn_ == nullptr || PQsocket(conn_) < 0) {
+  if (conn_ == nullptr) {
+    return state_ != State::connecting;
+  }
+  if (PQsocket(conn_) < 0) {
     return true;
   }
   pollfd look{PQsocket(conn_), 0, 0};

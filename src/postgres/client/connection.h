@@ -22,6 +22,7 @@
 #include "outrider/base/clock.h"
 #include "outrider/base/result.h"
 #include "outrider/loop/event_loop.h"
+#include "postgres/client/aws_iam.h"
 #include "postgres/client/libpq_heap.h"
 #include "postgres/client/notes.h"
 #include "postgres/client/query_result.h"
@@ -159,6 +160,7 @@ class Connection final : public SqlConnection {
   Error lost(std::string_view what);
 
  private:
+  Result<> start_connecting(Now now);
   Result<> drive_connecting(Now now);
   Result<> poll_connect(Now now);
   Result<> on_connected(Now now);
@@ -175,7 +177,9 @@ class Connection final : public SqlConnection {
   EventLoop& loop_;
   ConnectionOptions options_;
   LibpqHeap heap_;
-  pg_conn* conn_ = nullptr;
+  ConninfoValues parameters_;  ///< From open() until libpq has them.
+  std::optional<RdsIam> iam_;
+  pg_conn* conn_ = nullptr;  ///< Still null while `connecting` waits for AWS credentials.
   std::unique_ptr<FdWatch> watch_;
   State state_ = State::closed;
   bool pinning_ = false;

@@ -1,14 +1,18 @@
 #include "postgres/client/conninfo.h"
 
 #include <libpq-fe.h>
+#include <unistd.h>
 
 #include <algorithm>
 #include <chrono>
+#include <cstdlib>
 #include <memory>
 #include <string_view>
 #include <vector>
 
+#include "outrider/base/private_libraries.h"
 #include "outrider/base/text.h"
+#include "postgres/client/aws_iam.h"
 
 namespace outrider {
 namespace {
@@ -38,27 +42,48 @@ void add_keepalives(std::map<std::string, std::string>& values, std::chrono::mil
   values.try_emplace("tcp_user_timeout", std::to_string(dead.count()));
 }
 
+// The packages' libpq would look for a local server in /tmp, where no distribution's listens.
+void add_socket_directory(std::map<std::string, std::string>& values) {
+  constexpr char kDirectory[] = "/var/run/postgresql";
+  for (const char* keyword : {"host", "hostaddr", "service"}) {
+    if (values.contains(keyword)) return;
+  }
+  for (const char* variable : {"PGHOST", "PGHOSTADDR", "PGSERVICE"}) {
+    if (std::getenv(variable) != nullptr) return;
+  }
+  if (!private_library_directory("PQlibVersion").empty() && ::access(kDirectory, F_OK) == 0) {
+    values["host"] = kDirectory;
+  }
+}
+
 }  // namespace
 
-Result<std::map<std::string, std::string>> connection_parameters(const std::string& dsn,
-                                                                 const ConnectionOptions& options,
-                                                                 std::size_t rotation) {
+Result<ConninfoParameters> parse_conninfo(const std::string& dsn, const std::string& dsn_name) {
+  std::map<std::string, std::string> values;
+  const std::string for_libpq = split_aws_parameters(dsn, values);
   char* complaint = nullptr;
   std::unique_ptr<PQconninfoOption, decltype(&PQconninfoFree)> parsed(
-      PQconninfoParse(dsn.c_str(), &complaint), &PQconninfoFree);
+      PQconninfoParse(for_libpq.c_str(), &complaint), &PQconninfoFree);
   PQfreemem(complaint);  // It may quote a piece of a password.
   if (parsed == nullptr) {
     return fail(ErrorKind::configuration,
-                "\"" + options.dsn_name + "\" is no valid PostgreSQL connection string",
+                "\"" + dsn_name + "\" is no valid PostgreSQL connection string",
                 "write it as postgresql://user@host:port/database or as key=value pairs, with "
                 "special characters percent-encoded or quoted");
   }
-  std::map<std::string, std::string> values;
   for (const PQconninfoOption* option = parsed.get(); option->keyword != nullptr; ++option) {
     if (option->val != nullptr) {
       values[option->keyword] = option->val;
     }
   }
+  return values;
+}
+
+Result<std::map<std::string, std::string>> connection_parameters(const std::string& dsn,
+                                                                 const ConnectionOptions& options,
+                                                                 std::size_t rotation) {
+  OUTRIDER_TRY(ConninfoParameters values, parse_conninfo(dsn, options.dsn_name));
+  OUTRIDER_TRY(check_aws_parameters(values, options.dsn_name));
   bool several = false;
   for (const char* list : {"host", "hostaddr", "port"}) {
     if (auto found = values.find(list); found != values.end()) {
@@ -66,6 +91,7 @@ Result<std::map<std::string, std::string>> connection_parameters(const std::stri
       rotate_list(found->second, rotation);
     }
   }
+  add_socket_directory(values);
   add_keepalives(values, options.dead_after);
   values["client_encoding"] = "UTF8";
   if (options.durable_writes && several) {

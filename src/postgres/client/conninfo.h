@@ -14,8 +14,13 @@
 
 namespace outrider {
 
+using ConninfoParameters = std::map<std::string, std::string>;
+
+/// What the dsn itself says; `dsn_name` is the option that errors name.
+Result<ConninfoParameters> parse_conninfo(const std::string& dsn, const std::string& dsn_name);
+
 /// `rotation`: how far the list of hosts is turned, so that a host that hangs does not hide the
-/// next one for ever.
+/// next one for ever. The relay's own parameters (aws_iam.h) are among the values.
 Result<std::map<std::string, std::string>> connection_parameters(const std::string& dsn,
                                                                  const ConnectionOptions& options,
                                                                  std::size_t rotation);

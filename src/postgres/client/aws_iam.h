@@ -1,0 +1,37 @@
+// IAM logins to Amazon RDS and Aurora, asked for in the connection string.
+//
+// aws_iam=on, aws_region and aws_profile are the relay's own parameters, which libpq must not see.
+// Since they travel with the string, every connection that is made from it logs in the same way.
+// Nothing here waits. Errors never show a password or a token.
+#pragma once
+
+#include <map>
+#include <optional>
+#include <string>
+#include <string_view>
+
+#include "outrider/aws/tokens.h"
+
+namespace outrider {
+
+using ConninfoValues = std::map<std::string, std::string>;
+
+/// Moves the relay's own parameters to `values` and returns the rest, in key=value or URI form.
+std::string split_aws_parameters(std::string_view dsn, ConninfoValues& values);
+
+/// Checks them against the other parameters, and makes TLS the default of an IAM login.
+Result<> check_aws_parameters(ConninfoValues& values, const std::string& dsn_name);
+
+struct RdsIam {
+  RdsLogin login;
+  std::string profile;
+};
+
+/// Removes them from checked `values`. Nothing if they ask for no IAM login.
+Result<std::optional<RdsIam>> take_aws_parameters(ConninfoValues& values,
+                                                  const std::string& dsn_name);
+
+/// A token signed now; nothing while credentials are being fetched.
+Result<std::optional<std::string>> poll_rds_password(const RdsIam& iam, WallTime now);
+
+}  // namespace outrider
