@@ -39,7 +39,8 @@ const std::vector<Option> kOptions = {
      "Absolute path of the Unix socket through which `outrider status`, `pause`, "
      "`resume`, `restart`, `log-level`, `republish` and `dead-letters` reach this process, for "
      "example `/run/outrider-shop/control.sock`. Only the relay's user and root may use it; "
-     "its folder has to exist. Empty: no such commands.",
+     "its folder has to exist. `${config_name}` stands for the file's name without its extension. "
+     "Empty: no such commands.",
      {.may_be_empty = true}},
     {PIPELINE_OPTION(name),
      "Name of the pipeline in logs, metrics and overrides: a-z, 0-9, _ and -. Must be "
@@ -52,7 +53,8 @@ const std::vector<Option> kOptions = {
      {.words = {"wal", "polling"}}},
     {PIPELINE_OPTION(source.dsn),
      "How to reach the database: any libpq connection string, URI or key=value, several "
-     "hosts allowed. Write the password as `${env:NAME}` or `${file:/path}`.",
+     "hosts allowed. Write the password as `${env:NAME}` or `${file:/path}`. For an IAM login to "
+     "Amazon RDS add `aws_iam=on`, and if needed `aws_region` and `aws_profile`.",
      {.required = true, .conninfo = true}},
     {PIPELINE_OPTION(source.name),
      "Name of the database server, up to 63 of a-z, 0-9 and _. It keeps the checkpoints of "
@@ -290,6 +292,17 @@ const std::vector<Option> kOptions = {
     {PIPELINE_OPTION(kafka.properties),
      "Any producer property of librdkafka by its own name. Those that would break the "
      "delivery guarantees are refused with the reason.",
+     {.may_be_empty = true}},
+    {PIPELINE_OPTION(kafka.aws_iam),
+     "Log in to Amazon MSK by IAM. It implies `security.protocol: sasl_ssl` and "
+     "`sasl.mechanism: OAUTHBEARER`.",
+     {}},
+    {PIPELINE_OPTION(kafka.aws_region),
+     "Region of the MSK cluster. Empty: the one in the first broker's name, else `AWS_REGION`.",
+     {.may_be_empty = true}},
+    {PIPELINE_OPTION(kafka.aws_profile),
+     "AWS profile with the credentials. Empty: the first of environment, web identity, default "
+     "profile, container and instance that is configured.",
      {.may_be_empty = true}},
     {PIPELINE_OPTION(kafka.oauth.token_file),
      "File with the token for `sasl.mechanism: OAUTHBEARER`, kept fresh by somebody "

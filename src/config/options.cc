@@ -57,8 +57,8 @@ const std::vector<Section>& sections() {
        "and connector, under the names and with the values that Debezium gives them."},
       {"pipelines[].kafka", "The Kafka side."},
       {"pipelines[].kafka.oauth",
-       "Login with a token (`sasl.mechanism: OAUTHBEARER` in properties). The relay fetches no "
-       "token: a sidecar or a timer writes the file."},
+       "Login with a token that a sidecar or a timer writes to a file (`sasl.mechanism: "
+       "OAUTHBEARER` in properties). OIDC and `aws_iam` need no file."},
       {"pipelines[].kafka.topics", "What happens when a topic does not exist."},
       {"pipelines[].delivery",
        "What is promised, and what happens when the slot does not hold what it should. At least "

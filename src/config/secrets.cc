@@ -13,6 +13,7 @@
 #include <utility>
 #include <vector>
 
+#include "config/conninfo_target.h"
 #include "config/references.h"
 #include "outrider/base/java_properties.h"
 #include "outrider/base/text.h"
@@ -76,8 +77,9 @@ std::string escape(const std::string& value, ConninfoForm form) {
   return out;
 }
 
-/// What a reference within one of `values` stands for is escaped for that place.
-Result<std::string> resolve_glyphs(const Glyphs& glyphs, const std::vector<ConninfoValue>& values) {
+/// In a conninfo, what a reference within a value stands for is escaped for that place.
+Result<std::string> resolve_glyphs(const Glyphs& glyphs, bool is_conninfo) {
+  const auto values = is_conninfo ? conninfo_values(glyphs) : std::vector<ConninfoValue>{};
   std::string out;
   for (std::size_t i = 0; i < glyphs.size(); ++i) {
     if (glyphs[i].kind == ReferenceKind::none) {
@@ -85,6 +87,9 @@ Result<std::string> resolve_glyphs(const Glyphs& glyphs, const std::vector<Conni
       continue;
     }
     OUTRIDER_TRY(std::string value, read_reference(glyphs[i]));
+    if (is_conninfo && value.empty() && is_connection_target(glyphs, values, i)) {
+      return fail(empty_target_error(glyphs[i]));
+    }
     auto inside = std::find_if(values.begin(), values.end(), [i](const ConninfoValue& each) {
       return each.begin <= i && i < each.end;
     });
@@ -218,12 +223,16 @@ Result<std::string> read_secret_file(const std::string& path) {
 
 Result<std::string> resolve_secret(const SecretText& secret) {
   OUTRIDER_TRY(Glyphs glyphs, split_references(secret.raw));
-  return resolve_glyphs(glyphs, {});
+  return resolve_glyphs(glyphs, /*is_conninfo=*/false);
 }
 
 Result<std::string> resolve_conninfo(const SecretText& conninfo) {
   OUTRIDER_TRY(Glyphs glyphs, split_references(conninfo.raw));
-  return resolve_glyphs(glyphs, conninfo_values(glyphs));
+  OUTRIDER_TRY(std::string text, resolve_glyphs(glyphs, /*is_conninfo=*/true));
+  if (!conninfo.empty() && std::ranges::all_of(text, is_space)) {
+    return fail(blank_conninfo_error(glyphs));
+  }
+  return text;
 }
 
 Result<std::string> resolve_with_stand_ins(const SecretText& secret) {

@@ -135,6 +135,7 @@ class Validator {
     ordered_pair(".source.reconnect_first_ms", config.source.reconnect_first_ms,
                  ".source.reconnect_max_ms", config.source.reconnect_max_ms);
     brokers(config.kafka.bootstrap_servers);
+    aws_login(config.kafka);
     not_zero(".kafka.topics.partitions", config.kafka.topics.partitions);
     not_zero(".kafka.topics.replication_factor", config.kafka.topics.replication_factor);
     delivery(config);
@@ -225,6 +226,17 @@ class Validator {
       problem(at_ + ".cleanup.retention_ms",
               "which rows are certainly published is kept in delivery.position_topic; set witness: "
               "true, or retention_ms: 0");
+    }
+  }
+
+  void aws_login(const KafkaConfig& kafka) {
+    if (kafka.aws_iam && !kafka.oauth.token_file.empty()) {
+      problem(at_ + ".kafka.oauth.token_file",
+              "has no effect with kafka.aws_iam, which signs its own tokens; remove one of them");
+    }
+    if (!kafka.aws_iam && !(kafka.aws_region.empty() && kafka.aws_profile.empty())) {
+      problem(at_ + (kafka.aws_region.empty() ? ".kafka.aws_profile" : ".kafka.aws_region"),
+              "has no effect without kafka.aws_iam; set aws_iam: true, or remove it");
     }
   }
 

@@ -8,18 +8,10 @@
 #include "outrider/config/secrets.h"
 #include "outrider/debezium/debezium_mapper.h"
 #include "outrider/debezium/outbox_columns.h"
+#include "pipeline/kafka_login.h"
 #include "sinks/stdout/ndjson_sink.h"
 
 namespace outrider {
-
-OauthSource oauth_source(const OauthConfig& config) {
-  OauthSource source;
-  if (!config.token_file.empty()) {
-    source.read = [path = config.token_file] { return read_secret_file(path); };
-  }
-  source.extensions = config.extensions;
-  return source;
-}
 
 Result<ProducerSettings> producer_settings(const PipelineConfig& config) {
   ProducerSettings settings;
@@ -28,7 +20,7 @@ Result<ProducerSettings> producer_settings(const PipelineConfig& config) {
   for (const auto& [name, value] : config.kafka.properties) {
     OUTRIDER_TRY(settings.properties[name], resolve_secret(value));
   }
-  settings.oauth = oauth_source(config.kafka.oauth);
+  OUTRIDER_TRY(add_kafka_login(config.kafka, settings));
   settings.topics = config.kafka.topics;
   settings.delivery = config.delivery;
   settings.source_name = config.source.name;

@@ -34,9 +34,6 @@
 
 namespace outrider {
 
-/// Where the token of a login by OAUTHBEARER is read.
-OauthSource oauth_source(const OauthConfig& config);
-
 /// From rows to records, by the router that the configuration names; `now` is the start's time.
 Result<std::unique_ptr<RecordMapper>> make_mapper(const PipelineConfig& config, WallTime now);
 

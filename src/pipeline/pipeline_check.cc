@@ -7,6 +7,7 @@
 
 #include "outrider/config/secrets.h"
 #include "outrider/route/record_mapper.h"
+#include "pipeline/kafka_login.h"
 #include "pipeline/pipeline.h"
 #include "postgres/client/conninfo.h"
 #include "sinks/kafka/client/producer_config.h"
@@ -22,7 +23,8 @@ class PipelineChecker {
 
   PipelineCheck run() {
     rows();
-    dsn();
+    dsn(config_.source.dsn, "source.dsn");
+    dsn(config_.dead_letters.dsn, "dead_letters.dsn");
     kafka();
     return std::move(check_);
   }
@@ -68,8 +70,7 @@ class PipelineChecker {
     }
   }
 
-  void dsn() {
-    const SecretText& dsn = config_.source.dsn;
+  void dsn(const SecretText& dsn, const char* name) {
     if (dsn.empty()) {
       return;
     }
@@ -80,7 +81,9 @@ class PipelineChecker {
       }
     }
     if (conninfo) {
-      if (auto parsed = connection_parameters(*conninfo, {}, 0); !parsed) {
+      ConnectionOptions options;
+      options.dsn_name = name;
+      if (auto parsed = connection_parameters(*conninfo, options, 0); !parsed) {
         check_.problems.push_back(std::move(parsed).error());
       }
     }
@@ -109,7 +112,7 @@ class PipelineChecker {
         settings.properties[name] = std::move(*value);
       }
     }
-    settings.oauth = oauth_source(config_.kafka.oauth);
+    add(add_kafka_login(config_.kafka, settings));
     settings.topics = config_.kafka.topics;
     settings.in_flight_records_max = config_.limits.in_flight_records_max;
     settings.in_flight_bytes_max = config_.limits.in_flight_bytes_max;

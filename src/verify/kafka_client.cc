@@ -167,10 +167,11 @@ Result<> KafkaClient::take_error(rd_kafka_event_t* event) {
   if (code == RD_KAFKA_RESP_ERR__PARTITION_EOF || code == RD_KAFKA_RESP_ERR__ALL_BROKERS_DOWN) {
     return {};
   }
-  last_error_ = rd_kafka_event_error_string(event);
+  const Error cause = connection_error(code, rd_kafka_event_error_string(event));
+  last_error_ = cause.message;
   const PartitionHandle where(rd_kafka_event_topic_partition(event));
   const std::string what = where ? "topic \"" + std::string(where->topic) + "\"" : "from Kafka";
-  Error error = read_error(code, what);
+  Error error = code == RD_KAFKA_RESP_ERR__AUTHENTICATION ? cause : read_error(code, what);
   // The client skips a batch that it cannot decode, whose events would then look missing.
   if (code == RD_KAFKA_RESP_ERR__BAD_MSG || code == RD_KAFKA_RESP_ERR__NOT_IMPLEMENTED) {
     error.kind = ErrorKind::fatal;

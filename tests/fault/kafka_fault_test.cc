@@ -325,6 +325,19 @@ TEST(KafkaFault, ForbiddenWriteIsAConfigurationErrorThatNamesTheTopicForAWhile) 
   EXPECT_EQ(driver.lost_.size(), 1u);
 }
 
+TEST(KafkaFault, ABatchBehindARefusedRenewalOfTheLoginIsNoFaultOfItsTopic) {
+  MockBroker broker;
+  broker.create_topic(kTopic, 1);
+  SinkDriver driver(broker.bootstrap_servers());
+  broker.push_errors(test::kProduceRequest, {RD_KAFKA_RESP_ERR__AUTHENTICATION});
+  ASSERT_TRUE(driver.produce_all(0, 1));
+  ASSERT_TRUE(driver.turn_until([&] { return !driver.lost_.empty(); }));
+  EXPECT_TRUE(driver.refused_.empty());
+  driver.sink().restart(SinkDriver::now());
+  ASSERT_TRUE(driver.produce_all(0, 1));
+  ASSERT_TRUE(driver.turn_until([&] { return driver.delivered_.size() == 1; }));
+}
+
 TEST(KafkaFault, MissingIdempotentWriteIsFoundInBoundedTimeAndNamesTheGrant) {
   MockBroker broker;
   broker.push_errors(

@@ -176,6 +176,9 @@ struct KafkaConfig {
   std::map<std::string, SecretText>
       properties;  ///< Any librdkafka property that keeps the contract.
   OauthConfig oauth;
+  bool aws_iam = false;
+  std::string aws_region;   ///< Empty: from the brokers' names or the environment.
+  std::string aws_profile;  ///< Empty: the usual sources of credentials.
   TopicConfig topics;
   std::int64_t fatal_errors_max = 5;  ///< Producer losses within a minute before backoff.
 };

@@ -11,7 +11,7 @@
 namespace outrider {
 namespace {
 
-std::string quoted(const std::string& topic) { return "topic \"" + topic + "\""; }
+std::string topic_label(const std::string& topic) { return "topic \"" + topic + "\""; }
 
 /// The head of a command of Kafka's own tools; a cluster with logins wants an administrator's.
 std::string tool(const DoctorInput& in, const char* name) {
@@ -25,6 +25,7 @@ std::string admin_note(const DoctorInput& in) {
 
 std::string grant(const DoctorInput& in, const std::vector<std::string>& operations,
                   const std::string& resource) {
+  if (in.pipeline.kafka.aws_iam) return {};  // MSK then ignores ACLs.
   std::string command = tool(in, "kafka-acls.sh") + " --add --allow-principal " +
                         shell_word(in.kafka_user.empty() ? "User:ANONYMOUS" : in.kafka_user);
   for (const std::string& operation : operations) command += " --operation " + operation;
@@ -33,6 +34,9 @@ std::string grant(const DoctorInput& in, const std::vector<std::string>& operati
 
 Fix grant_fix(const DoctorInput& in, const std::vector<std::string>& operations,
               const std::string& resource) {
+  if (in.pipeline.kafka.aws_iam) {
+    return {FixKind::none, {}, "allow the AWS identity what docs/MANAGED_SERVICES.md lists"};
+  }
   std::string note = admin_note(in);
   if (in.kafka_user.empty() && in.kafka_login) {
     note +=
@@ -105,6 +109,16 @@ bool is_refused(const Error& error) { return error.code.find("AUTHORIZATION") !=
 
 // Brokers --------------------------------------------------------------------------------------
 
+std::string login_of(const DoctorInput& in) {
+  const KafkaConfig& kafka = in.pipeline.kafka;
+  if (!in.kafka_login) return "without login";
+  if (kafka.aws_iam) return "by AWS IAM";
+  if (!kafka.oauth.token_file.empty() || kafka.properties.contains("sasl.oauthbearer.method")) {
+    return "by token";
+  }
+  return "as " + (in.kafka_user.empty() ? "named by certificate" : in.kafka_user);
+}
+
 Outcome reachable(const DoctorInput& in) {
   if (in.kafka.unreachable) {
     Outcome outcome{Verdict::fail, in.kafka.unreachable->message};
@@ -120,10 +134,8 @@ Outcome reachable(const DoctorInput& in) {
     outcome.fix.note = "set compression.codec: none in kafka.properties";
     return outcome;
   }
-  return passed(
-      std::to_string(in.kafka.brokers) + " broker(s) of cluster " + in.kafka.cluster_id + ", " +
-      (in.kafka_login ? "as " + (in.kafka_user.empty() ? "named by certificate" : in.kafka_user)
-                      : "without login"));
+  return passed(std::to_string(in.kafka.brokers) + " broker(s) of cluster " + in.kafka.cluster_id +
+                ", " + login_of(in));
 }
 
 Outcome producer_id(const DoctorInput& in) {
@@ -174,7 +186,8 @@ void judge_missing(const DoctorInput& in, const TopicFacts& topic, Gathered& gat
                  "the topic of their type is made",
                  "", "make the topics, and name them with --topic to have them looked at");
   } else if (!topic.exists && !topic.creation_asked) {
-    gathered.add(Verdict::fail, quoted(topic.name) + " does not exist", create_command(in, topic));
+    gathered.add(Verdict::fail, topic_label(topic.name) + " does not exist",
+                 create_command(in, topic));
   } else if (!topic.exists && topic.creation) {
     gathered.add(Verdict::fail, topic.creation->message, create_command(in, topic),
                  topic.creation->hint);
@@ -231,7 +244,7 @@ Outcome size_limits(const DoctorInput& in) {
     ++known;
     if (topic.message_bytes_max && *topic.message_bytes_max < own) {
       gathered.add(Verdict::warn,
-                   quoted(topic.name) + " takes records of " +
+                   topic_label(topic.name) + " takes records of " +
                        std::to_string(*topic.message_bytes_max) +
                        " bytes, and the relay sends up "
                        "to " +
@@ -246,7 +259,7 @@ Outcome size_limits(const DoctorInput& in) {
 
 void judge_replicas(const DoctorInput& in, const TopicFacts& topic, Gathered& gathered) {
   const std::int64_t least = topic.in_sync_min.value_or(1);
-  const std::string of = quoted(topic.name) + " has " + std::to_string(topic.replicas) +
+  const std::string of = topic_label(topic.name) + " has " + std::to_string(topic.replicas) +
                          " replica(s), " + std::to_string(topic.in_sync) + " in sync, and " +
                          "min.insync.replicas " + std::to_string(least);
   const std::string more_replicas =
@@ -319,24 +332,24 @@ Outcome position_topic(const DoctorInput& in) {
   if (topic->exists && topic->settings_known && !topic->compacts) {
     gathered.add(
         in.pipeline.delivery.guarantee == Delivery::exactly_once ? Verdict::fail : Verdict::warn,
-        quoted(topic->name) + " is not compacted: positions are lost when they are old",
+        topic_label(topic->name) + " is not compacted: positions are lost when they are old",
         set_command(in, *topic, "cleanup.policy=compact"));
   }
   if (topic->exists && !topic->settings_known) {
     const bool refused = topic->settings_fault && is_refused(*topic->settings_fault);
     gathered.add(Verdict::warn,
-                 "whether " + quoted(topic->name) + " is compacted is unknown" +
+                 "whether " + topic_label(topic->name) + " is compacted is unknown" +
                      (topic->settings_fault ? ": " + topic->settings_fault->message : ""),
                  refused ? grant(in, {"DescribeConfigs"}, on_topic(*topic)) : "");
   }
   judge_checkpoint(in, gathered);
   if (topic->exists && topic->partitions > 1) {
     gathered.add(Verdict::warn,
-                 quoted(topic->name) + " has " + std::to_string(topic->partitions) +
+                 topic_label(topic->name) + " has " + std::to_string(topic->partitions) +
                      " partitions: the relay uses the first only",
                  "");
   }
-  return gathered.or_passed(quoted(topic->name) +
+  return gathered.or_passed(topic_label(topic->name) +
                             (topic->exists ? " is there, compacted" : " is made at the start"));
 }
 
@@ -357,9 +370,9 @@ Outcome position_grants(const DoctorInput& in) {
     if (refused) break;  // The command grants both.
   }
   if (in.kafka.redpanda && !topic->read) {
-    return skipped("may read " + quoted(topic->name) + "; " + kWriteUnknown);
+    return skipped("may read " + topic_label(topic->name) + "; " + kWriteUnknown);
   }
-  return gathered.or_passed("may write and read " + quoted(topic->name));
+  return gathered.or_passed("may write and read " + topic_label(topic->name));
 }
 
 Outcome transactions(const DoctorInput& in) {

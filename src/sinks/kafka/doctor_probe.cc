@@ -12,7 +12,7 @@
 #include "sinks/kafka/checkpoints/position_topic.h"
 #include "sinks/kafka/client/client_conf.h"
 #include "sinks/kafka/client/errors.h"
-#include "sinks/kafka/client/handles.h"
+#include "sinks/kafka/client/instance.h"
 
 namespace outrider {
 namespace {
@@ -29,8 +29,6 @@ constexpr int kProbeStepMs = 250;
 constexpr char kNoProducerId[] = "the brokers give this client no producer id";
 constexpr char kProbeKey[] = "outrider-doctor";
 
-std::string quoted(const std::string& topic) { return "topic \"" + topic + "\""; }
-
 /// Only the statistics say so (STATISTICS.md, "eos").
 bool has_producer_id(std::string_view statistics) {
   constexpr std::string_view kState = "\"idemp_state\"";
@@ -40,32 +38,13 @@ bool has_producer_id(std::string_view statistics) {
   return value.substr(0, value.find(',')).find("\"Assigned\"") != std::string_view::npos;
 }
 
-Result<KafkaHandle> make_client(ConfHandle conf, rd_kafka_type_t type, const OauthSource& oauth) {
-  rd_kafka_conf_set_events(conf.get(), RD_KAFKA_EVENT_DR | RD_KAFKA_EVENT_ERROR |
-                                           RD_KAFKA_EVENT_LOG | RD_KAFKA_EVENT_STATS);
-  std::array<char, 512> text{};
-  KafkaHandle client(rd_kafka_new(type, conf.get(), text.data(), text.size()));
-  if (client == nullptr) {
-    return fail(ErrorKind::configuration,
-                std::string("cannot create the Kafka client: ") + text.data(),
-                "correct the named setting in kafka.properties");
-  }
-  static_cast<void>(conf.release());  // The client's now.
-  rd_kafka_set_log_queue(client.get(), nullptr);
-  if (oauth.read) {
-    if (std::optional<Error> none = give_oauth_token(client.get(), oauth)) return fail(*none);
-  }
-  return client;
-}
+using ProbeClient = std::unique_ptr<ClientInstance>;
 
 /// One client, asked one thing after the other.
 class Probe {
  public:
-  Probe(const KafkaQuestion& question, KafkaHandle client, KafkaFacts& facts)
-      : question_(question),
-        facts_(facts),
-        client_(std::move(client)),
-        queue_(rd_kafka_queue_get_main(client_.get())) {}
+  Probe(const KafkaQuestion& question, ProbeClient client, KafkaFacts& facts)
+      : question_(question), facts_(facts), client_(std::move(client)) {}
 
   bool reach();
   void ask_producer_id();
@@ -85,15 +64,14 @@ class Probe {
 
   const KafkaQuestion& question_;
   KafkaFacts& facts_;
-  KafkaHandle client_;
-  QueueHandle queue_;
+  ProbeClient client_;
   std::optional<Error> trouble_;
   bool all_down_ = false;
   std::vector<std::string> existing_;
 };
 
 EventHandle Probe::next(int wait_ms) {
-  EventHandle event(rd_kafka_queue_poll(queue_.get(), wait_ms));
+  EventHandle event = client_->poll(wait_ms);
   if (event == nullptr) return event;
   const rd_kafka_event_type_t type = rd_kafka_event_type(event.get());
   if (type == RD_KAFKA_EVENT_ERROR) note_error(event.get());
@@ -112,21 +90,20 @@ void Probe::note_error(rd_kafka_event_t* event) {
   }
   std::array<char, 512> text{};
   const bool fatal = code == RD_KAFKA_RESP_ERR__FATAL;
-  if (fatal) code = rd_kafka_fatal_error(client_.get(), text.data(), text.size());
+  if (fatal) code = rd_kafka_fatal_error(client_->client(), text.data(), text.size());
   // A missing right is no end to the client, which asks again for ever.
   if (fatal || code == RD_KAFKA_RESP_ERR_CLUSTER_AUTHORIZATION_FAILED) {
     facts_.producer_id_fault = kafka_error(code, kNoProducerId);
     return;
   }
-  const std::string told = rd_kafka_event_error_string(event);
-  Error error = kafka_error(connection_error_code(code, told), {});
-  error.message = "cannot reach Kafka: " + told;
+  Error error = connection_error(code, rd_kafka_event_error_string(event));
+  error.message = "cannot reach Kafka: " + error.message;
   if (!trouble_ || trouble_->kind != ErrorKind::configuration) trouble_ = std::move(error);
 }
 
 bool Probe::list(int timeout_ms) {
   const rd_kafka_metadata_t* answer = nullptr;
-  if (rd_kafka_metadata(client_.get(), question_.prefix.empty() ? 0 : 1, nullptr, &answer,
+  if (rd_kafka_metadata(client_->client(), question_.prefix.empty() ? 0 : 1, nullptr, &answer,
                         timeout_ms) != RD_KAFKA_RESP_ERR_NO_ERROR) {
     return false;
   }
@@ -150,18 +127,22 @@ bool Probe::reach() {
     const auto waited = SteadyClock::now() - began;
     const bool lasting = trouble_ && trouble_->kind == ErrorKind::configuration;
     if (lasting || waited >= kReachPatience || (all_down_ && waited >= kDownPatience)) {
-      facts_.unreachable = trouble_ ? *trouble_
-                                    : Error{ErrorKind::transient,
-                                            "no broker answered within 10 s",
-                                            "check kafka.bootstrap_servers, the brokers and the "
-                                            "network between",
-                                            {}};
+      facts_.unreachable =
+          trouble_
+              ? *trouble_
+              : Error{ErrorKind::transient,
+                      std::string("no broker answered within 10 s") +
+                          (uses_oidc(question_.settings) ? ", or the OIDC token endpoint did not"
+                                                         : ""),
+                      "check kafka.bootstrap_servers, the brokers and the "
+                      "network between",
+                      {}};
       return false;
     }
   }
-  if (char* id = rd_kafka_clusterid(client_.get(), 2 * kProbeStepMs); id != nullptr) {
+  if (char* id = rd_kafka_clusterid(client_->client(), 2 * kProbeStepMs); id != nullptr) {
     facts_.cluster_id = id;
-    rd_kafka_mem_free(client_.get(), id);
+    rd_kafka_mem_free(client_->client(), id);
   }
   facts_.mock = facts_.cluster_id.starts_with("mockCluster");
   facts_.redpanda = facts_.cluster_id.starts_with("redpanda.");
@@ -203,9 +184,9 @@ void Probe::choose_topics() {
 }
 
 void Probe::look_up(TopicFacts& topic) {
-  const TopicHandle handle(rd_kafka_topic_new(client_.get(), topic.name.c_str(), nullptr));
+  const TopicHandle handle(rd_kafka_topic_new(client_->client(), topic.name.c_str(), nullptr));
   const rd_kafka_metadata_t* answer = nullptr;
-  rd_kafka_resp_err_t code = rd_kafka_metadata(client_.get(), 0, handle.get(), &answer,
+  rd_kafka_resp_err_t code = rd_kafka_metadata(client_->client(), 0, handle.get(), &answer,
                                                static_cast<int>(kAnswerPatience.count()));
   const MetadataHandle metadata(answer);
   if (code == RD_KAFKA_RESP_ERR_NO_ERROR && metadata->topic_cnt == 1) {
@@ -213,7 +194,7 @@ void Probe::look_up(TopicFacts& topic) {
   }
   if (is_missing_topic(code)) return;
   if (code != RD_KAFKA_RESP_ERR_NO_ERROR) {
-    topic.fault = kafka_error(code, "cannot look up " + quoted(topic.name));
+    topic.fault = kafka_error(code, "cannot look up " + quoted_topic(topic.name));
     return;
   }
   topic.exists = true;
@@ -228,7 +209,7 @@ void Probe::look_up(TopicFacts& topic) {
 }
 
 AdminOptionsHandle Probe::options(rd_kafka_admin_op_t operation) const {
-  AdminOptionsHandle made(rd_kafka_AdminOptions_new(client_.get(), operation));
+  AdminOptionsHandle made(rd_kafka_AdminOptions_new(client_->client(), operation));
   std::array<char, 256> text{};
   // The constant is within the documented range, so this cannot be refused.
   static_cast<void>(rd_kafka_AdminOptions_set_request_timeout(
@@ -252,7 +233,8 @@ void Probe::take_settings(const rd_kafka_ConfigResource_t* resource) {
   if (topic == facts_.topics.end()) return;
   const rd_kafka_resp_err_t code = rd_kafka_ConfigResource_error(resource);
   if (code != RD_KAFKA_RESP_ERR_NO_ERROR) {
-    topic->settings_fault = kafka_error(code, "cannot read the settings of " + quoted(topic->name));
+    topic->settings_fault =
+        kafka_error(code, "cannot read the settings of " + quoted_topic(topic->name));
     return;
   }
   topic->settings_known = true;
@@ -279,8 +261,8 @@ void Probe::ask_settings() {
   }
   if (resources.empty()) return;
   const AdminOptionsHandle how = options(RD_KAFKA_ADMIN_OP_DESCRIBECONFIGS);
-  rd_kafka_DescribeConfigs(client_.get(), resources.data(), resources.size(), how.get(),
-                           queue_.get());
+  rd_kafka_DescribeConfigs(client_->client(), resources.data(), resources.size(), how.get(),
+                           client_->queue());
   const EventHandle event = answer(RD_KAFKA_EVENT_DESCRIBECONFIGS_RESULT);
   if (event == nullptr || rd_kafka_event_error(event.get()) != RD_KAFKA_RESP_ERR_NO_ERROR) {
     const rd_kafka_resp_err_t code =
@@ -288,7 +270,7 @@ void Probe::ask_settings() {
     for (TopicFacts& topic : facts_.topics) {
       if (topic.exists) {
         topic.settings_fault =
-            kafka_error(code, "cannot read the settings of " + quoted(topic.name));
+            kafka_error(code, "cannot read the settings of " + quoted_topic(topic.name));
       }
     }
     return;
@@ -307,7 +289,7 @@ NewTopicHandle wish_for(const TopicFacts& topic, const TopicConfig& config,
                                             text.data(), text.size()));
   if (wish == nullptr) {
     refused = Error{ErrorKind::configuration,
-                    quoted(topic.name) + " cannot be created: " + text.data(),
+                    quoted_topic(topic.name) + " cannot be created: " + text.data(),
                     "correct kafka.topics, or create the topic by hand",
                     {}};
     return wish;
@@ -334,8 +316,9 @@ void Probe::ask_creations(std::size_t attempt) {
     if (wish == nullptr) continue;
     wishes.push_back(wish.get());
     owned.push_back(std::move(wish));
-    topic.creation = kafka_error(RD_KAFKA_RESP_ERR__TIMED_OUT,
-                                 "cannot ask whether " + quoted(topic.name) + " could be created");
+    topic.creation =
+        kafka_error(RD_KAFKA_RESP_ERR__TIMED_OUT,
+                    "cannot ask whether " + quoted_topic(topic.name) + " could be created");
   }
   if (wishes.empty()) return;
   const AdminOptionsHandle how = options(RD_KAFKA_ADMIN_OP_CREATETOPICS);
@@ -344,7 +327,8 @@ void Probe::ask_creations(std::size_t attempt) {
       RD_KAFKA_RESP_ERR_NO_ERROR) {
     return;  // Without it the topics would be made.
   }
-  rd_kafka_CreateTopics(client_.get(), wishes.data(), wishes.size(), how.get(), queue_.get());
+  rd_kafka_CreateTopics(client_->client(), wishes.data(), wishes.size(), how.get(),
+                        client_->queue());
   const EventHandle event = answer(RD_KAFKA_EVENT_CREATETOPICS_RESULT);
   if (event == nullptr || rd_kafka_event_error(event.get()) != RD_KAFKA_RESP_ERR_NO_ERROR) return;
   std::size_t count = 0;
@@ -359,7 +343,7 @@ void Probe::ask_creations(std::size_t attempt) {
       if (code == RD_KAFKA_RESP_ERR_NO_ERROR || code == RD_KAFKA_RESP_ERR_TOPIC_ALREADY_EXISTS) {
         continue;
       }
-      topic.creation = kafka_error(code, quoted(topic.name) + " cannot be created");
+      topic.creation = kafka_error(code, quoted_topic(topic.name) + " cannot be created");
       const char* reason = rd_kafka_topic_result_error_string(results[i]);
       if (reason != nullptr && !topic.creation->message.ends_with(reason)) {
         topic.creation->message += std::string(": ") + reason;
@@ -374,7 +358,7 @@ void Probe::ask_creations(std::size_t attempt) {
 
 // Writing and reading --------------------------------------------------------------------------
 
-Result<KafkaHandle> make_refused_producer(const ProducerSettings& settings) {
+Result<ProbeClient> make_refused_producer(const ProducerSettings& settings) {
   OUTRIDER_TRY(ConfHandle conf, make_producer_conf(settings));
   constexpr std::array<std::pair<const char*, const char*>, 8> kRefused = {{
       {"enable.gapless.guarantee", "false"},
@@ -389,7 +373,7 @@ Result<KafkaHandle> make_refused_producer(const ProducerSettings& settings) {
   for (const auto& [name, value] : kRefused) {
     OUTRIDER_TRY(set_property(conf.get(), name, value));
   }
-  return make_client(std::move(conf), RD_KAFKA_PRODUCER, settings.oauth);
+  return ClientInstance::create(nullptr, std::move(conf), settings.oauth);
 }
 
 /// Nothing: the broker would let this user write.
@@ -397,22 +381,21 @@ std::optional<Error> write_fault(rd_kafka_resp_err_t code, const std::string& to
   if (code == RD_KAFKA_RESP_ERR_INVALID_REQUIRED_ACKS || code == RD_KAFKA_RESP_ERR_NO_ERROR) {
     return std::nullopt;
   }
-  return kafka_error(code, "cannot write to " + quoted(topic));
+  return kafka_error(code, "cannot write to " + quoted_topic(topic));
 }
 
 void ask_writes(const KafkaQuestion& question, KafkaFacts& facts) {
-  Result<KafkaHandle> made = make_refused_producer(question.settings);
+  Result<ProbeClient> made = make_refused_producer(question.settings);
   if (!made) return;
-  const KafkaHandle client = std::move(*made);
-  const QueueHandle queue(rd_kafka_queue_get_main(client.get()));
+  const ProbeClient client = std::move(*made);
   std::vector<TopicHandle> handles;
   std::size_t open = 0;
   for (TopicFacts& topic : facts.topics) {
     if (!topic.exists) continue;
-    handles.emplace_back(rd_kafka_topic_new(client.get(), topic.name.c_str(), nullptr));
+    handles.emplace_back(rd_kafka_topic_new(client->client(), topic.name.c_str(), nullptr));
     topic.write_asked = true;
     topic.write =
-        kafka_error(RD_KAFKA_RESP_ERR__TIMED_OUT, "cannot write to " + quoted(topic.name));
+        kafka_error(RD_KAFKA_RESP_ERR__TIMED_OUT, "cannot write to " + quoted_topic(topic.name));
     if (rd_kafka_produce(handles.back().get(), kPositionPartition, RD_KAFKA_MSG_F_COPY, nullptr, 0,
                          kProbeKey, sizeof(kProbeKey) - 1, &topic) == 0) {
       ++open;
@@ -422,7 +405,7 @@ void ask_writes(const KafkaQuestion& question, KafkaFacts& facts) {
   }
   const SteadyClock::time_point until = SteadyClock::now() + 2 * kAnswerPatience;
   while (open > 0 && SteadyClock::now() < until) {
-    const EventHandle event(rd_kafka_queue_poll(queue.get(), kProbeStepMs));
+    const EventHandle event = client->poll(kProbeStepMs);
     if (event == nullptr || rd_kafka_event_type(event.get()) != RD_KAFKA_EVENT_DR) continue;
     while (const rd_kafka_message_t* message = rd_kafka_event_message_next(event.get())) {
       auto* topic = static_cast<TopicFacts*>(message->_private);
@@ -430,19 +413,17 @@ void ask_writes(const KafkaQuestion& question, KafkaFacts& facts) {
       --open;
     }
   }
-  // What still waits would hold up the end of the client.
-  static_cast<void>(
-      rd_kafka_purge(client.get(), RD_KAFKA_PURGE_F_QUEUE | RD_KAFKA_PURGE_F_INFLIGHT));
 }
 
 std::optional<Error> read_fault(const ProducerSettings& settings, const std::string& topic) {
   Result<ConfHandle> conf = make_reader_conf(settings);
   if (!conf) return std::move(conf).error();
-  Result<KafkaHandle> made = make_client(std::move(*conf), RD_KAFKA_CONSUMER, settings.oauth);
+  Result<ProbeClient> made =
+      ClientInstance::create(nullptr, std::move(*conf), settings.oauth, RD_KAFKA_CONSUMER);
   if (!made) return std::move(made).error();
-  const KafkaHandle client = std::move(*made);
-  const TopicHandle handle(rd_kafka_topic_new(client.get(), topic.c_str(), nullptr));
-  const std::string what = "cannot read " + quoted(topic);
+  const ProbeClient client = std::move(*made);
+  const TopicHandle handle(rd_kafka_topic_new(client->client(), topic.c_str(), nullptr));
+  const std::string what = "cannot read " + quoted_topic(topic);
   if (rd_kafka_consume_start(handle.get(), kPositionPartition, 0) != 0) {
     return kafka_error(rd_kafka_last_error(), what);
   }
@@ -488,8 +469,8 @@ KafkaFacts probe_kafka(const KafkaQuestion& question) {
   static_cast<void>(set_property(conf->get(), "statistics.interval.ms", "200"));
   facts.client_message_bytes_max = get_number(conf->get(), "message.max.bytes");
   facts.compression = get_property(conf->get(), "compression.codec");
-  Result<KafkaHandle> client =
-      make_client(std::move(*conf), RD_KAFKA_PRODUCER, question.settings.oauth);
+  Result<ProbeClient> client =
+      ClientInstance::create(nullptr, std::move(*conf), question.settings.oauth);
   if (!client) {
     facts.unreachable = std::move(client).error();
     return facts;

@@ -158,7 +158,7 @@ void KafkaClient::poll_credentials() {
   if (!fresh || !check_producer_settings(*fresh)) return;  // Half of a change: poll again.
   const Credentials::Change change = producer_->credentials.compare(*fresh);
   if (change == Credentials::Change::none) {
-    // The file may hold a newer token than the one that is refused.
+    // The source may have a newer token than the one that is refused.
     if (fresh->oauth.read) static_cast<void>(give_oauth_token(handle(), fresh->oauth));
     return;
   }
@@ -342,7 +342,9 @@ std::string KafkaClient::trouble() const {
   if (const Loss* lost = loss()) return lost->error.message;
   if (std::string outage = link_.trouble(now_.mono); !outage.empty()) return outage;
   if (std::string topic = topics_.trouble(now_); !topic.empty()) return topic;
-  return link_.answered() ? "" : "no Kafka broker has answered yet";
+  if (link_.answered()) return {};
+  return std::string("no Kafka broker has answered yet") +
+         (uses_oidc(settings_) ? ", or the OIDC token endpoint has not" : "");
 }
 
 }  // namespace outrider

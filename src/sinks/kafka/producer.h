@@ -5,7 +5,7 @@
 // nothing can dangle. After a refused or doubtful record the producer is fatal by design (gapless
 // guarantee): SinkLost follows its real cause, the reports of records purged on the way are
 // swallowed. Limits: as many records in flight as the client's queue holds (twice the flow gate's
-// limits). Thread: loop; librdkafka's own threads run none of our code. The loop outlives it.
+// limits). Thread: loop; librdkafka's threads only renew tokens. The loop outlives it.
 #pragma once
 
 #include <cstdint>

@@ -321,6 +321,10 @@ bool ProducerSink::take_failure(const rd_kafka_message_t& message, SinkReport& r
                      std::string(topic_of(message))};
     return true;
   }
+  if (is_login_failure(message.err)) {
+    client_.lose_unless_fatal(kafka_error(message.err, "records were dropped with a connection"));
+    return false;
+  }
   if (purged || (client_.exactly_once() && ends_transactions(message.err))) {
     const char* const what = purged ? "records were dropped from the producer's queue"
                                     : "the Kafka transaction cannot go on";

@@ -124,6 +124,9 @@ TEST(Options, RoundTripThroughTheEffectiveText) {
     if (option.key() == "evict_holder_after_ms") {
       request.sets = {path + "=10000"};
     }
+    if (option.key() == "aws_region" || option.key() == "aws_profile") {
+      request.sets.push_back("pipelines.0.kafka.aws_iam=true");
+    }
     if (option.section() == "pipelines[].debezium") {
       request.sets.push_back("pipelines.0.route.router=debezium");
     }

@@ -4,6 +4,8 @@
 #include <array>
 #include <utility>
 
+#include "sinks/kafka/client/token_failure.h"
+
 namespace outrider {
 namespace {
 
@@ -69,9 +71,7 @@ constexpr KafkaErrorRow kTable[] = {
     {RD_KAFKA_RESP_ERR_SASL_AUTHENTICATION_FAILED, kConfiguration, kLogin},
     {RD_KAFKA_RESP_ERR_UNSUPPORTED_SASL_MECHANISM, kConfiguration, kLogin},
     {RD_KAFKA_RESP_ERR_ILLEGAL_SASL_STATE, kConfiguration, kLogin},
-    {RD_KAFKA_RESP_ERR__AUTHENTICATION, kConfiguration, kLogin},
     {RD_KAFKA_RESP_ERR_SECURITY_DISABLED, kConfiguration, kLogin},
-    {RD_KAFKA_RESP_ERR__SSL, kConfiguration, kTls},
     {RD_KAFKA_RESP_ERR_UNSUPPORTED_VERSION, kConfiguration, kVersion},
     {RD_KAFKA_RESP_ERR__UNSUPPORTED_FEATURE, kConfiguration, kVersion},
     {RD_KAFKA_RESP_ERR_UNSUPPORTED_FOR_MESSAGE_FORMAT, kConfiguration, kFormat},
@@ -93,6 +93,10 @@ constexpr KafkaErrorRow kTable[] = {
     // Another producer with our transactional id, so another relay of our slot.
     {RD_KAFKA_RESP_ERR__FENCED, ErrorKind::fatal, kFenced},
     {RD_KAFKA_RESP_ERR_PRODUCER_FENCED, ErrorKind::fatal, kFenced},
+
+    // Of a request; see is_login_failure().
+    {RD_KAFKA_RESP_ERR__AUTHENTICATION, kTransient, kLogin},
+    {RD_KAFKA_RESP_ERR__SSL, kTransient, kTls},
 
     // Fewer brokers than replicas: true for a moment while a cluster starts.
     {RD_KAFKA_RESP_ERR_INVALID_REPLICATION_FACTOR, kTransient,
@@ -160,6 +164,28 @@ bool handshake_cut(std::string_view text) {
   return std::ranges::any_of(kCuts, [text](auto cut) { return text.find(cut) != text.npos; });
 }
 
+/// What the broker's words say beyond a wrong password.
+std::string login_hint(std::string_view text) {
+  const auto has = [text](std::string_view part) { return text.find(part) != text.npos; };
+  const auto too_old = [](const char* first, const char* mechanism) {
+    return std::string(kLogin) + "; besides, librdkafka before " + first +
+           " cannot log in to Kafka 4 by " + mechanism + " at all, and this is " +
+           rd_kafka_version_str() + ": use a release of outrider, which carries a current one";
+  };
+  // It repeats the client's nonce (its pull request 4895), and Kafka 4 looks.
+  if (has("mechanism SCRAM") && rd_kafka_version() < 0x02060100) return too_old("2.6.1", "SCRAM");
+  // It takes a request that Kafka 4 has dropped for the sign of GSSAPI.
+  if (has("GSSAPI authentication not supported") && rd_kafka_version() < 0x020b0000) {
+    return too_old("2.11.0", "Kerberos");
+  }
+  if (has("invalid_token") || has("insufficient_scope")) {
+    return "check the token's issuer, audience and scope against the brokers' settings, and that "
+           "its source answers: an expired token is refused too";
+  }
+  if (has("]: Access denied")) return "allow the relay's AWS identity kafka-cluster:Connect";
+  return kLogin;
+}
+
 }  // namespace
 
 rd_kafka_resp_err_t connection_error_code(rd_kafka_resp_err_t code, std::string_view text) {
@@ -171,12 +197,20 @@ rd_kafka_resp_err_t connection_error_code(rd_kafka_resp_err_t code, std::string_
   return handshake && handshake_cut(text) ? RD_KAFKA_RESP_ERR__TRANSPORT : code;
 }
 
+Error connection_error(rd_kafka_resp_err_t code, std::string_view text) {
+  if (std::optional<Error> no_token = unpack_token_failure(text)) return std::move(*no_token);
+  code = connection_error_code(code, text);
+  Error error = kafka_error(code, {});
+  error.message = text;
+  if (is_login_failure(code)) error.kind = ErrorKind::configuration;
+  if (error.hint == kLogin) error.hint = login_hint(text);
+  return error;
+}
+
 void note_connection_error(rd_kafka_event_t* event, std::optional<Error>& last) {
   const rd_kafka_resp_err_t code = rd_kafka_event_error(event);
   if (code == RD_KAFKA_RESP_ERR__ALL_BROKERS_DOWN) return;
-  const std::string text = rd_kafka_event_error_string(event);
-  last = kafka_error(connection_error_code(code, text), {});
-  last->message = text;
+  last = connection_error(code, rd_kafka_event_error_string(event));
 }
 
 std::span<const KafkaErrorRow> kafka_error_table() { return kTable; }
@@ -209,6 +243,10 @@ Rejection to_rejection(Error error) {
     reason = RejectReason::not_authorised;
   }
   return Rejection{std::move(error), reason};
+}
+
+bool is_login_failure(rd_kafka_resp_err_t code) {
+  return code == RD_KAFKA_RESP_ERR__AUTHENTICATION || code == RD_KAFKA_RESP_ERR__SSL;
 }
 
 bool is_purge(rd_kafka_resp_err_t code) {

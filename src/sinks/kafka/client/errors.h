@@ -35,6 +35,9 @@ Error kafka_error(rd_kafka_resp_err_t code, const std::string& what);
 /// or login error, and a refused certificate a lost connection.
 rd_kafka_resp_err_t connection_error_code(rd_kafka_resp_err_t code, std::string_view text);
 
+/// What an error event about a connection or its login means; the message is its cause alone.
+Error connection_error(rd_kafka_resp_err_t code, std::string_view text);
+
 /// Keeps an error event in `last`, unless it only repeats that no broker is connected.
 void note_connection_error(rd_kafka_event_t* event, std::optional<Error>& last);
 
@@ -44,6 +47,11 @@ inline std::string quoted_topic(std::string_view name) {
 
 /// The error as the core takes it: with the reason that its code stands for.
 Rejection to_rejection(Error error);
+
+/// A connection was refused its login. A request that fails by it, as one does that waits behind
+/// the renewal of a login, says nothing about its record or topic: only connection_error() calls it
+/// a wrong setting.
+bool is_login_failure(rd_kafka_resp_err_t code);
 
 /// The record left the client because another one failed or a purge was asked for: never a cause.
 bool is_purge(rd_kafka_resp_err_t code);

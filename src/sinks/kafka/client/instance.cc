@@ -11,6 +11,7 @@
 #include <string>
 #include <utility>
 
+#include "outrider/loop/detached.h"
 #include "sinks/kafka/client/client_conf.h"
 
 namespace outrider {
@@ -19,19 +20,28 @@ namespace {
 constexpr std::uint64_t kWakeToken = 1;  // What an eventfd wants to be written.
 constexpr int kPurgeAll =
     RD_KAFKA_PURGE_F_QUEUE | RD_KAFKA_PURGE_F_INFLIGHT | RD_KAFKA_PURGE_F_NON_BLOCKING;
+/// For the end of a client whose token may be on its way, which can take a minute.
+constexpr std::chrono::milliseconds kDestroyWait{100};
+
+// The library ignores sasl.* under a protocol without SASL.
+bool logs_in_by_token(const rd_kafka_conf_t* conf) {
+  return get_property(conf, "security.protocol").starts_with("sasl_") &&
+         get_property(conf, "sasl.mechanisms") == "OAUTHBEARER";
+}
 
 }  // namespace
 
 Result<std::unique_ptr<ClientInstance>> ClientInstance::create(EventLoop* loop, ConfHandle conf,
                                                                const OauthSource& oauth,
                                                                rd_kafka_type_t type) {
-  const int tokens = oauth.read ? RD_KAFKA_EVENT_OAUTHBEARER_TOKEN_REFRESH : 0;
   rd_kafka_conf_set_events(conf.get(), RD_KAFKA_EVENT_DR | RD_KAFKA_EVENT_ERROR |
                                            RD_KAFKA_EVENT_LOG | RD_KAFKA_EVENT_STATS |
-                                           RD_KAFKA_EVENT_FETCH | tokens);
-  // Where the library fetches tokens itself (OIDC) that is done on a thread of its own.
-  const bool fetches = get_property(conf.get(), "sasl.oauthbearer.method") == "oidc";
+                                           RD_KAFKA_EVENT_FETCH);
+  std::optional<OidcFailures> oidc = OidcFailures::of(conf.get());
+  const bool fetches = (oauth.read || oidc) && logs_in_by_token(conf.get());
+  auto source = fetches ? std::make_shared<OauthSource>(oauth) : nullptr;
   if (fetches) rd_kafka_conf_enable_sasl_queue(conf.get(), 1);
+  if (fetches && oauth.read) set_oauth_source(conf.get(), source.get());
   const int wake_fd = eventfd(0, EFD_NONBLOCK | EFD_CLOEXEC);
   if (wake_fd < 0) {
     return fail(ErrorKind::transient, std::string("cannot create an eventfd: ") + strerror(errno),
@@ -59,11 +69,13 @@ Result<std::unique_ptr<ClientInstance>> ClientInstance::create(EventLoop* loop, 
     }
   }
   return std::unique_ptr<ClientInstance>(
-      new ClientInstance(loop, wake_fd, std::move(client), oauth));
+      new ClientInstance(loop, wake_fd, std::move(client), std::move(source), std::move(oidc)));
 }
 
-ClientInstance::ClientInstance(EventLoop* loop, int wake_fd, KafkaHandle client, OauthSource oauth)
+ClientInstance::ClientInstance(EventLoop* loop, int wake_fd, KafkaHandle client,
+                               std::shared_ptr<OauthSource> oauth, std::optional<OidcFailures> oidc)
     : oauth_(std::move(oauth)),
+      oidc_(std::move(oidc)),
       wake_fd_(wake_fd),
       client_(std::move(client)),
       queue_(rd_kafka_queue_get_main(client_.get())),
@@ -79,6 +91,10 @@ ClientInstance::~ClientInstance() {
   // A consumer has nothing to purge and says so.
   static_cast<void>(rd_kafka_purge(client_.get(), kPurgeAll));
   queue_.reset();
+  if (oauth_ != nullptr) {
+    run_detached([client = client_.release(), source = oauth_] { destroy_kafka_client(client); },
+                 kDestroyWait);
+  }
   client_.reset();
   close(wake_fd_);
 }
@@ -108,16 +124,12 @@ void ClientInstance::wait(MonoTime until) {
   static_cast<void>(::poll(&wake, 1, static_cast<int>(std::max<std::int64_t>(left.count(), 0))));
 }
 
-EventHandle ClientInstance::poll() {
-  for (;;) {
-    EventHandle event(rd_kafka_queue_poll(queue_.get(), 0));
-    if (event == nullptr ||
-        rd_kafka_event_type(event.get()) != RD_KAFKA_EVENT_OAUTHBEARER_TOKEN_REFRESH) {
-      return event;
-    }
-    // A failure comes back as an error event.
-    static_cast<void>(give_oauth_token(client_.get(), oauth_));
+EventHandle ClientInstance::poll(int timeout_ms) {
+  EventHandle event(rd_kafka_queue_poll(queue_.get(), timeout_ms));
+  while (event != nullptr && oidc_ && oidc_->take(client_.get(), event.get())) {
+    event.reset(rd_kafka_queue_poll(queue_.get(), 0));
   }
+  return event;
 }
 
 }  // namespace outrider

@@ -4,16 +4,19 @@
 // handles and events of it must be gone before it goes. Its destruction joins librdkafka's threads:
 // 0.1 to 31 ms measured with brokers up, frozen and refusing connections; a thread caught in a name
 // look-up ends when the resolver gives up (name brokers by address, or keep its timeout short).
+// One that is caught fetching a token is left to end in the background.
 // Thread: loop. Errors: create() only; transient when threads or descriptors are short.
 #pragma once
 
 #include <cstdint>
 #include <memory>
+#include <optional>
 
 #include "outrider/base/result.h"
 #include "outrider/loop/event_loop.h"
 #include "sinks/kafka/client/handles.h"
 #include "sinks/kafka/client/oauth_token.h"
+#include "sinks/kafka/client/token_failure.h"
 
 namespace outrider {
 
@@ -41,14 +44,15 @@ class ClientInstance {
   /// While off, events do not end the loop's wait, and take_wake() is always true.
   void set_waking(bool on);
 
-  /// The next event, without waiting; null if there is none. A client that asks for a token gets
-  /// it here.
-  EventHandle poll();
+  /// The next event; null if none comes within the timeout.
+  EventHandle poll(int timeout_ms = 0);
 
  private:
-  ClientInstance(EventLoop* loop, int wake_fd, KafkaHandle client, OauthSource oauth);
+  ClientInstance(EventLoop* loop, int wake_fd, KafkaHandle client,
+                 std::shared_ptr<OauthSource> oauth, std::optional<OidcFailures> oidc);
 
-  const OauthSource oauth_;
+  const std::shared_ptr<OauthSource> oauth_;  ///< Null without a login by token.
+  std::optional<OidcFailures> oidc_;
   int wake_fd_;
   KafkaHandle client_;
   QueueHandle queue_;

@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "sinks/kafka/client/errors.h"
+#include "sinks/kafka/client/token_failure.h"
 
 namespace outrider {
 namespace {
@@ -18,11 +19,9 @@ constexpr milliseconds kOutageGrace{1'000};
 /// The first questions to a broker wait for a sign of life, so it is looked for soon, then rarer.
 constexpr milliseconds kFirstLook{10};
 constexpr milliseconds kLookInterval{1'000};
-/// librdkafka before 2.6.1 repeats the client's nonce (its pull request 4895), and Kafka 4 looks.
-constexpr int kScramFixed = 0x02060100;
-constexpr char kScramHint[] =
-    "; besides, librdkafka before 2.6.1 cannot log in to Kafka 4 by SCRAM at all: there use PLAIN "
-    "over TLS or a client certificate";
+/// While a token's source is down it is reported at least this often, the library's retries
+/// included.
+constexpr milliseconds kTokenOutageMemory{90'000};
 constexpr int kSyslogError = 3;
 constexpr int kSyslogWarning = 4;
 constexpr int kSyslogInfo = 6;
@@ -47,6 +46,8 @@ void LinkWatch::reset(MonoTime now) {
   outage_.reset();
   outage_told_ = false;
   login_.reset();
+  token_outage_.reset();
+  waits_for_token_ = false;
   last_failure_.clear();
   answered_ = false;
   look_soon(now);
@@ -57,13 +58,12 @@ void LinkWatch::take_client_error(rd_kafka_event_t* event, MonoTime now) {
 }
 
 void LinkWatch::take_client_error(rd_kafka_resp_err_t code, const std::string& text, MonoTime now) {
-  code = connection_error_code(code, text);
-  if (code != RD_KAFKA_RESP_ERR__ALL_BROKERS_DOWN) last_failure_ = text;
-  Error error = kafka_error(code, "no connection to Kafka");
-  if (text.find("mechanism SCRAM") != text.npos && rd_kafka_version() < kScramFixed) {
-    error.hint += kScramHint;
+  Error error = connection_error(code, text);
+  if (code != RD_KAFKA_RESP_ERR__ALL_BROKERS_DOWN) {
+    if (take_token_outage(error, now)) return;
+    last_failure_ = error.message;
   }
-  error.message = "no connection to Kafka: " + text;
+  error.message = "no connection to Kafka: " + error.message;
   if (error.kind == ErrorKind::configuration) {
     // The latest cause: a handshake that a restart cut short must not hide a refused password.
     login_ = Complaint{error, login_ ? login_->since : now};
@@ -78,6 +78,31 @@ void LinkWatch::take_client_error(rd_kafka_resp_err_t code, const std::string& t
   }
   if (code == RD_KAFKA_RESP_ERR__ALL_BROKERS_DOWN) return;  // Told if it lasts: drive().
   warn(error.code, outrider::describe(error), now);
+}
+
+// While the source of tokens is down the old token serves. Once that has expired the brokers refuse
+// it, which is part of the outage and no wrong setting.
+bool LinkWatch::take_token_outage(const Error& error, MonoTime now) {
+  if (error.code == kNoTokenCode && error.kind == ErrorKind::transient) {
+    token_outage_ = Complaint{error, now};
+    warn(error.code, outrider::describe(error), now);
+    if (answered_ && !login_ && !outage_) return true;
+  } else if (!answered_ || error.code == kNoTokenCode) {
+    token_outage_.reset();  // No broker is tried without a token.
+    waits_for_token_ = false;
+    return false;
+  } else if (error.code != rd_kafka_err2name(RD_KAFKA_RESP_ERR__AUTHENTICATION) || !token_outage_ ||
+             now - token_outage_->since > kTokenOutageMemory) {
+    waits_for_token_ = waits_for_token_ && error.kind == ErrorKind::transient;
+    return false;
+  }
+  waits_for_token_ = true;
+  login_.reset();
+  if (!outage_) {
+    outage_ = Complaint{token_outage_->error, now};
+    look_soon(now);
+  }
+  return true;
 }
 
 void LinkWatch::warn(const std::string& key, const std::string& line, MonoTime now) {
@@ -109,6 +134,7 @@ void LinkWatch::take_log_line(rd_kafka_event_t* event, MonoTime now) {
 
 void LinkWatch::note_life() {
   answered_ = ever_answered_ = true;
+  waits_for_token_ = false;
   login_.reset();
   if (!outage_) return;
   if (outage_told_) log_(LogLevel::info, "Kafka answers again");
@@ -127,7 +153,7 @@ void LinkWatch::drive(rd_kafka_t* client, MonoTime now) {
   if (outage_told_ || !in_outage(now)) return;
   if (const auto held_back = limiter_.pass(outage_->error.code, now)) {
     outage_told_ = true;
-    Error told = outage_->error;
+    Error told = waits_for_token_ ? token_outage_->error : outage_->error;
     told.message = outage_text();
     log_(LogLevel::warn, outrider::describe(told) + suppressed(*held_back));
   }
@@ -174,6 +200,7 @@ std::string LinkWatch::trouble(MonoTime now) const {
 }
 
 std::string LinkWatch::outage_text() const {
+  if (waits_for_token_) return "no connection to Kafka: " + token_outage_->error.message;
   const bool says_why =
       outage_->error.code != rd_kafka_err2name(RD_KAFKA_RESP_ERR__ALL_BROKERS_DOWN);
   return outage_->error.message +

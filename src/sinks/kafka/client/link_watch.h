@@ -57,6 +57,8 @@ class LinkWatch {
     MonoTime since;
   };
 
+  /// True if the error belongs to an outage of the token's source.
+  bool take_token_outage(const Error& error, MonoTime now);
   bool in_outage(MonoTime now) const;
   std::string outage_text() const;
   void look(rd_kafka_t* client, MonoTime now);
@@ -72,7 +74,9 @@ class LinkWatch {
   std::optional<Complaint> outage_;
   bool outage_told_ = false;
   std::optional<Complaint> login_;
-  std::string last_failure_;  ///< In the client's words, of any broker.
+  std::optional<Complaint> token_outage_;  ///< Its latest report.
+  bool waits_for_token_ = false;           ///< `token_outage_` is the cause of `outage_`.
+  std::string last_failure_;               ///< In the client's words, of any broker.
 };
 
 }  // namespace outrider

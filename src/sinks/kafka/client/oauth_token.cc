@@ -1,5 +1,7 @@
 #include "sinks/kafka/client/oauth_token.h"
 
+#include <unistd.h>
+
 #include <array>
 #include <utility>
 #include <vector>
@@ -7,11 +9,13 @@
 #include "outrider/base/base64.h"
 #include "outrider/base/json.h"
 #include "outrider/base/parse_number.h"
+#include "sinks/kafka/client/token_failure.h"
 
 namespace outrider {
 namespace {
 
 constexpr char kSomeone[] = "outrider";
+constexpr useconds_t kTokenPollUs = 10'000;
 constexpr char kHint[] = "see what writes kafka.oauth.token_file, and that the relay may read it";
 
 struct Claims final : JsonHandler {
@@ -46,9 +50,10 @@ std::int64_t wall_ms() {
       .count();
 }
 
-Result<> set_token(rd_kafka_t* client, const OauthSource& source) {
-  OUTRIDER_TRY(std::string text, source.read());
-  OUTRIDER_TRY(const OauthToken token, parse_oauth_token(std::move(text), wall_ms()));
+Result<bool> set_token(rd_kafka_t* client, const OauthSource& source) {
+  OUTRIDER_TRY(const std::optional<OauthToken> read, source.read(wall_ms()));
+  if (!read) return false;
+  const OauthToken& token = *read;
   std::vector<const char*> extensions;
   for (const auto& [name, value] : source.extensions) {
     extensions.push_back(name.c_str());
@@ -59,9 +64,15 @@ Result<> set_token(rd_kafka_t* client, const OauthSource& source) {
                                      token.principal.c_str(), extensions.data(), extensions.size(),
                                      why.data(), why.size()) != RD_KAFKA_RESP_ERR_NO_ERROR) {
     return fail(ErrorKind::configuration,
-                std::string("the token for OAUTHBEARER is not accepted: ") + why.data(), kHint);
+                std::string("the token for OAUTHBEARER is not accepted: ") + why.data(),
+                "check kafka.oauth.extensions and " + source.option);
   }
-  return {};
+  return true;
+}
+
+// On the client's background thread, which may wait.
+void renew_token(rd_kafka_t* client, const char* /*config*/, void* source) {
+  while (!give_oauth_token(client, *static_cast<const OauthSource*>(source))) usleep(kTokenPollUs);
 }
 
 }  // namespace
@@ -89,11 +100,15 @@ Result<OauthToken> parse_oauth_token(std::string text, std::int64_t now_ms) {
   return token;
 }
 
-std::optional<Error> give_oauth_token(rd_kafka_t* client, const OauthSource& source) {
-  const Result<> given = set_token(client, source);
-  if (given) return std::nullopt;
-  static_cast<void>(rd_kafka_oauthbearer_set_token_failure(client, given.error().message.c_str()));
-  return given.error();
+bool give_oauth_token(rd_kafka_t* client, const OauthSource& source) {
+  const Result<bool> given = set_token(client, source);
+  if (!given) report_token_failure(client, given.error());
+  return given.value_or(true);
+}
+
+void set_oauth_source(rd_kafka_conf_t* conf, OauthSource* source) {
+  rd_kafka_conf_set_opaque(conf, source);
+  rd_kafka_conf_set_oauthbearer_token_refresh_cb(conf, renew_token);
 }
 
 }  // namespace outrider

@@ -6,7 +6,9 @@
 #include <initializer_list>
 #include <string_view>
 
+#include "outrider/base/ca_certificates.h"
 #include "outrider/base/parse_number.h"
+#include "outrider/base/text.h"
 #include "sinks/kafka/client/client_conf.h"
 #include "sinks/kafka/record_size.h"
 
@@ -169,26 +171,26 @@ Result<> check_property(const std::string& name, const std::string& value) {
 // Where the token of a login by OAUTHBEARER is to come from; librdkafka's own way to fetch one
 // (OIDC) is there only if it was built with it (Debian 12's was not).
 Result<> check_oauth(const rd_kafka_conf_t* conf, const ProducerSettings& settings) {
-  const auto method = settings.properties.find("sasl.oauthbearer.method");
-  const bool oidc = method != settings.properties.end() && method->second == "oidc";
+  const bool oidc = uses_oidc(settings);
   if (oidc && get_property(conf, "builtin.features").find("oidc") == std::string::npos) {
-    return fail(ErrorKind::configuration,
-                std::string("kafka property \"sasl.oauthbearer.method\" cannot be \"oidc\": "
-                            "librdkafka ") +
-                    rd_kafka_version_str() + " of this machine was built without it",
-                "let somebody else fetch the token and name its file in kafka.oauth.token_file, or "
-                "run with a librdkafka that was built with OIDC");
+    return fail(
+        ErrorKind::configuration,
+        std::string("kafka property \"sasl.oauthbearer.method\" cannot be \"oidc\": "
+                    "librdkafka ") +
+            rd_kafka_version_str() + " of this machine was built without it",
+        "use a release of outrider, whose librdkafka has OIDC, or let somebody else fetch the "
+        "token and name its file in kafka.oauth.token_file");
   }
   if (uses_oauth(settings) && !oidc && !settings.oauth.read) {
     return fail(ErrorKind::configuration,
                 "kafka property \"sasl.mechanism\" is OAUTHBEARER, and there is no token",
-                "name the file with the token in kafka.oauth.token_file");
+                "set sasl.oauthbearer.method: oidc, kafka.aws_iam or kafka.oauth.token_file");
   }
   if (settings.oauth.read && (oidc || !uses_oauth(settings))) {
-    return fail(ErrorKind::configuration,
-                "kafka.oauth.token_file is set, and the login does not use it",
-                oidc ? "remove kafka.oauth.token_file or the property sasl.oauthbearer.method"
-                     : "set sasl.mechanism: OAUTHBEARER in kafka.properties");
+    return fail(
+        ErrorKind::configuration, settings.oauth.option + " is set, and the login does not use it",
+        oidc ? "remove " + settings.oauth.option + " or the property sasl.oauthbearer.method"
+             : "set sasl.mechanism: OAUTHBEARER in kafka.properties");
   }
   return {};
 }
@@ -225,6 +227,18 @@ Result<> check_servers(const ProducerSettings& settings) {
               "set kafka.bootstrap_servers to host:port of one or more brokers");
 }
 
+// libcurl, which fetches the token, ignores SSL_CERT_FILE, and the packages' has no CA file of its
+// own. librdkafka before 2.11 lacks the property, and then it is the distribution's libcurl.
+void set_token_endpoint_ca(rd_kafka_conf_t* conf, const ProducerSettings& settings) {
+  if (!uses_oidc(settings) || settings.properties.contains("https.ca.location") ||
+      settings.properties.contains("https.ca.pem")) {
+    return;
+  }
+  const CaCertificates certificates = default_ca_certificates();
+  const std::string& path = certificates.file.empty() ? certificates.directory : certificates.file;
+  if (!path.empty()) (void)set_property(conf, "https.ca.location", path);
+}
+
 // A record may not outlive its transaction. The gapless guarantee means nothing to a producer with
 // transactions: a refused batch makes the whole transaction one to be aborted.
 Result<> set_transactions(rd_kafka_conf_t* conf, const ProducerSettings& settings,
@@ -236,6 +250,11 @@ Result<> set_transactions(rd_kafka_conf_t* conf, const ProducerSettings& setting
 }
 
 }  // namespace
+
+bool uses_oidc(const ProducerSettings& settings) {
+  const auto method = settings.properties.find("sasl.oauthbearer.method");
+  return method != settings.properties.end() && to_lower(method->second) == "oidc";
+}
 
 Result<> set_property(rd_kafka_conf_t* conf, const std::string& name, const std::string& value) {
   std::array<char, 512> text{};
@@ -279,6 +298,7 @@ Result<ConfHandle> make_producer_conf(const ProducerSettings& settings,
     OUTRIDER_TRY(check_property(name, value));
     OUTRIDER_TRY(set_property(conf.get(), name, value));
   }
+  set_token_endpoint_ca(conf.get(), settings);
   for (const Setting& setting : kContract) {
     OUTRIDER_TRY(set_property(conf.get(), setting.name, setting.value));
   }
@@ -307,10 +327,12 @@ Result<ConfHandle> make_writer_conf(const ProducerSettings& settings) {
 Result<ConfHandle> make_reader_conf(const ProducerSettings& settings) {
   OUTRIDER_TRY(check_servers(settings));
   ConfHandle conf(rd_kafka_conf_new());
+  OUTRIDER_TRY(check_oauth(conf.get(), settings));
   OUTRIDER_TRY(set_property(conf.get(), "client.id", "outrider"));
   for (const auto& [name, value] : settings.properties) {
     OUTRIDER_TRY(set_property(conf.get(), name, value));
   }
+  set_token_endpoint_ca(conf.get(), settings);
   for (const Setting& setting : kReader) {
     OUTRIDER_TRY(set_property(conf.get(), setting.name, setting.value));
   }

@@ -27,6 +27,10 @@ struct ProducerSettings {
   std::int64_t login_patience_ms = 10'000;  ///< Refused logins for so long at start end the relay.
 };
 
+/// librdkafka fetches the tokens. It retries an endpoint that is busy or hangs for up to a minute
+/// before it tells.
+bool uses_oidc(const ProducerSettings& settings);
+
 /// No connection is made; files named in properties (keys, certificates) are not opened.
 Result<> check_producer_settings(const ProducerSettings& settings);
 

@@ -42,7 +42,10 @@ TEST(KafkaErrors, GrantsAndLoginsAreConfiguration) {
         RD_KAFKA_RESP_ERR_CLUSTER_AUTHORIZATION_FAILED, RD_KAFKA_RESP_ERR__AUTHENTICATION,
         RD_KAFKA_RESP_ERR__SSL, RD_KAFKA_RESP_ERR_UNSUPPORTED_VERSION,
         RD_KAFKA_RESP_ERR_SASL_AUTHENTICATION_FAILED}) {
-    EXPECT_EQ(kafka_error(code, "x").kind, ErrorKind::configuration) << rd_kafka_err2name(code);
+    EXPECT_EQ(connection_error(code, "x").kind, ErrorKind::configuration)
+        << rd_kafka_err2name(code);
+    EXPECT_EQ(kafka_error(code, "x").kind,
+              is_login_failure(code) ? ErrorKind::transient : ErrorKind::configuration);
   }
 }
 

@@ -107,7 +107,7 @@ TEST(ProducerConfig, OauthbearerNeedsATokenAndATokenNeedsOauthbearer) {
   ASSERT_FALSE(none);
   EXPECT_EQ(none.error().kind, ErrorKind::configuration);
   EXPECT_THAT(none.error().hint, HasSubstr("kafka.oauth.token_file"));
-  settings.oauth.read = [] { return Result<std::string>("token"); };
+  settings.oauth.read = [](std::int64_t) { return std::optional<OauthToken>(); };
   EXPECT_TRUE(check_producer_settings(settings));
   settings.properties = {{"sasl.mechanism", "PLAIN"}};
   EXPECT_THAT(check_producer_settings(settings).error().hint, HasSubstr("OAUTHBEARER"));
