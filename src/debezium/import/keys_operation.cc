@@ -2,6 +2,7 @@
 #include <algorithm>
 
 #include "debezium/import/connector_keys.h"
+#include "debezium/import/import_login.h"
 #include "outrider/base/parse_number.h"
 
 namespace outrider {
@@ -69,45 +70,6 @@ KeyVerdict take_queue_bytes(ImportDraft& draft, const std::string& value) {
   }
   draft.yaml.set_plain("limits.in_flight_bytes_max", value, "max.queue.size.in.bytes");
   return {kMapped, "limits.in_flight_bytes_max"};
-}
-
-/// The value of `name="…"` in a JAAS line; a backslash takes the next character.
-std::string jaas_option(const std::string& line, const std::string& name) {
-  std::size_t at = line.find(name + "=");
-  if (at == std::string::npos) {
-    return {};
-  }
-  at += name.size() + 1;
-  const bool quoted = at < line.size() && line[at] == '"';
-  std::string value;
-  for (at += quoted ? 1 : 0; at < line.size(); ++at) {
-    if (quoted ? line[at] == '"' : line[at] == ' ' || line[at] == ';') {
-      break;
-    }
-    at += line[at] == '\\' && at + 1 < line.size() ? 1 : 0;
-    value += line[at];
-  }
-  return value;
-}
-
-KeyVerdict take_jaas(ImportDraft& draft, const std::string& value) {
-  const std::string user = jaas_option(value, "username");
-  const std::string password = jaas_option(value, "password");
-  if (user.empty() || password.empty()) {
-    return {kRejected,
-            "has no username and password; for a token set kafka.oauth.token_file, for "
-            "Kerberos sasl.kerberos.keytab and sasl.kerberos.principal in "
-            "kafka.properties"};
-  }
-  const Result<NativeYaml::Secret> name = import_secret("kafka.username", user);
-  const Result<NativeYaml::Secret> secret = import_secret("kafka.password", password);
-  if (!name || !secret) {
-    return {kRejected, (name ? secret.error() : name.error()).message};
-  }
-  draft.yaml.set_entry("kafka.properties", "sasl.username", {name->raw, name->raw},
-                       "sasl.jaas.config");
-  draft.yaml.set_entry("kafka.properties", "sasl.password", *secret, "sasl.jaas.config");
-  return {kMapped, "sasl.username and sasl.password in kafka.properties"};
 }
 
 KeyVerdict take_store_type(ImportDraft& /*draft*/, const std::string& value) {
@@ -253,12 +215,32 @@ constexpr KeyRule kProducerKeys[] = {
     client_key("reconnect.backoff.max.ms"),
     client_key("connections.max.idle.ms"),
     client_key("security.protocol"),
-    client_key("sasl.mechanism"),
+    {.key = "sasl.mechanism",
+     .bin = kHonoured,
+     .note = "kafka.properties; AWS_MSK_IAM becomes kafka.aws_iam",
+     .form = kClient,
+     .take = take_sasl_mechanism},
     {.key = "sasl.jaas.config",
      .bin = kMapped,
-     .note = "sasl.username and sasl.password in kafka.properties",
+     .note = "the password or OIDC client in kafka.properties, or kafka.aws_iam and aws_profile",
      .form = kSecret,
      .take = take_jaas},
+    custom_key("sasl.login.callback.handler.class", kMapped,
+               "Kafka's and Strimzi's for OIDC, and AWS's for MSK; others are refused",
+               take_callback_handler),
+    custom_key("sasl.client.callback.handler.class", kMapped, "AWS's becomes kafka.aws_iam",
+               take_callback_handler),
+    custom_key("sasl.oauthbearer.token.endpoint.url", kHonoured,
+               "kafka.properties, with method oidc; a file: URL becomes kafka.oauth.token_file",
+               take_token_endpoint),
+    client_key("sasl.oauthbearer.client.credentials.client.id", "sasl.oauthbearer.client.id"),
+    {.key = "sasl.oauthbearer.client.credentials.client.secret",
+     .bin = kMapped,
+     .form = kClient,
+     .to = "sasl.oauthbearer.client.secret",
+     .hidden = true},
+    client_key("sasl.oauthbearer.scope"),
+    ignored_key("sasl.login.refresh.*", "a token is renewed after four fifths of its lifetime"),
     client_key("sasl.kerberos.service.name"),
     rejected_key("sasl.*", "is for a login in Java; see kafka.oauth for tokens"),
     client_key("ssl.truststore.location", "ssl.ca.location"),

@@ -1,0 +1,176 @@
+#include "debezium/import/import_login.h"
+
+#include <cstddef>
+#include <span>
+#include <string_view>
+
+#include "debezium/import/connector_keys.h"
+#include "outrider/base/text.h"
+
+namespace outrider {
+namespace {
+
+constexpr char kJaasKey[] = "sasl.jaas.config";
+
+struct JaasMapping {
+  const char* option;
+  const char* property;
+  const char* secret = nullptr;  ///< Hidden, behind a variable that is named after this.
+};
+
+constexpr JaasMapping kPasswordOptions[] = {
+    {"username", "sasl.username"},
+    {"password", "sasl.password", "kafka.password"},
+};
+
+// Of Apache Kafka's login handler, then of Strimzi's, whose oauth.scope ends in "scope" too.
+constexpr JaasMapping kOidcOptions[] = {
+    {"clientId", "sasl.oauthbearer.client.id"},
+    {"clientSecret", "sasl.oauthbearer.client.secret", "kafka.client.secret"},
+    {"scope", "sasl.oauthbearer.scope"},
+    {"oauth.client.id", "sasl.oauthbearer.client.id"},
+    {"oauth.client.secret", "sasl.oauthbearer.client.secret", "kafka.client.secret"},
+    {"oauth.token.endpoint.uri", "sasl.oauthbearer.token.endpoint.url"},
+};
+
+// Without these the relay would log in as somebody else, or not at all.
+constexpr const char* kUnsupportedOptions[] = {
+    "unsecuredLogin",         "oauth.access.token",   "oauth.refresh.token",
+    "oauth.client.assertion", "oauth.password.grant", "oauth.audience",
+};
+
+/// The value of `name="…"` in a JAAS line; a backslash takes the next character.
+std::string jaas_option(const std::string& line, const std::string& name) {
+  std::size_t at = line.find(name + "=");
+  if (at == std::string::npos) {
+    return {};
+  }
+  at += name.size() + 1;
+  const char quote = line[at] == '"' || line[at] == '\'' ? line[at] : '\0';
+  std::string value;
+  for (at += quote != '\0' ? 1 : 0; at < line.size(); ++at) {
+    if (quote != '\0' ? line[at] == quote : line[at] == ' ' || line[at] == ';') {
+      break;
+    }
+    at += line[at] == '\\' && at + 1 < line.size() ? 1 : 0;
+    value += line[at];
+  }
+  return value;
+}
+
+Result<> set_client_property(ImportDraft& draft, const JaasMapping& to, const std::string& value,
+                             const char* key) {
+  OUTRIDER_TRY(NativeYaml::Secret secret, import_secret(to.secret ? to.secret : key, value));
+  if (to.secret == nullptr) secret.shown = secret.raw;
+  draft.yaml.set_entry("kafka.properties", to.property, secret, key);
+  return {};
+}
+
+Result<> map_options(ImportDraft& draft, const std::string& line,
+                     std::span<const JaasMapping> mappings) {
+  for (const JaasMapping& mapping : mappings) {
+    const std::string value = jaas_option(line, mapping.option);
+    if (value.empty()) continue;
+    OUTRIDER_TRY(set_client_property(draft, mapping, value, kJaasKey));
+  }
+  return {};
+}
+
+KeyVerdict verdict_of(const Result<>& taken, KeyBin bin, const char* note) {
+  return taken ? KeyVerdict{bin, note} : KeyVerdict{kRejected, taken.error().message};
+}
+
+void use_oidc(ImportDraft& draft, const char* key) {
+  draft.yaml.set_entry("kafka.properties", "sasl.oauthbearer.method", {"oidc", "oidc"}, key);
+}
+
+KeyVerdict use_aws_iam(ImportDraft& draft, const char* key) {
+  draft.yaml.set_plain("kafka.aws_iam", "true", key);
+  return {kMapped, "kafka.aws_iam"};
+}
+
+KeyVerdict take_aws_options(ImportDraft& draft, const std::string& line) {
+  const std::string profile = jaas_option(line, "awsProfileName");
+  if (line.find("awsRoleArn") != std::string::npos || has_reference(profile)) {
+    return {kRejected,
+            "names a role, or a profile by a reference; write role_arn into an AWS profile, and "
+            "name that in awsProfileName"};
+  }
+  if (!profile.empty()) draft.yaml.set_text("kafka.aws_profile", profile, kJaasKey);
+  return use_aws_iam(draft, kJaasKey);
+}
+
+Result<> map_oidc_options(ImportDraft& draft, const std::string& line) {
+  constexpr std::string_view kExtension = "extension_";
+  OUTRIDER_TRY(map_options(draft, line, kOidcOptions));
+  if (line.find("oauth.token.endpoint.uri") != std::string::npos) use_oidc(draft, kJaasKey);
+  std::string extensions;
+  for (const std::string& word : list_items(replace_all(line, "\n", " "), ' ')) {
+    if (!word.starts_with(kExtension)) continue;
+    const std::string option = word.substr(0, word.find('='));
+    extensions += (extensions.empty() ? "" : ",") + option.substr(kExtension.size()) + "=" +
+                  jaas_option(word, option);
+  }
+  if (extensions.empty()) return {};
+  return set_client_property(draft, {"", "sasl.oauthbearer.extensions"}, extensions, kJaasKey);
+}
+
+}  // namespace
+
+KeyVerdict take_sasl_mechanism(ImportDraft& draft, const std::string& value) {
+  constexpr char kKey[] = "sasl.mechanism";
+  if (value == "AWS_MSK_IAM") return use_aws_iam(draft, kKey);
+  return verdict_of(set_client_property(draft, {"", kKey}, value, kKey), kHonoured, "");
+}
+
+KeyVerdict take_jaas(ImportDraft& draft, const std::string& value) {
+  const auto has = [&value](const char* part) { return value.find(part) != std::string::npos; };
+  if (!jaas_option(value, "username").empty() && !jaas_option(value, "password").empty() &&
+      !has("OAuthBearerLoginModule")) {
+    return verdict_of(map_options(draft, value, kPasswordOptions), kMapped,
+                      "sasl.username and sasl.password in kafka.properties");
+  }
+  if (has("IAMLoginModule") || has("awsProfileName") || has("awsRoleArn")) {
+    return take_aws_options(draft, value);
+  }
+  if (!has("OAuthBearerLoginModule")) {
+    return {kRejected,
+            "has no username and password; for a token set kafka.oauth.token_file, for Kerberos "
+            "sasl.kerberos.keytab and sasl.kerberos.principal in kafka.properties"};
+  }
+  for (const char* option : kUnsupportedOptions) {
+    if (has(option)) {
+      return {kRejected, std::string("has ") + option +
+                             "; only client credentials are taken over, for another token set "
+                             "kafka.oauth.token_file"};
+    }
+  }
+  return verdict_of(map_oidc_options(draft, value), kMapped,
+                    "sasl.oauthbearer.* in kafka.properties");
+}
+
+KeyVerdict take_callback_handler(ImportDraft& draft, const std::string& value) {
+  if (value.starts_with("software.amazon.msk.auth.iam.")) {
+    return use_aws_iam(draft, "sasl.*.callback.handler.class");
+  }
+  if ((value.starts_with("org.apache.kafka.") &&
+       value.ends_with(".OAuthBearerLoginCallbackHandler")) ||
+      value == "io.strimzi.kafka.oauth.client.JaasClientOauthLoginCallbackHandler") {
+    return {kMapped, "librdkafka fetches the tokens"};
+  }
+  return {kRejected, "is Java code; for its tokens set kafka.oauth.token_file"};
+}
+
+KeyVerdict take_token_endpoint(ImportDraft& draft, const std::string& value) {
+  constexpr char kKey[] = "sasl.oauthbearer.token.endpoint.url";
+  constexpr std::string_view kFile = "file:";
+  if (value.starts_with(kFile)) {
+    const std::size_t path = kFile.size() + (value.starts_with("file://") ? 2 : 0);
+    draft.yaml.set_text("kafka.oauth.token_file", value.substr(path), kKey);
+    return {kMapped, "kafka.oauth.token_file"};
+  }
+  use_oidc(draft, kKey);
+  return verdict_of(set_client_property(draft, {"", kKey}, value, kKey), kHonoured, "");
+}
+
+}  // namespace outrider

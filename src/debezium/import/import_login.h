@@ -1,0 +1,17 @@
+// The producer's SASL login in a connector's file: password, OIDC, or IAM for Amazon MSK.
+//
+// Each function is the rule of one key (connector_keys.h). Pure.
+#pragma once
+
+#include <string>
+
+#include "debezium/import/import_draft.h"
+
+namespace outrider {
+
+KeyVerdict take_sasl_mechanism(ImportDraft& draft, const std::string& value);
+KeyVerdict take_jaas(ImportDraft& draft, const std::string& value);
+KeyVerdict take_callback_handler(ImportDraft& draft, const std::string& value);
+KeyVerdict take_token_endpoint(ImportDraft& draft, const std::string& value);
+
+}  // namespace outrider
