@@ -12,6 +12,7 @@ import pytest
 
 sys.path.insert(0, os.path.dirname(os.path.abspath(__file__)))
 
+from support.aws_tools import no_identity  # noqa: E402
 from support.consumer import Consumer  # noqa: E402
 from support.kafka_broker import process_broker  # noqa: E402
 from support.postgres_cluster import PostgresCluster  # noqa: E402
@@ -25,8 +26,16 @@ _LONGEST = """test_cluster_audit test_security test_schema_changes test_faults_k
     test_verify prove_patroni prove_ordinary_operations""".split()
 
 
+def _keep_away_from_aws():
+    """No process of a test finds the machine's AWS identity or asks its metadata service."""
+    for name in [name for name in os.environ if name.startswith("AWS_")]:
+        del os.environ[name]
+    os.environ.update(no_identity())
+
+
 def pytest_configure():
     """Servers keep their data in memory where there is plenty, which spares the file system."""
+    _keep_away_from_aws()
     needed = 8 * 2**30
     memory = os.sysconf("SC_PHYS_PAGES") * os.sysconf("SC_PAGE_SIZE")
     if (os.access("/dev/shm", os.W_OK) and shutil.disk_usage("/dev/shm").free >= needed
