@@ -1,12 +1,19 @@
 #include "postgres/replication/message_encoding.h"
 
-#include <iconv.h>
-
 #include <algorithm>
+#include <cstddef>
 #include <cstdint>
 #include <utility>
 
 #include "outrider/base/utf8.h"
+
+// The C library's. Where GNU libiconv is installed, as in the conda-forge environment, <iconv.h>
+// leads to that one instead, which does not know all the names below.
+extern "C" {
+void* iconv_open(const char* to, const char* from);
+std::size_t iconv(void* converter, char** in, std::size_t* in_left, char** out, std::size_t* room);
+int iconv_close(void* converter);
+}
 
 namespace outrider {
 namespace {
@@ -32,7 +39,7 @@ MessageEncoding::MessageEncoding(std::string_view encoding, const OutboxConfig& 
   // Debezium takes the bytes of a message as they are.
   if (encoding == "UTF8" || route.router == RouterKind::debezium) return;
   prefixes_ = outbox.messages.prefixes;
-  iconv_t converter = iconv_open("UTF-8", iconv_name(encoding).c_str());
+  void* converter = iconv_open("UTF-8", iconv_name(encoding).c_str());
   if (reinterpret_cast<std::intptr_t>(converter) != -1) converter_.reset(converter);
 }
 
