@@ -8,6 +8,17 @@
 #include <malloc.h>
 #include <mimalloc.h>
 
+namespace {
+
+// mimalloc 3 keeps freed pages for a second, so each buffer that libpq outgrows on the way to a
+// huge row would still be resident at its peak. MIMALLOC_PURGE_DELAY takes precedence.
+[[gnu::constructor]] void shorten_purge_delay() {
+  constexpr long kPurgeDelayMs = 10;
+  mi_option_set_default(mi_option_purge_delay, kPurgeDelayMs);
+}
+
+}  // namespace
+
 extern "C" {
 
 void* malloc(std::size_t size) noexcept { return mi_malloc(size); }
