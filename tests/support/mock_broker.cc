@@ -90,6 +90,10 @@ MockBroker::MockBroker(int brokers) : client_(std::make_unique<Client>()) {
   client_->client = make_client(RD_KAFKA_PRODUCER, {{"client.id", "mock"}, {"log_level", "0"}});
   client_->cluster = rd_kafka_mock_cluster_new(client_->client, brokers);
   if (client_->cluster == nullptr) throw std::runtime_error("no mock cluster");
+  // From version 10 on a refusal names the leader, and the mock crashes if there is none.
+  constexpr std::int16_t kProduceVersionMax = 7;
+  require(rd_kafka_mock_set_apiversion(client_->cluster, kProduceRequest, 0, kProduceVersionMax),
+          "API version");
   bootstrap_servers_ = rd_kafka_mock_cluster_bootstraps(client_->cluster);
 }
 
