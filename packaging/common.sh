@@ -30,6 +30,8 @@ prepare() {
   quietly "$program" --version
   VERSION=$(sed -n '1s/^outrider //p' "$WORK/log")
   quietly "$ROOT/packaging/sbom.py" "$1" "$VERSION" "$WORK/bundle" "$program"
+  # CMake wants a build tool even where nothing is built, and the conda environment has no make.
+  if command -v ninja >/dev/null; then export CMAKE_GENERATOR=Ninja; fi
   quietly cmake -S "$ROOT/packaging" -B "$WORK/build" -DCMAKE_INSTALL_PREFIX=/usr \
     -DOUTRIDER_PROGRAM="$program" -DOUTRIDER_BUNDLE="$WORK/bundle" -DOUTRIDER_BUNDLE_KIND="$KIND"
 }

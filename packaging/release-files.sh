@@ -30,10 +30,11 @@ make_rpm() {
 # With the whole source, which docker/Dockerfile builds. Of a checkout only what git tracks, so that
 # nobody's local secrets are released.
 make_deployment_files() {
-  if [[ -e $ROOT/.git ]]; then
+  if [[ -e $ROOT/.git ]] && git -C "$ROOT" rev-parse 2>/dev/null; then
     git -C "$ROOT" ls-files -z | grep -zvxFf <(git -C "$ROOT" ls-files --deleted) >"$WORK/sources"
   else
-    (cd "$ROOT" && find . \( -path ./build -o -path ./VERSION -o -samefile "$OUTPUT" \
+    echo "release-files.sh: no git here, so outrider-deployment.tar.gz takes all of $ROOT" >&2
+    (cd "$ROOT" && find . \( -path ./build -o -path ./VERSION -o -samefile "$OUTPUT" -o -name .git \
       -o -name __pycache__ \) -prune -o ! -type d -printf '%P\0') | sort -z >"$WORK/sources"
   fi
   pack outrider-deployment.tar.gz -C "$ROOT" --null -T "$WORK/sources" -C "$WORK/build" VERSION
