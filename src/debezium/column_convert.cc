@@ -199,7 +199,7 @@ ConnectValue hstore(const ColumnKind& kind, std::string_view text) {
     ConnectMap map;
     for (const std::size_t at : order) {
       const auto& [key, mapped] = (*pairs)[at];
-      map.emplace_back(value(key), value_or_null(mapped));
+      map.push_back({value(key), value_or_null(mapped)});
     }
     return value(std::move(map));
   }

@@ -99,8 +99,10 @@ struct ConnectMoment {
 
 using ConnectList = std::vector<ConnectValue>;
 
+struct ConnectEntry;
+
 /// In the order in which Java's map would be walked.
-using ConnectMap = std::vector<std::pair<ConnectValue, ConnectValue>>;
+using ConnectMap = std::vector<ConnectEntry>;
 
 /// As many values as the schema has fields. A null stays a null here, also where the schema has a
 /// default for it; who reads the struct decides (Struct.get answers the default).
@@ -125,6 +127,14 @@ struct ConnectValue {
   }
 
   bool operator==(const ConnectValue& other) const;
+};
+
+/// Not a std::pair, whose definition asks about ConnectValue, and so about itself.
+struct ConnectEntry {
+  ConnectValue first;
+  ConnectValue second;
+
+  bool operator==(const ConnectEntry&) const = default;
 };
 
 }  // namespace outrider

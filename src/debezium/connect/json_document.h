@@ -40,15 +40,23 @@ struct JsonNode {
     object,
   };
 
+  struct Member;
+
   Kind kind = Kind::null;
   std::int64_t integer = 0;  ///< Also 1 for true.
   double real = 0;
   std::string text;
-  std::vector<JsonNode> items;                            ///< array
-  std::vector<std::pair<std::string, JsonNode>> members;  ///< object
-  std::vector<std::uint32_t> by_name;                     ///< Indexes of members, sorted by name.
+  std::vector<JsonNode> items;         ///< array
+  std::vector<Member> members;         ///< object
+  std::vector<std::uint32_t> by_name;  ///< Indexes of members, sorted by name.
 
   const JsonNode* find(std::string_view name) const;
+};
+
+/// Not a std::pair, whose definition asks about JsonNode, and so about itself.
+struct JsonNode::Member {
+  std::string first;
+  JsonNode second;
 };
 
 Result<JsonNode> read_json_document(std::string_view text);

@@ -128,7 +128,7 @@ inline ConnectValue value_of(const ConnectSchemaPtr& schema, const JsonNode& nod
     case ConnectType::map: {
       ConnectMap map;
       for (const auto& [key, value] : node.members) {
-        map.emplace_back(ConnectValue{key}, value_of(schema->value_schema, value));
+        map.push_back({ConnectValue{key}, value_of(schema->value_schema, value)});
       }
       return {std::move(map)};
     }
