@@ -26,6 +26,8 @@ namespace outrider {
 namespace {
 
 constexpr char kName[] = "outrider_init";
+constexpr char kSlotTakenHint[] =
+    "it belongs to another database of the server: choose another name (--slot)";
 
 /// Who may not do it is mostly the relay's own role, out of the configuration.
 Error with_administrator_hint(Error error, const InitFlags& flags) {
@@ -104,7 +106,7 @@ class StepRunner {
   Error explain(Error error, InitPart part) const {
     if (part == InitPart::slot && error.code == "42710") {
       error.kind = ErrorKind::configuration;
-      error.hint = "it belongs to another database of the server: choose another name (--slot)";
+      error.hint = kSlotTakenHint;
     } else if (part == InitPart::slot &&
                is_plugin_unavailable(error.code, error.message, Plugin::wal2json)) {
       error.kind = ErrorKind::configuration;
@@ -254,8 +256,13 @@ Result<Plugin> apply(SqlSession& session, const PipelineConfig& pipeline, InitOp
     if (!step.is_there && (part == InitPart::publication || part == InitPart::slot)) {
       OUTRIDER_TRY(check_wal_level(facts));
     }
-    if (!step.is_there && part == InitPart::slot && !usable && !facts.slot) {
-      return fail(usable.error());
+    if (step.is_there || part != InitPart::slot) continue;
+    if (!facts.slot) {
+      if (!usable) return fail(usable.error());
+    } else if (!facts.slot->database.empty() && facts.slot->database != facts.database) {
+      return fail(ErrorKind::configuration,
+                  "replication slot \"" + pipeline.source.slot + "\" already exists",
+                  kSlotTakenHint);
     }
   }
   StepRunner runner(session, facts, flags, steps.size());
@@ -455,6 +462,14 @@ Result<> prepare_all(const std::vector<InitTarget>& targets, const InitOptions& 
     print_next_steps(targets, flags, options);
   }
   std::fputs(advice.c_str(), stdout);
+  if (options.helpers.contains("messages") &&
+      !std::ranges::all_of(targets, needs_message_functions, &InitTarget::pipeline)) {
+    std::fflush(stdout);
+    std::fputs(
+        "outrider: warning: the events of outrider.emit_message() are skipped for good by a "
+        "pipeline without outbox.messages.prefixes: [outrider]\n",
+        stderr);
+  }
   return {};
 }
 
@@ -489,6 +504,9 @@ Result<> init_command(LoadRequest request, InitFlags flags) {
     // The variable may name the file that is yet to be written.
     std::erase_if(request.environment,
                   [](const auto& each) { return each.first.starts_with("OUTRIDER_CONFIG"); });
+    if (options.helpers.contains("messages")) {
+      request.sets.insert(request.sets.begin(), "pipelines.0.outbox.messages.prefixes=[outrider]");
+    }
     if (!flags.pipeline.empty()) {
       request.sets.push_back("pipelines.0.name=" + std::exchange(flags.pipeline, {}));
     }

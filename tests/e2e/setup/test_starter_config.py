@@ -103,3 +103,22 @@ def test_a_refusal_leaves_no_file(postgres, database, run_init, tmp_path, flags,
     refused = run_init("--dsn", postgres.dsn(database), "--apply", *WRITE, *flags, code=78)
     assert told in refused.stderr and "hunter2" not in refused.stderr
     assert not list(tmp_path.iterdir())
+
+
+def test_the_file_takes_the_messages_whose_function_is_installed(
+    postgres, database, run_init, tmp_path
+):
+    flags = ["--dsn", postgres.dsn(database), "--with", "messages"]
+    assert "skipped for good" in run_init(*flags).stderr
+    assert run_init(*flags, *WRITE).stderr == ""
+    assert "prefixes: [outrider]" in (tmp_path / "outrider.yaml").read_text().replace('"', "")
+
+
+def test_a_slot_of_another_database_is_refused_before_anything_is_made(
+    postgres, make_database, run_init, unique
+):
+    first, second = make_database("starter_first"), make_database("starter_second")
+    flags = ["--apply", "--role", "", "--slot", f"taken_{unique}"]
+    run_init("--dsn", postgres.dsn(first), *flags)
+    assert "another database" in run_init("--dsn", postgres.dsn(second), *flags, code=78).stderr
+    assert postgres.scalar("SELECT to_regclass('outbox')", dbname=second) is None
