@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "outrider/aws/tokens.h"
+#include "outrider/base/text.h"
 #include "outrider/config/secrets.h"
 
 namespace outrider {
@@ -50,9 +51,16 @@ Result<> add_kafka_login(const KafkaConfig& config, ProducerSettings& settings) 
   settings.oauth.option = "kafka.aws_iam";
   settings.oauth.read =
       MskSigner{servers.substr(0, servers.find(',')), config.aws_region, config.aws_profile};
-  settings.properties.try_emplace("security.protocol", "sasl_ssl");
-  if (!settings.properties.contains("sasl.mechanisms")) {
-    settings.properties.try_emplace("sasl.mechanism", "OAUTHBEARER");
+  auto& properties = settings.properties;
+  const char* const key =
+      properties.contains("sasl.mechanisms") ? "sasl.mechanisms" : "sasl.mechanism";
+  const std::string& mechanism = properties.try_emplace(key, "OAUTHBEARER").first->second;
+  const std::string& protocol =
+      properties.try_emplace("security.protocol", "sasl_ssl").first->second;
+  if (mechanism != "OAUTHBEARER" || !to_lower(protocol).starts_with("sasl_")) {
+    return fail(ErrorKind::configuration,
+                "kafka.aws_iam would not be used with this security.protocol and sasl.mechanism",
+                "remove both from kafka.properties: they default to sasl_ssl and OAUTHBEARER");
   }
   return require_aws_library(settings.oauth.option);
 }

@@ -52,6 +52,15 @@ def test_a_region_without_iam_is_refused():
     assert done.returncode == EXIT_CONFIGURATION and "without kafka.aws_iam" in done.stderr
 
 
+@pytest.mark.parametrize(
+    "properties", [{"security.protocol": "plaintext"}, {"sasl.mechanism": "AWS_MSK_IAM"}]
+)
+def test_properties_that_would_skip_the_iam_login_are_refused(properties):
+    kafka = {"bootstrap_servers": "127.0.0.1:1", "aws_iam": True, "properties": properties}
+    done = checked(kafka=kafka)
+    assert done.returncode == EXIT_CONFIGURATION and "aws_iam would not be used" in done.stderr
+
+
 @pytest.fixture(scope="module")
 def gates(_victim_postgres):
     _victim_postgres.start()
