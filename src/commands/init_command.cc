@@ -260,6 +260,7 @@ Result<Plugin> apply(SqlSession& session, const PipelineConfig& pipeline, InitOp
     if (!facts.slot) {
       if (!usable) return fail(usable.error());
     } else if (!facts.slot->database.empty() && facts.slot->database != facts.database) {
+      std::printf("%s ... failed\n", step.statement.purpose.c_str());
       return fail(ErrorKind::configuration,
                   "replication slot \"" + pipeline.source.slot + "\" already exists",
                   kSlotTakenHint);
