@@ -2,7 +2,8 @@
 
 Makes the root with debootstrap in a throw-away directory (so it needs root rights and the package
 mirror of this machine), clones the repository into it, and runs the demo twice and ./dev test once.
-Without them, and in the short form, only this machine's second run of the demo is measured.
+Without them only this machine's second run of the demo is measured. The short form does that too,
+but without the time limits, since it shares the machine with other tests.
 OUTRIDER_CLEAN_ROOT_BASE may name a directory with a root made before, which is copied instead;
 OUTRIDER_CLEAN_ROOT_DEMO_ONLY=1 leaves ./dev test out.
 """
@@ -26,7 +27,8 @@ def prove(short):
     if short or not clean_root.possible():
         if not short:
             say("no clean root without root rights and debootstrap: measuring this machine only")
-        _timed("second run here", [os.path.join(ROOT, "dev"), "demo"], SECOND_RUN_S_MAX,
+        _timed("second run here", [os.path.join(ROOT, "dev"), "demo"],
+               None if short else SECOND_RUN_S_MAX,
                warm_up="OUTRIDER_BIN" not in os.environ)  # Else nothing is built.
         return
     root = _make_root()
@@ -72,5 +74,7 @@ def _timed(title, command, limit_s, warm_up=False):
     # On a machine that others use too, the time alone says little.
     say(f"{title}: {took:.1f} s (CPU {_cpu_s() - cpu_before:.0f} s, {os.cpu_count()} cores, load "
         f"{os.getloadavg()[0]:.1f}), first line after {first_line:.2f} s; last line: {tail[-1]}")
+    if limit_s is None:
+        return
     assert first_line <= FIRST_LINE_S_MAX, f"{title}: first line after {first_line:.2f} s"
     assert took <= limit_s, f"{title}: {took:.0f} s, at most {limit_s}"
