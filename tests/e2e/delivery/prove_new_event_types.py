@@ -1,10 +1,9 @@
 """The README's steps on three brokers, with 20 new event types under load: Kafka holds every event.
 
 No fault is injected. A new topic is enough: its leader may refuse the first batch while it still
-opens the partition. The configuration is the README's own text with local addresses.
+opens the partition. The configuration is the one that `init` writes, as in the README.
 """
 
-import re
 import subprocess
 import time
 from pathlib import Path
@@ -14,7 +13,7 @@ from support.audit import by_event_type
 from support.kafka_cluster import KafkaCluster
 from support.postgres_cluster import PostgresCluster
 from support.proofs import Progress, audit_topics, say, stop_cleanly, wait_caught_up
-from support.relay import ROOT, Relay, binary, environment
+from support.relay import Relay, binary, environment
 
 RATE = 300
 SECRET = {"RELAY_PASSWORD": "only-for-this-proof"}
@@ -27,9 +26,14 @@ def prove(short):
         KafkaCluster() as kafka,
         Relay(env=SECRET) as relay,
     ):
-        _outrider("init", "--dsn", cluster.dsn(), "--apply")
+        starter = Path(relay.config_path).with_name("starter.yaml")
+        _outrider(
+            *("init", "--dsn", cluster.dsn(), "--with", "emit", "--apply"),
+            *("--write-config", starter, "--bootstrap-servers", kafka.bootstrap_servers),
+            *("--set", f"http.listen=127.0.0.1:{relay.http_port}"),
+        )
         cluster.query("ALTER ROLE outrider_relay PASSWORD %(RELAY_PASSWORD)s", SECRET)
-        Path(relay.config_path).write_text(_configuration(cluster, kafka, relay))
+        starter.replace(relay.config_path)
         _outrider("doctor", "-c", relay.config_path)
         relay.start(timeout_s=120)
         _write(cluster, event_types, seconds_per_type=0.5 if short else 3)
@@ -56,18 +60,6 @@ def _outrider(*arguments):
     )
     assert done.returncode == 0, f"outrider {arguments[0]}:\n{done.stdout}{done.stderr}"
     say(f"outrider {arguments[0]}: exit code 0")
-
-
-def _configuration(cluster, kafka, relay):
-    readme = Path(ROOT, "README.md").read_text()
-    text = re.search(r"<<'YAML'.*?\n(.*?)^YAML$", readme, re.S | re.M).group(1)
-    for example, local in (
-        ("db.internal/shop", f"{cluster.host}:{cluster.port}/postgres"),
-        ("kafka.internal:9092", kafka.bootstrap_servers),
-    ):
-        assert example in text, f"the README's configuration no longer names {example}"
-        text = text.replace(example, local)
-    return text + f"http:\n  listen: 127.0.0.1:{relay.http_port}\n"
 
 
 def _write(cluster, event_types, seconds_per_type):
