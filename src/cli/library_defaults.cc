@@ -18,7 +18,7 @@ void set_default_variable(const char* name, const std::string& value) {
 
 // Where the distributions' own libpq reads pg_service.conf. The packaged one reads it in /etc.
 std::string service_file_directory() {
-  for (const std::string directory : {"/etc/postgresql-common", "/etc/sysconfig/pgsql"}) {
+  for (std::string directory : {"/etc/postgresql-common", "/etc/sysconfig/pgsql"}) {
     if (::access((directory + "/pg_service.conf").c_str(), F_OK) == 0) return directory;
   }
   return "";
