@@ -1,6 +1,6 @@
 // PartitionQueues over a bare client and the mock cluster, with a clock that the test moves.
 
-#include "sinks/kafka/partition_queues.h"
+#include "sinks/kafka/batches/partition_queues.h"
 
 #include <gmock/gmock.h>
 

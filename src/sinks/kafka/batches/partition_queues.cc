@@ -1,4 +1,4 @@
-#include "sinks/kafka/partition_queues.h"
+#include "sinks/kafka/batches/partition_queues.h"
 
 #include <algorithm>
 #include <chrono>
