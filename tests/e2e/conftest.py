@@ -7,6 +7,7 @@ import pytest
 from support.browser import Browser
 from support.kafka_admin import KafkaError
 from support.kafka_broker import KafkaBroker
+from support.open_transactions import abort_open_transactions
 from support.postgres_cluster import PostgresCluster
 from support.rig import Rig
 
@@ -47,6 +48,7 @@ def victim_kafka(_victim_kafka):
     _victim_kafka.start()
     yield _victim_kafka
     _victim_kafka.thaw() if _victim_kafka.running() else _victim_kafka.start()
+    abort_open_transactions(_victim_kafka)  # The next tests share the position topic.
     # Each topic makes every metadata request dearer, and the recovery after a kill.
     with contextlib.suppress(KafkaError):
         if len(_victim_kafka.topics()) > 20:

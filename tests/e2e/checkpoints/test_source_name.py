@@ -8,6 +8,7 @@ import pytest
 from support import released
 from support.consumer import Consumer
 from support.field_faults import EXACTLY_ONCE, GUARANTEES, arrive, relayed
+from support.open_transactions import abort_open_transactions
 from support.positions import doctor_checks, run_command, save_slot, wait_slot_free
 from support.postgres_cluster import PostgresCluster
 from support.relay import EXIT_CONFIGURATION, EXIT_FATAL, EXIT_OK, Relay
@@ -90,6 +91,7 @@ def test_the_position_of_a_killed_relay_is_forgotten_by_force(rig, twin):
     r.insert("1")
     r.wait_confirmed()
     r.relay.kill()
+    abort_open_transactions(r.kafka)  # Or the next start waits for its timeout.
     moved = twin(r)
     assert refuses_to_forget(moved)
     assert run_command(moved, "forget-position", "--force").returncode == EXIT_OK
