@@ -12,10 +12,12 @@ outrider_file_local(probe kNsPerSecond)
 add_executable(producer_limit producer_limit.cc)
 target_link_libraries(producer_limit PRIVATE PkgConfig::bench_kafka)
 target_compile_options(producer_limit PRIVATE -Wno-old-style-cast)  # librdkafka's macros.
-foreach(program paced_reader probe producer_limit)
+target_include_directories(producer_limit PRIVATE ${CMAKE_CURRENT_SOURCE_DIR}/..)
+add_executable(delay_line delay_line.cc)
+foreach(program paced_reader probe producer_limit delay_line)
   outrider_optimise(${program} -O2)
 endforeach()
-add_custom_target(bench_programs DEPENDS paced_reader probe producer_limit)
+add_custom_target(bench_programs DEPENDS paced_reader probe producer_limit delay_line)
 
 # Micro-benchmarks of the hot path, where Google Benchmark is installed.
 find_package(benchmark QUIET)

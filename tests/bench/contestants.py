@@ -5,7 +5,11 @@ the foreground until it is stopped), `stop` (with $BENCH_PID). What it has to do
 environment, see Stage.environment. Each of its lines `#: NAME KIND KEY=VALUE…` is one contestant;
 the keys come back as $BENCH_KEY. A `relay` sends rows to Kafka: topic $BENCH_TOPIC_PREFIX + type,
 key aggregateid, value payload. A `reader` only reads the slot, writes to standard output when it
-begins, and closes it at $BENCH_END_LSN.
+begins, and closes it at $BENCH_END_LSN. With $BENCH_KAFKA_CA the brokers want TLS.
+
+A contestant with `resident=yes` lives through all its runs, so that a virtual machine is warm. Its
+script is called once with `serve`, which stays in the foreground and is what gets measured; `start`
+and `stop` then give it work and take that away. Between runs it is frozen.
 """
 
 import dataclasses
@@ -41,6 +45,15 @@ class Contestant:
     @property
     def plugin(self):
         return dict(self.options).get("plugin", "pgoutput")
+
+    @property
+    def resident(self):
+        return dict(self.options).get("resident") == "yes"
+
+    def cold(self):
+        """The same in a process of its own."""
+        return dataclasses.replace(self, name=self.name + "-cold", options=tuple(
+            option for option in self.options if option[0] != "resident"))
 
     def environment(self):
         return {f"BENCH_{name.upper()}": value for name, value in self.options}
@@ -84,7 +97,7 @@ class Sampler(threading.Thread):
         self._relay = {leader: 0.0}
         self._walsenders = {}
         self._broker = {broker: cpu_seconds(broker)}
-        self._before = (0, 0.0, 0.0, self._broker[broker])
+        self._before = (0, cpu_seconds(leader), 0.0, self._broker[broker])
         self._peaks = {}
         self._end = threading.Event()
         self._turns = 0
@@ -147,10 +160,43 @@ def _session(leader):
     return found
 
 
+class Residents:
+    """The long-lived process of each resident contestant."""
+
+    def __init__(self):
+        self._served = {}
+
+    def wake(self, contestant, environment):
+        """(process id, environment for its runs); the first call starts it."""
+        if contestant.name not in self._served:
+            directory = cleanup.temporary_directory("outrider-bench-")
+            own = {"BENCH_RESIDENT_DIRECTORY": directory,
+                   "BENCH_RESIDENT_PORT": str(cleanup.free_port())}
+            with open(os.path.join(directory, "log"), "ab") as log:
+                process = subprocess.Popen(
+                    [contestant.script, "serve"], cwd=directory, stdin=subprocess.DEVNULL,
+                    env={**environment, **contestant.environment(), **own}, stdout=log, stderr=log,
+                    start_new_session=True, preexec_fn=cleanup.child_setup())
+            self._served[contestant.name] = process, own
+        process, own = self._served[contestant.name]
+        process.send_signal(signal.SIGCONT)
+        return process.pid, own
+
+    def rest(self, contestant):
+        if contestant.name in self._served:
+            self._served[contestant.name][0].send_signal(signal.SIGSTOP)
+
+    def close(self):
+        while self._served:
+            process, _own = self._served.popitem()[1]
+            process.kill()
+            process.wait(20)
+
+
 class Run:
     """One contestant at work. Use it in a with statement: nothing is left of it afterwards."""
 
-    def __init__(self, contestant, environment, find_walsenders, broker):
+    def __init__(self, contestant, environment, find_walsenders, broker, resident=None):
         self.contestant = contestant
         self.directory = cleanup.temporary_directory("outrider-bench-")
         self.log_path = os.path.join(self.directory, "log")
@@ -165,7 +211,7 @@ class Run:
                 [contestant.script, "start"], env=self._environment, cwd=self.directory,
                 stdin=subprocess.DEVNULL, stdout=subprocess.PIPE if reads else log, stderr=log,
                 start_new_session=True, preexec_fn=cleanup.child_setup())
-        self.sampler = Sampler(self.process.pid, find_walsenders, broker)
+        self.sampler = Sampler(resident or self.process.pid, find_walsenders, broker)
 
     def __enter__(self):
         return self

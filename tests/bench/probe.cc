@@ -4,9 +4,10 @@
 //   probe live  FIRST COUNT KEYS BROKERS TOPIC…   writes COUNT events meanwhile and times each
 //   probe write FIRST COUNT KEYS BROKERS TOPIC…   writes them, and does not look at Kafka
 //
-// OUTBOX_DSN, RATE, WARM_UP (events that are not timed) and PAYLOAD_BYTES come from the
+// OUTBOX_DSN, RATE, WRITERS, WARM_UP (events that are not timed) and PAYLOAD_BYTES come from the
 // environment. Each prints one line of JSON; exit code 0 whatever it says.
 #include <algorithm>
+#include <chrono>
 #include <cstdio>
 #include <cstdlib>
 #include <string>
@@ -96,6 +97,7 @@ Load load_of(const Job& job) {
   load.count = job.count;
   load.keys = job.keys;
   load.rate = setting("RATE", load.rate);
+  load.writers = setting("WRITERS", load.writers);
   load.payload_bytes = setting("PAYLOAD_BYTES", load.payload_bytes);
   return load;
 }
@@ -117,10 +119,25 @@ void write(const Job& job) {
   print_rate(writers, job, 0);
 }
 
+/// The median from commit to the broker's log, which keeps whole milliseconds.
+void print_time_to_broker(const Writers& writers, const Job& job,
+                          const std::vector<std::int64_t>& appended_ms, std::uint64_t without) {
+  const std::chrono::nanoseconds wall = std::chrono::system_clock::now().time_since_epoch();
+  const std::int64_t clocks_apart = wall.count() - now_ns();
+  std::vector<std::int64_t> delays;
+  for (std::uint64_t i = without; i < job.count; ++i) {
+    const std::int64_t appended = appended_ms[i] * 1'000'000 + 500'000 - clocks_apart;
+    delays.push_back(appended - writers.committed_ns(job.first + i));
+  }
+  std::sort(delays.begin(), delays.end());
+  std::printf(",\"appended_p50_ms\":%.1f", static_cast<double>(delays[delays.size() / 2]) / 1e6);
+}
+
 void live(const Job& job) {
   TopicReader reader(job.brokers, job.topics, TopicReader::From::end);
   Ledger ledger(job.first, job.count, job.keys);
   std::vector<std::int64_t> arrived(job.count);
+  std::vector<std::int64_t> appended_ms(job.count);
   // Time for the consumer's first question, so that it stands at the end of the topics.
   reader.poll(500, [](const SeenRecord&) {});
   Writers writers(load_of(job));
@@ -132,6 +149,7 @@ void live(const Job& job) {
       moved_ns = now;
       if (ledger.take(record.topic, record.key, record.payload)) {
         arrived[ledger.number() - job.first] = now;
+        appended_ms[ledger.number() - job.first] = record.timestamp_ms;
       }
     });
     if (writers.finished() && now_ns() - moved_ns > kSilenceNs) break;
@@ -144,6 +162,7 @@ void live(const Job& job) {
   }
   print_ledger(ledger);
   print_delays(delays);
+  print_time_to_broker(writers, job, appended_ms, warm_up);
   std::printf(",");
   print_rate(writers, job, warm_up);
 }

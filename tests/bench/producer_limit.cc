@@ -13,14 +13,17 @@
 #include <cstdint>
 #include <cstdio>
 #include <cstdlib>
-#include <random>
 #include <string>
 #include <utility>
+#include <vector>
+
+#include "bench/payload.h"
 
 namespace {
 
 constexpr std::array<const char*, 3> kEventTypes = {"OrderPlaced", "OrderPaid", "OrderShipped"};
 constexpr std::uint64_t kKeys = 1'000;
+constexpr std::size_t kPayloadPoolBytes = 4'000'000;
 constexpr char kId[] = "5eed0001-c0ff-4eee-8000-000000000000";
 constexpr std::size_t kIdBytes = sizeof kId - 1;
 
@@ -57,14 +60,6 @@ rd_kafka_t* make_producer(const char* brokers) {
   return producer;
 }
 
-/// Hexadecimal digits, as the rows have them: nothing that a codec could make much smaller.
-std::string filler(std::size_t bytes) {
-  std::mt19937 random(1);  // NOLINT: the same for everybody.
-  std::string text(bytes, '0');
-  for (char& digit : text) digit = "0123456789abcdef"[random() % 16];
-  return text;
-}
-
 }  // namespace
 
 int main(int argc, char** argv) {
@@ -74,12 +69,17 @@ int main(int argc, char** argv) {
   const std::uint64_t first = std::strtoull(argv[3], nullptr, 10);
   const std::uint64_t rows = std::strtoull(argv[4], nullptr, 10);
   const std::size_t size = std::strtoull(argv[5], nullptr, 10);
-  const std::string many = filler(size + kKeys);
+  // Made beforehand, since a relay does not pay for that. Far more than fit into one batch.
+  std::vector<std::string> lines(1 + kPayloadPoolBytes / size);
+  for (std::size_t i = 0; i < lines.size(); ++i) {
+    const std::string payload = outrider::bench::make_payload(i, size);
+    lines[i] = payload.substr(payload.find(','));
+  }
   for (std::uint64_t number = first; number < first + rows; ++number) {
     const std::string topic = prefix + kEventTypes[number % kEventTypes.size()];
     const std::string key = "key-" + std::to_string(number % kKeys);
-    const std::string payload = "{\"n\": " + std::to_string(number) + ", \"note\": \"" +
-                                many.substr(number % kKeys, size) + "\"}";
+    const std::string& line = lines[number % lines.size()];
+    const std::string payload = "{\"n\": " + std::to_string(number) + line;
     rd_kafka_resp_err_t code;
     while ((code = rd_kafka_producev(
                 producer, RD_KAFKA_V_TOPIC(topic.c_str()), RD_KAFKA_V_KEY(key.data(), key.size()),

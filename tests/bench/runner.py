@@ -101,20 +101,28 @@ class Runner:
         if load > QUIET_LOAD * os.cpu_count():
             say(f"the machine is busy (load {load:.1f}): these figures will not be worth much")
         self._state.data["facts"]["load_before"] = round(load, 1)
-        with Stage(self._programs, self._outrider, say, self._measured) as stage:
+        distant = any(item.scenario.shape.production for item in self._items)
+        with Stage(self._programs, self._outrider, say, self._measured, distant) as stage:
             say(f"servers ready after {time.monotonic() - began:.0f} s")
-            self._check(stage)
+            with stage.outside():
+                self._check(stage)
             for scenario, times in warm_up:
-                with progress(scenario.title):
-                    if scenario.prepare(stage) is None:
-                        for _ in range(times):
-                            scenario.run(stage, self._contestants[OURS])
+                self._warm(stage, scenario, times)
             for item in self._items:
                 self._item(stage, item)
             self._state.data["complete"] = True
             facts = self._state.data["facts"]  # Of a session that went on: all its parts.
             facts["minutes"] = round(facts.get("minutes", 0) + (time.monotonic() - began) / 60, 1)
             self._state.save()
+
+    def _warm(self, stage, scenario, times):
+        """The broker, by our relay, and every contestant that lives on."""
+        residents = [self._contestants[name] for name, able in self._able.items()
+                     if able and self._contestants[name].resident]
+        with progress(scenario.title):
+            if (stage.take_shape(scenario.shape) or scenario.prepare(stage)) is None:
+                for contestant in [self._contestants[OURS], *residents] * times:
+                    scenario.run(stage, contestant)
 
     def _check(self, stage):
         for name in dict.fromkeys(name for item in self._items for name in item.contestants):
@@ -137,14 +145,16 @@ class Runner:
         print(f"\n== {scenario.title}", flush=True)
         began = time.monotonic()
         with progress("writing rows"):
-            obstacle = scenario.prepare(stage)
+            obstacle = stage.take_shape(scenario.shape) or scenario.prepare(stage)
         if obstacle:
             say(f"left out: {obstacle}")
             self._state.data["obstacles"][scenario.name] = obstacle
             return
         for number in range(1, item.rounds + 1):
             round_began = time.monotonic()
-            for name in names:
+            # Nobody is always the first, who may still pay for what came before.
+            first = (number - 1) % len(names)
+            for name in names[first:] + names[:first]:
                 if self._wanted(scenario, name, number):
                     self._one(stage, scenario, name, number, item.rounds)
             now = time.monotonic()

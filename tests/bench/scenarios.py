@@ -11,10 +11,10 @@ import dataclasses
 import time
 
 from bench.contestants import BrokenContestant, Run
+from bench.shapes import LOOPBACK, Shape
 from bench.stage import DataSet, judged
 
-WARM_UP_S = 8  # Long enough for a virtual machine to have compiled what is hot.
-STEP_WARM_UP_S = 2
+WARM_UP_S = 2  # For connections and look-ups; virtual machines are warm already.
 CEILING_P99_MS = 100
 CEILING_RATES = (2_500, 5_000, 7_500, 10_000, 12_500, 15_000, 20_000, 30_000)
 MESSAGE_BYTES = 4 * 1024 * 1024
@@ -26,20 +26,27 @@ class Scenario:
 
     name: str
     title: str
+    shape: Shape = dataclasses.field(default=LOOPBACK, kw_only=True)
 
     def prepare(self, stage):
         """Nothing, unless the scenario needs rows."""
+        stage.drop_data()
 
     @contextlib.contextmanager
     def contestant(self, stage, contestant, from_data, message_bytes=None):
         """(run, slot, topics) of a started contestant; all is gone afterwards."""
         slot = stage.slot(contestant.plugin, from_data)
         prefix, topics = stage.topics(slot, message_bytes)
+        environment = stage.environment(contestant.plugin, slot, prefix)
+        resident, own = None, {}
+        if contestant.resident:
+            resident, own = stage.residents.wake(contestant, environment)
         try:
-            with Run(contestant, stage.environment(contestant.plugin, slot, prefix),
-                     lambda: stage.walsenders(slot), stage.kafka.pid) as run:
+            with Run(contestant, {**environment, **own}, lambda: stage.walsenders(slot),
+                     stage.kafka.pid, resident) as run:
                 yield run, slot, topics
         finally:
+            stage.residents.rest(contestant)
             stage.remove(slot, [*topics, prefix + "positions"])
 
 
@@ -116,7 +123,7 @@ class Ceiling(Scenario):
             stage.wait_streaming(run, slot)
             measure(stage, topics, CEILING_RATES[0], WARM_UP_S, WARM_UP_S)  # Not counted.
             for rate in CEILING_RATES:
-                found = latency(measure(stage, topics, rate, self.seconds, STEP_WARM_UP_S))
+                found = latency(measure(stage, topics, rate, self.seconds, WARM_UP_S))
                 # The machine cannot write so much: that says nothing of the relay.
                 reached = found["written_per_s"] >= 0.95 * rate
                 if not reached or found["p99_ms"] >= CEILING_P99_MS:
@@ -141,7 +148,7 @@ def measure(stage, topics, rate, seconds, warm_up_s):
 
 
 def latency(found):
-    names = ("p50_ms", "p95_ms", "p99_ms", "p999_ms", "written_per_s", "duplicates")
+    names = ("p50_ms", "p95_ms", "p99_ms", "p999_ms", "appended_p50_ms", "written_per_s", "duplicates")
     return {name: found[name] for name in names}
 
 
@@ -153,7 +160,7 @@ class Start(Scenario):
         return stage.write(DataSet(rows=1))
 
     def run(self, stage, contestant):
-        with self.contestant(stage, contestant, True) as (run, _slot, topics):
+        with self.contestant(stage, contestant.cold(), True) as (run, _slot, topics):
             stage.wait_records(run, topics, 1)
             found = stage.audit(stage.first, 1, topics)
             return {"start_ms": found["first_ms"] - run.started_at * 1000}

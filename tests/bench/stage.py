@@ -5,6 +5,7 @@ contestant gets the very same bytes of log, and topics of its own. Rows are numb
 whole life of the stage, with the keys key-0 … key-999, so that the probe can judge what arrives.
 """
 
+import contextlib
 import dataclasses
 import json
 import os
@@ -12,11 +13,14 @@ import shutil
 import subprocess
 import time
 
-from bench.contestants import BrokenContestant
+from bench import network
+from bench.contestants import BrokenContestant, Residents
+from bench.shapes import LOOPBACK, DistantBroker
 from support import cleanup
 from support.kafka_admin import KafkaError
-from support.kafka_broker import KafkaBroker
+from support.kafka_broker import KafkaBroker, warm_start
 from support.postgres_cluster import PostgresCluster
+from support.process import cpu_seconds
 from support.relay import environment as clean_environment
 
 ROOT = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
@@ -26,6 +30,7 @@ TABLE = "public.outbox"
 MASTER_SLOT = "bench_data"
 STANDSTILL_S = 90
 SETTLED_S = 0.4
+WRITERS_WITH_FSYNC = 10  # Each waits for the disk.
 
 _TABLES = """
 CREATE TABLE outbox (
@@ -41,8 +46,13 @@ CREATE FUNCTION row_of(i bigint, size int) RETURNS TABLE (key text, event text, 
 LANGUAGE sql STABLE AS $body$
   SELECT 'key-' || i % 1000,
          (ARRAY['OrderPlaced', 'OrderPaid', 'OrderShipped'])[1 + i % 3],
-         jsonb_build_object('n', i, 'note',
-                            left(repeat(md5(i::text) || md5((-i)::text), 1 + size / 64), size))
+         jsonb_build_object('n', i, 'lines', (
+           SELECT jsonb_agg(jsonb_build_object(
+             'sku', 'SKU-' || lpad((r % 50000)::text, 5, '0'), 'price', round(r % 49999 / 100.0, 2),
+             'state', (ARRAY['created', 'reserved', 'paid', 'shipped'])[1 + r / 7 % 4],
+             'currency', 'EUR', 'quantity', 1 + r / 29 % 4, 'customerId', md5(r || '.' || i)::uuid))
+           FROM generate_series(1, (size + 159) / 160) AS line,
+                abs(hashint8(i * 10000 + line)::bigint) AS r))
 $body$;
 """
 # One call for a portion of transactions; the others are rows of a table that is no outbox.
@@ -90,16 +100,36 @@ class DataSet:
 
 
 class Stage:
-    """Owns both servers. Runs are one after the other."""
+    """Owns both servers. Runs are one after the other.
 
-    def __init__(self, programs, outrider, say, measured=True):
+    `distant`: production's shapes are wanted. `no_distance` then says why they cannot be had.
+    """
+
+    def __init__(self, programs, outrider, say, measured=True, distant=False):
         self.programs = programs
         self.outrider = outrider
         self._say = say
-        self.cluster = PostgresCluster(settings={"max_wal_size": "8GB", "checkpoint_timeout": "1h",
-                                                 "max_slot_wal_keep_size": "-1"})
-        self.kafka = KafkaBroker(log_append_time=True, heap="1g", measured=measured,
-                                 settings={"log.segment.delete.delay.ms": "1000"})
+        self._network = self.no_distance = self._data = None
+        self.shape = LOOPBACK
+        self.residents = Residents()
+        if distant:
+            warm_start()  # It may download, which cannot be done in the namespace.
+            try:
+                self._network = network.Network(programs)
+            except OSError as error:
+                self.no_distance = f"no network namespace with a TUN device; root may: {error}"
+        settings = {"max_wal_size": "8GB", "checkpoint_timeout": "1h",
+                    "max_slot_wal_keep_size": "-1"}
+        self.cluster = PostgresCluster(settings=settings, start=False)
+        if self._network:
+            self.cluster.append_settings({"listen_addresses": "*"})
+            with open(os.path.join(self.cluster.data_dir, "pg_hba.conf"), "a",
+                      encoding="utf-8") as rules:
+                rules.write("host all all samenet trust\n")
+        self.cluster.start()
+        self.kafka = (DistantBroker if self._network else KafkaBroker)(
+            log_append_time=True, heap="1g", measured=measured,
+            settings={"log.segment.delete.delay.ms": "1000"})
         self.cluster.query(_TABLES)
         self._watch = self.cluster.connect()
         self._next_number = 1
@@ -111,21 +141,40 @@ class Stage:
         return self
 
     def __exit__(self, *_unused):
+        self.residents.close()
         for server in (self.kafka, self.cluster):
             try:
                 server.close()
             except subprocess.TimeoutExpired:  # Tried again at exit; the figures are worth more.
                 self._say("a server takes long to end")
+        if self._network:
+            self._network.close()
+
+    def outside(self):
+        """A context in which the machine's own network is reached."""
+        return self._network.outside() if self._network else contextlib.nullcontext()
+
+    def take_shape(self, shape):
+        """For the runs from now on; returns what is in the way, if so."""
+        if shape.production and self.no_distance:
+            return self.no_distance
+        if shape.production != self.shape.production:
+            self.cluster.set("fsync", "on" if shape.production else None)
+        self.shape = shape
+        return None
 
     # Rows -------------------------------------------------------------------------------------
 
     def write(self, data):
         """Write a data set, which the runs from now on read; returns what is in the way, if so."""
+        if data == self._data:
+            return None
         needed = data.rows * (data.payload_bytes + 1_000) * 4
         free = shutil.disk_usage(self.cluster.directory).free
         if free < needed:
             return f"{needed / 1e9:.0f} GB of disk are needed, {free / 1e9:.0f} are free"
         self._forget_rows()
+        self._data = data
         self.cluster.query("SELECT pg_create_logical_replication_slot(%s, 'pgoutput')",
                            (MASTER_SLOT,))
         self.first, self.rows = self.take_numbers(data.rows), data.rows
@@ -139,6 +188,12 @@ class Stage:
             "SELECT %s::pg_lsn - %s::pg_lsn", (self.end_lsn, before))) / data.rows
         self._say(f"{data.rows:,} rows written in {time.monotonic() - began:.0f} s")
         return None
+
+    def drop_data(self):
+        """Or its slot would keep all the log that a steady load writes."""
+        if self._data:
+            self._forget_rows()
+            self._data = None
 
     def take_numbers(self, count):
         """Numbers for so many events; returns the first."""
@@ -176,14 +231,18 @@ class Stage:
     def environment(self, plugin, slot="", prefix=""):
         """The environment of a contestant's script: where everything is."""
         options = _PLUGIN_OPTIONS[plugin]
+        host, production = network.far(self.shape.postgres_ms), self.shape.production
+        brokers = self.kafka.bootstrap_servers
         return {
             **clean_environment(),
             "BENCH_ROOT": ROOT, "BENCH_PROGRAMS": self.programs, "BENCH_OUTRIDER": self.outrider,
-            "BENCH_PG_BIN": self.cluster.bin_dir, "BENCH_HOST": self.cluster.host,
+            "BENCH_PG_BIN": self.cluster.bin_dir, "BENCH_HOST": host,
             "BENCH_PORT": str(self.cluster.port), "BENCH_USER": self.cluster.superuser,
             "BENCH_PASSWORD": self.cluster.password, "BENCH_DATABASE": "postgres",
-            "BENCH_DSN": self.cluster.dsn(), "BENCH_TABLE": TABLE, "BENCH_SLOT": slot,
-            "BENCH_PUBLICATION": "outrider", "BENCH_BROKERS": self.kafka.bootstrap_servers,
+            "BENCH_DSN": self.cluster.dsn(host=host), "BENCH_TABLE": TABLE, "BENCH_SLOT": slot,
+            "BENCH_PUBLICATION": "outrider", "BENCH_PLAIN_BROKERS": brokers,
+            "BENCH_BROKERS": self.kafka.address(self.shape.kafka_ms) if production else brokers,
+            "BENCH_KAFKA_CA": self.kafka.authority.path if production else "",
             "BENCH_TOPIC_PREFIX": prefix, "BENCH_END_LSN": self.end_lsn or "0/0",
             "BENCH_FIRST": str(self.first), "BENCH_ROWS": str(self.rows),
             "BENCH_PAYLOAD_BYTES": str(self.payload_bytes),
@@ -205,17 +264,31 @@ class Stage:
         return name
 
     def topics(self, slot, message_bytes=None):
-        """(prefix, names) of new topics for a run, six partitions each."""
+        """(prefix, names) of new topics for a run, which share the shape's partitions."""
         prefix = f"{slot}."
         names = [prefix + event for event in EVENT_TYPES]
         config = {"max.message.bytes": message_bytes} if message_bytes else None
-        self.kafka.create_topics(*names, partitions=6, config=config)
+        for number, name in enumerate(names):
+            share = (self.shape.partitions + number) // len(names)
+            self.kafka.create_topics(name, partitions=share, config=config)
+        # Until every partition has its log, which takes a while for a thousand.
+        cleanup.wait_until(lambda: self._count(names, None) is not None, 60, "the partitions")
         return prefix, names
 
     def remove(self, slot, topics):
         """The next run must not pay for this one."""
         self._drop_slot(slot)
         self.kafka.delete_topics(*topics, missing_ok=True)
+        if self.shape.production:
+            self._wait_for_quiet_broker()
+
+    def _wait_for_quiet_broker(self):
+        deadline = time.monotonic() + 20
+        while time.monotonic() < deadline:
+            before = cpu_seconds(self.kafka.pid)
+            time.sleep(0.2)
+            if cpu_seconds(self.kafka.pid) - before <= 0.02:
+                return
 
     def walsenders(self, slot):
         """Process ids of the server's side of the run: a contestant may make {slot}_more."""
@@ -288,6 +361,8 @@ class Stage:
 
     def probe(self, what, first, count, topics, timeout_s=900, **settings):
         """Run the probe and return what it prints."""
+        if self.shape.production:
+            settings["writers"] = WRITERS_WITH_FSYNC
         names = {name.upper(): str(value) for name, value in settings.items()}
         done = subprocess.run(
             [os.path.join(self.programs, "probe"), what, str(first), str(count), str(KEYS),

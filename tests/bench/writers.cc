@@ -7,6 +7,8 @@
 #include <cstdio>
 #include <cstdlib>
 
+#include "bench/payload.h"
+
 namespace outrider::bench {
 
 namespace {
@@ -56,12 +58,10 @@ void Writers::write(std::uint64_t writer) {
                              " (aggregatetype, aggregateid, type, payload)"
                              " VALUES ('order', $1, $2, $3)";
   check(connection, PQprepare(connection, "insert", insert.c_str(), 3, nullptr));
-  const std::string filler(load_.payload_bytes, 'n');
   for (std::uint64_t i = writer; i < load_.count; i += load_.writers) {
     const std::uint64_t number = load_.first + i;
     const std::string key = "key-" + std::to_string(number % load_.keys);
-    const std::string payload =
-        "{\"n\": " + std::to_string(number) + ", \"note\": \"" + filler + "\"}";
+    const std::string payload = make_payload(number, load_.payload_bytes);
     const std::array<const char*, 3> values = {key.c_str(), kEventTypes[number % 3],
                                                payload.c_str()};
     const std::int64_t due =
