@@ -105,10 +105,10 @@ void append_catch_up(JsonWriter& json, const Pipeline& pipeline, Now now) {
 }
 
 void append_limits(JsonWriter& json, const Pipeline& pipeline) {
-  const LimitConfig& limits = pipeline.config().limits;
+  const FlowWindow& window = pipeline.relay().window();
   json.name("limits").open_object();
-  json.name("in_flight_records_max").number(limits.in_flight_records_max);
-  json.name("in_flight_bytes_max").number(limits.in_flight_bytes_max).close_object();
+  json.name("in_flight_records_max").number(window.records_max());
+  json.name("in_flight_bytes_max").number(window.bytes_max()).close_object();
   json.name("pending_records").number(pipeline.relay().pending_records());
 }
 

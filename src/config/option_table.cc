@@ -325,6 +325,10 @@ const std::vector<Option> kOptions = {
     {PIPELINE_OPTION(kafka.topics.config),
      "Settings of a created topic by Kafka's own names, such as `retention.ms`.",
      {.may_be_empty = true}},
+    {PIPELINE_OPTION(kafka.producers_max),
+     "At least once only: further producers are started while requests queue, up to so many in "
+     "all. Each has its own connection to every broker that it writes to.",
+     {.min = 1, .max = 64}},
     {PIPELINE_OPTION(kafka.fatal_errors_max),
      "After so many lost producers within one minute, each further replacement waits with "
      "backoff, and the pipeline is not ready.",
@@ -365,8 +369,9 @@ const std::vector<Option> kOptions = {
      {.min = 1'024, .max = 16 * kGiB}},
     {PIPELINE_OPTION(delivery.transaction_ms),
      "Exactly once only: a Kafka transaction is ended after so long, at the end of a "
-     "PostgreSQL transaction. Readers wait for it; shorter means more transactions.",
-     {.min = 1, .max = kHourMs}},
+     "PostgreSQL transaction. Readers wait for it; shorter means more transactions. auto: at "
+     "once in a thin stream, after 100 ms in a dense one, later in a backlog.",
+     {.min = 1, .max = kHourMs, .automatic = true}},
     {PIPELINE_OPTION(delivery.transaction_max_ms),
      "Exactly once only: longest time for one PostgreSQL transaction, then "
      "on_large_transaction. At least transaction_ms.",
@@ -441,12 +446,14 @@ const std::vector<Option> kOptions = {
      {.min = 1, .max = 366}},
     {PIPELINE_OPTION(limits.in_flight_records_max),
      "Records waiting for Kafka's acknowledgement at which reading pauses; it goes on "
-     "at half. Read again at SIGHUP; the Kafka client's own queue is sized when a "
+     "at half. auto: from 20,000 to 220,000, as the way to Kafka needs. Read again at SIGHUP; "
+     "the Kafka client's own queue is sized when a "
      "producer is made, and holds twice the limit of that time.",
-     {.min = 1, .max = 10'000'000, .reloads = true}},
+     {.min = 1, .max = 10'000'000, .reloads = true, .automatic = true}},
     {PIPELINE_OPTION(limits.in_flight_bytes_max),
-     "The same in bytes. One larger event still passes, alone. Read again at SIGHUP.",
-     {.min = 1'024, .max = 16 * kGiB, .reloads = true}},
+     "The same in bytes; auto: from 5 to 55 MiB. One larger event still passes, alone. Read "
+     "again at SIGHUP.",
+     {.min = 1'024, .max = 16 * kGiB, .reloads = true, .automatic = true}},
     {PIPELINE_OPTION(limits.shutdown_timeout_ms),
      "Longest time from SIGTERM to the last acknowledgement. Past it the relay ends "
      "with its own exit code and duplicates are possible. Read again at SIGHUP.",

@@ -62,6 +62,7 @@ struct OptionRule {
   std::string_view excluded_by = {};
   bool native_router = false;  ///< Read by route.router: native only.
   bool reloads = false;        ///< Read again at SIGHUP; all others count from the next start.
+  bool automatic = false;      ///< An integer that may be "auto", which is kAutomatic.
   bool conninfo = false;       ///< Holds a libpq conninfo, whose passwords are masked in print.
   bool hidden = false;         ///< A secret as a whole: unless it is references, print masks it.
 };

@@ -90,6 +90,10 @@ Fault take(const Option& option, std::int64_t& field, const Node& node) {
   if (node.kind != Node::Kind::scalar) {
     return mismatch(option, node, false);
   }
+  if (option.rule.automatic && to_lower(node.text) == "auto") {
+    field = kAutomatic;
+    return {};
+  }
   if (!node.plain) {
     return mismatch(option, node, false, "write it without quotes");
   }
@@ -242,7 +246,9 @@ struct Renderer {
 
   std::string operator()(const std::string* text) const { return yaml_quoted(*text); }
   std::string operator()(const SecretText* text) const { return yaml_quoted(text->raw); }
-  std::string operator()(const std::int64_t* number) const { return std::to_string(*number); }
+  std::string operator()(const std::int64_t* number) const {
+    return option.rule.automatic && *number == kAutomatic ? "auto" : std::to_string(*number);
+  }
   std::string operator()(const bool* flag) const { return *flag ? "true" : "false"; }
   std::string operator()(const std::vector<std::string>* texts) const { return list_text(*texts); }
   std::string operator()(const std::vector<HeaderColumn>* headers) const {
@@ -315,7 +321,7 @@ std::string allowed_text(const Option& option) {
                        : option.path.ends_with("_us") ? " (microseconds)"
                                                       : "";
     return "a whole number from " + std::to_string(rule.min) + " to " + std::to_string(rule.max) +
-           unit;
+           unit + (rule.automatic ? ", or auto" : "");
   }
   if (std::holds_alternative<bool*>(field)) {
     return "true or false";

@@ -223,9 +223,9 @@ const Metrics kRelayMetrics = {
     {gauge, "outbox_in_flight_bytes", "Memory counted for records not yet acknowledged",
      [](S s) { s.put(s.relay().tracker().in_flight_bytes()); }},
     {gauge, "outbox_in_flight_records_limit", "Records in flight at which reading pauses",
-     [](S s) { s.put(s.pipeline.config().limits.in_flight_records_max); }},
+     [](S s) { s.put(s.relay().window().records_max()); }},
     {gauge, "outbox_in_flight_bytes_limit", "Bytes in flight at which reading pauses",
-     [](S s) { s.put(s.pipeline.config().limits.in_flight_bytes_max); }},
+     [](S s) { s.put(s.relay().window().bytes_max()); }},
     {gauge, "outbox_oldest_unconfirmed_age_seconds",
      "Now minus the commit time of the oldest transaction received and not acknowledged (the "
      "server's clock against the relay's). With none: 0, or once everything up to the end of the "
@@ -417,6 +417,8 @@ const Metrics kKafkaMetrics = {
      "From the hand-over of a record to the Kafka client to the broker's acknowledgement; one "
      "value a record",
      [](S s) { s.put(s.kafka().produce_latency()); }},
+    {gauge, "outbox_kafka_producers", "Kafka producers in use; more than one while requests queue",
+     [](S s) { s.put(s.pipeline.kafka()->producers()); }},
     {gauge, "outbox_kafka_healthy",
      "1 while a broker answers, no topic is waited for and no write to Kafka is stalled",
      [](S s) { s.put(s.pipeline.kafka_trouble().empty()); }},

@@ -22,10 +22,11 @@ Result<ProducerSettings> producer_settings(const PipelineConfig& config) {
   }
   OUTRIDER_TRY(add_kafka_login(config.kafka, settings));
   settings.topics = config.kafka.topics;
+  settings.producers_max = config.kafka.producers_max;
   settings.delivery = config.delivery;
   settings.source_name = config.source.name;
-  settings.in_flight_records_max = config.limits.in_flight_records_max;
-  settings.in_flight_bytes_max = config.limits.in_flight_bytes_max;
+  settings.in_flight_records_max = config.limits.records_cap();
+  settings.in_flight_bytes_max = config.limits.bytes_cap();
   return settings;
 }
 

@@ -114,8 +114,8 @@ class PipelineChecker {
     }
     add(add_kafka_login(config_.kafka, settings));
     settings.topics = config_.kafka.topics;
-    settings.in_flight_records_max = config_.limits.in_flight_records_max;
-    settings.in_flight_bytes_max = config_.limits.in_flight_bytes_max;
+    settings.in_flight_records_max = config_.limits.records_cap();
+    settings.in_flight_bytes_max = config_.limits.bytes_cap();
     for (;;) {
       auto checked = check_producer_settings(settings);
       if (checked) {

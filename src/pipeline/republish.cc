@@ -75,9 +75,9 @@ Result<std::vector<std::string>> conditions_of(const PagedTable& table,
 RelayOptions relay_options(const PipelineConfig& config) {
   RelayOptions options;
   options.in_flight_records_max = static_cast<std::uint64_t>(
-      std::min(config.limits.in_flight_records_max, Republish::kInFlightRecords));
+      std::min(config.limits.records_cap(), Republish::kInFlightRecords));
   options.in_flight_bytes_max = static_cast<std::uint64_t>(
-      std::min(config.limits.in_flight_bytes_max, Republish::kInFlightBytes));
+      std::min(config.limits.bytes_cap(), Republish::kInFlightBytes));
   options.shutdown_timeout = std::chrono::milliseconds(config.limits.shutdown_timeout_ms);
   options.confirm = false;
   options.slot.witness = false;

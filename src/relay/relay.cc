@@ -70,7 +70,8 @@ Relay::Relay(const RelayOptions& options, const RelayPorts& ports)
       place_(ports.letter_writer),
       reader_(ports.letter_reader),
       transactional_(ports.sink.transactional() != nullptr),
-      gate_(options.in_flight_records_max, options.in_flight_bytes_max),
+      window_(options.in_flight_records_max, options.in_flight_bytes_max),
+      gate_(window_.records_max(), window_.bytes_max()),
       recovery_(options.slot, ports, tracker_),
       publisher_(options, ports, tracker_, recovery_, counters_, traffic_),
       handler_(ports, tracker_, recovery_, publisher_, counters_, traffic_),
@@ -340,7 +341,7 @@ bool Relay::may_pull() const {
 }
 
 void Relay::pull_changes(Now now) {
-  update_gate();
+  update_window(now);
   if (pending_.held && may_pull() && now.mono >= publisher_.held_until()) {
     handle_pending(now);
   }
@@ -458,6 +459,18 @@ void Relay::update_gate() {
     records = tracker_.in_flight_records();
   }
   gate_.update(records, tracker_.in_flight_bytes());
+}
+
+void Relay::update_window(Now now) {
+  const bool was_open = gate_.open();
+  update_gate();
+  if (!was_open && gate_.open()) {
+    window_.reopened(counters_.bytes + counters_.events * kRecordOverheadBytes, sink_.path(),
+                     now.mono);
+  }
+  window_.observe(tracker_.in_flight_bytes(), now.mono);
+  gate_.set_limits(window_.records_max(), window_.bytes_max());
+  update_gate();
 }
 
 void Relay::advance_stop(Now now) {
@@ -596,6 +609,7 @@ void Relay::update_waking(Now now) {
   const std::optional<MonoTime> read =
       phase_ == Phase::streaming ? source_.deadline() : std::nullopt;
   sink_.set_waking(!read || *read > now.mono + kReportPatience);
+  sink_.set_reading(phase_ == Phase::streaming);
 }
 
 std::optional<MonoTime> Relay::deadline(Now now) const {

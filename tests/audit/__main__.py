@@ -18,7 +18,7 @@ HOLDS, DOES_NOT_HOLD, NOT_CARRIED_OUT = 0, 1, 2
 # What shapes the plan; the rest may differ when a run is taken up again.
 _ASKED = ("seed", "kills", "guarantee", "plugin", "only", "without", "per_episode", "bulk_share",
           "rate", "id_header", "relay_command", "ignore", "no_standby", "no_walsender",
-          "duplicates_per_kill", "cluster_faults")
+          "duplicates_per_kill", "cluster_faults", "partitions")
 # Any of these asks for the crash audit on one broker.
 _ONE_BROKER = ("kills", "bulk_share", "duplicates_per_kill", "no_disk_full", "relay_command",
                "id_header", "no_standby", "no_walsender")
@@ -39,6 +39,8 @@ def parser():
         help="three brokers, the default: so many cluster faults in all (default 30)")
     add("--kills", type=int, default=60, metavar="N",
         help="one broker: kills for each guarantee, shared by the plugins (default 60)")
+    add("--partitions", type=int, metavar="N",
+        help="three brokers: partitions of a topic (default 3); many call for several producers")
     add("--seed", type=int, default=1)
     add("--guarantee", choices=[*plan.GUARANTEES, "both"], default=plan.AT_LEAST_ONCE)
     add("--plugin", choices=[*plan.PLUGINS, "both", plan.POLLING, "all"], default="both",
@@ -196,6 +198,7 @@ def main(words=None):
                    "date": report.today(), "parallel": arguments.parallel,
                    "episodes": len(_plans(state.asked))}
     options = Options(relay_command=arguments.relay_command, rate=arguments.rate,
+                      partitions=arguments.partitions,
                       id_header=arguments.id_header, disk=not arguments.no_disk_full,
                       walsender=not arguments.no_walsender,
                       settle_s=3 if arguments.relay_command else 20)

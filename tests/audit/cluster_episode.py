@@ -34,7 +34,8 @@ class ClusterEpisode(Episode):
     def __init__(self, stage, plan, options, progress):
         super().__init__(stage, plan, options, progress)
         self.position_topic = self.topic_prefix + "positions"
-        self.partitioning = Partitioning(_PARTITIONS)
+        self._partitions = options.partitions or _PARTITIONS
+        self.partitioning = Partitioning(self._partitions)
         self.protocol = ProtocolFaults(plan.cluster_seed)
         self.dice = None
         self._polling = plan.plugin == POLLING
@@ -46,7 +47,12 @@ class ClusterEpisode(Episode):
         with self._proxy:
             result = super().run()
         self.stage.kafka.delete_topics(self.position_topic, missing_ok=True)
-        return {**result, "protocol": dict(self.protocol.counts), "cleaned_up": self._cleaned_up}
+        return {
+            **result,
+            "protocol": dict(self.protocol.counts),
+            "cleaned_up": self._cleaned_up,
+            "producer_returns": self.protocol.producer_returns,
+        }
 
     # For the faults ---------------------------------------------------------------------------
 
@@ -81,7 +87,7 @@ class ClusterEpisode(Episode):
             "outbox": {"columns": {"timestamp": TIMESTAMP_COLUMN}},
             "kafka": {
                 "bootstrap_servers": self._proxy.bootstrap_servers,
-                "topics": {"partitions": _PARTITIONS, "replication_factor": 3},
+                "topics": {"partitions": self._partitions, "replication_factor": 3},
                 # By default the relay learns of added partitions only every five minutes.
                 "properties": {"topic.metadata.refresh.interval.ms": "4000"},
             },

@@ -41,6 +41,9 @@ def _summary(groups):
         "protocol faults": protocol_faults,
         "other faults": lambda result: len(result["faults"]) - cluster_faults(result),
         "rows committed": lambda result: result["committed"],
+        "batches whose partition went back to an earlier producer": lambda result: result.get(
+            "producer_returns", 0
+        ),
         "rows cleaned up": lambda result: result["cleaned_up"],
         "lost": lambda result: result["lost"],
         "inversions": lambda result: result["inversions"],

@@ -34,6 +34,7 @@ class Options:
 
     relay_command: str = ""
     rate: int = 1_000
+    partitions: int | None = None
     id_header: str = "id"
     disk: bool = True
     walsender: bool = True

@@ -66,6 +66,7 @@ class ProtocolFaults:
     def __init__(self, seed):
         self.counts = collections.Counter()
         self.producer_of = {}
+        self.producer_returns = 0  # Shows that several producers were at work together.
         self.batches = collections.Counter()  # By topic.
         self._seed = seed
         self._ordinals = collections.Counter()
@@ -126,7 +127,9 @@ class ProtocolFaults:
             self._shown.update((request.broker_port, topic) for topic in shown)
         if request.api == "Produce":
             self._last_batch[_writer(request)] = time.monotonic()
-            self.producer_of[request.topic, request.partition] = request.producer_id
+            partition = request.topic, request.partition
+            self.producer_returns += 0 <= request.producer_id < self.producer_of.get(partition, 0)
+            self.producer_of[partition] = request.producer_id
             self.batches[request.topic] += 1
         elif request.api == "CreateTopics":
             for topic in request.body["Topics"]:

@@ -24,11 +24,10 @@ class PartitionQueuesTest : public testing::Test {
     settings.bootstrap_servers = broker_.bootstrap_servers();
     settings.properties = {{"statistics.interval.ms", "20"}};
     ConfHandle conf = make_producer_conf(settings).value();
-    rd_kafka_conf_set_events(conf.get(), RD_KAFKA_EVENT_DR | RD_KAFKA_EVENT_STATS);
-    client_.reset(rd_kafka_new(RD_KAFKA_PRODUCER, conf.release(), nullptr, 0));
-    topic_.reset(rd_kafka_topic_new(client_.get(), "t", nullptr));
-    events_.reset(rd_kafka_queue_get_main(client_.get()));
-    queues_.emplace(client_.get(), Partitioner("murmur2", 0ms));
+    client_ = ClientInstance::create(nullptr, std::move(conf), {}).value();
+    topic_.reset(rd_kafka_topic_new(client_->client(), "t", nullptr));
+    pool_.emplace(*client_, 1);
+    queues_.emplace(*pool_, Partitioner("murmur2", 0ms), BatchPace(true));
     add(1);
     ASSERT_EQ(next_batch(), 1U);
   }
@@ -46,7 +45,7 @@ class PartitionQueuesTest : public testing::Test {
   EventHandle next_event(rd_kafka_event_type_t type) {
     EventHandle event;
     while (rd_kafka_event_type(event.get()) != type) {
-      event.reset(rd_kafka_queue_poll(events_.get(), 1'000));
+      event = client_->poll(1'000);
     }
     return event;
   }
@@ -68,9 +67,9 @@ class PartitionQueuesTest : public testing::Test {
   }
 
   test::MockBroker broker_;
-  KafkaHandle client_;
+  std::unique_ptr<ClientInstance> client_;
   TopicHandle topic_;
-  QueueHandle events_;
+  std::optional<ProducerPool> pool_;
   std::optional<PartitionQueues> queues_;
   MonoTime now_{1h};
 };
@@ -87,21 +86,23 @@ TEST_F(PartitionQueuesTest, SentBatchesLeaveNothingBehindInTheClient) {
 }
 
 TEST_F(PartitionQueuesTest, GatheringEndsByTimeBySizeOrWhenNoMoreRecordsCome) {
+  const auto due = [this](MonoTime at) { return queues_->deadline() <= at; };
   add(2);
   ASSERT_EQ(next_batch(), 2U);
-  queues_->set_gathering(true);
+  queues_->pace().set_reading(true);
+  for (int i = 0; i < 2'000; ++i) queues_->pace().added(true, now_ + 20ms);
   add(2);
-  EXPECT_FALSE(queues_->batches_due(now_ + 49ms));
-  EXPECT_TRUE(queues_->batches_due(now_ + 50ms));
+  EXPECT_FALSE(due(now_ + 49ms));
+  EXPECT_TRUE(due(now_ + 50ms));
 
   add(4, std::string(std::size_t{128} * 1024, 'x'));
-  ASSERT_TRUE(queues_->batches_due(now_));
+  ASSERT_TRUE(due(now_));
   ASSERT_EQ(next_batch(), 6U);
 
   add(1);
-  EXPECT_FALSE(queues_->batches_due(now_));
-  queues_->set_gathering(false);
-  EXPECT_TRUE(queues_->batches_due(now_));
+  EXPECT_FALSE(due(now_));
+  queues_->pace().set_reading(false);
+  EXPECT_TRUE(due(now_));
 }
 
 }  // namespace

@@ -23,6 +23,7 @@ class Error(enum.IntEnum):
     POLICY_VIOLATION = 44
     CONCURRENT_TRANSACTIONS = 51
     KAFKA_STORAGE_ERROR = 56
+    INVALID_RECORD = 87
 
 
 def has_error(part):

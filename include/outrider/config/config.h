@@ -14,6 +14,9 @@
 
 namespace outrider {
 
+/// The value of a number that is written "auto".
+inline constexpr std::int64_t kAutomatic = 0;
+
 /// Text with ${env:NAME} or ${file:path} in it, kept unresolved and resolved at each use
 /// (config/secrets.h), so that a rotated secret is picked up and nothing secret is ever printed.
 struct SecretText {
@@ -180,6 +183,7 @@ struct KafkaConfig {
   std::string aws_region;   ///< Empty: from the brokers' names or the environment.
   std::string aws_profile;  ///< Empty: the usual sources of credentials.
   TopicConfig topics;
+  std::int64_t producers_max = 16;
   std::int64_t fatal_errors_max = 5;  ///< Producer losses within a minute before backoff.
 };
 
@@ -216,14 +220,27 @@ struct DeliveryConfig {
   OnLargeTransaction on_large_transaction = OnLargeTransaction::split;
   std::int64_t transaction_records_max = 100'000;
   std::int64_t transaction_bytes_max = 64 * 1024 * 1024;
-  std::int64_t transaction_ms = 100;             ///< A Kafka transaction is ended after so long.
+  std::int64_t transaction_ms = kAutomatic;      ///< A Kafka transaction is ended after so long.
   std::int64_t transaction_max_ms = 10'000;      ///< Within one PostgreSQL transaction: then split.
   std::int64_t transaction_timeout_ms = 60'000;  ///< The broker's patience with an open one.
 };
 
 struct LimitConfig {
-  std::int64_t in_flight_records_max = 20'000;
-  std::int64_t in_flight_bytes_max = 5 * 1024 * 1024;
+  /// Where an automatic window starts, and how far it grows. Records grow in proportion.
+  static constexpr std::int64_t kRecordsFirst = 20'000;
+  static constexpr std::int64_t kBytesFirst = 5 * 1024 * 1024;
+  static constexpr std::int64_t kBytesCap = 55 * 1024 * 1024;
+
+  std::int64_t records_cap() const {
+    return in_flight_records_max == kAutomatic ? kRecordsFirst * kBytesCap / kBytesFirst
+                                               : in_flight_records_max;
+  }
+  std::int64_t bytes_cap() const {
+    return in_flight_bytes_max == kAutomatic ? kBytesCap : in_flight_bytes_max;
+  }
+
+  std::int64_t in_flight_records_max = kAutomatic;
+  std::int64_t in_flight_bytes_max = kAutomatic;
   std::int64_t shutdown_timeout_ms = 30'000;
   std::int64_t stall_timeout_ms = 15'000;  ///< No acknowledgement for so long: not ready.
 };

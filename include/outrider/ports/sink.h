@@ -1,6 +1,7 @@
 // The port through which records leave. tests/support/sink_contract.h is its contract as tests.
 #pragma once
 
+#include <chrono>
 #include <cstdint>
 #include <string>
 #include <variant>
@@ -77,6 +78,12 @@ class Transactional {
   virtual void note_history(const HistoryMark& mark) = 0;
 };
 
+/// What the way to the broker takes to be kept full.
+struct SinkPath {
+  std::chrono::microseconds round_trip{};  ///< Without queueing; zero: unknown.
+  std::uint64_t batch_bytes = 0;           ///< Room in which the sink's batches get large enough.
+};
+
 /// An error from drive() ends the pipeline.
 class EventSink : public Pollable {
  public:
@@ -104,6 +111,11 @@ class EventSink : public Pollable {
 
   /// A hint. While off, a report need wake nobody: the caller has a turn soon anyway.
   virtual void set_waking(bool /*on*/) {}
+
+  /// A hint. While off, no record comes before a report, so waiting for more is of no use.
+  virtual void set_reading(bool /*on*/) {}
+
+  virtual SinkPath path() const { return {}; }
 };
 
 }  // namespace outrider

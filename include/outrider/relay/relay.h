@@ -18,6 +18,7 @@
 #include "outrider/relay/ack_tracker.h"
 #include "outrider/relay/confirmer.h"
 #include "outrider/relay/flow_gate.h"
+#include "outrider/relay/flow_window.h"
 #include "outrider/relay/freeze_detector.h"
 #include "outrider/relay/open_transaction.h"
 #include "outrider/relay/publisher.h"
@@ -54,7 +55,7 @@ class Relay {
   /// Other limits from now on; what is in flight stays.
   void set_limits(std::uint64_t records_max, std::uint64_t bytes_max,
                   std::chrono::milliseconds shutdown_timeout) {
-    gate_.set_limits(records_max, bytes_max);
+    window_.set_limits(records_max, bytes_max);
     shutdown_.set_timeout(shutdown_timeout);
   }
 
@@ -81,6 +82,7 @@ class Relay {
 
   const RelayCounters& counters() const { return counters_; }
   const AckTracker& tracker() const { return tracker_; }
+  const FlowWindow& window() const { return window_; }
   const Traffic& traffic() const { return traffic_; }
   /// Rows received from the server whose record or dead letter is not durable yet, with the one
   /// that waits and those whose producer was lost.
@@ -112,6 +114,7 @@ class Relay {
   void note_what_works(Now now);
   void notice_freeze(Now now);
   void update_gate();
+  void update_window(Now now);
 
   void drive_source(Now now);
   void drive_sink(Now now);
@@ -146,6 +149,7 @@ class Relay {
   const bool transactional_;
 
   AckTracker tracker_;
+  FlowWindow window_;
   FlowGate gate_;
   RelayCounters counters_;
   Traffic traffic_;

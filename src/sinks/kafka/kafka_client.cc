@@ -19,6 +19,9 @@ constexpr milliseconds kCredentialInterval{2'000};
 /// For the abort of a transaction that is left behind; without one its readers wait for the
 /// broker's timeout, or for the next producer.
 constexpr milliseconds kAbortTimeout{300};
+constexpr milliseconds kRecentMetadata{3'000};
+/// After an additional producer was stranded.
+constexpr std::chrono::minutes kOneProducerFor{10};
 constexpr int kAbortPollMs = 2;
 constexpr int kPurgeUnsent = RD_KAFKA_PURGE_F_QUEUE | RD_KAFKA_PURGE_F_NON_BLOCKING;
 
@@ -34,15 +37,26 @@ KafkaClient::KafkaClient(EventLoop& loop, ProducerSettings settings, SettingsPro
       topics_({settings_.topics}, log_),
       transactions_(settings_.delivery) {}
 
-Result<> KafkaClient::start() {
-  const bool waits = exactly_once() && transactional_id_.empty();
-  OUTRIDER_TRY(ConfHandle conf, waits ? make_waiting_conf(settings_)
-                                      : make_producer_conf(settings_, transactional_id_));
-  std::int64_t bytes = get_number(conf.get(), "batch.size");
-  if (topic_batch_bytes_ && *topic_batch_bytes_ < bytes) {
-    bytes = *topic_batch_bytes_;
-    OUTRIDER_TRY(set_property(conf.get(), "batch.size", std::to_string(bytes)));
+template <typename Visit>
+void KafkaClient::for_each_producer(Visit visit) const {
+  for (std::size_t number = 0; number < pool().numbers(); ++number) {
+    if (rd_kafka_t* const client = pool().client(number)) visit(client);
   }
+}
+
+Result<ConfHandle> KafkaClient::make_conf(const ProducerSettings& settings) const {
+  const bool waits = exactly_once() && transactional_id_.empty();
+  OUTRIDER_TRY(ConfHandle conf, waits ? make_waiting_conf(settings)
+                                      : make_producer_conf(settings, transactional_id_));
+  if (topic_batch_bytes_ && *topic_batch_bytes_ < get_number(conf.get(), "batch.size")) {
+    OUTRIDER_TRY(set_property(conf.get(), "batch.size", std::to_string(*topic_batch_bytes_)));
+  }
+  return conf;
+}
+
+Result<> KafkaClient::start() {
+  OUTRIDER_TRY(ConfHandle conf, make_conf(settings_));
+  const std::int64_t bytes = get_number(conf.get(), "batch.size");
   const bool compressed = get_property(conf.get(), "compression.codec") != "none";
   const std::string partitioner = get_property(conf.get(), "partitioner");
   const milliseconds sticky_for(get_number(conf.get(), "sticky.partitioning.linger.ms"));
@@ -50,14 +64,22 @@ Result<> KafkaClient::start() {
   OUTRIDER_TRY(auto created, ClientInstance::create(&loop_, std::move(conf), settings_.oauth));
   rd_kafka_t* const client = created->client();
   topics_.attach(client, created->queue());
+  auto pool = std::make_unique<ProducerPool>(
+      *created, exactly_once() ? 1 : static_cast<std::size_t>(settings_.producers_max));
+  ProducerPool& producers = *pool;
+  // Whoever sets the wait for a batch gets no other.
+  const BatchPace pace(!exactly_once() && !settings_.properties.contains("linger.ms") &&
+                       !settings_.properties.contains("queue.buffering.max.ms"));
   producer_.reset(new Producer{.instance = std::move(created),
-                               .queues = {client, Partitioner(partitioner, sticky_for)},
+                               .pool = std::move(pool),
+                               .queues = {producers, Partitioner(partitioner, sticky_for), pace},
                                .refresh = MetadataRefresh(client),
-                               .stall = StallDiagnosis(client, log_level),
+                               .stall = StallDiagnosis(log_level),
                                .credentials = Credentials(settings_),
                                .batch_bytes = bytes,
                                .compresses = compressed,
                                .murmur2 = partitioner.starts_with("murmur2")});
+  producer_->stall.set_log_level(client);
   return {};
 }
 
@@ -117,15 +139,15 @@ void KafkaClient::cap_batches(std::string_view topic, std::int64_t bytes) {
 }
 
 Result<> KafkaClient::drive() {
+  drive_pool();
   send_batches();
   link_.drive(handle(), now_.mono);
   poll_credentials();
   topics_.drive(now_, link_.connected());
+  if (usable() && producer_->stall.check_due(now_.mono)) watch_stall();
   if (usable()) {
-    StallDiagnosis& stall = producer_->stall;
-    if (stall.check_due(now_.mono)) stall.watch(oldest_in_flight(), now_.mono);
-    auto refreshed =
-        producer_->refresh.drive(topics_, queues(), link_.connected(), stall.stalled(), now_.mono);
+    auto refreshed = producer_->refresh.drive(topics_, queues(), link_.connected(),
+                                              producer_->stall.stalled(), now_.mono);
     if (!refreshed) lose(std::move(refreshed).error());
   }
   if (topics_.failure()) return fail(*topics_.failure());
@@ -133,6 +155,47 @@ Result<> KafkaClient::drive() {
     return fail(std::move(*refused));
   }
   return {};
+}
+
+void KafkaClient::drive_pool() {
+  if (!usable() || producer_->reports) return;
+  const std::size_t wanted = now_.mono < one_producer_until_ ? 1 : queues().producers_wanted();
+  if (wanted == 1 && pool().numbers() == 1) return;
+  const std::size_t before = pool().in_use();
+  const Result<> driven = producer_->pool->drive(wanted, [this] { return pool_recipe(); }, now_.mono);
+  if (!driven) {
+    link_.warn("pool", "going on with fewer Kafka producers: " + describe(driven.error()), now_.mono);
+  }
+  if (pool().in_use() != before) {
+    for_each_producer([this](rd_kafka_t* client) { producer_->stall.set_log_level(client); });
+  }
+}
+
+// The password may have been rotated since the first producer logged in.
+Result<ProducerPool::Recipe> KafkaClient::pool_recipe() const {
+  const Result<ProducerSettings> fresh = provider_();
+  const bool rotated =
+      fresh && producer_->credentials.compare(*fresh) == Credentials::Change::password;
+  OUTRIDER_TRY(ConfHandle conf, make_conf(rotated ? *fresh : settings_));
+  static_cast<void>(StallDiagnosis::configure(conf.get()));
+  return ProducerPool::Recipe{std::move(conf), settings_.oauth};
+}
+
+void KafkaClient::watch_stall() {
+  StallDiagnosis& stall = producer_->stall;
+  const std::optional<BatchInFlight> oldest = oldest_in_flight();
+  stall.watch(oldest, now_.mono);
+  for_each_producer([&stall](rd_kafka_t* client) { stall.set_log_level(client); });
+  if (!oldest) return;
+  const TopicLimits* limits = topics_.limits(oldest->topic);
+  if (stall.stranded(producer_->refresh.answer_since(now_.mono - kRecentMetadata),
+                     limits == nullptr ? std::nullopt : limits->in_sync_min, now_.mono)) {
+    one_producer_until_ = now_.mono + kOneProducerFor;
+    lose({ErrorKind::transient,
+          "an additional Kafka producer does not reach the leader of " +
+              quoted_topic(oldest->topic) + stall.connection_note(now_.mono),
+          "if the brokers limit connections, lower kafka.producers_max", ""});
+  }
 }
 
 void KafkaClient::send_batches() {
@@ -159,16 +222,22 @@ void KafkaClient::poll_credentials() {
   const Credentials::Change change = producer_->credentials.compare(*fresh);
   if (change == Credentials::Change::none) {
     // The source may have a newer token than the one that is refused.
-    if (fresh->oauth.read) static_cast<void>(give_oauth_token(handle(), fresh->oauth));
+    if (!fresh->oauth.read) return;
+    for_each_producer(
+        [&](rd_kafka_t* client) { static_cast<void>(give_oauth_token(client, fresh->oauth)); });
     return;
   }
   const auto user = fresh->properties.find("sasl.username");
   const auto password = fresh->properties.find("sasl.password");
   if (change == Credentials::Change::password && user != fresh->properties.end() &&
       password != fresh->properties.end()) {
-    const ErrorHandle refused(
-        rd_kafka_sasl_set_credentials(handle(), user->second.c_str(), password->second.c_str()));
-    if (refused == nullptr) {
+    bool taken = true;
+    for_each_producer([&](rd_kafka_t* client) {
+      const ErrorHandle refused(
+          rd_kafka_sasl_set_credentials(client, user->second.c_str(), password->second.c_str()));
+      taken = taken && refused == nullptr;
+    });
+    if (taken) {
       settings_ = std::move(*fresh);
       producer_->credentials = Credentials(settings_);
       link_.expect_login();
@@ -192,7 +261,8 @@ bool KafkaClient::can_start(const ProducerSettings& fresh) {
 }
 
 EventHandle KafkaClient::serve_event() {
-  EventHandle event = instance().poll();
+  std::size_t producer = 0;
+  EventHandle event = producer_->pool->poll(producer);
   if (event == nullptr) {
     producer_->events_pending = false;
     return nullptr;
@@ -202,8 +272,7 @@ EventHandle KafkaClient::serve_event() {
       producer_->reports.emplace(std::move(event));
       break;
     case RD_KAFKA_EVENT_ERROR:
-      stats_.failed(rd_kafka_err2name(rd_kafka_event_error(event.get())));
-      if (!note_fatal_error()) link_.take_client_error(event.get(), now_.mono);
+      take_error(event.get(), producer);
       break;
     case RD_KAFKA_EVENT_LOG:
       if (!producer_->stall.take_log_line(event.get(), now_.mono)) {
@@ -211,7 +280,7 @@ EventHandle KafkaClient::serve_event() {
       }
       break;
     case RD_KAFKA_EVENT_STATS:
-      take_statistics(event.get());
+      take_statistics(event.get(), producer);
       break;
     default:
       const auto question = reinterpret_cast<std::uintptr_t>(rd_kafka_event_opaque(event.get()));
@@ -221,11 +290,28 @@ EventHandle KafkaClient::serve_event() {
   return nullptr;
 }
 
-void KafkaClient::take_statistics(rd_kafka_event_t* event) {
+// The first producer tells whether brokers answer. Of the others only a refused login counts, and
+// only when a batch waits for it.
+void KafkaClient::take_error(rd_kafka_event_t* event, std::size_t producer) {
+  const rd_kafka_resp_err_t code = rd_kafka_event_error(event);
+  stats_.failed(rd_kafka_err2name(code));
+  if (note_fatal_error()) return;
+  if (producer == 0 ||
+      (producer_->pool->note_failure(producer, now_.mono) && is_login_failure(code))) {
+    link_.take_client_error(event, now_.mono);
+  }
+}
+
+void KafkaClient::take_statistics(rd_kafka_event_t* event, std::size_t producer) {
   const char* json = rd_kafka_event_stats(event);
   if (json == nullptr) return;
   if (auto statistics = read_client_statistics(json)) {
     producer_->stall.take_statistics(*statistics, now_.mono);
+    if (producer > 0) {
+      producer_->pool->take_statistics(producer, std::move(*statistics));
+      return;
+    }
+    pool().add_statistics(*statistics);
     stats_.take(std::move(*statistics), now_.mono);
   }
 }
@@ -240,13 +326,19 @@ void KafkaClient::release_reports() {
 void KafkaClient::lose(Error error) {
   if (producer_->loss) return;
   producer_->loss = Loss{std::move(error), now_.mono, queues().queued()};
-  static_cast<void>(rd_kafka_purge(handle(), kPurgeUnsent));
+  for_each_producer(
+      [](rd_kafka_t* client) { static_cast<void>(rd_kafka_purge(client, kPurgeUnsent)); });
 }
 
 // An event of a fatal error carries the code of its cause, so the client itself is asked.
 bool KafkaClient::note_fatal_error() {
   std::array<char, 512> text{};
-  const rd_kafka_resp_err_t cause = rd_kafka_fatal_error(handle(), text.data(), text.size());
+  rd_kafka_resp_err_t cause = RD_KAFKA_RESP_ERR_NO_ERROR;
+  for_each_producer([&](rd_kafka_t* client) {
+    if (cause == RD_KAFKA_RESP_ERR_NO_ERROR) {
+      cause = rd_kafka_fatal_error(client, text.data(), text.size());
+    }
+  });
   if (cause == RD_KAFKA_RESP_ERR_NO_ERROR) return false;
   Error error = kafka_error(cause, {});
   error.message = std::string("the Kafka producer cannot go on: ") + text.data();
@@ -303,14 +395,15 @@ Error KafkaClient::explain_fencing(Error error) const {
 }
 
 bool KafkaClient::has_work() const {
-  return producer_ == nullptr || producer_->reports || producer_->events_pending ||
-         (usable() && producer_->queues.batches_due(now_.mono));
+  return producer_ == nullptr || producer_->reports || producer_->events_pending;
 }
 
 std::optional<MonoTime> KafkaClient::deadline(bool records_in_flight) const {
   const milliseconds login_timeout(settings_.login_patience_ms);
   auto due = earliest(topics_.deadline(), link_.deadline(login_timeout, now_.mono));
   if (!usable()) return due;
+  if (const auto batches = queues().deadline()) due = earliest(due, std::max(*batches, now_.mono));
+  due = earliest(due, pool().deadline());
   if (!link_.trouble(now_.mono).empty()) due = earliest(due, poll_credentials_at_);
   const bool waiting = records_in_flight || producer_->checkpoint_sent_at;
   return earliest(due, producer_->refresh.deadline(waiting));

@@ -1,7 +1,8 @@
 // KafkaClient: the librdkafka producer that the sink and the checkpoint store share.
 //
-// Exactly once needs records and checkpoints in one transaction, and so on one producer. A producer
-// that is lost stays lost until replace_producer(). Its queue's descriptor is written only when the
+// Exactly once needs records and checkpoints in one transaction, and so on one producer. At least
+// once, further producers may carry batches; all are lost together, and stay lost until
+// replace_producer(). Its queue's descriptor is written only when the
 // queue goes from empty to non-empty, so events count as pending until it has said null once.
 // Thread: loop.
 #pragma once
@@ -76,6 +77,8 @@ class KafkaClient {
   ClientInstance& instance() { return *producer_->instance; }
   rd_kafka_t* handle() const { return producer_->instance->client(); }
   PartitionQueues& queues() { return producer_->queues; }
+  const PartitionQueues& queues() const { return producer_->queues; }
+  const ProducerPool& pool() const { return *producer_->pool; }
   std::int64_t batch_bytes() const { return producer_->batch_bytes; }
   /// The checkpoint store's record, which passes no partition queue.
   void set_checkpoint_in_flight(bool on) {
@@ -106,9 +109,10 @@ class KafkaClient {
   void lose_unknown_outcome(const rd_kafka_message_t& message);
 
  private:
-  /// What ends with one librdkafka producer.
+  /// What ends with the first librdkafka producer.
   struct Producer {
     std::unique_ptr<ClientInstance> instance;
+    std::unique_ptr<ProducerPool> pool;
     PartitionQueues queues;
     MetadataRefresh refresh;
     StallDiagnosis stall;
@@ -127,9 +131,16 @@ class KafkaClient {
   void reload_settings();
   void poll_credentials();
   bool can_start(const ProducerSettings& fresh);
+  Result<ConfHandle> make_conf(const ProducerSettings& settings) const;
   void send_batches();
+  void drive_pool();
+  Result<ProducerPool::Recipe> pool_recipe() const;
+  void watch_stall();
+  template <typename Visit>
+  void for_each_producer(Visit visit) const;
+  void take_error(rd_kafka_event_t* event, std::size_t producer);
   std::optional<BatchInFlight> oldest_in_flight() const;
-  void take_statistics(rd_kafka_event_t* event);
+  void take_statistics(rd_kafka_event_t* event, std::size_t producer);
   Error explain_fencing(Error error) const;
 
   EventLoop& loop_;
@@ -138,6 +149,7 @@ class KafkaClient {
   const LogFunction log_;
   Now now_{};
   MonoTime poll_credentials_at_{};
+  MonoTime one_producer_until_{};
   std::string transactional_id_;                   ///< Known once the slot is held.
   std::optional<std::int64_t> topic_batch_bytes_;  ///< Smallest limit of the topics seen.
   LinkWatch link_;

@@ -35,6 +35,11 @@ using SettingsProvider = std::function<Result<ProducerSettings>()>;
 struct TopicPartitions {
   std::int32_t count = 0;
   std::vector<std::int32_t> with_leader;
+  std::vector<std::int32_t> leaders = {};  ///< Broker ids, by partition.
+
+  std::int32_t leader_of(std::int32_t partition) const {
+    return partition < std::ssize(leaders) ? leaders[static_cast<std::size_t>(partition)] : -1;
+  }
 };
 
 /// What a topic's settings say about records; empty where the broker did not tell.
@@ -72,6 +77,9 @@ class KafkaProducerSink : public EventSink {
 
   /// Records handed over that were older than their topic keeps records (delivery.on_expired).
   virtual std::uint64_t expired_records() const = 0;
+
+  /// The producers that take batches at the moment.
+  virtual std::size_t producers() const = 0;
 
   /// What was acknowledged, how long it took, what failed and what the client says about itself.
   virtual const SinkStats& stats() const = 0;

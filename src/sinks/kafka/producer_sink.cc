@@ -87,9 +87,19 @@ Result<> ProducerSink::drive_parts() {
 // Off means that the relay reads again within milliseconds, and takes reports then.
 void ProducerSink::set_waking(bool on) {
   if (client_.start_failure()) return;
-  client_.instance().set_waking(on);
-  const bool backlog = newest_timestamp_ms_ < wall_ms(client_.now()) - kBacklogAge.count();
-  client_.queues().set_gathering(!on && backlog);
+  client_.instance().set_waking(on || client_.queues().congested());
+}
+
+void ProducerSink::set_reading(bool on) {
+  if (!client_.start_failure()) client_.queues().pace().set_reading(on);
+}
+
+SinkPath ProducerSink::path() const {
+  return client_.start_failure() ? SinkPath{} : client_.queues().path();
+}
+
+std::size_t ProducerSink::producers() const {
+  return client_.start_failure() ? 0 : client_.pool().in_use();
 }
 
 void ProducerSink::pump() {
@@ -222,11 +232,12 @@ Result<ProduceStatus> ProducerSink::enqueue(const KafkaRecord& record, std::uint
   });
   if (!added) return not_enqueued(added.error().get(), record);
   if (!*added) return ProduceStatus::busy;
-  newest_timestamp_ms_ = record.timestamp_ms;
+  const bool old = record.timestamp_ms < wall_ms(client_.now()) - kBacklogAge.count();
+  client_.queues().pace().added(old, client_.now().mono);
   ++reporting_.open;
   if (client_.exactly_once()) {
     client_.transactions().produced(sequence, static_cast<std::uint64_t>(lone_batch_bytes(record)),
-                                    client_.now().mono);
+                                    old, client_.now().mono);
   }
   return ProduceStatus::accepted;
 }
@@ -293,11 +304,12 @@ bool ProducerSink::take_report(const rd_kafka_message_t& message, SinkReport& re
   }
   client_.queues().acknowledged(message, client_.now().mono);
   client_.link().note_acknowledgement();
-  client_.stats().delivered(message.rkt, topic_of(message), message.len + message.key_len,
+  client_.stats().delivered(client_.pool().first_handle(message.rkt), topic_of(message),
+                            message.len + message.key_len,
                             static_cast<double>(rd_kafka_message_latency(&message)) / 1e6);
   if (client_.topics().denies()) client_.topics().allow(topic_of(message));
   if (client_.exactly_once()) {
-    client_.transactions().wake();
+    client_.transactions().acknowledged(client_.now().mono);
     report = Accepted{sequence_of(message)};  // Delivered when the transaction is committed.
   } else {
     report = Delivered{sequence_of(message)};

@@ -29,6 +29,9 @@ class ProducerSink final : public KafkaProducerSink {
   Transactional* transactional() override { return client_.exactly_once() ? &store_ : nullptr; }
   CheckpointStore& checkpoints() override { return store_; }
   void set_waking(bool on) override;
+  void set_reading(bool on) override;
+  SinkPath path() const override;
+  std::size_t producers() const override;
   std::string trouble() const override;
   std::string stall_reason() const override { return client_.stall_reason(); }
   std::optional<MonoTime> checkpoint_pending_since() const override {
@@ -75,7 +78,6 @@ class ProducerSink final : public KafkaProducerSink {
   KafkaCheckpointStore store_;  ///< Holds a topic handle of the client, so it is destroyed first.
   Reporting reporting_;
   std::uint64_t expired_ = 0;
-  std::int64_t newest_timestamp_ms_ = 0;
 };
 
 }  // namespace outrider

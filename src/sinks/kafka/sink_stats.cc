@@ -8,14 +8,6 @@ namespace {
 
 constexpr std::string_view kRest = "other";
 
-void add_totals(ClientStatistics& sum, const ClientStatistics& one) {
-  sum.retries += one.retries;
-  sum.request_timeouts += one.request_timeouts;
-  sum.connects += one.connects;
-  sum.disconnects += one.disconnects;
-  sum.sent_bytes += one.sent_bytes;
-}
-
 }  // namespace
 
 void SinkStats::delivered(const void* handle, std::string_view topic, std::uint64_t bytes,
@@ -59,7 +51,7 @@ void SinkStats::take(ClientStatistics statistics, MonoTime now) {
 void SinkStats::client_gone() {
   cache_.fill(CacheLine{});
   if (statistics_) {
-    add_totals(past_, *statistics_);
+    past_.add_totals(*statistics_);
   }
   statistics_.reset();
 }
@@ -67,7 +59,7 @@ void SinkStats::client_gone() {
 ClientStatistics SinkStats::totals() const {
   ClientStatistics sum = past_;
   if (statistics_) {
-    add_totals(sum, *statistics_);
+    sum.add_totals(*statistics_);
   }
   return sum;
 }

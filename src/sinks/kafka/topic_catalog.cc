@@ -25,10 +25,12 @@ constexpr milliseconds kPatience{2'000};
 
 TopicPartitions read_partitions(const rd_kafka_metadata_topic_t& topic) {
   TopicPartitions partitions{topic.partition_cnt, {}};
+  partitions.leaders.resize(static_cast<std::size_t>(topic.partition_cnt), -1);
   for (int i = 0; i < topic.partition_cnt; ++i) {
     const rd_kafka_metadata_partition_t& partition = topic.partitions[i];
     if (partition.leader >= 0 && partition.id >= 0 && partition.id < partitions.count) {
       partitions.with_leader.push_back(partition.id);
+      partitions.leaders[static_cast<std::size_t>(partition.id)] = partition.leader;
     }
   }
   return partitions;

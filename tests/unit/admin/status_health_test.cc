@@ -24,6 +24,8 @@ class StatusHealthTest : public ::testing::Test {
     config_.source.dsn.raw = "host=127.0.0.1 port=1 dbname=x user=x password=hunter2";
     config_.kafka.bootstrap_servers.raw = "127.0.0.1:1";
     config_.route.topic = "t";
+    config_.limits.in_flight_records_max = 1'234;
+    config_.limits.in_flight_bytes_max = 56'789;
     loop_ = std::move(*EventLoop::create());
     Result<std::unique_ptr<Pipeline>> made = Pipeline::create(*loop_, log_, clock_, config_, out_);
     EXPECT_TRUE(made) << made.error().message;

@@ -126,7 +126,7 @@ TEST(LoadConfig, RefusesPathsAsKeys) {
 TEST(LoadConfig, RefusesWrongTypes) {
   EXPECT_EQ(problem_of(minimal_file("    limits: {in_flight_records_max: many}\n")),
             "o.yaml:6:37: pipelines[0].limits.in_flight_records_max: found \"many\"; allowed: a "
-            "whole number from 1 to 10000000");
+            "whole number from 1 to 10000000, or auto");
   for (const char* number : {"1.5", "1e3", "0x10", "+5", "010", "5s", "\"5\"", "[5]", "{a: 1}",
                              "99999999999999999999", "--5", "-"}) {
     EXPECT_THAT(problem_of(minimal_file(

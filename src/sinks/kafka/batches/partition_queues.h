@@ -2,13 +2,17 @@
 //
 // A broker without state for a producer accepts any sequence number, so a second batch can overtake
 // a first one that failed, and a client cannot know when the broker has dropped that state
-// (docs/adr/0029). Partitions do not wait for each other. One instance serves one client, and must
-// go before the client's topic handles. Bounded by the client's queue.buffering.max.* settings.
+// (docs/adr/0029). So each batch may go through any producer of the pool, and takes the least busy
+// one; while all are busy it waits here, and grows. A partition that is stuck does not hold up the
+// others. Must go before the pool. Bounded by the first producer's queue.buffering.max.* settings.
 // Thread: loop.
 #pragma once
 
+#include <chrono>
+#include <cstddef>
 #include <cstdint>
 #include <deque>
+#include <map>
 #include <optional>
 #include <unordered_map>
 #include <vector>
@@ -16,6 +20,10 @@
 #include "outrider/base/clock.h"
 #include "outrider/base/result.h"
 #include "outrider/model/kafka_record.h"
+#include "outrider/ports/sink.h"
+#include "sinks/kafka/batches/batch_pace.h"
+#include "sinks/kafka/batches/producer_pool.h"
+#include "sinks/kafka/batches/request_meter.h"
 #include "sinks/kafka/client/handles.h"
 #include "sinks/kafka/client/stall_diagnosis.h"
 #include "sinks/kafka/hand_over.h"
@@ -25,22 +33,23 @@ namespace outrider {
 
 class PartitionQueues {
  public:
-  PartitionQueues(rd_kafka_t* client, Partitioner partitioner);
+  PartitionQueues(ProducerPool& pool, Partitioner partitioner, BatchPace pace);
 
-  /// Send or queue a record; a partition that it names must exist.
+  /// Send or queue a record; a partition that it names must exist. `topic` is the first producer's.
   /// `opaque` comes back with its report. False: nothing was taken, try again after a report.
   tl::expected<bool, ErrorHandle> add(rd_kafka_topic_t* topic, const TopicPartitions& partitions,
                                       const KafkaRecord& record, std::uintptr_t opaque,
                                       MonoTime now);
 
-  /// Send one batch for each partition that has records queued and none in flight. Null on success.
+  /// Send the batches that are due, as far as connections take them. Null on success.
   ErrorHandle send_batches(MonoTime now);
-  bool batches_due(MonoTime now) const;
-  /// On: more records are coming, and these are a backlog, whose latency does not matter. Batches
-  /// then fill for a moment, since each one costs the same however small it is.
-  void set_gathering(bool on) { gathering_ = on; }
+  /// When send_batches() has something to do though no report comes.
+  std::optional<MonoTime> deadline() const;
+  /// Batches wait for a connection, so every report is worth a turn.
+  bool congested() const { return waiting_ > 0; }
   /// The client has freed the records of a delivery event.
   void room_freed() { client_full_ = false; }
+  BatchPace& pace() { return pace_; }
 
   /// The broker has acknowledged a record. After any other outcome its partition stays blocked.
   void acknowledged(const rd_kafka_message_t& message, MonoTime now);
@@ -52,8 +61,10 @@ class PartitionQueues {
   /// Records are open for partitions that a topic of `count` partitions does not have.
   bool open_beyond(const rd_kafka_topic_t* topic, std::int32_t count) const;
 
-  /// Records that the client has not been given yet.
-  std::uint64_t queued() const { return queued_; }
+  /// Records that no producer has been given yet.
+  std::uint64_t queued() const { return static_cast<std::uint64_t>(queued_.records); }
+  std::size_t producers_wanted() const;
+  SinkPath path() const;
 
  private:
   struct Queued {
@@ -62,10 +73,17 @@ class PartitionQueues {
     std::int64_t batch_bytes;  ///< At least what it adds to a batch.
   };
 
+  struct Broker;
+
   struct Partition {
     rd_kafka_topic_t* topic = nullptr;
     std::int32_t number = 0;
+    std::int32_t topic_size = 0;
+    std::int32_t leader = -1;  ///< When last seen; an old one only upsets the balance.
     std::int64_t in_flight = 0;
+    std::size_t producer = 0;      ///< Of the batch in flight.
+    Broker* counted_at = nullptr;  ///< Whose connection that batch occupies.
+    MonoTime due_at{};
     MonoTime sent_at{};
     MonoTime active_until{};  ///< A moment after its last acknowledgement.
     std::deque<Queued> queue = {};
@@ -74,28 +92,56 @@ class PartitionQueues {
   };
   using Partitions = std::deque<Partition>;
 
+  struct Broker {
+    std::vector<std::int64_t> batches;  ///< In flight, by producer.
+    std::int64_t batches_total = 0;
+    std::deque<Partition*> waiting;  ///< Due, and without a connection.
+    RequestMeter meter;
+  };
+
+  struct Route {
+    Partition* partition;
+    std::size_t producer;
+    rd_kafka_topic_t* handle;
+  };
+
   struct Amount {
     std::int64_t records = 0;
     std::int64_t bytes = 0;
   };
 
-  static bool resize(Partitions& partitions, rd_kafka_topic_t* topic, std::int32_t count);
-  ErrorHandle send_batch(Partition& partition);
+  bool resize(Partitions& partitions, rd_kafka_topic_t* topic, std::int32_t count);
+  Broker& broker_of(const Partition& partition);
+  bool first_has_room(const Partition& partition);
+  std::optional<Route> route(Partition& partition, const Broker& broker, bool regardless);
+  void occupy(Partition& partition, std::size_t producer, MonoTime now);
+  static void vacate(Partition& partition);
+  bool sweep(MonoTime now);
+  MonoTime ready_due() const;
+  std::chrono::microseconds round_trip() const;
+  void route_waiting(Broker& broker, bool regardless, std::vector<Route>& routes, MonoTime now);
+  ErrorHandle send_routed(std::vector<Route>& routes);
+  ErrorHandle send_batch(const Route& route);
 
-  rd_kafka_t* client_;
+  ProducerPool& pool_;
   Partitioner partitioner_;
+  BatchPace pace_;
+  /// A transaction admits only partitions that have records, so all batches go at once.
+  const bool transactional_;
   Amount batch_max_;
   Amount open_max_;
   std::int64_t record_bytes_max_;
-  std::int64_t copy_bytes_max_;
   std::unordered_map<const rd_kafka_topic_t*, Partitions> topics_;
-  std::vector<Partition*> ready_;
+  std::map<std::int32_t, Broker> brokers_;
+  std::vector<Partition*> ready_;  ///< With records, and neither in flight nor due.
+  std::size_t waiting_ = 0;        ///< At all brokers.
+  bool vacated_ = false;           ///< A connection has become free since the last send.
+  std::size_t partitions_ = 0;
+  std::int64_t busy_partitions_ = 0;
+  MonoTime sweep_at_{};
   Amount open_;  ///< Queued or in flight; bytes of values, as the client counts.
-  std::uint64_t queued_ = 0;
-  std::int64_t queued_bytes_ = 0;
+  Amount queued_;
   bool client_full_ = false;
-  bool gathering_ = false;
-  MonoTime batches_sent_at_{};
 };
 
 }  // namespace outrider

@@ -226,7 +226,7 @@ void KafkaCheckpointStore::take_answer(rd_kafka_event_t* event) {
 void KafkaCheckpointStore::take_report(const rd_kafka_message_t& message) {
   --use_.writes_in_flight;
   client_.set_checkpoint_in_flight(false);
-  client_.transactions().wake();
+  client_.transactions().acknowledged(client_.now().mono);
   if (client_.reports()->outcome_unknown()) {
     client_.lose_unknown_outcome(message);
     return;

@@ -33,6 +33,14 @@ struct ClientStatistics {
   std::uint64_t disconnects = 0;
   std::uint64_t sent_bytes = 0;
   std::vector<BrokerStatistics> brokers;  ///< Those that have told their id.
+
+  void add_totals(const ClientStatistics& other) {
+    retries += other.retries;
+    request_timeouts += other.request_timeouts;
+    connects += other.connects;
+    disconnects += other.disconnects;
+    sent_bytes += other.sent_bytes;
+  }
 };
 
 std::optional<ClientStatistics> read_client_statistics(std::string json);

@@ -1,5 +1,6 @@
 #include "sinks/kafka/client/instance.h"
 
+#include <fcntl.h>
 #include <poll.h>
 #include <sys/eventfd.h>
 #include <unistd.h>
@@ -89,7 +90,7 @@ ClientInstance::~ClientInstance() {
   rd_kafka_queue_io_event_enable(queue_.get(), -1, nullptr, 0);
   // What is purged is never counted as sent; without it the library complains about each record.
   // A consumer has nothing to purge and says so.
-  static_cast<void>(rd_kafka_purge(client_.get(), kPurgeAll));
+  purge_all();
   queue_.reset();
   if (oauth_ != nullptr) {
     run_detached([client = client_.release(), source = oauth_] { destroy_kafka_client(client); },
@@ -97,6 +98,17 @@ ClientInstance::~ClientInstance() {
   }
   client_.reset();
   close(wake_fd_);
+}
+
+void ClientInstance::purge_all() const { static_cast<void>(rd_kafka_purge(client(), kPurgeAll)); }
+
+Result<> ClientInstance::share_wake(const ClientInstance& other) const {
+  // The library writes once until the queue is read, and that may have gone to the old eventfd.
+  if (dup3(other.wake_fd_, wake_fd_, O_CLOEXEC) < 0 ||
+      write(wake_fd_, &kWakeToken, sizeof(kWakeToken)) < 0) {
+    return fail(ErrorKind::transient, std::string("cannot share an eventfd: ") + strerror(errno));
+  }
+  return {};
 }
 
 // The eventfd keeps what is written meanwhile, so nothing is missed when waking begins again.

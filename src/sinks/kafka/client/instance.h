@@ -44,6 +44,12 @@ class ClientInstance {
   /// While off, events do not end the loop's wait, and take_wake() is always true.
   void set_waking(bool on);
 
+  /// From now on its events wake whoever waits for `other`. Only for one made without a loop.
+  Result<> share_wake(const ClientInstance& other) const;
+
+  /// Drops every record, sent or not.
+  void purge_all() const;
+
   /// The next event; null if none comes within the timeout.
   EventHandle poll(int timeout_ms = 0);
 

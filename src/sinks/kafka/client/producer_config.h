@@ -20,8 +20,9 @@ struct ProducerSettings {
   std::map<std::string, std::string> properties;  ///< Passed through to librdkafka.
   OauthSource oauth;
   TopicConfig topics;
-  std::int64_t in_flight_records_max = LimitConfig{}.in_flight_records_max;
-  std::int64_t in_flight_bytes_max = LimitConfig{}.in_flight_bytes_max;
+  std::int64_t in_flight_records_max = LimitConfig{}.records_cap();
+  std::int64_t in_flight_bytes_max = LimitConfig{}.bytes_cap();
+  std::int64_t producers_max = KafkaConfig{}.producers_max;
   DeliveryConfig delivery;
   std::string source_name;  ///< Part of the checkpoint key and the transactional id.
   std::int64_t login_patience_ms = 10'000;  ///< Refused logins for so long at start end the relay.

@@ -12,6 +12,8 @@ namespace {
 constexpr int kSyslogDebug = 7;
 constexpr std::chrono::seconds kStallCheckInterval{1};
 constexpr std::chrono::seconds kRefusalHolds{20};
+/// Longer than a request's timeout, after which a sound producer connects again.
+constexpr std::chrono::seconds kStrandedAfter{20};
 /// The client repeats a connection error only every 30 s.
 constexpr std::chrono::seconds kNoteHolds{60};
 
@@ -57,9 +59,8 @@ std::optional<int> StallDiagnosis::configure(rd_kafka_conf_t* conf) {
   return static_cast<int>(get_number(conf, "log_level"));
 }
 
-StallDiagnosis::StallDiagnosis(rd_kafka_t* client, std::optional<int> log_level)
-    : client_(client), log_level_(log_level) {
-  if (log_level_) rd_kafka_set_log_level(client_, *log_level_);
+void StallDiagnosis::set_log_level(rd_kafka_t* client) const {
+  if (log_level_) rd_kafka_set_log_level(client, batch_ ? kSyslogDebug : *log_level_);
 }
 
 bool StallDiagnosis::check_due(MonoTime now) {
@@ -74,7 +75,18 @@ void StallDiagnosis::watch(std::optional<BatchInFlight> oldest, MonoTime now) {
   if (oldest == batch_) return;
   batch_ = std::move(oldest);
   refusal_ = {};
-  if (log_level_) rd_kafka_set_log_level(client_, batch_ ? kSyslogDebug : *log_level_);
+  explained_at_ = now;
+}
+
+bool StallDiagnosis::stranded(const rd_kafka_metadata_t* metadata,
+                              std::optional<std::int64_t> in_sync_min, MonoTime now) {
+  if (!batch_ || batch_->producer == 0) return false;
+  const auto* partition = view_partition(metadata, *batch_).partition;
+  const bool sound = partition != nullptr && partition->leader >= 0 &&
+                     (partition->isr_cnt == partition->replica_cnt ||
+                      partition->isr_cnt >= in_sync_min.value_or(0));
+  if (!sound || refusal_.holds(now) || throttling_.holds(now)) explained_at_ = now;
+  return now - explained_at_ >= kStrandedAfter;
 }
 
 bool StallDiagnosis::take_log_line(rd_kafka_event_t* event, MonoTime now) {

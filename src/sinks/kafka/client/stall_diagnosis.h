@@ -2,7 +2,8 @@
 //
 // librdkafka retries silently and names the broker's error only in its debug log. So that log is
 // turned on by configure(), filtered out by level, and let through only while a batch is overdue.
-// Metadata, throttling and connection errors add to it. One instance serves one client.
+// Metadata, throttling and connection errors add to it. One instance serves one pool of
+// producers.
 // Thread: loop.
 #pragma once
 
@@ -22,6 +23,7 @@ struct BatchInFlight {
   std::string topic;
   std::int32_t partition = 0;
   MonoTime since{};
+  std::size_t producer = 0;  ///< Its number in the pool.
 
   bool operator==(const BatchInFlight&) const = default;
 };
@@ -33,7 +35,9 @@ class StallDiagnosis {
   /// Call before the client is made. Returns the log level to keep; nothing if the operator has a
   /// debug log of their own, which is then left alone.
   static std::optional<int> configure(rd_kafka_conf_t* conf);
-  StallDiagnosis(rd_kafka_t* client, std::optional<int> log_level);
+  explicit StallDiagnosis(std::optional<int> log_level) : log_level_(log_level) {}
+  /// For every producer: when it is made, and after watch().
+  void set_log_level(rd_kafka_t* client) const;
 
   /// True once a second; the caller then passes the oldest batch to watch().
   bool check_due(MonoTime now);
@@ -47,6 +51,11 @@ class StallDiagnosis {
   /// `metadata` may be null. The text has an error's name in parentheses.
   std::string reason(const BatchInFlight& batch, const rd_kafka_metadata_t* metadata,
                      std::optional<std::int64_t> in_sync_min, MonoTime now) const;
+  /// The batch has waited for long at a producer other than the first, and the first one sees
+  /// nothing wrong with the partition: that producer's own connection is at fault. Once a second,
+  /// after watch(); `metadata` is recent or null.
+  bool stranded(const rd_kafka_metadata_t* metadata, std::optional<std::int64_t> in_sync_min,
+                MonoTime now);
   /// "; last connection error: …" if there was one lately.
   std::string connection_note(MonoTime now) const;
 
@@ -60,10 +69,10 @@ class StallDiagnosis {
 
   void take_produce_line(std::string_view text, MonoTime now);
 
-  rd_kafka_t* client_;
   std::optional<int> log_level_;
   MonoTime check_at_{};
   std::optional<BatchInFlight> batch_;
+  MonoTime explained_at_{};  ///< When `batch_` last had a reason to wait.
   Note refusal_;  ///< Of `batch_`.
   Note throttling_;
   Note connection_;

@@ -33,7 +33,7 @@ TransactionPlan::Verdict TransactionPlan::judge(MonoTime now) const {
     const bool full = point_.retried_letter != 0 ||
                       all_.records >= config_.transaction_records_max ||
                       all_.bytes >= config_.transaction_bytes_max ||
-                      now - all_.begun >= milliseconds(config_.transaction_ms);
+                      now >= pace_.due(all_.begun, all_.records);
     return full ? Verdict::commit : Verdict::go_on;
   }
   if (passed_limit(now) == nullptr) return Verdict::go_on;
@@ -59,7 +59,7 @@ void TransactionPlan::clear() {
 std::optional<MonoTime> TransactionPlan::deadline() const {
   if (empty()) return std::nullopt;
   if (covered_ && whole_) {
-    return all_.begun + milliseconds(point_.retried_letter != 0 ? 0 : config_.transaction_ms);
+    return point_.retried_letter != 0 ? all_.begun : pace_.due(all_.begun, all_.records);
   }
   // Past that time without a mark nothing changes until there is one.
   if (!covered_ && config_.on_large_transaction == OnLargeTransaction::split) return std::nullopt;

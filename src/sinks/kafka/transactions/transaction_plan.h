@@ -12,6 +12,7 @@
 #include "outrider/base/clock.h"
 #include "outrider/config/config.h"
 #include "outrider/ports/position.h"
+#include "sinks/kafka/transactions/transaction_pace.h"
 
 namespace outrider {
 
@@ -24,7 +25,9 @@ class TransactionPlan {
     too_large,  ///< One passed a limit and may not be split.
   };
 
-  explicit TransactionPlan(const DeliveryConfig& config) : config_(config) {}
+  explicit TransactionPlan(const DeliveryConfig& config) : config_(config), pace_(config) {}
+
+  TransactionPace& pace() { return pace_; }
 
   void produced(std::uint64_t bytes, MonoTime now);
   /// Everything produced up to now lies before `point`.
@@ -34,6 +37,7 @@ class TransactionPlan {
   void clear();
 
   bool empty() const { return all_.records == 0; }
+  std::int64_t records() const { return all_.records; }
   const ResumePoint& point() const { return point_; }
   /// Which limit one PostgreSQL transaction passed; only after too_large.
   const char* passed_limit(MonoTime now) const;
@@ -50,6 +54,7 @@ class TransactionPlan {
   };
 
   DeliveryConfig config_;
+  TransactionPace pace_;
   Amount all_;
   Amount since_whole_;  ///< Of the PostgreSQL transaction under way.
   ResumePoint point_;

@@ -61,9 +61,15 @@ Result<> Transactions::probe(rd_kafka_t* client, bool waiting, MonoTime now) {
   return {};
 }
 
-void Transactions::produced(std::uint64_t sequence, std::uint64_t bytes, MonoTime now) {
+void Transactions::produced(std::uint64_t sequence, std::uint64_t bytes, bool old, MonoTime now) {
   sequences_.push_back(sequence);
   plan_.produced(bytes, now);
+  plan_.pace().produced(old, now);
+}
+
+void Transactions::acknowledged(MonoTime now) {
+  step_at_ = MonoTime::min();
+  plan_.pace().acknowledged(now);
 }
 
 Result<std::optional<ResumePoint>> Transactions::due(MonoTime now) {
@@ -105,11 +111,12 @@ Result<> Transactions::commit(rd_kafka_t* client, bool waiting, MonoTime now) {
   if (phase_ != Phase::committing || now < step_at_) return {};
   OUTRIDER_TRY(const bool done, commit_step(client, trouble_));
   step_at_ = now + kStepPause;
-  if (done) finish();
+  if (done) finish(now);
   return {};
 }
 
-void Transactions::finish() {
+void Transactions::finish(MonoTime now) {
+  if (!plan_.empty()) plan_.pace().committed(plan_.records(), ending_at_, now);
   finished_.insert(finished_.end(), sequences_.begin(), sequences_.end());
   sequences_.clear();
   committed_ = point_;

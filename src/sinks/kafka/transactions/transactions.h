@@ -42,7 +42,8 @@ class Transactions {
 
   /// Begin a transaction unless one is open.
   Result<> begin(rd_kafka_t* client, MonoTime now);
-  void produced(std::uint64_t sequence, std::uint64_t bytes, MonoTime now);
+  /// `old`: the event was written long ago.
+  void produced(std::uint64_t sequence, std::uint64_t bytes, bool old, MonoTime now);
   void mark(const ResumePoint& point, bool whole) { plan_.mark(point, whole); }
   void reserve(Lsn lsn) { wanted_ = std::max(wanted_, lsn); }
   /// Goes with what is reserved; a mark brings its own.
@@ -59,7 +60,7 @@ class Transactions {
   /// into it makes no report. `waiting`: reports are still to come.
   Result<> probe(rd_kafka_t* client, bool waiting, MonoTime now);
   /// A report came: the next step need not wait.
-  void wake() { step_at_ = MonoTime::min(); }
+  void acknowledged(MonoTime now);
 
   /// A sequence whose transaction is committed.
   std::optional<std::uint64_t> take_finished();
@@ -77,7 +78,7 @@ class Transactions {
   bool reserve_due(MonoTime now) const;
   ResumePoint reserve_point() const;
   Error too_large(MonoTime now) const;
-  void finish();
+  void finish(MonoTime now);
 
   const DeliveryConfig config_;
   TransactionPlan plan_;

@@ -1,0 +1,48 @@
+// FlowWindow: the limits of the flow gate, where the user has set none.
+//
+// The window starts small. It doubles when it has held the stream back, up to what the path to the
+// broker needs and never beyond the cap, and halves when it is mostly unused. It grows only as the
+// gate opens, that is after acknowledgements, so an outage costs no memory. A limit that the user
+// has set is never passed (docs/adr/0031). Thread: loop. Pure.
+#pragma once
+
+#include <chrono>
+#include <cstdint>
+
+#include "outrider/base/clock.h"
+#include "outrider/ports/sink.h"
+
+namespace outrider {
+
+class FlowWindow {
+ public:
+  /// A limit of kAutomatic is left to the window.
+  FlowWindow(std::uint64_t records_max, std::uint64_t bytes_max)
+      : records_max_(records_max), bytes_max_(bytes_max) {}
+
+  void set_limits(std::uint64_t records_max, std::uint64_t bytes_max) {
+    records_max_ = records_max;
+    bytes_max_ = bytes_max;
+  }
+
+  /// The gate has opened again. `sent_bytes`: all that ever went through it.
+  void reopened(std::uint64_t sent_bytes, const SinkPath& path, MonoTime now);
+  /// Once a turn.
+  void observe(std::uint64_t in_flight_bytes, MonoTime now);
+
+  std::uint64_t records_max() const;
+  std::uint64_t bytes_max() const;
+
+ private:
+  void resize(std::uint64_t bytes, MonoTime now);
+
+  std::uint64_t records_max_;
+  std::uint64_t bytes_max_;
+  std::uint64_t growth_bytes_ = 0;  ///< Beyond the smallest window.
+  std::uint64_t sent_bytes_ = 0;
+  MonoTime reopened_at_{};
+  std::uint64_t peak_bytes_ = 0;  ///< In flight, since `resized_at_`.
+  MonoTime resized_at_{};
+};
+
+}  // namespace outrider

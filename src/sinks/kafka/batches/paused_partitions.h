@@ -1,0 +1,49 @@
+// PausedPartitions: keeps a producer's threads off partitions while their batches are handed over.
+//
+// The threads send whatever they find, so records that are handed over one by one would be cut into
+// several batches (docs/adr/0029). Thread: loop; pause() and resume() wait for the producer's main
+// thread.
+#pragma once
+
+#include <cstdint>
+#include <utility>
+#include <vector>
+
+#include "sinks/kafka/client/handles.h"
+
+namespace outrider {
+
+class PausedPartitions {
+ public:
+  explicit PausedPartitions(rd_kafka_t* client) : client_(client) {}
+
+  void add(rd_kafka_topic_t* topic, std::int32_t number) {
+    if (list_ == nullptr) list_.reset(rd_kafka_topic_partition_list_new(0));
+    rd_kafka_topic_partition_list_add(list_.get(), rd_kafka_topic_name(topic), number);
+    partitions_.emplace_back(topic, number);
+  }
+
+  void pause() {
+    if (!partitions_.empty()) static_cast<void>(rd_kafka_pause_partitions(client_, list_.get()));
+  }
+
+  void resume() {
+    if (partitions_.empty()) return;
+    static_cast<void>(rd_kafka_resume_partitions(client_, list_.get()));
+    // Resuming wakes no thread. A purge that names no queue wakes them all and removes nothing;
+    // a flush would miss those without a connection, and override linger.ms.
+    static_cast<void>(rd_kafka_purge(client_, RD_KAFKA_PURGE_F_NON_BLOCKING));
+    // Each pause and resume leaves a marker in the partition's fetch queue, which a producer never
+    // reads, and takes longer for every marker that is there. Reading the queue frees them.
+    for (const auto& [topic, number] : partitions_) {
+      static_cast<void>(rd_kafka_consume(topic, number, 0));
+    }
+  }
+
+ private:
+  rd_kafka_t* client_;
+  PartitionListHandle list_;
+  std::vector<std::pair<rd_kafka_topic_t*, std::int32_t>> partitions_;
+};
+
+}  // namespace outrider

@@ -1,0 +1,242 @@
+#include "sinks/kafka/batches/producer_pool.h"
+
+#include <algorithm>
+#include <chrono>
+#include <span>
+#include <string>
+#include <string_view>
+#include <utility>
+
+#include "outrider/loop/blocking_call.h"
+#include "outrider/loop/detached.h"
+#include "sinks/kafka/client/metadata_request.h"
+
+namespace outrider {
+namespace {
+
+constexpr std::chrono::milliseconds kLookupTimeout{2'000};
+/// After an answer that lacked a topic or some of its partitions.
+constexpr std::chrono::milliseconds kLookupPause{1'000};
+/// Brokers that limit connections or logins must not be stormed.
+constexpr std::chrono::seconds kPauseAfterFailure{10};
+constexpr std::chrono::milliseconds kPoolEndWait{100};
+
+std::string cluster_of(rd_kafka_t* client) {
+  char* const id = rd_kafka_clusterid(client, 0);  // Cached; never waits at 0.
+  if (id == nullptr) return {};
+  std::string text = id;
+  rd_kafka_mem_free(client, id);
+  return text;
+}
+
+}  // namespace
+
+struct ProducerPool::Member {
+  struct Topic {
+    TopicHandle handle;
+    std::int32_t partitions = 0;  ///< That this producer knows of.
+    std::int32_t wanted = 0;
+    bool asked = false;  ///< The lookup in flight is about it too.
+  };
+
+  std::optional<BlockingCall<Result<std::unique_ptr<ClientInstance>>>> making;
+  std::unique_ptr<ClientInstance> instance;
+  std::unordered_map<const rd_kafka_topic_t*, Topic> topics;  ///< By the first producer's handle.
+  std::optional<MetadataRequest> lookup;
+  bool lookup_wanted = false;
+  MonoTime lookup_at{};
+  std::int64_t batches = 0;
+  bool leaving = false;
+  ClientStatistics statistics;
+
+  bool takes_batches() const { return instance != nullptr && !leaving; }
+};
+
+ProducerPool::ProducerPool(ClientInstance& first, std::size_t most) : first_(first), most_(most) {}
+
+ProducerPool::~ProducerPool() {
+  if (members_.empty()) return;
+  for (const auto& member : members_) {
+    // Here and now: nothing of these producers may be sent after their successor's records.
+    if (member != nullptr && member->instance != nullptr) member->instance->purge_all();
+  }
+  run_detached(
+      [members = std::make_shared<decltype(members_)>(std::move(members_))] { members->clear(); },
+      kPoolEndWait);
+}
+
+Result<> ProducerPool::drive(std::size_t wanted, const std::function<Result<Recipe>()>& recipe,
+                             MonoTime now) {
+  const std::size_t others = std::min(wanted, most_) - 1;
+  if (members_.size() < others) members_.resize(others);
+  Result<> outcome;
+  for (std::size_t index = 0; index < members_.size(); ++index) {
+    std::unique_ptr<Member>& member = members_[index];
+    Result<> step;
+    if (member != nullptr) {
+      step = drive_member(*member, now);
+      if (!step || index >= others) member->leaving = true;
+      if (member->leaving && member->batches == 0) retire(std::move(member));
+    } else if (index < others && now >= grow_at_) {
+      step = make(member, recipe(), now);
+    }
+    if (!step) {
+      grow_at_ = now + kPauseAfterFailure;
+      outcome = std::move(step);
+    }
+  }
+  while (!members_.empty() && members_.back() == nullptr) members_.pop_back();
+  return outcome;
+}
+
+Result<> ProducerPool::make(std::unique_ptr<Member>& member, Result<Recipe> recipe, MonoTime now) {
+  if (!recipe) return fail(std::move(recipe).error());
+  member = std::make_unique<Member>();
+  member->making.emplace(
+      [made = std::move(*recipe)]() mutable {
+        return ClientInstance::create(nullptr, std::move(made.conf), made.oauth);
+      },
+      now);
+  return {};
+}
+
+Result<> ProducerPool::drive_member(Member& member, MonoTime now) {
+  if (member.making) {
+    auto made = member.making->poll(now);
+    if (!made) return {};
+    member.making.reset();
+    OUTRIDER_TRY(member.instance, std::move(*made));
+    OUTRIDER_TRY(member.instance->share_wake(first_));
+  }
+  if (member.lookup) {
+    const std::optional<MetadataAnswer> answer = member.lookup->poll(now);
+    if (!answer) return {};
+    member.lookup.reset();
+    OUTRIDER_TRY(take_lookup(member, answer->metadata.get()));
+    for (const auto& [first, topic] : member.topics) {
+      if (topic.asked && topic.partitions < topic.wanted) member.lookup_at = now + kLookupPause;
+    }
+  }
+  if (member.lookup_wanted && now >= member.lookup_at && !member.leaving) {
+    member.lookup_wanted = false;
+    for (auto& [first, topic] : member.topics) topic.asked = true;
+    member.lookup = request_metadata(member.instance->client(), nullptr, kLookupTimeout, now);
+  }
+  return {};
+}
+
+Result<> ProducerPool::take_lookup(Member& member, const rd_kafka_metadata_t* metadata) {
+  if (metadata == nullptr) return {};
+  // The name of the bootstrap server may lead elsewhere by now.
+  if (cluster_of(member.instance->client()) != cluster_of(first_.client())) {
+    return fail(ErrorKind::transient, "kafka.bootstrap_servers leads to another cluster now");
+  }
+  const std::span answers(metadata->topics, static_cast<std::size_t>(metadata->topic_cnt));
+  member.lookup_wanted = false;
+  for (auto& [first, topic] : member.topics) {
+    const std::string_view name = rd_kafka_topic_name(topic.handle.get());
+    const auto found =
+        std::ranges::find_if(answers, [name](const auto& answer) { return answer.topic == name; });
+    const bool known = found != answers.end() && found->err == RD_KAFKA_RESP_ERR_NO_ERROR;
+    topic.partitions = known ? found->partition_cnt : 0;
+  }
+  return {};
+}
+
+void ProducerPool::retire(std::unique_ptr<Member> member) {
+  for (const auto& [first, topic] : member->topics) first_handles_.erase(topic.handle.get());
+  retired_.add_totals(member->statistics);
+  run_detached([held = std::make_shared<decltype(member)>(std::move(member))] { held->reset(); });
+}
+
+std::optional<MonoTime> ProducerPool::deadline() const {
+  std::optional<MonoTime> due;
+  for (const auto& member : members_) {
+    if (member == nullptr) continue;
+    if (member->making) due = earliest(due, member->making->deadline());
+    if (member->lookup) due = earliest(due, member->lookup->deadline());
+  }
+  return due;
+}
+
+std::size_t ProducerPool::in_use() const {
+  return 1 + static_cast<std::size_t>(std::ranges::count_if(members_, [](const auto& member) {
+           return member != nullptr && member->takes_batches();
+         }));
+}
+
+rd_kafka_t* ProducerPool::client(std::size_t number) const {
+  if (number == 0) return first_.client();
+  const Member* const member = members_.at(number - 1).get();
+  return member == nullptr || member->instance == nullptr ? nullptr : member->instance->client();
+}
+
+// A producer that does not know a partition cannot pause it, and might cut its batch in two.
+rd_kafka_topic_t* ProducerPool::topic(std::size_t number, rd_kafka_topic_t* first_handle,
+                                      std::int32_t partitions) {
+  if (number == 0) return first_handle;
+  Member* const member = members_.at(number - 1).get();
+  if (member == nullptr || !member->takes_batches()) return nullptr;
+  auto found = member->topics.find(first_handle);
+  if (found == member->topics.end()) {
+    TopicHandle handle(
+        rd_kafka_topic_new(member->instance->client(), rd_kafka_topic_name(first_handle), nullptr));
+    if (handle == nullptr) return nullptr;
+    first_handles_[handle.get()] = first_handle;
+    found = member->topics.emplace(first_handle, Member::Topic{std::move(handle)}).first;
+  }
+  Member::Topic& topic = found->second;
+  topic.wanted = partitions;
+  if (topic.partitions >= partitions) return topic.handle.get();
+  member->lookup_wanted = true;
+  return nullptr;
+}
+
+const rd_kafka_topic_t* ProducerPool::first_handle(const rd_kafka_topic_t* handle) const {
+  if (first_handles_.empty()) return handle;
+  const auto found = first_handles_.find(handle);
+  return found == first_handles_.end() ? handle : found->second;
+}
+
+void ProducerPool::batch_sent(std::size_t number) {
+  if (number > 0) ++members_.at(number - 1)->batches;
+}
+
+void ProducerPool::batch_ended(std::size_t number) {
+  if (number > 0) --members_.at(number - 1)->batches;
+}
+
+// In turns, so that a busy producer does not starve the others.
+EventHandle ProducerPool::poll(std::size_t& number) {
+  for (std::size_t tried = 0; tried < numbers(); ++tried) {
+    number = next_polled_++ % numbers();
+    if (client(number) == nullptr) continue;
+    if (EventHandle event = (number == 0 ? first_ : *members_[number - 1]->instance).poll()) {
+      return event;
+    }
+  }
+  return nullptr;
+}
+
+bool ProducerPool::note_failure(std::size_t number, MonoTime now) {
+  Member& member = *members_.at(number - 1);
+  member.leaving = true;
+  grow_at_ = now + kPauseAfterFailure;
+  return member.batches > 0;
+}
+
+void ProducerPool::take_statistics(std::size_t number, ClientStatistics statistics) {
+  members_.at(number - 1)->statistics = std::move(statistics);
+}
+
+void ProducerPool::add_statistics(ClientStatistics& sum) const {
+  sum.add_totals(retired_);
+  for (const auto& member : members_) {
+    if (member == nullptr) continue;
+    sum.add_totals(member->statistics);
+    sum.queue_records += member->statistics.queue_records;
+    sum.queue_bytes += member->statistics.queue_bytes;
+  }
+}
+
+}  // namespace outrider

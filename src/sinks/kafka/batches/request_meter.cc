@@ -1,0 +1,79 @@
+#include "sinks/kafka/batches/request_meter.h"
+
+#include <algorithm>
+#include <cmath>
+
+namespace outrider {
+namespace {
+
+using std::chrono::microseconds;
+
+constexpr std::chrono::milliseconds kMoment{50};
+constexpr std::chrono::seconds kPeriod{15};
+constexpr std::int64_t kConnectionRequests = 5;
+/// Fewer than a connection carries, since they are answered in turn.
+constexpr std::int64_t kBatchesPerProducer = 2;
+/// So long the loop may take to hand over the next batch; also the least wait that is queueing.
+constexpr microseconds kTurnTime{2'000};
+/// A broker that answers faster than this is held up by its processors, not by waiting.
+constexpr microseconds kNearRoundTrip{500};
+constexpr std::int64_t kConnectionBatchesMax = 256;
+/// Room to find out that the broker can do more.
+constexpr double kProbeGain = 1.5;
+constexpr double kKeptEachMoment = 0.9;
+
+}  // namespace
+
+void RequestMeter::note_load(std::int64_t batches) {
+  moment_.load = std::max(moment_.load, batches);
+}
+
+void RequestMeter::acknowledged(MonoTime due_at, MonoTime sent_at, MonoTime now) {
+  const auto took = std::max(std::chrono::ceil<microseconds>(now - sent_at), microseconds(1));
+  period_.fastest = std::min(period_.fastest, took);
+  round_trip_ = round_trip_.count() == 0 ? took : std::min(round_trip_, took);
+  ++moment_.batches;
+  moment_.took += std::chrono::ceil<microseconds>(now - due_at);
+}
+
+void RequestMeter::drive(MonoTime now) {
+  if (now - moment_.since < std::max<microseconds>(kMoment, round_trip_)) return;
+  end_moment(now);
+  if (now - period_.since < kPeriod) return;
+  round_trip_ = period_.fastest == microseconds::max() ? microseconds(0) : period_.fastest;
+  producers_ = std::min(producers_, period_.producers);
+  period_ = {.since = now};
+}
+
+void RequestMeter::end_moment(MonoTime now) {
+  const std::chrono::duration<double> length = now - moment_.since;
+  per_round_trip_ = std::max(per_round_trip_ * kKeptEachMoment,
+                             static_cast<double>(moment_.batches) * (round_trip_ / length));
+  load_ = moment_.load;
+  if (load_ > kConnectionRequests + 1 && round_trip_ >= kNearRoundTrip) {
+    const std::int64_t batches = std::min(load_, broker_batches());
+    const auto useful =
+        static_cast<std::size_t>((batches + kBatchesPerProducer - 1) / kBatchesPerProducer);
+    period_.producers = std::max(period_.producers, useful);
+    if (moment_.batches > 0 && moment_.took / moment_.batches > round_trip_ + kTurnTime) {
+      producers_ = std::max(producers_, useful);
+    }
+  }
+  moment_ = {.since = now};
+}
+
+std::int64_t RequestMeter::connection_batches() const {
+  const std::int64_t next =
+      round_trip_.count() == 0 ? 0 : kConnectionRequests * kTurnTime / round_trip_;
+  return std::min(kConnectionRequests + 1 + next, kConnectionBatchesMax);
+}
+
+// The spare ones bridge delays on the way. The more partitions take turns, the less they add to a
+// record's wait.
+std::int64_t RequestMeter::broker_batches() const {
+  const double spare = std::sqrt(static_cast<double>(std::max(load_, moment_.load)));
+  return std::max<std::int64_t>(std::llround(kProbeGain * per_round_trip_ + spare),
+                                kConnectionRequests + 1);
+}
+
+}  // namespace outrider
