@@ -1,22 +1,15 @@
 #include "commands/check_config.h"
 
-#include <algorithm>
 #include <cstdio>
 #include <optional>
 #include <string>
 #include <utility>
 
 #include "admin/http_routes.h"
-#include "commands/doctor/doctor_reader.h"
+#include "commands/start_check.h"
 #include "outrider/base/exit_code.h"
 #include "outrider/config/secrets.h"
-#include "outrider/debezium/outbox_columns.h"
-#include "outrider/route/outbox_layout.h"
-#include "pipeline/pipeline.h"
 #include "pipeline/pipeline_check.h"
-#include "postgres/client/conninfo.h"
-#include "postgres/client/sql_session.h"
-#include "postgres/preflight/preflight_judge.h"
 
 namespace outrider {
 namespace {
@@ -30,37 +23,17 @@ void warn_missing(const Error& error) {
                error.message.c_str(), error.hint.c_str());
 }
 
-/// Whether the outbox tables have the columns that are named. Where nobody answers, nothing is
-/// wrong.
-Result<> look_at_tables(const PipelineConfig& config) {
-  const PipelineConfig pipeline = with_native_columns(config);
-  const Result<std::string> conninfo = resolve_conninfo(pipeline.source.dsn);
-  if (!conninfo) {
+/// Where nobody answers, or `run` would only wait, nothing is wrong.
+Result<> look_at_database(const PipelineConfig& config) {
+  if (!resolve_conninfo(config.source.dsn)) {
     return {};  // Told as a missing secret.
   }
-  auto session = SqlSession::open(*conninfo, {.application_name = "outrider_check"});
-  ServerFacts facts;
-  const Result<> read = session ? read_catalogue(**session, pipeline, facts)
-                                : Result<>(fail(std::move(session).error()));
-  if (!read) {
-    std::fprintf(stderr, "outrider: warning: the outbox tables were not looked at: %s\n",
-                 read.error().message.c_str());
-    return {};
+  Result<> checked = check_start(config);
+  if (checked || checked.error().kind != ErrorKind::transient) {
+    return checked;
   }
-  std::vector<QualifiedName> wanted;
-  for (const std::string& text : pipeline.outbox.tables) {
-    OUTRIDER_TRY(QualifiedName name, parse_table_name(text));
-    if (std::any_of(facts.tables.begin(), facts.tables.end(),
-                    [&name](const OutboxFacts& table) { return table.name == name; })) {
-      wanted.push_back(std::move(name));
-    } else {
-      warn_missing({ErrorKind::configuration,
-                    "outbox table " + quote_table_name(name) + " does not exist",
-                    "correct its name, or let outrider init make it",
-                    {}});
-    }
-  }
-  OUTRIDER_TRY(check_tables({facts, pipeline.source, pipeline.outbox, pipeline.route, wanted}));
+  std::fprintf(stderr, "outrider: warning: %s; run would wait here\n",
+               checked.error().message.c_str());
   return {};
 }
 
@@ -116,7 +89,7 @@ int check_config_command(const LoadRequest& request, bool print, bool asks_datab
     return kExitOk;
   }
   for (const PipelineConfig& pipeline : report->loaded.config.pipelines) {
-    if (auto looked = asks_database ? look_at_tables(pipeline) : Result<>(); !looked) {
+    if (auto looked = asks_database ? look_at_database(pipeline) : Result<>(); !looked) {
       return report_error(looked.error());
     }
   }

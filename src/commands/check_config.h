@@ -12,7 +12,7 @@
 namespace outrider {
 
 /// The command; returns its exit code. `print`: show the effective values on standard output.
-/// `asks_database`: look at the outbox tables too, if it can be reached.
+/// `asks_database`: where it answers, fail for whatever in it would stop `run`.
 int check_config_command(const LoadRequest& request, bool print, bool asks_database);
 
 /// An error as every command tells it, on standard error; returns its exit code.

@@ -20,7 +20,7 @@ void add_connector_details(CLI::App& command, ConnectorFlags& flags) {
 void add_connector_flags(CLI::App& command, ConfigFlags& flags) {
   command
       .add_option("--debezium", flags.connector.path,
-                  "a Debezium connector's JSON in place of a configuration")
+                  "a Debezium connector's file in place of a configuration")
       ->excludes("--config");
   add_connector_details(command, flags.connector);
 }

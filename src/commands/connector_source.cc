@@ -1,10 +1,16 @@
 #include "commands/connector_source.h"
 
+#include <unistd.h>
+
+#include <csignal>
 #include <cstddef>
 #include <cstdio>
 #include <map>
 
 #include "commands/check_config.h"
+#include "commands/start_check.h"
+#include "config/options.h"
+#include "config/yaml_json.h"
 #include "outrider/base/exit_code.h"
 #include "outrider/config/secrets.h"
 #include "outrider/route/outbox_layout.h"
@@ -16,19 +22,32 @@ namespace {
 
 constexpr char kName[] = "outrider_import";
 
-/// Every table with the columns, and for a partition each table above it in a row of its own.
+/// Every table and whether it has the columns; for a partition a row for each table above it.
 std::string search_statement(const std::vector<std::string>& wanted) {
   const std::string columns = join(wanted, ", ", quote_literal);
-  return "SELECT n.nspname, c.relname, an.nspname, a.relname FROM pg_class c "
-         "JOIN pg_namespace n ON n.oid = c.relnamespace "
+  return "SELECT n.nspname, c.relname, an.nspname, a.relname, "
+         "(SELECT count(DISTINCT attname) FROM pg_attribute WHERE attrelid = c.oid AND NOT "
+         "attisdropped AND attname IN (" +
+         columns + ")) = (SELECT count(DISTINCT x) FROM unnest(ARRAY[" + columns +
+         "]) x) FROM pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace "
          "LEFT JOIN LATERAL pg_partition_ancestors(c.oid) p(relid) ON p.relid <> c.oid "
          "LEFT JOIN pg_class a ON a.oid = p.relid "
          "LEFT JOIN pg_namespace an ON an.oid = a.relnamespace "
-         "WHERE c.relkind IN ('r', 'p') AND n.nspname NOT IN ('pg_catalog', 'information_schema') "
-         "AND (SELECT count(DISTINCT attname) FROM pg_attribute WHERE attrelid = c.oid AND NOT "
-         "attisdropped AND attname IN (" +
-         columns + ")) = (SELECT count(DISTINCT x) FROM unnest(ARRAY[" + columns +
-         "]) x) ORDER BY 1, 2";
+         "WHERE c.relkind IN ('r', 'p') AND c.relpersistence <> 't' "
+         "AND n.nspname NOT IN ('pg_catalog', 'information_schema') ORDER BY 1, 2";
+}
+
+/// A session takes SIGTERM as its own; where its error is passed over, the signal must not be.
+void pass_on_interruption(const Error& error) {
+  if (error.message == "interrupted") static_cast<void>(std::raise(SIGTERM));
+}
+
+std::vector<std::string> warnings_of(const ConnectorImport& import) {
+  std::vector<std::string> warnings = import.notices;
+  for (const ImportedKey& key : import.keys) {
+    if (key.matters && key.bin != KeyBin::rejected) warnings.push_back(key.key + ": " + key.note);
+  }
+  return warnings;
 }
 
 Result<std::vector<FoundTable>> find_tables(const TableSearch& search) {
@@ -38,7 +57,9 @@ Result<std::vector<FoundTable>> find_tables(const TableSearch& search) {
   std::vector<FoundTable> tables;
   for (const auto& row : rows.rows) {
     const QualifiedName name{row[0].value_or(""), row[1].value_or("")};
-    if (tables.empty() || tables.back().name != name) tables.push_back({name, {}});
+    const bool has_columns = row[4] == "t";
+    if (name.schema == "outrider" && !has_columns) continue;
+    if (tables.empty() || tables.back().name != name) tables.push_back({name, {}, has_columns});
     if (row[2]) tables.back().ancestors.push_back({*row[2], row[3].value_or("")});
   }
   return tables;
@@ -50,13 +71,42 @@ ConnectorSource::ConnectorSource(const ConnectorFlags& flags) : path_(flags.path
   import_.needs_kafka = flags.needs_kafka;
   import_.bootstrap_servers = flags.bootstrap_servers;
   import_.tables = flags.tables;
+  import_.makes_tables = flags.makes_tables;
+  for (auto& variable : environment_of(environ)) import_.environment.insert(std::move(variable));
   import_.resolve = resolve_secret;
-  import_.find_tables = [this](const TableSearch& search) -> Result<std::vector<FoundTable>> {
-    if (found_tables_.empty()) {
-      OUTRIDER_TRY(found_tables_, find_tables(search));
-    }
-    return found_tables_;
+  import_.yaml_as_json = yaml_as_json;
+  import_.range_of = [](std::string_view path) {
+    const Option* option = find_option("pipelines[]." + std::string(path));
+    const OptionRule rule = option == nullptr ? OptionRule{} : option->rule;
+    return std::pair(rule.min, rule.max);
   };
+  import_.find_tables = [this](const TableSearch& search) {
+    if (!found_tables_) {
+      found_tables_ = find_tables(search);
+      if (!*found_tables_) pass_on_interruption(found_tables_->error());
+    }
+    return *found_tables_;
+  };
+}
+
+void ConnectorSource::do_without_dead_letter_table(LoadRequest& request) {
+  LoadRequest probe = request;
+  probe.may_wait = false;  // A pipe can be read only once.
+  const Result<LoadedConfig> loaded = load_config(probe);
+  if (!loaded ||
+      loaded->origin_of("pipelines[0].dead_letters.on_poison").kind != OriginKind::file) {
+    return;
+  }
+  const PipelineConfig& pipeline = loaded->config.pipelines.front();
+  if (pipeline.dead_letters.on_poison == OnPoison::stop) return;
+  const Result<> checked = check_dead_letter_table(pipeline);
+  if (checked) return;
+  const Error& error = checked.error();
+  pass_on_interruption(error);
+  if (error.code != "42P01" && error.code != "3F000") return;
+  request.sets.emplace_back("pipelines.0.dead_letters.on_poison=stop");
+  own_notices_.push_back("errors.tolerance is all, but " + error.message +
+                         ", so a row that cannot be sent stops the relay; " + error.hint);
 }
 
 void ConnectorSource::add_to(LoadRequest& request) {
@@ -66,6 +116,7 @@ void ConnectorSource::add_to(LoadRequest& request) {
 
 Result<std::string> ConnectorSource::translate(const std::string& text) {
   OUTRIDER_TRY(last_, import_connector(text, import_));
+  last_.notices.insert(last_.notices.end(), own_notices_.begin(), own_notices_.end());
   OUTRIDER_TRY(last_.check());
   return last_.yaml;
 }
@@ -75,8 +126,8 @@ void ConnectorSource::print_keys() const {
     std::printf("%-9s %s%s%s\n", to_string(key.bin), key.key.c_str(), key.note.empty() ? "" : ": ",
                 key.note.c_str());
   }
-  for (const std::string& notice : last_.notices) {
-    std::printf("note      %s\n", notice.c_str());
+  for (const std::string& warning : warnings_of(last_)) {
+    std::printf("warning   %s\n", warning.c_str());
   }
 }
 
@@ -111,6 +162,9 @@ int import_command(const ConnectorFlags& flags) {
   source.add_to(request);
   const Result<LoadedConfig> loaded = load_config(request);
   std::fputs(source.shown_yaml().c_str(), stdout);
+  for (const std::string& warning : warnings_of(source.last())) {
+    std::fprintf(stderr, "outrider: warning: %s\n", warning.c_str());
+  }
   return loaded ? kExitOk : report_error(loaded.error());
 }
 

@@ -1,11 +1,11 @@
 // ConnectorSource: a Debezium connector's file in place of a configuration (--debezium).
 //
 // Gives LoadRequest the function that makes YAML of the file, and keeps what the last import said
-// about each key. Tables told by patterns are looked up in the database, once in a process's life,
-// so that a reload never waits. Thread: loop, or a command's own.
+// about each key. Tables are looked up in the database, once in a process's life, so that a reload
+// never waits. Thread: loop, or a command's own.
 #pragma once
 
-#include <memory>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -20,6 +20,7 @@ struct ConnectorFlags {
   std::string bootstrap_servers;
   std::vector<std::string> tables;
   bool needs_kafka = true;  ///< False: the command looks at the database only.
+  bool makes_tables = false;
 };
 
 class ConnectorSource {
@@ -29,10 +30,15 @@ class ConnectorSource {
   /// Lets the request read the connector's file. This object has to outlive it.
   void add_to(LoadRequest& request);
 
+  /// errors.tolerance=all needs a table that Debezium's users do not have. Where it is missing,
+  /// lets the request stop at a bad row instead, and adds a notice. Blocks.
+  void do_without_dead_letter_table(LoadRequest& request);
+
   /// The last import. Printed with one line a key; logged as counts and what needs a look, with
   /// the rest at debug level.
   void print_keys() const;
   void log_keys(Log& log) const;
+  const ConnectorImport& last() const { return last_; }
   /// The configuration for people, without a secret; empty before an import.
   const std::string& shown_yaml() const { return last_.shown_yaml; }
 
@@ -42,7 +48,8 @@ class ConnectorSource {
   std::string path_;
   ImportRequest import_;
   ConnectorImport last_;
-  std::vector<FoundTable> found_tables_;
+  std::optional<Result<std::vector<FoundTable>>> found_tables_;
+  std::vector<std::string> own_notices_;
 };
 
 /// `outrider import-debezium`: the equivalent configuration on standard output. Returns the exit

@@ -73,7 +73,7 @@ std::string invisible_cause(std::string_view text, const YAML::Mark& mark) {
 class TreeBuilder final : public YAML::EventHandler {
  public:
   void OnDocumentStart(const YAML::Mark&) override {}
-  void OnDocumentEnd() override {}
+  void OnDocumentEnd() override { anchors_.clear(); }
 
   void OnNull(const YAML::Mark& mark, YAML::anchor_t anchor) override {
     add(make(Node::Kind::nothing, mark), anchor);
@@ -182,7 +182,7 @@ class TreeBuilder final : public YAML::EventHandler {
 
 }  // namespace
 
-tl::expected<Node, YamlFault> parse_yaml(const std::string& text) {
+tl::expected<Node, YamlFault> parse_yaml(const std::string& text, YamlDocuments documents) {
   if (has_too_many_tokens(text)) {
     return tl::unexpected(YamlFault{"has too many values, or is nested too deeply: more than " +
                                     std::to_string(2 * kYamlNodesMax) + " brackets and commas"});
@@ -191,6 +191,13 @@ tl::expected<Node, YamlFault> parse_yaml(const std::string& text) {
     std::istringstream stream(text);
     YAML::Parser parser(stream);
     TreeBuilder builder;
+    if (documents == YamlDocuments::all) {
+      // The builder's limits count for all together; they also end a parser that does not advance.
+      Node all;
+      all.kind = Node::Kind::list;
+      while (parser.HandleNextDocument(builder)) all.items.push_back(builder.take());
+      return all;
+    }
     if (!parser.HandleNextDocument(builder)) {
       return Node{};
     }

@@ -5,6 +5,7 @@
 #pragma once
 
 #include <cstddef>
+#include <cstdint>
 #include <string>
 
 #include "config/node.h"
@@ -23,7 +24,10 @@ struct YamlFault {
   int column = 0;
 };
 
-/// The document; a Node of kind nothing if there is none.
-tl::expected<Node, YamlFault> parse_yaml(const std::string& text);
+enum class YamlDocuments : std::uint8_t { one, all };
+
+/// The document, a Node of kind nothing if there is none; or a list of all documents.
+tl::expected<Node, YamlFault> parse_yaml(const std::string& text,
+                                         YamlDocuments documents = YamlDocuments::one);
 
 }  // namespace outrider

@@ -3,15 +3,17 @@
 // Each key of the file ends in one of four bins (honoured, mapped, ignored, rejected), and says to
 // what or why; the rules are one table (connector_keys.h), from which docs/DEBEZIUM.md
 // is made too. The YAML is all there is to it: `outrider run --debezium` loads it like a file of
-// its own, so both ways behave alike. Pure but for the two functions in the request. Errors are of
+// its own, so both ways behave alike. Pure but for the functions in the request. Errors are of
 // kind `configuration`: text that is no connector's configuration. Secrets are in `yaml` as they
 // stand in the file, and in `shown_yaml` never.
 #pragma once
 
 #include <cstdint>
 #include <functional>
+#include <map>
 #include <string>
 #include <string_view>
+#include <utility>
 #include <vector>
 
 #include "outrider/base/result.h"
@@ -38,26 +40,34 @@ struct ImportedKey {
   std::string_view advice = {};
 };
 
-/// What the database is asked where patterns say which tables are captured.
+/// What the database is asked to learn which tables are captured.
 struct TableSearch {
   SecretText dsn;
   std::vector<std::string> columns;  ///< What a table needs to be an outbox.
 };
 
-/// A table with these columns.
+/// A table of the database.
 struct FoundTable {
   QualifiedName name;
   std::vector<QualifiedName> ancestors;  ///< Of a partition: the partitioned tables above it.
+  bool has_columns = true;               ///< Those of the search.
 };
 
 struct ImportRequest {
   bool needs_kafka = true;          ///< False: only the database matters.
   std::string bootstrap_servers;    ///< Where the file names none.
   std::vector<std::string> tables;  ///< The outbox tables, in place of the file's patterns.
-  /// For patterns that are no plain names.
+  bool makes_tables = false;        ///< A listed table that is missing is about to be made.
+  /// Debezium Server reads it.
+  std::map<std::string, std::string> environment;
+  /// Every table. Without an answer only plain names can be taken.
   std::function<Result<std::vector<FoundTable>>(const TableSearch&)> find_tables;
   /// For references (${env:…}) where a native option takes none.
   std::function<Result<std::string>(const SecretText&)> resolve;
+  /// An array of the text's documents.
+  std::function<Result<std::string>(const std::string&)> yaml_as_json;
+  /// The least and greatest value of a native option, such as "source.status_interval_ms".
+  std::function<std::pair<std::int64_t, std::int64_t>(std::string_view)> range_of;
 };
 
 struct ConnectorImport {
@@ -70,8 +80,7 @@ struct ConnectorImport {
   Result<> check() const;
 };
 
-/// `text`: the connector's JSON (flat, or with "name" and "config"), or Debezium Server's
-/// application.properties.
+/// `text`: a connector's file in any form that docs/DEBEZIUM.md lists.
 Result<ConnectorImport> import_connector(const std::string& text, const ImportRequest& request);
 
 /// The whole of docs/DEBEZIUM.md; `outrider debezium-docs` prints it.

@@ -13,8 +13,10 @@ constexpr std::string_view kIntro = R"(# Debezium compatibility
 
 <!-- Made by `outrider debezium-docs` from the table of keys; change it there. -->
 
-Outrider runs the configuration of Debezium's PostgreSQL connector with the Outbox Event Router:
-same slot, same topics, same bytes. [Migrating](MIGRATING.md) has the steps for switching.
+Outrider reads the configuration of Debezium's PostgreSQL connector with the Outbox Event Router,
+and sends the events with Debezium's topics and bytes, but for the
+[listed differences](#compared-with-the-real-connector). It refuses some keys, by name.
+[Migrating](MIGRATING.md) has the steps for switching.
 
 ```sh
 outrider check-config --debezium connector.json --bootstrap-servers kafka:9092
@@ -22,20 +24,56 @@ outrider run --debezium connector.json --bootstrap-servers kafka:9092
 outrider import-debezium connector.json --bootstrap-servers kafka:9092 > outrider.yaml
 ```
 
-The file is Kafka Connect's JSON (flat, or with `name` and `config`) or Debezium Server's
-`application.properties`. `check-config` reports how each key is handled and, if the database
-answers, checks the outbox columns. `import-debezium` prints an equivalent configuration to keep,
-with passwords replaced by variables such as `${env:DATABASE_PASSWORD}`. `doctor` and `init` also
-take `--debezium`, and `--set` and environment variables work as usual.
+`check-config` reports how each key is handled, and warns of everything that will differ. If the
+database answers, it also fails for whatever there would stop `run`; Kafka is not asked.
+`import-debezium` prints an equivalent configuration to keep, with passwords replaced by variables
+such as `${env:DATABASE_PASSWORD}`. `doctor` and `init` also take `--debezium`, and `--set` and
+environment variables work as usual.
 
 - Brokers and default converters are in the Connect worker's settings. Pass `--bootstrap-servers`,
   and copy the worker's `key.converter` and `value.converter` into the file.
-- Patterns in `table.include.list` are resolved at the start, to the matching tables that have the
-  router's columns. `--table` names them instead.
-- `${env:NAME}`, `${file:/path:key}` and `${dir:/path:key}` work as in Kafka. Other providers are
-  refused: mount the secret as a file.
-- Changing an envelope column's type stops Debezium until it is restarted. Outrider continues, with
-  the bytes that Debezium would send after the restart.
+- Table lists are matched against the database at the start, in any case. The tables with the
+  router's columns are the outboxes; a warning names the other captured tables, which are no longer
+  published. `--table` names the outboxes instead.
+
+## Forms of the file
+
+The form is recognised by the content. Text is UTF-8, UTF-16 with a byte order mark, or ISO-8859-1.
+
+| Runtime | Forms |
+|---|---|
+| Kafka Connect | JSON or YAML, flat or with `name` and `config`; the answer of `GET /connectors/NAME` or `/connectors?expand=info`; properties |
+| Kubernetes | a `KafkaConnector` among any other resources; a `ConfigMap` that holds JSON or properties |
+| Debezium Server | `application.properties` or YAML; the operator's `DebeziumServer`; `DEBEZIUM_` variables in an env file, a Compose file or a container's `env` |
+
+Of several connectors the one with the Outbox Event Router is taken; two such are refused. A
+`KafkaConnect` in the same file supplies brokers, converters, providers, exactly once and the
+security protocol. Its certificates and login are Kubernetes secrets: add them as
+`producer.override.*`.
+
+## How values are read
+
+- Words count in any case, and blanks round a value do not, except in database passwords and in
+  `route.topic.regex` and `.replacement`. A null is not set.
+- A limit or interval outside the relay's range becomes the nearest one, with a warning.
+- `value.converter.*` counts only beside `value.converter`; so too for keys and headers.
+- `driver.X` counts as `database.X`, which wins if the file has both.
+- `${env:NAME}`, `${file:/path:key}` and `${dir:/path:key}` work as in Kafka, also under names such
+  as `directory`, `fileProvider` and `strimzienv`, or any whose `config.providers.NAME.class` is in
+  the file. Other providers are refused: mount the secret as a file.
+- The `whitelist` and `blacklist` keys and `ByteBufferConverter` count as their successors. In a
+  file of Debezium 1.x (`database.server.name` and no `topic.prefix`) so do `sanitize.field.names`,
+  `table.field.event.payload.id` and `debezium.op.invalid.behavior`. Records are those of 3.6.
+
+Debezium Server's files follow its own rules:
+
+| In the file | Meaning |
+|---|---|
+| `${NAME}`, `${NAME:default}`, `$$` | an environment variable or another key; one `$` |
+| `%prod.KEY` | overrides `KEY`; `QUARKUS_PROFILE` chooses another profile. `DEBEZIUM_` variables in the environment override both |
+| `debezium.format.key`, `.value`, `.header` | the converters, by default `json`; `debezium.source.value.converter` is not read |
+| `debezium.format.X` | an option of all three converters, unless one has its own |
+| `partition` placement, `table.field.event.timestamp` | left out with a warning, since the Server's Kafka sink drops both |
 
 ## What becomes of each key
 
@@ -55,6 +93,9 @@ constexpr std::string_view kTransformsText =
     "which the router then takes as events; refused behind it |\n"
     "| `RegexRouter` | after the router | renames its topics; before it, without effect; refused "
     "with a predicate |\n"
+    "| any whose predicate is false for every event, such as a `Filter` for heartbeats | anywhere "
+    "| "
+    "ignored; behind the router the pattern's literal start has to show it |\n"
     "| any other | | refused, with the reason: it would change the router's records |\n\n"
     "A predicate of the router is followed: `TopicNameMatches` chooses the outbox tables, a "
     "negated\n"
@@ -145,7 +186,7 @@ std::string debezium_markdown() {
   out += kTransformsText;
   out +=
       "\n## The two routers\n\n"
-      "A Debezium file gets `route.router: debezium`, whose records are Debezium's byte for byte. "
+      "A Debezium file gets `route.router: debezium`, whose records follow Debezium's rules. "
       "A new\nset-up is better off with `native`. Where they differ:\n\n"
       "| | `debezium` | `native` |\n|---|---|---|\n";
   for (const Difference& row : kDifferences) {

@@ -1,23 +1,28 @@
-// The keys and values of a connector's configuration, whatever form the file has.
+// The keys and values of a connector's configuration, whatever form and encoding the file has.
 //
-// Kafka Connect takes one JSON object of texts, or {"name": …, "config": {…}}; Debezium Server has
-// a properties file whose keys carry prefixes. All become the connector's own keys here. Pure.
-// Errors: `configuration`, with the place and never a value.
+// JSON, YAML, properties and lists of variables, of Kafka Connect or of Debezium Server: all become
+// the keys of today's connector here. Pure. Errors: `configuration`, with the place and never a
+// value.
 #pragma once
 
 #include <string>
 #include <vector>
 
-#include "outrider/base/result.h"
+#include "debezium/import/connector_setting.h"
+#include "outrider/debezium/connector_import.h"
 
 namespace outrider {
 
-struct ConnectorSetting {
-  std::string key;      ///< "slot.name"
-  std::string value;    ///< Numbers and booleans as their text; null as the empty text.
-  std::string written;  ///< The key as it stands in the file: "debezium.source.slot.name".
+struct ConnectorFile {
+  ConnectorSettings settings;
+  ConnectorSettings worker = {};  ///< Of Kafka Connect, where the file has its resource too.
+  std::vector<std::string> notices = {};
 };
 
-Result<std::vector<ConnectorSetting>> read_connector_file(const std::string& file);
+/// In the result, `settings` includes what the worker adds.
+Result<ConnectorFile> read_connector_file(const std::string& file, const ImportRequest& request);
+
+/// A text of properties or of variables, with its keys as they are written.
+Result<ConnectorSettings> read_setting_lines(const std::string& text);
 
 }  // namespace outrider

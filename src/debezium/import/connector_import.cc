@@ -1,5 +1,6 @@
 #include "outrider/debezium/connector_import.h"
 
+#include <algorithm>
 #include <cstddef>
 #include <utility>
 
@@ -8,7 +9,9 @@
 #include "debezium/import/import_database.h"
 #include "debezium/import/import_tables.h"
 #include "debezium/import/import_transforms.h"
-#include "outrider/base/parse_number.h"
+#include "debezium/import/keys_avro.h"
+#include "debezium/property_word.h"
+#include "outrider/route/outbox_layout.h"
 
 namespace outrider {
 namespace {
@@ -16,9 +19,11 @@ namespace {
 constexpr char kRouterPrefix[] = "transforms.outbox.";
 constexpr std::size_t kResolvedBytesMax = std::size_t{1} << 20U;
 
-bool is_whole_number(std::string_view text) {
-  text.remove_prefix(text.starts_with('-') ? 1 : 0);
-  return text.size() < 19 && parse_number<std::uint64_t>(text);
+/// Keys and table names may have line breaks.
+std::string comment_line(std::string text) {
+  std::ranges::replace_if(
+      text, [](char c) { return static_cast<unsigned char>(c) < ' '; }, '?');
+  return "#" + text + "\n";
 }
 
 /// For keys on which every record depends; empty for those that can be left out.
@@ -41,16 +46,20 @@ struct Found {
 
 class Importer {
  public:
-  Importer(std::vector<ConnectorSetting> settings, const ImportRequest& request)
-      : settings_(std::move(settings)), request_(request) {}
+  Importer(ConnectorFile file, const ImportRequest& request)
+      : settings_(std::move(file.settings)), request_(request) {
+    draft_.notices = std::move(file.notices);
+    draft_.range_of = request.range_of;
+  }
 
   Result<ConnectorImport> run() {
     for (const ConnectorSetting& setting : settings_) {
-      draft_.values[setting.key] = setting.value;
+      if (setting.is_read) draft_.values[setting.key] = setting.value;
     }
     OUTRIDER_TRY(find_router(draft_));
     std::size_t bytes = 0;
     for (ConnectorSetting& setting : settings_) {
+      if (!setting.is_read) continue;
       OUTRIDER_TRY(setting.value, resolved(setting));
       bytes += setting.value.size();
       if (bytes > kResolvedBytesMax) {
@@ -62,12 +71,14 @@ class Importer {
       draft_.values[setting.key] = setting.value;
     }
     draft_.yaml.order({"name", "source.dsn", "outbox", "route.router", "debezium",
-                       "kafka.bootstrap_servers", "delivery", "dead_letters", "limits"});
+                       "schema_registry", "kafka.bootstrap_servers", "delivery", "dead_letters",
+                       "limits"});
     take_standards();
+    OUTRIDER_TRY(database());
     for (const ConnectorSetting& setting : settings_) {
-      OUTRIDER_TRY(take(setting));
+      report(setting, setting.is_read ? take(setting) : ImportedKey{setting.written, kIgnored, {}});
     }
-    OUTRIDER_TRY(connections());
+    OUTRIDER_TRY(brokers());
     routing();
     return finish();
   }
@@ -79,7 +90,11 @@ class Importer {
     for (const KeySection& section : key_sections()) {
       for (const KeyRule& rule : section.rules) {
         if (!rule.standard.empty() && draft_.values.count(std::string(rule.key)) == 0) {
-          apply(rule, std::string(rule.key), std::string(rule.standard));
+          const std::string key(rule.key);
+          const KeyVerdict verdict = apply(rule, key, std::string(rule.standard));
+          if (verdict.matters) {
+            draft_.notices.push_back(key + " is not in the file, so " + verdict.note);
+          }
         }
       }
     }
@@ -89,6 +104,9 @@ class Importer {
   std::string router_prefix() const { return "transforms." + draft_.router + "."; }
 
   Found find(const std::string& key) const {
+    if (const KeyRule* rule = find_avro_rule(draft_, key)) {
+      return {rule, key};
+    }
     if (is_unread_converter_key(key)) {
       return {};
     }
@@ -108,7 +126,7 @@ class Importer {
     return {};
   }
 
-  Result<> take(const ConnectorSetting& setting) {
+  ImportedKey take(const ConnectorSetting& setting) {
     ImportedKey key{setting.written, KeyBin::ignored, {}};
     const Found found = find(setting.key);
     const bool is_of_router = setting.key.starts_with(router_prefix());
@@ -123,14 +141,30 @@ class Importer {
                      : "is no key that Debezium's connector or this relay knows";
       key.matters = true;
     } else {
-      KeyVerdict verdict = apply(*found.rule, found.key, setting.value);
+      KeyVerdict verdict = find_avro_rule(draft_, setting.key) != nullptr
+                               ? take_avro_key(draft_, setting.key, setting.value)
+                               : apply(*found.rule, found.key, setting.value);
       key.bin = verdict.bin;
       key.matters = verdict.matters;
       key.note = verdict.note.empty() ? note_of(*found.rule) : std::move(verdict.note);
       key.advice = advice_for(found.key);
     }
-    result_.keys.push_back(std::move(key));
-    return {};
+    return key;
+  }
+
+  // One key of Debezium Server may stand for three; the one that says most is told.
+  void report(const ConnectorSetting& setting, ImportedKey key) {
+    if (setting.written.empty()) return;
+    if (!setting.note.empty()) {
+      key.note = setting.note + (key.matters || key.bin == kRejected ? "; " + key.note : "");
+      key.matters = key.matters || setting.matters;
+    }
+    const auto told = std::ranges::find(result_.keys, key.key, &ImportedKey::key);
+    if (told == result_.keys.end()) {
+      result_.keys.push_back(std::move(key));
+    } else if (key.bin == kRejected || (told->bin == kIgnored && key.bin != kIgnored)) {
+      *told = std::move(key);
+    }
   }
 
   // Options that hold secrets resolve references at each use, and those of keys that are not used
@@ -143,17 +177,28 @@ class Importer {
     const bool is_secret =
         rule != nullptr && (rule->form == KeyForm::secret || rule->form == KeyForm::client ||
                             (rule->take == nullptr && setting.key.starts_with("database.")));
-    if (!is_used || is_secret || !request_.resolve || !has_reference(setting.value)) {
+    // A reference may stand for a whole JAAS line, whose options have to be seen.
+    const bool is_whole_login = setting.key.ends_with(".sasl.jaas.config") &&
+                                setting.value.find("LoginModule") == std::string::npos;
+    if (!is_used || (is_secret && !is_whole_login) || !request_.resolve ||
+        !has_reference(setting.value)) {
       return setting.value;
     }
-    OUTRIDER_TRY(const NativeYaml::Secret secret, import_secret(setting.key, setting.value));
-    return request_.resolve(SecretText{secret.raw});
+    const Result<NativeYaml::Secret> secret = import_secret(setting.key, setting.value);
+    Result<std::string> value = secret ? request_.resolve({secret->raw}) : fail(secret.error());
+    if (!value && rule != nullptr && rule->bin == kIgnored) return setting.value;
+    return value;
   }
 
   KeyVerdict apply(const KeyRule& rule, const std::string& key, const std::string& value) {
     const KeyVerdict verdict{rule.bin, {}};
+    const std::vector<std::string> words = list_items(rule.words, ' ');
+    const std::string word = to_lower(trimmed(value));
+    if (!words.empty() && std::ranges::find(words, word) == words.end()) {
+      return {kRejected, "is none of " + join(words, ", ")};
+    }
     if (rule.take != nullptr) {
-      KeyVerdict taken = rule.take(draft_, value);
+      KeyVerdict taken = rule.take(draft_, words.empty() ? value : word);
       // A value without anything special to say is the rule's own case.
       return taken.bin == KeyBin::honoured && taken.note.empty() ? verdict : taken;
     }
@@ -164,11 +209,7 @@ class Importer {
         draft_.yaml.set_text(rule.to, value, key);
         break;
       case KeyForm::number:
-        if (!is_whole_number(value)) {
-          return {KeyBin::rejected, "is no whole number"};
-        }
-        draft_.yaml.set_plain(rule.to, value, key);
-        break;
+        return draft_.set_number(rule.to, value, key, rule.bin);
       case KeyForm::property:
         draft_.properties[key] = value;
         break;
@@ -210,14 +251,25 @@ class Importer {
     return std::string(rule.to) + (rule.form == KeyForm::client ? " in kafka.properties" : "");
   }
 
-  Result<> connections() {
+  Result<> database() {
     OUTRIDER_TRY(const NativeYaml::Secret dsn, import_conninfo(draft_));
     draft_.yaml.set_secret("source.dsn", dsn, "database.*");
     draft_.yaml.set_plain("source.create_slot", "true", "as Debezium does");
-    OUTRIDER_TRY(const std::vector<std::string> tables,
+    OUTRIDER_TRY(const std::vector<QualifiedName> tables,
                  import_tables(draft_, request_, SecretText{dsn.raw}));
-    draft_.yaml.set_list("outbox.tables", tables, "table.include.list");
+    std::vector<std::string> names(tables.size());
+    std::ranges::transform(tables, names.begin(), quote_table_name);
+    draft_.yaml.set_list("outbox.tables", names, "table.include.list");
+    find_idle_transforms(draft_, tables);
+    return {};
+  }
+
+  Result<> brokers() {
     if (!request_.bootstrap_servers.empty()) {
+      const std::string own = draft_.value_of("bootstrap.servers", request_.bootstrap_servers);
+      if (own != request_.bootstrap_servers) {
+        draft_.notices.emplace_back("--bootstrap-servers replaces the file's bootstrap.servers");
+      }
       draft_.yaml.set_text("kafka.bootstrap_servers", request_.bootstrap_servers,
                            "--bootstrap-servers");
     }
@@ -240,7 +292,7 @@ class Importer {
     }
     for (const char* converter : {"key.converter", "value.converter"}) {
       if (draft_.properties.count(converter) == 0) {
-        result_.notices.push_back(
+        draft_.notices.push_back(
             std::string(converter) +
             " is not in the file, so the worker's own was used: if that was not JsonConverter with "
             "schemas, add it to the file");
@@ -249,12 +301,18 @@ class Importer {
   }
 
   Result<ConnectorImport> finish() {
+    result_.notices = std::move(draft_.notices);
     result_.yaml = "version: 1\n" + draft_.yaml.text(false);
     std::string& shown = result_.shown_yaml;
     shown =
         "# Made by `outrider import-debezium`. What stands behind a # is the key it comes from.\n";
     for (const std::string& notice : result_.notices) {
-      shown += "# Note: " + notice + ".\n";
+      shown += comment_line(" Note: " + notice + ".");
+    }
+    for (const ImportedKey& key : result_.keys) {
+      const bool is_taken = key.bin == kHonoured || key.bin == kMapped;
+      if (is_taken && key.matters)
+        shown += comment_line(" Note: " + key.key + ": " + key.note + ".");
     }
     shown += "version: 1\n" + draft_.yaml.text(true);
     for (KeyBin bin : {KeyBin::ignored, KeyBin::rejected}) {
@@ -264,7 +322,7 @@ class Importer {
           continue;
         }
         shown += first ? std::string("\n# ") + to_string(bin) + ":\n" : "";
-        shown += "#   " + key.key + ": " + key.note + "\n";
+        shown += comment_line("   " + key.key + ": " + key.note);
         first = false;
       }
     }
@@ -322,8 +380,8 @@ Result<> ConnectorImport::check() const {
 }
 
 Result<ConnectorImport> import_connector(const std::string& text, const ImportRequest& request) {
-  OUTRIDER_TRY(std::vector<ConnectorSetting> settings, read_connector_file(text));
-  return Importer(std::move(settings), request).run();
+  OUTRIDER_TRY(ConnectorFile file, read_connector_file(text, request));
+  return Importer(std::move(file), request).run();
 }
 
 }  // namespace outrider

@@ -41,6 +41,8 @@ struct KeyRule {
   bool hidden = false;  ///< A secret: text that the file holds itself is not shown.
   /// In place of `form`: takes the value and says what became of the key.
   KeyVerdict (*take)(ImportDraft& draft, const std::string& value) = nullptr;
+  /// All values there are, between blanks. They count in any case, and arrive in lower case.
+  std::string_view words = {};
 };
 
 // The usual kinds of rule.
@@ -57,6 +59,11 @@ constexpr KeyRule client_key(std::string_view key, std::string_view to = {}) {
 constexpr KeyRule custom_key(std::string_view key, KeyBin bin, std::string_view note,
                              decltype(KeyRule::take) take) {
   return {.key = key, .bin = bin, .note = note, .take = take};
+}
+
+/// For an ignored key whose effect somebody may miss.
+inline KeyVerdict warn_of_key(ImportDraft& /*draft*/, const std::string& /*value*/) {
+  return {kIgnored, {}, true};
 }
 
 struct KeySection {

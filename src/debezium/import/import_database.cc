@@ -1,7 +1,11 @@
 #include "debezium/import/import_database.h"
 
-#include <string_view>
+#include <algorithm>
+#include <cstdint>
+#include <vector>
 
+#include "debezium/import/connector_keys.h"
+#include "outrider/base/parse_number.h"
 #include "outrider/base/text.h"
 
 namespace outrider {
@@ -26,17 +30,72 @@ constexpr Part kParts[] = {
     {"database.sslcert", "sslcert"},
     {"database.sslkey", "sslkey"},
     {"database.sslpassword", "sslpassword", false, true},
+    {"database.channelBinding", "channel_binding"},
+    {"database.gssEncMode", "gssencmode"},
+    {"database.requireAuth", "require_auth"},
+    {"database.options", "options"},
 };
 
 /// In single quotes; what a reference stands for is escaped when it is read.
 std::string conninfo_quoted(const std::string& text) { return quote_escaping(text, '\''); }
 
+/// The driver takes `ssl` alone for verify-full, unless its factory verifies nothing.
+std::string ssl_mode_of(const ImportDraft& draft) {
+  const std::string mode = draft.value_of("database.sslmode");
+  const std::string ssl = draft.value_of("database.ssl", "false");
+  if (!mode.empty() || !(ssl.empty() || is_true(ssl))) return mode;
+  return draft.value_of("database.sslfactory").ends_with(".NonValidatingFactory") ? "require"
+                                                                                  : "verify-full";
+}
+
+/// In libpq's words.
+std::string part_value(const ImportDraft& draft, const Part& part) {
+  std::string value =
+      part.keyword == "sslmode" ? ssl_mode_of(draft) : draft.value_of(std::string(part.key));
+  if (part.keyword == "options") {
+    const std::string schemas = replace_all(draft.value_of("database.currentSchema"), " ", "\\ ");
+    return schemas.empty() ? value
+                           : value + (value.empty() ? "" : " ") + "-c search_path=" + schemas;
+  }
+  if (has_reference(value)) return value;
+  if (part.keyword == "host" && value.starts_with('[') && value.ends_with(']')) {
+    return value.substr(1, value.size() - 2);
+  }
+  if (part.keyword == "gssencmode" && to_lower(value) == "allow") return "prefer";
+  const bool is_keyword = part.keyword.ends_with("mode") || part.keyword == "channel_binding";
+  return is_keyword ? to_lower(value) : value;
+}
+
+Result<> check_part(const Part& part, const std::string& value) {
+  if (has_reference(value)) return {};
+  const auto refuse = [&part](const char* what, const char* hint) {
+    return fail(ErrorKind::configuration, "\"" + std::string(part.key) + "\" is " + what, hint);
+  };
+  const auto is_port = [](const std::string& text) {
+    return parse_number<std::uint16_t>(text).value_or(0) != 0;
+  };
+  if (part.keyword == "port" && !std::ranges::all_of(list_items(value), is_port)) {
+    return refuse("no port", "write a number from 1 to 65535");
+  }
+  const std::vector<std::string> modes = {"disable", "allow",     "prefer",
+                                          "require", "verify-ca", "verify-full"};
+  if (part.keyword == "sslmode" && std::ranges::find(modes, value) == modes.end()) {
+    return refuse("no mode of TLS",
+                  "write disable, allow, prefer, require, verify-ca or verify-full");
+  }
+  return {};
+}
+
 }  // namespace
+
+bool is_connection_key(std::string_view key) {
+  return find_rule(connection_keys(), key) != nullptr;
+}
 
 Result<NativeYaml::Secret> import_conninfo(const ImportDraft& draft) {
   NativeYaml::Secret dsn;
   for (const Part& part : kParts) {
-    const std::string value = draft.value_of(std::string(part.key));
+    const std::string value = part_value(draft, part);
     if (value.empty()) {
       if (part.required) {
         return fail(ErrorKind::configuration,
@@ -45,6 +104,7 @@ Result<NativeYaml::Secret> import_conninfo(const ImportDraft& draft) {
       }
       continue;
     }
+    OUTRIDER_TRY(check_part(part, value));
     OUTRIDER_TRY(const NativeYaml::Secret secret, import_secret(part.key, value));
     const std::string begin = (dsn.raw.empty() ? "" : " ") + std::string(part.keyword) + "=";
     dsn.raw += begin + conninfo_quoted(secret.raw);

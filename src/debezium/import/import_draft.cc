@@ -1,7 +1,10 @@
 #include "debezium/import/import_draft.h"
 
+#include <algorithm>
 #include <cstddef>
+#include <cstdint>
 
+#include "outrider/base/parse_number.h"
 #include "outrider/base/text.h"
 
 namespace outrider {
@@ -58,6 +61,28 @@ Result<std::string> native_reference(std::string_view key, const Reference& refe
 std::string ImportDraft::value_of(const std::string& key, std::string_view standard) const {
   const auto found = values.find(key);
   return found == values.end() ? std::string(standard) : found->second;
+}
+
+KeyVerdict ImportDraft::set_number(std::string_view path, std::string_view value,
+                                   std::string_view key, KeyBin bin) {
+  value.remove_prefix(value.starts_with('+') ? 1 : 0);
+  const std::string_view digits = value.substr(value.starts_with('-') ? 1 : 0);
+  const std::optional<std::int64_t> number = parse_number(value);
+  if (!number) {
+    const bool is_whole = !digits.empty() && std::ranges::all_of(digits, is_digit);
+    return {KeyBin::rejected, is_whole ? "is too large for 64 bits" : "is no whole number"};
+  }
+  // Limits and intervals only tune; a number of partitions or replicas is not ours to change.
+  std::int64_t taken = *number;
+  if (range_of && !path.starts_with("kafka.topics.")) {
+    const auto [least, greatest] = range_of(path);
+    taken = std::clamp(taken, least, greatest);
+  }
+  yaml.set_plain(path, std::to_string(taken), key);
+  if (taken == *number) return {bin, {}};
+  return {KeyBin::mapped,
+          "becomes " + std::to_string(taken) + ", the nearest that " + std::string(path) + " takes",
+          true};
 }
 
 Result<NativeYaml::Secret> import_secret(std::string_view key, const std::string& value) {

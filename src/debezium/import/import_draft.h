@@ -7,6 +7,7 @@
 
 #include <map>
 #include <optional>
+#include <set>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -31,8 +32,14 @@ struct ImportDraft {
   KeyValues properties;  ///< For debezium.properties.
   std::vector<std::string> notices;
   std::string router;  ///< Alias of the Outbox Event Router in `transforms`.
+  std::set<std::string> idle_transforms;  ///< Those that see no event.
+  decltype(ImportRequest::range_of) range_of;
 
   std::string value_of(const std::string& key, std::string_view standard = {}) const;
+
+  /// Sets the option `path`, to the nearest value that it takes. `bin`: the verdict if all is well.
+  KeyVerdict set_number(std::string_view path, std::string_view value, std::string_view key,
+                        KeyBin bin);
 };
 
 /// The value of `key` for an option that resolves references itself. Kafka's ${dir:…} becomes a

@@ -5,6 +5,7 @@
 #include <string_view>
 
 #include "debezium/import/connector_keys.h"
+#include "debezium/import/jaas_line.h"
 #include "outrider/base/text.h"
 
 namespace outrider {
@@ -23,13 +24,14 @@ constexpr JaasMapping kPasswordOptions[] = {
     {"password", "sasl.password", "kafka.password"},
 };
 
-// Of Apache Kafka's login handler, then of Strimzi's, whose oauth.scope ends in "scope" too.
+// Of Apache Kafka's login handler, then of Strimzi's.
 constexpr JaasMapping kOidcOptions[] = {
     {"clientId", "sasl.oauthbearer.client.id"},
     {"clientSecret", "sasl.oauthbearer.client.secret", "kafka.client.secret"},
     {"scope", "sasl.oauthbearer.scope"},
     {"oauth.client.id", "sasl.oauthbearer.client.id"},
     {"oauth.client.secret", "sasl.oauthbearer.client.secret", "kafka.client.secret"},
+    {"oauth.scope", "sasl.oauthbearer.scope"},
     {"oauth.token.endpoint.uri", "sasl.oauthbearer.token.endpoint.url"},
 };
 
@@ -39,25 +41,6 @@ constexpr const char* kUnsupportedOptions[] = {
     "oauth.client.assertion", "oauth.password.grant", "oauth.audience",
 };
 
-/// The value of `name="…"` in a JAAS line; a backslash takes the next character.
-std::string jaas_option(const std::string& line, const std::string& name) {
-  std::size_t at = line.find(name + "=");
-  if (at == std::string::npos) {
-    return {};
-  }
-  at += name.size() + 1;
-  const char quote = line[at] == '"' || line[at] == '\'' ? line[at] : '\0';
-  std::string value;
-  for (at += quote != '\0' ? 1 : 0; at < line.size(); ++at) {
-    if (quote != '\0' ? line[at] == quote : line[at] == ' ' || line[at] == ';') {
-      break;
-    }
-    at += line[at] == '\\' && at + 1 < line.size() ? 1 : 0;
-    value += line[at];
-  }
-  return value;
-}
-
 Result<> set_client_property(ImportDraft& draft, const JaasMapping& to, const std::string& value,
                              const char* key) {
   OUTRIDER_TRY(NativeYaml::Secret secret, import_secret(to.secret ? to.secret : key, value));
@@ -66,10 +49,10 @@ Result<> set_client_property(ImportDraft& draft, const JaasMapping& to, const st
   return {};
 }
 
-Result<> map_options(ImportDraft& draft, const std::string& line,
+Result<> map_options(ImportDraft& draft, const JaasLine& line,
                      std::span<const JaasMapping> mappings) {
   for (const JaasMapping& mapping : mappings) {
-    const std::string value = jaas_option(line, mapping.option);
+    const std::string value = line.option(mapping.option);
     if (value.empty()) continue;
     OUTRIDER_TRY(set_client_property(draft, mapping, value, kJaasKey));
   }
@@ -89,9 +72,9 @@ KeyVerdict use_aws_iam(ImportDraft& draft, const char* key) {
   return {kMapped, "kafka.aws_iam"};
 }
 
-KeyVerdict take_aws_options(ImportDraft& draft, const std::string& line) {
-  const std::string profile = jaas_option(line, "awsProfileName");
-  if (line.find("awsRoleArn") != std::string::npos || has_reference(profile)) {
+KeyVerdict take_aws_options(ImportDraft& draft, const JaasLine& line) {
+  const std::string profile = line.option("awsProfileName");
+  if (line.has_option_like("awsRoleArn") || has_reference(profile)) {
     return {kRejected,
             "names a role, or a profile by a reference; write role_arn into an AWS profile, and "
             "name that in awsProfileName"};
@@ -100,16 +83,14 @@ KeyVerdict take_aws_options(ImportDraft& draft, const std::string& line) {
   return use_aws_iam(draft, kJaasKey);
 }
 
-Result<> map_oidc_options(ImportDraft& draft, const std::string& line) {
+Result<> map_oidc_options(ImportDraft& draft, const JaasLine& line) {
   constexpr std::string_view kExtension = "extension_";
   OUTRIDER_TRY(map_options(draft, line, kOidcOptions));
-  if (line.find("oauth.token.endpoint.uri") != std::string::npos) use_oidc(draft, kJaasKey);
+  if (line.has_option_like("oauth.token.endpoint.uri")) use_oidc(draft, kJaasKey);
   std::string extensions;
-  for (const std::string& word : list_items(replace_all(line, "\n", " "), ' ')) {
-    if (!word.starts_with(kExtension)) continue;
-    const std::string option = word.substr(0, word.find('='));
-    extensions += (extensions.empty() ? "" : ",") + option.substr(kExtension.size()) + "=" +
-                  jaas_option(word, option);
+  for (const auto& [option, value] : line.options) {
+    if (!option.starts_with(kExtension)) continue;
+    extensions += (extensions.empty() ? "" : ",") + option.substr(kExtension.size()) + "=" + value;
   }
   if (extensions.empty()) return {};
   return set_client_property(draft, {"", "sasl.oauthbearer.extensions"}, extensions, kJaasKey);
@@ -119,33 +100,36 @@ Result<> map_oidc_options(ImportDraft& draft, const std::string& line) {
 
 KeyVerdict take_sasl_mechanism(ImportDraft& draft, const std::string& value) {
   constexpr char kKey[] = "sasl.mechanism";
-  if (value == "AWS_MSK_IAM") return use_aws_iam(draft, kKey);
-  return verdict_of(set_client_property(draft, {"", kKey}, value, kKey), kHonoured, "");
+  if (to_upper(value) == "AWS_MSK_IAM") return use_aws_iam(draft, kKey);
+  return verdict_of(
+      set_client_property(draft, {"", kKey}, has_reference(value) ? value : to_upper(value), kKey),
+      kHonoured, "");
 }
 
 KeyVerdict take_jaas(ImportDraft& draft, const std::string& value) {
-  const auto has = [&value](const char* part) { return value.find(part) != std::string::npos; };
-  if (!jaas_option(value, "username").empty() && !jaas_option(value, "password").empty() &&
-      !has("OAuthBearerLoginModule")) {
-    return verdict_of(map_options(draft, value, kPasswordOptions), kMapped,
+  const JaasLine line = JaasLine::parse(value);
+  const bool is_bearer = line.module.ends_with("OAuthBearerLoginModule");
+  if (!line.option("username").empty() && !line.option("password").empty() && !is_bearer) {
+    return verdict_of(map_options(draft, line, kPasswordOptions), kMapped,
                       "sasl.username and sasl.password in kafka.properties");
   }
-  if (has("IAMLoginModule") || has("awsProfileName") || has("awsRoleArn")) {
-    return take_aws_options(draft, value);
+  if (line.module.ends_with("IAMLoginModule") || line.has_option_like("awsProfileName") ||
+      line.has_option_like("awsRoleArn")) {
+    return take_aws_options(draft, line);
   }
-  if (!has("OAuthBearerLoginModule")) {
+  if (!is_bearer) {
     return {kRejected,
             "has no username and password; for a token set kafka.oauth.token_file, for Kerberos "
             "sasl.kerberos.keytab and sasl.kerberos.principal in kafka.properties"};
   }
   for (const char* option : kUnsupportedOptions) {
-    if (has(option)) {
+    if (line.has_option_like(option)) {
       return {kRejected, std::string("has ") + option +
                              "; only client credentials are taken over, for another token set "
                              "kafka.oauth.token_file"};
     }
   }
-  return verdict_of(map_oidc_options(draft, value), kMapped,
+  return verdict_of(map_oidc_options(draft, line), kMapped,
                     "sasl.oauthbearer.* in kafka.properties");
 }
 

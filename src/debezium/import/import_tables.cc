@@ -3,15 +3,18 @@
 #include <algorithm>
 #include <cstddef>
 #include <optional>
+#include <string>
+#include <utility>
 
 #include "debezium/import/import_transforms.h"
 #include "debezium/pattern_list.h"
+#include "outrider/base/text.h"
 #include "outrider/route/outbox_layout.h"
 
 namespace outrider {
 namespace {
 
-/// "public\.outbox" and "public.outbox" are a name. Capitals are not: they match any case.
+/// "public\.outbox" and "public.outbox" are a name. With capitals only the database knows it.
 std::optional<std::string> plain_name(std::string_view pattern) {
   std::string name;
   for (std::size_t i = 0; i < pattern.size(); ++i) {
@@ -28,13 +31,13 @@ std::optional<std::string> plain_name(std::string_view pattern) {
 }
 
 /// Empty if one of them is a pattern.
-std::vector<FoundTable> plain_names(const std::vector<std::string>& patterns) {
-  std::vector<FoundTable> tables;
+std::vector<QualifiedName> plain_names(const std::vector<std::string>& patterns) {
+  std::vector<QualifiedName> tables;
   for (const std::string& pattern : patterns) {
     const std::optional<std::string> name = plain_name(pattern);
     if (!name) return {};
     const std::size_t dot = name->find('.');
-    tables.push_back({{name->substr(0, dot), name->substr(dot + 1)}, {}});
+    tables.push_back({name->substr(0, dot), name->substr(dot + 1)});
   }
   return tables;
 }
@@ -62,12 +65,16 @@ struct Captured {
     return made;
   }
 
-  bool takes(const QualifiedName& name) {
+  bool lists(const QualifiedName& name) {
     const std::string text = name.schema + "." + name.table;
     return (include.empty() || include.matches(text)) && !exclude.matches(text) &&
            (include_schemas.empty() || include_schemas.matches(name.schema)) &&
-           !exclude_schemas.matches(name.schema) &&
-           (!topics || topics->applies(topic_prefix + "." + text));
+           !exclude_schemas.matches(name.schema);
+  }
+
+  bool routes(const QualifiedName& name) {
+    return lists(name) &&
+           (!topics || topics->applies(topic_prefix + "." + name.schema + "." + name.table));
   }
 };
 
@@ -80,42 +87,98 @@ std::vector<std::string> needed_columns(const ImportDraft& draft) {
           draft.value_of(prefix + "route.by.field", "aggregatetype")};
 }
 
+QualifiedName in_lower_case(const QualifiedName& name) {
+  return {to_lower(name.schema), to_lower(name.table)};
+}
+
+void tell_of_other_tables(ImportDraft& draft, const std::vector<QualifiedName>& others) {
+  if (others.empty()) return;
+  draft.notices.push_back(
+      "changes of these captured tables are no longer published, since they are no outbox: " +
+      join(others, ", ", quote_table_name) +
+      "; if anybody reads them, keep Debezium running for them on a slot of its own");
+}
+
+/// The database's tables in the order of the plain names, with those of the names that it lacks.
+std::vector<FoundTable> with_named_tables(ImportDraft& draft, std::vector<FoundTable> tables,
+                                          const std::vector<QualifiedName>& named,
+                                          bool may_be_missing) {
+  const auto folded = [](const FoundTable& table) { return in_lower_case(table.name); };
+  for (const QualifiedName& name : named) {
+    if (std::ranges::find(tables, name, folded) != tables.end()) continue;
+    if (may_be_missing) {
+      draft.notices.push_back("table.include.list names " + quote_table_name(name) +
+                              ", which does not exist; restart the relay if it is made later");
+    } else {
+      tables.push_back({name, {}});
+    }
+  }
+  std::ranges::stable_sort(tables, {}, [&](const FoundTable& table) {
+    return std::ranges::find(named, folded(table)) - named.begin();
+  });
+  return tables;
+}
+
+struct SortedTables {
+  std::vector<QualifiedName> outboxes;
+  std::vector<QualifiedName> unfit;  ///< The router sees them, and they lack its columns.
+  std::vector<QualifiedName> others;
+};
+
+SortedTables sort_tables(const std::vector<FoundTable>& tables, Captured& captured) {
+  SortedTables sorted;
+  for (const FoundTable& table : tables) {
+    if (!captured.lists(table.name)) continue;
+    const bool is_routed = captured.routes(table.name);
+    // A partition is a part of its table where that is captured too.
+    const bool has_root = std::ranges::any_of(table.ancestors, [&](const QualifiedName& name) {
+      return is_routed ? captured.routes(name) : captured.lists(name);
+    });
+    if (has_root) continue;
+    auto& group = !is_routed ? sorted.others : table.has_columns ? sorted.outboxes : sorted.unfit;
+    group.push_back(table.name);
+  }
+  return sorted;
+}
+
 }  // namespace
 
-Result<std::vector<std::string>> import_tables(const ImportDraft& draft,
-                                               const ImportRequest& request,
-                                               const SecretText& dsn) {
+Result<std::vector<QualifiedName>> import_tables(ImportDraft& draft, const ImportRequest& request,
+                                                 const SecretText& dsn) {
+  std::vector<QualifiedName> named = plain_names(list_items(draft.value_of("table.include.list")));
   if (!request.tables.empty()) {
-    return request.tables;
+    OUTRIDER_TRY(std::vector<QualifiedName> given, parse_table_names(request.tables));
+    std::erase_if(named, [&given](const QualifiedName& name) {
+      return std::ranges::find(given, name, in_lower_case) != given.end();
+    });
+    tell_of_other_tables(draft, named);
+    return given;
   }
   OUTRIDER_TRY(Captured captured, Captured::create(draft));
   const char* hint = "name the outbox tables with --table SCHEMA.TABLE";
-  std::vector<FoundTable> all = plain_names(list_items(draft.value_of("table.include.list")));
-  if (all.empty() && !request.find_tables) {
-    return fail(
-        ErrorKind::configuration,
-        "which tables the connector captures is said by patterns, and no database was asked", hint);
-  }
-  if (all.empty()) {
-    OUTRIDER_TRY(all, request.find_tables({dsn, needed_columns(draft)}));
-  }
-  std::vector<std::string> found;
-  for (const FoundTable& table : all) {
-    // A partition is a part of its table where that is captured too.
-    const bool has_root =
-        std::any_of(table.ancestors.begin(), table.ancestors.end(),
-                    [&captured](const QualifiedName& name) { return captured.takes(name); });
-    if (captured.takes(table.name) && !has_root) {
-      found.push_back(quote_table_name(table.name));
-    }
-  }
-  if (found.empty()) {
+  Result<std::vector<FoundTable>> all = fail(
+      ErrorKind::configuration,
+      "which tables the connector captures is said by patterns, and no database was asked", hint);
+  if (request.find_tables) all = request.find_tables({dsn, needed_columns(draft)});
+  if (!all && named.empty()) return fail(std::move(all).error());
+  // Where the events are messages, a made-up name is a common way to capture no table.
+  const bool has_messages = decodes_messages(draft.values);
+  const bool may_be_missing = all && has_messages && !request.makes_tables;
+  SortedTables sorted = sort_tables(
+      with_named_tables(draft, all.value_or(std::vector<FoundTable>()), named, may_be_missing),
+      captured);
+  // The start then says which column is missing.
+  if (sorted.outboxes.empty() && !named.empty()) std::swap(sorted.outboxes, sorted.unfit);
+  if (sorted.outboxes.empty() && !has_messages) {
     return fail(ErrorKind::configuration,
                 "no table of the database is captured by the connector and has the columns that "
-                "its router needs",
+                "its router needs (" +
+                    join(needed_columns(draft), ", ") + ")",
                 hint);
   }
-  return found;
+  sorted.others.insert(sorted.others.end(), sorted.unfit.begin(), sorted.unfit.end());
+  tell_of_other_tables(draft, sorted.others);
+  return std::move(sorted.outboxes);
 }
 
 }  // namespace outrider

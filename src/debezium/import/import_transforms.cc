@@ -6,6 +6,7 @@
 #include <span>
 #include <utility>
 
+#include "debezium/import/routed_topics.h"
 #include "debezium/pattern_list.h"
 #include "debezium/property_word.h"
 
@@ -125,7 +126,46 @@ KeyVerdict take_predicate_key(const ImportDraft& draft, const std::string& key) 
   return {KeyBin::mapped, "see transforms." + *user + ".predicate"};
 }
 
+/// `topics`: those of the events at the transform's place; null behind the router.
+bool sees_no_event(const ImportDraft& draft, const std::string& alias,
+                   const std::vector<std::string>* topics) {
+  if (is_class(predicate_type(draft, alias), "RecordIsTombstone")) {
+    return topics != nullptr && !is_negated(draft, alias);
+  }
+  Result<std::optional<TopicMatch>> match = topics_of(draft, alias);
+  if (!match || !*match) return false;
+  if (topics == nullptr) {
+    const std::string key = "predicates." + predicate_of(draft, alias) + ".pattern";
+    return !may_match_routed_topics(draft, draft.value_of(key), **match);
+  }
+  return std::ranges::none_of(
+      *topics, [&match](const std::string& topic) { return (*match)->applies(topic); });
+}
+
 }  // namespace
+
+void find_idle_transforms(ImportDraft& draft, const std::vector<QualifiedName>& outboxes) {
+  const std::string prefix = topic_prefix_of(draft) + ".";
+  std::vector<std::string> topics;
+  for (const QualifiedName& name : outboxes) {
+    topics.push_back(prefix + name.schema + "." + name.table);
+  }
+  if (decodes_messages(draft.values)) topics.push_back(prefix + "message");
+  bool is_routed = false;
+  bool is_renamed = false;
+  for (const std::string& alias : list_items(draft.value_of("transforms"))) {
+    if (alias == draft.router) {
+      is_routed = true;
+      is_renamed = false;
+    } else if (type_of(draft, alias) == kDecoder.type) {
+      continue;
+    } else if (!is_renamed && sees_no_event(draft, alias, is_routed ? nullptr : &topics)) {
+      draft.idle_transforms.insert(alias);
+    } else {
+      is_renamed = true;
+    }
+  }
+}
 
 bool TopicMatch::applies(std::string_view topic) {
   const Result<std::string_view> made = pattern.apply(topic);
@@ -215,7 +255,10 @@ KeyVerdict take_negate(const ImportDraft& draft, const std::string& alias) {
 KeyVerdict take_transform_key(ImportDraft& draft, const std::string& key,
                               const std::string& value) {
   if (key == "transforms") {
-    draft.properties[key] = value;
+    std::vector<std::string> kept = list_items(value);
+    std::erase_if(kept,
+                  [&draft](const auto& each) { return draft.idle_transforms.contains(each); });
+    draft.properties[key] = join(kept, ",");
     for (const std::string& alias : list_items(value)) {
       if (type_of(draft, alias).empty()) {
         return {KeyBin::rejected,
@@ -234,6 +277,9 @@ KeyVerdict take_transform_key(ImportDraft& draft, const std::string& key,
   const std::string part = key.substr(std::min(kTransforms.size() + alias.size() + 1, key.size()));
   if (!lists(draft, "transforms", alias)) {
     return {KeyBin::ignored, "`transforms` does not list it"};
+  }
+  if (draft.idle_transforms.contains(alias)) {
+    return {KeyBin::ignored, "its predicate keeps every event of the outbox from this transform"};
   }
   const std::string type = type_of(draft, alias);
   for (const KnownTransform& known : {kDecoder, kRegexRouter}) {

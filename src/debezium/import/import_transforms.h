@@ -3,8 +3,8 @@
 //
 // The router is found by its class; its keys are taken by the table's rows (router_keys). Two other
 // transforms are known to the mapper; any further one would change what the router makes, so it is
-// refused by name. A predicate is worked out here: it chooses tables, or changes nothing, or is
-// refused. Pure.
+// refused by name unless it sees no event. A predicate is worked out here: it chooses tables, or
+// changes nothing, or is refused. Pure.
 #pragma once
 
 #include <optional>
@@ -41,6 +41,9 @@ struct TopicMatch {
 Result<std::optional<TopicMatch>> router_topics(const ImportDraft& draft);
 
 std::string topic_prefix_of(const ImportDraft& draft);
+
+/// Fills ImportDraft::idle_transforms with those whose predicate is false for every event.
+void find_idle_transforms(ImportDraft& draft, const std::vector<QualifiedName>& outboxes);
 
 /// `transforms.ALIAS.predicate` and `.negate` of a transform that is taken over.
 KeyVerdict take_predicate(const ImportDraft& draft, const std::string& alias);

@@ -9,9 +9,7 @@ namespace {
 constexpr std::string_view kDsn = "part of source.dsn";
 
 KeyVerdict take_class(ImportDraft& /*draft*/, const std::string& value) {
-  // Strimzi writes the short name.
-  if (value == "io.debezium.connector.postgresql.PostgresConnector" ||
-      value == "PostgresConnector") {
+  if (value == "io.debezium.connector.postgresql.PostgresConnector") {
     return {};
   }
   return {kRejected, "is no PostgreSQL connector of Debezium's, and only that is taken over"};
@@ -27,16 +25,49 @@ KeyVerdict take_name(ImportDraft& draft, const std::string& value) {
 }
 
 KeyVerdict take_plugin(ImportDraft& draft, const std::string& value) {
-  const bool is_old = value == "decoderbufs" || value.starts_with("wal2json");
-  if (!is_old && value != "pgoutput") {
-    return {kRejected, "is neither pgoutput, decoderbufs nor wal2json"};
-  }
   draft.yaml.set_text("source.plugin", "pgoutput", "plugin.name");
-  if (!is_old) {
+  if (value == "pgoutput") {
     return {};
   }
   return {kMapped,
-          "pgoutput takes its place; a slot made with the other plugin has to be dropped first"};
+          "Debezium's slot is a " + value.substr(0, value.find('_')) +
+              " slot, and pgoutput takes its place: if the slot is still that, run outrider "
+              "take-over before you stop Debezium",
+          true};
+}
+
+// The factory decides whom the driver trusts.
+KeyVerdict take_ssl_factory(ImportDraft& draft, const std::string& value) {
+  if (value.empty() || value.ends_with(".LibPQFactory") ||
+      value.ends_with(".NonValidatingFactory")) {
+    return {};
+  }
+  const std::string mode = draft.value_of("database.sslmode");
+  if (is_word(mode, "disable") || to_lower(mode).starts_with("verify-")) {
+    return {kIgnored, "is Java code; libpq verifies the server with database.sslrootcert", true};
+  }
+  return {kRejected,
+          "is Java code that verifies the server; set database.sslmode to verify-full and "
+          "database.sslrootcert to a PEM file instead"};
+}
+
+// Such a socket, as Cloud SQL's, brings its own encryption.
+KeyVerdict take_socket_factory(ImportDraft& draft, const std::string& value) {
+  const std::string mode = to_lower(draft.value_of("database.sslmode"));
+  if (value.empty() || mode == "require" || mode.starts_with("verify-")) {
+    return {kIgnored, "is Java code; the relay connects to database.hostname", !value.empty()};
+  }
+  return {kRejected, {}};
+}
+
+KeyVerdict take_initial_statements(ImportDraft& draft, const std::string& /*value*/) {
+  if (draft.value_of("heartbeat.action.query").empty()) return {};
+  return {kIgnored, "heartbeat.action.query runs without them; use database.options", true};
+}
+
+KeyVerdict take_stream_parameters(ImportDraft& /*draft*/, const std::string& value) {
+  if (value.empty()) return {};
+  return {kIgnored, "the plugin gets none of them, so what they left out is published", true};
 }
 
 KeyVerdict take_autocreate(ImportDraft& draft, const std::string& value) {
@@ -55,6 +86,11 @@ KeyVerdict refuse_true(ImportDraft& /*draft*/, const std::string& value) {
   return is_true(value) ? KeyVerdict{kRejected, {}} : KeyVerdict{kIgnored, "is off"};
 }
 
+KeyVerdict take_failover(ImportDraft& draft, const std::string& value) {
+  draft.yaml.set_plain("source.failover_slot", is_true(value) ? "true" : "false", "slot.failover");
+  return {};
+}
+
 KeyVerdict take_flush_source(ImportDraft& /*draft*/, const std::string& value) {
   return is_true(value) ? KeyVerdict{}
                         : KeyVerdict{kRejected,
@@ -63,6 +99,10 @@ KeyVerdict take_flush_source(ImportDraft& /*draft*/, const std::string& value) {
 }
 
 KeyVerdict take_flush_mode(ImportDraft& draft, const std::string& value) {
+  // Release 0.1.0 ran with other spellings of the word.
+  if (value != "manual" && is_word(value, "manual")) {
+    return {kIgnored, "positions are confirmed all the same", true};
+  }
   return take_flush_source(draft, value == "manual" ? "false" : "true");
 }
 
@@ -74,8 +114,9 @@ KeyVerdict take_snapshot(ImportDraft& draft, const std::string& value) {
   } else if (is_word(value, "initial_only")) {
     mode = "only";
   } else if (is_word(value, "always") || is_word(value, "when_needed")) {
-    verdict = {kMapped, "source.snapshot: initial, that is once, when the slot is made"};
-  } else if (!is_word(value, "initial")) {
+    verdict = {kMapped, "source.snapshot: initial, that is once, when the slot is made",
+               is_word(value, "always")};
+  } else if (!is_word(value, "initial") && !is_word(value, "exported")) {
     return {kRejected, "is a mode that runs code or conditions of its own; use initial or no_data"};
   }
   draft.yaml.set_text("source.snapshot", mode, "snapshot.mode");
@@ -110,7 +151,23 @@ constexpr KeyRule kConnectionKeys[] = {
     {.key = "database.sslpassword", .bin = kHonoured, .note = kDsn},
     {.key = "database.sslrootcert", .bin = kHonoured, .note = kDsn},
     {.key = "database.tcpKeepAlive", .bin = kHonoured, .note = kDsn},
-    ignored_key("database.initial.statements", "no result here depends on a session's settings"),
+    // With a function, so that a reference in it is resolved before the connection string is made.
+    custom_key("database.ssl", kMapped, "sslmode=verify-full, where none is named",
+               [](ImportDraft& /*draft*/, const std::string& /*value*/) { return KeyVerdict{}; }),
+    custom_key("database.sslfactory", kMapped,
+               "NonValidatingFactory makes that sslmode=require; another one needs a verify mode",
+               take_ssl_factory),
+    custom_key("database.socketFactory", kRejected,
+               "is Java code that may encrypt the connection; remove it and name a proxy as the "
+               "host, or set database.sslmode to require or more",
+               take_socket_factory),
+    {.key = "database.channelBinding", .bin = kHonoured, .note = kDsn},
+    {.key = "database.gssEncMode", .bin = kHonoured, .note = kDsn},
+    {.key = "database.requireAuth", .bin = kHonoured, .note = "part of source.dsn; needs libpq 16"},
+    {.key = "database.options", .bin = kHonoured, .note = kDsn},
+    {.key = "database.currentSchema", .bin = kHonoured, .note = "search_path in source.dsn"},
+    custom_key("database.initial.statements", kIgnored, "no record depends on a session's settings",
+               take_initial_statements),
     ignored_key("database.query.timeout.ms",
                 "the few questions to the catalogue have limits of their own"),
     rejected_key("database.connection.factory.class", "is Java code"),
@@ -122,7 +179,9 @@ constexpr KeyRule kSlotKeys[] = {
      .bin = kHonoured,
      .note = "source.plugin; decoderbufs, also as Debezium's default, and wal2json become pgoutput",
      .standard = "decoderbufs",
-     .take = take_plugin},
+     .take = take_plugin,
+     .words =
+         "pgoutput decoderbufs wal2json wal2json_streaming wal2json_rds wal2json_rds_streaming"},
     {.key = "slot.name",
      .bin = kHonoured,
      .form = KeyForm::text,
@@ -130,15 +189,18 @@ constexpr KeyRule kSlotKeys[] = {
      .standard = "debezium"},
     custom_key("slot.drop.on.stop", kRejected,
                "a relay without its slot loses what is written while it is stopped", refuse_true),
-    custom_key("slot.failover", kRejected,
-               "make the slot with failover yourself; the relay then keeps it", refuse_true),
+    custom_key("slot.failover", kHonoured,
+               "source.failover_slot; a new slot is refused before PostgreSQL 17, where Debezium "
+               "silently makes an ordinary one",
+               take_failover),
     ignored_key("slot.max.retries",
                 "the relay waits for a slot in use as a standby, without limit"),
     {.key = "slot.retry.delay.ms",
      .bin = kMapped,
      .form = KeyForm::number,
      .to = "source.slot_poll_interval_ms"},
-    ignored_key("slot.stream.params", "the relay knows what its plugins need"),
+    custom_key("slot.stream.params", kIgnored, "the relay knows what its plugins need",
+               take_stream_parameters),
     {.key = "publication.name",
      .bin = kHonoured,
      .form = KeyForm::text,
@@ -149,7 +211,8 @@ constexpr KeyRule kSlotKeys[] = {
      .note = "source.create_publication; a missing one is made for inserts into the outbox tables "
              "only, never for all tables",
      .standard = "all_tables",
-     .take = take_autocreate},
+     .take = take_autocreate,
+     .words = "all_tables disabled filtered no_tables"},
     ignored_key("publish.via.partition.root",
                 "a partition's rows are events of its outbox table either way"),
     ignored_key("replica.identity.autoset.values", "inserts need none"),
@@ -174,7 +237,8 @@ constexpr KeyRule kSlotKeys[] = {
     rejected_key("snapshot.select.statement.overrides*",
                  "a snapshot has all rows of the outbox; delete what must not be published"),
     ignored_key("snapshot.query.mode", "a snapshot has all columns"),
-    ignored_key("snapshot.include.collection.list", "a snapshot has the outbox tables"),
+    custom_key("snapshot.include.collection.list", kIgnored, "a snapshot has all outbox tables",
+               warn_of_key),
     ignored_key("snapshot.*", "a snapshot paces itself and takes no locks"),
     ignored_key("streaming.delay.ms", "streaming begins when it can"),
     custom_key("read.only", kMapped, "source.create_publication: false", take_read_only),

@@ -3,6 +3,7 @@
 
 #include "debezium/import/connector_keys.h"
 #include "debezium/import/import_login.h"
+#include "debezium/property_word.h"
 #include "outrider/base/parse_number.h"
 
 namespace outrider {
@@ -38,7 +39,7 @@ KeyVerdict take_exactly_once(ImportDraft& draft, const std::string& value) {
 
 bool beats(const ImportDraft& draft) {
   const std::string interval = draft.value_of("heartbeat.interval.ms", "0");
-  return interval != "0";
+  return parse_number(interval).value_or(1) > 0;
 }
 
 // Its records tell of the connector and of no event, and their bytes depend on Debezium's version.
@@ -52,8 +53,10 @@ KeyVerdict take_heartbeat(ImportDraft& draft, const std::string& value) {
             "readers that want a sign of life set source.heartbeat_sql",
             true};
   }
-  draft.yaml.set_plain("source.heartbeat_interval_ms", value, "heartbeat.interval.ms");
-  return {KeyBin::mapped, {}, true};
+  KeyVerdict verdict =
+      draft.set_number("source.heartbeat_interval_ms", value, "heartbeat.interval.ms", kMapped);
+  verdict.matters = true;
+  return verdict;
 }
 
 KeyVerdict take_heartbeat_query(ImportDraft& draft, const std::string& value) {
@@ -68,15 +71,31 @@ KeyVerdict take_queue_bytes(ImportDraft& draft, const std::string& value) {
   if (value == "0") {
     return {kIgnored, "0 is no limit; limits.in_flight_bytes_max is one"};
   }
-  draft.yaml.set_plain("limits.in_flight_bytes_max", value, "max.queue.size.in.bytes");
-  return {kMapped, "limits.in_flight_bytes_max"};
+  return draft.set_number("limits.in_flight_bytes_max", value, "max.queue.size.in.bytes", kMapped);
+}
+
+KeyVerdict take_sink_type(ImportDraft& /*draft*/, const std::string& value) {
+  if (is_word(value, "kafka")) return {};
+  return {kIgnored,
+          "the sink \"" + value + "\" is not written to: events go to Kafka, and its readers get " +
+              "nothing any more",
+          true};
+}
+
+KeyVerdict take_serializer(ImportDraft& /*draft*/, const std::string& value) {
+  if (value.ends_with(".StringSerializer") || value.ends_with(".ByteArraySerializer")) return {};
+  return {kIgnored, "is Java code; records have the converter's bytes, not this class's", true};
+}
+
+KeyVerdict take_ignore_keys(ImportDraft& /*draft*/, const std::string& value) {
+  return {kIgnored, {}, is_true(value)};
 }
 
 KeyVerdict take_store_type(ImportDraft& /*draft*/, const std::string& value) {
-  return value == "PEM" ? KeyVerdict{kHonoured, {}}
-                        : KeyVerdict{kRejected,
-                                     "only PEM is read; convert the store with keytool "
-                                     "and openssl, and name the PEM file"};
+  return is_word(value, "pem") ? KeyVerdict{kHonoured, {}}
+                               : KeyVerdict{kRejected,
+                                            "only PEM is read; convert the store with keytool "
+                                            "and openssl, and name the PEM file"};
 }
 
 // Java's PEM store has key and certificates in one file.
@@ -88,7 +107,7 @@ KeyVerdict take_keystore(ImportDraft& draft, const std::string& value) {
 }
 
 KeyVerdict take_endpoint_check(ImportDraft& draft, const std::string& value) {
-  const std::string word = value.empty() ? "none" : value;
+  const std::string word = value.empty() ? "none" : to_lower(value);
   draft.yaml.set_entry("kafka.properties", "ssl.endpoint.identification.algorithm", {word, word},
                        "ssl.endpoint.identification.algorithm");
   return {};
@@ -116,9 +135,11 @@ constexpr KeyRule kOperationKeys[] = {
     ignored_key("tasks.max", "a slot has one reader, there as here"),
     {.key = "errors.tolerance",
      .bin = kMapped,
-     .note = "dead_letters.on_poison: none becomes stop, all becomes dead_letter",
+     .note = "dead_letters.on_poison: none becomes stop, all becomes dead_letter, or stop with a "
+             "warning while the dead-letter table is missing",
      .standard = "none",
-     .take = take_tolerance},
+     .take = take_tolerance,
+     .words = "none all"},
     {.key = "errors.deadletterqueue.topic.name",
      .bin = kHonoured,
      .form = KeyForm::text,
@@ -127,8 +148,11 @@ constexpr KeyRule kOperationKeys[] = {
     ignored_key("errors.log.*", "a refused row is always logged, its payload never"),
     ignored_key("event.processing.failure.handling.mode", "errors.tolerance decides"),
     ignored_key("event.converting.failure.handling.mode", "errors.tolerance decides"),
-    custom_key("exactly.once.support", kMapped, "delivery.guarantee: exactly_once, if required",
-               take_exactly_once),
+    {.key = "exactly.once.support",
+     .bin = kMapped,
+     .note = "delivery.guarantee: exactly_once, if required",
+     .take = take_exactly_once,
+     .words = "requested required"},
     ignored_key("transaction.boundary*", "delivery.transaction_ms bounds a Kafka transaction"),
     {.key = "topic.creation.default.partitions",
      .bin = kHonoured,
@@ -163,6 +187,7 @@ constexpr KeyRule kOperationKeys[] = {
                take_heartbeat),
     ignored_key("topic.heartbeat.*",
                 "nothing is written there; positions are confirmed without it"),
+    ignored_key("heartbeat.topics.prefix", "nothing is written there"),
     ignored_key("signal.*", "no row of a signal table is looked at"),
     ignored_key("incremental.snapshot.*", "no signal asks for one"),
     ignored_key("notification.*", kByLog),
@@ -173,7 +198,13 @@ constexpr KeyRule kOperationKeys[] = {
     ignored_key("executor.shutdown.timeout.ms", "limits.shutdown_timeout_ms is its like"),
     ignored_key("openlineage.*", "no lineage is reported"),
     ignored_key("internal.*", "is Debezium's own affair"),
-    ignored_key("driver.*", "is for Java's driver"),
+    ignored_key("config.*", "is for Kafka Connect; providers are recognised by their class"),
+    ignored_key("schema.history.*", "PostgreSQL's connector keeps none"),
+    ignored_key("database.history*", "PostgreSQL's connector keeps none"),
+    custom_key("driver.ssl*", kIgnored, "is no TLS setting that libpq has", warn_of_key),
+    ignored_key("driver.*", "is for Java's driver, unless database.* has a row of that name"),
+    custom_key("debezium.sink.type", kIgnored, "events go to Kafka; another sink gets a warning",
+               take_sink_type),
     ignored_key("debezium.*", "is for Debezium Server itself"),
     ignored_key("quarkus.*", "is for Debezium Server itself"),
 };
@@ -190,11 +221,13 @@ constexpr KeyRule kProducerKeys[] = {
      .bin = kMapped,
      .form = kNumber,
      .to = "delivery.transaction_timeout_ms"},
-    ignored_key("key.serializer", "converters make the bytes"),
-    ignored_key("value.serializer", "converters make the bytes"),
+    custom_key("key.serializer", kIgnored, "converters make the bytes", take_serializer),
+    custom_key("value.serializer", kIgnored, "converters make the bytes", take_serializer),
     custom_key("partitioner.class", kHonoured,
                "keys go where Java's own partitioner puts them; another one is refused",
                take_partitioner),
+    custom_key("partitioner.ignore.keys", kIgnored, "the key always chooses the partition",
+               take_ignore_keys),
     ignored_key("partitioner.*", "is about records without a key"),
     rejected_key("interceptor.classes", "is Java code"),
     ignored_key("metric*", kByLog),
@@ -266,7 +299,7 @@ constexpr KeyRule kProducerKeys[] = {
     client_key("ssl.cipher.suites"),
     custom_key("ssl.endpoint.identification.algorithm", kHonoured,
                "kafka.properties; empty becomes none", take_endpoint_check),
-    ignored_key("ssl.*", "is for Java's TLS"),
+    custom_key("ssl.*", kIgnored, "is for Java's TLS; OpenSSL's defaults apply", warn_of_key),
 };
 
 }  // namespace

@@ -1,6 +1,7 @@
 // What a connector captures, and how it makes records of it.
 #include <algorithm>
 
+#include "debezium/connect/avro_converter.h"
 #include "debezium/import/connector_keys.h"
 #include "debezium/import/import_transforms.h"
 #include "debezium/router_options.h"
@@ -31,6 +32,14 @@ KeyVerdict take_skipped(ImportDraft& draft, const std::string& value) {
 
 KeyVerdict take_transaction_metadata(ImportDraft& /*draft*/, const std::string& value) {
   return {kIgnored, {}, is_true(value)};
+}
+
+constexpr std::string_view kSourceTypes =
+    "schemas lack Debezium's `__debezium.source.column.*` parameters, which changes the bytes "
+    "wherever a converter writes schemas";
+
+KeyVerdict take_source_types(ImportDraft& /*draft*/, const std::string& value) {
+  return {kIgnored, {}, !value.empty()};
 }
 
 KeyVerdict take_untraced(ImportDraft& draft, const std::string& value) {
@@ -70,9 +79,13 @@ KeyVerdict take_value_converter(ImportDraft& draft, const std::string& value, co
       return {};
     }
   }
+  if (value == kAvroConverter && std::string_view(key) != "header.converter") {
+    draft.properties[key] = value;
+    return {};
+  }
   return {kRejected,
-          "is none of StringConverter, JsonConverter, ByteArrayConverter and "
-          "BinaryDataConverter; what needs a schema registry is not made here"};
+          "is none of StringConverter, JsonConverter, ByteArrayConverter, BinaryDataConverter "
+          "and, for keys and values, Confluent's AvroConverter"};
 }
 
 KeyVerdict take_invalid_operation(ImportDraft& draft, const std::string& value) {
@@ -86,8 +99,12 @@ KeyVerdict take_invalid_operation(ImportDraft& draft, const std::string& value) 
 }
 
 constexpr std::string_view kConverter =
-    "debezium.properties; StringConverter, JsonConverter, ByteArrayConverter or "
-    "BinaryDataConverter. A worker's own default is not in the file: name it";
+    "debezium.properties; StringConverter, JsonConverter, ByteArrayConverter, "
+    "BinaryDataConverter or Confluent's AvroConverter. A worker's own default is not in the file: "
+    "name it";
+
+constexpr std::string_view kTopicNames =
+    "the router names the topics; predicates and schemas see prefix.schema.table";
 
 constexpr KeyRule kTableKeys[] = {
     {.key = "table.include.list", .bin = kMapped, .note = kTables},
@@ -97,14 +114,14 @@ constexpr KeyRule kTableKeys[] = {
     custom_key("skipped.operations", kHonoured,
                "debezium.properties; only inserts become events, and skipping them is refused",
                take_skipped),
-    ignored_key("column.propagate.source.type", "no record carries it"),
+    custom_key("column.propagate.source.type", kIgnored, kSourceTypes, take_source_types),
     {.key = "column.include.list", .bin = kHonoured, .form = kProperty},
     {.key = "column.exclude.list", .bin = kHonoured, .form = kProperty},
     custom_key("column.*", kRejected,
                "would change or hide columns of the outbox table; that is done in the SQL that "
                "writes the row",
                take_columns),
-    ignored_key("datatype.propagate.source.type", "no record carries it"),
+    custom_key("datatype.propagate.source.type", kIgnored, kSourceTypes, take_source_types),
     ignored_key("message.key.columns", "the router makes the key"),
     ignored_key("tombstones.on.delete", "the router drops them"),
     ignored_key("skip.messages.without.change", "an insert is a change"),
@@ -127,8 +144,15 @@ constexpr KeyRule kRecordKeys[] = {
     {.key = "hstore.handling.mode", .bin = kHonoured, .form = kProperty},
     {.key = "interval.handling.mode", .bin = kHonoured, .form = kProperty},
     {.key = "money.fraction.digits", .bin = kHonoured, .form = kProperty},
-    {.key = "schema.name.adjustment.mode", .bin = kHonoured, .form = kProperty},
-    {.key = "field.name.adjustment.mode", .bin = kHonoured, .form = kProperty},
+    {.key = "schema.name.adjustment.mode",
+     .bin = kHonoured,
+     .note = "debezium.properties; with avro the prefix `my-shop` begins schema names as `my_shop`",
+     .form = kProperty},
+    {.key = "field.name.adjustment.mode",
+     .bin = kHonoured,
+     .note = "debezium.properties; with avro the router's options name the column `trace-id` as "
+             "`trace_id`",
+     .form = kProperty},
     {.key = "key.converter",
      .bin = kHonoured,
      .note = kConverter,
@@ -166,8 +190,8 @@ constexpr KeyRule kRecordKeys[] = {
     ignored_key("sourceinfo.struct.maker", "no record carries it"),
     ignored_key("unavailable.value.placeholder", "an insert has every value"),
     ignored_key("include.schema.*", "no record carries it"),
-    ignored_key("topic.naming.strategy", "the router names the topics"),
-    ignored_key("topic.delimiter", "the router names the topics"),
+    custom_key("topic.naming.strategy", kIgnored, kTopicNames, warn_of_key),
+    custom_key("topic.delimiter", kIgnored, kTopicNames, warn_of_key),
     ignored_key("topic.cache.size", "route.topics_max is the limit"),
     ignored_key("topic.transaction", "nothing is written there"),
 };
@@ -225,6 +249,9 @@ constexpr KeyRule kRouterKeys[] = {
                 "is new in Debezium 3.7; empty arrays vanish, as with 3.6"),
     ignored_key("table.field.payload",
                 "Debezium dropped it: table.field.event.payload took its place"),
+    custom_key("table.field.event.payload.id", kIgnored,
+               "names the key only in a file of Debezium 1.x; table.field.event.key took its place",
+               warn_of_key),
     ignored_key("table.field.payload.id",
                 "Debezium dropped it: table.field.event.key names the key"),
     ignored_key("table.field.schema.version",

@@ -13,7 +13,7 @@ void Heartbeat::take(const Answer& answer) {
     note_(SourceNote{LogLevel::warn,
                      "no heartbeat was written",
                      {{"error", trouble},
-                      {"hint", "correct source.heartbeat_sql; a table needs its schema's name"}}});
+                      {"hint", "correct source.heartbeat_sql, or the role's search_path"}}});
   }
   trouble_ = std::move(trouble);
 }

@@ -27,9 +27,10 @@ class Heartbeat {
     return sql_.empty() ? std::nullopt : std::optional(next_);
   }
   bool due(MonoTime now) const { return !sql_.empty() && now >= next_; }
-  const std::string& ask(Now now) {
+  /// With the role's search path, which the connection otherwise does without.
+  std::string ask(Now now) {
     next_ = now.mono + interval_;
-    return sql_;
+    return "SET LOCAL search_path TO DEFAULT; " + sql_;
   }
   void take(const Answer& answer);
 

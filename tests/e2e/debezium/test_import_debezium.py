@@ -121,7 +121,8 @@ def test_a_column_that_is_missing_is_told_before_the_first_row(postgres, kafka, 
     assert (told.returncode, told.stderr) == (0, "")
     settings["table.include.list"] = "public.nonesuch"
     told = outrider("check-config", "--debezium", written(tmp_path, settings), *servers)
-    assert told.returncode == 0 and "public.nonesuch does not exist" in told.stderr
+    assert told.returncode == relays.EXIT_CONFIGURATION
+    assert "public.nonesuch does not exist" in told.stderr
     settings["database.port"] = "1"
     settings["table.include.list"] = "public.outbox"
     told = outrider("check-config", "--debezium", written(tmp_path, settings), *servers)

@@ -63,7 +63,7 @@ TEST(ConnectorImport, TakesDebeziumsDefaultsWhereTheFileIsSilent) {
         "topic.prefix: \"srv\""}) {
     EXPECT_THAT(import.yaml, HasSubstr(line));
   }
-  EXPECT_EQ(import.notices.size(), 2U) << "the worker's converters are not in the file";
+  EXPECT_EQ(import.notices.size(), 3U) << "the plugin and the converters are not in the file";
 }
 
 TEST(ConnectorImport, ReadsBothJsonFormsAndServerProperties) {
@@ -91,7 +91,7 @@ TEST(ConnectorImport, RefusesWhatIsNoConnectorWithTheRouter) {
   EXPECT_THAT(refused("[]"), HasSubstr("no \"connector.class\""));
   EXPECT_THAT(refused("{\"a\": "), HasSubstr("no connector's configuration"));
   EXPECT_THAT(refused("{\n \"é\\n\": 1,\n  \"é\": x}"), HasSubstr("at line 3, column 8"));
-  EXPECT_THAT(refused("{\"a\": {}}"), HasSubstr("\"a\" is no text"));
+  EXPECT_THAT(refused(connector("\"a\": {},")), HasSubstr("\"a\" is no text"));
   EXPECT_THAT(refused("{\"connector.class\": \"x\"}"), HasSubstr("no transform"));
   std::string mysql = connector();
   mysql.replace(mysql.find("postgresql.P"), 12, "mysql.P");
@@ -188,6 +188,7 @@ TEST(ConnectorImport, FollowsAPredicateOrRefusesIt) {
       "\"transforms.d.type\": "
       "\"io.debezium.connector.postgresql.transforms.DecodeLogicalDecodingMessageContent\",";
   const std::string regex =
+      "\"transforms.route.route.topic.replacement\": \"${routedByValue}\","
       "\"transforms.rr.type\": \"org.apache.kafka.connect.transforms.RegexRouter\",";
   struct Row {
     const char* chain;
@@ -271,7 +272,12 @@ TEST(ConnectorImport, FindsTheTablesThatDebeziumsPatternsMatch) {
   EXPECT_EQ(asked, 3);
   EXPECT_EQ(tables("\"table.include.list\": \"a.b, c.d\", \"schema.exclude.list\": \"c\""),
             "[\"a.b\"]");
-  EXPECT_EQ(asked, 3) << "names need no database";
+  EXPECT_EQ(tables("\"table.include.list\": \"shop.outbox, other.outbox\""),
+            "[\"shop.outbox\", \"other.outbox\"]");
+  how.find_tables = [](const TableSearch&) -> Result<std::vector<FoundTable>> {
+    return fail(ErrorKind::transient, "no answer");
+  };
+  EXPECT_EQ(tables("\"table.include.list\": \"a.b\""), "[\"a.b\"]") << "names need no database";
   how.tables = {"x.y"};
   EXPECT_EQ(tables("\"table.include.list\": \".*\""), "[\"x.y\"]");
   std::string text = connector();
@@ -288,7 +294,7 @@ TEST(ConnectorImport, PutsEachValueInItsBin) {
   for (const Row& row : {
            Row{"errors.tolerance", "all", "mapped: dead_letters.on_poison: dead_letter"},
            Row{"tasks.max", "1", "ignored: a slot has one reader"},
-           Row{"plugin.name", "decoderbufs", "mapped: pgoutput takes its place"},
+           Row{"plugin.name", "decoderbufs", "mapped: Debezium's slot is a decoderbufs slot"},
            Row{"plugin.name", "pgoutput", "honoured"},
            Row{"snapshot.mode", "custom", "rejected"},
            Row{"snapshot.mode", "no_data", "honoured: source.snapshot"},
@@ -299,7 +305,8 @@ TEST(ConnectorImport, PutsEachValueInItsBin) {
            Row{"converters", "x", "rejected"},
            Row{"column.mask.with.3.chars", "public\\\\.outbox\\\\.type", "rejected"},
            Row{"column.mask.with.3.chars", "public\\\\.other\\\\.type", "ignored"},
-           Row{"value.converter", "io.confluent.connect.avro.AvroConverter", "rejected"},
+           Row{"value.converter", "io.confluent.connect.avro.AvroConverter", "honoured"},
+           Row{"value.converter", "io.confluent.connect.protobuf.ProtobufConverter", "rejected"},
            Row{"value.converter", "StringConverter", "honoured"},
            Row{"exactly.once.support", "required", "mapped"},
            Row{"status.update.interval.ms", "x", "rejected: is no whole number"},

@@ -21,7 +21,7 @@ TEST(Heartbeat, IsDueOnceAnIntervalAndOnlyWithAStatement) {
   source.heartbeat_interval_ms = 100;
   Heartbeat heartbeat(source, note);
   ASSERT_TRUE(heartbeat.due(at(0).mono));
-  EXPECT_EQ(heartbeat.ask(at(0)), "SELECT 1");
+  EXPECT_EQ(heartbeat.ask(at(0)), "SET LOCAL search_path TO DEFAULT; SELECT 1");
   EXPECT_FALSE(heartbeat.due(at(99).mono));
   EXPECT_TRUE(heartbeat.due(at(100).mono));
   EXPECT_EQ(heartbeat.deadline(), at(100).mono);

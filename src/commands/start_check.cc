@@ -1,0 +1,67 @@
+#include "commands/start_check.h"
+
+#include <memory>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "commands/doctor/doctor_reader.h"
+#include "outrider/config/secrets.h"
+#include "outrider/debezium/outbox_columns.h"
+#include "outrider/route/outbox_layout.h"
+#include "pipeline/pipeline.h"
+#include "postgres/client/sql_session.h"
+#include "postgres/dead_letters/dead_letter_facts.h"
+#include "postgres/preflight/preflight_judge.h"
+#include "postgres/snapshot/table_pages.h"
+
+namespace outrider {
+namespace {
+
+Result<std::unique_ptr<SqlSession>> open_for_check(const SecretText& dsn, bool replication,
+                                                   const char* name = "source.dsn") {
+  OUTRIDER_TRY(const std::string conninfo, resolve_conninfo(dsn));
+  return SqlSession::open(
+      conninfo,
+      {.application_name = "outrider_check", .replication = replication, .dsn_name = name});
+}
+
+}  // namespace
+
+Result<> check_start(const PipelineConfig& config) {
+  const PipelineConfig pipeline = with_native_columns(config);
+  auto opened = open_for_check(pipeline.source.dsn, false);
+  if (!opened) {
+    opened.error().message.insert(0, "the outbox tables were not looked at: ");
+    return fail(std::move(opened).error());
+  }
+  const std::unique_ptr<SqlSession>& session = *opened;
+  ServerFacts facts;
+  OUTRIDER_TRY(read_catalogue(*session, pipeline, facts));
+  OUTRIDER_TRY(const std::vector<QualifiedName> wanted, parse_table_names(pipeline.outbox.tables));
+  const Case known{facts, pipeline.source, pipeline.outbox, pipeline.route, wanted};
+  // Before the rest, which a cause for waiting ends early.
+  OUTRIDER_TRY(check_tables(known));
+  OUTRIDER_TRY(check_dead_letter_table(pipeline));
+  OUTRIDER_TRY(judge_case(known, std::nullopt));
+  if (!facts.slot && pipeline.source.snapshot != SnapshotMode::never && !wanted.empty()) {
+    OUTRIDER_TRY(const QueryResult rows, session->query(paged_tables_sql(wanted)));
+    OUTRIDER_TRY(take_paged_tables(rows, wanted));
+  }
+  OUTRIDER_TRY(open_for_check(pipeline.source.dsn, true));
+  return {};
+}
+
+Result<> check_dead_letter_table(const PipelineConfig& config) {
+  if (!needs_dead_letter_table(config)) return {};
+  const bool own_dsn = !config.dead_letters.dsn.empty();
+  OUTRIDER_TRY(const auto session,
+               own_dsn ? open_for_check(config.dead_letters.dsn, false, "dead_letters.dsn")
+                       : open_for_check(config.source.dsn, false));
+  OUTRIDER_TRY(const QueryResult facts, session->query(dead_letter_facts_sql()));
+  OUTRIDER_TRY(judge_dead_letter_facts(facts, own_dsn, /*read_only_passes=*/true));
+  OUTRIDER_TRY(const QueryResult version, session->query(dead_letter_version_sql()));
+  return judge_dead_letter_version(version, facts, own_dsn);
+}
+
+}  // namespace outrider

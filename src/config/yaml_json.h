@@ -1,0 +1,16 @@
+// YAML as JSON, for readers of other programs' files that need only one of the two.
+//
+// Scalars become strings; merge keys are applied, and yes, no, on and off without quotes are true
+// and false, as Kubernetes reads them. Pure. Errors and limits: those of config/yaml.h.
+#pragma once
+
+#include <string>
+
+#include "outrider/base/result.h"
+
+namespace outrider {
+
+/// An array with an element for each document.
+Result<std::string> yaml_as_json(const std::string& text);
+
+}  // namespace outrider

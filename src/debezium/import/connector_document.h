@@ -1,0 +1,17 @@
+// Finds the connector in a JSON document, or in YAML that was made into one.
+//
+// It may be the document itself, an answer of Connect's REST interface, a Kubernetes resource among
+// others, a ConfigMap's file or a container's environment. Of several connectors the one with
+// the Outbox Event Router is taken. Pure. Errors: `configuration`. Limit: kJsonDepthMax.
+#pragma once
+
+#include <string>
+
+#include "debezium/import/connector_file.h"
+
+namespace outrider {
+
+/// `json` is an object or an array. The keys come back as they are written.
+Result<ConnectorFile> read_connector_document(const std::string& json);
+
+}  // namespace outrider

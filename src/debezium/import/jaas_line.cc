@@ -1,0 +1,109 @@
+#include "debezium/import/jaas_line.h"
+
+#include <algorithm>
+#include <cstddef>
+#include <cstdint>
+
+#include "outrider/base/text.h"
+#include "outrider/base/utf8.h"
+
+namespace outrider {
+namespace {
+
+class JaasReader {
+ public:
+  explicit JaasReader(std::string_view text) : rest_(text) {}
+
+  /// Whether more follows blanks and comments.
+  bool has_more() {
+    for (;;) {
+      while (!rest_.empty() && is_space(rest_.front())) next();
+      if (!rest_.starts_with("//") && !rest_.starts_with("/*")) return !rest_.empty();
+      const std::string_view close = rest_[1] == '/' ? "\n" : "*/";
+      const std::size_t end = rest_.find(close, 2);
+      rest_.remove_prefix(end == std::string_view::npos ? rest_.size() : end + close.size());
+    }
+  }
+
+  bool skip(char mark) { return has_more() && rest_.front() == mark && next() == mark; }
+
+  /// A value may have "=" in it without quotes, as Base64 does.
+  std::string token(bool is_value) {
+    if (!has_more()) return {};
+    if (rest_.front() == '"' || rest_.front() == '\'') return in_quotes(next());
+    std::string word;
+    while (!rest_.empty() && !is_space(rest_.front()) && rest_.front() != ';' &&
+           (is_value || rest_.front() != '=')) {
+      word += next();
+    }
+    return word;
+  }
+
+ private:
+  char next() {
+    const char c = rest_.front();
+    rest_.remove_prefix(1);
+    return c;
+  }
+
+  bool at_octal_digit() const {
+    return !rest_.empty() && rest_.front() >= '0' && rest_.front() <= '7';
+  }
+
+  // The escapes of java.io.StreamTokenizer.
+  std::string in_quotes(char quote) {
+    constexpr std::string_view kLetters = "abfnrtv";
+    constexpr std::string_view kMeant = "\a\b\f\n\r\t\v";
+    std::string text;
+    while (!rest_.empty()) {
+      const char c = next();
+      if (c == quote) break;
+      if (c != '\\' || rest_.empty()) {
+        text += c;
+      } else if (at_octal_digit()) {
+        std::uint32_t code = 0;
+        for (int left = rest_.front() <= '3' ? 3 : 2; left > 0 && at_octal_digit(); --left) {
+          code = code * 8 + static_cast<std::uint32_t>(next() - '0');
+        }
+        append_utf8(code, text);
+      } else {
+        const char letter = next();
+        const std::size_t known = kLetters.find(letter);
+        text += known == std::string_view::npos ? letter : kMeant[known];
+      }
+    }
+    return text;
+  }
+
+  std::string_view rest_;
+};
+
+}  // namespace
+
+JaasLine JaasLine::parse(std::string_view text) {
+  JaasLine line;
+  JaasReader reader(text);
+  while (reader.has_more()) {
+    if (reader.skip(';')) continue;
+    std::string word = reader.token(false);
+    if (reader.skip('=')) {
+      line.options.emplace_back(std::move(word), reader.token(true));
+    } else if (line.module.empty()) {
+      line.module = std::move(word);
+    }
+  }
+  return line;
+}
+
+std::string JaasLine::option(std::string_view name) const {
+  const auto found = std::find_if(options.rbegin(), options.rend(),
+                                  [name](const auto& each) { return each.first == name; });
+  return found == options.rend() ? std::string() : found->second;
+}
+
+bool JaasLine::has_option_like(std::string_view start) const {
+  return std::ranges::any_of(options,
+                             [start](const auto& each) { return each.first.starts_with(start); });
+}
+
+}  // namespace outrider

@@ -1,0 +1,102 @@
+#include "debezium/import/server_expressions.h"
+
+#include <utility>
+
+#include "debezium/import/import_draft.h"
+#include "outrider/base/text.h"
+
+namespace outrider {
+namespace {
+
+/// The first `wanted` that is in no inner ${…}.
+std::size_t find_outside_expressions(std::string_view text, char wanted) {
+  int depth = 0;
+  for (std::size_t i = 0; i < text.size(); ++i) {
+    if (depth == 0 && text[i] == wanted) return i;
+    if (text.substr(i).starts_with("${")) ++depth;
+    if (depth > 0 && text[i] == '}') --depth;
+  }
+  return std::string_view::npos;
+}
+
+}  // namespace
+
+void ServerExpressions::expand(ConnectorSetting& setting) {
+  is_password_ = setting.key.ends_with("password");
+  is_replacement_ = setting.key.ends_with(".replacement");
+  has_unknown_name_ = false;
+  std::string value;
+  if (!append(setting.value, 0, value)) {
+    setting.warn("its ${…} refer to each other or are too large, so it is taken as written");
+    return;
+  }
+  setting.value = std::move(value);
+  if (has_unknown_name_) {
+    setting.warn("has a ${…} that names nothing and is kept as text; Debezium Server needs $${…}");
+  }
+}
+
+bool ServerExpressions::append(std::string_view text, int depth, std::string& out) {
+  if (depth == 0 && text.find('$') == std::string_view::npos) {
+    out += text;
+    return true;
+  }
+  work_ += text.size() + 1;
+  if (depth > kDepthMax || work_ > kWorkMax) return false;
+  while (!text.empty()) {
+    if (text.starts_with("$$") || text.starts_with("\\$")) {
+      out += '$';
+      text.remove_prefix(2);
+    } else if (text.starts_with("${")) {
+      const std::size_t size = find_outside_expressions(text.substr(2), '}');
+      if (size == std::string_view::npos) break;
+      if (!append_expression(text.substr(2, size), depth + 1, out)) return false;
+      text.remove_prefix(size + 3);
+    } else {
+      out += text.front();
+      text.remove_prefix(1);
+    }
+  }
+  out += text;
+  return true;
+}
+
+bool ServerExpressions::append_expression(std::string_view inside, int depth, std::string& out) {
+  const std::size_t colon = find_outside_expressions(inside, ':');
+  const bool has_default = colon != std::string_view::npos;
+  std::string name;
+  if (!append(inside.substr(0, colon), depth, name)) return false;
+  if (has_default && (name == "env" || name == "file" || name == "dir")) {
+    out += "${" + std::string(inside) + "}";
+    return true;
+  }
+  const std::optional<std::string> variable = variable_for(name);
+  if (variable) {
+    const std::string& value = environment_.at(*variable);
+    // As a reference it can be shown, and is read again at each use.
+    const bool stays =
+        is_password_ && value.find('$') == std::string::npos && is_alnum_or(*variable, "_");
+    if (!stays) return append(value, depth, out);
+    out += "${env:" + *variable + "}";
+    return true;
+  }
+  if (const auto key = keys_.find(name); key != keys_.end()) return append(key->second, depth, out);
+  if (has_default) return append(inside.substr(colon + 1), depth, out);
+  // A variable that is not set is an error only where its value is needed.
+  const bool is_variable = !is_replacement_ && !name.empty() && name == variable_of(name);
+  has_unknown_name_ = has_unknown_name_ || !is_variable;
+  out += (is_variable ? "${env:" : "${") + name + "}";
+  return true;
+}
+
+// MicroProfile Config, "Environment Variables Mapping Rules".
+std::optional<std::string> ServerExpressions::variable_for(const std::string& name) const {
+  std::string plain = name;
+  for (char& c : plain) c = is_alnum(c) ? c : '_';
+  for (const std::string& each : {name, plain, to_upper(plain)}) {
+    if (environment_.contains(each)) return each;
+  }
+  return std::nullopt;
+}
+
+}  // namespace outrider

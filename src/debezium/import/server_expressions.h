@@ -1,0 +1,44 @@
+// ServerExpressions: ${NAME}, ${NAME:default} and $$ in the values of Debezium Server.
+//
+// A name is an environment variable or another key of the file, as in Quarkus. ${env:…}, ${file:…}
+// and ${dir:…} stay Kafka's references. Refers to its arguments. Pure. Limits: kDepthMax levels,
+// and kWorkMax bytes read for all values together.
+#pragma once
+
+#include <cstddef>
+#include <map>
+#include <optional>
+#include <string>
+#include <string_view>
+
+#include "debezium/import/connector_setting.h"
+
+namespace outrider {
+
+using NamedTexts = std::map<std::string, std::string>;
+
+class ServerExpressions {
+ public:
+  static constexpr int kDepthMax = 32;
+  static constexpr std::size_t kWorkMax = std::size_t{4} << 20U;
+
+  ServerExpressions(const NamedTexts& keys, const NamedTexts& environment)
+      : keys_(keys), environment_(environment) {}
+
+  /// What cannot be expanded stays as it is written, with a warning.
+  void expand(ConnectorSetting& setting);
+
+ private:
+  bool append(std::string_view text, int depth, std::string& out);
+  bool append_expression(std::string_view inside, int depth, std::string& out);
+  std::optional<std::string> variable_for(const std::string& name) const;
+
+  const NamedTexts& keys_;
+  const NamedTexts& environment_;
+  std::size_t work_ = 0;
+  bool is_password_ = false;
+  bool is_replacement_ = false;
+  bool has_unknown_name_ = false;
+};
+
+}  // namespace outrider

@@ -1,0 +1,19 @@
+// Debezium Server's configuration as that of a connector in Kafka Connect.
+//
+// Follows the Server: DEBEZIUM_ variables override the file, a profile overrides plain keys, values
+// are expanded, and debezium.format.* chooses the converters. Pure; no errors.
+#pragma once
+
+#include "debezium/import/connector_setting.h"
+#include "debezium/import/server_expressions.h"
+
+namespace outrider {
+
+bool is_of_debezium_server(const ConnectorSettings& written);
+
+/// In Connect's form or in the Server's.
+bool names_connector_class(const ConnectorSettings& written);
+
+ConnectorSettings from_debezium_server(ConnectorSettings written, const NamedTexts& environment);
+
+}  // namespace outrider

@@ -1,0 +1,150 @@
+"""What only the database can say of a connector's file, and that `run` agrees with check-config."""
+
+import json
+import subprocess
+
+import pytest
+from support.cleanup import wait_until
+from support.relay import EXIT_CONFIGURATION, binary, environment
+
+COLUMNS = "(id text PRIMARY KEY, aggregatetype text, aggregateid text, type text, payload jsonb)"
+DECODER = "io.debezium.connector.postgresql.transforms.DecodeLogicalDecodingMessageContent"
+
+
+@pytest.fixture
+def settings(postgres, database, unique, topic):
+    parts = dict(part.split("=", 1) for part in postgres.dsn(database).split())
+    return {
+        "connector.class": "io.debezium.connector.postgresql.PostgresConnector",
+        "plugin.name": "pgoutput",
+        "database.hostname": parts["host"],
+        "database.port": parts["port"],
+        "database.user": parts["user"],
+        "database.dbname": database,
+        "slot.name": f"start_{unique}",
+        "topic.prefix": "srv",
+        "table.include.list": "public.outbox",
+        "transforms": "route",
+        "transforms.route.type": "io.debezium.transforms.outbox.EventRouter",
+        "transforms.route.route.topic.replacement": topic,
+    }
+
+
+@pytest.fixture
+def check(tmp_path):
+    def run(settings):
+        path = tmp_path / "checked.json"
+        path.write_text(json.dumps(settings))
+        words = ["check-config", "--debezium", str(path), "--bootstrap-servers", "127.0.0.1:1"]
+        done = subprocess.run(
+            [binary(), *words],
+            capture_output=True,
+            text=True,
+            timeout=60,
+            check=False,
+            env=environment(),
+        )
+        return done.returncode, done.stdout + done.stderr
+
+    return run
+
+
+@pytest.fixture
+def start(kafka, relay_factory):
+    def run(settings):
+        relay = relay_factory(
+            connector=settings, arguments=["--bootstrap-servers", kafka.bootstrap_servers]
+        )
+        relay.start()
+        return relay
+
+    return run
+
+
+def test_a_file_that_passes_the_check_starts(
+    postgres, database, consumer, topic, settings, check, start
+):
+    postgres.psql(
+        f'CREATE TABLE "OutboxEvent" {COLUMNS}; CREATE TABLE invoices (id int);'
+        "CREATE TABLE pulse AS SELECT 0 AS n",
+        database,
+    )
+    settings |= {
+        "table.include.list": "public.outboxevent,public.invoices,public.pulse",
+        "errors.tolerance": "all",
+        "heartbeat.interval.ms": "100",
+        "heartbeat.action.query": "UPDATE pulse SET n = n + 1",
+    }
+    code, told = check(settings)
+    relay = start(settings)
+    postgres.psql("""INSERT INTO "OutboxEvent" VALUES ('1', 'a', 'k', 't', '{}')""", database)
+    consumer.wait_for(topic, 1)
+    wait_until(
+        lambda: postgres.query("SELECT n FROM pulse", None, database)[0][0] > 1, 60, "heartbeats"
+    )
+    assert (code, relay.stop()) == (0, 0), told
+    for text in (told, relay.log_text()):
+        assert "no outbox: public.invoices, public.pulse" in text
+        assert "errors.tolerance is all" in text and "outrider sql dead_letters" in text
+
+
+def test_the_check_fails_for_what_would_stop_the_start(postgres, database, unique, settings, check):
+    postgres.psql(f"CREATE TABLE outbox {COLUMNS}", database)
+    assert check(settings)[0] == 0
+    role = f"start_{unique}"
+    postgres.psql(f"CREATE ROLE {role} LOGIN; CREATE PUBLICATION ready FOR TABLE outbox", database)
+    try:
+        as_role = {"database.user": role, "publication.name": "ready"}
+        for more, reason in [
+            ({"table.include.list": "public.missing"}, "public.missing does not exist"),
+            ({"publication.autocreate.mode": "disabled"}, "dbz_publication"),
+            ({"database.dbname": f"no_{unique}"}, f"no_{unique}"),
+            (as_role, "REPLICATION"),
+        ]:
+            code, told = check(settings | more)
+            assert code == EXIT_CONFIGURATION and reason in told, told
+        postgres.psql(f"ALTER ROLE {role} REPLICATION", database)
+        code, told = check(settings | as_role)
+        assert code == EXIT_CONFIGURATION and "SELECT" in told, told
+        assert check(settings | as_role | {"snapshot.mode": "no_data"})[0] == 0
+    finally:
+        postgres.psql(f"DROP ROLE {role}", database)
+
+
+def test_messages_need_no_table(postgres, database, consumer, topic, settings, check, start):
+    postgres.psql(f"CREATE TABLE outbox {COLUMNS}", database)
+    settings |= {"transforms": "decode,route", "transforms.decode.type": DECODER}
+    code, told = check(settings | {"table.include.list": "public.none"})
+    assert code == 0 and "public.none, which does not exist" in told, told
+    del settings["table.include.list"]
+    settings["table.exclude.list"] = ".*"
+    assert check(settings)[0] == 0
+    relay = start(settings)
+    event = json.dumps({"id": "1", "aggregatetype": "a", "aggregateid": "k", "payload": "p"})
+    postgres.query("SELECT pg_logical_emit_message(true, 'events', %s)", (event,), database)
+    consumer.wait_for(topic, 1)
+    assert relay.stop() == 0
+    assert json.loads(consumer.read(topic)[0].value)["payload"] == "p"
+
+
+def test_the_records_of_debezium_server(
+    kafka, postgres, database, consumer, topic, settings, tmp_path
+):
+    postgres.psql(
+        f"CREATE TABLE outbox {COLUMNS}; INSERT INTO outbox VALUES ('1', 'a', 'k', 't', '7')",
+        database,
+    )
+    settings["snapshot.mode"] = "initial_only"
+    path = tmp_path / "application.properties"
+    path.write_text(
+        "".join(f"debezium.source.{key}={value}\n" for key, value in settings.items())
+        + f"debezium.sink.kafka.producer.bootstrap.servers={kafka.bootstrap_servers}\n"
+        + "debezium.format.schemas.enable=false\ndebezium.format.header.schemas.enable=true\n"
+    )
+    words = [binary(), "run", "--debezium", str(path), "--set", "http.listen="]
+    subprocess.run(words, timeout=120, check=True, env=environment())
+    consumer.wait_for(topic, 1)
+    (record,) = consumer.read(topic)
+    assert (record.key, record.value) == (b'"k"', b'"7"')
+    header = json.loads(dict(record.headers)["id"])
+    assert (header["schema"]["type"], header["payload"]) == ("string", "1")

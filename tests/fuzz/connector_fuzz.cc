@@ -1,0 +1,24 @@
+// Any text as a connector's file: it is imported or refused, and what is imported is YAML, whatever
+// its keys and values hold.
+#include <cstddef>
+#include <cstdint>
+#include <string>
+
+#include "config/yaml.h"
+#include "config/yaml_json.h"
+#include "outrider/base/check.h"
+#include "outrider/debezium/connector_import.h"
+
+extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {
+  outrider::ImportRequest request;
+  request.bootstrap_servers = "127.0.0.1:1";
+  request.environment = {{"USER", "relay"}, {"LOOP", "${LOOP}${LOOP}"}};
+  request.yaml_as_json = outrider::yaml_as_json;
+  const auto import =
+      outrider::import_connector(std::string(reinterpret_cast<const char*>(data), size), request);
+  if (import && import->check()) {
+    OUTRIDER_CHECK(outrider::parse_yaml(import->yaml).has_value(), "an import is YAML");
+    OUTRIDER_CHECK(outrider::parse_yaml(import->shown_yaml).has_value(), "what is shown is YAML");
+  }
+  return 0;
+}
