@@ -10,6 +10,7 @@
 #include "debezium/java/java_values.h"
 #include "debezium/pattern_list.h"
 #include "debezium/property_word.h"
+#include "outrider/route/outbox_layout.h"
 
 namespace outrider {
 namespace {
@@ -33,6 +34,12 @@ Result<> take_columns(const Properties& properties, ColumnSettings& settings) {
 }
 
 std::string joined_name(const QualifiedName& table) { return table.schema + "." + table.table; }
+
+/// Debezium fails where two columns get one name; here the column that has it by itself keeps it.
+std::string field_name(const Relation& relation, const std::string& column, NameAdjustment rule) {
+  std::string field = adjusted_field_name(column, rule);
+  return rule == NameAdjustment::avro && find_column(relation.columns, field) ? column : field;
+}
 
 }  // namespace
 
@@ -71,6 +78,8 @@ Result<ColumnSettings> ColumnSettings::from(const Properties& properties) {
                          settings.interval_as_text));
   OUTRIDER_TRY(read_word(properties, "include.unknown.datatypes",
                          Choice{{{"false", false}, {"true", true}}}, settings.unknown_types));
+  OUTRIDER_TRY(settings.field_names, read_name_adjustment(properties, kFieldNamesKey));
+  OUTRIDER_TRY(settings.schema_names, read_name_adjustment(properties, kSchemaNamesKey));
   OUTRIDER_TRY(take_columns(properties, settings));
   if (const auto digits = properties.find("money.fraction.digits"); digits != properties.end()) {
     const auto number = read_integer<std::int16_t>(trimmed(digits->second));
@@ -83,6 +92,15 @@ Result<ColumnSettings> ColumnSettings::from(const Properties& properties) {
   }
   settings.topic_prefix = find_property(properties, "topic.prefix").value_or(settings.topic_prefix);
   return settings;
+}
+
+std::optional<std::size_t> find_field_column(std::span<const Column> columns,
+                                             std::string_view field, NameAdjustment rule) {
+  if (const std::optional<std::size_t> own = find_column(columns, field)) return own;
+  for (std::size_t i = 0; i < columns.size(); ++i) {
+    if (adjusted_field_name(columns[i].name, rule) == field) return i;
+  }
+  return std::nullopt;
 }
 
 std::string topic_safe(std::string_view text) {
@@ -112,10 +130,10 @@ RowSchema::RowSchema(const Relation& relation, const ColumnSettings& settings)
   const std::string prefix = topic_safe(settings.topic_prefix + "." + joined_name(relation.name));
   auto row = std::make_shared<ConnectSchema>();
   row->type = ConnectType::structure;
-  row->name = prefix + ".Value";
+  row->name = adjusted_schema_name(prefix + ".Value", settings.schema_names);
   auto key = std::make_shared<ConnectSchema>();
   key->type = ConnectType::structure;
-  key->name = prefix + ".Key";
+  key->name = adjusted_schema_name(prefix + ".Key", settings.schema_names);
   row->optional = true;
   for (std::size_t i = 0; i < relation.columns.size(); ++i) {
     const std::string& name = relation.columns[i].name;
@@ -136,9 +154,9 @@ RowSchema::RowSchema(const Relation& relation, const ColumnSettings& settings)
     }
     Field field{i, facts.not_null, std::move(*kind),
                 std::make_shared<const ConnectSchema>(std::move(schema))};
-    row->fields.push_back({name, field.schema});
+    row->fields.push_back({field_name(relation, name, settings.field_names), field.schema});
     if (facts.in_key) {
-      key->fields.push_back({name, field.schema});
+      key->fields.push_back(row->fields.back());
       key_fields_.push_back(fields_.size());
     }
     fields_.push_back(std::move(field));

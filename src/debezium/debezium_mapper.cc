@@ -77,11 +77,13 @@ struct Converters {
   std::unique_ptr<Converter> value;
   std::vector<std::unique_ptr<Converter>> headers;
 
-  static Result<Converters> create(const DebeziumProperties& properties, std::size_t headers) {
+  static Result<Converters> create(const DebeziumProperties& properties, std::size_t headers,
+                                   SchemaIds& ids) {
     Converters made;
-    OUTRIDER_TRY(made.key, Converter::create(properties, "key.converter", Converter::Role::key));
+    OUTRIDER_TRY(made.key,
+                 Converter::create(properties, "key.converter", Converter::Role::key, ids));
     OUTRIDER_TRY(made.value,
-                 Converter::create(properties, "value.converter", Converter::Role::value));
+                 Converter::create(properties, "value.converter", Converter::Role::value, ids));
     for (std::size_t i = 0; i < headers; ++i) {
       OUTRIDER_TRY(auto header,
                    Converter::create(properties, "header.converter", Converter::Role::header));
@@ -158,9 +160,11 @@ TablePlan DebeziumMapper::make_plan(const QualifiedName& name, const Relation& r
   plan.table = quote_table_name(name);
   plan.columns = relation.columns;
   plan.schema = schema_of(name, relation);
-  plan.id = find_column(relation.columns, parts_.transforms.options().id);
-  plan.key = find_column(relation.columns, parts_.transforms.options().key);
-  plan.type = find_column(relation.columns, parts_.transforms.options().type);
+  const RouterOptions& options = parts_.transforms.options();
+  const NameAdjustment names = parts_.columns.field_names;
+  plan.id = find_field_column(relation.columns, options.id, names);
+  plan.key = find_field_column(relation.columns, options.key, names);
+  plan.type = find_field_column(relation.columns, options.type, names);
   return plan;
 }
 
@@ -205,6 +209,7 @@ const TablePlan& DebeziumMapper::plan_of(const Insert& insert) {
 }
 
 Error with_source(Error error, std::string_view source) {
+  if (error.kind == ErrorKind::transient) return error;  // No fault of this row.
   error.message = std::string(source) + ": " + error.message;
   return error;
 }
@@ -309,7 +314,8 @@ Result<bool> DebeziumMapper::send(const OutboxChange& change, const RowContext& 
                                   KafkaRecord& record) {
   const auto known = known_rows_.try_emplace(row_.schema->name, row_.schema).first;
   Result<bool> sent = try_to_send(change, context, record);
-  if (sent || equal_schemas(known->second, row_.schema)) return sent;
+  if (sent || sent.error().kind == ErrorKind::transient) return sent;
+  if (equal_schemas(known->second, row_.schema)) return sent;
   parts_.transforms.forget_schemas();
   known_rows_.clear();
   known_rows_.emplace(row_.schema->name, row_.schema);
@@ -345,6 +351,8 @@ Result<bool> DebeziumMapper::try_to_send(OutboxChange change, const RowContext& 
 
 Result<> DebeziumMapper::convert(KafkaRecord& record) {
   Converters& converters = parts_.converters;
+  converters.key->set_topic(record.topic);
+  converters.value->set_topic(record.topic);
   OUTRIDER_TRY(record.key, converters.key->convert(routed_.key.schema, *routed_.key.value));
   record.value_movable = false;
   if (!large_row_) {
@@ -409,6 +417,10 @@ Result<> check_hidden(const std::vector<QualifiedName>& tables, const ColumnSett
   }
   for (const QualifiedName& table : tables) {
     for (const std::string& column : needed) {
+      // The lists go by the column's own name, which an adjusted one does not tell.
+      if (columns.field_names != NameAdjustment::none && column.find('_') != std::string::npos) {
+        continue;
+      }
       const std::string name = table.schema + "." + table.table + "." + column;
       if (columns.wants_column && !columns.wants_column(name)) {
         return fail(ErrorKind::configuration,
@@ -435,7 +447,7 @@ bool skips_truncates(const DebeziumProperties& properties) {
 Result<std::unique_ptr<RecordMapper>> make_debezium_mapper(const OutboxConfig& outbox,
                                                            const RouteConfig& route,
                                                            const DebeziumConfig& debezium,
-                                                           std::string run_id) {
+                                                           std::string run_id, SchemaIds& ids) {
   const DebeziumProperties& properties = debezium.properties;
   if (properties.count("topic.prefix") == 0) {
     return fail(ErrorKind::configuration, "Debezium property topic.prefix is not set",
@@ -450,7 +462,7 @@ Result<std::unique_ptr<RecordMapper>> make_debezium_mapper(const OutboxConfig& o
   constexpr std::size_t kOthers = 5;  // The old key, the id, and three of a trace's context.
   const std::size_t headers =
       context->all().size() + kOthers + transforms.options().placements.size();
-  OUTRIDER_TRY(Converters converters, Converters::create(properties, headers));
+  OUTRIDER_TRY(Converters converters, Converters::create(properties, headers, ids));
   OUTRIDER_TRY(MessageFilter messages, MessageFilter::create(properties));
   DebeziumMapper::Parts parts{std::move(tables),     std::move(messages),
                               std::move(columns),    std::move(transforms),
@@ -458,6 +470,11 @@ Result<std::unique_ptr<RecordMapper>> make_debezium_mapper(const OutboxConfig& o
   return std::unique_ptr<RecordMapper>(std::make_unique<DebeziumMapper>(
       std::move(parts), std::move(context),
       static_cast<std::size_t>(std::max<std::int64_t>(route.topics_max, 1))));
+}
+
+bool needs_schema_registry(const DebeziumConfig& debezium) {
+  return converts_to_avro(debezium.properties, "key.converter") ||
+         converts_to_avro(debezium.properties, "value.converter");
 }
 
 std::string make_run_id(WallTime now) {

@@ -52,6 +52,21 @@ std::vector<RouterColumn> columns_of(const RouterOptions& options) {
   return columns;
 }
 
+template <NameAdjustment kRule>
+std::string field_of_column(std::string_view column) {
+  return adjusted_field_name(column, kRule);
+}
+
+void adjust_names(const KeyValues& properties, std::vector<RouterColumn>& columns) {
+  const NameAdjustment rule =
+      read_name_adjustment(properties, kFieldNamesKey).value_or(NameAdjustment::none);
+  if (rule == NameAdjustment::none) return;
+  for (RouterColumn& column : columns) {
+    column.field_of = rule == NameAdjustment::avro ? field_of_column<NameAdjustment::avro>
+                                                   : field_of_column<NameAdjustment::avro_unicode>;
+  }
+}
+
 }  // namespace
 
 PipelineConfig with_native_columns(PipelineConfig pipeline) {
@@ -61,6 +76,7 @@ PipelineConfig with_native_columns(PipelineConfig pipeline) {
   const RouterOptions options = options_of(pipeline.debezium.properties);
   OutboxConfig& outbox = pipeline.outbox;
   outbox.router_columns = columns_of(options);
+  adjust_names(pipeline.debezium.properties, outbox.router_columns);
   if (decodes_messages(pipeline.debezium.properties)) {
     // The members of messages, and not of any table.
     for (RouterColumn& column : outbox.router_columns) column.may_miss = true;

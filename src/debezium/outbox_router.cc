@@ -74,15 +74,16 @@ Error renamed(Error error) {
 
 }  // namespace
 
-Result<OutboxRouter> OutboxRouter::create(const DebeziumProperties& properties) {
+Result<OutboxRouter> OutboxRouter::create(const DebeziumProperties& properties,
+                                          NameAdjustment fields) {
   OUTRIDER_TRY(RouterOptions options, RouterOptions::from(properties));
   Result<TopicPattern> pattern = TopicPattern::create(options.pattern, options.replacement);
   if (!pattern) return fail(renamed(std::move(pattern).error()));
-  return OutboxRouter(std::move(options), std::move(*pattern));
+  return OutboxRouter(std::move(options), std::move(*pattern), fields);
 }
 
-OutboxRouter::OutboxRouter(RouterOptions options, TopicPattern pattern)
-    : options_(std::move(options)), pattern_(std::move(pattern)) {
+OutboxRouter::OutboxRouter(RouterOptions options, TopicPattern pattern, NameAdjustment fields)
+    : options_(std::move(options)), pattern_(std::move(pattern)), fields_(fields) {
   has_envelope_ = std::any_of(options_.placements.begin(), options_.placements.end(),
                               [](const auto& each) { return each.where == Target::envelope; });
 }
@@ -141,17 +142,22 @@ void OutboxRouter::forget_schemas() {
 
 void OutboxRouter::find_columns(const ConnectSchemaPtr& schema) {
   if (columns_.schema == schema) return;
+  // Debezium knows only the adjusted name. Files with the column's own have run here, and still do.
+  const auto find = [&](const std::string& name) {
+    const Place place = schema->find(name);
+    return place ? place : schema->find(adjusted_field_name(name, fields_));
+  };
   columns_ = Columns{};
   columns_.schema = schema;
-  columns_.id = schema->find(options_.id);
-  columns_.key = schema->find(options_.key);
-  columns_.payload = schema->find(options_.payload);
-  columns_.route = schema->find(options_.route);
-  if (options_.timestamp) columns_.timestamp = schema->find(*options_.timestamp);
-  if (options_.schema_version) columns_.version = schema->find(*options_.schema_version);
-  if (options_.trace) columns_.trace = schema->find(*options_.trace);
+  columns_.id = find(options_.id);
+  columns_.key = find(options_.key);
+  columns_.payload = find(options_.payload);
+  columns_.route = find(options_.route);
+  if (options_.timestamp) columns_.timestamp = find(*options_.timestamp);
+  if (options_.schema_version) columns_.version = find(*options_.schema_version);
+  if (options_.trace) columns_.trace = find(*options_.trace);
   for (const ColumnPlacement& placement : options_.placements) {
-    columns_.placed.push_back(schema->find(placement.column));
+    columns_.placed.push_back(find(placement.column));
   }
 }
 

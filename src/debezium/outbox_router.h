@@ -50,7 +50,9 @@ class OutboxRouter {
   static constexpr std::size_t kSchemasMax = 10'000;
   static constexpr std::size_t kFieldsMax = 1'000'000;
 
-  static Result<OutboxRouter> create(const DebeziumProperties& properties);
+  /// `fields`: how the connector has adjusted the names of the rows' columns.
+  static Result<OutboxRouter> create(const DebeziumProperties& properties,
+                                     NameAdjustment fields = NameAdjustment::none);
 
   /// False: the change is none of an event (an update, a delete).
   Result<bool> route(const OutboxChange& change, RoutedRecord& record);
@@ -79,7 +81,7 @@ class OutboxRouter {
     std::vector<Place> placed;
   };
 
-  OutboxRouter(RouterOptions options, TopicPattern pattern);
+  OutboxRouter(RouterOptions options, TopicPattern pattern, NameAdjustment fields);
 
   void find_columns(const ConnectSchemaPtr& schema);
   Result<std::optional<std::int64_t>> timestamp_of(const OutboxChange& change) const;
@@ -98,6 +100,7 @@ class OutboxRouter {
 
   RouterOptions options_;
   TopicPattern pattern_;
+  NameAdjustment fields_;
   bool has_envelope_ = false;
   Columns columns_;
 

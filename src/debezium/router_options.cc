@@ -117,12 +117,7 @@ Result<RouterOptions> RouterOptions::from(const DebeziumProperties& properties) 
         find_property(properties, "tracing.span.context.field").value_or("tracingspancontext");
   }
   if (options.expand) {  // Else nobody looks at the word.
-    using Names = JsonRules::Names;
-    OUTRIDER_TRY(read_word(
-        properties, "field.name.adjustment.mode",
-        Words<Names, 3>{
-            {{"none", Names::none}, {"avro", Names::avro}, {"avro_unicode", Names::avro_unicode}}},
-        options.json.names));
+    OUTRIDER_TRY(options.json.names, read_name_adjustment(properties, kFieldNamesKey));
   }
   OUTRIDER_TRY(read_placements(properties, options));
   return options;

@@ -5,6 +5,7 @@
 #include <initializer_list>
 #include <string_view>
 
+#include "outrider/base/text.h"
 #include "route/column_plan.h"
 #include "route/role_names.h"
 
@@ -22,6 +23,14 @@ std::optional<std::size_t> find_role(std::span<const Column> columns, const std:
   for (std::string_view name : names) {
     if (std::optional<std::size_t> found = find_column(columns, name)) {
       return found;
+    }
+  }
+  // As an ORM may spell them: "aggregateId", "AggregateID".
+  for (std::string_view name : names) {
+    for (std::size_t i = 0; i < columns.size(); ++i) {
+      if (to_lower(columns[i].name) == name) {
+        return i;
+      }
     }
   }
   return std::nullopt;
@@ -42,11 +51,7 @@ class Missing {
     add("no column \"" + column + "\" (" + option + ")");
   }
 
-  void add_role(const std::string& option, const std::string& mapped,
-                std::span<const std::string_view> names) {
-    if (!mapped.empty()) {
-      return add_column(option, mapped);
-    }
+  void add_role(const std::string& option, std::span<const std::string_view> names) {
     std::string tried;
     for (std::string_view name : names) {
       tried += (tried.empty() ? "\"" : " or \"") + std::string(name) + "\"";
@@ -62,35 +67,83 @@ class Missing {
   std::string text_;
 };
 
-std::vector<std::optional<std::size_t>> find_extra(std::span<const Column> columns,
-                                                   const std::vector<HeaderColumn>& wanted,
-                                                   const std::string& option,
-                                                   const OutboxConfig& outbox, Missing& missing) {
-  std::vector<std::optional<std::size_t>> found;
-  for (const HeaderColumn& each : wanted) {
-    found.push_back(find_column(columns, each.column));
-    if (!found.back() && outbox.missing_columns == MissingColumn::refuse) {
-      missing.add_column(option, each.column);
-    }
+/// Finds what the configuration names, and adds the members of JSON columns to the layout.
+class ColumnFinder {
+ public:
+  ColumnFinder(std::span<const Column> columns, OutboxLayout& layout)
+      : columns_(columns), layout_(layout) {
+    layout_.column_count = columns.size();
   }
-  return found;
-}
 
-/// The columns that exist only where the configuration names them.
-void find_mapped(std::span<const Column> columns, const OutboxConfig& outbox, OutboxLayout& layout,
-                 Missing& missing) {
-  const auto find = [&](const std::string& name, const char* option) {
-    const std::optional<std::size_t> found =
-        name.empty() ? std::nullopt : find_column(columns, name);
-    if (!name.empty() && !found) {
-      missing.add_column(option, name);
+  /// A column of exactly that name comes before a path.
+  std::optional<std::size_t> find(const std::string& text) {
+    std::optional<std::size_t> found = find_column(columns_, text);
+    const std::optional<ColumnPath> path = found ? std::nullopt : parse_column_path(text);
+    if (!path || !(found = find_column(columns_, path->column))) {
+      return found;
+    }
+    if (path->members.empty()) {
+      return member(*found, std::nullopt, text);
+    }
+    for (const std::string& name : path->members) {
+      found = member(*found, name, text);
     }
     return found;
-  };
-  layout.timestamp = find(outbox.columns.timestamp, "outbox.columns.timestamp");
-  layout.partition = find(outbox.columns.partition, "outbox.columns.partition");
-  layout.trace_context = find(outbox.columns.trace_context, "outbox.columns.trace_context");
-}
+  }
+
+  /// What exists only where the configuration names it.
+  std::optional<std::size_t> mapped(const std::string& option, const std::string& text) {
+    const std::optional<std::size_t> found = text.empty() ? std::nullopt : find(text);
+    if (!text.empty() && !found) {
+      missing.add_column(option, text);
+    }
+    return found;
+  }
+
+  /// What is recognised by `names` unless it is mapped.
+  std::optional<std::size_t> role(const std::string& option, const std::string& text,
+                                  std::span<const std::string_view> names, bool needed) {
+    if (!text.empty()) {
+      return mapped(option, text);
+    }
+    const std::optional<std::size_t> found = find_role(columns_, text, names);
+    if (!found && needed) {
+      missing.add_role(option, names);
+    }
+    return found;
+  }
+
+  std::vector<std::optional<std::size_t>> extra(const std::string& option,
+                                                const std::vector<HeaderColumn>& wanted,
+                                                MissingColumn policy) {
+    std::vector<std::optional<std::size_t>> found;
+    for (const HeaderColumn& each : wanted) {
+      found.push_back(find(each.column));
+      if (!found.back() && policy == MissingColumn::refuse) {
+        missing.add_column(option, each.column);
+      }
+    }
+    return found;
+  }
+
+  Missing missing;
+
+ private:
+  std::size_t member(std::size_t source, const std::optional<std::string>& name,
+                     const std::string& label) {
+    std::vector<JsonMember>& members = layout_.members;
+    for (std::size_t i = 0; i < members.size(); ++i) {
+      if (members[i].source == source && members[i].name == name) {
+        return columns_.size() + i;
+      }
+    }
+    members.push_back({source, name, label});
+    return columns_.size() + members.size() - 1;
+  }
+
+  std::span<const Column> columns_;
+  OutboxLayout& layout_;
+};
 
 /// A domain's type says nothing of what is in it; its values are judged one by one.
 bool is_one_of(const Column& column, std::initializer_list<std::uint32_t> types) {
@@ -98,8 +151,30 @@ bool is_one_of(const Column& column, std::initializer_list<std::uint32_t> types)
          std::find(types.begin(), types.end(), column.type_oid) != types.end();
 }
 
-Result<> check_types(std::span<const Column> columns, const OutboxConfig& outbox,
+Result<> check_json_types(std::span<const Column> columns, const OutboxLayout& layout) {
+  std::vector<std::size_t> sources;
+  for (const JsonMember& member : layout.members) {
+    sources.push_back(layout.column_of(member.source));
+  }
+  if (layout.header_object) {
+    sources.push_back(layout.column_of(*layout.header_object));
+  }
+  for (const std::size_t source : sources) {
+    if (!is_one_of(columns[source],
+                   {kJsonOid, kJsonbOid, kTextOid, kVarcharOid, kBpcharOid, kByteaOid})) {
+      return fail(ErrorKind::configuration,
+                  "column \"" + columns[source].name + "\" is of a type that holds no JSON object",
+                  "name a column of type json, jsonb, text, varchar or bytea");
+    }
+  }
+  return {};
+}
+
+Result<> check_types(std::span<const Column> of_table, const OutboxConfig& outbox,
                      const OutboxLayout& layout) {
+  OUTRIDER_TRY(check_json_types(of_table, layout));
+  std::vector<Column> columns(of_table.begin(), of_table.end());
+  columns.resize(columns.size() + layout.members.size());  // A member's type is its row's.
   const auto wrong = [](const Column& column, const char* option, const char* what) {
     return fail(ErrorKind::configuration,
                 "column \"" + column.name + "\" (" + option + ") is no " + what,
@@ -127,6 +202,15 @@ Result<> check_types(std::span<const Column> columns, const OutboxConfig& outbox
   return {};
 }
 
+std::optional<std::size_t> find_router_column(std::span<const Column> columns,
+                                              const RouterColumn& wanted) {
+  std::optional<std::size_t> found = find_column(columns, wanted.column);
+  for (std::size_t i = 0; !found && wanted.field_of != nullptr && i < columns.size(); ++i) {
+    if (wanted.field_of(columns[i].name) == wanted.column) found = i;
+  }
+  return found;
+}
+
 /// Columns of which Debezium's router makes nothing at all, in the words of its error.
 const char* unfit_for(RouterColumn::Kind kind, const Column& column) {
   using Kind = RouterColumn::Kind;
@@ -147,15 +231,31 @@ const char* unfit_for(RouterColumn::Kind kind, const Column& column) {
   return nullptr;
 }
 
-std::optional<std::size_t> find_route_column(std::span<const Column> columns,
-                                             const NamedColumns& named, const std::string& by) {
-  if (by == "event_type") {
-    return named.event_type;
+/// Returns whether a key is wanted and missing.
+bool find_roles(const OutboxConfig& outbox, const RouteConfig& route, ColumnFinder& finder,
+                OutboxLayout& layout) {
+  const ColumnMapping& mapping = outbox.columns;
+  const bool keyed = outbox.key == RecordKey::aggregate_id;
+  layout.id = finder.role("outbox.columns.id", mapping.id, kIdNames, true).value_or(0);
+  if (keyed) {
+    layout.aggregate_id =
+        finder.role("outbox.columns.aggregate_id", mapping.aggregate_id, kAggregateIdNames, true);
   }
-  if (by == "aggregate_type") {
-    return named.aggregate_type;
+  layout.payload =
+      finder.role("outbox.columns.payload", mapping.payload, kPayloadNames, true).value_or(0);
+  // These two may be absent, unless somebody asked for them.
+  const bool by_event = route.topic.empty() && route.by == "event_type";
+  const bool by_aggregate = route.topic.empty() && route.by == "aggregate_type";
+  layout.event_type =
+      finder.role("outbox.columns.event_type", mapping.event_type, kEventTypeNames, by_event);
+  layout.aggregate_type = finder.role("outbox.columns.aggregate_type", mapping.aggregate_type,
+                                      kAggregateTypeNames, by_aggregate);
+  if (by_event || by_aggregate) {
+    layout.route_by = by_event ? layout.event_type : layout.aggregate_type;
+  } else if (route.topic.empty()) {
+    layout.route_by = finder.mapped("route.by", route.by);
   }
-  return find_column(columns, by);
+  return keyed && !layout.aggregate_id;
 }
 
 }  // namespace
@@ -187,45 +287,29 @@ NamedColumns find_named_columns(std::span<const Column> columns, const ColumnMap
 Result<OutboxLayout> find_outbox_layout(std::span<const Column> columns, const OutboxConfig& outbox,
                                         const RouteConfig& route) {
   const ColumnMapping& mapping = outbox.columns;
-  NamedColumns named = find_named_columns(columns, mapping);
-  Missing missing;
-  if (!named.id) {
-    missing.add_role("outbox.columns.id", mapping.id, kIdNames);
-  }
-  if (!named.aggregate_id) {
-    missing.add_role("outbox.columns.aggregate_id", mapping.aggregate_id, kAggregateIdNames);
-  }
-  if (!named.payload) {
-    missing.add_role("outbox.columns.payload", mapping.payload, kPayloadNames);
-  }
-  // These two may be absent, unless somebody asked for them.
-  bool routed = route.topic.empty();
-  if (!named.event_type && (!mapping.event_type.empty() || (routed && route.by == "event_type"))) {
-    missing.add_role("outbox.columns.event_type", mapping.event_type, kEventTypeNames);
-  }
-  if (!named.aggregate_type &&
-      (!mapping.aggregate_type.empty() || (routed && route.by == "aggregate_type"))) {
-    missing.add_role("outbox.columns.aggregate_type", mapping.aggregate_type, kAggregateTypeNames);
-  }
   OutboxLayout layout;
-  if (routed) {
-    layout.route_by = find_route_column(columns, named, route.by);
-    if (!layout.route_by && route.by != "event_type" && route.by != "aggregate_type") {
-      missing.add_column("route.by", route.by);
+  ColumnFinder finder(columns, layout);
+  const bool lacks_key = find_roles(outbox, route, finder, layout);
+  layout.headers = finder.extra("outbox.headers", outbox.headers, outbox.missing_columns);
+  layout.envelope = finder.extra("outbox.envelope", outbox.envelope, outbox.missing_columns);
+  layout.timestamp = finder.mapped("outbox.columns.timestamp", mapping.timestamp);
+  layout.partition = finder.mapped("outbox.columns.partition", mapping.partition);
+  layout.trace_context = finder.mapped("outbox.columns.trace_context", mapping.trace_context);
+  layout.header_object = finder.mapped("outbox.columns.headers", mapping.headers);
+  if (!finder.missing.text().empty()) {
+    std::string hint =
+        "give these options the names of columns that the table has, or add the columns";
+    if (lacks_key) {
+      hint += "; outbox.key: none sends records without a key, and so without order";
     }
+    return fail(ErrorKind::configuration,
+                finder.missing.text() + "; the columns are " + joined(columns), hint);
   }
-  layout.headers = find_extra(columns, outbox.headers, "outbox.headers", outbox, missing);
-  layout.envelope = find_extra(columns, outbox.envelope, "outbox.envelope", outbox, missing);
-  find_mapped(columns, outbox, layout, missing);
-  if (!missing.text().empty()) {
-    return fail(ErrorKind::configuration, missing.text() + "; the columns are " + joined(columns),
-                "give these options the names of columns that the table has, or add the columns");
+  if (layout.id >= columns.size()) {
+    return fail(ErrorKind::configuration,
+                "outbox.columns.id is a member of a JSON column, but rows are found by their id",
+                "name a column of its own, and send the member by outbox.headers");
   }
-  layout.id = *named.id;
-  layout.aggregate_id = *named.aggregate_id;
-  layout.payload = *named.payload;
-  layout.event_type = named.event_type;
-  layout.aggregate_type = named.aggregate_type;
   OUTRIDER_TRY(check_types(columns, outbox, layout));
   return layout;
 }
@@ -235,7 +319,7 @@ Result<std::vector<Column>> find_router_columns(std::span<const Column> columns,
   std::vector<Column> found;
   Missing missing;
   for (const RouterColumn& wanted : outbox.router_columns) {
-    const std::optional<std::size_t> index = find_column(columns, wanted.column);
+    const std::optional<std::size_t> index = find_router_column(columns, wanted);
     if (wanted.may_miss) {
       continue;
     }
@@ -258,14 +342,14 @@ Result<std::vector<Column>> find_router_columns(std::span<const Column> columns,
 }
 
 std::vector<std::size_t> OutboxLayout::used() const {
-  std::vector<std::size_t> indexes = {id, aggregate_id, payload};
-  const auto add = [&indexes](const std::optional<std::size_t>& index) {
+  std::vector<std::size_t> indexes = {id, column_of(payload)};
+  const auto add = [this, &indexes](const std::optional<std::size_t>& index) {
     if (index) {
-      indexes.push_back(*index);
+      indexes.push_back(column_of(*index));
     }
   };
-  for (const auto& index :
-       {event_type, aggregate_type, route_by, timestamp, partition, trace_context}) {
+  for (const auto& index : {aggregate_id, event_type, aggregate_type, route_by, timestamp,
+                            partition, trace_context, header_object}) {
     add(index);
   }
   std::for_each(headers.begin(), headers.end(), add);
@@ -273,6 +357,25 @@ std::vector<std::size_t> OutboxLayout::used() const {
   std::sort(indexes.begin(), indexes.end());
   indexes.erase(std::unique(indexes.begin(), indexes.end()), indexes.end());
   return indexes;
+}
+
+std::size_t OutboxLayout::column_of(std::size_t index) const {
+  while (index >= column_count) {
+    index = members[index - column_count].source;
+  }
+  return index;
+}
+
+std::vector<std::string> OutboxLayout::members_to(std::size_t index) const {
+  std::vector<std::string> names;
+  while (index >= column_count) {
+    const JsonMember& member = members[index - column_count];
+    if (member.name) {
+      names.insert(names.begin(), *member.name);
+    }
+    index = member.source;
+  }
+  return names;
 }
 
 }  // namespace outrider

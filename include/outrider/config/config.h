@@ -58,6 +58,7 @@ struct SourceConfig {
   PluginChoice plugin = PluginChoice::automatic;
   std::string publication = "outrider";
   bool create_publication = false;
+  bool allow_row_filter = false;  ///< Rows that the publication hides are no events.
   std::int64_t connect_timeout_ms = 10'000;
   std::int64_t status_interval_ms = 5'000;  ///< Upper bound; a shorter server timeout shortens it.
   std::int64_t confirm_interval_ms = 5;     ///< Coalesces statuses that only move the position.
@@ -90,6 +91,7 @@ struct ColumnMapping {
   std::string timestamp = {};
   std::string partition = {};
   std::string trace_context = {};
+  std::string headers = {};  ///< A JSON object, each member a header.
 };
 
 /// Also a member of the envelope.
@@ -108,6 +110,8 @@ struct MessageConfig {
 
 enum class MissingColumn : std::uint8_t { refuse, ignore };
 enum class EmptyPayload : std::uint8_t { send, tombstone };
+enum class RecordKey : std::uint8_t { aggregate_id, none };
+enum class PayloadEncoding : std::uint8_t { none, base64 };
 
 /// Attributes of CloudEvents 1.0 as headers.
 struct CloudEventsConfig {
@@ -123,6 +127,8 @@ struct RouterColumn {
   std::string property;  ///< That names it.
   Kind kind = Kind::any;
   bool may_miss = false;
+  /// A column's name as the router sees it, where the connector adjusts names.
+  std::string (*field_of)(std::string_view column) = nullptr;
 
   bool operator==(const RouterColumn&) const = default;
 };
@@ -134,6 +140,8 @@ struct OutboxConfig {
   std::vector<HeaderColumn> envelope;  ///< Not empty: the value is an object of payload and these.
   MissingColumn missing_columns = MissingColumn::refuse;  ///< Of headers and envelope.
   EmptyPayload empty_payload = EmptyPayload::send;
+  RecordKey key = RecordKey::aggregate_id;
+  PayloadEncoding payload_encoding = PayloadEncoding::none;
   bool position_headers = false;
   CloudEventsConfig cloudevents;
   MessageConfig messages;
@@ -156,6 +164,28 @@ struct RouteConfig {
 /// For RouterKind::debezium.
 struct DebeziumConfig {
   std::map<std::string, std::string> properties;  ///< Debezium's own keys and values, verbatim.
+};
+
+/// What a native payload already is, if it is to be framed with a schema's id.
+enum class Framing : std::uint8_t { none, avro, protobuf, json };
+
+/// A registry with Confluent's REST interface, for framing and for Debezium's AvroConverter.
+struct SchemaRegistryConfig {
+  SecretText url;        ///< Several with commas; empty: no registry.
+  SecretText user_info;  ///< user:password
+  SecretText token;
+  std::map<std::string, SecretText> headers;
+  std::string ca_file;  ///< Empty: the host's authorities.
+  std::string certificate_file;
+  std::string key_file;
+  SecretText key_password;
+  std::int64_t timeout_ms = 10'000;
+  Framing framing = Framing::none;
+  // These three may name ${topic}, ${event_type} and ${header:NAME}.
+  std::string subject = "${topic}-value";
+  std::string version = "latest";
+  std::string message_indexes = "0";  ///< Protobuf: the path to the message within its schema.
+  std::int64_t latest_ttl_ms = 60'000;
 };
 
 struct TopicConfig {
@@ -245,6 +275,7 @@ struct PipelineConfig {
   OutboxConfig outbox;
   RouteConfig route;
   DebeziumConfig debezium;
+  SchemaRegistryConfig schema_registry;
   KafkaConfig kafka;
   DeliveryConfig delivery;
   DeadLetterConfig dead_letters;

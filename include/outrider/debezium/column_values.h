@@ -13,12 +13,14 @@
 #include <functional>
 #include <map>
 #include <memory>
+#include <optional>
 #include <span>
 #include <string>
 #include <vector>
 
 #include "outrider/base/result.h"
 #include "outrider/debezium/connect_data.h"
+#include "outrider/debezium/name_adjustment.h"
 #include "outrider/model/change.h"
 
 namespace outrider {
@@ -42,6 +44,8 @@ struct ColumnSettings {
   bool interval_as_text = false;
   bool unknown_types = false;
   int money_digits = 2;
+  NameAdjustment field_names = NameAdjustment::none;
+  NameAdjustment schema_names = NameAdjustment::none;
   std::string topic_prefix;
   /// column.include.list and column.exclude.list; asked with "schema.table.column".
   std::function<bool(std::string_view)> wants_column;
@@ -76,6 +80,10 @@ class RowSchema {
   ConnectSchemaPtr schema_;
   ConnectSchemaPtr key_schema_;
 };
+
+/// The column that the router reads under `field`: by its own name, or else by the adjusted one.
+std::optional<std::size_t> find_field_column(std::span<const Column> columns,
+                                             std::string_view field, NameAdjustment rule);
 
 /// `text` with an underscore for each character that no topic's name may have.
 std::string topic_safe(std::string_view text);

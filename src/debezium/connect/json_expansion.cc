@@ -1,7 +1,5 @@
 #include "debezium/connect/json_expansion.h"
 
-#include <fmt/core.h>
-
 #include <set>
 #include <unordered_map>
 #include <unordered_set>
@@ -51,40 +49,6 @@ const ConnectSchemaPtr& schema_of_scalar(Kind kind) {
       break;
   }
   return kNone;
-}
-
-/// Halves of a surrogate pair count one by one, as in Java.
-void put_escaped(std::uint32_t unit, std::string& out) {
-  out += fmt::format("_u{:04x}", unit & 0xFFFFU);
-}
-
-std::string adjusted_name(std::string_view name, JsonRules::Names rule) {
-  if (rule == JsonRules::Names::none) return std::string(name);
-  const bool unicode = rule == JsonRules::Names::avro_unicode;
-  std::string out;
-  for (std::size_t i = 0; i < name.size(); ++i) {
-    const char c = name[i];
-    const auto lead = static_cast<unsigned char>(c);
-    const bool letter = (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || (c == '_' && !unicode);
-    const bool digit = c >= '0' && c <= '9';
-    if (letter || (digit && i != 0)) {
-      out += c;
-    } else if (digit && !unicode) {
-      out += '_';
-      out += c;
-    } else {
-      std::uint32_t code = lead < 0x80U ? lead : lead < 0xE0U ? lead & 0x1FU : lead & 0x0FU;
-      while (i + 1 < name.size() && (static_cast<unsigned char>(name[i + 1]) & 0xC0U) == 0x80U) {
-        code = (code << 6U) | (static_cast<unsigned char>(name[++i]) & 0x3FU);
-      }
-      if (code >= 0x10000U) {
-        unicode ? put_escaped(0xD800U + ((code - 0x10000U) >> 10U), out) : void(out += '_');
-        code = 0xDC00U + ((code - 0x10000U) & 0x3FFU);
-      }
-      unicode ? put_escaped(code, out) : void(out += '_');
-    }
-  }
-  return out;
 }
 
 tl::unexpected<Error> no_expansion(std::string reason) {
@@ -169,7 +133,7 @@ class Inference {
         name && name->find_first_not_of(" \t\n\r") != std::string::npos ? *name + "." : "";
     std::unordered_set<std::string> known;  // Only adjusted names can meet.
     for (const auto& [member, value] : node.members) {
-      std::string field = adjusted_name(member, rules_.names);
+      std::string field = adjusted_field_name(member, rules_.names);
       OUTRIDER_TRY(spend(path.size() + field.size() + kNodeBytes));
       OUTRIDER_TRY(ConnectSchemaPtr inferred, schema_of(path + field, value));
       if (inferred == nullptr) continue;

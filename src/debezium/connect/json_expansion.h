@@ -7,18 +7,18 @@
 // Errors: `poison`: nothing could be inferred, and Debezium sends the text as it was.
 #pragma once
 
-#include <cstdint>
 #include <optional>
 #include <string>
 #include <string_view>
 
 #include "outrider/base/result.h"
 #include "outrider/debezium/connect_data.h"
+#include "outrider/debezium/name_adjustment.h"
 
 namespace outrider {
 
 struct JsonRules {
-  enum class Names : std::uint8_t { none, avro, avro_unicode };
+  using Names = NameAdjustment;
 
   Names names = Names::none;    ///< field.name.adjustment.mode
   bool nulls_as_bytes = false;  ///< table.json.payload.null.behavior=optional_bytes

@@ -1,0 +1,28 @@
+// Names as Debezium adjusts them for Avro: schema.name.adjustment.mode, field.name.adjustment.mode.
+//
+// Pure. Errors are `configuration`, for a word that is no mode.
+#pragma once
+
+#include <cstdint>
+#include <map>
+#include <string>
+#include <string_view>
+
+#include "outrider/base/result.h"
+
+namespace outrider {
+
+enum class NameAdjustment : std::uint8_t { none, avro, avro_unicode };
+
+inline constexpr const char* kFieldNamesKey = "field.name.adjustment.mode";
+inline constexpr const char* kSchemaNamesKey = "schema.name.adjustment.mode";
+
+Result<NameAdjustment> read_name_adjustment(const std::map<std::string, std::string>& properties,
+                                            const char* key);
+
+std::string adjusted_field_name(std::string_view name, NameAdjustment rule);
+
+/// Keeps dots, and judges only the first character of the whole name as a first one.
+std::string adjusted_schema_name(std::string_view name, NameAdjustment rule);
+
+}  // namespace outrider
