@@ -32,6 +32,8 @@ foreach(folder ${folders})
   outrider_unit_tests(${module} ${folder})
 endforeach()
 
+target_link_libraries(debezium_tests PUBLIC outrider_config)  # Key cases load what is imported.
+
 # Files whose helpers have the same names as those of another file.
 outrider_unity_group(app_tests second "/(pipeline_check|pipeline_meter|recent_troubles)_test")
 outrider_file_local(app_tests error_of)
