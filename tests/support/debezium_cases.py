@@ -13,6 +13,7 @@ import time
 
 from support import cleanup
 from support.cleanup import wait_until
+from support.debezium_judge import TOPIC_PREFIX, Outcome
 from support.exact_consumer import ExactConsumer
 from support.relay import binary, environment
 
@@ -21,17 +22,29 @@ CASES = os.path.join(ROOT, "debezium", "connector_cases.jsonl")
 DIFFERENCES = os.path.join(ROOT, "debezium", "differences.json")
 
 HEADING = "## Compared with the real connector"
+_PUBLIC_FILES = """
+### Public connector files
+
+`DEBEZIUM_FILES=FOLDER ./dev prove debezium-files` runs each file of a folder through Debezium
+3.6.1.Final and through the relay, and compares the events byte for byte. It replaces the file's
+hosts, login, database and slot, and makes up a table and four or five events to fit the file.
+
+| 31 files from 26 public repositories: 29 JSON, 2 Strimzi resources | files |
+|---|---|
+| equal events; heartbeat records are not compared | 23 |
+| refused by name: `slot.drop.on.stop=true` | 1 |
+| not run by Debezium, so not compared: no `topic.prefix` (5), an unexpanded variable (1) | 6 |
+| not compared: Apicurio's converter, which the worker did not have | 1 |
+
+The files are not in this repository. None is for Debezium Server or has Confluent's Avro converter.
+"""
 
 TIMEOUT_S = 60
 HANG_S = 4
-# Exit codes of a relay that refuses its configuration, and of one that met a row it cannot send.
-START_CODES = (64, 78)
-ROW_CODES = (65, 69, 78)
-RUN_ID = "__debezium.context.runId"
 _OPTIONS = {
     "connector.class": "io.debezium.connector.postgresql.PostgresConnector",
     "tasks.max": "1",
-    "topic.prefix": "srv",
+    "topic.prefix": TOPIC_PREFIX,
     "plugin.name": "pgoutput",
     "publication.name": "golden_pub",
     "publication.autocreate.mode": "disabled",
@@ -43,6 +56,10 @@ _OPTIONS = {
     "transforms": "outbox",
     "transforms.outbox.type": "io.debezium.transforms.outbox.EventRouter",
 }
+_LEFT_OVERS = """
+    SELECT format('DROP PUBLICATION %I;', pubname) FROM pg_publication UNION ALL
+    SELECT format('DROP SCHEMA %I CASCADE;', nspname) FROM pg_namespace
+    WHERE nspname !~ '^(pg_|information_schema|outrider)'"""
 
 
 def load():
@@ -58,10 +75,11 @@ def load():
 
 
 def differences():
-    """{case id: kind} and {kind: why it is allowed}."""
+    """{case id: its edits}, and {kind: why it is allowed, and its cases}."""
     with open(DIFFERENCES, encoding="utf-8") as source:
         listed = json.load(source)
-    return {case: kind for kind, entry in listed.items() for case in entry["cases"]}, listed
+    return {case: edits for entry in listed.values()
+            for case, edits in entry["cases"].items()}, listed
 
 
 def markdown():
@@ -73,12 +91,14 @@ def markdown():
              "operations, messages, failures.",
              "`./dev prove debezium-cases` gives each connector's file to the relay and compares "
              "byte for byte:",
-             f"{total - len(by_case)} are equal, {len(by_case)} differ for a reason below.", "",
+             f"{total - len(by_case)} are equal, and {len(by_case)} differ, each only in the way "
+             "listed below.",
+             "Where Debezium fails, equal means that the relay stops too, for the same cause.", "",
              "| what | why | cases |", "|---|---|---|"]
     for what, entry in listed.items():
         cases = ", ".join(f"`{case}`" for case in entry["cases"])
         lines.append(f"| {what} | {entry['why']} | {cases} |")
-    return "\n".join(lines) + "\n"
+    return "\n".join(lines) + "\n" + _PUBLIC_FILES
 
 
 def statements(sql):
@@ -109,28 +129,32 @@ class Lane:
         self._reader.close()
 
     def run(self, case):
-        """What differs from the case, as text; nothing when all is equal."""
-        self._runs += 1
-        slot = f"{self._name}_{self._runs}"
+        """The relay's Outcome. With "file", a function of the options, the case makes its own."""
+        slot = self._next_slot()
         self._prepare(case)
         began_ms = int(time.time() * 1000) - 1_000
         # A slot that is there spares the relay its look for a lost one, which takes seconds here.
-        snapshot = case.get("options", {}).get("snapshot.mode", "no_data") != "no_data"
-        if not snapshot:
+        fresh = "file" in case or self._options(case, slot).get("snapshot.mode") != "no_data"
+        if not fresh:
             self._execute(f"SELECT pg_create_logical_replication_slot('{slot}', 'pgoutput')")
-        relay = self._start(case, slot, snapshot)
+        relay = self._start(case, slot, fresh)
         try:
-            told = self._carry_out(case, relay, slot)
+            hangs = self._carry_out(case, relay, slot) == "hangs"
             code = self._end(relay)
         finally:
             if relay.poll() is None:
                 relay.kill()
             relay.wait()
             self._drop_slot(slot)
-        records = self._new_records()
-        return self._judge(case, code, told, records, began_ms)
+        with open(self._log, encoding="utf-8", errors="replace") as log:
+            return Outcome(self._new_records(), (began_ms, time.time() * 1000 + 1_000), code, hangs,
+                           log.read())
 
     # Before -----------------------------------------------------------------------------------
+
+    def _next_slot(self):
+        self._runs += 1
+        return f"{self._name}_{self._runs}"
 
     def _execute(self, sql):
         with self._sql.cursor() as cursor:
@@ -139,9 +163,10 @@ class Lane:
                     cursor.execute(statement)
 
     def _prepare(self, case):
-        self._execute('DROP PUBLICATION IF EXISTS golden_pub; DROP SCHEMA IF EXISTS "My-Schema" '
-                      "CASCADE; DROP SCHEMA public CASCADE; CREATE SCHEMA public; "
-                      "GRANT ALL ON SCHEMA public TO public")
+        with self._sql.cursor() as cursor:
+            cursor.execute(_LEFT_OVERS)
+            self._execute("".join(drop for drop, in cursor.fetchall()))
+        self._execute("CREATE SCHEMA public; GRANT ALL ON SCHEMA public TO public")
         self._execute(case["ddl"])
         self._execute(case.get("before", ""))
         for topic, (partitions, config) in case.get("topics", {}).items():
@@ -154,22 +179,25 @@ class Lane:
             return topic.replace(".", "_")
 
         there = self._reader.admin.topics()
-        mine = {record["topic"] for record in case["records"]}
+        mine = {record["topic"] for record in case.get("records", ())}
         taken = {plain(topic) for topic in mine}
         old = [topic for topic in there if plain(topic) in taken and topic not in mine]
         if old and "hang" not in case:
             self._kafka.delete_topics(*old)
 
+    def _options(self, case, slot):
+        options = {**({} if "file" in case else _OPTIONS), **case.get("options", {})}
+        return {**{key: value for key, value in options.items() if value is not None},
+                "database.hostname": self._cluster.host, "database.port": str(self._cluster.port),
+                "database.user": self._cluster.superuser, "database.password": "postgres",
+                "database.dbname": self._name, "slot.name": slot}
+
     def _start(self, case, slot, witness):
-        options = {**_OPTIONS, **case.get("options", {})}
-        options = {key: value for key, value in options.items() if value is not None}
-        options.update({
-            "database.hostname": self._cluster.host, "database.port": str(self._cluster.port),
-            "database.user": self._cluster.superuser, "database.password": "postgres",
-            "database.dbname": self._name, "slot.name": slot})
-        path = os.path.join(self._directory, "connector.json")
+        options = self._options(case, slot)
+        name, text = case["file"](options) if "file" in case else ("c.json", json.dumps(options))
+        path = os.path.join(self._directory, name)
         with open(path, "w", encoding="utf-8") as out:
-            json.dump(options, out)
+            out.write(text)
         self._log = os.path.join(self._directory, "relay.log")
         with open(self._log, "wb") as log:
             return subprocess.Popen(
@@ -184,7 +212,7 @@ class Lane:
     def _carry_out(self, case, relay, slot):
         """Run the statements beside the relay; says "hangs" when it neither ends nor goes on."""
         def streams():
-            return relay.poll() is not None or self._slot(slot) is not None
+            return relay.poll() is not None or self._is_read(slot)
 
         wait_until(streams, TIMEOUT_S, f"{case['id']}: the slot", 0.01)
         if relay.poll() is not None:
@@ -200,10 +228,10 @@ class Lane:
             return "done"
         return "hangs"
 
-    def _slot(self, slot):
-        rows = self._cluster.observe("SELECT confirmed_flush_lsn FROM pg_replication_slots "
-                                     "WHERE slot_name = %s AND active", (slot,))
-        return rows[0][0] if rows else None
+    def _is_read(self, slot):
+        return bool(self._cluster.observe(
+            "SELECT FROM pg_replication_slots JOIN pg_stat_replication ON pid = active_pid "
+            "WHERE slot_name = %s AND state IN ('catchup', 'streaming')", (slot,)))
 
     def _caught_up(self, relay, slot, timeout_s):
         # What a transaction that was rolled back has left is in the log before it is on the disk.
@@ -229,8 +257,7 @@ class Lane:
                 relay.wait(5)
             except subprocess.TimeoutExpired:
                 relay.kill()
-                return "stopped"
-            return "stopped"
+            return None
         return relay.returncode
 
     def _drop_slot(self, slot):
@@ -248,108 +275,6 @@ class Lane:
         records = self._reader.read(self._seen, end)
         self._seen.update(end)
         return [one for one in records if not one.topic.startswith("outrider.")]
-
-    # Afterwards -------------------------------------------------------------------------------
-
-    def _judge(self, case, code, told, records, began_ms):
-        found = compare(case, records, began_ms)
-        failure = case.get("failure")
-        if failure:
-            codes = ROW_CODES if failure["stage"] == "task" else START_CODES
-            if code not in codes:
-                found.append(f"failure expected ({failure['message']}), exit code {code}")
-        elif code != "stopped":
-            found.append(f"the relay ended with exit code {code}: {self._last_words()}")
-        if ("hang" in case) != (told == "hangs"):
-            found.append(f"{told}, expected " + ("to hang" if "hang" in case else "to go on"))
-        return "; ".join(found)
-
-    def _last_words(self):
-        with open(self._log, encoding="utf-8", errors="replace") as log:
-            lines = log.read().strip().splitlines()
-        return " | ".join(lines[-2:])
-
-
-def compare(case, records, began_ms):
-    """Each expected record has its own among those found, in order; nothing else came."""
-    left = list(records)
-    run_ids = set()
-    last = {}
-    found = []
-    for number, expected in enumerate(case["records"]):
-        faults = None
-        for record in left:
-            faults = _faults(case, expected, record, began_ms, run_ids)
-            if not faults:
-                break
-        if faults is None:
-            found.append(f"record {number} to {expected['topic']} is missing")
-            continue
-        if faults:
-            alike = next((one for one in left if one.topic == expected["topic"]), left[0])
-            found.append(f"record {number}: "
-                         + ", ".join(_faults(case, expected, alike, began_ms, run_ids)))
-            left.remove(alike)
-            continue
-        place = (record.topic, record.partition)
-        if "partition" not in expected.get("variable", ()) and record.offset < last.get(place, 0):
-            found.append(f"record {number} is out of order")
-        last[place] = record.offset
-        left.remove(record)
-    if left:
-        found.append(f"{len(left)} more records, the first to {left[0].topic} "
-                     f"with key {left[0].key!r}")
-    return found
-
-
-def _faults(case, expected, record, began_ms, run_ids):
-    variable = set(expected.get("variable", ()))
-    faults = []
-
-    def check(what, wanted, got):
-        if what not in variable and wanted != got:
-            faults.append(f"{what} {got!r:.300} instead of {wanted!r:.300}")
-
-    check("topic", expected["topic"], record.topic)
-    check("partition", expected["partition"], record.partition)
-    check("key", _bytes(expected["key"]), record.key)
-    check("value", _bytes(expected["value"]), record.value)
-    if expected["timestamp"] is not None:
-        check("timestamp", expected["timestamp"], record.timestamp_ms)
-    elif not began_ms <= record.timestamp_ms <= time.time() * 1000 + 1_000:
-        faults.append(f"timestamp {record.timestamp_ms} is not of this run")
-    headers = _headers(case, expected)
-    check("header names", [name for name, _value in headers],
-          [name for name, _value in record.headers])
-    for (name, wanted), (_name, got) in zip(headers, record.headers):
-        if name == RUN_ID:
-            run_ids.add(got)
-            if not re.search(rb"[0-9a-f]{8}-[0-9a-f]{4}-7[0-9a-f]{3}-[89ab][0-9a-f]{3}-"
-                             rb"[0-9a-f]{12}", got or b"") or len(run_ids) > 1:
-                faults.append(f"run id {got!r}")
-        else:
-            check(f"header {name}", _bytes(wanted), got)
-    return faults
-
-
-def _headers(case, expected):
-    """With the four context headers that the word "context" stands for."""
-    headers = []
-    for header in expected["headers"]:
-        if header != "context":
-            headers.append(tuple(header))
-            continue
-        prefix = case.get("options", {}).get("topic.prefix", _OPTIONS["topic.prefix"])
-        headers += [("__debezium.context.connectorLogicalName", prefix),
-                    ("__debezium.context.taskId", "0"),
-                    ("__debezium.context.connectorName", "postgresql"), (RUN_ID, None)]
-    return headers
-
-
-def _bytes(value):
-    if value is None:
-        return None
-    return bytes.fromhex(value["hex"]) if isinstance(value, dict) else value.encode()
 
 
 def write_page():

@@ -106,18 +106,19 @@ def prepare(directory, bootstrap_servers, connector_map, rest_port, worker=None,
             f"-Dlog4j2.configurationFile={os.path.join(directory, 'log4j2.properties')}",
             "-cp", fetch_libs() + "/*", "org.apache.kafka.connect.cli.ConnectStandalone",
             os.path.join(directory, "worker.properties"),
-            os.path.join(directory, "connector.json")]
+            *([os.path.join(directory, "connector.json")] if connector_map else [])]
 
 
 class DebeziumConnect:
     """Owns one worker process, its files and its offsets. start() may be called after any end.
 
-    `connector` may be changed between two starts, as an operator edits the file.
+    `connector` may be changed between two starts, as an operator edits the file. With an empty
+    one the worker starts without a connector, and create() gives it one after the other.
     """
 
     def __init__(self, bootstrap_servers, connector_map, *, worker=None, heap="1g"):
         self.connector = dict(connector_map)
-        self.name = self.connector["name"]
+        self.name = self.connector.get("name")
         self.directory = cleanup.temporary_directory("outrider-debezium-")
         self.connector_path = os.path.join(self.directory, "connector.json")
         self.offsets_path = os.path.join(self.directory, "offsets")
@@ -204,6 +205,19 @@ class DebeziumConnect:
         except OSError:
             return None
         return json.loads(body) if body else None
+
+    def create(self, name, options):
+        """Start a connector, which status() then means. Returns why it is refused, or None."""
+        self.name = name
+        request = urllib.request.Request(
+            f"http://127.0.0.1:{self.rest_port}/connectors", method="POST",
+            data=json.dumps({"name": name, "config": {**options, "name": name}}).encode(),
+            headers={"Content-Type": "application/json"})
+        try:
+            with urllib.request.urlopen(request, timeout=START_TIMEOUT_S):
+                return None
+        except urllib.error.HTTPError as refusal:
+            return json.loads(refusal.read())["message"]
 
     def status(self):
         """Connect's status document of the connector, or None."""

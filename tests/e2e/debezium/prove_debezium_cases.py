@@ -1,10 +1,10 @@
-"""What the real Debezium connector made of real rows, from the same connector file: 342 cases.
+"""What the real Debezium connector made of real rows, from the same connector file.
 
 Each case's table and rows on a real PostgreSQL, its connector options given to `outrider run
 --debezium`, and the records in a real Kafka compared with those recorded from Debezium 3.6.1:
 topic, partition, key, value, headers in order and timestamp, byte for byte but for what the case
-marks as variable, or the failure. What may differ is listed with its reasons in
-tests/debezium/differences.json, and nothing else may.
+marks as variable, or the failure with its cause. What differs is listed exactly, with its reasons,
+in tests/debezium/differences.json, and nothing else may.
 """
 
 import os
@@ -12,6 +12,7 @@ import threading
 import time
 
 from support import debezium_cases as cases
+from support.debezium_judge import amended, judge
 from support.kafka_broker import KafkaBroker
 from support.postgres_cluster import PostgresCluster
 from support.proofs import Progress, say
@@ -21,7 +22,8 @@ SHORT = """
     payload-jsonb-jsonOff key-bigint-jsonOn envelope-On partition-int timestamp-timestamp3
     types-numbers-envelope-On types-time-envelope-On envelope-default-null-On
     route-illegal-space types-binary-hex-envelope-On op-update-default op-update-fatal
-    placement-missing-header type-num-arr-noscale-header
+    placement-missing-header type-num-arr-noscale-header schema-name-avro field-name-avro
+    field-name-roles field-name-own propagate-source-type
 """.split()
 
 
@@ -31,20 +33,25 @@ def prove(short):
     if only:
         wanted = [case for case in wanted if any(part in case["id"] for part in only)]
     allowed, _reasons = cases.differences()
-    found = run(wanted, 1 if short else LANES)
-    for name, text in sorted(found.items()):
-        if text:
-            say(f"{'differs as listed' if name in allowed else 'DIFFERS'}: {name}: {text}")
-    unlisted = [name for name, text in found.items() if text and name not in allowed]
-    equal = [name for name, text in found.items() if not text]
-    say(f"{len(found)} cases: {len(equal)} equal, {len(found) - len(equal) - len(unlisted)} stated "
-        f"differences, {len(unlisted)} others")
-    assert not unlisted, f"{len(unlisted)} cases differ: {' '.join(sorted(unlisted))}"
-    stale = [name for name in equal if name in allowed]
-    assert not stale, f"listed as different and equal: {' '.join(stale)}"
+    found = run(wanted, allowed, 1 if short else LANES)
+    wrong = sorted(name for name, text in found.items() if text)
+    for name in wrong:
+        say(f"DIFFERS: {name}: {found[name]}")
+    listed = sum(name in allowed and not text for name, text in found.items())
+    say(f"{len(found)} cases: {len(found) - listed - len(wrong)} equal, {listed} differ as listed, "
+        f"{len(wrong)} otherwise")
+    assert not wrong, f"{len(wrong)} cases differ: {' '.join(wrong)}"
 
 
-def run(wanted, lanes):
+def faults_of(case, edits, outcome):
+    if edits is None:
+        return judge(case, outcome)
+    if not judge(case, outcome):
+        return ["listed as different, and equal"]
+    return judge(amended(case, edits), outcome)
+
+
+def run(wanted, allowed, lanes):
     """{case id: what differs} of all cases, several at a time."""
     began = time.monotonic()
     left, found, lock = list(reversed(wanted)), {}, threading.Lock()
@@ -59,7 +66,7 @@ def run(wanted, lanes):
                 case = left.pop()
                 progress(len(found))
             try:
-                text = lane.run(case)
+                text = "; ".join(faults_of(case, allowed.get(case["id"]), lane.run(case)))
             except Exception as error:  # The other cases still count.
                 text = f"{type(error).__name__}: {error}"
             found[case["id"]] = text
