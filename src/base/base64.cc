@@ -30,14 +30,17 @@ std::string base64(std::string_view bytes, Base64 alphabet) {
   return text;
 }
 
-std::optional<std::string> decode_base64url(std::string_view text) {
-  while (text.ends_with('=')) text.remove_suffix(1);
-  if (text.size() % 4 == 1) return std::nullopt;
+std::optional<std::string> decode_base64(std::string_view text, Base64 alphabet) {
+  const bool standard = alphabet == Base64::standard;
+  const std::string_view digits = standard ? kStandardDigits : kUrlSafeDigits;
+  text = text.substr(0, text.find_last_not_of(standard ? "=\r\n" : "=") + 1);
   std::string bytes;
+  bytes.reserve(text.size() / 4 * 3 + 2);
   std::uint32_t bits = 0;
   int count = 0;
   for (const char c : text) {
-    const std::size_t digit = kUrlSafeDigits.find(c);
+    if (standard && (c == '\n' || c == '\r')) continue;
+    const std::size_t digit = digits.find(c);
     if (digit == std::string_view::npos) return std::nullopt;
     bits = (bits << 6 | static_cast<std::uint32_t>(digit)) & 0xFFFF;
     count += 6;
@@ -46,7 +49,12 @@ std::optional<std::string> decode_base64url(std::string_view text) {
       bytes += static_cast<char>(bits >> count & 0xFF);
     }
   }
+  if (count == 6) return std::nullopt;  // One digit alone holds no byte.
   return bytes;
+}
+
+std::optional<std::string> decode_base64url(std::string_view text) {
+  return decode_base64(text, Base64::url_safe);
 }
 
 }  // namespace outrider

@@ -6,6 +6,7 @@
 #include <CLI/CLI.hpp>
 
 #include "config/suggest.h"
+#include "outrider/base/text.h"
 
 namespace outrider {
 namespace {
@@ -43,7 +44,21 @@ std::optional<std::string> likely_mistake(CLI::App& app, int argc, char** argv) 
   }
   for (const std::string& rest : app.remaining(true)) {
     CLI::App* command = app.get_subcommand(first);
-    if (!rest.empty() && rest.front() != '-' && command->get_option_no_throw("--config")) {
+    if (rest.empty() || rest.front() == '-') {
+      continue;
+    }
+    // It may be a password, of a connection string that lost its quotes.
+    if (rest.find_first_of("=@") != std::string::npos) {
+      return "a word with \"=\" or \"@\" follows no flag of " + first +
+             "; put a connection string in quotes, after its flag";
+    }
+    if (first == "dead-letters" && command->get_subcommands().size() == 1 &&
+        command->get_subcommands().front()->get_option_no_throw("--number") != nullptr) {
+      const char* flag = std::all_of(rest.begin(), rest.end(), is_digit) ? "--number" : "--id";
+      return "\"" + rest + "\" is no flag; did you mean: outrider dead-letters " +
+             command->get_subcommands().front()->get_name() + " " + flag + " " + rest;
+    }
+    if (command->get_option_no_throw("--config")) {
       return "\"" + rest + "\" is no flag of " + first + "; for a configuration write: outrider " +
              first + " -c " + rest;
     }

@@ -51,6 +51,26 @@ Everything else has a default. The file is read strictly: an unknown key, a key 
 value of the wrong type, without content or out of range is an error, never a guess. Anchors and
 aliases work, merge keys (`<<`) do not.
 
+## How values are written
+
+These forms work in the file, in variables and with `--set`, with or without quotes.
+
+| type | forms |
+|---|---|
+| duration (`_ms`, `_us`) | a number in that unit, or `500ms`, `1.5s`, `1m30s`, `7 days`, `PT5S` |
+| size (`_bytes_max`) | a number of bytes, or `10MiB`, `10Mi` (by 1024), `10MB`, `10M` (by 1000) |
+| integer | `20000`, `20_000` |
+| boolean | `true`, `yes`, `on`; `false`, `no`, `off` |
+| list, brokers | a YAML list, or one text with commas |
+| value of a Kafka property | as Kafka has it, without units; a YAML list is joined by commas |
+
+Letter case does not count in units, booleans and words (`INFO`, `Exactly-Once`), nor in the file's
+option names (`bootstrapServers`). It counts in the names of columns, slots, topics and properties.
+
+A connection string has one of libpq's two forms. The forms of other drivers (`jdbc:`,
+`postgresql+asyncpg://`, `?schema=public`, pairs with semicolons) are refused by name. So is a
+string in which a password would become part of the host or database, and its text is never shown.
+
 ## Where a value comes from
 
 The first of these that has a value wins:
@@ -73,8 +93,8 @@ outrider run --set pipelines.0.name=orders \
   --set pipelines.0.kafka.bootstrap_servers=kafka:9092
 ```
 
-- A list is written as in the file, `--set 'pipelines.0.outbox.tables=[public.a, public.b]'`; one
-  text alone is a list of one.
+- A list is written as in the file, `--set 'pipelines.0.outbox.tables=[public.a, public.b]'`, or
+  without the brackets.
 - One entry of a map is set by its name, `--set pipelines.0.kafka.properties.linger.ms=20`, and
   leaves the others. In a variable's name a single underscore stands for the dot:
   `OUTRIDER_PIPELINES__0__KAFKA__PROPERTIES__LINGER_MS=20`. The whole map is replaced by
@@ -96,7 +116,7 @@ and is shown nowhere.
 | `${file:/path}` | the content of the file, without line breaks at its end |
 | `$${` | the two characters `${` |
 
-References work in options of type *secret* and *map of secrets*. In `source.dsn`, a reference for a
+That holds for options of type *secret* and *map of secrets*. In `source.dsn`, a reference for a
 value (`password=${env:PW}`), for a URI's password (`user:${env:PW}@host`) or for a URI parameter is
 inserted as data: the secret needs no quotes, backslashes or percent signs. One that stands for the
 whole connection string, or for a host, is inserted as it is. A variable that is not set or a file
@@ -104,6 +124,10 @@ that cannot be read stops the relay with exit code 78 and names the variable or 
 does an empty one that stands for a whole connection string, or for its host, user or database.
 
 `check-config --print` shows references as written and hides passwords that are not.
+
+References work in all other options too: `publication: ${env:PUBLICATION}`. There they are resolved
+once, by each command that reads the file, and their values are shown, so they are not for secrets.
+One that cannot be resolved is an error to `check-config` too, and so is a bare `${NAME}`.
 
 ## Limits of the files
 
@@ -118,6 +142,7 @@ A file past one of these is refused with exit code 78, its name and the limit.
 | opening brackets and commas | 200,000 |
 | pipelines | 1,000 |
 | references in one option; `kafka.properties` is one | 32 |
+| what the references in an option that is no secret stand for | 64 KiB |
 | keys of a connector | 1,000 |
 | values of a connector, with their references resolved | 1 MiB |
 

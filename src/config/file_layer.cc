@@ -8,6 +8,7 @@
 #include "config/layers.h"
 #include "config/suggest.h"
 #include "config/values.h"
+#include "config/written_form.h"
 #include "outrider/base/text.h"
 
 namespace outrider {
@@ -19,6 +20,15 @@ constexpr char kVersion[] = "version";
 
 std::string path_of(std::string_view section, std::string_view key) {
   return section.empty() ? std::string(key) : std::string(section) + "." + std::string(key);
+}
+
+/// It may be a piece of a connection string that YAML has cut at a comma or a colon.
+std::string shown_key(const std::string& key) {
+  const std::size_t cut = key.find_first_of("=:@");
+  if (cut == std::string::npos) {
+    return key.substr(0, kKeyShownMax);
+  }
+  return key[cut] == '@' ? "…" : key.substr(0, std::min(cut + 1, kKeyShownMax)) + "…";
 }
 
 bool is_section(std::string_view path) {
@@ -99,13 +109,14 @@ class FileLayer {
 
   // Its other keys are looked at all the same: most are right, and typos in them are typos.
   void version(const Node& root) {
-    auto key = std::ranges::find(root.keys, std::string_view(kVersion), &Node::text);
+    auto key = std::ranges::find_if(
+        root.keys, [](const Node& each) { return folded_name(each.text) == kVersion; });
     if (key == root.keys.end()) {
       problem(root, kVersion, "is missing; write \"version: 1\" as the first line");
       return;
     }
     const Node& value = root.items[static_cast<std::size_t>(key - root.keys.begin())];
-    if (value.kind == Node::Kind::scalar && value.plain && value.text == "1") {
+    if (value.kind == Node::Kind::scalar && value.text == "1") {
       return;
     }
     std::string found = value.kind == Node::Kind::scalar
@@ -121,8 +132,15 @@ class FileLayer {
       return;
     }
     std::map<std::string, int> seen;
+    std::map<std::string, std::string> names;
+    for (const std::string& name : keys_under(pattern)) {
+      names.emplace(folded_name(name), name);
+    }
     for (std::size_t i = 0; i < node.keys.size(); ++i) {
-      const Node& key = node.keys[i];
+      Node key = node.keys[i];
+      if (const auto name = names.find(folded_name(key.text)); name != names.end()) {
+        key.text = name->second;
+      }
       if (is_good_key(key, path, seen)) {
         entry(key, node.items[i], pattern, path, scope);
       }
@@ -136,7 +154,7 @@ class FileLayer {
     }
     auto [first, is_new] = seen.emplace(key.text, key.line);
     if (!is_new) {
-      problem(key, path_of(path, key.text.substr(0, kKeyShownMax)),
+      problem(key, path_of(path, shown_key(key.text)),
               "is written twice, first in line " + std::to_string(first->second) +
                   "; keep one of them");
     }
@@ -175,8 +193,8 @@ class FileLayer {
       }
     }
     if (std::optional<ValueFault> fault = assign(option, field, value)) {
-      problem(*fault->at, fault->map_key.empty() ? path : path_of(path, fault->map_key),
-              fault->what);
+      problems_.add(Origin{OriginKind::file, name_, fault->line, fault->column}.place(),
+                    fault->map_key.empty() ? path : path_of(path, fault->map_key), fault->what);
       return;
     }
     loaded_.origins[path] = origin(value);
@@ -213,7 +231,7 @@ class FileLayer {
       return;
     }
     std::vector<std::string> keys = keys_under(pattern);
-    std::string what = "unknown key \"" + key.text.substr(0, kKeyShownMax) + "\"; ";
+    std::string what = "unknown key \"" + shown_key(key.text) + "\"; ";
     std::string near = nearest(key.text, keys);
     std::string elsewhere = near.empty() ? right_path_of(pattern, key.text) : std::string();
     if (key.text == "<<") {

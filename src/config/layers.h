@@ -1,8 +1,8 @@
 // Layers: file, then environment and flags, written one over the other into a LoadedConfig.
 //
 // Owns nothing; a layer writes what it understands and adds a problem for the rest. Cross-checks
-// between values come last, in validate(). load_config_text() is the whole without the file system,
-// for tests and the fuzzer.
+// between values come last, in validate(). load_config_text() is the whole without opening a
+// file, for tests and the fuzzer.
 #pragma once
 
 #include <string>

@@ -42,7 +42,8 @@ const std::vector<Section>& sections() {
        "[POLLING](POLLING.md)."},
       {"pipelines[].outbox", "Which tables are the outbox, and what else goes into a record."},
       {"pipelines[].outbox.columns",
-       "Needed only where the table's columns have names that are not recognised."},
+       "Needed only where the table's columns have names that are not recognised. All but `id` may "
+       "be `column->member`, [inside a JSON column](RECORDS.md#inside-a-json-column)."},
       {"pipelines[].outbox.messages",
        "An outbox without a table: events written with pg_logical_emit_message(). What they hold: "
        "[RECORDS](RECORDS.md#messages)."},
@@ -55,6 +56,10 @@ const std::vector<Section>& sections() {
       {"pipelines[].debezium",
        "For `route.router: debezium`: the settings of Debezium's Outbox Event Router, converters "
        "and connector, under the names and with the values that Debezium gives them."},
+      {"pipelines[].schema_registry",
+       "A registry with Confluent's REST interface, for Debezium's AvroConverter or for framing "
+       "native payloads: [SCHEMA_REGISTRY](SCHEMA_REGISTRY.md). Secrets and files are read again "
+       "for each request."},
       {"pipelines[].kafka", "The Kafka side."},
       {"pipelines[].kafka.oauth",
        "Login with a token that a sidecar or a timer writes to a file (`sasl.mechanism: "

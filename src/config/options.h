@@ -64,6 +64,8 @@ struct OptionRule {
   bool reloads = false;        ///< Read again at SIGHUP; all others count from the next start.
   bool conninfo = false;       ///< Holds a libpq conninfo, whose passwords are masked in print.
   bool hidden = false;         ///< A secret as a whole: unless it is references, print masks it.
+  bool commas = false;         ///< A text of several with commas, which may be written as a list.
+  bool has_placeholders = false;  ///< ${NAME} may be its own syntax (expansion.h).
 };
 
 struct Option {

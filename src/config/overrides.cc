@@ -75,32 +75,19 @@ bool is_service_link(std::string_view name, std::string_view value) {
           (has("_PORT_") && (has("_TCP_") || has("_UDP_") || has("_SCTP_"))));
 }
 
-// The value as a Node. Lists and maps are written as in the file, in brackets; one text alone is a
-// list of one.
-tl::expected<Node, std::string> node_of(const Field& field, const std::string& value) {
-  if ((is_list(field) && value.starts_with('[')) || (is_map(field) && value.starts_with('{'))) {
+// The value as a Node. Lists and maps are written as in the file, in brackets. A broker
+// that begins with one and ends otherwise is an IPv6 address.
+tl::expected<Node, std::string> node_of(const Option& option, const Field& field,
+                                        const std::string& value) {
+  const bool may_be_list = is_list(field) || (option.rule.commas && value.ends_with(']'));
+  if ((may_be_list && value.starts_with('[')) || (is_map(field) && value.starts_with('{'))) {
     tl::expected<Node, YamlFault> parsed = parse_yaml(value);
     if (!parsed) {
       return tl::unexpected(parsed.error().message);
     }
     return *parsed;
   }
-  if (!is_list(field)) {
-    return Node::scalar(value);
-  }
-  Node list;
-  list.kind = Node::Kind::list;
-  bool in_quotes = false;
-  for (char c : value) {
-    in_quotes = in_quotes != (c == '"');
-    if (c == ',' && !in_quotes) {
-      return tl::unexpected(std::string("several values are written in brackets: [a, b]"));
-    }
-  }
-  if (!value.empty()) {
-    list.items.push_back(Node::scalar(value));
-  }
-  return list;
+  return Node::scalar(value);
 }
 
 class OverrideLayer {
@@ -221,7 +208,7 @@ class OverrideLayer {
       path += "." + target.map_key;
       fault = assign_entry(*target.option, field, target.map_key, node);
     } else {
-      tl::expected<Node, std::string> read = node_of(field, each.value);
+      tl::expected<Node, std::string> read = node_of(*target.option, field, each.value);
       if (!read) {
         problem(each, path, read.error());
         return;

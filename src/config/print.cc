@@ -4,6 +4,7 @@
 #include <variant>
 #include <vector>
 
+#include "config/expansion.h"
 #include "config/options.h"
 #include "config/values.h"
 #include "outrider/base/text.h"
@@ -19,10 +20,13 @@ using Texts = std::vector<std::string_view>;
 
 Texts split_dots(std::string_view path) { return path.empty() ? Texts{} : split_at(path, '.'); }
 
-std::string entry_value(const std::string&, const std::string& value) { return value; }
+std::string entry_value(const Option& option, const std::string& key, const std::string& value) {
+  return is_secret_property(key) ? value : escape_references(option, value);
+}
 
-std::string entry_value(const std::string& key, const SecretText& value) {
-  bool hide = is_secret_property(key) && !value.empty() && !only_references(value.raw);
+std::string entry_value(const Option& option, const std::string& key, const SecretText& value) {
+  bool hide = (option.rule.hidden || is_secret_property(key)) && !value.empty() &&
+              !only_references(value.raw);
   return hide ? std::string(kMask) : value.raw;
 }
 
@@ -127,8 +131,8 @@ class Printer {
     for (const auto& [key, value] : entries) {
       entry_path.resize(path.size() + 1);
       entry_path += key;
-      line(yaml_quoted(key), yaml_quoted(entry_value(key, value)), loaded_.origin_of(entry_path),
-           indent + 2, out);
+      line(yaml_quoted(key), yaml_quoted(entry_value(option, key, value)),
+           loaded_.origin_of(entry_path), indent + 2, out);
     }
   }
 

@@ -239,7 +239,7 @@ Result<std::string> resolve_with_stand_ins(const SecretText& secret) {
   OUTRIDER_TRY(Glyphs glyphs, split_references(secret.raw));
   std::string out;
   for (const Glyph& glyph : glyphs) {
-    out += glyph.kind == ReferenceKind::none ? glyph.literal : 'x';
+    out += glyph.kind == ReferenceKind::none ? glyph.literal : '1';  // It may be a port.
   }
   return out;
 }
@@ -279,7 +279,7 @@ bool is_secret_property(std::string_view name) {
   std::string key = to_lower(name);
   auto has = [&](std::string_view part) { return key.find(part) != std::string::npos; };
   return has("password") || has("secret") || has("passphrase") || has("jaas.config") ||
-         has("oauthbearer.config") || has("key.pem");
+         has("oauthbearer.config") || has("key.pem") || has("user.info") || key.ends_with(".token");
 }
 
 }  // namespace outrider

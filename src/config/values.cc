@@ -7,9 +7,11 @@
 #include <type_traits>
 #include <utility>
 
+#include "config/expansion.h"
+#include "config/quantities.h"
 #include "config/references.h"
 #include "config/suggest.h"
-#include "outrider/base/parse_number.h"
+#include "config/written_form.h"
 #include "outrider/base/text.h"
 #include "outrider/config/secrets.h"
 
@@ -48,7 +50,7 @@ ValueFault mismatch(const Option& option, const Node& node, bool secret,
   if (!hint.empty()) {
     what += "; " + hint;
   }
-  return {&node, {}, std::move(what)};
+  return {node.line, node.column, {}, std::move(what)};
 }
 
 using Fault = std::optional<ValueFault>;
@@ -61,7 +63,7 @@ Fault check_text(const Option& option, const Node& node, bool secret) {
     return mismatch(option, node, secret);
   }
   if (node.text.find('\0') != std::string::npos) {
-    return ValueFault{&node, {}, "holds a zero byte, which no server can take"};
+    return ValueFault{node.line, node.column, {}, "holds a zero byte, which no server can take"};
   }
   return {};
 }
@@ -80,58 +82,51 @@ Fault take(const Option& option, SecretText& field, const Node& node) {
   }
   SecretText value{node.text};
   if (Result<void> checked = check_references(value); !checked) {
-    return ValueFault{&node, {}, checked.error().message + "; " + checked.error().hint};
+    return ValueFault{
+        node.line, node.column, {}, checked.error().message + "; " + checked.error().hint};
   }
   field = std::move(value);
   return {};
 }
 
 Fault take(const Option& option, std::int64_t& field, const Node& node) {
-  if (node.kind != Node::Kind::scalar) {
-    return mismatch(option, node, false);
-  }
-  if (!node.plain) {
-    return mismatch(option, node, false, "write it without quotes");
-  }
-  std::string_view digits = node.text;
-  if (digits.starts_with('-')) {
-    digits.remove_prefix(1);
-  }
-  const bool leading_zero = digits.size() > 1 && digits.front() == '0';
-  const std::optional<std::int64_t> value = parse_number(node.text);
-  if (!value || leading_zero || *value < option.rule.min || *value > option.rule.max) {
+  const std::optional<std::int64_t> value = parse_quantity(node.text, measure_of(option.key()));
+  if (!value || *value < option.rule.min || *value > option.rule.max) {
     return mismatch(option, node, false);
   }
   field = *value;
   return {};
 }
 
+/// By the words of YAML 1.1 too, which Helm and Ansible read and write.
+std::optional<bool> truth_of(std::string_view text) {
+  const std::string word = folded_name(text);
+  if (word == "true" || word == "yes" || word == "on") return true;
+  if (word == "false" || word == "no" || word == "off") return false;
+  return std::nullopt;
+}
+
 Fault take(const Option& option, bool& field, const Node& node) {
-  // YAML 1.2's spellings; templates written in Python give the second.
-  const bool yes = node.text == "true" || node.text == "True" || node.text == "TRUE";
-  const bool no = node.text == "false" || node.text == "False" || node.text == "FALSE";
-  if (node.kind != Node::Kind::scalar || !(yes || no)) {
+  const std::optional<bool> truth = truth_of(node.text);
+  if (!truth) {
     return mismatch(option, node, false);
   }
-  if (!node.plain) {
-    return mismatch(option, node, false, "write it without quotes");
-  }
-  field = yes;
+  field = *truth;
   return {};
 }
 
 Fault take(const Option& option, std::uint8_t& word, const Node& node) {
   const auto& words = option.rule.words;
-  auto found = std::find(words.begin(), words.end(), std::string_view(node.text));
-  // Tools that read YAML 1.1, such as Helm and Ansible, write on and off back as true and false.
-  if (found == words.end() && (node.text == "true" || node.text == "false")) {
-    found = std::find(words.begin(), words.end(), node.text == "true" ? "on" : "off");
+  auto found = std::ranges::find(words, folded_name(node.text), folded_name);
+  if (const std::optional<bool> truth = truth_of(node.text); truth && found == words.end()) {
+    found = std::find(words.begin(), words.end(), *truth ? "on" : "off");
   }
-  if (node.kind == Node::Kind::scalar && found != words.end()) {
+  if (found != words.end()) {
     word = static_cast<std::uint8_t>(found - words.begin());
     return {};
   }
-  std::string near = nearest(node.text, std::vector<std::string>(words.begin(), words.end()));
+  std::string near = 
+      nearest(to_lower(node.text), std::vector<std::string>(words.begin(), words.end()));
   return mismatch(option, node, false, near.empty() ? "" : "did you mean \"" + near + "\"?");
 }
 
@@ -147,7 +142,7 @@ Fault take_list(const Option& option, const Node& node, std::vector<std::string>
       return fault;
     }
     if (std::find(texts.begin(), texts.end(), item.text) != texts.end()) {
-      return ValueFault{&item, {}, "\"" + item.text + "\" is in the list twice"};
+      return ValueFault{item.line, item.column, {}, "\"" + item.text + "\" is in the list twice"};
     }
     texts.push_back(item.text);
   }
@@ -170,7 +165,7 @@ Fault take(const Option& option, std::vector<HeaderColumn>& field, const Node& n
   }
   std::vector<HeaderColumn> headers;
   for (std::size_t i = 0; i < texts.size(); ++i) {
-    std::size_t colon = texts[i].find(':');
+    const std::size_t colon = find_unquoted(texts[i], ':', texts[i].find("->"));
     if (colon == 0 || colon + 1 == texts[i].size()) {
       return mismatch(option, node.items[i], false);
     }
@@ -185,7 +180,8 @@ Fault take(const Option& option, std::vector<HeaderColumn>& field, const Node& n
 Fault take_entry(const Option&, std::map<std::string, std::string>& field, const std::string& key,
                  const Node& node) {
   if (node.kind != Node::Kind::scalar || node.text.find('\0') != std::string::npos) {
-    return ValueFault{&node, key, found_text(node, false) + "; allowed: a text, number or boolean"};
+    return ValueFault{node.line, node.column, key,
+                      found_text(node, false) + "; allowed: a text, number or boolean"};
   }
   field[key] = node.text;
   return {};
@@ -194,11 +190,13 @@ Fault take_entry(const Option&, std::map<std::string, std::string>& field, const
 Fault take_entry(const Option&, std::map<std::string, SecretText>& field, const std::string& key,
                  const Node& node) {
   if (node.kind != Node::Kind::scalar || node.text.find('\0') != std::string::npos) {
-    return ValueFault{&node, key, found_text(node, true) + "; allowed: a text, number or boolean"};
+    return ValueFault{node.line, node.column, key,
+                      found_text(node, true) + "; allowed: a text, number or boolean"};
   }
   SecretText value{node.text};
   if (Result<void> checked = check_references(value); !checked) {
-    return ValueFault{&node, key, checked.error().message + "; " + checked.error().hint};
+    return ValueFault{node.line, node.column, key,
+                      checked.error().message + "; " + checked.error().hint};
   }
   field[key] = std::move(value);
   return {};
@@ -213,7 +211,8 @@ Fault take(const Option& option, std::map<std::string, Value>& field, const Node
   for (std::size_t i = 0; i < node.items.size(); ++i) {
     const Node& key = node.keys[i];
     if (key.kind != Node::Kind::scalar || key.text.empty()) {
-      return ValueFault{&key, {}, "a key here must be a name; found " + kind_text(key)};
+      return ValueFault{
+          key.line, key.column, {}, "a key here must be a name; found " + kind_text(key)};
     }
     if (Fault fault = take_entry(option, entries, key.text, node.items[i])) {
       return fault;
@@ -226,21 +225,24 @@ Fault take(const Option& option, std::map<std::string, Value>& field, const Node
     }
     if (references > kReferencesMax) {
       const Error error = too_many_references();
-      return ValueFault{&node, {}, error.message + "; " + error.hint};
+      return ValueFault{node.line, node.column, {}, error.message + "; " + error.hint};
     }
   }
   field = std::move(entries);
   return {};
 }
 
-std::string list_text(const std::vector<std::string>& texts) {
-  return "[" + join(texts, ", ", yaml_quoted) + "]";
-}
-
 struct Renderer {
   const Option& option;
 
-  std::string operator()(const std::string* text) const { return yaml_quoted(*text); }
+  std::string plain(const std::string& text) const {
+    return yaml_quoted(escape_references(option, text));
+  }
+  std::string list_text(const std::vector<std::string>& texts) const {
+    return "[" + join(texts, ", ", [this](const std::string& text) { return plain(text); }) + "]";
+  }
+
+  std::string operator()(const std::string* text) const { return plain(*text); }
   std::string operator()(const SecretText* text) const { return yaml_quoted(text->raw); }
   std::string operator()(const std::int64_t* number) const { return std::to_string(*number); }
   std::string operator()(const bool* flag) const { return *flag ? "true" : "false"; }
@@ -280,17 +282,26 @@ bool plain_is_safe(std::string_view text) {
 std::optional<ValueFault> assign(const Option& option, const Field& field, const Node& node) {
   if (node.kind == Node::Kind::nothing) {
     return ValueFault{
-        &node,
+        node.line,
+        node.column,
         {},
         "has no value; leave the line out for the default, or write " + allowed_text(option)};
   }
-  return std::visit([&](auto* target) { return take(option, *target, node); }, field);
+  Node usual = node;
+  if (Fault fault = to_usual_form(option, field, usual)) {
+    return fault;
+  }
+  return std::visit([&](auto* target) { return take(option, *target, usual); }, field);
 }
 
 std::optional<ValueFault> assign_entry(const Option& option, const Field& field,
                                        const std::string& key, const Node& node) {
   if (auto* texts = std::get_if<std::map<std::string, std::string>*>(&field)) {
-    return take_entry(option, **texts, key, node);
+    Node map{.kind = Node::Kind::map, .text = {}, .keys = {Node::scalar(key)}, .items = {node}};
+    if (Fault fault = to_usual_form(option, field, map)) {
+      return fault;
+    }
+    return take_entry(option, **texts, key, map.items.front());
   }
   return take_entry(option, **std::get_if<std::map<std::string, SecretText>*>(&field), key, node);
 }
@@ -311,9 +322,11 @@ std::string allowed_text(const Option& option) {
     if (rule.min == rule.max) {
       return std::to_string(rule.min);
     }
-    std::string unit = option.path.ends_with("_ms")   ? " (milliseconds)"
-                       : option.path.ends_with("_us") ? " (microseconds)"
-                                                      : "";
+    constexpr std::array<const char*, 4> kUnits = {
+        "", " (milliseconds), or such a duration with its unit, as 5s",
+        " (microseconds), or such a duration with its unit, as 2ms",
+        " (bytes), or such a size with its unit, as 10MiB"};
+    const char* unit = kUnits[static_cast<std::size_t>(measure_of(option.key()))];
     return "a whole number from " + std::to_string(rule.min) + " to " + std::to_string(rule.max) +
            unit;
   }

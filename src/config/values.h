@@ -13,14 +13,17 @@
 
 namespace outrider {
 
-/// Why a value was not taken. `at` is the culprit inside the given node; `map_key` names its entry.
+/// Why a value was not taken. The place is the culprit's inside the given node; `map_key` names its
+/// entry.
 struct ValueFault {
-  const Node* at = nullptr;
+  int line = 0;
+  int column = 0;
   std::string map_key;
   std::string what;
 };
 
-/// Write `node` into `field`. On a fault the field keeps its value.
+/// Write `node`, in any form that written_form.h knows, into `field`. On a fault the field keeps
+/// its value.
 std::optional<ValueFault> assign(const Option& option, const Field& field, const Node& node);
 
 /// Write one entry of a map field.

@@ -26,31 +26,35 @@ struct TokenFile {
 struct MskSigner {
   Result<std::optional<OauthToken>> operator()(std::int64_t now_ms) const {
     using std::chrono::milliseconds;
-    OUTRIDER_TRY(const std::string found, find_aws_region(region, broker, "kafka.aws_region"));
     OUTRIDER_TRY(const std::optional<AwsCredentials> credentials, poll_aws_credentials(profile));
     if (!credentials) return std::optional<OauthToken>();
     OUTRIDER_TRY(AwsToken token,
-                 sign_msk_token(*credentials, found, WallTime(milliseconds(now_ms))));
+                 sign_msk_token(*credentials, region, WallTime(milliseconds(now_ms))));
     const auto end = std::chrono::floor<milliseconds>(token.expires_at).time_since_epoch();
     return std::optional(OauthToken{std::move(token.value), "outrider", end.count()});
   }
 
-  std::string broker;
   std::string region;
   std::string profile;
 };
 
 }  // namespace
 
+Result<std::string> find_msk_region(const KafkaConfig& config, const std::string& servers) {
+  return find_aws_region(config.aws_region, servers.substr(0, servers.find(',')),
+                         "kafka.aws_region");
+}
+
 Result<> add_kafka_login(const KafkaConfig& config, ProducerSettings& settings) {
+  // librdkafka takes its other words in any letter case.
+  for (auto& [name, value] : settings.properties) {
+    if (name == "sasl.mechanism" || name == "sasl.mechanisms") value = to_upper(value);
+  }
   settings.oauth.extensions = config.oauth.extensions;
   if (!config.oauth.token_file.empty()) settings.oauth.read = TokenFile{config.oauth.token_file};
   if (!config.aws_iam) return {};
 
-  const std::string& servers = settings.bootstrap_servers;
   settings.oauth.option = "kafka.aws_iam";
-  settings.oauth.read =
-      MskSigner{servers.substr(0, servers.find(',')), config.aws_region, config.aws_profile};
   auto& properties = settings.properties;
   const char* const key =
       properties.contains("sasl.mechanisms") ? "sasl.mechanisms" : "sasl.mechanism";
@@ -62,6 +66,8 @@ Result<> add_kafka_login(const KafkaConfig& config, ProducerSettings& settings) 
                 "kafka.aws_iam would not be used with this security.protocol and sasl.mechanism",
                 "remove both from kafka.properties: they default to sasl_ssl and OAUTHBEARER");
   }
+  OUTRIDER_TRY(std::string region, find_msk_region(config, settings.bootstrap_servers));
+  settings.oauth.read = MskSigner{std::move(region), config.aws_profile};
   return require_aws_library(settings.oauth.option);
 }
 

@@ -9,7 +9,11 @@
 
 namespace outrider {
 
-/// Completes settings that have their brokers and properties. Fails if the build lacks the login.
+/// Of kafka.aws_iam: configured, in the first broker's name, or in the environment.
+Result<std::string> find_msk_region(const KafkaConfig& config, const std::string& servers);
+
+/// Completes settings that have their brokers and properties. Fails if the build lacks the login,
+/// or IAM a region.
 Result<> add_kafka_login(const KafkaConfig& config, ProducerSettings& settings);
 
 }  // namespace outrider

@@ -9,6 +9,8 @@
 #include "outrider/debezium/debezium_mapper.h"
 #include "outrider/debezium/outbox_columns.h"
 #include "pipeline/kafka_login.h"
+#include "pipeline/login_check.h"
+#include "registry/framing_mapper.h"
 #include "sinks/stdout/ndjson_sink.h"
 
 namespace outrider {
@@ -21,6 +23,7 @@ Result<ProducerSettings> producer_settings(const PipelineConfig& config) {
     OUTRIDER_TRY(settings.properties[name], resolve_secret(value));
   }
   OUTRIDER_TRY(add_kafka_login(config.kafka, settings));
+  OUTRIDER_TRY(check_kafka_login(settings.properties));
   settings.topics = config.kafka.topics;
   settings.delivery = config.delivery;
   settings.source_name = config.source.name;
@@ -127,11 +130,18 @@ bool needs_dead_letter_table(const PipelineConfig& config) {
           letters.on_topic_error == OnTopicError::dead_letter);
 }
 
-Result<std::unique_ptr<RecordMapper>> make_mapper(const PipelineConfig& config, WallTime now) {
+Result<std::unique_ptr<RecordMapper>> make_mapper(const PipelineConfig& config, WallTime now,
+                                                  SchemaIds& ids) {
+  OUTRIDER_TRY(check_registry_use(config));
   if (config.route.router == RouterKind::debezium) {
-    return make_debezium_mapper(config.outbox, config.route, config.debezium, make_run_id(now));
+    return make_debezium_mapper(config.outbox, config.route, config.debezium, make_run_id(now),
+                                ids);
   }
-  return make_record_mapper(config.outbox, config.route);
+  OUTRIDER_TRY(auto mapper, make_record_mapper(config.outbox, config.route));
+  if (config.schema_registry.framing == Framing::none) {
+    return mapper;
+  }
+  return make_framing_mapper(std::move(mapper), config.schema_registry, ids);
 }
 
 Result<std::unique_ptr<Pipeline>> Pipeline::create(EventLoop& loop, Log& log, const Clock& clock,
@@ -142,6 +152,11 @@ Result<std::unique_ptr<Pipeline>> Pipeline::create(EventLoop& loop, Log& log, co
     // Positions that are made up are no witness of anything.
     pipeline->config_.delivery.witness = false;
   }
+  if (config.outbox.tables.empty() && config.source.snapshot == SnapshotMode::initial) {
+    // Messages have no older rows; of the snapshot only the making of the slot remains.
+    pipeline->config_.source.snapshot = SnapshotMode::never;
+    pipeline->config_.source.create_slot = true;
+  }
   pipeline->observer_ = std::make_unique<RelayLog>(
       log, config.name, polls(config) ? std::string() : config.source.slot, clock);
   RelayLog& observer = *pipeline->observer_;
@@ -150,7 +165,8 @@ Result<std::unique_ptr<Pipeline>> Pipeline::create(EventLoop& loop, Log& log, co
                                       milliseconds(polls(config) ? config.source.polling.interval_ms
                                                                  : config.source.watch_interval_ms),
                                       clock.now().mono);
-  OUTRIDER_TRY(pipeline->mapper_, make_mapper(config, clock.now().wall));
+  pipeline->registry_ = make_schema_registry(config, dry_run_out != nullptr);
+  OUTRIDER_TRY(pipeline->mapper_, make_mapper(config, clock.now().wall, *pipeline->registry_));
   OUTRIDER_TRY(ChangeSource* const source, pipeline->make_source(dry_run_out != nullptr));
   auto sink = make_sink(loop, pipeline->config_, observer, dry_run_out);
   if (!sink && !start.defer_sink_error) {
@@ -229,6 +245,7 @@ void Pipeline::turn(Now now) {
     work_noted_at_ = now.mono;
     relay_->note_work(thread_time());
   }
+  registry_->drive(now.mono);
   relay_->turn(now);
   if (desk_) {
     desk_->drive(now);
@@ -244,7 +261,7 @@ std::optional<MonoTime> Pipeline::deadline(Now now) const {
     return closing_ ? std::optional(closing_->deadline()) : std::nullopt;
   }
   return earliest(earliest(relay_->deadline(now), stall_deadline()),
-                  cleaner_ ? cleaner_->deadline() : std::nullopt);
+                  earliest(registry_->deadline(), cleaner_ ? cleaner_->deadline() : std::nullopt));
 }
 
 /// While older rows are read from the tables, and at a standby, none may go.

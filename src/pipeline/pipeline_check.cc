@@ -1,6 +1,7 @@
 #include "pipeline/pipeline_check.h"
 
 #include <algorithm>
+#include <map>
 #include <optional>
 #include <string>
 #include <utility>
@@ -8,6 +9,7 @@
 #include "outrider/config/secrets.h"
 #include "outrider/route/record_mapper.h"
 #include "pipeline/kafka_login.h"
+#include "pipeline/login_check.h"
 #include "pipeline/pipeline.h"
 #include "postgres/client/conninfo.h"
 #include "sinks/kafka/client/producer_config.h"
@@ -23,6 +25,7 @@ class PipelineChecker {
 
   PipelineCheck run() {
     rows();
+    registry();
     dsn(config_.source.dsn, "source.dsn");
     dsn(config_.dead_letters.dsn, "dead_letters.dsn");
     kafka();
@@ -66,7 +69,23 @@ class PipelineChecker {
     add(map(config_.outbox, {}));
     add(map({}, config_.route));
     if (check_.problems.size() == before) {
-      add(map(config_.outbox, config_.route));
+      if (auto made = make_mapper(config_, WallTime{}); !made) {
+        check_.problems.push_back(std::move(made).error());
+      }
+    }
+  }
+
+  void registry() {
+    const SchemaRegistryConfig& registry = config_.schema_registry;
+    if (registry.url.empty()) {
+      return;
+    }
+    const auto connected = connect_registry(registry, [&](const SecretText& secret) {
+      const char* stand_in = &secret == &registry.url ? "http://registry" : "";
+      return Result<std::string>(resolved(secret, resolve_secret(secret)).value_or(stand_in));
+    });
+    if (!connected) {
+      check_.problems.push_back(connected.error());
     }
   }
 
@@ -103,6 +122,28 @@ class PipelineChecker {
     return text && !text->empty() ? *text : kSomeBroker;
   }
 
+  /// False: it could not be completed, and the client would only say so again.
+  bool login(ProducerSettings& settings) {
+    KafkaConfig kafka = config_.kafka;
+    // Like a secret, AWS_REGION need not be on the machine that checks.
+    if (kafka.aws_iam && kafka.aws_region.empty()) {
+      if (auto region = find_msk_region(kafka, settings.bootstrap_servers); !region) {
+        check_.missing_secrets.push_back(std::move(region).error());
+        kafka.aws_region = "some-region-1";
+      }
+    }
+    if (Result<> added = add_kafka_login(kafka, settings); !added) {
+      add(std::move(added));
+      return false;
+    }
+    std::map<std::string, std::string> properties = settings.properties;
+    for (const auto& each : kafka.properties) {
+      properties.try_emplace(each.first, kUnknownProperty);
+    }
+    add(check_kafka_login(properties));
+    return true;
+  }
+
   // The client names the first property it refuses; without that one it names the next.
   void kafka() {
     ProducerSettings settings;
@@ -112,7 +153,9 @@ class PipelineChecker {
         settings.properties[name] = std::move(*value);
       }
     }
-    add(add_kafka_login(config_.kafka, settings));
+    if (!login(settings)) {
+      return;
+    }
     settings.topics = config_.kafka.topics;
     settings.in_flight_records_max = config_.limits.in_flight_records_max;
     settings.in_flight_bytes_max = config_.limits.in_flight_bytes_max;

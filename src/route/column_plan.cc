@@ -11,6 +11,9 @@ ColumnPlan make_column_plan(const QualifiedName& name, std::span<const Column> c
   plan.is_outbox = true;
   plan.table = quote_table_name(name);
   plan.named = find_named_columns(columns, outbox.columns);
+  if (outbox.key == RecordKey::none) {
+    plan.named.aggregate_id.reset();
+  }
   Result<OutboxLayout> layout = find_outbox_layout(columns, outbox, route);
   if (layout) {
     plan.layout = std::move(*layout);

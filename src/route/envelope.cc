@@ -27,7 +27,7 @@ Result<Envelope> Envelope::create(const std::vector<HeaderColumn>& members) {
   Envelope envelope;
   std::set<std::string> names = {kPayload};
   for (const HeaderColumn& member : members) {
-    const std::string& name = member.header.empty() ? member.column : member.header;
+    const std::string name = sent_name(member);
     if (member.column.empty() || !names.insert(name).second) {
       return fail(ErrorKind::configuration,
                   member.column.empty()

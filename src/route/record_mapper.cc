@@ -10,6 +10,7 @@
 #include <utility>
 #include <vector>
 
+#include "outrider/base/base64.h"
 #include "outrider/base/check.h"
 #include "outrider/base/large_buffers.h"
 #include "route/column_plan.h"
@@ -17,6 +18,8 @@
 #include "route/event_headers.h"
 #include "route/field_bytes.h"
 #include "route/field_number.h"
+#include "route/json_headers.h"
+#include "route/json_members.h"
 #include "route/message_reader.h"
 #include "route/topic_router.h"
 
@@ -70,6 +73,9 @@ class OutboxRecordMapper final : public RecordMapper {
 
   Result<> fill_record(const ColumnPlan& plan, const Insert& insert, const RowContext& context,
                        MappedRow& row);
+  Result<> fill_with_members(const ColumnPlan& plan, const Insert& insert,
+                             const RowContext& context, MappedRow& row);
+  Result<std::optional<std::string_view>> payload_of(const Field& field);
   Result<std::optional<std::string_view>> value_of(const ColumnPlan& plan, const Insert& insert);
   Result<> fill_headers(const ColumnPlan& plan, const Insert& insert, KafkaRecord& record);
   Result<std::string_view> topic_of(const ColumnPlan& plan, const Insert& insert);
@@ -91,6 +97,8 @@ class OutboxRecordMapper final : public RecordMapper {
   std::vector<std::string> header_scratch_;
   Envelope envelope_;
   EventHeaders event_headers_;
+  JsonMembers members_;
+  JsonHeaders json_headers_;
 
   std::vector<std::string> message_names_;  ///< OutboxEvent::table, for each prefix.
   MessageReader message_;
@@ -101,6 +109,8 @@ void OutboxRecordMapper::release_row() {
   release_if_large(value_scratch_);
   std::ranges::for_each(header_scratch_, release_if_large);
   envelope_.release();
+  members_.release();
+  json_headers_.release();
   message_.release();
 }
 
@@ -157,8 +167,21 @@ Result<MapOutcome> OutboxRecordMapper::map(const Insert& insert, const RowContex
   if (!plan.layout) {
     return fail(plan.fault);
   }
-  OUTRIDER_TRY(fill_record(plan, insert, context, row));
+  OUTRIDER_TRY(plan.layout->members.empty() ? fill_record(plan, insert, context, row)
+                                            : fill_with_members(plan, insert, context, row));
   return MapOutcome::event;
+}
+
+Result<> OutboxRecordMapper::fill_with_members(const ColumnPlan& plan, const Insert& insert,
+                                               const RowContext& context, MappedRow& row) {
+  Result<> read = members_.read(*plan.layout, insert, plan.table);
+  const Insert wide = members_.row();
+  row.event.event_type = wide.text_or_empty(plan.layout->event_type);
+  row.event.aggregate_id = wide.text_or_empty(plan.layout->aggregate_id);
+  if (!read) {
+    return read;
+  }
+  return fill_record(plan, wide, context, row);
 }
 
 Result<> OutboxRecordMapper::fill_record(const ColumnPlan& plan, const Insert& insert,
@@ -169,7 +192,10 @@ Result<> OutboxRecordMapper::fill_record(const ColumnPlan& plan, const Insert& i
     return Field{insert.relation->columns[column], insert.values[column], plan.table};
   };
   OUTRIDER_TRY(record.topic, topic_of(plan, insert));
-  OUTRIDER_TRY(record.key, field_bytes(field(layout.aggregate_id), key_scratch_));
+  record.key.reset();
+  if (layout.aggregate_id) {
+    OUTRIDER_TRY(record.key, field_bytes(field(*layout.aggregate_id), key_scratch_));
+  }
   OUTRIDER_TRY(record.value, value_of(plan, insert));
   record.value_movable =
       record.value && (envelope_.is_used() || record.value->data() == value_scratch_.data());
@@ -185,14 +211,28 @@ Result<> OutboxRecordMapper::fill_record(const ColumnPlan& plan, const Insert& i
   return event_headers_.add(row.event, context, record);
 }
 
+Result<std::optional<std::string_view>> OutboxRecordMapper::payload_of(const Field& field) {
+  if (outbox_.payload_encoding == PayloadEncoding::none ||
+      field.value.state != ColumnValue::State::text) {
+    return field_bytes(field, value_scratch_);
+  }
+  OUTRIDER_TRY(const std::optional<std::string_view> text, field_bytes(field, value_scratch_));
+  std::optional<std::string> bytes = decode_base64(text.value_or(""), Base64::standard);
+  if (!bytes) {
+    return refuse_field(field, "is no base64",
+                        "write base64 into it, or remove outbox.payload_encoding");
+  }
+  value_scratch_ = std::move(*bytes);
+  return std::optional<std::string_view>(value_scratch_);
+}
+
 Result<std::optional<std::string_view>> OutboxRecordMapper::value_of(const ColumnPlan& plan,
                                                                      const Insert& insert) {
   const OutboxLayout& layout = *plan.layout;
   auto field = [&](std::size_t column) {
     return Field{insert.relation->columns[column], insert.values[column], plan.table};
   };
-  OUTRIDER_TRY(const std::optional<std::string_view> payload,
-               field_bytes(field(layout.payload), value_scratch_));
+  OUTRIDER_TRY(const std::optional<std::string_view> payload, payload_of(field(layout.payload)));
   if (outbox_.empty_payload == EmptyPayload::tombstone && is_blank(payload.value_or(""))) {
     return std::optional<std::string_view>();
   }
@@ -228,6 +268,9 @@ Result<> OutboxRecordMapper::fill_headers(const ColumnPlan& plan, const Insert& 
                    field_header(field(*column), header_scratch_[i]));
       record.headers.push_back(RecordHeader{outbox_.headers[i].header, value});
     }
+  }
+  if (plan.layout->header_object) {
+    OUTRIDER_TRY(json_headers_.add(field(*plan.layout->header_object), record.headers));
   }
   if (const std::string_view trace = insert.text_or_empty(plan.layout->trace_context);
       !trace.empty()) {
@@ -275,7 +318,9 @@ Result<MapOutcome> OutboxRecordMapper::map_message(const LogicalMessage& message
   if (filled) {
     row.event.event_id = parts.id.text.value_or("");
     row.event.event_type = parts.event_type.text.value_or("");
-    row.event.aggregate_id = parts.aggregate_id.text.value_or("");
+    if (outbox_.key == RecordKey::aggregate_id) {
+      row.event.aggregate_id = parts.aggregate_id.text.value_or("");
+    }
     filled = fill_from_message(context, row);
   }
   if (!filled) {
@@ -295,14 +340,15 @@ Result<> OutboxRecordMapper::fill_from_message(const RowContext& context, Mapped
       return fail(ErrorKind::poison, "has no \"id\", and consumers know an event by it",
                   "send events with outrider.emit_message(), which makes an id");
     }
-    if (!parts.aggregate_id.present || !parts.payload.present) {
+    const bool keyed = outbox_.key == RecordKey::aggregate_id;
+    if ((keyed && !parts.aggregate_id.present) || !parts.payload.present) {
       return fail(
           ErrorKind::poison,
           std::string("has no \"") + (parts.payload.present ? "aggregate_id" : "payload") + "\"",
           "write null if there is none");
     }
     OUTRIDER_TRY(record.topic, topic_of_message());
-    record.key = parts.aggregate_id.text;
+    record.key = keyed ? parts.aggregate_id.text : std::nullopt;
     record.value = parts.payload.text;
     record.value_movable = record.value && message_.owns(*record.value);
     record.headers.push_back(RecordHeader{kIdHeader, parts.id.text});
@@ -369,9 +415,7 @@ Result<> check_headers(OutboxConfig& outbox) {
       return fail(ErrorKind::configuration, "outbox.headers has an entry without a column",
                   "name the column that the header is made from");
     }
-    if (header.header.empty()) {
-      header.header = header.column;
-    }
+    header.header = sent_name(header);
     // Consumers take the last header of a name: a second one would break their deduplication.
     if (header.header == kIdHeader) {
       return fail(ErrorKind::configuration,
@@ -382,12 +426,27 @@ Result<> check_headers(OutboxConfig& outbox) {
   return {};
 }
 
+Result<> check_key_and_payload(const OutboxConfig& outbox) {
+  if (outbox.key == RecordKey::none && !outbox.columns.aggregate_id.empty()) {
+    return fail(ErrorKind::configuration,
+                "outbox.columns.aggregate_id has no effect with outbox.key: none",
+                "remove one of the two");
+  }
+  if (outbox.payload_encoding != PayloadEncoding::none && !outbox.envelope.empty()) {
+    return fail(ErrorKind::configuration,
+                "outbox.payload_encoding gives bytes, which have no form in outbox.envelope",
+                "remove one of the two");
+  }
+  return {};
+}
+
 }  // namespace
 
 Result<std::unique_ptr<RecordMapper>> make_record_mapper(const OutboxConfig& outbox,
                                                          const RouteConfig& route) {
   OutboxConfig checked = outbox;
   OUTRIDER_TRY(check_headers(checked));
+  OUTRIDER_TRY(check_key_and_payload(checked));
   OUTRIDER_TRY(std::vector<QualifiedName> tables, parse_tables(checked));
   OUTRIDER_TRY(Envelope envelope, Envelope::create(checked.envelope));
   OUTRIDER_TRY(TopicRouter router, TopicRouter::create(route));

@@ -1,5 +1,5 @@
 // The names by which the columns of an outbox table, and the members of a message, are recognised.
-// Of several that are there the first one counts.
+// Of several that are there the first one counts. A column may have them in any letter case.
 #pragma once
 
 #include <array>

@@ -8,6 +8,7 @@
 #include "outrider/config/config.h"
 #include "outrider/config/secrets.h"
 #include "postgres/client/aws_iam.h"
+#include "postgres/client/conninfo.h"
 
 extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {
   const std::string text(reinterpret_cast<const char*>(data), size);
@@ -16,5 +17,6 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
   outrider::ConninfoValues own;
   const std::string rest = outrider::split_aws_parameters(text, own);
   OUTRIDER_CHECK(!own.empty() || rest == text, "only AWS parameters are taken out");
+  (void)outrider::parse_conninfo(text, "dsn");
   return 0;
 }

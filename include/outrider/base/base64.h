@@ -13,7 +13,8 @@ enum class Base64 : std::uint8_t { standard, url_safe };
 /// With padding.
 std::string base64(std::string_view bytes, Base64 alphabet);
 
-/// Padding is optional; nothing if the text is not base64url.
+/// Padding is optional, and the standard alphabet may have line breaks. Nothing: it is no base64.
+std::optional<std::string> decode_base64(std::string_view text, Base64 alphabet);
 std::optional<std::string> decode_base64url(std::string_view text);
 
 }  // namespace outrider

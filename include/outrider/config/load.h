@@ -3,8 +3,8 @@
 // Precedence: --set, then OUTRIDER_ variables, then the file, then the default. Strict: whatever
 // is not understood is an error, and up to kProblemsMax of them are told at once, each with its
 // place. Everything follows the one table of options in src/config/option_table.cc. Errors are of
-// kind configuration and never show a secret. No state; any thread; reads the file and nothing
-// else.
+// kind configuration and never show a secret. No state; any thread; reads the file, and what the
+// references in options that are no secrets stand for.
 #pragma once
 
 #include <cstddef>

@@ -17,10 +17,31 @@
 
 namespace outrider {
 
-/// Indexes into the table's columns.
+/// `column->member->member`. No members: `column->$`, the column's text as JSON.
+struct ColumnPath {
+  std::string column;
+  std::vector<std::string> members;
+};
+
+/// Nothing for a plain name, or a malformed path.
+std::optional<ColumnPath> parse_column_path(std::string_view text);
+
+/// Of a header or a member of the envelope: the given name, else the last one in its path.
+std::string sent_name(const HeaderColumn& sent);
+
+/// A member of the JSON object in a column, or in an earlier member.
+struct JsonMember {
+  std::size_t source = 0;
+  std::optional<std::string> name;  ///< Nothing: the object itself.
+  std::string label;                ///< For errors.
+};
+
+/// Indexes into the table's columns, and past those into `members`.
 struct OutboxLayout {
-  std::size_t id = 0;
-  std::size_t aggregate_id = 0;
+  std::size_t column_count = 0;
+  std::vector<JsonMember> members;
+  std::size_t id = 0;                       ///< Never a member: SQL finds rows by it.
+  std::optional<std::size_t> aggregate_id;  ///< Absent with outbox.key: none.
   std::size_t payload = 0;
   std::optional<std::size_t> event_type;
   std::optional<std::size_t> aggregate_type;
@@ -28,12 +49,16 @@ struct OutboxLayout {
   std::optional<std::size_t> timestamp;
   std::optional<std::size_t> partition;
   std::optional<std::size_t> trace_context;
+  std::optional<std::size_t> header_object;
   /// As many as OutboxConfig::headers and ::envelope; nothing where a missing column is ignored.
   std::vector<std::optional<std::size_t>> headers;
   std::vector<std::optional<std::size_t>> envelope;
 
   /// Every column that a record is made from, each once.
   std::vector<std::size_t> used() const;
+  /// The table's column that is or holds `index`, and the names that lead from there to it.
+  std::size_t column_of(std::size_t index) const;
+  std::vector<std::string> members_to(std::size_t index) const;
 };
 
 /// Errors are `configuration` and name every column that is missing and the columns there are.

@@ -9,6 +9,7 @@
 #include "pipeline/pipeline.h"
 #include "postgres/client/sql_text.h"
 #include "postgres/dead_letters/dead_letter_facts.h"
+#include "postgres/preflight/event_warnings.h"
 #include "postgres/schema/dead_letter_schema.h"
 
 namespace outrider {
@@ -51,6 +52,9 @@ std::string create_sql(const DoctorInput& in, Plugin plugin) {
 // Slot -----------------------------------------------------------------------------------------
 
 Outcome slot_exists(const DoctorInput& in) {
+  if (auto judged = check_no_take_over(in.server, in.pipeline.source); !judged) {
+    return failed(judged.error());
+  }
   if (in.server.slot) {
     return passed(slot_name(in) + ", confirmed up to " +
                   in.server.slot->confirmed_flush_lsn.to_string());
@@ -72,6 +76,7 @@ Outcome slot_fits(const DoctorInput& in) {
   healthy.slot->invalidation_reason.clear();
   healthy.in_recovery = healthy.slot->temporary = false;
   healthy.slot->active = true;
+  healthy.spare_slots.clear();
   const Case known{healthy, in.pipeline.source, in.pipeline.outbox, in.pipeline.route, in.wanted};
   if (auto judged = check_slot(known); !judged) return failed(judged.error());
   return passed("logical, plugin " + in.server.slot->plugin + ", database \"" +
@@ -84,6 +89,9 @@ Outcome slot_free(const DoctorInput& in) {
   const std::string holder = "process " + std::to_string(slot.active_pid);
   if (in.more.holder_application == walsender_application_name(in.pipeline.source.slot)) {
     return passed("held by a relay (" + holder + "); another one waits as its standby");
+  }
+  if (has_foreign_plugin(slot)) {
+    return skipped("its reader (" + holder + ") has to run until outrider take-over says so (31)");
   }
   const std::string who = in.more.holder_application.empty()
                               ? "another role"
@@ -180,6 +188,9 @@ Outcome outbox_tables(const DoctorInput& in) {
 Outcome publication(const DoctorInput& in) {
   const auto [plan, fault] = plugin_plan(in);
   if (plan.plugin != Plugin::pgoutput) return skipped("wal2json reads no publication");
+  if (in.server.slot && has_foreign_plugin(*in.server.slot)) {
+    return skipped("outrider take-over prepares it (31)");
+  }
   const std::vector<OutboxTable> tables = usable_tables(in.known());
   if (tables.empty() && !messages_only(in)) {
     return skipped("not looked at: no outbox table is there (40)");
@@ -233,6 +244,17 @@ Outcome ddl_recorded(const DoctorInput& in) {
           {FixKind::shell, "outrider init --apply --role '' -c FILE --dsn DSN",
            "with this configuration's file and a superuser's DSN; sql/event_trigger.sql does the "
            "same"}};
+}
+
+Outcome events_arrive(const DoctorInput& in) {
+  if (!in.has_server()) return skipped(kNoServer);
+  const std::vector<Error> warnings = event_warnings(in.known());
+  if (warnings.empty()) {
+    return passed("no message of outrider.emit_message() is skipped, no payload is a large object");
+  }
+  return {Verdict::warn,
+          join(warnings, "; ", &Error::message),
+          {FixKind::none, {}, join(warnings, "; ", &Error::hint)}};
 }
 
 Outcome old_rows(const DoctorInput& in) {
@@ -354,6 +376,7 @@ constexpr std::array kOutboxRows = {
     CheckRow{42, kOutbox, "old rows are removed", old_rows, Needs::server},
     CheckRow{43, kOutbox, "table can be polled", polled_table},
     CheckRow{44, kOutbox, "DDL is recorded", ddl_recorded},
+    CheckRow{45, kOutbox, "events are sent whole", events_arrive},
     CheckRow{50, kLetters, "dead-letter place", dead_letter_place},
     CheckRow{51, kLetters, "dead-letter view", dead_letter_view},
 };

@@ -7,12 +7,14 @@
 #include <chrono>
 #include <cstdlib>
 #include <memory>
+#include <set>
 #include <string_view>
 #include <vector>
 
 #include "outrider/base/private_libraries.h"
 #include "outrider/base/text.h"
 #include "postgres/client/aws_iam.h"
+#include "postgres/client/conninfo_mistakes.h"
 
 namespace outrider {
 namespace {
@@ -56,6 +58,24 @@ void add_socket_directory(std::map<std::string, std::string>& values) {
   }
 }
 
+std::set<std::string> libpq_keywords() {
+  const std::unique_ptr<PQconninfoOption, decltype(&PQconninfoFree)> all(
+      PQconninfoParse("", nullptr), &PQconninfoFree);
+  std::set<std::string> keywords;
+  for (const PQconninfoOption* each = all.get(); each != nullptr && each->keyword != nullptr;
+       ++each) {
+    keywords.insert(each->keyword);
+  }
+  return keywords;
+}
+
+tl::unexpected<Error> refuse_conninfo(const std::string& dsn_name, const ConninfoMistake& mistake) {
+  return fail(ErrorKind::configuration,
+              "\"" + dsn_name + "\" is no valid PostgreSQL connection string" +
+                  (mistake.what.empty() ? "" : ": " + mistake.what),
+              mistake.hint);
+}
+
 }  // namespace
 
 Result<ConninfoParameters> parse_conninfo(const std::string& dsn, const std::string& dsn_name) {
@@ -66,15 +86,15 @@ Result<ConninfoParameters> parse_conninfo(const std::string& dsn, const std::str
       PQconninfoParse(for_libpq.c_str(), &complaint), &PQconninfoFree);
   PQfreemem(complaint);  // It may quote a piece of a password.
   if (parsed == nullptr) {
-    return fail(ErrorKind::configuration,
-                "\"" + dsn_name + "\" is no valid PostgreSQL connection string",
-                "write it as postgresql://user@host:port/database or as key=value pairs, with "
-                "special characters percent-encoded or quoted");
+    return refuse_conninfo(dsn_name, unreadable_conninfo(for_libpq, libpq_keywords()));
   }
   for (const PQconninfoOption* option = parsed.get(); option->keyword != nullptr; ++option) {
     if (option->val != nullptr) {
       values[option->keyword] = option->val;
     }
+  }
+  if (const std::optional<ConninfoMistake> mistake = misread_conninfo(for_libpq, values)) {
+    return refuse_conninfo(dsn_name, *mistake);
   }
   return values;
 }

@@ -2,7 +2,7 @@
 //
 // Pure except for libpq's own look at environment and service file. The operator's values win,
 // except for `replication` and `client_encoding`, and for the walsender's `application_name`, by
-// which preflight judges synchronous_standby_names. Errors never repeat any part of the dsn.
+// which preflight judges synchronous_standby_names. Errors never repeat a value of the dsn.
 #pragma once
 
 #include <cstddef>

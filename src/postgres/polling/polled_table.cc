@@ -5,6 +5,7 @@
 
 #include "outrider/route/outbox_layout.h"
 #include "postgres/client/sql_text.h"
+#include "postgres/schema/message_schema.h"
 
 namespace outrider {
 namespace {
@@ -72,9 +73,15 @@ Result<PolledTable> take_polled_table(const QueryResult& rows, const QualifiedNa
   polled.table = tables.front();
   OUTRIDER_TRY(check_columns(polled.table, source.polling));
   OUTRIDER_TRY(const OutboxLayout layout, find_outbox_layout(polled.table.columns, outbox, route));
-  polled.key = layout.aggregate_id;
   polled.id = layout.id;
-  polled.event_type = layout.event_type;
+  if (layout.aggregate_id) {
+    polled.key = layout.column_of(*layout.aggregate_id);
+    polled.key_members = layout.members_to(*layout.aggregate_id);
+  }
+  if (layout.event_type) {
+    polled.event_type = layout.column_of(*layout.event_type);
+    polled.event_type_members = layout.members_to(*layout.event_type);
+  }
   const std::uint32_t order = polled_column(polled.table, source.polling.order_by)->type_oid;
   polled.exact_order = order == kInt8Oid || order == kInt4Oid;
   const Column* created_at = polled_column(polled.table, "created_at");
@@ -104,7 +111,7 @@ std::string polling_facts_sql(const PolledTable& table, const SourceConfig& sour
          index(
              "LIKE '%attempts > 0%' AND pg_catalog.pg_get_indexdef(i.indexrelid, 1, true) = "
              "pg_catalog.quote_ident(" +
-             quote_literal(table.table.columns[table.key].name) + ")") +
+             quote_literal(table.refused_index_column()) + ")") +
          " AS has_refused, EXISTS (SELECT FROM pg_catalog.pg_trigger t JOIN pg_catalog.pg_proc p "
          "ON p.oid = t.tgfoid WHERE t.tgrelid = c.oid AND t.tgenabled IN ('O', 'A') AND p.proname "
          "= 'outrider_wake') AS is_notified, "
@@ -119,7 +126,8 @@ std::string polling_facts_sql(const PolledTable& table, const SourceConfig& sour
          "(SELECT s.seqcache FROM pg_catalog.pg_sequence s WHERE s.seqrelid = "
          "pg_catalog.pg_get_serial_sequence(" +
          name + ", " + order +
-         ")::pg_catalog.regclass) AS cache, "
+         ")::pg_catalog.regclass) AS cache, EXISTS (" + message_functions_present_sql() +
+         ") AS has_emit_message, "
          "EXISTS (SELECT FROM pg_catalog.pg_replication_slots WHERE slot_name = " +
          quote_literal(source.slot) +
          " AND database = pg_catalog.current_database()) AS slot_exists "
@@ -138,6 +146,7 @@ PollingFacts take_polling_facts(const QueryResult& rows) {
   facts.hides_rows = rows.text(0, "hides_rows") == "t";
   facts.may_note = rows.text(0, "may_note") == "t";
   facts.sequence_cache = rows.number(0, "cache");
+  facts.has_emit_message = rows.text(0, "has_emit_message") == "t";
   facts.slot_exists = rows.text(0, "slot_exists") == "t";
   return facts;
 }
@@ -192,6 +201,12 @@ std::vector<Error> polling_warnings(const PolledTable& table, const PollingFacts
   const auto warn = [&](std::string message, std::string hint) {
     warnings.push_back({ErrorKind::transient, std::move(message), std::move(hint), {}});
   };
+  if (table.hides_key() && source.polling.ordering == PollingOrder::per_key) {
+    warn("the key is inside column \"" + table.table.columns[*table.key].name +
+             "\", which is not jsonb, so all rows of " + name +
+             " keep one order: a refused row holds back every other",
+         "make the column jsonb, or set source.polling.ordering: none");
+  }
   if (!facts.has_index) {
     warn("no index finds the rows of " + name +
              " that are not processed: each look reads the whole table",
@@ -201,7 +216,7 @@ std::vector<Error> polling_warnings(const PolledTable& table, const PollingFacts
   if (table.notes_refusals && !facts.has_refused) {
     warn("no index finds the refused rows of " + name + ": each look reads all that wait",
          "run CREATE INDEX CONCURRENTLY ON " + name + " (" +
-             quote_identifier(table.table.columns[table.key].name) +
+             quote_identifier(table.refused_index_column()) +
              ") WHERE processed_at IS NULL AND attempts > 0");
   }
   if (!table.exact_order && source.polling.ordering == PollingOrder::per_key) {

@@ -22,15 +22,28 @@ namespace outrider {
 
 struct PolledTable {
   PagedTable table;
-  std::size_t key = 0;  ///< Of `table.columns`: what order is kept by.
-  std::size_t id = 0;   ///< The event's id.
+  std::optional<std::size_t> key;  ///< Of `table.columns`: what order is kept by.
+  std::size_t id = 0;              ///< The event's id.
   std::optional<std::size_t> event_type;
+  /// Where these are inside a JSON column: the names that lead to them.
+  std::vector<std::string> key_members;
+  std::vector<std::string> event_type_members;
   bool exact_order = false;     ///< No two rows have the same `order_by`.
   bool has_created_at = false;  ///< As a time.
   bool has_last_error = false;
   /// Refusals are noted in the row itself; else in outrider.polling_refusals, for a table that has
   /// no columns for them.
   bool notes_refusals = true;
+
+  bool key_is_column() const { return key && key_members.empty(); }
+  /// What the index of the refused rows begins with.
+  std::string refused_index_column() const {
+    return key_is_column() ? table.columns[*key].name : "attempts";
+  }
+  /// SQL can take a member only from jsonb without failing on some row, and so on every batch.
+  bool hides_key() const {
+    return key && !key_members.empty() && table.columns[*key].type_oid != kJsonbOid;
+  }
 };
 
 /// `rows` of paged_tables_sql() for the one table.
@@ -48,6 +61,7 @@ struct PollingFacts {
   bool hides_rows = false;   ///< Row security, from this role.
   bool may_note = false;     ///< outrider.polling_refusals is there, and may be used.
   std::optional<std::int64_t> sequence_cache;
+  bool has_emit_message = false;
   bool slot_exists = false;  ///< The log is relayed, so nobody may poll.
 };
 

@@ -37,12 +37,13 @@ std::string PollingSql::meant(const DeadLetterFilter& filter) const {
   if (filter.reason && table_.has_last_error) {
     sql += " AND o.last_error LIKE " + quote_literal(std::string(to_string(*filter.reason)) + ":%");
   }
-  if (!filter.event_type.empty() && table_.event_type) {
-    sql += " AND " + column(*table_.event_type) + " = " + quote_literal(filter.event_type);
+  if (!filter.event_type.empty()) {
+    sql += " AND " + text_of("o", table_.event_type, table_.event_type_members) + " = " +
+           quote_literal(filter.event_type);
   }
   for (const std::string& key : {filter.aggregate_id, filter.parked_key}) {
     if (!key.empty()) {
-      sql += " AND " + key_ + " = " + quote_literal(key);
+      sql += " AND " + key_of("o") + " = " + quote_literal(key);
     }
   }
   if (!filter.numbers.empty()) {
@@ -74,8 +75,8 @@ std::string PollingSql::refused(const DeadLetterFilter& filter, std::int64_t aft
   // The payload only where one row is looked at.
   const bool whole = filter.numbers.size() == 1;
   return "SELECT " + number() + " AS number, " + column(table_.id) + " AS event_id, " +
-         (table_.event_type ? column(*table_.event_type) : "''") + " AS event_type, " + key_ +
-         " AS aggregate_id, " + (whole ? "pg_catalog.row_to_json(o)::text" : "''") +
+         text_of("o", table_.event_type, table_.event_type_members) + " AS event_type, " +
+         key_of("o") + " AS aggregate_id, " + (whole ? "pg_catalog.row_to_json(o)::text" : "''") +
          " AS raw_row, o.attempts, " +
          (table_.has_created_at ? microseconds("o.created_at") : "NULL::bigint") + " AS since, " +
          microseconds("o.retry_after") + " AS retry_after, " +

@@ -4,6 +4,7 @@
 
 #include "outrider/route/outbox_layout.h"
 #include "postgres/client/sql_text.h"
+#include "postgres/preflight/event_warnings.h"
 
 namespace outrider {
 namespace {
@@ -190,6 +191,11 @@ Result<> PollingSource::on_facts(QueryResult& rows, Now now) {
   if (!std::exchange(told_, true)) {
     for (const Error& warning : polling_warnings(sql_->table(), facts, source_)) {
       note(LogLevel::warn, warning.message, warning.hint);
+    }
+    for (const auto& warning :
+         {skipped_messages_warning(facts.has_emit_message, source_, outbox_, route_),
+          large_object_warning(name_, relation_.columns, outbox_, route_)}) {
+      if (warning) note(LogLevel::warn, warning->message, warning->hint);
     }
     if (pooled) {
       note(LogLevel::warn,

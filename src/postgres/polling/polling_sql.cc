@@ -34,10 +34,26 @@ PollingSql::PollingSql(const PolledTable& table, const SourceConfig& source,
       attempts_max_(std::to_string(max_attempts)) {
   const std::string name = quote_table_name(table.table.name);
   from_ = " FROM " + name;
-  key_ = "coalesce(o." + quote_always(table.table.columns[table.key].name) + "::text, '')";
+  const bool one_order = table.hides_key() && polling_.ordering == PollingOrder::per_key;
+  key_ = one_order ? "'*'::text" : key_of("o");
   id_ = quote_always(table.table.columns[table.id].name);
   order_ = "o." + quote_always(polling_.order_by) + (table.exact_order ? "" : ", o.ctid");
   lock_class_ = polling_lock_class(table.table.name);
+}
+
+std::string PollingSql::text_of(const std::string& row, const std::optional<std::size_t>& column,
+                                const std::vector<std::string>& members) const {
+  if (!column || (!members.empty() && table_.table.columns[*column].type_oid != kJsonbOid)) {
+    return "''::text";
+  }
+  const std::string value = row + "." + quote_always(table_.table.columns[*column].name);
+  return members.empty() ? value + "::text"
+                         : "pg_catalog.jsonb_extract_path_text(" + value + ", " +
+                               join(members, ", ", quote_literal) + ")";
+}
+
+std::string PollingSql::key_of(const std::string& row) const {
+  return "coalesce(" + text_of(row, table_.key, table_.key_members) + ", '')";
 }
 
 std::string PollingSql::plan_settings() {
@@ -71,7 +87,7 @@ std::string PollingSql::open(bool with_key) const {
   sql += table_.notes_refusals
              ? due("o")
              : "NOT EXISTS (SELECT" + refusal_aside() + " AND x.retry_after > pg_catalog.now())";
-  if (with_key && polling_.ordering == PollingOrder::per_key) {
+  if (with_key && table_.key && polling_.ordering == PollingOrder::per_key) {
     sql += " AND (" + key_ + " = '' OR " + key_is_free() + ")";
   }
   return sql;
@@ -81,11 +97,16 @@ std::string PollingSql::open(bool with_key) const {
 // rows among all that do: the whole backlog for each batch. An order that only the index of the
 // refused ones has leaves it no choice; with "=" it would drop that order.
 std::string PollingSql::key_is_free() const {
-  const std::string key = quote_always(table_.table.columns[table_.key].name);
-  const std::string waiting = refused_rows("r") + " AND NOT " + due("r") + " AND r." + key;
-  return refused_by_key_ ? "(SELECT 1" + waiting + " BETWEEN o." + key + " AND o." + key +
-                               " ORDER BY r." + key + " LIMIT 1) IS NULL"
-                         : "NOT EXISTS (SELECT" + waiting + " = o." + key + ")";
+  const std::string first = quote_always(table_.refused_index_column());
+  std::string waiting = refused_rows("r") + " AND NOT " + due("r");
+  if (table_.key_is_column()) {
+    waiting += " AND r." + first +
+               (refused_by_key_ ? " BETWEEN o." + first + " AND o." : std::string(" = o.")) + first;
+  } else if (!table_.hides_key()) {
+    waiting += " AND " + key_of("r") + " = " + key_;
+  }
+  return refused_by_key_ ? "(SELECT 1" + waiting + " ORDER BY r." + first + " LIMIT 1) IS NULL"
+                         : "NOT EXISTS (SELECT" + waiting + ")";
 }
 
 std::string PollingSql::lane() const {

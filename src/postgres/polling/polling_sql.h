@@ -68,6 +68,10 @@ class PollingSql {
   std::string refused_rows(const std::string& name) const;
   /// Of the row `o`: its refusal in the side table, as " FROM … x WHERE …".
   std::string refusal_aside() const;
+  /// A column of `row`, or a member inside it, as text; '' where SQL cannot read it.
+  std::string text_of(const std::string& row, const std::optional<std::size_t>& column,
+                      const std::vector<std::string>& members) const;
+  std::string key_of(const std::string& row) const;
   std::string number() const;
   std::string meant(const DeadLetterFilter& filter) const;
   std::string open(bool with_key) const;
@@ -82,7 +86,7 @@ class PollingSql {
   std::string slot_;
   std::string attempts_max_;
   std::string from_;  ///< " FROM ONLY …", without an alias.
-  std::string key_;   ///< Of the row `o`, as text; empty for none.
+  std::string key_;   ///< What the row `o` keeps its order by, as text; empty for nothing.
   std::string id_;    ///< The column of the event's id, quoted.
   std::string order_;
   std::string lock_class_;

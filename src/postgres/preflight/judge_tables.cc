@@ -102,11 +102,13 @@ std::vector<Column> used_columns(const OutboxFacts& table, const OutboxLayout& l
 }
 
 std::vector<std::string> event_columns(const OutboxFacts& table, const OutboxLayout& layout) {
-  std::vector<std::string> names = {table.columns.at(layout.id).name,
-                                    table.columns.at(layout.aggregate_id).name,
-                                    table.columns.at(layout.payload).name};
-  if (layout.event_type) {
-    names.push_back(table.columns.at(*layout.event_type).name);
+  std::vector<std::string> names;
+  for (const std::optional<std::size_t>& index :
+       {std::optional(layout.id), layout.aggregate_id, std::optional(layout.payload),
+        layout.event_type}) {
+    if (index) {
+      names.push_back(table.columns.at(layout.column_of(*index)).name);
+    }
   }
   return names;
 }
@@ -166,10 +168,8 @@ std::string change_plugin(const Case& known, const char* plugin) {
   if (!known.facts.slot) {
     return std::string("set source.plugin: ") + plugin;
   }
-  return std::string(
-             "make a new slot with the other plugin (another source.slot and "
-             "source.plugin: ") +
-         plugin + ")";
+  return std::string("set source.plugin: ") + plugin +
+         " and convert the slot with outrider take-over";
 }
 
 std::optional<Error> wal2json_obstacle(const Case& known, const std::vector<OutboxTable>& tables) {

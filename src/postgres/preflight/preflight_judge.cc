@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "postgres/client/sql_text.h"
+#include "postgres/preflight/event_warnings.h"
 
 namespace outrider {
 
@@ -89,7 +90,7 @@ Result<> plan_partitions(const Case& known, StartPlan& plan) {
   }
   plan.warnings.emplace_back(
       "with a partitioned outbox wal2json sends the inserts of all tables of the database, so that "
-      "no leaf is missed; pgoutput (a new source.slot with source.plugin: pgoutput) costs less");
+      "no leaf is missed; pgoutput (source.plugin, then outrider take-over) costs less");
   return {};
 }
 
@@ -228,6 +229,9 @@ Result<StartPlan> judge_case(const Case& known, std::optional<Plugin> instead) {
     plan.slot_active = known.facts.slot->active;
     plan.slot_active_pid = known.facts.slot->active_pid;
     plan.confirmed_flush_lsn = known.facts.slot->confirmed_flush_lsn;
+  }
+  for (const Error& warning : event_warnings(known)) {
+    plan.warnings.push_back(warning.message + "; " + warning.hint);
   }
   add_warnings(known, plan);
   return plan;

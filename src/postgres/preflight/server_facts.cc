@@ -3,11 +3,15 @@
 #include <charconv>
 #include <string_view>
 
+#include "outrider/base/murmur2.h"
 #include "postgres/client/sql_text.h"
+#include "postgres/schema/message_schema.h"
 
 namespace outrider {
 
 namespace {
+
+constexpr char kSpareSlotPrefix[] = "outrider_take_over_";
 
 bool flag(const QueryResult& rows, std::size_t row, std::string_view name) {
   return rows.text(row, name) == "t";
@@ -63,6 +67,11 @@ Platform platform_named(const std::string& name) {
 // output_plugin_libraries is shown to members of pg_read_all_settings only, and current_setting()
 // would fail for the others; pg_settings just hides the row. rds_replication stands in for the
 // REPLICATION attribute where a hosted service does not give that away.
+// A digest, since the slot's own name may have the greatest length already.
+std::string spare_slot_name(const std::string& slot) {
+  return kSpareSlotPrefix + std::to_string(murmur2(slot));
+}
+
 std::string server_statement(const std::string& own_application_name) {
   return "SELECT pg_catalog.current_setting('server_version_num') AS version_num, " +
          setting("wal_level") + " AS wal_level, " + setting("max_replication_slots") +
@@ -92,7 +101,11 @@ std::string server_statement(const std::string& own_application_name) {
          setting("wal_sender_timeout") + " AS wal_sender_timeout_ms, " +
          setting("max_slot_wal_keep_size") + " AS max_slot_wal_keep_mb, " +
          setting("idle_replication_slot_timeout") +
-         " AS idle_slot_timeout "
+         " AS idle_slot_timeout, EXISTS (" + message_functions_present_sql() +
+         ") AS has_emit_message, (SELECT pg_catalog.string_agg(slot_name::text, ',') FROM "
+         "pg_catalog.pg_replication_slots WHERE pg_catalog.starts_with(slot_name::text, " +
+         quote_literal(kSpareSlotPrefix) +
+         ")) AS spare_slots "
          "FROM pg_catalog.pg_roles r WHERE r.rolname = current_user";
 }
 
@@ -121,6 +134,8 @@ void take_server(const QueryResult& rows, ServerFacts& facts) {
   facts.wal_sender_timeout_ms = number(rows, 0, "wal_sender_timeout_ms");
   facts.max_slot_wal_keep_mb = number<std::int64_t>(rows, 0, "max_slot_wal_keep_mb", -1);
   facts.idle_slot_timeout = rows.text(0, "idle_slot_timeout");
+  facts.spare_slots = split_setting_list(rows.text(0, "spare_slots"));
+  facts.has_emit_message = flag(rows, 0, "has_emit_message");
 }
 
 std::string slot_statement(int version_num, const std::string& slot) {

@@ -96,12 +96,18 @@ struct ServerFacts {
   std::int64_t wal_sender_timeout_ms = 0;
   std::int64_t max_slot_wal_keep_mb = -1;
   std::string idle_slot_timeout;  ///< Empty before 18; "0" when off.
+  bool has_emit_message = false;  ///< The helpers of sql/messages.sql are installed.
+
+  std::vector<std::string> spare_slots;  ///< Of take-overs that are unfinished.
 
   std::optional<SlotFacts> slot;
   std::optional<PublicationFacts> publication;
   std::map<QualifiedName, PublishedTable> published;
   std::vector<OutboxFacts> tables;  ///< Candidates: the wanted ones and near names.
 };
+
+/// Where `outrider take-over` keeps a slot's position while it replaces that slot.
+std::string spare_slot_name(const std::string& slot);
 
 std::string server_statement(const std::string& own_application_name);
 std::string slot_statement(int version_num, const std::string& slot);

@@ -23,6 +23,20 @@ std::string refusal_columns_missing(const std::string& table) {
          "a.attname = 'attempts' AND NOT a.attisdropped)";
 }
 
+/// A statement around the key's column, which a table that is there may spell in several ways.
+std::string on_recognised_key(const std::string& table, const std::string& before,
+                              const std::string& after) {
+  const std::string column =
+      "SELECT attname FROM pg_catalog.pg_attribute WHERE attrelid = pg_catalog.to_regclass(" +
+      quote_literal(table) +
+      ") AND pg_catalog.lower(attname) IN ('aggregate_id', 'aggregateid') ORDER BY attname <> "
+      "'aggregate_id', attname <> 'aggregateid', attnum LIMIT 1";
+  const std::string block = "BEGIN EXECUTE " + quote_literal(before) +
+                            " || pg_catalog.quote_ident(coalesce((" + column +
+                            "), 'aggregate_id')) || " + quote_literal(after) + "; END";
+  return "DO " + quote_literal(block);
+}
+
 }  // namespace
 
 QualifiedName refused_view(const QualifiedName& table) {
@@ -39,15 +53,19 @@ void add_polling_statements(const QualifiedName& table, const PipelineConfig& pi
   const std::string stem = table.table.substr(0, kStemBytesMax);
   const std::string& mapped = pipeline.outbox.columns.aggregate_id;
   const auto index = [&](const char* suffix, const std::string& column, const char* condition) {
+    const std::string before =
+        "CREATE INDEX IF NOT EXISTS " + quote_identifier(stem + suffix) + " ON " + name + " (";
+    const std::string after = std::string(") WHERE processed_at IS NULL") + condition;
     statements.push_back(
         {InitPart::table, "index " + stem + suffix + " of rows that wait in " + name,
-         "CREATE INDEX IF NOT EXISTS " + quote_identifier(stem + suffix) + " ON " + name + " (" +
-             quote_identifier(column) + ") WHERE processed_at IS NULL" + condition,
+         column.empty() ? on_recognised_key(name, before, after)
+                        : before + quote_identifier(column) + after,
          relation_present(table.schema, stem + suffix) +
              (*condition != '\0' ? refusal_columns_missing(name) : "")});
   };
   index("_pending", pipeline.source.polling.order_by, "");
-  index("_refused", mapped.empty() ? "aggregate_id" : mapped, " AND attempts > 0");
+  const bool key_is_column = pipeline.outbox.key != RecordKey::none && !parse_column_path(mapped);
+  index("_refused", key_is_column ? mapped : "attempts", " AND attempts > 0");
   const QualifiedName view = refused_view(table);
   statements.push_back({InitPart::table, "view of the rows that were refused for good",
                         "CREATE OR REPLACE VIEW " + quote_table_name(view) + " AS SELECT * FROM " +

@@ -99,16 +99,23 @@ void add_native_columns(const OutboxConfig& outbox, ColumnList& list) {
   const auto name_or = [](const std::string& mapped, const char* otherwise) {
     return mapped.empty() ? std::string(otherwise) : mapped;
   };
+  const auto add_role = [&list](const std::string& column, const char* type) {
+    const std::optional<ColumnPath> path = parse_column_path(column);
+    list.add(path ? path->column : column, path ? "jsonb" : type);
+  };
   list.add(name_or(columns.id, "id"), kId);
-  list.add(name_or(columns.aggregate_type, "aggregate_type"), kTextThere);
-  list.add(name_or(columns.aggregate_id, "aggregate_id"), kTextThere);
-  list.add(name_or(columns.event_type, "event_type"), kTextThere);
-  list.add(name_or(columns.payload, "payload"), "jsonb");
-  const auto add = [&list](const std::string& column, const char* type) {
+  add_role(name_or(columns.aggregate_type, "aggregate_type"), kTextThere);
+  add_role(name_or(columns.aggregate_id, "aggregate_id"),
+           outbox.key == RecordKey::none ? "text" : kTextThere);
+  add_role(name_or(columns.event_type, "event_type"), kTextThere);
+  add_role(name_or(columns.payload, "payload"),
+           outbox.payload_encoding == PayloadEncoding::none ? "jsonb" : "text");
+  const auto add = [&add_role](const std::string& column, const char* type) {
     if (!is_our_own(column)) {
-      list.add(column, type);
+      add_role(column, type);
     }
   };
+  add(columns.headers, "jsonb");
   add(columns.timestamp, "timestamptz");
   add(columns.partition, "integer");
   add(columns.trace_context, "text");
@@ -159,6 +166,9 @@ std::string create_table_sql(const QualifiedName& table, const PipelineConfig& p
     add_router_columns(pipeline.outbox, list);
   } else {
     add_native_columns(pipeline.outbox, list);
+    if (const std::optional<ColumnPath> routed = parse_column_path(pipeline.route.by)) {
+      list.add(routed->column, "jsonb");
+    }
   }
   list.add("created_at", "timestamptz NOT NULL DEFAULT now()");
   list.add("attempts", "integer NOT NULL DEFAULT 0");

@@ -200,6 +200,10 @@ def test_what_exists_is_used_and_not_made():
         (pipeline(kafka={"bootstrap_servers": None}), "kafka.bootstrap_servers"),
         (NO_PIPELINES, "no pipeline is defined"),
         ({"configText": "version: 1"}, "set only one of"),
+        (
+            {**NO_PIPELINES, "configText": "pipelines: [{limits: {shutdown_timeout_ms: 2m}}]"},
+            "shutdown_timeout_ms as a number",
+        ),
         ({**MONITORED, "config": {"http": {"token": "${env:T}"}}}, "serviceMonitor.tokenSecret"),
         ({"prometheusRule": {"enabled": True, "disabled": ["Down"]}}, "there is no alert"),
     ],

@@ -79,7 +79,7 @@ TEST(Overrides, WriteListsInBracketsOrOneTextAlone) {
   };
   EXPECT_EQ(tables("[a.b, 'c.d']"), (std::vector<std::string>{"a.b", "c.d"}));
   EXPECT_EQ(tables("a.\"b,c\""), (std::vector<std::string>{"a.\"b,c\""}));
-  EXPECT_THAT(tables("a,b").front(), HasSubstr("several values are written in brackets: [a, b]"));
+  EXPECT_EQ(tables("a,b"), (std::vector<std::string>{"a", "b"}));
   EXPECT_THAT(tables("[a").front(), HasSubstr("not valid YAML"));
   EXPECT_THAT(tables("").front(), HasSubstr("is empty, and so is outbox.messages.prefixes"));
 }

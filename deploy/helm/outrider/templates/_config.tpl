@@ -19,7 +19,11 @@
 {{- define "outrider.gracePeriod" -}}
 {{- $longest := 30000 }}
 {{- range (include "outrider.config" . | fromYaml).pipelines }}
-{{- $longest = max $longest (.limits | default dict).shutdown_timeout_ms }}
+{{- $timeout := (.limits | default dict).shutdown_timeout_ms }}
+{{- if and (kindIs "string" $timeout) (not (regexMatch "^[0-9]+$" (toString $timeout))) (not $.Values.terminationGracePeriodSeconds) }}
+{{- fail "write limits.shutdown_timeout_ms as a number, or set terminationGracePeriodSeconds" }}
+{{- end }}
+{{- $longest = max $longest $timeout }}
 {{- end }}
 {{- .Values.terminationGracePeriodSeconds | default (add 30 (div (add $longest 999) 1000)) | int64 }}
 {{- end }}

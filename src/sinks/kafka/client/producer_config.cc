@@ -151,8 +151,9 @@ tl::unexpected<Error> refuse(const std::string& name, std::string_view reason) {
 }
 
 Result<> check_property(const std::string& name, const std::string& value) {
+  const std::string word = to_lower(value);
   for (const Refusal& row : kRefusals) {
-    if (name == row.name && !contains(row.allowed, value)) return refuse(name, row.reason);
+    if (name == row.name && !contains(row.allowed, word)) return refuse(name, row.reason);
   }
   if (name.starts_with("test.")) return refuse(name, "records would go nowhere");
   if (name.ends_with("_cb")) return refuse(name, "callbacks would run outside the relay's loop");
@@ -162,7 +163,7 @@ Result<> check_property(const std::string& name, const std::string& value) {
       return refuse(name, "only 1 to 5 requests under way keep the order of records");
     }
   }
-  if (name == "enable.sasl.oauthbearer.unsecure.jwt" && value == "true") {
+  if (name == "enable.sasl.oauthbearer.unsecure.jwt" && word == "true") {
     return refuse(name, "a token that the client makes up itself proves nothing");
   }
   return {};

@@ -210,6 +210,8 @@ const Fault kFaults[] = {
      [](DoctorInput& in) { in.server.publication->publishes_insert = false; }},
     {44, Verdict::warn, FixKind::shell, "outrider init --apply",
      [](DoctorInput& in) { in.more.records_ddl = false; }},
+    {45, Verdict::warn, FixKind::none, "",
+     [](DoctorInput& in) { in.server.has_emit_message = true; }},
     {42, Verdict::warn, FixKind::sql, "DELETE FROM public.outbox",
      [](DoctorInput& in) { in.more.tables.front().rows = 100'000; }},
     {50, Verdict::fail, FixKind::shell, "outrider sql dead_letters | psql -d app -v role=relay",

@@ -105,6 +105,8 @@ struct FakeCatalog {
                 {"wal_level", "logical"},
                 {"slots_max", "10"},
                 {"slots_used", "1"},
+                {"spare_slots", std::nullopt},
+                {"has_emit_message", "f"},
                 {"senders_max", "10"},
                 {"senders_used", "1"},
                 {"in_recovery", "f"},

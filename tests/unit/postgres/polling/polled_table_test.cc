@@ -34,7 +34,7 @@ Result<PolledTable> taken(const std::string& missing, const SourceConfig& source
 TEST(PolledTable, KnowsTheShippedTable) {
   const auto table = taken("");
   ASSERT_TRUE(table) << describe(table.error());
-  EXPECT_EQ(table->table.columns[table->key].name, "aggregate_id");
+  EXPECT_EQ(table->table.columns[table->key.value()].name, "aggregate_id");
   EXPECT_TRUE(table->exact_order);
   EXPECT_TRUE(table->has_created_at);
   EXPECT_FALSE(table->has_last_error);

@@ -1,0 +1,26 @@
+// Expansion: ${env:NAME} and ${file:/path} in an option that is no secret, resolved at loading.
+//
+// Any other "${" is text, since topics and SQL have their own uses for it; but ${NAME} in capitals
+// is somebody's variable and is refused, unless the option has placeholders. "$${" before any of
+// these is a literal "${". Errors are `configuration`. Limit: kExpandedBytesMax for one option.
+#pragma once
+
+#include <cstddef>
+#include <string>
+#include <string_view>
+
+#include "config/options.h"
+#include "outrider/base/result.h"
+
+namespace outrider {
+
+inline constexpr std::size_t kExpandedBytesMax = std::size_t{64} * 1024;
+
+/// `bytes_read` counts over all texts of the option. A reference costs at least a KiB.
+Result<std::string> expand_references(const Option& option, std::string_view text,
+                                      std::size_t& bytes_read);
+
+/// The text that expands to `value`.
+std::string escape_references(const Option& option, std::string_view value);
+
+}  // namespace outrider

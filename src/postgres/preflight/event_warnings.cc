@@ -1,0 +1,61 @@
+#include "postgres/preflight/event_warnings.h"
+
+#include <algorithm>
+#include <cstdint>
+#include <string>
+#include <utility>
+
+#include "postgres/schema/message_schema.h"
+
+namespace outrider {
+
+std::optional<Error> skipped_messages_warning(bool installed, const SourceConfig& source,
+                                              const OutboxConfig& outbox,
+                                              const RouteConfig& route) {
+  const std::vector<std::string>& prefixes = outbox.messages.prefixes;
+  if (!installed || route.router != RouterKind::native ||
+      std::ranges::find(prefixes, std::string(kHelperPrefix)) != prefixes.end()) {
+    return std::nullopt;
+  }
+  const std::string remedy = source.mode == SourceMode::polling
+                                 ? "relay them by a pipeline that reads the WAL"
+                                 : "add \"outrider\" to outbox.messages.prefixes";
+  return Error{ErrorKind::configuration,
+               "outrider.emit_message() is installed, and this pipeline skips its events for good",
+               "unless another pipeline takes them, " + remedy + ", or drop the function",
+               {}};
+}
+
+std::optional<Error> large_object_warning(const QualifiedName& table,
+                                          std::span<const Column> columns,
+                                          const OutboxConfig& outbox, const RouteConfig& route) {
+  constexpr std::uint32_t kOidOid = 26;
+  const Result<OutboxLayout> layout = find_outbox_layout(columns, outbox, route);
+  if (!layout) {
+    return std::nullopt;
+  }
+  const Column& payload = columns[layout->column_of(layout->payload)];
+  if (payload.type_oid != kOidOid) {
+    return std::nullopt;
+  }
+  return Error{ErrorKind::configuration,
+               "payload column \"" + payload.name + "\" of " + quote_table_name(table) +
+                   " is of type oid: records carry the number of a large object, not its content",
+               "store the payload as text, jsonb or bytea (with Hibernate, without @Lob)",
+               {}};
+}
+
+std::vector<Error> event_warnings(const Case& known) {
+  std::vector<Error> warnings;
+  const auto add = [&warnings](std::optional<Error> warning) {
+    if (warning) warnings.push_back(std::move(*warning));
+  };
+  add(skipped_messages_warning(known.facts.has_emit_message, known.source, known.outbox,
+                               known.route));
+  for (const OutboxTable& table : usable_tables(known)) {
+    add(large_object_warning(table.facts->name, table.facts->columns, known.outbox, known.route));
+  }
+  return warnings;
+}
+
+}  // namespace outrider

@@ -1,0 +1,55 @@
+// JsonMembers: a row, widened by the members of JSON columns that its layout names.
+//
+// To the mapper a member is then one more column: text if it is a string, NULL if it is null or
+// absent, else json as it was written. Owns the wider row and the unescaped text, valid until the
+// next read(). Pure. Errors: `poison` with the byte position and never any content. Limit:
+// kJsonDepthMax.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "outrider/base/json.h"
+#include "outrider/route/outbox_layout.h"
+#include "route/field_bytes.h"
+
+namespace outrider {
+
+/// The text of a JSON column and what is parsed from it.
+struct JsonScratch {
+  std::string decoded;  ///< Of bytea.
+  std::string parsed;
+
+  /// Gives the object's members to `handler`, and returns its text. Nothing for NULL, a blank text
+  /// or JSON's null.
+  Result<std::optional<std::string_view>> read(const Field& field, JsonHandler& handler);
+  void release();
+};
+
+class JsonMembers final : private JsonHandler {
+ public:
+  /// After an error, row() still has the members of the other columns: a log needs the key.
+  Result<> read(const OutboxLayout& layout, const Insert& insert, const std::string& table);
+  Insert row() const { return {&relation_, nullptr, values_}; }
+  void release();
+
+ private:
+  void widen(const OutboxLayout& layout, const Relation& relation);
+  Result<> read_source(const std::string& table);
+  bool value(std::string_view key, const JsonValue& value) override;
+  void set(const std::optional<std::string_view>& name, const JsonValue& value);
+
+  std::optional<std::uint64_t> layout_id_;
+  Relation relation_;
+  std::vector<ColumnValue> values_;
+  std::vector<std::size_t> sources_;      ///< Ascending, so an object comes before those inside it.
+  std::vector<JsonScratch> scratch_;      ///< By column.
+  const OutboxLayout* layout_ = nullptr;  ///< During read().
+  std::size_t source_ = 0;                ///< The same.
+};
+
+}  // namespace outrider
