@@ -50,7 +50,7 @@ find_package(fmt REQUIRED)
 find_package(CLI11 REQUIRED)
 
 include(cmake/modules.cmake)
-foreach(folder base decode route debezium relay loop aws config control observe postgres sinks/kafka
+foreach(folder base decode route debezium relay loop aws registry config control observe postgres sinks/kafka
                sinks/stdout pipeline metrics admin daemon commands cli verify demo app)
   add_subdirectory(src/${folder})
 endforeach()

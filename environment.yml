@@ -20,6 +20,7 @@ dependencies:
   - cli11=2.7
   - cpp-expected=1.3
   - fmt=12.1
+  - libcurl=8
   - libmicrohttpd=1.0
   - libpq=18
   - librdkafka=2.14

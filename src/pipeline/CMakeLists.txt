@@ -1,3 +1,3 @@
 outrider_module(pipeline outrider_aws outrider_base outrider_config outrider_debezium outrider_decode
                 outrider_kafka outrider_loop outrider_observe outrider_postgres outrider_relay
-                outrider_route outrider_stdout)
+                outrider_registry outrider_route outrider_stdout)

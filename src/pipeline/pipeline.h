@@ -21,6 +21,7 @@
 #include "outrider/route/record_mapper.h"
 #include "pipeline/letter_desk.h"
 #include "pipeline/pipeline_meter.h"
+#include "pipeline/registry_setup.h"
 #include "pipeline/relay_log.h"
 #include "pipeline/republish.h"
 #include "pipeline/stall_watch.h"
@@ -35,7 +36,8 @@
 namespace outrider {
 
 /// From rows to records, by the router that the configuration names; `now` is the start's time.
-Result<std::unique_ptr<RecordMapper>> make_mapper(const PipelineConfig& config, WallTime now);
+Result<std::unique_ptr<RecordMapper>> make_mapper(const PipelineConfig& config, WallTime now,
+                                                  SchemaIds& ids = no_schema_ids());
 
 /// What the Kafka side needs of a pipeline's configuration, secrets resolved.
 Result<ProducerSettings> producer_settings(const PipelineConfig& config);
@@ -188,6 +190,7 @@ class Pipeline {
   std::unique_ptr<EventSink> sink_;
   KafkaProducerSink* kafka_ = nullptr;  ///< `sink_`, if it is one.
   NoCheckpoints no_checkpoints_;
+  std::unique_ptr<SchemaRegistry> registry_;
   std::unique_ptr<RecordMapper> mapper_;
   std::unique_ptr<DeadLetterTable> letters_;
   std::unique_ptr<LetterDesk> desk_;

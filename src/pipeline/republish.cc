@@ -106,6 +106,7 @@ struct Republish::Parts {
   RelayLog observer;
   std::unique_ptr<TableSource> source;
   std::unique_ptr<KafkaProducerSink> sink;
+  std::unique_ptr<SchemaRegistry> registry;
   std::unique_ptr<RecordMapper> mapper;
   PassedOver passed_over;
   std::unique_ptr<Relay> relay;
@@ -131,7 +132,8 @@ Result<std::unique_ptr<Republish>> Republish::create(EventLoop& loop, Log& log, 
           [config, order](const PagedTable& table) { return conditions_of(table, config, order); }),
       observer.source_notes());
   if (!order.dry_run) {
-    OUTRIDER_TRY(parts->mapper, make_mapper(given, clock.now().wall));
+    parts->registry = make_schema_registry(given, false);
+    OUTRIDER_TRY(parts->mapper, make_mapper(given, clock.now().wall, *parts->registry));
     OUTRIDER_TRY(parts->sink, KafkaProducerSink::create(
                                   loop, [&own = parts->config] { return producer_settings(own); },
                                   observer.kafka_notes()));
@@ -158,6 +160,7 @@ void Republish::turn(Now now) {
   paused ? parts.relay->pause() : parts.relay->resume();
   parts.source->flushed(parts.relay->tracker().flushed_lsn());
   parts.relay->note_work(thread_time());
+  parts.registry->drive(now.mono);
   parts.relay->turn(now);
   if (parts.source->at_end() && parts.relay->tracker().idle() && !parts.relay->stopping()) {
     parts.relay->request_stop(now);
@@ -189,7 +192,9 @@ RepublishProgress Republish::progress() const {
 }
 
 std::optional<MonoTime> Republish::deadline() const {
-  return parts_->only_count ? parts_->source->deadline() : parts_->relay->deadline(parts_->now);
+  return parts_->only_count ? parts_->source->deadline()
+                            : earliest(parts_->relay->deadline(parts_->now),
+                                       parts_->registry->deadline());
 }
 
 }  // namespace outrider

@@ -162,7 +162,8 @@ void DeadLetterRetry::prepare(DeadLetterReader& place, Now now) {
   sent_ = false;
   if (auto built = build(letters_.front()); !built) {
     const Error error = built.error();
-    finish_letter(place, &error, now);
+    error.kind == ErrorKind::transient ? await_mapper(error, now)
+                                       : finish_letter(place, &error, now);
   } else if (topics_away_.contains(record_->topic)) {
     // Were it back by now, this one would overtake.
     left_one_ = true;
@@ -170,9 +171,21 @@ void DeadLetterRetry::prepare(DeadLetterReader& place, Now now) {
   }
 }
 
+/// While a request is under way, the letter is prepared again in each turn. One that has failed
+/// ends the run, so that no letter overtakes this one and no attempt is burnt.
+void DeadLetterRetry::await_mapper(const Error& error, Now now) {
+  if (error.code.empty()) {
+    return;
+  }
+  progress_.error = error;
+  letters_.clear();
+  waiting_.clear();
+  end_job(now);
+}
+
 /// Copies the record into the letter: rows use the mapper's memory again before it is sent.
 Result<> DeadLetterRetry::map_raw_row(StoredLetter& letter) {
-  OUTRIDER_TRY(const std::unique_ptr<RawRow> raw, RawRow::decode(std::move(letter.raw_row)));
+  OUTRIDER_TRY(const std::unique_ptr<RawRow> raw, RawRow::decode(letter.raw_row));
   const RowContext context{0, letter.row.commit_lsn, letter.commit_time, letter.row.index};
   const std::optional<LogicalMessage>& message = raw->message();
   MappedRow mapped;

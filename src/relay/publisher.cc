@@ -77,6 +77,10 @@ Result<bool> Publisher::publish(const OutgoingRow& row, Now now) {
     ++counters_.known_rows;
     return true;
   }
+  if (row.fault != nullptr && row.fault->kind == ErrorKind::transient) {
+    // The mapper waits for an answer, whose arrival brings a turn.
+    return row.fault->message.empty() ? false : hold(now.mono, describe(*row.fault));
+  }
   if (policy_.follows_parked(row.mapped.event.aggregate_id, row.place)) {
     const Error follows{ErrorKind::poison, "an earlier event of the key is parked", {}, {}};
     return dead_letter(row, DeadLetterReason::key_parked, follows, now);

@@ -26,6 +26,9 @@ class Comparison {
 
   Comparison(const std::string& spill_directory, Progress progress);
 
+  /// Before the first row.
+  void ignore_schema_ids() { fingerprinter_.ignore_schema_ids(); }
+
   /// `expected` is null for a row that the mapper refuses. All rows go before the first record.
   Result<> add_row(const Row& row, const KafkaRecord* expected);
   Result<> add_record(const KafkaRecord& record, RecordPlace place);

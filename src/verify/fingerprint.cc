@@ -4,6 +4,8 @@
 #include <optional>
 #include <string_view>
 
+#include "outrider/route/schema_ids.h"
+
 namespace outrider::verify {
 namespace {
 
@@ -46,7 +48,9 @@ Fingerprint Fingerprinter::of_row(const KafkaRecord& expected) {
 Fingerprint Fingerprinter::of_record(const KafkaRecord& record) const {
   Fingerprint print;
   print.key = hash_of(record.key);
-  print.value = hash_of(record.value);
+  const bool skips_id = ignores_ids_ && record.value && record.value->size() >= kFrameBytes &&
+                        record.value->front() == '\0';
+  print.value = hash_of(skips_id ? record.value->substr(kFrameBytes) : record.value);
   std::optional<std::string_view> id;
   for (const RecordHeader& header : record.headers) {
     // A JSON converter spells a null id out.

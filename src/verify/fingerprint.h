@@ -30,7 +30,11 @@ class Fingerprinter {
   Fingerprint of_row(const KafkaRecord& expected);
   Fingerprint of_record(const KafkaRecord& record) const;
 
+  /// Framed values are compared from behind their schema's id.
+  void ignore_schema_ids() { ignores_ids_ = true; }
+
  private:
+  bool ignores_ids_ = false;
   std::set<std::string, std::less<>> compared_headers_;
 };
 

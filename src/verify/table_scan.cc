@@ -55,7 +55,12 @@ class TableScan {
   Result<ScannedTables> run() {
     PipelineConfig mapping = config_;
     mapping.route.topics_max = std::max(mapping.route.topics_max, kScannedTopicsMax);
-    OUTRIDER_TRY(mapper_, make_mapper(mapping, activity_.now().wall));
+    OUTRIDER_TRY(mapper_, make_mapper(mapping, activity_.now().wall, *registry_));
+    // What was the latest version when a row was sent is not known.
+    const SchemaRegistryConfig& schemas = config_.schema_registry;
+    if (schemas.framing != Framing::none && schemas.version == "latest") {
+      comparison_.ignore_schema_ids();
+    }
     OUTRIDER_TRY(const std::vector<QualifiedName> names, parse_table_names(config_.outbox.tables));
     OUTRIDER_TRY(QueryResult rows, database_.query(paged_tables_sql(names)));
     OUTRIDER_TRY(result_.tables, take_paged_tables(rows, names));
@@ -96,7 +101,27 @@ class TableScan {
     plan.selected = table;
     plan.selected.columns.push_back({polls(config_) ? "processed_at" : "xmin"});
     OUTRIDER_TRY(plan_time_range(plan));
+    OUTRIDER_TRY(plan_row_filter(plan));
     return plan;
+  }
+
+  /// Rows that the publication hides on purpose are not missing. Before 15 the view has no filter.
+  Result<> plan_row_filter(Plan& plan) {
+    const SourceConfig& source = config_.source;
+    if (!source.allow_row_filter || polls(config_)) return {};
+    OUTRIDER_TRY(
+        const QueryResult rows,
+        database_.query(
+            "SELECT pg_catalog.to_jsonb(t) ->> 'rowfilter' AS filter FROM "
+            "pg_catalog.pg_publication_tables t, pg_catalog.pg_replication_slots s WHERE "
+            "s.plugin = 'pgoutput' AND s.slot_name = " +
+            quote_literal(source.slot) + " AND t.pubname = " + quote_literal(source.publication) +
+            " AND t.schemaname = " + quote_literal(plan.relation.name.schema) +
+            " AND t.tablename = " + quote_literal(plan.relation.name.table)));
+    if (!rows.rows.empty() && rows.value(0, "filter")) {
+      plan.conditions.push_back(rows.text(0, "filter"));
+    }
+    return {};
   }
 
   Result<> plan_time_range(Plan& plan) const {
@@ -150,7 +175,13 @@ class TableScan {
     Insert insert;
     insert.relation = &plan.relation;
     insert.values = std::span(values_).first(plan.relation.columns.size());
-    const Result<MapOutcome> outcome = mapper_->map(insert, RowContext{}, mapped_);
+    Result<MapOutcome> outcome = mapper_->map(insert, RowContext{}, mapped_);
+    while (!outcome && outcome.error().kind == ErrorKind::transient) {
+      if (!outcome.error().code.empty()) return fail(std::move(outcome).error());
+      OUTRIDER_TRY(activity_.wait(registry_->deadline()));
+      registry_->drive(activity_.now().mono);
+      outcome = mapper_->map(insert, RowContext{}, mapped_);
+    }
     if (outcome && *outcome != MapOutcome::event) {
       ++result_.skipped;
       return {};
@@ -193,6 +224,7 @@ class TableScan {
   Activity& activity_;
   Comparison& comparison_;
   const bool default_partitioner_;
+  const std::unique_ptr<SchemaRegistry> registry_ = make_schema_registry(config_, true);
   std::unique_ptr<RecordMapper> mapper_;
   std::map<std::string_view, std::uint32_t> topic_numbers_;  ///< The mapper owns the names.
   ScannedTables result_;

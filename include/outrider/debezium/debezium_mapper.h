@@ -4,7 +4,8 @@
 // the connector's columns, the outbox event router, Kafka Connect's converters. All settings are
 // Debezium's own, from DebeziumConfig; the tables and message prefixes are OutboxConfig's. Where
 // Debezium would take its own clock, the transaction's commit time stands. Thread: loop. Errors:
-// make: `configuration`; map: `poison` where Debezium's task would end.
+// make: `configuration`; map: `poison` where Debezium's task would end, and those of
+// route/schema_ids.h.
 #pragma once
 
 #include <memory>
@@ -14,14 +15,18 @@
 #include "outrider/base/result.h"
 #include "outrider/config/config.h"
 #include "outrider/route/record_mapper.h"
+#include "outrider/route/schema_ids.h"
 
 namespace outrider {
 
-/// `run_id` goes into the header __debezium.context.runId.
+/// `run_id` goes into the header __debezium.context.runId. `ids` outlives the mapper.
 Result<std::unique_ptr<RecordMapper>> make_debezium_mapper(const OutboxConfig& outbox,
                                                            const RouteConfig& route,
                                                            const DebeziumConfig& debezium,
-                                                           std::string run_id);
+                                                           std::string run_id,
+                                                           SchemaIds& ids = no_schema_ids());
+
+bool needs_schema_registry(const DebeziumConfig& debezium);
 
 /// Another one at each call: a version-7 UUID, as Debezium makes one for each start of its task.
 std::string make_run_id(WallTime now);

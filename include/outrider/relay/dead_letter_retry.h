@@ -101,6 +101,7 @@ class DeadLetterRetry {
 
   void take_batch(std::vector<StoredLetter> letters);
   void prepare(DeadLetterReader& place, Now now);
+  void await_mapper(const Error& error, Now now);
   Result<> build(StoredLetter& letter);
   Result<> map_raw_row(StoredLetter& letter);
   void finish_letter(DeadLetterReader& place, const Error* error, Now now);

@@ -7,7 +7,7 @@
 // address for the same name, as long as the mapper lives, so a sink may keep its topic handles by
 // that address; there are at most RouteConfig::topics_max. Thread: loop. Pure: no I/O, no clock.
 // Errors: `poison` for a row that cannot be routed, with a reason an operator understands and never
-// any payload text.
+// any payload text; `transient` for one that waits for a schema's id (schema_ids.h).
 #pragma once
 
 #include <cstdint>

@@ -4,6 +4,7 @@
 #include <unordered_map>
 #include <utility>
 
+#include "debezium/connect/avro_converter.h"
 #include "debezium/connect/connect_json.h"
 #include "debezium/connect/connect_text.h"
 #include "debezium/property_word.h"
@@ -88,6 +89,10 @@ class BinaryDataConverter : public Converter {
  public:
   explicit BinaryDataConverter(std::unique_ptr<Converter> delegate)
       : delegate_(std::move(delegate)) {}
+
+  void set_topic(std::string_view topic) override {
+    if (delegate_ != nullptr) delegate_->set_topic(topic);
+  }
 
   Result<Bytes> convert(const ConnectSchemaPtr& schema, const ConnectValue& value) override {
     if (schema == nullptr || schema->type == ConnectType::bytes) {
@@ -193,16 +198,17 @@ Result<std::unique_ptr<Converter>> make_json(const DebeziumProperties& propertie
   return std::unique_ptr<Converter>(std::make_unique<JsonConverter>(schemas, format));
 }
 
-enum class ConverterKind : std::uint8_t { string, json, bytes, binary, simple, none };
+enum class ConverterKind : std::uint8_t { string, json, bytes, binary, simple, avro, none };
 
 /// By its class; Kafka Connect also knows it by the last part, with or without "Converter".
 ConverterKind kind_of_converter(std::string_view name) {
-  static constexpr std::array<std::pair<std::string_view, ConverterKind>, 5> kClasses = {{
+  static constexpr std::array<std::pair<std::string_view, ConverterKind>, 6> kClasses = {{
       {"org.apache.kafka.connect.storage.StringConverter", ConverterKind::string},
       {"org.apache.kafka.connect.json.JsonConverter", ConverterKind::json},
       {"org.apache.kafka.connect.converters.ByteArrayConverter", ConverterKind::bytes},
       {"io.debezium.converters.BinaryDataConverter", ConverterKind::binary},
       {"org.apache.kafka.connect.storage.SimpleHeaderConverter", ConverterKind::simple},
+      {kAvroConverter, ConverterKind::avro},
   }};
   constexpr std::string_view kSuffix = "Converter";
   for (const auto& [full, kind] : kClasses) {
@@ -215,6 +221,13 @@ ConverterKind kind_of_converter(std::string_view name) {
 
 }  // namespace
 
+bool converts_to_avro(const DebeziumProperties& properties, const std::string& prefix) {
+  const ConverterKind kind = kind_of_converter(find_property(properties, prefix).value_or(""));
+  return kind == ConverterKind::avro ||
+         (kind == ConverterKind::binary &&
+          converts_to_avro(properties, prefix + ".delegate.converter.type"));
+}
+
 Result<bool> read_switch(const DebeziumProperties& properties, const std::string& key, bool spare) {
   const auto found = properties.find(key);
   if (found == properties.end()) return spare;
@@ -226,12 +239,16 @@ Result<bool> read_switch(const DebeziumProperties& properties, const std::string
 }
 
 Result<std::unique_ptr<Converter>> Converter::create(const DebeziumProperties& properties,
-                                                     const std::string& prefix, Role role) {
+                                                     const std::string& prefix, Role role,
+                                                     SchemaIds& ids) {
   const auto found = properties.find(prefix);
   const ConverterKind spare = role == Role::header ? ConverterKind::simple : ConverterKind::json;
   const ConverterKind kind = found == properties.end() ? spare : kind_of_converter(found->second);
   std::unique_ptr<Converter> made;
   if (kind == ConverterKind::json) return make_json(properties, prefix);
+  if (kind == ConverterKind::avro && role != Role::header) {
+    return make_avro_converter(properties, prefix, role == Role::key, ids);
+  }
   if (kind == ConverterKind::string) {
     made = std::make_unique<StringConverter>();
   } else if (kind == ConverterKind::bytes) {
@@ -243,14 +260,15 @@ Result<std::unique_ptr<Converter>> Converter::create(const DebeziumProperties& p
     std::unique_ptr<Converter> delegate;
     // A header's converter is never told its delegate.
     if (role != Role::header && properties.count(delegate_key) != 0) {
-      OUTRIDER_TRY(delegate, create(properties, delegate_key, role));
+      OUTRIDER_TRY(delegate, create(properties, delegate_key, role, ids));
     }
     made = std::make_unique<BinaryDataConverter>(std::move(delegate));
   } else {
     return fail(ErrorKind::configuration,
                 "Debezium property " + prefix + " names the converter \"" + found->second +
                     "\", which is not known here",
-                "use StringConverter, JsonConverter, ByteArrayConverter or BinaryDataConverter");
+                "use StringConverter, JsonConverter, ByteArrayConverter or BinaryDataConverter, "
+                "or Confluent's AvroConverter for keys and values");
   }
   return made;
 }

@@ -15,6 +15,7 @@
 
 #include "outrider/base/result.h"
 #include "outrider/debezium/connect_data.h"
+#include "outrider/route/schema_ids.h"
 
 namespace outrider {
 
@@ -29,9 +30,13 @@ class Converter {
   /// `prefix` is the key that names the converter: "key.converter" and the like. Without that key
   /// it is what a worker of Kafka Connect has in its files: JsonConverter, SimpleHeaderConverter.
   static Result<std::unique_ptr<Converter>> create(const DebeziumProperties& properties,
-                                                   const std::string& prefix, Role role);
+                                                   const std::string& prefix, Role role,
+                                                   SchemaIds& ids = no_schema_ids());
 
   virtual ~Converter() = default;
+
+  /// Of the record that is converted next; the view has to last until then.
+  virtual void set_topic(std::string_view /*topic*/) {}
 
   /// Nothing is a null of Kafka. The view is of `value` or of own memory, until the next call.
   virtual Result<std::optional<std::string_view>> convert(const ConnectSchemaPtr& schema,
@@ -47,6 +52,9 @@ class Converter {
   /// The last bytes are no longer needed: frees them if they are large.
   virtual void release() {}
 };
+
+/// Whether the converter that `prefix` names, or its delegate, is AvroConverter.
+bool converts_to_avro(const DebeziumProperties& properties, const std::string& prefix);
 
 /// "true" or "false" in any case, blanks round them allowed; `spare` if the key is not there.
 Result<bool> read_switch(const DebeziumProperties& properties, const std::string& key, bool spare);

@@ -2,6 +2,8 @@
 
 #include <algorithm>
 
+#include "debezium/import/keys_avro.h"
+
 namespace outrider {
 
 std::span<const KeySection> key_sections() {
@@ -12,6 +14,10 @@ std::span<const KeySection> key_sections() {
       {"Tables and columns", "", "", table_keys()},
       {"Records", "What stands in debezium.properties has Debezium's own meaning.", "",
        record_keys()},
+      {"AvroConverter",
+       "Where a converter is Confluent's ([Schema registry](SCHEMA_REGISTRY.md)); the same behind "
+       "`key.converter.` and a `delegate.converter.type.`.",
+       "value.converter.", avro_keys()},
       {"Outbox Event Router",
        "The router is found by its class; `outbox` stands for whatever the file calls it.",
        "transforms.outbox.", router_keys()},

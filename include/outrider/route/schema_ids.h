@@ -1,0 +1,62 @@
+// SchemaIds: how a mapper learns the id that a schema registry has for a schema.
+//
+// The answer comes from memory and never blocks; a mapper passes an error on as its own. `poison`:
+// the registry refuses the schema. `transient`: the row has to wait and be mapped again. Such an
+// error has a code only if a request has failed, and a message only if people should know.
+// Thread: loop.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <string>
+#include <string_view>
+
+#include "outrider/base/result.h"
+
+namespace outrider {
+
+struct SchemaQuestion {
+  enum class Kind : std::uint8_t { register_schema, look_up, version };
+
+  Kind kind = Kind::look_up;
+  std::string_view subject;
+  std::string_view text;       ///< An Avro schema; for Kind::version a number or "latest".
+  bool normalize = false;      ///< The registry is to normalise the schema first.
+  std::string_view type = {};  ///< Kind::version: AVRO, PROTOBUF or JSON, as it has to be.
+};
+
+class SchemaIds {
+ public:
+  virtual ~SchemaIds() = default;
+
+  virtual Result<std::uint32_t> id_of(const SchemaQuestion& question) = 0;
+};
+
+/// For a mapper that is only checked, or has no use for a registry.
+inline SchemaIds& no_schema_ids() {
+  struct None final : SchemaIds {
+    Result<std::uint32_t> id_of(const SchemaQuestion& /*question*/) override {
+      return fail(ErrorKind::poison, "there is no schema registry", "set schema_registry.url");
+    }
+  };
+  static None none;
+  return none;
+}
+
+/// Confluent's wire format begins with a zero byte and the schema's id, big endian.
+inline constexpr std::size_t kFrameBytes = 5;
+
+inline std::string frame_of(std::uint32_t id) {
+  return {'\0', static_cast<char>(id >> 24U), static_cast<char>(id >> 16U),
+          static_cast<char>(id >> 8U), static_cast<char>(id)};
+}
+
+/// The variable-length integer of Avro, and of the message indexes in a Protobuf frame.
+inline void put_zigzag(std::int64_t number, std::string& out) {
+  const auto doubled = static_cast<std::uint64_t>(number) << 1U;
+  std::uint64_t rest = number < 0 ? ~doubled : doubled;
+  for (; rest >= 0x80U; rest >>= 7U) out += static_cast<char>(rest | 0x80U);
+  out += static_cast<char>(rest);
+}
+
+}  // namespace outrider

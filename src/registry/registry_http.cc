@@ -1,0 +1,159 @@
+#include "registry/registry_http.h"
+
+#include <algorithm>
+#include <array>
+#include <memory>
+#include <string_view>
+#include <utility>
+#include <vector>
+
+#include <curl/curl.h>
+
+#include "outrider/base/ca_certificates.h"
+#include "outrider/base/text.h"
+
+namespace outrider {
+namespace {
+
+bool has_control_character(std::string_view text) {
+  return std::ranges::any_of(text, [](char c) { return static_cast<unsigned char>(c) < ' '; });
+}
+
+Result<std::vector<std::string>> server_urls(std::string_view list) {
+  std::vector<std::string> urls;
+  for (const std::string_view part : split_at(list, ',')) {
+    std::string url(trim(part, " \t\r\n"));
+    while (url.ends_with('/')) url.pop_back();
+    const std::string lower = to_lower(url);
+    if ((!lower.starts_with("http://") && !lower.starts_with("https://")) ||
+        url.find_first_of(" ?#") != std::string::npos || has_control_character(url)) {
+      return fail(ErrorKind::configuration, "schema_registry.url is no list of HTTP addresses",
+                  "write https://host:port, several with commas");
+    }
+    urls.push_back(std::move(url));
+  }
+  return urls;
+}
+
+std::string without_credentials(const std::string& url) {
+  const std::size_t at = url.rfind('@');
+  return at == std::string::npos ? url : url.substr(0, url.find("//") + 2) + url.substr(at + 1);
+}
+
+Result<std::vector<std::string>> header_lines(const RegistryAccess& access) {
+  std::vector<std::string> lines = {"Content-Type: application/vnd.schemaregistry.v1+json",
+                                    "Expect:"};
+  std::map<std::string, std::string> headers = access.headers;
+  if (!access.token.empty()) headers["Authorization"] = "Bearer " + access.token;
+  for (const auto& [name, value] : headers) {
+    if (name.empty() || !is_alnum_or(name, "-_.") || has_control_character(value)) {
+      return fail(ErrorKind::configuration,
+                  "schema_registry.token or an entry of schema_registry.headers is no HTTP header",
+                  "use letters, digits and - in a name, and one line as a value");
+    }
+    lines.push_back(name + ": " + value);
+  }
+  return lines;
+}
+
+std::size_t take_bytes(char* bytes, std::size_t /*one*/, std::size_t size, void* to) {
+  auto& body = *static_cast<std::string*>(to);
+  if (body.size() + size > kRegistryReplyBytesMax) return 0;
+  body.append(bytes, size);
+  return size;
+}
+
+bool is_tls_failure(CURLcode code) {
+  return code == CURLE_SSL_CONNECT_ERROR || code == CURLE_PEER_FAILED_VERIFICATION ||
+         code == CURLE_SSL_CERTPROBLEM || code == CURLE_SSL_CACERT_BADFILE;
+}
+
+const char* or_null(const std::string& text) { return text.empty() ? nullptr : text.c_str(); }
+
+struct CurlTransport {
+  RegistryAccess access;
+  std::vector<std::string> urls;
+  std::vector<std::string> headers;
+  CaCertificates authorities;
+
+  RegistryReply operator()(const RegistryRequest& request) const {
+    RegistryReply reply;
+    for (std::size_t tried = 0; tried < urls.size(); ++tried) {
+      const std::size_t server = (request.server + tried) % urls.size();
+      reply = send(urls[server] + request.path, request.body);
+      reply.server = server;
+      reply.url = without_credentials(urls[server]);
+      if (reply.status != 0 && reply.status < 500) return reply;
+    }
+    reply.server = request.server;  // The same order next time, and so the same message.
+    return reply;
+  }
+
+  void set_security(CURL* curl) const {
+    curl_easy_setopt(curl, CURLOPT_PROTOCOLS_STR, "http,https");
+    curl_easy_setopt(curl, CURLOPT_PROXY, "");
+    curl_easy_setopt(curl, CURLOPT_CAINFO, or_null(authorities.file));
+    curl_easy_setopt(curl, CURLOPT_CAPATH, or_null(authorities.directory));
+    curl_easy_setopt(curl, CURLOPT_SSLCERT, or_null(access.certificate_file));
+    curl_easy_setopt(curl, CURLOPT_SSLKEY, or_null(access.key_file));
+    // Also an empty one: OpenSSL would ask at the terminal.
+    curl_easy_setopt(curl, CURLOPT_KEYPASSWD, access.key_password.c_str());
+    if (!access.user_info.empty()) {
+      curl_easy_setopt(curl, CURLOPT_USERPWD, access.user_info.c_str());
+    }
+  }
+
+  RegistryReply send(const std::string& url, const std::string& body) const {
+    RegistryReply reply;
+    std::array<char, CURL_ERROR_SIZE> details{};
+    std::unique_ptr<curl_slist, decltype(&curl_slist_free_all)> lines(nullptr, curl_slist_free_all);
+    for (const std::string& line : headers) {
+      lines.reset(curl_slist_append(lines.release(), line.c_str()));
+    }
+    const std::unique_ptr<CURL, decltype(&curl_easy_cleanup)> handle(curl_easy_init(),
+                                                                     curl_easy_cleanup);
+    CURL* const curl = handle.get();
+    if (curl == nullptr) return {.body = curl_easy_strerror(CURLE_FAILED_INIT)};
+    set_security(curl);
+    curl_easy_setopt(curl, CURLOPT_URL, url.c_str());
+    curl_easy_setopt(curl, CURLOPT_HTTPHEADER, lines.get());
+    curl_easy_setopt(curl, CURLOPT_USERAGENT, "outrider");
+    curl_easy_setopt(curl, CURLOPT_NOSIGNAL, 1L);
+    curl_easy_setopt(curl, CURLOPT_TIMEOUT_MS, static_cast<long>(access.timeout_ms));
+    curl_easy_setopt(curl, CURLOPT_ERRORBUFFER, details.data());
+    curl_easy_setopt(curl, CURLOPT_WRITEFUNCTION, take_bytes);
+    curl_easy_setopt(curl, CURLOPT_WRITEDATA, &reply.body);
+    if (!body.empty()) curl_easy_setopt(curl, CURLOPT_POSTFIELDS, body.c_str());
+    const CURLcode code = curl_easy_perform(curl);
+    if (code == CURLE_OK) {
+      curl_easy_getinfo(curl, CURLINFO_RESPONSE_CODE, &reply.status);
+      return reply;
+    }
+    // Other details hold timings, and the log could not tell that a message repeats.
+    reply.tls_failed = is_tls_failure(code);
+    reply.body = reply.tls_failed ? details.data() : curl_easy_strerror(code);
+    if (code == CURLE_WRITE_ERROR) reply.body = "its reply is too large";
+    return reply;
+  }
+};
+
+}  // namespace
+
+Result<RegistryTransport> make_registry_transport(RegistryAccess access) {
+  static const CURLcode started = curl_global_init(CURL_GLOBAL_DEFAULT);
+  if (started != CURLE_OK) {
+    return fail(ErrorKind::configuration,
+                std::string("libcurl does not start: ") + curl_easy_strerror(started),
+                "check the installation and OpenSSL's configuration");
+  }
+  CurlTransport transport;
+  OUTRIDER_TRY(transport.urls, server_urls(access.urls));
+  OUTRIDER_TRY(transport.headers, header_lines(access));
+  // The packages' libcurl knows no place for them.
+  transport.authorities =
+      access.ca_file.empty() ? default_ca_certificates() : CaCertificates{access.ca_file, {}};
+  transport.access = std::move(access);
+  return RegistryTransport(std::move(transport));
+}
+
+}  // namespace outrider

@@ -1,0 +1,114 @@
+#include "registry/registry_protocol.h"
+
+#include <algorithm>
+#include <limits>
+#include <optional>
+
+#include "outrider/base/json.h"
+#include "outrider/base/text.h"
+
+namespace outrider {
+namespace {
+
+constexpr std::size_t kReasonBytesMax = 300;
+
+std::string path_segment(std::string_view text) {
+  std::string out;
+  for (const char c : text) {
+    const auto byte = static_cast<unsigned char>(c);
+    if (is_alnum(c) || c == '-' || c == '_' || c == '.') {
+      out += c;
+    } else {
+      out += {'%', "0123456789ABCDEF"[byte >> 4U], "0123456789ABCDEF"[byte & 15U]};
+    }
+  }
+  return out;
+}
+
+std::string printable(std::string_view text) {
+  std::string out(text.substr(0, kReasonBytesMax));
+  std::replace_if(
+      out.begin(), out.end(), [](char c) { return c < ' ' || c > '~'; }, ' ');
+  return out;
+}
+
+tl::unexpected<Error> no_reply(const RegistryReply& reply, const std::string& registry) {
+  if (reply.tls_failed) {
+    return fail(ErrorKind::transient, "no TLS with " + registry + ": " + printable(reply.body),
+                "check schema_registry.ca_file, certificate_file and key_file", "REGISTRY_TLS");
+  }
+  return fail(ErrorKind::transient, registry + " cannot be reached: " + printable(reply.body),
+              "rows wait until it is back; check schema_registry.url", "REGISTRY_UNAVAILABLE");
+}
+
+/// Only the registry's own form of an error blames the schema: a proxy's 404 or 409 must not make
+/// rows dead letters.
+tl::unexpected<Error> refusal_of(const RegistryReply& reply, const JsonDom& body,
+                                 const std::string& registry, const std::string& subject) {
+  const std::uint64_t code = body["error_code"].as_uint64().value_or(0);
+  const std::string answer =
+      "HTTP " + std::to_string(reply.status) + (code == 0 ? "" : ", error " + std::to_string(code));
+  if (reply.status == 401 || reply.status == 403) {
+    return fail(ErrorKind::transient, registry + " denies access to " + subject + ": " + answer,
+                "check schema_registry.user_info or token, and the rights to the subject",
+                "REGISTRY_NOT_AUTHORISED");
+  }
+  if (reply.status == 404 && code >= 40401 && code <= 40403) {
+    return fail(ErrorKind::poison, registry + " has no such schema in " + subject + ": " + answer,
+                "register the schema, or correct the subject or version", kSchemaNotRegistered);
+  }
+  if (reply.status == 409 && body.has("message")) {
+    return fail(
+        ErrorKind::poison,
+        "the schema is incompatible with " + subject + ": " + printable(body["message"].text()),
+        "relax the subject's compatibility level, or write events that fit it",
+        "SCHEMA_INCOMPATIBLE");
+  }
+  if (reply.status == 422 && (code == 422 || code == 42201 || code == 42202 || code == 42208)) {
+    return fail(
+        ErrorKind::poison,
+        registry + " finds the schema, version or name of " + subject + " invalid: " + answer,
+        "see the registry's log; names in Avro have only letters, digits and _", "SCHEMA_INVALID");
+  }
+  return fail(ErrorKind::transient, registry + " gives no id for " + subject + ": " + answer,
+              "rows wait until it does; check schema_registry.url and the registry's mode",
+              "REGISTRY_UNAVAILABLE");
+}
+
+}  // namespace
+
+RegistryRequest registry_request(const SchemaQuestion& question) {
+  RegistryRequest request;
+  request.path = "/subjects/" + path_segment(question.subject);
+  if (question.kind == SchemaQuestion::Kind::version) {
+    request.path += "/versions/" + path_segment(question.text);
+    return request;
+  }
+  if (question.kind == SchemaQuestion::Kind::register_schema) request.path += "/versions";
+  if (question.normalize) request.path += "?normalize=true";
+  request.body = "{\"schema\":" + json_quoted(question.text) + "}";
+  return request;
+}
+
+Result<std::uint32_t> read_registry_reply(const RegistryReply& reply, std::string_view subject,
+                                          std::string_view type) {
+  const std::string registry = "schema registry \"" + reply.url + "\"";
+  if (reply.status == 0) return no_reply(reply, registry);
+  const std::string named = "subject " + json_quoted(subject);
+  const JsonDom body = JsonDom::parse(reply.body).value_or(JsonDom());
+  const std::optional<std::uint64_t> id = body["id"].as_uint64();
+  if (reply.status / 100 != 2 || !id || *id > std::numeric_limits<std::int32_t>::max()) {
+    return refusal_of(reply, body, registry, named);
+  }
+  // Confluent's registry leaves the type out for Avro, and Apicurio's for every type.
+  const std::string stated = body["schemaType"].text();
+  if (!type.empty() && !stated.empty() && stated != type) {
+    return fail(
+        ErrorKind::poison,
+        named + " holds a schema of type " + printable(stated) + ", not " + std::string(type),
+        "correct schema_registry.framing or subject", "SCHEMA_MISMATCH");
+  }
+  return static_cast<std::uint32_t>(*id);
+}
+
+}  // namespace outrider

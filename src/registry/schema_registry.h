@@ -1,0 +1,81 @@
+// SchemaRegistry: the ids that a registry has given, and the one request that is under way.
+//
+// A question that it cannot answer starts a request on another thread. One that failed is repeated
+// only while somebody keeps asking, and an id that is known outlasts any outage. Drive it before
+// the mapper in each turn. Thread: loop. Errors: route/schema_ids.h. Limits: a schema has at most
+// kSchemaBytesMax; past kEntriesMax or kCacheBytesMax all answers are forgotten.
+#pragma once
+
+#include <chrono>
+#include <cstddef>
+#include <cstdint>
+#include <functional>
+#include <optional>
+#include <string>
+#include <unordered_map>
+
+#include "outrider/base/clock.h"
+#include "outrider/loop/detached_call.h"
+#include "outrider/route/schema_ids.h"
+#include "registry/registry_http.h"
+
+namespace outrider {
+
+class SchemaRegistry final : public SchemaIds {
+ public:
+  static constexpr std::size_t kSchemaBytesMax = std::size_t{1} << 20U;
+  static constexpr std::size_t kSubjectBytesMax = 1'024;
+  static constexpr std::size_t kEntriesMax = 10'000;
+  static constexpr std::size_t kCacheBytesMax = std::size_t{16} << 20U;
+
+  struct Options {
+    /// Called for each request, so that a rotated secret is picked up.
+    std::function<Result<RegistryTransport>()> connect;
+    /// Nothing is registered: a schema is looked up instead, and has id 0 if it is new.
+    bool read_only = false;
+    /// A schema that is not registered is waited for; else it is the row's fault.
+    bool waits_for_schemas = true;
+    std::chrono::milliseconds latest_ttl{60'000};
+  };
+
+  explicit SchemaRegistry(Options options) : options_(std::move(options)) {}
+
+  Result<std::uint32_t> id_of(const SchemaQuestion& question) override;
+
+  void drive(MonoTime now);
+  std::optional<MonoTime> deadline() const;
+  std::size_t entries() const { return entries_.size(); }
+
+ private:
+  struct Entry {
+    std::optional<std::uint32_t> id;
+    Error fault;
+    unsigned failures = 0;
+    MonoTime ask_at{};
+  };
+  /// What is needed of a question when its reply comes.
+  struct Asked {
+    std::string key;
+    std::string subject;
+    std::string type;
+    bool expires = false;
+    bool may_be_new = false;
+  };
+
+  Entry& entry_of(const std::string& key);
+  void ask(SchemaQuestion question);
+  void settle(Result<std::uint32_t> answer);
+  Error pending(const Entry& entry) const;
+
+  Options options_;
+  std::unordered_map<std::string, Entry> entries_;
+  std::size_t bytes_ = 0;
+  std::string key_;  ///< Of the last question.
+  Asked asked_;
+  std::optional<DetachedCall<RegistryReply>> call_;
+  std::size_t server_ = 0;
+  MonoTime now_{};
+  std::optional<MonoTime> wake_at_;  ///< A row waits for a request that may be repeated then.
+};
+
+}  // namespace outrider
