@@ -28,6 +28,7 @@
 #include "commands/forget_command.h"
 #include "commands/init_command.h"
 #include "commands/sql_command.h"
+#include "commands/take_over/take_over_command.h"
 #include "commands/teardown_command.h"
 #include "daemon/application.h"
 #include "metrics/metrics_docs.h"
@@ -55,6 +56,7 @@ int run_command(ConfigFlags& flags, RunRequest request, const UntilFlags& until)
     (void)report_error(parsed.error());
     return kExitUsage;
   }
+  if (flags.source) flags.source->do_without_dead_letter_table(request.load);
   auto loaded = load_config(request.load);
   if (!loaded) {
     return report_error(loaded.error());
@@ -104,6 +106,7 @@ struct CommandLine {
   ForgetFlags forget;
   CleanupFlags cleanup;
   ChangeOverFlags change_over;
+  TakeOverFlags take_over;
   DoctorFlags doctor;
   verify::Options verify;
   TeardownFlags teardown;
@@ -150,7 +153,8 @@ void add_check_config(CLI::App& app, CommandLine& line) {
       "A variable or file that a secret refers to and that is not there is a warning here, since\n"
       "the machine that checks need not be the one that runs; run stops at it.\n");
   check->callback([&line] {
-    const LoadRequest request = request_of(line.flags);  // Makes the source.
+    LoadRequest request = request_of(line.flags);  // Makes the source.
+    if (line.flags.source && !line.print) line.flags.source->do_without_dead_letter_table(request);
     line.code = check_config_command(request, line.print, line.flags.source.has_value());
     if (line.flags.source && !line.print) {
       line.flags.source->print_keys();
@@ -162,7 +166,7 @@ void add_import(CLI::App& app, CommandLine& line) {
   CLI::App* import = app.add_subcommand(
       "import-debezium", "print the configuration that does what a Debezium connector does");
   ConnectorFlags& flags = line.flags.connector;
-  import->add_option("FILE", flags.path, "the connector's JSON, or Debezium Server's properties")
+  import->add_option("FILE", flags.path, "the connector's file: JSON, properties or YAML")
       ->required()
       ->expected(1);
   add_connector_details(*import, flags);
@@ -220,6 +224,7 @@ void add_init(CLI::App& app, CommandLine& line) {
   init->callback([&line] {
     line.flags.connector.tables = line.init.tables;
     line.flags.connector.needs_kafka = false;
+    line.flags.connector.makes_tables = true;
     line.init.bootstrap_servers = line.flags.connector.bootstrap_servers;
     auto done = init_command(request_of(line.flags), line.init);
     line.code = done ? kExitOk : report_error(done.error());
@@ -372,6 +377,47 @@ void add_change_over(CLI::App& app, CommandLine& line) {
   });
 }
 
+void add_take_over(CLI::App& app, CommandLine& line) {
+  CLI::App* take = app.add_subcommand(
+      "take-over", "report what will differ from a connector, and take over its slot without loss");
+  TakeOverFlags& flags = line.take_over;
+  add_config_flags(*take, line.flags);
+  add_connector_flags(*take, line.flags);
+  add_connector_tables(*take, line.flags.connector);
+  take->add_option("--pipeline", flags.pipeline, "which one, if the file has several");
+  take->add_flag("--apply", flags.apply, "do the steps; it says when to stop the connector");
+  take->add_flag("--prepare", flags.prepare, "do them only until the connector may be stopped")
+      ->excludes("--apply");
+  take->add_option("--dsn", flags.dsn,
+                   "a connection that may create the publication (default: the relay's)");
+  take->add_option("--new-slot", flags.new_slot,
+                   "copy the slot to this name, and keep the old one");
+  take->add_option("--ignore-check", flags.ignored_checks,
+                   "go on although this check of doctor fails (may be repeated)");
+  take->add_option("--lock-timeout", flags.lock_timeout_ms)
+      ->description("milliseconds that an attempt to lock the outbox may hold up its writers")
+      ->capture_default_str()
+      ->check(CLI::Range(std::int64_t{1}, std::int64_t{30'000}));
+  take->add_option("--settle", flags.settle_seconds)
+      ->description("seconds that the slot must be free for the connector to count as stopped")
+      ->capture_default_str()
+      ->check(CLI::Range(std::int64_t{0}, std::int64_t{86'400}));
+  take->add_option("--timeout", flags.timeout_seconds)
+      ->description("give up waiting after so many seconds, with exit code 69 (0: never)")
+      ->capture_default_str()
+      ->check(CLI::Range(std::int64_t{0}, std::int64_t{604'800}));
+  take->footer(
+      "Begin while the connector runs. Without --apply or --prepare nothing is changed. If it is\n"
+      "interrupted, run it again. See docs/MIGRATING.md.\n");
+  take->callback([&line] {
+    LoadRequest request = request_of(line.flags);  // Makes the source.
+    std::optional<ConnectorSource>& source = line.flags.source;
+    if (source) source->do_without_dead_letter_table(request);
+    auto done = take_over_command(request, source ? &*source : nullptr, line.take_over);
+    line.code = done ? kExitOk : report_error(done.error());
+  });
+}
+
 constexpr char kRunning[] = "A running relay";
 
 CLI::App* add_control(CLI::App& parent, CommandLine& line, const char* name, const char* help,
@@ -509,6 +555,7 @@ void add_commands(CLI::App& app, CommandLine& line) {
   add_run(app, line);
   add_check_config(app, line);
   add_import(app, line);
+  add_take_over(app, line);
   add_init(app, line);
   add_sql(app, line);
   add_doctor(app, line);

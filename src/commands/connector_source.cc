@@ -2,6 +2,7 @@
 
 #include <unistd.h>
 
+#include <algorithm>
 #include <csignal>
 #include <cstddef>
 #include <cstdio>
@@ -12,29 +13,37 @@
 #include "config/options.h"
 #include "config/yaml_json.h"
 #include "outrider/base/exit_code.h"
+#include "outrider/base/json.h"
 #include "outrider/config/secrets.h"
+#include "outrider/debezium/column_values.h"
 #include "outrider/route/outbox_layout.h"
 #include "postgres/client/sql_session.h"
-#include "postgres/client/sql_text.h"
 
 namespace outrider {
 namespace {
 
 constexpr char kName[] = "outrider_import";
 
-/// Every table and whether it has the columns; for a partition a row for each table above it.
-std::string search_statement(const std::vector<std::string>& wanted) {
-  const std::string columns = join(wanted, ", ", quote_literal);
+/// Every table with the names of its columns; for a partition a row for each table above it.
+std::string search_statement() {
   return "SELECT n.nspname, c.relname, an.nspname, a.relname, "
-         "(SELECT count(DISTINCT attname) FROM pg_attribute WHERE attrelid = c.oid AND NOT "
-         "attisdropped AND attname IN (" +
-         columns + ")) = (SELECT count(DISTINCT x) FROM unnest(ARRAY[" + columns +
-         "]) x) FROM pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace "
+         "(SELECT json_agg(attname) FROM pg_attribute WHERE attrelid = c.oid AND attnum > 0 AND "
+         "NOT attisdropped) FROM pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace "
          "LEFT JOIN LATERAL pg_partition_ancestors(c.oid) p(relid) ON p.relid <> c.oid "
          "LEFT JOIN pg_class a ON a.oid = p.relid "
          "LEFT JOIN pg_namespace an ON an.oid = a.relnamespace "
          "WHERE c.relkind IN ('r', 'p') AND c.relpersistence <> 't' "
          "AND n.nspname NOT IN ('pg_catalog', 'information_schema') ORDER BY 1, 2";
+}
+
+bool has_searched_columns(const std::string& names_json, const TableSearch& search) {
+  std::vector<Column> columns;
+  for (const JsonDom& name : JsonDom::parse(names_json).value_or(JsonDom{}).elements()) {
+    columns.push_back({name.text()});
+  }
+  return std::ranges::all_of(search.columns, [&](const std::string& field) {
+    return find_field_column(columns, field, search.names).has_value();
+  });
 }
 
 /// A session takes SIGTERM as its own; where its error is passed over, the signal must not be.
@@ -53,11 +62,11 @@ std::vector<std::string> warnings_of(const ConnectorImport& import) {
 Result<std::vector<FoundTable>> find_tables(const TableSearch& search) {
   OUTRIDER_TRY(const std::string conninfo, resolve_conninfo(search.dsn));
   OUTRIDER_TRY(const auto session, SqlSession::open(conninfo, {.application_name = kName}));
-  OUTRIDER_TRY(const QueryResult rows, session->query(search_statement(search.columns)));
+  OUTRIDER_TRY(const QueryResult rows, session->query(search_statement()));
   std::vector<FoundTable> tables;
   for (const auto& row : rows.rows) {
     const QualifiedName name{row[0].value_or(""), row[1].value_or("")};
-    const bool has_columns = row[4] == "t";
+    const bool has_columns = has_searched_columns(row[4].value_or("[]"), search);
     if (name.schema == "outrider" && !has_columns) continue;
     if (tables.empty() || tables.back().name != name) tables.push_back({name, {}, has_columns});
     if (row[2]) tables.back().ancestors.push_back({*row[2], row[3].value_or("")});

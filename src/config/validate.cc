@@ -142,6 +142,9 @@ class Validator {
     dead_letters(config);
     polling(config);
     cleanup(config);
+    if (config.source.snapshot == SnapshotMode::only && config.outbox.tables.empty()) {
+      problem(at_ + ".source.snapshot", "only has nothing to publish without outbox.tables");
+    }
     if (config.source.snapshot != SnapshotMode::never && !config.delivery.witness) {
       problem(at_ + ".source.snapshot",
               "how far a snapshot has come is kept in delivery.position_topic; set witness: true, "
@@ -217,6 +220,11 @@ class Validator {
   void cleanup(const PipelineConfig& config) {
     if (config.cleanup.retention_ms == 0) {
       return;
+    }
+    if (config.source.mode == SourceMode::wal && config.source.allow_row_filter) {
+      problem(at_ + ".cleanup.retention_ms",
+              "the clean-up would remove rows that the row filter has kept from Kafka; set "
+              "retention_ms: 0, or leave out source.allow_row_filter");
     }
     if (config.outbox.tables.empty()) {
       problem(at_ + ".cleanup.retention_ms",

@@ -18,6 +18,7 @@
 
 #include "outrider/base/result.h"
 #include "outrider/config/config.h"
+#include "outrider/debezium/name_adjustment.h"
 #include "outrider/model/change.h"
 
 namespace outrider {
@@ -44,6 +45,7 @@ struct ImportedKey {
 struct TableSearch {
   SecretText dsn;
   std::vector<std::string> columns;  ///< What a table needs to be an outbox.
+  NameAdjustment names = NameAdjustment::none;  ///< By which a column may get one of these names.
 };
 
 /// A table of the database.

@@ -24,7 +24,7 @@ outrider run --debezium connector.json --bootstrap-servers kafka:9092
 outrider import-debezium connector.json --bootstrap-servers kafka:9092 > outrider.yaml
 ```
 
-`check-config` reports how each key is handled, and warns of everything that will differ. If the
+`check-config` reports how each key is handled, and warns of those whose effect differs. If the
 database answers, it also fails for whatever there would stop `run`; Kafka is not asked.
 `import-debezium` prints an equivalent configuration to keep, with passwords replaced by variables
 such as `${env:DATABASE_PASSWORD}`. `doctor` and `init` also take `--debezium`, and `--set` and
@@ -40,11 +40,12 @@ environment variables work as usual.
 
 The form is recognised by the content. Text is UTF-8, UTF-16 with a byte order mark, or ISO-8859-1.
 
-| Runtime | Forms |
-|---|---|
-| Kafka Connect | JSON or YAML, flat or with `name` and `config`; the answer of `GET /connectors/NAME` or `/connectors?expand=info`; properties |
-| Kubernetes | a `KafkaConnector` among any other resources; a `ConfigMap` that holds JSON or properties |
-| Debezium Server | `application.properties` or YAML; the operator's `DebeziumServer`; `DEBEZIUM_` variables in an env file, a Compose file or a container's `env` |
+- **Kafka Connect:** JSON or YAML, flat or with `name` and `config`; the answer of
+  `GET /connectors/NAME` or `/connectors?expand=info`; properties.
+- **Kubernetes:** a `KafkaConnector` among any other resources; a `ConfigMap` that holds JSON or
+  properties.
+- **Debezium Server:** `application.properties` or YAML; the operator's `DebeziumServer`;
+  `DEBEZIUM_` variables in an env file, a Compose file or a container's `env`.
 
 Of several connectors the one with the Outbox Event Router is taken; two such are refused. A
 `KafkaConnect` in the same file supplies brokers, converters, providers, exactly once and the
@@ -54,7 +55,7 @@ security protocol. Its certificates and login are Kubernetes secrets: add them a
 ## How values are read
 
 - Words count in any case, and blanks round a value do not, except in database passwords and in
-  `route.topic.regex` and `.replacement`. A null is not set.
+  `transforms.outbox.route.topic.regex` and `.replacement`. A null is not set.
 - A limit or interval outside the relay's range becomes the nearest one, with a warning.
 - `value.converter.*` counts only beside `value.converter`; so too for keys and headers.
 - `driver.X` counts as `database.X`, which wins if the file has both.
@@ -67,13 +68,15 @@ security protocol. Its certificates and login are Kubernetes secrets: add them a
 
 Debezium Server's files follow its own rules:
 
-| In the file | Meaning |
-|---|---|
-| `${NAME}`, `${NAME:default}`, `$$` | an environment variable or another key; one `$` |
-| `%prod.KEY` | overrides `KEY`; `QUARKUS_PROFILE` chooses another profile. `DEBEZIUM_` variables in the environment override both |
-| `debezium.format.key`, `.value`, `.header` | the converters, by default `json`; `debezium.source.value.converter` is not read |
-| `debezium.format.X` | an option of all three converters, unless one has its own |
-| `partition` placement, `table.field.event.timestamp` | left out with a warning, since the Server's Kafka sink drops both |
+- `${NAME}` and `${NAME:default}` stand for an environment variable or another key, and `$$` for
+  one `$`.
+- `%prod.KEY` overrides `KEY`; `QUARKUS_PROFILE` chooses another profile. `DEBEZIUM_` variables in
+  the relay's environment override both.
+- `debezium.format.key`, `.value` and `.header` choose the converters, by default `json`;
+  `debezium.source.value.converter` is not read. `debezium.format.X` is an option of all three,
+  unless one has its own.
+- A `partition` placement and `table.field.event.timestamp` are left out with a warning, since the
+  Server's Kafka sink drops both.
 
 ## What becomes of each key
 
@@ -93,9 +96,8 @@ constexpr std::string_view kTransformsText =
     "which the router then takes as events; refused behind it |\n"
     "| `RegexRouter` | after the router | renames its topics; before it, without effect; refused "
     "with a predicate |\n"
-    "| any whose predicate is false for every event, such as a `Filter` for heartbeats | anywhere "
-    "| "
-    "ignored; behind the router the pattern's literal start has to show it |\n"
+    "| any whose predicate is false for every event, such as a `Filter` for heartbeats | "
+    "anywhere | ignored; behind the router the pattern's literal start has to show it |\n"
     "| any other | | refused, with the reason: it would change the router's records |\n\n"
     "A predicate of the router is followed: `TopicNameMatches` chooses the outbox tables, a "
     "negated\n"

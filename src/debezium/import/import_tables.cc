@@ -159,7 +159,9 @@ Result<std::vector<QualifiedName>> import_tables(ImportDraft& draft, const Impor
   Result<std::vector<FoundTable>> all = fail(
       ErrorKind::configuration,
       "which tables the connector captures is said by patterns, and no database was asked", hint);
-  if (request.find_tables) all = request.find_tables({dsn, needed_columns(draft)});
+  const NameAdjustment names =
+      read_name_adjustment(draft.values, kFieldNamesKey).value_or(NameAdjustment::none);
+  if (request.find_tables) all = request.find_tables({dsn, needed_columns(draft), names});
   if (!all && named.empty()) return fail(std::move(all).error());
   // Where the events are messages, a made-up name is a common way to capture no table.
   const bool has_messages = decodes_messages(draft.values);

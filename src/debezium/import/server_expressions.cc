@@ -32,7 +32,7 @@ void ServerExpressions::expand(ConnectorSetting& setting) {
   }
   setting.value = std::move(value);
   if (has_unknown_name_) {
-    setting.warn("has a ${…} that names nothing and is kept as text; Debezium Server needs $${…}");
+    setting.warn("has a ${…} that names nothing and stays as text; Debezium Server needs $${…}");
   }
 }
 

@@ -1,8 +1,8 @@
 // ServerExpressions: ${NAME}, ${NAME:default} and $$ in the values of Debezium Server.
 //
-// A name is an environment variable or another key of the file, as in Quarkus. ${env:…}, ${file:…}
-// and ${dir:…} stay Kafka's references. Refers to its arguments. Pure. Limits: kDepthMax levels,
-// and kWorkMax bytes read for all values together.
+// A name is an environment variable or another key of the file, as in Quarkus. References to env,
+// file and dir stay Kafka's. Refers to its arguments. Pure. Limits: kDepthMax levels, and kWorkMax
+// bytes read for all values together.
 #pragma once
 
 #include <cstddef>

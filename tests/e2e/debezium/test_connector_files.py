@@ -1,10 +1,11 @@
-"""A connector's file in each form, read as Kafka Connect and Debezium Server read it. No servers."""
+"""A connector's file in each form, read as Kafka Connect and Debezium Server read it."""
 
 import json
 import subprocess
 
 import pytest
 import yaml
+
 from support.relay import EXIT_CONFIGURATION, binary, environment
 
 KAFKA = "org.apache.kafka.connect."

@@ -4,6 +4,7 @@ import json
 import subprocess
 
 import pytest
+
 from support.cleanup import wait_until
 from support.relay import EXIT_CONFIGURATION, binary, environment
 
