@@ -122,7 +122,10 @@ BEGIN
         WHEN relkind = 'p' AND NOT pub.pubviaroot THEN 'publish_via_partition_root was off'
         WHEN covered THEN NULL
         WHEN listed IS NULL THEN name || ' was not in the publication'
-        WHEN listed ->> 'prqual' IS NOT NULL THEN name || ' had a row filter' END),
+        WHEN listed ->> 'prqual' IS NOT NULL AND oid <> root THEN name || ' had a row filter' END),
+      -- Apart, since only the relay knows whether this one is meant.
+      'filtered', min(name || ' had a row filter')
+        FILTER (WHERE oid = root AND NOT covered AND listed ->> 'prqual' IS NOT NULL),
       'omitted', (SELECT jsonb_agg(DISTINCT a.attname) FROM member m
                   JOIN pg_attribute a ON a.attrelid = m.oid AND a.attnum > 0 AND NOT a.attisdropped
                   WHERE m.listed ->> 'prattrs' IS NOT NULL
@@ -166,7 +169,8 @@ CREATE OR REPLACE FUNCTION outrider_ddl.gaps(w outrider_ddl.watched, was jsonb, 
 RETURNS jsonb LANGUAGE sql AS $$
   SELECT coalesce(jsonb_agg(jsonb_strip_nulls(to_jsonb(g))), '[]') FROM (
     VALUES ('unlogged', $3 ->> 'unlogged', NULL::pg_lsn, NULL::xid8, NULL::text),
-           ('unpublished', $3 ->> 'unpublished', NULL, NULL, NULL)
+           ('unpublished', $3 ->> 'unpublished', NULL, NULL, NULL),
+           ('filtered', $3 ->> 'filtered', NULL, NULL, NULL)
     UNION ALL
     -- Only the relay knows which columns it uses.
     SELECT 'unpublished', format('the publication left out column %I', c), NULL, NULL, c

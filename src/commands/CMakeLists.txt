@@ -2,7 +2,7 @@ outrider_module(commands outrider_daemon)
 outrider_cold(outrider_commands)
 target_link_libraries(outrider_commands PRIVATE CLI11::CLI11)
 outrider_unity_group(outrider_commands doctor
-                     "/(doctor/[a-z_]+|teardown_command|change_over)\\.cc$")
+                     "/((doctor|take_over)/[a-z_]+|teardown_command|change_over)\\.cc$")
 outrider_unity_group(outrider_commands text "/control_text\\.cc$")
 outrider_unity_group(outrider_commands flags "/command_flags\\.cc$")
 outrider_optimise_group(outrider_commands flags -O0)  # CLI11, as in src/app.

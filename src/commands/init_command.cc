@@ -26,8 +26,6 @@ namespace outrider {
 namespace {
 
 constexpr char kName[] = "outrider_init";
-constexpr char kSlotTakenHint[] =
-    "it belongs to another database of the server: choose another name (--slot)";
 
 /// Who may not do it is mostly the relay's own role, out of the configuration.
 Error with_administrator_hint(Error error, const InitFlags& flags) {
@@ -104,11 +102,8 @@ class StepRunner {
   }
 
   Error explain(Error error, InitPart part) const {
-    if (part == InitPart::slot && error.code == "42710") {
-      error.kind = ErrorKind::configuration;
-      error.hint = kSlotTakenHint;
-    } else if (part == InitPart::slot &&
-               is_plugin_unavailable(error.code, error.message, Plugin::wal2json)) {
+    if (part == InitPart::slot &&
+        is_plugin_unavailable(error.code, error.message, Plugin::wal2json)) {
       error.kind = ErrorKind::configuration;
       error.hint = "install and allow wal2json on the server, or set source.plugin: pgoutput";
     } else if (error.code == "42704" && part == InitPart::grant) {
@@ -257,14 +252,14 @@ Result<Plugin> apply(SqlSession& session, const PipelineConfig& pipeline, InitOp
       OUTRIDER_TRY(check_wal_level(facts));
     }
     if (step.is_there || part != InitPart::slot) continue;
-    if (!facts.slot) {
-      if (!usable) return fail(usable.error());
-    } else if (!facts.slot->database.empty() && facts.slot->database != facts.database) {
+    if (facts.slot) {
       std::printf("%s ... failed\n", step.statement.purpose.c_str());
       return fail(ErrorKind::configuration,
                   "replication slot \"" + pipeline.source.slot + "\" already exists",
-                  kSlotTakenHint);
+                  "it is physical, or belongs to another database of the server: choose another "
+                  "name (--slot)");
     }
+    if (!usable) return fail(usable.error());
   }
   StepRunner runner(session, facts, flags, steps.size());
   std::size_t index = 0;
@@ -385,6 +380,13 @@ Result<std::string> prepare(const InitTarget& target, InitOptions options, const
       OUTRIDER_TRY(print_script(pipeline, options));
     }
     return std::string();
+  }
+  if (pipeline.source.mode == SourceMode::wal) {
+    OUTRIDER_TRY(check_no_take_over(facts, pipeline.source));
+  }
+  if (facts.slot && facts.slot->database == facts.database && has_foreign_plugin(*facts.slot)) {
+    std::fprintf(stderr, "outrider: warning: the relay cannot read slot \"%s\" (%s)\n  hint: %s\n",
+                 pipeline.source.slot.c_str(), facts.slot->plugin.c_str(), kTakeOverHint);
   }
   OUTRIDER_TRY(choice.check_failover());
   OUTRIDER_TRY(const bool polled, comes_from_polling(*session, pipeline));

@@ -67,7 +67,11 @@ Outcome synced_copy(const StandbyFacts& standby, const DoctorInput& in) {
   if (!standby.slot->synced) {
     return {Verdict::fail,
             copy + " is a slot of its own and no copy of the primary's",
-            {FixKind::none, {}, "on the standby drop it: " + drop}};
+            {FixKind::none,
+             {},
+             "if nothing reads it on the standby (the primary's slot keeps this pipeline's "
+             "events), drop it there: " +
+                 drop}};
   }
   if (standby.slot->temporary) {
     return {Verdict::fail,

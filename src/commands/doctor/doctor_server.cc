@@ -205,7 +205,7 @@ Outcome slots(const DoctorInput& in) {
   if (in.server.slot || in.server.slots_used < most) return passed(used);
   return {Verdict::fail, used + " (max_replication_slots)",
           setting_fix(in, {"max_replication_slots", std::to_string(most + 4)},
-                      "restart PostgreSQL afterwards, or drop a slot that nobody needs")};
+                      "restart PostgreSQL afterwards")};
 }
 
 Outcome synchronous(const DoctorInput& in) {

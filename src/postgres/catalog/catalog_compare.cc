@@ -155,7 +155,8 @@ std::optional<CatalogFinding> membership_flaw(const Look& look) {
     return look.finding(Weight::drift, look.title() + " is not in " + look.publication(),
                         look.alter() + "ADD TABLE " + look.name());
   }
-  if (look.table.has_filter && !covered_whole(look.facts, look.table)) {
+  if (look.table.has_filter && !look.rules.allow_row_filter &&
+      !covered_whole(look.facts, look.table)) {
     return look.finding(Weight::drift,
                         look.publication() + " has a row filter for " + look.name() + " now",
                         "BEGIN; " + look.alter() + "DROP TABLE " + look.name() + "; " +

@@ -33,6 +33,7 @@ struct CatalogFinding {
 struct CatalogRules {
   Plugin plugin = Plugin::pgoutput;
   std::string publication;
+  bool allow_row_filter = false;
 };
 
 std::vector<CatalogFinding> find_flaws(const CatalogFacts& seen, const CatalogRules& rules);

@@ -41,7 +41,7 @@ struct CatalogMember {
 
 /// The event trigger's record that rows written after `lsn` may have bypassed the stream.
 struct RecordedGap {
-  std::string kind;  ///< unlogged, unpublished or joined.
+  std::string kind;  ///< unlogged, unpublished, filtered or joined.
   std::string what;
   std::string column;  ///< Only this column was left out; empty: whole rows.
   Lsn lsn;

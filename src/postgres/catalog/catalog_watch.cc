@@ -46,7 +46,7 @@ Coverage coverage_of(std::string_view seen) {
 }
 
 CatalogWatch::CatalogWatch(const SourceConfig& source, const OutboxConfig& outbox)
-    : slot_(source.slot), rules_{Plugin::pgoutput, source.publication} {
+    : slot_(source.slot), rules_{Plugin::pgoutput, source.publication, source.allow_row_filter} {
   for (const std::string& text : outbox.tables) {
     // A name that is none was refused by preflight.
     if (Result<QualifiedName> name = parse_table_name(text)) {
@@ -178,6 +178,9 @@ CatalogWatch::Floor CatalogWatch::floor_of(const CatalogFacts& seen) const {
 bool CatalogWatch::matters(const RecordedGap& gap) const {
   if (gap.kind == "unpublished" && rules_.plugin == Plugin::wal2json) {
     return false;
+  }
+  if (gap.kind == "filtered") {
+    return rules_.plugin == Plugin::pgoutput && !rules_.allow_row_filter;
   }
   return gap.column.empty() || stream_.used_columns.empty() ||
          stream_.used_columns.contains(gap.column);

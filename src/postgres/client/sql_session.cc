@@ -39,12 +39,25 @@ Result<QueryResult> SqlSession::query(const std::string& sql) {
 
 Result<> SqlSession::wait_for(Connection::State state) {
   while (connection_->state() != state) {
-    loop_->wait(connection_->deadline());
-    if (loop_->take_signals().stop > 0) {
-      return fail(ErrorKind::transient, "interrupted", "run the command again");
-    }
-    OUTRIDER_TRY(connection_->drive(clock_.now()));
+    OUTRIDER_TRY(turn(connection_->deadline()));
   }
+  return {};
+}
+
+Result<> SqlSession::pause(std::chrono::milliseconds time) {
+  const MonoTime end = clock_.now().mono + time;
+  while (clock_.now().mono < end) {
+    OUTRIDER_TRY(turn(end));
+  }
+  return {};
+}
+
+Result<> SqlSession::turn(std::optional<MonoTime> deadline) {
+  loop_->wait(deadline);
+  if (loop_->take_signals().stop > 0) {
+    return fail(ErrorKind::transient, "interrupted", "run the command again");
+  }
+  OUTRIDER_TRY(connection_->drive(clock_.now()));
   return {};
 }
 

@@ -7,6 +7,7 @@
 
 #include <chrono>
 #include <memory>
+#include <optional>
 #include <string>
 
 #include "outrider/base/clock.h"
@@ -31,10 +32,14 @@ class SqlSession {
 
   Result<QueryResult> query(const std::string& sql);
 
+  /// Does nothing for so long, between two looks at something.
+  Result<> pause(std::chrono::milliseconds time);
+
  private:
   SqlSession() = default;
 
   Result<> wait_for(Connection::State state);
+  Result<> turn(std::optional<MonoTime> deadline);
 
   SystemClock clock_;
   std::unique_ptr<EventLoop> loop_;

@@ -39,7 +39,7 @@ constexpr std::array kTable = {
     SqlstateRow{"53300", kTransient,
                 "free some connections, or raise max_connections, max_wal_senders or the "
                 "CONNECTION LIMIT of the role or database"},
-    SqlstateRow{"53400", kTransient, "raise max_replication_slots, or drop an unused slot"},
+    SqlstateRow{"53400", kTransient, "raise max_replication_slots and restart PostgreSQL"},
     SqlstateRow{"54", kFatal, "a row or transaction is beyond a limit of the server"},
     SqlstateRow{"55000", kConfiguration,
                 "if the message speaks of a slot, see docs/TROUBLESHOOTING.md, \"Lost slot\"; "

@@ -187,6 +187,20 @@ Result<> check_columns(const Case& known, const OutboxTable& table, const std::s
   return {};
 }
 
+Result<> check_row_filter(const Case& known, const std::string& name, bool is_outbox,
+                          StartPlan& plan) {
+  const std::string what = publication_name(known) + " has a row filter for " + name;
+  if (is_outbox && known.source.allow_row_filter) {
+    plan.warnings.push_back(what + ": the rows it hides are not relayed (source.allow_row_filter)");
+    return {};
+  }
+  return fail(ErrorKind::configuration, what + ", the rows it hides would be passed over",
+              (is_outbox ? "if that is meant, set source.allow_row_filter: true (--set "
+                           "pipelines.0.source.allow_row_filter=true); else "
+                         : "") +
+                  add_again(known, name) + passed_rows_warning(known));
+}
+
 Result<> check_carries_every_row(const Case& known, const std::vector<OutboxTable>& tables,
                                  StartPlan& plan) {
   OUTRIDER_TRY(check_publishes(known, tables));
@@ -196,10 +210,7 @@ Result<> check_carries_every_row(const Case& known, const std::vector<OutboxTabl
       const PublishedTable& published = known.facts.published.at(member);
       const std::string name = quote_table_name(member);
       if (published.has_row_filter) {
-        return fail(ErrorKind::configuration,
-                    publication_name(known) + " has a row filter for " + name +
-                        ", the rows it hides would be passed over",
-                    add_again(known, name) + passed_rows_warning(known));
+        OUTRIDER_TRY(check_row_filter(known, name, member == table.facts->name, plan));
       }
       if (published.columns_known) {
         OUTRIDER_TRY(check_columns(known, table, name, published, plan));

@@ -21,10 +21,9 @@ std::string drop_slot_sql(const std::string& slot) {
 
 Result<> check_slot_fit(const SlotFacts& slot, const Case& known) {
   const std::string name = "replication slot \"" + known.source.slot + "\"";
-  const std::string drop = drop_slot_sql(known.source.slot);
   if (slot.type != "logical") {
     return fail(ErrorKind::configuration, name + " is physical, a logical one is needed",
-                "choose another source.slot, or remove it if no standby uses it: " + drop);
+                "choose another source.slot");
   }
   if (slot.database != known.facts.database) {
     return fail(ErrorKind::configuration,
@@ -33,11 +32,12 @@ Result<> check_slot_fit(const SlotFacts& slot, const Case& known) {
                 "correct the database in source.dsn or choose another source.slot (slot names are "
                 "shared by all databases of a server)");
   }
-  if (slot.plugin != "wal2json" && slot.plugin != "pgoutput") {
+  if (has_foreign_plugin(slot)) {
     return fail(ErrorKind::configuration,
                 name + " was made with output plugin \"" + slot.plugin +
                     "\", not with wal2json or pgoutput",
-                "choose another source.slot, or remove it if nobody uses it: " + drop);
+                std::string(kTakeOverHint) +
+                    "; if it is somebody else's, choose another source.slot");
   }
   const bool wants_other =
       (known.source.plugin == PluginChoice::wal2json && slot.plugin != "wal2json") ||
@@ -47,19 +47,14 @@ Result<> check_slot_fit(const SlotFacts& slot, const Case& known) {
     return fail(ErrorKind::configuration,
                 name + " was made with output plugin \"" + slot.plugin + "\", source.plugin is \"" +
                     wanted + "\"",
-                "set source.plugin: " + slot.plugin +
-                    ", or choose another source.slot for the other plugin (events not yet relayed "
-                    "through this slot stay behind in it)");
+                "set source.plugin: " + slot.plugin + ", or " + kTakeOverHint);
   }
-  // wal2json and the pgoutput of 14 cannot decode at PREPARE, so the server ignores the flag.
-  if (slot.two_phase && slot.plugin == "pgoutput" && known.facts.version_num >= kDecodesPrepared) {
+  if (sends_at_prepare(slot, known.facts.version_num)) {
     return fail(ErrorKind::configuration,
                 name +
                     " was made with two_phase: it sends the rows of a prepared transaction "
                     "before it is known to commit",
-                "choose another source.slot, made without two_phase, send what this one still "
-                "holds with \"outrider republish\", and remove it: " +
-                    drop);
+                kTakeOverHint);
   }
   return {};
 }
@@ -162,6 +157,15 @@ bool may_be_polled(const Case& known) {
 
 }  // namespace
 
+// wal2json and the pgoutput of 14 cannot decode at PREPARE, so the server ignores the flag.
+bool sends_at_prepare(const SlotFacts& slot, int version_num) {
+  return slot.two_phase && slot.plugin == "pgoutput" && version_num >= kDecodesPrepared;
+}
+
+bool has_foreign_plugin(const SlotFacts& slot) {
+  return slot.type == "logical" && slot.plugin != "wal2json" && slot.plugin != "pgoutput";
+}
+
 Result<> check_wal_level(const ServerFacts& facts) {
   if (facts.wal_level == "logical") {
     return {};
@@ -226,8 +230,8 @@ Result<> check_new_failover_slot(const ServerFacts& facts) {
     return fail(ErrorKind::configuration,
                 "PostgreSQL " + std::to_string(facts.version_num / 10000) +
                     " has no failover slots, they came with 17",
-                "leave out source.failover_slot (--failover); under Patroni, list an ordinary slot "
-                "under slots: instead");
+                "leave out source.failover_slot (--failover, a connector's slot.failover); under "
+                "Patroni, list an ordinary slot under slots: instead");
   }
   if (facts.in_recovery) {
     return fail(ErrorKind::transient, "a failover slot cannot be created on a standby",
@@ -236,7 +240,19 @@ Result<> check_new_failover_slot(const ServerFacts& facts) {
   return {};
 }
 
+Result<> check_no_take_over(const ServerFacts& facts, const SourceConfig& source) {
+  const std::string spare = spare_slot_name(source.slot);
+  if (std::ranges::count(facts.spare_slots, spare) == 0) {
+    return {};
+  }
+  return fail(ErrorKind::configuration,
+              "the take-over of replication slot \"" + source.slot +
+                  "\" is unfinished, and slot \"" + spare + "\" holds its unsent events",
+              "run outrider take-over --apply again, with the same file");
+}
+
 Result<> check_slot(const Case& known) {
+  OUTRIDER_TRY(check_no_take_over(known.facts, known.source));
   if (known.facts.slot) {
     if (Result<> fits = check_slot_fit(*known.facts.slot, known); !fits) {
       // If the relay has streamed, its own slot was replaced: waiting would hide the gap.
@@ -265,7 +281,8 @@ Result<> check_capacity(const Case& known) {
   if (!facts.slot && facts.slots_used >= facts.slots_max) {
     return fail(
         used_up(facts, "replication slots", "max_replication_slots", facts.slots_max,
-                "drop one that nobody needs (SELECT slot_name, active FROM pg_replication_slots)",
+                "have the owner of an abandoned one give it up (an inactive slot may still hold "
+                "unsent events)",
                 "53400"));
   }
   if (facts.senders_used >= facts.senders_max) {

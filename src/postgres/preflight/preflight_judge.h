@@ -34,10 +34,21 @@ struct OutboxTable {
   std::vector<std::string> event_columns;  ///< StartPlan::event_columns.
 };
 
+/// What to do about a slot that has the wrong plugin, or two_phase.
+inline constexpr char kTakeOverHint[] =
+    "keep the slot and its reader running, and run outrider take-over with the same file, which "
+    "converts the slot without losing its unsent events (docs/MIGRATING.md)";
+
+bool sends_at_prepare(const SlotFacts& slot, int version_num);
+/// Made with a plugin that the relay cannot read, such as Debezium's decoderbufs.
+bool has_foreign_plugin(const SlotFacts& slot);
+
 Result<> check_wal_level(const ServerFacts& facts);
 Result<> check_server(const Case& known);
 Result<> check_synchronous(const Case& known);
 Result<> check_new_failover_slot(const ServerFacts& facts);
+/// A slot that anybody made or read meanwhile would be replaced, or would pass events over.
+Result<> check_no_take_over(const ServerFacts& facts, const SourceConfig& source);
 Result<> check_slot(const Case& known);
 Result<> check_capacity(const Case& known);
 

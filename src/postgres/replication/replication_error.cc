@@ -29,7 +29,9 @@ struct Refusal {
     return std::string("output plugin \"") + to_string(plan.plugin) + "\"";
   }
   std::string recreate_slot_hint() const {
-    return "remove it (SELECT pg_drop_replication_slot(" + quote_literal(source.slot) +
+    return "keep the slot unless its wal_status is lost; then it holds nothing: remove it (SELECT "
+           "pg_drop_replication_slot(" +
+           quote_literal(source.slot) +
            ")) and let it be made again; events it has not relayed must be looked for in the table";
   }
   /// Our words first, the server's behind them.
@@ -68,8 +70,7 @@ Error explain_missing_object(const Refusal& refusal) {
                              "\" was missing when rows were written that " + refusal.slot() +
                              " still has to send; to make it now does not help, PostgreSQL "
                              "decodes with the catalogue of that time",
-                         "find those rows in the table and move the slot behind them: see "
-                         "docs/TROUBLESHOOTING.md, \"Dropped publication\"");
+                         "keep the slot, and see docs/TROUBLESHOOTING.md, \"Dropped publication\"");
   }
   // Preflight has just seen it, so the two connections may have reached different servers.
   return refusal.error(ErrorKind::transient, refusal.slot() + " is gone",
@@ -110,8 +111,7 @@ Error explain_missing_file(const Refusal& refusal) {
 Error explain_limit(const Refusal& refusal) {
   if (refusal.sqlstate == "53400") {
     return refusal.error(ErrorKind::transient, "all replication slots are in use",
-                         "drop an unused one, or raise max_replication_slots and restart "
-                         "PostgreSQL");
+                         "raise max_replication_slots and restart PostgreSQL");
   }
   return refusal.error(ErrorKind::transient, "all walsenders or connections are in use",
                        "wait, or raise max_wal_senders (max_connections) and restart PostgreSQL");

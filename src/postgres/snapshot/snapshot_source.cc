@@ -248,8 +248,7 @@ Result<> SnapshotSource::no_snapshot(bool anything_stored) {
                               "\" was there before this relay, so no snapshot belongs to it: rows "
                               "older than the slot are not published";
   const std::string hint =
-      "to have them as well, drop the slot if nobody has used it and let the relay make it, or "
-      "send them with \"outrider republish\"";
+      "if nobody has published them yet, send them with \"outrider republish\"";
   if (mode_ == SnapshotMode::only) {
     return fail(never_retried({ErrorKind::configuration, message, hint, ""}));
   }

@@ -1,6 +1,7 @@
 """33: from the running Debezium to Outrider, back and forth, under load: nothing lost, order kept.
 
-The steps are those of docs/MIGRATING.md, and its commands are run word for word. Rows may come
+Debezium begins on a decoderbufs slot, and each row is deleted in its own transaction. The
+steps are those of docs/MIGRATING.md, and its commands are run word for word. Rows may come
 twice only if Debezium had sent them after its last flush, that is: if they lie behind the position
 of the slot when Outrider takes over. The way back repeats nothing.
 """
@@ -16,8 +17,9 @@ from support.cleanup import wait_until
 from support.debezium_connect import DebeziumConnect, connector
 from support.kafka_broker import KafkaBroker
 from support.postgres_cluster import PostgresCluster
-from support.proofs import SteadyLoad, audit_topics, say, sleep_with_progress
+from support.proofs import EVENT_TYPES, SteadyLoad, audit_topics, say, sleep_with_progress
 from support.relay import ROOT, binary, environment
+from support.take_over import allow_decoderbufs
 
 RATE = 500
 FLUSH_MS = 5_000
@@ -30,27 +32,115 @@ def prove(short):
     if short:
         say("needs the real Debezium, 41 MB of jars: only in the long form")
         return
+    _under_load()
+    _idle()
+
+
+def _idle():
+    """The two ways that the guide gives to make an idle connector confirm."""
     with KafkaBroker(auto_create=True) as kafka, PostgresCluster() as cluster:
-        load = SteadyLoad(cluster)
-        cluster.query("CREATE PUBLICATION outbox FOR TABLE outbox WITH (publish = 'insert')")
-        options = connector(cluster, router=ROUTER)
-        worker = {"offset.flush.interval.ms": str(FLUSH_MS)}
+        allow_decoderbufs(cluster)
+        SteadyLoad(cluster)
+        options = connector(cluster, router=ROUTER, plugin_name="decoderbufs")
+        worker = {"offset.flush.interval.ms": "1000"}
         with DebeziumConnect(kafka.bootstrap_servers, options, worker=worker) as debezium:
             debezium.start()
             guide = _Guide(kafka, cluster, debezium)
+            writer = cluster.connect()
+            _emit(writer, "key-1")
+
+            def two_events():
+                _emit(writer, "key-1")
+                _emit(writer, "key-1")
+
+            def heartbeats():
+                url = f"http://127.0.0.1:{debezium.rest_port}/connectors/{debezium.name}/config"
+                subprocess.run(["curl", "-fsS", "-X", "PATCH", url,
+                                "-H", "Content-Type: application/json",
+                                "--data", '{"heartbeat.interval.ms": "500"}'],
+                               check=True, capture_output=True)
+
+            for remedy in (two_events, heartbeats):
+                cluster.query("DROP PUBLICATION IF EXISTS outbox")
+                preparing = guide.begin("Prepare the slot")
+                sleep_with_progress(8, "Debezium is idle")
+                assert preparing.poll() is None, guide.log_end()
+                remedy()
+                assert preparing.wait(60) == 0, guide.log_end()
+                say(f"the idle connector has confirmed, by {remedy.__name__.replace('_', ' ')}")
+            writer.close()
+
+
+def _under_load():
+    with KafkaBroker(auto_create=True) as kafka, PostgresCluster() as cluster:
+        allow_decoderbufs(cluster)
+        load = SteadyLoad(cluster, deleted=1.0)
+        options = connector(cluster, router=ROUTER)
+        del options["plugin.name"]
+        worker = {"offset.flush.interval.ms": str(FLUSH_MS)}
+        with DebeziumConnect(kafka.bootstrap_servers, options, worker=worker) as debezium:
+            debezium.start()
+            assert cluster.slot("debezium")["plugin"] == "decoderbufs"
+            guide = _Guide(kafka, cluster, debezium)
             load.start(10_000_000, writers=4, rate=RATE)
-            sleep_with_progress(3 * FLUSH_MS / 1000, "Debezium relays")
-            guide.run("Check the configuration")
-            _stop(guide, _take_over(guide, cluster, load))
+            sleep_with_progress(2 * FLUSH_MS / 1000, "Debezium relays")
+            guide.run("See what will differ")
+            _prepare_beside_long_transactions(guide, cluster, debezium)
+            across = _long_transaction(cluster, "across the switch")
+            relay = _take_over(guide, cluster, load)
+            _commit(across, "across the switch")
+            sleep_with_progress(3, "Outrider relays")
+            assert "may be missing" not in guide.log_end(), guide.log_end()
+            _stop(guide, relay)
             guide.run("Start the connector again")
             wait_until(lambda: debezium.state() == "RUNNING" and cluster.slot("debezium")["active"],
                        180, "Debezium to read again")
-            sleep_with_progress(3 * FLUSH_MS / 1000, "Debezium relays again")
+            sleep_with_progress(3 * FLUSH_MS / 1000, "Debezium relays again, with pgoutput")
             assert debezium.state() == "RUNNING", debezium.failure()
             relay = _take_over(guide, cluster, load, "Return to Outrider")
             load.stop()
             _audit(kafka, cluster, guide)
             _stop(guide, relay)
+
+
+def _emit(connection, key):
+    with connection.cursor() as cursor:
+        cursor.execute("SELECT workload.emit(%s, 100, 'deleted', %s)", (key, list(EVENT_TYPES)))
+
+
+def _long_transaction(cluster, key, writes_outbox=True):
+    """Open, with a key of its own, so that the load does not wait for it."""
+    connection = cluster.connect(autocommit=False)
+    with connection.cursor() as cursor:
+        cursor.execute("INSERT INTO workload.keys VALUES (%s)", (key,))
+    if writes_outbox:
+        _emit(connection, key)
+    return connection
+
+
+def _commit(connection, key):
+    _emit(connection, key)
+    connection.commit()
+    connection.close()
+    say(f'the long transaction "{key}" has committed')
+
+
+def _prepare_beside_long_transactions(guide, cluster, debezium):
+    """Both have written before the publication; one is in the way of the lock, and one is not."""
+    in_outbox = _long_transaction(cluster, "in the outbox")
+    elsewhere = _long_transaction(cluster, "elsewhere", writes_outbox=False)
+    preparing = guide.begin("Prepare the slot")
+    wait_until(lambda: "writers of the outbox" in guide.log_end(), 60, "it to wait for the lock")
+    _commit(in_outbox, "in the outbox")
+    wait_until(lambda: "before the publication" in guide.log_end(), 60, "it to wait again")
+    holder = cluster.slot("debezium")["active_pid"]
+    debezium.rest(f"/connectors/{debezium.name}/tasks/0/restart", "POST", 60)
+    wait_until(lambda: cluster.slot("debezium")["active_pid"] not in (None, holder), 120,
+               "Debezium to restart")
+    sleep_with_progress(2 * FLUSH_MS / 1000, "Debezium has restarted, and confirms")
+    assert preparing.poll() is None, guide.log_end()
+    _commit(elsewhere, "elsewhere")
+    assert preparing.wait(180) == 0, guide.log_end()
 
 
 def _take_over(guide, cluster, load, before=None):
@@ -65,7 +155,7 @@ def _take_over(guide, cluster, load, before=None):
     relay = guide.begin("Start Outrider")
     wait_until(lambda: cluster.slot("debezium")["active"] or relay.poll() is not None, 30,
                "Outrider to read")
-    sleep_with_progress(10, "Outrider relays")
+    sleep_with_progress(5, "Outrider relays")
     assert relay.poll() is None, f"Outrider ended with {relay.returncode}\n{guide.log_end()}"
     return relay
 
@@ -90,6 +180,7 @@ def _behind_the_slot(cluster):
 
 def _audit(kafka, cluster, guide):
     count = cluster.scalar("SELECT count(*) FROM workload.oracle")
+    assert cluster.scalar("SELECT count(*) FROM outbox") == 0
     wait_until(lambda: kafka.count(*TOPICS) >= count, 60, f"{count:,} records")
     sleep_with_progress(3, "nothing more may come")
     result = audit_topics(cluster, kafka.bootstrap_servers, TOPICS, title="there and back",
@@ -116,8 +207,7 @@ class _Guide:
         self._environment = {
             **environment(), "PATH": f"{programs}:{os.environ['PATH']}",
             "CONNECT": f"http://127.0.0.1:{debezium.rest_port}",
-            "KAFKA": kafka.bootstrap_servers, "DATABASE": cluster.dsn(),
-            "DATABASE_PASSWORD": cluster.password}
+            "KAFKA": kafka.bootstrap_servers, "DATABASE_PASSWORD": cluster.password}
 
     def run(self, heading):
         """Returns when the commands are done; AssertionError with what they said if one fails."""

@@ -103,6 +103,18 @@ TEST_F(CatalogWatchTest, StopsForARowFilterAndPrintsTheTransactionThatTakesItAwa
                                      "ALTER PUBLICATION orders ADD TABLE public.outbox; COMMIT"));
 }
 
+TEST(CatalogWatchOfAFilteredTable, AcceptsTheFilterAndStopsWhenItIsReplaced) {
+  SourceConfig source = source_config();
+  source.allow_row_filter = true;
+  CatalogWatch watch(source, outbox_config());
+  watch.begin({Plugin::pgoutput, 150020, Lsn::from_wire(0x500), false});
+  Row row = healthy();
+  row["has_filter"] = "t";
+  EXPECT_EQ(watch.take(rows_of({row})).kind, Kind::nothing);
+  row["member"] = "16502";
+  EXPECT_EQ(watch.take(rows_of({row})).kind, Kind::drift);
+}
+
 TEST_F(CatalogWatchTest, ARowFilterDoesNotCountWhenTheSchemaIsPublished) {
   Row row = healthy();
   row["schema_member"] = "16600";

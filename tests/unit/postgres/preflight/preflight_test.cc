@@ -8,6 +8,7 @@
 
 #include "gmock/gmock.h"
 #include "gtest/gtest.h"
+#include "postgres/preflight/server_facts.h"
 #include "unit/postgres/catalog/fake_catalog.h"
 
 namespace outrider {
@@ -117,8 +118,11 @@ const std::vector<RefusalCase>& slot_cases() {
          s.catalog.have_slot("");
          (*s.catalog.slot)["slot_type"] = "physical";
        },
-       kConfiguration, "is physical, a logical one is needed",
-       "SELECT pg_drop_replication_slot('orders')"},
+       kConfiguration, "is physical, a logical one is needed", "choose another source.slot"},
+      {"TakeOverUnfinished",
+       [](FakeSetup& s) { s.catalog.server["spare_slots"] = spare_slot_name("orders"); },
+       kConfiguration, "the take-over of replication slot \"orders\" is unfinished",
+       "run outrider take-over --apply again"},
       {"SlotOfOtherDatabase",
        [](FakeSetup& s) {
          s.catalog.have_slot("wal2json");
@@ -128,7 +132,7 @@ const std::vector<RefusalCase>& slot_cases() {
        "correct the database in source.dsn"},
       {"SlotOfUnknownPlugin", [](FakeSetup& s) { s.catalog.have_slot("test_decoding"); },
        kConfiguration, "was made with output plugin \"test_decoding\", not with",
-       "choose another source.slot"},
+       "run outrider take-over"},
       {"SlotOfOtherPlugin",
        [](FakeSetup& s) {
          s.catalog.have_slot("pgoutput");
@@ -288,7 +292,7 @@ const std::vector<RefusalCase>& column_cases() {
          s.catalog.tables[0].columns[2].type_oid = kFloat8Oid;
        },
        kConfiguration, "is a float or numeric column",
-       "make a new slot with the other plugin (another source.slot and source.plugin: pgoutput)"},
+       "set source.plugin: pgoutput and convert the slot with outrider take-over"},
   };
   return cases;
 }

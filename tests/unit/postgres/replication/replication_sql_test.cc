@@ -118,7 +118,7 @@ const std::vector<ExplainCase>& explain_cases() {
        "replication slot \"orders\" is gone", "looks for it again"},
       {"42704", "publication \"orders_pub\" does not exist", "", ErrorKind::fatal,
        "publication \"orders_pub\" was missing when rows were written",
-       "move the slot behind them"},
+       "keep the slot, and see docs/TROUBLESHOOTING.md"},
       {"42704", "Publikation »orders_pub« existiert nicht", "", ErrorKind::fatal,
        "to make it now does not help", "docs/TROUBLESHOOTING.md"},
       {"42710", "replication slot \"orders\" already exists", "", ErrorKind::transient,

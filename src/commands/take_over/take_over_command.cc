@@ -1,0 +1,187 @@
+#include "commands/take_over/take_over_command.h"
+
+#include <algorithm>
+#include <cstdio>
+#include <utility>
+
+#include "commands/connector_source.h"
+#include "commands/doctor/doctor_reader.h"
+#include "commands/forget_command.h"
+#include "commands/take_over/take_over_steps.h"
+#include "outrider/debezium/outbox_columns.h"
+#include "outrider/route/outbox_layout.h"
+#include "pipeline/pipeline_check.h"
+#include "postgres/client/sql_text.h"
+#include "postgres/preflight/platform.h"
+
+namespace outrider {
+namespace {
+
+using ReportLines = std::vector<std::string>;
+
+// Checks of doctor.
+constexpr int kFailoverCheck = 34;
+constexpr int kPatroniCheck = 36;
+constexpr int kPublicationCheck = 41;
+
+void print_part(const char* heading, const ReportLines& lines) {
+  if (lines.empty()) return;
+  std::printf("%s\n", heading);
+  for (const std::string& line : lines) std::printf("  - %s\n", line.c_str());
+  std::printf("\n");
+  std::fflush(stdout);
+}
+
+ReportLines differences_of_file(const ConnectorSource& connector) {
+  ReportLines lines;
+  for (const ImportedKey& key : connector.last().keys) {
+    if (key.matters && !key.key.ends_with("plugin.name"))
+      lines.push_back(key.key + ": " + key.note);
+  }
+  for (const std::string& notice : connector.last().notices) {
+    // Advice to run this very command is no news here.
+    if (notice.find("take-over") == std::string::npos) lines.push_back(notice);
+  }
+  lines.emplace_back(
+      "rows that the connector's initial snapshot has not sent yet are left out: let it finish");
+  return lines;
+}
+
+ReportLines differences_of_slot(const PipelineConfig& pipeline, const TakeOverPlan& plan,
+                                const TakeOverFlags& flags) {
+  const std::string slot = "slot \"" + pipeline.source.slot + "\"";
+  const std::string plugin = to_string(plan.plugin);
+  ReportLines lines = plan.warnings;
+  lines.emplace_back(
+      "the relay starts at the slot's confirmed position, not at the connector's offset: events "
+      "since its last offset flush come again, with the same ids");
+  if (!flags.new_slot.empty()) {
+    lines.push_back("the relay reads slot \"" + flags.new_slot + "\", and " + slot +
+                    " stays and keeps WAL");
+  } else if (plan.old_plugin != plugin) {
+    lines.push_back(slot + " changes from " + plan.old_plugin + " to " + plugin +
+                    ": the connector can no longer start on it as it is configured");
+  } else if (plan.copies) {
+    lines.push_back(slot + " is replaced by a copy without two_phase");
+  }
+  if (plan.old_plugin == "decoderbufs" && wanted_messages(pipeline.outbox, pipeline.route).any) {
+    lines.emplace_back(
+        "messages of pg_logical_emit_message(), which decoderbufs leaves out, become records");
+  }
+  if (plan.failover) {
+    lines.emplace_back("the relay's slot is a failover slot");
+  } else if (pipeline.source.failover_slot) {
+    lines.emplace_back(
+        "the slot stays an ordinary one: failover slots need a primary of 17 or later");
+  }
+  return lines;
+}
+
+ReportLines steps_of(const TakeOverPlan& plan) {
+  ReportLines lines;
+  if (!plan.publication_sql.empty()) {
+    lines.push_back("under a brief share lock on the outbox: " + plan.publication_sql);
+  }
+  if (plan.needs_point) {
+    lines.emplace_back("wait for the transactions that are open then to end");
+    lines.emplace_back("wait for the connector, which has to run, to confirm past that point");
+  }
+  lines.emplace_back("wait for you to stop the connector");
+  if (plan.copies) lines.push_back(std::string("copy the slot for ") + to_string(plan.plugin));
+  return lines;
+}
+
+/// Doctor's checks of the state after the take-over: the connector should not be stopped for a
+/// relay that cannot start.
+Result<> check_relay_will_start(DoctorInput input, const TakeOverPlan& plan,
+                                const TakeOverFlags& flags) {
+  input.server = plan.afterwards;
+  ReportLines warnings;
+  ReportLines failures;
+  for (const Check& check : judge_all(input)) {
+    const Outcome& outcome = check.outcome;
+    const bool failed = outcome.verdict == Verdict::fail;
+    if (check.number == kPublicationCheck || (!failed && outcome.verdict != Verdict::warn))
+      continue;
+    const std::string line = "check " + std::to_string(check.number) + ", " + check.name;
+    if (!failed || check.number == kFailoverCheck || check.number == kPatroniCheck ||
+        std::ranges::count(flags.ignored_checks, check.number) > 0) {
+      warnings.push_back(line + ": " + outcome.found);
+      continue;
+    }
+    failures.push_back(line + ": " + outcome.found);
+    for (const std::string& fix : {outcome.fix.text, outcome.fix.note}) {
+      if (!fix.empty()) failures.back() += "\n    " + fix;
+    }
+  }
+  print_part("Warnings of outrider doctor", warnings);
+  if (failures.empty()) return {};
+  return fail(ErrorKind::configuration,
+              "the relay would not work after the take-over, so nothing was changed:\n  " +
+                  join(failures, "\n  "),
+              "put this right, or pass --ignore-check NUMBER if it fails only on this machine");
+}
+
+void print_done(const PipelineConfig& pipeline, const TakeOverPlan& plan,
+                const TakeOverFlags& flags) {
+  if (flags.new_slot.empty()) {
+    std::printf("done: start outrider run with the same file, and leave the connector stopped\n");
+    return;
+  }
+  const std::string old = quote_literal(pipeline.source.slot);
+  if (plan.afterwards.platform == Platform::patroni && !plan.failover) {
+    std::printf(
+        "list the new slot at once, or Patroni drops it:\n  %s\n",
+        patroni_keep_slot_command(plan.afterwards, flags.new_slot, to_string(plan.plugin)).c_str());
+  }
+  std::printf(
+      "done: put \"%s\" into slot.name (source.slot), start outrider run, and leave the connector "
+      "stopped\nthe old slot keeps WAL; this removes it only once the relay has passed it:\n"
+      "  SELECT pg_drop_replication_slot(o.slot_name) FROM pg_replication_slots o, "
+      "pg_replication_slots n WHERE o.slot_name = %s AND n.slot_name = %s AND n.active AND "
+      "n.confirmed_flush_lsn > o.confirmed_flush_lsn;\n",
+      flags.new_slot.c_str(), old.c_str(), quote_literal(flags.new_slot).c_str());
+}
+
+}  // namespace
+
+Result<> take_over_command(const LoadRequest& request, const ConnectorSource* connector,
+                           const TakeOverFlags& flags) {
+  OUTRIDER_TRY(const LoadedConfig loaded, load_config(request));
+  OUTRIDER_TRY(const PipelineConfig* named, pipeline_named(loaded.config, flags.pipeline));
+  if (named->source.mode == SourceMode::polling) {
+    return fail(ErrorKind::configuration, "a pipeline that polls reads no slot",
+                "set source.mode: wal");
+  }
+  const PipelineConfig pipeline = with_native_columns(*named);
+  TakeOverSession session(pipeline, flags);
+  OUTRIDER_TRY(const TakeOverFacts facts, session.open());
+  OUTRIDER_TRY(const TakeOverPlan plan, plan_take_over(pipeline, facts));
+  DoctorInput input = read_input(loaded.config, pipeline, {}, check_pipeline(*named).problems);
+  input.config_name = loaded.config_name;
+  if (!plan.copies &&
+      input.more.holder_application == walsender_application_name(pipeline.source.slot)) {
+    std::printf("done: a relay reads slot \"%s\" already\n", pipeline.source.slot.c_str());
+    return {};
+  }
+  ReportLines differences = connector != nullptr ? differences_of_file(*connector) : ReportLines();
+  for (std::string& line : differences_of_slot(pipeline, plan, flags)) {
+    differences.push_back(std::move(line));
+  }
+  print_part("What will differ", differences);
+  OUTRIDER_TRY(check_relay_will_start(std::move(input), plan, flags));
+  print_part("Steps", steps_of(plan));
+  if (!flags.apply && !flags.prepare) {
+    std::printf("nothing was changed: leave the connector running, and add --apply\n");
+    return {};
+  }
+  OUTRIDER_TRY(run_take_over(session, plan));
+  if (flags.prepare) {
+    std::printf("prepared: stop the connector, then run the command with --apply\n");
+  } else {
+    print_done(pipeline, plan, flags);
+  }
+  return {};
+}
+
+}  // namespace outrider

@@ -1,0 +1,27 @@
+// The point from which pgoutput can read a slot that was made with another plugin.
+//
+// pgoutput reads each change with the publication as it was when the change was written. So a
+// transaction that wrote anything before the publication existed must be behind the slot, however
+// late it commits. The point is kept in the publication's comment, for a run that follows after
+// the connector was stopped. Blocks until those transactions have ended.
+#pragma once
+
+#include <string>
+
+#include "commands/take_over/take_over_session.h"
+#include "outrider/base/lsn.h"
+
+namespace outrider {
+
+struct SafePoint {
+  Lsn lsn;              ///< Not valid: any position of the slot is safe.
+  std::string version;  ///< Of the publication; the point holds for no other.
+};
+
+/// Creates the publication first, if the plan says so.
+Result<SafePoint> find_safe_point(TakeOverSession& session, const TakeOverPlan& plan);
+
+/// An error if the publication has changed since.
+Result<> check_safe_point(TakeOverSession& session, const SafePoint& point);
+
+}  // namespace outrider

@@ -1,0 +1,101 @@
+#include "commands/take_over/take_over_session.h"
+
+#include <cstdio>
+#include <utility>
+
+#include "commands/doctor/doctor_reader.h"
+#include "commands/forget_command.h"
+#include "outrider/config/secrets.h"
+#include "postgres/client/sql_text.h"
+#include "postgres/preflight/preflight_judge.h"
+
+namespace outrider {
+namespace {
+
+constexpr char kName[] = "outrider_take_over";
+
+}  // namespace
+
+Result<TakeOverFacts> TakeOverSession::open() {
+  OUTRIDER_TRY(conninfo_, resolve_conninfo(source().dsn));
+  OUTRIDER_TRY(slots_, SqlSession::open(conninfo_, {.application_name = kName}));
+  const std::string spare = spare_slot_name(source().slot);
+  // The server needs a moment to notice that a killed run is gone.
+  const auto locked =
+      slots_->query("SET LOCAL lock_timeout = 5000; SELECT pg_advisory_lock(hashtextextended(" +
+                    quote_literal(spare) + ", 0))");
+  if (!locked && locked.error().code == "55P03") {
+    return fail(ErrorKind::transient, "another take-over of slot \"" + source().slot + "\" runs",
+                "let it finish, or end it and run the command again");
+  }
+  if (!locked) return fail(locked.error());
+  TakeOverFacts facts;
+  OUTRIDER_TRY(read_catalogue(*slots_, pipeline_, facts.server));
+  OUTRIDER_TRY(check_wal_level(facts.server));
+  version_num_ = facts.server.version_num;
+  OUTRIDER_TRY(open_admin(facts));
+  OUTRIDER_TRY(facts.spare, slot(spare));
+  facts.new_slot_name = flags_.new_slot;
+  if (!flags_.new_slot.empty()) {
+    OUTRIDER_TRY(facts.new_slot, slot(flags_.new_slot));
+  }
+  return facts;
+}
+
+Result<> TakeOverSession::open_admin(TakeOverFacts& facts) {
+  if (flags_.dsn.empty()) {
+    facts.admin = facts.server;
+    return {};
+  }
+  OUTRIDER_TRY(const std::string conninfo, resolve_conninfo(SecretText{flags_.dsn}));
+  OUTRIDER_TRY(admin_,
+               SqlSession::open(conninfo, {.application_name = kName, .dsn_name = "--dsn"}));
+  OUTRIDER_TRY(read_catalogue(*admin_, pipeline_, facts.admin));
+  // Positions of another server would say nothing about this slot.
+  const std::string ours = system_identifier_of(*slots_);
+  const std::string theirs = system_identifier_of(*admin_);
+  const bool other_cluster = !ours.empty() && !theirs.empty() && ours != theirs;
+  const bool other_primary =
+      !facts.server.in_recovery && facts.server.slot.has_value() != facts.admin.slot.has_value();
+  if (other_cluster || other_primary || facts.admin.database != facts.server.database) {
+    return fail(ErrorKind::configuration, "--dsn leads to another database than the slot's",
+                "let it name database \"" + facts.server.database + "\" of the same server");
+  }
+  return {};
+}
+
+Result<std::optional<SlotFacts>> TakeOverSession::slot(const std::string& name) {
+  OUTRIDER_TRY(const QueryResult rows, slots_->query(slot_statement(version_num_, name)));
+  ServerFacts facts;
+  take_slot(rows, facts);
+  return std::move(facts.slot);
+}
+
+// Whether a copy inherits it depends on the minor release.
+Result<> TakeOverSession::enable_failover(const std::string& slot) {
+  OUTRIDER_TRY(const std::optional<SlotFacts> facts, this->slot(slot));
+  if (facts && facts->failover) return {};
+  OUTRIDER_TRY(const auto sender,
+               SqlSession::open(conninfo_, {.application_name = kName, .replication = true}));
+  OUTRIDER_TRY(sender->query("ALTER_REPLICATION_SLOT " + quote_always(slot) + " (FAILOVER true)"));
+  return {};
+}
+
+void TakeOverSession::say(const std::string& text) {
+  if (std::exchange(said_, text) == text) return;
+  std::printf("%s\n", text.c_str());
+  std::fflush(stdout);
+}
+
+Result<> TakeOverSession::wait(const std::string& why, std::chrono::milliseconds pause) {
+  say(why);
+  if (flags_.timeout_seconds > 0 && now() - began_ > std::chrono::seconds(flags_.timeout_seconds)) {
+    return fail(ErrorKind::transient,
+                "the take-over is unfinished after " + std::to_string(flags_.timeout_seconds) +
+                    " s (--timeout), and nothing is lost",
+                "see what it waited for, then run the command again");
+  }
+  return slots_->pause(pause);
+}
+
+}  // namespace outrider

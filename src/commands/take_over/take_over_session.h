@@ -1,0 +1,57 @@
+// TakeOverSession: the connections of `outrider take-over`, and its way of waiting.
+//
+// Slots are handled through source.dsn, the publication through --dsn if there is one. While it
+// lives, no other take-over of the same slot runs. Blocks; thread: the command's own.
+#pragma once
+
+#include <chrono>
+#include <cstdint>
+#include <memory>
+#include <optional>
+#include <string>
+
+#include "commands/take_over/take_over_command.h"
+#include "commands/take_over/take_over_plan.h"
+#include "postgres/client/sql_session.h"
+
+namespace outrider {
+
+class TakeOverSession {
+ public:
+  /// Both have to outlive it. `pipeline` has its native columns.
+  TakeOverSession(const PipelineConfig& pipeline, const TakeOverFlags& flags)
+      : pipeline_(pipeline), flags_(flags) {}
+
+  Result<TakeOverFacts> open();
+
+  const SourceConfig& source() const { return pipeline_.source; }
+  const TakeOverFlags& flags() const { return flags_; }
+  int version_num() const { return version_num_; }
+  MonoTime now() const { return clock_.now().mono; }
+  SqlSession& slots() { return *slots_; }
+  SqlSession& admin() { return admin_ ? *admin_ : *slots_; }
+
+  Result<std::optional<SlotFacts>> slot(const std::string& name);
+  Result<> enable_failover(const std::string& slot);
+
+  /// Prints a line at once, unless it is the last one again.
+  void say(const std::string& text);
+  /// Says why and pauses, unless --timeout is over.
+  Result<> wait(const std::string& why,
+                std::chrono::milliseconds pause = std::chrono::milliseconds(100));
+
+ private:
+  Result<> open_admin(TakeOverFacts& facts);
+
+  const PipelineConfig& pipeline_;
+  const TakeOverFlags& flags_;
+  SystemClock clock_;
+  MonoTime began_ = now();
+  std::string conninfo_;
+  std::unique_ptr<SqlSession> slots_;
+  std::unique_ptr<SqlSession> admin_;
+  int version_num_ = 0;
+  std::string said_;
+};
+
+}  // namespace outrider

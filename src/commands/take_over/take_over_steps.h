@@ -1,0 +1,14 @@
+// The steps of `outrider take-over` that change something.
+//
+// At every moment some slot holds all that the connector has not confirmed, and each step can be
+// repeated, so the process may be killed anywhere. Blocks while it waits for the connector.
+#pragma once
+
+#include "commands/take_over/take_over_session.h"
+
+namespace outrider {
+
+/// With --prepare, only as far as the connector has to run.
+Result<> run_take_over(TakeOverSession& session, const TakeOverPlan& plan);
+
+}  // namespace outrider
