@@ -23,7 +23,7 @@ SHORT = """
     types-numbers-envelope-On types-time-envelope-On envelope-default-null-On
     route-illegal-space types-binary-hex-envelope-On op-update-default op-update-fatal
     placement-missing-header type-num-arr-noscale-header schema-name-avro field-name-avro
-    field-name-roles field-name-own propagate-source-type
+    field-name-pattern field-name-own propagate-source-type
 """.split()
 
 
