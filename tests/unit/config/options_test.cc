@@ -32,6 +32,9 @@ std::string other_value(const Option& option) {
   if (!option.rule.words.empty()) {
     return std::string(option.rule.words.back());
   }
+  if (option.rule.hidden) {  // Only references are printed.
+    return is_map(field) ? "{a.b: \"${env:TOKEN}\"}" : "${env:TOKEN}";
+  }
   if (is_map(field)) {
     return "{a.b: \"# yes: 'no' \\\\ \\\" \\t\", c: \"07\"}";
   }
@@ -46,9 +49,6 @@ std::string other_value(const Option& option) {
   }
   if (option.path == "http.listen") {
     return "localhost:1";
-  }
-  if (option.path == "http.token") {
-    return "${env:TOKEN}";
   }
   if (option.path == "control.socket") {
     return "/a folder/other.sock";
