@@ -274,7 +274,9 @@ class Lane:
         end = self._reader.end_offsets()
         records = self._reader.read(self._seen, end)
         self._seen.update(end)
-        return [one for one in records if not one.topic.startswith("outrider.")]
+        # Beside a running producer the reader may pass `end`; those are for the next call.
+        return [one for one in records if one.offset < end[one.topic, one.partition]
+                and not one.topic.startswith("outrider.")]
 
 
 def write_page():
