@@ -18,7 +18,8 @@ constexpr std::chrono::seconds kUnusedFor{5};
 void FlowWindow::reopened(std::uint64_t sent_bytes, const SinkPath& path, MonoTime now) {
   const std::chrono::duration<double> cycle = now - reopened_at_;
   if (cycle.count() <= 0) return;
-  const double in_transit = static_cast<double>(sent_bytes - sent_bytes_) * (path.round_trip / cycle);
+  const double in_transit =
+      static_cast<double>(sent_bytes - sent_bytes_) * (path.round_trip / cycle);
   const double needed = kRoundTripsInWindow * in_transit + static_cast<double>(path.batch_bytes);
   const auto window = static_cast<double>(kSmallestWindow + growth_bytes_);
   resize(static_cast<std::uint64_t>(std::clamp(needed, window * 3 / 4, window * 2)), now);

@@ -1,9 +1,10 @@
 // A link with a round trip, for kernels without netem.
 //
-// Makes the TUN device DEVICE. An IPv4 packet that leaves through it comes back in after half of the
-// round trip, with source and destination exchanged, which keeps every checksum right. So a server
-// on the device's own address is reached from afar at any other address of its network, by real TCP.
-// Segmentation offload is on, as on a network card. Prints "ready", then runs until it is killed.
+// Makes the TUN device DEVICE. An IPv4 packet that leaves through it comes back in after half of
+// the round trip, with source and destination exchanged, which keeps every checksum right. So a
+// server on the device's own address is reached from afar at any other address of its network, by
+// real TCP. Segmentation offload is on, as on a network card. Prints "ready", then runs until it is
+// killed.
 //
 // Usage: delay_line DEVICE ROUND_TRIP_US
 #include <fcntl.h>
@@ -30,7 +31,8 @@ constexpr std::size_t kOffloadHeaderBytes = 10;
 constexpr std::size_t kSourceAt = kOffloadHeaderBytes + 12;
 constexpr std::size_t kAddressBytes = 4;
 constexpr std::size_t kPacketBytesMax = kOffloadHeaderBytes + 65'536;
-/// Packets leave in groups, as after a card's interrupt moderation; none is later by more than this.
+/// Packets leave in groups, as after a card's interrupt moderation; none is later by more than
+/// this.
 constexpr std::chrono::microseconds kTick{100};
 
 struct Packet {

@@ -1,7 +1,8 @@
 // The payload of a benchmark event: an order as JSON, which compresses as such documents do.
 //
-// Names repeat, some values come from short lists, and identifiers and amounts are random. It has at
-// least `bytes` bytes besides its number, which comes first. stage.py writes the same shape in SQL.
+// Names repeat, some values come from short lists, and identifiers and amounts are random. It has
+// at least `bytes` bytes besides its number, which comes first. stage.py writes the same shape in
+// SQL.
 #pragma once
 
 #include <array>

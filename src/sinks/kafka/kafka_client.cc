@@ -162,9 +162,11 @@ void KafkaClient::drive_pool() {
   const std::size_t wanted = now_.mono < one_producer_until_ ? 1 : queues().producers_wanted();
   if (wanted == 1 && pool().numbers() == 1) return;
   const std::size_t before = pool().in_use();
-  const Result<> driven = producer_->pool->drive(wanted, [this] { return pool_recipe(); }, now_.mono);
+  const Result<> driven = producer_->pool->drive(
+      wanted, [this] { return pool_recipe(); }, now_.mono);
   if (!driven) {
-    link_.warn("pool", "going on with fewer Kafka producers: " + describe(driven.error()), now_.mono);
+    link_.warn("pool", "going on with fewer Kafka producers: " + describe(driven.error()),
+               now_.mono);
   }
   if (pool().in_use() != before) {
     for_each_producer([this](rd_kafka_t* client) { producer_->stall.set_log_level(client); });

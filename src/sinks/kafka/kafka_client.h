@@ -13,13 +13,13 @@
 #include <string>
 #include <string_view>
 
+#include "sinks/kafka/batches/partition_queues.h"
 #include "sinks/kafka/client/credentials.h"
 #include "sinks/kafka/client/instance.h"
 #include "sinks/kafka/client/link_watch.h"
 #include "sinks/kafka/client/metadata_refresh.h"
 #include "sinks/kafka/client/stall_diagnosis.h"
 #include "sinks/kafka/delivery_reports.h"
-#include "sinks/kafka/batches/partition_queues.h"
 #include "sinks/kafka/producer.h"
 #include "sinks/kafka/topic_catalog.h"
 #include "sinks/kafka/transactions/transactions.h"

@@ -53,7 +53,9 @@ class Slow:
         return self
 
     def metric(self, name):
-        return next(value for key, value in self.rig.relay.metrics().items() if key.startswith(name))
+        return next(
+            value for key, value in self.rig.relay.metrics().items() if key.startswith(name)
+        )
 
     def all_arrive_in_order(self, repeats=False, without=0):
         self.rig.wait_confirmed(120)
@@ -165,8 +167,10 @@ def test_only_an_automatic_window_grows(slow, limit):
     s.write(3_000, filler=10_000)
     limits = set()
     wait_until(
-        lambda: limits.add(s.metric("outbox_in_flight_bytes_limit"))
-        or s.rig.kafka.count(s.rig.topic) >= s.written,
+        lambda: (
+            limits.add(s.metric("outbox_in_flight_bytes_limit"))
+            or s.rig.kafka.count(s.rig.topic) >= s.written
+        ),
         120,
         "the records",
     )

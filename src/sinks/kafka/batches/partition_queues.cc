@@ -161,7 +161,8 @@ bool PartitionQueues::sweep(MonoTime now) {
     for (Partition& partition : topic.second) {
       if (!partition.idle() || now < partition.active_until) ++busy_partitions_;
       if (partition.counted_at == nullptr) continue;
-      if (now - partition.sent_at < kStuckAfter + 2 * partition.counted_at->meter.round_trip()) continue;
+      if (now - partition.sent_at < kStuckAfter + 2 * partition.counted_at->meter.round_trip())
+        continue;
       vacate(partition);
       stuck = true;
     }
@@ -234,7 +235,8 @@ ErrorHandle PartitionQueues::send_batches(MonoTime now) {
 void PartitionQueues::route_waiting(Broker& broker, bool regardless, std::vector<Route>& routes,
                                     MonoTime now) {
   broker.meter.note_load(broker.batches_total + std::ssize(broker.waiting));
-  const std::int64_t most = regardless || pace_.backlog() ? INT64_MAX : broker.meter.broker_batches();
+  const std::int64_t most =
+      regardless || pace_.backlog() ? INT64_MAX : broker.meter.broker_batches();
   while (!broker.waiting.empty() && broker.batches_total < most) {
     const std::optional<Route> found = route(*broker.waiting.front(), broker, regardless);
     if (!found) return;
@@ -249,8 +251,8 @@ ErrorHandle PartitionQueues::send_routed(std::vector<Route>& routes) {
   std::ranges::stable_sort(routes, {}, &Route::producer);
   ErrorHandle error;
   for (auto first = routes.begin(); first != routes.end() && error == nullptr;) {
-    const auto end = std::ranges::upper_bound(first, routes.end(), first->producer, {},
-                                              &Route::producer);
+    const auto end =
+        std::ranges::upper_bound(first, routes.end(), first->producer, {}, &Route::producer);
     PausedPartitions paused(pool_.client(first->producer));
     for (auto each = first; each != end; ++each) {
       if (each->partition->queue.size() > 1) paused.add(each->handle, each->partition->number);

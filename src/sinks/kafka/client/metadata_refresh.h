@@ -9,8 +9,8 @@
 #include <optional>
 
 #include "outrider/base/result.h"
-#include "sinks/kafka/client/metadata_request.h"
 #include "sinks/kafka/batches/partition_queues.h"
+#include "sinks/kafka/client/metadata_request.h"
 #include "sinks/kafka/topic_catalog.h"
 
 namespace outrider {

@@ -73,7 +73,7 @@ class StallDiagnosis {
   MonoTime check_at_{};
   std::optional<BatchInFlight> batch_;
   MonoTime explained_at_{};  ///< When `batch_` last had a reason to wait.
-  Note refusal_;  ///< Of `batch_`.
+  Note refusal_;             ///< Of `batch_`.
   Note throttling_;
   Note connection_;
 };

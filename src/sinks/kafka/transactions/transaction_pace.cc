@@ -30,7 +30,8 @@ MonoTime TransactionPace::due(MonoTime begun, std::int64_t records) const {
   if (fixed_.count() != kAutomatic) return begun + fixed_;
   MonoTime latest = begun + std::min(kDenseTransaction, longest_);
   if (backlog_) {
-    const auto stretched = std::min<MonoTime::duration>(kBacklogEndings * ending_took_, longest_ / 2);
+    const auto stretched =
+        std::min<MonoTime::duration>(kBacklogEndings * ending_took_, longest_ / 2);
     latest = std::max(latest, std::min(begun + stretched, active_at_ + kBacklogOver));
     // Its first few rows would look like a thin stream.
     if (was_dense_) return latest;

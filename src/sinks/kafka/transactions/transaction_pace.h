@@ -1,9 +1,9 @@
 // TransactionPace: when the open Kafka transaction has been open for long enough.
 //
-// A delivery.transaction_ms that the user has set is the answer. Otherwise a thin stream is committed
-// as soon as it pauses, because readers wait for that, and a dense one every 100 ms. Nothing is sent
-// while a transaction ends, so in a backlog it stays open for several times as long as the last one
-// took to end (docs/adr/0031). Thread: loop. Pure.
+// A delivery.transaction_ms that the user has set is the answer. Otherwise a thin stream is
+// committed as soon as it pauses, because readers wait for that, and a dense one every 100 ms.
+// Nothing is sent while a transaction ends, so in a backlog it stays open for several times as long
+// as the last one took to end (docs/adr/0031). Thread: loop. Pure.
 #pragma once
 
 #include <chrono>
