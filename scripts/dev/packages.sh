@@ -121,7 +121,8 @@ setup() {
   case $what in
     build) need "the build" $PACKAGES_BUILD ;;
     demo) need "the demo" $PACKAGES_DEMO ;;
-    test | bench) need_for_tests "the tests" $PACKAGES_TEST ;;
+    test) need_for_tests "the tests" $PACKAGES_TEST ;;
+    bench) need_for_tests "the benchmark" $PACKAGES_TEST iproute2 ;;
     clang) need_for_tests "clang builds" $PACKAGES_TEST $PACKAGES_CLANG ;;
     lint) need_for_tests "lint" $PACKAGES_TEST $PACKAGES_LINT ;;
     conda) need_conda ;;

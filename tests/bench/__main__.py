@@ -9,7 +9,7 @@ import os
 import sys
 
 from audit.report import machine, plain, today, versions
-from bench import contestants, docs, plans, report
+from bench import contestants, docs, plans, report, shape_report
 from bench.runner import Runner, State, say
 from bench.stage import programs_folder
 from support.relay import binary
@@ -17,8 +17,7 @@ from support.relay import binary
 ROOT = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
 STATE = os.path.join(ROOT, "build", "bench")
 HOLDS, DOES_NOT_HOLD, NOT_MEASURED = 0, 1, 2
-SETTINGS = ("PostgreSQL fsync off; one Kafka node, acks=all, 6 partitions a topic, 3 topics; all "
-            "over TCP on one machine")
+SETTINGS = "one Kafka node, acks=all, 3 topics; everything on one machine"
 
 
 def _names(text):
@@ -29,7 +28,7 @@ def parser():
     made = argparse.ArgumentParser(prog="./dev bench", description=__doc__.splitlines()[0])
     add = made.add_argument
     add("what", nargs="?", default="quick", choices=["quick", "full", "list", "report", "docs"],
-        help="quick (default): what must hold, at most 20 minutes; full: everything, for hours, and"
+        help="quick (default): what must hold, about 35 minutes; full: everything, for hours, and"
              " goes on where it was ended; list: scenarios and contestants; report: the last quick"
              " session again; docs: docs/PERFORMANCE.md from it, and from as much of a full"
              " one as there is")
@@ -59,8 +58,7 @@ def plan(arguments, found):
         names = [name for name in (*item.contestants, *guests)
                  if not arguments.contestant or name in arguments.contestant]
         if names and (not arguments.scenario or item.scenario.name in arguments.scenario):
-            items.append(plans.Item(item.scenario, tuple(names), arguments.rounds or item.rounds,
-                                    item.minutes))
+            items.append(plans.Item(item.scenario, tuple(names), arguments.rounds or item.rounds))
     if not items:
         sys.exit("no scenario or contestant has that name: ./dev bench list shows them")
     return items, {"profile": profile, "rows": rows, "seconds": seconds}
@@ -92,23 +90,21 @@ def measure(arguments, items, asked, found):
     for name in ("date", "machine", "versions", "settings", "sizes"):
         say(f"{name}: {state.data['facts'][name]}")
     if asked["profile"] == "quick":
-        say("on a quiet machine this takes at most 20 minutes")
+        say("on a quiet machine this takes about 35 minutes")
     Runner(state, items, found, programs, outrider).run(plans.warm_up(asked["rows"]))
     return state
 
 
-def show(state, titles):
+def show(state, scenarios):
     """The report; returns the exit code."""
-    for scenario, title in titles.items():
-        table = report.rows(state.runs, scenario)
-        if table:
-            print(f"\n{title}\n{plain(table)}")
+    for title, table in shape_report.all_tables(state.runs, scenarios):
+        print(f"\n{title}\n{plain(table)}")
     for line in report.failures(state.data):
         print(f"\nno figure: {line}")
     goal_rows = report.goal_rows(state.runs)
     print(f"\nwhat has to hold\n{plain(goal_rows)}")
     held = [row[-1] for row in goal_rows[1:]]
-    if all(word == "–" for word in held):
+    if not held:
         return NOT_MEASURED
     return DOES_NOT_HOLD if "NO" in held else HOLDS
 
@@ -117,13 +113,13 @@ def main():
     arguments = parser().parse_args()
     found = contestants.find(arguments.script)
     items, asked = plan(arguments, found)
-    titles = {item.scenario.name: item.scenario.title for item in items}
+    scenarios = [item.scenario for item in items]
     if arguments.what == "list":
-        print("\n".join(f"{name:<12}{title}" for name, title in titles.items()))
+        print("\n".join(f"{one.name:<26}{one.title}" for one in scenarios))
         print("\n" + "\n".join(f"{one.name:<34}{one.kind}" for one in found.values()))
         return 0
     if arguments.what in plans.PROFILES:
-        return show(measure(arguments, items, asked, found), titles)
+        return show(measure(arguments, items, asked, found), scenarios)
     state = State.read(os.path.join(STATE, arguments.source + ".json"))
     if arguments.what == "docs":
         why = state and not arguments.anyway and docs.unfit(state.data, plans.SIZES)
@@ -131,13 +127,13 @@ def main():
             print(f"not written: {why} (--anyway writes it)", file=sys.stderr)
             return NOT_MEASURED
         full = State.read(os.path.join(STATE, "full.json"))
-        written = docs.write(state and state.data, titles, full and full.data)
+        written = docs.write(state and state.data, scenarios, full and full.data)
         print("written: " + ", ".join(written))
         return 0
     if state is None:
         print(f"nothing is measured yet: ./dev bench {arguments.source}", file=sys.stderr)
         return NOT_MEASURED
-    return show(state, titles)
+    return show(state, scenarios)
 
 
 if __name__ == "__main__":

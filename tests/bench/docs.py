@@ -3,7 +3,7 @@
 import os
 
 from audit.report import markdown
-from bench import goals, plans, plots, report
+from bench import goals, plans, plots, report, shape_report
 from bench.runner import QUIET_LOAD
 
 ROOT = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
@@ -26,20 +26,20 @@ def unfit(data, sizes):
     return None
 
 
-def results(data, titles, full=None):
+def results(data, scenarios, full=None):
     """The measured part of the page. `full` adds its other scenarios, and its memory to a goal."""
     longer = full["runs"] if full else []
-    more = [run for run in longer if run["scenario"] not in titles]
+    known = {scenario.name for scenario in scenarios}
+    more = [run for run in longer if run["scenario"] not in known]
     apart = [{**run, "scenario": "full, " + run["scenario"]} for run in longer]
     parts = [_facts(data), "### Targets\n",
              markdown(report.goal_rows(data["runs"] + apart)) + "\n"]
     for name, (scenario, figure, title) in plots.PLOTS.items():
         if plots.draw(data["runs"], scenario, figure, title):
             parts.append(f"![{title}](images/{name}.svg)\n")
-    parts += _tables(data, titles) + capacity(data["runs"] + more)
+    parts += _tables(data, scenarios) + capacity(data["runs"] + more)
     if more:
-        others = {item.scenario.name: item.scenario.title
-                  for item in plans.full(*plans.SIZES["full"])}
+        others = [item.scenario for item in plans.full(*plans.SIZES["full"])]
         parts += ["## Other scenarios\n",
                   "From a separate run of `./dev bench full`; note the number of rounds.\n",
                   _facts(full), *_tables({**full, "runs": more}, others)]
@@ -50,12 +50,10 @@ def _facts(data):
     return "\n".join(f"- {line}" for line in report.facts(data)) + "\n"
 
 
-def _tables(data, titles):
+def _tables(data, scenarios):
     parts = []
-    for scenario, title in titles.items():
-        table = report.rows(data["runs"], scenario)
-        if table:
-            parts += [f"### {title[0].upper()}{title[1:]}\n", markdown(table) + "\n"]
+    for title, table in shape_report.all_tables(data["runs"], scenarios):
+        parts += [f"### {title[0].upper()}{title[1:]}\n", markdown(table) + "\n"]
     failures = report.failures(data)
     if failures:
         parts += ["### Without a figure\n",
@@ -78,13 +76,13 @@ def capacity(runs):
     return ["### What a steady rate costs\n", markdown(lines) + "\n"] if len(lines) > 1 else []
 
 
-def write(data, titles, full=None):
+def write(data, scenarios, full=None):
     """Write page and pictures; `data` is a session's, or None. Returns the paths."""
     with open(_TEMPLATE, encoding="utf-8") as file:
         text = file.read()
     written = [PATH]
     with open(os.path.join(ROOT, PATH), "w", encoding="utf-8") as out:
-        out.write(text.replace(_MARK, results(data, titles, full) if data else _NOTHING))
+        out.write(text.replace(_MARK, results(data, scenarios, full) if data else _NOTHING))
     for name, (scenario, figure, title) in plots.PLOTS.items():
         picture = plots.draw(data["runs"] if data else [], scenario, figure, title)
         if picture:

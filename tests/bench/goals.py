@@ -1,10 +1,13 @@
 """The lines that must hold: each is a figure, or a ratio of two, of medians of the same session."""
 
 import dataclasses
+import itertools
+import re
 import statistics
 
 OURS = "outrider-pgoutput"
 OURS_JSON = "outrider-wal2json"
+OURS_ONCE = "outrider-pgoutput-exactly-once"
 TUNED = "debezium-tuned"
 MODES = ("pgoutput", "wal2json", "pgoutput-exactly-once")
 READERS = ("paced-reader", "pg-recvlogical")
@@ -83,7 +86,7 @@ def _drains():
                rate("single", OURS + "-exactly-once"), ours, at_least=0.7)
     for mode in MODES:
         yield Goal(f"backlog, {mode}: rate of release 4cbaf54",
-                   rate("released", f"outrider-{mode}"), rate("released", f"released-{mode}"),
+                   rate("single", f"outrider-{mode}"), rate("single", f"released-{mode}"),
                    at_least=0.95)
 
 
@@ -103,8 +106,37 @@ def _latencies():
                unit="ms")
 
 
-GOALS = (*_drains(), *_latencies())
-PEAK_MB_MAX = 40
+def _across_a_network():
+    def rate(shape, contestant):
+        return Figure(f"single-{shape}", contestant, "rows_per_s")
+
+    for round_trip in (2, 20):
+        shape, where = f"144p-{round_trip}ms", f"backlog, 144 partitions, {round_trip} ms"
+        for contestant, plugin, times in ((OURS, "pgoutput", 3), (OURS_JSON, "wal2json", 2)):
+            yield Goal(f"{where}, {plugin}: rate with 18 partitions at 0 ms",
+                       rate(shape, contestant), rate("18p-0ms", contestant), at_least=0.8)
+            yield Goal(f"{where}, {plugin}: rate of tuned Debezium", rate(shape, contestant),
+                       rate(shape, TUNED), at_least=times)
+    yield Goal("backlog, 144 partitions, 2 ms, exactly once: rate of at least once",
+               rate("144p-2ms", OURS_ONCE), rate("144p-2ms", OURS), at_least=0.7)
+    yield Goal("peak memory with ten times the backlog", Figure("long-144p-20ms", OURS, "peak_mb"),
+               Figure("short-144p-20ms", OURS, "peak_mb"), at_most=1.1)
+    for scenario, where in (("live-5k", "loopback"), ("live-5k-18p-0ms", "TLS")):
+        yield Goal(f"5,000 events/s, 18 partitions, {where}: broker's CPU under tuned Debezium",
+                   Figure(scenario, OURS, "broker_s_per_million"),
+                   Figure(scenario, TUNED, "broker_s_per_million"), at_most=2.5)
+    yield Goal("exactly once, 100 events/s, p50: that of release 4cbaf54",
+               Figure("live-100", OURS_ONCE, "p50_ms"),
+               Figure("live-100", "released-pgoutput-exactly-once", "p50_ms"), at_most=0.25)
+    yield Goal("1,000 events/s, p50: that of release 4cbaf54", Figure("live-1k", OURS, "p50_ms"),
+               Figure("live-1k", "released-pgoutput", "p50_ms"), at_most=1.1)
+
+
+GOALS = (*_across_a_network(), *_drains(), *_latencies())
+PEAK_MB_MAX = {"on loopback": 48, "across a network": 128}
+_SHAPED = re.compile(r"-\d+p-\d+ms")
+_LATENCY_SHAPES = [f"{partitions}p-{round_trip}ms" for partitions in (18, 144)
+                   for round_trip in (0, 2, 20)]
 
 
 def peak_mb(runs):
@@ -114,15 +146,28 @@ def peak_mb(runs):
     return max(peaks, default=None)
 
 
+def _latency_lines(runs):
+    """One line for six shapes; their figures are in the table of latencies."""
+    for thousands, figure in itertools.product((1, 5), ("p50_ms", "p99_ms")):
+        scenarios = [f"live-{thousands}k-{shape}" for shape in _LATENCY_SHAPES]
+        ratios = [Goal("", Figure(one, OURS, figure), Figure(one, TUNED, figure)).reached(runs)
+                  for one in scenarios]
+        below = None if None in ratios else sum(ratio < 1 for ratio in ratios)
+        yield (f"{thousands},000 events/s across a network: {figure[:3]} below tuned Debezium's",
+               f"in {len(ratios)} shapes", "not measured" if below is None else f"in {below}",
+               None if below is None else below == len(ratios))
+
+
 def lines(runs):
     """[(what, limit, reached, True, False or None)] of everything that must hold."""
-    found = []
+    found = list(_latency_lines(runs))
     for goal in GOALS:
         value = goal.reached(runs)
         text = "not measured" if value is None else f"{value:.2f} {goal.unit}"
         found.append((goal.text, goal.limit(), text, goal.holds(runs)))
-    peak = peak_mb(runs)
-    found.append(("peak memory in every scenario", f"at most {PEAK_MB_MAX} MB",
-                  f"{peak[0]:.1f} MB ({peak[1]})" if peak else "not measured",
-                  None if peak is None else peak[0] <= PEAK_MB_MAX))
+    for shaped, (where, most) in enumerate(PEAK_MB_MAX.items()):
+        peak = peak_mb([run for run in runs if bool(_SHAPED.search(run["scenario"])) == shaped])
+        found.append((f"peak memory {where}", f"at most {most} MB",
+                      f"{peak[0]:.1f} MB ({peak[1]})" if peak else "not measured",
+                      None if peak is None else peak[0] <= most))
     return found

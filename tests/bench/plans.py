@@ -2,8 +2,9 @@
 
 import dataclasses
 
-from bench.goals import MODES
+from bench.goals import MODES, OURS, OURS_JSON, OURS_ONCE, TUNED
 from bench.scenarios import Ceiling, Drain, Idle, Live, Outage, Start
+from bench.shapes import Shape
 from bench.stage import DataSet
 
 PGOUTPUT = ("outrider-pgoutput", "pg-recvlogical-pgoutput")
@@ -19,35 +20,57 @@ EVERYBODY = ("paced-reader-pgoutput", "pg-recvlogical-pgoutput", "paced-reader-w
 
 @dataclasses.dataclass(frozen=True)
 class Item:
-    """`minutes`: after so long no further round begins; the first is always run."""
+    """Each contestant runs the scenario once in each round."""
 
     scenario: object
     contestants: tuple
     rounds: int = 3
-    minutes: float = 60 * 24
+
+
+def _live(rate, seconds, shape):
+    return Live(f"live-{rate // 1000}k-{shape.name}", f"{rate:,} events a second, {shape.title}",
+                rate, seconds, shape=shape)
+
+
+def _drain(name, data, shape):
+    return Drain(f"{name}-{shape.name}", f"backlog of {data.rows:,} rows, {shape.title}", data,
+                 shape=shape)
 
 
 def warm_up(rows):
-    """[(scenario, how often)] that nobody measures: a broker that has just started is still
-    compiling itself, at the cost of whoever comes first."""
-    return [(Live("warm-live", "warming the broker with a steady load", 5_000, 10), 2),
-            (Drain("warm-drain", "warming the broker with a backlog", DataSet(min(rows, 200_000))), 5)]
+    """What nobody measures: virtual machines that have just started are still compiling
+    themselves, at the cost of whoever comes first."""
+    live = Live("warm-live", "warming up with a steady load", 5_000, 8)
+    drain = Drain("warm-drain", "warming up with a backlog", DataSet(min(rows, 150_000)))
+    everybody = (OURS, OURS_ONCE, TUNED, "debezium-stock", "debezium-eager")
+    far = Shape(2, 144)
+    return [Item(live, everybody, 1), Item(dataclasses.replace(live, shape=far), everybody, 1),
+            Item(drain, everybody, 1), Item(dataclasses.replace(drain, shape=far), everybody, 1)]
 
 
 def quick(rows, seconds):
-    """The lines that must hold, within 20 minutes on a quiet machine."""
-    few = tuple(name for name in EVERYBODY if name != "outrider-wal2json-exactly-once")
+    """The lines that must hold, in about half an hour on a quiet machine."""
+    far_database = Shape(2, 144, postgres_ms=2)
+    backlog, ours = DataSet(rows), (OURS, OURS_JSON)
     return [
-        Item(Live("live-1k", "1,000 events a second", 1_000, seconds), RELAYS, 3, 3),
-        Item(Live("live-5k", "5,000 events a second", 5_000, seconds), RELAYS, 3, 3),
-        Item(Start("start", "from start to the first record"), RELAYS, 3, 1),
-        Item(Ceiling("ceiling", "highest steady rate with p99 under 100 ms", 4), RELAYS, 1, 2.5),
-        Item(Drain("single", "backlog of one-row transactions, 200 B", DataSet(rows)), few, 3, 6.5),
-        Item(Drain("ten", "backlog of ten-row transactions, 200 B", DataSet(rows, 10)),
-             PGOUTPUT + WAL2JSON, 3, 2),
-        Item(Drain("huge", "one huge transaction", DataSet(rows, 0)), PGOUTPUT + WAL2JSON, 3, 2),
-        Item(Drain("released", "backlog of one-row transactions, beside release 4cbaf54",
-                   DataSet(rows)), BESIDE_RELEASED, 5, 5),
+        *(Item(_live(rate, seconds, Shape(round_trip, partitions)), RELAYS)
+          for rate in (1_000, 5_000) for partitions in (18, 144) for round_trip in (0, 2, 20)),
+        Item(_live(1_000, seconds, far_database), RELAYS),
+        *(Item(_live(rate, seconds, Shape(20, 1_000)), RELAYS, 1) for rate in (1_000, 5_000)),
+        Item(Live("live-100", "100 events a second on loopback", 100, seconds),
+             (OURS_ONCE, "released-pgoutput-exactly-once")),
+        Item(Live("live-1k", "1,000 events a second on loopback", 1_000, seconds),
+             (*RELAYS, OURS_JSON, "released-pgoutput")),
+        Item(Live("live-5k", "5,000 events a second on loopback", 5_000, seconds), RELAYS),
+        Item(Drain("single", "backlog of one-row transactions on loopback", backlog),
+             (*ours, OURS_ONCE, "released-pgoutput", "released-wal2json")),
+        Item(_drain("single", backlog, Shape(0, 18)), ours),
+        *(Item(_drain("single", backlog, Shape(round_trip, 144)), (*ours, OURS_ONCE, TUNED))
+          for round_trip in (2, 20)),
+        Item(_drain("single", backlog, far_database), ours, 1),
+        Item(_drain("single", backlog, Shape(20, 1_000)), RELAYS, 1),
+        Item(_drain("short", DataSet(rows // 2, 10), Shape(20, 144)), (OURS,), 1),
+        Item(_drain("long", DataSet(rows * 5, 10), Shape(20, 144)), (OURS,), 1),
     ]
 
 
@@ -70,8 +93,14 @@ def full(rows, seconds):
     ]
     rates = [Live(f"live-{rate // 1000}k", f"{rate:,} events a second", rate, steady)
              for rate in (1_000, 5_000, 10_000)]
+    shapes = [Shape(round_trip, partitions, postgres_ms) for partitions in (18, 144, 1_000)
+              for round_trip in (0, 2, 20) for postgres_ms in (0, 2)]
     return [
-        *(Item(scenario, EVERYBODY) for scenario in drains),
+        *(Item(scenario, EVERYBODY) for scenario in drains[1:]),
+        Item(drains[0], tuple(dict.fromkeys(EVERYBODY + BESIDE_RELEASED))),
+        *(Item(_drain("single", DataSet(rows), shape), (OURS, OURS_JSON, OURS_ONCE, TUNED))
+          for shape in shapes),
+        *(Item(_live(rate, steady, shape), RELAYS) for rate in (1_000, 5_000) for shape in shapes),
         *(Item(scenario, (*ALL_RELAYS, "debezium-eager")) for scenario in rates),
         Item(Ceiling("ceiling", "highest steady rate with p99 under 100 ms", 10), ALL_RELAYS),
         Item(Start("start", "from start to the first record"), ALL_RELAYS),
@@ -82,4 +111,4 @@ def full(rows, seconds):
 
 
 PROFILES = {"quick": quick, "full": full}
-SIZES = {"quick": (300_000, 10), "full": (1_000_000, 10)}
+SIZES = {"quick": (400_000, 4), "full": (1_000_000, 10)}

@@ -17,13 +17,8 @@ text { font-family: Helvetica, Arial, "Liberation Sans", sans-serif; font-size: 
 """
 # File name: (scenario, figure, title).
 PLOTS = {
-    "bench-drain": ("single", "rows_per_s",
-                    "Backlog of one-row transactions: rows a second (more is better)"),
-    "bench-walsender": ("single", "walsender_s_per_million",
-                        "What it costs the database: walsender CPU seconds a million rows"),
-    "bench-latency": ("live-1k", "p99_ms",
-                      "1,000 events a second: commit to consumer, p99 in ms (less is better)"),
-    "bench-memory": ("single", "peak_mb", "Peak memory while a backlog drains, MB"),
+    "bench-drain": ("single-144p-20ms", "rows_per_s",
+                    "Backlog, 144 partitions, 20 ms to Kafka: rows a second (more is better)"),
 }
 
 

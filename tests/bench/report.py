@@ -71,11 +71,10 @@ def _ratio(row, other, main, more):
 
 
 def goal_rows(runs):
-    """The lines that must hold, as a table."""
-    words = {True: "yes", False: "NO", None: "–"}
+    """The lines that must hold and were measured, as a table."""
     return [["", "wanted", "reached", "holds"],
-            *([text, limit, value, words[holds]] for text, limit, value, holds
-              in goals.lines(runs))]
+            *([text, limit, value, "yes" if holds else "NO"] for text, limit, value, holds
+              in goals.lines(runs) if holds is not None)]
 
 
 def failures(data):

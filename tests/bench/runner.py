@@ -10,7 +10,6 @@ import os
 import threading
 import time
 
-from bench.goals import OURS
 from bench.stage import Stage
 
 QUIET_LOAD = 0.7
@@ -106,8 +105,8 @@ class Runner:
             say(f"servers ready after {time.monotonic() - began:.0f} s")
             with stage.outside():
                 self._check(stage)
-            for scenario, times in warm_up:
-                self._warm(stage, scenario, times)
+            for item in warm_up:
+                self._warm(stage, item)
             for item in self._items:
                 self._item(stage, item)
             self._state.data["complete"] = True
@@ -115,14 +114,12 @@ class Runner:
             facts["minutes"] = round(facts.get("minutes", 0) + (time.monotonic() - began) / 60, 1)
             self._state.save()
 
-    def _warm(self, stage, scenario, times):
-        """The broker, by our relay, and every contestant that lives on."""
-        residents = [self._contestants[name] for name, able in self._able.items()
-                     if able and self._contestants[name].resident]
+    def _warm(self, stage, item):
+        scenario = item.scenario
         with progress(scenario.title):
             if (stage.take_shape(scenario.shape) or scenario.prepare(stage)) is None:
-                for contestant in [self._contestants[OURS], *residents] * times:
-                    scenario.run(stage, contestant)
+                for name in filter(self._able.get, item.contestants * item.rounds):
+                    scenario.run(stage, self._contestants[name])
 
     def _check(self, stage):
         for name in dict.fromkeys(name for item in self._items for name in item.contestants):
@@ -143,7 +140,6 @@ class Runner:
                for name in names for number in range(1, item.rounds + 1)):
             return
         print(f"\n== {scenario.title}", flush=True)
-        began = time.monotonic()
         with progress("writing rows"):
             obstacle = stage.take_shape(scenario.shape) or scenario.prepare(stage)
         if obstacle:
@@ -151,16 +147,11 @@ class Runner:
             self._state.data["obstacles"][scenario.name] = obstacle
             return
         for number in range(1, item.rounds + 1):
-            round_began = time.monotonic()
             # Nobody is always the first, who may still pay for what came before.
             first = (number - 1) % len(names)
             for name in names[first:] + names[:first]:
                 if self._wanted(scenario, name, number):
                     self._one(stage, scenario, name, number, item.rounds)
-            now = time.monotonic()
-            if number < item.rounds and now - began + (now - round_began) > item.minutes * 60:
-                say(f"no time for another round after {number} of {item.rounds}")
-                return
 
     def _wanted(self, scenario, name, number):
         return (not self._state.done(scenario.name, name, number)

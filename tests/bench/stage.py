@@ -156,8 +156,8 @@ class Stage:
 
     def take_shape(self, shape):
         """For the runs from now on; returns what is in the way, if so."""
-        if shape.production and self.no_distance:
-            return self.no_distance
+        if shape.production and not self._network:
+            return self.no_distance or "no distance was asked for"
         if shape.production != self.shape.production:
             self.cluster.set("fsync", "on" if shape.production else None)
         self.shape = shape

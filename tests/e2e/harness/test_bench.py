@@ -5,10 +5,11 @@ import xml.etree.ElementTree as xml
 
 import pytest
 
-from bench import contestants, docs, goals, plans, plots, report
+from bench import contestants, docs, goals, plans, plots, report, shape_report
 from bench.contestants import BrokenContestant
 from bench.runner import State
-from bench.stage import judged
+from bench.scenarios import Drain
+from bench.stage import DataSet, judged
 
 pytestmark = pytest.mark.smoke
 
@@ -62,17 +63,29 @@ def test_what_was_done_is_not_done_again(tmp_path):
 def test_page_and_pictures_come_from_the_figures():
     data = {"runs": some_runs(), "obstacles": {"debezium-stock": "no jars"},
             "facts": {"date": "today", "machine": "a small one"}}
-    text = docs.results(data, {"single": "backlog"})
+    text = docs.results(data, [Drain("single", "backlog", DataSet(1))])
     assert "| outrider-pgoutput | 0.90 | 3.00 | 90,000 |" in text
     assert "debezium-stock did not run: no jars" in text
     live = run("outrider-pgoutput", scenario="live-1k", cpu_s_per_million=20.0, p99_ms=5.0,
                walsender_s_per_million=10.0)
     assert "| 1,000 | 2 % | 1 % | 5.0 |" in "".join(docs.capacity([live]))
-    full = {**data, "runs": [run("outrider-pgoutput", scenario="megabyte", rows_per_s=9, peak_mb=41)]}
-    text = docs.results(data, {"single": "backlog"}, full)
-    assert "### Payloads of 1 MB" in text and "41.0 MB (full, megabyte, outrider-pgoutput) | NO" in text
-    picture = xml.fromstring(plots.draw(data["runs"], *plots.PLOTS["bench-drain"]))
+    full = {**data, "runs": [run("outrider-pgoutput", scenario="megabyte", rows_per_s=9, peak_mb=49)]}
+    text = docs.results(data, [Drain("single", "backlog", DataSet(1))], full)
+    assert "### Payloads of 1 MB" in text and "49.0 MB (full, megabyte, outrider-pgoutput) | NO" in text
+    far = [{**one, "scenario": "single-144p-20ms"} for one in data["runs"]]
+    picture = xml.fromstring(plots.draw(far, *plots.PLOTS["bench-drain"]))
     assert sum(part.get("class") == "ours" for part in picture.iter()) == 1
+
+
+def test_a_shape_in_which_debezium_wins_is_shown_and_fails_its_line():
+    scenarios = [item.scenario for item in plans.quick(1_000, 1)]
+    runs = [run(name, scenario=one.name, p50_ms=p50, p99_ms=50, broker_s_per_million=100)
+            for one in scenarios if one.name.startswith("live-1k-")
+            for name, p50 in (("outrider-pgoutput", 30 if one.shape.name == "144p-20ms" else 5),
+                              ("debezium-tuned", 20))]
+    assert ["1,000", "144", "20 ms", "loopback", "30.0 / 50.0", "20.0 / 50.0", "10 / 10",
+            "1"] in shape_report.latencies(runs, scenarios)
+    assert goals.lines(runs)[0][2:] == ("in 5", False)
 
 
 def test_no_figure_of_a_small_or_disturbed_session_is_published():
