@@ -165,8 +165,8 @@ std::string type_text(const Option& option) {
   DefaultScope defaults;
   Field field = option.field(defaults.scope());
   if (std::holds_alternative<std::int64_t*>(field) && option.rule.min < option.rule.max) {
-    return "integer, " + std::to_string(option.rule.min) + " to " + std::to_string(option.rule.max) +
-           (option.rule.automatic ? ", or auto" : "");
+    return "integer, " + std::to_string(option.rule.min) + " to " +
+           std::to_string(option.rule.max) + (option.rule.automatic ? ", or auto" : "");
   }
   return option.rule.words.empty() ? std::string(type_name(field)) : allowed_text(option);
 }

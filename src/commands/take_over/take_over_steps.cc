@@ -1,5 +1,6 @@
 #include "commands/take_over/take_over_steps.h"
 
+#include <algorithm>
 #include <optional>
 #include <string>
 
@@ -86,7 +87,7 @@ class TakeOverSteps {
   /// Until the slot has passed the point, and with `to_stop` has been free for --settle.
   Result<> wait_for_connector(bool to_stop) {
     const std::chrono::seconds settle(session_.flags().settle_seconds);
-    std::optional<MonoTime> free_since;
+    MonoTime free_since = MonoTime::max();
     while (true) {
       OUTRIDER_TRY(const std::optional<SlotFacts> slot, session_.slot(slot_));
       if (!slot || slot->wal_status == "lost") {
@@ -96,12 +97,12 @@ class TakeOverSteps {
       const bool past = slot->confirmed_flush_lsn >= point_.lsn;
       if (past && !to_stop) return {};
       if (!past || slot->active) {
-        free_since.reset();
+        free_since = MonoTime::max();
         OUTRIDER_TRY(session_.wait(past ? stop_it() : why_behind(*slot)));
         continue;
       }
-      free_since = free_since.value_or(session_.now());
-      if (session_.now() - *free_since >= settle) return {};
+      free_since = std::min(free_since, session_.now());
+      if (session_.now() - free_since >= settle) return {};
       OUTRIDER_TRY(session_.wait(title() + " is free; waiting " + std::to_string(settle.count()) +
                                  " s in case the connector only restarts"));
     }

@@ -145,9 +145,11 @@ def test_a_producer_that_cannot_connect_again_is_given_up(slow):
     """As when the brokers limit the connections of one address."""
     s = slow().spread()
     first, dropped = s.producers[0], threading.Event()
-    known = set(s.producers[1:])
+    known = set()
 
     def drop_the_others(request):
+        if not dropped.is_set():
+            known.update(s.producers[1:])
         if request.producer_id == first or request.producer_id not in known:
             return SLOW
         dropped.set()

@@ -24,7 +24,8 @@ std::string other_value(const Option& option) {
   DefaultScope defaults;
   Field field = option.field(defaults.scope());
   if (auto* number = std::get_if<std::int64_t*>(&field)) {
-    return std::to_string(**number + 2);  // One above -1 is zero, no number of replicas.
+    // One above -1 is zero, no number of replicas.
+    return std::to_string(std::max(**number, option.rule.min) + 2);
   }
   if (auto* flag = std::get_if<bool*>(&field)) {
     return **flag ? "false" : "true";
@@ -89,7 +90,8 @@ TEST(Options, TakeTheirOwnDefaults) {
     DefaultScope defaults;
     Field field = option.field(defaults.scope());
     if (auto* number = std::get_if<std::int64_t*>(&field)) {
-      EXPECT_GE(**number, option.rule.min) << option.path;
+      const bool automatic = option.rule.automatic && **number == kAutomatic;
+      EXPECT_TRUE(automatic || **number >= option.rule.min) << option.path;
       EXPECT_LE(**number, option.rule.max) << option.path;
     }
     EXPECT_EQ(option.rule.words.empty(), type_name(field) != "word") << option.path;
