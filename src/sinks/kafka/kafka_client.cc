@@ -164,10 +164,7 @@ void KafkaClient::drive_pool() {
   const std::size_t before = pool().in_use();
   const Result<> driven = producer_->pool->drive(
       wanted, [this] { return pool_recipe(); }, now_.mono);
-  if (!driven) {
-    link_.warn("pool", "going on with fewer Kafka producers: " + describe(driven.error()),
-               now_.mono);
-  }
+  if (!driven) warn_of_pool(driven.error());
   if (pool().in_use() != before) {
     for_each_producer([this](rd_kafka_t* client) { producer_->stall.set_log_level(client); });
   }
@@ -277,7 +274,8 @@ EventHandle KafkaClient::serve_event() {
       take_error(event.get(), producer);
       break;
     case RD_KAFKA_EVENT_LOG:
-      if (!producer_->stall.take_log_line(event.get(), now_.mono)) {
+      // The other producers would only repeat the first.
+      if (!producer_->stall.take_log_line(event.get(), now_.mono) && producer == 0) {
         link_.take_log_line(event.get(), now_.mono);
       }
       break;
@@ -298,10 +296,20 @@ void KafkaClient::take_error(rd_kafka_event_t* event, std::size_t producer) {
   const rd_kafka_resp_err_t code = rd_kafka_event_error(event);
   stats_.failed(rd_kafka_err2name(code));
   if (note_fatal_error()) return;
-  if (producer == 0 ||
-      (producer_->pool->note_failure(producer, now_.mono) && is_login_failure(code))) {
+  if (producer == 0) return link_.take_client_error(event, now_.mono);
+  const ProducerPool::Failure failure = producer_->pool->note_failure(producer, now_.mono);
+  if (failure.holds_batches && is_login_failure(code)) {
     link_.take_client_error(event, now_.mono);
+  } else if (!failure.ever_served && link_.connected()) {
+    warn_of_pool({ErrorKind::transient, rd_kafka_event_error_string(event),
+                  "check that the login is still valid and that the brokers allow more "
+                  "connections, or lower kafka.producers_max",
+                  ""});
   }
+}
+
+void KafkaClient::warn_of_pool(const Error& error) {
+  link_.warn("pool", "going on with fewer Kafka producers: " + describe(error), now_.mono);
 }
 
 void KafkaClient::take_statistics(rd_kafka_event_t* event, std::size_t producer) {

@@ -134,6 +134,7 @@ class KafkaClient {
   Result<ConfHandle> make_conf(const ProducerSettings& settings) const;
   void send_batches();
   void drive_pool();
+  void warn_of_pool(const Error& error);
   Result<ProducerPool::Recipe> pool_recipe() const;
   void watch_stall();
   template <typename Visit>

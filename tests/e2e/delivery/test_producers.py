@@ -2,6 +2,7 @@
 
 import collections
 import threading
+import time
 
 import pytest
 
@@ -26,11 +27,17 @@ class Slow:
         self.producers = []  # In the order of their first batch.
         self.overlaps = []
         self.fate = lambda _request: SLOW
+        self.refuse_connections = False
+        self._batch_at = 0
         self._last = {}
         proxy.script = self._script
         self.rig.start()
 
     def _script(self, request):
+        # The first producer may connect again if the broker has closed its idle connection.
+        flowing = time.monotonic() - self._batch_at < 1
+        if self.refuse_connections and flowing and request.api == "ApiVersions":
+            return Action(drop_request=True)
         if request.topic != self.rig.topic:
             return None
         if request.producer_id not in self.producers:
@@ -39,6 +46,7 @@ class Slow:
         if before and not before.answered and before.producer_id != request.producer_id:
             self.overlaps.append(request.partition)
         self._last[request.partition] = request
+        self._batch_at = time.monotonic()
         return self.fate(request)
 
     def write(self, count=KEYS, filler=0):
@@ -160,6 +168,16 @@ def test_a_producer_that_cannot_connect_again_is_given_up(slow):
     s.all_arrive_in_order(repeats=True)
     assert "kafka.producers_max" in s.rig.relay.log_text()
     assert s.metric("outbox_kafka_producers") == 1
+
+
+def test_producers_that_are_refused_are_named_and_the_first_goes_on(slow):
+    s = slow()
+    s.write_until(lambda: s.producers, "a batch")
+    s.refuse_connections = True
+    warning = "going on with fewer Kafka producers"
+    s.write_until(lambda: warning in s.rig.relay.log_text(), "the warning")
+    s.refuse_connections = False
+    s.all_arrive_in_order()
 
 
 @pytest.mark.parametrize("limit", ["auto", 6_000_000])

@@ -161,8 +161,10 @@ def test_lost_links_and_a_standby_within_the_snapshot(rig, guarantee):
         r.singles(20, start=12_001)
         first.kill()
         r.relay = standby
-        standby.wait_for_log("all rows that are older than the slot are published", 60)
-        r.wait_confirmed()
+        # The first may have been quick enough to finish.
+        wait_until(lambda: "all rows that are older than the slot are published"
+                   in first.log_text() + standby.log_text(), 60, "the end of the snapshot")
+        r.wait_confirmed(60)
         assert set(published(r)) == set(range(1, 12_021))
     finally:
         first.close()

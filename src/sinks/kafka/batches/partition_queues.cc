@@ -152,22 +152,20 @@ void PartitionQueues::vacate(Partition& partition) {
   }
 }
 
-// Counts the partitions in use, and frees the connections of stuck batches. True if there were any.
-bool PartitionQueues::sweep(MonoTime now) {
+// Counts the partitions in use, and frees the connections of stuck batches.
+void PartitionQueues::sweep(MonoTime now) {
   sweep_at_ = now + kStuckAfter;
   busy_partitions_ = 0;
-  bool stuck = false;
   for (auto& topic : topics_) {
     for (Partition& partition : topic.second) {
       if (!partition.idle() || now < partition.active_until) ++busy_partitions_;
       if (partition.counted_at == nullptr) continue;
       if (now - partition.sent_at < kStuckAfter + 2 * partition.counted_at->meter.round_trip())
         continue;
+      partition.counted_at->silent = now - partition.counted_at->acknowledged_at >= kStuckAfter;
       vacate(partition);
-      stuck = true;
     }
   }
-  return stuck;
 }
 
 MonoTime PartitionQueues::ready_due() const {
@@ -206,8 +204,7 @@ ErrorHandle PartitionQueues::send_batches(MonoTime now) {
   pace_.turn(now);
   for (auto& [id, broker] : brokers_) broker.meter.drive(now);
   if (client_full_) return nullptr;
-  // Behind a stuck batch there may be more of its kind, and a sound one must not wait for them all.
-  const bool regardless = (now >= sweep_at_ && sweep(now)) || transactional_;
+  if (now >= sweep_at_) sweep(now);
   if (!ready_.empty() && now >= ready_due()) {
     pace_.sent(now);
     for (Partition* partition : ready_) {
@@ -220,7 +217,7 @@ ErrorHandle PartitionQueues::send_batches(MonoTime now) {
   vacated_ = false;
   if (waiting_ == 0) return nullptr;
   std::vector<Route> routes;
-  for (auto& [id, broker] : brokers_) route_waiting(broker, regardless, routes, now);
+  for (auto& [id, broker] : brokers_) route_waiting(broker, routes, now);
   ErrorHandle error = send_routed(routes);
   for (const Route& unsent : routes) {
     if (unsent.partition->in_flight > 0) continue;
@@ -232,8 +229,10 @@ ErrorHandle PartitionQueues::send_batches(MonoTime now) {
   return client_full_ ? nullptr : std::move(error);
 }
 
-void PartitionQueues::route_waiting(Broker& broker, bool regardless, std::vector<Route>& routes,
-                                    MonoTime now) {
+// Behind stuck batches there may be more of their kind, and a sound one must not wait for them all.
+// A broker that is only slow keeps the order of this queue, which is fair; the library's is not.
+void PartitionQueues::route_waiting(Broker& broker, std::vector<Route>& routes, MonoTime now) {
+  const bool regardless = std::exchange(broker.silent, false) || transactional_;
   broker.meter.note_load(broker.batches_total + std::ssize(broker.waiting));
   const std::int64_t most =
       regardless || pace_.backlog() ? INT64_MAX : broker.meter.broker_batches();
@@ -291,6 +290,8 @@ void PartitionQueues::acknowledged(const rd_kafka_message_t& message, MonoTime n
   discard_if_large({static_cast<const char*>(message.payload), message.len});
   if (--partition.in_flight > 0) return;
   Broker& broker = partition.counted_at != nullptr ? *partition.counted_at : broker_of(partition);
+  broker.acknowledged_at = now;
+  broker.silent = false;
   broker.meter.acknowledged(partition.due_at, partition.sent_at, now);
   vacate(partition);
   vacated_ = true;

@@ -97,6 +97,8 @@ class PartitionQueues {
     std::int64_t batches_total = 0;
     std::deque<Partition*> waiting;  ///< Due, and without a connection.
     RequestMeter meter;
+    MonoTime acknowledged_at{};
+    bool silent = false;  ///< Its batches are stuck, and it has answered none lately.
   };
 
   struct Route {
@@ -116,10 +118,10 @@ class PartitionQueues {
   std::optional<Route> route(Partition& partition, const Broker& broker, bool regardless);
   void occupy(Partition& partition, std::size_t producer, MonoTime now);
   static void vacate(Partition& partition);
-  bool sweep(MonoTime now);
+  void sweep(MonoTime now);
   MonoTime ready_due() const;
   std::chrono::microseconds round_trip() const;
-  void route_waiting(Broker& broker, bool regardless, std::vector<Route>& routes, MonoTime now);
+  void route_waiting(Broker& broker, std::vector<Route>& routes, MonoTime now);
   ErrorHandle send_routed(std::vector<Route>& routes);
   ErrorHandle send_batch(const Route& route);
 

@@ -46,6 +46,7 @@ struct ProducerPool::Member {
   bool lookup_wanted = false;
   MonoTime lookup_at{};
   std::int64_t batches = 0;
+  bool served = false;
   bool leaving = false;
   ClientStatistics statistics;
 
@@ -203,7 +204,9 @@ void ProducerPool::batch_sent(std::size_t number) {
 }
 
 void ProducerPool::batch_ended(std::size_t number) {
-  if (number > 0) --members_.at(number - 1)->batches;
+  if (number == 0) return;
+  --members_.at(number - 1)->batches;
+  members_[number - 1]->served = true;
 }
 
 // In turns, so that a busy producer does not starve the others.
@@ -218,11 +221,11 @@ EventHandle ProducerPool::poll(std::size_t& number) {
   return nullptr;
 }
 
-bool ProducerPool::note_failure(std::size_t number, MonoTime now) {
+ProducerPool::Failure ProducerPool::note_failure(std::size_t number, MonoTime now) {
   Member& member = *members_.at(number - 1);
   member.leaving = true;
   grow_at_ = now + kPauseAfterFailure;
-  return member.batches > 0;
+  return {member.batches > 0, member.served};
 }
 
 void ProducerPool::take_statistics(std::size_t number, ClientStatistics statistics) {

@@ -28,6 +28,11 @@ class ProducerPool {
     OauthSource oauth;
   };
 
+  struct Failure {
+    bool holds_batches;
+    bool ever_served;
+  };
+
   /// At most `most` producers, the first included.
   ProducerPool(ClientInstance& first, std::size_t most);
   ~ProducerPool();
@@ -56,8 +61,8 @@ class ProducerPool {
 
   /// The next event of any producer, and whose it is; null when all queues are empty.
   EventHandle poll(std::size_t& number);
-  /// A producer other than the first has lost a connection. True if it has batches in flight.
-  bool note_failure(std::size_t number, MonoTime now);
+  /// A producer other than the first has no connection; it goes when it is empty.
+  Failure note_failure(std::size_t number, MonoTime now);
 
   void take_statistics(std::size_t number, ClientStatistics statistics);
   /// Adds the other producers' queues and totals to those of the first.

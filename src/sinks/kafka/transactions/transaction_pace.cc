@@ -12,8 +12,7 @@ constexpr milliseconds kDenseTransaction{100};
 /// A stream with less time than this between its records is dense.
 constexpr microseconds kThinGap{400};
 constexpr std::int64_t kDenseRecordsLeast = 100;
-/// Rows that came together go together.
-constexpr microseconds kShortestTransaction{100};
+constexpr microseconds kShortestPause{100};
 constexpr int kBacklogEndings = 6;
 /// A backlog that has neither sent a record nor had one acknowledged for so long is over.
 constexpr milliseconds kBacklogOver{150};
@@ -26,18 +25,24 @@ void TransactionPace::committed(std::int64_t records, MonoTime ending_at, MonoTi
   committed_at_ = now;
 }
 
-MonoTime TransactionPace::due(MonoTime begun, std::int64_t records) const {
+MonoTime TransactionPace::latest(MonoTime begun) const {
   if (fixed_.count() != kAutomatic) return begun + fixed_;
-  MonoTime latest = begun + std::min(kDenseTransaction, longest_);
-  if (backlog_) {
-    const auto stretched =
-        std::min<MonoTime::duration>(kBacklogEndings * ending_took_, longest_ / 2);
-    latest = std::max(latest, std::min(begun + stretched, active_at_ + kBacklogOver));
-    // Its first few rows would look like a thin stream.
-    if (was_dense_) return latest;
-  }
-  const MonoTime quiet = std::max(begun + kShortestTransaction, committed_at_ + records * kThinGap);
-  return std::min(quiet, latest);
+  const MonoTime usual = begun + std::min(kDenseTransaction, longest_);
+  if (!backlog_) return usual;
+  const auto stretched = std::min<MonoTime::duration>(kBacklogEndings * ending_took_, longest_ / 2);
+  return std::max(usual, std::min(begun + stretched, active_at_ + kBacklogOver));
+}
+
+MonoTime TransactionPace::due(MonoTime begun, std::int64_t records) const {
+  // A backlog's first few rows after a commit would look like a thin stream.
+  if (fixed_.count() != kAutomatic || (backlog_ && was_dense_)) return latest(begun);
+  const MonoTime quiet =
+      std::max(produced_at_ + kShortestPause, committed_at_ + records * kThinGap);
+  return std::min(quiet, latest(begun));
+}
+
+bool TransactionPace::over(MonoTime begun, std::int64_t records, MonoTime now) const {
+  return now >= (produced_in_turn_ ? latest(begun) : due(begun, records));
 }
 
 }  // namespace outrider

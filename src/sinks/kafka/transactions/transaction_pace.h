@@ -8,6 +8,7 @@
 
 #include <chrono>
 #include <cstdint>
+#include <utility>
 
 #include "outrider/base/clock.h"
 #include "outrider/config/config.h"
@@ -22,20 +23,31 @@ class TransactionPace {
   /// `old`: the event was written long ago.
   void produced(bool old, MonoTime now) {
     backlog_ = old;
-    active_at_ = now;
+    active_at_ = produced_at_ = now;
+    produced_in_turn_ = true;
+  }
+  /// At the start of a turn. Only a whole turn without a record shows that the stream has paused.
+  void turn(MonoTime now) {
+    if (std::exchange(produced_in_turn_, false)) produced_at_ = now;
   }
   void acknowledged(MonoTime now) { active_at_ = now; }
   /// A transaction that took no more records from `ending_at` on is committed.
   void committed(std::int64_t records, MonoTime ending_at, MonoTime now);
 
   /// For the transaction that has got so many records since `begun`.
+  bool over(MonoTime begun, std::int64_t records, MonoTime now) const;
+  /// When to ask over() again.
   MonoTime due(MonoTime begun, std::int64_t records) const;
 
  private:
+  MonoTime latest(MonoTime begun) const;
+
   std::chrono::milliseconds fixed_;
   std::chrono::milliseconds longest_;
   bool backlog_ = false;
   bool was_dense_ = false;  ///< The last transaction.
+  bool produced_in_turn_ = false;
+  MonoTime produced_at_{};
   MonoTime active_at_{};
   MonoTime committed_at_{};
   MonoTime::duration ending_took_{};

@@ -33,7 +33,7 @@ TransactionPlan::Verdict TransactionPlan::judge(MonoTime now) const {
     const bool full = point_.retried_letter != 0 ||
                       all_.records >= config_.transaction_records_max ||
                       all_.bytes >= config_.transaction_bytes_max ||
-                      now >= pace_.due(all_.begun, all_.records);
+                      pace_.over(all_.begun, all_.records, now);
     return full ? Verdict::commit : Verdict::go_on;
   }
   if (passed_limit(now) == nullptr) return Verdict::go_on;

@@ -73,6 +73,7 @@ void Transactions::acknowledged(MonoTime now) {
 }
 
 Result<std::optional<ResumePoint>> Transactions::due(MonoTime now) {
+  plan_.pace().turn(now);
   switch (phase_) {
     case Phase::flushing:
     case Phase::committing:

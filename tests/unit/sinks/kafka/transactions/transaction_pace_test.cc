@@ -21,6 +21,16 @@ TEST_F(TransactionPaceTest, AThinStreamIsCommittedAtOnce) {
   EXPECT_LT(pace_.due(kBegun, 1), kBegun + 1ms);
 }
 
+TEST_F(TransactionPaceTest, AStreamThatHasNotPausedIsNotThinHoweverFewRowsCameYet) {
+  pace_.committed(1, kBegun - 60ms, kBegun - 50ms);
+  pace_.produced(false, kBegun);
+  EXPECT_FALSE(pace_.over(kBegun, 8, kBegun + 5ms));
+  pace_.turn(kBegun + 5ms);
+  EXPECT_FALSE(pace_.over(kBegun, 8, kBegun + 5ms));
+  pace_.turn(kBegun + 6ms);
+  EXPECT_TRUE(pace_.over(kBegun, 8, kBegun + 6ms));
+}
+
 TEST_F(TransactionPaceTest, ADenseStreamIsCommittedEvery100Milliseconds) {
   pace_.committed(500, kBegun - 500ms, kBegun);
   pace_.produced(false, kBegun + 99ms);
