@@ -18,6 +18,7 @@
 #include "outrider/debezium/column_values.h"
 #include "outrider/route/outbox_layout.h"
 #include "postgres/client/sql_session.h"
+#include "postgres/client/sql_text.h"
 
 namespace outrider {
 namespace {
@@ -25,10 +26,19 @@ namespace {
 constexpr char kName[] = "outrider_import";
 
 /// Every table with the names of its columns; for a partition a row for each table above it.
-std::string search_statement() {
+std::string search_statement(const TableSearch& search) {
+  const std::string of_publication = " WHERE pubname = " + quote_literal(search.publication);
   return "SELECT n.nspname, c.relname, an.nspname, a.relname, "
          "(SELECT json_agg(attname) FROM pg_attribute WHERE attrelid = c.oid AND attnum > 0 AND "
-         "NOT attisdropped) FROM pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace "
+         "NOT attisdropped), c.relkind = 'r' AND EXISTS (SELECT FROM pg_publication" +
+         of_publication +
+         ") AND (n.nspname, c.relname) NOT IN (SELECT schemaname, tablename FROM "
+         "pg_publication_tables" +
+         of_publication +
+         ") AND NOT EXISTS (SELECT FROM pg_replication_slots WHERE plugin <> 'pgoutput' AND "
+         "slot_name = " +
+         quote_literal(search.slot) +
+         ") FROM pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace "
          "LEFT JOIN LATERAL pg_partition_ancestors(c.oid) p(relid) ON p.relid <> c.oid "
          "LEFT JOIN pg_class a ON a.oid = p.relid "
          "LEFT JOIN pg_namespace an ON an.oid = a.relnamespace "
@@ -62,13 +72,15 @@ std::vector<std::string> warnings_of(const ConnectorImport& import) {
 Result<std::vector<FoundTable>> find_tables(const TableSearch& search) {
   OUTRIDER_TRY(const std::string conninfo, resolve_conninfo(search.dsn));
   OUTRIDER_TRY(const auto session, SqlSession::open(conninfo, {.application_name = kName}));
-  OUTRIDER_TRY(const QueryResult rows, session->query(search_statement()));
+  OUTRIDER_TRY(const QueryResult rows, session->query(search_statement(search)));
   std::vector<FoundTable> tables;
   for (const auto& row : rows.rows) {
     const QualifiedName name{row[0].value_or(""), row[1].value_or("")};
     const bool has_columns = has_searched_columns(row[4].value_or("[]"), search);
     if (name.schema == "outrider" && !has_columns) continue;
-    if (tables.empty() || tables.back().name != name) tables.push_back({name, {}, has_columns});
+    if (tables.empty() || tables.back().name != name) {
+      tables.push_back({name, {}, has_columns, row[5] == "t"});
+    }
     if (row[2]) tables.back().ancestors.push_back({*row[2], row[3].value_or("")});
   }
   return tables;

@@ -26,6 +26,19 @@ Result<std::unique_ptr<SqlSession>> open_for_check(const SecretText& dsn, bool r
       {.application_name = "outrider_check", .replication = replication, .dsn_name = name});
 }
 
+/// The start would make it, and end at the first row that any table got before.
+Result<> check_publication_in_time(const ServerFacts& facts, const SourceConfig& source) {
+  if (facts.publication || !facts.slot || facts.slot->plugin != "pgoutput" ||
+      facts.slot->confirmed_flush_lsn >= facts.slot->server_wal_end) {
+    return {};
+  }
+  return fail(ErrorKind::configuration,
+              "publication \"" + source.publication + "\" does not exist, and what slot \"" +
+                  source.slot + "\" has not sent yet cannot be read with one that is made now",
+              "keep the slot, name the connector's own publication in publication.name, and run "
+              "outrider take-over with the same file (docs/MIGRATING.md)");
+}
+
 }  // namespace
 
 Result<> check_start(const PipelineConfig& config) {
@@ -44,6 +57,7 @@ Result<> check_start(const PipelineConfig& config) {
   OUTRIDER_TRY(check_tables(known));
   OUTRIDER_TRY(check_dead_letter_table(pipeline));
   OUTRIDER_TRY(judge_case(known, std::nullopt));
+  OUTRIDER_TRY(check_publication_in_time(facts, pipeline.source));
   if (!facts.slot && pipeline.source.snapshot != SnapshotMode::never && !wanted.empty()) {
     OUTRIDER_TRY(const QueryResult rows, session->query(paged_tables_sql(wanted)));
     OUTRIDER_TRY(take_paged_tables(rows, wanted));

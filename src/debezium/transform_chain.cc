@@ -69,7 +69,8 @@ Result<TransformChain> TransformChain::create(const DebeziumProperties& properti
                   "leave it out, and name the outbox tables in outbox.tables");
     }
     if (transform.type == kRouter && !chain) {
-      OUTRIDER_TRY(const NameAdjustment fields, read_name_adjustment(properties, kFieldNamesKey));
+      const NameAdjustment fields =
+          read_name_adjustment(properties, kFieldNamesKey).value_or(NameAdjustment::none);
       OUTRIDER_TRY(OutboxRouter router, OutboxRouter::create(transform.options, fields));
       chain = TransformChain(std::move(router));
     } else if (transform.type == kDecoder && !chain) {

@@ -46,6 +46,8 @@ struct TableSearch {
   SecretText dsn;
   std::vector<std::string> columns;  ///< What a table needs to be an outbox.
   NameAdjustment names = NameAdjustment::none;  ///< By which a column may get one of these names.
+  std::string slot = {};
+  std::string publication = {};
 };
 
 /// A table of the database.
@@ -53,6 +55,7 @@ struct FoundTable {
   QualifiedName name;
   std::vector<QualifiedName> ancestors;  ///< Of a partition: the partitioned tables above it.
   bool has_columns = true;               ///< Those of the search.
+  bool is_unpublished = false;           ///< The slot is read with a publication that lacks it.
 };
 
 struct ImportRequest {

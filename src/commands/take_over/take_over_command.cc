@@ -8,6 +8,7 @@
 #include "commands/doctor/doctor_reader.h"
 #include "commands/forget_command.h"
 #include "commands/take_over/take_over_steps.h"
+#include "debezium/import/import_transforms.h"
 #include "outrider/debezium/outbox_columns.h"
 #include "outrider/route/outbox_layout.h"
 #include "pipeline/pipeline_check.h"
@@ -47,6 +48,13 @@ ReportLines differences_of_file(const ConnectorSource& connector) {
   return lines;
 }
 
+/// Debezium's router reads all messages, and drops them unless a transform decodes them.
+bool relays_messages(const PipelineConfig& pipeline) {
+  return pipeline.route.router == RouterKind::debezium
+             ? decodes_messages(pipeline.debezium.properties)
+             : wanted_messages(pipeline.outbox, pipeline.route).any;
+}
+
 ReportLines differences_of_slot(const PipelineConfig& pipeline, const TakeOverPlan& plan,
                                 const TakeOverFlags& flags) {
   const std::string slot = "slot \"" + pipeline.source.slot + "\"";
@@ -64,7 +72,7 @@ ReportLines differences_of_slot(const PipelineConfig& pipeline, const TakeOverPl
   } else if (plan.copies) {
     lines.push_back(slot + " is replaced by a copy without two_phase");
   }
-  if (plan.old_plugin == "decoderbufs" && wanted_messages(pipeline.outbox, pipeline.route).any) {
+  if (plan.old_plugin == "decoderbufs" && relays_messages(pipeline)) {
     lines.emplace_back(
         "messages of pg_logical_emit_message(), which decoderbufs leaves out, become records");
   }
@@ -172,7 +180,10 @@ Result<> take_over_command(const LoadRequest& request, const ConnectorSource* co
   OUTRIDER_TRY(check_relay_will_start(std::move(input), plan, flags));
   print_part("Steps", steps_of(plan));
   if (!flags.apply && !flags.prepare) {
-    std::printf("nothing was changed: leave the connector running, and add --apply\n");
+    // One that was stopped for a change of its publication must not read on.
+    const bool is_stopped = !plan.needs_point && facts.server.slot && !facts.server.slot->active;
+    std::printf("nothing was changed: leave the connector %s, and add --apply\n",
+                is_stopped ? "stopped" : "running");
     return {};
   }
   OUTRIDER_TRY(run_take_over(session, plan));

@@ -150,6 +150,22 @@ void split_url_parameters(ConnectorSettings& settings) {
   }
 }
 
+/// An empty part of the connection is not set, and hides no other spelling. `ssl` alone means true.
+bool is_empty_connection_key(const ConnectorSetting& setting) {
+  return setting.value.empty() && setting.key.starts_with("database.") &&
+         setting.key != "database.ssl" && is_connection_key(setting.key);
+}
+
+void warn_of_overridden_tls(ConnectorSettings& settings) {
+  for (ConnectorSetting& setting : settings) {
+    if (setting.is_read || setting.value.empty() || !setting.key.starts_with("database.ssl")) {
+      continue;
+    }
+    const ConnectorSetting* taken = find_setting(settings, setting.key);
+    if (taken != nullptr && taken->value != setting.value) setting.matters = true;
+  }
+}
+
 /// "${DB_HOST}": meant for envsubst or a deployment tool, since Connect leaves it as it is.
 bool has_placeholder(const ConnectorSetting& setting) {
   const std::size_t at = setting.value.find("${");
@@ -213,6 +229,7 @@ void use_current_names(ConnectorFile& file) {
       setting.rank = 1;
     }
     trim_value(setting);
+    if (is_empty_connection_key(setting)) setting.rank = -2;
     rename_former_key(setting, is_version_1);
     setting.value = with_usual_providers(setting.value, file);
     if (names_class(setting.key)) setting.value = full_class_name(setting.value);
@@ -226,6 +243,7 @@ void use_current_names(ConnectorFile& file) {
     }
   }
   keep_highest_ranks(settings);
+  warn_of_overridden_tls(settings);
   if (is_version_1) {
     file.notices.emplace_back(
         "the file is of Debezium 1.x, and the records are those of 3.6: to keep its "

@@ -34,7 +34,7 @@ environment variables work as usual.
   and copy the worker's `key.converter` and `value.converter` into the file.
 - Table lists are matched against the database at the start, in any case. The tables with the
   router's columns are the outboxes; a warning names the other captured tables, which are no longer
-  published. `--table` names the outboxes instead.
+  published, and listed tables that do not exist. `--table` names the outboxes instead.
 
 ## Forms of the file
 
@@ -56,9 +56,10 @@ security protocol. Its certificates and login are Kubernetes secrets: add them a
 
 - Words count in any case, and blanks round a value do not, except in database passwords and in
   `transforms.outbox.route.topic.regex` and `.replacement`. A null is not set.
+  Nor is an empty `plugin.name`, `publication.autocreate.mode` or `exactly.once.support`.
 - A limit or interval outside the relay's range becomes the nearest one, with a warning.
 - `value.converter.*` counts only beside `value.converter`; so too for keys and headers.
-- `driver.X` counts as `database.X`, which wins if the file has both.
+- `driver.X` counts as `database.X`, which wins if the file has both, unless it is empty.
 - `${env:NAME}`, `${file:/path:key}` and `${dir:/path:key}` work as in Kafka, also under names such
   as `directory`, `fileProvider` and `strimzienv`, or any whose `config.providers.NAME.class` is in
   the file. Other providers are refused: mount the secret as a file.

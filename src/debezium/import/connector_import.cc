@@ -69,6 +69,11 @@ class Importer {
                     "check which files the references name");
       }
       draft_.values[setting.key] = setting.value;
+      const KeyRule* rule = find(setting.key).rule;
+      if (rule != nullptr && !rule->words.empty() && trimmed(setting.value).empty()) {
+        setting.leave_out("is empty, and so not set", true);
+        draft_.values.erase(setting.key);
+      }
     }
     draft_.yaml.order({"name", "source.dsn", "outbox", "route.router", "debezium",
                        "schema_registry", "kafka.bootstrap_servers", "delivery", "dead_letters",

@@ -49,9 +49,9 @@ Result<std::string> native_reference(std::string_view key, const Reference& refe
     const std::string separator = reference.provider == "dir" ? "/" : ":";
     return "${file:" + path + (path.empty() ? "" : separator) + name + "}";
   }
+  // What looks like a provider's name may be a piece of a password.
   return fail(ErrorKind::configuration,
-              "\"" + std::string(key) + "\" refers to the provider \"" +
-                  std::string(reference.provider) + "\", which only Kafka Connect has",
+              "\"" + std::string(key) + "\" refers to a provider other than env, file and dir",
               "mount the secret as a file and write ${file:/path}, or pass it as a variable and "
               "write ${env:NAME}");
 }

@@ -119,6 +119,24 @@ std::vector<FoundTable> with_named_tables(ImportDraft& draft, std::vector<FoundT
   return tables;
 }
 
+/// A plain name also matches tables that differ from it in case. One that the publication lacks
+/// has never reached the connector, and is no reason to refuse the table that is meant.
+void drop_unpublished_twins(ImportDraft& draft, std::vector<FoundTable>& tables,
+                            const std::vector<QualifiedName>& named) {
+  for (const QualifiedName& name : named) {
+    if (std::ranges::find(tables, name, &FoundTable::name) == tables.end()) continue;
+    const auto is_twin = [&name](const FoundTable& table) {
+      return table.is_unpublished && table.name != name && in_lower_case(table.name) == name;
+    };
+    for (const FoundTable& table : tables) {
+      if (!is_twin(table)) continue;
+      draft.notices.push_back("table.include.list also matches " + quote_table_name(table.name) +
+                              ", which the publication lacks: its rows are not published");
+    }
+    std::erase_if(tables, is_twin);
+  }
+}
+
 struct SortedTables {
   std::vector<QualifiedName> outboxes;
   std::vector<QualifiedName> unfit;  ///< The router sees them, and they lack its columns.
@@ -161,14 +179,21 @@ Result<std::vector<QualifiedName>> import_tables(ImportDraft& draft, const Impor
       "which tables the connector captures is said by patterns, and no database was asked", hint);
   const NameAdjustment names =
       read_name_adjustment(draft.values, kFieldNamesKey).value_or(NameAdjustment::none);
-  if (request.find_tables) all = request.find_tables({dsn, needed_columns(draft), names});
+  if (request.find_tables) {
+    all = request.find_tables({dsn, needed_columns(draft), names,
+                               draft.value_of("slot.name", "debezium"),
+                               draft.value_of("publication.name", "dbz_publication")});
+  }
   if (!all && named.empty()) return fail(std::move(all).error());
-  // Where the events are messages, a made-up name is a common way to capture no table.
+  std::vector<FoundTable> found = all.value_or(std::vector<FoundTable>());
+  drop_unpublished_twins(draft, found, named);
+  // Debezium passes over a name that matches nothing: a signal table that was never made or, where
+  // the events are messages, a made-up name. That is a mistake only if it leaves no events at all.
+  const bool has_outbox = !sort_tables(found, captured).outboxes.empty();
   const bool has_messages = decodes_messages(draft.values);
-  const bool may_be_missing = all && has_messages && !request.makes_tables;
-  SortedTables sorted = sort_tables(
-      with_named_tables(draft, all.value_or(std::vector<FoundTable>()), named, may_be_missing),
-      captured);
+  const bool may_be_missing = all && (has_messages || has_outbox) && !request.makes_tables;
+  SortedTables sorted =
+      sort_tables(with_named_tables(draft, std::move(found), named, may_be_missing), captured);
   // The start then says which column is missing.
   if (sorted.outboxes.empty() && !named.empty()) std::swap(sorted.outboxes, sorted.unfit);
   if (sorted.outboxes.empty() && !has_messages) {

@@ -109,15 +109,17 @@ KeyVerdict take_flush_mode(ImportDraft& draft, const std::string& value) {
 KeyVerdict take_snapshot(ImportDraft& draft, const std::string& value) {
   std::string_view mode = "initial";
   KeyVerdict verdict{kHonoured, "source.snapshot"};
-  if (is_word(value, "no_data") || is_word(value, "never")) {
+  if (is_word(value, "no_data") || is_word(value, "schema_only") || is_word(value, "never")) {
     mode = "never";
   } else if (is_word(value, "initial_only")) {
     mode = "only";
   } else if (is_word(value, "always") || is_word(value, "when_needed")) {
     verdict = {kMapped, "source.snapshot: initial, that is once, when the slot is made",
                is_word(value, "always")};
-  } else if (!is_word(value, "initial") && !is_word(value, "exported")) {
+  } else if (is_word(value, "custom") || is_word(value, "configuration_based")) {
     return {kRejected, "is a mode that runs code or conditions of its own; use initial or no_data"};
+  } else if (!is_word(value, "initial") && !is_word(value, "exported")) {
+    return {kRejected, "is no mode that the relay has; use initial or no_data"};
   }
   draft.yaml.set_text("source.snapshot", mode, "snapshot.mode");
   return verdict;

@@ -21,8 +21,11 @@ constexpr std::string_view kLimits =
     "limits.in_flight_bytes_max and in_flight_records_max bound it";
 
 KeyVerdict take_tolerance(ImportDraft& draft, const std::string& value) {
-  const bool all = value == "all";
+  const bool all = is_word(value, "all");
   draft.yaml.set_text("dead_letters.on_poison", all ? "dead_letter" : "stop", "errors.tolerance");
+  if (!all && !is_word(value, "none")) {
+    return {kIgnored, "is neither none nor all, so a bad row stops the relay", true};
+  }
   if (!all) {
     return {kMapped, "dead_letters.on_poison: stop"};
   }
@@ -138,8 +141,7 @@ constexpr KeyRule kOperationKeys[] = {
      .note = "dead_letters.on_poison: none becomes stop, all becomes dead_letter, or stop with a "
              "warning while the dead-letter table is missing",
      .standard = "none",
-     .take = take_tolerance,
-     .words = "none all"},
+     .take = take_tolerance},
     {.key = "errors.deadletterqueue.topic.name",
      .bin = kHonoured,
      .form = KeyForm::text,

@@ -88,6 +88,15 @@ KeyVerdict take_value_converter(ImportDraft& draft, const std::string& value, co
           "and, for keys and values, Confluent's AvroConverter"};
 }
 
+// Release 0.1.0 ran with any word.
+KeyVerdict take_adjustment(ImportDraft& draft, const std::string& value, const char* key) {
+  if (!read_name_adjustment(KeyValues{{key, value}}, key)) {
+    return {kIgnored, "is not none, avro or avro_unicode, so names stay as they are", true};
+  }
+  draft.properties[key] = value;
+  return {};
+}
+
 KeyVerdict take_invalid_operation(ImportDraft& draft, const std::string& value) {
   draft.properties["transforms." + draft.router + ".table.op.invalid.behavior"] = value;
   if (value.find_first_of("fF") != std::string::npos) {
@@ -147,12 +156,18 @@ constexpr KeyRule kRecordKeys[] = {
     {.key = "schema.name.adjustment.mode",
      .bin = kHonoured,
      .note = "debezium.properties; with avro the prefix `my-shop` begins schema names as `my_shop`",
-     .form = kProperty},
+     .take =
+         [](ImportDraft& draft, const std::string& value) {
+           return take_adjustment(draft, value, kSchemaNamesKey);
+         }},
     {.key = "field.name.adjustment.mode",
      .bin = kHonoured,
      .note = "debezium.properties; with avro the router's options name the column `trace-id` as "
              "`trace_id`",
-     .form = kProperty},
+     .take =
+         [](ImportDraft& draft, const std::string& value) {
+           return take_adjustment(draft, value, kFieldNamesKey);
+         }},
     {.key = "key.converter",
      .bin = kHonoured,
      .note = kConverter,

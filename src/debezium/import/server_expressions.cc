@@ -23,6 +23,11 @@ std::size_t find_outside_expressions(std::string_view text, char wanted) {
 
 void ServerExpressions::expand(ConnectorSetting& setting) {
   is_password_ = setting.key.ends_with("password");
+  const bool has_parts =
+      setting.key.ends_with(".jaas.config") || setting.key.ends_with(".user.info");
+  is_secret_ = is_password_ || has_parts || setting.key.ends_with("secret") ||
+               setting.key.ends_with(".token");
+  separators_ = has_parts ? "\"' =:;" : "";
   is_replacement_ = setting.key.ends_with(".replacement");
   has_unknown_name_ = false;
   std::string value;
@@ -50,7 +55,8 @@ bool ServerExpressions::append(std::string_view text, int depth, std::string& ou
     } else if (text.starts_with("${")) {
       const std::size_t size = find_outside_expressions(text.substr(2), '}');
       if (size == std::string_view::npos) break;
-      if (!append_expression(text.substr(2, size), depth + 1, out)) return false;
+      const bool is_in_secret = is_amid_secret(out, text.substr(size + 3));
+      if (!append_expression(text.substr(2, size), depth + 1, is_in_secret, out)) return false;
       text.remove_prefix(size + 3);
     } else {
       out += text.front();
@@ -61,7 +67,14 @@ bool ServerExpressions::append(std::string_view text, int depth, std::string& ou
   return true;
 }
 
-bool ServerExpressions::append_expression(std::string_view inside, int depth, std::string& out) {
+bool ServerExpressions::is_amid_secret(std::string_view before, std::string_view after) const {
+  const auto is_text = [this](char c) { return separators_.find(c) == std::string_view::npos; };
+  return is_secret_ && ((!before.empty() && is_text(before.back())) ||
+                        (!after.empty() && is_text(after.front())));
+}
+
+bool ServerExpressions::append_expression(std::string_view inside, int depth, bool is_in_secret,
+                                          std::string& out) {
   const std::size_t colon = find_outside_expressions(inside, ':');
   const bool has_default = colon != std::string_view::npos;
   std::string name;
@@ -82,8 +95,10 @@ bool ServerExpressions::append_expression(std::string_view inside, int depth, st
   }
   if (const auto key = keys_.find(name); key != keys_.end()) return append(key->second, depth, out);
   if (has_default) return append(inside.substr(colon + 1), depth, out);
-  // A variable that is not set is an error only where its value is needed.
-  const bool is_variable = !is_replacement_ && !name.empty() && name == variable_of(name);
+  // A variable that is not set is an error only where its value is needed. That error names it,
+  // so what may be a piece of a secret stays text.
+  const bool is_variable =
+      !is_replacement_ && !is_in_secret && !name.empty() && name == variable_of(name);
   has_unknown_name_ = has_unknown_name_ || !is_variable;
   out += (is_variable ? "${env:" : "${") + name + "}";
   return true;

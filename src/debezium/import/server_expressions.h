@@ -30,13 +30,16 @@ class ServerExpressions {
 
  private:
   bool append(std::string_view text, int depth, std::string& out);
-  bool append_expression(std::string_view inside, int depth, std::string& out);
+  bool append_expression(std::string_view inside, int depth, bool is_in_secret, std::string& out);
+  bool is_amid_secret(std::string_view before, std::string_view after) const;
   std::optional<std::string> variable_for(const std::string& name) const;
 
   const NamedTexts& keys_;
   const NamedTexts& environment_;
   std::size_t work_ = 0;
   bool is_password_ = false;
+  bool is_secret_ = false;
+  std::string_view separators_;  ///< Between the parts of a secret that has several.
   bool is_replacement_ = false;
   bool has_unknown_name_ = false;
 };

@@ -95,6 +95,15 @@ bool has_stray_at_sign(std::string_view uri) {
   return path.find_first_of("/:", at) != kNowhere || (!complete && authority.find(':') != kNowhere);
 }
 
+/// Without a "/" before it, an "@" in "?password=…" ends the user part, and the rest is the host.
+bool has_secret_pair_in_user_part(std::string_view uri) {
+  uri.remove_prefix(uri.find("://") + 3);
+  const std::size_t end = uri.find_first_of("@/");
+  const std::size_t pairs = uri.find_first_of("?&;");
+  return end != kNowhere && uri[end] == '@' && pairs < end &&
+         holds_secret_pair(uri.substr(pairs, end - pairs));
+}
+
 /// What follows a password may be a piece of it, and so is never named.
 std::optional<ConninfoMistake> parameter_mistake(std::string_view pairs,
                                                  const std::set<std::string>& keywords) {
@@ -166,6 +175,9 @@ std::optional<ConninfoMistake> misread_conninfo(std::string_view dsn,
   const bool is_uri = is_libpq_uri(dsn);
   if (is_uri && has_stray_at_sign(dsn)) {
     return ConninfoMistake{"it has an \"@\" after a \"/\"", kEncodePassword};
+  }
+  if (is_uri && has_secret_pair_in_user_part(dsn)) {
+    return ConninfoMistake{"a password has become part of its host", kEncodePassword};
   }
   for (const auto& [keyword, value] : values) {
     if (names_secret(keyword)) {

@@ -246,6 +246,10 @@ Result<> check_publication(const Case& known, const std::vector<OutboxTable>& ta
   // The server skips rows while this lasts, and the mended catalog may not show it. Rows written
   // without any publication end the stream by themselves.
   if (Result<> whole = check_carries_every_row(known, tables, plan); !whole) {
+    // A connector drops and confirms rows that come under a name which its lists do not match.
+    whole.error().hint.insert(0,
+                              "if a Debezium connector reads this publication, stop it first and "
+                              "leave it stopped, or it may drop events; then ");
     return fail(never_retried(std::move(whole).error()));
   }
   if (known.facts.publication->all_tables) {

@@ -71,7 +71,8 @@ Result<> check_storage(const OutboxFacts& table) {
   }
   if (table.is_partition) {
     return fail(ErrorKind::configuration, "outbox table " + name + " is a partition",
-                "set outbox.tables to the partitioned table it belongs to");
+                "set outbox.tables to the partitioned table it belongs to; with a connector's "
+                "file, name that with --table SCHEMA.TABLE");
   }
   if (table.kind == 'r' && table.persistence != 'p') {
     return fail(unlogged(table.name, table.persistence));

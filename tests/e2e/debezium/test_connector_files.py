@@ -197,6 +197,20 @@ VALUES = [
     ({"publication.autocreate.mode": " DISABLED "}, "source/create_publication", False, None),
     ({"exactly.once.support": "REQUIRED"}, "delivery/guarantee", "exactly_once", None),
     ({"errors.tolerance": "All"}, "dead_letters/on_poison", "dead_letter", None),
+    ({"errors.tolerance": ""}, "dead_letters/on_poison", "stop", "errors.tolerance: is neither"),
+    ({"errors.tolerance": "warn"}, "dead_letters/on_poison", "stop", "tolerance: is neither"),
+    ({"publication.autocreate.mode": " "}, "source/create_publication", True, "mode: is empty"),
+    ({"snapshot.mode": "schema_only"}, "source/snapshot", "never", None),
+    *(
+        ({key: "true"}, OWN + key, None, key + ": is not none")
+        for key in ("schema.name.adjustment.mode", "field.name.adjustment.mode")
+    ),
+    (
+        {"driver.sslmode": "verify-full", "database.sslmode": "prefer"},
+        "source/slot",
+        "debezium",
+        "driver.sslmode: database.sslmode takes its place",
+    ),
     ({"plugin.name": "PGOUTPUT"}, "source/plugin", "pgoutput", None),
     ({"plugin.name": None}, "source/plugin", "pgoutput", "slot is a decoderbufs slot"),
     ({"max.queue.size": 2_000_000_000_000}, "source/slot", "debezium", "max.queue.size: becomes"),
@@ -277,6 +291,9 @@ def test_a_value_is_read_as_connect_reads_it(imported, settings, option, value, 
         ({"driver.sslmode": "require"}, "sslmode='require'"),
         ({"driver.sslrootcert": "/ca.pem"}, "sslrootcert='/ca.pem'"),
         ({"driver.sslmode": "allow", "database.sslmode": "VERIFY-CA"}, "sslmode='verify-ca'"),
+        ({"driver.sslmode": "verify-full", "database.sslmode": ""}, "sslmode='verify-full'"),
+        ({"driver.sslrootcert": "/ca.pem", "database.sslrootcert": " "}, "sslrootcert='/ca.pem'"),
+        ({"database.sslmode": "require", "database.dbname": "a?sslmode="}, "sslmode='require'"),
         ({"driver.ssl": True}, "sslmode='verify-full'"),
         (
             {
@@ -308,7 +325,8 @@ def test_the_drivers_settings_reach_the_dsn(imported, settings, part):
         ({"max.queue.size": 10**30}, "max.queue.size: is too large"),
         ({"driver.sslfactory": "org.example.Trust"}, "driver.sslfactory: is Java code"),
         ({"database.socketFactory": "org.example.Tunnel"}, "database.socketFactory: is Java"),
-        ({"database.password": "${secrets:shop/db:pw}"}, 'the provider "secrets"'),
+        ({"database.password": "${secrets:shop/db:pw}"}, '"database.password" refers to a'),
+        ({"snapshot.mode": "sometimes"}, "snapshot.mode: is no mode"),
         (filtered("drop,route", ".*events"), "transforms.drop.type"),
         (filtered("route,drop", ".*heartbeat.*"), "transforms.drop.type"),
         (filtered("route,drop", "x|outbox.event.Test"), "transforms.drop.type"),
@@ -333,6 +351,21 @@ def test_null_is_not_set_and_latin_1_keeps_its_letters(imported):
     assert made["source/slot"] == "debezium" and "slot.name: is null" in made.told
     made = imported(properties({**BASE, "database.user": "zoë"}).encode("latin-1"))
     assert "user='zoë'" in made["source/dsn"] and "ISO-8859-1" in made.told
+
+
+def test_no_piece_of_a_password_is_told(imported):
+    login = PLAIN + 'username="me" password="a${HUNTER2}b";'
+    for content in (
+        {"database.password": "a${HUNTER2:b}c"},
+        properties(of_server({"debezium.source.database.password": "a${HUNTER2}b"})),
+        properties(of_server({"debezium.sink.kafka.producer.sasl.jaas.config": login})),
+    ):
+        for words in (("import-debezium",), ("check-config", "--debezium")):
+            made = imported(content, words)
+            told = made.text + made.told
+            assert "HUNTER2" not in told and ("database.password" in told or "jaas.config" in told)
+    whole = properties(of_server({"debezium.source.database.password": "${UNSET}"}))
+    assert "password='${env:UNSET}'" in imported(whole)["source/dsn"]
 
 
 def test_a_reference_may_stand_for_a_whole_login(imported):

@@ -7,6 +7,7 @@ import pytest
 
 from support.cleanup import wait_until
 from support.relay import EXIT_CONFIGURATION, binary, environment
+from support.take_over import allow_decoderbufs
 
 COLUMNS = "(id text PRIMARY KEY, aggregatetype text, aggregateid text, type text, payload jsonb)"
 DECODER = "io.debezium.connector.postgresql.transforms.DecodeLogicalDecodingMessageContent"
@@ -33,10 +34,10 @@ def settings(postgres, database, unique, topic):
 
 @pytest.fixture
 def check(tmp_path):
-    def run(settings):
+    def run(settings, command="check-config", *flags, servers="127.0.0.1:1"):
         path = tmp_path / "checked.json"
         path.write_text(json.dumps(settings))
-        words = ["check-config", "--debezium", str(path), "--bootstrap-servers", "127.0.0.1:1"]
+        words = [command, "--debezium", str(path), "--bootstrap-servers", servers, *flags]
         done = subprocess.run(
             [binary(), *words],
             capture_output=True,
@@ -60,6 +61,72 @@ def start(kafka, relay_factory):
         return relay
 
     return run
+
+
+@pytest.fixture
+def slot(postgres, database, settings):
+    name = settings["slot.name"]
+    yield lambda plugin: postgres.query(
+        "SELECT pg_create_logical_replication_slot(%s, %s)", (name, plugin), database
+    )
+    postgres.query(
+        "SELECT pg_drop_replication_slot(slot_name) FROM pg_replication_slots WHERE slot_name = %s",
+        (name,),
+        database,
+    )
+
+
+def test_listed_tables_that_give_no_events_are_named(postgres, database, settings, check):
+    postgres.psql(
+        f'CREATE TABLE outbox {COLUMNS}; CREATE TABLE "Outbox" {COLUMNS};'
+        "CREATE PUBLICATION dbz_publication FOR TABLE outbox",
+        database,
+    )
+    code, told = check(settings | {"table.include.list": "public.outbox,public.signals"})
+    assert code == 0 and "public.signals, which does not exist" in told, told
+    assert 'public."Outbox", which the publication lacks' in told
+    postgres.psql('ALTER PUBLICATION dbz_publication ADD TABLE "Outbox"', database)
+    code, told = check(settings)
+    assert code == 0 and "lacks" not in told, told
+
+
+def test_a_publication_cannot_be_made_behind_the_slot(postgres, database, settings, check, slot):
+    postgres.psql(f"CREATE TABLE outbox {COLUMNS}", database)
+    slot("pgoutput")
+    postgres.psql("INSERT INTO outbox VALUES ('1', 'a', 'k', 't', '{}')", database)
+    code, told = check(settings)
+    assert code == EXIT_CONFIGURATION and "outrider take-over" in told, told
+
+
+def test_the_connector_is_stopped_before_its_publication_changes(
+    postgres, database, settings, check, slot
+):
+    postgres.psql(
+        f"CREATE TABLE outbox {COLUMNS} PARTITION BY LIST (id);"
+        "CREATE TABLE outbox_0 PARTITION OF outbox DEFAULT;"
+        "CREATE PUBLICATION dbz_publication FOR TABLE outbox",
+        database,
+    )
+    slot("pgoutput")
+    settings["table.include.list"] = "public.outbox_.*"
+    code, told = check(settings, "take-over")
+    assert code == EXIT_CONFIGURATION and "--table" in told, told
+    code, told = check(settings, "take-over", "--table", "public.outbox")
+    assert code == EXIT_CONFIGURATION, told
+    assert told.index("stop it first") < told.index("ALTER PUBLICATION")
+
+
+def test_take_over_promises_messages_only_with_the_decoder(
+    kafka, postgres, database, settings, check, slot
+):
+    postgres.psql(f"CREATE TABLE outbox {COLUMNS}", database)
+    allow_decoderbufs(postgres)
+    slot("decoderbufs")
+    decoder = {"transforms": "decode,route", "transforms.decode.type": DECODER}
+    for more in ({}, decoder):
+        _, told = check(settings | more, "take-over", servers=kafka.bootstrap_servers)
+        assert "changes from decoderbufs" in told, told
+        assert ("become records" in told) == bool(more), told
 
 
 def test_a_file_that_passes_the_check_starts(

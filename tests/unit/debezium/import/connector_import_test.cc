@@ -129,7 +129,8 @@ TEST(ConnectorImport, BringsReferencesIntoOurForm) {
   EXPECT_THAT(import.yaml, HasSubstr("slot: \"<${env:SLOT}>\""));
   EXPECT_THAT(import.shown_yaml, HasSubstr("password='${file:/run/s:pw}${file:/run/p}'"));
   text.replace(text.find("${dir:"), 6, "${secrets:");
-  EXPECT_THAT(refused(text, how), HasSubstr("the provider \"secrets\""));
+  EXPECT_THAT(refused(text, how), AllOf(HasSubstr("\"database.password\" refers to a provider"),
+                                        Not(HasSubstr("secrets"))));
 }
 
 TEST(ConnectorImport, FindsTheRouterByItsClassAndRefusesOtherTransforms) {

@@ -36,6 +36,8 @@ TEST(ConninfoMistakes, AreNamedWithoutThePassword) {
       {"postgresql://u:/hunter2@h", "%2F"},
       {"postgresql://u:a@hunter2/b@h", "%2F"},
       {"postgresql://u:hunter2/d", "its port is malformed"},
+      {"postgresql://h:1?password=a@hunter2:1", "part of its host"},
+      {"postgresql://h?user=u&password=a@hunter2/d", "part of its host"},
       {"postgresql://h/d;password=hunter2", "part of its dbname"},
       {"postgresql://h/d&password=hunter2", "part of its dbname"},
   };
