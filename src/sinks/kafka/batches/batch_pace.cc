@@ -10,7 +10,7 @@ using std::chrono::milliseconds;
 /// A stream is dense from 2,500 records a second on, counted over so many.
 constexpr std::int64_t kDenseRecords = 500;
 constexpr milliseconds kDenseWithin{200};
-constexpr milliseconds kLiveGather{10};
+constexpr milliseconds kLiveGather{15};
 constexpr milliseconds kLiveSilence{3};
 /// For up to kFewPartitions; more need longer to fill their batches.
 constexpr milliseconds kBacklogGather{50};

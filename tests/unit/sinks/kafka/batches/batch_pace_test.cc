@@ -36,7 +36,7 @@ TEST_F(BatchPaceTest, AThinStreamNeverWaits) {
 }
 
 TEST_F(BatchPaceTest, ADenseStreamWaitsBrieflyAndNoLongerWhenItThinsOut) {
-  EXPECT_EQ(wait(5'000, false), 10ms);
+  EXPECT_EQ(wait(5'000, false), 15ms);
   EXPECT_EQ(wait(1'000, false), 0ms);
 }
 
