@@ -293,6 +293,18 @@ class PatroniCluster:
         assert status in (200, 503), text
         self.wait(candidate.is_primary, f"{candidate.name} to be promoted ({text})")
 
+    def wait_for_replay(self):
+        """libpq gives up at a replica that does not know the role or the database yet."""
+        end = self.primary().query("SELECT pg_current_wal_flush_lsn()::text")[0][0]
+
+        def replayed(node):
+            with contextlib.suppress(psycopg2.OperationalError):
+                return node.query("SELECT pg_last_wal_replay_lsn() >= %s", (end,))[0][0]
+            return False
+
+        replicas = self.replicas()
+        self.wait(lambda: all(map(replayed, replicas)), "the replicas to catch up")
+
     def wait_for_copies(self, slots):
         """Until both replicas can use their copies, by Patroni's rule (it does not always log it).
 

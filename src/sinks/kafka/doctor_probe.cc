@@ -7,6 +7,8 @@
 #include <string_view>
 #include <utility>
 
+#include <poll.h>
+
 #include "outrider/base/parse_number.h"
 #include "sinks/kafka/checkpoints/position_reader.h"
 #include "sinks/kafka/checkpoints/position_topic.h"
@@ -25,6 +27,9 @@ constexpr milliseconds kReachPatience{10'000};
 constexpr milliseconds kDownPatience{3'000};
 constexpr milliseconds kAnswerPatience{5'000};
 constexpr std::chrono::seconds kCheckpointReadLimit{10};
+/// No further probe begins after this time.
+constexpr milliseconds kPassingPatience{15'000};
+constexpr milliseconds kFirstPause{500};
 constexpr int kProbeStepMs = 250;
 constexpr char kNoProducerId[] = "the brokers give this client no producer id";
 constexpr char kProbeKey[] = "outrider-doctor";
@@ -457,9 +462,7 @@ void read_checkpoint(const KafkaQuestion& question, KafkaFacts& facts) {
   }
 }
 
-}  // namespace
-
-KafkaFacts probe_kafka(const KafkaQuestion& question) {
+KafkaFacts probe_once(const KafkaQuestion& question) {
   KafkaFacts facts;
   Result<ConfHandle> conf = make_producer_conf(question.settings);
   if (!conf) {
@@ -489,6 +492,31 @@ KafkaFacts probe_kafka(const KafkaQuestion& question) {
     topic.read_asked = true;
     topic.read = read_fault(question.settings, topic.name);
     if (!topic.read && !question.slot.system_id.empty()) read_checkpoint(question, facts);
+  }
+  return facts;
+}
+
+/// A fault that the relay would wait out, such as a leader election.
+bool may_pass(const KafkaFacts& facts) {
+  const auto passing = [](const std::optional<Error>& fault) {
+    return fault && fault->kind == ErrorKind::transient;
+  };
+  return passing(facts.producer_id_fault) || passing(facts.checkpoint_fault) ||
+         std::ranges::any_of(facts.topics, [&passing](const TopicFacts& topic) {
+           return passing(topic.fault) || passing(topic.creation) || passing(topic.write) ||
+                  passing(topic.read) || passing(topic.settings_fault);
+         });
+}
+
+}  // namespace
+
+KafkaFacts probe_kafka(const KafkaQuestion& question) {
+  const SteadyClock::time_point until = SteadyClock::now() + kPassingPatience;
+  KafkaFacts facts = probe_once(question);
+  for (milliseconds pause = kFirstPause; may_pass(facts) && SteadyClock::now() + pause < until;
+       pause *= 2) {
+    static_cast<void>(::poll(nullptr, 0, static_cast<int>(pause.count())));
+    facts = probe_once(question);
   }
   return facts;
 }

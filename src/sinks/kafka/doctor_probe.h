@@ -6,7 +6,8 @@
 // the acks says that the right is there. Redpanda looks at the acks first, and a mock cluster at
 // neither, so they are not asked.
 // A command, not part of the relay: blocks, each question for at most a few seconds, and stops with
-// the first question if no broker answers. Errors are facts here: nothing fails.
+// the first question if no broker answers. After a transient fault it asks again, for up to 15 s.
+// Errors are facts here: nothing fails.
 #pragma once
 
 #include <cstdint>

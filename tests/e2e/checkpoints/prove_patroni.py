@@ -46,6 +46,7 @@ def prove(short):
         kafka = stack.enter_context(shared_broker())
         cluster = stack.enter_context(PatroniCluster())
         cluster.primary().query(f"CREATE DATABASE {_DATABASE}")
+        cluster.wait_for_replay()
         lanes = [
             _Lane(stack, cluster, kafka, "at_least_once", "wal2json"),
             _Lane(stack, cluster, kafka, "exactly_once", "pgoutput"),
@@ -94,10 +95,13 @@ class _Lane:
         command = re.search(r"patronictl edit-config .*", printed)
         assert command, f"init does not say how Patroni keeps the slot:\n{printed}"
         self.keep_slot = command.group()
+        cluster.wait_for_replay()
 
     def doctor(self):
-        report = json.loads(self._outrider("doctor", "--json"))
-        return {check["number"]: check for check in report["checks"]}
+        checks = json.loads(self._outrider("doctor", "--json", codes=(0, 1)))["checks"]
+        failed = [check for check in checks if check["verdict"] == "fail"]
+        assert not failed, json.dumps(failed)
+        return {check["number"]: check for check in checks}
 
     def arrival(self, number, timeout_s=120):
         """When a consumer first saw that row."""
@@ -118,7 +122,7 @@ class _Lane:
     def log_end(self):
         return self.relay.log_text()[-4000:]
 
-    def _outrider(self, *arguments):
+    def _outrider(self, *arguments, codes=(0,)):
         done = subprocess.run(
             [binary(), *arguments, "-c", self.relay.config_path],
             capture_output=True,
@@ -126,7 +130,7 @@ class _Lane:
             timeout=120,
             env=environment(),
         )
-        assert done.returncode == 0, done.stdout + done.stderr
+        assert done.returncode in codes, done.stdout + done.stderr
         return done.stdout
 
 

@@ -10,6 +10,8 @@ import pytest
 from support import postgres_majors
 from support.cleanup import wait_until
 from support.guarded_kafka import GuardedKafka
+from support.kafka_errors import Error
+from support.kafka_proxy import Action, KafkaProxy
 from support.postgres_majors import MajorCluster, Standby
 from support.relay import ROOT, Relay, binary, environment, pipeline
 from support.shipped_sql import run_file
@@ -20,7 +22,7 @@ TABLE = ("CREATE TABLE outbox (id uuid PRIMARY KEY, aggregate_type text, aggrega
 
 def doctor(config_path, *arguments):
     return subprocess.run([binary(), "doctor", "-c", config_path, *arguments],
-                          capture_output=True, text=True, timeout=40, check=False,
+                          capture_output=True, text=True, timeout=120, check=False,
                           env=environment())
 
 
@@ -115,6 +117,26 @@ def test_servers_that_are_away_do_not_hide_each_other(setup):
     relay.write_config()
     _code, checks = checks_of(relay.config_path)
     assert checks[60]["verdict"] == "fail" and checks[10]["verdict"] == "fail"
+
+
+@pytest.mark.parametrize("api, error", [("Produce", Error.NOT_LEADER_OR_FOLLOWER),
+                                        ("CreateTopics", Error.REQUEST_TIMED_OUT)])
+def test_a_passing_fault_of_kafka_fails_no_check(kafka, setup, api, error):
+    _name, relay = setup
+    refused = []
+
+    def refuse_once(request):
+        if request.api == api and not refused:
+            refused.append(request)
+            return Action(refuse=error)
+        return None
+
+    with KafkaProxy(kafka.bootstrap_servers, refuse_once) as proxy:
+        relay.config["pipelines"][0]["kafka"]["bootstrap_servers"] = proxy.bootstrap_servers
+        relay.write_config()
+        code, checks = checks_of(relay.config_path)
+    assert refused
+    assert code == 0, [one for one in checks.values() if one["verdict"] == "fail"]
 
 
 def test_a_missing_secret_is_a_failed_check_and_secrets_are_never_printed(setup):
