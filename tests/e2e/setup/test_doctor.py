@@ -119,7 +119,7 @@ def test_servers_that_are_away_do_not_hide_each_other(setup):
     assert checks[60]["verdict"] == "fail" and checks[10]["verdict"] == "fail"
 
 
-@pytest.mark.parametrize("api, error", [("Produce", Error.NOT_LEADER_OR_FOLLOWER),
+@pytest.mark.parametrize("api, error", [("Produce", Error.NOT_ENOUGH_REPLICAS),
                                         ("CreateTopics", Error.REQUEST_TIMED_OUT)])
 def test_a_passing_fault_of_kafka_fails_no_check(kafka, setup, api, error):
     _name, relay = setup
