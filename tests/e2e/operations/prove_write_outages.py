@@ -99,7 +99,8 @@ class Outage:
     min_isr: int = 2
 
 
-SILENT = "sends no acknowledgement|no connection|no leader|NOT_ENOUGH_REPLICAS"
+# Under exactly once the silence may also begin in the middle of a commit.
+SILENT = "sends no acknowledgement|no connection|no leader|NOT_ENOUGH_REPLICAS|complete the commit"
 OUTAGES = (
     Outage("link blackholed", lambda s: blackholed(s.proxy), SILENT, proxied=True, short=True),
     Outage("dead letters locked", _dead_letters_locked, "dead letters", of_kafka=False, short=True),
