@@ -7,6 +7,7 @@ channels:
 dependencies:
   - python=3.13
   - jsonschema
+  - pika
   - psycopg2
   - pytest
   - pytest-xdist

@@ -9,7 +9,9 @@ from support.kafka_admin import KafkaError
 from support.kafka_broker import KafkaBroker
 from support.open_transactions import abort_open_transactions
 from support.postgres_cluster import PostgresCluster
+from support.rabbitmq import RabbitNode
 from support.rig import Rig
+from support.sink_rig import SinkRig
 
 
 @pytest.fixture(scope="session")
@@ -64,6 +66,36 @@ def rig(victim_postgres, victim_kafka):
         cluster = options.pop("cluster", victim_postgres)
         kafka = options.pop("kafka", victim_kafka)
         made.append(Rig(cluster, kafka, tell=True, **options))
+        return made[-1]
+
+    yield make
+    for one in made:
+        one.close()
+
+
+@pytest.fixture(scope="session")
+def _rabbit():
+    with RabbitNode(tls=True, settings={"max_message_size": 2**20}) as node:
+        node.add_user("narrow", "narrow", write="^allowed.*")
+        yield node
+
+
+@pytest.fixture
+def rabbit(_rabbit):
+    """A running RabbitMQ that takes messages up to 1 MiB; use exchanges and queues of your own."""
+    yield _rabbit.start()
+    if _rabbit.running():
+        _rabbit.thaw()
+
+
+@pytest.fixture
+def sink_rig(victim_postgres):
+    """As rig, without Kafka: sink_rig(rabbit, plugin=…, over={…})."""
+    made = []
+
+    def make(destination, **options):
+        cluster = options.pop("cluster", victim_postgres)
+        made.append(SinkRig(cluster, destination, tell=True, **options))
         return made[-1]
 
     yield make

@@ -41,12 +41,12 @@ def binary():
 
 def pipeline(dsn, bootstrap_servers, *, name="test", slot="outrider", plugin="auto", topic=None,
              tables=("public.outbox",), source=None, route=None, kafka=None, outbox=None,
-             limits=None):
+             limits=None, sink=None):
     """A pipeline as the configuration wants it, with everything created on request.
 
     The dicts at the end are laid over the defaults, key by key. Clusters that come and go share a
     broker: under the default slot name each has a position topic of its own, or the next one would
-    rightly be refused as another cluster.
+    rightly be refused as another cluster. `sink`, such as {"rabbitmq": {…}}, stands in for Kafka.
     """
     port = re.search(r"port=(\d+)", dsn)
     own = {"delivery": {"position_topic": f"outrider.positions.{port.group(1)}"}} if port else {}
@@ -56,11 +56,11 @@ def pipeline(dsn, bootstrap_servers, *, name="test", slot="outrider", plugin="au
                    "create_publication": True, "plugin": plugin, **(source or {})},
         "outbox": {"tables": list(tables), **(outbox or {})},
         "route": {**({"topic": topic} if topic else {}), **(route or {})},
-        "kafka": {"bootstrap_servers": bootstrap_servers,
-                  "topics": {"create": True, "partitions": 6, "replication_factor": 1},
-                  **(kafka or {})},
+        **(sink or {"kafka": {"bootstrap_servers": bootstrap_servers,
+                              "topics": {"create": True, "partitions": 6, "replication_factor": 1},
+                              **(kafka or {})}}),
         **({"limits": limits} if limits else {}),
-        **(own if slot == "outrider" else {}),
+        **(own if slot == "outrider" and not sink else {}),
     }
 
 

@@ -50,24 +50,29 @@ class Rig:
         self.dbname = f"rig_{number}"
         self.slot = f"rig_{number}"
         self.topic = f"rig-{os.getpid()}-{number}"
-        self.consumer = Consumer(kafka.bootstrap_servers)
         cluster.create_database(self.dbname)
         self.connection = cluster.connect(self.dbname)
         if table:
             self.sql(OUTBOX.format(table=table, payload=payload))
-        if create_topic:
-            kafka.create_topics(self.topic, partitions=partitions)
+        sink = self._open_sink(create_topic, partitions)
         dsn = cluster.dsn(self.dbname)
         if port:
             dsn = dsn.replace(f"port={cluster.port}", f"port={port}")
         self.pipeline = merged(
-            pipeline(dsn, kafka.bootstrap_servers, slot=self.slot, plugin=plugin,
+            pipeline(dsn, **sink, slot=self.slot, plugin=plugin,
                      topic=self.topic, tables=[table or "public.outbox"],
                      source={"reconnect_first_ms": 20, "reconnect_max_ms": 400}),
             over or {})
         self._relay_options = relay
         self._tell = tell
         self.relay = self.another_relay()
+
+    def _open_sink(self, create_topic, partitions):
+        """Make the topic; returns the arguments of pipeline() that lead to it."""
+        self.consumer = Consumer(self.kafka.bootstrap_servers)
+        if create_topic:
+            self.kafka.create_topics(self.topic, partitions=partitions)
+        return {"bootstrap_servers": self.kafka.bootstrap_servers}
 
     def another_relay(self, **options):
         """A second process of the same configuration: a standby."""
