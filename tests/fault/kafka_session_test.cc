@@ -4,7 +4,7 @@
 #include <gtest/gtest.h>
 
 #include "fault/sink_driver.h"
-#include "sinks/kafka/checkpoints/position_record.h"
+#include "outrider/checkpoint/position_record.h"
 
 namespace outrider {
 namespace {

@@ -13,8 +13,8 @@
 #include <thread>
 #include <vector>
 
+#include "outrider/checkpoint/position_record.h"
 #include "outrider/loop/event_loop.h"
-#include "sinks/kafka/checkpoints/position_record.h"
 #include "sinks/kafka/producer.h"
 #include "support/mock_broker.h"
 

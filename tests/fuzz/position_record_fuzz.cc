@@ -4,7 +4,7 @@
 #include <string_view>
 
 #include "outrider/base/check.h"
-#include "sinks/kafka/checkpoints/position_record.h"
+#include "outrider/checkpoint/position_record.h"
 #include "sinks/kafka/checkpoints/position_search.h"
 
 extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {

@@ -1,3 +1,3 @@
 pkg_check_modules(rdkafka REQUIRED IMPORTED_TARGET GLOBAL rdkafka>=2.0.2)
-outrider_module(kafka outrider_base outrider_loop PkgConfig::rdkafka)
+outrider_module(kafka outrider_base outrider_checkpoint outrider_loop PkgConfig::rdkafka)
 outrider_cold(outrider_kafka "/doctor_probe\\.cc$")

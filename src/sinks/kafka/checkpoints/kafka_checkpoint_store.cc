@@ -6,7 +6,7 @@
 #include <random>
 #include <utility>
 
-#include "sinks/kafka/checkpoints/position_record.h"
+#include "outrider/checkpoint/position_record.h"
 #include "sinks/kafka/client/errors.h"
 #include "sinks/kafka/hand_over.h"
 #include "sinks/kafka/record_time.h"

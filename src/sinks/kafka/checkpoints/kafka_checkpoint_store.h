@@ -10,9 +10,9 @@
 #include <string>
 #include <string_view>
 
+#include "outrider/checkpoint/witness.h"
 #include "outrider/ports/checkpoint_store.h"
 #include "sinks/kafka/checkpoints/session.h"
-#include "sinks/kafka/checkpoints/witness.h"
 #include "sinks/kafka/kafka_client.h"
 
 namespace outrider {

@@ -2,7 +2,7 @@
 
 #include <gtest/gtest.h>
 
-#include "sinks/kafka/checkpoints/position_record.h"
+#include "outrider/checkpoint/position_record.h"
 #include "sinks/kafka/transactions/transaction_step.h"
 
 namespace outrider {

@@ -1,4 +1,4 @@
-#include "sinks/kafka/checkpoints/position_record.h"
+#include "outrider/checkpoint/position_record.h"
 
 #include <algorithm>
 #include <array>

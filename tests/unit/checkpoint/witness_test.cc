@@ -1,4 +1,4 @@
-#include "sinks/kafka/checkpoints/witness.h"
+#include "outrider/checkpoint/witness.h"
 
 #include <gtest/gtest.h>
 

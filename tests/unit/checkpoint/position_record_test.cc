@@ -1,4 +1,4 @@
-#include "sinks/kafka/checkpoints/position_record.h"
+#include "outrider/checkpoint/position_record.h"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>

@@ -1,0 +1,1 @@
+outrider_module(checkpoint outrider_base)
