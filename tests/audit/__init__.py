@@ -5,4 +5,5 @@ one episode, verdict.py compares, report.py tells. relays.py is the relay under 
 any program. The judge knows nothing of the relay's inside.
 
 The cluster_*.py files, protocol_faults.py and partitioning.py add what differs on three brokers.
+sinks/ audits RabbitMQ and SQS with the same load and judge.
 """

@@ -11,6 +11,7 @@ import sys
 from audit import plan, report, runner
 from audit.docs import write_docs
 from audit.episode import Options
+from audit.sinks import command as other_sinks
 from audit.state import State
 from support.relay import binary
 
@@ -35,6 +36,8 @@ def parser():
         epilog=f"kinds of fault on three brokers: {', '.join(plan.CLUSTER_KINDS)}; "
                f"on one broker: {', '.join(plan.KINDS)}")
     add = made.add_argument
+    add("--sink", choices=other_sinks.SINKS,
+        help="audit this sink in place of Kafka; --sink NAME --help lists its options")
     add("--cluster-faults", type=int, metavar="N",
         help="three brokers, the default: so many cluster faults in all (default 30)")
     add("--kills", type=int, default=60, metavar="N",
@@ -179,6 +182,8 @@ def finish(states, write):
 
 
 def main(words=None):
+    if other_sinks.is_asked_for(words):
+        return other_sinks.main(words)
     made = parser()
     arguments = parse(made, words)
     if arguments.report:

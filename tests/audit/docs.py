@@ -31,14 +31,17 @@ def _short(text):
 
 def write_docs(states, command_of):
     """Put the runs' tables between the page's marks; returns its path."""
-    with open(os.path.join(ROOT, PATH), encoding="utf-8") as file:
-        text = file.read()
     for mark, on_cluster in (("three brokers", True), ("one broker", False)):
         sections = [_section(state, command_of) for state in states
                     if bool(state.asked.get("cluster_faults")) == on_cluster]
         if sections:
-            old = re.search(f"<!-- results: {mark} -->\n(.*?)<!-- end -->", text, re.S)
-            text = text[:old.start(1)] + "\n".join(sections) + text[old.end(1):]
-    with open(os.path.join(ROOT, PATH), "w", encoding="utf-8") as out:
-        out.write(text)
+            replace_results(mark, "\n".join(sections))
     return PATH
+
+
+def replace_results(mark, results):
+    with open(os.path.join(ROOT, PATH), encoding="utf-8") as file:
+        text = file.read()
+    old = re.search(f"<!-- results: {mark} -->\n(.*?)<!-- end -->", text, re.S)
+    with open(os.path.join(ROOT, PATH), "w", encoding="utf-8") as out:
+        out.write(text[:old.start(1)] + results + text[old.end(1):])

@@ -219,8 +219,8 @@ def machine():
             f"{memory:.0f} GiB, {system}, Linux {platform.release()}")
 
 
-def versions(binary):
-    """What was tested against what."""
+def versions(binary, broker=None):
+    """What was tested against what; the broker is Kafka unless it is named."""
     def first_line(*command):
         try:
             return subprocess.run(command, capture_output=True, text=True, timeout=20,
@@ -230,8 +230,9 @@ def versions(binary):
 
     from support.kafka_broker import fetch_libs
     from support.postgres_cluster import find_binaries
-    kafka = [name for name in os.listdir(fetch_libs()) if name.startswith("kafka_2.13-")]
-    broker = "Apache Kafka " + (kafka[0][len("kafka_2.13-"):-len(".jar")] if kafka else "?")
+    if broker is None:
+        kafka = [name for name in os.listdir(fetch_libs()) if name.startswith("kafka_2.13-")]
+        broker = "Apache Kafka " + (kafka[0][len("kafka_2.13-"):-len(".jar")] if kafka else "?")
     server = first_line(os.path.join(find_binaries(), "postgres"), "--version")
     return ", ".join(part for part in (
         first_line(binary, "--version") if binary else "another relay",

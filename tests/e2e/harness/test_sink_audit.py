@@ -1,0 +1,90 @@
+"""The audit of RabbitMQ and SQS notices what it is there to notice. No server is started."""
+
+import collections
+import hashlib
+import struct
+
+import pytest
+
+from audit import __main__ as command
+from audit.sinks import plan, tables, verdict
+from audit.sinks.amqp_tap import Conversation, Wire
+from audit.sinks.episode import Result
+
+A1, A2, A3, B1 = (
+    (f"id-{key}{number}", key, f"body {key}{number}".encode())
+    for key, number in (("a", 1), ("a", 2), ("a", 3), ("b", 1))
+)
+
+
+def failures(messages, deduplicates=False, **result):
+    """Names of the counts that fail. Each row has an event type of its own."""
+    ledger = verdict.Ledger()
+    for event_id, key, body in (A1, A2, A3, B1):
+        digest = hashlib.md5(body).hexdigest()
+        ledger.add(event_id, key, int(event_id[-1]), f"type {event_id}", digest, len(body))
+    judged = Result("pgoutput", verdict=verdict.judge(ledger, messages), **result)
+    return [text.split(": ")[1] for text in tables.failures([judged], deduplicates)]
+
+
+@pytest.mark.parametrize(
+    ("messages", "expected"),
+    [
+        ([A1, A2, A3, B1], []),
+        ([B1, A1, A2, A3], []),
+        ([A1, A3, B1], ["lost"]),
+        ([A1, A3, A2, B1], ["inversions"]),
+        ([A2, A1, A2, A3, B1], ["inversions"]),
+        ([A1, A2, A3, A1, A2, B1], []),
+        ([A1, A2, A3, B1, ("id-c1", "c", b"rolled back")], ["phantoms"]),
+        ([A1, A2, A3, (B1[0], "b", b"body b2")], ["wrong_payload"]),
+        ([A1, A2, A3, (B1[0], None, B1[2])], ["wrong_key"]),
+        ([A1, A2, A3, (None, *B1[1:])], ["lost", "missing_id"]),
+    ],
+)
+def test_the_judge(messages, expected):
+    assert failures(messages) == expected
+
+
+def test_a_duplicate_fails_where_the_broker_deduplicates():
+    assert failures([A1, A2, A2, A3, B1], deduplicates=True) == ["duplicates"]
+
+
+def test_a_relay_that_exits_or_stalls_fails():
+    assert failures([A1, A2, A3, B1], exits=[69]) == ["the relay ended with [69]"]
+    assert failures([A1, A2, A3, B1], stalled="no flow") == ["no flow"]
+
+
+@pytest.mark.parametrize("sink", plan.KINDS)
+def test_a_seed_fixes_the_plan_and_each_episode_has_every_kind(sink):
+    plans = plan.make(sink, 1, 200)
+    assert plans == plan.make(sink, 1, 200) != plan.make(sink, 2, 200)
+    assert sum(len(one.steps) for one in plans) >= 200
+    assert tuple(one.mode for one in plans) == plan.MODES
+    for one in plans:
+        assert {step.kind for step in one.steps} == set(plan.KINDS[sink])
+
+
+def test_a_kind_of_the_other_sink_is_refused(capsys):
+    with pytest.raises(SystemExit):
+        command.main(["--sink", "sqs", "--only", "leader_kill"])
+    assert 'no kind of fault "leader_kill" for sqs' in capsys.readouterr().err
+
+
+def method(class_id, method_id, arguments=b""):
+    body = struct.pack(">HH", class_id, method_id) + arguments
+    return struct.pack(">BHI", 1, 1, len(body)) + body + b"\xce"
+
+
+def test_the_tap_counts_messages_in_flight_however_the_bytes_are_cut():
+    wire = Wire()
+    conversation = Conversation(wire)
+    for byte in b"AMQP\0\0\x09\x01" + method(20, 10) + method(60, 40) * 5:
+        conversation.hear(bytes([byte]), from_broker=False)
+    assert wire.in_flight() == 5
+    answers = method(60, 120, struct.pack(">QB", 2, 0)) + method(60, 80, struct.pack(">QB", 4, 1))
+    conversation.hear(answers, from_broker=True)
+    assert wire.in_flight() == 1
+    assert wire.counts == collections.Counter(
+        {"channel opened": 1, "published": 5, "rejected": 1, "confirmed": 3}
+    )
