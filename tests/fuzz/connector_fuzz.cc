@@ -11,11 +11,15 @@
 
 extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {
   outrider::ImportRequest request;
-  request.bootstrap_servers = "127.0.0.1:1";
+  const std::string text(reinterpret_cast<const char*>(data), size);
+  // With brokers, the keys of other sinks would not be read.
+  if (text.find("debezium.sink.rabbitmq") == std::string::npos &&
+      text.find("debezium.sink.sqs") == std::string::npos) {
+    request.bootstrap_servers = "127.0.0.1:1";
+  }
   request.environment = {{"USER", "relay"}, {"LOOP", "${LOOP}${LOOP}"}};
   request.yaml_as_json = outrider::yaml_as_json;
-  const auto import =
-      outrider::import_connector(std::string(reinterpret_cast<const char*>(data), size), request);
+  const auto import = outrider::import_connector(text, request);
   if (import && import->check()) {
     OUTRIDER_CHECK(outrider::parse_yaml(import->yaml).has_value(), "an import is YAML");
     OUTRIDER_CHECK(outrider::parse_yaml(import->shown_yaml).has_value(), "what is shown is YAML");

@@ -97,7 +97,8 @@ std::string with_usual_providers(std::string_view value, const ConnectorFile& fi
 
 void trim_value(ConnectorSetting& setting) {
   const std::string& key = setting.key;
-  const bool blanks_count = (key.starts_with("database.") && key.ends_with("password")) ||
+  const bool has_login = key.starts_with("database.") || key.starts_with("debezium.sink.rabbitmq.");
+  const bool blanks_count = (has_login && key.ends_with("password")) ||
                             key.ends_with(".route.topic.regex") ||
                             key.ends_with(".route.topic.replacement");
   if (!blanks_count) {

@@ -54,8 +54,8 @@ security protocol. Its certificates and login are Kubernetes secrets: add them a
 
 ## How values are read
 
-- Words count in any case, and blanks round a value do not, except in database passwords and in
-  `transforms.outbox.route.topic.regex` and `.replacement`. A null is not set.
+- Words count in any case, and blanks round a value do not, except in passwords of the database
+  and RabbitMQ and in `transforms.outbox.route.topic.regex` and `.replacement`. A null is not set.
   Nor is an empty `plugin.name`, `publication.autocreate.mode` or `exactly.once.support`.
 - A limit or interval outside the relay's range becomes the nearest one, with a warning.
 - `value.converter.*` counts only beside `value.converter`; so too for keys and headers.
@@ -77,7 +77,31 @@ Debezium Server's files follow its own rules:
   `debezium.source.value.converter` is not read. `debezium.format.X` is an option of all three,
   unless one has its own.
 - A `partition` placement and `table.field.event.timestamp` are left out with a warning, since the
-  Server's Kafka sink drops both.
+  Server's sinks drop both.
+
+## RabbitMQ and SQS
+
+A file of Debezium Server with `debezium.sink.type` `rabbitmq` or `sqs` sends to that broker:
+
+```text
+outrider run --debezium application.properties
+```
+
+With `--bootstrap-servers` it sends to Kafka instead. The relay creates its
+[checkpoint table](CHECKPOINTS.md); if the role may not, run `sql/checkpoints.sql` first. Exchange,
+routing key, queue, message group and body stay as they were (`./dev prove debezium-server` compares
+them with the real Server's). What differs:
+
+| | Debezium Server | Outrider |
+|---|---|---|
+| [RabbitMQ](RABBITMQ.md): order | of all events | of each key |
+| A message that no queue takes | is dropped | waits until one does; give unwanted ones an alternate exchange |
+| `message_id` | none | the event's id |
+| [SQS](SQS.md): deduplication id | none; the queue compares bodies | one for each row, so equal bodies all arrive |
+| Headers on SQS | dropped | message attributes |
+| A body that SQS cannot carry | stops the Server | is encoded, or is a dead letter |
+
+The sink `rabbitmqstream` is not supported.
 
 ## What becomes of each key
 

@@ -7,6 +7,7 @@
 #include "debezium/import/connector_file.h"
 #include "debezium/import/connector_keys.h"
 #include "debezium/import/import_database.h"
+#include "debezium/import/import_sink.h"
 #include "debezium/import/import_tables.h"
 #include "debezium/import/import_transforms.h"
 #include "debezium/import/keys_avro.h"
@@ -53,6 +54,7 @@ class Importer {
   }
 
   Result<ConnectorImport> run() {
+    draft_.sink = choose_sink(settings_, !request_.bootstrap_servers.empty());
     for (const ConnectorSetting& setting : settings_) {
       if (setting.is_read) draft_.values[setting.key] = setting.value;
     }
@@ -76,14 +78,14 @@ class Importer {
       }
     }
     draft_.yaml.order({"name", "source.dsn", "outbox", "route.router", "debezium",
-                       "schema_registry", "kafka.bootstrap_servers", "delivery", "dead_letters",
-                       "limits"});
+                       "schema_registry", "kafka.bootstrap_servers", "rabbitmq.hosts",
+                       "sqs.queue_url", "delivery", "dead_letters", "limits"});
     take_standards();
     OUTRIDER_TRY(database());
     for (const ConnectorSetting& setting : settings_) {
       report(setting, setting.is_read ? take(setting) : ImportedKey{setting.written, kIgnored, {}});
     }
-    OUTRIDER_TRY(brokers());
+    OUTRIDER_TRY(sink());
     routing();
     return finish();
   }
@@ -266,6 +268,20 @@ class Importer {
     std::ranges::transform(tables, names.begin(), quote_table_name);
     draft_.yaml.set_list("outbox.tables", names, "table.include.list");
     find_idle_transforms(draft_, tables);
+    return {};
+  }
+
+  Result<> sink() {
+    if (draft_.sink == "kafka") return brokers();
+    if (draft_.sink == "rabbitmq") {
+      finish_rabbitmq(draft_);
+      return {};
+    }
+    if (request_.needs_kafka && draft_.value_of(std::string(kSqsPrefix) + "queue.url").empty()) {
+      return fail(ErrorKind::configuration, "the file has no \"debezium.sink.sqs.queue.url\"",
+                  "add it to the file, as Debezium Server needs it too");
+    }
+    finish_sqs(draft_);
     return {};
   }
 

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "debezium/import/import_sink.h"
 #include "debezium/import/keys_avro.h"
 
 namespace outrider {
@@ -21,6 +22,10 @@ std::span<const KeySection> key_sections() {
       {"Outbox Event Router",
        "The router is found by its class; `outbox` stands for whatever the file calls it.",
        "transforms.outbox.", router_keys()},
+      {"Debezium Server's RabbitMQ sink",
+       "With `debezium.sink.type=rabbitmq`; see [RabbitMQ and SQS](#rabbitmq-and-sqs).",
+       kRabbitMqPrefix, rabbitmq_keys()},
+      {"Debezium Server's SQS sink", "With `debezium.sink.type=sqs`.", kSqsPrefix, sqs_keys()},
       {"Running", "", "", operation_keys()},
       {"Producer", "Into kafka.properties, by librdkafka's names.", "producer.override.",
        producer_keys()},

@@ -77,11 +77,12 @@ KeyVerdict take_queue_bytes(ImportDraft& draft, const std::string& value) {
   return draft.set_number("limits.in_flight_bytes_max", value, "max.queue.size.in.bytes", kMapped);
 }
 
-KeyVerdict take_sink_type(ImportDraft& /*draft*/, const std::string& value) {
-  if (is_word(value, "kafka")) return {};
+KeyVerdict take_sink_type(ImportDraft& draft, const std::string& value) {
+  if (is_word(value, draft.sink)) return {kHonoured, "events go to " + draft.sink};
+  const bool is_ours = is_word(value, "rabbitmq") || is_word(value, "sqs");
   return {kIgnored,
           "the sink \"" + value + "\" is not written to: events go to Kafka, and its readers get " +
-              "nothing any more",
+              "nothing any more" + (is_ours ? "; leave out --bootstrap-servers to keep it" : ""),
           true};
 }
 
@@ -205,7 +206,9 @@ constexpr KeyRule kOperationKeys[] = {
     ignored_key("database.history*", "PostgreSQL's connector keeps none"),
     custom_key("driver.ssl*", kIgnored, "is no TLS setting that libpq has", warn_of_key),
     ignored_key("driver.*", "is for Java's driver, unless database.* has a row of that name"),
-    custom_key("debezium.sink.type", kIgnored, "events go to Kafka; another sink gets a warning",
+    custom_key("debezium.sink.type", kHonoured,
+               "kafka, rabbitmq or sqs; with another sink, or with --bootstrap-servers, events go "
+               "to Kafka, with a warning",
                take_sink_type),
     ignored_key("debezium.*", "is for Debezium Server itself"),
     ignored_key("quarkus.*", "is for Debezium Server itself"),

@@ -8,6 +8,7 @@
 #include <vector>
 
 #include "debezium/import/import_draft.h"
+#include "debezium/import/import_sink.h"
 #include "debezium/property_word.h"
 #include "outrider/base/text.h"
 
@@ -54,7 +55,10 @@ constexpr ServerFormat kServerFormats[] = {
 std::string dotted_name(const std::string& name) {
   const std::string lower = to_lower(name);
   const bool is_variable = lower.starts_with("debezium_") || lower.starts_with("quarkus_");
-  return is_variable ? replace_all(lower, "_", ".") : name;
+  if (is_variable) return spelled_sink_key(replace_all(lower, "_", "."));
+  // RabbitMQ's client also takes Spring's names, such as ssl.key-store.
+  const bool is_of_tls = name.starts_with("debezium.sink.rabbitmq.connection.ssl.");
+  return is_of_tls ? replace_all(name, "-", ".") : name;
 }
 
 std::string profiles_of(const ConnectorSettings& settings, const NamedTexts& environment) {
@@ -88,7 +92,8 @@ void apply_variables(ConnectorSettings& settings, const NamedTexts& environment)
   for (const auto& [name, value] : environment) {
     const std::string key = find_property(spellings, name).value_or(dotted_name(name));
     const auto fits = [&key](const ServerPrefix& each) { return key.starts_with(each.server); };
-    if (key == "debezium.sink.type" || std::ranges::any_of(kServerPrefixes, fits)) {
+    if (key == "debezium.sink.type" || key.starts_with(kRabbitMqPrefix) ||
+        key.starts_with(kSqsPrefix) || std::ranges::any_of(kServerPrefixes, fits)) {
       settings.push_back({key, "${" + name + "}", name, 2});
     }
   }
@@ -161,11 +166,11 @@ void choose_converter(ConnectorSettings& settings, const std::string& key) {
   }
 }
 
-// KafkaChangeConsumer passes on neither the partition nor the timestamp of a record.
-void follow_kafka_sink(ConnectorSetting& setting) {
+// No sink of the Server passes on the partition or the timestamp of a record.
+void follow_server_sink(ConnectorSetting& setting) {
   if (!setting.is_read || !setting.key.starts_with("transforms.")) return;
   if (setting.key.ends_with(".table.field.event.timestamp")) {
-    setting.leave_out("Debezium Server's Kafka sink does not pass the timestamp on", true);
+    setting.leave_out("Debezium Server does not pass the timestamp on", true);
   }
   if (!setting.key.ends_with(".table.fields.additional.placement")) return;
   std::vector<std::string> items = list_items(setting.value);
@@ -176,7 +181,7 @@ void follow_kafka_sink(ConnectorSetting& setting) {
   if (dropped == 0) return;
   setting.value = join(items, ",");
   setting.is_read = !items.empty();
-  setting.warn("its partition is left out, as by Debezium Server's Kafka sink: the key decides");
+  setting.warn("its partition is left out, as by Debezium Server: the key decides");
 }
 
 }  // namespace
@@ -201,7 +206,7 @@ ConnectorSettings from_debezium_server(ConnectorSettings written, const NamedTex
   keep_highest_ranks(settings);
   for (const std::string part : kRecordParts) choose_converter(settings, part + ".converter");
   for (ConnectorSetting& setting : settings) {
-    follow_kafka_sink(setting);
+    follow_server_sink(setting);
     setting.rank = 0;
   }
   return settings;

@@ -1,0 +1,68 @@
+"""Debezium Server's files for RabbitMQ and SQS run as they are, on a database without our tables.
+
+prove_debezium_server.py compares such messages with the real Server's.
+"""
+
+import json
+from pathlib import Path
+
+import pytest
+
+from support import debezium_server
+from support.elasticmq import CREDENTIALS
+from support.relay import EXIT_OK
+
+TIMEOUT_S = 120
+ID = "0de1d000-0000-4000-8000-00000000000{}"
+TABLE = """CREATE TABLE outbox (id uuid PRIMARY KEY, aggregatetype text NOT NULL,
+  aggregateid text NOT NULL, type text NOT NULL, payload jsonb)"""
+
+
+@pytest.fixture
+def run_file(postgres, database, relay_factory):
+    """Starts a relay on the file, and writes a row of one key for each payload."""
+
+    def run(keys, *payloads):
+        postgres.query(TABLE, dbname=database)
+        source = debezium_server.settings(
+            postgres, dbname=database, slot=database, publication=database
+        )
+        relay = relay_factory(connector={}, env=CREDENTIALS)
+        Path(relay.config_path).write_text(debezium_server.properties({**source, **keys}))
+        relay.start(timeout_s=TIMEOUT_S)
+        for number, payload in enumerate(payloads):
+            insert = "INSERT INTO outbox VALUES (%s, 'order', '17', 'Placed', %s)"
+            postgres.query(insert, (ID.format(number), payload), dbname=database)
+        return relay
+
+    return run
+
+
+def test_a_file_for_rabbitmq(rabbit, topic, run_file):
+    exchange = f"{topic}.order"
+    rabbit.declare(exchange, exchange_type="direct", binding="")
+    keys = {
+        **debezium_server.rabbitmq_sink(rabbit),
+        "debezium.format.schemas.enable": "false",
+        "debezium.transforms.outbox.route.topic.replacement": topic + ".$${routedByValue}",
+        "debezium.transforms.outbox.route.tombstone.on.empty.payload": "true",
+    }
+    relay = run_file(keys, '{"a": 1}', None)
+    first, second = rabbit.read(exchange, 2, TIMEOUT_S)
+    assert relay.stop(timeout_s=TIMEOUT_S) == EXIT_OK
+    assert (first.exchange, first.routing_key) == (exchange, "")
+    assert (first.value, second.value) == (rb'"{\"a\": 1}"', b"default")
+    assert first.headers["id"] == json.dumps(ID.format(0)) and "key" not in first.headers
+    assert (first.message_id, first.properties.delivery_mode) == (ID.format(0), 2)
+    rabbit.delete(exchange)
+
+
+def test_a_file_for_sqs(elasticmq, run_file):
+    queue = elasticmq.create_queue()
+    keys = {**debezium_server.sqs_sink(queue), "debezium.format.value": "simplestring"}
+    relay = run_file(keys, '{"a": 1}', '{"a": 1}', '{"a": 2}')
+    messages = queue.wait_for(3, TIMEOUT_S)
+    assert relay.stop(timeout_s=TIMEOUT_S) == EXIT_OK
+    assert [message.body for message in messages] == ['{"a": 1}', '{"a": 1}', '{"a": 2}']
+    assert {message.group for message in messages} == {"cdc-group"}
+    queue.delete()
