@@ -10,11 +10,21 @@
 
 #include "outrider/base/json.h"
 #include "outrider/loop/event_loop.h"
+#include "postgres/checkpoints/checkpoint_table.h"
 #include "sim/sim_world.h"
 #include "sinks/kafka/producer.h"
+#include "sinks/keyed/keyed_sink.h"
+#include "sinks/sqs/sqs_transport.h"
 #include "sinks/stdout/ndjson_sink.h"
+#include "support/fake_checkpoints.h"
+#include "support/fake_sqs.h"
+#include "support/fake_transport.h"
 #include "support/mock_broker.h"
 #include "support/scripted_ports.h"
+
+#ifdef OUTRIDER_TESTS_RABBITMQ
+#include "fault/rabbit_harness.h"
+#endif
 
 namespace outrider::test {
 namespace {
@@ -181,6 +191,97 @@ class SimulatorHarness final : public SimulatedTimeHarness {
   std::optional<sim::FakeSink> sink_;
 };
 
+/// KeyedSink and the checkpoint table, on a broker that answers out of order.
+class KeyedHarness final : public SimulatedTimeHarness {
+ public:
+  KeyedHarness() {
+    broker_.latency_max_ms = 5;
+    broker_.fate = [this](const Message&) {
+      if (fault_ == SinkFault::stalled) return FakeBroker::Fate::put_off;
+      return fault_ == SinkFault::too_large ? FakeBroker::Fate::too_large : FakeBroker::Fate::store;
+    };
+    replace_process();
+  }
+
+  EventSink& sink() override { return *sink_; }
+  CheckpointStore& store() override { return sink_->checkpoints(); }
+
+  std::vector<SeenRecord> read() override {
+    std::vector<SeenRecord> seen;
+    for (const FakeBroker::Stored& each : broker_.log) seen.push_back({each.key, each.value});
+    return seen;
+  }
+
+  void set_fault(SinkFault fault) override {
+    fault_ = fault;
+    table_.write_error = fault == SinkFault::stalled ? "53100" : "";
+    broker_.admission = fault == SinkFault::busy ? ProduceStatus::busy : ProduceStatus::accepted;
+    if (fault == SinkFault::forbidden_topic) {
+      broker_.admission = tl::unexpected(
+          Rejection{{ErrorKind::configuration, "forbidden", "", ""}, RejectReason::not_authorised});
+    }
+  }
+
+  void replace_process() override {
+    sink_.emplace(broker_.connect(),
+                  make_checkpoint_table(
+                      *loop_, PipelineConfig{}, {}, [](const SourceNote&) {}, server_.connector()));
+  }
+
+ private:
+  SinkFault fault_ = SinkFault::none;
+  FakeBroker broker_;
+  FakePostgres server_;
+  FakeCheckpointTable table_{server_};
+  std::unique_ptr<EventLoop> loop_ = EventLoop::create().value();
+  std::optional<KeyedSink> sink_;
+};
+
+class SqsHarness final : public SinkHarness {
+ public:
+  SqsHarness() { replace_process(); }
+
+  EventSink& sink() override { return *sink_; }
+  CheckpointStore& store() override { return sink_->checkpoints(); }
+  Now now() const override { return SystemClock().now(); }
+  void wait() override { pass_a_moment(*loop_, server_, *sink_); }
+
+  std::vector<SeenRecord> read() override {
+    std::vector<SeenRecord> seen;
+    for (const JsonDom& entry : server_.stored) {
+      seen.push_back({entry["MessageGroupId"].text(), entry["MessageBody"].text()});
+    }
+    return seen;
+  }
+
+  // SinkFault::busy needs nothing: the sink is busy while it tries a queue.
+  void set_fault(SinkFault fault) override {
+    server_.stalled = fault == SinkFault::stalled;
+    table_.write_error = server_.stalled ? "53100" : "";
+    server_.refuse = nullptr;
+    if (fault == SinkFault::forbidden_topic) server_.refuse = refusing(403, "AccessDenied");
+    server_.fail_entry = [fault](const JsonDom& entry) -> std::string {
+      if (fault != SinkFault::too_large || entry["MessageBody"].text() != "value-5") return {};
+      return R"("Code":"InvalidParameterValue","SenderFault":true,)"
+             R"("Message":"Message must be shorter than 1024 bytes.")";
+    };
+  }
+
+  void replace_process() override {
+    sink_.emplace(
+        make_sqs_transport(*loop_, loopback_section(server_)).value(),
+        make_checkpoint_table(
+            *loop_, PipelineConfig{}, {}, [](const SourceNote&) {}, database_.connector()));
+  }
+
+ private:
+  FakeSqs server_;
+  FakePostgres database_;
+  FakeCheckpointTable table_{database_};
+  std::unique_ptr<EventLoop> loop_ = EventLoop::create().value();
+  std::optional<KeyedSink> sink_;
+};
+
 template <typename Harness, auto... arguments>
 std::unique_ptr<SinkHarness> make() {
   return std::make_unique<Harness>(arguments...);
@@ -188,6 +289,8 @@ std::unique_ptr<SinkHarness> make() {
 
 constexpr SinkUnderTest kKafka{"Kafka", make<KafkaHarness, Delivery::at_least_once>};
 constexpr SinkUnderTest kKafkaExact{"KafkaExactlyOnce", make<KafkaHarness, Delivery::exactly_once>};
+constexpr SinkUnderTest kKeyed{"Keyed", make<KeyedHarness>};
+constexpr SinkUnderTest kSqs{"Sqs", make<SqsHarness>};
 constexpr SinkUnderTest kStdout{"Stdout", make<StdoutHarness>};
 constexpr SinkUnderTest kScripted{"Scripted", make<ScriptedHarness>};
 constexpr SinkUnderTest kSim{"Simulator", make<SimulatorHarness, Delivery::at_least_once>};
@@ -198,15 +301,24 @@ using ::testing::PrintToStringParamName;
 using ::testing::Values;
 
 INSTANTIATE_TEST_SUITE_P(Sinks, SinkContract,
-                         Values(kKafka, kKafkaExact, kStdout, kScripted, kSim, kSimExact),
+                         Values(kKafka, kKafkaExact, kKeyed, kSqs, kStdout, kScripted, kSim,
+                                kSimExact),
                          PrintToStringParamName());
 INSTANTIATE_TEST_SUITE_P(Sinks, RejectingSinkContract,
-                         Values(kKafka, kKafkaExact, kScripted, kSim, kSimExact),
+                         Values(kKafka, kKafkaExact, kKeyed, kSqs, kScripted, kSim, kSimExact),
                          PrintToStringParamName());
-INSTANTIATE_TEST_SUITE_P(Sinks, DurableSinkContract, Values(kKafka, kKafkaExact, kSim, kSimExact),
+INSTANTIATE_TEST_SUITE_P(Sinks, DurableSinkContract,
+                         Values(kKafka, kKafkaExact, kKeyed, kSqs, kSim, kSimExact),
                          PrintToStringParamName());
 INSTANTIATE_TEST_SUITE_P(Sinks, TransactionalSinkContract, Values(kKafkaExact, kSimExact),
                          PrintToStringParamName());
+
+#ifdef OUTRIDER_TESTS_RABBITMQ
+constexpr SinkUnderTest kRabbit{"RabbitMQ", make<RabbitHarness>};
+INSTANTIATE_TEST_SUITE_P(Amqp, SinkContract, Values(kRabbit), PrintToStringParamName());
+INSTANTIATE_TEST_SUITE_P(Amqp, RejectingSinkContract, Values(kRabbit), PrintToStringParamName());
+INSTANTIATE_TEST_SUITE_P(Amqp, DurableSinkContract, Values(kRabbit), PrintToStringParamName());
+#endif
 
 }  // namespace
 }  // namespace outrider::test

@@ -45,8 +45,12 @@ outrider_fuzz(topic_pattern route)
 outrider_fuzz(message route)
 outrider_fuzz(avro debezium registry)
 outrider_fuzz(json_column route)
-outrider_fuzz(position_record kafka)
+outrider_fuzz(position_record checkpoint)
 outrider_fuzz(replication_protocol postgres)
+outrider_fuzz(sqs sqs)
+if(TARGET outrider_rabbitmq)
+  outrider_fuzz(amqp rabbitmq)
+endif()
 
 if(OUTRIDER_FUZZ)
   # Every comparison of two letters of a mistyped key would count as something new, and cost as much

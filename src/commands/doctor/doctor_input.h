@@ -11,11 +11,14 @@
 #include "commands/doctor/doctor_check.h"
 #include "outrider/base/result.h"
 #include "outrider/config/config.h"
+#include "outrider/ports/position.h"
 #include "postgres/client/query_result.h"
 #include "postgres/preflight/doctor_facts.h"
 #include "postgres/preflight/preflight_judge.h"
 #include "postgres/preflight/server_facts.h"
 #include "sinks/kafka/doctor_probe.h"
+#include "sinks/rabbitmq/rabbit_probe.h"
+#include "sinks/sqs/sqs_probe.h"
 
 namespace outrider {
 
@@ -57,16 +60,25 @@ struct DoctorInput {
   std::int64_t clock_ahead_ms = 0;  ///< The server's clock against this machine's.
   std::vector<StandbyFacts> standbys;
   std::optional<LetterFacts> letters;
+  Result<std::optional<StoredPosition>> checkpoint;  ///< In the checkpoint table.
 
   std::string bootstrap_servers;
   std::string kafka_user;  ///< "User:…", empty if it cannot be known.
   bool kafka_login = false;
   KafkaFacts kafka;
+  RabbitFacts rabbitmq;
+  SqsFacts sqs;
 
   bool has_server() const { return !server_fault; }
   bool has_kafka() const { return !kafka.unreachable; }
   Case known() const { return {server, pipeline.source, pipeline.outbox, pipeline.route, wanted}; }
 };
+
+/// Asks the broker, and fills its facts. `topics`: those that are known, the dead letters' too.
+void read_rabbitmq(DoctorInput& input, const std::vector<std::string>& topics);
+
+/// After the server was read.
+void read_checkpoint_table(DoctorInput& input);
 
 /// An error as an outcome: its hint is the fix, as exact SQL where it holds some.
 Outcome failed(const Error& error);

@@ -1,0 +1,109 @@
+// Checks 70 to 74: RabbitMQ's hosts, exchanges, permissions and alarms.
+#include <algorithm>
+#include <array>
+
+#include "commands/doctor/doctor_check.h"
+#include "commands/doctor/doctor_input.h"
+#include "outrider/base/text.h"
+#include "outrider/config/secrets.h"
+
+namespace outrider {
+namespace {
+
+constexpr char kNoRabbit[] = "not looked at: no broker was reached (70)";
+constexpr char kNoExchange[] = "no exchange is known: name the topics with --topic";
+
+bool rabbit_reached(const DoctorInput& in) {
+  return std::ranges::any_of(in.rabbitmq.hosts, [](const auto& host) { return !host.fault; });
+}
+
+/// One finding more; the first hint stays.
+void add_rabbit_fault(Outcome& outcome, Verdict verdict, const Error& fault) {
+  if (outcome.verdict != Verdict::fail) outcome.verdict = verdict;
+  outcome.found += (outcome.found.empty() ? "" : "; ") + fault.message;
+  if (outcome.fix.note.empty()) outcome.fix.note = fault.hint;
+}
+
+Outcome rabbit_hosts(const DoctorInput& in) {
+  if (in.rabbitmq.settings_fault) return failed(*in.rabbitmq.settings_fault);
+  Outcome outcome;
+  for (const RabbitFacts::Host& host : in.rabbitmq.hosts) {
+    if (!host.fault) continue;
+    add_rabbit_fault(outcome, rabbit_reached(in) ? Verdict::warn : Verdict::fail, *host.fault);
+  }
+  if (outcome.verdict != Verdict::pass) return outcome;
+  const RabbitMqConfig& config = in.pipeline.rabbitmq;
+  if (config.tls && !config.tls_verify) {
+    return {Verdict::warn,
+            "the broker's certificate is not checked, so whoever answers gets the password",
+            {FixKind::config, "rabbitmq.tls_verify: true", "name its authority in ca_file"}};
+  }
+  const auto words = [](const auto& host) { return host.address + " (" + host.version + ")"; };
+  return passed(join(in.rabbitmq.hosts, ", ", words) + ", as " + in.rabbitmq.username +
+                (config.tls ? ", with TLS" : ", without TLS"));
+}
+
+/// A refused permission hides whether the exchange exists.
+Outcome judge_exchanges(const DoctorInput& in, bool permissions) {
+  if (!rabbit_reached(in)) return skipped(kNoRabbit);
+  if (in.rabbitmq.alarm) return skipped("not looked at: the broker has an alarm (73)");
+  if (in.rabbitmq.exchanges.empty()) return skipped(kNoExchange);
+  Outcome outcome;
+  std::vector<std::string> sound;
+  for (const RabbitFacts::Exchange& exchange : in.rabbitmq.exchanges) {
+    if (!exchange.fault) {
+      sound.push_back(exchange.name.empty() ? "the default exchange" : exchange.name);
+    } else if ((exchange.fault->code == "ACCESS_REFUSED") == permissions) {
+      add_rabbit_fault(outcome, Verdict::fail, *exchange.fault);
+    }
+  }
+  if (outcome.verdict != Verdict::pass) return outcome;
+  if (sound.empty()) return skipped(permissions ? "no exchange is there (71)" : "refused (72)");
+  return passed(permissions ? "may write to " + join(sound, ", ") + "; nothing was written"
+                            : "there: " + join(sound, ", "));
+}
+
+Outcome rabbit_exchanges(const DoctorInput& in) { return judge_exchanges(in, false); }
+Outcome rabbit_permissions(const DoctorInput& in) { return judge_exchanges(in, true); }
+
+Outcome rabbit_alarms(const DoctorInput& in) {
+  if (!rabbit_reached(in)) return skipped(kNoRabbit);
+  if (in.rabbitmq.alarm) {
+    return {Verdict::fail,
+            "the broker blocks publishers: " + *in.rabbitmq.alarm,
+            {FixKind::shell, "rabbitmq-diagnostics alarms", "free memory or disk on that node"}};
+  }
+  if (in.rabbitmq.exchanges.empty()) return skipped(kNoExchange);
+  return passed("the broker does not block publishers");
+}
+
+Outcome rabbit_queues(const DoctorInput& in) {
+  Outcome outcome = skipped(
+      "not asked: AMQP shows a publisher no queues. Each has to be a quorum queue and, if its "
+      "length is limited, have overflow reject-publish");
+  outcome.fix = {FixKind::shell,
+                 "rabbitmqctl list_queues --vhost " + shell_word(in.pipeline.rabbitmq.vhost) +
+                     " name type arguments effective_policy_definition",
+                 {}};
+  return outcome;
+}
+
+constexpr char kRabbitGroup[] = "RabbitMQ";
+
+constexpr std::array kRabbitRows = {
+    CheckRow{70, kRabbitGroup, "brokers reachable", rabbit_hosts},
+    CheckRow{71, kRabbitGroup, "exchanges", rabbit_exchanges},
+    CheckRow{72, kRabbitGroup, "right to write", rabbit_permissions},
+    CheckRow{73, kRabbitGroup, "alarms", rabbit_alarms},
+    CheckRow{74, kRabbitGroup, "queues", rabbit_queues},
+};
+
+}  // namespace
+
+std::span<const CheckRow> rabbitmq_checks() { return kRabbitRows; }
+
+void read_rabbitmq(DoctorInput& in, const std::vector<std::string>& topics) {
+  in.rabbitmq = probe_rabbitmq(in.pipeline, resolve_secret, topics);
+}
+
+}  // namespace outrider

@@ -1,0 +1,194 @@
+#include "sinks/rabbitmq/confirm_channel.h"
+
+#include <algorithm>
+
+namespace outrider {
+namespace {
+
+constexpr std::uint16_t kPublishChannel = 1;
+
+SendOutcome nacked() {
+  return {0,
+          SendOutcome::Kind::again,
+          {{ErrorKind::transient, "RabbitMQ rejects messages: a queue is full or unavailable",
+            "let consumers catch up, or raise the queue's length limit", "NACK"}}};
+}
+
+}  // namespace
+
+template <typename Fields>
+void ConfirmChannel::ask(amqp_method_number_t method, Fields fields, amqp_method_number_t answer,
+                         MonoTime now) {
+  append_amqp_method(connection_->output(), kPublishChannel, method, fields);
+  awaited_ = answer;
+  waits_since_ = now;
+}
+
+void ConfirmChannel::attach(AmqpConnection& connection, MonoTime now) {
+  connection_ = &connection;
+  exchanges_.use(connection_);
+  open(now);
+}
+
+void ConfirmChannel::open(MonoTime now) {
+  book_ = {};
+  returning_.reset();
+  rejected_at_.reset();
+  renewing_ = false;
+  trial_.reset();
+  ask(AMQP_CHANNEL_OPEN_METHOD, amqp_channel_open_t{}, AMQP_CHANNEL_OPEN_OK_METHOD, now);
+}
+
+void ConfirmChannel::detach(const Error& why) {
+  book_.abandon({0, SendOutcome::Kind::again, {why}}, outcomes_);
+  if (held_) outcomes_.push_back({held_->ticket, SendOutcome::Kind::again, {why}});
+  held_.reset();
+  connection_ = nullptr;
+  exchanges_.use(nullptr);
+}
+
+Expected<void, Rejection> ConfirmChannel::take_form(const Record& record) {
+  return form_.take(record, is_attached() ? connection_->frame_bytes_max() : kAmqpFrameBytesMax);
+}
+
+ProduceResult ConfirmChannel::admit(const Record& record, MonoTime now) {
+  if (auto taken = take_form(record); !taken) return tl::unexpected(std::move(taken).error());
+  return exchanges_.check(form_.exchange(), form_.routing_key(), now);
+}
+
+bool ConfirmChannel::has_room() const {
+  return is_open() && !renewing_ && !held_ && !trial_ && book_.span() < kUnconfirmedMax;
+}
+
+std::optional<MonoTime> ConfirmChannel::waits_since() const {
+  const bool waits = is_attached() && (!is_open() || !book_.empty());
+  return earliest(waits ? std::optional(waits_since_) : std::nullopt, exchanges_.waits_since());
+}
+
+void ConfirmChannel::send(std::uint64_t ticket, MessagePtr message, MonoTime now) {
+  // This broker's frames may be smaller than admit() assumed without a connection.
+  if (auto taken = take_form(message->record); !taken) {
+    outcomes_.push_back({ticket, SendOutcome::Kind::refused, std::move(taken).error()});
+    return;
+  }
+  if (form_.body_bytes() > known_body_bytes_ || !exchanges_.knows(form_.exchange())) {
+    if (!book_.empty()) {
+      held_ = {ticket, std::move(message)};
+      return;
+    }
+    trial_ = {form_.exchange(), form_.body_bytes()};
+  }
+  publish(ticket, now);
+}
+
+void ConfirmChannel::publish(std::uint64_t ticket, MonoTime now) {
+  if (book_.empty()) waits_since_ = now;
+  const std::uint64_t tag = book_.add(ticket, form_.message_id());
+  form_.append_publish(connection_->output(), kPublishChannel, tag);
+}
+
+/// With what waits for an empty channel.
+void ConfirmChannel::go_on(MonoTime now) {
+  if (!is_open() || !book_.empty()) return;
+  if (renewing_) {
+    ask(AMQP_CHANNEL_CLOSE_METHOD, amqp_channel_close_t{AMQP_REPLY_SUCCESS, {}, 0, 0},
+        AMQP_CHANNEL_CLOSE_OK_METHOD, now);
+  } else if (std::optional<Held> held = std::exchange(held_, std::nullopt)) {
+    send(held->ticket, std::move(held->message), now);
+  }
+}
+
+Result<> ConfirmChannel::take(const AmqpFrame& frame, MonoTime now) {
+  if (frame.channel == ExchangeCatalog::kChannel) return exchanges_.take(frame, now);
+  // Only properties follow a return, and only a return has them.
+  if (!is_attached() || frame.channel != kPublishChannel ||
+      returning_.has_value() != (frame.properties != nullptr)) {
+    return amqp_violation("an unexpected frame");
+  }
+  if (frame.properties != nullptr) return take_returned(*frame.properties);
+  if (frame.method == 0) return {};  // The body of a returned message.
+  OUTRIDER_TRY(take_method(frame, now));
+  go_on(now);
+  return {};
+}
+
+Result<> ConfirmChannel::take_method(const AmqpFrame& frame, MonoTime now) {
+  if (frame.method == AMQP_BASIC_ACK_METHOD) {
+    const auto& ack = frame.as<amqp_basic_ack_t>();
+    return confirmed(ack.delivery_tag, ack.multiple != 0, {}, now);
+  }
+  if (frame.method == AMQP_BASIC_NACK_METHOD) {
+    if (!rejected_at_) rejected_at_ = now;
+    renewing_ = now - *rejected_at_ >= kRenewAfterRejection;
+    const auto& nack = frame.as<amqp_basic_nack_t>();
+    return confirmed(nack.delivery_tag, nack.multiple != 0, nacked(), now);
+  }
+  if (frame.method == AMQP_BASIC_RETURN_METHOD) {
+    returning_ = unroutable(frame.as<amqp_basic_return_t>());
+  } else if (frame.method == AMQP_CHANNEL_CLOSE_METHOD) {
+    closed(frame.as<amqp_channel_close_t>(), now);
+  } else if (frame.method != awaited_) {
+    return amqp_violation("an unexpected method");
+  } else if (awaited_ == AMQP_CHANNEL_OPEN_OK_METHOD) {
+    ask(AMQP_CONFIRM_SELECT_METHOD, amqp_confirm_select_t{}, AMQP_CONFIRM_SELECT_OK_METHOD, now);
+  } else if (awaited_ == AMQP_CHANNEL_CLOSE_OK_METHOD) {
+    open(now);
+  } else {
+    awaited_ = 0;
+  }
+  return {};
+}
+
+Rejection ConfirmChannel::unroutable(const amqp_basic_return_t& returned) const {
+  const std::string exchange(amqp_text(returned.exchange));
+  std::string message = exchange.empty() ? "the default exchange" : "exchange \"" + exchange + "\"";
+  message += " routes the message to no queue";
+  // A header's value is not for the log.
+  if (!form_.routing_key_template().varies_by_row()) {
+    message += " (routing key \"" + std::string(amqp_text(returned.routing_key)) + "\")";
+  }
+  return {{ErrorKind::configuration, std::move(message),
+           exchange.empty() ? "declare a quorum queue that is named as the routing key"
+                            : "bind a quorum queue to it, or give it an alternate exchange",
+           "NO_ROUTE"}};
+}
+
+Result<> ConfirmChannel::take_returned(const amqp_basic_properties_t& properties) {
+  // The library leaves absent properties uninitialised.
+  const auto has = [&](amqp_flags_t flag) { return (properties._flags & flag) != 0; };
+  return book_.returned(
+      has(AMQP_BASIC_MESSAGE_ID_FLAG) ? amqp_text(properties.message_id) : "",
+      has(AMQP_BASIC_HEADERS_FLAG) ? amqp_text_in(properties.headers, kRabbitTagHeader) : "",
+      *std::exchange(returning_, std::nullopt));
+}
+
+Result<> ConfirmChannel::confirmed(std::uint64_t tag, bool multiple, const SendOutcome& outcome,
+                                   MonoTime now) {
+  const std::uint64_t oldest = book_.oldest_tag();
+  OUTRIDER_TRY(book_.settle(tag, multiple, outcome, outcomes_));
+  if (book_.oldest_tag() != oldest) waits_since_ = now;
+  if (trial_ && book_.empty()) {  // Whatever the answer is, the channel has survived it.
+    exchanges_.learn(std::move(trial_->exchange));
+    known_body_bytes_ = std::max(known_body_bytes_, trial_->body_bytes);
+    trial_.reset();
+  }
+  return {};
+}
+
+void ConfirmChannel::closed(const amqp_channel_close_t& close, MonoTime now) {
+  SendOutcome outcome{0, SendOutcome::Kind::refused, rejection_of(close)};
+  if (outcome.error.kind == ErrorKind::configuration) exchanges_.forget_all();
+  if (outcome.error.reason == RejectReason::too_large) known_body_bytes_ = kAmqpFrameBytesMax;
+  // The next trials find a deleted exchange. Otherwise all are blamed, and the core sends each
+  // alone.
+  if (close.reply_code == AMQP_NOT_FOUND && book_.span() > 1) {
+    outcome.error.kind = ErrorKind::transient;
+  }
+  if (outcome.error.kind == ErrorKind::transient) outcome.kind = SendOutcome::Kind::again;
+  book_.abandon(outcome, outcomes_);
+  append_amqp_method(connection_->output(), kPublishChannel, AMQP_CHANNEL_CLOSE_OK_METHOD,
+                     amqp_channel_close_ok_t{});
+  if (awaited_ != AMQP_CHANNEL_CLOSE_OK_METHOD) open(now);
+}
+
+}  // namespace outrider

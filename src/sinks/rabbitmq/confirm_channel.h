@@ -1,0 +1,88 @@
+// ConfirmChannel: the channel on which a pipeline publishes, across connections.
+//
+// A missing exchange or an oversized body closes a channel, and leaves the fate of its other
+// messages unknown. So an exchange is checked before its first record is admitted. A message goes
+// alone if its exchange is in doubt since, or if it is large and the largest yet: a fault is then
+// its own, and nothing else is repeated. Pure; thread: loop. An error
+// ends the connection. Limit: kUnconfirmedMax.
+#pragma once
+
+#include <chrono>
+#include <cstddef>
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <utility>
+
+#include "sinks/rabbitmq/amqp_connection.h"
+#include "sinks/rabbitmq/confirm_book.h"
+#include "sinks/rabbitmq/exchange_catalog.h"
+#include "sinks/rabbitmq/message_form.h"
+
+namespace outrider {
+
+class ConfirmChannel {
+ public:
+  static constexpr std::size_t kUnconfirmedMax = 8'192;
+  /// A quorum queue rejects by channel, and may never take that back if its limit is removed.
+  static constexpr std::chrono::seconds kRenewAfterRejection{2};
+
+  explicit ConfirmChannel(MessageForm form) : form_(std::move(form)) {}
+
+  /// Opens the channel on a connection, which has to stay until detach().
+  void attach(AmqpConnection& connection, MonoTime now);
+  /// Every message is to be sent again.
+  void detach(const Error& why);
+  bool is_attached() const { return connection_ != nullptr; }
+
+  ProduceResult admit(const Record& record, MonoTime now);
+  bool has_room() const;
+  void send(std::uint64_t ticket, MessagePtr message, MonoTime now);
+  Result<> take(const AmqpFrame& frame, MonoTime now);
+  ConfirmBook::Outcomes& outcomes() { return outcomes_; }
+  const ConfirmBook::Outcomes& outcomes() const { return outcomes_; }
+
+  bool is_open() const { return is_attached() && awaited_ == 0; }
+  bool has_messages() const { return !book_.empty() || held_; }
+  /// Since when the oldest question to the broker has been the oldest.
+  std::optional<MonoTime> waits_since() const;
+
+ private:
+  struct Held {
+    std::uint64_t ticket = 0;
+    MessagePtr message;
+  };
+  struct Trial {
+    std::string exchange;
+    std::size_t body_bytes = 0;
+  };
+
+  template <typename Fields>
+  void ask(amqp_method_number_t method, Fields fields, amqp_method_number_t answer, MonoTime now);
+  Expected<void, Rejection> take_form(const Record& record);
+  void open(MonoTime now);
+  void publish(std::uint64_t ticket, MonoTime now);
+  void go_on(MonoTime now);
+  Result<> take_method(const AmqpFrame& frame, MonoTime now);
+  Result<> take_returned(const amqp_basic_properties_t& properties);
+  Result<> confirmed(std::uint64_t tag, bool multiple, const SendOutcome& outcome, MonoTime now);
+  void closed(const amqp_channel_close_t& close, MonoTime now);
+  Rejection unroutable(const amqp_basic_return_t& returned) const;
+
+  MessageForm form_;
+  AmqpConnection* connection_ = nullptr;
+  amqp_method_number_t awaited_ = 0;
+  MonoTime waits_since_;
+  ConfirmBook book_;
+  ConfirmBook::Outcomes outcomes_;
+  std::optional<Rejection> returning_;  ///< Between a return and its properties.
+  std::optional<MonoTime> rejected_at_;
+  bool renewing_ = false;
+
+  std::optional<Held> held_;    ///< Waits for the channel to be empty.
+  std::optional<Trial> trial_;  ///< Is alone in flight.
+  ExchangeCatalog exchanges_;
+  std::size_t known_body_bytes_ = kAmqpFrameBytesMax;
+};
+
+}  // namespace outrider

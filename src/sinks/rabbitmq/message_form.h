@@ -1,0 +1,77 @@
+// MessageForm: a record as an AMQP message: exchange, routing key, properties and body.
+//
+// Pure. Nothing is ever cut: what AMQP cannot carry is `poison`. make() fails with `configuration`.
+// The form is in docs/RABBITMQ.md.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "outrider/config/config.h"
+#include "outrider/ports/sink.h"
+#include "sinks/rabbitmq/amqp_frames.h"
+
+namespace outrider {
+
+/// Tells a returned message from others in flight that have its id.
+inline constexpr std::string_view kRabbitTagHeader = "outrider.tag";
+
+/// An option's text in which ${topic}, ${key} and ${header:NAME} stand for parts of a record.
+class NameTemplate {
+ public:
+  static Result<NameTemplate> parse(std::string_view option, std::string_view text);
+
+  /// A key or header that is missing is empty text.
+  void fill(const Record& record, std::string& name) const;
+  bool names_topic() const;
+  /// It names the key or a header.
+  bool varies_by_row() const;
+
+ private:
+  enum class Kind : std::uint8_t { text, topic, key, header };
+  struct Part {
+    Kind kind = Kind::text;
+    std::string text;
+  };
+  std::vector<Part> parts_;
+};
+
+class MessageForm {
+ public:
+  static Result<MessageForm> make(const PipelineConfig& pipeline);
+
+  /// The calls below are about this record, which has to outlive them.
+  Expected<void, Rejection> take(const Record& record, std::size_t frame_bytes_max);
+
+  const std::string& exchange() const { return exchange_; }
+  const std::string& routing_key() const { return routing_key_; }
+  std::string_view message_id() const { return amqp_text(content_.properties.message_id); }
+  std::size_t body_bytes() const { return content_.body.size(); }
+
+  /// Once after take(): the frames of a mandatory publish. `tag` is for kRabbitTagHeader; 0: none.
+  void append_publish(std::string& out, std::uint16_t channel, std::uint64_t tag);
+
+  const NameTemplate& exchange_template() const { return exchange_template_; }
+  const NameTemplate& routing_key_template() const { return routing_key_template_; }
+
+ private:
+  void add_header(std::string_view name, std::optional<std::string_view> value);
+  void set_properties(const Record& record);
+
+  RabbitMqConfig config_;
+  bool quoted_ids_ = false;
+  NameTemplate exchange_template_;
+  NameTemplate routing_key_template_;
+
+  std::string exchange_;
+  std::string routing_key_;
+  std::vector<amqp_table_entry_t> headers_;
+  AmqpContent content_;
+  std::size_t frame_bytes_max_ = kAmqpFrameBytesMax;
+};
+
+}  // namespace outrider

@@ -1,0 +1,64 @@
+#include "sinks/rabbitmq/rabbit_access.h"
+
+#include <cstdint>
+#include <optional>
+#include <utility>
+
+#include "outrider/base/parse_number.h"
+#include "outrider/base/text.h"
+
+namespace outrider {
+namespace {
+
+std::optional<std::string> with_port(std::string_view text, bool tls) {
+  const bool bracketed = text.starts_with('[');
+  const std::string_view host = text.substr(0, bracketed ? text.find(']') + 1 : text.find(':'));
+  const bool valid = bracketed
+                         ? host.size() > 2 && is_alnum_or(host.substr(1, host.size() - 2), ":.")
+                         : !host.empty() && is_alnum_or(host, ".-_");
+  if (!valid) return std::nullopt;
+  text.remove_prefix(host.size());
+  if (text.empty()) return std::string(host) + (tls ? ":5671" : ":5672");
+  const std::uint16_t port = parse_number<std::uint16_t>(text.substr(1)).value_or(0);
+  if (text.front() != ':' || port == 0) return std::nullopt;
+  return std::string(host) + ":" + std::to_string(port);
+}
+
+}  // namespace
+
+Result<std::vector<std::string>> rabbit_addresses(std::string_view hosts, bool tls) {
+  std::vector<std::string> addresses;
+  for (const std::string_view part : split_at(hosts, ',')) {
+    std::optional<std::string> address = with_port(trim(part, " \t\r\n"), tls);
+    if (!address) {
+      return fail(ErrorKind::configuration, "rabbitmq.hosts is no list of hosts",
+                  "write host or host:port, several with commas; the parts of an amqp:// URI go "
+                  "into hosts, username, password, vhost and tls");
+    }
+    addresses.push_back(std::move(*address));
+  }
+  return addresses;
+}
+
+Result<RabbitAccess> rabbit_access(const PipelineConfig& pipeline, const RabbitSecrets& resolve) {
+  const RabbitMqConfig& config = pipeline.rabbitmq;
+  RabbitAccess access = {};
+  access.config = config;
+  OUTRIDER_TRY(const std::string hosts, resolve(config.hosts));
+  OUTRIDER_TRY(access.addresses, rabbit_addresses(hosts, config.tls));
+  OUTRIDER_TRY(access.key_password, resolve(config.key_password));
+  OUTRIDER_TRY(access.login.username, resolve(config.username));
+  OUTRIDER_TRY(access.login.password, resolve(config.password));
+  access.login.vhost = config.vhost;
+  access.login.connection_name = "outrider " + pipeline.name;
+  access.login.heartbeat =
+      std::chrono::ceil<std::chrono::seconds>(std::chrono::milliseconds(config.heartbeat_ms));
+  return access;
+}
+
+Error at_rabbit_address(const std::string& address, Error error) {
+  error.message = "no connection to RabbitMQ at \"" + address + "\": " + error.message;
+  return error;
+}
+
+}  // namespace outrider

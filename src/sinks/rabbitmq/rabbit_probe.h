@@ -1,0 +1,41 @@
+// probe_rabbitmq(): what `outrider doctor` asks of RabbitMQ.
+//
+// It logs in at every host. It checks exchanges as the relay does, so no queue gets anything.
+// Blocks, for at most kRabbitProbeTimeout a step. Thread: its own command.
+#pragma once
+
+#include <chrono>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "outrider/base/result.h"
+#include "outrider/config/config.h"
+#include "sinks/rabbitmq/rabbit_access.h"
+
+namespace outrider {
+
+inline constexpr std::chrono::milliseconds kRabbitProbeTimeout{10'000};
+
+struct RabbitFacts {
+  struct Host {
+    std::string address;
+    std::string version;
+    std::optional<Error> fault;
+  };
+  struct Exchange {
+    std::string name;
+    std::optional<Error> fault;  ///< Its code is NOT_FOUND, ACCESS_REFUSED or another.
+  };
+
+  std::optional<Error> settings_fault;
+  std::vector<Host> hosts;
+  std::string username;
+  std::vector<Exchange> exchanges;  ///< Those that the settings and the known topics name.
+  std::optional<std::string> alarm;
+};
+
+RabbitFacts probe_rabbitmq(const PipelineConfig& pipeline, const RabbitSecrets& resolve,
+                           const std::vector<std::string>& topics);
+
+}  // namespace outrider

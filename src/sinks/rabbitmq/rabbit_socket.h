@@ -1,0 +1,51 @@
+// RabbitSocket: a TCP or TLS connection to one broker, through libcurl.
+//
+// connect() blocks, for the name, the connection and the handshake, and may run on any thread; no
+// other call blocks. It uses no proxy. Errors: `configuration` for certificates, else `transient`.
+#pragma once
+
+#include <cstddef>
+#include <memory>
+#include <string>
+#include <string_view>
+
+#include "outrider/base/result.h"
+#include "sinks/rabbitmq/rabbit_access.h"
+
+namespace outrider {
+
+class RabbitSocket {
+ public:
+  static Result<std::unique_ptr<RabbitSocket>> connect(const std::string& address,
+                                                       const RabbitAccess& access);
+  ~RabbitSocket();
+  RabbitSocket(const RabbitSocket&) = delete;
+  RabbitSocket& operator=(const RabbitSocket&) = delete;
+
+  int fd() const { return fd_; }
+
+  /// Empty if nothing has come; until then TLS may hold bytes that the descriptor does not show.
+  /// Valid until the next call.
+  Result<std::string_view> read();
+
+  /// Writes as much as the kernel takes. It takes all of `output` or, while earlier bytes are
+  /// unwritten, nothing.
+  Result<> write(std::string& output);
+  std::size_t unwritten() const { return writing_.size() - written_; }
+
+  /// At the close the kernel drops what it has not sent.
+  void discard_unsent() const;
+
+ private:
+  RabbitSocket();
+  Error failure(int code) const;
+
+  void* curl_;
+  int fd_ = -1;
+  std::string details_;
+  std::string received_;
+  std::string writing_;  ///< TLS repeats an interrupted write, from the same address.
+  std::size_t written_ = 0;
+};
+
+}  // namespace outrider

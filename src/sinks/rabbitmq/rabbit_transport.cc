@@ -1,0 +1,302 @@
+#include "sinks/rabbitmq/rabbit_transport.h"
+
+#include <algorithm>
+#include <chrono>
+#include <optional>
+#include <random>
+#include <set>
+#include <string>
+#include <utility>
+
+#include "outrider/base/backoff.h"
+#include "outrider/loop/detached_call.h"
+#include "sinks/rabbitmq/confirm_channel.h"
+#include "sinks/rabbitmq/rabbit_socket.h"
+
+namespace outrider {
+namespace {
+
+using std::chrono::milliseconds;
+
+constexpr std::size_t kUnwrittenBytesMax = std::size_t{1024} * 1024;
+constexpr int kReadsPerTurnMax = 16;
+constexpr std::size_t kLoggedErrorsMax = 100;
+constexpr milliseconds kRoundPauseFirst{100};
+constexpr milliseconds kRoundPauseMax{2'000};
+/// After a connection that lasted so long, the pauses begin anew.
+constexpr milliseconds kSoundAfter{3'000};
+
+class RabbitTransport final : public Transport {
+ public:
+  RabbitTransport(EventLoop& loop, const PipelineConfig& pipeline, MessageForm form,
+                  RabbitSecrets resolve, std::function<void(LogLevel, std::string_view)> log)
+      : loop_(loop),
+        pipeline_(pipeline),
+        resolve_(std::move(resolve)),
+        log_(std::move(log)),
+        channel_(std::move(form)) {}
+
+  ~RabbitTransport() override { hang_up(); }
+  RabbitTransport(const RabbitTransport&) = delete;
+  RabbitTransport& operator=(const RabbitTransport&) = delete;
+
+  Result<> drive(Now now) override {
+    owes_turn_ = false;
+    if (!dial_ && !link_ && now.mono >= dial_at_) dial(now.mono);
+    if (dial_ || link_) {
+      if (auto done = dial_ ? pick_up(now.mono) : converse(now.mono); !done) {
+        lose(std::move(done).error(), now.mono);
+      }
+    }
+    if (verdict_) return fail(*std::exchange(verdict_, std::nullopt));
+    return {};
+  }
+
+  std::optional<MonoTime> deadline() const override {
+    if (owes_turn_ || verdict_ || !channel_.outcomes().empty()) return MonoTime{};
+    if (dial_) return std::min(dial_->deadline(), attempt_ends_at_);
+    if (!link_) return dial_at_;
+    if (link_->socket->unwritten() == 0 && !link_->connection.output().empty()) return MonoTime{};
+    return earliest(link_->connection.deadline(), answer_due_at());
+  }
+
+  ProduceResult admit(const Record& record, Now now) override {
+    return channel_.admit(record, now.mono);
+  }
+
+  bool has_room() const override {
+    return channel_.has_room() && !link_->connection.alarm() &&
+           link_->socket->unwritten() + link_->connection.output().size() < kUnwrittenBytesMax;
+  }
+
+  void send(std::uint64_t ticket, MessagePtr message, Now now) override {
+    channel_.send(ticket, std::move(message), now.mono);
+  }
+
+  void flush(Now now) override {
+    const bool had_room = has_room();
+    if (auto written = write(); !written) lose(std::move(written).error(), now.mono);
+    owes_turn_ = owes_turn_ || (!had_room && has_room());
+  }
+
+  bool next_outcome(SendOutcome& outcome) override {
+    if (channel_.outcomes().empty()) return false;
+    outcome = std::move(channel_.outcomes().front());
+    channel_.outcomes().pop_front();
+    return true;
+  }
+
+  // A forgotten message could close the channel, and the next one would be blamed.
+  void restart(Now now) override {
+    if (channel_.has_messages()) {
+      hang_up();
+      dial_at_ = now.mono;
+    }
+    channel_.outcomes().clear();
+  }
+
+  std::string trouble() const override {
+    if (!link_ || !link_->connection.alarm()) return trouble_;
+    return "RabbitMQ at \"" + address_ +
+           "\" blocks publishers during an alarm: " + *link_->connection.alarm();
+  }
+
+  std::string stall_reason() const override {
+    if (!channel_.has_messages() || link_->connection.alarm()) return {};
+    return "RabbitMQ at \"" + address_ + "\" has not confirmed a message; a quorum queue needs " +
+           "most of its members";
+  }
+
+  /// Several topics may lead to one queue.
+  Lanes lanes() const override { return Lanes::by_key; }
+
+ private:
+  using Dialled = Result<std::unique_ptr<RabbitSocket>>;
+
+  struct Link {
+    Link(std::unique_ptr<RabbitSocket> made, AmqpLogin login, EventLoop& loop, MonoTime now)
+        : socket(std::move(made)),
+          watch(loop.watch(socket->fd(), true, false)),
+          connection(std::move(login), now) {}
+
+    std::unique_ptr<RabbitSocket> socket;
+    std::unique_ptr<FdWatch> watch;
+    AmqpConnection connection;
+    bool unread = false;               ///< The last turn ended at its limit.
+    std::optional<MonoTime> ready_at;  ///< When its channel first took messages.
+    MonoTime alarm_seen_at;
+  };
+
+  void dial(MonoTime now) {
+    Result<RabbitAccess> access = rabbit_access(pipeline_, resolve_);
+    if (!access) {
+      trouble_ = describe(access.error());
+      verdict_ = std::move(access).error();
+      dial_at_ = now + pauses_.next();
+      return;
+    }
+    hosts_ = access->addresses.size();
+    address_ = access->addresses[host_ % hosts_];
+    login_ = access->login;
+    attempt_ends_at_ = now + milliseconds(pipeline_.rabbitmq.connect_timeout_ms);
+    dial_.emplace([address = address_,
+                   own = std::move(*access)] { return RabbitSocket::connect(address, own); },
+                  now);
+  }
+
+  Result<> pick_up(MonoTime now) {
+    std::optional<Dialled> dialled = dial_->poll(now);
+    if (!dialled) return now < attempt_ends_at_ ? Result<>() : fail(no_answer());
+    dial_.reset();
+    OUTRIDER_TRY(std::unique_ptr<RabbitSocket> socket, std::move(*dialled));
+    link_ = std::make_unique<Link>(std::move(socket), std::move(login_), loop_, now);
+    return write();
+  }
+
+  Result<> converse(MonoTime now) {
+    AmqpConnection& connection = link_->connection;
+    const bool had_alarm = connection.alarm().has_value();
+    const std::optional<MonoTime> due = earliest(connection.deadline(), answer_due_at());
+    // Before a timeout too: this turn may have come late, and without a look at the descriptor.
+    if (link_->watch->readable() || link_->unread || (due && now >= *due)) OUTRIDER_TRY(read(now));
+    if (had_alarm) link_->alarm_seen_at = now;
+    if (had_alarm != connection.alarm().has_value()) {
+      log_(had_alarm ? LogLevel::info : LogLevel::warn,
+           had_alarm ? "RabbitMQ's alarm is over" : trouble());
+    }
+    if (connection.is_open() && !channel_.is_attached()) channel_.attach(connection, now);
+    if (channel_.is_open() && !link_->ready_at) become_ready(now);
+    OUTRIDER_TRY(connection.keep_alive(now));
+    if (const auto limit = answer_due_at(); limit && now >= *limit) return fail(no_answer());
+    return write();
+  }
+
+  Result<> read(MonoTime now) {
+    link_->watch->clear();
+    link_->unread = false;
+    for (int reads = 0; reads < kReadsPerTurnMax; ++reads) {
+      OUTRIDER_TRY(const std::string_view bytes, link_->socket->read());
+      if (bytes.empty()) return {};
+      OUTRIDER_TRY(link_->connection.receive(
+          bytes, now, [&](const AmqpFrame& frame) { return channel_.take(frame, now); }));
+    }
+    link_->unread = owes_turn_ = true;
+    return {};
+  }
+
+  Result<> write() {
+    OUTRIDER_TRY(link_->socket->write(link_->connection.output()));
+    link_->watch->set_interest(true, link_->socket->unwritten() > 0);
+    return {};
+  }
+
+  void become_ready(MonoTime now) {
+    link_->ready_at = now;
+    failures_ = 0;
+    refusal_.reset();
+    if (!trouble_.empty()) {
+      log_(LogLevel::info, "connected to RabbitMQ " + link_->connection.server_version() +
+                               " at \"" + address_ + "\"");
+    }
+    trouble_.clear();
+    logged_.clear();
+  }
+
+  /// An alarm has no limit: another connection would be blocked too, and repeat the messages.
+  std::optional<MonoTime> answer_due_at() const {
+    if (!link_->ready_at) return attempt_ends_at_;
+    const std::optional<MonoTime> since = channel_.waits_since();
+    if (!since || link_->connection.alarm()) return std::nullopt;
+    return std::max(*since, link_->alarm_seen_at) +
+           milliseconds(pipeline_.rabbitmq.confirm_timeout_ms);
+  }
+
+  Error no_answer() const {
+    if (link_ && link_->ready_at) {
+      return {ErrorKind::transient, "no confirm came within rabbitmq.confirm_timeout_ms",
+              "check that each quorum queue has most of its members", "CONFIRM_TIMEOUT"};
+    }
+    return {
+        ErrorKind::transient, "no answer came within rabbitmq.connect_timeout_ms",
+        "check that the broker runs, and that rabbitmq.hosts and rabbitmq.tls match its listener",
+        "CONNECT_TIMEOUT"};
+  }
+
+  /// Goes on to the next host, after a pause if all have failed or a connection was short-lived.
+  void lose(Error cause, MonoTime now) {
+    const bool was_ready = link_ && link_->ready_at;
+    const bool was_sound = was_ready && now - *link_->ready_at >= kSoundAfter;
+    const Error error = at_rabbit_address(address_, std::move(cause));
+    if (link_) static_cast<void>(write());  // The answer to the broker's close.
+    drop_link(error);
+    trouble_ = describe(error);
+    if (logged_.size() >= kLoggedErrorsMax) logged_.clear();
+    if (logged_.insert(error.message).second) log_(LogLevel::warn, trouble_);
+    if (error.kind == ErrorKind::configuration) refusal_ = error;
+    ++host_;
+    if (was_sound) pauses_.reset();
+    const bool round_over = !was_ready && ++failures_ >= hosts_;
+    dial_at_ = round_over || (was_ready && !was_sound) ? now + pauses_.next() : now;
+    if (!round_over) return;
+    failures_ = 0;
+    verdict_ = std::exchange(refusal_, std::nullopt);
+  }
+
+  void hang_up() {
+    if (link_ && link_->socket->unwritten() == 0) {
+      link_->connection.say_goodbye();  // Spares the broker's log a warning.
+      static_cast<void>(write());
+    }
+    drop_link({});
+  }
+
+  void drop_link(const Error& why) {
+    if (channel_.has_messages()) link_->socket->discard_unsent();
+    channel_.detach(why);
+    link_.reset();
+    dial_.reset();
+  }
+
+  EventLoop& loop_;
+  const PipelineConfig& pipeline_;
+  RabbitSecrets resolve_;
+  std::function<void(LogLevel, std::string_view)> log_;
+
+  std::optional<DetachedCall<Dialled>> dial_;
+  std::unique_ptr<Link> link_;
+  ConfirmChannel channel_;
+  bool owes_turn_ = false;
+
+  std::size_t host_ = 0;
+  std::size_t hosts_ = 1;
+  std::string address_;
+  AmqpLogin login_ = {};
+  MonoTime dial_at_;
+  MonoTime attempt_ends_at_;
+  Backoff pauses_{kRoundPauseFirst, kRoundPauseMax, std::random_device()()};
+  std::size_t failures_ = 0;      ///< In this round over the hosts.
+  std::optional<Error> refusal_;  ///< Of the settings, in this round.
+  std::optional<Error> verdict_;  ///< For drive() to return.
+  std::string trouble_ = "not yet connected to RabbitMQ";
+  std::set<std::string> logged_;  ///< In this outage.
+};
+
+}  // namespace
+
+Result<std::unique_ptr<Transport>> make_rabbitmq_transport(
+    EventLoop& loop, const PipelineConfig& pipeline, RabbitSecrets resolve,
+    std::function<void(LogLevel, std::string_view)> log) {
+  OUTRIDER_TRY(MessageForm form, MessageForm::make(pipeline));
+  return std::make_unique<RabbitTransport>(loop, pipeline, std::move(form), std::move(resolve),
+                                           std::move(log));
+}
+
+Result<> check_rabbitmq_settings(const PipelineConfig& pipeline, const RabbitSecrets& resolve) {
+  OUTRIDER_TRY(MessageForm::make(pipeline));
+  if (const Result<std::string> hosts = resolve(pipeline.rabbitmq.hosts)) {
+    OUTRIDER_TRY(rabbit_addresses(*hosts, pipeline.rabbitmq.tls));
+  }
+  return {};
+}
+
+}  // namespace outrider
