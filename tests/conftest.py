@@ -14,6 +14,7 @@ sys.path.insert(0, os.path.dirname(os.path.abspath(__file__)))
 
 from support.aws_tools import no_identity  # noqa: E402
 from support.consumer import Consumer  # noqa: E402
+from support.elasticmq import process_elasticmq  # noqa: E402
 from support.kafka_broker import process_broker  # noqa: E402
 from support.postgres_cluster import PostgresCluster  # noqa: E402
 from support.relay import Relay  # noqa: E402
@@ -72,6 +73,12 @@ def short():
 def kafka():
     """A broker that lives as long as the session; use topics of your own."""
     return process_broker()
+
+
+@pytest.fixture(scope="session")
+def elasticmq():
+    """A server with SQS's interface that lives as long as the session; use queues of your own."""
+    return process_elasticmq()
 
 
 @pytest.fixture(scope="session")

@@ -41,6 +41,19 @@ void fetch_lease(const std::string& profile, const CredentialCache::Deliver& del
   });
 }
 
+const CredentialCache& credential_cache() {
+  static const CredentialCache cache(
+      {.fetch = fetch_lease,
+       .timeout = kFetchTimeout,
+       .timeout_error = {ErrorKind::transient,
+                         "cannot get AWS credentials: their source did not answer within " +
+                             std::to_string(kFetchTimeout.count()) + " s",
+                         "check the network to STS or the metadata endpoint, or credential_process",
+                         ""},
+       .retry_after = kFetchRetry});
+  return cache;
+}
+
 }  // namespace
 
 std::string aws_variable(const char* name) {
@@ -56,16 +69,9 @@ Result<> require_aws_library(const std::string& setting) {
 }
 
 Result<std::optional<AwsCredentials>> poll_aws_credentials(const std::string& profile) {
-  static const CredentialCache cache(
-      {.fetch = fetch_lease,
-       .timeout = kFetchTimeout,
-       .timeout_error = {ErrorKind::transient,
-                         "cannot get AWS credentials: their source did not answer within " +
-                             std::to_string(kFetchTimeout.count()) + " s",
-                         "check the network to STS or the metadata endpoint, or credential_process",
-                         ""},
-       .retry_after = kFetchRetry});
-  return cache.poll(profile);
+  return credential_cache().poll(profile);
 }
+
+void renew_aws_credentials(const std::string& profile) { credential_cache().renew(profile); }
 
 }  // namespace outrider

@@ -1,7 +1,7 @@
 // What the module needs of aws-c-auth.
 //
-// A build with the library defines OUTRIDER_AWS_VERSION; in any other, no_library.cc makes these
-// calls fail. Thread: any.
+// A build with the library defines OUTRIDER_AWS_VERSION; in any other, no_library.cc takes
+// credentials from the environment and signs nothing. Thread: any.
 #pragma once
 
 #include <chrono>

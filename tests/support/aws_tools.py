@@ -65,6 +65,12 @@ def fetch_signers():
             _run(_SIGNERS / "bin" / "pip", "install", "-q", "--no-compile", "-r", requirements)
 
 
+def signers_python():
+    """An interpreter that has boto3."""
+    fetch_signers()
+    return _SIGNERS / "bin" / "python"
+
+
 def fetch_library():
     """Installs the version that the release is built with, and returns its name."""
     wanted = re.search(r"- (aws-c-auth\S*)", (_ROOT / "environment.yml").read_text()).group(1)
@@ -120,10 +126,7 @@ class Conversation:
 
 class Signers(Conversation):
     def __init__(self):
-        fetch_signers()
-        super().__init__(
-            _SIGNERS / "bin" / "python", "-I", _HERE / "aws_signers.py", env=no_identity()
-        )
+        super().__init__(signers_python(), "-I", _HERE / "aws_signers.py", env=no_identity())
 
     def sign(self, service, seconds, keys, region, **login):
         """`keys`: access key, secret key, and session token or None."""

@@ -70,6 +70,12 @@ class BackgroundCache {
     return seen.value;
   }
 
+  /// The value is due for renewal now.
+  void renew(const std::string& key) const {
+    const std::lock_guard lock(shared_->mutex);
+    if (Entry& entry = shared_->entries[key]; !entry.error) entry.fetch_at = {};
+  }
+
  private:
   struct Entry {
     std::optional<T> value;

@@ -43,6 +43,17 @@ TEST(BackgroundCache, ServesTheOldValueWhileRenewalsFail) {
   EXPECT_TRUE(comes_true([] { return !detached_work_running(); }));
 }
 
+TEST(BackgroundCache, AValueCanBeRenewedBeforeItsTime) {
+  const auto fetches = std::make_shared<std::atomic<int>>(0);
+  const NumberCache cache = cache_of([fetches](const auto&, const NumberCache::Deliver& deliver) {
+    deliver(NumberCache::Lease{++*fetches, std::chrono::hours(1), std::chrono::hours(1)});
+  });
+  ASSERT_TRUE(comes_true([&] { return cache.poll("k").value_or(std::nullopt) == 1; }));
+  cache.renew("k");
+  EXPECT_TRUE(comes_true([&] { return cache.poll("k").value_or(std::nullopt) == 2; }));
+  EXPECT_TRUE(comes_true([] { return !detached_work_running(); }));
+}
+
 TEST(BackgroundCache, AFetchThatHangsTimesOutAndHoldsOneThread) {
   std::promise<void> release;
   const auto fetches = std::make_shared<std::atomic<int>>(0);

@@ -1,0 +1,6 @@
+# Earlier versions sign only some headers, and wait for a DNS look-up when a request is dropped.
+find_package(CURL 7.87 REQUIRED)
+find_package(OpenSSL REQUIRED COMPONENTS Crypto)
+
+outrider_module(sqs outrider_base outrider_loop outrider_aws outrider_keyed)
+target_link_libraries(outrider_sqs PRIVATE CURL::libcurl OpenSSL::Crypto)

@@ -1,0 +1,121 @@
+#include "sinks/sqs/sqs_call.h"
+
+#include <curl/curl.h>
+
+#include <algorithm>
+#include <cstdlib>
+#include <utility>
+
+#include "outrider/base/check.h"
+#include "outrider/base/json.h"
+
+namespace outrider {
+namespace {
+
+constexpr long kConnectTimeoutMs = 10'000;
+
+std::size_t take_answer(char* bytes, std::size_t /*one*/, std::size_t size, void* to) {
+  auto& answer = *static_cast<std::string*>(to);
+  if (answer.size() + size > kSqsReplyBytesMax) return 0;
+  answer.append(bytes, size);
+  return size;
+}
+
+void set_connection(CURL* curl, const SqsTarget& target, const CaCertificates& authorities) {
+  curl_easy_setopt(curl, CURLOPT_URL, (target.endpoint + "/").c_str());
+  curl_easy_setopt(curl, CURLOPT_PROTOCOLS_STR, "http,https");
+  curl_easy_setopt(curl, CURLOPT_HTTP_VERSION, static_cast<long>(CURL_HTTP_VERSION_1_1));
+  if (!target.endpoint.starts_with("https:")) curl_easy_setopt(curl, CURLOPT_PROXY, "");
+  // With a directory beside the file, libcurl would parse the file anew for each connection.
+  const bool has_file = !authorities.file.empty();
+  const bool has_directory = !has_file && !authorities.directory.empty();
+  curl_easy_setopt(curl, CURLOPT_CAINFO, has_file ? authorities.file.c_str() : nullptr);
+  curl_easy_setopt(curl, CURLOPT_CAPATH, has_directory ? authorities.directory.c_str() : nullptr);
+  curl_easy_setopt(curl, CURLOPT_NOSIGNAL, 1L);
+  // A request that ends during its DNS look-up does not wait for the resolver's thread.
+  curl_easy_setopt(curl, CURLOPT_QUICK_EXIT, 1L);
+  curl_easy_setopt(curl, CURLOPT_TCP_KEEPALIVE, 1L);
+  curl_easy_setopt(curl, CURLOPT_CONNECTTIMEOUT_MS, kConnectTimeoutMs);
+  curl_easy_setopt(curl, CURLOPT_TIMEOUT_MS, static_cast<long>(target.config.timeout_ms));
+}
+
+}  // namespace
+
+Result<CaCertificates> prepare_sqs_calls() {
+  static const CURLcode started = curl_global_init(CURL_GLOBAL_DEFAULT);
+  if (started != CURLE_OK) {
+    return fail(ErrorKind::configuration,
+                std::string("libcurl does not start: ") + curl_easy_strerror(started),
+                "check the installation and OpenSSL's configuration");
+  }
+  const char* const bundle = std::getenv("AWS_CA_BUNDLE");
+  if (bundle != nullptr && *bundle != '\0') return CaCertificates{bundle, {}};
+  return default_ca_certificates();
+}
+
+Result<std::optional<AwsCredentials>> poll_sqs_credentials(const SqsTarget& target) {
+  OUTRIDER_TRY(auto found, poll_aws_credentials(target.config.aws_profile));
+  const auto is_visible = [](char c) { return c > ' ' && c <= '~'; };
+  if (found && !std::ranges::all_of(found->access_key_id + found->session_token, is_visible)) {
+    return fail(ErrorKind::configuration,
+                "the AWS access key id or session token holds a blank or a line break",
+                "remove it; a secret that was made from a file often ends in one");
+  }
+  return found;
+}
+
+std::string sqs_batch_body(std::string_view queue_url, std::string_view entries) {
+  std::string body = R"({"QueueUrl":)" + json_quoted(queue_url) + R"(,"Entries":[)";
+  body.reserve(body.size() + entries.size() + 2);
+  body.append(entries).append("]}");
+  return body;
+}
+
+SqsCall::SqsCall(const SqsTarget& target, const CaCertificates& authorities,
+                 const AwsCredentials& credentials, std::string_view action, std::string body)
+    : handle_(curl_easy_init()), body_(std::move(body)) {
+  OUTRIDER_CHECK(handle_ != nullptr, "libcurl is started and has memory");
+  set_connection(handle_, target, authorities);
+  // No "Expect:" to turn that header off: libcurl 7 would sign the line that it does not send.
+  add_header("Content-Type: application/x-amz-json-1.0");
+  add_header("X-Amz-Target: AmazonSQS." + std::string(action));
+  if (!credentials.session_token.empty()) {
+    add_header("X-Amz-Security-Token: " + credentials.session_token);
+  }
+  curl_easy_setopt(handle_, CURLOPT_HTTPHEADER, headers_);
+  curl_easy_setopt(handle_, CURLOPT_USERAGENT, "outrider");
+  curl_easy_setopt(handle_, CURLOPT_AWS_SIGV4, ("aws:amz:" + target.region + ":sqs").c_str());
+  curl_easy_setopt(handle_, CURLOPT_USERNAME, credentials.access_key_id.c_str());
+  curl_easy_setopt(handle_, CURLOPT_PASSWORD, credentials.secret_access_key.c_str());
+  curl_easy_setopt(handle_, CURLOPT_POSTFIELDSIZE_LARGE, static_cast<curl_off_t>(body_.size()));
+  curl_easy_setopt(handle_, CURLOPT_POSTFIELDS, body_.c_str());
+  curl_easy_setopt(handle_, CURLOPT_WRITEFUNCTION, take_answer);
+  curl_easy_setopt(handle_, CURLOPT_WRITEDATA, &answer_);
+}
+
+SqsCall::~SqsCall() {
+  curl_easy_cleanup(handle_);
+  curl_slist_free_all(headers_);
+}
+
+void SqsCall::add_header(const std::string& line) {
+  headers_ = curl_slist_append(headers_, line.c_str());
+  OUTRIDER_CHECK(headers_ != nullptr, "libcurl has memory");
+}
+
+SqsReply SqsCall::finish(int code) {
+  SqsReply reply;
+  if (code == CURLE_OK) {
+    curl_easy_getinfo(handle_, CURLINFO_RESPONSE_CODE, &reply.status);
+    if (reply.status != 0) reply.body = std::move(answer_);
+    return reply;
+  }
+  reply.untrusted = code == CURLE_PEER_FAILED_VERIFICATION || code == CURLE_SSL_CACERT_BADFILE;
+  reply.body = code == CURLE_WRITE_ERROR ? "its answer is too large"
+                                         : curl_easy_strerror(static_cast<CURLcode>(code));
+  return reply;
+}
+
+SqsReply SqsCall::perform() { return finish(curl_easy_perform(handle_)); }
+
+}  // namespace outrider

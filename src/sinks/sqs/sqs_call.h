@@ -1,0 +1,58 @@
+// SqsCall: one signed request to SQS, as a handle of libcurl.
+//
+// It follows no redirect. Only HTTPS goes through a proxy (https_proxy, no_proxy). Thread: that of
+// its owner. Limit: kSqsReplyBytesMax.
+#pragma once
+
+#include <cstddef>
+#include <memory>
+#include <string>
+#include <string_view>
+
+#include "outrider/aws/credentials.h"
+#include "outrider/base/ca_certificates.h"
+#include "outrider/base/result.h"
+#include "sinks/sqs/sqs_answer.h"
+#include "sinks/sqs/sqs_target.h"
+
+struct curl_slist;
+
+namespace outrider {
+
+inline constexpr std::size_t kSqsReplyBytesMax = std::size_t{256} << 10U;
+
+/// Starts libcurl, and finds the authorities to trust: AWS_CA_BUNDLE, or else the host's.
+Result<CaCertificates> prepare_sqs_calls();
+
+/// As poll_aws_credentials(), and fails for keys that would break an HTTP header.
+Result<std::optional<AwsCredentials>> poll_sqs_credentials(const SqsTarget& target);
+
+/// The body of a SendMessageBatch. One without entries tries login and queue, and stores nothing.
+std::string sqs_batch_body(std::string_view queue_url, std::string_view entries = {});
+
+class SqsCall {
+ public:
+  SqsCall(const SqsTarget& target, const CaCertificates& authorities,
+          const AwsCredentials& credentials, std::string_view action, std::string body);
+  ~SqsCall();
+  SqsCall(const SqsCall&) = delete;
+  SqsCall& operator=(const SqsCall&) = delete;
+
+  void* handle() const { return handle_; }
+
+  /// Once libcurl has ended the transfer with this CURLcode.
+  SqsReply finish(int code);
+
+  /// Blocks.
+  SqsReply perform();
+
+ private:
+  void add_header(const std::string& line);
+
+  void* handle_;
+  curl_slist* headers_ = nullptr;
+  std::string body_;
+  std::string answer_;
+};
+
+}  // namespace outrider

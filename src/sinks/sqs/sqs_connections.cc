@@ -1,0 +1,97 @@
+#include "sinks/sqs/sqs_connections.h"
+
+#include <curl/curl.h>
+
+#include <chrono>
+
+#include "outrider/base/check.h"
+
+namespace outrider {
+
+SqsConnections::SqsConnections(EventLoop& loop, std::size_t connections_kept)
+    : loop_(loop), multi_(curl_multi_init()) {
+  OUTRIDER_CHECK(multi_ != nullptr, "libcurl is started and has memory");
+  curl_multi_setopt(multi_, CURLMOPT_SOCKETFUNCTION, on_socket);
+  curl_multi_setopt(multi_, CURLMOPT_SOCKETDATA, this);
+  curl_multi_setopt(multi_, CURLMOPT_TIMERFUNCTION, on_timer);
+  curl_multi_setopt(multi_, CURLMOPT_TIMERDATA, this);
+  curl_multi_setopt(multi_, CURLMOPT_MAXCONNECTS, static_cast<long>(connections_kept));
+}
+
+SqsConnections::~SqsConnections() {
+  drop_all();
+  curl_multi_cleanup(multi_);
+}
+
+void SqsConnections::start(std::uint64_t number, std::unique_ptr<SqsCall> call) {
+  void* const handle = call->handle();
+  running_[handle] = {number, std::move(call)};
+  const CURLMcode added = curl_multi_add_handle(multi_, handle);
+  OUTRIDER_CHECK(added == CURLM_OK, "libcurl takes a new handle");
+}
+
+SqsConnections::Replies SqsConnections::drive() {
+  // Acting on one socket may add and remove watches.
+  std::vector<std::pair<int, int>> ready;
+  for (const auto& [socket, watch] : watches_) {
+    const int events =
+        (watch->readable() ? CURL_CSELECT_IN : 0) | (watch->writable() ? CURL_CSELECT_OUT : 0);
+    if (events != 0) ready.emplace_back(socket, events);
+    watch->clear();
+  }
+  int unfinished = 0;
+  for (const auto& [socket, events] : ready) {
+    curl_multi_socket_action(multi_, socket, events, &unfinished);
+  }
+  if (timer_ && std::chrono::steady_clock::now() >= *timer_) {
+    curl_multi_socket_action(multi_, CURL_SOCKET_TIMEOUT, 0, &unfinished);
+  }
+
+  Replies replies;
+  int left = 0;
+  while (const CURLMsg* message = curl_multi_info_read(multi_, &left)) {
+    if (message->msg != CURLMSG_DONE) continue;
+    const auto ended = running_.extract(message->easy_handle);
+    replies.emplace_back(ended.mapped().number, ended.mapped().call->finish(message->data.result));
+    curl_multi_remove_handle(multi_, ended.key());
+  }
+  // libcurl does not call on_timer() again when its next time is the one it has named before.
+  if (timer_ || !running_.empty()) {
+    long milliseconds = -1;
+    curl_multi_timeout(multi_, &milliseconds);
+    on_timer(multi_, milliseconds, this);
+  }
+  return replies;
+}
+
+void SqsConnections::drop_all() {
+  for (const auto& [handle, running] : running_) curl_multi_remove_handle(multi_, handle);
+  running_.clear();
+}
+
+int SqsConnections::on_socket(void* /*easy*/, int socket, int what, void* self, void* /*unused*/) {
+  auto& connections = *static_cast<SqsConnections*>(self);
+  if (what == CURL_POLL_REMOVE) {
+    connections.watches_.erase(socket);
+    return 0;
+  }
+  const bool reads = (what & CURL_POLL_IN) != 0;
+  const bool writes = (what & CURL_POLL_OUT) != 0;
+  if (std::unique_ptr<FdWatch>& watch = connections.watches_[socket]) {
+    watch->set_interest(reads, writes);
+  } else {
+    watch = connections.loop_.watch(socket, reads, writes);
+  }
+  return 0;
+}
+
+int SqsConnections::on_timer(void* /*multi*/, long milliseconds, void* self) {
+  std::optional<MonoTime>& timer = static_cast<SqsConnections*>(self)->timer_;
+  timer.reset();
+  if (milliseconds >= 0) {
+    timer = std::chrono::steady_clock::now() + std::chrono::milliseconds(milliseconds);
+  }
+  return 0;
+}
+
+}  // namespace outrider

@@ -1,0 +1,57 @@
+// SqsConnections: many calls at once over kept connections, by libcurl's multi interface.
+//
+// Owns the calls under way and the watches of their sockets. Each call ends with one reply, at the
+// latest by its timeout, unless it is dropped. Thread: loop; nothing blocks.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <map>
+#include <memory>
+#include <optional>
+#include <utility>
+#include <vector>
+
+#include "outrider/loop/event_loop.h"
+#include "sinks/sqs/sqs_call.h"
+
+namespace outrider {
+
+class SqsConnections {
+ public:
+  using Replies = std::vector<std::pair<std::uint64_t, SqsReply>>;
+
+  /// After prepare_sqs_calls().
+  SqsConnections(EventLoop& loop, std::size_t connections_kept);
+  ~SqsConnections();
+  SqsConnections(const SqsConnections&) = delete;
+  SqsConnections& operator=(const SqsConnections&) = delete;
+
+  /// It begins with the next drive(), which deadline() asks for.
+  void start(std::uint64_t number, std::unique_ptr<SqsCall> call);
+
+  /// The calls that have ended, by their numbers.
+  Replies drive();
+
+  /// Closes the connections of the calls under way, and keeps the idle ones.
+  void drop_all();
+
+  std::optional<MonoTime> deadline() const { return timer_; }
+
+ private:
+  struct Running {
+    std::uint64_t number = 0;
+    std::unique_ptr<SqsCall> call;
+  };
+
+  static int on_socket(void* easy, int socket, int what, void* self, void* unused);
+  static int on_timer(void* multi, long milliseconds, void* self);
+
+  EventLoop& loop_;
+  void* multi_;
+  std::map<void*, Running> running_;  ///< By their handles.
+  std::map<int, std::unique_ptr<FdWatch>> watches_;
+  std::optional<MonoTime> timer_;
+};
+
+}  // namespace outrider

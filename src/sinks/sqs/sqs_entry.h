@@ -1,0 +1,30 @@
+// A record as an entry of SendMessageBatch, by the rules in docs/SQS.md.
+//
+// What SQS cannot carry as it is gets encoded so that a consumer can restore it; nothing is cut.
+// Only its size can make a record unfit. Pure.
+#pragma once
+
+#include <cstddef>
+#include <string>
+#include <string_view>
+
+#include "outrider/model/kafka_record.h"
+#include "sinks/sqs/sqs_target.h"
+
+namespace outrider {
+
+inline constexpr std::size_t kSqsMessageBytesMax = std::size_t{1} << 20U;
+inline constexpr std::size_t kSqsAttributesMax = 10;
+
+struct SqsEntry {
+  std::string members;   ///< Of the entry's JSON object, all but Id.
+  std::size_t size = 0;  ///< As SQS counts: the body, and each attribute's name, type and value.
+};
+
+/// `identity` is the deduplication id.
+SqsEntry make_sqs_entry(const Record& record, std::string_view identity, const SqsTarget& target);
+
+/// Whether the entry's size is at most kSqsMessageBytesMax. Cheap for a small record.
+bool fits_sqs(const Record& record, const SqsTarget& target);
+
+}  // namespace outrider

@@ -1,0 +1,57 @@
+// SqsPace: how many requests may be under way, and when, after throttling and failures.
+//
+// A setback halves the window and pauses; each success widens it by one. Requests that were under
+// way together count as one setback. Pure.
+#pragma once
+
+#include <algorithm>
+#include <chrono>
+#include <cstddef>
+#include <cstdint>
+#include <optional>
+
+#include "outrider/base/backoff.h"
+#include "outrider/base/clock.h"
+
+namespace outrider {
+
+class SqsPace {
+ public:
+  SqsPace(std::size_t requests_max, std::uint64_t seed)
+      : max_(requests_max),
+        window_(requests_max),
+        backoff_(std::chrono::milliseconds(25), std::chrono::seconds(2), seed) {}
+
+  /// Zero during a pause.
+  std::size_t window() const { return pause_end_ ? 0 : window_; }
+  std::optional<MonoTime> pause_end() const { return pause_end_; }
+  /// Setbacks since the last success.
+  std::uint32_t setbacks() const { return backoff_.failures(); }
+  /// To be noted when a request starts, and given back with its result.
+  std::uint64_t round() const { return round_; }
+
+  void advance(MonoTime now) {
+    if (pause_end_ && now >= *pause_end_) pause_end_.reset();
+  }
+
+  void set_back(std::uint64_t round, MonoTime now) {
+    if (round != round_) return;
+    ++round_;
+    window_ = std::max<std::size_t>(window_ / 2, 1);
+    pause_end_ = now + backoff_.next();
+  }
+
+  void succeed(std::uint64_t round) {
+    backoff_.reset();
+    if (round == round_) window_ = std::min(window_ + 1, max_);
+  }
+
+ private:
+  std::size_t max_;
+  std::size_t window_;
+  Backoff backoff_;
+  std::uint64_t round_ = 0;
+  std::optional<MonoTime> pause_end_;
+};
+
+}  // namespace outrider

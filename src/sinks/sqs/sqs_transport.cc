@@ -1,0 +1,297 @@
+#include "sinks/sqs/sqs_transport.h"
+
+#include <algorithm>
+#include <chrono>
+#include <deque>
+#include <map>
+#include <optional>
+#include <random>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "sinks/sqs/sqs_answer.h"
+#include "sinks/sqs/sqs_connections.h"
+#include "sinks/sqs/sqs_entry.h"
+#include "sinks/sqs/sqs_pace.h"
+
+namespace outrider {
+namespace {
+
+/// A queue's fault is the answer for so long; then the queue is tried again.
+constexpr std::chrono::seconds kQueueFaultLifetime{1};
+constexpr std::chrono::seconds kCredentialsRecheck{1};
+/// One failed request is no outage.
+constexpr std::uint32_t kSetbacksOfAnOutage = 3;
+
+struct SqsQueue {
+  std::string url;
+  bool usable = false;
+  bool asked = false;  ///< A batch without entries is waiting or under way.
+  std::optional<Rejection> fault = {};
+  MonoTime fault_until = {};
+  std::size_t batch_bytes_max = kSqsBatchBytesMax;
+};
+
+struct SqsBatch {
+  SqsQueue* queue = nullptr;
+  std::vector<std::uint64_t> tickets = {};  ///< By the entries' ids.
+  std::string entries = {};
+  std::size_t size = 0;  ///< As SQS counts.
+  std::size_t held = 0;  ///< As it is sent.
+  std::uint64_t round = 0;
+};
+
+class SqsTransport final : public Transport {
+ public:
+  SqsTransport(EventLoop& loop, SqsTarget target, CaCertificates authorities)
+      : target_(std::move(target)),
+        authorities_(std::move(authorities)),
+        connections_(loop, static_cast<std::size_t>(target_.config.requests_max)),
+        pace_(static_cast<std::size_t>(target_.config.requests_max), std::random_device()()),
+        login_{target_.login_queue_url()},
+        trouble_("SQS at \"" + target_.endpoint + "\" has not answered yet") {}
+
+  ProduceResult admit(const Record& record, Now now) override {
+    SqsQueue* const queue = queue_of(record.topic);
+    if (queue == nullptr) return tl::unexpected(Rejection{sqs_name_too_long(record.topic)});
+    if (!fits_sqs(record, target_)) {
+      return tl::unexpected(explain_sqs_fault({Kind::too_large, ""}, target_, queue->url));
+    }
+    if (queue->usable) return ProduceStatus::accepted;
+    if (queue->fault && now.mono < queue->fault_until) return tl::unexpected(*queue->fault);
+    ask(*queue);
+    return ProduceStatus::busy;
+  }
+
+  bool has_room() const override {
+    const std::size_t free = pace_.window() - std::min(pace_.window(), running_.size());
+    if (!trouble_.empty() || held_ >= kSqsHeldBytesMax || free == 0) return false;
+    return waiting_entries_ < free * kSqsBatchEntriesMax;
+  }
+
+  void send(std::uint64_t ticket, MessagePtr message, Now /*now*/) override {
+    const SqsEntry entry = make_sqs_entry(message->record, message->identity, target_);
+    SqsBatch& batch = batch_for(queue_of(message->record.topic), entry.size);
+    batch.entries.append(batch.tickets.empty() ? R"({"Id":")" : R"(,{"Id":")");
+    batch.entries.append(std::to_string(batch.tickets.size())).append("\",");
+    batch.entries.append(entry.members).append("}");
+    batch.tickets.push_back(ticket);
+    batch.size += entry.size;
+    batch.held += entry.members.size();
+    held_ += entry.members.size();
+    ++waiting_entries_;
+  }
+
+  void flush(Now now) override { start_requests(now); }
+
+  Result<> drive(Now now) override {
+    pace_.advance(now.mono);
+    for (const auto& [number, reply] : connections_.drive()) {
+      const auto ended = running_.extract(number);
+      settle(ended.mapped(), reply, now);
+    }
+    if (failure_) return fail(*std::exchange(failure_, std::nullopt));
+    if (needs_login()) ask(login_);
+    start_requests(now);
+    return {};
+  }
+
+  std::optional<MonoTime> deadline() const override {
+    if (failure_) return MonoTime{};
+    std::optional<MonoTime> next = earliest(connections_.deadline(), pace_.pause_end());
+    if (needs_login() || (!waiting_.empty() && running_.size() < pace_.window())) {
+      next = earliest(next, credentials_ ? MonoTime{} : credentials_at_);
+    }
+    return next;
+  }
+
+  bool next_outcome(SendOutcome& outcome) override {
+    if (outcomes_.empty()) return false;
+    outcome = std::move(outcomes_.front());
+    outcomes_.pop_front();
+    return true;
+  }
+
+  void restart(Now /*now*/) override {
+    connections_.drop_all();
+    running_.clear();
+    waiting_.clear();
+    outcomes_.clear();
+    waiting_entries_ = held_ = 0;
+    login_.asked = false;
+    for (auto& [topic, queue] : queues_) queue.asked = false;
+  }
+
+  std::string trouble() const override { return trouble_; }
+  std::string stall_reason() const override { return setback_; }
+  bool deduplicates() const override { return target_.fifo; }
+  Lanes lanes() const override {
+    return target_.config.message_group_id.empty() ? Lanes::by_key : Lanes::single;
+  }
+
+ private:
+  using Kind = SqsFault::Kind;
+
+  bool needs_login() const { return !trouble_.empty() && waiting_.empty() && running_.empty(); }
+
+  SqsQueue* queue_of(std::string_view topic) {
+    if (!target_.per_topic) return &login_;
+    if (const auto known = queues_.find(topic); known != queues_.end()) return &known->second;
+    std::optional<std::string> url = target_.queue_url(topic);
+    return url ? &queues_.emplace(topic, SqsQueue{std::move(*url)}).first->second : nullptr;
+  }
+
+  void ask(SqsQueue& queue) {
+    if (!std::exchange(queue.asked, true)) waiting_.push_back({&queue});
+  }
+
+  SqsBatch& batch_for(SqsQueue* queue, std::size_t size) {
+    const auto last = std::find_if(waiting_.rbegin(), waiting_.rend(),
+                                   [queue](const SqsBatch& batch) { return batch.queue == queue; });
+    if (last != waiting_.rend() && !last->tickets.empty() &&
+        last->tickets.size() < kSqsBatchEntriesMax && last->size + size <= queue->batch_bytes_max) {
+      return *last;
+    }
+    return waiting_.emplace_back(SqsBatch{queue});
+  }
+
+  void start_requests(Now now) {
+    while (!waiting_.empty() && running_.size() < pace_.window() && has_credentials(now)) {
+      SqsBatch batch = std::move(waiting_.front());
+      waiting_.pop_front();
+      waiting_entries_ -= batch.tickets.size();
+      batch.round = pace_.round();
+      std::string body = sqs_batch_body(batch.queue->url, batch.entries);
+      std::string().swap(batch.entries);
+      connections_.start(++requests_,
+                         std::make_unique<SqsCall>(target_, authorities_, *credentials_,
+                                                   "SendMessageBatch", std::move(body)));
+      running_.emplace(requests_, std::move(batch));
+    }
+  }
+
+  /// Those at hand serve while newer ones are fetched, unless they have expired.
+  bool has_credentials(Now now) {
+    if (now.mono < credentials_at_) return credentials_.has_value();
+    Result<std::optional<AwsCredentials>> polled = poll_sqs_credentials(target_);
+    credentials_at_ = now.mono + (polled && !*polled ? kAwsPollInterval : kCredentialsRecheck);
+    if (!polled) {
+      credentials_.reset();
+      note_outage(polled.error());
+    } else if (*polled) {
+      credentials_ = std::move(*polled);
+    } else if (credentials_ && credentials_->expires_at.value_or(WallTime::max()) <= now.wall) {
+      credentials_.reset();
+    }
+    return credentials_.has_value();
+  }
+
+  void note_outage(const Error& error) {
+    trouble_ = describe(error);
+    if (error.kind == ErrorKind::configuration) failure_ = error;
+  }
+
+  void settle(const SqsBatch& batch, const SqsReply& reply, Now now) {
+    held_ -= batch.held;
+    const SqsBatchAnswer answer = read_sqs_batch_answer(reply, batch.tickets.size());
+    const auto concerns_all = [](const std::optional<SqsFault>& fault) {
+      return fault && fault->concerns_all();
+    };
+    const auto entry = std::ranges::find_if(answer.entries, concerns_all);
+    const std::optional<SqsFault>& fault = entry == answer.entries.end() ? answer.fault : *entry;
+    const bool is_question = batch.tickets.empty();
+    if (is_question) batch.queue->asked = false;
+    if (fault && fault->concerns_all()) {
+      set_back(batch, *fault, now);
+    } else {
+      trouble_.clear();
+      setback_.clear();
+      if (is_question) {
+        judge_queue(*batch.queue, fault, now);
+      } else {
+        pace_.succeed(batch.round);
+      }
+    }
+    for (std::size_t index = 0; index < batch.tickets.size(); ++index) {
+      outcomes_.push_back(outcome_of(batch, answer.entries[index], answer.fault.has_value(), now));
+      outcomes_.back().ticket = batch.tickets[index];
+    }
+  }
+
+  void set_back(const SqsBatch& batch, const SqsFault& fault, Now now) {
+    pace_.set_back(batch.round, now.mono);
+    const Rejection error = explain_sqs_fault(fault, target_, batch.queue->url);
+    setback_ = describe(error);
+    if (fault.kind == Kind::expired || fault.kind == Kind::login) {
+      renew_aws_credentials(target_.config.aws_profile);
+      credentials_at_ = now.mono;
+    }
+    const bool outage = fault.kind != Kind::throttled && pace_.setbacks() >= kSetbacksOfAnOutage;
+    if (outage || !trouble_.empty() || error.kind == ErrorKind::configuration) note_outage(error);
+  }
+
+  void judge_queue(SqsQueue& queue, const std::optional<SqsFault>& fault, Now now) const {
+    if (fault && fault->bars_queue()) {
+      blame(queue, explain_sqs_fault(*fault, target_, queue.url), now);
+    } else {
+      queue.usable = true;
+    }
+  }
+
+  static void blame(SqsQueue& queue, const Rejection& error, Now now) {
+    queue.usable = false;
+    queue.fault = error;
+    queue.fault_until = now.mono + kQueueFaultLifetime;
+  }
+
+  SendOutcome outcome_of(const SqsBatch& batch, const std::optional<SqsFault>& fault,
+                         bool of_request, Now now) const {
+    if (!fault) return {};
+    SendOutcome outcome{0, SendOutcome::Kind::refused,
+                        explain_sqs_fault(*fault, target_, batch.queue->url)};
+    const bool sum_too_large =
+        of_request && fault->kind == Kind::too_large && batch.tickets.size() > 1;
+    if (sum_too_large) {
+      batch.queue->batch_bytes_max = std::min(batch.queue->batch_bytes_max, batch.size / 2);
+    }
+    if (sum_too_large || fault->concerns_all() || fault->kind == Kind::entry_failed) {
+      outcome.kind = SendOutcome::Kind::again;
+      outcome.error.kind = ErrorKind::transient;
+    } else if (outcome.error.kind == ErrorKind::configuration) {
+      blame(*batch.queue, outcome.error, now);
+    }
+    return outcome;
+  }
+
+  SqsTarget target_;
+  CaCertificates authorities_;
+  SqsConnections connections_;
+  SqsPace pace_;
+
+  SqsQueue login_;  ///< Also the queue of all topics, where they share one.
+  std::map<std::string, SqsQueue, std::less<>> queues_;  ///< By topic; at most route.topics_max.
+  std::deque<SqsBatch> waiting_;
+  std::size_t waiting_entries_ = 0;
+  std::map<std::uint64_t, SqsBatch> running_;
+  std::uint64_t requests_ = 0;
+  std::size_t held_ = 0;
+  std::deque<SendOutcome> outcomes_;
+
+  std::optional<AwsCredentials> credentials_;
+  MonoTime credentials_at_{};  ///< When to ask for them again.
+  std::string trouble_;        ///< While there is some, no message is taken.
+  std::string setback_;
+  std::optional<Error> failure_;
+};
+
+}  // namespace
+
+Result<std::unique_ptr<Transport>> make_sqs_transport(EventLoop& loop, const SqsConfig& config) {
+  OUTRIDER_TRY(SqsTarget target, SqsTarget::of(config));
+  OUTRIDER_TRY(CaCertificates authorities, prepare_sqs_calls());
+  return std::unique_ptr<Transport>(
+      std::make_unique<SqsTransport>(loop, std::move(target), std::move(authorities)));
+}
+
+}  // namespace outrider
