@@ -1,6 +1,7 @@
 # What builds the relay and runs its demo on any Linux: the environment of `./dev` where the
 # distribution's packages do not serve, and of the portable release. `./dev setup conda` makes it.
-# Tools for tests belong in another environment: they hold librdkafka back.
+# Tools for tests belong in another environment: they hold librdkafka back. conda-forge has no
+# rabbitmq-c; scripts/dev/rabbitmq_c.sh adds it.
 name: outrider
 channels:
   - conda-forge
@@ -25,6 +26,7 @@ dependencies:
   - libpq=18
   - librdkafka=2.14
   - mimalloc=3.4
+  - openssl=3
   - pcre2=10.47
   - prometheus-cpp=1.3
   - rapidjson=1.1

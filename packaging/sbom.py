@@ -80,6 +80,18 @@ def conda_package(package, how):
                     f"&subdir={record['subdir']}"}
 
 
+def built_from_source(prefix):
+    """rabbitmq-c, if scripts/dev/rabbitmq_c.sh has put it into the environment."""
+    record = prefix / "share" / "librabbitmq"
+    if not (record / "version").exists():
+        return []
+    version = read(record / "version")
+    return [{"name": "librabbitmq", "version": version, "how": "STATIC_LINK",
+             "homepage": "https://github.com/alanxz/rabbitmq-c", "supplier": "Debian",
+             "licence": "MIT", "notice": read(record / "copyright"),
+             "purl": f"pkg:deb/debian/librabbitmq@{version.replace('+', '%2B')}?arch=source"}]
+
+
 def packages(binary):
     libraries = origins.libraries(binary)
     portable = origins.portable(libraries)
@@ -89,6 +101,7 @@ def packages(binary):
         found += [conda_package(package, "STATIC_LINK")
                   for package in origins.conda_packages(conda["librdkafka"].prefix)
                   if package.record["name"] in COMPILED_IN_CONDA]
+        found += built_from_source(conda["librdkafka"].prefix)
     else:
         owners = origins.debian_owners([library.path for library in libraries if not library.conda])
         found += debian_packages(owners, "DYNAMIC_LINK")

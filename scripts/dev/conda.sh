@@ -29,7 +29,10 @@ conda_environment() {
 }
 
 has_conda() { command -v micromamba >/dev/null || command -v conda >/dev/null; }
-need_conda() { conda_environment environment.yml "$CONDA_ENV" build/conda build/conda-debug; }
+need_conda() {
+  conda_environment environment.yml "$CONDA_ENV" build/conda build/conda-debug
+  need_rabbitmq_c
+}
 need_conda_test_tools() { conda_environment tests/environment.yml "$CONDA_TEST_ENV"; }
 
 # in_conda <command…>: with the environment's programs first on the PATH.

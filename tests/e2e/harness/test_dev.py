@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 
 ROOT = Path(__file__).resolve().parents[3]
-BASICS = "awk bash cat cp dirname mkdir mktemp paste rm sed sleep sort tail tr".split()
+BASICS = "awk bash cat cp dirname id mkdir mktemp paste rm sed sha256sum sleep sort tail tr".split()
 
 
 class Machine:
@@ -70,6 +70,21 @@ def test_the_environment_is_made_once_for_each_state_of_the_manifest(machine, pr
     assert len(calls) == 2
     assert f"--prefix {machine.checkout}/build/conda-env" in calls[1]
     assert "zstd" in Path(calls[1].partition("--file ")[2]).read_text()
+
+
+@pytest.mark.parametrize("apt, why", [(False, "needs apt"), (True, "unknown checksum")])
+def test_without_the_pinned_source_of_rabbitmq_c_the_environment_serves(machine, apt, why):
+    machine.program("micromamba", "mkdir build/conda-env")
+    if apt:
+        files = "echo a >librabbitmq_1.orig.tar.gz; echo b >librabbitmq_1-1.debian.tar.xz"
+        machine.program("apt-get", files)
+        machine.program("apt-cache", "echo 'Version: 1-1'")
+        machine.program("patch", "")
+        machine.program("tar", f"echo >{machine.checkout}/unpacked")
+    done = machine.bash("bash dev setup conda")
+    assert done.returncode == 0, done.stderr
+    assert why in done.stderr and "without the RabbitMQ sink" in done.stderr
+    assert not (machine.checkout / "unpacked").exists()
 
 
 @pytest.mark.parametrize(

@@ -1,7 +1,8 @@
 """The release runs on a clean host: the tarball over TLS and SCRAM, the .deb as an upgrade.
 
 Makes the release with ./dev package, unless OUTRIDER_RELEASE names a folder that holds one. The
-short form checks its files. The long form needs root rights and debootstrap.
+short form checks its files, and sends to RabbitMQ and SQS. The long form needs root rights and
+debootstrap.
 """
 
 import hashlib
@@ -15,7 +16,7 @@ from pathlib import Path
 
 import pytest
 
-from support import audit, clean_root, cleanup, released, shipped_librdkafka
+from support import audit, clean_root, cleanup, packaged_sinks, released, shipped_librdkafka
 from support.kafka_broker import KafkaBroker
 from support.postgres_cluster import PostgresCluster
 from support.proofs import audit_topics, say, stop_cleanly, wait_caught_up
@@ -26,6 +27,7 @@ from support.workload import Workload
 
 EVENTS = 1_000
 GLIBC_MAX = (2, 28)
+NOBODY = 65534
 TIMEOUT_S = 120
 GLIBC = re.compile(r"(ld-linux.*|lib(c|dl|m|pthread|resolv|rt|nss_\w+))\.so\.\d+")
 CA_BUNDLES = {
@@ -43,6 +45,7 @@ def prove(short):
     assert clean_root.possible(), "the long form needs root rights and debootstrap"
     root = Path(clean_root.make())
     _tarball_relays(release, root)
+    packaged_sinks.check_root(root, "/opt/any where/bin/outrider", NOBODY, NOBODY)
     _rpm_installs(release, root)
     _deb_upgrades(release, Path(clean_root.make()))
 
@@ -107,6 +110,7 @@ def _check_files(release):
     say("the newest glibc that a symbol needs: {}.{}; no file names the checkout".format(*newest))
     assert (2, 17) <= newest <= GLIBC_MAX
     _check_libraries(prefix, programs)
+    packaged_sinks.check_program(prefix / "bin/outrider")
 
 
 def _check_libraries(prefix, programs):
@@ -122,9 +126,14 @@ def _check_libraries(prefix, programs):
     documents = prefix / "share/doc/outrider"
     own, *others = json.loads((documents / "outrider.spdx.json").read_text())["packages"]
     assert own["checksums"][0]["checksumValue"] == programs[Path("bin/outrider")]
-    assert {p["name"]: p["versionInfo"] for p in others}["librdkafka"] == versions["librdkafka"]
+    listed = {p["name"]: p["versionInfo"] for p in others}
+    assert listed["librdkafka"] == versions["librdkafka"]
+    assert listed.get("librabbitmq", "").startswith(versions["rabbitmq-c"] + "-"), (
+        "no RabbitMQ sink"
+    )
     notices = (documents / "THIRD-PARTY-NOTICES.txt").read_text()
     assert all(f"\n{p['name']} {p['versionInfo']}\n" in notices for p in others)
+    assert "Alan Antonuk" in notices, "rabbitmq-c's copyright is missing"
     say(f"SBOM and notices: {len(others)} packages")
 
 
@@ -161,7 +170,7 @@ def _relay_events(postgres, kafka, relay, workload, title):
 
 def _tarball_relays(release, root):
     ours = re.findall(
-        r"lib(?:rdkafka|pq|curl|sasl2|spdlog|fmt|yaml-cpp|mimalloc|microhttpd|aws)\S*",
+        r"lib(?:rdkafka|pq|curl|sasl2|spdlog|fmt|yaml-cpp|mimalloc|microhttpd|aws|rabbitmq)\S*",
         clean_root.run(str(root), "ldconfig", "-p").stdout,
     )
     assert not ours, f"the root is not clean: {ours}"

@@ -14,7 +14,7 @@ import urllib.request
 
 import pytest
 
-from support import clean_root, cleanup, deploy_files
+from support import clean_root, cleanup, deploy_files, packaged_sinks
 from support.proofs import say
 from support.relay import ROOT
 
@@ -140,3 +140,4 @@ def _container(root):
         process.terminate()
         process.wait(60)
     assert process.returncode in (0, 75), process.returncode
+    packaged_sinks.check_root(root, "outrider", uid, gid)
