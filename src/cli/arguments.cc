@@ -15,7 +15,8 @@ constexpr std::string_view kSetFlag = "--set=";
 
 /// Options that may hold a secret, and sections that may hold such an option, by their paths.
 constexpr std::string_view kSecretPaths[] = {
-    "dsn", "properties", "bootstrap_servers", "source=", "kafka=", "dead_letters=", "pipelines="};
+    "dsn",    "properties", "bootstrap_servers", "password",      "hosts",     "source=",
+    "kafka=", "rabbitmq=",  "delivery=",         "dead_letters=", "pipelines="};
 
 bool may_be_secret(std::string_view path) {
   return std::any_of(std::begin(kSecretPaths), std::end(kSecretPaths),

@@ -56,14 +56,15 @@ void add_command(const CommandTree& command, const std::string& path, std::strin
 }  // namespace
 
 std::string man_page(const CommandTree& tree, const std::string& version) {
-  std::string text = ".TH " + to_upper(tree.name) + " 1 \"\" \"outrider " + escaped(version) +
-                     "\" \"User Commands\"\n.SH NAME\noutrider \\- relays committed outbox rows "
-                     "from PostgreSQL to Kafka\n.SH SYNOPSIS\n\\fBoutrider\\fR \\fICOMMAND\\fR "
-                     "[\\fIFLAGS\\fR]\n.SH DESCRIPTION\n" +
-                     escaped(tree.help) +
-                     ".\nEvery option of the configuration file: \\fBoutrider options\\fR.\n"
-                     ".SH OPTIONS\n" +
-                     options_text(tree) + ".SH COMMANDS\n";
+  std::string text =
+      ".TH " + to_upper(tree.name) + " 1 \"\" \"outrider " + escaped(version) +
+      "\" \"User Commands\"\n.SH NAME\noutrider \\- relays committed outbox rows "
+      "from PostgreSQL to Kafka, RabbitMQ or SQS\n.SH SYNOPSIS\n\\fBoutrider\\fR \\fICOMMAND\\fR "
+      "[\\fIFLAGS\\fR]\n.SH DESCRIPTION\n" +
+      escaped(tree.help) +
+      ".\nEvery option of the configuration file: \\fBoutrider options\\fR.\n"
+      ".SH OPTIONS\n" +
+      options_text(tree) + ".SH COMMANDS\n";
   for (const CommandTree& command : tree.commands) add_command(command, command.name, text);
   return text + ".SH EXIT STATUS\n.nf\n" + escaped(tree.footer) +
          ".fi\n.SH SEE ALSO\n\\fBpsql\\fR(1)\n";

@@ -178,6 +178,7 @@ class FileLayer {
     } else if (is_section(child_pattern + "[]")) {
       pipelines(value, child_pattern + "[]", child_path);
     } else if (is_section(child_pattern)) {
+      loaded_.origins[child_path] = origin(key);
       section(value, child_pattern, child_path, scope);
     } else {
       unknown(key, pattern, path);

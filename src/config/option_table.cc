@@ -165,7 +165,7 @@ const std::vector<Option> kOptions = {
      "waits holds up nobody, and rows of one key may pass each other.",
      {.words = {"per_key", "none"}}},
     {PIPELINE_OPTION(source.polling.on_success),
-     "What becomes of a row that Kafka has acknowledged. mark: `processed_at` is "
+     "What becomes of a row that the broker has acknowledged. mark: `processed_at` is "
      "set. delete: the row is removed.",
      {.words = {"mark", "delete"}}},
     {PIPELINE_OPTION(source.polling.order_by),
@@ -185,7 +185,7 @@ const std::vector<Option> kOptions = {
      "(`sql/outbox_notify.sql`).",
      {.min = 10, .max = kHourMs}},
     {PIPELINE_OPTION(source.polling.hold_max_ms),
-     "Longest time that rows stay locked while Kafka does not acknowledge them. Then "
+     "Longest time that rows stay locked while the broker does not acknowledge them. Then "
      "they are given back, and tried again.",
      {.min = 100, .max = kHourMs}},
     {PIPELINE_OPTION(outbox.tables),
@@ -216,9 +216,9 @@ const std::vector<Option> kOptions = {
      "commit.",
      {.may_be_empty = true, .native_router = true}},
     {PIPELINE_OPTION(outbox.columns.partition),
-     "Column with the number of the record's partition: smallint, integer or bigint. "
+     "Kafka only: column with the number of the record's partition: smallint, integer or bigint. "
      "Empty, or NULL in a row: the key decides.",
-     {.may_be_empty = true, .native_router = true}},
+     {.may_be_empty = true, .native_router = true, .kafka_only = true}},
     {PIPELINE_OPTION(outbox.columns.trace_context),
      "Column with a W3C trace context, sent as headers `traceparent` and "
      "`tracestate`: a traceparent, or properties text with entries of these names, "
@@ -394,54 +394,136 @@ const std::vector<Option> kOptions = {
      "After so many lost producers within one minute, each further replacement waits with "
      "backoff, and the pipeline is not ready.",
      {.min = 1, .max = 1'000}},
+    {PIPELINE_OPTION(rabbitmq.hosts),
+     "Nodes, tried in turn: `host` or `host:port`, several with commas or as a list. The port is "
+     "5672, with tls 5671.",
+     {.required = true, .commas = true}},
+    {PIPELINE_OPTION(rabbitmq.vhost), "Virtual host of the exchanges and queues.", {}},
+    {PIPELINE_OPTION(rabbitmq.username), "User that the relay logs in as.", {}},
+    {PIPELINE_OPTION(rabbitmq.password),
+     "Password of that user. Write it as `${env:NAME}` or `${file:/path}`.",
+     {.may_be_empty = true, .hidden = true}},
+    {PIPELINE_OPTION(rabbitmq.exchange),
+     "Exchange of a message. `${topic}`, `${key}` and `${header:NAME}` stand for parts of the "
+     "record, here and in routing_key. Empty: the default exchange, where the routing key names a "
+     "queue.",
+     {.may_be_empty = true}},
+    {PIPELINE_OPTION(rabbitmq.routing_key),
+     "Routing key of a message; it may be empty.",
+     {.may_be_empty = true}},
+    {PIPELINE_OPTION(rabbitmq.key_header),
+     "Header that carries the record's key. Empty: the key is not sent.",
+     {.may_be_empty = true}},
+    {PIPELINE_OPTION(rabbitmq.null_body),
+     "Body of a message whose record has no value.",
+     {.may_be_empty = true}},
+    {PIPELINE_OPTION(rabbitmq.content_type),
+     "The `content_type` property of each message. Empty: none.",
+     {.may_be_empty = true}},
+    {PIPELINE_OPTION(rabbitmq.tls), "Encrypt the connection with TLS.", {}},
+    {PIPELINE_OPTION(rabbitmq.tls_verify),
+     "Check the node's certificate and host name. Without it anybody on the way can pose as the "
+     "node.",
+     {}},
+    {PIPELINE_OPTION(rabbitmq.ca_file),
+     "PEM file of the authorities to trust. Empty: the host's.",
+     {.may_be_empty = true}},
+    {PIPELINE_OPTION(rabbitmq.certificate_file),
+     "PEM file of the client certificate. Empty: none.",
+     {.may_be_empty = true}},
+    {PIPELINE_OPTION(rabbitmq.key_file),
+     "PEM file of its private key. Empty: the key is in certificate_file.",
+     {.may_be_empty = true}},
+    {PIPELINE_OPTION(rabbitmq.key_password),
+     "Password of that key, if it has one.",
+     {.may_be_empty = true, .hidden = true}},
+    {PIPELINE_OPTION(rabbitmq.heartbeat_ms),
+     "Time between two heartbeats, rounded up to seconds. A node that is silent for twice as long "
+     "counts as lost. 0: none.",
+     {.min = 0, .max = kHourMs}},
+    {PIPELINE_OPTION(rabbitmq.connect_timeout_ms),
+     "Longest time to connect to one node, with TLS and login.",
+     {.min = 100, .max = 300'000}},
+    {PIPELINE_OPTION(rabbitmq.confirm_timeout_ms),
+     "After so long without a confirm, outside an alarm, the relay connects to the next node and "
+     "sends again.",
+     {.min = 100, .max = kHourMs}},
+    {PIPELINE_OPTION(sqs.queue_url),
+     "URL of the queue; a name that ends in `.fifo` is a FIFO queue. With `${topic}` in the name "
+     "each topic has its own queue, and other characters of the topic than letters, digits, `-` "
+     "and `_` become `-`.",
+     {.required = true}},
+    {PIPELINE_OPTION(sqs.endpoint),
+     "Where requests go, `https://host:port`. Empty: to the host of queue_url.",
+     {.may_be_empty = true}},
+    {PIPELINE_OPTION(sqs.aws_region),
+     "Region of the queues. Empty: the one in the host's name, else `AWS_REGION`.",
+     {.may_be_empty = true}},
+    {PIPELINE_OPTION(sqs.aws_profile),
+     "AWS profile with the credentials. Empty: the usual sources, the environment first.",
+     {.may_be_empty = true}},
+    {PIPELINE_OPTION(sqs.message_group_id),
+     "One FIFO group for all messages, which then go one at a time. Empty: the record's key is "
+     "its group.",
+     {.may_be_empty = true}},
+    {PIPELINE_OPTION(sqs.requests_max),
+     "Requests under way at once, each with up to ten messages.",
+     {.min = 1, .max = 256}},
+    {PIPELINE_OPTION(sqs.timeout_ms),
+     "Longest time for one request.",
+     {.min = 100, .max = 120'000}},
     {PIPELINE_OPTION(delivery.guarantee),
      "at_least_once: nothing is lost, a crash may repeat records. exactly_once: nor "
-     "repeated, for consumers that read committed records only.",
+     "repeated, for consumers that read committed records only; it needs Kafka.",
      {.words = {"at_least_once", "exactly_once"}}},
     {PIPELINE_OPTION(delivery.witness),
-     "At least once: keep in Kafka how far the slot may have been confirmed, so that "
+     "At least once: keep a checkpoint of how far the slot may have been confirmed, so that "
      "a slot that was dropped, advanced or restored is noticed at the next start. "
      "Exactly once needs it.",
      {}},
     {PIPELINE_OPTION(delivery.position_topic),
-     "Compacted topic for the witness or the stored position; the relay makes it. "
+     "Kafka only: compacted topic for the witness or the stored position; the relay makes it. "
      "Several pipelines may share one.",
-     {}},
+     {.kafka_only = true}},
+    {PIPELINE_OPTION(delivery.checkpoint_dsn),
+     "RabbitMQ and SQS only: database with the table `outrider.checkpoints`, needed when the "
+     "source is a standby, which takes no writes. Empty: source.dsn.",
+     {.may_be_empty = true, .not_for_kafka = true, .conninfo = true}},
     {PIPELINE_OPTION(delivery.on_slot_lost),
-     "The slot is missing or does not fit what is stored in Kafka. stop: end and say "
+     "The slot is missing or does not fit its checkpoint. stop: end and say "
      "which rows may be missing. recreate: make a new slot, log that gap and go on; also while "
      "the relay runs, and on a new server.",
      {.words = {"stop", "recreate"}}},
     {PIPELINE_OPTION(delivery.on_expired),
-     "An event older than its topic's retention, which Kafka may delete at once. warn: "
+     "Kafka only: an event older than its topic's retention, which may be deleted at once. warn: "
      "send it as it is. stamp_now: with the present time, its own in a header. stop: "
      "end.",
-     {.words = {"warn", "stamp_now", "stop"}}},
+     {.words = {"warn", "stamp_now", "stop"}, .kafka_only = true}},
     {PIPELINE_OPTION(delivery.on_large_transaction),
      "Exactly once only: a PostgreSQL transaction over the limits below. split: it is sent in "
      "several Kafka transactions, and readers may see a part of it for a while. stop: the relay "
      "ends and readers have seen nothing of it.",
-     {.words = {"split", "stop"}}},
+     {.words = {"split", "stop"}, .kafka_only = true}},
     {PIPELINE_OPTION(delivery.transaction_records_max),
      "Exactly once only: records in one Kafka transaction.",
-     {.min = 1, .max = 10'000'000}},
+     {.min = 1, .max = 10'000'000, .kafka_only = true}},
     {PIPELINE_OPTION(delivery.transaction_bytes_max),
      "Exactly once only: bytes in one Kafka transaction.",
-     {.min = 1'024, .max = 16 * kGiB}},
+     {.min = 1'024, .max = 16 * kGiB, .kafka_only = true}},
     {PIPELINE_OPTION(delivery.transaction_ms),
      "Exactly once only: a Kafka transaction is ended after so long, at the end of a "
      "PostgreSQL transaction. Readers wait for it; shorter means more transactions. auto: at "
      "once in a thin stream, after 100 ms in a dense one, later in a backlog.",
-     {.min = 1, .max = kHourMs, .automatic = true}},
+     {.min = 1, .max = kHourMs, .kafka_only = true, .automatic = true}},
     {PIPELINE_OPTION(delivery.transaction_max_ms),
      "Exactly once only: longest time for one PostgreSQL transaction, then "
      "on_large_transaction. At least transaction_ms.",
-     {.min = 1, .max = kHourMs}},
+     {.min = 1, .max = kHourMs, .kafka_only = true}},
     {PIPELINE_OPTION(delivery.transaction_timeout_ms),
      "Exactly once only: after so long the broker gives up a transaction of a relay "
      "that is gone, and until then readers wait. More than transaction_max_ms, at "
      "most the broker's `transaction.max.timeout.ms`.",
-     {.min = 1'000, .max = kHourMs}},
+     {.min = 1'000, .max = kHourMs, .kafka_only = true}},
     {PIPELINE_OPTION(dead_letters.on_poison),
      "A row at fault. dead_letter: it leaves its place, later rows of its key go on. "
      "park_key: they follow it, in order, until it is released or retried. stop: the "
@@ -473,7 +555,7 @@ const std::vector<Option> kOptions = {
      {.min = 1, .max = 1'000'000}},
     {PIPELINE_OPTION(dead_letters.automatic_retry),
      "Send dead letters again by itself. auto: only with park_key, where that keeps "
-     "the order of a key. An outage of Kafka uses up no attempt.",
+     "the order of a key. An outage of the broker uses up no attempt.",
      {.words = {"auto", "on", "off"}, .excluded_by = kLetterTopic}},
     {PIPELINE_OPTION(dead_letters.max_attempts),
      "So many refusals, the first one counted, and a letter is not sent again by "
@@ -506,7 +588,7 @@ const std::vector<Option> kOptions = {
      "How many days ahead partitions are made; not with `method: rows`.",
      {.min = 1, .max = 366}},
     {PIPELINE_OPTION(limits.in_flight_records_max),
-     "Records waiting for Kafka's acknowledgement at which reading pauses; it goes on "
+     "Records waiting for the broker's acknowledgement at which reading pauses; it goes on "
      "at half. auto: from 20,000 to 220,000, as the way to Kafka needs. Read again at SIGHUP; "
      "the Kafka client's own queue is sized when a "
      "producer is made, and holds twice the limit of that time.",

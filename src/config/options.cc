@@ -14,6 +14,20 @@ std::string_view Option::key() const {
   return dot == std::string_view::npos ? path : path.substr(dot + 1);
 }
 
+std::optional<SinkKind> Option::sink() const {
+  for (const SinkKind kind : kSinkKinds) {
+    if (path.starts_with(std::string("pipelines[].") + words_of(kind).section + ".")) {
+      return kind;
+    }
+  }
+  return std::nullopt;
+}
+
+bool Option::applies_to(SinkKind kind) const {
+  const bool excluded = kind == SinkKind::kafka ? rule.not_for_kafka : rule.kafka_only;
+  return !excluded && sink().value_or(kind) == kind;
+}
+
 std::string Option::concrete_path(std::size_t pipeline) const {
   if (!in_pipeline()) {
     return std::string(path);
@@ -35,7 +49,8 @@ const std::vector<Section>& sections() {
       {"control", "How the commands that talk to a running relay find it."},
       {"pipelines[]",
        "A list, at least one. A pipeline is one database, one slot, one set of outbox tables and "
-       "one Kafka cluster; pipelines share nothing but the process; see `on_pipeline_failure`."},
+       "one sink: it has exactly one of the sections `kafka`, `rabbitmq` and `sqs`. Pipelines "
+       "share nothing but the process; see `on_pipeline_failure`."},
       {"pipelines[].source", "The PostgreSQL side: connection, slot, plugin and timing."},
       {"pipelines[].source.polling",
        "Only for `source.mode: polling`. What the table needs, and what this mode promises: "
@@ -52,7 +67,9 @@ const std::vector<Section>& sections() {
        "stays the payload, the attributes are headers."},
       {"pipelines[].route",
        "How an event finds its topic. Order holds per topic and key, so events that need a common "
-       "order belong in a common topic."},
+       "order belong in a common topic. For Kafka a topic is up to 249 of a-z, A-Z, 0-9, `.`, `_` "
+       "and `-`. For the other sinks it is up to 255 bytes of UTF-8 without control characters, "
+       "and `${topic}` puts it into an exchange, a routing key or a queue's name."},
       {"pipelines[].debezium",
        "For `route.router: debezium`: the settings of Debezium's Outbox Event Router, converters "
        "and connector, under the names and with the values that Debezium gives them."},
@@ -65,10 +82,15 @@ const std::vector<Section>& sections() {
        "Login with a token that a sidecar or a timer writes to a file (`sasl.mechanism: "
        "OAUTHBEARER` in properties). OIDC and `aws_iam` need no file."},
       {"pipelines[].kafka.topics", "What happens when a topic does not exist."},
+      {"pipelines[].rabbitmq",
+       "RabbitMQ in place of Kafka: [RABBITMQ](RABBITMQ.md). Secrets and files are read again for "
+       "each connection."},
+      {"pipelines[].sqs", "Amazon SQS in place of Kafka: [SQS](SQS.md)."},
       {"pipelines[].delivery",
        "What is promised, and what happens when the slot does not hold what it should. At least "
        "once: a crash may repeat records. Exactly once: records and position are written in one "
-       "Kafka transaction, and consumers read with `isolation.level=read_committed`."},
+       "Kafka transaction, and consumers read with `isolation.level=read_committed`. The other "
+       "sinks give at least once only."},
       {"pipelines[].dead_letters",
        "What happens to a row that cannot be sent. A row is at fault when it has no topic, is too "
        "large or ill-dated, or cannot be decoded; a topic is at fault when it is missing or "

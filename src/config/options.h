@@ -8,6 +8,7 @@
 #include <cstdint>
 #include <limits>
 #include <map>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <type_traits>
@@ -61,6 +62,8 @@ struct OptionRule {
   /// Text option that, when set, leaves this one without effect; both written is an error.
   std::string_view excluded_by = {};
   bool native_router = false;  ///< Read by route.router: native only.
+  bool kafka_only = false;     ///< Stands outside the section kafka, and no other sink reads it.
+  bool not_for_kafka = false;  ///< Read by all other sinks.
   bool reloads = false;        ///< Read again at SIGHUP; all others count from the next start.
   bool automatic = false;      ///< An integer that may be "auto", which is kAutomatic.
   bool conninfo = false;       ///< Holds a libpq conninfo, whose passwords are masked in print.
@@ -79,6 +82,10 @@ struct Option {
   std::string_view section() const;
   /// "slot"
   std::string_view key() const;
+  /// The sink in whose section it stands.
+  std::optional<SinkKind> sink() const;
+  /// A pipeline with that sink reads it.
+  bool applies_to(SinkKind kind) const;
   bool in_pipeline() const { return path.starts_with("pipelines[]."); }
   /// "pipelines[2].source.slot"
   std::string concrete_path(std::size_t pipeline) const;

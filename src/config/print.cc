@@ -30,7 +30,12 @@ std::string entry_value(const Option& option, const std::string& key, const Secr
   return hide ? std::string(kMask) : value.raw;
 }
 
-std::string shown_value(const Option& option, const Field& field) {
+std::string shown_value(const Option& option, const Field& field, const Origin& origin) {
+  if (DefaultScope defaults;
+      origin.kind == OriginKind::by_default &&
+      value_text(option, field) == value_text(option, option.field(defaults.scope()))) {
+    return value_text(option, field);  // A default is no secret.
+  }
   auto* const* secret = std::get_if<SecretText*>(&field);
   if (secret != nullptr && option.rule.conninfo) {
     return yaml_quoted(mask_conninfo((*secret)->raw));
@@ -67,6 +72,9 @@ class Printer {
       }
       // Debezium's router has settings of its own: a section of these alone would be empty.
       if (option.rule.native_router && pipeline->route.router != RouterKind::native) {
+        continue;
+      }
+      if (pipeline != nullptr && !option.applies_to(pipeline->sink())) {
         continue;
       }
       Texts now = split_dots(option.section());
@@ -114,8 +122,8 @@ class Printer {
     } else if (auto* secrets = std::get_if<std::map<std::string, SecretText>*>(&field)) {
       map(**secrets, option, path, indent, out);
     } else {
-      const std::string value = shown_value(option, field);
-      line(option.key(), value, loaded_.origin_of(path), indent, out);
+      const Origin origin = loaded_.origin_of(path);
+      line(option.key(), shown_value(option, field, origin), origin, indent, out);
     }
   }
 

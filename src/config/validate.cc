@@ -2,10 +2,12 @@
 #include <map>
 #include <string>
 #include <string_view>
+#include <utility>
 #include <variant>
 
 #include "config/layers.h"
 #include "config/references.h"
+#include "config/sink_choice.h"
 #include "outrider/base/parse_number.h"
 #include "outrider/base/text.h"
 #include "outrider/config/secrets.h"
@@ -72,6 +74,11 @@ bool is_message_prefix(std::string_view prefix) {
   return !prefix.empty() && prefix.size() <= kPrefixBytesMax && is_alnum_or(prefix, "_-.:/");
 }
 
+std::string checkpoint_place(const PipelineConfig& config) {
+  return config.sink() == SinkKind::kafka ? "delivery.position_topic"
+                                          : words_of(config.sink()).checkpoints;
+}
+
 class Validator {
  public:
   Validator(const std::string& source, bool complete, LoadedConfig& loaded, Problems& problems)
@@ -88,7 +95,7 @@ class Validator {
     if (complete_ && loaded_.config.pipelines.empty() && !problems_.has("pipelines")) {
       problems_.add(source_, "pipelines",
                     "no pipeline is defined; write at least one, with name, source.dsn and "
-                    "kafka.bootstrap_servers");
+                    "kafka.bootstrap_servers, rabbitmq.hosts or sqs.queue_url");
     }
     for (std::size_t i = 0; i < loaded_.config.pipelines.size(); ++i) {
       at_ = "pipelines[" + std::to_string(i) + "]";
@@ -115,8 +122,13 @@ class Validator {
   bool is_written(const std::string& path) const { return loaded_.origins.count(path) > 0; }
 
   void pipeline(std::size_t index, PipelineConfig& config) {
+    const SinkChoice choice = choose_sink(loaded_, index, problems_);
+    config.route.sink = choice.sink;
+    for (const SinkChoice::Fault& fault : choice.faults) {
+      problem(fault.path, fault.what);
+    }
     if (complete_ && !problems_.has(at_)) {
-      required_values(index, config);
+      required_values(index, config, choice.named);
     }
     names(config);
     messages(config);
@@ -138,6 +150,7 @@ class Validator {
     aws_login(config.kafka);
     not_zero(".kafka.topics.partitions", config.kafka.topics.partitions);
     not_zero(".kafka.topics.replication_factor", config.kafka.topics.replication_factor);
+    rabbitmq_tls(config.rabbitmq);
     delivery(config);
     dead_letters(config);
     polling(config);
@@ -146,9 +159,9 @@ class Validator {
       problem(at_ + ".source.snapshot", "only has nothing to publish without outbox.tables");
     }
     if (config.source.snapshot != SnapshotMode::never && !config.delivery.witness) {
-      problem(at_ + ".source.snapshot",
-              "how far a snapshot has come is kept in delivery.position_topic; set witness: true, "
-              "or snapshot: never");
+      problem(at_ + ".source.snapshot", "how far a snapshot has come is kept in " +
+                                            checkpoint_place(config) +
+                                            "; set witness: true, or snapshot: never");
     }
   }
 
@@ -223,17 +236,18 @@ class Validator {
     }
     if (config.source.mode == SourceMode::wal && config.source.allow_row_filter) {
       problem(at_ + ".cleanup.retention_ms",
-              "the clean-up would remove rows that the row filter has kept from Kafka; set "
-              "retention_ms: 0, or leave out source.allow_row_filter");
+              std::string("the clean-up would remove rows that the row filter has kept from ") +
+                  words_of(config.sink()).name +
+                  "; set retention_ms: 0, or leave out source.allow_row_filter");
     }
     if (config.outbox.tables.empty()) {
       problem(at_ + ".cleanup.retention_ms",
               "there is no outbox table to clean up: remove it, or set outbox.tables");
     }
     if (config.source.mode == SourceMode::wal && !config.delivery.witness) {
-      problem(at_ + ".cleanup.retention_ms",
-              "which rows are certainly published is kept in delivery.position_topic; set witness: "
-              "true, or retention_ms: 0");
+      problem(at_ + ".cleanup.retention_ms", "which rows are certainly published is kept in " +
+                                                 checkpoint_place(config) +
+                                                 "; set witness: true, or retention_ms: 0");
     }
   }
 
@@ -245,6 +259,17 @@ class Validator {
     if (!kafka.aws_iam && !(kafka.aws_region.empty() && kafka.aws_profile.empty())) {
       problem(at_ + (kafka.aws_region.empty() ? ".kafka.aws_profile" : ".kafka.aws_region"),
               "has no effect without kafka.aws_iam; set aws_iam: true, or remove it");
+    }
+  }
+
+  // Whoever names a certificate believes that the connection is encrypted.
+  void rabbitmq_tls(const RabbitMqConfig& rabbitmq) {
+    for (const auto& [key, file] : {std::pair{".rabbitmq.ca_file", &rabbitmq.ca_file},
+                                    {".rabbitmq.certificate_file", &rabbitmq.certificate_file},
+                                    {".rabbitmq.key_file", &rabbitmq.key_file}}) {
+      if (!rabbitmq.tls && !file->empty()) {
+        problem(at_ + key, "has no effect without rabbitmq.tls; set tls: true, or remove it");
+      }
     }
   }
 
@@ -308,6 +333,19 @@ class Validator {
     const DeadLetterConfig& letters = config.dead_letters;
     ordered_pair(".dead_letters.retry_first_ms", letters.retry_first_ms,
                  ".dead_letters.retry_max_ms", letters.retry_max_ms);
+    if (config.sink() == SinkKind::kafka) {
+      kafka_topics(config);
+    }
+    if (!letters.topic.empty() && letters.on_poison == OnPoison::park_key) {
+      problem(at_ + ".dead_letters.on_poison",
+              "park_key has to read the letters back, which a topic does not give; remove "
+              "dead_letters.topic, or set on_poison: dead_letter");
+    }
+  }
+
+  // The names of the other sinks are judged with the route (pipeline/pipeline_check.h).
+  void kafka_topics(const PipelineConfig& config) {
+    const DeadLetterConfig& letters = config.dead_letters;
     if (!config.route.topic.empty() && config.route.topic == config.delivery.position_topic) {
       problem(at_ + ".route.topic",
               "\"" + config.route.topic +
@@ -318,11 +356,6 @@ class Validator {
       return;
     }
     topic_name(".dead_letters.topic", letters.topic);
-    if (letters.on_poison == OnPoison::park_key) {
-      problem(at_ + ".dead_letters.on_poison",
-              "park_key has to read the letters back, which a topic does not give; remove "
-              "dead_letters.topic, or set on_poison: dead_letter");
-    }
     if (letters.topic == config.delivery.position_topic) {
       problem(at_ + ".dead_letters.topic",
               "\"" + letters.topic +
@@ -354,16 +387,21 @@ class Validator {
     }
   }
 
-  void required_values(std::size_t index, PipelineConfig& config) {
+  void required_values(std::size_t index, PipelineConfig& config, bool names_sink) {
     for (const Option& option : options()) {
-      if (!option.rule.required || !option.in_pipeline()) {
+      if (!option.rule.required || !option.in_pipeline() || !option.applies_to(config.sink())) {
         continue;
       }
       Field field = option.field({&loaded_.config, &config, nullptr});
       auto* text = std::get_if<std::string*>(&field);
       auto* secret = std::get_if<SecretText*>(&field);
       if ((text != nullptr && (*text)->empty()) || (secret != nullptr && (*secret)->empty())) {
-        problem(option.concrete_path(index), "is required and has no default");
+        problem(
+            option.concrete_path(index),
+            std::string("is required and has no default") +
+                (option.sink() && !names_sink
+                     ? "; the pipeline names no sink: write this, rabbitmq.hosts or sqs.queue_url"
+                     : ""));
       }
     }
   }

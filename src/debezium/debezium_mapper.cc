@@ -104,8 +104,8 @@ class DebeziumMapper final : public RecordMapper {
     bool skips_truncates = true;
   };
 
-  DebeziumMapper(Parts parts, std::unique_ptr<ContextHeaders> context, std::size_t topics_max)
-      : parts_(std::move(parts)), context_(std::move(context)), topics_(topics_max) {}
+  DebeziumMapper(Parts parts, std::unique_ptr<ContextHeaders> context, TopicSet topics)
+      : parts_(std::move(parts)), context_(std::move(context)), topics_(std::move(topics)) {}
 
   Result<MapOutcome> map(const Insert& insert, const RowContext& context, MappedRow& row) override;
   Result<MapOutcome> map_message(const LogicalMessage& message, const RowContext& context,
@@ -469,7 +469,7 @@ Result<std::unique_ptr<RecordMapper>> make_debezium_mapper(const OutboxConfig& o
                               std::move(converters), skips_truncates(properties)};
   return std::unique_ptr<RecordMapper>(std::make_unique<DebeziumMapper>(
       std::move(parts), std::move(context),
-      static_cast<std::size_t>(std::max<std::int64_t>(route.topics_max, 1))));
+      TopicSet(static_cast<std::size_t>(std::max<std::int64_t>(route.topics_max, 1)), route.sink)));
 }
 
 bool needs_schema_registry(const DebeziumConfig& debezium) {

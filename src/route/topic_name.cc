@@ -5,11 +5,14 @@
 #include <algorithm>
 
 #include "outrider/base/text.h"
+#include "outrider/base/utf8.h"
 
 namespace outrider {
 namespace {
 
 constexpr std::size_t kShownBytesMax = 80;
+/// AMQP's "short string", which exchanges and routing keys are.
+constexpr std::size_t kPlainNameBytesMax = 255;
 
 constexpr bool is_topic_character(char c) {
   return is_alnum(c) || c == '.' || c == '_' || c == '-';
@@ -41,11 +44,37 @@ std::string folded(std::string_view topic) {
   return text;
 }
 
+std::string length_fault(std::string_view topic, std::size_t bytes_max) {
+  if (topic.size() <= bytes_max) {
+    return {};
+  }
+  return "it has " + std::to_string(topic.size()) + " bytes, more than " +
+         std::to_string(bytes_max);
+}
+
+/// Topics are also labels of metrics and words of log lines. RabbitMQ drops line breaks from names.
+std::string plain_name_fault(std::string_view topic) {
+  if (!is_utf8(topic)) {
+    return "it is not UTF-8";
+  }
+  const auto* bad = std::ranges::find_if(
+      topic, [](char c) { return static_cast<unsigned char>(c) < 0x20 || c == 0x7F; });
+  if (bad != topic.end()) {
+    const auto at = static_cast<std::size_t>(bad - topic.begin());
+    return "character " + character_code(topic.substr(at)) + " at byte " + std::to_string(at) +
+           " is a control character";
+  }
+  return length_fault(topic, kPlainNameBytesMax);
+}
+
 }  // namespace
 
-std::string topic_name_fault(std::string_view topic) {
+std::string topic_name_fault(std::string_view topic, SinkKind sink) {
   if (topic.empty()) {
     return "it is empty";
+  }
+  if (sink != SinkKind::kafka) {
+    return plain_name_fault(topic);
   }
   if (topic == "." || topic == "..") {
     return "\".\" and \"..\" are no names";
@@ -56,11 +85,7 @@ std::string topic_name_fault(std::string_view topic) {
     return "character " + character_code(topic.substr(at)) + " at byte " + std::to_string(at) +
            " is none of a-z, A-Z, 0-9, '.', '_' and '-'";
   }
-  if (topic.size() > kTopicBytesMax) {
-    return "it has " + std::to_string(topic.size()) + " bytes, more than " +
-           std::to_string(kTopicBytesMax);
-  }
-  return {};
+  return length_fault(topic, kTopicBytesMax);
 }
 
 std::string shown(std::string_view text) {
@@ -80,12 +105,12 @@ Result<std::string_view> TopicSet::add(std::string_view topic) {
   if (auto found = topics_.find(topic); found != topics_.end()) {
     return std::string_view(*found);
   }
-  if (std::string fault = topic_name_fault(topic); !fault.empty()) {
+  if (std::string fault = topic_name_fault(topic, sink_); !fault.empty()) {
     return fail(ErrorKind::poison, "\"" + shown(topic) + "\" is no topic name: " + fault,
-                "make route.pattern and route.replacement give a name that Kafka allows, or write "
-                "the event anew with another value");
+                std::string("make route.pattern and route.replacement give a name that ") +
+                    words_of(sink_).name + " allows, or write the event anew with another value");
   }
-  std::string fold = folded(topic);
+  std::string fold = sink_ == SinkKind::kafka ? folded(topic) : std::string(topic);
   if (auto other = by_folded_.find(fold); other != by_folded_.end()) {
     return fail(ErrorKind::poison,
                 "topic \"" + shown(topic) + "\" differs from topic \"" + shown(other->second) +

@@ -7,24 +7,25 @@
 namespace outrider {
 namespace {
 
-Result<> check_fixed_topic(const std::string& topic) {
-  if (std::string fault = topic_name_fault(topic); !fault.empty()) {
+Result<> check_fixed_topic(const std::string& topic, SinkKind sink) {
+  if (std::string fault = topic_name_fault(topic, sink); !fault.empty()) {
     return fail(ErrorKind::configuration,
                 "route.topic \"" + shown(topic) + "\" is no topic name: " + fault,
-                "set route.topic to a name that Kafka allows");
+                std::string("set route.topic to a name that ") + words_of(sink).name + " allows");
   }
   return {};
 }
 
 /// Text that is in every topic must be allowed in a topic: better said now than at each row.
-Result<> check_literal_text(const std::string& literal) {
+Result<> check_literal_text(const std::string& literal, SinkKind sink) {
   // A name of dots alone becomes one by what the row adds.
   bool is_dots = literal.find_first_not_of('.') == std::string::npos;
-  if (std::string fault = topic_name_fault(literal); !is_dots && !fault.empty()) {
+  if (std::string fault = topic_name_fault(literal, sink); !is_dots && !fault.empty()) {
     return fail(ErrorKind::configuration,
                 "route.replacement cannot give a topic name, its fixed text is \"" +
                     shown(literal) + "\": " + fault,
-                "use only characters that Kafka allows in a topic name outside of ${name} and $1");
+                std::string("use only characters that ") + words_of(sink).name +
+                    " allows in a topic name outside of ${name} and $1");
   }
   return {};
 }
@@ -41,14 +42,14 @@ Result<TopicRouter> TopicRouter::create(const RouteConfig& route) {
     return fail(ErrorKind::configuration, "neither route.topic nor route.by is set",
                 "set route.by to event_type, aggregate_type or a column's name");
   }
-  TopicRouter router(static_cast<std::size_t>(route.topics_max));
+  TopicRouter router(static_cast<std::size_t>(route.topics_max), route.sink);
   if (!route.topic.empty()) {
-    OUTRIDER_TRY(check_fixed_topic(route.topic));
+    OUTRIDER_TRY(check_fixed_topic(route.topic, route.sink));
     OUTRIDER_TRY(router.fixed_topic_, router.topics_.add(route.topic));
     return router;
   }
   OUTRIDER_TRY(router.pattern_, TopicPattern::create(route.pattern, route.replacement));
-  OUTRIDER_TRY(check_literal_text(router.pattern_->literal_text()));
+  OUTRIDER_TRY(check_literal_text(router.pattern_->literal_text(), route.sink));
   return router;
 }
 

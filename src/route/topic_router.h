@@ -1,4 +1,4 @@
-// TopicRouter: from the route column's value to a topic that Kafka can have.
+// TopicRouter: from the route column's value to a topic that the sink can have.
 //
 // Either one fixed topic, or the pattern's outcome; each name goes through the TopicSet. Owns a
 // bounded memory of values already routed, so that a stream of few event types runs no pattern.
@@ -32,7 +32,7 @@ class TopicRouter {
   Result<std::string_view> route(std::string_view value);
 
  private:
-  explicit TopicRouter(std::size_t topics_max) : topics_(topics_max) {}
+  TopicRouter(std::size_t topics_max, SinkKind sink) : topics_(topics_max, sink) {}
 
   std::optional<TopicPattern> pattern_;  ///< Absent with one fixed topic.
   TopicSet topics_;

@@ -152,6 +152,23 @@ struct OutboxConfig {
   std::vector<RouterColumn> router_columns;
 };
 
+/// Where records go. A pipeline names one sink, by writing its section.
+enum class SinkKind : std::uint8_t { kafka, rabbitmq, sqs };
+inline constexpr SinkKind kSinkKinds[] = {SinkKind::kafka, SinkKind::rabbitmq, SinkKind::sqs};
+
+struct SinkWords {
+  const char* section;      ///< In the configuration; also the side of its errors.
+  const char* name;         ///< In a message.
+  const char* checkpoints;  ///< Where they are stored, after "in".
+};
+
+constexpr SinkWords words_of(SinkKind sink) {
+  constexpr SinkWords kWords[] = {{"kafka", "Kafka", "Kafka"},
+                                  {"rabbitmq", "RabbitMQ", "the checkpoint table"},
+                                  {"sqs", "SQS", "the checkpoint table"}};
+  return kWords[static_cast<std::uint8_t>(sink)];
+}
+
 /// native: as OutboxConfig and RouteConfig say. debezium: as Debezium does it (DebeziumConfig).
 enum class RouterKind : std::uint8_t { native, debezium };
 
@@ -162,6 +179,8 @@ struct RouteConfig {
   std::string pattern = "(?<routedByValue>.*)";
   std::string replacement = "outbox.event.${routedByValue}";
   std::int64_t topics_max = 1'000;  ///< Distinct topics in a process's life; one more is poison.
+  /// No option: the loading sets it from the section that is written. Topics follow its rules.
+  SinkKind sink = SinkKind::kafka;
 };
 
 /// For RouterKind::debezium.
@@ -217,6 +236,38 @@ struct KafkaConfig {
   std::int64_t fatal_errors_max = 5;  ///< Producer losses within a minute before backoff.
 };
 
+struct RabbitMqConfig {
+  SecretText hosts;  ///< host[:port], several with commas.
+  std::string vhost = "/";
+  SecretText username{"guest"};
+  SecretText password{"guest"};
+  // These two may name ${topic}, ${key} and ${header:NAME}.
+  std::string exchange = "${topic}";  ///< Empty: the default exchange.
+  std::string routing_key = "${topic}";
+  std::string key_header = "key";  ///< Empty: the key is not sent.
+  std::string null_body;           ///< Of a record without a value.
+  std::string content_type;        ///< Empty: none.
+  bool tls = false;
+  bool tls_verify = true;
+  std::string ca_file;  ///< Empty: the host's authorities.
+  std::string certificate_file;
+  std::string key_file;
+  SecretText key_password;
+  std::int64_t heartbeat_ms = 10'000;  ///< 0: none.
+  std::int64_t connect_timeout_ms = 10'000;
+  std::int64_t confirm_timeout_ms = 30'000;
+};
+
+struct SqsConfig {
+  std::string queue_url;         ///< Its last segment may name ${topic}.
+  std::string endpoint;          ///< Empty: scheme and host of queue_url.
+  std::string aws_region;        ///< Empty: from the host or the environment.
+  std::string aws_profile;       ///< Empty: the usual sources of credentials.
+  std::string message_group_id;  ///< Empty: the record's key.
+  std::int64_t requests_max = 32;
+  std::int64_t timeout_ms = 30'000;
+};
+
 enum class OnPoison : std::uint8_t { dead_letter, park_key, stop };
 enum class OnTopicError : std::uint8_t { wait, stop, dead_letter };
 enum class OnExpired : std::uint8_t { warn, stamp_now, stop };
@@ -245,6 +296,7 @@ struct DeliveryConfig {
   Delivery guarantee = Delivery::at_least_once;
   bool witness = true;
   std::string position_topic = "outrider.positions";
+  SecretText checkpoint_dsn;  ///< Where the checkpoint table is; empty: source.dsn.
   OnSlotLost on_slot_lost = OnSlotLost::stop;
   OnExpired on_expired = OnExpired::warn;  ///< An event older than its topic's retention.
   OnLargeTransaction on_large_transaction = OnLargeTransaction::split;
@@ -287,6 +339,9 @@ struct CleanupConfig {
 };
 
 struct PipelineConfig {
+  /// Of the sections kafka, rabbitmq and sqs only this one counts.
+  SinkKind sink() const { return route.sink; }
+
   std::string name;
   SourceConfig source;
   OutboxConfig outbox;
@@ -294,6 +349,8 @@ struct PipelineConfig {
   DebeziumConfig debezium;
   SchemaRegistryConfig schema_registry;
   KafkaConfig kafka;
+  RabbitMqConfig rabbitmq;
+  SqsConfig sqs;
   DeliveryConfig delivery;
   DeadLetterConfig dead_letters;
   CleanupConfig cleanup;

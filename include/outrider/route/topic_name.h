@@ -1,9 +1,9 @@
-// Topic names: what Kafka allows, and the set of topics one pipeline has sent to.
+// Topic names: what a sink allows, and the set of topics one pipeline has sent to.
 //
 // TopicSet owns each name once and hands out views of it that stay the same for its life, so that
 // a sink may keep topic handles by the view's address. Thread: loop. Errors: `poison`, with the
 // reason. Limits: `topics_max` names; a name that differs from an earlier one only by '.' and '_'
-// is refused too, because a broker refuses to create it and its rows would wait for ever.
+// is refused too for Kafka, whose brokers refuse to create it: its rows would wait for ever.
 #pragma once
 
 #include <cstddef>
@@ -15,13 +15,16 @@
 #include <unordered_set>
 
 #include "outrider/base/result.h"
+#include "outrider/config/config.h"
 
 namespace outrider {
 
 inline constexpr std::size_t kTopicBytesMax = 249;
 
-/// Why Kafka has no such topic (org.apache.kafka.common.internals.Topic); empty if it may have.
-std::string topic_name_fault(std::string_view topic);
+/// Why the sink has no such topic; empty if it may have. Kafka's rules are those of
+/// org.apache.kafka.common.internals.Topic. For the others a topic is only a part of an exchange,
+/// routing key or queue, and the sink judges the whole.
+std::string topic_name_fault(std::string_view topic, SinkKind sink = SinkKind::kafka);
 
 /// Printable ASCII as it is, everything else as \xNN; cut, so that a value cannot flood a log.
 std::string shown(std::string_view text);
@@ -35,15 +38,17 @@ struct TextHash {
 
 class TopicSet {
  public:
-  explicit TopicSet(std::size_t topics_max) : topics_max_(topics_max) {}
+  explicit TopicSet(std::size_t topics_max, SinkKind sink = SinkKind::kafka)
+      : topics_max_(topics_max), sink_(sink) {}
 
   /// The one view of this name; errors if the name is new and may not be added.
   Result<std::string_view> add(std::string_view topic);
 
  private:
   std::size_t topics_max_;
+  SinkKind sink_;
   std::unordered_set<std::string, TextHash, std::equal_to<>> topics_;
-  /// By the name with '_' for each '.', which is how a broker compares.
+  /// By the name with '_' for each '.', which is how Kafka compares.
   std::unordered_map<std::string, std::string_view> by_folded_;
 };
 

@@ -18,6 +18,7 @@ TEST(Arguments, HideWhatMayBeSecret) {
   EXPECT_EQ(shown("--set=pipelines.0.dead_letters.dsn=x"), "--set=pipelines.0.dead_letters.dsn=*");
   EXPECT_EQ(shown("pipelines.0.kafka.properties.sasl.password=p"),
             "pipelines.0.kafka.properties.sasl.password=*");
+  EXPECT_EQ(shown("pipelines.0.rabbitmq.password=secret"), "pipelines.0.rabbitmq.password=*");
   EXPECT_EQ(shown("pipelines.0.kafka={properties: {a: b}}"), "pipelines.0.kafka=*");
   EXPECT_EQ(shown("host=h password=p", "--dsn"), "*");
   EXPECT_EQ(shown("--dsn=postgresql://u:p@h/d"), "--dsn=*");

@@ -8,14 +8,18 @@
 
 namespace outrider {
 
-/// The smallest file that loads, with `more` appended inside its one pipeline (four spaces deep).
-inline std::string minimal_file(const std::string& more = {}) {
+/// One pipeline that names no sink, with `more` appended inside it (four spaces deep).
+inline std::string sinkless_file(const std::string& more = {}) {
   return "version: 1\n"
          "pipelines:\n"
          "  - name: orders\n"
-         "    source: {dsn: host=db, slot: orders}\n"
-         "    kafka: {bootstrap_servers: \"k:9092\"}\n" +
+         "    source: {dsn: host=db, slot: orders}\n" +
          more;
+}
+
+/// The smallest file that loads, with `more` appended in the same way.
+inline std::string minimal_file(const std::string& more = {}) {
+  return sinkless_file("    kafka: {bootstrap_servers: \"k:9092\"}\n" + more);
 }
 
 /// The message of the error, or "" if the text loads.

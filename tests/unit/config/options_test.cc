@@ -63,6 +63,15 @@ std::string other_value(const Option& option) {
   return option.key() == "name" || option.key() == "slot" ? "other" : "it's \"#1\": ünï\n\\x";
 }
 
+// With a sink that reads the option.
+std::string file_for(const Option& option) {
+  if (option.applies_to(SinkKind::kafka)) {
+    return minimal_file();
+  }
+  return sinkless_file(option.applies_to(SinkKind::sqs) ? "    sqs: {queue_url: q}\n"
+                                                        : "    rabbitmq: {hosts: h, tls: true}\n");
+}
+
 TEST(Options, HavePathHelpAndSection) {
   std::set<std::string_view> paths;
   for (const Option& option : options()) {
@@ -126,13 +135,14 @@ TEST(Options, RoundTripThroughTheEffectiveText) {
     if (option.key() == "evict_holder_after_ms") {
       request.sets = {path + "=10000"};
     }
-    if (option.key() == "aws_region" || option.key() == "aws_profile") {
+    if (option.sink() == SinkKind::kafka && option.key().starts_with("aws_") &&
+        option.key() != "aws_iam") {
       request.sets.push_back("pipelines.0.kafka.aws_iam=true");
     }
     if (option.section() == "pipelines[].debezium") {
       request.sets.push_back("pipelines.0.route.router=debezium");
     }
-    Result<LoadedConfig> first = load_config_text("o.yaml", minimal_file(), request);
+    Result<LoadedConfig> first = load_config_text("o.yaml", file_for(option), request);
     ASSERT_TRUE(first) << first.error().message;
     std::string text = effective_config_text(*first);
     EXPECT_THAT(text, HasSubstr("  # --set " + path)) << text;

@@ -83,6 +83,23 @@ TEST(TopicSet, RefusesNamesThatDifferOnlyByDotAndUnderscore) {
   EXPECT_TRUE(topics.add("user.created"));
 }
 
+TEST(TopicSet, OtherSinksTakeAnyPrintableName) {
+  for (const SinkKind sink : {SinkKind::rabbitmq, SinkKind::sqs}) {
+    TopicSet topics(9, sink);
+    for (const std::string& name : {std::string("a.b"), std::string("a_b"), std::string(".."),
+                                    std::string("shop:größe 1"), std::string(255, 'x')}) {
+      EXPECT_TRUE(topics.add(name)) << name;
+    }
+    for (const std::string& name : {std::string(), std::string("a\nb"), std::string("a\0b", 3),
+                                    std::string("\xff"), std::string(256, 'x')}) {
+      const Result<std::string_view> added = topics.add(name);
+      ASSERT_FALSE(added) << name;
+      EXPECT_EQ(added.error().kind, ErrorKind::poison);
+      EXPECT_EQ(describe(added.error()).find("Kafka"), std::string::npos);
+    }
+  }
+}
+
 TEST(TopicSet, ForgetsRefusedNames) {
   TopicSet topics(1);
   EXPECT_FALSE(topics.add("a b"));
