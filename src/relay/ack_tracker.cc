@@ -14,7 +14,7 @@ constexpr const char* kHistoryHint =
 
 }  // namespace
 
-Result<> AckTracker::stream_started(Lsn flushed) {
+Result<> AckTracker::stream_started(Lsn flushed, const char* sink_name) {
   OUTRIDER_CHECK(!in_transaction_, "a stream starts between transactions");
   if (!started_) {
     started_ = true;
@@ -25,8 +25,9 @@ Result<> AckTracker::stream_started(Lsn flushed) {
     return fail(ErrorKind::fatal,
                 "the slot's confirmed position is " + flushed.to_string() +
                     ", ahead of this relay's own " + flushed_lsn_.to_string(),
-                "somebody else advanced the slot; rows between the two positions may be missing in "
-                "Kafka; check them, then restart the relay",
+                std::string("somebody else advanced the slot; rows between the two positions may "
+                            "be missing in ") +
+                    sink_name + "; check them, then restart the relay",
                 "SLOT_ADVANCED");
   }
   return {};

@@ -135,8 +135,8 @@ std::optional<std::string> Recovery::replaced_server() const {
   return "the checkpoint of slot \"" + identity.slot +
          "\" is of another server (system identifier " + stored->identity.system_id +
          ", this one has " + identity.system_id + "): rows committed there after " +
-         stored->flushed.to_string() +
-         " may be missing in Kafka; going on because delivery.on_slot_lost says recreate; if both "
+         stored->flushed.to_string() + " may be missing in " + words_of(policy_.sink).name +
+         "; going on because delivery.on_slot_lost says recreate; if both "
          "servers are in use, give each pipeline its own source.name";
 }
 
@@ -163,7 +163,7 @@ Result<std::optional<StoredPosition>> Recovery::checkpoint_in_this_history() con
   }
   if (stored && ever_streamed_) {
     // Two servers that started together on one key have both found it empty.
-    OUTRIDER_TRY(check_same_cluster(identity, *stored));
+    OUTRIDER_TRY(check_same_cluster(identity, *stored, policy_.sink));
   }
   if (stored && stored->identity.system_id == identity.system_id &&
       stored->identity.timeline < identity.timeline) {
@@ -235,16 +235,17 @@ Result<Recovery::Joined> Recovery::join(Now now) {
 }
 
 Result<> Recovery::start_tracker() {
-  OUTRIDER_TRY(tracker_.stream_started(start_.confirmed_flush_lsn));
+  OUTRIDER_TRY(tracker_.stream_started(start_.confirmed_flush_lsn, words_of(policy_.sink).name));
   // Ahead of the server's WAL a stream would be silent for ever.
   if (start_.server_wal_end.is_valid() && tracker_.flushed_lsn() > start_.server_wal_end) {
     return fail(ErrorKind::fatal,
                 "the server's WAL ends at " + start_.server_wal_end.to_string() +
                     ", before position " + tracker_.flushed_lsn().to_string() +
                     " that this relay has relayed already",
-                "the server was restored from an older copy, or a standby that lagged was "
-                "promoted: records of rows between the two positions are in Kafka and not in the "
-                "database; restart the relay after looking into it",
+                std::string("the server was restored from an older copy, or a standby that lagged "
+                            "was promoted: records of rows between the two positions are in ") +
+                    words_of(policy_.sink).name +
+                    " and not in the database; restart the relay after looking into it",
                 "SERVER_RESTORED");
   }
   return {};

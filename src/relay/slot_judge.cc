@@ -9,6 +9,10 @@ std::string between(Lsn from, Lsn to) {
   return "rows committed between " + from.to_string() + " and " + to.to_string();
 }
 
+std::string missing_in(SinkKind sink) {
+  return std::string(" may be missing in ") + words_of(sink).name;
+}
+
 // The slot first: what is written again before there is one to see it would be lost a second time.
 constexpr const char* kRepublishHint =
     "start once with delivery.on_slot_lost: recreate, so that a slot is there and goes on; only "
@@ -17,8 +21,9 @@ constexpr const char* kRepublishHint =
     "\"slots:\" (\"outrider doctor\" prints the setting)";
 
 /// A position of another server, or of a history that this server does not have.
-Result<> judge_server(const SlotIdentity& identity, Lsn wal_end, const StoredPosition& stored) {
-  OUTRIDER_TRY(check_same_cluster(identity, stored));
+Result<> judge_server(const SlotIdentity& identity, Lsn wal_end, const StoredPosition& stored,
+                      SinkKind sink) {
+  OUTRIDER_TRY(check_same_cluster(identity, stored, sink));
   if (identity.timeline < stored.identity.timeline) {
     return fail(ErrorKind::fatal,
                 "the server is on timeline " + std::to_string(identity.timeline) +
@@ -34,30 +39,32 @@ Result<> judge_server(const SlotIdentity& identity, Lsn wal_end, const StoredPos
                     stored.flushed.to_string() +
                     " that was relayed already: it was restored from "
                     "an older copy",
-                "records of " + between(wal_end, stored.flushed) +
-                    " are in Kafka and not in the database; decide what they are worth, run "
+                "records of " + between(wal_end, stored.flushed) + " are in " +
+                    words_of(sink).name +
+                    " and not in the database; decide what they are worth, run "
                     "\"outrider forget-position\" and start again",
                 "SERVER_RESTORED");
   }
   return {};
 }
 
-std::string promotion_warning(const SlotIdentity& identity, Lsn from,
-                              const StoredPosition& stored) {
+std::string promotion_warning(const SlotIdentity& identity, Lsn from, const StoredPosition& stored,
+                              SinkKind sink) {
   return "the server was promoted: timeline " + std::to_string(stored.identity.timeline) + " -> " +
          std::to_string(identity.timeline) + "; the slot goes on from " + from.to_string() +
          ", records up to " + stored.flushed.to_string() +
-         " were relayed before (rows the new primary never got stay in Kafka as phantoms, rows it "
-         "has may come again)";
+         " were relayed before (rows the new primary never got stay in " + words_of(sink).name +
+         " as phantoms, rows it has may come again)";
 }
 
 }  // namespace
 
-Result<> check_same_cluster(const SlotIdentity& identity, const StoredPosition& stored) {
+Result<> check_same_cluster(const SlotIdentity& identity, const StoredPosition& stored,
+                            SinkKind sink) {
   if (stored.identity.system_id != identity.system_id) {
     return fail(ErrorKind::fatal,
-                "the position stored in Kafka for " + named(identity) +
-                    " belongs to another database cluster (system identifier " +
+                std::string("the position stored in ") + words_of(sink).checkpoints + " for " +
+                    named(identity) + " belongs to another database cluster (system identifier " +
                     stored.identity.system_id + ", this server has " + identity.system_id + ")",
                 "if another relay reads a slot of this name on that server, set source.name in "
                 "this pipeline and leave the position alone; else point source.dsn at the right "
@@ -91,13 +98,13 @@ Result<SlotVerdict> judge_missing_slot(const SlotIdentity& identity, Lsn wal_end
     verdict.adopted = true;
     return verdict;
   }
-  OUTRIDER_TRY(judge_server(identity, wal_end, *stored));
+  OUTRIDER_TRY(judge_server(identity, wal_end, *stored, policy.sink));
   const std::string gap = between(stored->flushed, wal_end);
   const std::string message =
       named(identity) + " is missing, but was used before: it was dropped" +
       (identity.timeline > stored->identity.timeline ? ", or the server was promoted without it"
                                                      : "") +
-      "; " + gap + " may be missing in Kafka, and all later ones until there is a new slot";
+      "; " + gap + missing_in(policy.sink) + ", and all later ones until there is a new slot";
   if (policy.on_slot_lost == OnSlotLost::stop) {
     return fail(ErrorKind::fatal, message, kRepublishHint, "SLOT_MISSING");
   }
@@ -118,14 +125,15 @@ Result<SlotVerdict> judge_slot(const SlotIdentity& identity, const StreamStart& 
     verdict.adopted = true;
     return verdict;
   }
-  OUTRIDER_TRY(judge_server(identity, start.server_wal_end, *stored));
+  OUTRIDER_TRY(judge_server(identity, start.server_wal_end, *stored, policy.sink));
   if (identity.timeline > stored->identity.timeline) {
-    verdict.warnings.push_back(promotion_warning(identity, start.slot_confirmed_lsn, *stored));
+    verdict.warnings.push_back(
+        promotion_warning(identity, start.slot_confirmed_lsn, *stored, policy.sink));
   }
   if (start.created) {  // It was judged when it was missing, but only now has the gap an end.
     verdict.warnings.push_back("the gap ends where the new " + named(identity) +
                                " begins: " + between(stored->flushed, start.slot_confirmed_lsn) +
-                               " may be missing in Kafka");
+                               missing_in(policy.sink));
     return verdict;
   }
   if (start.slot_confirmed_lsn <= stored->point.lsn) {
@@ -140,7 +148,7 @@ Result<SlotVerdict> judge_slot(const SlotIdentity& identity, const StreamStart& 
   const std::string message =
       named(identity) + what + ": it stands at " + start.slot_confirmed_lsn.to_string() +
       ", the relay confirmed nothing past " + stored->point.lsn.to_string() + "; " +
-      between(stored->flushed, start.slot_confirmed_lsn) + " may be missing in Kafka";
+      between(stored->flushed, start.slot_confirmed_lsn) + missing_in(policy.sink);
   if (policy.on_slot_lost == OnSlotLost::stop) {
     return fail(ErrorKind::fatal, message, kRepublishHint,
                 made_anew ? "SLOT_RECREATED" : "SLOT_ADVANCED");

@@ -31,7 +31,7 @@ class AckTracker {
   /// The stream runs from `flushed`. The first call sets the flushed position. A later one (the
   /// link was lost and is back) may only name a position that is not ahead of what is flushed: a
   /// server ahead of us confirmed something that we did not (`fatal`).
-  Result<> stream_started(Lsn flushed);
+  Result<> stream_started(Lsn flushed, const char* sink_name = "Kafka");
 
   /// What is stored beside the records says that everything before this point is in; returns how
   /// many rows in the ring that settled.

@@ -1,4 +1,4 @@
-// The judge of the slot: does what the server says about it agree with what is written in Kafka?
+// The judge of the slot: does what the server says about it agree with its checkpoint?
 //
 // Pure functions over plain facts. Every disagreement is a distinct fatal error with the bounds of
 // what may be missing and what to do; nothing here moves a position.
@@ -17,9 +17,10 @@
 namespace outrider {
 
 struct SlotPolicy {
-  bool witness = true;  ///< Positions are kept in Kafka at all.
+  bool witness = true;  ///< Checkpoints are kept at all.
   OnSlotLost on_slot_lost = OnSlotLost::stop;
   bool create = true;  ///< A slot that never was may be made (source.create_slot).
+  SinkKind sink = SinkKind::kafka;  ///< Only for the words of a message.
 };
 
 /// What to tell people about a slot that may be used.
@@ -29,7 +30,8 @@ struct SlotVerdict {
 };
 
 /// The checkpoint is of this server, or of one that it replicates.
-Result<> check_same_cluster(const SlotIdentity& identity, const StoredPosition& stored);
+Result<> check_same_cluster(const SlotIdentity& identity, const StoredPosition& stored,
+                            SinkKind sink);
 
 /// The slot is missing; may a new one be made? `wal_end`: the server's.
 Result<SlotVerdict> judge_missing_slot(const SlotIdentity& identity, Lsn wal_end,

@@ -45,8 +45,25 @@ Coverage coverage_of(std::string_view seen) {
   return since ? Coverage{*since, std::string(seen.substr(second + 1)), gap} : Coverage{};
 }
 
-CatalogWatch::CatalogWatch(const SourceConfig& source, const OutboxConfig& outbox)
-    : slot_(source.slot), rules_{Plugin::pgoutput, source.publication, source.allow_row_filter} {
+bool is_renewal(std::string_view before, std::string_view seen) {
+  const auto without_place = [](std::string_view text) {
+    const std::string_view head = text.substr(0, text.find(kBetween));
+    std::optional<CatalogCheckpoint> checkpoint = CatalogCheckpoint::parse(head);
+    if (!checkpoint) {
+      return std::string(text);
+    }
+    checkpoint->lsn = Lsn{};
+    checkpoint->xid = 0;
+    return std::string(head.substr(0, head.find(';'))) + checkpoint->to_string() +
+           std::string(text.substr(head.size()));
+  };
+  return without_place(before) == without_place(seen);
+}
+
+CatalogWatch::CatalogWatch(const SourceConfig& source, const OutboxConfig& outbox, SinkKind sink)
+    : slot_(source.slot),
+      verifiable_(sink == SinkKind::kafka),
+      rules_{Plugin::pgoutput, source.publication, source.allow_row_filter} {
   for (const std::string& text : outbox.tables) {
     // A name that is none was refused by preflight.
     if (Result<QualifiedName> name = parse_table_name(text)) {
@@ -321,7 +338,8 @@ CatalogReport CatalogWatch::report(const std::vector<CatalogFinding>& findings,
                 (repairs.empty() ? " and before " + seen.lsn.to_string() + " may never arrive"
                                  : " may never arrive (the change was still in force at " +
                                        seen.lsn.to_string() + ")");
-  result.hint = "run \"outrider verify --republish-missing\"";
+  result.hint = verifiable_ ? "run \"outrider verify --republish-missing\""
+                            : "send what the consumers lack with \"outrider republish\"";
   if (std::ranges::none_of(findings, &CatalogFinding::older_rows)) {
     const Traces old = checkpoint_ ? checkpoint_->traces : Traces();
     result.hint += has_trace(seen.checkpoint.traces, TraceKind::rewrite, old)

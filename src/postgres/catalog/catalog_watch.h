@@ -47,13 +47,16 @@ struct Coverage {
 };
 /// What CatalogWatch::seen() holds of it.
 Coverage coverage_of(std::string_view seen);
+/// The two differ at most in where the catalog was looked at.
+bool is_renewal(std::string_view before, std::string_view seen);
 
 class CatalogWatch {
  public:
   /// Layouts remembered before they are all forgotten and met anew.
   static constexpr std::size_t kLayoutsMax = 10'000;
 
-  CatalogWatch(const SourceConfig& source, const OutboxConfig& outbox);
+  CatalogWatch(const SourceConfig& source, const OutboxConfig& outbox,
+               SinkKind sink = SinkKind::kafka);
 
   struct Stream {
     Plugin plugin = Plugin::pgoutput;
@@ -125,6 +128,7 @@ class CatalogWatch {
   void sign();
 
   std::string slot_;
+  bool verifiable_;  ///< `outrider verify` can read the sink.
   std::vector<QualifiedName> tables_;
   CatalogRules rules_;
   Stream stream_;

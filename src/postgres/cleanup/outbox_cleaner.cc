@@ -57,6 +57,7 @@ OutboxCleaner::OutboxCleaner(EventLoop& loop, const PipelineConfig& config, Clea
                              const DsnProvider& dsn, NoteSink note,
                              std::optional<SlotCoverage> slot, const Connector& connector)
     : config_(config.cleanup),
+      verifiable_(config.sink() == SinkKind::kafka),
       sql_(std::move(sql)),
       note_(std::move(note)),
       slot_(std::move(slot)),
@@ -178,8 +179,9 @@ Result<> OutboxCleaner::on_latest(const QueryResult& rows, Now now) {
              (gap ? ": they were there when the slot or the tables changed"
                   : ": they were there before it could follow the slot") +
              ", so nobody knows whether they were published",
-         "once \"outrider verify\" finds none missing, delete them yourself (docs/OPERATIONS.md, "
-         "\"Removing old rows\")");
+         std::string(verifiable_ ? "once \"outrider verify\" finds none missing"
+                                 : "once the consumers have them all") +
+             ", delete them yourself (docs/OPERATIONS.md, \"Removing old rows\")");
   }
   return query(CleanupSql::horizon(), &OutboxCleaner::on_horizon, now);
 }

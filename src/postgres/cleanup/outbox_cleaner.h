@@ -83,6 +83,7 @@ class OutboxCleaner {
   void tell(LogLevel level, std::string message, std::string hint) const;
 
   const CleanupConfig config_;
+  const bool verifiable_;  ///< `outrider verify` can read the sink.
   const CleanupSql sql_;
   const NoteSink note_;
   const std::optional<SlotCoverage> slot_;

@@ -90,8 +90,9 @@ Result<> check_slot_health(const SlotFacts& slot, const Case& known) {
     return fail(ErrorKind::fatal,
                 name + " was invalidated by the server (" + why + "); rows committed between " +
                     slot.confirmed_flush_lsn.to_string() + " and " +
-                    slot.server_wal_end.to_string() +
-                    " may be missing in Kafka, and all later ones until there is a new slot",
+                    slot.server_wal_end.to_string() + " may be missing in " +
+                    words_of(known.route.sink).name +
+                    ", and all later ones until there is a new slot",
                 "look into the table for events that were not relayed, then make the slot anew: " +
                     drop_slot_sql(known.source.slot) + ", and so that it does not happen again " +
                     prevention(why),
@@ -209,16 +210,17 @@ Result<> check_synchronous(const Case& known) {
   if (!counts_as_synchronous(names, name)) {
     return {};
   }
-  return fail(synchronous_error(name, names));
+  return fail(synchronous_error(name, names, known.route.sink));
 }
 
 // Transient: cluster managers and operators set such a list for a while, and the relay does no harm
 // as long as it stays away.
-Error synchronous_error(const std::string& application_name, const std::string& setting) {
+Error synchronous_error(const std::string& application_name, const std::string& setting,
+                        SinkKind sink) {
   return Error{ErrorKind::transient,
                "synchronous_standby_names = '" + setting + "' counts the relay (application_name " +
-                   application_name +
-                   ") as a synchronous standby: an outage of Kafka would hang every commit",
+                   application_name + ") as a synchronous standby: an outage of " +
+                   words_of(sink).name + " would hang every commit",
                "name the real standbys only, ALTER SYSTEM SET synchronous_standby_names = "
                "'FIRST 1 (standby_1, standby_2)'; SELECT pg_reload_conf() (an empty list if there "
                "are none); Patroni's synchronous_mode_strict sets * until a replica is back",

@@ -40,13 +40,15 @@ WalsenderActivity activity_of(bool exists, const std::string& wait_event) {
 }
 
 StreamWatch::StreamWatch(SqlRunner& control, const SourceConfig& source, CatalogWatch& catalog,
-                         PartitionMap& partitions, SlotWatch& slot, const NoteSink& note)
+                         PartitionMap& partitions, SlotWatch& slot, const NoteSink& note,
+                         SinkKind sink)
     : control_(control),
       source_(source),
       catalog_(catalog),
       partitions_(partitions),
       slot_(slot),
       note_(note),
+      sink_(sink),
       heartbeat_(source, note),
       gate_(std::chrono::microseconds(source.read_pause_us)) {}
 
@@ -148,7 +150,7 @@ Result<> StreamWatch::on_state(const Answer& answer, MonoTime asked_at, Now now)
   std::string names = rows.text(0, "names");
   if ((!sync_state.empty() && sync_state != "async") ||
       counts_as_synchronous(names, stream_.application_name)) {
-    Error error = synchronous_error(stream_.application_name, names);
+    Error error = synchronous_error(stream_.application_name, names, sink_);
     error.kind = ErrorKind::transient;  // A cluster manager sets this while a replica is away.
     return leave(std::move(error), now);
   }

@@ -44,7 +44,7 @@ class StreamWatch {
   static constexpr int kCatalogTurns = 3;
 
   StreamWatch(SqlRunner& control, const SourceConfig& source, CatalogWatch& catalog,
-              PartitionMap& partitions, SlotWatch& slot, const NoteSink& note);
+              PartitionMap& partitions, SlotWatch& slot, const NoteSink& note, SinkKind sink);
 
   void begin(int walsender_pid, std::string application_name, Now now);
   void end();
@@ -112,6 +112,7 @@ class StreamWatch {
   PartitionMap& partitions_;
   SlotWatch& slot_;
   const NoteSink& note_;
+  const SinkKind sink_;
   Heartbeat heartbeat_;
   CatalogGate gate_;
   PerStream stream_;

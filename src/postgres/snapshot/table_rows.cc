@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <utility>
 
+#include "outrider/base/check.h"
+
 namespace outrider {
 namespace {
 
@@ -83,13 +85,15 @@ void TableRows::start_reading() {
   if (reader_->missing() > 0) {
     note_({LogLevel::warn,
            "rows of the unfinished snapshot were deleted before they were published: they are not "
-           "in Kafka",
+           "in " +
+               sink_name_,
            {{"at_least", std::to_string(reader_->missing())}}});
   }
   for (const std::string& table : reader_->replaced()) {
     note_({LogLevel::warn,
            "a table was truncated, replaced or rewritten, or lost a partition, before its snapshot "
-           "was finished: rows that were still to come and are not in it any more are not in Kafka",
+           "was finished: rows that were still to come and are not in it any more are not in " +
+               sink_name_,
            {{"table", table},
             {"hint", "nothing is missing if it was VACUUM FULL, CLUSTER or an ALTER TABLE"}}});
   }
@@ -158,6 +162,18 @@ void TableRows::give(Change& change) {
   }
   change = Commit{commit_lsn, position(hand.number + 1)};
   hand_.reset();
+}
+
+std::size_t TableRows::twins_before() const {
+  OUTRIDER_CHECK(hand_ && hand_->next > 0, "a row was given");
+  const PagedTable& table = reader_->tables()[page(hand_->number).table];
+  const std::size_t last = hand_->next - 1;
+  const SnapshotKey key = key_of(table, hand_->rows, last);
+  std::size_t first = last;
+  while (first > 0 && key_of(table, hand_->rows, first - 1) == key) {
+    --first;
+  }
+  return last - first;
 }
 
 /// Pages that are in Kafka need not be given again. Not the one at hand, nor those to come.

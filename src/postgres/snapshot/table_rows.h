@@ -16,6 +16,7 @@
 #include <utility>
 #include <vector>
 
+#include "outrider/config/config.h"
 #include "outrider/model/change.h"
 #include "outrider/ports/position.h"
 #include "postgres/client/notes.h"
@@ -34,9 +35,10 @@ class TableRows {
     end,      ///< All were given.
   };
 
-  TableRows(std::unique_ptr<RowReader> reader, NoteSink note)
-      : note_(std::move(note)), reader_(std::move(reader)) {}
+  TableRows(std::unique_ptr<RowReader> reader, NoteSink note, SinkKind sink)
+      : note_(std::move(note)), reader_(std::move(reader)), sink_name_(words_of(sink).name) {}
 
+  const std::string& sink_name() const { return sink_name_; }
   RowReader& reader() { return *reader_; }
   const RowReader& reader() const { return *reader_; }
 
@@ -54,6 +56,10 @@ class TableRows {
   Lsn next_position() const { return position(next_page_); }
   bool all_flushed() const { return pages_.empty(); }
   bool has_buffered() const { return hand_ || reader_->has_page(); }
+
+  /// Of the row that was given last: so many before it have its key, as rows of inheritance
+  /// children may. They are all in one page.
+  std::size_t twins_before() const;
 
   /// How far what is flushed goes.
   const SnapshotProgress& progress() const { return at_; }
@@ -92,6 +98,7 @@ class TableRows {
 
   const NoteSink note_;
   const std::unique_ptr<RowReader> reader_;
+  const std::string sink_name_;
   Lsn end_;
   bool begun_ = false;   ///< The reader was ready; relations_ are its tables.
   SnapshotProgress at_;  ///< What is flushed.
