@@ -49,9 +49,23 @@ find_package(tl-expected REQUIRED)
 find_package(fmt REQUIRED)
 find_package(CLI11 REQUIRED)
 
+set(OUTRIDER_RABBITMQ AUTO CACHE STRING "The RabbitMQ sink, through rabbitmq-c: ON, OFF or AUTO")
+if(OUTRIDER_RABBITMQ STREQUAL "AUTO")
+  pkg_check_modules(RABBITMQ QUIET IMPORTED_TARGET librabbitmq>=0.11)
+elseif(OUTRIDER_RABBITMQ)
+  pkg_check_modules(RABBITMQ REQUIRED IMPORTED_TARGET librabbitmq>=0.11)
+endif()
+set(sinks sinks/kafka sinks/keyed sinks/sqs sinks/stdout)
+if(TARGET PkgConfig::RABBITMQ)
+  list(APPEND sinks sinks/rabbitmq)
+  message(STATUS "RabbitMQ sink: rabbitmq-c ${RABBITMQ_VERSION}")
+else()
+  message(STATUS "RabbitMQ sink: left out, since it needs rabbitmq-c")
+endif()
+
 include(cmake/modules.cmake)
-foreach(folder base decode route debezium relay loop aws registry config control observe postgres sinks/kafka
-               sinks/stdout pipeline metrics admin daemon commands cli verify demo app)
+foreach(folder base decode route debezium relay loop aws registry config control observe checkpoint
+               postgres ${sinks} pipeline metrics admin daemon commands cli verify demo app)
   add_subdirectory(src/${folder})
 endforeach()
 

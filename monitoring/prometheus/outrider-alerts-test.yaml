@@ -14,6 +14,8 @@ tests:
       - {series: 'outbox_build_info{job="outrider", instance="a"}', values: '1x40'}
       - {series: 'outbox_role{job="outrider", instance="a", pipeline="shop", role="active"}', values: '1x40'}
       - {series: 'outbox_kafka_healthy{job="outrider", instance="a", pipeline="shop"}', values: '1x3 0x36'}
+      - {series: 'outbox_sink_healthy{job="outrider", instance="a", pipeline="shop", sink="kafka"}', values: '1x3 0x36'}
+      - {series: 'outbox_sink_healthy{job="outrider", instance="a", pipeline="mail", sink="sqs"}', values: '1x3 0x36'}
       - {series: 'outbox_oldest_unconfirmed_age_seconds{job="outrider", instance="a", pipeline="shop"}', values: '0x3 0+15x36'}
     alert_rule_test:
       - {eval_time: 1m30s, alertname: OutriderEventsOld, exp_alerts: []}
@@ -32,6 +34,14 @@ tests:
             exp_annotations:
               summary: relay a cannot write to Kafka
               runbook: docs/ALERTS.md#outriderkafkaunhealthy
+      - {eval_time: 1m30s, alertname: OutriderSinkUnhealthy, exp_alerts: []}
+      - eval_time: 4m
+        alertname: OutriderSinkUnhealthy
+        exp_alerts:
+          - exp_labels: {severity: warning, job: outrider, instance: a, pipeline: mail, sink: sqs}
+            exp_annotations:
+              summary: relay a cannot write to sqs
+              runbook: docs/ALERTS.md#outridersinkunhealthy
       - {eval_time: 4m, alertname: OutriderPipelineGone, exp_alerts: []}
       - {eval_time: 4m, alertname: OutriderNoActiveRelay, exp_alerts: []}
       - {eval_time: 4m, alertname: OutriderDown, exp_alerts: []}
@@ -200,7 +210,7 @@ tests:
         exp_alerts:
           - exp_labels: {severity: warning, job: outrider, pipeline: shop}
             exp_annotations:
-              summary: 1001 events of shop wait for Kafka
+              summary: 1001 events of shop wait for the broker
               runbook: docs/ALERTS.md#outriderpendinghigh
 
   - name: pending and backlog grow; a peak that passes is none
@@ -218,7 +228,7 @@ tests:
         exp_alerts:
           - exp_labels: {severity: warning, job: outrider, pipeline: shop}
             exp_annotations:
-              summary: events of shop come faster than Kafka takes them
+              summary: events of shop come faster than the broker takes them
               runbook: docs/ALERTS.md#outriderpendinggrowing
       - eval_time: 20m
         alertname: OutriderBacklogGrowing

@@ -94,7 +94,7 @@ void PipelineTarget::append_status(JsonWriter& json, Now now) const {
   append_catch_up(json, current(), now);
   append_slot_health(json, current(), now);
   append_latency(json, current());
-  append_kafka(json, current(), now);
+  append_sink(json, current(), now);
   append_letters(json, now);
   append_links(json);
   append_failure(json);
@@ -145,7 +145,10 @@ void PipelineTarget::append_letters(JsonWriter& json, Now now) const {
 
 void PipelineTarget::append_links(JsonWriter& json) const {
   json.name("database_trouble").text(current().observer().source_trouble());
-  json.name("kafka_trouble").text(current().kafka_trouble());
+  const std::string broker = current().broker_trouble();
+  json.name("sink_trouble").text(broker);
+  json.name("kafka_trouble").text(current().config().sink() == SinkKind::kafka ? broker : "");
+  json.name("checkpoint_trouble").text(current().checkpoint_trouble());
   json.name("relay_trouble").text(current().relay_trouble());
   json.name("stop_error");
   if (const std::optional<Error>& error = current().relay().stop_error()) {

@@ -6,6 +6,7 @@
 
 #include "admin/health_words.h"
 #include "admin/letter_jobs.h"
+#include "sinks/keyed/keyed_sink.h"
 
 namespace outrider {
 namespace {
@@ -119,17 +120,19 @@ void append_latency(JsonWriter& json, const Pipeline& pipeline) {
   }
   json.close_array();
   append_counts(json, "commit_to_ack", pipeline.meter().commit_to_ack());
-  if (pipeline.kafka() != nullptr) {
-    append_counts(json, "produce", pipeline.kafka()->stats().produce_latency());
+  if (pipeline.counts() != nullptr) {
+    append_counts(json, "produce", pipeline.counts()->produce_latency());
   }
   json.close_object();
 }
+
+namespace {
 
 void append_kafka(JsonWriter& json, const Pipeline& pipeline, Now now) {
   const KafkaProducerSink* kafka = pipeline.kafka();
   json.name("kafka");
   if (kafka == nullptr) {
-    json.null().name("topics").open_array().close_array();
+    json.null();
     return;
   }
   const SinkStats& stats = kafka->stats();
@@ -138,7 +141,7 @@ void append_kafka(JsonWriter& json, const Pipeline& pipeline, Now now) {
   const auto known = [fresh](std::uint64_t value) {
     return fresh ? std::optional(value) : std::nullopt;
   };
-  json.open_object().name("healthy").boolean(pipeline.kafka_trouble().empty());
+  json.open_object().name("healthy").boolean(pipeline.broker_trouble().empty());
   number_or_null(json, "queue_records", known(statistics ? statistics->queue_records : 0));
   number_or_null(json, "queue_bytes", known(statistics ? statistics->queue_bytes : 0));
   json.name("brokers").open_array();
@@ -149,10 +152,32 @@ void append_kafka(JsonWriter& json, const Pipeline& pipeline, Now now) {
     json.close_object();
   }
   json.close_array().close_object();
+}
+
+void append_keyed(JsonWriter& json, const Pipeline& pipeline) {
+  const KeyedSink* keyed = pipeline.keyed();
+  json.name("keyed");
+  if (keyed == nullptr) {
+    json.null();
+    return;
+  }
+  json.open_object().name("unanswered_records").number(std::uint64_t{keyed->in_flight()});
+  json.name("waiting_records").number(std::uint64_t{keyed->waiting()});
+  json.name("retries").number(std::uint64_t{keyed->retries()}).close_object();
+}
+
+}  // namespace
+
+void append_sink(JsonWriter& json, const Pipeline& pipeline, Now now) {
+  json.name("sink").text(pipeline.sink_words().section);
+  append_kafka(json, pipeline, now);
+  append_keyed(json, pipeline);
   json.name("topics").open_array();
-  for (const SinkStats::Topic& topic : stats.topics()) {
-    json.open_object().name("name").text(topic.name);
-    json.name("records").number(topic.records).name("bytes").number(topic.bytes).close_object();
+  if (const DeliveryCounts* counts = pipeline.counts()) {
+    for (const DeliveryCounts::Topic& topic : counts->topics()) {
+      json.open_object().name("name").text(topic.name);
+      json.name("records").number(topic.records).name("bytes").number(topic.bytes).close_object();
+    }
   }
   json.close_array();
 }

@@ -18,8 +18,8 @@ void append_catch_up(JsonWriter& json, const Pipeline& pipeline, Now now);
 void append_limits(JsonWriter& json, const Pipeline& pipeline);
 /// latency
 void append_latency(JsonWriter& json, const Pipeline& pipeline);
-/// kafka, topics
-void append_kafka(JsonWriter& json, const Pipeline& pipeline, Now now);
+/// sink, kafka, keyed, topics
+void append_sink(JsonWriter& json, const Pipeline& pipeline, Now now);
 /// recent_errors
 void append_recent_errors(JsonWriter& json, const Pipeline& pipeline);
 /// Of dead_letters: in_table, oldest_age_s, seen_age_s, count_outdated, topic, by_reason, recent

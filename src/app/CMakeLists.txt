@@ -5,7 +5,7 @@ outrider_optimise(outrider_app -O0)
 
 # Of an inline function the linker keeps the first copy, so the fully optimised objects go first.
 add_executable(outrider)
-foreach(module relay decode route postgres kafka debezium base loop pipeline stdout)
+foreach(module relay decode route postgres kafka keyed debezium base loop pipeline stdout)
   target_sources(outrider PRIVATE $<FILTER:$<TARGET_OBJECTS:outrider_${module}>,EXCLUDE,unity_cold>)
 endforeach()
 target_link_libraries(outrider PRIVATE outrider_app)

@@ -38,6 +38,7 @@
 #include "outrider/config/docs.h"
 #include "outrider/config/load.h"
 #include "outrider/loop/detached.h"
+#include "pipeline/pipeline_sink.h"
 #include "verify/command.h"
 #ifdef OUTRIDER_DEMO
 #include "demo/demo.h"
@@ -124,7 +125,7 @@ void add_run(CLI::App& app, CommandLine& line) {
   add_connector_tables(*run, line.flags.connector);
   run->add_flag("--dry-run", line.request.dry_run,
                 "print records as JSON lines until interrupted; reads a temporary copy of the "
-                "slot, and does not touch Kafka");
+                "slot, and does not touch the broker");
   run->add_option("--until-lsn", line.until.lsn,
                   "end when all that was committed before this position is published; nothing "
                   "behind it is");
@@ -335,7 +336,7 @@ void add_forget(CLI::App& app, CommandLine& line) {
   forget->add_flag("--force", line.forget.force,
                    "also if another server's relay may still use the position");
   forget->footer(
-      "Removes what Kafka knows about the slot's position. Stop the relay first; do it only when\n"
+      "Removes the slot's checkpoint from its store. Stop the relay first; do it only when\n"
       "you know why slot and position disagree: the relay cannot tell a gap from a move "
       "afterwards.\n");
   forget->callback([&line] {
@@ -586,11 +587,14 @@ int print_version(const char* version) {
   const std::string aws(aws_library_version());
   std::fprintf(stderr, "%saws-c-auth %s\n", library_versions().c_str(),
                aws.empty() ? "not built in (no IAM logins)" : aws.c_str());
+  const std::string rabbitmq = rabbitmq_library_version();
+  std::fprintf(stderr, "rabbitmq-c %s\n",
+               rabbitmq.empty() ? "not built in (no RabbitMQ sink)" : rabbitmq.c_str());
   return kExitOk;
 }
 
 int command_line(int argc, char** argv) {
-  CLI::App app{"outrider: relays committed outbox rows from PostgreSQL to Kafka, in commit order",
+  CLI::App app{"outrider: relays committed outbox rows from PostgreSQL to Kafka, RabbitMQ or SQS",
                "outrider"};
   app.set_version_flag("--version", std::string("outrider ") + kVersion);
   app.require_subcommand(1);

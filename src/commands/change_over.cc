@@ -5,6 +5,7 @@
 #include <memory>
 #include <utility>
 
+#include "commands/checkpoint_place.h"
 #include "commands/cleanup_command.h"
 #include "commands/forget_command.h"
 #include "daemon/application.h"
@@ -47,6 +48,7 @@ class ChangeOver {
   Result<int> to_wal() {
     OUTRIDER_TRY(open());
     OUTRIDER_TRY(check_dead_letter_table());
+    OUTRIDER_TRY(check_checkpoints());
     OUTRIDER_TRY(const bool was_there, slot_exists());
     OUTRIDER_TRY(session_->query(std::string("BEGIN; SET LOCAL lock_timeout = '") + kPatience +
                                  "'; " + pause_polling_sql(table_)));
@@ -123,6 +125,15 @@ class ChangeOver {
     Result<> judged = judge_dead_letter_facts(facts, own_dsn);
     if (!judged) {
       judged.error().hint += "; init needs a file with source.mode: wal; polling goes on meanwhile";
+    }
+    return judged;
+  }
+
+  /// For the same reason.
+  Result<> check_checkpoints() {
+    Result<> judged = check_checkpoint_table_of(config_.pipelines.front());
+    if (!judged) {
+      judged.error().hint += "; polling goes on meanwhile";
     }
     return judged;
   }

@@ -6,6 +6,7 @@
 #include <optional>
 #include <utility>
 
+#include "commands/checkpoint_place.h"
 #include "commands/forget_command.h"
 #include "outrider/config/secrets.h"
 #include "outrider/route/outbox_layout.h"
@@ -13,13 +14,12 @@
 #include "postgres/cleanup/cleanup_sql.h"
 #include "postgres/client/sql_text.h"
 #include "postgres/preflight/server_facts.h"
-#include "sinks/kafka/checkpoints/position_reader.h"
 
 namespace outrider {
 namespace {
 
 constexpr char kName[] = "outrider_cleanup";
-/// For Kafka's answer, and for an idle relay to confirm what was written a moment ago.
+/// For an idle relay to confirm what was written a moment ago.
 constexpr std::chrono::seconds kPatience{15};
 
 std::string duration_text(std::int64_t ms) {
@@ -35,7 +35,7 @@ std::string duration_text(std::int64_t ms) {
 
 /// CatalogWatch::seen(), as the relay last stored it.
 Result<std::string> stored_catalog(const PipelineConfig& config, SqlSession& session) {
-  OUTRIDER_TRY(const ProducerSettings settings, producer_settings(config));
+  OUTRIDER_TRY(const auto place, CheckpointPlace::of(config));
   OUTRIDER_TRY(const QueryResult rows, session.query(server_statement(kName)));
   ServerFacts facts;
   take_server(rows, facts);
@@ -43,30 +43,8 @@ Result<std::string> stored_catalog(const PipelineConfig& config, SqlSession& ses
   identity.system_id = system_identifier_of(session);
   identity.database = facts.database;
   identity.slot = config.source.slot;
-  const SystemClock clock;
-  OUTRIDER_TRY(const auto loop, EventLoop::create());
-  OUTRIDER_TRY(
-      const auto reader,
-      PositionReader::create(loop.get(), settings, PositionSearch(identity, settings.source_name),
-                             PositionRead::committed_if_needed));
-  MonoTime until = clock.now().mono + kPatience;
-  while (true) {
-    OUTRIDER_TRY(const bool done, reader->drive());
-    if (done) {
-      OUTRIDER_TRY(const auto found, reader->search().checkpoint());
-      return found ? found->catalog : std::string();
-    }
-    if (reader->take_progress()) {
-      until = clock.now().mono + kPatience;
-    }
-    if (clock.now().mono >= until || loop->take_signals().stop > 0) {
-      return fail(ErrorKind::transient,
-                  "what the relay has noted about slot \"" + config.source.slot +
-                      "\" could not be read: " + reader->wait_reason(),
-                  "see that kafka.bootstrap_servers can be reached, then run the command again");
-    }
-    loop->wait(reader->has_more() ? MonoTime{} : until);
-  }
+  OUTRIDER_TRY(const auto found, place->read(identity));
+  return found ? found->catalog : std::string();
 }
 
 class DryRun {

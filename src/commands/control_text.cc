@@ -146,7 +146,10 @@ std::string pipeline_text(const JsonDom& pipeline) {
   out += line_of("dead letters", letters_text(pipeline["dead_letters"]));
   out += line_if("dead letters wait", pipeline["dead_letters"]["trouble"]);
   out += line_if("database", pipeline["database_trouble"]);
-  out += line_if("kafka", pipeline["kafka_trouble"]);
+  // A relay of an earlier release names no sink.
+  out += pipeline.has("sink") ? line_if(pipeline["sink"].text().c_str(), pipeline["sink_trouble"])
+                              : line_if("kafka", pipeline["kafka_trouble"]);
+  out += line_if("checkpoints", pipeline["checkpoint_trouble"]);
   out += line_if("rows wait", pipeline["relay_trouble"]);
   out += line_if("stopped by", pipeline["stop_error"]["message"]);
   return out + line_if("hint", pipeline["stop_error"]["hint"]);

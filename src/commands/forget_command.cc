@@ -4,12 +4,11 @@
 #include <cstdio>
 #include <utility>
 
+#include "commands/checkpoint_place.h"
 #include "outrider/config/secrets.h"
-#include "pipeline/pipeline.h"
 #include "postgres/client/conninfo.h"
 #include "postgres/client/sql_session.h"
 #include "postgres/preflight/server_facts.h"
-#include "sinks/kafka/checkpoints/forget_position.h"
 
 namespace outrider {
 namespace {
@@ -90,15 +89,12 @@ Result<std::string> check_slot_is_free(const PipelineConfig& pipeline) {
 Result<> forget_command(const LoadRequest& request, const ForgetFlags& flags) {
   OUTRIDER_TRY(const LoadedConfig loaded, load_config(request));
   OUTRIDER_TRY(const PipelineConfig* pipeline, pipeline_named(loaded.config, flags.pipeline));
-  OUTRIDER_TRY(const ProducerSettings settings, producer_settings(*pipeline));
+  OUTRIDER_TRY(const auto place, CheckpointPlace::of(*pipeline));
   SlotIdentity identity;
   OUTRIDER_TRY(identity.database, database_of(*pipeline, flags));
   identity.slot = pipeline->source.slot;
   OUTRIDER_TRY(identity.system_id, check_slot_is_free(*pipeline));
-  if (!flags.force) {
-    OUTRIDER_TRY(check_position_unused(settings, identity));
-  }
-  OUTRIDER_TRY(forget_position(settings, identity));
+  OUTRIDER_TRY(place->forget(identity, flags.force));
   std::printf(
       "the position of slot \"%s\" in database \"%s\" is forgotten: the next start adopts the slot "
       "as it is, and rows it has passed, or the rest of an unfinished snapshot, are not looked "

@@ -13,7 +13,7 @@ class SqlSession;
 struct ForgetFlags {
   std::string pipeline;  ///< Needed if the configuration has several.
   std::string database;  ///< Empty: the one that source.dsn names.
-  bool force = false;    ///< Do not ask Kafka whether the position is in use.
+  bool force = false;    ///< Do not ask whether the position is in use.
 };
 
 /// The only one, if `name` is empty.

@@ -5,6 +5,7 @@
 #include <utility>
 #include <vector>
 
+#include "commands/checkpoint_place.h"
 #include "commands/doctor/doctor_reader.h"
 #include "outrider/config/secrets.h"
 #include "outrider/debezium/outbox_columns.h"
@@ -56,6 +57,7 @@ Result<> check_start(const PipelineConfig& config) {
   // Before the rest, which a cause for waiting ends early.
   OUTRIDER_TRY(check_tables(known));
   OUTRIDER_TRY(check_dead_letter_table(pipeline));
+  OUTRIDER_TRY(check_checkpoint_table_of(pipeline));
   OUTRIDER_TRY(judge_case(known, std::nullopt));
   OUTRIDER_TRY(check_publication_in_time(facts, pipeline.source));
   if (!facts.slot && pipeline.source.snapshot != SnapshotMode::never && !wanted.empty()) {

@@ -172,14 +172,17 @@ Result<std::string> starter_config_text(LoadedConfig loaded, const InitFlags& fl
   fill("pipelines[0].name", pipeline.name, pipeline_name_for(admin.database));
   fill("pipelines[0].source.dsn", pipeline.source.dsn.raw,
        relay_dsn(parameters, admin, flags.role.empty() ? admin.user : flags.role));
-  fill("pipelines[0].kafka.bootstrap_servers", pipeline.kafka.bootstrap_servers.raw,
-       flags.bootstrap_servers.empty() ? "localhost:9092" : flags.bootstrap_servers);
-  fill("pipelines[0].kafka.topics.create", pipeline.kafka.topics.create, true);
-  if (const std::string& servers = pipeline.kafka.bootstrap_servers.raw;
-      servers.find("${") == std::string::npos) {
-    if (Result<> checked = check_bootstrap_servers(servers); !checked) {
-      checked.error().message.insert(0, "--bootstrap-servers: ");
-      return fail(std::move(checked).error());
+  // Beside another sink the flag names a second one, which the loading below refuses.
+  if (pipeline.sink() == SinkKind::kafka || !flags.bootstrap_servers.empty()) {
+    fill("pipelines[0].kafka.bootstrap_servers", pipeline.kafka.bootstrap_servers.raw,
+         flags.bootstrap_servers.empty() ? "localhost:9092" : flags.bootstrap_servers);
+    fill("pipelines[0].kafka.topics.create", pipeline.kafka.topics.create, true);
+    if (const std::string& servers = pipeline.kafka.bootstrap_servers.raw;
+        servers.find("${") == std::string::npos) {
+      if (Result<> checked = check_bootstrap_servers(servers); !checked) {
+        checked.error().message.insert(0, "--bootstrap-servers: ");
+        return fail(std::move(checked).error());
+      }
     }
   }
   OUTRIDER_TRY(const std::string process, given_options_yaml(loaded, nullptr));

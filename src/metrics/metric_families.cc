@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "outrider/base/clock.h"
+#include "sinks/keyed/keyed_sink.h"
 
 namespace outrider {
 namespace {
@@ -24,6 +25,9 @@ constexpr std::chrono::seconds kStatisticsStale{15};
 
 std::string partition_of(const Pipeline& pipeline, const std::string& topic,
                          const AckTracker::Front& front) {
+  if (pipeline.keyed() != nullptr) {
+    return "none";
+  }
   std::optional<std::int32_t> number;
   if (front.how == AckTracker::Partition::given) {
     number = static_cast<std::int32_t>(front.partition);
@@ -45,9 +49,9 @@ void by_table(S s) {
   }
 }
 
-template <std::uint64_t SinkStats::Topic::*kMember>
+template <std::uint64_t DeliveryCounts::Topic::*kMember>
 void by_topic(S s) {
-  for (const SinkStats::Topic& topic : s.kafka().topics()) {
+  for (const DeliveryCounts::Topic& topic : s.sink().topics()) {
     s.put(topic.*kMember, {topic.name});
   }
 }
@@ -92,8 +96,8 @@ void stage_seconds(S s) {
     s.put(wal->receive_seconds(), {"receive"});
     s.put(wal->decode_seconds(), {"decode"});
   }
-  if (s.pipeline.kafka() != nullptr) {
-    s.put(s.kafka().produce_time.seconds(), {"produce"});
+  if (s.pipeline.counts() != nullptr) {
+    s.put(s.sink().produce_time.seconds(), {"produce"});
   }
 }
 
@@ -106,8 +110,8 @@ void errors_by_side(S s) {
   side("database", s.meter().database_errors());
   side("row", s.meter().row_errors());
   side("stop", s.meter().stop_errors());
-  if (s.pipeline.kafka() != nullptr) {
-    side("kafka", s.kafka().errors());
+  if (s.pipeline.counts() != nullptr) {
+    side(s.pipeline.sink_words().section, s.sink().errors());
   }
 }
 
@@ -132,7 +136,7 @@ const Metrics kRelayMetrics = {
      "committed); each once, dead letters and records sent twice not counted",
      core_counter<&RelayCounters::acknowledged>},
     {counter, "outbox_events_produced_total",
-     "Events handed to the Kafka client, those sent again after a lost producer included",
+     "Events handed to the sink, those sent again after a lost producer included",
      core_counter<&RelayCounters::events>},
     {counter, "outbox_dead_letters_total",
      "Rows that became dead letters, followers of parked keys included",
@@ -143,8 +147,7 @@ const Metrics kRelayMetrics = {
      core_counter<&RelayCounters::isolations>},
     {counter, "outbox_topic_faults_total", "Attempts that failed because of the topic, not the row",
      core_counter<&RelayCounters::topic_faults>},
-    {counter, "outbox_produced_bytes_total",
-     "Bytes of keys, values and headers handed to the Kafka client",
+    {counter, "outbox_produced_bytes_total", "Bytes of keys, values and headers handed to the sink",
      core_counter<&RelayCounters::bytes>},
     {counter, "outbox_transactions_total", "Transactions with at least one event",
      core_counter<&RelayCounters::transactions>},
@@ -172,7 +175,7 @@ const Metrics kRelayMetrics = {
     {counter, "outbox_source_losses_total", "Times the database link was lost or could not be made",
      core_counter<&RelayCounters::source_losses>},
     {counter, "outbox_producer_restarts_total",
-     "Times the Kafka producer was replaced and records resent",
+     "Times the sink was restarted (Kafka: its producer replaced) and records resent",
      core_counter<&RelayCounters::sink_restarts>},
     {counter,
      "outbox_events_failed_total",
@@ -196,15 +199,16 @@ const Metrics kRelayMetrics = {
     {counter,
      "outbox_stage_seconds_total",
      "Time of the loop spent on receive (taking messages from the connection), decode (output "
-     "plugin's bytes to rows) and produce (handing records to the Kafka client); an estimate from "
+     "plugin's bytes to rows) and produce (handing records to the sink); an estimate from "
      "one call in 16; its rate is the stage's saturation, 1 being all of the one thread",
      stage_seconds,
      {"stage"}},
     {counter,
      "outbox_errors_total",
      "Errors by side and class: database (the link was lost or could not be made; first two "
-     "characters of the SQLSTATE, or transient), kafka (client or record; librdkafka's name), row "
-     "(a row failed; code or reason), stop (the pipeline ends)",
+     "characters of the SQLSTATE, or transient), kafka (client or record; librdkafka's name), "
+     "rabbitmq and sqs (the broker's code), row (a row failed; code or reason), stop (the pipeline "
+     "ends)",
      errors_by_side,
      {"side", "class"}},
     {counter,
@@ -272,8 +276,8 @@ const Metrics kRelayMetrics = {
     {gauge,
      "outbox_stall_seconds",
      "Time without an acknowledgement of the oldest pending write; only past "
-     "limits.stall_timeout_ms. side: kafka, dead_letters or relay. code: the error's name, such as "
-     "NOT_ENOUGH_REPLICAS, or unknown",
+     "limits.stall_timeout_ms. side: kafka, rabbitmq, sqs, checkpoints, dead_letters or relay. "
+     "code: the error's name, such as NOT_ENOUGH_REPLICAS, or unknown",
      [](S s) {
        if (const std::optional<Stall> stall = s.pipeline.stall()) {
          s.put(stall->duration.count(),
@@ -315,7 +319,7 @@ const Metrics kWalMetrics = {
      "WAL position up to which everything was received; 0 before the first stream",
      [](S s) { s.put(s.pipeline.at_server(s.relay().tracker().received_lsn()).to_wire()); }},
     {gauge, "outbox_flushed_lsn_bytes",
-     "WAL position up to which everything is durable in Kafka; 0 before the first stream",
+     "WAL position up to which everything is durable at the broker; 0 before the first stream",
      [](S s) { s.put(s.pipeline.at_server(s.relay().tracker().flushed_lsn()).to_wire()); }},
     {gauge, "outbox_confirmed_lsn_bytes",
      "WAL position last confirmed to the server by this process; 0 before the first stream",
@@ -330,7 +334,7 @@ const Metrics kSnapshotMetrics = {
     {gauge, "outbox_snapshot_running",
      "1 while rows that are older than the slot are published; only with source.snapshot",
      [](S s) { s.put(s.pipeline.snapshot()->status().state == SnapshotStatus::State::reading); }},
-    {gauge, "outbox_snapshot_published_rows", "Rows older than the slot that are in Kafka",
+    {gauge, "outbox_snapshot_published_rows", "Rows older than the slot that the broker has",
      [](S s) { s.put(s.pipeline.snapshot()->status().rows); }},
     {gauge, "outbox_snapshot_rows", "All rows older than the slot; 0 where they were not counted",
      [](S s) { s.put(s.pipeline.snapshot()->status().total.value_or(0)); }},
@@ -392,18 +396,43 @@ const Metrics kSlotMetrics = {
      {"reason"}},
 };
 
-const Metrics kKafkaMetrics = {
+const Metrics kSinkMetrics = {
     {counter,
      "outbox_sent_records_total",
      "Records that a broker has acknowledged, by topic: repeats and dead letters included (exactly "
      "once: those of transactions that were aborted later, too), positions not",
-     by_topic<&SinkStats::Topic::records>,
+     by_topic<&DeliveryCounts::Topic::records>,
      {"topic"}},
     {counter,
      "outbox_sent_bytes_total",
      "Bytes of these records' keys and values, uncompressed",
-     by_topic<&SinkStats::Topic::bytes>,
+     by_topic<&DeliveryCounts::Topic::bytes>,
      {"topic"}},
+    {histogram, "outbox_produce_latency_seconds",
+     "From the hand-over of a record to the sink to the broker's acknowledgement; one value a "
+     "record",
+     [](S s) { s.put(s.sink().produce_latency()); }},
+    {gauge,
+     "outbox_sink_healthy",
+     "1 while the broker answers, no destination is waited for and no write to it is stalled. "
+     "sink: kafka, rabbitmq or sqs",
+     [](S s) { s.put(s.pipeline.broker_trouble().empty(), {s.pipeline.sink_words().section}); },
+     {"sink"}},
+};
+
+const Metrics kKeyedMetrics = {
+    {counter, "outbox_sink_retries_total",
+     "RabbitMQ and SQS: messages sent again after a rejection, throttling or a lost connection",
+     [](S s) { s.put(s.pipeline.keyed()->retries()); }},
+    {gauge, "outbox_sink_unanswered_records",
+     "RabbitMQ and SQS: messages sent and not answered, at most one of each key",
+     [](S s) { s.put(s.pipeline.keyed()->in_flight()); }},
+    {gauge, "outbox_sink_waiting_records",
+     "RabbitMQ and SQS: messages not sent yet; many, beside few unanswered ones, mean a hot key",
+     [](S s) { s.put(s.pipeline.keyed()->waiting()); }},
+};
+
+const Metrics kKafkaMetrics = {
     {counter, "outbox_kafka_retries_total", "Requests that the Kafka client sent again",
      [](S s) { s.put(s.kafka().totals().retries); }},
     {counter, "outbox_kafka_request_timeouts_total", "Requests that no broker answered in time",
@@ -413,15 +442,11 @@ const Metrics kKafkaMetrics = {
      [](S s) { s.put(s.kafka().totals().sent_bytes); }},
     {counter, "outbox_expired_records_total", "Records older than their topic keeps records",
      [](S s) { s.put(s.pipeline.kafka()->expired_records()); }},
-    {histogram, "outbox_produce_latency_seconds",
-     "From the hand-over of a record to the Kafka client to the broker's acknowledgement; one "
-     "value a record",
-     [](S s) { s.put(s.kafka().produce_latency()); }},
     {gauge, "outbox_kafka_producers", "Kafka producers in use; more than one while requests queue",
      [](S s) { s.put(s.pipeline.kafka()->producers()); }},
     {gauge, "outbox_kafka_healthy",
      "1 while a broker answers, no topic is waited for and no write to Kafka is stalled",
-     [](S s) { s.put(s.pipeline.kafka_trouble().empty()); }},
+     [](S s) { s.put(s.pipeline.broker_trouble().empty()); }},
     {gauge, "outbox_kafka_statistics_age_seconds",
      "Time since the Kafka client last gave its statistics",
      [](S s) { s.put_age(s.kafka().statistics_at()); }},
@@ -501,6 +526,8 @@ const std::vector<MetricGroup>& pipeline_metric_groups() {
       {[](S s) { return s.pipeline.wal() != nullptr; }, kWalMetrics},
       {[](S s) { return s.pipeline.snapshot() != nullptr; }, kSnapshotMetrics},
       {[](S s) { return s.pipeline.slot_health().has_value(); }, kSlotMetrics},
+      {[](S s) { return s.pipeline.counts() != nullptr; }, kSinkMetrics},
+      {[](S s) { return s.pipeline.keyed() != nullptr; }, kKeyedMetrics},
       {[](S s) { return s.pipeline.kafka() != nullptr; }, kKafkaMetrics},
       {has_client_statistics, kClientMetrics},
       {[](S s) { return s.pipeline.letter_summary() != nullptr; }, kDeadLetterMetrics},

@@ -42,6 +42,7 @@ struct Scrape {
   const Relay& relay() const { return pipeline.relay(); }
   const PipelineMeter& meter() const { return pipeline.meter(); }
   const SlotHealth& slot() const { return *pipeline.slot_health(); }
+  const DeliveryCounts& sink() const { return *pipeline.counts(); }
   const SinkStats& kafka() const { return pipeline.kafka()->stats(); }
 };
 

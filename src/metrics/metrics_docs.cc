@@ -29,9 +29,9 @@ disappears, and its age metric remains:
 - **client**: librdkafka's statistics, every 5 s, dropped after 15 s or with the producer
   (`outbox_kafka_statistics_age_seconds`).
 
-For lag, watch `outbox_oldest_unconfirmed_age_seconds`. It is exact while Kafka is down or a row is
-held, and an upper bound while the database is unreachable or only standbys run. A stopped or frozen
-relay shows as `up` 0.
+For lag, watch `outbox_oldest_unconfirmed_age_seconds`. It is exact while the broker is down or a
+row is held, and an upper bound while the database is unreachable or only standbys run. A stopped or
+frozen relay shows as `up` 0. Only a pipeline with Kafka has the `outbox_kafka_` series.
 
 | metric | type | unit | labels | stays | meaning |
 |---|---|---|---|---|---|

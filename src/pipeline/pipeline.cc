@@ -11,7 +11,6 @@
 #include "pipeline/kafka_login.h"
 #include "pipeline/login_check.h"
 #include "registry/framing_mapper.h"
-#include "sinks/stdout/ndjson_sink.h"
 
 namespace outrider {
 
@@ -65,7 +64,7 @@ RelayOptions relay_options(const PipelineConfig& config, bool dry_run) {
   options.confirm = !dry_run;
   options.retry_configuration_errors = !dry_run;
   options.slot = SlotPolicy{config.delivery.witness && !dry_run, config.delivery.on_slot_lost,
-                            makes_slot(config.source)};
+                            makes_slot(config.source), config.sink()};
   options.dead_letters = config.dead_letters;
   if (polls(config)) {
     poll(config, options);
@@ -75,41 +74,6 @@ RelayOptions relay_options(const PipelineConfig& config, bool dry_run) {
     options.dead_letters.on_topic_error = OnTopicError::stop;
   }
   return options;
-}
-
-/// In place of a sink that could not be made: stops the pipeline at its first turn.
-class FailedSink final : public EventSink {
- public:
-  explicit FailedSink(Error error) : error_(std::move(error)) {
-    error_.stops = true;
-    if (error_.kind == ErrorKind::transient) {
-      error_.kind = ErrorKind::fatal;  // restart() would not make a client.
-    }
-  }
-
-  Result<> drive(Now) override { return fail(error_); }
-  std::optional<MonoTime> deadline() const override { return std::nullopt; }
-  ProduceResult produce(const Record&, std::uint64_t, ProduceOptions, Now) override {
-    return ProduceStatus::busy;
-  }
-  bool next_report(SinkReport&) override { return false; }
-  void restart(Now) override {}
-  std::string trouble() const override { return error_.message; }
-
- private:
-  Error error_;
-};
-
-/// `config` outlives the sink, which looks at its limits again for every new producer.
-Result<std::unique_ptr<EventSink>> make_sink(EventLoop& loop, const PipelineConfig& config,
-                                             RelayLog& observer, std::FILE* dry_run_out) {
-  if (dry_run_out != nullptr) {
-    return std::make_unique<NdjsonSink>(dry_run_out);
-  }
-  OUTRIDER_TRY(std::unique_ptr<EventSink> sink,
-               KafkaProducerSink::create(
-                   loop, [&config] { return producer_settings(config); }, observer.kafka_notes()));
-  return sink;
 }
 
 std::unique_ptr<DeadLetterTable> make_dead_letter_table(EventLoop& loop,
@@ -159,7 +123,7 @@ Result<std::unique_ptr<Pipeline>> Pipeline::create(EventLoop& loop, Log& log, co
     pipeline->config_.source.create_slot = true;
   }
   pipeline->observer_ = std::make_unique<RelayLog>(
-      log, config.name, polls(config) ? std::string() : config.source.slot, clock);
+      log, config.name, polls(config) ? std::string() : config.source.slot, config.sink(), clock);
   RelayLog& observer = *pipeline->observer_;
   pipeline->meter_ =
       std::make_unique<PipelineMeter>(observer,
@@ -169,16 +133,15 @@ Result<std::unique_ptr<Pipeline>> Pipeline::create(EventLoop& loop, Log& log, co
   pipeline->registry_ = make_schema_registry(config, dry_run_out != nullptr);
   OUTRIDER_TRY(pipeline->mapper_, make_mapper(config, clock.now().wall, *pipeline->registry_));
   OUTRIDER_TRY(ChangeSource* const source, pipeline->make_source(dry_run_out != nullptr));
-  auto sink = make_sink(loop, pipeline->config_, observer, dry_run_out);
+  Result<std::unique_ptr<PipelineSink>> sink = dry_run_out != nullptr
+                                                   ? open_dry_run_sink(dry_run_out)
+                                                   : open_sink(loop, pipeline->config_, observer);
   if (!sink && !start.defer_sink_error) {
     return fail(std::move(sink).error());
   }
-  pipeline->sink_ = sink ? std::move(*sink) : std::make_unique<FailedSink>(sink.error());
-  auto* const kafka = dynamic_cast<KafkaProducerSink*>(pipeline->sink_.get());
-  pipeline->kafka_ = kafka;
-  CheckpointStore& checkpoints =
-      kafka != nullptr ? kafka->checkpoints() : pipeline->no_checkpoints_;
-  RelayPorts ports{*source, *pipeline->sink_, checkpoints, *pipeline->mapper_, *pipeline->meter_};
+  pipeline->sink_ = sink ? std::move(*sink) : make_failed_sink(sink.error());
+  RelayPorts ports{*source, pipeline->sink_->events(), pipeline->sink_->checkpoints(),
+                   *pipeline->mapper_, *pipeline->meter_};
   if (dry_run_out == nullptr && needs_dead_letter_table(config)) {
     pipeline->letters_ = make_dead_letter_table(loop, config, observer);
     pipeline->desk_ = std::make_unique<LetterDesk>(*pipeline->letters_);
@@ -216,12 +179,11 @@ void Pipeline::release(Now now) {
   desk_.reset();
   letters_.reset();
   polled_letters_.reset();
-  if (kafka_ == nullptr) {
+  observer_->forget_codes();
+  if (!sink_->leave_loop()) {
     sink_.reset();
     return;
   }
-  // Aborting a transaction and joining librdkafka's threads may take seconds.
-  std::exchange(kafka_, nullptr)->leave_loop();
   closing_.emplace(
       [sink = std::move(sink_)]() mutable {
         sink.reset();

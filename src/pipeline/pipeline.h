@@ -21,6 +21,7 @@
 #include "outrider/route/record_mapper.h"
 #include "pipeline/letter_desk.h"
 #include "pipeline/pipeline_meter.h"
+#include "pipeline/pipeline_sink.h"
 #include "pipeline/registry_setup.h"
 #include "pipeline/relay_log.h"
 #include "pipeline/republish.h"
@@ -53,7 +54,7 @@ inline bool polls(const PipelineConfig& config) {
 struct PipelineStart {
   /// An earlier pipeline of this process has streamed with these settings.
   bool proven = false;
-  /// A Kafka client that cannot be made, say for a missing secret, is the pipeline's stop error
+  /// A sink that cannot be made, say for a missing secret, is the pipeline's stop error
   /// and not an error of create().
   bool defer_sink_error = false;
 };
@@ -61,14 +62,14 @@ struct PipelineStart {
 /// No acknowledgement for limits.stall_timeout_ms.
 struct Stall {
   std::chrono::seconds duration;
-  const char* side;  ///< "kafka", "dead_letters" or "relay".
+  const char* side;  ///< The sink's section, "checkpoints", "dead_letters" or "relay".
   std::string reason;
   std::string code;  ///< The error's name, if the reason has one.
 };
 
 class Pipeline {
  public:
-  /// `dry_run_out` set: records are printed there, Kafka is not touched, nothing is confirmed.
+  /// `dry_run_out` set: records are printed there, no broker is touched, nothing is confirmed.
   static Result<std::unique_ptr<Pipeline>> create(EventLoop& loop, Log& log, const Clock& clock,
                                                   const PipelineConfig& config,
                                                   std::FILE* dry_run_out, PipelineStart start = {});
@@ -80,7 +81,7 @@ class Pipeline {
   /// for its counters. What dead_letters() returned is no longer valid.
   void release(Now now);
   bool released() const { return sink_ == nullptr; }
-  /// Released, and the Kafka client is gone: it can no longer write, or fence a successor.
+  /// Released, and the sink is gone: it can no longer write, or fence a successor.
   bool closed() const { return released() && !closing_; }
   /// Blocks until then, or until `end`: only for a process that is about to exit.
   void wait_closed(MonoTime end) const {
@@ -104,8 +105,12 @@ class Pipeline {
   };
   Readiness readiness() const;
   std::optional<Stall> stall() const;
-  /// Why Kafka takes no records, a stall included; empty if it does.
-  std::string kafka_trouble() const;
+  /// Why the broker takes no records, a stall included; empty if it does.
+  std::string broker_trouble() const;
+  /// The same of the checkpoint table.
+  std::string checkpoint_trouble() const {
+    return released() ? std::string() : sink_->checkpoint_trouble();
+  }
   /// Relay::trouble(); empty once released.
   std::string relay_trouble() const { return released() ? std::string() : relay_->trouble(); }
   /// "active", "standby" or "none", as status and metrics say it.
@@ -141,8 +146,11 @@ class Pipeline {
   const RelayLog& observer() const { return *observer_; }
   PipelineMeter& meter() { return *meter_; }
   const PipelineMeter& meter() const { return *meter_; }
-  /// Null in a dry run, and once released.
-  const KafkaProducerSink* kafka() const { return kafka_; }
+  SinkWords sink_words() const { return words_of(config_.sink()); }
+  /// Null in a dry run, and once released; the last two also for another kind of sink.
+  const DeliveryCounts* counts() const { return released() ? nullptr : sink_->counts(); }
+  const KafkaProducerSink* kafka() const { return released() ? nullptr : sink_->kafka(); }
+  const KeyedSink* keyed() const { return released() ? nullptr : sink_->keyed(); }
   /// Null where the policy needs no table.
   const DeadLetterTable* letter_table() const { return letters_.get(); }
   /// Refused rows of a table that is polled; null for others.
@@ -187,9 +195,7 @@ class Pipeline {
   std::unique_ptr<WalSource> source_;
   std::unique_ptr<PollingSource> polling_;
   std::unique_ptr<SnapshotSource> snapshot_;
-  std::unique_ptr<EventSink> sink_;
-  KafkaProducerSink* kafka_ = nullptr;  ///< `sink_`, if it is one.
-  NoCheckpoints no_checkpoints_;
+  std::unique_ptr<PipelineSink> sink_;
   std::unique_ptr<SchemaRegistry> registry_;
   std::unique_ptr<RecordMapper> mapper_;
   std::unique_ptr<DeadLetterTable> letters_;
@@ -204,7 +210,7 @@ class Pipeline {
     MonoTime logged_at;
   };
   std::optional<Stalled> stalled_;
-  std::optional<BlockingCall<bool>> closing_;  ///< The Kafka client's destruction.
+  std::optional<BlockingCall<bool>> closing_;  ///< The sink's destruction.
 };
 
 }  // namespace outrider

@@ -28,7 +28,8 @@ class PipelineChecker {
     registry();
     dsn(config_.source.dsn, "source.dsn");
     dsn(config_.dead_letters.dsn, "dead_letters.dsn");
-    kafka();
+    dsn(config_.delivery.checkpoint_dsn, "delivery.checkpoint_dsn");
+    config_.sink() == SinkKind::kafka ? kafka() : keyed_sink();
     return std::move(check_);
   }
 
@@ -105,6 +106,18 @@ class PipelineChecker {
       if (auto parsed = connection_parameters(*conninfo, options, 0); !parsed) {
         check_.problems.push_back(std::move(parsed).error());
       }
+    }
+  }
+
+  void keyed_sink() {
+    const RabbitMqConfig& rabbitmq = config_.rabbitmq;
+    for (const SecretText* secret :
+         {&rabbitmq.hosts, &rabbitmq.username, &rabbitmq.password, &rabbitmq.key_password}) {
+      resolved(*secret, resolve_secret(*secret));
+    }
+    const bool has_address = !rabbitmq.hosts.empty() || !config_.sqs.queue_url.empty();
+    if (has_address) {
+      add(check_keyed_sink(config_));
     }
   }
 

@@ -37,8 +37,8 @@ StallWatch::Sample Pipeline::progress_sample() const {
   const bool excused = relay_->paused_by_operator() || !observer_->source_trouble().empty() ||
                        relay_->source_state() == SourceState::waiting;
   const bool given_back = polling_ && polling_->rows_overdue() && !relay_->paused_by_operator();
-  const bool pending =
-      given_back || (relay_->pending_records() > 0 && (!excused || !sink_->stall_reason().empty()));
+  const bool pending = given_back || (relay_->pending_records() > 0 &&
+                                      (!excused || !sink_->events().stall_reason().empty()));
   // A polled batch that is given back begins again, so only whole ones count.
   const std::optional<AckTracker::Front> front = relay_->tracker().front();
   return {pending, meter_->transactions_acked(), front && !polling_ ? front->row.index : 0};
@@ -48,9 +48,9 @@ std::optional<MonoTime> Pipeline::waiting_since() const {
   if (relay_->phase() == Phase::stopped) {
     return std::nullopt;
   }
-  const bool saves = kafka_ != nullptr && relay_->source_state() == SourceState::streaming;
+  const bool saves = !released() && relay_->source_state() == SourceState::streaming;
   return earliest(stall_watch_.waiting_since(),
-                  saves ? kafka_->checkpoint_pending_since() : std::nullopt);
+                  saves ? sink_->checkpoint_pending_since() : std::nullopt);
 }
 
 void Pipeline::watch_progress(Now now) {
@@ -97,38 +97,49 @@ std::optional<Stall> Pipeline::stall() const {
     return Stall{std::chrono::duration_cast<std::chrono::seconds>(waited), side, reason,
                  error_name_in(reason)};
   };
-  if (const std::string overdue = sink_->stall_reason(); !overdue.empty()) {
-    return because("kafka", overdue);
+  // The oldest write is a checkpoint, and its table is not the broker.
+  if (keyed() != nullptr && waiting_since() != stall_watch_.waiting_since()) {
+    const std::string store = checkpoint_trouble();
+    return because("checkpoints", store.empty() ? "the table has not answered a write" : store);
+  }
+  const char* const sink = sink_words().section;
+  if (const std::string overdue = sink_->events().stall_reason(); !overdue.empty()) {
+    return because(sink, overdue);
   }
   // Before the sink's trouble: exactly once, a dead letter that is not stored holds up the commit.
   const std::string table = letters_ ? letters_->trouble() : std::string();
   if (relay_->tracker().in_flight(AckTracker::Place::dead_letters) > 0 || !table.empty()) {
     return because("dead_letters", table.empty() ? "the table has not answered a write" : table);
   }
-  if (const std::string kafka = sink_trouble(); !kafka.empty()) {
-    return because("kafka", kafka);
+  if (const std::string store = checkpoint_trouble(); !store.empty()) {
+    return because("checkpoints", store);
+  }
+  if (const std::string broker = sink_trouble(); !broker.empty()) {
+    return because(sink, broker);
   }
   if (const std::string held = relay_->trouble(); !held.empty()) {
     return because("relay", held);
   }
-  return because("kafka", "no broker has acknowledged the oldest write");
+  return because(sink, "no broker has acknowledged the oldest write");
 }
 
 std::string Pipeline::sink_trouble() const {
   std::string causes;
-  if (const std::optional<Error>& error = relay_->sink_error()) {
+  // The checkpoint table is driven with the sink, so its errors come the same way.
+  const std::optional<Error>& error = relay_->sink_error();
+  if (error && checkpoint_trouble().find(error->message) == std::string::npos) {
     causes = describe(*error);
   }
-  add_cause(causes, "", sink_->trouble());
+  add_cause(causes, "", sink_->broker_trouble());
   return causes;
 }
 
-std::string Pipeline::kafka_trouble() const {
+std::string Pipeline::broker_trouble() const {
   if (released()) {
     return {};
   }
   std::string causes = sink_trouble();
-  if (const auto found = stall(); found && std::string_view(found->side) == "kafka") {
+  if (const auto found = stall(); found && std::string_view(found->side) == sink_words().section) {
     add_cause(causes, "", found->reason);
   }
   return causes;
@@ -137,7 +148,9 @@ std::string Pipeline::kafka_trouble() const {
 /// Why a pipeline that is no standby does not stream.
 std::string Pipeline::connection_trouble() const {
   if (relay_->source_state() == SourceState::streaming) {
-    return sink_trouble().empty() ? "kafka: reading the slot's position" : "";
+    const std::string store = keyed() != nullptr ? "checkpoints" : sink_words().section;
+    const bool told = !sink_trouble().empty() || !checkpoint_trouble().empty();
+    return told ? "" : store + ": reading the slot's position";
   }
   const std::string& trouble = observer_->source_trouble();
   if (trouble.empty()) {
@@ -158,9 +171,11 @@ Pipeline::Readiness Pipeline::readiness() const {
   const bool streams = phase == Phase::streaming || phase == Phase::paused;
   std::string causes = standby || streams ? std::string() : connection_trouble();
   add_cause(causes, "", relay_->trouble());
-  add_cause(causes, "kafka: ", kafka_trouble());
+  add_cause(causes, std::string(sink_words().section) + ": ", broker_trouble());
+  add_cause(causes, "checkpoints: ", checkpoint_trouble());
   if (const std::optional<Stall> found = stall()) {
-    add_cause(causes, "dead letters: ", found->reason);  // The other sides are in already.
+    const bool letters = std::string_view(found->side) == "dead_letters";
+    add_cause(causes, letters ? "dead letters: " : std::string(found->side) + ": ", found->reason);
     return {false, "stalled: nothing acknowledged for " + std::to_string(found->duration.count()) +
                        " s: " + causes};
   }

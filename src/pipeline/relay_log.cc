@@ -13,6 +13,16 @@ void RelayLog::remember(std::string_view side, const Error& error) {
   recent_.add(side, error, clock_.now().wall);
 }
 
+const char* RelayLog::side_of(std::string_view code) const {
+  if (sink_ == SinkKind::kafka) {
+    return side_of_code(code);
+  }
+  if (sink_counts_ != nullptr && !code.empty() && sink_counts_->errors().contains(code)) {
+    return words_of(sink_).section;
+  }
+  return is_sqlstate(code) ? "database" : "relay";
+}
+
 std::vector<LogField> RelayLog::tagged(std::initializer_list<LogField> fields) const {
   std::vector<LogField> all = {{"pipeline", pipeline_}, {"slot", slot_}};
   all.insert(all.end(), fields);
@@ -35,10 +45,11 @@ void RelayLog::on_stream_start(Lsn from, bool resumed) {
 void RelayLog::on_source_lost(const Error& error, std::chrono::milliseconds delay) {
   source_trouble_ = describe(error);
   remember("database", error);
+  const std::string slow = std::string(words_of(sink_).name) + " is slow, trying again";
   log_.write_limited(LogLevel::warn, pipeline_ + "/source/" + error.code + error.message,
                      clock_.now(), kRepeatInterval,
                      error.code == "FILTER_OUTDATED" ? "reopening the stream"
-                     : error.code == "HELD_TOO_LONG" ? "Kafka is slow, trying again"
+                     : error.code == "HELD_TOO_LONG" ? slow.c_str()
                                                      : "no link to the database, trying again",
                      tagged({{"error", error.message},
                              {"code", error.code},
@@ -47,7 +58,7 @@ void RelayLog::on_source_lost(const Error& error, std::chrono::milliseconds dela
 }
 
 void RelayLog::on_sink_restart(const Error& error, Lsn rewind_to) {
-  remember("kafka", error);
+  remember(words_of(sink_).section, error);
   log_.write(LogLevel::warn,
              "producer replaced: delivery of some records is unknown, they are sent again",
              tagged({{"error", error.message},
@@ -72,7 +83,7 @@ void RelayLog::on_row_refused(const OutboxEvent& event, Lsn commit_lsn, const Er
 
 void RelayLog::on_stop_reason(const Error& error) {
   source_trouble_ = describe(error);
-  remember(side_of_code(error.code), error);
+  remember(side_of(error.code), error);
   log_.write(error.restarts ? LogLevel::warn : LogLevel::error,
              error.restarts ? "pipeline restarts" : "pipeline stops",
              tagged({{"kind", to_string(error.kind)},
@@ -108,7 +119,7 @@ void RelayLog::on_dead_letter(const OutboxEvent& event, const RowPlace& row,
 }
 
 void RelayLog::on_isolation(const Error& error, std::size_t suspects) {
-  remember("kafka", error);
+  remember(words_of(sink_).section, error);
   log_.write(LogLevel::warn, "a batch was refused, its rows are sent again one by one",
              tagged({{"rows", suspects}, {"error", error.message}, {"code", error.code}}));
 }
@@ -119,8 +130,7 @@ void RelayLog::on_rows_held(const std::string& why) {
                        "rows flow again", tagged());
     return;
   }
-  remember(side_of_code(error_name_in(why)),
-           Error{ErrorKind::transient, "rows wait: " + why, {}, {}});
+  remember(side_of(error_name_in(why)), Error{ErrorKind::transient, "rows wait: " + why, {}, {}});
   log_.write_limited(LogLevel::error, pipeline_ + "/held/" + why, clock_.now(), kRepeatInterval,
                      "rows wait", tagged({{"reason", why}}));
 }
@@ -128,7 +138,8 @@ void RelayLog::on_rows_held(const std::string& why) {
 void RelayLog::on_slot_verdict(bool adopted, const std::vector<std::string>& warnings) {
   if (adopted) {
     log_.write(LogLevel::info,
-               "no position of this slot is stored in Kafka yet: the slot is adopted as it is",
+               std::string("no position of this slot is stored in ") + words_of(sink_).checkpoints +
+                   " yet: the slot is adopted as it is",
                tagged());
   }
   for (const std::string& warning : warnings) {

@@ -9,6 +9,8 @@
 #include <string>
 #include <vector>
 
+#include "outrider/base/delivery_counts.h"
+#include "outrider/config/config.h"
 #include "outrider/observe/log.h"
 #include "outrider/ports/observer.h"
 #include "pipeline/recent_troubles.h"
@@ -17,8 +19,12 @@ namespace outrider {
 
 class RelayLog final : public RelayObserver {
  public:
-  RelayLog(Log& log, std::string pipeline, std::string slot, const Clock& clock)
-      : log_(log), pipeline_(std::move(pipeline)), slot_(std::move(slot)), clock_(clock) {}
+  RelayLog(Log& log, std::string pipeline, std::string slot, SinkKind sink, const Clock& clock)
+      : log_(log),
+        pipeline_(std::move(pipeline)),
+        slot_(std::move(slot)),
+        sink_(sink),
+        clock_(clock) {}
 
   void on_phase(Phase from, Phase to) override;
   void on_stream_start(Lsn from, bool resumed) override;
@@ -41,13 +47,18 @@ class RelayLog final : public RelayObserver {
   /// A line of another room of this pipeline, which limits its own repeats.
   void note(std::string_view side, LogLevel level, std::string_view message,
             const std::vector<std::pair<std::string, std::string>>& fields);
-  /// Callbacks that lead to note(), for a source and for the Kafka client.
+  /// Callbacks that lead to note(), for a source and for the sink.
   auto source_notes() {
     return [this](const auto& line) { note("relay", line.level, line.message, line.fields); };
   }
-  auto kafka_notes() {
-    return [this](LogLevel level, std::string_view line) { note("kafka", level, line, {}); };
+  auto sink_notes() {
+    return [this](LogLevel level, std::string_view line) {
+      note(words_of(sink_).section, level, line, {});
+    };
   }
+  /// Until forget_codes(): an error whose code is counted there is the sink's.
+  void know_codes_of(const DeliveryCounts& counts) { sink_counts_ = &counts; }
+  void forget_codes() { sink_counts_ = nullptr; }
 
   /// Why the database link is down, until it is up again.
   const std::string& source_trouble() const { return source_trouble_; }
@@ -58,10 +69,13 @@ class RelayLog final : public RelayObserver {
   /// The pipeline and the slot, then `fields`.
   std::vector<LogField> tagged(std::initializer_list<LogField> fields = {}) const;
   void remember(std::string_view side, const Error& error);
+  const char* side_of(std::string_view code) const;
 
   Log& log_;
   std::string pipeline_;
   std::string slot_;
+  SinkKind sink_;
+  const DeliveryCounts* sink_counts_ = nullptr;
   const Clock& clock_;
   std::string source_trouble_;
   RecentTroubles recent_;

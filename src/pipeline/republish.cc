@@ -12,11 +12,11 @@
 #include "outrider/route/outbox_layout.h"
 #include "outrider/route/record_mapper.h"
 #include "pipeline/pipeline.h"
+#include "pipeline/pipeline_sink.h"
 #include "pipeline/relay_log.h"
 #include "postgres/client/sql_text.h"
 #include "postgres/snapshot/snapshot_reader.h"
 #include "postgres/snapshot/table_source.h"
-#include "sinks/kafka/producer.h"
 
 namespace outrider {
 namespace {
@@ -81,6 +81,7 @@ RelayOptions relay_options(const PipelineConfig& config) {
   options.shutdown_timeout = std::chrono::milliseconds(config.limits.shutdown_timeout_ms);
   options.confirm = false;
   options.slot.witness = false;
+  options.slot.sink = config.sink();
   options.dead_letters.on_poison = OnPoison::dead_letter;
   options.dead_letters.on_topic_error = OnTopicError::stop;
   options.dead_letters.automatic_retry = AutomaticRetry::off;
@@ -95,7 +96,7 @@ struct Republish::Parts {
       : config(given),
         live(beside),
         only_count(counts),
-        observer(log, given.name + ", republish", std::string(), clock) {
+        observer(log, given.name + ", republish", std::string(), given.sink(), clock) {
     config.delivery.guarantee = Delivery::at_least_once;
     config.delivery.witness = false;
   }
@@ -105,7 +106,7 @@ struct Republish::Parts {
   const bool only_count;
   RelayLog observer;
   std::unique_ptr<TableSource> source;
-  std::unique_ptr<KafkaProducerSink> sink;
+  std::unique_ptr<PipelineSink> sink;
   std::unique_ptr<SchemaRegistry> registry;
   std::unique_ptr<RecordMapper> mapper;
   PassedOver passed_over;
@@ -130,16 +131,15 @@ Result<std::unique_ptr<Republish>> Republish::create(EventLoop& loop, Log& log, 
           loop, config.source, config.route,
           [dsn = config.source.dsn] { return resolve_conninfo(dsn); }, std::move(tables),
           [config, order](const PagedTable& table) { return conditions_of(table, config, order); }),
-      observer.source_notes());
+      observer.source_notes(), config.sink());
   if (!order.dry_run) {
     parts->registry = make_schema_registry(given, false);
     OUTRIDER_TRY(parts->mapper, make_mapper(given, clock.now().wall, *parts->registry));
-    OUTRIDER_TRY(parts->sink, KafkaProducerSink::create(
-                                  loop, [&own = parts->config] { return producer_settings(own); },
-                                  observer.kafka_notes()));
+    OUTRIDER_TRY(parts->sink, open_sink(loop, parts->config, observer));
     parts->relay = std::make_unique<Relay>(
-        relay_options(config), RelayPorts{*parts->source, *parts->sink, parts->sink->checkpoints(),
-                                          *parts->mapper, observer, &parts->passed_over});
+        relay_options(config),
+        RelayPorts{*parts->source, parts->sink->events(), parts->sink->checkpoints(),
+                   *parts->mapper, observer, &parts->passed_over});
   }
   return std::unique_ptr<Republish>(new Republish(std::move(parts)));
 }
@@ -184,7 +184,10 @@ RepublishProgress Republish::progress() const {
   progress.refused = counters.dead_letters;
   progress.waiting = parts.observer.source_trouble();
   if (progress.waiting.empty()) {
-    progress.waiting = parts.sink->healthy() ? parts.relay->trouble() : parts.sink->trouble();
+    progress.waiting = parts.sink->broker_trouble();
+  }
+  if (progress.waiting.empty()) {
+    progress.waiting = parts.relay->trouble();
   }
   progress.error = parts.relay->stop_error();
   progress.done = parts.relay->phase() == Phase::stopped;

@@ -52,6 +52,14 @@ Result<Evidence> gather(const PipelineConfig& config, const Options& options, Ac
 
 Result<ExitCode> verify_pipeline(const PipelineConfig& config, const Options& options,
                                  EventLoop& loop, Log& log, Report& report) {
+  if (config.sink() != SinkKind::kafka) {
+    return fail(ErrorKind::configuration,
+                std::string("verify reads the published records back, and ") +
+                    words_of(config.sink()).name +
+                    " keeps no message that a consumer has taken: there is nothing to compare with",
+                "compare the outbox with what the consumers have stored, and send what is missing "
+                "with outrider republish");
+  }
   Activity activity(loop, config.name, options.quiet);
   Comparison comparison(options.spill_directory,
                         [&activity](std::uint64_t done) { return activity.advance(done); });

@@ -30,9 +30,14 @@ const std::map<std::string, Room, std::less<>>& room_table() {
       {"route", {{"model"}, {}}},
       {"debezium", {{"model", "route"}, {}}},
       {"relay", {{"model", "ports", "route"}, {"decode/decoder.h"}}},
+      {"checkpoint", {{"model", "ports"}, {}}},
       {"postgres",
-       {{"model", "ports", "loop", "aws"}, {"decode/decoder.h", "route/outbox_layout.h"}}},
-      {"sinks/kafka", {{"model", "ports", "loop"}, {}}},
+       {{"model", "ports", "checkpoint", "loop", "aws"},
+        {"decode/decoder.h", "route/outbox_layout.h"}}},
+      {"sinks/kafka", {{"model", "ports", "checkpoint", "loop"}, {}}},
+      {"sinks/keyed", {{"model", "ports"}, {}}},
+      {"sinks/rabbitmq", {{"model", "ports", "loop"}, {"sinks/keyed/transport.h"}}},
+      {"sinks/sqs", {{"model", "ports", "loop", "aws"}, {"sinks/keyed/transport.h"}}},
       {"sinks/stdout", {{"model", "ports", "loop"}, {}}},
       {"loop", {}},
       {"aws", {{"loop"}, {}}},
@@ -76,7 +81,10 @@ const std::vector<Library>& libraries() {
       {"mimalloc.h", {"postgres"}, true},
       {"librdkafka/", {"sinks/kafka", "client"}, false},
       {"aws/", {"aws"}, false},
-      {"curl/", {"registry"}, true},
+      {"curl/", {"registry", "sinks/rabbitmq", "sinks/sqs"}, true},
+      {"openssl/", {"sinks/keyed", "sinks/sqs"}, true},
+      {"amqp", {"sinks/rabbitmq"}, false},
+      {"rabbitmq-c/", {"sinks/rabbitmq"}, false},
       {"spdlog/", {"observe"}, true},
       {"prometheus/", {"observe"}, true},
       {"microhttpd.h", {"observe"}, true},
@@ -164,8 +172,9 @@ std::optional<std::string> project_include_fault(const std::string& room, std::s
     return "room " + room + " may not include \"" + name + "\"";
   }
   if (is_public && name == "config/config.h") return std::nullopt;
+  if (own.headers.count(name) != 0) return std::nullopt;
   if (!is_public) return "\"" + name + "\" is private to room " + target;
-  if (own.rooms.count(target) != 0 || own.headers.count(name) != 0) return std::nullopt;
+  if (own.rooms.count(target) != 0) return std::nullopt;
   return "room " + room + " may not include \"" + name + "\"";
 }
 

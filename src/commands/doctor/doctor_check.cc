@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <array>
 #include <cstdio>
+#include <initializer_list>
 
 #include "commands/doctor/doctor_input.h"
 
@@ -17,7 +18,37 @@ Outcome run_check(const CheckRow& row, const DoctorInput& input) {
   return row.judge(input);
 }
 
+std::vector<CheckRow> common_checks_and(std::initializer_list<std::span<const CheckRow>> more) {
+  std::vector<CheckRow> rows;
+  const auto add = [&rows](std::initializer_list<std::span<const CheckRow>> groups) {
+    for (const std::span<const CheckRow> some : groups) {
+      rows.insert(rows.end(), some.begin(), some.end());
+    }
+  };
+  add({configuration_checks(), server_checks(), slot_checks(), outbox_checks()});
+  add(more);
+  return rows;
+}
+
+std::vector<CheckRow> checks_of(SinkKind sink) {
+  switch (sink) {
+    case SinkKind::rabbitmq:
+      return common_checks_and({checkpoint_checks(), rabbitmq_checks()});
+    case SinkKind::sqs:
+      return common_checks_and({checkpoint_checks(), sqs_checks()});
+    case SinkKind::kafka:
+      break;
+  }
+  return common_checks_and({kafka_checks()});
+}
+
 }  // namespace
+
+#ifndef OUTRIDER_RABBITMQ_VERSION
+// The check of the configuration says that this build lacks the sink.
+std::span<const CheckRow> rabbitmq_checks() { return {}; }
+void read_rabbitmq(DoctorInput& /*input*/, const std::vector<std::string>& /*topics*/) {}
+#endif
 
 const char* to_string(Verdict verdict) {
   switch (verdict) {
@@ -48,12 +79,7 @@ const char* to_string(FixKind kind) {
 }
 
 std::vector<CheckRow> all_checks() {
-  std::vector<CheckRow> rows;
-  for (const std::span<const CheckRow> some :
-       {configuration_checks(), server_checks(), slot_checks(), outbox_checks(), kafka_checks()}) {
-    rows.insert(rows.end(), some.begin(), some.end());
-  }
-  return rows;
+  return common_checks_and({kafka_checks(), checkpoint_checks(), rabbitmq_checks(), sqs_checks()});
 }
 
 std::vector<Check> judge_all(const DoctorInput& input) {
@@ -63,7 +89,7 @@ std::vector<Check> judge_all(const DoctorInput& input) {
                                              33, 34, 35, 36, 41, 42, 50, 51, 66, 67, 68};
   const bool polling = input.pipeline.source.mode == SourceMode::polling;
   std::vector<Check> checks;
-  for (const CheckRow& row : all_checks()) {
+  for (const CheckRow& row : checks_of(input.pipeline.sink())) {
     const bool skip =
         polling && std::find(kOfTheLog.begin(), kOfTheLog.end(), row.number) != kOfTheLog.end();
     checks.push_back({row.number, row.group, row.name,

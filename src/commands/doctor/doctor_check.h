@@ -58,6 +58,9 @@ std::span<const CheckRow> server_checks();
 std::span<const CheckRow> slot_checks();
 std::span<const CheckRow> outbox_checks();
 std::span<const CheckRow> kafka_checks();
+std::span<const CheckRow> checkpoint_checks();
+std::span<const CheckRow> rabbitmq_checks();
+std::span<const CheckRow> sqs_checks();
 
 /// All of them, in the order of the report.
 std::vector<CheckRow> all_checks();
@@ -69,7 +72,7 @@ struct Check {
   Outcome outcome;
 };
 
-/// Every check, whatever the ones before it say.
+/// Every check but those of other sinks, whatever the ones before it say.
 std::vector<Check> judge_all(const DoctorInput& input);
 
 // For the judges.

@@ -52,8 +52,8 @@ int doctor_command(const LoadRequest& request, const DoctorFlags& flags) {
   int code = kExitOk;
   for (const PipelineConfig& pipeline : *pipelines) {
     if (!flags.json) {
-      std::fprintf(stderr, "outrider: asking PostgreSQL and Kafka for pipeline \"%s\" ...\n",
-                   pipeline.name.c_str());
+      std::fprintf(stderr, "outrider: asking PostgreSQL and %s for pipeline \"%s\" ...\n",
+                   words_of(pipeline.sink()).name, pipeline.name.c_str());
     }
     DoctorInput input = read_input(report->loaded.config, with_native_columns(pipeline), flags,
                                    problems_of(*report, pipeline));

@@ -237,7 +237,11 @@ Outcome ddl_recorded(const DoctorInput& in) {
   if (in.server.in_recovery) {
     return {Verdict::warn,
             "a standby cannot read the event trigger's log" + without,
-            {FixKind::none, {}, "run outrider verify after DDL on the outbox"}};
+            {FixKind::none,
+             {},
+             in.pipeline.sink() == SinkKind::kafka
+                 ? "run outrider verify after DDL on the outbox"
+                 : "compare the outbox with what the consumers have after DDL on it"}};
   }
   return {Verdict::warn,
           "the event trigger is missing, disabled or does not watch every outbox table" + without,
@@ -327,7 +331,10 @@ Outcome letter_table(const DoctorInput& in) {
 
 Outcome dead_letter_place(const DoctorInput& in) {
   if (!in.pipeline.dead_letters.topic.empty()) {
-    return passed("topic \"" + in.pipeline.dead_letters.topic + "\", see 62 and 63");
+    const SinkKind sink = in.pipeline.sink();
+    return passed("topic \"" + in.pipeline.dead_letters.topic + "\", see " +
+                  (sink == SinkKind::kafka ? "62 and 63"
+                                           : std::string("the checks of ") + words_of(sink).name));
   }
   if (!needs_dead_letter_table(in.pipeline)) {
     return skipped("dead_letters.on_poison is stop");

@@ -52,12 +52,14 @@ class Reader {
   Reader(DoctorInput& input, const DoctorFlags& flags) : in_(input), flags_(flags) {}
 
   void postgres();
-  void kafka();
+  void sink();
 
  private:
   using Take = void (*)(const QueryResult&, DoctorFacts&);
 
   void names();
+  std::vector<std::string> event_topics() const;
+  void kafka();
   Result<> polling(SqlSession& session);
   Result<> clock(SqlSession& session);
   Result<> more(SqlSession& session, const std::string& statement, Take take);
@@ -241,17 +243,36 @@ Result<> Reader::read_letters(SqlSession& session, LetterFacts& facts) const {
   return {};
 }
 
+std::vector<std::string> Reader::event_topics() const {
+  std::vector<std::string> topics = flags_.topics;
+  const std::string& fixed = in_.pipeline.route.topic;
+  if (!fixed.empty() && std::ranges::count(topics, fixed) == 0) topics.push_back(fixed);
+  return topics;
+}
+
+void Reader::sink() {
+  std::vector<std::string> topics = event_topics();
+  const std::string& letters = in_.pipeline.dead_letters.topic;
+  if (!letters.empty() && std::ranges::count(topics, letters) == 0) topics.push_back(letters);
+  switch (in_.pipeline.sink()) {
+    case SinkKind::kafka:
+      kafka();
+      break;
+    case SinkKind::rabbitmq:
+      read_rabbitmq(in_, topics);
+      break;
+    case SinkKind::sqs:
+      in_.sqs = probe_sqs(in_.pipeline.sqs, topics);
+      break;
+  }
+}
+
 KafkaQuestion Reader::question(ProducerSettings settings) const {
   KafkaQuestion question;
   question.settings = std::move(settings);
-  question.topics = flags_.topics;
+  question.topics = event_topics();
   const RouteConfig& route = in_.pipeline.route;
-  if (!route.topic.empty()) {
-    if (std::find(question.topics.begin(), question.topics.end(), route.topic) ==
-        question.topics.end()) {
-      question.topics.push_back(route.topic);
-    }
-  } else if (const std::string prefix = topic_prefix(route); !prefix.empty()) {
+  if (const std::string prefix = topic_prefix(route); route.topic.empty() && !prefix.empty()) {
     question.prefix = prefix;
     question.sample = prefix + kSomeType;
   }
@@ -305,8 +326,9 @@ DoctorInput read_input(const Config& config, const PipelineConfig& pipeline,
   input.config_problems = std::move(problems);
   Reader reader(input, flags);
   reader.postgres();
+  read_checkpoint_table(input);
   unblock_signals();
-  reader.kafka();
+  reader.sink();
   return input;
 }
 

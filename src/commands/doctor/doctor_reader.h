@@ -1,4 +1,4 @@
-// read_input(): asks PostgreSQL and Kafka all that the checks of `outrider doctor` rest on.
+// read_input(): asks PostgreSQL and the broker all that the checks of `outrider doctor` rest on.
 //
 // Reads only; what cannot be read is noted in the input and hides nothing else. Blocks: about a
 // second where all is well, at most half a minute where nothing answers. Thread: its own command.

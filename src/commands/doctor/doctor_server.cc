@@ -213,7 +213,7 @@ Outcome synchronous(const DoctorInput& in) {
   const std::string& state = in.more.holder_sync_state;
   if (auto judged = check_synchronous(in.known()); !judged) return failed(judged.error());
   if (state == "sync" || state == "quorum" || state == "potential") {
-    return failed(synchronous_error(in.more.holder_application, names));
+    return failed(synchronous_error(in.more.holder_application, names, in.pipeline.sink()));
   }
   return passed(names.empty() ? "synchronous_standby_names is empty"
                               : "synchronous_standby_names does not count the relay" +

@@ -17,7 +17,7 @@ PAGES = ["README.md"] + sorted(
 pytestmark = pytest.mark.smoke
 
 SECTIONS = ("log", "http", "control", "source", "outbox", "route", "kafka", "delivery",
-            "dead_letters", "limits")
+            "dead_letters", "limits", "rabbitmq", "sqs")
 
 
 def read(path):

@@ -4,6 +4,8 @@
 
 #include <string>
 
+#include "pipeline/pipeline_sink.h"
+
 namespace outrider {
 namespace {
 
@@ -30,6 +32,29 @@ TEST(CheckPipeline, AMissingSecretIsNoProblem) {
   const PipelineCheck check = check_pipeline(config);
   EXPECT_TRUE(check.problems.empty()) << describe(check.problems.front());
   EXPECT_EQ(check.missing_secrets.size(), 2U);
+}
+
+TEST(CheckPipeline, JudgesRabbitMqWithoutItsSecretsOrSaysThatTheBuildLacksIt) {
+  PipelineConfig config = good();
+  config.route.sink = SinkKind::rabbitmq;
+  config.rabbitmq.hosts = {"${env:OUTRIDER_TEST_NOT_SET}"};
+  config.rabbitmq.password = {"${file:/nowhere/at/all}"};
+  const PipelineCheck check = check_pipeline(config);
+  EXPECT_EQ(check.missing_secrets.size(), 3U);
+  const bool built_in = *rabbitmq_library_version() != '\0';
+  EXPECT_EQ(check.problems.size(), built_in ? 0U : 1U);
+  EXPECT_EQ(tells(check, "rabbitmq-c, which this build lacks"), !built_in);
+}
+
+TEST(CheckPipeline, DeadLettersNeedAQueueOfTheirOwn) {
+  PipelineConfig config = good();
+  config.route.sink = SinkKind::sqs;
+  config.sqs.queue_url = "http://127.0.0.1:1/1/events.fifo";
+  config.sqs.aws_region = "eu-west-1";
+  config.dead_letters.topic = "dead";
+  EXPECT_TRUE(tells(check_pipeline(config), "would arrive among the events"));
+  config.sqs.queue_url = "http://127.0.0.1:1/1/${topic}.fifo";
+  EXPECT_TRUE(check_pipeline(config).problems.empty());
 }
 
 TEST(CheckPipeline, TellsEverythingAtOnce) {

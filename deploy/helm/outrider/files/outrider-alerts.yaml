@@ -106,7 +106,7 @@ groups:
         for: 2m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $value }} events of {{ $labels.pipeline }} wait for Kafka"
+          summary: "{{ $value }} events of {{ $labels.pipeline }} wait for the broker"
           runbook: docs/ALERTS.md#outriderpendinghigh
 
       - alert: OutriderPendingGrowing
@@ -117,7 +117,7 @@ groups:
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: events of {{ $labels.pipeline }} come faster than Kafka takes them
+          summary: events of {{ $labels.pipeline }} come faster than the broker takes them
           runbook: docs/ALERTS.md#outriderpendinggrowing
 
       - alert: OutriderBacklogGrowing
@@ -158,6 +158,14 @@ groups:
         annotations:
           summary: relay {{ $labels.instance }} cannot write to Kafka
           runbook: docs/ALERTS.md#outriderkafkaunhealthy
+
+      - alert: OutriderSinkUnhealthy
+        expr: outbox_sink_healthy{sink!="kafka"} == 0
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: relay {{ $labels.instance }} cannot write to {{ $labels.sink }}
+          runbook: docs/ALERTS.md#outridersinkunhealthy
 
       - alert: OutriderPaused
         expr: outbox_paused_by_operator == 1
