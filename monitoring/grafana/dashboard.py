@@ -122,6 +122,13 @@ ROWS = [
          [(f"max by (broker) (outbox_kafka_broker_rtt_avg_seconds{{{PER}}})", "broker {{broker}} mean"),
           (f"max by (broker) (outbox_kafka_broker_rtt_p99_seconds{{{PER}}})", "broker {{broker}} p99")],
          "As the Kafka client measured it."),
+        ("Sink is healthy", "none", "lines",
+         [value("outbox_sink_healthy", "{{pipeline}} {{sink}}", fold="min by (pipeline, sink)")],
+         "0: a relay cannot write to its broker."),
+        ("RabbitMQ and SQS: messages", "none", "lines",
+         [value("outbox_sink_unanswered_records", "{{pipeline}} not answered"),
+          value("outbox_sink_waiting_records", "{{pipeline}} waiting")],
+         "Many waiting beside few not answered: a hot key."),
     ]),
     ("What does the slot cost?", [
         ("WAL", "bytes", "lines",

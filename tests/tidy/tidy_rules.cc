@@ -54,7 +54,7 @@ const std::map<std::string, Room, std::less<>>& room_table() {
       {"verify", {{"pipeline", "daemon", "commands"}, {}, true}},
       {"cli", {{}, {}, true}},
       {"demo", {{}, {}, true}},
-      {"app", {{"metrics", "daemon", "commands", "verify", "cli", "demo"}, {}, true}},
+      {"app", {{"pipeline", "metrics", "daemon", "commands", "verify", "cli", "demo"}, {}, true}},
   };
   return table;
 }
