@@ -32,8 +32,8 @@ std::string_view aws_library_version();
 Result<> require_aws_library(const std::string& setting);
 
 /// Nothing while they are being fetched. Without a profile the order is: keys in the environment,
-/// web identity, the profile of AWS_PROFILE or the default one, container, instance. A build without
-/// the library knows only the first.
+/// web identity, the profile of AWS_PROFILE or the default one, container, instance. A build
+/// without the library knows only the first.
 Result<std::optional<AwsCredentials>> poll_aws_credentials(const std::string& profile);
 
 /// AWS has refused them: the next poll asks their source again.
