@@ -19,6 +19,23 @@ foreach(program paced_reader probe producer_limit delay_line)
 endforeach()
 add_custom_target(bench_programs DEPENDS paced_reader probe producer_limit delay_line)
 
+# The bare clients of ./dev bench sinks.
+find_package(CURL REQUIRED)
+pkg_check_modules(bench_rabbitmq QUIET IMPORTED_TARGET librabbitmq)
+add_executable(sqs_limit sqs_limit.cc)
+target_link_libraries(sqs_limit PRIVATE CURL::libcurl)
+set(limits sqs_limit)
+if(bench_rabbitmq_FOUND)
+  add_executable(rabbitmq_limit rabbitmq_limit.cc)
+  target_link_libraries(rabbitmq_limit PRIVATE PkgConfig::bench_rabbitmq)
+  list(APPEND limits rabbitmq_limit)
+endif()
+foreach(program ${limits})
+  target_include_directories(${program} PRIVATE ${CMAKE_CURRENT_SOURCE_DIR}/..)
+  outrider_optimise(${program} -O2)
+endforeach()
+add_custom_target(sink_limits DEPENDS ${limits})
+
 # Micro-benchmarks of the hot path, where Google Benchmark is installed.
 find_package(benchmark QUIET)
 if(benchmark_FOUND)

@@ -95,9 +95,9 @@ them with the real Server's). What differs:
 | | Debezium Server | Outrider |
 |---|---|---|
 | [RabbitMQ](RABBITMQ.md): order | of all events | of each key |
-| A message that no queue takes | is dropped | waits until one does; give unwanted ones an alternate exchange |
+| A message that no queue takes | is dropped | waits until a queue or an alternate exchange does |
 | `message_id` | none | the event's id |
-| [SQS](SQS.md): deduplication id | none; the queue compares bodies | one for each row, so equal bodies all arrive |
+| [SQS](SQS.md): equal bodies | a FIFO queue drops the repeats | all arrive: each row has an id |
 | Headers on SQS | dropped | message attributes |
 | A body that SQS cannot carry | stops the Server | is encoded, or is a dead letter |
 
