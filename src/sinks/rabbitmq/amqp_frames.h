@@ -11,7 +11,7 @@
 #include <string>
 #include <string_view>
 
-#if __has_include(<rabbitmq-c/amqp.h>)  // From 0.12 on.
+#ifdef OUTRIDER_RABBITMQ_FOLDER
 #include <rabbitmq-c/amqp.h>
 #include <rabbitmq-c/framing.h>
 #else

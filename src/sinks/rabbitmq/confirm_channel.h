@@ -3,8 +3,8 @@
 // A missing exchange or an oversized body closes a channel, and leaves the fate of its other
 // messages unknown. So an exchange is checked before its first record is admitted. A message goes
 // alone if its exchange is in doubt since, or if it is large and the largest yet: a fault is then
-// its own, and nothing else is repeated. Pure; thread: loop. An error
-// ends the connection. Limit: kUnconfirmedMax.
+// its own, and nothing else is repeated. Pure; thread: loop. An error ends the connection.
+// Limit: kUnconfirmedMax.
 #pragma once
 
 #include <chrono>

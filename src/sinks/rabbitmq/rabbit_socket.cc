@@ -74,7 +74,8 @@ Error RabbitSocket::failure(int code) const {
     return {ErrorKind::configuration, "its certificate is not trusted: " + why,
             "name its authority in rabbitmq.ca_file, and the host as the certificate does", "TLS"};
   }
-  if (code == CURLE_SSL_CERTPROBLEM) {
+  // Newer versions of libcurl give the second for a key that they cannot read.
+  if (code == CURLE_SSL_CERTPROBLEM || (code == CURLE_BAD_FUNCTION_ARGUMENT && fd_ < 0)) {
     return {ErrorKind::configuration, "the relay's certificate is unusable: " + why,
             "check rabbitmq.certificate_file, key_file and key_password", "TLS"};
   }
