@@ -1,5 +1,5 @@
 -- Removes what the other files made: slot, event trigger, publication, functions, dead-letter table,
--- role and, when told to, the outbox table and the inbox.
+-- checkpoint, role and, when told to, the outbox table and the inbox.
 --
 -- Who:   a superuser, or the owner of these objects with REPLICATION and CREATEROLE; after the relay
 --        was stopped (a slot in use is not dropped, and the script stops there).
@@ -66,6 +66,14 @@ WHERE n.nspname = 'outrider' AND p.proname IN ('emit', 'emit_message', 'annotate
 
 DROP TABLE IF EXISTS outrider.polling_refusals;
 
+-- The checkpoint table goes with the last slot that it serves.
+SELECT to_regclass('outrider.checkpoints') IS NOT NULL AS has_checkpoints \gset
+\if :has_checkpoints
+DELETE FROM outrider.checkpoints WHERE database = current_database() AND slot = :'slot';
+SELECT 'DROP TABLE outrider.checkpoints'
+WHERE NOT EXISTS (SELECT FROM outrider.checkpoints c WHERE c.checkpoint IS NOT NULL) \gexec
+\endif
+
 -- A table that stays may still need it.
 SELECT 'DROP FUNCTION outrider.uuidv7()'
 WHERE EXISTS (SELECT FROM pg_catalog.pg_proc WHERE oid = to_regproc('outrider.uuidv7')
@@ -106,7 +114,8 @@ COMMIT;
 
 SELECT EXISTS (SELECT FROM pg_catalog.pg_namespace WHERE nspname = 'outrider') AS has_schema,
        coalesce(to_regclass('outrider.dead_letters'), to_regclass('outrider.processed_events'),
-                to_regproc('outrider.uuidv7')::oid) IS NOT NULL AS keep_schema \gset
+                to_regclass('outrider.checkpoints'), to_regproc('outrider.uuidv7')::oid)
+         IS NOT NULL AS keep_schema \gset
 \if :keep_schema
 SELECT format(statement, :'role')
 FROM (VALUES ('REVOKE ALL ON ALL TABLES IN SCHEMA outrider FROM %I'),

@@ -33,6 +33,7 @@ foreach(folder ${folders})
 endforeach()
 
 target_link_libraries(debezium_tests PUBLIC outrider_config)  # Key cases load what is imported.
+target_link_libraries(keyed_tests PUBLIC outrider_relay)  # The sink is tested under the real core.
 
 # Files whose helpers have the same names as those of another file.
 outrider_unity_group(app_tests second "/(pipeline_check|pipeline_meter|recent_troubles)_test")

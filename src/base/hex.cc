@@ -1,6 +1,7 @@
 #include "outrider/base/hex.h"
 
 #include <cstddef>
+#include <random>
 
 namespace outrider {
 namespace {
@@ -28,6 +29,13 @@ std::string from_hex(std::string_view digits) {
     bytes[i] = static_cast<char>((high << 4U | low) & 0xFFU);
   }
   return bytes;
+}
+
+std::string random_hex(std::size_t bytes) {
+  std::random_device random;
+  std::string drawn(bytes, '\0');
+  for (char& each : drawn) each = static_cast<char>(random());
+  return to_hex(drawn);
 }
 
 }  // namespace outrider

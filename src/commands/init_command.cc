@@ -220,6 +220,12 @@ void print_next_steps(const std::vector<InitTarget>& targets, const InitFlags& f
         "--dsn ADMINISTRATOR --apply\n",
         shell_word(flags.role).c_str());
   }
+  if (any(keeps_checkpoints_elsewhere)) {
+    std::printf(
+        "  - in the database of delivery.checkpoint_dsn: outrider init --only checkpoints --role "
+        "%s --dsn ADMINISTRATOR --apply\n",
+        shell_word(flags.role).c_str());
+  }
   if (flags.app_role.empty()) {
     if (any([](const PipelineConfig& each) { return !each.outbox.tables.empty(); })) {
       std::printf("  - let the application write the outbox: GRANT INSERT ON outbox TO app\n");

@@ -12,6 +12,7 @@
 #include "commands/init_targets.h"
 #include "outrider/config/secrets.h"
 #include "outrider/route/outbox_layout.h"
+#include "postgres/checkpoints/checkpoint_sql.h"
 #include "postgres/client/sql_session.h"
 #include "postgres/client/sql_text.h"
 #include "postgres/preflight/doctor_facts.h"
@@ -41,6 +42,7 @@ struct Found {
   bool has_functions = false;  ///< Those that send events.
   bool has_letters = false;    ///< The dead-letter table exists.
   bool letters_wait = false;   ///< And is not empty.
+  bool drops_checkpoints = false;  ///< Their table exists, and holds no other pipeline's.
 };
 
 Error left_behind(Error error, const std::string& slot) {
@@ -48,6 +50,17 @@ Error left_behind(Error error, const std::string& slot) {
                 "\" is there the server keeps WAL for it until the disk "
                 "is full";
   return error;
+}
+
+Result<bool> only_own_checkpoints(SqlSession& session, const PipelineConfig& pipeline) {
+  OUTRIDER_TRY(QueryResult rows, session.query(checkpoint_table_present_sql()));
+  if (rows.rows.empty() || !pipeline.delivery.checkpoint_dsn.empty()) return false;
+  OUTRIDER_TRY(rows, session.query("SELECT 1 FROM outrider.checkpoints c WHERE c.checkpoint IS NOT "
+                                   "NULL AND (c.database, c.slot, c.source_name) <> "
+                                   "(pg_catalog.current_database()::text, " +
+                                   quote_literal(pipeline.source.slot) + ", " +
+                                   quote_literal(pipeline.source.name) + ")"));
+  return rows.rows.empty();
 }
 
 Result<Found> look(SqlSession& session, const PipelineConfig& pipeline, bool tables) {
@@ -79,6 +92,7 @@ Result<Found> look(SqlSession& session, const PipelineConfig& pipeline, bool tab
     OUTRIDER_TRY(rows, session.query("SELECT 1 FROM outrider.dead_letters LIMIT 1"));
     found.letters_wait = !rows.rows.empty();
   }
+  OUTRIDER_TRY(found.drops_checkpoints, only_own_checkpoints(session, pipeline));
   return found;
 }
 
@@ -113,6 +127,7 @@ std::string foreign_statement(const Found& found, const PipelineConfig& pipeline
   if (found.has_letters && !found.letters_wait) {
     tables.push_back({"outrider", "dead_letters"});
   }
+  if (found.drops_checkpoints) tables.push_back({"outrider", "checkpoints"});
   for (const QualifiedName& table : tables) {
     sql += " UNION ALL SELECT " + quote_literal("table " + quote_table_name(table)) +
            " FROM pg_catalog.pg_class c JOIN pg_catalog.pg_namespace n ON n.oid = c.relnamespace "
@@ -179,15 +194,22 @@ std::vector<Step> plan(const Found& found, const PipelineConfig& pipeline) {
                          "DROP TABLE IF EXISTS outrider.schema_version" +
                          kDropSchemaIfEmpty});
   }
+  if (found.drops_checkpoints) {
+    steps.push_back({"table outrider.checkpoints, which no other slot uses",
+                     std::string("DROP TABLE outrider.checkpoints") + kDropSchemaIfEmpty});
+  }
   return steps;
 }
 
-void tell(const Found& found, const std::vector<Step>& steps, bool tables) {
+void tell(const Found& found, const std::vector<Step>& steps, SinkKind sink, bool tables) {
   std::printf("In database \"%s\" this is dropped:\n", found.server.database.c_str());
   for (const Step& step : steps) std::printf("  - %s\n", step.purpose.c_str());
   std::printf(
-      "What stays: the relay's role, outrider.emit(), inboxes, the topics of Kafka (before a slot "
-      "of this name is made again, run outrider forget-position)%s%s\n",
+      "What stays: the relay's role, outrider.emit(), inboxes, the %s of %s%s%s%s\n",
+      sink == SinkKind::kafka ? "topics" : "queues", words_of(sink).name,
+      found.drops_checkpoints && sink != SinkKind::kafka
+          ? ""
+          : " (before a slot of this name is made again, run outrider forget-position)",
       tables ? "" : ", all tables (--tables drops them)",
       found.letters_wait
           ? ", and outrider.dead_letters, which holds letters that were never delivered"
@@ -253,7 +275,7 @@ Result<> teardown_command(const LoadRequest& request, const TeardownFlags& flags
                 pipeline.source.publication.c_str());
     return {};
   }
-  tell(found, steps, flags.tables);
+  tell(found, steps, pipeline.sink(), flags.tables);
   if (!flags.yes && isatty(STDIN_FILENO) == 0) {
     return fail(left_behind(Error{ErrorKind::configuration,
                                   "nothing was dropped: nobody is there to be asked",

@@ -7,6 +7,7 @@
 #include <variant>
 
 #include "outrider/base/murmur2.h"
+#include "outrider/relay/origins.h"
 
 namespace outrider {
 namespace {
@@ -54,6 +55,7 @@ Publisher::Publisher(const RelayOptions& options, const RelayPorts& ports, AckTr
     : ports_(ports),
       transactions_(ports.sink.transactional()),
       letter_topic_(options.dead_letters.topic),
+      sink_kind_(options.slot.sink),
       tracker_(tracker),
       recovery_(recovery),
       counters_(counters),
@@ -105,7 +107,7 @@ Result<bool> Publisher::send_row(const OutgoingRow& row, Now now) {
   if (suspect && !producer_.isolator.quiet()) {
     return false;
   }
-  auto produced = ports_.sink.produce(record, row.sequence, row.transaction.produce_options, now);
+  auto produced = produce(record, row, now);
   if (!produced) {
     Rejection& error = produced.error();
     if (error.kind == ErrorKind::poison) {
@@ -127,6 +129,13 @@ Result<bool> Publisher::send_row(const OutgoingRow& row, Now now) {
   counters_.bytes += size - kRecordOverheadBytes;
   note_held({});
   return true;
+}
+
+ProduceResult Publisher::produce(const Record& record, const OutgoingRow& row, Now now) {
+  const RowOrigin origin(ports_.source, row.transaction, row.source, row.place);
+  ProduceOptions options = row.transaction.produce_options;
+  options.origin = &origin;
+  return ports_.sink.produce(record, row.sequence, options, now);
 }
 
 /// `topic`: the record's, in the view whose address lasts.
@@ -275,7 +284,7 @@ Result<bool> Publisher::send_letter(const OutgoingRow& row, const DeadLetter& le
     return hold(now.mono + kLetterTopicPause, "dead-letter topic: " + describe(*why));
   }
   const Record& record = letter_record_.make(letter, letter_topic_, now.wall);
-  auto produced = ports_.sink.produce(record, row.sequence, row.transaction.produce_options, now);
+  auto produced = produce(record, row, now);
   if (!produced && produced.error().kind == ErrorKind::configuration) {
     return hold(now.mono + kLetterTopicPause, "dead-letter topic: " + describe(produced.error()));
   }
@@ -297,9 +306,9 @@ Result<bool> Publisher::send_letter(const OutgoingRow& row, const DeadLetter& le
 Error Publisher::letter_topic_failed(Error error) const {
   error.kind = ErrorKind::fatal;
   error.message = "a dead letter cannot be kept, and nothing is dropped: " + error.message;
-  error.hint = "make room in topic \"" + letter_topic_ +
-               "\" (max.message.bytes), or keep dead letters in the table (empty "
-               "dead_letters.topic)";
+  error.hint = "make room in topic \"" + letter_topic_ + "\"" +
+               (sink_kind_ == SinkKind::kafka ? " (max.message.bytes)" : "") +
+               ", or keep dead letters in the table (empty dead_letters.topic)";
   return error;
 }
 
@@ -497,9 +506,10 @@ bool Publisher::serve_retry(bool stopping, bool row_is_held, Now now) {
 }
 
 bool Publisher::send_retry(Now now) {
+  const LetterOrigin origin(ports_.source.identity(), retry_.letter());
   // Its only other copy is removed when it is acknowledged, so it must not expire on arrival.
-  auto produced =
-      ports_.sink.produce(retry_.record(), retry_.sequence(), {.stamp_expired = true}, now);
+  auto produced = ports_.sink.produce(retry_.record(), retry_.sequence(),
+                                      {.stamp_expired = true, .origin = &origin}, now);
   if (!produced) {
     retry_rejected(produced.error(), now);
     return false;

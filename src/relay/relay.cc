@@ -564,7 +564,7 @@ bool Relay::position_settled(Now now) {
     const bool late = shutdown_.checkpoint_timed_out(now.mono);
     return shutdown_.error() || (transactional_ && late);
   }
-  if (open && (checkpoints_.durable() == Lsn::max() || checkpoints_.durable() == flushed)) {
+  if (open && checkpoints_.settled_at(flushed)) {
     return true;
   }
   const bool late = shutdown_.checkpoint_timed_out(now.mono);

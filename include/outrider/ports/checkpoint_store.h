@@ -11,6 +11,7 @@
 
 #include "outrider/base/clock.h"
 #include "outrider/base/lsn.h"
+#include "outrider/ports/pollable.h"
 #include "outrider/ports/position.h"
 
 namespace outrider {
@@ -46,8 +47,22 @@ class CheckpointStore {
   /// The slot may be confirmed up to here.
   virtual Lsn durable() const = 0;
 
+  /// A stop at this position has nothing more to save.
+  virtual bool settled_at(Lsn lsn) const { return durable() == Lsn::max() || durable() == lsn; }
+
   /// The name with which this process signs its checkpoints.
   virtual std::string_view writer() const = 0;
+};
+
+/// A store outside the broker. After an error from drive() it is closed, and the slot has to be
+/// acquired anew.
+class DrivenCheckpointStore : public CheckpointStore, public Pollable {
+ public:
+  /// Why it cannot load or write now, for people; empty when it can, or need not.
+  virtual std::string trouble() const = 0;
+
+  /// Since when a checkpoint waits to be durable.
+  virtual std::optional<MonoTime> pending_since() const = 0;
 };
 
 /// For a pipeline that keeps no checkpoint, such as a dry run.

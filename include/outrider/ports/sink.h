@@ -3,7 +3,9 @@
 
 #include <chrono>
 #include <cstdint>
+#include <functional>
 #include <string>
+#include <string_view>
 #include <variant>
 
 #include "outrider/base/clock.h"
@@ -31,10 +33,24 @@ struct Rejection : Error {
 
 using ProduceResult = Expected<ProduceStatus, Rejection>;
 
+/// Where a record comes from, for a broker that removes duplicates. Costs nothing unless asked.
+class RecordOrigin {
+ public:
+  using Part = std::function<void(std::string_view)>;
+
+  virtual ~RecordOrigin() = default;
+
+  /// Calls `part` with a list of texts that is the same when the row is replayed, also by another
+  /// process, and differs from that of any other row, republish or dead-letter retry.
+  virtual void describe(const Part& part) const = 0;
+};
+
 struct ProduceOptions {
   /// A record that is older than its topic's retention gets the present time, unless the policy is
   /// to stop.
   bool stamp_expired = false;
+  /// Valid during the call. Null: the record is like no other.
+  const RecordOrigin* origin = nullptr;
 };
 
 struct Delivered {

@@ -4,6 +4,7 @@
 #include <chrono>
 #include <cstdint>
 #include <optional>
+#include <string>
 #include <string_view>
 
 #include "outrider/base/clock.h"
@@ -92,6 +93,13 @@ class ChangeSource : public Pollable {
 
   /// The bytes of the change that next() just refused with kind poison; valid until the next call.
   virtual std::string_view refused_bytes() const { return {}; }
+
+  /// If the last row was read from a table, its position is made up. Then this tells it from a row
+  /// with the same values, and is the same when it is given again. Empty for a change in the WAL.
+  virtual std::string table_row() const { return {}; }
+
+  /// Differs after each start of the server, and so in each copy of it.
+  virtual std::string_view server_run() const { return {}; }
 
   /// The views of the last change are no longer needed. Lets a huge row go while reading pauses.
   virtual void release_change() {}

@@ -63,8 +63,9 @@ class DeadLetterRetry {
   /// The key that is being released has got new letters: rows should wait until twice as many have
   /// left, or a key that is written faster than letters are sent would never be free.
   bool catching_up() const { return job_ && job_->owed > 0; }
-  /// A letter is at hand, sent or not; the five below are of that one.
+  /// A letter is at hand, sent or not; the six below are of that one.
   bool has_letter() const { return record_.has_value(); }
+  const StoredLetter& letter() const { return letters_.front(); }
   const Record& record() const { return *record_; }
   std::uint64_t sequence() const { return kSequenceBit | attempt_; }
   std::int64_t number() const { return letters_.front().number; }

@@ -94,6 +94,7 @@ class Publisher {
   };
 
   Result<bool> send_row(const OutgoingRow& row, Now now);
+  ProduceResult produce(const Record& record, const OutgoingRow& row, Now now);
   Result<bool> poisoned(const OutgoingRow& row, DeadLetterReason reason, const Error& error,
                         Now now);
   Result<bool> topic_is_down(const OutgoingRow& row, Now now);
@@ -119,6 +120,7 @@ class Publisher {
   const RelayPorts ports_;
   Transactional* const transactions_;
   const std::string letter_topic_;
+  const SinkKind sink_kind_;
   AckTracker& tracker_;
   const Recovery& recovery_;
   RelayCounters& counters_;

@@ -56,6 +56,12 @@ Change PolledBatch::next(const Relation& relation, const PagedTable& table) {
   return Commit{row.position, behind(row.position)};
 }
 
+std::string PolledBatch::table_row() const {
+  const std::size_t at = rows_[next_].at;
+  return "polled " + page_.text(at, kPolledRelation) + " " + page_.text(at, kPolledTid) + " " +
+         page_.text(at, kPolledVersion);
+}
+
 void PolledBatch::rewind() {
   const auto first = std::find_if(rows_.begin(), rows_.end(),
                                   [this](const Row& row) { return row.position >= flushed_; });

@@ -30,6 +30,8 @@ class PolledBatch {
   bool has_next() const { return next_ < rows_.size(); }
   /// Only when has_next(). Its views are valid until the next call.
   Change next(const Relation& relation, const PagedTable& table);
+  /// ChangeSource::table_row(), after next() gave an Insert.
+  std::string table_row() const;
   /// Gives the rows that are not flushed once more.
   void rewind();
   /// Drops the rows from `flushed` on, which stay unmarked.

@@ -103,6 +103,8 @@ std::string polling_facts_sql(const PolledTable& table, const SourceConfig& sour
            refused + ")";
   };
   return "SELECT pg_catalog.pg_backend_pid() AS pid, pg_catalog.pg_is_in_recovery() AS recovery, "
+         "pg_catalog.has_function_privilege('pg_catalog.pg_control_system()', 'EXECUTE') AS "
+         "may_identify, "
          "pg_catalog.has_" +
          std::string(source.polling.on_success == OnPublished::mark
                          ? "any_column_privilege(c.oid, 'UPDATE')"
@@ -139,6 +141,7 @@ PollingFacts take_polling_facts(const QueryResult& rows) {
   PollingFacts facts;
   facts.backend_pid = static_cast<int>(rows.number(0, "pid").value_or(0));
   facts.in_recovery = rows.text(0, "recovery") == "t";
+  facts.may_identify = rows.text(0, "may_identify") == "t";
   facts.may_mark = rows.text(0, "may_mark") == "t";
   facts.has_index = rows.text(0, "has_index") == "t";
   facts.has_refused = rows.text(0, "has_refused") == "t";

@@ -62,6 +62,7 @@ struct PollingFacts {
   bool may_note = false;     ///< outrider.polling_refusals is there, and may be used.
   std::optional<std::int64_t> sequence_cache;
   bool has_emit_message = false;
+  bool may_identify = false;  ///< The role may read the system identifier.
   bool slot_exists = false;  ///< The log is relayed, so nobody may poll.
 };
 

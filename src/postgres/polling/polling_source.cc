@@ -187,6 +187,10 @@ Result<> PollingSource::on_facts(QueryResult& rows, Now now) {
   if (facts.has_refused) {
     sql_->use_index_of_refused();
   }
+  // Only SQS asks what names a row.
+  if (facts.may_identify && route_.sink == SinkKind::sqs) {
+    sql_->use_system_identifier();
+  }
   const bool pooled = facts.backend_pid != runner_.connection().backend_pid();
   if (!std::exchange(told_, true)) {
     for (const Error& warning : polling_warnings(sql_->table(), facts, source_)) {
@@ -273,11 +277,13 @@ Result<> PollingSource::on_holding(Now now) {
   }
   give_back_ = true;
   overdue_at_ = now.mono;
-  return fail(ErrorKind::transient,
-              "Kafka has not acknowledged " + std::to_string(batch_.size()) + " rows within " +
-                  std::to_string(hold_max_.count()) + " ms: they are given back to the table",
-              "they are tried again; see what Kafka says, or raise source.polling.hold_max_ms",
-              "HELD_TOO_LONG");
+  const std::string sink = words_of(route_.sink).name;
+  return fail(
+      ErrorKind::transient,
+      sink + " has not acknowledged " + std::to_string(batch_.size()) + " rows within " +
+          std::to_string(hold_max_.count()) + " ms: they are given back to the table",
+      "they are tried again; see what " + sink + " says, or raise source.polling.hold_max_ms",
+      "HELD_TOO_LONG");
 }
 
 Result<> PollingSource::release(Now now) {

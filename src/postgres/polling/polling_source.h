@@ -42,6 +42,7 @@ class PollingSource final : public ChangeSource {
   void open(std::optional<Lsn> resume_from, Now now) override;
   Result<> drive(Now now) override;
   Result<bool> next(Change& change, Now now) override;
+  std::string table_row() const override { return batch_.table_row(); }
   void set_reading(bool on) override { reading_ = on; }
   Result<> send_status(const StandbyStatus& status, Now now) override;
   void finish() override { finishing_ = true; }

@@ -199,10 +199,11 @@ std::string PollingSql::take(std::uint32_t turn, std::uint32_t lanes_max,
          ") s) q) p WHERE coalesce(p.before, 0) < " + std::to_string(polling_.batch_bytes_max) +
          ") SELECT " + join(outer, ", ") +
          ", g.state, c.place AS found, l.locked, c.relation::pg_catalog.regclass::text AS "
-         "relation, l.tid, c.queue, l.attempts_so_far, l.since FROM (SELECT "
+         "relation, l.tid, l.version, c.queue, l.attempts_so_far, l.since FROM (SELECT "
          "pg_catalog.current_setting('outrider.lanes') AS state) g LEFT JOIN chosen c ON true LEFT "
-         "JOIN LATERAL (SELECT true AS locked, o.ctid::text AS tid, " +
-         "coalesce(" +
+         "JOIN LATERAL (SELECT true AS locked, o.ctid::text AS tid, "
+         "pg_catalog.concat_ws(' ', o.xmin, pg_catalog.current_database(), " +
+         server_ + ") AS version, coalesce(" +
          (table_.notes_refusals ? "o.attempts" : "(SELECT x.attempts" + refusal_aside() + ")") +
          ", 0)" + " AS attempts_so_far, " + since + " AS since, " + join(inner, ", ") + from_ +
          " o WHERE o.tableoid = c.relation AND o.ctid = c.tid AND o.processed_at IS NULL" + lock +

@@ -58,6 +58,11 @@ class PollingSql {
   /// An index finds the refused rows by their key (PollingFacts::has_refused).
   void use_index_of_refused() { refused_by_key_ = table_.notes_refusals; }
 
+  /// PollingFacts::may_identify: rows then keep their kPolledVersion over a restart of the server.
+  void use_system_identifier() {
+    server_ = "(SELECT system_identifier FROM pg_catalog.pg_control_system())";
+  }
+
   const PolledTable& table() const { return table_; }
 
  private:
@@ -90,6 +95,7 @@ class PollingSql {
   std::string id_;    ///< The column of the event's id, quoted.
   std::string order_;
   std::string lock_class_;
+  std::string server_ = "pg_catalog.pg_postmaster_start_time()";  ///< Tells it from others.
 };
 
 /// Waits until no batch is under way, and keeps others from beginning until the transaction ends.
@@ -117,6 +123,8 @@ inline constexpr char kPolledFound[] = "found";    ///< NULL: no row at all.
 inline constexpr char kPolledLocked[] = "locked";  ///< NULL: somebody else holds the row.
 inline constexpr char kPolledRelation[] = "relation";
 inline constexpr char kPolledTid[] = "tid";
+/// With the relation and the tid it names one version of one row, on any server.
+inline constexpr char kPolledVersion[] = "version";
 /// A number that rows of one key share; a row without a key has its own.
 inline constexpr char kPolledQueue[] = "queue";
 inline constexpr char kPolledAttempts[] = "attempts_so_far";

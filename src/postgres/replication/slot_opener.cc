@@ -25,6 +25,7 @@ std::string slot_recheck_sql(const std::string& slot) {
   return "SELECT pg_catalog.current_setting('synchronous_standby_names') AS names, "
          "s.confirmed_flush_lsn AS confirmed, s.restart_lsn AS restart, "
          "(EXTRACT(EPOCH FROM pg_catalog.clock_timestamp()) * 1000000)::bigint AS clock, "
+         "pg_catalog.pg_postmaster_start_time() AS started, "
          "(SELECT t.total_txns > 0 FROM pg_catalog.pg_stat_replication_slots t"
          " WHERE t.slot_name = s.slot_name) AS decoded "
          "FROM (SELECT 1) AS one LEFT JOIN pg_catalog.pg_replication_slots s ON s.slot_name = " +
@@ -252,7 +253,7 @@ Result<> SlotOpener::check_same_server() const {
                 "source.dsn now leads to another database cluster (system identifier " +
                     slot_.identity.system_id + ", before " + history_.streamed_system_id +
                     "); rows committed on the earlier one after " + resume_from_->to_string() +
-                    " may be missing in Kafka",
+                    " may be missing in " + words_of(settings_.route.sink).name,
                 "point source.dsn at the right server; for a planned move see "
                 "docs/HIGH_AVAILABILITY.md",
                 "OTHER_CLUSTER");
@@ -289,7 +290,8 @@ Result<> SlotOpener::require_slot(Now now) {
                 "slot \"" + source_.slot +
                     "\" is gone while the relay runs; rows committed between " +
                     resume_from_->to_string() + " and " + slot_.server_wal_end.to_string() +
-                    " may be missing in Kafka, and all later ones until there is a new slot",
+                    " may be missing in " + words_of(settings_.route.sink).name +
+                    ", and all later ones until there is a new slot",
                 "find out who dropped it (Patroni drops a slot that is not listed under "
                 "\"slots:\"; a failover slot that was still temporary goes at a "
                 "promotion), start once with delivery.on_slot_lost: recreate, and only when it "
@@ -417,7 +419,7 @@ Result<> SlotOpener::start(const QueryResult& rows, Now now) {
   const std::string application_name = walsender_application_name(source_.slot);
   const std::string names = rows.text(0, "names");
   if (counts_as_synchronous(names, application_name)) {
-    return fail(synchronous_error(application_name, names));
+    return fail(synchronous_error(application_name, names, settings_.route.sink));
   }
   StartPlan& plan = slot_.plan;
   plan.confirmed_flush_lsn =
@@ -425,6 +427,7 @@ Result<> SlotOpener::start(const QueryResult& rows, Now now) {
   plan.clock_ahead =
       WallTime(std::chrono::microseconds(rows.number(0, "clock").value_or(0))) - now.wall;
   slot_.restart_lsn = Lsn::parse(rows.text(0, "restart")).value_or(Lsn());
+  slot_.server_started = rows.text(0, "started");
   slot_.decoded = rows.text(0, "decoded") == "t";
   slot_.start_lsn =
       std::max(std::min(resume_from_.value_or(Lsn()), replay_from_), plan.confirmed_flush_lsn);

@@ -27,6 +27,7 @@ struct OpenedSlot {
   SlotIdentity identity;
   std::map<std::uint32_t, Lsn> forks;  ///< Where each ancestor of the server's timeline ended.
   Lsn server_wal_end;                  ///< When the replication connection was made.
+  std::string server_started;          ///< When, in the server's words.
   Lsn restart_lsn;
   Lsn start_lsn;  ///< As given to START_REPLICATION.
   int walsender_pid = 0;

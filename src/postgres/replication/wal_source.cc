@@ -52,11 +52,12 @@ WalSource::WalSource(EventLoop& loop, WalSettings settings, const DsnProvider& d
       control_(libpq_connector(loop, connection_options(settings_.source, dsn, false))),
       replication_(loop, connection_options(settings_.source, dsn, true),
                    std::chrono::microseconds(settings_.source.read_pause_us)),
-      catalog_(settings_.source, settings_.outbox),
+      catalog_(settings_.source, settings_.outbox, settings_.route.sink),
       slot_watch_(settings_.source.slot, milliseconds(settings_.source.watch_interval_ms),
                   settings_.note),
       partitions_(std::move(partitions)),
-      watch_(control_, settings_.source, catalog_, partitions_, slot_watch_, settings_.note) {}
+      watch_(control_, settings_.source, catalog_, partitions_, slot_watch_, settings_.note,
+             settings_.route.sink) {}
 
 void WalSource::open(std::optional<Lsn> resume_from, Now) {
   OUTRIDER_CHECK(!opener_ && !stream_, "a source is opened when closed");

@@ -49,6 +49,7 @@ class WalSource final : public SlotSource {
   std::string_view refused_bytes() const override {
     return stream_ ? stream_->refused_bytes() : std::string_view();
   }
+  std::string_view server_run() const override { return slot_.server_started; }
   void release_change() override {
     if (stream_) stream_->release_change();
   }

@@ -6,6 +6,7 @@
 #include <string_view>
 
 #include "outrider/route/outbox_layout.h"
+#include "postgres/checkpoints/checkpoint_sql.h"
 #include "postgres/client/sql_text.h"
 #include "postgres/preflight/preflight_judge.h"
 #include "postgres/schema/dead_letter_schema.h"
@@ -254,6 +255,15 @@ void add_dead_letters(const std::string& role, std::vector<InitStatement>& state
   }
 }
 
+void add_checkpoints(const std::string& role, std::vector<InitStatement>& statements) {
+  statements.push_back({InitPart::table, "checkpoint table outrider.checkpoints",
+                        checkpoint_table_sql(), checkpoint_table_present_sql()});
+  if (!role.empty()) {
+    statements.push_back({InitPart::grant, "the role may read and write checkpoints",
+                          checkpoint_grants_sql(role), checkpoint_grants_present_sql(role)});
+  }
+}
+
 /// From-clause of the inheritance children `c` that were created after the table was published.
 std::string unpublished_children(const std::string& publication, const QualifiedName& table) {
   const std::string root =
@@ -344,6 +354,10 @@ bool keeps_dead_letters_here(const PipelineConfig& pipeline) {
   return pipeline.dead_letters.topic.empty() && pipeline.dead_letters.dsn.empty();
 }
 
+bool keeps_checkpoints_elsewhere(const PipelineConfig& pipeline) {
+  return uses_checkpoint_table(pipeline) && !pipeline.delivery.checkpoint_dsn.empty();
+}
+
 Result<std::vector<InitStatement>> init_statements(const PipelineConfig& pipeline,
                                                    const InitOptions& options) {
   OUTRIDER_TRY(const std::vector<QualifiedName> tables, parse_table_names(pipeline.outbox.tables));
@@ -376,7 +390,9 @@ Result<std::vector<InitStatement>> init_statements(const PipelineConfig& pipelin
   const bool functions = options.wants("messages", streams && needs_message_functions(pipeline));
   const bool dead_letters =
       options.wants("dead_letters", streams && keeps_dead_letters_here(pipeline));
-  if (functions || dead_letters) {
+  const bool checkpoints = options.wants(
+      "checkpoints", uses_checkpoint_table(pipeline) && pipeline.delivery.checkpoint_dsn.empty());
+  if (functions || dead_letters || checkpoints) {
     add_own_schema(statements);
   }
   if (functions) {
@@ -384,6 +400,9 @@ Result<std::vector<InitStatement>> init_statements(const PipelineConfig& pipelin
   }
   if (dead_letters) {
     add_dead_letters(options.role, statements);
+  }
+  if (checkpoints) {
+    add_checkpoints(options.role, statements);
   }
   OUTRIDER_TRY(add_helper_statements(pipeline, tables, options, statements));
   if (options.wants("publication", streams)) {
@@ -447,6 +466,11 @@ Result<std::string> init_sql(const PipelineConfig& pipeline, const InitOptions& 
     script +=
         "-- The dead-letter table belongs into the database of dead_letters.dsn: there, run\n"
         "-- outrider init --only dead_letters, or psql -f sql/dead_letters.sql.\n";
+  }
+  if (!options.helpers_only && keeps_checkpoints_elsewhere(pipeline)) {
+    script +=
+        "-- The checkpoint table belongs into the database of delivery.checkpoint_dsn: there, run\n"
+        "-- outrider init --only checkpoints, or psql -f sql/checkpoints.sql.\n";
   }
   script += "\\set ON_ERROR_STOP on\n";
   for (const InitStatement& statement : statements) {

@@ -45,6 +45,9 @@ bool needs_message_functions(const PipelineConfig& pipeline);
 /// Whether the pipeline's dead letters go to a table in the source's own database.
 bool keeps_dead_letters_here(const PipelineConfig& pipeline);
 
+/// Whether it needs a checkpoint table in the database of delivery.checkpoint_dsn.
+bool keeps_checkpoints_elsewhere(const PipelineConfig& pipeline);
+
 enum class InitPart : std::uint8_t {
   role,
   grant,

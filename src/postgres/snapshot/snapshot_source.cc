@@ -33,7 +33,7 @@ Result<std::unique_ptr<SnapshotSource>> SnapshotSource::create(
   return std::make_unique<SnapshotSource>(
       source.snapshot, source.slot,
       make_snapshot_reader(loop, source, route, dsn, std::move(tables), wanted_rows(source)), note,
-      inner);
+      inner, route.sink);
 }
 
 void SnapshotSource::note(LogLevel level, std::string message,
@@ -168,7 +168,8 @@ Result<> SnapshotSource::join(std::optional<StoredPosition>& stored, StreamStart
          {{"stored", from.slot.to_string()}, {"slot", start.slot_confirmed_lsn.to_string()}});
     from = SnapshotProgress{};
   } else if (!from.tables.empty()) {
-    note(LogLevel::info, "an unfinished snapshot goes on behind the last key that is in Kafka",
+    note(LogLevel::info,
+         "an unfinished snapshot goes on behind the last key that is in " + rows_.sink_name(),
          {{"rows", std::to_string(from.rows)}});
   }
   begin(std::move(from), start);
@@ -293,6 +294,14 @@ Result<bool> SnapshotSource::next_row(Change& change, Now now) {
     tell_progress(now);
   }
   return *given != TableRows::Given::nothing;
+}
+
+// Pages are cut anew after a crash, but the slot stands still. The values hold the primary key.
+std::string SnapshotSource::table_row() const {
+  if (stage_ != Stage::rows) {
+    return {};
+  }
+  return "snapshot " + joint_.to_string() + " " + std::to_string(rows_.twins_before());
 }
 
 void SnapshotSource::look_at_end() {

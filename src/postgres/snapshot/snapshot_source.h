@@ -45,12 +45,12 @@ class SnapshotSource final : public ChangeSource, public SlotRecovery {
                                                         const DsnProvider& dsn,
                                                         const NoteSink& note, SlotSource& inner);
   SnapshotSource(SnapshotMode mode, std::string slot, std::unique_ptr<RowReader> reader,
-                 const NoteSink& note, SlotSource& inner)
+                 const NoteSink& note, SlotSource& inner, SinkKind sink = SinkKind::kafka)
       : mode_(mode),
         slot_(std::move(slot)),
         note_(note),
         inner_(inner),
-        rows_(std::move(reader), note) {}
+        rows_(std::move(reader), note, sink) {}
 
   void open(std::optional<Lsn> resume_from, Now now) override;
   void replay_from(Lsn lsn) override { inner_.replay_from(underway() ? joint_ : lsn); }
@@ -58,6 +58,8 @@ class SnapshotSource final : public ChangeSource, public SlotRecovery {
   Result<> drive(Now now) override;
   Result<bool> next(Change& change, Now now) override;
   std::string_view refused_bytes() const override { return inner_.refused_bytes(); }
+  std::string table_row() const override;
+  std::string_view server_run() const override { return inner_.server_run(); }
   void release_change() override { inner_.release_change(); }
   void set_reading(bool on) override;
   Result<> send_status(const StandbyStatus& status, Now now) override;

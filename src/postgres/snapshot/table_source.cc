@@ -37,6 +37,10 @@ Result<> TableSource::drive(Now now) {
   return {};
 }
 
+std::string TableSource::table_row() const {
+  return "republish " + run_ + " " + std::to_string(rows_.twins_before());
+}
+
 void TableSource::close() {
   state_ = SourceState::closed;
   rows_.reader().rest();

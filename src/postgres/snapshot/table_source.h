@@ -9,9 +9,11 @@
 #include <cstdint>
 #include <memory>
 #include <optional>
+#include <string>
 #include <string_view>
 #include <utility>
 
+#include "outrider/base/hex.h"
 #include "outrider/ports/source.h"
 #include "postgres/snapshot/table_rows.h"
 
@@ -19,12 +21,13 @@ namespace outrider {
 
 class TableSource final : public ChangeSource {
  public:
-  TableSource(std::unique_ptr<RowReader> reader, NoteSink note)
-      : rows_(std::move(reader), std::move(note)) {}
+  TableSource(std::unique_ptr<RowReader> reader, NoteSink note, SinkKind sink = SinkKind::kafka)
+      : rows_(std::move(reader), std::move(note), sink) {}
 
   void open(std::optional<Lsn> resume_from, Now now) override;
   Result<> drive(Now now) override;
   Result<bool> next(Change& change, Now now) override;
+  std::string table_row() const override;
   void set_reading(bool) override {}
   Result<> send_status(const StandbyStatus&, Now) override { return {}; }
   SourceTraits traits() const override { return {.begins_anew = anew_, .gives_older_rows = true}; }
@@ -47,6 +50,7 @@ class TableSource final : public ChangeSource {
 
  private:
   TableRows rows_;
+  const std::string run_ = random_hex(16);  ///< Each republish is meant to arrive.
   const SlotIdentity identity_;
   SourceState state_ = SourceState::closed;
   bool started_ = false;

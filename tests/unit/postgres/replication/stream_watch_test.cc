@@ -102,7 +102,7 @@ class WatchRig {
   std::set<std::string> answered;  ///< Kinds of statements whose answer has reached the client.
 
   CatalogWatch catalog{source_, OutboxConfig()};
-  StreamWatch watch{control_, source_, catalog, partitions_, slot_, note_};
+  StreamWatch watch{control_, source_, catalog, partitions_, slot_, note_, SinkKind::kafka};
 };
 
 TEST(StreamWatchCutConnection, TheStreamGoesOnAndEveryCheckIsMade) {

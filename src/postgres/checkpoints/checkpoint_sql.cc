@@ -1,0 +1,191 @@
+#include "postgres/checkpoints/checkpoint_sql.h"
+
+#include <utility>
+
+#include "outrider/checkpoint/position_record.h"
+#include "outrider/route/outbox_layout.h"
+#include "postgres/client/sql_text.h"
+#include "postgres/schema/embedded_sql.h"
+
+namespace outrider {
+namespace {
+
+/// The schema `n` and the table `c`, either of which may be missing.
+constexpr char kCheckpointCatalog[] =
+    " FROM (SELECT 1) AS one LEFT JOIN pg_catalog.pg_namespace n ON n.nspname = 'outrider' "
+    "LEFT JOIN pg_catalog.pg_class c ON c.relnamespace = n.oid AND c.relname = 'checkpoints'";
+
+std::string may_use_checkpoints(const std::string& role) {
+  std::string sql = "pg_catalog.has_schema_privilege(" + role + ", n.oid, 'USAGE')";
+  for (const char* right : {"SELECT", "INSERT", "UPDATE"}) {
+    sql += " AND pg_catalog.has_table_privilege(" + role + ", c.oid, '" + right + "')";
+  }
+  return sql;
+}
+
+std::string upsert_checkpoint(const SlotIdentity& slot, std::string_view source_name,
+                              const CheckpointRevision& revision, const std::string& value) {
+  return "INSERT INTO outrider.checkpoints AS c (database, slot, source_name, writer, revision, "
+         "checkpoint) VALUES (" +
+         quote_literal(slot.database) + ", " + quote_literal(slot.slot) + ", " +
+         quote_literal(source_name) + ", " + quote_literal(revision.writer) + ", " +
+         std::to_string(revision.number) + ", " + value +
+         ") ON CONFLICT (database, slot, source_name) DO UPDATE SET writer = excluded.writer, "
+         "checkpoint = excluded.checkpoint, revision = ";
+}
+
+Result<std::optional<StoredPosition>> decode_checkpoint(const std::optional<std::string>& record,
+                                                        const SlotIdentity& slot) {
+  if (!record) return std::nullopt;
+  Result<StoredPosition> decoded = decode_position(*record, slot);
+  if (decoded) return std::move(*decoded);
+  decoded.error().hint =
+      "use the version of Outrider that wrote it, or run \"outrider forget-position\"";
+  return fail(std::move(decoded).error());
+}
+
+}  // namespace
+
+bool uses_checkpoint_table(const PipelineConfig& config) {
+  return config.sink() != SinkKind::kafka && config.source.mode == SourceMode::wal &&
+         config.delivery.witness;
+}
+
+const SecretText& checkpoint_dsn(const PipelineConfig& config) {
+  const SecretText& own = config.delivery.checkpoint_dsn;
+  return own.empty() ? config.source.dsn : own;
+}
+
+const char* checkpoint_dsn_name(const PipelineConfig& config) {
+  return config.delivery.checkpoint_dsn.empty() ? "source.dsn" : "delivery.checkpoint_dsn";
+}
+
+std::string checkpoint_facts_sql() {
+  return "SELECT pg_catalog.current_database() AS database, CURRENT_USER AS role, "
+         "pg_catalog.pg_is_in_recovery() AS standby, "
+         "pg_catalog.current_setting('transaction_read_only') = 'on' AS read_only, "
+         "n.oid IS NOT NULL AS has_schema, c.oid IS NOT NULL AS has_table, "
+         "coalesce(pg_catalog.has_schema_privilege(n.oid, 'CREATE') AND "
+         "pg_catalog.has_schema_privilege(n.oid, 'USAGE'), "
+         "pg_catalog.has_database_privilege(pg_catalog.current_database(), 'CREATE')) "
+         "AS may_create, " +
+         may_use_checkpoints("CURRENT_USER") + " AS may_use, c.relpersistence <> 'p' AS unlogged" +
+         kCheckpointCatalog;
+}
+
+CheckpointTableFacts take_checkpoint_facts(const QueryResult& rows) {
+  const auto is = [&rows](const char* column) { return rows.text(0, column) == "t"; };
+  return {rows.text(0, "database"), rows.text(0, "role"), is("standby"),
+          is("read_only"),          is("has_schema"),     is("has_table"),
+          is("may_create"),         is("may_use"),        !is("unlogged")};
+}
+
+Result<> judge_checkpoint_facts(const CheckpointTableFacts& facts) {
+  const std::string table = "the checkpoint table in database \"" + facts.database + "\"";
+  const std::string install = "as an administrator run: outrider sql checkpoints | psql -d " +
+                              shell_word(facts.database) + " -v role=" + shell_word(facts.role);
+  if (facts.standby) {
+    return fail(ErrorKind::configuration, table + " cannot be written: the server is a standby",
+                "set delivery.checkpoint_dsn to a database on the primary or elsewhere", "25006");
+  }
+  if (!facts.has_table) {
+    if (facts.may_create) return {};
+    return fail(ErrorKind::configuration,
+                table + " does not exist (outrider.checkpoints), and role \"" + facts.role +
+                    "\" may not create it",
+                install, "42P01");
+  }
+  if (!facts.may_use) {
+    return fail(ErrorKind::configuration,
+                "role \"" + facts.role + "\" may not use " + table +
+                    ": it needs USAGE on schema outrider, SELECT, INSERT and UPDATE",
+                install, "42501");
+  }
+  if (!facts.logged) {
+    return fail(ErrorKind::configuration, table + " is unlogged: a crash would empty it",
+                "run ALTER TABLE outrider.checkpoints SET LOGGED");
+  }
+  return {};
+}
+
+std::string checkpoint_table_sql() {
+  return without_last_semicolon(sql_file_objects("checkpoints"));
+}
+
+// IF NOT EXISTS asks for the right on the database even where the schema is there.
+std::string create_checkpoint_table_sql(const CheckpointTableFacts& facts) {
+  return (facts.has_schema ? "" : "CREATE SCHEMA IF NOT EXISTS outrider;\n") +
+         checkpoint_table_sql();
+}
+
+std::string checkpoint_table_present_sql() {
+  return std::string("SELECT 1") + kCheckpointCatalog + " WHERE c.oid IS NOT NULL";
+}
+
+std::string checkpoint_grants_sql(const std::string& role) {
+  const std::string to = " TO " + quote_identifier(role);
+  return "GRANT USAGE ON SCHEMA outrider" + to +
+         ";\nGRANT SELECT, INSERT, UPDATE ON outrider.checkpoints" + to;
+}
+
+std::string checkpoint_grants_present_sql(const std::string& role) {
+  return std::string("SELECT 1") + kCheckpointCatalog +
+         " JOIN pg_catalog.pg_roles r ON r.rolname = " + quote_literal(role) + " WHERE " +
+         may_use_checkpoints("r.oid");
+}
+
+std::string load_checkpoint_sql(const SlotIdentity& slot, std::string_view source_name) {
+  return "SELECT c.source_name, c.writer, c.revision, c.checkpoint FROM outrider.checkpoints c "
+         "WHERE c.database = " +
+         quote_literal(slot.database) + " AND c.slot = " + quote_literal(slot.slot) +
+         " AND c.source_name IN (" + quote_literal(source_name) +
+         ", '') ORDER BY c.source_name = '' LIMIT 1";
+}
+
+Result<LoadedCheckpoint> take_loaded_checkpoint(const QueryResult& rows, const SlotIdentity& slot,
+                                                std::string_view source_name) {
+  LoadedCheckpoint loaded;
+  if (rows.rows.empty()) return loaded;
+  OUTRIDER_TRY(loaded.stored, decode_checkpoint(rows.value(0, "checkpoint"), slot));
+  if (rows.text(0, "source_name") == source_name) {
+    loaded.revision = {rows.text(0, "writer"), rows.number(0, "revision").value_or(0)};
+  } else if (loaded.stored && !slot.system_id.empty() &&
+             loaded.stored->identity.system_id != slot.system_id) {
+    loaded.stored.reset();
+  }
+  return loaded;
+}
+
+// An earlier revision than the one that was loaded is what a failover may leave.
+std::string write_checkpoint_sql(const SlotIdentity& slot, std::string_view source_name,
+                                 std::string_view record, const CheckpointRevision& own,
+                                 const CheckpointRevision& loaded) {
+  return upsert_checkpoint(slot, source_name, own, quote_literal(record)) +
+         "excluded.revision WHERE c.writer = excluded.writer AND c.revision < excluded.revision "
+         "OR c.writer = " +
+         quote_literal(loaded.writer) + " AND c.revision <= " + std::to_string(loaded.number) +
+         " RETURNING 1";
+}
+
+std::string forget_checkpoint_sql(const SlotIdentity& slot, std::string_view source_name) {
+  return upsert_checkpoint(slot, source_name, {"forgotten", 1}, "NULL") + "c.revision + 1";
+}
+
+// The usual hints speak of the source and its tables.
+Error checkpoint_refusal(const ServerError& refusal) {
+  Error error = classify_server_error("cannot use the checkpoint table", refusal);
+  // Another relay is creating it at this moment.
+  const bool raced =
+      refusal.sqlstate == "23505" || refusal.sqlstate == "42P06" || refusal.sqlstate == "42P07";
+  if (raced) {
+    error.kind = ErrorKind::transient;
+  } else if (error.kind != ErrorKind::transient) {
+    error.kind = ErrorKind::configuration;
+  }
+  error.hint = error.kind == ErrorKind::transient
+                   ? "the slot is not confirmed further until outrider.checkpoints can be written"
+                   : "compare outrider.checkpoints and its grants with: outrider sql checkpoints";
+  return error;
+}
+
+}  // namespace outrider

@@ -1,0 +1,253 @@
+#include "postgres/checkpoints/checkpoint_table.h"
+
+#include <algorithm>
+#include <chrono>
+#include <random>
+#include <utility>
+
+#include "outrider/base/hex.h"
+#include "outrider/checkpoint/position_record.h"
+#include "outrider/checkpoint/witness.h"
+#include "postgres/catalog/catalog_watch.h"
+
+namespace outrider {
+namespace {
+
+constexpr std::chrono::seconds kCheckpointTimeout{30};
+/// Far more than the writes of checkpoints cause, with their page images.
+constexpr std::uint64_t kForeignWalBytes = std::uint64_t{1} << 20U;
+
+ConnectionOptions checkpoint_connection(const PipelineConfig& config, DsnProvider dsn) {
+  ConnectionOptions options;
+  options.dsn = std::move(dsn);
+  options.application_name = "outrider_checkpoints";
+  options.connect_timeout = std::chrono::milliseconds(config.source.connect_timeout_ms);
+  options.durable_writes = true;
+  options.dsn_name = checkpoint_dsn_name(config);
+  return options;
+}
+
+class CheckpointTable final : public DrivenCheckpointStore {
+ public:
+  CheckpointTable(std::unique_ptr<SqlConnection> connection, const SourceConfig& source,
+                  NoteSink note)
+      : source_name_(source.name),
+        note_(std::move(note)),
+        runner_(std::move(connection), Backoff(std::chrono::milliseconds(source.reconnect_first_ms),
+                                               std::chrono::milliseconds(source.reconnect_max_ms),
+                                               std::random_device{}())) {}
+
+  void open(const SlotIdentity& identity, Now now) override;
+  bool is_open() const override { return use_.state == State::open; }
+  std::optional<StoredPosition> loaded() const override { return use_.loaded.stored; }
+  void note_snapshot(const std::string& snapshot, Now now) override;
+  void note_catalog(std::string_view catalog, Now now) override;
+  void save(Lsn lsn, SaveMode mode, Now now) override;
+  Lsn durable() const override { return use_.book.limit(); }
+  bool settled_at(Lsn lsn) const override;
+  std::string_view writer() const override { return revision_.writer; }
+
+  Result<> drive(Now now) override;
+  std::optional<MonoTime> deadline() const override;
+  std::string trouble() const override { return use_.trouble; }
+  std::optional<MonoTime> pending_since() const override { return use_.pending_since; }
+
+ private:
+  enum class State : std::uint8_t { closed, loading, open, superseded };
+  /// All that ends with the next open(): nothing of an earlier time with the slot is written.
+  struct Use {
+    State state = State::closed;
+    SlotIdentity identity;
+    LoadedCheckpoint loaded;
+    WitnessBook book;
+    Lsn flushed_written;
+    std::optional<Lsn> exact;
+    std::optional<MonoTime> pending_since;
+    std::string trouble;
+  };
+  using OnRows = Result<> (CheckpointTable::*)(const QueryResult&, Now);
+
+  std::optional<MonoTime> work_due() const;
+  Result<> advance(Now now);
+  Result<> send(const std::string& sql, OnRows on_rows, Now now);
+  Result<> write(Lsn lsn, Now now);
+  Result<> on_facts(const QueryResult& rows, Now now);
+  Result<> on_created(const QueryResult& rows, Now now);
+  Result<> on_loaded(const QueryResult& rows, Now now);
+  Result<> on_written(const QueryResult& rows, Now now);
+  Result<> on_failure(Error error, Now now);
+  void recovered();
+
+  const std::string source_name_;
+  const NoteSink note_;
+  SqlRunner runner_;
+  bool table_checked_ = false;  ///< On this connection.
+  CheckpointRevision revision_{random_hex(8), 0};
+  std::string snapshot_;
+  std::string catalog_;
+  Use use_;
+};
+
+void CheckpointTable::open(const SlotIdentity& identity, Now now) {
+  runner_.cancel();
+  runner_.retry_at(now.mono);
+  table_checked_ = false;
+  use_ = Use{};
+  use_.state = State::loading;
+  use_.identity = identity;
+}
+
+void CheckpointTable::note_snapshot(const std::string& snapshot, Now /*now*/) {
+  if (snapshot == snapshot_) return;
+  snapshot_ = snapshot;
+  use_.book.changed();
+}
+
+// A renewal names the server's newest transaction, which on an idle one is our last write.
+void CheckpointTable::note_catalog(std::string_view catalog, Now /*now*/) {
+  if (catalog == catalog_) return;
+  const bool busy = bytes_between(use_.flushed_written, use_.book.wanted()) >= kForeignWalBytes;
+  if (busy || !is_renewal(catalog_, catalog)) use_.book.changed();
+  catalog_ = catalog;
+}
+
+void CheckpointTable::save(Lsn lsn, SaveMode mode, Now /*now*/) {
+  if (!is_open()) return;
+  if (mode == SaveMode::lazy) {
+    use_.book.reserve(lsn);
+  } else if (std::exchange(use_.exact, lsn) != lsn) {
+    use_.book.settle(lsn);
+    use_.book.changed();
+  }
+}
+
+// During a snapshot the position is the same, however far its rows are.
+bool CheckpointTable::settled_at(Lsn lsn) const {
+  return use_.exact == lsn && durable() == lsn && !use_.pending_since && !use_.book.deadline();
+}
+
+std::optional<MonoTime> CheckpointTable::work_due() const {
+  const std::optional<MonoTime> due =
+      use_.state == State::loading ? std::optional(MonoTime{}) : use_.book.deadline();
+  return due ? std::optional(std::max(*due, runner_.retry_at())) : std::nullopt;
+}
+
+std::optional<MonoTime> CheckpointTable::deadline() const {
+  return runner_.closed() || runner_.idle() ? work_due() : runner_.deadline();
+}
+
+Result<> CheckpointTable::drive(Now now) {
+  Result<> driven = advance(now);
+  return driven ? driven : on_failure(std::move(driven).error(), now);
+}
+
+Result<> CheckpointTable::advance(Now now) {
+  const auto has_work = [this, now] { return work_due().value_or(MonoTime::max()) <= now.mono; };
+  if (runner_.closed() && !has_work()) return {};
+  if (is_open() && !use_.pending_since && has_work()) use_.pending_since = now.mono;
+  OUTRIDER_TRY(runner_.drive(now));
+  if (!runner_.idle() || !has_work()) return {};
+  if (!table_checked_) return send(checkpoint_facts_sql(), &CheckpointTable::on_facts, now);
+  if (!is_open()) {
+    return send(load_checkpoint_sql(use_.identity, source_name_), &CheckpointTable::on_loaded, now);
+  }
+  const std::optional<Lsn> lsn = use_.book.due(now.mono);
+  return lsn ? write(*lsn, now) : Result<>();
+}
+
+Result<> CheckpointTable::send(const std::string& sql, OnRows on_rows, Now now) {
+  return runner_.submit(sql, now, kCheckpointTimeout,
+                        [this, on_rows](const Answer& answer, Now at) -> Result<> {
+                          if (answer.error) return fail(checkpoint_refusal(*answer.error));
+                          return (this->*on_rows)(answer.rows, at);
+                        });
+}
+
+Result<> CheckpointTable::write(Lsn lsn, Now now) {
+  const Lsn flushed = use_.book.wanted();
+  // The slot stays put until the snapshot is known to be over: its position names the rows.
+  if (!snapshot_.empty()) lsn = std::min(lsn, flushed);
+  const StoredPosition position{
+      use_.identity, {lsn, Lsn{}, 0, 0, snapshot_}, flushed, false, revision_.writer, catalog_};
+  use_.book.written(lsn, now.mono);
+  use_.flushed_written = flushed;
+  use_.pending_since = use_.pending_since.value_or(now.mono);
+  ++revision_.number;
+  return send(write_checkpoint_sql(use_.identity, source_name_, encode_position(position, now.wall),
+                                   revision_, use_.loaded.revision),
+              &CheckpointTable::on_written, now);
+}
+
+Result<> CheckpointTable::on_facts(const QueryResult& rows, Now now) {
+  const CheckpointTableFacts facts = take_checkpoint_facts(rows);
+  OUTRIDER_TRY(judge_checkpoint_facts(facts));
+  table_checked_ = facts.has_table;
+  if (facts.has_table) return {};
+  return send(create_checkpoint_table_sql(facts), &CheckpointTable::on_created, now);
+}
+
+Result<> CheckpointTable::on_created(const QueryResult& /*rows*/, Now /*now*/) {
+  note_({LogLevel::info, "created the checkpoint table outrider.checkpoints", {}});
+  return {};
+}
+
+Result<> CheckpointTable::on_loaded(const QueryResult& rows, Now /*now*/) {
+  OUTRIDER_TRY(use_.loaded, take_loaded_checkpoint(rows, use_.identity, source_name_));
+  use_.state = State::open;
+  recovered();
+  return {};
+}
+
+Result<> CheckpointTable::on_written(const QueryResult& rows, Now /*now*/) {
+  if (rows.rows.empty()) {
+    use_.state = State::superseded;
+    return fail(ErrorKind::transient,
+                "somebody else has written the checkpoint of slot \"" + use_.identity.slot +
+                    "\": it is compared with the slot again",
+                "if this repeats, two servers share these names: give each its own source.name",
+                "CHECKPOINT_SUPERSEDED");
+  }
+  use_.book.durable();
+  use_.pending_since.reset();
+  recovered();
+  return {};
+}
+
+// The next connection reads the dsn anew, and so follows a failover or a new password.
+Result<> CheckpointTable::on_failure(Error error, Now now) {
+  runner_.close();
+  table_checked_ = false;
+  const bool loading = use_.state == State::loading;
+  if (use_.state == State::superseded || (loading && error.kind != ErrorKind::transient)) {
+    use_ = Use{};
+    return fail(std::move(error));
+  }
+  if (!loading && !use_.pending_since) return {};  // An idle connection.
+  use_.book.lost();
+  use_.book.changed();
+  runner_.back_off(now);
+  std::string trouble = describe(error);
+  if (trouble != use_.trouble) note_({LogLevel::warn, "checkpoints: " + trouble, {}});
+  use_.trouble = std::move(trouble);
+  return {};
+}
+
+void CheckpointTable::recovered() {
+  runner_.reset_backoff();
+  if (!std::exchange(use_.trouble, {}).empty()) {
+    note_({LogLevel::info, "the checkpoint table can be used again", {}});
+  }
+}
+
+}  // namespace
+
+std::unique_ptr<DrivenCheckpointStore> make_checkpoint_table(EventLoop& loop,
+                                                             const PipelineConfig& config,
+                                                             DsnProvider dsn, NoteSink note,
+                                                             const Connector& connector) {
+  return std::make_unique<CheckpointTable>(
+      connector(loop, checkpoint_connection(config, std::move(dsn))), config.source,
+      std::move(note));
+}
+
+}  // namespace outrider

@@ -1,0 +1,2 @@
+find_package(OpenSSL REQUIRED COMPONENTS Crypto)
+outrider_module(keyed outrider_base OpenSSL::Crypto)

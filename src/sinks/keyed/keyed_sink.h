@@ -1,0 +1,91 @@
+// KeyedSink: the sink for brokers that can refuse one message and take the next (RabbitMQ, SQS).
+//
+// Keeps the order of each key by having one of its messages in flight, and many keys at once. A
+// message that is put off is sent again while its key waits. After one that is refused for good
+// nothing more is sent; what is in flight gets its outcome, so that it is not repeated, and then
+// come Refused and SinkLost. Owns the transport and the checkpoint store, and drives both; their
+// errors are those of drive(). Thread: loop. Limits: one copy of each record, so the core's flow
+// gate bounds the memory. Reasons: docs/adr/0032-one-message-per-key.md.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <deque>
+#include <memory>
+#include <optional>
+#include <set>
+#include <string>
+#include <unordered_map>
+#include <vector>
+
+#include "outrider/base/delivery_counts.h"
+#include "outrider/ports/checkpoint_store.h"
+#include "outrider/ports/sink.h"
+#include "sinks/keyed/identity.h"
+#include "sinks/keyed/lane_queues.h"
+#include "sinks/keyed/retry_schedule.h"
+#include "sinks/keyed/transport.h"
+
+namespace outrider {
+
+class KeyedSink final : public EventSink {
+ public:
+  /// No store: no checkpoints are kept.
+  explicit KeyedSink(std::unique_ptr<Transport> transport,
+                     std::unique_ptr<DrivenCheckpointStore> store = nullptr);
+
+  Result<> drive(Now now) override;
+  std::optional<MonoTime> deadline() const override;
+  ProduceResult produce(const Record& record, std::uint64_t sequence, ProduceOptions options,
+                        Now now) override;
+  bool next_report(SinkReport& report) override;
+  void restart(Now now) override;
+  std::string trouble() const override;
+  std::string stall_reason() const override;
+  SinkPath path() const override { return transport_->path(); }
+
+  CheckpointStore& checkpoints();
+  std::optional<MonoTime> checkpoint_pending_since() const;
+  /// The two parts of trouble().
+  std::string broker_trouble() const;
+  std::string checkpoint_trouble() const;
+
+  const DeliveryCounts& counts() const { return counts_; }
+  /// Messages that were sent again.
+  std::uint64_t retries() const { return retries_; }
+  /// Messages at the broker, and those that wait for their key, for room or for a retry.
+  std::size_t in_flight() const { return run_.in_flight.size(); }
+  std::size_t waiting() const { return run_.lanes.size() - in_flight(); }
+
+ private:
+  /// All that restart() drops.
+  struct Run {
+    explicit Run(Lanes kind) : lanes(kind) {}
+
+    LaneQueues lanes;
+    RetrySchedule retries;
+    std::unordered_map<std::uint64_t, QueuedMessage> in_flight;  ///< By ticket.
+    std::deque<std::uint64_t> delivered;                         ///< To be reported.
+    std::vector<Refused> refused;                                ///< Until nothing is in flight.
+    std::deque<SinkReport> last_words;
+    bool halted = false;  ///< By a refusal.
+  };
+
+  void take(SendOutcome& outcome, Now now);
+  void count_delivery(const QueuedMessage& queued, Now now);
+  void count_failure(const Error& error);
+  void send_ready(Now now);
+  void report_refusals();
+
+  const std::unique_ptr<Transport> transport_;
+  const std::unique_ptr<DrivenCheckpointStore> store_;
+  NoCheckpoints no_checkpoints_;
+  std::optional<IdentityMaker> identities_;
+  Run run_;
+  std::uint64_t next_ticket_ = 1;
+  DeliveryCounts counts_;
+  std::set<std::string, std::less<>> topics_;  ///< Their addresses are the handles of `counts_`.
+  std::uint64_t retries_ = 0;
+};
+
+}  // namespace outrider
