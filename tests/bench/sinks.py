@@ -164,13 +164,13 @@ def main():
     defaults = ", ".join(f"{kind.rows:,} for {name}" for name, kind in BROKERS.items())
     parser.add_argument("--rows", type=int, metavar="N", help=f"of the backlog; {defaults}")
     parser.add_argument("--rounds", type=int, default=3, metavar="N")
-    built = Path(binary()).parent.parent.parent / "tests" / "bench"
-    parser.add_argument("--programs", type=Path, default=built, help="folder of the bare clients")
+    parser.add_argument("--programs", type=Path, help="folder of the bare clients")
     arguments = parser.parse_args()
+    programs = arguments.programs or Path(binary()).parent.parent.parent / "tests" / "bench"
     debezium_server.fetch()
     print(f"{today()}, {machine()}; everything on this machine", flush=True)
     held = []
-    with contextlib.closing(SinkStage(arguments.programs)) as stage:
+    with contextlib.closing(SinkStage(programs)) as stage:
         for name in [arguments.sink] if arguments.sink else BROKERS:
             began, rows = time.monotonic(), arguments.rows or BROKERS[name].rows
             with contextlib.closing(BROKERS[name]()) as broker:
