@@ -98,7 +98,7 @@ class FailedSink final : public EventSink {
 /// A broker behind KeyedSink.
 struct TransportKind {
   Result<> (*check)(const PipelineConfig&);
-  Result<std::unique_ptr<Transport>> (*make)(EventLoop&, const PipelineConfig&, LogFunction);
+  Result<std::unique_ptr<Transport>> (*make)(EventLoop&, const PipelineConfig&, const LogFunction&);
 };
 
 Result<> check_sqs(const PipelineConfig& config) {
@@ -116,16 +116,16 @@ Result<> check_sqs(const PipelineConfig& config) {
 
 Result<TransportKind> transport_kind(SinkKind sink) {
   if (sink == SinkKind::sqs) {
-    return TransportKind{check_sqs,
-                         [](EventLoop& loop, const PipelineConfig& config, LogFunction /*log*/) {
-                           return make_sqs_transport(loop, config.sqs);
-                         }};
+    return TransportKind{
+        check_sqs, [](EventLoop& loop, const PipelineConfig& config, const LogFunction& /*log*/) {
+          return make_sqs_transport(loop, config.sqs);
+        }};
   }
 #ifdef OUTRIDER_RABBITMQ_VERSION
   return TransportKind{
       [](const PipelineConfig& config) { return check_rabbitmq_settings(config, resolve_secret); },
-      [](EventLoop& loop, const PipelineConfig& config, LogFunction log) {
-        return make_rabbitmq_transport(loop, config, resolve_secret, std::move(log));
+      [](EventLoop& loop, const PipelineConfig& config, const LogFunction& log) {
+        return make_rabbitmq_transport(loop, config, resolve_secret, log);
       }};
 #else
   return fail(ErrorKind::configuration,

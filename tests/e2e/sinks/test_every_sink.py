@@ -32,9 +32,6 @@ class ReadByBoto3(SqsDestination):
         super().__init__(server)
         self._boto3 = boto3
 
-    def section(self, _topic):
-        return {"sqs": {**super().section(_topic)["sqs"], "timeout_ms": 120_000}}
-
     def declare(self, topic):
         super().declare(self._queue_name(topic))
 
@@ -60,7 +57,10 @@ class Broker:
         self._make_rig = make_rig
 
     def rig(self, **options):
-        r = self._make_rig(self.destination, **options)
+        # A slow machine must not make the relay send again.
+        patient = {"rabbitmq": {"confirm_timeout_ms": 120_000}, "sqs": {"timeout_ms": 120_000}}
+        over = merged({self.sink: patient[self.sink]}, options.pop("over", {}))
+        r = self._make_rig(self.destination, over=over, **options)
         socket_in(r.relay)
         return r
 
