@@ -42,7 +42,7 @@ class Reader:
 class Broker:
     deduplicates = True
     env = elasticmq.CREDENTIALS
-    rate = 60
+    rate = 40
 
     def __init__(self):
         self._server = elasticmq.ElasticMq()
