@@ -156,9 +156,13 @@ Rejection ConfirmChannel::unroutable(const amqp_basic_return_t& returned) const 
 Result<> ConfirmChannel::take_returned(const amqp_basic_properties_t& properties) {
   // The library leaves absent properties uninitialised.
   const auto has = [&](amqp_flags_t flag) { return (properties._flags & flag) != 0; };
+  const std::string_view id =
+      has(AMQP_BASIC_MESSAGE_ID_FLAG) ? amqp_text(properties.message_id) : "";
+  if (form_.routing_key_template().varies_by_row()) {
+    returning_->message.append(" (by the routing key of event \"").append(id).append("\")");
+  }
   return book_.returned(
-      has(AMQP_BASIC_MESSAGE_ID_FLAG) ? amqp_text(properties.message_id) : "",
-      has(AMQP_BASIC_HEADERS_FLAG) ? amqp_text_in(properties.headers, kRabbitTagHeader) : "",
+      id, has(AMQP_BASIC_HEADERS_FLAG) ? amqp_text_in(properties.headers, kRabbitTagHeader) : "",
       *std::exchange(returning_, std::nullopt));
 }
 

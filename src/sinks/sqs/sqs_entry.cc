@@ -158,7 +158,8 @@ SqsEntry make_sqs_entry(const Record& record, std::string_view identity, const S
   if (const std::string_view key = record.key.value_or(""); !key.empty() && key != group) {
     attributes.add(kKeyAttribute, key);
   }
-  if (!target.per_topic && !record.topic.empty()) attributes.add(kTopicAttribute, record.topic);
+  const bool queue_names_topic = target.per_topic && is_alnum_or(record.topic, "._-");
+  if (!queue_names_topic && !record.topic.empty()) attributes.add(kTopicAttribute, record.topic);
   add_headers(record.headers, attributes);
   attributes.append_to(entry);
   return entry;

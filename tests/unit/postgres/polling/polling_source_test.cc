@@ -77,11 +77,11 @@ class OutboxModel {
   }
 
   Answer facts(int session) const {
-    return rows_answer({"pid", "recovery", "may_mark", "has_index", "has_refused", "is_notified",
-                        "hides_rows", "may_note", "cache", "slot_exists", "has_emit_message",
-                        "may_identify"},
-                       {{std::to_string(pooled ? -1 : session), "f", "t", "t", "t", "t", "f", "f",
-                         "1", "f", "f", "t"}});
+    return rows_answer(
+        {"pid", "recovery", "may_mark", "has_index", "has_refused", "is_notified", "hides_rows",
+         "may_note", "cache", "slot_exists", "has_emit_message", "may_identify"},
+        {{std::to_string(pooled ? -1 : session), "f", "t", "t", "t", "t", "f", "f", "1", "f", "f",
+          "t"}});
   }
 
   Answer take(int session) {

@@ -94,6 +94,11 @@ TEST_F(SqsEntryTest, WhatGroupAndQueueDoNotTellIsAnAttribute) {
   EXPECT_EQ(attributes(), both);
 }
 
+TEST_F(SqsEntryTest, ATopicThatTheQueuesNameCannotSpellIsAnAttribute) {
+  record_.topic = "orders/é";
+  EXPECT_EQ(attributes(), (Attributes{{"outrider.topic", "orders/é"}}));
+}
+
 TEST_F(SqsEntryTest, HeadersThatAreNoAttributesShareOne) {
   record_.headers = {{"id", "1"},
                      {"id", "2"},
