@@ -56,7 +56,7 @@ def prove(short):
 
 def _targets():
     with open(os.path.join(_TESTS, "CMakeLists.txt"), encoding="utf-8") as file:
-        names = re.findall(r"^outrider_fuzz\((\w+) ", file.read(), flags=re.M)
+        names = re.findall(r"^ *outrider_fuzz\((\w+) ", file.read(), flags=re.M)
     folders = sorted(os.listdir(os.path.join(_TESTS, "corpus")))
     assert names and sorted(names) == folders, f"targets {names}, corpora {folders}"
     return names

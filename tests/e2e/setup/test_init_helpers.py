@@ -166,7 +166,7 @@ def test_an_unknown_application_role_changes_nothing(postgres, make_database, ru
 @pytest.mark.parametrize(
     "flags, told",
     [
-        ("--with emitt", "use one of: dead_letters, emit,"),
+        ("--with emitt", "use one of: checkpoints, dead_letters, emit,"),
         ("--with uninstall", "outrider sql uninstall"),
         ("--with outbox_table_simple,outbox_table_debezium", "several layouts"),
         ("--with emit --table a --table b", "writes to one table"),
