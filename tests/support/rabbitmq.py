@@ -188,6 +188,15 @@ class RabbitNode(ErlangNode):
         kind = binary("queues")
         self.eval(f"ok = rabbit_policy:set({which}, {pattern}, [{terms}], 0, {kind}, {_ACTOR})")
 
+    def length_limit(self, queue):
+        """The max-length that a quorum queue applies, which may lag behind its policy; or None."""
+        answer = self.eval(
+            f"{{ok, Q}} = rabbit_amqqueue:lookup(rabbit_misc:r({binary('/')}, queue,"
+            f" {binary(queue)})), {{ok, {{_, #{{config := #{{max_length := Limit}}}}}}, _}} ="
+            " ra:leader_query(amqqueue:get_pid(Q), fun rabbit_fifo:overview/1, 60000), Limit"
+        )
+        return int(answer) if answer.isdigit() else None
+
     def members(self, queue):
         """(name of the leader's node, of all nodes) of a quorum queue; None during an election."""
         answer = self.eval(

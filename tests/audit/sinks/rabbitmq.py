@@ -1,5 +1,6 @@
 """A quorum queue on three RabbitMQ nodes, and its faults. It is read when they are over."""
 
+import itertools
 import random
 import time
 
@@ -110,8 +111,7 @@ class Broker:
             if self._episode.effect(in_this_round) and last:
                 self._episode.hold(step)
             # Unlike a higher limit, a removed one leaves the publisher's channel rejected.
-            removed = last and dice.random() < 0.3
-            node.set_policy(self._name, None if removed else {"max-length": _NO_LIMIT})
+            self._lift_limit(node, removed=last and dice.random() < 0.3)
         return rejected()
 
     def link_cut(self, _step):
@@ -132,6 +132,20 @@ class Broker:
         return self._episode.effect(closed)
 
     # Inside -----------------------------------------------------------------------------------
+
+    def _lift_limit(self, node, removed):
+        """A queue of RabbitMQ 3.10 can miss a change of its policy, and stay full for everybody."""
+        tries = itertools.count()
+
+        def lifted():
+            attempt = next(tries)
+            if attempt or not removed:
+                node.set_policy(self._name, {"max-length": _NO_LIMIT + attempt})
+            if removed:
+                node.set_policy(self._name, None)
+            return (node.length_limit(self._name) or _NO_LIMIT) >= _NO_LIMIT
+
+        wait_until(lifted, PATIENCE_S, "the queue to lose its limit", 0.2)
 
     def _node(self):
         return self._cluster.alive()[0]
