@@ -39,6 +39,10 @@ def prove(short):
         _write(cluster, event_types, seconds_per_type=0.5 if short else 3)
         wait_caught_up(cluster, "outrider", relay=relay)
         stop_cleanly(relay)
+        # Only the log tells whether a duplicate follows an unknown outcome.
+        for line in relay.log_text().splitlines():
+            if " info " not in line and "creating it" not in line:
+                say(line)
 
         topics = [f"outbox.event.{name}" for name in event_types]
         partitions = kafka.partitions(topics)
