@@ -12,8 +12,8 @@ http:
   listen: 127.0.0.1:9640
 
 control:
-  # For outrider status, pause, resume, restart and dead-letters. ${config_name} is this file's
-  # NAME, and the unit makes /run/outrider-NAME.
+  # For outrider status, pause, resume, restart, reload and dead-letters. ${config_name} is this
+  # file's NAME, and the unit makes /run/outrider-NAME.
   socket: /run/outrider-${config_name}/control.sock
 
 pipelines:

@@ -18,7 +18,8 @@ SELECT 'CREATE SCHEMA outrider'
 WHERE NOT EXISTS (SELECT FROM pg_catalog.pg_namespace WHERE nspname = 'outrider') \gexec
 
 -- begin of objects
-CREATE TABLE IF NOT EXISTS outrider.schema_version (
+-- Unlogged until it has its row, so that no subscriber of a publication of all tables is sent one.
+CREATE UNLOGGED TABLE IF NOT EXISTS outrider.schema_version (
   part    text    PRIMARY KEY,
   version integer NOT NULL
 );
@@ -110,6 +111,7 @@ FROM outrider.dead_letters;
 
 INSERT INTO outrider.schema_version (part, version) VALUES ('dead_letters', 1)
 ON CONFLICT (part) DO NOTHING;
+ALTER TABLE outrider.schema_version SET LOGGED;
 -- end of objects
 
 SELECT format(statement, :'role')

@@ -3,8 +3,9 @@
 -- Who:   the owner of the outbox table; optional, only with source.mode: polling.
 -- How:   psql -d app -f sql/outbox_notify.sql [-v schema=public] [-v table=outbox]
 -- Again: does nothing.
--- Cost:  one notification a transaction, without payload. PostgreSQL lets transactions that notify
---        commit one after the other, in the whole server, and refuses PREPARE TRANSACTION for them.
+-- Cost:  one notification a transaction, which holds only the table's OID. PostgreSQL lets
+--        transactions that notify commit one after the other, in the whole server, and refuses
+--        PREPARE TRANSACTION for them.
 --        Without the trigger a relay looks every source.polling.interval_ms.
 \set ON_ERROR_STOP on
 \if :{?schema} \else \set schema public \endif
@@ -13,7 +14,7 @@
 CREATE OR REPLACE FUNCTION :"schema".outrider_wake() RETURNS trigger
 LANGUAGE plpgsql AS $function$
 BEGIN
-  PERFORM pg_catalog.pg_notify('outrider', '');
+  PERFORM pg_catalog.pg_notify('outrider', TG_RELID::pg_catalog.text);
   RETURN NULL;
 END
 $function$;

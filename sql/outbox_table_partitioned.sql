@@ -2,7 +2,7 @@
 --
 -- Who:   the owner of the application's schema, once; again whenever days ahead are wanted.
 -- How:   psql -d app -f sql/outbox_table_partitioned.sql [-v schema=public] [-v table=outbox]
---        [-v days_ahead=7]
+--        [-v days_ahead=7] [-v time_column=created_at]
 -- Again: adds the days that are missing from today on. A day of which the default partition holds
 --        rows already is left out (they would have to be moved first).
 -- Cost:  one index entry a row (the primary key; its created_at is what PostgreSQL demands of a
@@ -15,6 +15,7 @@
 \if :{?schema} \else \set schema public \endif
 \if :{?table} \else \set table outbox \endif
 \if :{?days_ahead} \else \set days_ahead 7 \endif
+\if :{?time_column} \else \set time_column created_at \endif
 
 SELECT format('CREATE SCHEMA IF NOT EXISTS %I', :'schema')
 WHERE NOT EXISTS (SELECT FROM pg_catalog.pg_namespace WHERE nspname = :'schema') \gexec
@@ -30,11 +31,11 @@ CREATE TABLE IF NOT EXISTS :"schema".:"table" (
   aggregate_id   text        NOT NULL,
   event_type     text        NOT NULL,
   payload        jsonb,
-  created_at     timestamptz NOT NULL DEFAULT now(),
+  :"time_column" timestamptz NOT NULL DEFAULT now(),
   attempts       integer     NOT NULL DEFAULT 0,
   processed_at   timestamptz,
-  PRIMARY KEY (id, created_at)
-) PARTITION BY RANGE (created_at);
+  PRIMARY KEY (id, :"time_column")
+) PARTITION BY RANGE (:"time_column");
 
 CREATE OR REPLACE FUNCTION :"schema".outrider_refuse_created_at_change() RETURNS trigger
 LANGUAGE plpgsql AS $function$
@@ -46,9 +47,9 @@ END
 $function$;
 
 SELECT format('CREATE TRIGGER outrider_created_at_is_fixed BEFORE UPDATE ON %I.%I FOR EACH ROW '
-              'WHEN (OLD.created_at IS DISTINCT FROM NEW.created_at) '
+              'WHEN (OLD.%I IS DISTINCT FROM NEW.%I) '
               'EXECUTE FUNCTION %I.outrider_refuse_created_at_change()',
-              :'schema', :'table', :'schema')
+              :'schema', :'table', :'time_column', :'time_column', :'schema')
 WHERE NOT EXISTS (SELECT FROM pg_catalog.pg_trigger
                   WHERE tgname = 'outrider_created_at_is_fixed'
                     AND tgrelid = format('%I.%I', :'schema', :'table')::regclass)
@@ -77,5 +78,5 @@ FROM generate_series(date_trunc('day', now() AT TIME ZONE 'UTC'),
                        + :'days_ahead'::integer * interval '1 day',
                      interval '1 day') AS day
 WHERE NOT EXISTS (SELECT FROM :default_partition
-                  WHERE created_at >= day AT TIME ZONE 'UTC'
-                    AND created_at < (day + interval '1 day') AT TIME ZONE 'UTC') \gexec
+                  WHERE :"time_column" >= day AT TIME ZONE 'UTC'
+                    AND :"time_column" < (day + interval '1 day') AT TIME ZONE 'UTC') \gexec

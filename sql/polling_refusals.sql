@@ -1,7 +1,7 @@
 -- A table for refused rows, where an outbox table that is polled has no columns for them.
 --
 -- Who:   the owner of the database, or a role with CREATE on it; only with source.mode: polling, and
---        only for a table without "attempts", "retry_after" and "last_error".
+--        only for a table without "attempts" or "retry_after"; outrider init then runs it.
 -- How:   psql -d app -f sql/polling_refusals.sql [-v role=outrider_relay]
 -- Again: does nothing, except that a role that exists by then gets its rights.
 -- Cost:  one look-up a row that is taken. An entry whose row was removed by hand stays. Delete it:

@@ -31,9 +31,15 @@ SELECT count(*) > 0 AS has_trigger,
        coalesce(bool_and(pg_has_role(nspowner, 'USAGE')), false) AS owns_trigger
 FROM pg_catalog.pg_namespace WHERE nspname = 'outrider_ddl' \gset
 \if :owns_trigger
+SELECT to_regproc('outrider_ddl.rules') IS NOT NULL AS has_rules \gset
+\if :has_rules
+SELECT outrider_ddl.watch(:'slot', NULL) AS unwatched \gset
+SELECT 'DROP SCHEMA outrider_ddl CASCADE' WHERE outrider_ddl.rules() = '{}' \gexec
+\else
 WITH gone AS (DELETE FROM outrider_ddl.watched WHERE slot = :'slot' RETURNING id)
 DELETE FROM outrider_ddl.log WHERE watched IN (SELECT id FROM gone);
 SELECT 'DROP SCHEMA outrider_ddl CASCADE' WHERE NOT EXISTS (SELECT FROM outrider_ddl.watched) \gexec
+\endif
 \elif :has_trigger
 \echo kept: the event trigger and its schema outrider_ddl, which only their owner may remove
 \endif
@@ -45,9 +51,15 @@ WHERE EXISTS (SELECT FROM pg_catalog.pg_publication WHERE pubname = :'publicatio
 SELECT format('DROP TRIGGER outrider_wake ON %s', tgrelid::regclass)
 FROM pg_catalog.pg_trigger
 WHERE tgname = 'outrider_wake' AND tgrelid = to_regclass(format('%I.%I', :'schema', :'table')) \gexec
-SELECT format('REVOKE ALL ON %s FROM %I', to_regclass(format('%I.%I', :'schema', :'table')), :'role')
-WHERE to_regclass(format('%I.%I', :'schema', :'table')) IS NOT NULL
-  AND EXISTS (SELECT FROM pg_catalog.pg_roles WHERE rolname = :'role') \gexec
+
+-- What init granted on the outbox tables and their schemas, whatever their names.
+SELECT DISTINCT format('REVOKE ALL ON %s FROM %I', target, :'role')
+FROM (SELECT oid::regclass::text, relacl FROM pg_catalog.pg_class
+      WHERE relkind IN ('r', 'p') AND pg_has_role(relowner, 'USAGE')
+      UNION ALL
+      SELECT format('SCHEMA %I', nspname), nspacl FROM pg_catalog.pg_namespace
+      WHERE pg_has_role(nspowner, 'USAGE')) AS objects(target, acl), aclexplode(acl) a
+WHERE a.grantee = (SELECT oid FROM pg_catalog.pg_roles WHERE rolname = :'role') \gexec
 
 -- In this order, for the table's ids may come from outrider.uuidv7(), and those of emit() with them.
 \if :drop_table

@@ -302,6 +302,22 @@ tests:
               summary: pipeline shop is paused by command; WAL is kept meanwhile
               runbook: docs/ALERTS.md#outriderpaused
 
+  - name: a table problem that lasts, and one during a migration
+    interval: 1m
+    input_series:
+      - {series: 'outbox_table_problems{job="outrider", instance="a", pipeline="shop"}', values: '0x4 2x10 0x10'}
+      - {series: 'outbox_table_problems{job="outrider", instance="a", pipeline="pay"}', values: '0x8 1x2 0x14'}
+    alert_rule_test:
+      - {eval_time: 8m, alertname: OutriderTableProblems, exp_alerts: []}
+      - eval_time: 11m
+        alertname: OutriderTableProblems
+        exp_alerts:
+          - exp_labels: {severity: critical, job: outrider, pipeline: shop}
+            exp_annotations:
+              summary: events of some outbox tables of pipeline shop do not arrive
+              runbook: docs/ALERTS.md#outridertableproblems
+      - {eval_time: 17m, alertname: OutriderTableProblems, exp_alerts: []}
+
   - name: dead letters, in the table or in a topic
     interval: 1m
     input_series:

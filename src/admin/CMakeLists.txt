@@ -1,4 +1,5 @@
 outrider_module(admin outrider_pipeline outrider_control outrider_version)
+target_link_libraries(outrider_admin PRIVATE fmt::fmt)
 outrider_cold(outrider_admin)
 outrider_unity_group(outrider_admin republish "/republish_job\\.cc$")
 

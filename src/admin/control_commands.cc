@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "admin/control_status.h"
+#include "admin/reload_job.h"
 #include "admin/republish_job.h"
 #include "admin/restart_job.h"
 #include "outrider/base/parse_number.h"
@@ -18,6 +19,8 @@ namespace {
 constexpr char kSeeHelp[] = "see outrider dead-letters --help";
 constexpr std::size_t kValuesMax = 1'000;
 constexpr std::int64_t kSecondsMax = 10LL * 365 * 24 * 3600;
+/// Past this a status is answered with what was last seen of the configuration file.
+constexpr std::chrono::seconds kFileLookWait{2};
 
 struct CommandRow {
   std::string_view name;
@@ -186,8 +189,21 @@ Result<LetterOrder> letter_order_of(LetterCommand command, const ControlArgument
 }
 
 ControlCommands::ControlCommands(ControlServer& server, Log& log,
-                                 std::vector<ControlTarget*> targets, CommandAccess access)
-    : server_(server), log_(log), targets_(std::move(targets)), access_(std::move(access)) {}
+                                 std::vector<ControlTarget*> targets, CommandAccess access,
+                                 ConfigControl* settings)
+    : server_(server),
+      log_(log),
+      targets_(std::move(targets)),
+      access_(std::move(access)),
+      settings_(settings) {}
+
+void ControlCommands::remove_target(const ControlTarget& target) {
+  end_jobs_of(target);
+  for (const Running& each : running_) {
+    each.job->forget(target);
+  }
+  std::erase(targets_, &target);
+}
 
 void ControlCommands::turn(Now now) {
   started_ = started_ ? started_ : now.mono;
@@ -201,6 +217,7 @@ void ControlCommands::turn(Now now) {
       server_.finish(request.session, control_error_line(begun.error()));
     }
   }
+  asked_.remove_if([&](const AskedStatus& asked) { return answer_status(asked, now); });
   std::set<const ControlTarget*> taken;
   running_.remove_if([&](Running& each) {
     const bool reads = each.job->reads();
@@ -227,6 +244,12 @@ std::optional<MonoTime> ControlCommands::deadline() const {
   for (const Running& each : running_) {
     due = earliest(due, each.job->deadline());
   }
+  if (!asked_.empty()) {
+    // An HTTP request may have ended the look after this turn's commands.
+    const MonoTime asked_at = asked_.front().asked_at;
+    const bool seen = settings_ == nullptr || settings_->file_seen_at() >= asked_at;
+    due = earliest(due, seen ? asked_at : asked_at + kFileLookWait);
+  }
   return due;
 }
 
@@ -239,6 +262,9 @@ Result<> ControlCommands::begin(const ControlRequest& request, Now now) {
   }
   if (request.command == "republish") {
     return begin_republish(request, now);
+  }
+  if (request.command == "reload" && settings_ != nullptr) {
+    return begin_reload(request, now);
   }
   const bool sets = request.command == "pause" || request.command == "resume";
   const bool restarts = request.command == "restart";
@@ -257,19 +283,51 @@ Result<> ControlCommands::begin(const ControlRequest& request, Now now) {
   }
   if (sets) {
     set_paused(request, targets, now);
-  } else {
-    status(request, targets, now);
+    return {};
   }
+  if (settings_ != nullptr) {
+    settings_->look_at_file(now);
+  }
+  asked_.push_back({request, now.mono});
   return {};
 }
 
-void ControlCommands::status(const ControlRequest& request,
-                             const std::vector<ControlTarget*>& targets, Now now) {
+bool ControlCommands::answer_status(const AskedStatus& asked, Now now) {
+  const std::uint64_t session = asked.request.session;
+  if (!server_.is_open(session)) {
+    return true;
+  }
+  if (settings_ != nullptr && settings_->file_seen_at() < asked.asked_at &&
+      now.mono < asked.asked_at + kFileLookWait) {
+    return false;
+  }
+  const Result<std::vector<ControlTarget*>> targets = targets_of(asked.request);
+  if (!targets) {
+    server_.finish(session, control_error_line(targets.error()));
+    return true;
+  }
   JsonWriter json;
   json.open_object().name("result");
-  append_process_status(json, *started_, {targets.begin(), targets.end()}, now, access_);
+  append_process_status(json, started_.value_or(now.mono), {targets->begin(), targets->end()}, now,
+                        access_, settings_);
   json.close_object();
-  server_.finish(request.session, json.json());
+  server_.finish(session, json.json());
+  return true;
+}
+
+Result<> ControlCommands::begin_reload(const ControlRequest& request, Now now) {
+  std::vector<std::string> restart;
+  for (const auto& [name, values] : request.arguments) {
+    if (name != "restart") {
+      return fail(ErrorKind::configuration, "argument \"" + name + "\" is unknown",
+                  "see outrider reload --help");
+    }
+    restart = values;
+  }
+  OUTRIDER_TRY(auto report, settings_->request_reload(std::move(restart)));
+  running_.push_back({nullptr, request.session,
+                      make_reload_job(server_, request.session, std::move(report), now)});
+  return {};
 }
 
 Result<> ControlCommands::set_log_level(const ControlRequest& request) {

@@ -1,9 +1,9 @@
 // ControlCommands: carries out what comes over the control socket, a piece a turn.
 //
-// Commands: status, pause, resume, restart, log-level, republish, dead-letters.list|show|retry|
-// discard|release; the arguments and answers of each are in docs/adr/0016-control-socket.md. Owns
-// the jobs under way, bounded by the server's clients. Server, log and targets outlive it. Thread:
-// loop. Errors: told to the client.
+// Commands: status, pause, resume, restart, reload, log-level, republish, dead-letters.list|show|
+// retry|discard|release; the arguments and answers of each are in docs/adr/0016-control-socket.md.
+// Owns the jobs under way, bounded by the server's clients. Server, log and settings outlive it,
+// and so does a target until it is removed. Thread: loop. Errors: told to the client.
 #pragma once
 
 #include <list>
@@ -13,6 +13,7 @@
 #include <string_view>
 #include <vector>
 
+#include "admin/config_control.h"
 #include "admin/control_target.h"
 #include "admin/letter_jobs.h"
 #include "outrider/control/control_server.h"
@@ -23,7 +24,10 @@ namespace outrider {
 class ControlCommands {
  public:
   ControlCommands(ControlServer& server, Log& log, std::vector<ControlTarget*> targets,
-                  CommandAccess access = {});
+                  CommandAccess access = {}, ConfigControl* settings = nullptr);
+
+  void add_target(ControlTarget& target) { targets_.push_back(&target); }
+  void remove_target(const ControlTarget& target);
 
   /// Take new requests and go on with what is under way. Each turn, after the server's drive().
   void turn(Now now);
@@ -42,8 +46,15 @@ class ControlCommands {
     bool republishes = false;
   };
 
+  /// A status waits a moment for a look at the configuration file.
+  struct AskedStatus {
+    ControlRequest request;
+    MonoTime asked_at;
+  };
+
   Result<> begin(const ControlRequest& request, Now now);
-  void status(const ControlRequest& request, const std::vector<ControlTarget*>& targets, Now now);
+  bool answer_status(const AskedStatus& asked, Now now);
+  Result<> begin_reload(const ControlRequest& request, Now now);
   Result<> set_log_level(const ControlRequest& request);
   void set_paused(const ControlRequest& request, const std::vector<ControlTarget*>& targets,
                   Now now);
@@ -59,7 +70,9 @@ class ControlCommands {
   Log& log_;
   std::vector<ControlTarget*> targets_;
   const CommandAccess access_;
+  ConfigControl* const settings_;
   std::list<Running> running_;
+  std::list<AskedStatus> asked_;
   std::optional<MonoTime> started_;
 };
 

@@ -5,7 +5,9 @@
 #include <algorithm>
 #include <chrono>
 
+#include "admin/reload_job.h"
 #include "admin/status_health.h"
+#include "admin/table_problems.h"
 #include "outrider/base/version.h"
 
 namespace outrider {
@@ -47,7 +49,7 @@ void append_error(JsonWriter& json, const Error& error) {
 
 void append_process_status(JsonWriter& json, MonoTime started,
                            const std::vector<const ControlTarget*>& targets, Now now,
-                           const CommandAccess& access) {
+                           const CommandAccess& access, const ConfigControl* config) {
   json.open_object().name("schema_version").number(kStatusSchemaVersion);
   json.name("version").text(kVersion).name("pid").number(std::int64_t{getpid()});
   json.name("uptime_s")
@@ -59,7 +61,9 @@ void append_process_status(JsonWriter& json, MonoTime started,
   for (const std::string& word : access.config_args) {
     json.text(word);
   }
-  json.close_array().name("pipelines").open_array();
+  json.close_array().name("config_file");
+  append_file_status(json, config != nullptr ? config->file_status() : std::nullopt, now);
+  json.name("pipelines").open_array();
   for (const ControlTarget* target : targets) {
     target->append_status(json, now);
   }
@@ -97,6 +101,9 @@ void PipelineTarget::append_status(JsonWriter& json, Now now) const {
   append_sink(json, current(), now);
   append_letters(json, now);
   append_links(json);
+  append_table_problems(json, current().table_problems());
+  append_cleanup_obstacles(json, current().cleaner() != nullptr ? current().cleaner()->obstacles()
+                                                                : std::vector<CleanupObstacle>());
   append_failure(json);
   append_recent_errors(json, current());
   json.close_object();
@@ -151,7 +158,7 @@ void PipelineTarget::append_links(JsonWriter& json) const {
   json.name("checkpoint_trouble").text(current().checkpoint_trouble());
   json.name("relay_trouble").text(current().relay_trouble());
   json.name("stop_error");
-  if (const std::optional<Error>& error = current().relay().stop_error()) {
+  if (const std::optional<Error>& error = supervised_.error()) {
     append_error(json, *error);
   } else {
     json.null();

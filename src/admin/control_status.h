@@ -9,6 +9,7 @@
 #include <utility>
 #include <vector>
 
+#include "admin/config_control.h"
 #include "admin/control_target.h"
 #include "pipeline/supervised_pipeline.h"
 
@@ -20,7 +21,7 @@ inline constexpr std::int64_t kStatusSchemaVersion = 1;
 /// The whole status of this process, as one object.
 void append_process_status(JsonWriter& json, MonoTime started,
                            const std::vector<const ControlTarget*>& targets, Now now,
-                           const CommandAccess& access = {});
+                           const CommandAccess& access = {}, const ConfigControl* config = nullptr);
 
 class PipelineTarget final : public ControlTarget {
  public:

@@ -8,6 +8,7 @@
 
 #include "admin/control_status.h"
 #include "admin/status_page.h"
+#include "admin/table_problems.h"
 #include "outrider/base/text.h"
 #include "outrider/config/secrets.h"
 #include "outrider/observe/bearer_token.h"
@@ -83,12 +84,13 @@ HttpResponse status_page_response() {
 }
 
 HttpRoutes::HttpRoutes(HttpEndpoint& http, const HttpConfig& config, Log& log, const Clock& clock,
-                       MetricsRegistry& registry, CommandAccess access)
+                       MetricsRegistry& registry, CommandAccess access, ConfigControl* settings)
     : config_(config),
       log_(log),
       clock_(clock),
       started_(clock.now().mono),
-      access_(std::move(access)) {
+      access_(std::move(access)),
+      settings_(settings) {
   http.set_guard([this](const HttpRequest& request) { return guard(request); });
   http.add_route("/", [](const HttpRequest&) { return status_page_response(); });
   http.add_route("/livez", [this](const HttpRequest&) { return livez(); });
@@ -100,12 +102,23 @@ HttpRoutes::HttpRoutes(HttpEndpoint& http, const HttpConfig& config, Log& log, c
   });
 }
 
-void HttpRoutes::add(const SupervisedPipeline& pipeline, const ControlTarget& target) {
+LifeWatch HttpRoutes::life_watch_of(const SupervisedPipeline& pipeline) const {
   const SourceConfig& source = pipeline.current().config().source;
   const std::chrono::milliseconds interval(
       std::max(source.status_interval_ms, source.watch_interval_ms));
-  watched_.push_back({&pipeline, LifeWatch(started_, interval)});
-  targets_.push_back(&target);
+  return {clock_.now().mono, interval};
+}
+
+void HttpRoutes::add(const SupervisedPipeline& pipeline, const ControlTarget& target) {
+  watched_.push_back({&pipeline, &target, life_watch_of(pipeline)});
+}
+
+void HttpRoutes::remove(const SupervisedPipeline& pipeline) {
+  std::erase_if(watched_, [&pipeline](const Watched& each) { return each.pipeline == &pipeline; });
+}
+
+void HttpRoutes::watch_anew(const SupervisedPipeline& pipeline) {
+  std::ranges::find(watched_, &pipeline, &Watched::pipeline)->life = life_watch_of(pipeline);
 }
 
 void HttpRoutes::note_turn(Now after) {
@@ -148,15 +161,25 @@ HttpResponse HttpRoutes::readyz(bool any) const {
     const Pipeline::Readiness readiness = each.pipeline->readiness();
     ready += readiness.ready ? 1 : 0;
     body += each.pipeline->name() + ": " + (readiness.ready ? "ready: " : "not ready: ") +
-            readiness.reason + "\n";
+            readiness.reason + table_problem_words(each.pipeline->current().table_problems()) +
+            "\n";
   }
   const bool enough = any ? ready > 0 : ready == watched_.size();
   return HttpResponse{enough ? 200 : 503, kText, body};
 }
 
 HttpResponse HttpRoutes::status() const {
+  const Now now = clock_.now();
+  if (settings_ != nullptr) {
+    settings_->look_at_file(now);  // An answer cannot wait, so this look serves the next one.
+  }
+  std::vector<const ControlTarget*> targets;
+  targets.reserve(watched_.size());
+  for (const Watched& each : watched_) {
+    targets.push_back(each.target);
+  }
   JsonWriter json;
-  append_process_status(json, started_, targets_, clock_.now(), access_);
+  append_process_status(json, started_, targets, now, access_, settings_);
   return HttpResponse{200, "application/json", json.json() + "\n"};
 }
 

@@ -13,6 +13,7 @@
 #include <utility>
 #include <vector>
 
+#include "admin/config_control.h"
 #include "admin/control_target.h"
 #include "outrider/config/config.h"
 #include "outrider/observe/http_endpoint.h"
@@ -37,10 +38,14 @@ HttpResponse status_page_response();
 class HttpRoutes {
  public:
   HttpRoutes(HttpEndpoint& http, const HttpConfig& config, Log& log, const Clock& clock,
-             MetricsRegistry& registry, CommandAccess access = {});
+             MetricsRegistry& registry, CommandAccess access = {},
+             ConfigControl* settings = nullptr);
 
   /// From now on the pipeline is part of every answer.
   void add(const SupervisedPipeline& pipeline, const ControlTarget& target);
+  void remove(const SupervisedPipeline& pipeline);
+  /// After its restart, which may have changed how often it shows a sign of life.
+  void watch_anew(const SupervisedPipeline& pipeline);
 
   /// After each turn of all pipelines.
   void note_turn(Now after);
@@ -48,9 +53,11 @@ class HttpRoutes {
  private:
   struct Watched {
     const SupervisedPipeline* pipeline;
+    const ControlTarget* target;
     LifeWatch life;
   };
 
+  LifeWatch life_watch_of(const SupervisedPipeline& pipeline) const;
   std::optional<HttpResponse> guard(const HttpRequest& request);
   HttpResponse livez() const;
   /// `any`: one ready pipeline is enough.
@@ -62,8 +69,8 @@ class HttpRoutes {
   const Clock& clock_;
   MonoTime started_;
   const CommandAccess access_;
+  ConfigControl* const settings_;
   std::vector<Watched> watched_;
-  std::vector<const ControlTarget*> targets_;
 };
 
 }  // namespace outrider

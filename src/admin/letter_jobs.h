@@ -32,6 +32,8 @@ class LetterJob {
   virtual bool step(bool at_place, Now now) = 0;
   /// No other job may be at the place.
   virtual bool reads() const = 0;
+  /// The pipeline is about to be removed from the process.
+  virtual void forget(const ControlTarget& /*target*/) {}
   /// When step() is due although no descriptor wakes the loop.
   virtual MonoTime deadline() const = 0;
 };

@@ -108,6 +108,8 @@ Result<RepublishOrder> republish_order_of(const ControlArguments& arguments) {
       order.where = values.front();
     } else if (name == "since") {
       order.since = values.front();
+    } else if (name == "table") {
+      order.table = values.front();
     } else if (name == "dry_run") {
       order.dry_run = values.front() == "true";
     } else {

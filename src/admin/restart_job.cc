@@ -42,12 +42,13 @@ class RestartJob final : public LetterJob {
   }
 
   bool reads() const override { return false; }
+  void forget(const ControlTarget& target) override { std::erase(targets_, &target); }
   MonoTime deadline() const override { return answer_at_; }
 
  private:
   ControlServer& server_;
   const std::uint64_t session_;
-  const std::vector<ControlTarget*> targets_;
+  std::vector<ControlTarget*> targets_;
   const MonoTime answer_at_;
 };
 

@@ -1,7 +1,7 @@
 // The job of `outrider restart`: waits for the pipelines to start, and reports how they are.
 //
 // It answers when each is ready or has failed again, or after kRestartWait. The restarts go on
-// without it. Thread: loop. The server and the targets outlive it.
+// without it. Thread: loop. The server outlives it, and so does a target until it is forgotten.
 #pragma once
 
 #include <chrono>

@@ -87,7 +87,6 @@ void append_catch_up(JsonWriter& json, const Pipeline& pipeline, Now now) {
   CatchUp::View view = pipeline.meter().catch_up().view();
   HealthVerdict verdict = catch_up_verdict(view);
   if (const PollingSource* polling = pipeline.polling()) {
-    // How many rows wait would cost a look at all of them.
     view.state = polling->caught_up() ? CatchUp::State::caught_up : CatchUp::State::catching_up;
     verdict = {Concern::good, polling->caught_up() ? "caught up" : "publishing what there is"};
   }
@@ -110,7 +109,7 @@ void append_limits(JsonWriter& json, const Pipeline& pipeline) {
   json.name("limits").open_object();
   json.name("in_flight_records_max").number(window.records_max());
   json.name("in_flight_bytes_max").number(window.bytes_max()).close_object();
-  json.name("pending_records").number(pipeline.relay().pending_records());
+  json.name("pending_records").number(pipeline.pending_events());
 }
 
 void append_latency(JsonWriter& json, const Pipeline& pipeline) {

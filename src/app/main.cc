@@ -49,7 +49,21 @@ namespace {
 
 constexpr char kDocumentation[] = "Documentation";
 
+/// What run_command() loads from, with a connector's tables looked up anew.
+RenewedLoad renewed_load(ConfigFlags flags) {
+  RenewedLoad renewed{request_of(flags)};
+  if (flags.source) {
+    flags.source->do_without_dead_letter_table(renewed.load);
+    flags.source->copy_to(renewed.load);
+    renewed.warnings = flags.source->warnings();
+  }
+  return renewed;
+}
+
 int run_command(ConfigFlags& flags, RunRequest request, const UntilFlags& until) {
+  if (until.lsn.empty() && until.time.empty() && !until.idle_seconds) {
+    request.renew = [flags] { return renewed_load(flags); };
+  }
   request.load = request_of(flags);
   if (auto parsed = parse_until(until)) {
     request.until = *parsed;
@@ -71,6 +85,7 @@ int run_command(ConfigFlags& flags, RunRequest request, const UntilFlags& until)
   Log log(loaded->config.log);
   if (flags.source) {
     flags.source->log_keys(log);
+    flags.source->copy_to(request.load);
   }
   SystemClock clock;
   auto app = Application::create(loaded->config, request, log, clock);
@@ -102,6 +117,7 @@ struct CommandLine {
   RunRequest request;
   UntilFlags until;
   bool print = false;
+  bool connect = false;
   InitFlags init;
   std::string sql_file;
   ForgetFlags forget;
@@ -144,19 +160,21 @@ void add_run(CLI::App& app, CommandLine& line) {
 
 void add_check_config(CLI::App& app, CommandLine& line) {
   CLI::App* check = app.add_subcommand(
-      "check-config",
-      "check the configuration; connect to nothing, but with --debezium to the database");
+      "check-config", "check the configuration; only --connect and --debezium ask the database");
   add_config_flags(*check, line.flags);
   add_connector_flags(*check, line.flags);
   add_connector_tables(*check, line.flags.connector);
   check->add_flag("--print", line.print, "show the effective values and where each came from");
+  check->add_flag("--connect", line.connect,
+                  "also ask the database whether it suits the configuration, as source.dsn's role");
   check->footer(
       "A variable or file that a secret refers to and that is not there is a warning here, since\n"
       "the machine that checks need not be the one that runs; run stops at it.\n");
   check->callback([&line] {
     LoadRequest request = request_of(line.flags);  // Makes the source.
     if (line.flags.source && !line.print) line.flags.source->do_without_dead_letter_table(request);
-    line.code = check_config_command(request, line.print, line.flags.source.has_value());
+    line.code =
+        check_config_command(request, line.print, line.connect || line.flags.source.has_value());
     if (line.flags.source && !line.print) {
       line.flags.source->print_keys();
     }
@@ -194,7 +212,7 @@ void add_init(CLI::App& app, CommandLine& line) {
   init->add_option("--slot", flags.slot, "name of the slot, in place of source.slot");
   init->add_option("--publication", flags.publication, "in place of source.publication");
   init->add_option("--table", flags.tables,
-                   "an outbox table, in place of outbox.tables (may be repeated)");
+                   "an outbox table or a pattern, in place of outbox.tables (may be repeated)");
   init->add_flag("--apply", flags.apply, "run the statements instead of printing them");
   init->add_flag("--failover", flags.failover,
                  "create a failover slot (PostgreSQL 17 and later), as source.failover_slot does");
@@ -368,7 +386,11 @@ void add_change_over(CLI::App& app, CommandLine& line) {
       ->check(CLI::IsMember({"wal", "polling"}));
   change->add_option("--pipeline", line.change_over.pipeline, "which one, if the file has several");
   change->add_flag("--gap-is-filled", line.change_over.gap_is_filled,
-                   "--to polling: rows that the slot once missed have been sent since");
+                   "--to polling: also mark the rows that are not known to be published");
+  change
+      ->add_flag("--poll-unknown", line.change_over.poll_unknown,
+                 "--to polling: leave those rows to the relays that poll, however many")
+      ->excludes("--gap-is-filled");
   change->footer(
       "Relays that poll may run on; stop those that read the log before --to polling.\n");
   change->callback([&line] {
@@ -495,12 +517,30 @@ void add_republish(CLI::App& app, CommandLine& line) {
   republish->add_option("--where", flags.where, "rows for which this SQL condition holds");
   republish->add_option("--ids", flags.ids, "rows of these event ids");
   republish->add_option("--since", flags.since,
-                        "rows whose created_at is this time or later (UTC)");
+                        "rows from this time on (UTC), by created_at or else cleanup.time_column");
+  republish->add_option("--table", flags.table, "only rows of this outbox table");
   republish->add_flag("--dry-run", line.control.letters.dry_run, "only count the rows meant");
   republish->footer(
       "Several conditions are joined by \"and\". The rows come in the order of their primary key, "
       "behind\nwhatever was sent meanwhile, with the same ids. Exit code 65 when one could not be "
       "sent.\n");
+}
+
+void add_reload(CLI::App& app, CommandLine& line) {
+  CLI::App* reload =
+      add_control(app, line, "reload",
+                  "apply a changed configuration: add, restart and remove pipelines", "reload");
+  reload->group(kRunning);
+  reload->remove_option(reload->get_option("--pipeline"));
+  reload->add_option("--restart", line.control.restart,
+                     "also restart this pipeline if it has not changed (may be repeated)");
+  reload->footer(
+      "The relay reads its own file, with its own --set flags and environment; -c and --set here\n"
+      "only find its socket. Pipelines that have not changed keep running.\n"
+      "Exit code 0: all is applied. 2: a pipeline is not ready after 15 s, or a setting needs a\n"
+      "restart of the process. 75: a pipeline stopped before everything was confirmed. 78: the\n"
+      "file was refused and nothing has changed. A pipeline that fails to start gives its own\n"
+      "code (65, 69 or 78), and the others go on.\n");
 }
 
 void add_running(CLI::App& app, CommandLine& line) {
@@ -519,8 +559,10 @@ void add_running(CLI::App& app, CommandLine& line) {
   restart->footer(
       "Without --pipeline, all that have failed. The relay reads their settings again. The exit\n"
       "code is that of a pipeline which fails again within 15 s, or else 0.\n");
-  CLI::App* level = add_control(app, line, "log-level",
-                                "change the log level until the next SIGHUP or start", "log-level");
+  add_reload(app, line);
+  CLI::App* level =
+      add_control(app, line, "log-level",
+                  "change the log level until the next reload, SIGHUP or start", "log-level");
   level->group(kRunning);
   level->add_option("LEVEL", line.control.level, "debug, info, warn or error")
       ->required()

@@ -28,14 +28,30 @@ std::string percent_encoded(std::string_view text) {
   return encoded;
 }
 
-/// ….REGION.rds.amazonaws.com, ….rds.REGION.amazonaws.com.cn, ….kafka.REGION.amazonaws.com
+/// The domains of all AWS partitions, for IPv4 and for both IP versions.
+constexpr std::string_view kAwsDomains[] = {".amazonaws.com",    ".api.aws",
+                                            ".amazonaws.com.cn", ".api.amazonwebservices.com.cn",
+                                            ".amazonaws.eu",     ".api.amazonwebservices.eu",
+                                            ".c2s.ic.gov",       ".api.aws.ic.gov",
+                                            ".sc2s.sgov.gov",    ".api.aws.scloud",
+                                            ".cloud.adc-e.uk",   ".api.cloud-aws.adc-e.uk",
+                                            ".csp.hci.ic.gov",   ".api.aws.hci.ic.gov"};
+
+/// The region stands before the domain, or before a service's name there: sqs.REGION.api.aws,
+/// ….REGION.rds.amazonaws.com, ….sqs.REGION.vpce.amazonaws.com, REGION.queue.amazonaws.com.
 std::string region_in_host(std::string_view host) {
-  const std::string name = to_lower(host);
-  const std::size_t end = name.rfind(".amazonaws.com");
-  if (end == std::string::npos) return {};
-  std::vector<std::string_view> labels = split_at(std::string_view(name).substr(0, end), '.');
-  if (labels.size() > 1 && labels.back() == "rds") labels.pop_back();
-  const std::string_view last = labels.back();
+  std::string name = to_lower(host.substr(0, host.find(':')));
+  if (name.ends_with('.')) name.pop_back();
+  if (name == "queue.amazonaws.com") return "us-east-1";  // SQS's oldest name.
+  const auto* const domain = std::ranges::find_if(
+      kAwsDomains, [&name](std::string_view each) { return name.ends_with(each); });
+  if (domain == std::end(kAwsDomains)) return {};
+  name.resize(name.size() - domain->size());
+  const std::vector<std::string_view> labels = split_at(name, '.');
+  std::string_view last = labels.back();
+  if (labels.size() > 1 && (last == "rds" || last == "vpce" || last == "queue")) {
+    last = labels[labels.size() - 2];
+  }
   const bool is_region = std::ranges::count(last, '-') >= 2 && is_digit(last.back());
   return is_region ? std::string(last) : std::string();
 }

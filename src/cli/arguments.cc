@@ -3,43 +3,39 @@
 #include <fcntl.h>
 #include <unistd.h>
 
-#include <algorithm>
 #include <cstring>
-#include <iterator>
+
+#include "config/layers.h"
+#include "outrider/base/text.h"
 
 namespace outrider {
 namespace {
 
-constexpr std::string_view kDsnFlag = "--dsn";
 constexpr std::string_view kSetFlag = "--set=";
 
-/// Options that may hold a secret, and sections that may hold such an option, by their paths.
-constexpr std::string_view kSecretPaths[] = {
-    "dsn",    "properties", "bootstrap_servers", "password",      "hosts",     "source=",
-    "kafka=", "rabbitmq=",  "delivery=",         "dead_letters=", "pipelines="};
-
-bool may_be_secret(std::string_view path) {
-  return std::any_of(std::begin(kSecretPaths), std::end(kSecretPaths),
-                     [path](std::string_view each) { return path.find(each) != path.npos; });
+/// A flag that stands for an option has its name: --dsn, --bootstrap-servers.
+bool is_secret_flag(std::string_view flag) {
+  return flag.starts_with("--") &&
+         is_secret_key(replace_all(std::string(flag.substr(2)), "-", "_"));
 }
 
 }  // namespace
 
 std::size_t secret_tail(std::string_view word, std::string_view word_before) {
-  if (word_before == kDsnFlag) {
+  if (is_secret_flag(word_before)) {
     return word.size();
-  }
-  if (word.starts_with(kDsnFlag) && word.substr(kDsnFlag.size()).starts_with('=')) {
-    return word.size() - kDsnFlag.size() - 1;
   }
   if (word.starts_with(kSetFlag)) {
     word.remove_prefix(kSetFlag.size());
   }
   const std::size_t equals = word.find('=');
-  if (equals == word.npos || !may_be_secret(word.substr(0, equals + 1))) {
+  if (equals == word.npos) {
     return 0;
   }
-  return word.size() - equals - 1;
+  // --set takes several words, so any word with "=" that is no flag may be an override.
+  const std::string_view name = word.substr(0, equals);
+  const bool secret = name.starts_with("--") ? is_secret_flag(name) : override_may_be_secret(name);
+  return secret ? word.size() - equals - 1 : 0;
 }
 
 std::vector<std::string> take_arguments(int argc, char** argv) {

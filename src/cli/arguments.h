@@ -2,7 +2,7 @@
 //
 // Every user of a machine can read the command line of every process (/proc/PID/cmdline), which is
 // the memory of argv itself. It is still better to give secrets as ${file:…}: for a moment at the
-// start the words are there to be seen.
+// start the words are there to be seen. The table of options says what is secret.
 #pragma once
 
 #include <string>

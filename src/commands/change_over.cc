@@ -1,19 +1,22 @@
 #include "commands/change_over.h"
 
+#include <fmt/core.h>
+
 #include <cstdint>
 #include <cstdio>
 #include <memory>
 #include <utility>
+#include <vector>
 
 #include "commands/checkpoint_place.h"
-#include "commands/cleanup_command.h"
 #include "commands/forget_command.h"
+#include "commands/rows_to_mark.h"
 #include "daemon/application.h"
 #include "outrider/config/secrets.h"
 #include "outrider/debezium/outbox_columns.h"
 #include "outrider/route/outbox_layout.h"
+#include "outrider/route/table_rule.h"
 #include "pipeline/pipeline.h"
-#include "postgres/cleanup/cleanup_sql.h"
 #include "postgres/client/sql_session.h"
 #include "postgres/client/sql_text.h"
 #include "postgres/dead_letters/dead_letter_facts.h"
@@ -25,8 +28,6 @@ namespace outrider {
 namespace {
 
 constexpr char kName[] = "outrider_change_over";
-/// Rows that are marked in one transaction.
-constexpr int kMarkedAtOnce = 5'000;
 /// For batches that are under way; a relay gives up one that takes longer.
 constexpr char kPatience[] = "55s";
 
@@ -50,8 +51,10 @@ class ChangeOver {
     OUTRIDER_TRY(check_dead_letter_table());
     OUTRIDER_TRY(check_checkpoints());
     OUTRIDER_TRY(const bool was_there, slot_exists());
-    OUTRIDER_TRY(session_->query(std::string("BEGIN; SET LOCAL lock_timeout = '") + kPatience +
-                                 "'; " + pause_polling_sql(table_)));
+    for (const std::string& warning : order_warnings_) tell(warning);
+    const auto pause = [](const Table& table) { return pause_polling_sql(table.name); };
+    OUTRIDER_TRY(session_->query(fmt::format("BEGIN; SET LOCAL lock_timeout = '{}'; {}", kPatience,
+                                             join(tables_, "; ", pause))));
     tell("polling is paused; slot \"" + source().slot + "\" " +
          (was_there ? "is there: what an interrupted change-over has left is published"
                     : "is made, and what is not processed yet is published"));
@@ -74,7 +77,7 @@ class ChangeOver {
     return code;
   }
 
-  Result<int> to_polling(bool gap_is_filled) {
+  Result<int> to_polling(const ChangeOverFlags& flags) {
     OUTRIDER_TRY(open());
     OUTRIDER_TRY(const bool there, slot_exists());
     if (!there) {
@@ -82,7 +85,13 @@ class ChangeOver {
       return kExitOk;
     }
     OUTRIDER_TRY(check_slot());
-    OUTRIDER_TRY(const Lsn point, remember_rows(gap_is_filled));
+    if (session_->pooled()) {
+      // The temporary table needs a session of its own, and no pooler shares a walsender.
+      OUTRIDER_TRY(session_,
+                   SqlSession::open(conninfo_, {.application_name = kName, .replication = true}));
+    }
+    RowsToMark rows(config_.pipelines.front(), *session_, tables_);
+    OUTRIDER_TRY(const Lsn point, remember_rows(rows));
     tell("publishing from the log what was committed before " + point.to_string());
     RunUntil until;
     until.bound.lsn = point;
@@ -90,24 +99,45 @@ class ChangeOver {
     if (code != kExitOk) {
       return code;
     }
-    OUTRIDER_TRY(mark_rows());
+    OUTRIDER_TRY(mark_rows(rows, flags));
     OUTRIDER_TRY(session_->query("SELECT pg_catalog.pg_drop_replication_slot(" +
                                  quote_literal(source().slot) + ")"));
     return code;
   }
 
  private:
+  using Table = RowsToMark::Table;
+
   SourceConfig& source() { return config_.pipelines.front().source; }
 
   Result<> open() {
+    const PipelineConfig known = with_native_columns(config_.pipelines.front());
+    OUTRIDER_TRY(const TableRule rule, TableRule::create(known.outbox));
+    if (rule.has_patterns() || rule.empty()) {
+      return fail(ErrorKind::configuration,
+                  "change-over needs a fixed list of tables, and outbox.tables has a pattern or is "
+                  "empty; nothing was changed",
+                  "run it with a copy of the file that names each outbox table, and create or drop "
+                  "none until it is done");
+    }
     OUTRIDER_TRY(conninfo_, resolve_conninfo(source().dsn));
     OUTRIDER_TRY(session_, SqlSession::open(conninfo_, {.application_name = kName}));
-    const PipelineConfig known = with_native_columns(config_.pipelines.front());
-    OUTRIDER_TRY(table_, parse_table_name(known.outbox.tables.at(0)));
-    OUTRIDER_TRY(const QueryResult columns, session_->query(paged_tables_sql({table_})));
-    OUTRIDER_TRY(const PolledTable polled,
-                 take_polled_table(columns, table_, known.source, known.outbox, known.route));
-    id_ = quote_always(polled.table.columns[polled.id].name);
+    for (const QualifiedName& name : rule.names()) {
+      OUTRIDER_TRY(const QueryResult columns, session_->query(polled_table_sql(name)));
+      OUTRIDER_TRY(const PolledTable polled,
+                   take_polled_table(columns, name, known.source, known.outbox, known.route));
+      OUTRIDER_TRY(check_plain_marks(polled, "change-over"));
+      source().polling.order_by = polled.order.name;
+      if (!polled.exact_order() && polled.serial != polled.table.columns[polled.id].name) {
+        order_warnings_.push_back(fmt::format(
+            "warning: rows of {} that still wait and have the same {} are published in the order "
+            "of the primary key, which may not be the order in which they were written; none is "
+            "lost. See docs/MIGRATING.md, \"From polling to the WAL\"",
+            quote_table_name(name), quote_identifier(polled.order.name)));
+      }
+      tables_.push_back(
+          {name, quote_always(polled.table.columns[polled.id].name), polled.book.mark()});
+    }
     return {};
   }
 
@@ -158,7 +188,7 @@ class ChangeOver {
   }
 
   /// The rows that were committed before the point that is returned.
-  Result<Lsn> remember_rows(bool gap_is_filled) {
+  Result<Lsn> remember_rows(RowsToMark& to_mark) {
     OUTRIDER_TRY(const auto sender,
                  SqlSession::open(conninfo_, {.application_name = kName, .replication = true}));
     OUTRIDER_TRY(QueryResult rows, session_->query(server_statement(kName)));
@@ -167,55 +197,69 @@ class ChangeOver {
     StartPlan plan;
     plan.plugin = Plugin::pgoutput;
     plan.server_version_num = facts.version_num;
-    OUTRIDER_TRY(rows, sender->query(create_slot_sql(kName, plan, true, true)));
+    // The names of slots are shared by all databases of a server.
+    OUTRIDER_TRY(rows, sender->query("SELECT pg_catalog.pg_backend_pid() AS pid"));
+    const std::string slot = fmt::format("{}_{}", kName, rows.text(0, "pid"));
+    OUTRIDER_TRY(rows, sender->query(create_slot_sql(slot, plan, true, true)));
     const std::optional<Lsn> point = Lsn::parse(rows.text(0, "consistent_point"));
     if (!point) {
       return fail(ErrorKind::fatal, "the server named no consistent point",
                   "this is a fault of the server or of this program; report it");
     }
-    // Where the slot is known not to have brought older rows they are polled, some perhaps again.
-    OUTRIDER_TRY(const Coverage coverage, noted_coverage(config_.pipelines.front(), *session_));
-    const bool gap = coverage.gap && coverage.since.is_valid() && !gap_is_filled;
-    const NotedTime latest = gap ? take_noted_time(coverage.rows_after) : NotedTime{};
-    if (gap && latest.time.empty()) {
-      return fail(ErrorKind::configuration,
-                  "slot \"" + source().slot + "\" may have missed rows before " +
-                      coverage.since.to_string() + ", and they would be marked as processed",
-                  "send them with outrider republish, if nobody has, then run the command again "
-                  "with --gap-is-filled");
-    }
-    const std::string covered = latest.time.empty() ? std::string()
-                                                    : " AND " + quote_always(latest.column) +
-                                                          " > " + quote_literal(latest.time);
-    OUTRIDER_TRY(session_->query(
-        "BEGIN ISOLATION LEVEL REPEATABLE READ; SET TRANSACTION SNAPSHOT " +
-        quote_literal(rows.text(0, "snapshot_name")) +
-        "; CREATE TEMPORARY TABLE outrider_published AS SELECT " + id_ + " AS id FROM " +
-        quote_table_name(table_) + " WHERE processed_at IS NULL" + covered + "; COMMIT"));
+    OUTRIDER_TRY(to_mark.remember(rows.text(0, "snapshot_name")));
     return *point;
   }
 
-  Result<> mark_rows() {
-    std::int64_t marked = 0;
-    while (true) {
-      OUTRIDER_TRY(
-          const QueryResult rows,
-          session_->query(
-              "WITH past AS (DELETE FROM pg_temp.outrider_published WHERE ctid = ANY (ARRAY(SELECT "
-              "ctid FROM pg_temp.outrider_published LIMIT " +
-              std::to_string(kMarkedAtOnce) + ")) RETURNING id), done AS (UPDATE " +
-              quote_table_name(table_) +
-              " o SET processed_at = pg_catalog.now() FROM past WHERE o." + id_ +
-              " = past.id AND o.processed_at IS NULL) SELECT pg_catalog.count(*) AS count FROM "
-              "past"));
-      const std::int64_t count = rows.number(0, "count").value_or(0);
-      if (count == 0) {
-        break;
-      }
-      marked += count;
+  Result<> mark_rows(RowsToMark& rows, const ChangeOverFlags& flags) {
+    OUTRIDER_TRY(const RowsToMark::Letters letters, rows.leave_dead_letters());
+    RowsToMark::Unknown unknown;
+    if (!flags.gap_is_filled) {
+      OUTRIDER_TRY(unknown, rows.leave_unknown(coverage_));
     }
-    tell(std::to_string(marked) + " rows that came from the log are marked as processed");
+    if ((unknown.need_a_decision || (unknown.rows > 0 && !keeps_checkpoints())) &&
+        !flags.poll_unknown) {
+      return fail(
+          ErrorKind::configuration,
+          fmt::format(
+              "{} rows are not known to be published: slot \"{}\" may have missed them, or "
+              "nothing tells them from rows that are older than the slot; no row is marked, "
+              "and the slot is kept",
+              unknown.rows, source().slot),
+          "run the command again with --poll-unknown, and the relays that poll send them all, also "
+          "those that have arrived before; or send those that are missing (outrider verify "
+          "--republish-missing, or outrider republish), and run it again with --gap-is-filled, "
+          "which marks them all");
+    }
+    OUTRIDER_TRY(const std::int64_t marked, rows.mark());
+    tell(fmt::format("{} rows that came from the log are marked as processed", marked));
+    if (unknown.rows > 0) {
+      tell(fmt::format(
+          "{} rows are not known to be published, and stay unprocessed: they may be older than the "
+          "slot, or a gap or a row filter may have hidden them. A relay with source.mode: polling "
+          "(outrider run) sends them first. They arrive after newer events of their keys, and a "
+          "second time if they were published before",
+          unknown.rows));
+    }
+    if (letters.rows > 0) {
+      tell(fmt::format(
+          "{} rows are dead letters, and stay unprocessed. A relay that polls tries them again; "
+          "those that are refused again hold back their keys, and outrider dead-letters list shows "
+          "them",
+          letters.rows));
+    }
+    if (letters.stored > letters.rows) {
+      tell(fmt::format(
+          "{} dead letters have no unprocessed row in the outbox, so no relay that polls shows or "
+          "sends them. They stay in the table outrider.dead_letters",
+          letters.stored - letters.rows));
+    }
     return {};
+  }
+
+  /// Without them the coverage begins anew at each start.
+  bool keeps_checkpoints() const {
+    const DeliveryConfig& delivery = config_.pipelines.front().delivery;
+    return delivery.witness || delivery.guarantee == Delivery::exactly_once;
   }
 
   /// A relay within this process. It is not torn down: that could wait for a broker that is gone.
@@ -226,6 +270,9 @@ class ChangeOver {
     OUTRIDER_TRY(auto created, Application::create(config_, request, *log_, clock_));
     Application* app = created.release();
     const int code = app->run();
+    // Its look at the catalog has judged what was changed while no relay ran.
+    const WalSource* wal = app->pipelines().members().front().pipeline.current().wal();
+    if (wal->has_looked()) coverage_ = wal->coverage();
     if (app->interrupted()) {
       tell("interrupted: run the command again");
       return kExitUnconfirmed;
@@ -238,8 +285,9 @@ class ChangeOver {
   std::unique_ptr<Log> log_;
   std::string conninfo_;
   std::unique_ptr<SqlSession> session_;
-  QualifiedName table_;
-  std::string id_;
+  std::vector<Table> tables_;
+  std::vector<std::string> order_warnings_;
+  Coverage coverage_;  ///< As the last run() left it.
 };
 
 }  // namespace
@@ -251,7 +299,7 @@ Result<int> change_over_command(const LoadRequest& request, const ChangeOverFlag
   if (flags.to == "wal") {
     return change.to_wal();
   }
-  OUTRIDER_TRY(const int code, change.to_polling(flags.gap_is_filled));
+  OUTRIDER_TRY(const int code, change.to_polling(flags));
   if (code == kExitOk) {
     OUTRIDER_TRY(forget_command(request, {flags.pipeline, {}}));
     tell("done: relays with source.mode: polling go on by themselves");

@@ -10,6 +10,7 @@
 #include "outrider/base/exit_code.h"
 #include "outrider/config/secrets.h"
 #include "pipeline/pipeline_check.h"
+#include "pipeline/polled_overlap.h"
 
 namespace outrider {
 namespace {
@@ -28,9 +29,15 @@ Result<> look_at_database(const PipelineConfig& config) {
   if (!resolve_conninfo(config.source.dsn)) {
     return {};  // Told as a missing secret.
   }
-  Result<> checked = check_start(config);
-  if (checked || checked.error().kind != ErrorKind::transient) {
-    return checked;
+  const Result<std::vector<std::string>> checked = check_start(config);
+  if (checked) {
+    for (const std::string& warning : *checked) {
+      std::fprintf(stderr, "outrider: warning: %s\n", warning.c_str());
+    }
+    return {};
+  }
+  if (checked.error().kind != ErrorKind::transient) {
+    return fail(checked.error());
   }
   std::fprintf(stderr, "outrider: warning: %s; run would wait here\n",
                checked.error().message.c_str());
@@ -67,6 +74,11 @@ int check_config_command(const LoadRequest& request, bool print, bool asks_datab
       warn_missing(Error{error.kind, named(pipeline, error.message), error.hint, {}});
     }
   }
+  if (const Result<> apart = check_polled_tables_apart(report->loaded.config); !apart) {
+    ++count;
+    only = apart.error();
+    lines.push_back(only->message + "\n    hint: " + only->hint);
+  }
   if (const Result<std::string> token = http_token(report->loaded.config.http); !token) {
     const bool missing_only = !resolve_secret(report->loaded.config.http.token);
     if (missing_only) {
@@ -88,6 +100,7 @@ int check_config_command(const LoadRequest& request, bool print, bool asks_datab
     std::fputs(effective_config_text(report->loaded).c_str(), stdout);
     return kExitOk;
   }
+  const auto claims = claim_polled_tables(report->loaded.config);
   for (const PipelineConfig& pipeline : report->loaded.config.pipelines) {
     if (auto looked = asks_database ? look_at_database(pipeline) : Result<>(); !looked) {
       return report_error(looked.error());

@@ -1,5 +1,7 @@
 #include "commands/cleanup_command.h"
 
+#include <fmt/format.h>
+
 #include <chrono>
 #include <cstdio>
 #include <memory>
@@ -11,9 +13,13 @@
 #include "outrider/config/secrets.h"
 #include "outrider/route/outbox_layout.h"
 #include "pipeline/pipeline.h"
+#include "postgres/catalog/catalog_watch.h"
+#include "postgres/cleanup/cleanup_obstacles.h"
 #include "postgres/cleanup/cleanup_sql.h"
+#include "postgres/client/sql_session.h"
 #include "postgres/client/sql_text.h"
 #include "postgres/preflight/server_facts.h"
+#include "postgres/snapshot/table_parts.h"
 
 namespace outrider {
 namespace {
@@ -56,13 +62,19 @@ class DryRun {
     OUTRIDER_TRY(session_, SqlSession::open(conninfo, {.application_name = kName}));
     OUTRIDER_TRY(const QueryResult rows, session_->query(sql_.facts()));
     OUTRIDER_TRY(facts_, sql_.take_facts(rows));
+    if (facts_.missing) {
+      return fail(*facts_.missing);
+    }
     if (!polls(config_)) {
       OUTRIDER_TRY(take_mark());
     }
     std::printf("Published rows older than %s, in pipeline \"%s\":\n",
                 duration_text(config_.cleanup.retention_ms).c_str(), config_.name.c_str());
     for (std::size_t table = 0; table < facts_.tables.size(); ++table) {
-      OUTRIDER_TRY(tell(table));
+      OUTRIDER_TRY(facts_.tables[table].is_match ? tell_match(table) : tell(table));
+    }
+    if (facts_.tables.empty()) {
+      std::printf("  No table matches outbox.tables.\n");
     }
     std::printf("Nothing was changed.\n");
     return {};
@@ -72,15 +84,17 @@ class DryRun {
   Result<> take_mark() {
     OUTRIDER_TRY(const std::string stored, stored_catalog(config_, *session_));
     OUTRIDER_TRY(const std::string doubt, doubt_since(stored));
-    mark_.rows_after = sql_.rows_after(coverage_of(stored).rows_after);
+    catalog_ = CatalogState::decode(stored);
+    mark_.covered = removable_rows(catalog_.coverage, facts_, config_.cleanup.time_column);
     if (!doubt.empty()) {
       std::printf("The rows that are there now are kept: %s.\n", doubt.c_str());
-      mark_.rows_after = "infinity";
-    } else if (mark_.rows_after.empty()) {
+      mark_.covered = {};
+    } else if (!mark_.covered.is_surveyed() && !catalog_.coverage.rows_after.empty()) {
+      std::printf("The rows that are there now are kept: their time column has changed.\n");
+    } else if (!mark_.covered.is_surveyed()) {
       std::printf(
           "No relay has cleaned up yet. Rows that are there when the first one begins are kept: "
           "nobody knows whether they were published.\n");
-      mark_.rows_after = "infinity";
     }
     OUTRIDER_TRY(QueryResult rows, session_->query(CleanupSql::horizon()));
     mark_.xid = rows.text(0, "xid");
@@ -110,7 +124,7 @@ class DryRun {
     if (report.kind >= CatalogReport::Kind::doubt) {
       return report.what;
     }
-    const bool same = watch.coverage().since == coverage_of(stored).since;
+    const bool same = watch.state().coverage.since == CatalogState::decode(stored).coverage.since;
     return std::string(same ? "" : "the outbox tables have changed");
   }
 
@@ -137,19 +151,46 @@ class DryRun {
                 "see that a relay runs and has caught up, then run the command again");
   }
 
+  /// As in the relay, what is wrong with a pattern's match holds up no other table.
+  Result<> tell_match(std::size_t index) {
+    const CleanupTable& table = facts_.tables[index];
+    std::string why;
+    if (table.skipped) {
+      why = table.fault ? describe(*table.fault) : "it is locked at the moment";
+    } else if (!polls(config_) && !catalog_.relays(table.oid)) {
+      why = "they are not relayed, or no relay has seen the table yet";
+    } else if (const Result<> told = tell(index); !told) {
+      if (told.error().code.empty()) return told;  // Only the server's refusals have a code.
+      why = told.error().message;
+    }
+    if (!why.empty()) {
+      std::printf("  %s: all rows stay, since %s\n", quote_table_name(table.name).c_str(),
+                  why.c_str());
+    }
+    return {};
+  }
+
   Result<> tell(std::size_t table) {
     const std::string name = quote_table_name(facts_.tables[table].name);
     const bool whole_days = config_.cleanup.method != CleanupMethod::rows;
     const bool drops = config_.cleanup.method == CleanupMethod::drop_partitions;
     std::int64_t old = 0;
     std::int64_t removable = 0;
-    for (const CleanupLeaf& leaf : facts_.leaves) {
-      if (leaf.table != table || (whole_days && leaf.is_day && !leaf.is_over)) {
+    std::int64_t undated = 0;
+    bool some_stay = false;
+    for (CleanupLeaf& leaf : facts_.leaves) {
+      if (leaf.table != table || leaf.is_young || (whole_days && leaf.is_day && !leaf.is_over)) {
         continue;
+      }
+      if (leaf.lacks_bounds()) {
+        OUTRIDER_TRY(const QueryResult bounds, session_->query(part_bounds_sql(leaf.oid)));
+        leaf.bounds = bounds.text(0, "bounds");
       }
       OUTRIDER_TRY(const QueryResult rows, session_->query(sql_.count(facts_, leaf, mark_)));
       const std::int64_t here = rows.number(0, "old").value_or(0);
       const std::int64_t gone = rows.number(0, "removable").value_or(0);
+      undated += rows.number(0, "undated").value_or(0);
+      some_stay = some_stay || gone < here || undated > 0;
       if (!whole_days || !leaf.is_day) {
         old += here;
         removable += gone;
@@ -168,16 +209,28 @@ class DryRun {
       std::printf(", %lld as old stay, since they may not be published",
                   static_cast<long long>(old - removable));
     }
+    if (undated > 0) {
+      std::printf(", %lld stay, since their time is NULL or infinity",
+                  static_cast<long long>(undated));
+    }
     std::printf("\n");
+    if (some_stay && !polls(config_)) {
+      const bool verifiable = config_.sink() == SinkKind::kafka;
+      std::printf("    For those that stay, %s.\n",
+                  kept_rows_remedy(facts_.tables[table], verifiable).c_str());
+    }
     return whole_days ? tell_days(table) : Result<>();
   }
 
   Result<> tell_days(std::size_t table) {
-    OUTRIDER_TRY(const QueryResult rows, session_->query(sql_.missing_days(facts_, table)));
-    for (std::size_t row = 0; row < rows.rows.size(); ++row) {
+    OUTRIDER_TRY(const QueryResult rows, session_->query(sql_.missing_ranges(facts_, table)));
+    for (const TimeRange& range : CleanupSql::take_ranges(rows)) {
+      const bool whole_day =
+          range.begins.ends_with(" 00:00:00") && range.ends.ends_with(" 00:00:00");
+      const std::string when = whole_day ? range.begins.substr(0, range.begins.find(' '))
+                                         : fmt::format("{} to {} UTC", range.begins, range.ends);
       std::printf("  %s: a partition would be made for %s\n",
-                  quote_table_name(facts_.tables[table].name).c_str(),
-                  rows.text(row, "day").c_str());
+                  quote_table_name(facts_.tables[table].name).c_str(), when.c_str());
     }
     return {};
   }
@@ -187,14 +240,10 @@ class DryRun {
   std::unique_ptr<SqlSession> session_;
   CleanupFacts facts_;
   CleanupMark mark_;
+  CatalogState catalog_;
 };
 
 }  // namespace
-
-Result<Coverage> noted_coverage(const PipelineConfig& config, SqlSession& session) {
-  OUTRIDER_TRY(const std::string stored, stored_catalog(config, session));
-  return coverage_of(stored);
-}
 
 Result<> cleanup_command(const LoadRequest& request, const CleanupFlags& flags) {
   OUTRIDER_TRY(const LoadedConfig loaded, load_config(request));

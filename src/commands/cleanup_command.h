@@ -9,17 +9,12 @@
 
 #include "outrider/base/result.h"
 #include "outrider/config/load.h"
-#include "postgres/catalog/catalog_watch.h"
-#include "postgres/client/sql_session.h"
 
 namespace outrider {
 
 struct CleanupFlags {
   std::string pipeline;  ///< Needed if the configuration has several.
 };
-
-/// What the relays of the slot have noted in Kafka about the rows that it covers; nothing: empty.
-Result<Coverage> noted_coverage(const PipelineConfig& config, SqlSession& session);
 
 Result<> cleanup_command(const LoadRequest& request, const CleanupFlags& flags);
 

@@ -27,7 +27,7 @@ void add_connector_flags(CLI::App& command, ConfigFlags& flags) {
 
 void add_connector_tables(CLI::App& command, ConnectorFlags& flags) {
   command.add_option("--table", flags.tables,
-                     "an outbox table, in place of the connector's patterns (may be repeated)");
+                     "an outbox table or pattern, in place of the file's lists (may be repeated)");
 }
 
 LoadRequest request_of(ConfigFlags& flags) {

@@ -19,6 +19,7 @@
 #include "outrider/route/outbox_layout.h"
 #include "postgres/client/sql_session.h"
 #include "postgres/client/sql_text.h"
+#include "postgres/preflight/publish_matches.h"
 
 namespace outrider {
 namespace {
@@ -27,14 +28,12 @@ constexpr char kName[] = "outrider_import";
 
 /// Every table with the names of its columns; for a partition a row for each table above it.
 std::string search_statement(const TableSearch& search) {
-  const std::string of_publication = " WHERE pubname = " + quote_literal(search.publication);
   return "SELECT n.nspname, c.relname, an.nspname, a.relname, "
          "(SELECT json_agg(attname) FROM pg_attribute WHERE attrelid = c.oid AND attnum > 0 AND "
-         "NOT attisdropped), c.relkind = 'r' AND EXISTS (SELECT FROM pg_publication" +
-         of_publication +
-         ") AND (n.nspname, c.relname) NOT IN (SELECT schemaname, tablename FROM "
-         "pg_publication_tables" +
-         of_publication +
+         "NOT attisdropped), c.relkind = 'r' AND NOT c.relispartition AND EXISTS (SELECT FROM "
+         "pg_publication p WHERE p.pubname = " +
+         quote_literal(search.publication) + " AND (c.relpersistence <> 'p' OR " +
+         lacks_table_sql(search.publication) + ")" +
          ") AND NOT EXISTS (SELECT FROM pg_replication_slots WHERE plugin <> 'pgoutput' AND "
          "slot_name = " +
          quote_literal(search.slot) +
@@ -46,13 +45,13 @@ std::string search_statement(const TableSearch& search) {
          "AND n.nspname NOT IN ('pg_catalog', 'information_schema') ORDER BY 1, 2";
 }
 
-bool has_searched_columns(const std::string& names_json, const TableSearch& search) {
+std::ptrdiff_t missing_columns(const std::string& names_json, const TableSearch& search) {
   std::vector<Column> columns;
   for (const JsonDom& name : JsonDom::parse(names_json).value_or(JsonDom{}).elements()) {
     columns.push_back({name.text()});
   }
-  return std::ranges::all_of(search.columns, [&](const std::string& field) {
-    return find_field_column(columns, field, search.names).has_value();
+  return std::ranges::count_if(search.columns, [&](const std::string& field) {
+    return !find_field_column(columns, field, search.names);
   });
 }
 
@@ -72,14 +71,15 @@ std::vector<std::string> warnings_of(const ConnectorImport& import) {
 Result<std::vector<FoundTable>> find_tables(const TableSearch& search) {
   OUTRIDER_TRY(const std::string conninfo, resolve_conninfo(search.dsn));
   OUTRIDER_TRY(const auto session, SqlSession::open(conninfo, {.application_name = kName}));
-  OUTRIDER_TRY(const QueryResult rows, session->query(search_statement(search)));
+  OUTRIDER_TRY(const QueryResult rows,
+               session->query("SET LOCAL jit = off; " + search_statement(search)));
   std::vector<FoundTable> tables;
   for (const auto& row : rows.rows) {
     const QualifiedName name{row[0].value_or(""), row[1].value_or("")};
-    const bool has_columns = has_searched_columns(row[4].value_or("[]"), search);
-    if (name.schema == "outrider" && !has_columns) continue;
+    const std::ptrdiff_t missing = missing_columns(row[4].value_or("[]"), search);
+    if (name.schema == "outrider" && missing > 0) continue;
     if (tables.empty() || tables.back().name != name) {
-      tables.push_back({name, {}, has_columns, row[5] == "t"});
+      tables.push_back({name, {}, missing == 0, row[5] == "t", missing == 1});
     }
     if (row[2]) tables.back().ancestors.push_back({*row[2], row[3].value_or("")});
   }
@@ -133,6 +133,26 @@ void ConnectorSource::do_without_dead_letter_table(LoadRequest& request) {
 void ConnectorSource::add_to(LoadRequest& request) {
   request.path = path_;
   request.translate = [this](const std::string& text) { return translate(text); };
+}
+
+void ConnectorSource::copy_to(LoadRequest& request) const {
+  ImportRequest copy = import_;
+  copy.find_tables = [found = found_tables_](const TableSearch& search) {
+    return found ? *found : find_tables(search);
+  };
+  request.translate = [copy](const std::string& text) -> Result<std::string> {
+    OUTRIDER_TRY(ConnectorImport made, import_connector(text, copy));
+    OUTRIDER_TRY(made.check());
+    return std::move(made.yaml);
+  };
+}
+
+std::vector<std::string> ConnectorSource::warnings() const {
+  std::vector<std::string> warnings = warnings_of(last_);
+  for (const std::string& notice : own_notices_) {
+    if (std::ranges::count(warnings, notice) == 0) warnings.push_back(notice);
+  }
+  return warnings;
 }
 
 Result<std::string> ConnectorSource::translate(const std::string& text) {

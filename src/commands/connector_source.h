@@ -1,8 +1,8 @@
 // ConnectorSource: a Debezium connector's file in place of a configuration (--debezium).
 //
 // Gives LoadRequest the function that makes YAML of the file, and keeps what the last import said
-// about each key. Tables are looked up in the database, once in a process's life, so that a reload
-// never waits. Thread: loop, or a command's own.
+// about each key. Tables are looked up in the database once for each object, so that SIGHUP never
+// waits. Thread: one at a time.
 #pragma once
 
 #include <optional>
@@ -30,6 +30,10 @@ class ConnectorSource {
   /// Lets the request read the connector's file. This object has to outlive it.
   void add_to(LoadRequest& request);
 
+  /// The same, with the tables found so far, for a request that may outlive this object and be used
+  /// on several threads.
+  void copy_to(LoadRequest& request) const;
+
   /// errors.tolerance=all needs a table that Debezium's users do not have. Where it is missing,
   /// lets the request stop at a bad row instead, and adds a notice. Blocks.
   void do_without_dead_letter_table(LoadRequest& request);
@@ -38,6 +42,7 @@ class ConnectorSource {
   /// the rest at debug level.
   void print_keys() const;
   void log_keys(Log& log) const;
+  std::vector<std::string> warnings() const;
   const ConnectorImport& last() const { return last_; }
   /// The configuration for people, without a secret; empty before an import.
   const std::string& shown_yaml() const { return last_.shown_yaml; }

@@ -124,7 +124,14 @@ Result<std::string> socket_path(const LoadRequest& request, const CommandFlags& 
   }
   LoadRequest lenient = request;
   lenient.complete = false;
-  OUTRIDER_TRY(const LoadedConfig loaded, load_config(lenient));
+  OUTRIDER_TRY(const ConfigReport report, report_config(lenient));
+  const LoadedConfig& loaded = report.loaded;
+  // For these two the relay judges the file, with its own flags and environment.
+  const bool relay_judges = flags.command == "status" || flags.command == "reload";
+  const bool names_socket = loaded.config.control.socket.starts_with('/');
+  if (report.problem_count > 0 && !(relay_judges && names_socket)) {
+    return fail(problems_error(report.problems, report.problem_count));
+  }
   if (loaded.config.control.socket.empty()) {
     return fail(ErrorKind::configuration, "no control socket is configured",
                 "set control.socket in the relay's configuration (a path in a folder that its "
@@ -213,8 +220,12 @@ Result<ControlArguments> control_arguments(const CommandFlags& flags) {
   ControlArguments arguments;
   put(arguments, "pipeline", flags.pipeline);
   put(arguments, "level", flags.level);
+  if (!flags.restart.empty()) {
+    arguments["restart"] = flags.restart;
+  }
   put(arguments, "where", flags.republish.where);
   put(arguments, "since", flags.republish.since);
+  put(arguments, "table", flags.republish.table);
   if (!flags.republish.ids.empty()) {
     arguments["id"] = flags.republish.ids;
   }

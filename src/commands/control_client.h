@@ -1,5 +1,5 @@
-// The commands that talk to a running relay: `outrider status`, `pause`, `resume`, `log-level`,
-// `republish`, `dead-letters`.
+// The commands that talk to a running relay: `outrider status`, `pause`, `resume`, `restart`,
+// `reload`, `log-level`, `republish`, `dead-letters`.
 //
 // Find the socket (--socket, or control.socket of the configuration), send one request, show what
 // comes back until the last line. A process of its own, so it may block; it gives up when the relay
@@ -41,13 +41,15 @@ struct RepublishFlags {
   std::string where;
   std::vector<std::string> ids;
   std::string since;
+  std::string table;
 };
 
 struct CommandFlags {
   std::string command;  ///< "dead-letters.list", as on the wire.
   std::string socket;
   std::string pipeline;
-  std::string level;  ///< Of `log-level`.
+  std::string level;                 ///< Of `log-level`.
+  std::vector<std::string> restart;  ///< Of `reload`.
   bool json = false;
   bool watch = false;  ///< Of status: again each second until interrupted.
   LetterFlags letters;

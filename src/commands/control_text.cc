@@ -7,6 +7,7 @@
 #include <cstdio>
 #include <utility>
 
+#include "commands/reload_text.h"
 #include "outrider/base/exit_code.h"
 #include "outrider/base/parse_number.h"
 #include "outrider/base/utf8.h"
@@ -48,17 +49,11 @@ std::string line_if(const char* name, const JsonDom& value) {
   return value.text().empty() ? std::string() : line_of(name, shown_text(value.text()));
 }
 
-/// {"text": …} and {"hex": …} as people read them; a text keeps its line breaks.
-std::string bytes_text(const JsonDom& bytes) {
-  if (bytes.has("hex")) {
-    return "hex " + bytes["hex"].text();
-  }
-  if (!bytes.has("text")) {
-    return "null";
-  }
+/// As shown_text, but line breaks and tabs stay.
+std::string shown_lines(const std::string& text) {
   std::string out;
   std::string part;
-  for (char c : bytes["text"].text()) {
+  for (char c : text) {
     if (c == '\n' || c == '\t') {
       out += shown_text(std::exchange(part, {})) + c;
     } else {
@@ -66,6 +61,14 @@ std::string bytes_text(const JsonDom& bytes) {
     }
   }
   return out + shown_text(part);
+}
+
+/// {"text": …} and {"hex": …} as people read them; a text keeps its line breaks.
+std::string bytes_text(const JsonDom& bytes) {
+  if (bytes.has("hex")) {
+    return "hex " + bytes["hex"].text();
+  }
+  return bytes.has("text") ? shown_lines(bytes["text"].text()) : "null";
 }
 
 /// One line for each [name, bytes].
@@ -93,6 +96,20 @@ std::string health_text(const JsonDom& pipeline) {
   for (const JsonDom& verdict : pipeline["slot_verdicts"].elements()) {
     out += line_of("slot", (verdict["concern"].text() == "act" ? "ACT NOW: " : "") +
                                shown_text(verdict["text"].text()));
+  }
+  return out;
+}
+
+/// The first problems of a list with their remedies. `rest` follows the count of a longer list.
+std::string problems_text(const JsonDom& problems, const char* label, const char* count_label,
+                          const char* rest) {
+  const std::vector<JsonDom> first = problems["first"].elements();
+  std::string out;
+  for (const JsonDom& problem : first) {
+    out += line_if(label, problem["message"]) + line_if("  remedy", problem["hint"]);
+  }
+  if (!first.empty() && problems["count"].text() != std::to_string(first.size())) {
+    out += line_of(count_label, problems["count"].text() + rest);
   }
   return out;
 }
@@ -151,6 +168,10 @@ std::string pipeline_text(const JsonDom& pipeline) {
                               : line_if("kafka", pipeline["kafka_trouble"]);
   out += line_if("checkpoints", pipeline["checkpoint_trouble"]);
   out += line_if("rows wait", pipeline["relay_trouble"]);
+  out += problems_text(pipeline["table_problems"], "table problem", "table problems",
+                       " in all; see outrider doctor");
+  out += problems_text(pipeline["cleanup_blocked"], "clean-up", "clean-up",
+                       " causes in all; see outrider cleanup --dry-run");
   out += line_if("stopped by", pipeline["stop_error"]["message"]);
   return out + line_if("hint", pipeline["stop_error"]["hint"]);
 }
@@ -181,6 +202,7 @@ std::string shown_text(const std::string& text) {
 std::string status_text(const JsonDom& result) {
   std::string out = "outrider " + shown_text(result["version"].text()) + ", process " +
                     result["pid"].text() + ", up " + result["uptime_s"].text() + " s\n";
+  out += config_file_text(result["config_file"]);
   for (const JsonDom& pipeline : result["pipelines"].elements()) {
     out += pipeline_text(pipeline);
   }
@@ -242,7 +264,9 @@ Result<std::optional<int>> ControlText::show(const std::string& line) {
   }
   end_progress();
   if (kind == "error") {
-    return fail(kind_of(content["kind"].text()), shown_text(content["message"].text()),
+    // A refused configuration has a line for each problem.
+    const auto shown = command_ == "reload" ? shown_lines : shown_text;
+    return fail(kind_of(content["kind"].text()), shown(content["message"].text()),
                 shown_text(content["hint"].text()), content["code"].text());
   }
   // The relay writes exactly {"row":…} and {"result":…}.
@@ -263,7 +287,9 @@ Result<std::optional<int>> ControlText::show(const std::string& line) {
 
 void ControlText::progress(const JsonDom& tree) {
   std::string text;
-  if (tree.has("sent")) {
+  if (command_ == "reload") {
+    text = "reloading";
+  } else if (tree.has("sent")) {
     const bool known = !tree["matched"].text().empty();
     const bool exactly = tree["matched_exactly"].is_true() || command_ == "republish";
     text = "sent " + tree["sent"].text() +
@@ -316,6 +342,10 @@ int ControlText::result(const JsonDom& tree) {
   }
   if (command_ == "restart") {
     return restart_result(tree);
+  }
+  if (command_ == "reload") {
+    std::fputs(json_ ? "" : reload_text(tree).c_str(), stdout);
+    return parse_number<int>(tree["exit_code"].text()).value_or(kExitFatal);
   }
   if (json_) {
     return kExitOk;
@@ -393,6 +423,7 @@ int ControlText::letters_result(const JsonDom& tree) const {
                 tree["refused"].text().c_str(), tree["skipped"].text().c_str());
     if (code == kExitPoison) {
       std::fputs("outrider dead-letters show NUMBER says why\n", stdout);
+      std::fputs("If a setting is the cause, change it, run outrider reload, and retry.\n", stdout);
     }
   }
   return code;

@@ -1,5 +1,7 @@
 #include "commands/init_command.h"
 
+#include <fmt/format.h>
+
 #include <algorithm>
 #include <cstdio>
 #include <map>
@@ -9,16 +11,22 @@
 #include <vector>
 
 #include "commands/doctor/doctor_reader.h"
+#include "commands/init_notice.h"
 #include "commands/init_targets.h"
+#include "commands/start_check.h"
 #include "commands/starter_config.h"
 #include "outrider/route/outbox_layout.h"
+#include "pipeline/polled_overlap.h"
 #include "postgres/client/sql_session.h"
 #include "postgres/client/sql_text.h"
 #include "postgres/dead_letters/dead_letter_facts.h"
+#include "postgres/preflight/outbox_tables.h"
 #include "postgres/preflight/platform.h"
 #include "postgres/preflight/preflight_judge.h"
 #include "postgres/preflight/server_facts.h"
 #include "postgres/schema/init_helpers.h"
+#include "postgres/schema/init_matches.h"
+#include "postgres/schema/init_polling.h"
 #include "postgres/schema/init_sql.h"
 #include "postgres/schema/schema_upgrade.h"
 
@@ -26,6 +34,8 @@ namespace outrider {
 namespace {
 
 constexpr char kName[] = "outrider_init";
+/// Just below kStatementTimeout, so that the server's refusal is heard.
+constexpr char kSlotPatience[] = "SET LOCAL lock_timeout = '55s'; ";
 
 /// Who may not do it is mostly the relay's own role, out of the configuration.
 Error with_administrator_hint(Error error, const InitFlags& flags) {
@@ -65,7 +75,7 @@ Result<std::vector<Step>> look(SqlSession& session, std::vector<InitStatement> s
   return steps;
 }
 
-/// Runs statements in order, and says what each did.
+/// Runs statements in order, and says what each did, once: a transaction may have to be repeated.
 class StepRunner {
  public:
   StepRunner(SqlSession& session, const ServerFacts& facts, const InitFlags& flags,
@@ -74,27 +84,48 @@ class StepRunner {
 
   Result<> run(const Step& step, std::size_t number) {
     const InitStatement& statement = step.statement;
-    std::printf("[%zu/%zu] %s ... ", number, total_, statement.purpose.c_str());
-    std::fflush(stdout);
+    if (number > told_ && !line_open_) begin_line(statement, number);
     if (step.is_there) {
-      std::printf("already there\n");
+      end_line(number, "already there");
       return {};
     }
     auto done = execute(statement);
     if (done && statement.part == InitPart::event_trigger) {
       done = session_.query(statement.present);
       if (done && done->rows.empty()) {
-        std::printf("skipped: this role may not install it\n");
+        end_line(number, "skipped: this role may not install it");
         return {};
       }
     }
-    std::printf("%s\n", done ? "done" : "failed");
+    if (!done) return fail(explain(std::move(done).error(), statement.part));
+    end_line(number, "done");
+    return {};
+  }
+
+  /// The step that was under way is not tried again as it is.
+  void give_up() {
+    if (std::exchange(line_open_, false)) std::printf("failed\n");
     std::fflush(stdout);
-    return done ? Result<>() : fail(explain(std::move(done).error(), statement.part));
   }
 
  private:
+  void begin_line(const InitStatement& statement, std::size_t number) {
+    std::printf("[%zu/%zu] %s ... ", number, total_, statement.purpose.c_str());
+    std::fflush(stdout);
+    line_open_ = true;
+  }
+
+  void end_line(std::size_t number, const char* outcome) {
+    if (number <= told_) return;
+    std::printf("%s\n", outcome);
+    std::fflush(stdout);
+    told_ = number;
+    line_open_ = false;
+  }
+
   Result<QueryResult> execute(const InitStatement& statement) {
+    // A new slot waits for the transactions that are open, but nobody waits for it.
+    if (statement.part == InitPart::slot) return session_.query(kSlotPatience + statement.sql);
     if (statement.script.empty()) return session_.query(statement.sql);
     const RunStatement query = [this](const std::string& sql) { return session_.query(sql); };
     OUTRIDER_TRY(run_psql_script(statement.script, statement.variables, query));
@@ -106,7 +137,7 @@ class StepRunner {
         is_plugin_unavailable(error.code, error.message, Plugin::wal2json)) {
       error.kind = ErrorKind::configuration;
       error.hint = "install and allow wal2json on the server, or set source.plugin: pgoutput";
-    } else if (error.code == "42704" && part == InitPart::grant) {
+    } else if (error.code == "42704" && (part == InitPart::grant || part == InitPart::ownership)) {
       error.hint = "create the relay's role first, name it with --role, or pass --role ''";
     } else if (error.code == "42704" && !flags_.app_role.empty()) {
       error.hint = "--app-role names the role that the application has: create it first";
@@ -121,19 +152,20 @@ class StepRunner {
   const ServerFacts& facts_;
   const InitFlags& flags_;
   const std::size_t total_;
+  std::size_t told_ = 0;  ///< The last step whose outcome is printed.
+  bool line_open_ = false;
 };
 
 /// What run would decide about the slot. Tables that are missing get a layout that suits both
 /// plugins.
 class SlotChoice {
  public:
-  SlotChoice(const PipelineConfig& pipeline, const ServerFacts& facts,
-             std::vector<QualifiedName> wanted)
-      : pipeline_(pipeline), facts_(facts), wanted_(std::move(wanted)) {}
+  SlotChoice(const PipelineConfig& pipeline, const ServerFacts& facts)
+      : pipeline_(pipeline), facts_(facts) {}
 
   /// `plan` names a plugin even where that cannot be used.
   Result<> choose(StartPlan& plan, std::optional<Plugin> instead = std::nullopt) const {
-    const Case known{facts_, pipeline_.source, pipeline_.outbox, pipeline_.route, wanted_};
+    const Case known{facts_, pipeline_.source, pipeline_.outbox, pipeline_.route};
     return choose_plugin(known, usable_tables(known), instead, plan);
   }
 
@@ -160,7 +192,6 @@ class SlotChoice {
  private:
   const PipelineConfig& pipeline_;
   const ServerFacts& facts_;
-  const std::vector<QualifiedName> wanted_;
 };
 
 /// Each line begins with `prefix`, which makes it a comment in a script.
@@ -228,7 +259,8 @@ void print_next_steps(const std::vector<InitTarget>& targets, const InitFlags& f
   }
   if (flags.app_role.empty()) {
     if (any([](const PipelineConfig& each) { return !each.outbox.tables.empty(); })) {
-      std::printf("  - let the application write the outbox: GRANT INSERT ON outbox TO app\n");
+      std::printf(
+          "  - let the application write the outbox: run init again with --app-role ROLE\n");
     }
     if (options.wants("messages", any(needs_message_functions)) || options.wants("emit", false)) {
       std::printf("  - let the application send events: GRANT USAGE ON SCHEMA outrider TO app\n");
@@ -245,8 +277,30 @@ Result<std::vector<Step>> plan_steps(SqlSession& session, const PipelineConfig& 
   return look(session, std::move(statements));
 }
 
-/// Returns the plugin of the slot.
-Result<Plugin> apply(SqlSession& session, const PipelineConfig& pipeline, InitOptions options,
+Result<Neighbours> survey(SqlSession& session, const ServerFacts& facts,
+                          const PipelineConfig& pipeline,
+                          const std::vector<InitStatement>& planned) {
+  return survey_neighbours([&session](const std::string& sql) { return session.query(sql); },
+                           facts.version_num, pipeline, planned);
+}
+
+/// Says what is going to be added, and whom that affects.
+Result<Neighbours> announce(SqlSession& session, const ServerFacts& facts,
+                            const PipelineConfig& pipeline, const std::vector<Step>& steps) {
+  std::vector<InitStatement> adding;
+  for (const Step& step : steps) {
+    if (!step.is_there) adding.push_back(step.statement);
+  }
+  OUTRIDER_TRY(Neighbours neighbours, survey(session, facts, pipeline, adding));
+  std::printf("init adds%s to database \"%s\"%s\n", adding.empty() ? " nothing" : "",
+              facts.database.c_str(), adding.empty() ? "." : ":");
+  for (const InitStatement& each : adding) std::printf("  - %s\n", each.purpose.c_str());
+  std::printf("%s\n", init_notice("", &neighbours, pipeline, adding).c_str());
+  return neighbours;
+}
+
+/// Returns advice to print after all the rest.
+Result<std::string> apply(SqlSession& session, const PipelineConfig& pipeline, InitOptions options,
                      const ServerFacts& facts, const SlotChoice& choice, const InitFlags& flags) {
   StartPlan plan;
   const Result<> usable = choice.choose(plan);
@@ -267,17 +321,24 @@ Result<Plugin> apply(SqlSession& session, const PipelineConfig& pipeline, InitOp
     }
     if (!usable) return fail(usable.error());
   }
+  OUTRIDER_TRY(const Neighbours before, announce(session, facts, pipeline, steps));
   StepRunner runner(session, facts, flags, steps.size());
   std::size_t index = 0;
-  OUTRIDER_TRY(session.query("BEGIN"));
-  for (; index < steps.size() && !steps[index].statement.alone; ++index) {
-    if (Result<> done = runner.run(steps[index], index + 1); !done) {
-      std::printf("rolled back: nothing was changed\n");  // By the end of the session.
-      return fail(std::move(done).error());
+  bool commits = false;
+  Result<> done = session.change_schema([&]() -> Result<> {
+    for (index = 0; index < steps.size() && !steps[index].statement.alone; ++index) {
+      OUTRIDER_TRY(runner.run(steps[index], index + 1));
     }
+    commits = true;
+    return {};
+  });
+  if (!done) {
+    runner.give_up();
+    if (!commits) std::printf("rolled back: nothing was changed\n");
+    return fail(std::move(done).error());
   }
-  OUTRIDER_TRY(session.query("COMMIT"));
   Result<> slot = index < steps.size() ? runner.run(steps.back(), steps.size()) : Result<>();
+  runner.give_up();
   if (!slot && plan.fallback_plugin &&
       is_plugin_unavailable(slot.error().code, slot.error().message, plan.plugin)) {
     std::printf("the server does not have or allow wal2json: the slot is made with pgoutput\n");
@@ -285,18 +346,37 @@ Result<Plugin> apply(SqlSession& session, const PipelineConfig& pipeline, InitOp
     options.plugin = plan.plugin;
     OUTRIDER_TRY(steps, plan_steps(session, pipeline, options));
     slot = runner.run(steps.back(), steps.size());
+    runner.give_up();
   }
   OUTRIDER_TRY(std::move(slot));
-  return plan.plugin;
+  // All is there by now, so a failure to look again is not one of init.
+  const Neighbours after = survey(session, facts, pipeline, {}).value_or(before);
+  return tenant_migration_text("", pipeline, options) + init_reminder(before, after, pipeline) +
+         (options.helpers_only ? "" : patroni_advice("", pipeline, facts, plan.plugin));
 }
 
 /// A slot ends polling, and does not see what polling has left.
-Result<bool> comes_from_polling(SqlSession& session, const PipelineConfig& pipeline) {
-  if (pipeline.source.mode == SourceMode::polling || pipeline.outbox.tables.size() != 1) {
-    return false;
-  }
-  OUTRIDER_TRY(const QualifiedName table, parse_table_name(pipeline.outbox.tables.front()));
-  OUTRIDER_TRY(const QueryResult rows, session.query(polled_present_sql(table)));
+Result<bool> comes_from_polling(SqlSession& session, const PipelineConfig& pipeline,
+                                const TableRule& rule) {
+  if (pipeline.source.mode == SourceMode::polling || rule.empty()) return false;
+  // A tenant's migration names no index, so a match is known by its index of refused rows.
+  std::string sql = fmt::format(
+      "SET LOCAL jit = off; SELECT 1 FROM ({}) o, {} c, LATERAL (SELECT indpred FROM "
+      "pg_catalog.pg_index WHERE indrelid = c.oid AND NOT o.listed OFFSET 0) i WHERE "
+      "pg_catalog.pg_get_expr(i.indpred, c.oid) LIKE '%processed_at IS NULL%attempts > 0%'",
+      outbox_tables_sql(rule), kClassOfOutboxTableSql);
+  for (const QualifiedName& table : rule.names()) sql += " UNION ALL " + polled_present_sql(table);
+  OUTRIDER_TRY(const QueryResult rows, session.query(sql + " LIMIT 1"));
+  return !rows.rows.empty();
+}
+
+/// The slot of a pipeline that is now polled waits for `change-over --to polling`.
+Result<bool> comes_from_wal(SqlSession& session, const PipelineConfig& pipeline) {
+  if (pipeline.source.mode != SourceMode::polling) return false;
+  OUTRIDER_TRY(const QueryResult rows,
+               session.query("SELECT 1 FROM pg_catalog.pg_replication_slots WHERE database = "
+                             "pg_catalog.current_database() AND slot_name = " +
+                             quote_literal(pipeline.source.slot)));
   return !rows.rows.empty();
 }
 
@@ -341,8 +421,17 @@ Result<> upgrade(SqlSession& session, const InitFlags& flags) {
   return {};
 }
 
-Result<> print_script(const PipelineConfig& pipeline, const InitOptions& options) {
-  OUTRIDER_TRY(const std::string script, init_sql(pipeline, options));
+/// `session` is null if there is no database to look at.
+Result<> print_script(const PipelineConfig& pipeline, const InitOptions& options,
+                      SqlSession* session, const ServerFacts& facts) {
+  OUTRIDER_TRY(const std::vector<InitStatement> statements, init_statements(pipeline, options));
+  Neighbours neighbours;
+  if (session != nullptr) {
+    OUTRIDER_TRY(neighbours, survey(*session, facts, pipeline, statements));
+  }
+  const std::string notice =
+      init_notice("-- ", session != nullptr ? &neighbours : nullptr, pipeline, statements);
+  OUTRIDER_TRY(const std::string script, init_sql(pipeline, options, notice));
   std::fputs(script.c_str(), stdout);
   return {};
 }
@@ -366,7 +455,7 @@ Result<std::unique_ptr<SqlSession>> open_session(const InitTarget& target, const
 Result<std::string> prepare(const InitTarget& target, InitOptions options, const InitFlags& flags) {
   const PipelineConfig& pipeline = target.pipeline;
   if (target.conninfo.empty() && !flags.upgrade && !flags.apply) {
-    OUTRIDER_TRY(print_script(pipeline, options));
+    OUTRIDER_TRY(print_script(pipeline, options, nullptr, {}));
     return std::string();
   }
   OUTRIDER_TRY(const std::unique_ptr<SqlSession> session, open_session(target, flags));
@@ -377,14 +466,13 @@ Result<std::string> prepare(const InitTarget& target, InitOptions options, const
   ServerFacts facts;
   OUTRIDER_TRY(read_catalogue(*session, pipeline, facts));
   options.database = facts.database;
-  OUTRIDER_TRY(std::vector<QualifiedName> tables, parse_table_names(pipeline.outbox.tables));
-  const SlotChoice choice(pipeline, facts, std::move(tables));
+  OUTRIDER_TRY(examine_polled_tables(*session, facts, pipeline, options));
+  for (const OutboxFacts& table : facts.tables) options.existing.push_back(table.name);
+  OUTRIDER_TRY(options.has_slot, comes_from_wal(*session, pipeline));
+  const SlotChoice choice(pipeline, facts);
   if (options.helpers_only) {
-    if (flags.apply) {
-      OUTRIDER_TRY(apply(*session, pipeline, options, facts, choice, flags));
-    } else {
-      OUTRIDER_TRY(print_script(pipeline, options));
-    }
+    if (flags.apply) return apply(*session, pipeline, options, facts, choice, flags);
+    OUTRIDER_TRY(print_script(pipeline, options, session.get(), facts));
     return std::string();
   }
   if (pipeline.source.mode == SourceMode::wal) {
@@ -395,22 +483,20 @@ Result<std::string> prepare(const InitTarget& target, InitOptions options, const
                  pipeline.source.slot.c_str(), facts.slot->plugin.c_str(), kTakeOverHint);
   }
   OUTRIDER_TRY(choice.check_failover());
-  OUTRIDER_TRY(const bool polled, comes_from_polling(*session, pipeline));
+  OUTRIDER_TRY(check_cleanup_suits_tables(*session, pipeline));
+  OUTRIDER_TRY(const bool polled, comes_from_polling(*session, pipeline, facts.rule));
   if (polled) {
     options.create_slot = false;
     std::printf(
         "-- The table is set up for polling: its slot is left to outrider change-over --to wal.\n");
   }
-  if (flags.apply) {
-    OUTRIDER_TRY(const Plugin plugin, apply(*session, pipeline, options, facts, choice, flags));
-    return patroni_advice("", pipeline, facts, plugin);
-  }
+  if (flags.apply) return apply(*session, pipeline, options, facts, choice, flags);
   if (facts.wal_level != "logical" && pipeline.source.mode != SourceMode::polling) {
     std::printf("-- wal_level is '%s' on this server. First %s.\n", facts.wal_level.c_str(),
                 setting_hint(facts, {"wal_level", "logical"}).c_str());
   }
   options.plugin = choice.for_script();
-  OUTRIDER_TRY(print_script(pipeline, options));
+  OUTRIDER_TRY(print_script(pipeline, options, session.get(), facts));
   return patroni_advice("-- ", pipeline, facts, options.plugin);
 }
 
@@ -521,6 +607,7 @@ Result<> init_command(LoadRequest request, InitFlags flags) {
     }
   }
   OUTRIDER_TRY(const LoadedConfig loaded, load_for_init(std::move(request), flags));
+  OUTRIDER_TRY(check_polled_tables_apart(loaded.config));
   OUTRIDER_TRY(const std::vector<InitTarget> targets, init_targets(loaded.config, flags));
   OUTRIDER_TRY(check_targets(targets, options, flags));
   // First, so that a file which cannot be written leaves no slot behind.

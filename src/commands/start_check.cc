@@ -6,7 +6,9 @@
 #include <vector>
 
 #include "commands/checkpoint_place.h"
+#include "commands/doctor/doctor_polling.h"
 #include "commands/doctor/doctor_reader.h"
+#include "commands/match_faults.h"
 #include "outrider/config/secrets.h"
 #include "outrider/debezium/outbox_columns.h"
 #include "outrider/route/outbox_layout.h"
@@ -14,6 +16,7 @@
 #include "postgres/client/sql_session.h"
 #include "postgres/dead_letters/dead_letter_facts.h"
 #include "postgres/preflight/preflight_judge.h"
+#include "postgres/schema/outbox_access.h"
 #include "postgres/snapshot/table_pages.h"
 
 namespace outrider {
@@ -40,9 +43,25 @@ Result<> check_publication_in_time(const ServerFacts& facts, const SourceConfig&
               "outrider take-over with the same file (docs/MIGRATING.md)");
 }
 
+Result<std::vector<std::string>> check_polling_start(SqlSession& session,
+                                                     const PipelineConfig& pipeline) {
+  DoctorInput found;
+  found.pipeline = pipeline;
+  OUTRIDER_TRY(read_polled_tables(session, found));
+  if (found.polling_fault) return fail(*found.polling_fault);
+  return std::vector<std::string>();
+}
+
 }  // namespace
 
-Result<> check_start(const PipelineConfig& config) {
+Result<> check_cleanup_suits_tables(SqlSession& session, const PipelineConfig& config) {
+  if (config.cleanup.retention_ms == 0) return {};
+  OUTRIDER_TRY(const TableRule rule, TableRule::create(config.outbox));
+  OUTRIDER_TRY(const QueryResult rows, session.query(outbox_access_sql(rule, config.cleanup)));
+  return check_cleanup_fits(config, take_outbox_access(rows));
+}
+
+Result<std::vector<std::string>> check_start(const PipelineConfig& config) {
   const PipelineConfig pipeline = with_native_columns(config);
   auto opened = open_for_check(pipeline.source.dsn, false);
   if (!opened) {
@@ -50,22 +69,24 @@ Result<> check_start(const PipelineConfig& config) {
     return fail(std::move(opened).error());
   }
   const std::unique_ptr<SqlSession>& session = *opened;
+  OUTRIDER_TRY(check_cleanup_suits_tables(*session, pipeline));
+  if (polls(pipeline)) return check_polling_start(*session, pipeline);
   ServerFacts facts;
   OUTRIDER_TRY(read_catalogue(*session, pipeline, facts));
-  OUTRIDER_TRY(const std::vector<QualifiedName> wanted, parse_table_names(pipeline.outbox.tables));
-  const Case known{facts, pipeline.source, pipeline.outbox, pipeline.route, wanted};
+  const Case known{facts, pipeline.source, pipeline.outbox, pipeline.route};
   // Before the rest, which a cause for waiting ends early.
   OUTRIDER_TRY(check_tables(known));
   OUTRIDER_TRY(check_dead_letter_table(pipeline));
   OUTRIDER_TRY(check_checkpoint_table_of(pipeline));
-  OUTRIDER_TRY(judge_case(known, std::nullopt));
+  OUTRIDER_TRY(const StartPlan plan, judge_case(known, std::nullopt));
   OUTRIDER_TRY(check_publication_in_time(facts, pipeline.source));
+  const std::vector<QualifiedName>& wanted = facts.rule.names();
   if (!facts.slot && pipeline.source.snapshot != SnapshotMode::never && !wanted.empty()) {
     OUTRIDER_TRY(const QueryResult rows, session->query(paged_tables_sql(wanted)));
     OUTRIDER_TRY(take_paged_tables(rows, wanted));
   }
   OUTRIDER_TRY(open_for_check(pipeline.source.dsn, true));
-  return {};
+  return match_fault_lines(match_faults(pipeline, facts, plan.plugin));
 }
 
 Result<> check_dead_letter_table(const PipelineConfig& config) {

@@ -4,14 +4,22 @@
 // that it would wait, or that the database did not answer.
 #pragma once
 
+#include <string>
+#include <vector>
+
 #include "outrider/base/result.h"
 #include "outrider/config/config.h"
+#include "postgres/client/sql_session.h"
 
 namespace outrider {
 
 /// Server, role, slot, publication, tables, the snapshot's rights, the replication login and the
-/// dead-letter table.
-Result<> check_start(const PipelineConfig& config);
+/// dead-letter table; with polling, the tables. Also the clean-up.
+/// Returns warnings about the tables that match a pattern.
+Result<std::vector<std::string>> check_start(const PipelineConfig& config);
+
+/// Whether the tables that exist have the time column and the partitions that the clean-up needs.
+Result<> check_cleanup_suits_tables(SqlSession& session, const PipelineConfig& config);
 
 /// Of the table in dead_letters.dsn or source.dsn; nothing is asked if none is needed.
 Result<> check_dead_letter_table(const PipelineConfig& config);

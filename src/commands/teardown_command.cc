@@ -78,12 +78,13 @@ Result<Found> look(SqlSession& session, const PipelineConfig& pipeline, bool tab
   found.has_trigger = !rows.rows.empty();
   found.may_remove_trigger = found.has_trigger && rows.text(0, "may_remove") == "t";
   if (!tables) return found;
-  OUTRIDER_TRY(const std::vector<QualifiedName> wanted, parse_table_names(pipeline.outbox.tables));
-  if (!wanted.empty()) {
-    OUTRIDER_TRY(rows, session.query(doctor_tables_statement(wanted)));
-    take_doctor_tables(rows, found.more);
+  OUTRIDER_TRY(const TableRule rule, TableRule::create(pipeline.outbox));
+  OUTRIDER_TRY(rows, session.query(doctor_tables_statement(rule)));
+  take_doctor_tables(rows, found.more);
+  // A pattern's matches belong to the tenants' migrations, and init has created none of them.
+  for (const TableUse& use : found.more.tables) {
+    if (rule.lists(use.name)) found.tables.push_back(use.name);
   }
-  for (const TableUse& use : found.more.tables) found.tables.push_back(use.name);
   OUTRIDER_TRY(rows, session.query(message_functions_present_sql()));
   found.has_functions = !rows.rows.empty();
   OUTRIDER_TRY(rows, session.query(dead_letter_columns_statement()));
@@ -158,6 +159,14 @@ constexpr const char* kDropSchemaIfEmpty =
     "; DO $$ BEGIN DROP SCHEMA outrider; EXCEPTION WHEN dependent_objects_still_exist THEN NULL; "
     "END $$";
 
+/// Inheritance children belong to the outbox. CASCADE would also take views and foreign keys.
+std::string drop_with_children_sql(const QualifiedName& table) {
+  const std::string root = "pg_catalog.to_regclass(" + quote_literal(quote_table_name(table)) + ")";
+  const std::string members = table_tree_sql(root) + "::pg_catalog.regclass[]";
+  return "DO " + quote_literal("BEGIN IF " + root + " IS NOT NULL THEN EXECUTE 'DROP TABLE ' || " +
+                               "pg_catalog.array_to_string(" + members + ", ', '); END IF; END");
+}
+
 // The slot first: it is what keeps WAL, and the rest is of no use without it.
 std::vector<Step> plan(const Found& found, const PipelineConfig& pipeline) {
   std::vector<Step> steps;
@@ -179,7 +188,7 @@ std::vector<Step> plan(const Found& found, const PipelineConfig& pipeline) {
   for (const QualifiedName& table : found.tables) {
     steps.push_back({"table " + quote_table_name(table) + " with all its rows",
                      "DROP VIEW IF EXISTS " + quote_table_name(refused_view(table)) +
-                         "; DROP TABLE IF EXISTS " + quote_table_name(table)});
+                         "; " + drop_with_children_sql(table)});
   }
   if (found.has_functions) {
     steps.push_back(
@@ -214,6 +223,9 @@ void tell(const Found& found, const std::vector<Step>& steps, SinkKind sink, boo
       found.letters_wait
           ? ", and outrider.dead_letters, which holds letters that were never delivered"
           : "");
+  if (const std::size_t matches = found.more.tables.size() - found.tables.size(); matches > 0) {
+    std::printf("Tables that only match a pattern stay too (%zu).\n", matches);
+  }
   if (found.has_trigger && !found.may_remove_trigger) {
     std::printf("The event trigger stays too: run the command again as its owner.\n");
   }
@@ -242,7 +254,10 @@ Result<> run(SqlSession& session, const std::vector<Step>& steps) {
     std::printf("[%zu/%zu] %s ... ", ++number, steps.size(),
                 step.purpose.substr(0, step.purpose.find(',')).c_str());
     std::fflush(stdout);
-    auto done = session.query(step.sql);
+    auto done = session.change_schema([&]() -> Result<> {
+      OUTRIDER_TRY(session.query(step.sql));
+      return {};
+    });
     std::printf("%s\n", done ? "dropped" : "failed");
     std::fflush(stdout);
     if (!done) return fail(std::move(done).error());

@@ -24,50 +24,86 @@ PipelineConfig* named(Config& config, const std::string& name) {
   return found == config.pipelines.end() ? nullptr : &*found;
 }
 
-class Comparison {
- public:
-  Comparison(Config before, Config after) : before_(std::move(before)), after_(std::move(after)) {}
-
-  std::vector<SettingChange> run() {
-    compare(nullptr, nullptr, 0);
-    bool same_set = before_.pipelines.size() == after_.pipelines.size();
-    for (std::size_t i = 0; i < after_.pipelines.size(); ++i) {
-      PipelineConfig* old = named(before_, after_.pipelines[i].name);
-      same_set = same_set && old != nullptr;
-      if (old != nullptr) {
-        compare(old, &after_.pipelines[i], i);
-      }
-    }
-    if (!same_set) {
-      changes_.push_back({"pipelines", false});
-    }
-    return std::move(changes_);
-  }
-
- private:
-  /// All rows of the process, or of one pipeline.
-  void compare(PipelineConfig* old, PipelineConfig* fresh, std::size_t index) {
-    std::int64_t version = 1;
-    for (const Option& option : options()) {
-      if (option.in_pipeline() != (fresh != nullptr)) {
-        continue;
-      }
-      if (!same_value(option.field({&before_, old, &version}),
-                      option.field({&after_, fresh, &version}))) {
-        changes_.push_back({option.concrete_path(index), option.rule.reloads});
-      }
+/// The rows of the process that differ, or those of a pipeline if the scopes have one.
+std::vector<const Option*> differing_options(Scope before, Scope after) {
+  std::int64_t version = 1;
+  before.version = after.version = &version;
+  std::vector<const Option*> found;
+  for (const Option& option : options()) {
+    if (option.in_pipeline() == (after.pipeline != nullptr) &&
+        !same_value(option.field(before), option.field(after))) {
+      found.push_back(&option);
     }
   }
+  return found;
+}
 
-  Config before_;
-  Config after_;
-  std::vector<SettingChange> changes_;
-};
+std::vector<SettingChange> process_changes(Config& before, Config& after) {
+  std::vector<SettingChange> changes;
+  for (const Option* option : differing_options({&before}, {&after})) {
+    changes.push_back({std::string(option->path), option->rule.reloads});
+  }
+  return changes;
+}
 
 }  // namespace
 
 std::vector<SettingChange> changed_settings(Config before, Config after) {
-  return Comparison(std::move(before), std::move(after)).run();
+  std::vector<SettingChange> changes = process_changes(before, after);
+  bool same_set = before.pipelines.size() == after.pipelines.size();
+  for (std::size_t i = 0; i < after.pipelines.size(); ++i) {
+    PipelineConfig* old = named(before, after.pipelines[i].name);
+    if (old == nullptr) {
+      same_set = false;
+      continue;
+    }
+    for (const Option* option : differing_options({&before, old}, {&after, &after.pipelines[i]})) {
+      changes.push_back({option->concrete_path(i), option->rule.reloads});
+    }
+  }
+  if (!same_set) {
+    changes.push_back({"pipelines", false});
+  }
+  return changes;
+}
+
+std::vector<std::string> paths_of(const std::vector<SettingChange>& changes, bool reloads) {
+  std::vector<std::string> paths;
+  for (const SettingChange& change : changes) {
+    if (change.reloads == reloads) {
+      paths.push_back(change.path);
+    }
+  }
+  return paths;
+}
+
+bool ConfigChanges::any() const {
+  return !process.empty() || std::ranges::any_of(pipelines, [](const PipelineChange& change) {
+    return change.kind != PipelineChange::Kind::unchanged;
+  });
+}
+
+ConfigChanges compare_configs(Config before, Config after) {
+  using Kind = PipelineChange::Kind;
+  ConfigChanges changes{process_changes(before, after), {}};
+  for (PipelineConfig& fresh : after.pipelines) {
+    PipelineChange& change = changes.pipelines.emplace_back(PipelineChange{fresh.name});
+    PipelineConfig* old = named(before, fresh.name);
+    if (old == nullptr) {
+      change.kind = Kind::added;
+      continue;
+    }
+    for (const Option* option : differing_options({&before, old}, {&after, &fresh})) {
+      change.settings.emplace_back(option->path.substr(option->path.find('.') + 1));
+      change.kind = std::max(change.kind, option->rule.reloads ? Kind::adjusted : Kind::restarted);
+    }
+  }
+  for (const PipelineConfig& old : before.pipelines) {
+    if (named(after, old.name) == nullptr) {
+      changes.pipelines.push_back({old.name, Kind::removed});
+    }
+  }
+  return changes;
 }
 
 }  // namespace outrider

@@ -82,7 +82,8 @@ The first of these that has a value wins:
    its name here too, with `_` for `-`.
 3. **The file**, given by `-c` or by the variable `OUTRIDER_CONFIG`. Without either, the one that
    `OUTRIDER_CONFIG_IF_EXISTS` names is read if it is there; the image sets that.
-4. **The default.**
+4. **The default.** It gives way to a value that you set: `source.reconnect_first_ms: 5000` alone
+   raises `reconnect_max_ms` to 5000. `check-config --print` shows the result.
 
 Pipelines count from 0; a name made only of digits is taken for such a number. The number after the
 last pipeline makes a new one, so a file is not needed at all:

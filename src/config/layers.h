@@ -28,6 +28,13 @@ void apply_file(const std::string& name, const Node& root, LoadedConfig& loaded,
 void apply_overrides(const LoadRequest& request, std::string_view file_text, LoadedConfig& loaded,
                      Problems& problems);
 
+/// Whether the value of `--set path=…` must not be shown. Only an option that holds no secret may
+/// be: a section, an entry of a map and a misspelt path may not.
+bool override_may_be_secret(std::string_view path);
+
+/// Whether some section has a secret option of that name, such as "dsn".
+bool is_secret_key(std::string_view key);
+
 /// What cannot be seen in one value alone. `source` is the place for what stands nowhere;
 /// `complete` as in LoadRequest.
 void validate(const std::string& source, bool complete, LoadedConfig& loaded, Problems& problems);

@@ -37,10 +37,10 @@ const std::vector<Option> kOptions = {
      {.may_be_empty = true, .hidden = true}},
     {PROCESS_OPTION(control.socket),
      "Absolute path of the Unix socket through which `outrider status`, `pause`, "
-     "`resume`, `restart`, `log-level`, `republish` and `dead-letters` reach this process, for "
-     "example `/run/outrider-shop/control.sock`. Only the relay's user and root may use it; "
-     "its folder has to exist. `${config_name}` stands for the file's name without its extension. "
-     "Empty: no such commands.",
+     "`resume`, `restart`, `reload`, `log-level`, `republish` and `dead-letters` reach this "
+     "process, for example `/run/outrider-shop/control.sock`. Only the relay's user and root may "
+     "use it; its folder has to exist. `${config_name}` stands for the file's name without "
+     "its extension. Empty: no such commands.",
      {.may_be_empty = true}},
     {PIPELINE_OPTION(name),
      "Name of the pipeline in logs, metrics and overrides: a-z, 0-9, _ and -. Must be "
@@ -171,7 +171,12 @@ const std::vector<Option> kOptions = {
     {PIPELINE_OPTION(source.polling.order_by),
      "Column that tells the order of insertion: an identity or a sequence with "
      "CACHE 1. With a time such as `created_at` rows go in the order in which their "
-     "transactions began, which need not be the order of their commits.",
+     "transactions began, which need not be the order of their commits. A table without a column "
+     "`number` is ordered by its serial column, or else by `created_at`.",
+     {}},
+    {PIPELINE_OPTION(source.polling.channel),
+     "The channel that your own trigger or application notifies after an insert, spelt as in "
+     "`pg_notify()`. The relay also listens on `outrider`, which `sql/outbox_notify.sql` uses.",
      {}},
     {PIPELINE_OPTION(source.polling.batch_rows_max),
      "Rows that are selected, locked and published at once. More: higher throughput, "
@@ -189,8 +194,12 @@ const std::vector<Option> kOptions = {
      "they are given back, and tried again.",
      {.min = 100, .max = kHourMs}},
     {PIPELINE_OPTION(outbox.tables),
-     "Outbox tables, as `schema.table`, quoted as in SQL where the name needs it. An "
-     "empty list with `messages.prefixes`: events come as messages only.",
+     "Outbox tables, as `schema.table`, quoted as in SQL where the name needs it, or as patterns: "
+     "`tenant_*.outbox`, or a `/regular expression/`. An empty list with `messages.prefixes`: "
+     "events come as messages only.",
+     {.may_be_empty = true}},
+    {PIPELINE_OPTION(outbox.exclude_tables),
+     "Names and patterns of tables that are no outboxes although they match a pattern of `tables`.",
      {.may_be_empty = true}},
     {PIPELINE_OPTION(outbox.columns.id),
      "Column with the event's id, sent as header `id`. Empty: recognised from the "
@@ -265,6 +274,10 @@ const std::vector<Option> kOptions = {
      "`outrider.commit_lsn` and `outrider.index` (of the transaction's events, from "
      "0).",
      {.native_router = true}},
+    {PIPELINE_OPTION(outbox.source_headers),
+     "Send the name of the event's outbox table, as headers `outrider.schema` and "
+     "`outrider.table`. Consumers need them where ids are unique only within a table.",
+     {}},
     {PIPELINE_OPTION(outbox.cloudevents.source),
      "`source` of the events, a URI reference such as `/shop/orders`. Makes each "
      "record a CloudEvent 1.0 in binary mode. Empty: no such headers.",
@@ -280,7 +293,8 @@ const std::vector<Option> kOptions = {
      "not used.",
      {.words = {"native", "debezium"}}},
     {PIPELINE_OPTION(route.topic),
-     "One topic for every event. Excludes by, pattern and replacement.",
+     "One topic for every event, or with `${schema}` and `${table}` one for each outbox table. "
+     "Excludes by, pattern and replacement.",
      {.may_be_empty = true, .native_router = true}},
     {PIPELINE_OPTION(route.by),
      "What the topic is made from: event_type, aggregate_type, a column's name or "
@@ -291,7 +305,8 @@ const std::vector<Option> kOptions = {
      "Debezium's meaning.",
      {.excluded_by = kOneTopic, .native_router = true, .has_placeholders = true}},
     {PIPELINE_OPTION(route.replacement),
-     "Topic name, in which `${name}` or `$1` stands for a group of the pattern.",
+     "Topic name, in which `${name}` or `$1` stands for a group of the pattern, and "
+     "`${schema}` and `${table}` for the event's outbox table.",
      {.excluded_by = kOneTopic, .native_router = true, .has_placeholders = true}},
     {PIPELINE_OPTION(route.topics_max),
      "So many different topics in one run; an event for one more is refused.",
@@ -401,7 +416,8 @@ const std::vector<Option> kOptions = {
     {PIPELINE_OPTION(rabbitmq.vhost), "Virtual host of the exchanges and queues.", {}},
     {PIPELINE_OPTION(rabbitmq.username), "User that the relay logs in as.", {}},
     {PIPELINE_OPTION(rabbitmq.password),
-     "Password of that user. Write it as `${env:NAME}` or `${file:/path}`.",
+     "Password or token of that user. Write it as `${env:NAME}` or `${file:/path}`. Empty, with "
+     "certificate_file: [log in by the certificate](RABBITMQ.md#logins).",
      {.may_be_empty = true, .hidden = true}},
     {PIPELINE_OPTION(rabbitmq.exchange),
      "Exchange of a message. `${topic}`, `${key}` and `${header:NAME}` stand for parts of the "

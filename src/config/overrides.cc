@@ -58,6 +58,31 @@ bool is_number(std::string_view text) {
 
 std::size_t number_of(std::string_view text) { return parse_number<std::size_t>(text).value_or(0); }
 
+// pipelines[0].source.slot, as errors write it, is understood too.
+std::vector<std::string> segments_of(std::string_view path) {
+  return split(replace_all(replace_all(std::string(path), "[", "."), "]", ""), ".");
+}
+
+bool names_pipeline(const std::vector<std::string>& segments) {
+  return segments.size() >= 2 && segments[0] == "pipelines";
+}
+
+/// As the table of options has it: "pipelines[].source.slot".
+std::string table_path(std::vector<std::string> segments) {
+  if (names_pipeline(segments)) {
+    segments.erase(segments.begin());
+    segments[0] = "pipelines[]";
+  }
+  return join_segments(segments, ".");
+}
+
+// Any map counts, since its keys are somebody else's: Debezium's converters have passwords too.
+bool holds_secrets(const Option& option) {
+  DefaultScope defaults;
+  const Field field = option.field(defaults.scope());
+  return std::holds_alternative<SecretText*>(field) || is_map(field);
+}
+
 bool names_pipeline_by_number(const Override& each) {
   return each.segments.size() >= 2 && each.segments[0] == "pipelines" &&
          is_number(each.segments[1]);
@@ -156,13 +181,8 @@ class OverrideLayer {
   }
 
   std::optional<Target> resolve(const Override& each) {
-    bool in_pipeline = each.segments.size() >= 2 && each.segments[0] == "pipelines";
-    std::vector<std::string> segments = each.segments;
-    if (in_pipeline) {
-      segments.erase(segments.begin());
-      segments[0] = "pipelines[]";
-    }
-    std::string path = join_segments(segments, ".");
+    const bool in_pipeline = names_pipeline(each.segments);
+    const std::string path = table_path(each.segments);
     Target target;
     for (const Option& option : options()) {
       DefaultScope defaults;
@@ -317,17 +337,28 @@ std::vector<Override> set_overrides(const LoadRequest& request, Problems& proble
       continue;
     }
     std::string path = text.substr(0, equals);
-    // pipelines[0].source.slot, as errors write it, is understood too.
-    const std::string dotted = replace_all(replace_all(path, "[", "."), "]", "");
     Override& added = overrides.emplace_back();
+    added.segments = segments_of(path);
     added.origin = {OriginKind::set, std::move(path), 0, 0};
-    added.segments = split(dotted, ".");
     added.value = text.substr(equals + 1);
   }
   return overrides;
 }
 
 }  // namespace
+
+bool override_may_be_secret(std::string_view path) {
+  const Option* option = find_option(table_path(segments_of(path)));
+  return option == nullptr || holds_secrets(*option);
+}
+
+bool is_secret_key(std::string_view key) {
+  return std::ranges::any_of(options(), [key](const Option& option) {
+    DefaultScope defaults;
+    return option.key() == key &&
+           std::holds_alternative<SecretText*>(option.field(defaults.scope()));
+  });
+}
 
 void apply_overrides(const LoadRequest& request, std::string_view file_text, LoadedConfig& loaded,
                      Problems& problems) {

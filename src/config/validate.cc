@@ -7,6 +7,7 @@
 
 #include "config/layers.h"
 #include "config/references.h"
+#include "config/related_options.h"
 #include "config/sink_choice.h"
 #include "outrider/base/parse_number.h"
 #include "outrider/base/text.h"
@@ -134,18 +135,9 @@ class Validator {
     messages(config);
     exclusions(index, config);
     router(index, config);
-    ordered_pair(".source.confirm_interval_ms", config.source.confirm_interval_ms,
-                 ".source.status_interval_ms", config.source.status_interval_ms);
-    if (config.source.evict_holder_after_ms != 0 &&
-        config.source.evict_holder_after_ms < 2 * config.source.status_interval_ms) {
-      problem(at_ + ".source.evict_holder_after_ms",
-              "found \"" + std::to_string(config.source.evict_holder_after_ms) +
-                  "\"; allowed: 0, or at least twice source.status_interval_ms (" +
-                  std::to_string(2 * config.source.status_interval_ms) +
-                  "), else a healthy holder would be evicted");
+    for (const OrderFault& fault : fit_related_options(loaded_, index)) {
+      problem(fault.path, fault.what);
     }
-    ordered_pair(".source.reconnect_first_ms", config.source.reconnect_first_ms,
-                 ".source.reconnect_max_ms", config.source.reconnect_max_ms);
     brokers(config.kafka.bootstrap_servers);
     aws_login(config.kafka);
     not_zero(".kafka.topics.partitions", config.kafka.topics.partitions);
@@ -190,6 +182,9 @@ class Validator {
     if (config.source.mode != SourceMode::polling) {
       return;
     }
+    if (config.source.polling.channel.size() > kSlotBytesMax) {
+      problem(at_ + ".source.polling.channel", "is longer than PostgreSQL's limit of 63 bytes");
+    }
     const std::string how = "; with source.mode: polling ";
     if (config.delivery.guarantee == Delivery::exactly_once) {
       problem(at_ + ".delivery.guarantee",
@@ -200,11 +195,6 @@ class Validator {
       problem(at_ + ".source.snapshot", "is for rows older than a slot" + how +
                                             "all rows that are not processed are published: set "
                                             "never");
-    }
-    if (config.outbox.tables.size() != 1) {
-      problem(at_ + ".outbox.tables", "found " + std::to_string(config.outbox.tables.size()) +
-                                          " tables" + how +
-                                          "it is exactly one: define a pipeline for each");
     }
     if (!config.outbox.messages.prefixes.empty()) {
       problem(at_ + ".outbox.messages.prefixes",
@@ -316,23 +306,10 @@ class Validator {
               "without a witness nobody knows what a new slot leaves out; set witness: true, or "
               "on_slot_lost: stop");
     }
-    ordered_pair(".delivery.transaction_ms", delivery.transaction_ms,
-                 ".delivery.transaction_max_ms", delivery.transaction_max_ms);
-    if (delivery.transaction_max_ms >= delivery.transaction_timeout_ms) {
-      const std::string longest = ".delivery.transaction_max_ms";
-      const std::string patience = ".delivery.transaction_timeout_ms";
-      problem(at_ + (is_written(at_ + longest) ? longest : patience),
-              "delivery.transaction_max_ms (" + std::to_string(delivery.transaction_max_ms) +
-                  ") must be less than delivery.transaction_timeout_ms (" +
-                  std::to_string(delivery.transaction_timeout_ms) +
-                  "), or the broker gives up a transaction that is still being written");
-    }
   }
 
   void dead_letters(const PipelineConfig& config) {
     const DeadLetterConfig& letters = config.dead_letters;
-    ordered_pair(".dead_letters.retry_first_ms", letters.retry_first_ms,
-                 ".dead_letters.retry_max_ms", letters.retry_max_ms);
     if (config.sink() == SinkKind::kafka) {
       kafka_topics(config);
     }
@@ -450,18 +427,6 @@ class Validator {
                     "); remove one of the two");
       }
     }
-  }
-
-  void ordered_pair(const std::string& low, std::int64_t low_value, const std::string& high,
-                    std::int64_t high_value) {
-    if (low_value <= high_value || problems_.has(at_ + high)) {
-      return;
-    }
-    // Told at the one that was written; both written: at the lower one.
-    const std::string& told = is_written(at_ + low) ? low : high;
-    problem(at_ + told, low.substr(1) + " (" + std::to_string(low_value) +
-                            ") must not be more than " + high.substr(1) + " (" +
-                            std::to_string(high_value) + ")");
   }
 
   const std::string& source_;

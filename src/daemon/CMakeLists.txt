@@ -1,2 +1,3 @@
 outrider_module(daemon outrider_admin outrider_metrics outrider_version)
 outrider_cold(outrider_daemon)
+target_link_libraries(outrider_daemon PRIVATE fmt::fmt)

@@ -94,7 +94,9 @@ RunEnd::RunEnd(Pipeline& pipeline, const RunUntil& until) : pipeline_(pipeline),
 
 std::optional<std::string> RunEnd::reached(Now now) {
   asked_at_ = now.mono;
-  if (pipeline_.snapshot() != nullptr && pipeline_.snapshot()->finished()) {
+  // The first look at the catalog notes that the slot's older rows are published too.
+  if (pipeline_.snapshot() != nullptr && pipeline_.snapshot()->finished() &&
+      !pipeline_.wal()->awaits_first_look()) {
     return "the snapshot is published";
   }
   const bool reached = pipeline_.wal() != nullptr && pipeline_.wal()->bound_reached();

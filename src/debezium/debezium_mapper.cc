@@ -22,6 +22,7 @@
 #include "outrider/base/large_buffers.h"
 #include "outrider/debezium/column_values.h"
 #include "outrider/route/outbox_layout.h"
+#include "outrider/route/table_rule.h"
 #include "outrider/route/topic_name.h"
 
 namespace outrider {
@@ -96,7 +97,7 @@ struct Converters {
 class DebeziumMapper final : public RecordMapper {
  public:
   struct Parts {
-    std::vector<QualifiedName> tables;
+    TableRule tables;
     MessageFilter messages;
     ColumnSettings columns;
     TransformChain transforms;
@@ -153,8 +154,7 @@ std::string_view text_or_empty(const ConnectStruct& row, const std::string& name
 TablePlan DebeziumMapper::make_plan(const QualifiedName& name, const Relation& relation) const {
   TablePlan plan;
   plan.name = name;
-  plan.is_outbox =
-      std::find(parts_.tables.begin(), parts_.tables.end(), name) != parts_.tables.end();
+  plan.is_outbox = parts_.tables.matches(name);
   plan.facts = relation.facts;
   if (!plan.is_outbox) return plan;
   plan.table = quote_table_name(name);
@@ -265,8 +265,7 @@ void DebeziumMapper::note_update(const RowSchema& schema, const Insert& insert,
 
 Result<MapOutcome> DebeziumMapper::map_truncate(const Insert& insert, MappedRow& row) {
   const auto is_ours = [this](const Relation* relation) {
-    return std::find(parts_.tables.begin(), parts_.tables.end(), relation->name) !=
-           parts_.tables.end();
+    return parts_.tables.matches(relation->name);
   };
   const auto& truncated = insert.change->truncated;
   if (parts_.skips_truncates ||
@@ -454,10 +453,10 @@ Result<std::unique_ptr<RecordMapper>> make_debezium_mapper(const OutboxConfig& o
                 "set it as in the connector: headers and schema names begin with it");
   }
   OUTRIDER_TRY(const bool has_context, read_switch(properties, "extended.headers.enabled", true));
-  OUTRIDER_TRY(std::vector<QualifiedName> tables, parse_table_names(outbox.tables));
+  OUTRIDER_TRY(TableRule tables, TableRule::create(outbox));
   OUTRIDER_TRY(ColumnSettings columns, ColumnSettings::from(properties));
   OUTRIDER_TRY(TransformChain transforms, TransformChain::create(properties));
-  OUTRIDER_TRY(check_hidden(tables, columns, transforms.options()));
+  OUTRIDER_TRY(check_hidden(tables.names(), columns, transforms.options()));
   auto context = std::make_unique<ContextHeaders>(properties, std::move(run_id), has_context);
   constexpr std::size_t kOthers = 5;  // The old key, the id, and three of a trace's context.
   const std::size_t headers =

@@ -11,7 +11,9 @@ namespace {
 /// Stands where a pattern was found; no name has it.
 constexpr char kFound = '\x01';
 
-std::vector<std::string> split(std::string_view list) {
+}  // namespace
+
+std::vector<std::string> pattern_list_items(std::string_view list) {
   std::vector<std::string> items(1);
   for (std::size_t i = 0; i < list.size(); ++i) {
     if (list[i] == ',') {
@@ -28,12 +30,10 @@ std::vector<std::string> split(std::string_view list) {
   return items;
 }
 
-}  // namespace
-
 Result<PatternList> PatternList::create(const std::string& property, std::string_view list) {
   PatternList made;
   const std::string found(1, kFound);
-  for (const std::string& item : split(list)) {
+  for (const std::string& item : pattern_list_items(list)) {
     // First as it stands, so that an error says the right place.
     auto pattern = TopicPattern::create(item, found);
     if (pattern) pattern = TopicPattern::create("(?i)" + item, found);

@@ -26,6 +26,9 @@ class PatternList {
   std::vector<TopicPattern> patterns_;
 };
 
+/// The patterns of such a list, as they are written.
+std::vector<std::string> pattern_list_items(std::string_view list);
+
 /// An error of TopicPattern in the words of the properties that pattern and replacement come from.
 Error in_words_of(Error error, std::string_view pattern, std::string_view replacement = {});
 

@@ -139,6 +139,10 @@ Result<std::unique_ptr<EventLoop>> EventLoop::create() {
   if (loop->epoll_fd_.get() < 0) {
     return system_failure("epoll_create1");
   }
+  // A loop on a helper thread would take the process's signals away from the main loop.
+  if (syscall(SYS_gettid) != getpid()) {
+    sigemptyset(&signals);
+  }
   loop->signal_fd_ = UniqueFd(signalfd(-1, &signals, SFD_NONBLOCK | SFD_CLOEXEC));
   if (loop->signal_fd_.get() < 0) {
     return system_failure("signalfd");

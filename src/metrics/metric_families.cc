@@ -219,8 +219,9 @@ const Metrics kRelayMetrics = {
      {"link"}},
     {gauge, "outbox_events_pending",
      "Rows received from the server whose record or dead letter is not durable yet; what was not "
-     "received is not in it, see outbox_slot_backlog_bytes",
-     [](S s) { s.put(s.relay().pending_records()); }},
+     "received is not in it, see outbox_slot_backlog_bytes. With polling: the rows in the "
+     "tables that are neither processed nor dead, counted about every 2 s and up to 100,000",
+     [](S s) { s.put(s.pipeline.pending_events()); }},
     {gauge, "outbox_in_flight_records",
      "Records from the oldest unacknowledged one to the newest: what the limit is compared with",
      [](S s) { s.put(s.relay().tracker().span()); }},
@@ -285,6 +286,10 @@ const Metrics kRelayMetrics = {
        }
      },
      {"side", "code"}},
+    {gauge, "outbox_table_problems",
+     "Outbox tables that cannot be read or have other columns, while the others flow; outrider "
+     "status names them",
+     [](S s) { s.put(s.pipeline.table_problems().size()); }},
     {gauge, "outbox_paused_by_operator", "1 while outrider pause is in force",
      [](S s) { s.put(s.relay().paused_by_operator()); }},
     {histogram, "outbox_commit_to_ack_seconds",
@@ -516,6 +521,28 @@ const Metrics kCleanupMetrics = {
      "Time since the clean-up last got through all tables; no line before, and without "
      "cleanup.retention_ms",
      [](S s) { s.put_age(s.pipeline.cleaner()->counts().round_ended); }},
+    {gauge,
+     "outbox_cleanup_blocked",
+     "Causes for which the clean-up leaves old rows, by reason: error, relay_behind, "
+     "open_transaction, lock, trigger, not_known_published, snapshot, no_time, future_time; "
+     "outrider status "
+     "describes them",
+     [](S s) {
+       std::array<std::uint64_t, kCleanupReasons.size()> counts{};
+       for (const CleanupObstacle& each : s.pipeline.cleaner()->obstacles()) {
+         ++counts.at(static_cast<std::size_t>(each.reason));
+       }
+       for (std::size_t i = 0; i < counts.size(); ++i) s.put(counts[i], {kCleanupReasons[i]});
+     },
+     {"reason"}},
+    {gauge, "outbox_cleanup_kept_rows",
+     "Rows that the clean-up has seen and will never remove, because they are not known to be "
+     "published or have no time",
+     [](S s) {
+       std::int64_t rows = 0;
+       for (const CleanupObstacle& each : s.pipeline.cleaner()->obstacles()) rows += each.rows;
+       s.put(rows);
+     }},
 };
 
 }  // namespace

@@ -12,9 +12,8 @@ namespace {
 /// Two windows of this length are kept, so that every scraper sees a long turn for a while.
 constexpr std::chrono::seconds kTurnWindow{30};
 
-Scrape::Family register_family(MetricsRegistry& registry, const PipelineMetric& metric,
-                               std::size_t pipelines) {
-  const std::size_t limit = metric.label_sets_max * pipelines;
+Scrape::Family register_family(MetricsRegistry& registry, const PipelineMetric& metric) {
+  const std::size_t limit = metric.label_sets_max;
   Scrape::Labels labels = metric.labels;
   labels.insert(labels.begin(), "pipeline");
   if (metric.type == MetricType::counter) {
@@ -29,12 +28,11 @@ Scrape::Family register_family(MetricsRegistry& registry, const PipelineMetric& 
 
 }  // namespace
 
-PipelineMetrics::PipelineMetrics(MetricsRegistry& registry, const Clock& clock,
-                                 std::size_t pipelines)
+PipelineMetrics::PipelineMetrics(MetricsRegistry& registry, const Clock& clock)
     : registry_(registry), clock_(clock) {
   for (const MetricGroup& group : pipeline_metric_groups()) {
     for (const PipelineMetric& metric : group.metrics) {
-      families_.push_back({group, metric, register_family(registry, metric, pipelines)});
+      families_.push_back({group, metric, register_family(registry, metric)});
     }
   }
   busy_ = registry.counter("outbox_loop_busy_seconds_total",
@@ -51,7 +49,18 @@ PipelineMetrics::PipelineMetrics(MetricsRegistry& registry, const Clock& clock,
 
 PipelineMetrics::~PipelineMetrics() { registry_.remove_on_collect(callback_); }
 
-void PipelineMetrics::add(SupervisedPipeline& pipeline) { pipelines_.push_back({pipeline}); }
+void PipelineMetrics::add(SupervisedPipeline& pipeline) {
+  pipelines_.push_back({&pipeline});
+  for (const Registered& registered : families_) {
+    const PipelineMetric& metric = registered.metric;
+    registry_.set_limit(metric.name, metric.label_sets_max * pipelines_.size());
+  }
+}
+
+void PipelineMetrics::remove(const SupervisedPipeline& pipeline) {
+  std::erase_if(pipelines_, [&](const Scraped& each) { return each.supervised == &pipeline; });
+  registry_.forget("pipeline", pipeline.name());
+}
 
 void PipelineMetrics::save_counters(const SupervisedPipeline& pipeline) {
   for (Registered& registered : families_) {
@@ -92,7 +101,7 @@ void PipelineMetrics::observe_turn(Now begin, Now end) {
   }
   longest_now_ = std::max(longest_now_, took);
   for (const Scraped& each : pipelines_) {
-    Pipeline* const pipeline = &each.supervised.current();
+    Pipeline* const pipeline = &each.supervised->current();
     const Relay& relay = pipeline->relay();
     pipeline->meter().note_turn(pipeline->slot_health(), relay.tracker().flushed_lsn(),
                                 relay.confirmed_lsn(), end);
@@ -107,7 +116,7 @@ void PipelineMetrics::collect() {
   const bool fresh = now.mono - window_begin_ < 2 * kTurnWindow;
   longest_turn_.set(fresh ? std::max(longest_now_, longest_before_) : longest_now_);
   for (Scraped& each : pipelines_) {
-    if (const std::optional<SlotHealth>& health = each.supervised.current().slot_health()) {
+    if (const std::optional<SlotHealth>& health = each.supervised->current().slot_health()) {
       each.slot_seen_at = health->seen_at;
     }
   }
@@ -116,7 +125,7 @@ void PipelineMetrics::collect() {
       gauges->clear();
     }
     for (const Scraped& each : pipelines_) {
-      read(registered, each.supervised, now, each.slot_seen_at);
+      read(registered, *each.supervised, now, each.slot_seen_at);
     }
   }
 }

@@ -16,12 +16,13 @@ namespace outrider {
 
 class PipelineMetrics {
  public:
-  /// The limits on label sets grow with the number of pipelines.
-  PipelineMetrics(MetricsRegistry& registry, const Clock& clock, std::size_t pipelines = 1);
+  PipelineMetrics(MetricsRegistry& registry, const Clock& clock);
   ~PipelineMetrics();
 
-  /// From now on the pipeline is part of every scrape.
+  /// From now on the pipeline is part of every scrape. The limits on label sets grow with it.
   void add(SupervisedPipeline& pipeline);
+  /// All its series go.
+  void remove(const SupervisedPipeline& pipeline);
   /// Before it is released: takes the last values of its counters.
   void save_counters(const SupervisedPipeline& pipeline);
   /// After its restart: its counters go on from those values.
@@ -36,7 +37,7 @@ class PipelineMetrics {
     Scrape::Family family;
   };
   struct Scraped {
-    SupervisedPipeline& supervised;
+    SupervisedPipeline* supervised;
     MonoTime slot_seen_at{};
   };
 

@@ -115,6 +115,21 @@ struct FamilyState {
     return {found != shown.end() ? &found->second : show(std::move(values), make), true};
   }
 
+  /// Calls `gone` with each metric before it is removed.
+  template <typename Gone>
+  void forget(std::string_view label, std::string_view value, const Gone& gone) {
+    if (info.labels.empty() || info.labels.front() != label) {
+      return;
+    }
+    auto each = shown.lower_bound(Values{std::string(value)});
+    for (; each != shown.end() && each->first.front() == value; each = shown.erase(each)) {
+      if (each->second.metric != nullptr) {
+        gone(each->second.metric);
+        family.Remove(each->second.metric);
+      }
+    }
+  }
+
  private:
   template <typename Make>
   Cell* show(Values values, Make& make) {
@@ -336,6 +351,31 @@ Gauge MetricsRegistry::gauge(std::string_view name, std::string_view help) {
 Histogram MetricsRegistry::histogram(std::string_view name, std::string_view help,
                                      std::vector<double> bounds) {
   return histograms(name, help, {}, std::move(bounds)).with({});
+}
+
+void MetricsRegistry::set_limit(std::string_view family, std::size_t limit) {
+  const auto set_in = [&](auto& families) {
+    for (auto& each : families) {
+      each->limit = each->info.name == family ? limit : each->limit;
+    }
+  };
+  set_in(state_->counters);
+  set_in(state_->gauges);
+  set_in(state_->histograms);
+}
+
+void MetricsRegistry::forget(std::string_view label, std::string_view value) {
+  for (auto& family : state_->counters) {
+    family->forget(label, value, [&family](const prometheus::Counter* metric) {
+      std::erase_if(family->hidden, [=](const auto& each) { return each.second.metric == metric; });
+    });
+  }
+  for (auto& family : state_->gauges) {
+    family->forget(label, value, [](const auto*) {});
+  }
+  for (auto& family : state_->histograms) {
+    family->forget(label, value, [](const auto*) {});
+  }
 }
 
 std::uint64_t MetricsRegistry::on_collect(std::function<void()> callback) {

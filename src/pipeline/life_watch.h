@@ -32,7 +32,7 @@ class LifeWatch {
   std::optional<std::chrono::seconds> stuck(MonoTime now) const;
 
  private:
-  const std::chrono::milliseconds limit_;
+  std::chrono::milliseconds limit_;
   MonoTime noted_at_;
   MonoTime moved_at_;
   bool owed_ = false;

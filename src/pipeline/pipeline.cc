@@ -8,7 +8,9 @@
 #include "outrider/config/secrets.h"
 #include "outrider/debezium/debezium_mapper.h"
 #include "outrider/debezium/outbox_columns.h"
+#include "outrider/route/source_headers.h"
 #include "pipeline/kafka_login.h"
+#include "pipeline/recent_timestamps.h"
 #include "pipeline/login_check.h"
 #include "registry/framing_mapper.h"
 
@@ -98,11 +100,13 @@ bool needs_dead_letter_table(const PipelineConfig& config) {
 Result<std::unique_ptr<RecordMapper>> make_mapper(const PipelineConfig& config, WallTime now,
                                                   SchemaIds& ids) {
   OUTRIDER_TRY(check_registry_use(config));
-  if (config.route.router == RouterKind::debezium) {
-    return make_debezium_mapper(config.outbox, config.route, config.debezium, make_run_id(now),
-                                ids);
+  OUTRIDER_TRY(auto mapper, config.route.router == RouterKind::debezium
+                                ? make_debezium_mapper(config.outbox, config.route, config.debezium,
+                                                       make_run_id(now), ids)
+                                : make_record_mapper(config.outbox, config.route));
+  if (config.outbox.source_headers) {
+    mapper = with_source_headers(std::move(mapper));
   }
-  OUTRIDER_TRY(auto mapper, make_record_mapper(config.outbox, config.route));
   if (config.schema_registry.framing == Framing::none) {
     return mapper;
   }
@@ -132,10 +136,15 @@ Result<std::unique_ptr<Pipeline>> Pipeline::create(EventLoop& loop, Log& log, co
                                       clock.now().mono);
   pipeline->registry_ = make_schema_registry(config, dry_run_out != nullptr);
   OUTRIDER_TRY(pipeline->mapper_, make_mapper(config, clock.now().wall, *pipeline->registry_));
+  if (polls(config)) {
+    pipeline->mapper_ = with_recent_timestamps(std::move(pipeline->mapper_), clock);
+  }
   OUTRIDER_TRY(ChangeSource* const source, pipeline->make_source(dry_run_out != nullptr));
-  Result<std::unique_ptr<PipelineSink>> sink = dry_run_out != nullptr
-                                                   ? open_dry_run_sink(dry_run_out)
-                                                   : open_sink(loop, pipeline->config_, observer);
+  Result<std::unique_ptr<PipelineSink>> sink = make_failed_sink({});
+  if (!start.without_sink) {
+    sink = dry_run_out != nullptr ? open_dry_run_sink(dry_run_out)
+                                  : open_sink(loop, pipeline->config_, observer);
+  }
   if (!sink && !start.defer_sink_error) {
     return fail(std::move(sink).error());
   }
@@ -148,9 +157,7 @@ Result<std::unique_ptr<Pipeline>> Pipeline::create(EventLoop& loop, Log& log, co
     ports.letter_writer = pipeline->letters_.get();
     ports.letter_reader = &pipeline->desk_->for_core();
   } else if (pipeline->polling_) {
-    pipeline->polled_letters_ = std::make_unique<PollingLetters>(loop, *pipeline->polling_);
-    ports.letter_writer = pipeline->polled_letters_.get();
-    ports.letter_reader = pipeline->polled_letters_.get();
+    pipeline->attach_polling(ports);
   }
   RelayOptions options = relay_options(pipeline->config_, dry_run_out != nullptr);
   options.proven = start.proven;
@@ -161,6 +168,15 @@ Result<std::unique_ptr<Pipeline>> Pipeline::create(EventLoop& loop, Log& log, co
                                        observer.source_notes(), pipeline->source_.get()));
   }
   return pipeline;
+}
+
+void Pipeline::attach_polling(RelayPorts& ports) {
+  polled_letters_ = std::make_unique<PollingLetters>(loop_, *polling_);
+  ports.letter_writer = polled_letters_.get();
+  ports.letter_reader = polled_letters_.get();
+  waiting_rows_ = std::make_unique<WaitingRows>(loop_, *polling_);
+  polling_->learn_settled_from([this](Lsn row) { return relay_->tracker().has_settled(row); });
+  observer_->learn_attempts_from([this](Lsn row) { return polling_->attempt_at(row); });
 }
 
 Result<std::unique_ptr<Pipeline>> Pipeline::successor(const PipelineConfig& config,
@@ -179,6 +195,10 @@ void Pipeline::release(Now now) {
   desk_.reset();
   letters_.reset();
   polled_letters_.reset();
+  waiting_rows_.reset();
+  if (polling_) {
+    polling_->retire(relay_->stop_error().has_value());
+  }
   observer_->forget_codes();
   if (!sink_->leave_loop()) {
     sink_.reset();
@@ -213,6 +233,9 @@ void Pipeline::turn(Now now) {
   if (desk_) {
     desk_->drive(now);
   }
+  if (waiting_rows_) {
+    waiting_rows_->drive(now);
+  }
   if (cleaner_) {
     cleaner_->drive(now, cleaned_until());
   }
@@ -223,7 +246,8 @@ std::optional<MonoTime> Pipeline::deadline(Now now) const {
   if (released()) {
     return closing_ ? std::optional(closing_->deadline()) : std::nullopt;
   }
-  return earliest(earliest(relay_->deadline(now), stall_deadline()),
+  const std::optional<MonoTime> count = waiting_rows_ ? waiting_rows_->deadline() : std::nullopt;
+  return earliest(earliest(earliest(relay_->deadline(now), count), stall_deadline()),
                   earliest(registry_->deadline(), cleaner_ ? cleaner_->deadline() : std::nullopt));
 }
 
@@ -280,9 +304,8 @@ bool Pipeline::published_all_since(MonoTime since) const {
   if (polling_) {
     return polling_->empty_at() >= since;
   }
-  const std::optional<SlotHealth>& health = slot_health();
-  return health && health->seen_at >= since + health->write_delay &&
-         relay_->tracker().flushed_lsn() >= health->wal_end;
+  const std::optional<Lsn> end = source_ ? source_->commits_end(since) : std::nullopt;
+  return end && relay_->tracker().flushed_lsn() >= *end;
 }
 
 const LetterSummary* Pipeline::letter_summary() const {

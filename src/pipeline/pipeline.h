@@ -11,6 +11,7 @@
 #include <memory>
 #include <optional>
 #include <string>
+#include <vector>
 
 #include "outrider/base/thread_time.h"
 #include "outrider/config/config.h"
@@ -30,6 +31,7 @@
 #include "postgres/dead_letters/dead_letter_table.h"
 #include "postgres/polling/polling_letters.h"
 #include "postgres/polling/polling_source.h"
+#include "postgres/polling/waiting_rows.h"
 #include "postgres/replication/wal_source.h"
 #include "postgres/snapshot/snapshot_source.h"
 #include "sinks/kafka/producer.h"
@@ -57,6 +59,8 @@ struct PipelineStart {
   /// A sink that cannot be made, say for a missing secret, is the pipeline's stop error
   /// and not an error of create().
   bool defer_sink_error = false;
+  /// Only to learn whether create() takes the settings: no client is made, and it cannot run.
+  bool without_sink = false;
 };
 
 /// No acknowledgement for limits.stall_timeout_ms.
@@ -113,6 +117,10 @@ class Pipeline {
   }
   /// Relay::trouble(); empty once released.
   std::string relay_trouble() const { return released() ? std::string() : relay_->trouble(); }
+  /// What is wrong with single outbox tables now, while the others flow; none once released.
+  std::vector<Error> table_problems() const;
+  /// Relay::pending_records(), or with polling the rows that wait in the tables.
+  std::uint64_t pending_events() const;
   /// "active", "standby" or "none", as status and metrics say it.
   const char* role() const;
 
@@ -182,6 +190,7 @@ class Pipeline {
   std::string snapshot_words() const;
 
   Result<ChangeSource*> make_source(bool dry_run);
+  void attach_polling(RelayPorts& ports);
   DsnProvider source_dsn() const;
   std::optional<Lsn> cleaned_until() const;
 
@@ -201,6 +210,7 @@ class Pipeline {
   std::unique_ptr<DeadLetterTable> letters_;
   std::unique_ptr<LetterDesk> desk_;
   std::unique_ptr<PollingLetters> polled_letters_;
+  std::unique_ptr<WaitingRows> waiting_rows_;
   std::unique_ptr<Relay> relay_;
   std::unique_ptr<OutboxCleaner> cleaner_;
   MonoTime work_noted_at_{};

@@ -171,6 +171,9 @@ Pipeline::Readiness Pipeline::readiness() const {
   const bool streams = phase == Phase::streaming || phase == Phase::paused;
   std::string causes = standby || streams ? std::string() : connection_trouble();
   add_cause(causes, "", relay_->trouble());
+  if (const std::optional<Error> slot = polling_ ? polling_->slot_trouble() : std::nullopt) {
+    add_cause(causes, "database: ", describe(*slot));
+  }
   add_cause(causes, std::string(sink_words().section) + ": ", broker_trouble());
   add_cause(causes, "checkpoints: ", checkpoint_trouble());
   if (const std::optional<Stall> found = stall()) {
@@ -188,6 +191,9 @@ Pipeline::Readiness Pipeline::readiness() const {
     return {true, polling_ ? "standby: a slot exists, so the log is relayed and not polled"
                            : "standby: the slot is held by another process"};
   }
+  if (source_ && source_->awaits_first_look()) {
+    return {false, "starting: reading the catalog"};
+  }
   return {true, (backpressure ? "streaming, waiting for acknowledgements" : to_string(phase)) +
                     snapshot_words()};
 }
@@ -199,6 +205,20 @@ std::string Pipeline::snapshot_words() const {
   }
   return ": publishing rows older than the slot, " + std::to_string(status.rows) +
          (status.total ? " of " + std::to_string(*status.total) : "") + " so far";
+}
+
+std::vector<Error> Pipeline::table_problems() const {
+  if (released()) return {};
+  std::vector<Error> problems = polling_ ? polling_->table_problems() : source_->table_problems();
+  if (cleaner_) {
+    const std::vector<Error> uncleaned = cleaner_->table_problems();
+    problems.insert(problems.end(), uncleaned.begin(), uncleaned.end());
+  }
+  return problems;
+}
+
+std::uint64_t Pipeline::pending_events() const {
+  return std::max(relay_->pending_records(), waiting_rows_ ? waiting_rows_->count() : 0);
 }
 
 const char* Pipeline::role() const {

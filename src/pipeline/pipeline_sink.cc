@@ -44,8 +44,9 @@ class KafkaPipelineSink final : public PipelineSink {
 class KeyedPipelineSink final : public PipelineSink {
  public:
   KeyedPipelineSink(std::unique_ptr<Transport> transport,
-                    std::unique_ptr<DrivenCheckpointStore> store)
-      : sink_(std::move(transport), std::move(store)) {}
+                    std::unique_ptr<DrivenCheckpointStore> store,
+                    std::chrono::milliseconds shutdown_timeout)
+      : sink_(std::move(transport), std::move(store), shutdown_timeout) {}
 
   EventSink& events() override { return sink_; }
   CheckpointStore& checkpoints() override { return sink_.checkpoints(); }
@@ -145,7 +146,9 @@ Result<std::unique_ptr<PipelineSink>> open_keyed_sink(EventLoop& loop, const Pip
         loop, config, [dsn = checkpoint_dsn(config)] { return resolve_conninfo(dsn); },
         observer.source_notes());
   }
-  auto sink = std::make_unique<KeyedPipelineSink>(std::move(transport), std::move(store));
+  auto sink = std::make_unique<KeyedPipelineSink>(
+      std::move(transport), std::move(store),
+      std::chrono::milliseconds(config.limits.shutdown_timeout_ms));
   observer.know_codes_of(*sink->counts());
   return std::unique_ptr<PipelineSink>(std::move(sink));
 }

@@ -75,7 +75,7 @@ void RelayLog::on_row_refused(const OutboxEvent& event, Lsn commit_lsn, const Er
                      {"event_type", event.event_type},
                      {"aggregate_id", event.aggregate_id},
                      {"commit_lsn", commit_lsn},
-                     {"attempt", 1},
+                     {"attempt", attempt_at_(commit_lsn)},
                      {"error", error.message},
                      {"code", error.code},
                      {"hint", error.hint}}));
@@ -113,6 +113,7 @@ void RelayLog::on_dead_letter(const OutboxEvent& event, const RowPlace& row,
                              {"aggregate_id", event.aggregate_id},
                              {"commit_lsn", row.commit_lsn},
                              {"index", row.index},
+                             {"attempt", follower ? 0 : attempt_at_(row.commit_lsn)},
                              {"error", error.message},
                              {"code", error.code},
                              {"hint", error.hint}}));
@@ -124,12 +125,18 @@ void RelayLog::on_isolation(const Error& error, std::size_t suspects) {
              tagged({{"rows", suspects}, {"error", error.message}, {"code", error.code}}));
 }
 
+// A row that is no longer held may only have been given back to its source, so the good news waits
+// for an acknowledgement.
+void RelayLog::on_transaction_acked(WallTime /*commit_time*/, std::uint64_t /*records*/, Now now) {
+  if (!wait_is_over_) return;
+  wait_is_over_ = false;
+  log_.write_limited(LogLevel::info, pipeline_ + "/flow", now, kRepeatInterval, "rows flow again",
+                     tagged());
+}
+
 void RelayLog::on_rows_held(const std::string& why) {
-  if (why.empty()) {
-    log_.write_limited(LogLevel::info, pipeline_ + "/flow", clock_.now(), kRepeatInterval,
-                       "rows flow again", tagged());
-    return;
-  }
+  wait_is_over_ = why.empty();
+  if (wait_is_over_) return;
   remember(side_of(error_name_in(why)), Error{ErrorKind::transient, "rows wait: " + why, {}, {}});
   log_.write_limited(LogLevel::error, pipeline_ + "/held/" + why, clock_.now(), kRepeatInterval,
                      "rows wait", tagged({{"reason", why}}));

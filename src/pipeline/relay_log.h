@@ -6,6 +6,7 @@
 // /status. Thread: loop. Outlived by the log.
 #pragma once
 
+#include <functional>
 #include <string>
 #include <vector>
 
@@ -31,7 +32,7 @@ class RelayLog final : public RelayObserver {
   void on_source_lost(const Error& error, std::chrono::milliseconds delay) override;
   void on_sink_restart(const Error& error, Lsn rewind_to) override;
   void on_row_refused(const OutboxEvent& event, Lsn commit_lsn, const Error& error) override;
-  void on_transaction_acked(WallTime, std::uint64_t, Now) override {}
+  void on_transaction_acked(WallTime commit_time, std::uint64_t records, Now now) override;
   void on_stop_reason(const Error& error) override;
   void on_dead_letter(const OutboxEvent& event, const RowPlace& row, DeadLetterReason reason,
                       const Error& error) override;
@@ -56,6 +57,10 @@ class RelayLog final : public RelayObserver {
       note(words_of(sink_).section, level, line, {});
     };
   }
+  /// For a source that gives refused rows again: which attempt the row at a position is in.
+  void learn_attempts_from(std::function<std::int64_t(Lsn)> attempt_at) {
+    attempt_at_ = std::move(attempt_at);
+  }
   /// Until forget_codes(): an error whose code is counted there is the sink's.
   void know_codes_of(const DeliveryCounts& counts) { sink_counts_ = &counts; }
   void forget_codes() { sink_counts_ = nullptr; }
@@ -78,7 +83,9 @@ class RelayLog final : public RelayObserver {
   const DeliveryCounts* sink_counts_ = nullptr;
   const Clock& clock_;
   std::string source_trouble_;
+  bool wait_is_over_ = false;  ///< No row is held any more, and none was acknowledged since.
   RecentTroubles recent_;
+  std::function<std::int64_t(Lsn)> attempt_at_ = [](Lsn) { return 1; };
 };
 
 }  // namespace outrider

@@ -1,10 +1,14 @@
 #include "pipeline/republish.h"
 
+#include <fmt/format.h>
+
 #include <algorithm>
 #include <deque>
 #include <limits>
+#include <map>
 #include <utility>
 
+#include "outrider/base/text.h"
 #include "outrider/base/thread_time.h"
 #include "outrider/config/secrets.h"
 #include "outrider/debezium/outbox_columns.h"
@@ -59,17 +63,45 @@ Result<std::vector<std::string>> conditions_of(const PagedTable& table,
                          join(order.ids, ", ", quote_literal) + ")");
   }
   if (!order.since.empty()) {
-    if (!find_column(table.columns, "created_at")) {
+    const std::string time =
+        find_column(table.columns, "created_at") ? "created_at" : config.cleanup.time_column;
+    if (!find_column(table.columns, time)) {
       return fail(ErrorKind::configuration,
-                  "table " + quote_table_name(table.name) + " has no column created_at",
+                  "table " + quote_table_name(table.name) + " has no column " + time,
                   "name the column that holds the time: --where \"my_column >= '…'\"");
     }
-    conditions.push_back("created_at >= " + quote_literal(order.since));
+    conditions.push_back(quote_identifier(time) + " >= " + quote_literal(order.since));
   }
   if (!order.where.empty()) {
     conditions.push_back(order.where);
   }
   return conditions;
+}
+
+Result<TableRule> tables_of(const OutboxConfig& outbox, const RepublishOrder& order) {
+  OUTRIDER_TRY(TableRule rule, TableRule::create(outbox));
+  if (order.table.empty()) return rule;
+  OUTRIDER_TRY(const QualifiedName name, parse_table_name(order.table));
+  if (!rule.matches(name)) {
+    return fail(ErrorKind::configuration,
+                fmt::format("{} is no outbox table of this pipeline", quote_table_name(name)),
+                "give --table as schema.table, one that outbox.tables names or matches");
+  }
+  OutboxConfig one;
+  one.tables = {quote_table_name(name)};
+  return TableRule::create(one);
+}
+
+std::optional<Error> unread_tables(const std::map<std::string, Error>& faults) {
+  if (faults.empty()) return std::nullopt;
+  const auto& [name, fault] = *faults.begin();
+  const std::string others =
+      faults.size() > 1 ? fmt::format(" and {} more", faults.size() - 1) : "";
+  return Error{ErrorKind::configuration,
+               fmt::format("all tables were read but {}{}: {}", name, others, fault.message),
+               fmt::format("{}; then run the command again with --table {}",
+                           fault.hint.empty() ? "correct the table" : fault.hint, shell_word(name)),
+               ""};
 }
 
 RelayOptions relay_options(const PipelineConfig& config) {
@@ -114,6 +146,7 @@ struct Republish::Parts {
   Now now{};
   std::optional<Error> count_error;
   bool counting = false;
+  std::map<std::string, Error> unread;  ///< By the name of a match.
 };
 
 Republish::Republish(std::unique_ptr<Parts> parts) : parts_(std::move(parts)) {}
@@ -124,13 +157,17 @@ Result<std::unique_ptr<Republish>> Republish::create(EventLoop& loop, Log& log, 
                                                      const RepublishOrder& order) {
   const PipelineConfig config = with_native_columns(given);
   auto parts = std::make_unique<Parts>(log, clock, config, live, order.dry_run);
-  OUTRIDER_TRY(std::vector<QualifiedName> tables, parse_table_names(config.outbox.tables));
+  OUTRIDER_TRY(TableRule tables, tables_of(config.outbox, order));
+  const auto note_unread = [&unread = parts->unread](const LeftOutTable& table) {
+    if (table.fault) unread.insert_or_assign(table.name, *table.fault);
+  };
   RelayLog& observer = parts->observer;
   parts->source = std::make_unique<TableSource>(
       make_snapshot_reader(
           loop, config.source, config.route,
           [dsn = config.source.dsn] { return resolve_conninfo(dsn); }, std::move(tables),
-          [config, order](const PagedTable& table) { return conditions_of(table, config, order); }),
+          [config, order](const PagedTable& table) { return conditions_of(table, config, order); },
+          observer.source_notes(), note_unread),
       observer.source_notes(), config.sink());
   if (!order.dry_run) {
     parts->registry = make_schema_registry(given, false);
@@ -176,6 +213,7 @@ RepublishProgress Republish::progress() const {
   if (parts.only_count) {
     progress.error = parts.count_error;
     progress.done = parts.source->ready() || parts.count_error;
+    if (progress.done && !progress.error) progress.error = unread_tables(parts.unread);
     return progress;
   }
   const RelayCounters& counters = parts.relay->counters();
@@ -191,6 +229,7 @@ RepublishProgress Republish::progress() const {
   }
   progress.error = parts.relay->stop_error();
   progress.done = parts.relay->phase() == Phase::stopped;
+  if (progress.done && !progress.error) progress.error = unread_tables(parts.unread);
   return progress;
 }
 

@@ -4,7 +4,8 @@
 // mapping; slot, stored position and dead letters of the live one are not touched. Rows go in the
 // order of the primary key, at least once, whatever delivery.guarantee says. A row that cannot be
 // sent is counted and passed over: it stays in its table. Thread: loop. Limits: kInFlightRecords
-// and kInFlightBytes. Errors: of the condition, of a topic, or of the database.
+// and kInFlightBytes. Errors: of the condition, of a topic, or of the database. A pattern's match
+// that cannot be read is an error too, once the other tables are done.
 #pragma once
 
 #include <cstdint>
@@ -28,6 +29,7 @@ struct RepublishOrder {
   std::vector<std::string> ids;
   std::string since;     ///< Of created_at.
   bool dry_run = false;  ///< Only count.
+  std::string table = {};  ///< One outbox table; empty: all.
 };
 
 struct RepublishProgress {

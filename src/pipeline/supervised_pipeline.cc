@@ -25,17 +25,23 @@ bool SupervisedPipeline::restarting() const {
   if (stop_requested_ || !error()) {
     return false;
   }
-  return requested_ || error()->restarts || (isolated_ && error()->code == kFencedCode);
+  return requested_ || error()->restarts || (isolated() && error()->code == kFencedCode);
 }
 
 Pipeline::Readiness SupervisedPipeline::readiness() const {
   if (restarting()) {
     return {false, "restarting after: " + describe(*error())};
   }
-  if (isolated_ && failed()) {
+  if (isolated() && failed()) {
     return {false, "failed: " + describe(*error())};
   }
   return current_->readiness();
+}
+
+void SupervisedPipeline::end_trial_if_passed() {
+  if (on_trial_ && !error() && current_->relay().counters().acknowledged > 0) {
+    on_trial_ = false;
+  }
 }
 
 void SupervisedPipeline::request_stop(Now now) {
@@ -75,10 +81,27 @@ Result<> SupervisedPipeline::restart(Now now) {
     restart_at_ = now.mono + backoff_.next();
     return fail(std::move(next).error());
   }
-  current_ = std::move(*next);
+  take_successor(std::move(*next), now);
+  return {};
+}
+
+bool SupervisedPipeline::start_over(const PipelineConfig& config, Now now) {
+  stop_requested_ = false;
+  requested_.reset();
+  auto next = current_->successor(config, {.defer_sink_error = true});
+  if (!next) {
+    start_error_ = std::move(next).error();
+    return false;
+  }
+  take_successor(std::move(*next), now);
+  return true;
+}
+
+void SupervisedPipeline::take_successor(std::unique_ptr<Pipeline> next, Now now) {
+  current_ = std::move(next);
+  start_error_.reset();
   restarted_at_ = now.mono;
   ++restarts_;
-  return {};
 }
 
 std::optional<MonoTime> SupervisedPipeline::deadline(Now now) const {

@@ -1,8 +1,9 @@
 pkg_check_modules(LIBPQ REQUIRED IMPORTED_TARGET libpq)
 outrider_module(postgres outrider_base outrider_loop outrider_aws outrider_decode outrider_route
                 outrider_checkpoint PkgConfig::LIBPQ)
+target_link_libraries(outrider_postgres PRIVATE fmt::fmt)
 outrider_cold(outrider_postgres
-              "/postgres/(schema/|checkpoints/|preflight/|catalog/|cleanup/|client/(sql_session|aws_iam))")
+              "/postgres/(schema/|checkpoints/|preflight/|catalog/|tenants/|cleanup/|client/(sql_session|aws_iam))")
 outrider_unity_group(outrider_postgres main "/catalog/(partition_map|catalog_gate)\\.cc$")
 outrider_unity_group(outrider_postgres tables "/postgres/(dead_letters|polling|snapshot)/")
 

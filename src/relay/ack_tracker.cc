@@ -137,6 +137,7 @@ void AckTracker::take_row(std::uint32_t bytes, Place place, const HandOver& with
   taken.state = place == Place::sink ? State::at_sink : State::at_dead_letters;
   ++in_flight_[static_cast<std::size_t>(place)];
   in_flight_bytes_ += bytes;
+  last_taken_ = std::max(last_taken_, transaction.first_sequence + open_index_);
   ++open_index_;
 }
 
@@ -229,6 +230,11 @@ bool AckTracker::under_way(std::uint64_t sequence, Place place) const {
              (place == Place::sink ? State::at_sink : State::at_dead_letters);
 }
 
+bool AckTracker::has_settled(Lsn commit_lsn) const {
+  const std::size_t entry = find(commit_lsn);
+  return entry != kNone && ring_[entry].committed && ring_[entry].open_records == 0;
+}
+
 bool AckTracker::is_settled(std::uint64_t sequence) const {
   return sequence < first_sequence_ || rows_[sequence - first_sequence_].state == State::settled;
 }
@@ -276,6 +282,7 @@ void AckTracker::producer_lost() {
     }
   }
   if (lost_records_ > 0) {
+    last_taken_ = 0;
     link_lost();
   }
 }

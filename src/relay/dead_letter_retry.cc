@@ -15,6 +15,8 @@ constexpr milliseconds kRest{5};
 constexpr milliseconds kAutomaticInterval{1'000};
 /// Letters of a topic that is away stay due, and each run reads them all.
 constexpr milliseconds kTopicAwayInterval{10'000};
+/// Every letter of a further route is tried.
+constexpr std::size_t kRoutesAwayMax = 10'000;
 constexpr std::size_t kLayoutsMax = 256;
 /// Layout ids of stored rows; the decoders count from 1.
 constexpr std::uint64_t kStoredLayouts = 1ULL << 63;
@@ -55,7 +57,7 @@ bool DeadLetterRetry::end_automatic_run() {
   letters_.clear();
   record_.reset();
   waiting_.clear();
-  topics_away_.clear();
+  away_.clear();
   job_.reset();
   return true;
 }
@@ -84,8 +86,8 @@ void DeadLetterRetry::end_job(Now now) {
   }
   job_.reset();
   progress_.running = false;
-  next_automatic_ = now.mono + (topics_away_.empty() ? kAutomaticInterval : kTopicAwayInterval);
-  topics_away_.clear();
+  next_automatic_ = now.mono + (away_.empty() ? kAutomaticInterval : kTopicAwayInterval);
+  away_.clear();
 }
 
 void DeadLetterRetry::drive(DeadLetterReader& place, bool may_begin, Now now) {
@@ -164,7 +166,8 @@ void DeadLetterRetry::prepare(DeadLetterReader& place, Now now) {
     const Error error = built.error();
     error.kind == ErrorKind::transient ? await_mapper(error, now)
                                        : finish_letter(place, &error, now);
-  } else if (topics_away_.contains(record_->topic)) {
+  } else if (away_.contains(destination_of(*record_, FaultScope::topic)) ||
+             away_.contains(destination_of(*record_, FaultScope::route))) {
     // Were it back by now, this one would overtake.
     left_one_ = true;
     put_down(true, now);
@@ -290,9 +293,12 @@ void DeadLetterRetry::put_down(bool with_followers, Now now) {
   }
 }
 
-void DeadLetterRetry::give_up(const Error& error, Now now) {
+void DeadLetterRetry::give_up(const Error& error, Now now, FaultScope scope) {
   progress_.error = error;
-  topics_away_.emplace(record_->topic);
+  if (scope == FaultScope::topic || away_.size() < kRoutesAwayMax) {
+    away_.insert(destination_of(*record_, scope));
+  }
+  rest_until_ = now.mono + kRest;
   left_one_ = true;
   put_down(true, now);
 }

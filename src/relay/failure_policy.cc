@@ -9,8 +9,10 @@ namespace {
 
 constexpr std::chrono::milliseconds kTopicFirst{1'000};
 constexpr std::chrono::milliseconds kTopicMax{30'000};
-/// So long the rows of a failed topic become dead letters without being tried.
+/// So long the rows of a failed topic or route become dead letters without being tried.
 constexpr std::chrono::milliseconds kTopicMemory{10'000};
+/// A fault that is forgotten only costs one more attempt.
+constexpr std::size_t kDestinationFaultsMax = 4'096;
 /// No descriptor signals that a key was released.
 constexpr std::chrono::milliseconds kParkedPoll{100};
 
@@ -19,21 +21,28 @@ constexpr std::chrono::milliseconds kParkedPoll{100};
 FailurePolicy::FailurePolicy(const DeadLetterConfig& config, std::uint64_t random_seed)
     : config_(config),
       breaker_(config.burst, config.per_minute),
-      topic_backoff_(kTopicFirst, kTopicMax, random_seed) {}
+      backoff_(kTopicFirst, kTopicMax, random_seed) {}
 
 FailurePolicy::Decision FailurePolicy::on_poison(std::string_view key, const Error& error,
                                                  bool can_release, MonoTime now) {
   if (config_.on_poison == OnPoison::stop) {
     return {Decision::Action::stop};
   }
+  return to_dead_letters(key, error, can_release, now);
+}
+
+FailurePolicy::Decision FailurePolicy::to_dead_letters(std::string_view key, const Error& error,
+                                                       bool can_release, MonoTime now) {
   if (!breaker_.allows(now)) {
     return rate_limited(error, now);
   }
   if (parks_keys() && !key.empty() &&
       parked_.size() >= static_cast<std::size_t>(config_.parked_keys_max)) {
     const char* way_out = can_release
-                              ? "release some (outrider dead-letters release KEY), or raise it"
-                              : "raise it and restart; none can be released before this row";
+                              ? "release some (outrider dead-letters release KEY), or raise it "
+                                "and run outrider reload"
+                              : "raise it and run outrider reload; none can be released before "
+                                "this row";
     return {Decision::Action::wait, now + kParkedPoll,
             std::to_string(parked_.size()) +
                 " keys are parked, which is dead_letters.parked_keys_max: " + way_out};
@@ -41,10 +50,12 @@ FailurePolicy::Decision FailurePolicy::on_poison(std::string_view key, const Err
   return {Decision::Action::dead_letter};
 }
 
-FailurePolicy::Decision FailurePolicy::on_topic_fault(MonoTime now) {
+FailurePolicy::Decision FailurePolicy::on_destination_fault(DestinationFault& fault,
+                                                            std::string_view key, bool can_release,
+                                                            MonoTime now) {
   switch (config_.on_topic_error) {
     case OnTopicError::wait:
-      return {Decision::Action::wait, topic_retry_at_, describe(topic_fault_)};
+      return {Decision::Action::wait, fault.retry_at, describe(fault.error)};
     case OnTopicError::stop:
       return {Decision::Action::stop};
     case OnTopicError::dead_letter:
@@ -52,10 +63,9 @@ FailurePolicy::Decision FailurePolicy::on_topic_fault(MonoTime now) {
   }
   if (!breaker_.allows(now)) {
     // The row is tried again first: the topic may be back by then.
-    topic_retry_at_ = std::min(topic_retry_at_, breaker_.next(now));
-    return rate_limited(topic_fault_, now);
+    fault.retry_at = std::min(fault.retry_at, breaker_.next(now));
   }
-  return {Decision::Action::dead_letter};
+  return to_dead_letters(key, fault.error, can_release, now);
 }
 
 FailurePolicy::Decision FailurePolicy::rate_limited(const Error& error, MonoTime now) {
@@ -67,22 +77,34 @@ FailurePolicy::Decision FailurePolicy::rate_limited(const Error& error, MonoTime
               "; find what they have in common (outrider dead-letters list)"};
 }
 
-void FailurePolicy::topic_failed(std::string topic, Rejection error, MonoTime now) {
-  if (topic != failed_topic_) {
-    topic_backoff_.reset();
+FailurePolicy::DestinationFault& FailurePolicy::destination_failed(const Record& record,
+                                                                   Rejection error,
+                                                                   MonoTime refused_at,
+                                                                   MonoTime now) {
+  const Destination destination = destination_of(record, error.scope);
+  if (destination != std::exchange(last_failed_, destination)) {
+    backoff_.reset();
   }
-  failed_topic_ = std::move(topic);
-  topic_fault_ = std::move(error);
-  topic_retry_at_ =
-      now +
-      (config_.on_topic_error == OnTopicError::dead_letter ? kTopicMemory : topic_backoff_.next());
+  if (faults_.size() >= kDestinationFaultsMax) {
+    faults_.clear();
+  }
+  const MonoTime retry_at = config_.on_topic_error == OnTopicError::dead_letter
+                                ? refused_at + kTopicMemory
+                                : now + backoff_.next();
+  MonoTime& end = error.scope == FaultScope::topic ? topic_faults_end_ : route_faults_end_;
+  end = std::max(end, retry_at);
+  return faults_[destination] = {std::move(error), retry_at};
 }
 
-void FailurePolicy::topic_recovered() {
-  if (!failed_topic_.empty()) {
-    failed_topic_.clear();
-    topic_backoff_.reset();
-  }
+FailurePolicy::DestinationFault* FailurePolicy::find_fault(const Record& record, FaultScope scope,
+                                                           MonoTime now) {
+  const auto found = faults_.find(destination_of(record, scope));
+  return found != faults_.end() && now < found->second.retry_at ? &found->second : nullptr;
+}
+
+void FailurePolicy::destination_works(const Record& record) {
+  faults_.erase(destination_of(record, FaultScope::topic));
+  faults_.erase(destination_of(record, FaultScope::route));
 }
 
 void FailurePolicy::park(std::string_view key, const RowPlace& row) {

@@ -47,7 +47,8 @@ std::uint64_t FlowWindow::records_max() const {
 }
 
 std::uint64_t FlowWindow::bytes_max() const {
-  return bytes_max_ != kAutomatic ? bytes_max_ : kSmallestWindow + growth_bytes_;
+  const std::uint64_t own = bytes_max_ != kAutomatic ? bytes_max_ : kSmallestWindow + growth_bytes_;
+  return path_bytes_max_ == 0 ? own : std::min(own, path_bytes_max_);
 }
 
 }  // namespace outrider

@@ -81,7 +81,7 @@ Result<bool> Publisher::publish(const OutgoingRow& row, Now now) {
   }
   if (row.fault != nullptr && row.fault->kind == ErrorKind::transient) {
     // The mapper waits for an answer, whose arrival brings a turn.
-    return row.fault->message.empty() ? false : hold(now.mono, describe(*row.fault));
+    return row.fault->message.empty() ? false : hold(row, now.mono, describe(*row.fault));
   }
   if (policy_.follows_parked(row.mapped.event.aggregate_id, row.place)) {
     const Error follows{ErrorKind::poison, "an earlier event of the key is parked", {}, {}};
@@ -92,22 +92,22 @@ Result<bool> Publisher::publish(const OutgoingRow& row, Now now) {
         row.source.undecodable ? DeadLetterReason::undecodable : DeadLetterReason::unroutable;
     return poisoned(row, reason, *row.fault, now);
   }
-  if (const Rejection* verdict = refusals_.verdict(row.place)) {
-    return poisoned(row, reason_of(*verdict, DeadLetterReason::refused), *verdict, now);
+  if (const RefusalBook::Verdict* verdict = refusals_.verdict(row.place)) {
+    return condemned(row, *verdict, now);
   }
   return send_row(row, now);
 }
 
 Result<bool> Publisher::send_row(const OutgoingRow& row, Now now) {
   const Record& record = row.mapped.record;
-  if (policy_.topic_is_failing(record.topic, now.mono)) {
-    return topic_is_down(row, now);
+  if (FailurePolicy::DestinationFault* fault = policy_.fault_of(record, now.mono)) {
+    return destination_is_down(row, *fault, now);
   }
   const bool suspect = refusals_.is_suspect(row.place);
   if (suspect && !producer_.isolator.quiet()) {
     return false;
   }
-  auto produced = produce(record, row, now);
+  auto produced = produce(record, row, false, now);
   if (!produced) {
     Rejection& error = produced.error();
     if (error.kind == ErrorKind::poison) {
@@ -116,8 +116,9 @@ Result<bool> Publisher::send_row(const OutgoingRow& row, Now now) {
     if (error.kind != ErrorKind::configuration) {
       return fail(std::move(error));
     }
-    topic_failed(std::string(record.topic), std::move(error), now);
-    return topic_is_down(row, now);
+    ++counters_.topic_faults;
+    return destination_is_down(
+        row, policy_.destination_failed(record, std::move(error), now.mono, now.mono), now);
   }
   if (*produced == ProduceStatus::busy) {
     return false;
@@ -127,14 +128,16 @@ Result<bool> Publisher::send_row(const OutgoingRow& row, Now now) {
   producer_.isolator.sent(row.sequence, suspect ? Sent::alone : Sent::in_batch);
   ++counters_.events;
   counters_.bytes += size - kRecordOverheadBytes;
-  note_held({});
+  holdup_.release();
   return true;
 }
 
-ProduceResult Publisher::produce(const Record& record, const OutgoingRow& row, Now now) {
+ProduceResult Publisher::produce(const Record& record, const OutgoingRow& row, bool divisible,
+                                 Now now) {
   const RowOrigin origin(ports_.source, row.transaction, row.source, row.place);
   ProduceOptions options = row.transaction.produce_options;
   options.origin = &origin;
+  options.divisible = divisible;
   return ports_.sink.produce(record, row.sequence, options, now);
 }
 
@@ -164,40 +167,71 @@ void Publisher::mark(const ResumePoint& point, bool whole, Now now) {
   transactions_->mark(written, whole || !written.snapshot.empty(), now);
 }
 
-bool Publisher::hold(MonoTime until, const std::string& why) {
+bool Publisher::hold(const OutgoingRow& row, MonoTime until, const std::string& why) {
   held_until_ = until;
-  note_held(why);
+  // The rows behind this one are tried again, since their routes may be repaired during the wait.
+  refusals_.forget_destination_verdicts();
+  if (holdup_.hold(row.sequence, row.mapped, why)) {
+    ports_.observer.on_rows_held(holdup_.describe());
+  }
   return false;
 }
 
-void Publisher::note_held(const std::string& why) {
-  if (why != held_why_) {
-    held_why_ = why;
-    ports_.observer.on_rows_held(held_why_);
+void Publisher::review_holdup() {
+  holdup_.release();
+  if (holdup_.active() && !tracker_.awaits(holdup_.sequence())) {
+    end_holdup();
   }
+}
+
+void Publisher::end_holdup() {
+  holdup_.end();
+  ports_.observer.on_rows_held({});
+}
+
+std::string Publisher::trouble() const {
+  if (holdup_.active()) {
+    return holdup_.describe();
+  }
+  // A single parked key holds up no other, however many rows it has.
+  return parked_keys() > 1 ? streak_.describe(counters_.acknowledged) : std::string();
 }
 
 // ---- rows that cannot be published -------------------------------------------------------------
 
+/// No dead letter is retried while the row of one is still to come.
+bool Publisher::can_release_keys() const { return known_letters_.passed(tracker_.flushed_lsn()); }
+
 Result<bool> Publisher::poisoned(const OutgoingRow& row, DeadLetterReason reason,
                                  const Error& error, Now now) {
-  // No dead letter is retried while the row of one is still to come.
-  const bool can_release = known_letters_.passed(tracker_.flushed_lsn());
-  return follow(policy_.on_poison(row.mapped.event.aggregate_id, error, can_release, now.mono), row,
-                reason, error, now);
+  const std::string_view key = row.mapped.event.aggregate_id;
+  return follow(policy_.on_poison(key, error, can_release_keys(), now.mono), row, reason, error,
+                now);
 }
 
-void Publisher::topic_failed(std::string topic, Rejection error, Now now) {
-  ++counters_.topic_faults;
-  policy_.topic_failed(std::move(topic), std::move(error), now.mono);
+/// A fault of a topic or route is noted only here, where the row's record is at hand again.
+Result<bool> Publisher::condemned(const OutgoingRow& row, const RefusalBook::Verdict& verdict,
+                                  Now now) {
+  const Rejection& error = verdict.error;
+  if (error.kind == ErrorKind::poison) {
+    return poisoned(row, reason_of(error, DeadLetterReason::refused), error, now);
+  }
+  auto& fault = policy_.destination_failed(row.mapped.record, error, verdict.at, now.mono);
+  OUTRIDER_TRY(const bool taken, destination_is_down(row, fault, now));
+  if (taken) {
+    refusals_.forget_verdict(row.place);
+  }
+  return taken;
 }
 
-Result<bool> Publisher::topic_is_down(const OutgoingRow& row, Now now) {
-  const Rejection& error = policy_.topic_fault();
-  const DeadLetterReason reason = error.reason == RejectReason::not_authorised
+Result<bool> Publisher::destination_is_down(const OutgoingRow& row,
+                                            FailurePolicy::DestinationFault& fault, Now now) {
+  const DeadLetterReason reason = fault.error.reason == RejectReason::not_authorised
                                       ? DeadLetterReason::not_authorised
                                       : DeadLetterReason::topic_missing;
-  return follow(policy_.on_topic_fault(now.mono), row, reason, error, now);
+  const std::string_view key = row.mapped.event.aggregate_id;
+  return follow(policy_.on_destination_fault(fault, key, can_release_keys(), now.mono), row, reason,
+                fault.error, now);
 }
 
 Result<bool> Publisher::follow(const FailurePolicy::Decision& decision, const OutgoingRow& row,
@@ -206,7 +240,7 @@ Result<bool> Publisher::follow(const FailurePolicy::Decision& decision, const Ou
     case FailurePolicy::Decision::Action::dead_letter:
       return dead_letter(row, reason, error, now);
     case FailurePolicy::Decision::Action::wait:
-      return hold(decision.until, decision.why);
+      return hold(row, decision.until, decision.why);
     case FailurePolicy::Decision::Action::stop:
       break;
   }
@@ -257,6 +291,11 @@ Result<bool> Publisher::dead_letter(const OutgoingRow& row, DeadLetterReason rea
   if (!follower) {
     policy_.dead_lettered();
   }
+  if (topic_fault) {
+    streak_.blame(error, event.event_id, counters_.acknowledged);
+  }
+  streak_.add_letter(counters_.acknowledged);
+  holdup_.release();
   ++(follower ? counters_.followers : counters_.refused);
   ++counters_.dead_letters;
   ports_.observer.on_dead_letter(event, row.place, reason, error);
@@ -281,12 +320,13 @@ Result<bool> Publisher::send_letter(const OutgoingRow& row, const DeadLetter& le
     return false;
   }
   if (const auto why = std::exchange(letter_topic_refusal_, std::nullopt)) {
-    return hold(now.mono + kLetterTopicPause, "dead-letter topic: " + describe(*why));
+    return hold(row, now.mono + kLetterTopicPause, "dead-letter topic: " + describe(*why));
   }
   const Record& record = letter_record_.make(letter, letter_topic_, now.wall);
-  auto produced = produce(record, row, now);
+  auto produced = produce(record, row, true, now);
   if (!produced && produced.error().kind == ErrorKind::configuration) {
-    return hold(now.mono + kLetterTopicPause, "dead-letter topic: " + describe(produced.error()));
+    return hold(row, now.mono + kLetterTopicPause,
+                "dead-letter topic: " + describe(produced.error()));
   }
   if (!produced && produced.error().kind == ErrorKind::transient) {
     return fail(std::move(produced).error());
@@ -327,6 +367,8 @@ void Publisher::delivered(std::uint64_t sequence, Now now) {
   }
   if (is_retry(sequence)) {
     ports_.observer.on_retried(retry_.number(), retry_.event_id(), nullptr);
+    policy_.destination_works(retry_.record());
+    streak_.end();
     retry_.delivered(*ports_.letter_reader, now);
     return;
   }
@@ -336,12 +378,15 @@ void Publisher::delivered(std::uint64_t sequence, Now now) {
 }
 
 void Publisher::in_broker_log(std::uint64_t sequence) {
+  if (sequence == holdup_.sequence()) {
+    end_holdup();
+  }
   if (producer_.isolator.accepted(sequence) == Sent::in_batch) {
     return;
   }
   if (!is_retry(sequence) && tracker_.under_way(sequence, AckTracker::Place::sink)) {
     refusals_.acquit(tracker_.place_of(sequence));
-    policy_.topic_recovered();
+    policy_.reset_backoff();
   }
 }
 
@@ -353,7 +398,7 @@ Result<> Publisher::refused(Refused refused, Now now) {
   }
   const RowPlace place = tracker_.place_of(refused.sequence);
   refusals_.suspect(place);
-  if (how == Sent::in_batch) {
+  if (how == Sent::in_batch && refused.error.reason != RejectReason::no_route) {
     return {};
   }
   if (how == Sent::as_dead_letter && refused.error.kind == ErrorKind::configuration) {
@@ -363,11 +408,8 @@ Result<> Publisher::refused(Refused refused, Now now) {
   if (how == Sent::as_dead_letter) {
     return fail(letter_topic_failed(std::move(refused.error)));
   }
-  if (refused.error.kind == ErrorKind::poison) {
-    refusals_.condemn(place, std::move(refused.error));
-  } else {
-    topic_failed(std::move(refused.topic), std::move(refused.error), now);
-  }
+  counters_.topic_faults += refused.error.kind == ErrorKind::configuration ? 1 : 0;
+  refusals_.condemn(place, std::move(refused.error), now.mono);
   return {};
 }
 
@@ -451,7 +493,7 @@ bool Publisher::has_letter(const OutgoingRow& row) const {
 /// sent. Nor while lost rows are replayed, which it would overtake, unless one may be waiting for
 /// it.
 bool Publisher::retry_may_begin() const {
-  const bool rewound = tracker_.lost_records() > 0 && held_why_.empty();
+  const bool rewound = tracker_.lost_records() > 0 && !holdup_.row_waits();
   return recovery_.ready() && !rewound && recovery_.vouches_for_flushed() &&
          known_letters_.passed(tracker_.flushed_lsn());
 }
@@ -491,7 +533,7 @@ bool Publisher::serve_retry(bool stopping, bool row_is_held, Now now) {
     return false;
   }
   if (tracker_.lost_records() > 0 && tracker_.front()->row < retry_.row()) {
-    retry_.give_up({ErrorKind::transient, "earlier rows are still waiting: " + held_why_,
+    retry_.give_up({ErrorKind::transient, "earlier rows are still waiting: " + holdup_.describe(),
                     "give the command again when they are published", ""},
                    now);
     return false;
@@ -522,13 +564,16 @@ bool Publisher::send_retry(Now now) {
   return true;
 }
 
-void Publisher::retry_rejected(const Error& error, Now now) {
+void Publisher::retry_rejected(const Rejection& error, Now now) {
   if (error.kind == ErrorKind::poison) {
     ports_.observer.on_retried(retry_.number(), retry_.event_id(), &error);
     retry_.refused(*ports_.letter_reader, error, now);
-  } else {
-    retry_.give_up(error, now);
+    return;
   }
+  if (error.kind == ErrorKind::configuration) {
+    streak_.blame(error, retry_.event_id(), counters_.acknowledged);
+  }
+  retry_.give_up(error, now, error.scope);
 }
 
 void Publisher::mark_retry(Now now) {

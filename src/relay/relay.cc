@@ -133,7 +133,8 @@ std::string Relay::trouble() const {
   if (place_ != nullptr && !place_->trouble().empty() && recovery_.link_up()) {
     return "dead letters: " + place_->trouble();
   }
-  return publisher_.held_why();
+  // The rows of a standby are relayed by the process that holds the slot.
+  return source_.state() == SourceState::waiting ? std::string() : publisher_.trouble();
 }
 
 void Relay::enter(Phase phase) {
@@ -359,7 +360,7 @@ void Relay::pull_changes(Now now) {
     handler_.release_row();
   }
   if (!pending_.held && !stopping()) {
-    publisher_.note_held({});
+    publisher_.review_holdup();
   }
   const bool blocked = pending_.held || !gate_.open() || paused_by_operator_;
   if (phase_ == Phase::streaming && blocked) {
@@ -404,8 +405,8 @@ void Relay::handle_pending(Now now) {
     if (const auto* start = std::get_if<StreamStart>(&pending_.change)) {
       return handle_start(*start, now);
     }
-    if (std::holds_alternative<StreamEnd>(pending_.change)) {
-      return handle_end(now);
+    if (const auto* end = std::get_if<StreamEnd>(&pending_.change)) {
+      return end->rewinds ? rewind(now.mono) : handle_end(now);
     }
   }
   auto handled = handler_.handle(pending_, now);
@@ -428,6 +429,9 @@ void Relay::handle_keepalive(const Keepalive& keepalive, Now now) {
       lose_source(std::move(checked).error(), now);
       return;
     }
+  }
+  if (keepalive.replaces_transaction) {
+    ++counters_.empty_transactions;
   }
   tracker_.server_sent_all_before(keepalive.wal_end);
   if (keepalive.reply_requested) {
@@ -464,10 +468,11 @@ void Relay::update_gate() {
 void Relay::update_window(Now now) {
   const bool was_open = gate_.open();
   update_gate();
+  const SinkPath path = sink_.path();
   if (!was_open && gate_.open()) {
-    window_.reopened(counters_.bytes + counters_.events * kRecordOverheadBytes, sink_.path(),
-                     now.mono);
+    window_.reopened(counters_.bytes + counters_.events * kRecordOverheadBytes, path, now.mono);
   }
+  window_.fit(path);
   window_.observe(tracker_.in_flight_bytes(), now.mono);
   gate_.set_limits(window_.records_max(), window_.bytes_max());
   update_gate();

@@ -13,6 +13,7 @@
 #include "outrider/base/base64.h"
 #include "outrider/base/check.h"
 #include "outrider/base/large_buffers.h"
+#include "outrider/route/table_rule.h"
 #include "route/column_plan.h"
 #include "route/envelope.h"
 #include "route/event_headers.h"
@@ -47,7 +48,7 @@ void stamp(const RowContext& context, KafkaRecord& record) {
 
 class OutboxRecordMapper final : public RecordMapper {
  public:
-  OutboxRecordMapper(OutboxConfig outbox, RouteConfig route, std::vector<QualifiedName> tables,
+  OutboxRecordMapper(OutboxConfig outbox, RouteConfig route, TableRule tables,
                      TopicRouter router, Envelope envelope)
       : outbox_(std::move(outbox)),
         route_(std::move(route)),
@@ -80,12 +81,12 @@ class OutboxRecordMapper final : public RecordMapper {
   Result<> fill_headers(const ColumnPlan& plan, const Insert& insert, KafkaRecord& record);
   Result<std::string_view> topic_of(const ColumnPlan& plan, const Insert& insert);
 
-  Result<> fill_from_message(const RowContext& context, MappedRow& row);
-  Result<std::string_view> topic_of_message();
+  Result<> fill_from_message(const EventSource& source, const RowContext& context, MappedRow& row);
+  Result<std::string_view> topic_of_message(const EventSource& source);
 
   OutboxConfig outbox_;
   RouteConfig route_;
-  std::vector<QualifiedName> tables_;
+  TableRule tables_;
   TopicRouter router_;
 
   std::unordered_map<std::uint64_t, ColumnPlan> plans_;
@@ -116,7 +117,7 @@ void OutboxRecordMapper::release_row() {
 
 ColumnPlan OutboxRecordMapper::make_plan(const QualifiedName& name,
                                          const Relation& relation) const {
-  if (std::find(tables_.begin(), tables_.end(), name) == tables_.end()) {
+  if (!tables_.matches(name)) {
     ColumnPlan plan;
     plan.name = name;
     return plan;
@@ -281,8 +282,9 @@ Result<> OutboxRecordMapper::fill_headers(const ColumnPlan& plan, const Insert& 
 
 Result<std::string_view> OutboxRecordMapper::topic_of(const ColumnPlan& plan,
                                                       const Insert& insert) {
-  if (std::optional<std::string_view> fixed = router_.fixed_topic()) {
-    return *fixed;
+  const EventSource source = EventSource::of(insert);
+  if (!router_.needs_value()) {
+    return router_.route(source);
   }
   OUTRIDER_CHECK(plan.layout->route_by.has_value(), "a layout without fixed topic has a route");
   std::size_t column = *plan.layout->route_by;
@@ -292,7 +294,7 @@ Result<std::string_view> OutboxRecordMapper::topic_of(const ColumnPlan& plan,
     return refuse_field(field, "is NULL, and the topic is made from it",
                         "declare the column NOT NULL, or set route.topic to one fixed topic");
   }
-  Result<std::string_view> topic = router_.route(*value);
+  Result<std::string_view> topic = router_.route(source, *value);
   if (!topic) {
     Error error = std::move(topic).error();
     error.message = "column \"" + field.column.name + "\" of table " + plan.table +
@@ -321,7 +323,7 @@ Result<MapOutcome> OutboxRecordMapper::map_message(const LogicalMessage& message
     if (outbox_.key == RecordKey::aggregate_id) {
       row.event.aggregate_id = parts.aggregate_id.text.value_or("");
     }
-    filled = fill_from_message(context, row);
+    filled = fill_from_message(EventSource::of(message), context, row);
   }
   if (!filled) {
     Error error = std::move(filled).error();
@@ -331,7 +333,8 @@ Result<MapOutcome> OutboxRecordMapper::map_message(const LogicalMessage& message
   return parts.annotates ? MapOutcome::annotation : MapOutcome::event;
 }
 
-Result<> OutboxRecordMapper::fill_from_message(const RowContext& context, MappedRow& row) {
+Result<> OutboxRecordMapper::fill_from_message(const EventSource& source, const RowContext& context,
+                                               MappedRow& row) {
   const MessageReader::Parts& parts = message_.parts();
   KafkaRecord& record = row.record;
   record.headers.clear();
@@ -347,7 +350,7 @@ Result<> OutboxRecordMapper::fill_from_message(const RowContext& context, Mapped
           std::string("has no \"") + (parts.payload.present ? "aggregate_id" : "payload") + "\"",
           "write null if there is none");
     }
-    OUTRIDER_TRY(record.topic, topic_of_message());
+    OUTRIDER_TRY(record.topic, topic_of_message(source));
     record.key = keyed ? parts.aggregate_id.text : std::nullopt;
     record.value = parts.payload.text;
     record.value_movable = record.value && message_.owns(*record.value);
@@ -368,9 +371,9 @@ Result<> OutboxRecordMapper::fill_from_message(const RowContext& context, Mapped
   return parts.annotates ? Result<>() : event_headers_.add(row.event, context, record);
 }
 
-Result<std::string_view> OutboxRecordMapper::topic_of_message() {
-  if (std::optional<std::string_view> fixed = router_.fixed_topic()) {
-    return *fixed;
+Result<std::string_view> OutboxRecordMapper::topic_of_message(const EventSource& source) {
+  if (!router_.needs_value()) {
+    return router_.route(source);
   }
   const MessageReader::Parts& parts = message_.parts();
   const MessageReader::Member& member = route_.by == "event_type"       ? parts.event_type
@@ -380,7 +383,7 @@ Result<std::string_view> OutboxRecordMapper::topic_of_message() {
     return fail(ErrorKind::poison, "has no \"" + route_.by + "\", and the topic is made from it",
                 "send it with the event, or set route.topic to one fixed topic");
   }
-  Result<std::string_view> topic = router_.route(*member.text);
+  Result<std::string_view> topic = router_.route(source, *member.text);
   if (!topic) {
     Error error = std::move(topic).error();
     error.message = "has an \"" + route_.by + "\" that gives no topic: " + error.message;
@@ -391,17 +394,8 @@ Result<std::string_view> OutboxRecordMapper::topic_of_message() {
 
 // ---- what the configuration has to be ----------------------------------------------------------
 
-Result<std::vector<QualifiedName>> parse_tables(const OutboxConfig& outbox) {
-  std::vector<QualifiedName> tables;
-  for (const std::string& text : outbox.tables) {
-    OUTRIDER_TRY(QualifiedName name, parse_table_name(text));
-    if (std::find(tables.begin(), tables.end(), name) != tables.end()) {
-      return fail(ErrorKind::configuration,
-                  "outbox.tables names " + quote_table_name(name) + " twice",
-                  "name each outbox table once");
-    }
-    tables.push_back(std::move(name));
-  }
+Result<TableRule> parse_tables(const OutboxConfig& outbox) {
+  OUTRIDER_TRY(TableRule tables, TableRule::create(outbox));
   if (tables.empty() && outbox.messages.prefixes.empty()) {
     return fail(ErrorKind::configuration, "outbox.tables is empty",
                 "name at least one outbox table, or a prefix in outbox.messages.prefixes");
@@ -447,7 +441,7 @@ Result<std::unique_ptr<RecordMapper>> make_record_mapper(const OutboxConfig& out
   OutboxConfig checked = outbox;
   OUTRIDER_TRY(check_headers(checked));
   OUTRIDER_TRY(check_key_and_payload(checked));
-  OUTRIDER_TRY(std::vector<QualifiedName> tables, parse_tables(checked));
+  OUTRIDER_TRY(TableRule tables, parse_tables(checked));
   OUTRIDER_TRY(Envelope envelope, Envelope::create(checked.envelope));
   OUTRIDER_TRY(TopicRouter router, TopicRouter::create(route));
   return std::unique_ptr<RecordMapper>(std::make_unique<OutboxRecordMapper>(

@@ -38,12 +38,6 @@ std::string character_code(std::string_view text) {
   return size == 0 ? fmt::format("byte 0x{:02X}", byte(0)) : fmt::format("U+{:04X}", code);
 }
 
-std::string folded(std::string_view topic) {
-  std::string text(topic);
-  std::replace(text.begin(), text.end(), '.', '_');
-  return text;
-}
-
 std::string length_fault(std::string_view topic, std::size_t bytes_max) {
   if (topic.size() <= bytes_max) {
     return {};
@@ -110,13 +104,6 @@ Result<std::string_view> TopicSet::add(std::string_view topic) {
                 std::string("make route.pattern and route.replacement give a name that ") +
                     words_of(sink_).name + " allows, or write the event anew with another value");
   }
-  std::string fold = sink_ == SinkKind::kafka ? folded(topic) : std::string(topic);
-  if (auto other = by_folded_.find(fold); other != by_folded_.end()) {
-    return fail(ErrorKind::poison,
-                "topic \"" + shown(topic) + "\" differs from topic \"" + shown(other->second) +
-                    "\" only by '.' and '_', which no broker allows",
-                "use '.' or '_' alike in the values of the route column");
-  }
   if (topics_.size() >= topics_max_) {
     return fail(ErrorKind::poison,
                 "topic \"" + shown(topic) + "\" would be one more than route.topics_max allows (" +
@@ -124,9 +111,7 @@ Result<std::string_view> TopicSet::add(std::string_view topic) {
                 "raise route.topics_max if so many topics are meant, else correct the route "
                 "column's values");
   }
-  std::string_view added = *topics_.emplace(topic).first;
-  by_folded_.emplace(std::move(fold), added);
-  return added;
+  return std::string_view(*topics_.emplace(topic).first);
 }
 
 }  // namespace outrider

@@ -1,5 +1,6 @@
 #include "outrider/route/topic_pattern.h"
 
+#include <algorithm>
 #include <cstddef>
 #include <utility>
 
@@ -71,6 +72,10 @@ Result<Handle<pcre2_code>> compile(const JavaPattern& java, std::string_view tex
   return code;
 }
 
+std::string_view fixed_text(const JavaReplacement::Piece& piece, const EventSource& source) {
+  return piece.source != nullptr ? source.*piece.source : std::string_view(piece.literal);
+}
+
 /// Java's line terminators, which "." does not match.
 bool has_line_terminator(std::string_view value) {
   for (std::size_t i = 0; i < value.size(); ++i) {
@@ -114,7 +119,7 @@ struct TopicPattern::Compiled {
   Result<bool> matches(const pcre2_code* code, std::string_view value);
   std::string_view group(std::uint32_t number, std::string_view value) const;
   std::size_t find_end() const { return pcre2_get_ovector_pointer(match.get())[1]; }
-  std::string_view replace(std::string_view value, std::size_t end);
+  std::string_view replace(std::string_view value, std::size_t end, const EventSource& source);
 };
 
 Result<> TopicPattern::Compiled::build(const JavaPattern& pattern, std::string_view text) {
@@ -163,17 +168,18 @@ std::string_view TopicPattern::Compiled::group(std::uint32_t number, std::string
   return from == PCRE2_UNSET || to < from ? std::string_view{} : value.substr(from, to - from);
 }
 
-std::string_view TopicPattern::Compiled::replace(std::string_view value, std::size_t end) {
+std::string_view TopicPattern::Compiled::replace(std::string_view value, std::size_t end,
+                                                 const EventSource& source) {
   topic.clear();
   for (const JavaReplacement::Piece& piece : replacement.pieces()) {
-    topic.append(piece.is_group ? group(piece.group, value) : std::string_view(piece.literal));
+    topic.append(piece.is_group ? group(piece.group, value) : fixed_text(piece, source));
   }
   topic.append(value.substr(end));
   return topic;
 }
 
 Result<TopicPattern> TopicPattern::create(const std::string& pattern,
-                                          const std::string& replacement) {
+                                          const std::string& replacement, bool with_source) {
   Result<JavaPattern> java = translate_java_pattern(pattern);
   if (!java) return fail(with_pattern(std::move(java).error(), pattern));
   auto compiled = std::make_unique<Compiled>();
@@ -184,7 +190,7 @@ Result<TopicPattern> TopicPattern::create(const std::string& pattern,
       return fail(with_pattern(std::move(built).error(), pattern));
     }
   }
-  OUTRIDER_TRY(compiled->replacement, JavaReplacement::create(replacement, *java));
+  OUTRIDER_TRY(compiled->replacement, JavaReplacement::create(replacement, *java, with_source));
   compiled->literal_text = compiled->replacement.literal_text();
   return TopicPattern(std::move(compiled));
 }
@@ -196,9 +202,22 @@ TopicPattern::~TopicPattern() = default;
 
 const std::string& TopicPattern::literal_text() const { return compiled_->literal_text; }
 
-Result<std::string_view> TopicPattern::apply(std::string_view value) {
+bool TopicPattern::names_source() const {
+  return std::ranges::any_of(compiled_->replacement.pieces(),
+                             [](const auto& piece) { return piece.source != nullptr; });
+}
+
+std::string TopicPattern::outline(const EventSource& source) const {
+  std::string text;
+  for (const JavaReplacement::Piece& piece : compiled_->replacement.pieces()) {
+    text += piece.is_group ? "*" : fixed_text(piece, source);
+  }
+  return text;
+}
+
+Result<std::string_view> TopicPattern::apply(std::string_view value, const EventSource& source) {
   if (compiled_->is_default) {
-    return has_line_terminator(value) ? value : compiled_->replace(value, value.size());
+    return has_line_terminator(value) ? value : compiled_->replace(value, value.size(), source);
   }
   OUTRIDER_TRY(bool found, compiled_->matches(compiled_->find.get(), value));
   if (!found) {
@@ -213,7 +232,7 @@ Result<std::string_view> TopicPattern::apply(std::string_view value) {
     }
     OUTRIDER_TRY(found, compiled_->matches(compiled_->find.get(), value));
   }
-  return compiled_->replace(value, compiled_->find_end());
+  return compiled_->replace(value, compiled_->find_end(), source);
 }
 
 }  // namespace outrider

@@ -7,8 +7,23 @@
 namespace outrider {
 namespace {
 
-Result<> check_fixed_topic(const std::string& topic, SinkKind sink) {
-  if (std::string fault = topic_name_fault(topic, sink); !fault.empty()) {
+/// route.topic with ${schema} and ${table} filled in. All else is text, as it has always been.
+void fill_in_source(std::string_view topic, const EventSource& source, std::string& out) {
+  out.clear();
+  for (std::size_t at = 0; (at = topic.find("${")) != std::string_view::npos;) {
+    const std::size_t end = topic.find('}', at);
+    const std::string_view name = topic.substr(at + 2, end - at - 2);
+    const EventSource::Part part =
+        end == std::string_view::npos ? nullptr : EventSource::part_named(name);
+    out.append(topic.substr(0, at)).append(part != nullptr ? source.*part : "$");
+    topic.remove_prefix(part != nullptr ? end + 1 : at + 1);
+  }
+  out.append(topic);
+}
+
+/// `sample`: the topic for some source whose names are allowed.
+Result<> check_fixed_topic(const std::string& topic, const std::string& sample, SinkKind sink) {
+  if (std::string fault = topic_name_fault(sample, sink); !fault.empty()) {
     return fail(ErrorKind::configuration,
                 "route.topic \"" + shown(topic) + "\" is no topic name: " + fault,
                 std::string("set route.topic to a name that ") + words_of(sink).name + " allows");
@@ -44,23 +59,49 @@ Result<TopicRouter> TopicRouter::create(const RouteConfig& route) {
   }
   TopicRouter router(static_cast<std::size_t>(route.topics_max), route.sink);
   if (!route.topic.empty()) {
-    OUTRIDER_TRY(check_fixed_topic(route.topic, route.sink));
-    OUTRIDER_TRY(router.fixed_topic_, router.topics_.add(route.topic));
+    router.topic_ = route.topic;
+    const std::string sample = router.topics_of({"s", "t"});
+    OUTRIDER_TRY(check_fixed_topic(route.topic, sample, route.sink));
+    if (sample == route.topic) {
+      OUTRIDER_TRY(router.fixed_topic_, router.topics_.add(route.topic));
+    }
     return router;
   }
-  OUTRIDER_TRY(router.pattern_, TopicPattern::create(route.pattern, route.replacement));
+  OUTRIDER_TRY(router.pattern_,
+               TopicPattern::create(route.pattern, route.replacement, /*with_source=*/true));
+  router.remembers_ = !router.pattern_->names_source();
   OUTRIDER_TRY(check_literal_text(router.pattern_->literal_text(), route.sink));
   return router;
 }
 
-Result<std::string_view> TopicRouter::route(std::string_view value) {
+std::string TopicRouter::topics_of(const EventSource& source) const {
+  if (pattern_) return pattern_->outline(source);
+  std::string topic;
+  fill_in_source(topic_, source, topic);
+  return topic;
+}
+
+Result<std::string_view> TopicRouter::route_by_source(const EventSource& source) {
+  fill_in_source(topic_, source, scratch_);
+  Result<std::string_view> topic = topics_.add(scratch_);
+  if (!topic) {
+    topic.error().message.insert(0, "route.topic gives no topic: ");
+    topic.error().hint =
+        "change route.topic or the outbox's name, or raise route.topics_max if there are more "
+        "outboxes than that; then restart and retry the dead letters";
+  }
+  return topic;
+}
+
+Result<std::string_view> TopicRouter::route(const EventSource& source, std::string_view value) {
   if (auto found = remembered_.find(value); found != remembered_.end()) {
     return found->second;
   }
   OUTRIDER_CHECK(pattern_.has_value(), "with one fixed topic no value is routed");
-  OUTRIDER_TRY(std::string_view name, pattern_->apply(value));
+  OUTRIDER_TRY(std::string_view name, pattern_->apply(value, source));
   OUTRIDER_TRY(std::string_view topic, topics_.add(name));
-  if (value.size() <= kRememberedBytesMax && remembered_.size() < kRememberedValuesMax) {
+  if (remembers_ && value.size() <= kRememberedBytesMax &&
+      remembered_.size() < kRememberedValuesMax) {
     remembered_.emplace(value, topic);
   }
   return topic;

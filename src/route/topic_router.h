@@ -1,7 +1,8 @@
 // TopicRouter: from the route column's value to a topic that the sink can have.
 //
-// Either one fixed topic, or the pattern's outcome; each name goes through the TopicSet. Owns a
-// bounded memory of values already routed, so that a stream of few event types runs no pattern.
+// Either route.topic, or the pattern's outcome; both may name the event's source, and each name
+// goes through the TopicSet. Owns a bounded memory of values already routed, so that a stream of
+// few event types runs no pattern. Nothing is kept per table.
 // Thread: loop. Errors: create() `configuration`, route() `poison`. Topics stay valid and keep
 // their address for the router's life.
 #pragma once
@@ -26,15 +27,27 @@ class TopicRouter {
 
   static Result<TopicRouter> create(const RouteConfig& route);
 
-  /// The one topic of every row, if the configuration says so.
-  std::optional<std::string_view> fixed_topic() const { return fixed_topic_; }
+  /// False with route.topic: the event's source alone decides, and there is no route column.
+  bool needs_value() const { return pattern_.has_value(); }
 
-  Result<std::string_view> route(std::string_view value);
+  Result<std::string_view> route(const EventSource& source) {
+    if (fixed_topic_) return *fixed_topic_;
+    return route_by_source(source);
+  }
+  Result<std::string_view> route(const EventSource& source, std::string_view value);
+
+  /// For people: where the events of that source go, with a star for what a row decides.
+  std::string topics_of(const EventSource& source) const;
 
  private:
   TopicRouter(std::size_t topics_max, SinkKind sink) : topics_(topics_max, sink) {}
 
-  std::optional<TopicPattern> pattern_;  ///< Absent with one fixed topic.
+  Result<std::string_view> route_by_source(const EventSource& source);
+
+  std::optional<TopicPattern> pattern_;  ///< Absent with route.topic.
+  bool remembers_ = false;               ///< The value alone decides.
+  std::string topic_;                    ///< route.topic.
+  std::string scratch_;
   TopicSet topics_;
   std::optional<std::string_view> fixed_topic_;
   std::unordered_map<std::string, std::string_view, TextHash, std::equal_to<>> remembered_;

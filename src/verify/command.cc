@@ -4,10 +4,12 @@
 #include <csignal>
 #include <cstdio>
 #include <cstdlib>
+#include <utility>
 
 #include "commands/check_config.h"
 #include "commands/forget_command.h"
 #include "daemon/run_end.h"
+#include "outrider/base/spill_directory.h"
 #include "outrider/base/timestamp_text.h"
 #include "outrider/route/outbox_layout.h"
 #include "pipeline/pipeline.h"
@@ -22,6 +24,7 @@ struct Evidence {
   ScannedTables scanned;
   RelayProgress progress;
   std::vector<TopicState> topics;
+  bool transactions_ruled_out = false;
 };
 
 // The order is what makes this safe beside a live relay. An event moves from the backlog to Kafka,
@@ -33,12 +36,15 @@ Result<Evidence> gather(const PipelineConfig& config, const Options& options, Ac
   if (config.outbox.tables.empty()) return found;  // Logical messages leave no rows to compare.
   activity.begin("connecting");
   OUTRIDER_TRY(const ProducerSettings settings, producer_settings(config));
-  // Only to fail early: a login may expire during a long scan.
-  OUTRIDER_TRY(KafkaClient::connect(settings, options, activity));
+  OUTRIDER_TRY(auto kafka, KafkaClient::connect(settings, options, activity));
   std::optional<Database> database(std::in_place, activity, config.source, config.source.dsn,
                                    "source.dsn");
-  OUTRIDER_TRY(found.scanned, scan_tables(config, options, *database, activity, comparison));
-  OUTRIDER_TRY(const auto kafka, KafkaClient::connect(settings, options, activity));
+  OUTRIDER_TRY(const Coverage coverage,
+               RelayState(config, options, found.scanned, *database, *kafka, activity).coverage());
+  OUTRIDER_TRY(const KnownRows known, find_known_rows(config, coverage, *database));
+  kafka.reset();  // A login may expire during a long scan.
+  OUTRIDER_TRY(found.scanned, scan_tables(config, options, known, *database, activity, comparison));
+  OUTRIDER_TRY(kafka, KafkaClient::connect(settings, options, activity));
   RelayState relay(config, options, found.scanned, *database, *kafka, activity);
   OUTRIDER_TRY(found.progress, relay.await_progress());
   OUTRIDER_TRY(relay.read_dead_letters(comparison));
@@ -63,22 +69,34 @@ Result<ExitCode> verify_pipeline(const PipelineConfig& config, const Options& op
   Activity activity(loop, config.name, options.quiet);
   Comparison comparison(options.spill_directory,
                         [&activity](std::uint64_t done) { return activity.advance(done); });
-  OUTRIDER_TRY(const Evidence found, gather(config, options, activity, comparison));
+  OUTRIDER_TRY(Evidence found, gather(config, options, activity, comparison));
+  for (const auto& [table, why] : found.scanned.unchecked) report.add_unchecked(table, why);
   Repair repair(config, options, activity, log);
-  const auto take = [&](const Row& row, const Mismatch& mismatch, bool dead_lettered) {
+  const auto take = [&](const Row& row, const Mismatch& mismatch, bool dead_lettered) -> Result<> {
     const TopicState* topic =
         row.facts.topic == kNoTopic ? nullptr : &found.topics[row.facts.topic];
-    const Verdict verdict =
-        judge(row.facts, mismatch.kind,
-              {topic, found.progress, dead_lettered, comparison.first_delivered()});
+    const Circumstances known{topic, found.progress, dead_lettered, comparison.first_delivered(),
+                              std::chrono::floor<std::chrono::milliseconds>(activity.now().wall)
+                                  .time_since_epoch()
+                                  .count()};
+    Verdict verdict = judge(row.facts, mismatch.kind, known);
+    // The topics are read a second time only if a verdict depends on it.
+    if ((verdict.reason == Reason::compaction || verdict.reason == Reason::unknown_policy) &&
+        !std::exchange(found.transactions_ruled_out, true)) {
+      OUTRIDER_TRY(const ProducerSettings settings, producer_settings(config));
+      OUTRIDER_TRY(rule_out_transactions(found.topics, settings, options, activity));
+      activity.begin("comparing");
+      verdict = judge(row.facts, mismatch.kind, known);
+    }
     report.add({verdict, row.event_id, quote_table_name(found.scanned.tables[row.facts.table].name),
-                topic != nullptr ? topic->name : std::string_view(), mismatch});
+                topic != nullptr ? topic->name : std::string_view(), mismatch,
+                is_known_published(row.facts, found.progress)});
     return topic != nullptr ? repair.consider(row, verdict, *topic) : Result<>();
   };
   activity.begin("comparing", comparison.size());
   OUTRIDER_TRY(comparison.finish(take));
   std::fflush(stdout);
-  const Result<> repaired = repair.run(found.scanned.tables);
+  const Result<> repaired = repair.run(found.scanned.tables, found.scanned.listed);
   report.print_summary({found.scanned.rows, found.scanned.skipped, comparison.delivered(),
                         comparison.spilled_bytes(), repair.counts()});
   if (!repaired) return fail(repaired.error());
@@ -102,11 +120,7 @@ Result<> complete_options(Options& options) {
     return fail(ErrorKind::configuration, "--since is not before --until",
                 "give the start of the range in --since and its end in --until");
   }
-  if (options.spill_directory.empty()) {
-    // Not /tmp, which is often held in memory.
-    const char* chosen = std::getenv("TMPDIR");
-    options.spill_directory = chosen != nullptr && *chosen != '\0' ? chosen : "/var/tmp";
-  }
+  if (options.spill_directory.empty()) options.spill_directory = spill_directory();
   return {};
 }
 

@@ -16,14 +16,14 @@ constexpr std::size_t kUnpairedMax = 1'000;
 // Older rows first: of two equal rows with one record, it is the newer that is still on its way.
 Packer& pack_row(Packer& packer, const Row& row) {
   packer.value(Side::row).ordered(row.facts.write_order).value(row.facts);
-  return packer.text(row.event_id).text(row.primary_key);
+  return packer.text(row.event_id).text(row.identity);
 }
 
 void unpack_row(Unpacker& entry, Row& row) {
   entry.ordered();
   row.facts = entry.value<RowFacts>();
   row.event_id = entry.text();
-  row.primary_key = entry.text();
+  row.identity = entry.text();
 }
 
 Mismatch::Kind difference(const Fingerprint& a, const Fingerprint& b) {

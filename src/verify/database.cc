@@ -4,11 +4,12 @@
 
 #include "outrider/base/check.h"
 #include "outrider/config/secrets.h"
+#include "postgres/client/lock_watch.h"
 
 namespace outrider::verify {
 namespace {
 
-/// One page of a narrow time range may have to pass over the whole table.
+/// One statement counts the rows of a whole table.
 constexpr std::chrono::minutes kQueryTimeout{30};
 
 ConnectionOptions connection_options(const SourceConfig& source, const SecretText& dsn,
@@ -16,6 +17,7 @@ ConnectionOptions connection_options(const SourceConfig& source, const SecretTex
   const auto resolve = [dsn] { return resolve_conninfo(dsn); };
   ConnectionOptions options = pooled_connection(source, resolve, "outrider_verify");
   options.dsn_name = dsn_name;
+  options.on_lock_wait = print_lock_wait;
   return options;
 }
 
@@ -33,12 +35,15 @@ Result<QueryResult> Database::query(const std::string& sql) {
 }
 
 Result<> Database::send(const std::string& sql) {
+  refused_ = false;
   if (connection_.state() == Connection::State::closed) {
     OUTRIDER_TRY(connection_.open(activity_.now()));
     OUTRIDER_TRY(wait_until_idle());
   }
   const std::string settings =
-      "SET TRANSACTION READ ONLY; SET LOCAL row_security = off; SET LOCAL jit = off; " +
+      // An older snapshot would find a table empty that was rewritten while the statement waited.
+      "SET TRANSACTION ISOLATION LEVEL READ COMMITTED READ ONLY; SET LOCAL row_security = off; "
+      "SET LOCAL jit = off; " +
       local_settings_sql(options_, connection_.server_version(), {});
   return connection_.send(settings + "; " + sql, activity_.now(), kQueryTimeout);
 }
@@ -48,6 +53,7 @@ Result<QueryResult> Database::receive() {
   std::optional<Answer> answer = connection_.take_answer();
   OUTRIDER_CHECK(answer.has_value(), "receive() follows send()");
   if (answer->error) {
+    refused_ = true;
     Error error = classify_server_error("cannot read the database", *answer->error);
     if (error.code == "42501") {
       error.hint =

@@ -23,6 +23,8 @@ class Database {
   /// The two halves of query(), for a caller who works while the server does.
   Result<> send(const std::string& sql);
   Result<QueryResult> receive();
+  /// Whether the last error was the server's answer to a statement, after which others can follow.
+  bool refused() const { return refused_; }
 
  private:
   Result<> wait_until_idle();
@@ -30,6 +32,7 @@ class Database {
   Activity& activity_;
   const ConnectionOptions options_;
   Connection connection_;
+  bool refused_ = false;
 };
 
 }  // namespace outrider::verify

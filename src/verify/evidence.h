@@ -26,12 +26,13 @@ struct RowFacts {
   std::uint32_t topic = kNoTopic;       ///< Index into the topics; none if the mapper refuses it.
   std::uint32_t write_order = 0;        ///< Compared with RelayProgress::pending_from.
   std::int32_t partition_hash = -1;     ///< Modulo the partition count: its partition; -1: unknown.
+  bool covered = false;                 ///< Known to be published, once the slot has passed it.
 };
 
 struct Row {
   RowFacts facts;
   std::string event_id;
-  std::string primary_key;  ///< SQL literals, separated by commas.
+  std::string identity;  ///< As in row_identity.h: SQL literals, separated by commas.
 };
 
 struct RecordPlace {
@@ -52,6 +53,8 @@ struct PartitionState {
   bool has_gaps = false;  ///< Offsets without a record: compaction, or transactions.
   bool blocked = false;   ///< An open transaction hid its end.
   std::optional<std::int64_t> first_time_ms;  ///< Of the oldest record left.
+  /// The latest time of the records up to the first one after the last gap, if there is one.
+  std::optional<std::int64_t> gaps_until_ms = {};
 };
 
 struct TopicPolicy {
@@ -73,6 +76,8 @@ struct RelayProgress {
   State state = State::caught_up;
   /// Rows of this write order or later may still be on their way.
   std::optional<std::uint32_t> pending_from = {};
+  /// Rows beyond this one are frozen, and so old that their transaction ids have gone round.
+  std::uint32_t pending_to = std::numeric_limits<std::uint32_t>::max();
 };
 
 }  // namespace outrider::verify

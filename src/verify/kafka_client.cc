@@ -70,8 +70,11 @@ KafkaClient::KafkaClient(std::unique_ptr<ClientInstance> instance, const Options
 
 Result<std::unique_ptr<KafkaClient>> KafkaClient::connect(const ProducerSettings& settings,
                                                           const Options& options,
-                                                          Activity& activity) {
+                                                          Activity& activity, Reads reads) {
   OUTRIDER_TRY(ConfHandle conf, make_reader_conf(settings));
+  if (reads == Reads::aborted_too) {
+    OUTRIDER_TRY(set_property(conf.get(), "isolation.level", "read_uncommitted"));
+  }
   for (const auto& [name, value] : kConsumerSettings) {
     OUTRIDER_TRY(set_property(conf.get(), name, value));
   }

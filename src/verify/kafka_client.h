@@ -23,9 +23,12 @@ namespace outrider::verify {
 
 class KafkaClient {
  public:
+  enum class Reads : std::uint8_t { committed, aborted_too };
+
   /// Returns once a broker has answered.
   static Result<std::unique_ptr<KafkaClient>> connect(const ProducerSettings& settings,
-                                                      const Options& options, Activity& activity);
+                                                      const Options& options, Activity& activity,
+                                                      Reads reads = Reads::committed);
 
   /// 0 if the topic does not exist.
   Result<std::int32_t> partition_count(rd_kafka_topic_t* topic);

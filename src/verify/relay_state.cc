@@ -7,6 +7,7 @@
 #include "outrider/debezium/outbox_columns.h"
 #include "outrider/route/outbox_layout.h"
 #include "pipeline/pipeline.h"
+#include "postgres/catalog/catalog_state.h"
 #include "postgres/client/sql_text.h"
 #include "postgres/polling/polling_sql.h"
 #include "sinks/kafka/checkpoints/position_search.h"
@@ -54,7 +55,8 @@ Result<RelayProgress> RelayState::await_slot() {
   activity_.begin("waiting for slot " + config_.source.slot);
   OUTRIDER_TRY(const QueryResult end, database_.query(kLastRecordEndSql));
   const std::string sql =
-      "SELECT active, catalog_xmin, confirmed_flush_lsn - '0/0'::pg_lsn >= " +
+      "SELECT active, catalog_xmin, txid_snapshot_xmax(txid_current_snapshot()) AS next_xid, "
+      "confirmed_flush_lsn - '0/0'::pg_lsn >= " +
       quote_literal(end.text(0, "bytes")) +
       " AS caught_up FROM pg_replication_slots WHERE database = current_database() AND "
       "wal_status IS DISTINCT FROM 'lost' AND slot_name = " +
@@ -69,13 +71,21 @@ Result<RelayProgress> RelayState::await_slot() {
       const std::optional<std::int64_t> xid = slot.number(0, "catalog_xmin");
       return RelayProgress{
           State::behind,
-          xid ? write_order_of(static_cast<std::uint32_t>(*xid), scanned_.xid_base) : 0};
+          xid ? write_order_of(static_cast<std::uint32_t>(*xid), scanned_.xid_base) : 0,
+          write_order_of(static_cast<std::uint32_t>(slot.number(0, "next_xid").value_or(0)),
+                         scanned_.xid_base)};
     }
     OUTRIDER_TRY(activity_.wait());
   }
 }
 
-Result<bool> RelayState::snapshot_is_due(bool has_slot) {
+Result<Coverage> RelayState::coverage() {
+  if (polls(config_)) return Coverage();
+  OUTRIDER_TRY(const std::optional<StoredPosition> stored, stored_position());
+  return stored ? CatalogState::decode(stored->catalog).coverage : Coverage();
+}
+
+Result<std::optional<StoredPosition>> RelayState::stored_position() {
   std::optional<StoredPosition> stored;
   if (config_.delivery.witness || config_.delivery.guarantee == Delivery::exactly_once) {
     OUTRIDER_TRY(const QueryResult rows, database_.query("SELECT current_database() AS name"));
@@ -93,6 +103,11 @@ Result<bool> RelayState::snapshot_is_due(bool has_slot) {
     OUTRIDER_TRY(read_whole_topic(config_.delivery.position_topic, keep_newest));
     OUTRIDER_TRY(stored, search.checkpoint());
   }
+  return stored;
+}
+
+Result<bool> RelayState::snapshot_is_due(bool has_slot) {
+  OUTRIDER_TRY(const std::optional<StoredPosition> stored, stored_position());
   if (stored) return !stored->point.snapshot.empty();
   return !has_slot && config_.source.snapshot != SnapshotMode::never;
 }
@@ -114,7 +129,16 @@ Result<> RelayState::read_whole_topic(const std::string& topic, const RecordVisi
 
 Result<> RelayState::read_dead_letters(Comparison& comparison) {
   activity_.begin("reading dead letters");
-  if (polls(config_)) return read_polled_letters(comparison);
+  for (std::uint32_t i = 0; i < scanned_.tables.size(); ++i) {
+    table_numbers_.emplace(quote_table_name(scanned_.tables[i].name), i);
+    if (!polls(config_)) continue;
+    // If a match is gone or cannot be polled, its unprocessed rows count as not yet relayed.
+    const Result<> read = read_polled_letters(i, comparison);
+    const bool of_table =
+        database_.refused() || (!read && read.error().kind == ErrorKind::configuration);
+    if (i < scanned_.listed || !of_table) OUTRIDER_TRY(read);
+  }
+  if (polls(config_)) return {};
   const DeadLetterConfig& letters = config_.dead_letters;
   Database separate(activity_, config_.source, letters.dsn, "dead_letters.dsn");
   OUTRIDER_TRY(read_letter_table(letters.dsn.empty() ? database_ : separate, comparison));
@@ -153,10 +177,10 @@ Result<> RelayState::read_letter_topic(Comparison& comparison) {
   });
 }
 
-Result<> RelayState::read_polled_letters(Comparison& comparison) {
+Result<> RelayState::read_polled_letters(std::uint32_t index, Comparison& comparison) {
   const PipelineConfig native = with_native_columns(config_);
-  const QualifiedName& name = scanned_.tables.front().name;
-  OUTRIDER_TRY(const QueryResult columns, database_.query(paged_tables_sql({name})));
+  const QualifiedName& name = scanned_.tables[index].name;
+  OUTRIDER_TRY(const QueryResult columns, database_.query(polled_table_sql(name)));
   OUTRIDER_TRY(const PolledTable table,
                take_polled_table(columns, name, native.source, native.outbox, native.route));
   const PollingSql sql(table, native.source, native.dead_letters.max_attempts);
@@ -165,7 +189,7 @@ Result<> RelayState::read_polled_letters(Comparison& comparison) {
     for (std::size_t i = 0; i < page.rows.size(); ++i) {
       after = page.number(i, "number").value_or(after);
       if (page.value(i, "retry_after")) continue;  // The relay will try it again.
-      OUTRIDER_TRY(comparison.add_dead_letter(0, page.text(i, "event_id")));
+      OUTRIDER_TRY(comparison.add_dead_letter(index, page.text(i, "event_id")));
     }
     if (page.rows.size() < kLettersPerPage) return {};
   }
@@ -173,12 +197,9 @@ Result<> RelayState::read_polled_letters(Comparison& comparison) {
 
 Result<> RelayState::add_letter(std::string_view table, std::string_view event_id,
                                 Comparison& comparison) {
-  for (std::uint32_t i = 0; i < scanned_.tables.size(); ++i) {
-    if (quote_table_name(scanned_.tables[i].name) == table) {
-      return comparison.add_dead_letter(i, event_id);
-    }
-  }
-  return {};
+  const auto number = table_numbers_.find(table);
+  return number == table_numbers_.end() ? Result<>()
+                                        : comparison.add_dead_letter(number->second, event_id);
 }
 
 }  // namespace outrider::verify

@@ -5,6 +5,7 @@
 // database and of Kafka.
 #pragma once
 
+#include <map>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -26,17 +27,20 @@ class RelayState {
         kafka_(kafka),
         activity_(activity) {}
 
+  /// As the relay has stored it; it needs no scanned table.
+  Result<Coverage> coverage();
   /// Gives a running relay Options::wait_seconds to pass all scanned rows.
   Result<RelayProgress> await_progress();
   Result<> read_dead_letters(Comparison& comparison);
 
  private:
   Result<RelayProgress> await_slot();
+  Result<std::optional<StoredPosition>> stored_position();
   Result<bool> snapshot_is_due(bool has_slot);
   Result<> read_whole_topic(const std::string& topic, const RecordVisitor& visit);
   Result<> read_letter_table(Database& database, Comparison& comparison);
   Result<> read_letter_topic(Comparison& comparison);
-  Result<> read_polled_letters(Comparison& comparison);
+  Result<> read_polled_letters(std::uint32_t index, Comparison& comparison);
   Result<> add_letter(std::string_view table, std::string_view event_id, Comparison& comparison);
 
   const PipelineConfig& config_;
@@ -45,6 +49,7 @@ class RelayState {
   Database& database_;
   KafkaClient& kafka_;
   Activity& activity_;
+  std::map<std::string, std::uint32_t, std::less<>> table_numbers_;  ///< By name.
 };
 
 }  // namespace outrider::verify

@@ -1,11 +1,14 @@
 #include "verify/repair.h"
 
+#include <fmt/format.h>
+
 #include <cstdio>
 #include <utility>
 
 #include "outrider/route/outbox_layout.h"
 #include "pipeline/republish.h"
 #include "postgres/client/sql_text.h"
+#include "postgres/snapshot/row_identity.h"
 #include "verify/packing.h"
 
 namespace outrider::verify {
@@ -31,10 +34,10 @@ Result<> Repair::consider(const Row& row, Verdict verdict, const TopicState& top
   }
   ++counts_.selected;
   if (missing) ++counts_.selected_missing;
-  return selected_.add(Packer().ordered(row.facts.table).text(row.primary_key).bytes());
+  return selected_.add(Packer().ordered(row.facts.table).text(row.identity).bytes());
 }
 
-Result<> Repair::run(const std::vector<PagedTable>& tables) {
+Result<> Repair::run(const std::vector<PagedTable>& tables, std::size_t listed) {
   if (counts_.selected == 0) return {};
   std::fputs(
       "outrider: warning: republishing breaks key order: these events arrive after newer events "
@@ -43,29 +46,33 @@ Result<> Repair::run(const std::vector<PagedTable>& tables) {
   activity_.begin("republishing", counts_.selected);
   std::uint32_t table = 0;
   std::vector<std::string> keys;
+  const auto send_keys = [&]() -> Result<> {
+    Result<> sent = send(tables[table], std::exchange(keys, {}));
+    if (sent || table < listed || sent.error().kind != ErrorKind::configuration) return sent;
+    fmt::print(stderr, "outrider: warning: cannot republish rows of {}: {}\n",
+               quote_table_name(tables[table].name), describe(sent.error()));
+    return {};
+  };
   const auto collect = [&](std::string_view bytes) -> Result<> {
     Unpacker entry(bytes);
     const std::uint32_t next_table = entry.ordered();
     if (!keys.empty() && (next_table != table || keys.size() == kBatchRows)) {
-      OUTRIDER_TRY(send(tables[table], std::exchange(keys, {})));
+      OUTRIDER_TRY(send_keys());
     }
     table = next_table;
     keys.emplace_back(entry.text());
     return {};
   };
   OUTRIDER_TRY(selected_.drain(collect));
-  return send(tables[table], keys);
+  return send_keys();
 }
 
 Result<> Repair::send(const PagedTable& table, const std::vector<std::string>& keys) {
-  std::vector<std::string> columns;
-  for (const std::size_t at : table.key) columns.push_back(quote_always(table.columns[at].name));
   RepublishOrder order;
-  order.where = "(" + join(columns, ",") + ") IN ((" + join(keys, "),(") + "))";
-  PipelineConfig one_table = config_;
-  one_table.outbox.tables = {quote_table_name(table.name)};
+  order.where = "(" + join(identity_columns(table), ",") + ") IN ((" + join(keys, "),(") + "))";
+  order.table = quote_table_name(table.name);
   OUTRIDER_TRY(const auto republish, Republish::create(activity_.loop(), log_, activity_.clock(),
-                                                       one_table, nullptr, order));
+                                                       config_, nullptr, order));
   RepublishProgress before;
   MonoTime progress_at = activity_.now().mono;
   for (;;) {

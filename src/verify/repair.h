@@ -1,6 +1,6 @@
 // Repair: collects the rows that --republish-missing may send, then sends them in batches.
 //
-// Rows are selected by primary key and go through pipeline/republish.h, whose producer has no
+// Rows are selected by their identity and go through pipeline/republish.h, whose producer has no
 // transactional id and stores no position, so it cannot fence a live relay. Blocks. Errors: those
 // of Republish and ExternalSort; no acknowledgement for Options::timeout_seconds.
 #pragma once
@@ -35,7 +35,8 @@ class Repair {
 
   /// Selects the row if its verdict and the options allow it.
   Result<> consider(const Row& row, Verdict verdict, const TopicState& topic);
-  Result<> run(const std::vector<PagedTable>& tables);
+  /// A table after the first `listed` is a pattern's match, and its fault ends only its own repair.
+  Result<> run(const std::vector<PagedTable>& tables, std::size_t listed);
 
   const RepairCounts& counts() const { return counts_; }
 

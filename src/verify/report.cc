@@ -1,5 +1,7 @@
 #include "verify/report.h"
 
+#include <fmt/format.h>
+
 #include <algorithm>
 #include <array>
 #include <cstdio>
@@ -66,6 +68,10 @@ bool names_record(const Finding& finding) {
   return finding.verdict.status == Status::differing || finding.verdict.status == Status::duplicate;
 }
 
+bool is_perhaps_never_sent(const Finding& finding) {
+  return finding.verdict.status == Status::undecidable && !finding.known_published;
+}
+
 JsonWriter json_line(const char* type, const std::string& pipeline) {
   JsonWriter json;
   json.open_object().name("type").text(type).name("pipeline").text(pipeline);
@@ -84,6 +90,9 @@ std::string json_finding(const Finding& finding, const std::string& pipeline) {
     json.name("partition").number(std::int64_t{mismatch.place.partition});
     json.name("offset").number(mismatch.place.offset);
   }
+  if (status == Status::missing || status == Status::undecidable) {
+    json.name("known_published").boolean(finding.known_published);
+  }
   if (status == Status::duplicate) json.name("extra_copies").number(mismatch.surplus);
   return json.close_object().json();
 }
@@ -100,6 +109,7 @@ std::string text_finding(const Finding& finding) {
             std::to_string(mismatch.place.offset);
   }
   if (status == Status::duplicate) line += ", " + std::to_string(mismatch.surplus) + " extra";
+  if (is_perhaps_never_sent(finding)) line += ", not known to be published";
   return line;
 }
 
@@ -127,6 +137,7 @@ std::string text_repair(const RepairCounts& repair) {
 
 void Report::add(const Finding& finding) {
   const std::uint64_t seen = ++counts_[finding.verdict];
+  if (is_perhaps_never_sent(finding)) ++perhaps_never_sent_;
   if (options_.json) {
     std::puts(json_finding(finding, config_.name).c_str());
   } else if (seen <= kListedMax) {
@@ -134,6 +145,21 @@ void Report::add(const Finding& finding) {
   } else if (seen == kListedMax + 1) {
     std::printf("%s: more are left out; --json lists all\n",
                 label_of(finding.verdict.status).c_str());
+  }
+}
+
+void Report::add_unchecked(const std::string& table, const Error& why) {
+  ++unchecked_tables_;
+  if (options_.json) {
+    JsonWriter json = json_line("unchecked_table", config_.name);
+    json.name("table").text(table).name("message").text(why.message).name("hint").text(why.hint);
+    std::puts(json.close_object().json().c_str());
+  } else if (unchecked_tables_ <= kListedMax) {
+    std::puts(fmt::format("not checked: table {}: {}{}{}", table, why.message,
+                          why.hint.empty() ? "" : "; ", why.hint)
+                  .c_str());
+  } else if (unchecked_tables_ == kListedMax + 1) {
+    std::puts("not checked: more are left out; --json lists all");
   }
 }
 
@@ -159,7 +185,8 @@ ExitCode Report::exit_code(const RepairCounts& repair) const {
       count(Status::differing) > 0 || (exactly_once && count(Status::duplicate) > 0)) {
     return kExitChecksFailed;
   }
-  const bool open = count(Status::not_yet_relayed) > 0 || count(Status::dead_lettered) > 0 ||
+  const bool open = unchecked_tables_ > 0 || count(Status::not_yet_relayed) > 0 ||
+                    count(Status::dead_lettered) > 0 ||
                     count(Status::undecidable) > repair.selected - repair.selected_missing;
   return open ? kExitIncomplete : kExitOk;
 }
@@ -177,6 +204,7 @@ std::string Report::json_summary(const Totals& totals) const {
     json.name(kStatusNames[i]).number(count(static_cast<Status>(i)));
   }
   json.name("skipped").number(totals.skipped).name("spilled_bytes").number(totals.spilled_bytes);
+  if (unchecked_tables_ > 0) json.name("unchecked_tables").number(unchecked_tables_);
   if (options_.republish_missing) {
     const RepairCounts& repair = totals.repair;
     json.name("repair").open_object().name("selected").number(repair.selected);
@@ -200,6 +228,13 @@ std::string Report::text_summary(const Totals& totals) const {
           "\n               " + std::to_string(events) + ": " + text_of(verdict.reason).explanation;
     }
   }
+  if (perhaps_never_sent_ > 0) {
+    text += count_line(perhaps_never_sent_,
+                       "of the undecidable are not known to be published, and may never have been "
+                       "sent; see --include-undecidable");
+  }
+  if (unchecked_tables_ > 0)
+    text += count_line(unchecked_tables_, "tables not checked, or only in part");
   if (options_.republish_missing) return text + text_repair(totals.repair);
   if (count(Status::missing) > 0) {
     text += "\n--republish-missing sends the missing events again, which breaks key order.";

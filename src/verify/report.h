@@ -21,6 +21,7 @@ struct Finding {
   std::string_view table;
   std::string_view topic;  ///< Empty if the row has none.
   Mismatch mismatch;
+  bool known_published = false;
 };
 
 struct Totals {
@@ -40,6 +41,7 @@ class Report {
       : config_(config), options_(options) {}
 
   void add(const Finding& finding);
+  void add_unchecked(const std::string& table, const Error& why);
   void print_summary(const Totals& totals) const;
   /// To standard error, and as a line of the JSON output.
   ExitCode print_error(Error error) const;
@@ -53,6 +55,8 @@ class Report {
   const PipelineConfig& config_;
   const Options& options_;
   std::map<Verdict, std::uint64_t> counts_;
+  std::uint64_t unchecked_tables_ = 0;
+  std::uint64_t perhaps_never_sent_ = 0;  ///< Undecidable, and not known to be published.
 };
 
 }  // namespace outrider::verify

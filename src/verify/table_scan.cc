@@ -1,5 +1,7 @@
 #include "verify/table_scan.h"
 
+#include <fmt/format.h>
+
 #include <algorithm>
 #include <map>
 #include <memory>
@@ -12,7 +14,11 @@
 #include "outrider/route/outbox_layout.h"
 #include "pipeline/pipeline.h"
 #include "postgres/client/sql_text.h"
+#include "postgres/polling/polled_table.h"
+#include "postgres/preflight/outbox_tables.h"
 #include "postgres/preflight/table_facts_query.h"
+#include "postgres/snapshot/row_identity.h"
+#include "verify/row_scan.h"
 
 namespace outrider::verify {
 namespace {
@@ -30,23 +36,13 @@ std::int64_t earliest_time_ms(const Column& column, std::string_view text) {
   return (zoned ? since_1970 : since_1970 - kZoneOffsetMax).count();
 }
 
-// page_sql() limits the stored size, and compressed values can be a hundred times larger in memory.
-// So pages start small and follow the real size of the rows just read.
-std::string limit_after(const QueryResult& page) {
-  std::size_t bytes = 1;
-  for (const auto& row : page.rows) {
-    for (const std::optional<std::string>& value : row) bytes += value ? value->size() : 0;
-  }
-  const std::size_t rows = page.rows.size();
-  return " LIMIT " + std::to_string(1 + std::min(8 * rows, rows * kPageBytesMax / bytes));
-}
-
 class TableScan {
  public:
-  TableScan(const PipelineConfig& config, const Options& options, Database& database,
-            Activity& activity, Comparison& comparison)
+  TableScan(const PipelineConfig& config, const Options& options, const KnownRows& known,
+            Database& database, Activity& activity, Comparison& comparison)
       : config_(config),
         options_(options),
+        known_(known),
         database_(database),
         activity_(activity),
         comparison_(comparison),
@@ -61,17 +57,25 @@ class TableScan {
     if (schemas.framing != Framing::none && schemas.version == "latest") {
       comparison_.ignore_schema_ids();
     }
-    OUTRIDER_TRY(const std::vector<QualifiedName> names, parse_table_names(config_.outbox.tables));
-    OUTRIDER_TRY(QueryResult rows, database_.query(paged_tables_sql(names)));
-    OUTRIDER_TRY(result_.tables, take_paged_tables(rows, names));
-    OUTRIDER_TRY(rows,
+    OUTRIDER_TRY(find_tables());
+    OUTRIDER_TRY(read_row_filters());
+    OUTRIDER_TRY(const QueryResult rows,
                  database_.query("SELECT txid_snapshot_xmax(txid_current_snapshot()) AS xid"));
     result_.xid_base = static_cast<std::uint32_t>(rows.number(0, "xid").value_or(0));
     std::vector<Plan> plans;  // All first, so that the last table's fault does not show late.
-    for (std::uint32_t table = 0; table < names.size(); ++table) {
-      OUTRIDER_TRY(plans.emplace_back(), plan_for(table));
+    for (std::uint32_t table = 0; table < result_.tables.size(); ++table) {
+      Result<Plan> plan = plan_for(table);
+      if (plan) {
+        plans.push_back(std::move(*plan));
+      } else {
+        OUTRIDER_TRY(leave_out(table, plan.error(), plan.error().kind == ErrorKind::configuration));
+      }
     }
-    for (const Plan& plan : plans) OUTRIDER_TRY(read(plan));
+    for (const Plan& plan : plans) {
+      if (const Result<> done = read(plan); !done) {
+        OUTRIDER_TRY(leave_out(plan.table, done.error(), database_.refused()));
+      }
+    }
     return std::move(result_);
   }
 
@@ -79,10 +83,44 @@ class TableScan {
   struct Plan {
     std::uint32_t table = 0;
     Relation relation;
-    PagedTable selected;  ///< With one more column, which gives the write order.
+    PagedTable selected;  ///< With two more columns: known to be published, and write order.
+    Bookkeeping book;     ///< Only of a polled table.
     std::optional<std::size_t> time_column;
     std::vector<std::string> conditions;
   };
+
+  Result<> find_tables() {
+    OUTRIDER_TRY(const TableRule rule, TableRule::create(config_.outbox));
+    std::vector<QualifiedName> names = rule.names();
+    result_.listed = names.size();
+    if (rule.has_patterns()) {
+      OUTRIDER_TRY(const QueryResult found, database_.query(outbox_tables_sql(rule)));
+      names = take_outbox_tables(found);
+    }
+    if (names.empty()) return {};
+    OUTRIDER_TRY(const QueryResult rows, database_.query(paged_tables_sql(names)));
+    auto paged = take_paged_matches(rows, names, result_.listed);
+    for (std::size_t i = 0; i < names.size(); ++i) {
+      if (!paged[i]) continue;
+      if (*paged[i] || i < result_.listed) {
+        OUTRIDER_TRY(result_.tables.emplace_back(), std::move(*paged[i]));
+      } else {
+        result_.unchecked.push_back({quote_table_name(names[i]), paged[i]->error()});
+      }
+    }
+    return {};
+  }
+
+  /// Returns the error, unless it is of one match alone. Nothing is said of a match that is gone.
+  Result<> leave_out(std::uint32_t index, const Error& error, bool is_of_table) {
+    if (index < result_.listed || !is_of_table) return fail(error);
+    const QualifiedName& name = result_.tables[index].name;
+    OUTRIDER_TRY(const QueryResult columns, database_.query(paged_tables_sql({name})));
+    if (!columns.rows.empty()) {
+      result_.unchecked.push_back({quote_table_name(name), error});
+    }
+    return {};
+  }
 
   Result<Plan> plan_for(std::uint32_t index) {
     const PagedTable& table = result_.tables[index];
@@ -99,27 +137,41 @@ class TableScan {
       OUTRIDER_TRY(find_outbox_layout(table.columns, config_.outbox, config_.route));
     }
     plan.selected = table;
-    plan.selected.columns.push_back({polls(config_) ? "processed_at" : "xmin"});
+    const auto known = known_.find(table.name);
+    plan.selected.computed[table.columns.size()] = known == known_.end() ? "false" : known->second;
+    plan.selected.columns.emplace_back();
+    if (polls(config_)) {
+      OUTRIDER_TRY(const QueryResult rows, database_.query(polled_table_sql(table.name)));
+      plan.book = Bookkeeping::of(take_column_traits(rows));
+    }
+    plan.selected.columns.push_back({plan.book.processed ? plan.book.processed->name : "xmin"});
     OUTRIDER_TRY(plan_time_range(plan));
-    OUTRIDER_TRY(plan_row_filter(plan));
+    if (const auto filter = row_filters_.find(table.name); filter != row_filters_.end()) {
+      plan.conditions.push_back(filter->second);
+    }
     return plan;
   }
 
   /// Rows that the publication hides on purpose are not missing. Before 15 the view has no filter.
-  Result<> plan_row_filter(Plan& plan) {
+  Result<> read_row_filters() {
     const SourceConfig& source = config_.source;
-    if (!source.allow_row_filter || polls(config_)) return {};
-    OUTRIDER_TRY(
-        const QueryResult rows,
-        database_.query(
-            "SELECT pg_catalog.to_jsonb(t) ->> 'rowfilter' AS filter FROM "
-            "pg_catalog.pg_publication_tables t, pg_catalog.pg_replication_slots s WHERE "
-            "s.plugin = 'pgoutput' AND s.slot_name = " +
-            quote_literal(source.slot) + " AND t.pubname = " + quote_literal(source.publication) +
-            " AND t.schemaname = " + quote_literal(plan.relation.name.schema) +
-            " AND t.tablename = " + quote_literal(plan.relation.name.table)));
-    if (!rows.rows.empty() && rows.value(0, "filter")) {
-      plan.conditions.push_back(rows.text(0, "filter"));
+    if (!source.allow_row_filter || polls(config_) || result_.tables.empty()) return {};
+    const std::string names = join(result_.tables, ", ", [](const PagedTable& table) {
+      return fmt::format("({}, {})", quote_literal(table.name.schema),
+                         quote_literal(table.name.table));
+    });
+    OUTRIDER_TRY(const QueryResult rows,
+                 database_.query(fmt::format(
+                     "SELECT t.schemaname, t.tablename, pg_catalog.to_jsonb(t) ->> 'rowfilter' AS "
+                     "filter FROM "
+                     "pg_catalog.pg_publication_tables t, pg_catalog.pg_replication_slots s WHERE "
+                     "s.plugin = 'pgoutput' AND s.slot_name = {} AND t.pubname = {} AND "
+                     "(t.schemaname::text, t.tablename::text) IN (VALUES {})",
+                     quote_literal(source.slot), quote_literal(source.publication), names)));
+    for (std::size_t row = 0; row < rows.rows.size(); ++row) {
+      if (const std::optional<std::string>& filter = rows.value(row, "filter")) {
+        row_filters_[{rows.text(row, "schemaname"), rows.text(row, "tablename")}] = *filter;
+      }
     }
     return {};
   }
@@ -151,23 +203,13 @@ class TableScan {
 
   Result<> read(const Plan& plan) {
     activity_.begin("reading table " + quote_table_name(plan.relation.name));
-    // Without an upper bound the scan might never catch up with the writers.
-    OUTRIDER_TRY(const QueryResult last, database_.query(last_key_sql(plan.selected)));
-    if (last.rows.empty()) return {};
-    PageRange range;
-    range.conditions = plan.conditions;
-    for (const auto& value : last.rows.front()) range.until.push_back(value.value_or(""));
-    OUTRIDER_TRY(QueryResult page,
-                 database_.query(page_sql(plan.selected, range) + limit_after({})));
-    while (!page.rows.empty()) {
-      range.after = key_of(plan.selected, page, page.rows.size() - 1);
-      OUTRIDER_TRY(database_.send(page_sql(plan.selected, range) + limit_after(page)));
+    const RowScanRequest request{plan.selected, plan.conditions,
+                                 polls(config_) ? plan.book.waits() : "", options_.spill_directory};
+    return scan_rows(request, database_, activity_, [&](const QueryResult& page) -> Result<> {
       for (std::size_t i = 0; i < page.rows.size(); ++i) OUTRIDER_TRY(take_row(plan, page, i));
       result_.rows += page.rows.size();
-      OUTRIDER_TRY(activity_.advance(page.rows.size()));
-      OUTRIDER_TRY(page, database_.receive());
-    }
-    return {};
+      return activity_.advance(page.rows.size());
+    });
   }
 
   Result<> take_row(const Plan& plan, const QueryResult& page, std::size_t index) {
@@ -187,8 +229,9 @@ class TableScan {
       return {};
     }
     row_.event_id = mapped_.event.event_id;
-    row_.primary_key = join(key_of(plan.selected, page, index), ",", quote_literal);
-    row_.facts = {.table = plan.table, .write_order = write_order(values_.back())};
+    row_.identity = join(identity_of(plan.selected, page, index), ",", quote_literal);
+    row_.facts = {.table = plan.table, .write_order = write_order(plan, values_.back())};
+    row_.facts.covered = values_[plan.relation.columns.size()].text == "t";
     if (const std::optional<std::size_t> at = plan.time_column) {
       row_.facts.time_ms = earliest_time_ms(plan.relation.columns[*at], values_[*at].text);
     }
@@ -196,8 +239,8 @@ class TableScan {
     return comparison_.add_row(row_, outcome ? &mapped_.record : nullptr);
   }
 
-  std::uint32_t write_order(const ColumnValue& value) const {
-    if (polls(config_)) return value.state == ColumnValue::State::null ? kUnprocessed : 0;
+  std::uint32_t write_order(const Plan& plan, const ColumnValue& value) const {
+    if (polls(config_)) return plan.book.waits_with(value) ? kUnprocessed : 0;
     return write_order_of(parse_number<std::uint32_t>(value.text).value_or(0), result_.xid_base);
   }
 
@@ -220,6 +263,7 @@ class TableScan {
 
   const PipelineConfig& config_;
   const Options& options_;
+  const KnownRows& known_;
   Database& database_;
   Activity& activity_;
   Comparison& comparison_;
@@ -227,6 +271,7 @@ class TableScan {
   const std::unique_ptr<SchemaRegistry> registry_ = make_schema_registry(config_, true);
   std::unique_ptr<RecordMapper> mapper_;
   std::map<std::string_view, std::uint32_t> topic_numbers_;  ///< The mapper owns the names.
+  std::map<QualifiedName, std::string> row_filters_;
   ScannedTables result_;
   std::vector<ColumnValue> values_;
   MappedRow mapped_;
@@ -236,8 +281,9 @@ class TableScan {
 }  // namespace
 
 Result<ScannedTables> scan_tables(const PipelineConfig& config, const Options& options,
-                                  Database& database, Activity& activity, Comparison& comparison) {
-  return TableScan(config, options, database, activity, comparison).run();
+                                  const KnownRows& known, Database& database, Activity& activity,
+                                  Comparison& comparison) {
+  return TableScan(config, options, known, database, activity, comparison).run();
 }
 
 }  // namespace outrider::verify

@@ -2,7 +2,8 @@
 //
 // A row that exists from the start of the scan to its end is seen once; rows inserted or cleaned up
 // meanwhile may be seen or not. Holds two pages. Errors: `configuration` for a table that cannot be
-// read in pages or lacks the time column that a range needs; those of the database.
+// read in pages or lacks the time column that a range needs; those of the database. Such an error
+// of a pattern's match is only noted, and a match that is dropped meanwhile is none.
 #pragma once
 
 #include <cstdint>
@@ -12,19 +13,28 @@
 #include "postgres/snapshot/table_pages.h"
 #include "verify/comparison.h"
 #include "verify/database.h"
+#include "verify/known_rows.h"
 #include "verify/options.h"
 
 namespace outrider::verify {
 
+struct UncheckedTable {
+  std::string name;
+  Error why;
+};
+
 struct ScannedTables {
   std::vector<PagedTable> tables;   ///< By RowFacts::table.
   std::vector<std::string> topics;  ///< By RowFacts::topic.
-  std::uint32_t xid_base = 0;       ///< For write_order_of().
+  std::size_t listed = 0;           ///< So many of `tables` are; the others are matches.
+  std::vector<UncheckedTable> unchecked;
+  std::uint32_t xid_base = 0;  ///< For write_order_of().
   std::uint64_t rows = 0;
   std::uint64_t skipped = 0;  ///< Of `rows`: the mapper makes no event of them.
 };
 
 Result<ScannedTables> scan_tables(const PipelineConfig& config, const Options& options,
-                                  Database& database, Activity& activity, Comparison& comparison);
+                                  const KnownRows& known, Database& database, Activity& activity,
+                                  Comparison& comparison);
 
 }  // namespace outrider::verify

@@ -43,8 +43,12 @@ Result<> view_message(const rd_kafka_message_t& message, KafkaRecord& record) {
 class TopicScan {
  public:
   TopicScan(const Options& options, KafkaClient& client, Activity& activity,
-            const RecordVisitor& visit)
-      : options_(options), client_(client), activity_(activity), visit_(visit) {}
+            const RecordVisitor& visit, bool finds_markers = false)
+      : options_(options),
+        client_(client),
+        activity_(activity),
+        visit_(visit),
+        finds_markers_(finds_markers) {}
   ~TopicScan() { stop_all(); }
   TopicScan(const TopicScan&) = delete;
   TopicScan& operator=(const TopicScan&) = delete;
@@ -88,6 +92,9 @@ class TopicScan {
     std::int64_t first_time_ms = 0;
     std::optional<std::int64_t> first_gap = {};  ///< The first offset that had no record.
     std::int64_t next = 0;
+    std::int64_t latest_time_ms = 0;
+    bool has_gaps = false;
+    std::optional<std::int64_t> gaps_until_ms = {};
   };
 
   static std::string cannot_read(const Place& place) {
@@ -153,9 +160,11 @@ class TopicScan {
     while (const EventHandle event = client_.instance().poll()) {
       const rd_kafka_event_type_t type = rd_kafka_event_type(event.get());
       if (type == RD_KAFKA_EVENT_FETCH) {
+        const std::int64_t position = position_before(event.get());
         while (const rd_kafka_message_t* message = rd_kafka_event_message_next(event.get())) {
           OUTRIDER_TRY(view_message(*message, record_));
           if (Cursor* cursor = open_cursor({record_.topic, message->partition})) {
+            note_gap(*cursor, message->offset, position);
             OUTRIDER_TRY(take_record(*cursor, message->offset));
             moved = cursor;
           }
@@ -164,6 +173,7 @@ class TopicScan {
         const PartitionHandle end(rd_kafka_event_topic_partition(event.get()));
         if (Cursor* cursor = end ? open_cursor({end->topic, end->partition}) : nullptr) {
           cursor->at_stable_end = true;
+          note_gap(*cursor, end->offset, position_before(event.get()));
           skip_to(*cursor, end->offset);
           moved = cursor;
         }
@@ -172,6 +182,24 @@ class TopicScan {
       }
     }
     return moved;
+  }
+
+  /// The client shows no marker of a transaction's end, but its position moves past each. This has
+  /// to be called before the event's record is taken, which moves the position again.
+  std::int64_t position_before(rd_kafka_event_t* event) {
+    const PartitionHandle at(finds_markers_ ? rd_kafka_event_topic_partition(event) : nullptr);
+    if (!at) return RD_KAFKA_OFFSET_INVALID;
+    const PartitionListHandle list(rd_kafka_topic_partition_list_new(1));
+    const auto* entry = rd_kafka_topic_partition_list_add(list.get(), at->topic, at->partition);
+    rd_kafka_position(client_.instance().client(), list.get());
+    return entry->offset;
+  }
+
+  static void note_gap(Cursor& cursor, std::int64_t offset, std::int64_t position) {
+    const bool is_marker = offset == cursor.next + 1 && position == offset;
+    if (offset <= cursor.next || is_marker) return;
+    cursor.has_gaps = true;
+    cursor.gaps_until_ms.reset();
   }
 
   Cursor* open_cursor(const Place& place) {
@@ -194,6 +222,10 @@ class TopicScan {
     if (offset < cursor.next) return {};  // The client has started over after a leader change.
     cursor.at_stable_end = false;
     if (cursor.records++ == 0) cursor.first_time_ms = record_.timestamp_ms;
+    cursor.latest_time_ms = std::max(cursor.latest_time_ms, record_.timestamp_ms);
+    if (cursor.has_gaps && !cursor.gaps_until_ms && cursor.latest_time_ms > 0) {
+      cursor.gaps_until_ms = cursor.latest_time_ms;
+    }
     OUTRIDER_TRY(visit_(record_, {cursor.partition, offset}));
     skip_to(cursor, offset);
     if (++cursor.next >= cursor.end) stop(cursor);
@@ -232,7 +264,8 @@ class TopicScan {
       const bool overtaken = cursor.first_gap && *cursor.first_gap < starts[i];
       PartitionState& partition = state.partitions.emplace_back();
       partition.trimmed = cursor.start > 0 || overtaken;
-      partition.has_gaps = cursor.first_gap.has_value();
+      partition.has_gaps = cursor.has_gaps;
+      partition.gaps_until_ms = cursor.gaps_until_ms;
       partition.blocked = cursor.next < cursor.end;
       if (cursor.first_time_ms > 0 && !overtaken) partition.first_time_ms = cursor.first_time_ms;
     }
@@ -243,6 +276,7 @@ class TopicScan {
   KafkaClient& client_;
   Activity& activity_;
   const RecordVisitor& visit_;
+  const bool finds_markers_;  ///< They are no gaps then. It costs time for each record.
   std::vector<TopicHandle> handles_;
   std::map<Place, Cursor> cursors_;  ///< The caller owns the names.
   std::size_t reading_ = 0;
@@ -255,6 +289,30 @@ Result<std::vector<TopicState>> scan_topics(const std::vector<std::string>& topi
                                             const Options& options, KafkaClient& client,
                                             Activity& activity, const RecordVisitor& visit) {
   return TopicScan(options, client, activity, visit).run(topics);
+}
+
+Result<> rule_out_transactions(std::vector<TopicState>& topics, const ProducerSettings& settings,
+                               const Options& options, Activity& activity) {
+  const auto is_unclear = [](const PartitionState& partition) {
+    return partition.has_gaps && !partition.blocked;
+  };
+  const RecordVisitor ignore = [](const KafkaRecord&, RecordPlace) { return Result<>(); };
+  std::unique_ptr<KafkaClient> client;
+  for (TopicState& topic : topics) {
+    if (std::ranges::none_of(topic.partitions, is_unclear)) continue;
+    if (!client) {
+      OUTRIDER_TRY(client, KafkaClient::connect(settings, options, activity,
+                                                KafkaClient::Reads::aborted_too));
+    }
+    OUTRIDER_TRY(const auto again,
+                 TopicScan(options, *client, activity, ignore, true).run({topic.name}));
+    const std::vector<PartitionState>& whole = again.front().partitions;
+    for (std::size_t i = 0; i < std::min(topic.partitions.size(), whole.size()); ++i) {
+      // The whole state is taken, since retention may have removed the gaps meanwhile.
+      if (is_unclear(topic.partitions[i])) topic.partitions[i] = whole[i];
+    }
+  }
+  return {};
 }
 
 }  // namespace outrider::verify

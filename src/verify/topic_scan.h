@@ -22,4 +22,9 @@ Result<std::vector<TopicState>> scan_topics(const std::vector<std::string>& topi
                                             const Options& options, KafkaClient& client,
                                             Activity& activity, const RecordVisitor& visit);
 
+/// Aborted records and the markers that end transactions leave the same gaps as compaction does.
+/// This reads the topics with gaps again, in a way that shows both, and keeps the gaps that remain.
+Result<> rule_out_transactions(std::vector<TopicState>& topics, const ProducerSettings& settings,
+                               const Options& options, Activity& activity);
+
 }  // namespace outrider::verify

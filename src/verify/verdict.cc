@@ -5,40 +5,70 @@
 namespace outrider::verify {
 namespace {
 
+bool is_clearly_after(const RowFacts& row, const std::optional<std::int64_t>& time_ms) {
+  return time_ms && row.time_ms != kUnknownTime && row.time_ms - kClockSkewMs > *time_ms;
+}
+
+/// Whether the row's key went to this partition with any number of partitions that the topic may
+/// have had then. Partitions are only ever added, and those with older records were there already.
+bool may_have_held(const RowFacts& row, const TopicState& topic, std::size_t partition) {
+  if (row.partition_hash < 0) return true;
+  for (std::size_t count = topic.partitions.size(); count > partition; --count) {
+    if (static_cast<std::size_t>(row.partition_hash) % count == partition) return true;
+    if (is_clearly_after(row, topic.partitions[count - 1].first_time_ms)) break;
+  }
+  return false;
+}
+
 bool retention_may_explain(const RowFacts& row, const TopicState& topic) {
-  const std::size_t count = topic.partitions.size();
   const bool expired =
       topic.policy && row.time_ms <= topic.policy->expired_before_ms + kClockSkewMs;
   const bool policy_keeps_it = topic.policy && !expired && !topic.policy->limits_size;
-  for (std::size_t i = 0; i < count; ++i) {
+  for (std::size_t i = 0; i < topic.partitions.size(); ++i) {
     const PartitionState& partition = topic.partitions[i];
     if (!partition.trimmed) continue;
     if (expired || row.time_ms == kUnknownTime) return true;
     // A log is cut from its start, so what was written after its oldest record is still there.
-    if (partition.first_time_ms && row.time_ms - kClockSkewMs > *partition.first_time_ms) continue;
-    // Other partitions count too, since the key was in one of them if the topic has grown. In its
-    // own the policy is no proof: records may have been deleted by hand.
-    const bool own =
-        row.partition_hash < 0 || static_cast<std::size_t>(row.partition_hash) % count == i;
-    if (own || !policy_keeps_it) return true;
+    if (is_clearly_after(row, partition.first_time_ms)) continue;
+    // Today's policy is no proof for the key's partitions: it may have been another one, and
+    // records may have been deleted by hand. Only another partitioner reaches the rest.
+    if (!policy_keeps_it || may_have_held(row, topic, i)) return true;
+  }
+  return false;
+}
+
+/// Whatever the policy is today, the gaps show what compaction has done.
+bool compaction_may_explain(const RowFacts& row, const TopicState& topic) {
+  for (std::size_t i = 0; i < topic.partitions.size(); ++i) {
+    const PartitionState& partition = topic.partitions[i];
+    if (partition.has_gaps && !is_clearly_after(row, partition.gaps_until_ms) &&
+        (topic.may_compact() || may_have_held(row, topic, i))) {
+      return true;
+    }
   }
   return false;
 }
 
 /// Why a record may have been written although it was not read.
-Reason doubt_about(const RowFacts& row, const TopicState& topic) {
-  const auto any = [&topic](auto flag) {
-    return std::any_of(topic.partitions.begin(), topic.partitions.end(),
-                       [flag](const PartitionState& each) { return each.*flag; });
-  };
-  if (any(&PartitionState::blocked)) return Reason::open_transaction;
-  if (topic.may_compact() && any(&PartitionState::has_gaps)) {
+Reason doubt_about(RowFacts row, const TopicState& topic, std::int64_t now_ms) {
+  if (std::ranges::any_of(topic.partitions, &PartitionState::blocked)) {
+    return Reason::open_transaction;
+  }
+  // A row that is dated in the future may have been written at any time.
+  if (row.time_ms > now_ms + kClockSkewMs) row.time_ms = kUnknownTime;
+  if (compaction_may_explain(row, topic)) {
     return topic.policy ? Reason::compaction : Reason::unknown_policy;
   }
   return retention_may_explain(row, topic) ? Reason::retention : Reason::none;
 }
 
 }  // namespace
+
+bool is_known_published(const RowFacts& row, const RelayProgress& progress) {
+  using State = RelayProgress::State;
+  if (progress.state == State::polling) return row.write_order != kUnprocessed;
+  return row.covered && progress.state != State::no_slot;
+}
 
 Verdict judge(const RowFacts& row, Mismatch::Kind mismatch, const Circumstances& known) {
   using Kind = Mismatch::Kind;
@@ -48,16 +78,17 @@ Verdict judge(const RowFacts& row, Mismatch::Kind mismatch, const Circumstances&
   if (known.dead_lettered) return {Status::dead_lettered};
   if (mismatch == Kind::value) return {Status::differing, Reason::value};
   if (mismatch == Kind::headers) return {Status::differing, Reason::headers};
-  if (progress.pending_from && row.write_order >= *progress.pending_from) {
+  if (progress.pending_from && row.write_order >= *progress.pending_from &&
+      row.write_order <= progress.pending_to) {
     return {Status::not_yet_relayed,
             progress.state == State::snapshot ? Reason::snapshot : Reason::backlog};
   }
-  // After the backlog: a record of another key may be another table's event with the same id.
-  if (mismatch == Kind::key) return {Status::differing, Reason::key};
   if (known.topic == nullptr) return {Status::undecidable, Reason::unmappable};
-  if (const Reason doubt = doubt_about(row, *known.topic); doubt != Reason::none) {
+  if (const Reason doubt = doubt_about(row, *known.topic, known.now_ms); doubt != Reason::none) {
     return {Status::undecidable, doubt};
   }
+  // Only now, since a record of another key may be another table's event with the same id.
+  if (mismatch == Kind::key) return {Status::differing, Reason::key};
   if (progress.state == State::no_slot) return {Status::undecidable, Reason::no_slot};
   if (known.topic->partitions.empty()) return {Status::missing, Reason::no_topic};
   const bool oldest = !known.first_delivered || row.write_order < *known.first_delivered;

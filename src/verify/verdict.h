@@ -6,6 +6,7 @@
 
 #include <compare>
 #include <cstdint>
+#include <limits>
 #include <optional>
 
 #include "verify/evidence.h"
@@ -53,7 +54,11 @@ struct Circumstances {
   RelayProgress progress = {};
   bool dead_lettered = false;
   std::optional<std::uint32_t> first_delivered = {};  ///< Write order of the oldest row in Kafka.
+  std::int64_t now_ms = std::numeric_limits<std::int64_t>::max() - kClockSkewMs;
 };
+
+/// For a row that the relay has passed.
+bool is_known_published(const RowFacts& row, const RelayProgress& progress);
 
 Verdict judge(const RowFacts& row, Mismatch::Kind mismatch, const Circumstances& known);
 

@@ -4,12 +4,14 @@ import contextlib
 
 import pytest
 
+from support import released
 from support.browser import Browser
 from support.kafka_admin import KafkaError
 from support.kafka_broker import KafkaBroker
 from support.open_transactions import abort_open_transactions
 from support.postgres_cluster import PostgresCluster
 from support.rabbitmq import RabbitNode
+from support.published import InitRig
 from support.rig import Rig
 from support.sink_rig import SinkRig
 
@@ -71,6 +73,23 @@ def rig(victim_postgres, victim_kafka):
     yield make
     for one in made:
         one.close()
+
+
+@pytest.fixture
+def init_rig(victim_postgres, victim_kafka):
+    """Make InitRigs that are closed with the test: init_rig(sql, over={…})."""
+    with contextlib.ExitStack() as stack:
+        def make(sql, **options):
+            return stack.enter_context(
+                contextlib.closing(InitRig(victim_postgres, victim_kafka, sql, **options)))
+
+        yield make
+
+
+@pytest.fixture(params=[released.LATEST, pytest.param(released.FIRST, marks=pytest.mark.full)])
+def release(request):
+    """The binary of each release; only ./dev test full goes back to the first."""
+    return released.binary(request.param)
 
 
 @pytest.fixture(scope="session")

@@ -224,7 +224,7 @@ TEST(KafkaFault, KnownTopicThatVanishesForAMomentLosesNothing) {
   ASSERT_TRUE(driver.produce_all(0, 10));
   ASSERT_TRUE(driver.turn_until([&] { return driver.delivered_.size() == 10; }));
   broker.set_topic_error(kTopic, RD_KAFKA_RESP_ERR_UNKNOWN_TOPIC_OR_PART);
-  driver.turn_until([] { return false; }, 400ms);
+  ASSERT_TRUE(driver.turn_until([&] { return driver.sink().topic_limits(kTopic) == nullptr; }));
   // As the relay does: a lost or doubtful record restarts the sink and rewinds to the first open.
   std::uint64_t next = 10;
   const auto rewind = [&] {

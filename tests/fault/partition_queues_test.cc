@@ -15,6 +15,13 @@ using testing::ContainsRegex;
 using testing::HasSubstr;
 using testing::Not;
 
+/// It has seen the path carry megabytes at once.
+BatchPace fast_pace() {
+  BatchPace pace;
+  pace.acknowledged("t", {.bytes = 10'000'000}, MonoTime{});
+  return pace;
+}
+
 class PartitionQueuesTest : public testing::Test {
  protected:
   /// The partition has acknowledged one record, so the next ones are queued.
@@ -27,18 +34,18 @@ class PartitionQueuesTest : public testing::Test {
     client_ = ClientInstance::create(nullptr, std::move(conf), {}).value();
     topic_.reset(rd_kafka_topic_new(client_->client(), "t", nullptr));
     pool_.emplace(*client_, 1);
-    queues_.emplace(*pool_, Partitioner("murmur2", 0ms), BatchPace(true));
+    queues_.emplace(*pool_, Partitioner("murmur2", 0ms), fast_pace());
     add(1);
     ASSERT_EQ(next_batch(), 1U);
   }
 
   void add(int records, std::string_view value = {}) {
-    TopicPartitions partitions;
-    partitions.count = 1;
+    TopicLimits limits;
+    limits.partitions.count = 1;
     KafkaRecord record;
     record.value = value;
     for (int i = 0; i < records; ++i) {
-      ASSERT_TRUE(queues_->add(topic_.get(), partitions, record, 0, now_).value_or(false));
+      ASSERT_TRUE(queues_->add(topic_.get(), limits, record, 0, now_).value_or(false));
     }
   }
 

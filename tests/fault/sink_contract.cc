@@ -261,7 +261,7 @@ class SqsHarness final : public SinkHarness {
     server_.refuse = nullptr;
     if (fault == SinkFault::forbidden_topic) server_.refuse = refusing(403, "AccessDenied");
     server_.fail_entry = [fault](const JsonDom& entry) -> std::string {
-      if (fault != SinkFault::too_large || entry["MessageBody"].text() != "value-5") return {};
+      if (fault != SinkFault::too_large || entry["MessageBody"].text().size() < 100) return {};
       return R"("Code":"InvalidParameterValue","SenderFault":true,)"
              R"("Message":"Message must be shorter than 1024 bytes.")";
     };

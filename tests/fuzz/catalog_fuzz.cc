@@ -2,22 +2,33 @@
 // was read is written so that it reads the same.
 #include <cstddef>
 #include <cstdint>
+#include <string>
 #include <string_view>
+#include <vector>
 
 #include "outrider/base/check.h"
-#include "postgres/catalog/catalog_checkpoint.h"
 #include "postgres/catalog/catalog_gate.h"
+#include "postgres/catalog/catalog_state.h"
+#include "postgres/cleanup/noted_time.h"
+#include "postgres/snapshot/snapshot_matches.h"
 
 extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {
-  using outrider::CatalogCheckpoint;
+  using outrider::CatalogState;
   const std::string_view text(reinterpret_cast<const char*>(data), size);
-  if (const auto checkpoint = CatalogCheckpoint::parse(text)) {
-    OUTRIDER_CHECK(CatalogCheckpoint::parse(checkpoint->to_string()) == checkpoint,
-                   "a checkpoint survives a round trip");
-    (void)outrider::has_trace(checkpoint->traces, outrider::TraceKind::rewrite);
+  if (const CatalogState state = CatalogState::decode(text); !state.identity.empty()) {
+    OUTRIDER_CHECK(CatalogState::decode(state.encode()) == state, "a state survives a round trip");
+    (void)(state.checkpoint && has_trace(state.checkpoint->traces, outrider::TraceKind::rewrite));
   }
   if (const auto snapshot = outrider::XidSnapshot::parse(text)) {
     OUTRIDER_CHECK(!snapshot->sees(snapshot->xmax), "a snapshot does not see its xmax");
+  }
+  const outrider::NotedTime noted = outrider::take_noted_time(std::string(text), text);
+  OUTRIDER_CHECK(outrider::take_noted_time(noted.encode(), noted.encode_stamps()) == noted,
+                 "a cut-off survives a round trip");
+  (void)noted.times_for("7");
+  if (auto progress = outrider::decode_snapshot(text)) {
+    std::vector<outrider::TableMatch> found = {{{"a", "outbox"}, 1}, {{"b", "outbox"}, 2}};
+    (void)outrider::plan_matches(*progress, found, true);
   }
   return 0;
 }

@@ -7,6 +7,7 @@
 
 #include "outrider/route/topic_pattern.h"
 #include "outrider/route/topic_name.h"
+#include "route/topic_router.h"
 
 extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size);
 
@@ -20,13 +21,18 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
   };
   std::string pattern = take();
   std::string replacement = take();
-  auto made = outrider::TopicPattern::create(pattern, replacement);
+  auto made = outrider::TopicPattern::create(pattern, replacement, /*with_source=*/true);
   if (!made) {
     return 0;
   }
+  outrider::RouteConfig route;
+  route.topic = replacement;
+  if (auto router = outrider::TopicRouter::create(route); router && !router->needs_value()) {
+    (void)router->route({"shop", input}).has_value();
+  }
   outrider::TopicSet topics(2);
   for (std::string_view value : {input, std::string_view("User"), std::string_view()}) {
-    if (auto topic = made->apply(value)) {
+    if (auto topic = made->apply(value, {"shop", input})) {
       (void)topics.add(*topic).has_value();
     }
   }

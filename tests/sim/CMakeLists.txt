@@ -1,6 +1,7 @@
 # The simulator over the real core, and the same simulator over deliberately broken cores.
 file(GLOB sources CONFIGURE_DEPENDS *.cc)
-add_library(sim_objects OBJECT ${sources})
+add_library(sim_objects OBJECT ${sources}
+            ${CMAKE_SOURCE_DIR}/src/sinks/kafka/batches/batch_pace.cc)
 target_include_directories(sim_objects PRIVATE ${CMAKE_SOURCE_DIR}/tests)
 target_link_libraries(sim_objects PUBLIC outrider_relay outrider_postgres)
 outrider_unity(sim_objects)
@@ -78,10 +79,13 @@ outrider_mutant(tracker_that_never_sends_lost_rows_again src/relay/ack_tracker.c
 outrider_mutant(tracker_that_moves_while_rows_are_lost src/relay/ack_tracker.cc
   "    if (row.state == State::at_sink) {\n      leave(row);\n      row.state = State::lost;"
   "    if (row.state == State::at_sink) {\n      leave(row);\n      row.state = State::settled;")
+outrider_mutant(tracker_that_replays_into_one_transaction src/relay/ack_tracker.cc
+  "last_taken_ = 0" "")
 outrider_mutant(gate_that_never_resumes include/outrider/relay/flow_gate.h
   "open_ = true;\n    }" "open_ = false;\n    }")
 outrider_mutant(gate_that_never_closes include/outrider/relay/flow_gate.h
   "open_ = false" "open_ = true")
+outrider_mutant(window_that_stays_after_a_timeout src/relay/relay.cc "window_.fit(path);" "")
 outrider_mutant(relay_that_drops_a_held_row src/relay/relay.cc
   "publisher_.held_until()) {\n    handle_pending(now);"
   "publisher_.held_until()) {\n    pending_.held = false;")

@@ -21,6 +21,7 @@ FakeReader::FakeReader(std::mt19937_64& random, Database& database, const Odds& 
        {"place", "id", "aggregate_type", "aggregate_id", "event_type", "payload"}) {
     table.columns.push_back({name, kTextOid});
   }
+  table.columns.back().type_oid = kJsonbOid;
   table.key = {0};
   tables_.push_back(std::move(table));
 }
@@ -97,17 +98,11 @@ Result<> FakeReader::take_snapshot(Now now) {
     return fail(ErrorKind::transient, "the exported snapshot is gone");
   }
   rows_seen_ = exported_.empty() ? db_.table.size() : *db_.exported;
-  // Nobody knows any more what was there when the slot was made: rows since come twice, and first
-  // without the messages between them. So may what a lost session had given and its successor does
-  // not know of.
-  if (exported_.empty() && progress_.tables.empty()) {
-    invariants_.expect_no_order();
-    for (const TableRow& row : db_.table) {
-      invariants_.excuse(row.row.id);
-    }
-  }
+  sees_until_ = db_.wal_end;
+  // What a lost session had given comes twice if its successor does not know of it.
   if (exported_.empty() && !odds_.transactional) {
     invariants_.excuse_duplicates();
+    invariants_.snapshot_resumed_at(db_.confirmed);
   }
   taken_at_ = now.wall;
   progress_.id = std::to_string(random_());

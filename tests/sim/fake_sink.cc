@@ -59,6 +59,7 @@ ProduceResult FakeSink::produce(const KafkaRecord& record, std::uint64_t sequenc
     return tl::unexpected(topic_error());
   }
   tail_.reset();
+  begun_at_ = begun_at_.value_or(now_.mono);
   const std::size_t partition = std::hash<std::string>{}(copy.key) % partitions_.size();
   partitions_[partition].push_back(std::move(copy));
   return ProduceStatus::accepted;
@@ -116,9 +117,33 @@ bool FakeSink::refuse_batch(std::size_t partition, std::size_t size) {
   return true;
 }
 
-void FakeSink::take_batch(std::size_t partition) {
+void FakeSink::time_out(const char* what) {
+  reports_.emplace_back(SinkLost{link_error(what)});
+  fatal_ = true;
+}
+
+/// How many of the partition's records reach the broker in this step.
+std::size_t FakeSink::arrivals(std::size_t partition) {
+  const std::size_t queued = partitions_[partition].size();
+  if (!path_.limited()) {
+    return draw(random_, 0, queued);
+  }
+  if (path_.idle() && queued > 0) {
+    sending_ = partition;
+    path_.send(queued, now_.mono);
+  }
+  if (path_.idle() || sending_ != partition) {
+    return 0;
+  }
+  const NarrowPath::Outcome outcome = path_.poll(now_.mono);
+  if (outcome == NarrowPath::Outcome::timed_out) {
+    time_out("a request timed out");
+  }
+  return outcome == NarrowPath::Outcome::arrived ? path_.records() : 0;
+}
+
+void FakeSink::take_batch(std::size_t partition, std::size_t size) {
   auto& queue = partitions_[partition];
-  const std::size_t size = draw(random_, 0, queue.size());
   if (refuse_batch(partition, size)) {
     return;
   }
@@ -142,8 +167,13 @@ void FakeSink::exchange(Now now) {
     stored_ = broker_.stored;
     limit_ = stored_ ? stored_->point.lsn : Lsn{};
   }
+  if (odds_.transactional && path_.limited() && begun_at_ &&
+      now.mono - *begun_at_ > NarrowPath::kTransactionTimeout) {
+    path_.transaction_timed_out(now.mono);
+    time_out("the transaction timed out");
+  }
   for (std::size_t partition = 0; partition < partitions_.size() && !fatal_; ++partition) {
-    take_batch(partition);
+    take_batch(partition, arrivals(partition));
     if (fatal_) {
       break;
     }
@@ -200,7 +230,9 @@ void FakeSink::mark(const ResumePoint& point, bool whole, Now) {
   if (open == 0) {
     return;  // As TransactionPlan: without a record there is no transaction to end.
   }
-  if (point.retried_letter != 0 || happens(random_, whole ? 0.4 : (open > 10 ? 0.1 : 0.0))) {
+  const bool late = path_.limited() && now_.mono - begun_at_.value() >= NarrowPath::kTransactionMax;
+  const double splits = open > 10 && !path_.limited() ? 0.1 : 0.0;
+  if (point.retried_letter != 0 || late || happens(random_, whole ? 0.4 : splits)) {
     committing_ = point;
   }
 }
@@ -256,6 +288,7 @@ void FakeSink::commit() {
     fatal_ = true;
   }
   transaction_.clear();
+  begun_at_.reset();
 }
 
 // ---- losing it ---------------------------------------------------------------------------------
@@ -294,6 +327,8 @@ void FakeSink::purge() {
   committing_.reset();
   tail_.reset();
   transaction_.clear();
+  begun_at_.reset();
+  path_.disconnect();
   reports_.clear();
   fatal_ = false;
 }

@@ -24,9 +24,16 @@ void Invariants::slot_made(Lsn lsn) {
   std::multimap<Lsn, std::string> older;
   for (auto& [commit, id] : undelivered_) {
     events_[id].commit_lsn = lsn;
+    events_[id].older = true;
     older.emplace(lsn, id);
   }
   undelivered_ = std::move(older);
+}
+
+void Invariants::snapshot_resumed_at(Lsn slot) {
+  for (auto& [id, event] : events_) {
+    if (!event.older && event.commit_lsn < slot) event.may_come_from_table = event.excused = true;
+  }
 }
 
 void Invariants::bad_row(const std::string& id, bool poison) {
@@ -80,7 +87,8 @@ bool Invariants::may_come_again(const Event& event) const {
 
 void Invariants::dead_lettered(const std::string& id, const RowPlace& row) {
   auto found = events_.find(id);
-  if (found == events_.end() || found->second.place != row) {
+  if (found == events_.end() ||
+      (found->second.place != row && !found->second.may_come_from_table)) {
     breach("a dead letter names no row: " + row.commit_lsn.to_string() + "/" +
            std::to_string(row.index));
     return;
@@ -125,7 +133,9 @@ void Invariants::appended(const std::string& id, const std::string& topic, const
     return;
   }
   Event& event = found->second;
-  if (event.topic != topic || event.key != key || value != "{\"n\": " + id + "}" + event.note) {
+  const std::string bare = "{\"n\": " + id + "}";
+  const bool right = value == bare + event.note || (value == bare && event.may_come_from_table);
+  if (event.topic != topic || event.key != key || !right) {
     breach("record " + id + " has the wrong topic, key, value or note");
   }
   if (event.dead && !retried && !may_come_again(event)) {
@@ -149,7 +159,7 @@ void Invariants::appended(const std::string& id, const std::string& topic, const
   std::uint64_t& last = last_first_appearance_[topic + "/" + key];
   // A row had left its place, though the relay may have died before its letter was stored.
   const bool may_be_late = event.phantom || (event.left && policy_.on_poison != OnPoison::park_key);
-  if (event.number <= last && ordered_ && !may_be_late) {
+  if (event.number <= last && (older_ordered_ || !event.older) && !may_be_late) {
     breach("key " + key + " of topic " + topic + ": event " + std::to_string(event.number) +
            " first appears after event " + std::to_string(last));
   }

@@ -27,8 +27,11 @@ class Invariants {
                  std::uint64_t number, const RowPlace& row);
   /// What was committed until now is older than the slot: its place is where the slot begins.
   void slot_made(Lsn lsn);
-  /// Rows come by keys that say nothing about their age.
-  void expect_no_order() { ordered_ = false; }
+  /// Rows that are older than the slot come by keys that say nothing about their age.
+  void expect_older_rows_in_any_order() { older_ordered_ = false; }
+  /// The slot had moved on before the snapshot's end was stored. What it has passed is published,
+  /// and may come again from the table, which knows no notes and gives other places.
+  void snapshot_resumed_at(Lsn slot);
   /// The record has to carry this note; empty: none.
   void annotated(const std::string& id, const std::string& note) { events_[id].note = note; }
   /// The row can never become a record; `poison`: because the broker refuses it.
@@ -83,6 +86,8 @@ class Invariants {
     bool excused = false;
     bool bad = false, poison = false, dead = false;
     bool left = false;
+    bool may_come_from_table = false;
+    bool older = false;  ///< Than the slot.
     bool phantom = false;  ///< A restore took it from the database.
     RowPlace place;
     std::uint64_t excuses_at_letter = 0;
@@ -97,7 +102,7 @@ class Invariants {
   MonoTime started_at_{};
   std::int64_t left_since_start_ = 0;
   bool transactional_ = false;
-  bool ordered_ = true;
+  bool older_ordered_ = true;
   Lsn stored_lsn_;
   /// Committed and not yet appended, by commit position: what no status may pass.
   std::multimap<Lsn, std::string> undelivered_;

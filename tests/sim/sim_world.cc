@@ -17,9 +17,10 @@ using std::chrono::milliseconds;
 SimWorld::SimWorld(std::uint64_t seed) : seed_(seed), random_(seed), key_numbers_(7, 0) {
   now_ = Now{MonoTime{} + std::chrono::hours(1), WallTime{microseconds{1'800'000'000'000'000}}};
   draw_odds();
+  draw_path();
   invariants_.expect_transactions(odds_.transactional);
   if (odds_.random_keys) {
-    invariants_.expect_no_order();
+    invariants_.expect_older_rows_in_any_order();
   }
   decoder_ = make_pgoutput_decoder();
   OutboxConfig outbox;
@@ -81,6 +82,17 @@ void SimWorld::draw_odds() {
   if (odds_.long_outage > 0) {
     odds_.crash = odds_.clean_stop = 0;  // Else no process would live to see its end.
   }
+}
+
+/// Every fifth seed has a window that is too large for its path.
+void SimWorld::draw_path() {
+  if (seed_ % 5 != 0) {
+    return;
+  }
+  odds_.path = {chance(0.5) ? PathLimit::Kind::link : PathLimit::Kind::quota,
+                static_cast<std::int64_t>(pick(15'000, 40'000))};
+  odds_.records_max = 100;
+  odds_.bytes_max = 50'000;
 }
 
 void SimWorld::draw_policy() {
@@ -233,7 +245,8 @@ void SimWorld::calm_down() {
                .random_keys = odds_.random_keys,
                .records_max = odds_.records_max,
                .bytes_max = odds_.bytes_max,
-               .transactions = odds_.transactions};
+               .transactions = odds_.transactions,
+               .path = odds_.path};
   const std::int64_t room = DeadLetterConfig{}.parked_keys_max;
   if (odds_.policy.on_poison == OnPoison::park_key &&
       std::exchange(odds_.policy.parked_keys_max, room) < room) {
@@ -258,11 +271,8 @@ void SimWorld::commit_something() {
   }
 }
 
-/// A dead letter is known by its place, and rows that a snapshot may show have several.
-bool SimWorld::rows_may_be_bad() const {
-  return !odds_.snapshot || (!odds_.random_keys && broker_.stored &&
-                             broker_.stored->point.snapshot != kSnapshotPending);
-}
+/// A dead letter is known by its place, and rows that a snapshot gives have several.
+bool SimWorld::rows_may_be_bad() const { return db_.has_slot; }
 
 Row SimWorld::make_row() {
   Row row;
@@ -329,9 +339,6 @@ void SimWorld::tell_committed(const Transaction& transaction) {
     if (row.outbox && !row.message && odds_.snapshot) {
       const std::string id = std::string(8 - row.id.size(), '0') + row.id;
       db_.table.push_back({(odds_.random_keys ? std::to_string(pick(10, 99)) : "") + id, row});
-    }
-    if (row.outbox && odds_.random_keys && db_.has_slot) {
-      invariants_.excuse(row.id);  // By the stream, and by a snapshot that goes on with a new one.
     }
   }
 }

@@ -3,11 +3,11 @@
 //
 // It plays the database (WAL, slot, walsender that can be cut, restarted, or forget its latest
 // confirmed position), the broker (partitions, refused batches, lost outcomes, fatal errors,
-// outages, late appends of purged records; or transactions whose commit may be in doubt), the
-// dead-letter table, rows older than the slot with the snapshots that show them, and the supervisor
-// (crashes, clean stops, restarts of the relay) with an operator (retries, repairs, a restored
-// backup), under a failure policy drawn for each seed, one random step at a time, and asks
-// Invariants after each. The same seed gives the same trace.
+// outages, a slow link or a quota, late appends of purged records; or transactions whose commit may
+// be in doubt), the dead-letter table, rows older than the slot with the snapshots that show them,
+// and the supervisor (crashes, clean stops, restarts of the relay) with an operator (retries,
+// repairs, a restored backup), under a failure policy drawn for each seed, one random step at a
+// time, and asks Invariants after each. The same seed gives the same trace.
 #pragma once
 
 #include <cstdint>
@@ -26,6 +26,7 @@
 #include "outrider/relay/relay.h"
 #include "postgres/snapshot/snapshot_source.h"
 #include "sim/invariants.h"
+#include "sim/narrow_path.h"
 
 namespace outrider::sim {
 
@@ -71,6 +72,7 @@ struct Odds {
   bool random_keys = false;
   std::uint64_t records_max = 16, bytes_max = 1 << 14;
   int transactions = 40;
+  PathLimit path = {};  ///< Unlike the faults, it stays to the end.
 };
 
 struct TableRow {
@@ -202,6 +204,7 @@ class FakeReader final : public RowReader {
   std::uint64_t missing() const override { return 0; }
   const std::vector<std::string>& replaced() const override { return replaced_; }
   WallTime taken_at() const override { return taken_at_; }
+  Lsn sees_until() const override { return sees_until_; }
   Result<> ask(std::size_t table, const PageRange& range, Now now) override;
   std::optional<QueryResult> take_page() override { return std::exchange(page_, std::nullopt); }
   bool asking() const override { return asked_.has_value(); }
@@ -228,6 +231,7 @@ class FakeReader final : public RowReader {
   std::size_t rows_seen_ = 0;
   int restarts_ = 0;
   WallTime taken_at_{};
+  Lsn sees_until_;
   std::optional<PageRange> asked_;
   bool unwanted_ = false;
   std::optional<QueryResult> page_;
@@ -236,7 +240,7 @@ class FakeReader final : public RowReader {
 class FakeSink final : public EventSink, public Transactional, public CheckpointStore {
  public:
   FakeSink(std::mt19937_64& random, Broker& broker, const Odds& odds, Invariants& invariants)
-      : random_(random), broker_(broker), odds_(odds), invariants_(invariants) {}
+      : random_(random), broker_(broker), odds_(odds), invariants_(invariants), path_(odds.path) {}
 
   Result<> drive(Now) override { return {}; }
   ProduceResult produce(const KafkaRecord& record, std::uint64_t sequence, ProduceOptions,
@@ -245,6 +249,7 @@ class FakeSink final : public EventSink, public Transactional, public Checkpoint
   void restart(Now now) override;
   std::string trouble() const override { return {}; }
   std::optional<MonoTime> deadline() const override { return std::nullopt; }
+  SinkPath path() const override { return path_.path(); }
   Transactional* transactional() override { return odds_.transactional ? this : nullptr; }
   void open(const SlotIdentity& identity, Now now) override;
   bool is_open() const override { return session_ == Session::open; }
@@ -277,7 +282,9 @@ class FakeSink final : public EventSink, public Transactional, public Checkpoint
   bool topic_down(const std::string& topic) const;
   void append(const Copy& copy);
   void purge();
-  void take_batch(std::size_t partition);
+  void take_batch(std::size_t partition, std::size_t size);
+  std::size_t arrivals(std::size_t partition);
+  void time_out(const char* what);
   bool refuse_batch(std::size_t partition, std::size_t size);
   void accept(Copy copy, std::size_t partition);
   void store(const ResumePoint& point, Lsn flushed);
@@ -295,6 +302,8 @@ class FakeSink final : public EventSink, public Transactional, public Checkpoint
   bool fatal_ = false;
   bool no_more_ = false;
   Now now_;
+  NarrowPath path_;
+  std::size_t sending_ = 0;  ///< The partition whose turn it is on a narrow path.
 
   Session session_ = Session::none;
   SlotIdentity identity_;
@@ -307,6 +316,7 @@ class FakeSink final : public EventSink, public Transactional, public Checkpoint
   bool snapshot_changed_ = false;
 
   std::vector<Copy> transaction_;  ///< In the open Kafka transaction, accepted.
+  std::optional<MonoTime> begun_at_;
   std::optional<ResumePoint> committing_;
   std::optional<ResumePoint> tail_;  ///< The last mark, with nothing behind it.
 };
@@ -392,6 +402,7 @@ class SimWorld final : public RelayObserver {
   std::uint64_t pick(std::uint64_t from, std::uint64_t to);
   void draw_odds();
   void draw_policy();
+  void draw_path();
   void restore_backup();
   bool policy_stops_for(const Error& error) const;
   void answer_stop(const Error& error);

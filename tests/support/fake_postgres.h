@@ -70,7 +70,7 @@ class FakePostgres {
   bool rests(int session) const { return resting_.contains(session); }
 
   /// Wakes the sessions that have run LISTEN.
-  void notify() { ++notifications_; }
+  void notify(std::string payload = {}) { notifications_.push_back(std::move(payload)); }
   /// Breaks every connection that exists now.
   void drop_connections() { dropped_until_ = connects_; }
 
@@ -132,10 +132,10 @@ class FakePostgres {
     }
 
     std::optional<Answer> take_answer() override { return std::exchange(answer_, std::nullopt); }
-    bool take_notifications() override {
-      if (!notified()) return false;
-      heard_ = server_.notifications_;
-      return true;
+    std::set<std::string> take_notifications() override {
+      std::set<std::string> payloads;
+      while (notified()) payloads.insert(server_.notifications_[(*heard_)++]);
+      return payloads;
     }
 
     void close() override {
@@ -182,10 +182,10 @@ class FakePostgres {
 
     void run() {
       pending_ = server_.handler ? server_.handler(running_) : Answer{};
-      if (running_.sql.starts_with("LISTEN")) heard_ = server_.notifications_;
+      if (running_.sql.starts_with("LISTEN")) heard_ = server_.notifications_.size();
     }
 
-    bool notified() const { return heard_ && *heard_ != server_.notifications_; }
+    bool notified() const { return heard_ && *heard_ != server_.notifications_.size(); }
 
     Result<> lose(const char* message) {
       close();
@@ -213,7 +213,7 @@ class FakePostgres {
   std::set<int> resting_;
   std::size_t connects_ = 0;
   std::size_t dropped_until_ = 0;
-  std::size_t notifications_ = 0;
+  std::vector<std::string> notifications_;
   bool was_cut_ = false;
 };
 

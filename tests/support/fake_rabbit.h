@@ -43,11 +43,13 @@ class FakeRabbit {
   std::function<Fate(const Published&)> fate = [](const Published&) { return Fate::store; };
   std::map<std::string, std::uint16_t> refused_exchanges;  ///< With the reply code.
   std::string password = "guest";
+  std::string mechanisms = "AMQPLAIN PLAIN";
   std::uint32_t frame_bytes = 131'072;
   bool reading = true;
 
   std::vector<Published> published;  ///< Outside a transaction.
   std::vector<Published> stored;
+  std::string mechanism;  ///< Of the last login.
   std::size_t connections = 0;
   std::size_t confirming_channels = 0;
   std::size_t bytes_read = 0;
@@ -140,7 +142,7 @@ class FakeRabbit {
       client_->greeting_left -= part;
       if (client_->greeting_left > 0) return;
       say(0, AMQP_CONNECTION_START_METHOD,
-          amqp_connection_start_t{0, 9, {}, amqp_view("AMQPLAIN PLAIN"), amqp_view("en_US")});
+          amqp_connection_start_t{0, 9, {}, amqp_view(mechanisms), amqp_view("en_US")});
     }
     const Result<> read = client_->reader.feed(bytes, [this](const AmqpFrame& frame) {
       frame.channel == 0 ? greet(frame) : take(frame);
@@ -154,7 +156,9 @@ class FakeRabbit {
       say(0, AMQP_CONNECTION_OPEN_OK_METHOD, amqp_connection_open_ok_t{});
     }
     if (frame.method != AMQP_CONNECTION_START_OK_METHOD) return;
-    if (amqp_text(frame.as<amqp_connection_start_ok_t>().response).ends_with('\0' + password)) {
+    const auto& login = frame.as<amqp_connection_start_ok_t>();
+    mechanism = amqp_text(login.mechanism);
+    if (mechanism == "EXTERNAL" || amqp_text(login.response).ends_with('\0' + password)) {
       say(0, AMQP_CONNECTION_TUNE_METHOD, amqp_connection_tune_t{2047, frame_bytes, 60});
     } else {
       say(0, AMQP_CONNECTION_CLOSE_METHOD,

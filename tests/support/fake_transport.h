@@ -37,6 +37,7 @@ class FakeBroker {
   Lanes lanes = Lanes::by_topic_and_key;
   bool deduplicates = false;
   std::size_t room = 1'000'000;
+  int latency_min_ms = 1;
   int latency_max_ms = 1;
   std::mt19937_64 random{1};
 
@@ -81,7 +82,7 @@ class FakeBroker {
       ++broker_.sends;
     }
     void flush(Now now) override {
-      std::uniform_int_distribution<int> latency(1, broker_.latency_max_ms);
+      std::uniform_int_distribution<int> latency(broker_.latency_min_ms, broker_.latency_max_ms);
       for (Flight& flight : std::exchange(unflushed_, {})) {
         broker_.wire_.emplace(now.mono + std::chrono::milliseconds(latency(broker_.random)),
                               std::move(flight));
@@ -137,6 +138,9 @@ class FakeBroker {
     }
     if (decided == Fate::no_destination) {
       return {flight.ticket, Kind::refused, {{ErrorKind::configuration, "no route", "", "ROUTE"}}};
+    }
+    if (decided == Fate::store_unconfirmed) {
+      return {flight.ticket, Kind::again, {{ErrorKind::transient, "no answer", "", "TIMEOUT"}}};
     }
     return {flight.ticket, Kind::again, {{ErrorKind::transient, "the queue is full", "", "FULL"}}};
   }

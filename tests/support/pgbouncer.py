@@ -9,6 +9,7 @@ import psycopg2
 from support import cleanup
 from support.postgres_cluster import unprivileged_user
 
+POOL_SIZE = 3
 _CONFIG = """
 [databases]
 * = host=127.0.0.1 port={server}
@@ -16,24 +17,33 @@ _CONFIG = """
 listen_addr = 127.0.0.1
 listen_port = {port}
 unix_socket_dir =
-auth_type = any
+auth_type = {auth_type}
+auth_file = {auth_file}
 pool_mode = transaction
-default_pool_size = 3
+default_pool_size = {size}
 max_client_conn = 100
 """
 
 
 class PgBouncer:
-    """Owns the process; few server connections are shared by all clients."""
+    """Owns the process; few server connections are shared by all clients.
 
-    def __init__(self, cluster):
+    Every client becomes the superuser, unless `roles` are named: then each keeps its own role.
+    """
+
+    def __init__(self, cluster, roles=()):
         self.port = cleanup.free_port()
         self._directory = cleanup.temporary_directory("outrider-pgbouncer-")
         path = os.path.join(self._directory, "pgbouncer.ini")
         user = unprivileged_user()
+        auth_file = os.path.join(self._directory, "users.txt")
+        with open(auth_file, "w", encoding="utf-8") as out:
+            out.writelines(f'"{role}" ""\n' for role in (cluster.superuser, *roles))
+        os.chmod(auth_file, 0o644)
         with open(path, "w", encoding="utf-8") as out:
-            out.write(_CONFIG.format(server=cluster.port, port=self.port).replace(
-                "* = ", f"* = user={cluster.superuser} "))
+            config = _CONFIG.format(server=cluster.port, port=self.port, size=POOL_SIZE,
+                                    auth_type="trust" if roles else "any", auth_file=auth_file)
+            out.write(config if roles else config.replace("* = ", f"* = user={cluster.superuser} "))
             if user:
                 out.write(f"user = {user.pw_name}\n")
         os.chmod(self._directory, 0o755)

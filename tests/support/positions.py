@@ -29,6 +29,14 @@ def stored_position(rig):
     return json.loads(values[-1]) if values else {}
 
 
+def store_position(rig, value):
+    """Make this the newest position record of the rig's slot."""
+    keys = [record.key.decode() for record in committed(rig, "outrider.positions")]
+    key = next(key for key in keys if json.loads(key)["slot"] == rig.slot)
+    words = ["kcat", "-P", "-b", rig.kafka.bootstrap_servers, "-t", "outrider.positions", "-K", "|"]
+    subprocess.run([*words, "-p", "0"], input=f"{key}|{json.dumps(value)}\n", text=True, check=True)
+
+
 def fill_positions(kafka, topic, count):
     """Append so many checkpoints of other slots, of about 350 bytes each."""
     value = {"v": 1, "kind": "witness", "system_id": "7", "timeline": 1, "lsn": "0/2"}

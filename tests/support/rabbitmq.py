@@ -16,7 +16,7 @@ from support import cleanup
 from support.certificates import Authority
 from support.cleanup import wait_until
 from support.erlang import TIMEOUT_S, ErlangNode, Network, binary
-from support.rabbitmq_package import fetch
+from support.rabbitmq_package import fetch, fetch_4
 
 _ACTOR = binary("test")
 _DISK_FREE_LIMIT = 1_000_000
@@ -63,19 +63,28 @@ class RabbitNode(ErlangNode):
 
     `settings` are Erlang terms of the application rabbit. With `tls` there is a second listener,
     whose certificate is for the name localhost. `measured`: speed is measured against it.
+    A node with `plugins` is always RabbitMQ 4.
     """
 
     host = "127.0.0.1"
     user = password = "guest"
 
     def __init__(
-        self, *, tls=False, measured=False, settings=None, start=True, name="rabbit", network=None
+        self,
+        *,
+        tls=False,
+        measured=False,
+        settings=None,
+        plugins=(),
+        start=True,
+        name="rabbit",
+        network=None,
     ):
-        libraries = fetch()
-        self._own_network = None if network else Network(libraries / "erlang")
+        erlang, self._home = fetch_4() if plugins else fetch()
+        self._own_network = None if network else Network(erlang)
         super().__init__(network or self._own_network, cleanup.server_directory("outrider-rabbit-"))
-        (self._home,) = libraries.glob("rabbitmq/lib/rabbitmq_server-*")
-        self.version = self._home.name.removeprefix("rabbitmq_server-")
+        (core,) = self._home.glob("plugins/rabbit-*")
+        self.version = core.name.removeprefix("rabbit-")
         self.name = f"{name}@localhost"
         self.port = cleanup.free_port()
         self.address = f"{self.host}:{self.port}"
@@ -91,7 +100,7 @@ class RabbitNode(ErlangNode):
         }
         listed = ",\n".join(f"{{{key}, {term}}}" for key, term in terms.items())
         (self.directory / "rabbitmq.config").write_text(f"[{{rabbit, [{listed}]}}].\n")
-        (self.directory / "enabled_plugins").write_text("[].\n")
+        (self.directory / "enabled_plugins").write_text(f"[{', '.join(plugins)}].\n")
         if start:
             self.start()
 
@@ -157,6 +166,27 @@ class RabbitNode(ErlangNode):
             "[catch rabbit_reader:info(P, [state]) || P <- rabbit_networking:local_connections()]"
         )
         return states.count("{state,blocked}")
+
+    def users_connected(self):
+        """The user of each open connection."""
+        users = self.eval(
+            "[catch rabbit_reader:info(P, [user]) || P <- rabbit_networking:local_connections()]"
+        )
+        return re.findall(r'{user,<<"(.*?)">>}', users)
+
+    def listen_for_certificates(self, protocol):
+        """The port of one more TLS listener, which requires a client certificate.
+
+        `protocol` is tlsv1.2 or tlsv1.3.
+        """
+        port = cleanup.free_port()
+        self.eval(
+            "Usual = proplists:delete(fail_if_no_peer_cert, rabbit_networking:ensure_ssl()),"
+            f" Own = [{{fail_if_no_peer_cert, true}}, {{versions, ['{protocol}']}}],"
+            f' ok = rabbit_networking:start_ssl_listener({{"{self.host}", {port}}},'
+            " Own ++ proplists:delete(versions, Usual), 1, 1)"
+        )
+        return port
 
     def close_connections(self):
         self.eval('rabbit_networking:close_all_connections("closed by a test")')
@@ -324,7 +354,7 @@ class RabbitCluster:
     """Three nodes; a quorum queue has a member on each."""
 
     def __init__(self, **options):
-        self._network = Network(fetch() / "erlang")
+        self._network = Network(fetch()[0])
         first = RabbitNode(name="rabbit1", network=self._network, **options)
         settings = {**options.pop("settings", {}), "cluster_nodes": f"{{['{first.name}'], disc}}"}
         self.nodes = [first] + [

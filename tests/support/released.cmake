@@ -1,4 +1,4 @@
-# Injected into the released relay's own build (released.py): the same sources in fewer translation
+# Injected into the first release's own build (released.py): the same sources in fewer translation
 # units. The groups keep apart files whose private helpers have the same names.
 include(${CMAKE_CURRENT_LIST_DIR}/../../cmake/modules.cmake)
 

@@ -1,9 +1,11 @@
-"""The released relay, built once from this repository's history into build/released.
+"""The released relays, each built once from this repository's history into build/released.
 
-Upgrade tests let it write what the current build has to pick up. They take the unoptimised build,
-which compiles in a fraction of the time; the benchmark takes the optimised one.
+Upgrade tests let one write what the current build has to pick up. They take the unoptimised build,
+which compiles in a fraction of the time; the benchmark takes an optimised one. `./dev test` builds
+only the latest release, so a test that needs an older one is marked `full`.
 """
 
+import argparse
 import fcntl
 import re
 import shutil
@@ -11,36 +13,41 @@ import subprocess
 import sys
 from pathlib import Path
 
-REVISION = "4cbaf54"
+FIRST = "4cbaf54"
+LATEST = "3226b44"
 _ROOT = Path(__file__).resolve().parents[2]
 _FOLDER = _ROOT / "build" / "released"
-_QUICKLY = [
-    "-DCMAKE_CXX_FLAGS_RELEASE=-O0 -DNDEBUG -w",
-    f"-DCMAKE_PROJECT_INCLUDE={Path(__file__).resolve().with_suffix('.cmake')}",
-]
+_QUICKLY = {
+    FIRST: [
+        "-DCMAKE_CXX_FLAGS_RELEASE=-O0 -DNDEBUG -w",
+        f"-DCMAKE_PROJECT_INCLUDE={Path(__file__).resolve().with_suffix('.cmake')}",
+    ],
+    # Under the build type Release its modules would add their own -O flags.
+    LATEST: ["-DCMAKE_BUILD_TYPE=None", "-DCMAKE_CXX_FLAGS=-O0 -DNDEBUG -w"],
+}
 
 
-def binary(optimised=False):
-    """The path of the released binary, which is built if it is not there."""
-    fast = _FOLDER / f"outrider-{REVISION}"
-    path = fast if optimised or fast.exists() else _FOLDER / f"outrider-{REVISION}-O0"
+def binary(revision=LATEST, optimised=False):
+    """The path of a released binary, which is built if it is not there."""
+    fast = _FOLDER / f"outrider-{revision}"
+    path = fast if optimised or fast.exists() else _FOLDER / f"outrider-{revision}-O0"
     _FOLDER.mkdir(parents=True, exist_ok=True)
-    with open(_FOLDER / "lock", "w", encoding="ascii") as lock:
+    with open(_FOLDER / f"lock-{revision}", "w", encoding="ascii") as lock:
         fcntl.flock(lock, fcntl.LOCK_EX)
         if not path.exists():
-            _build(path, [] if optimised else _QUICKLY)
+            _build(revision, path, [] if optimised else _QUICKLY[revision])
     return str(path)
 
 
-def extract(folder):
-    """Put the released sources into an empty folder."""
+def extract(revision, folder):
+    """Put the sources of a release into an empty folder."""
     archive = subprocess.run(
-        ["git", "-C", _ROOT, "archive", REVISION], capture_output=True, check=False
+        ["git", "-C", _ROOT, "archive", revision], capture_output=True, check=False
     )
     if archive.returncode != 0:
-        raise RuntimeError(f"this clone lacks commit {REVISION}: run git fetch --unshallow")
+        raise RuntimeError(f"this clone lacks commit {revision}: run git fetch --unshallow")
     subprocess.run(["tar", "-x", "-C", folder], input=archive.stdout, check=True)
-    (folder / "VERSION").write_text(f"0.1.0-{REVISION}\n")
+    (folder / "VERSION").write_text(f"0.1.0-{revision}\n")
 
 
 def _rename_quoted(source):
@@ -51,12 +58,13 @@ def _rename_quoted(source):
             path.write_text(re.sub(r"\bquoted\b", "quoted_text", text), encoding="utf-8")
 
 
-def _build(path, options):
-    source = _FOLDER / "source"
+def _build(revision, path, options):
+    source = _FOLDER / f"source-{revision}"
     shutil.rmtree(source, ignore_errors=True)
     source.mkdir()
-    extract(source)
-    _rename_quoted(source)
+    extract(revision, source)
+    if revision == FIRST:
+        _rename_quoted(source)
     for arguments in (
         ["--preset", "release", "-Wno-dev", "--log-level=WARNING", *options],
         ["--build", "build/release", "--target", "outrider"],
@@ -67,4 +75,8 @@ def _build(path, options):
 
 
 if __name__ == "__main__":
-    print(binary(optimised="--optimised" in sys.argv))
+    parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument("--first", action="store_true", help=f"{FIRST} in place of {LATEST}")
+    parser.add_argument("--optimised", action="store_true")
+    asked = parser.parse_args()
+    print(binary(FIRST if asked.first else LATEST, asked.optimised))

@@ -1,4 +1,4 @@
-"""Today's tests, run in a copy of the released sources against the released binary.
+"""Today's tests, run in a copy of a release's sources against its binary.
 
 A table of tests is {fault: ["file.py::test", ...]}.
 """
@@ -15,6 +15,10 @@ from support.named_tests import collected, node_of, run_pytest
 from support.proofs import say
 from support.relay import ROOT
 
+#: What the tests download or build once, below build/.
+_FETCHED = """aws debezium deploy-tools elasticmq kafka patroni postgres promtool rabbitmq
+    rabbitmq-4 released shipped-librdkafka""".split()
+
 
 def find(tests):
     """Fails unless pytest knows every test of the table."""
@@ -22,12 +26,12 @@ def find(tests):
 
 
 @contextlib.contextmanager
-def sources():
+def sources(revision):
     with (
         tempfile.TemporaryDirectory(prefix="outrider-released-") as folder,
-        mock.patch.dict(os.environ, OUTRIDER_BIN=released.binary()),
+        mock.patch.dict(os.environ, OUTRIDER_BIN=released.binary(revision)),
     ):
-        released.extract(Path(folder))
+        released.extract(revision, Path(folder))
         yield Path(folder)
 
 
@@ -35,7 +39,7 @@ def expect_failures(tree, tests):
     """Each fault must make one of its tests fail. The reasons are printed, to be read."""
     shutil.copytree(Path(ROOT, "tests"), tree / "tests", dirs_exist_ok=True)
     (tree / "build").mkdir(exist_ok=True)
-    for fetched in ("kafka", "postgres", "patroni", "released"):
+    for fetched in _FETCHED:
         Path(ROOT, "build", fetched).mkdir(parents=True, exist_ok=True)
         (tree / "build" / fetched).symlink_to(Path(ROOT, "build", fetched))
     results = run_pytest(_nodes(tests), say, str(tree / "tests"))

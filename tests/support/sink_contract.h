@@ -82,8 +82,11 @@ class SinkContract : public ::testing::TestWithParam<SinkUnderTest> {
   EventSink& sink() { return world_->sink(); }
   CheckpointStore& store() { return world_->store(); }
 
+  /// The record that SinkFault::too_large rejects is the largest, as it would be at a real broker.
   static SeenRecord record_of(std::uint64_t sequence) {
-    return {"key-" + std::to_string(sequence % kKeys), "value-" + std::to_string(sequence)};
+    const std::string padding(sequence == kRejectedSequence ? 100 : 0, '.');
+    return {"key-" + std::to_string(sequence % kKeys),
+            "value-" + std::to_string(sequence) + padding};
   }
   static Lsn lsn_after(std::uint64_t sequence) { return Lsn::from_wire(1'000 + sequence); }
   static bool has(const Sequences& all, std::uint64_t one) {

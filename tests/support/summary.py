@@ -1,14 +1,19 @@
-"""Sum up ctest's and pytest's JUnit files; the last line printed is "N passed, N failed".
+"""Sum up a test run: summary.py RESULTS [EXIT CODE]. The last line is "N passed, N failed".
 
+RESULTS has ctest's and pytest's JUnit files, and the steps that did not end well (failures.py).
 A ctest entry that is a GoogleTest program counts by its cases, which are read from its output.
 Exit code 1 when something failed or nothing ran.
 """
 
-import glob
-import os
 import re
 import sys
 import xml.etree.ElementTree as xml
+from pathlib import Path
+
+if __package__:
+    from . import failures
+else:  # ./dev runs this file as a script.
+    import failures
 
 _RAN = re.compile(r"^\[=+\] (\d+) tests? from \d+ test suites? ran", re.M)
 _OK = re.compile(r"^\[       OK \] ", re.M)
@@ -36,22 +41,40 @@ def count_pytest(case):
     return (0, 0, 1) if case.find("skipped") is not None else (1, 0, 0)
 
 
-def main(directory):
+def cases_of(path):
+    """None of a file that was cut off; its step says why."""
+    try:
+        return list(xml.parse(path).getroot().iter("testcase"))
+    except xml.ParseError:
+        return []
+
+
+def main(directory, exit_code="0"):
     total = [0, 0, 0]
-    for path in sorted(glob.glob(os.path.join(directory, "*.xml"))):
-        name = os.path.basename(path)[:-len(".xml")]
-        count = count_pytest if name.startswith("pytest") else count_ctest
+    found, table = [], []
+    for path in sorted(Path(directory).glob("*.xml")):
+        name = path.stem
+        is_pytest = name.startswith("pytest")
+        count = count_pytest if is_pytest else count_ctest
         sums = [0, 0, 0]
         seconds = 0.0
-        for case in xml.parse(path).getroot().iter("testcase"):
+        for case in cases_of(path):
+            if case.get("name") is None:
+                continue  # What pytest writes for the test in which it was interrupted.
             seconds += float(case.get("time") or 0)
             for index, value in enumerate(count(case)):
                 sums[index] += value
             if count(case)[1]:
-                print(f"   failed: {name}: {case.get('name')}")
-        print(f"   {name:<40} {sums[0]:>5} passed {sums[1]:>3} failed {sums[2]:>3} skipped"
-              f" {seconds:>7.1f} s")
+                found += (failures.of_pytest if is_pytest else failures.of_ctest)(name, case)
+        table.append(f"   {name:<40} {sums[0]:>5} passed {sums[1]:>3} failed {sums[2]:>3} skipped"
+                     f" {seconds:>7.1f} s")
         total = [left + right for left, right in zip(total, sums)]
+    broken = failures.of_steps(Path(directory), explained={one.suite for one in found})
+    if exit_code != "0" and not found + broken:
+        broken = [failures.Failure("dev", f"ended with exit code {exit_code}; see above", [])]
+    total[1] += len(broken)
+    for line in table + failures.report(found + broken):
+        print(line)
     if total[0] + total[1] == 0:
         print("   no test ran")
     if total[2]:
@@ -61,4 +84,4 @@ def main(directory):
 
 
 if __name__ == "__main__":
-    sys.exit(main(sys.argv[1]))
+    sys.exit(main(*sys.argv[1:]))

@@ -33,7 +33,7 @@ const std::map<std::string, Room, std::less<>>& room_table() {
       {"checkpoint", {{"model", "ports"}, {}}},
       {"postgres",
        {{"model", "ports", "checkpoint", "loop", "aws"},
-        {"decode/decoder.h", "route/outbox_layout.h"}}},
+        {"decode/decoder.h", "route/outbox_layout.h", "route/table_rule.h"}}},
       {"sinks/kafka", {{"model", "ports", "checkpoint", "loop"}, {}}},
       {"sinks/keyed", {{"model", "ports"}, {}}},
       {"sinks/rabbitmq", {{"model", "ports", "loop"}, {"sinks/keyed/transport.h"}}},
@@ -93,7 +93,7 @@ const std::vector<Library>& libraries() {
       {"pcre2.h", {"route"}, true},
       {"fmt/",
        {"base", "decode", "route", "debezium", "relay", "postgres", "sinks/kafka", "sinks/stdout",
-        "loop", "observe", "config", "control"},
+        "sinks/keyed", "sinks/rabbitmq", "loop", "observe", "config", "control", "verify"},
        true},
   };
   return table;

@@ -27,7 +27,7 @@ config:
 configText: ""
 
 # In place of `config`, a ConfigMap of yours with the key outrider.yaml. Helm does not see it
-# change: use `kubectl rollout restart`.
+# change: use `kubectl rollout restart`, or run `outrider reload` in each pod.
 existingConfigMap: ""
 
 # Names of Secrets in the release's namespace. Each is mounted at /run/secrets/NAME, and a changed

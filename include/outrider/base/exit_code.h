@@ -30,7 +30,9 @@ struct ExitCodeHelp {
 inline constexpr std::array<ExitCodeHelp, 11> kExitCodes = {{
     {kExitOk, "done; after a stop: every record is acknowledged and its position confirmed"},
     {kExitChecksFailed, "doctor and verify only: a check failed"},
-    {kExitIncomplete, "verify only: some events are not yet relayed, dead-lettered or undecidable"},
+    {kExitIncomplete,
+     "verify: some events are not yet relayed, dead-lettered or undecidable; reload: not all of "
+     "the file is in force yet"},
     {kExitUsage, "the command line is wrong"},
     {kExitPoison, "a row cannot be decoded, routed or sent; nothing after it was confirmed"},
     {kExitFatal, "slot, catalogue or server state is wrong; an operator has to decide"},

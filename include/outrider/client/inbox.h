@@ -264,7 +264,7 @@ class Inbox {
     const SqlResult noted = run_sql(database,
                                     "INSERT INTO outrider.processed_events (event_id, consumer) "
                                     "VALUES ($1, $2) ON CONFLICT DO NOTHING",
-                                    {event.id, options_.consumer});
+                                    {identity_of(event), options_.consumer});
     if (std::strcmp(PQcmdTuples(noted.get()), "0") == 0) return;  // Known.
     handler_(database, event);
     if (PQtransactionStatus(database) == PQTRANS_IDLE) {
@@ -392,6 +392,15 @@ class Inbox {
     List list(rd_kafka_topic_partition_list_new(1));
     rd_kafka_topic_partition_list_add(list.get(), topic.c_str(), partition);
     return list;
+  }
+
+  /// What is noted of an event. Ids of different outboxes may be equal, so the outbox is a part of
+  /// it where the relay names one (outbox.source_headers).
+  static std::string identity_of(const InboxEvent& event) {
+    const auto schema = event.header("outrider.schema");
+    const auto table = event.header("outrider.table");
+    if (!schema || !table) return event.id;
+    return std::string(*schema) + "." + std::string(*table) + "/" + event.id;
   }
 
   static std::string place_of(const InboxEvent& event) {

@@ -4,6 +4,7 @@
 // may be a secret. Pure.
 #pragma once
 
+#include <cstdint>
 #include <string>
 #include <vector>
 
@@ -18,5 +19,29 @@ struct SettingChange {
 
 /// By value: the rows of the table want something they could write to.
 std::vector<SettingChange> changed_settings(Config before, Config after);
+
+/// The paths of the changes that apply without a stop, or of the others.
+std::vector<std::string> paths_of(const std::vector<SettingChange>& changes, bool reloads);
+
+struct PipelineChange {
+  /// adjusted: only settings that apply without a stop have changed.
+  enum class Kind : std::uint8_t { unchanged, adjusted, restarted, added, removed };
+
+  std::string name;
+  Kind kind = Kind::unchanged;
+  std::vector<std::string> settings = {};  ///< "route.topic"
+
+  bool starts() const { return kind == Kind::restarted || kind == Kind::added; }
+};
+
+struct ConfigChanges {
+  std::vector<SettingChange> process;
+  std::vector<PipelineChange> pipelines;  ///< All of the newer one, then those that it lacks.
+
+  bool any() const;
+};
+
+/// The same differences by pipeline, as `outrider reload` acts on them.
+ConfigChanges compare_configs(Config before, Config after);
 
 }  // namespace outrider

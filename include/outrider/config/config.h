@@ -41,6 +41,7 @@ struct PollingConfig {
   PollingOrder ordering = PollingOrder::per_key;
   OnPublished on_success = OnPublished::mark;
   std::string order_by = "number";  ///< Column with the order of insertion.
+  std::string channel = "outrider";  ///< A NOTIFY on it wakes the relay.
   std::int64_t batch_rows_max = 200;
   std::int64_t batch_bytes_max = 1024 * 1024;
   std::int64_t interval_ms = 5'000;   ///< Between two looks while nothing wakes the relay.
@@ -137,7 +138,8 @@ struct RouterColumn {
 };
 
 struct OutboxConfig {
-  std::vector<std::string> tables = {"public.outbox"};  ///< SQL identifiers, quoted as in SQL.
+  std::vector<std::string> tables = {"public.outbox"};  ///< Names and patterns (TableRule).
+  std::vector<std::string> exclude_tables;              ///< What the patterns leave out.
   ColumnMapping columns;
   std::vector<HeaderColumn> headers;
   std::vector<HeaderColumn> envelope;  ///< Not empty: the value is an object of payload and these.
@@ -146,6 +148,7 @@ struct OutboxConfig {
   RecordKey key = RecordKey::aggregate_id;
   PayloadEncoding payload_encoding = PayloadEncoding::none;
   bool position_headers = false;
+  bool source_headers = false;
   CloudEventsConfig cloudevents;
   MessageConfig messages;
   /// No option: what debezium.properties say, brought here by with_native_columns().

@@ -56,6 +56,7 @@ struct FoundTable {
   std::vector<QualifiedName> ancestors;  ///< Of a partition: the partitioned tables above it.
   bool has_columns = true;               ///< Those of the search.
   bool is_unpublished = false;           ///< The slot is read with a publication that lacks it.
+  bool lacks_one_column = false;         ///< It has all the other columns of the search.
 };
 
 struct ImportRequest {

@@ -149,10 +149,14 @@ struct LogicalMessage {
 struct Keepalive {
   Lsn wal_end;
   bool reply_requested = false;
+  bool replaces_transaction = false;  ///< Sent in place of a transaction without events.
 };
 
 /// The server has answered our CopyDone: it has processed every status sent before it.
-struct StreamEnd {};
+struct StreamEnd {
+  /// Instead, the source has read ahead and asks to be opened again at the flushed position.
+  bool rewinds = false;
+};
 
 using Change =
     std::variant<StreamStart, Begin, Insert, Skipped, Commit, LogicalMessage, Keepalive, StreamEnd>;

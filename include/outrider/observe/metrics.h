@@ -155,6 +155,12 @@ class MetricsRegistry {
   Gauge gauge(std::string_view name, std::string_view help);
   Histogram histogram(std::string_view name, std::string_view help, std::vector<double> bounds);
 
+  /// A new limit of label sets for that family; those that it has stay.
+  void set_limit(std::string_view family, std::size_t limit);
+  /// Drops the sets of all families whose first label is `label` and has this value. Their handles
+  /// must not be used again.
+  void forget(std::string_view label, std::string_view value);
+
   /// Run before each text(), in the order of registration. What it refers to must outlive the
   /// registry or be taken out with remove_on_collect.
   std::uint64_t on_collect(std::function<void()> callback);

@@ -22,13 +22,26 @@ enum class ProduceStatus : std::uint8_t {
 };
 
 /// What the core needs to know of a broker's error code.
-enum class RejectReason : std::uint8_t { other, too_large, bad_timestamp, not_authorised };
+enum class RejectReason : std::uint8_t {
+  other,
+  too_large,
+  bad_timestamp,
+  not_authorised,
+  no_route,  ///< The broker has returned this very record, so it need not be sent alone to know.
+};
+
+/// Which records share a fault of kind configuration.
+enum class FaultScope : std::uint8_t {
+  topic,
+  route,  ///< Those of the topic that also have the same key and headers.
+};
 
 /// Why a record was not taken. `kind` says whose fault it is: poison (the record's, and it can
-/// never be sent), configuration (its topic is missing or forbidden), or transient and fatal (the
-/// sink's).
+/// never be sent), configuration (its topic or route is missing or forbidden), or transient and
+/// fatal (the sink's).
 struct Rejection : Error {
   RejectReason reason = RejectReason::other;
+  FaultScope scope = FaultScope::topic;
 };
 
 using ProduceResult = Expected<ProduceStatus, Rejection>;
@@ -51,6 +64,9 @@ struct ProduceOptions {
   bool stamp_expired = false;
   /// Valid during the call. Null: the record is like no other.
   const RecordOrigin* origin = nullptr;
+  /// A sink may send a value that is too large in several messages. The caller produces nothing
+  /// else until this record has its report.
+  bool divisible = false;
 };
 
 struct Delivered {
@@ -98,6 +114,8 @@ class Transactional {
 struct SinkPath {
   std::chrono::microseconds round_trip{};  ///< Without queueing; zero: unknown.
   std::uint64_t batch_bytes = 0;           ///< Room in which the sink's batches get large enough.
+  /// After a timeout, the most that the path carries in time; zero: no such limit.
+  std::uint64_t window_bytes_max = 0;
 };
 
 /// An error from drive() ends the pipeline.

@@ -113,10 +113,10 @@ class AckTracker {
     return has_partial() || lost_records_ > 0 || (in_transaction_ && open_entry_ != kNone) ||
            (replaying_ && !ring_.empty());
   }
-  /// Nothing was handed over that lies behind the last row of the open transaction.
+  /// Nothing that lies behind the last row of the open transaction is with the producer. Lost rows
+  /// do not count, so a Kafka transaction may end before a replay has reached all of them.
   bool at_newest() const {
-    return open_entry_ != kNone && open_entry_ + 1 == ring_.size() &&
-           open_index_ == ring_.back().records;
+    return open_entry_ != kNone && ring_[open_entry_].first_sequence + open_index_ > last_taken_;
   }
   /// Nothing in flight and no transaction begun.
   bool idle() const { return ring_.empty() && !in_transaction_; }
@@ -141,6 +141,12 @@ class AckTracker {
   };
   /// The oldest row that is not settled: nothing behind it can be flushed.
   std::optional<Front> front() const;
+  /// Whether all rows of that transaction are settled, even if earlier ones are not.
+  bool has_settled(Lsn commit_lsn) const;
+  /// The row was handed over and is not settled: it is under way, or will be sent again.
+  bool awaits(std::uint64_t sequence) const {
+    return sequence < next_sequence_ && !is_settled(sequence);
+  }
   /// False for a row that was forgotten by hand_over() meanwhile.
   bool under_way(std::uint64_t sequence, Place place) const;
   /// The row that a sequence under way belongs to.
@@ -180,6 +186,7 @@ class AckTracker {
   std::deque<RowState> rows_;  ///< From first_sequence_ on.
   std::uint64_t first_sequence_ = 1;
   std::uint64_t next_sequence_ = 1;
+  std::uint64_t last_taken_ = 0;  ///< The highest sequence since rows were last lost.
   std::uint64_t in_flight_[2] = {0, 0};
   std::uint64_t in_flight_bytes_ = 0;
   std::uint64_t lost_records_ = 0;

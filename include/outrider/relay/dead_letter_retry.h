@@ -3,9 +3,9 @@
 // Reads letters from the place in batches, in the order they were stored, and offers one record at
 // a time; the relay sends it alone, so a refusal is this letter's own. Letters of a parked key go
 // in order and stop at the first that is refused; when none is left the key is released. Only a
-// refusal of the record counts as an attempt; a topic that is away burns none, and the run goes on
-// without its letters and their parked keys. Owns the letters being sent (bounded by the place's
-// fetch limits). Thread: loop. Pure.
+// refusal of the record counts as an attempt; a topic or route that is away burns none, and the run
+// goes on without its letters and their parked keys. Owns the letters being sent (bounded by the
+// place's fetch limits). Thread: loop. Pure.
 #pragma once
 
 #include <cstdint>
@@ -19,6 +19,7 @@
 
 #include "outrider/config/config.h"
 #include "outrider/ports/dead_letter_store.h"
+#include "outrider/relay/destination.h"
 #include "outrider/route/raw_row.h"
 #include "outrider/route/record_mapper.h"
 
@@ -82,8 +83,8 @@ class DeadLetterRetry {
   void lost();
   void delivered(DeadLetterReader& place, Now now);
   void refused(DeadLetterReader& place, const Error& error, Now now);
-  /// Its topic is away: the letter is left for another run, no attempt is burnt.
-  void give_up(const Error& error, Now now);
+  /// Its topic or route is away: the letter is left for another run, no attempt is burnt.
+  void give_up(const Error& error, Now now, FaultScope scope = FaultScope::topic);
 
   /// A key of which no letter is left.
   std::optional<std::string> take_released_key();
@@ -115,8 +116,8 @@ class DeadLetterRetry {
   const DeadLetterConfig config_;
   bool automatic_ = false;
   std::optional<Job> job_;
-  std::deque<RetryRequest> waiting_;                ///< Keys to release, in this run.
-  std::set<std::string, std::less<>> topics_away_;  ///< In this run.
+  std::deque<RetryRequest> waiting_;  ///< Keys to release, in this run.
+  std::set<Destination> away_;        ///< In this run; bounded, see the .cc.
   bool held_ = false;
   bool left_one_ = false;  ///< Since the last drive(): no answer will wake us for the next letter.
   RetryProgress progress_;

@@ -3,7 +3,8 @@
 // The window starts small. It doubles when it has held the stream back, up to what the path to the
 // broker needs and never beyond the cap, and halves when it is mostly unused. It grows only as the
 // gate opens, that is after acknowledgements, so an outage costs no memory. A limit that the user
-// has set is never passed (docs/adr/0031). Thread: loop. Pure.
+// has set is never passed. After a timeout the sink may ask for less than any of these
+// (docs/adr/0031). Thread: loop. Pure.
 #pragma once
 
 #include <chrono>
@@ -27,6 +28,8 @@ class FlowWindow {
 
   /// The gate has opened again. `sent_bytes`: all that ever went through it.
   void reopened(std::uint64_t sent_bytes, const SinkPath& path, MonoTime now);
+  /// Takes the limit that the sink asks for, if any.
+  void fit(const SinkPath& path) { path_bytes_max_ = path.window_bytes_max; }
   /// Once a turn.
   void observe(std::uint64_t in_flight_bytes, MonoTime now);
 
@@ -38,6 +41,7 @@ class FlowWindow {
 
   std::uint64_t records_max_;
   std::uint64_t bytes_max_;
+  std::uint64_t path_bytes_max_ = 0;
   std::uint64_t growth_bytes_ = 0;  ///< Beyond the smallest window.
   std::uint64_t sent_bytes_ = 0;
   MonoTime reopened_at_{};

@@ -16,6 +16,7 @@
 #include "outrider/relay/dead_letter_record.h"
 #include "outrider/relay/dead_letter_retry.h"
 #include "outrider/relay/failure_policy.h"
+#include "outrider/relay/holdup.h"
 #include "outrider/relay/known_letters.h"
 #include "outrider/relay/open_transaction.h"
 #include "outrider/relay/poison_isolator.h"
@@ -52,15 +53,16 @@ class Publisher {
   void mark(const ResumePoint& point, bool whole, Now now);
   /// Before this time a held row need not be offered.
   MonoTime held_until() const { return held_until_; }
-  /// Why, if people should know; else empty.
-  const std::string& held_why() const { return held_why_; }
-  void note_held(const std::string& why);
+  /// Why no rows arrive, if people should know; else empty.
+  std::string trouble() const;
+  /// After each turn that leaves no row held.
+  void review_holdup();
 
   // The sink's reports.
 
   void accepted(std::uint64_t sequence);
   void delivered(std::uint64_t sequence, Now now);
-  /// By a fault of the record or its topic. The loss of the producer follows.
+  /// By a fault of the record, its route or its topic. The loss of the producer follows.
   Result<> refused(Refused refused, Now now);
   /// Restarts the sink; what was in flight there is wanted again.
   void restart_sink(Now now);
@@ -94,10 +96,13 @@ class Publisher {
   };
 
   Result<bool> send_row(const OutgoingRow& row, Now now);
-  ProduceResult produce(const Record& record, const OutgoingRow& row, Now now);
+  ProduceResult produce(const Record& record, const OutgoingRow& row, bool divisible, Now now);
   Result<bool> poisoned(const OutgoingRow& row, DeadLetterReason reason, const Error& error,
                         Now now);
-  Result<bool> topic_is_down(const OutgoingRow& row, Now now);
+  Result<bool> condemned(const OutgoingRow& row, const RefusalBook::Verdict& verdict, Now now);
+  Result<bool> destination_is_down(const OutgoingRow& row, FailurePolicy::DestinationFault& fault,
+                                   Now now);
+  bool can_release_keys() const;
   Result<bool> follow(const FailurePolicy::Decision& decision, const OutgoingRow& row,
                       DeadLetterReason reason, const Error& error, Now now);
   Result<bool> dead_letter(const OutgoingRow& row, DeadLetterReason reason, const Error& error,
@@ -108,14 +113,14 @@ class Publisher {
   bool has_letter(const OutgoingRow& row) const;
   void read_known_letters(Now now);
   void in_broker_log(std::uint64_t sequence);
-  void topic_failed(std::string topic, Rejection error, Now now);
-  bool hold(MonoTime until, const std::string& why);
+  bool hold(const OutgoingRow& row, MonoTime until, const std::string& why);
+  void end_holdup();
   AckTracker::HandOver hand_over(const Record& record, std::string_view topic, Now now);
   bool retry_may_begin() const;
   bool retry_awaits_commit() const;
   bool retry_unresolved() const;
   bool send_retry(Now now);
-  void retry_rejected(const Error& error, Now now);
+  void retry_rejected(const Rejection& error, Now now);
 
   const RelayPorts ports_;
   Transactional* const transactions_;
@@ -135,7 +140,8 @@ class Publisher {
   DeadLetterRetry retry_;
   bool retry_has_turn_ = false;
   MonoTime held_until_{};
-  std::string held_why_;
+  Holdup holdup_;
+  LetterStreak streak_;
 };
 
 }  // namespace outrider

@@ -22,6 +22,11 @@ namespace outrider {
 
 class RefusalBook {
  public:
+  struct Verdict {
+    Rejection error;
+    MonoTime at{};
+  };
+
   void suspect(const RowPlace& row) { suspects_.insert(row); }
   void acquit(const RowPlace& row) { suspects_.erase(row); }
   bool is_suspect(const RowPlace& row) const {
@@ -29,10 +34,19 @@ class RefusalBook {
   }
 
   /// Refused alone: this is why. It stays a suspect, so that whatever is sent for it goes alone.
-  void condemn(const RowPlace& row, Rejection error) { verdicts_[row] = std::move(error); }
-  const Rejection* verdict(const RowPlace& row) const {
+  void condemn(const RowPlace& row, Rejection error, MonoTime now) {
+    verdicts_[row] = {std::move(error), now};
+  }
+  const Verdict* verdict(const RowPlace& row) const {
     auto at = verdicts_.find(row);
     return at == verdicts_.end() ? nullptr : &at->second;
+  }
+  /// A topic or route may be repaired at any time, so a verdict against one is used only once.
+  void forget_verdict(const RowPlace& row) { verdicts_.erase(row); }
+  void forget_destination_verdicts() {
+    std::erase_if(verdicts_, [](const auto& each) {
+      return each.second.error.kind == ErrorKind::configuration;
+    });
   }
 
   /// Rows of transactions whose commit record lies before the flushed position are done with.
@@ -45,7 +59,7 @@ class RefusalBook {
 
  private:
   std::set<RowPlace> suspects_;
-  std::map<RowPlace, Rejection> verdicts_;
+  std::map<RowPlace, Verdict> verdicts_;
 };
 
 /// A token bucket: `burst` at once, then `per_minute`. An empty one is an open breaker.

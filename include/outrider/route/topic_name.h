@@ -2,8 +2,8 @@
 //
 // TopicSet owns each name once and hands out views of it that stay the same for its life, so that
 // a sink may keep topic handles by the view's address. Thread: loop. Errors: `poison`, with the
-// reason. Limits: `topics_max` names; a name that differs from an earlier one only by '.' and '_'
-// is refused too for Kafka, whose brokers refuse to create it: its rows would wait for ever.
+// reason. Limits: `topics_max` names. Of two names that differ only by '.' and '_' Kafka allows
+// one, and the sink finds out which.
 #pragma once
 
 #include <cstddef>
@@ -11,7 +11,6 @@
 #include <functional>
 #include <string>
 #include <string_view>
-#include <unordered_map>
 #include <unordered_set>
 
 #include "outrider/base/result.h"
@@ -48,8 +47,6 @@ class TopicSet {
   std::size_t topics_max_;
   SinkKind sink_;
   std::unordered_set<std::string, TextHash, std::equal_to<>> topics_;
-  /// By the name with '_' for each '.', which is how Kafka compares.
-  std::unordered_map<std::string, std::string_view> by_folded_;
 };
 
 }  // namespace outrider

@@ -14,6 +14,7 @@
 #include <string_view>
 
 #include "outrider/base/result.h"
+#include "outrider/route/event_source.h"
 
 namespace outrider {
 
@@ -24,14 +25,20 @@ class TopicPattern {
   static constexpr std::uint32_t kMatchDepthMax = 10'000;
   static constexpr std::uint32_t kMatchHeapKibMax = 4'096;
 
-  static Result<TopicPattern> create(const std::string& pattern, const std::string& replacement);
+  /// `with_source`: the replacement may have ${schema} and ${table}, which Debezium's may not.
+  static Result<TopicPattern> create(const std::string& pattern, const std::string& replacement,
+                                     bool with_source = false);
 
   TopicPattern(TopicPattern&&) noexcept;
   TopicPattern& operator=(TopicPattern&&) noexcept;
   ~TopicPattern();
 
   /// The view is of `value` or of own memory, valid until the next call.
-  Result<std::string_view> apply(std::string_view value);
+  Result<std::string_view> apply(std::string_view value, const EventSource& source = {});
+
+  bool names_source() const;
+  /// The replacement for that source, with a star for each group.
+  std::string outline(const EventSource& source) const;
 
   /// The literal text of the replacement: part of every topic that the pattern makes.
   const std::string& literal_text() const;

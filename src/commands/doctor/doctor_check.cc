@@ -1,11 +1,15 @@
 #include "commands/doctor/doctor_check.h"
 
+#include <fmt/format.h>
+
 #include <algorithm>
 #include <array>
 #include <cstdio>
 #include <initializer_list>
 
 #include "commands/doctor/doctor_input.h"
+#include "commands/match_faults.h"
+#include "outrider/base/text.h"
 
 namespace outrider {
 namespace {
@@ -25,7 +29,8 @@ std::vector<CheckRow> common_checks_and(std::initializer_list<std::span<const Ch
       rows.insert(rows.end(), some.begin(), some.end());
     }
   };
-  add({configuration_checks(), server_checks(), slot_checks(), outbox_checks()});
+  add({configuration_checks(), server_checks(), slot_checks(), outbox_checks(),
+       neighbour_checks()});
   add(more);
   return rows;
 }
@@ -70,6 +75,8 @@ const char* to_string(FixKind kind) {
       return "none";
     case FixKind::sql:
       return "sql";
+    case FixKind::subscriber_sql:
+      return "subscriber_sql";
     case FixKind::shell:
       return "shell";
     case FixKind::config:
@@ -102,9 +109,9 @@ std::vector<Check> judge_all(const DoctorInput& input) {
 std::string sql_of_hint(const std::string& hint) {
   constexpr std::array<const char*, 6> kBegins = {
       "BEGIN; ", "ALTER ", "CREATE PUBLICATION ", "SELECT pg_", "CREATE INDEX ", "GRANT "};
-  constexpr std::array<const char*, 8> kEnds = {
-      "; mind that", "; rows written", "; a new slot", " and restart",
-      " (rows that", " (an empty",     ", or ",        ", and so",
+  constexpr std::array<const char*, 9> kEnds = {
+      "; mind that", "; rows written", "; a new slot", " and restart", " (rows that",
+      " (an empty",  ", or ",          ", and so",     "; see ",
   };
   std::size_t begin = hint.npos;
   for (const char* word : kBegins) {
@@ -129,6 +136,27 @@ Outcome failed(const Error& error) {
     outcome.fix.note = error.hint;
   }
   return outcome;
+}
+
+Outcome failed(const std::vector<Error>& faults, const std::string& for_the_rest) {
+  const std::size_t shown = std::min(faults.size(), kMatchFaultsShown);
+  std::vector<std::string> messages;
+  std::vector<std::string> statements;
+  std::vector<std::string> notes;
+  for (std::size_t i = 0; i < shown; ++i) {
+    const Fix fix = failed(faults[i]).fix;
+    messages.push_back(faults[i].message);
+    if (fix.kind == FixKind::sql) statements.push_back(fix.text);
+    if (!fix.note.empty() && std::ranges::count(notes, fix.note) == 0) notes.push_back(fix.note);
+  }
+  if (shown < faults.size()) {
+    messages.push_back(fmt::format("and {} more", faults.size() - shown));
+    if (!for_the_rest.empty()) notes.push_back(for_the_rest);
+  }
+  return {Verdict::fail,
+          join(messages, "; "),
+          {statements.empty() ? FixKind::none : FixKind::sql, join(statements, "; "),
+           join(notes, "; ")}};
 }
 
 bool stores_positions(const PipelineConfig& pipeline) {

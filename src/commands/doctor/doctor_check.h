@@ -20,9 +20,10 @@ const char* to_string(Verdict verdict);
 /// How a fix is to be carried out.
 enum class FixKind : std::uint8_t {
   none,
-  sql,     ///< Run in psql, connected to the pipeline's database as an administrator.
-  shell,   ///< A command line.
-  config,  ///< "option: value", to be set in the configuration.
+  sql,             ///< Run in psql, connected to the pipeline's database as an administrator.
+  subscriber_sql,  ///< Run in psql, on each subscriber of a publication of that database.
+  shell,           ///< A command line.
+  config,          ///< "option: value", to be set in the configuration.
 };
 const char* to_string(FixKind kind);
 
@@ -57,6 +58,7 @@ std::span<const CheckRow> configuration_checks();
 std::span<const CheckRow> server_checks();
 std::span<const CheckRow> slot_checks();
 std::span<const CheckRow> outbox_checks();
+std::span<const CheckRow> neighbour_checks();
 std::span<const CheckRow> kafka_checks();
 std::span<const CheckRow> checkpoint_checks();
 std::span<const CheckRow> rabbitmq_checks();

@@ -8,6 +8,7 @@
 #include "outrider/base/exit_code.h"
 #include "outrider/debezium/outbox_columns.h"
 #include "pipeline/pipeline_check.h"
+#include "pipeline/polled_overlap.h"
 
 namespace outrider {
 namespace {
@@ -17,6 +18,9 @@ std::vector<Error> problems_of(const ConfigReport& report, const PipelineConfig&
   std::vector<Error> problems;
   for (const std::string& line : report.problems) {
     problems.push_back({ErrorKind::configuration, line, "outrider check-config tells all", {}});
+  }
+  if (Result<> apart = check_polled_tables_apart(report.loaded.config); !apart) {
+    problems.push_back(std::move(apart).error());
   }
   PipelineCheck check = check_pipeline(pipeline);
   for (std::vector<Error>* some : {&check.problems, &check.missing_secrets}) {
@@ -50,6 +54,8 @@ int doctor_command(const LoadRequest& request, const DoctorFlags& flags) {
   auto pipelines = chosen(*report, flags.pipeline);
   if (!pipelines) return report_error(pipelines.error());
   int code = kExitOk;
+  std::vector<NumberedOutbox> numbered;
+  const auto claims = claim_polled_tables(report->loaded.config);
   for (const PipelineConfig& pipeline : *pipelines) {
     if (!flags.json) {
       std::fprintf(stderr, "outrider: asking PostgreSQL and %s for pipeline \"%s\" ...\n",
@@ -58,6 +64,8 @@ int doctor_command(const LoadRequest& request, const DoctorFlags& flags) {
     DoctorInput input = read_input(report->loaded.config, with_native_columns(pipeline), flags,
                                    problems_of(*report, pipeline));
     input.config_name = report->loaded.config_name;
+    input.numbered_before = numbered;
+    numbered.insert(numbered.end(), input.numbered.begin(), input.numbered.end());
     const std::vector<Check> checks = judge_all(input);
     const std::string text =
         flags.json ? doctor_json(pipeline.name, checks) : doctor_text(pipeline.name, checks);

@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "commands/doctor/doctor_check.h"
+#include "commands/doctor/doctor_ids.h"
 #include "outrider/base/result.h"
 #include "outrider/config/config.h"
 #include "outrider/ports/position.h"
@@ -16,6 +17,8 @@
 #include "postgres/preflight/doctor_facts.h"
 #include "postgres/preflight/preflight_judge.h"
 #include "postgres/preflight/server_facts.h"
+#include "postgres/schema/neighbours.h"
+#include "postgres/schema/outbox_access.h"
 #include "sinks/kafka/doctor_probe.h"
 #include "sinks/rabbitmq/rabbit_probe.h"
 #include "sinks/sqs/sqs_probe.h"
@@ -51,7 +54,10 @@ struct DoctorInput {
   ServerFacts server;
   std::string system_id;  ///< Empty if it is not known.
   DoctorFacts more;
-  std::vector<QualifiedName> wanted;
+  std::vector<OutboxAccess> access;
+  std::optional<Error> snapshot_fault;  ///< Why a snapshot that is due cannot read a listed table.
+  std::vector<NumberedOutbox> numbered;
+  std::vector<NumberedOutbox> numbered_before;  ///< Of the pipelines that were looked at earlier.
   /// Of source.mode: polling; the first that is a fault, and the rest warnings.
   std::optional<Error> polling_fault;
   std::vector<Error> polling_warnings;
@@ -61,6 +67,8 @@ struct DoctorInput {
   std::vector<StandbyFacts> standbys;
   std::optional<LetterFacts> letters;
   Result<std::optional<StoredPosition>> checkpoint;  ///< In the checkpoint table.
+  /// Of the source's database, then of those that hold dead letters or checkpoints.
+  std::vector<Neighbours> neighbours;
 
   std::string bootstrap_servers;
   std::string kafka_user;  ///< "User:…", empty if it cannot be known.
@@ -71,7 +79,7 @@ struct DoctorInput {
 
   bool has_server() const { return !server_fault; }
   bool has_kafka() const { return !kafka.unreachable; }
-  Case known() const { return {server, pipeline.source, pipeline.outbox, pipeline.route, wanted}; }
+  Case known() const { return {server, pipeline.source, pipeline.outbox, pipeline.route}; }
 };
 
 /// Asks the broker, and fills its facts. `topics`: those that are known, the dead letters' too.
@@ -83,9 +91,21 @@ void read_checkpoint_table(DoctorInput& input);
 /// An error as an outcome: its hint is the fix, as exact SQL where it holds some.
 Outcome failed(const Error& error);
 
+/// The first few of several, with one fix for those. `for_the_rest` is a note if there are more.
+Outcome failed(const std::vector<Error>& faults, const std::string& for_the_rest);
+
 /// Checks 34 and 36: whether the slot survives a failover (doctor_failover.cc).
 Outcome check_failover_slot(const DoctorInput& in);
 Outcome check_patroni(const DoctorInput& in);
+
+/// Check 47 (doctor_matches.cc).
+Outcome check_matches(const DoctorInput& in);
+
+/// Checks 48 and 49 (doctor_access.cc).
+Outcome check_grants(const DoctorInput& in);
+Outcome check_cleanup(const DoctorInput& in);
+std::optional<Error> missing_grant(const DoctorInput& in, const TableUse& table,
+                                   const std::vector<std::string>& needed);
 
 /// The plugin of the slot, or the one to create it with by hand.
 std::string slot_plugin(const DoctorInput& in);

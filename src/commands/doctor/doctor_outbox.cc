@@ -77,7 +77,7 @@ Outcome slot_fits(const DoctorInput& in) {
   healthy.in_recovery = healthy.slot->temporary = false;
   healthy.slot->active = true;
   healthy.spare_slots.clear();
-  const Case known{healthy, in.pipeline.source, in.pipeline.outbox, in.pipeline.route, in.wanted};
+  const Case known{healthy, in.pipeline.source, in.pipeline.outbox, in.pipeline.route};
   if (auto judged = check_slot(known); !judged) return failed(judged.error());
   return passed("logical, plugin " + in.server.slot->plugin + ", database \"" +
                 in.server.slot->database + "\"");
@@ -111,7 +111,7 @@ Outcome slot_health(const DoctorInput& in) {
   if (slot.wal_status == "lost" || !slot.invalidation_reason.empty()) {
     ServerFacts facts = in.server;
     facts.in_recovery = facts.slot->temporary = false;
-    const Case known{facts, in.pipeline.source, in.pipeline.outbox, in.pipeline.route, in.wanted};
+    const Case known{facts, in.pipeline.source, in.pipeline.outbox, in.pipeline.route};
     Outcome outcome{Verdict::fail, slot_name(in) + " was invalidated by the server"};
     if (auto judged = check_slot(known); !judged) outcome.found = judged.error().message;
     const Plugin plugin = slot.plugin == "wal2json" ? Plugin::wal2json : Plugin::pgoutput;
@@ -157,17 +157,19 @@ Outcome plugin_usable(const DoctorInput& in) {
 
 /// Events come as messages only: there is no table to look at.
 bool messages_only(const DoctorInput& in) {
-  return in.wanted.empty() && wanted_messages(in.pipeline.outbox, in.pipeline.route).any;
+  return in.server.rule.empty() && wanted_messages(in.pipeline.outbox, in.pipeline.route).any;
 }
 
 Outcome outbox_tables(const DoctorInput& in) {
   if (messages_only(in)) return passed("none is needed: events are logical messages");
+  const std::vector<QualifiedName>& names = in.server.rule.names();
+  if (names.empty() && in.server.rule.has_patterns()) return skipped("none is listed by name (47)");
   std::vector<Error> faults;
-  const std::vector<OutboxTable> tables = usable_tables(in.known(), &faults);
-  if (faults.empty() && !tables.empty()) {
-    std::vector<std::string> names;
-    for (const OutboxTable& table : tables) names.push_back(quote_table_name(table.facts->name));
-    return passed(join(names, ", ") +
+  for (const QualifiedName& name : names) {
+    if (auto table = check_table(in.known(), name); !table) faults.push_back(table.error());
+  }
+  if (faults.empty() && !names.empty()) {
+    return passed(join(names, ", ", quote_table_name) +
                   ": logged, and has the columns of an event, id and key among them (its replica "
                   "identity does not matter: only inserts are read)");
   }
@@ -192,7 +194,8 @@ Outcome publication(const DoctorInput& in) {
     return skipped("outrider take-over prepares it (31)");
   }
   const std::vector<OutboxTable> tables = usable_tables(in.known());
-  if (tables.empty() && !messages_only(in)) {
+  const bool has_patterns = in.server.rule.has_patterns();
+  if (tables.empty() && !has_patterns && !messages_only(in)) {
     return skipped("not looked at: no outbox table is there (40)");
   }
   StartPlan checked;
@@ -205,6 +208,7 @@ Outcome publication(const DoctorInput& in) {
     return {
         Verdict::warn, checked.warnings.front(), {FixKind::none, {}, "change it when it suits"}};
   }
+  if (has_patterns) return passed(name + " publishes inserts; for the matching tables see 47");
   return passed(name + (tables.empty() ? " is there, and needs no table"
                                        : " publishes the inserts of every outbox table"));
 }
@@ -224,7 +228,15 @@ Outcome polled_table(const DoctorInput& in) {
 Outcome ddl_recorded(const DoctorInput& in) {
   if (in.pipeline.source.mode == SourceMode::polling) return skipped("source.mode is polling");
   if (!in.has_server()) return skipped(kNoServer);
-  if (in.wanted.empty()) return skipped("no outbox table is configured");
+  if (in.server.rule.empty()) return skipped("no outbox table is configured");
+  if (in.more.trigger_is_old) {
+    return {Verdict::warn,
+            "the event trigger is from an earlier release: it slows all DDL in this database, and "
+            "the text of a statement can mislead it into hiding rows",
+            {FixKind::shell, "outrider init --apply --role '' -c FILE --dsn DSN",
+             "with this configuration's file and a superuser's DSN; this upgrades the trigger and "
+             "keeps its log, and the relay may go on running"}};
+  }
   if (in.more.records_ddl && !in.server.in_recovery) {
     return passed("the event trigger watches every outbox table");
   }
@@ -267,17 +279,30 @@ Outcome old_rows(const DoctorInput& in) {
   }
   std::string told;
   Outcome outcome;
+  const auto tell = [&told](const std::string& what, const TableUse& use) {
+    told += (told.empty() ? "" : "; ") + what + " about " + std::to_string(use.rows) + " rows, " +
+            size_text(use.bytes);
+  };
+  TableUse matches;
   for (const TableUse& use : in.more.tables) {
     const std::string name = quote_table_name(use.name);
-    told += (told.empty() ? "" : "; ") + name + " holds about " + std::to_string(use.rows) +
-            " rows, " + size_text(use.bytes);
-    if (use.rows < kManyRows || use.deleted > 0 || use.partitioned) continue;
+    const bool grows = use.rows >= kManyRows && use.deleted == 0 && !use.partitioned;
+    if (in.server.rule.lists(use.name) || (grows && outcome.verdict != Verdict::warn)) {
+      tell(name + " holds", use);
+    } else {
+      matches.rows += use.rows;
+      matches.bytes += use.bytes;
+    }
+    if (!grows) continue;
     outcome.verdict = Verdict::warn;
     if (outcome.fix.kind == FixKind::sql) continue;
     outcome.fix = {FixKind::sql,
                    "DELETE FROM " + name + " WHERE created_at < now() - interval '7 days'",
                    "periodically; rows may go as soon as they are committed, the relay reads the "
                    "log. Keep as much as you want to be able to send again"};
+  }
+  if (in.server.rule.has_patterns()) {
+    tell(told.empty() ? "the matching tables hold" : "further matching tables hold", matches);
   }
   if (messages_only(in)) return skipped("a message leaves nothing behind");
   if (told.empty()) return skipped("not looked at: no outbox table is there (40)");
@@ -384,6 +409,10 @@ constexpr std::array kOutboxRows = {
     CheckRow{43, kOutbox, "table can be polled", polled_table},
     CheckRow{44, kOutbox, "DDL is recorded", ddl_recorded},
     CheckRow{45, kOutbox, "events are sent whole", events_arrive},
+    CheckRow{46, kOutbox, "ids do not collide", check_ids_differ, Needs::server},
+    CheckRow{47, kOutbox, "matching tables", check_matches, Needs::server},
+    CheckRow{48, kOutbox, "grants on the outbox", check_grants, Needs::server},
+    CheckRow{49, kOutbox, "clean-up can work", check_cleanup, Needs::server},
     CheckRow{50, kLetters, "dead-letter place", dead_letter_place},
     CheckRow{51, kLetters, "dead-letter view", dead_letter_view},
 };

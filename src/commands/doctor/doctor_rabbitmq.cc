@@ -39,7 +39,10 @@ Outcome rabbit_hosts(const DoctorInput& in) {
             {FixKind::config, "rabbitmq.tls_verify: true", "name its authority in ca_file"}};
   }
   const auto words = [](const auto& host) { return host.address + " (" + host.version + ")"; };
-  return passed(join(in.rabbitmq.hosts, ", ", words) + ", as " + in.rabbitmq.username +
+  const bool by_certificate =
+      std::ranges::all_of(in.rabbitmq.hosts, &RabbitFacts::Host::by_certificate);
+  return passed(join(in.rabbitmq.hosts, ", ", words) +
+                (by_certificate ? ", by client certificate" : ", as " + in.rabbitmq.username) +
                 (config.tls ? ", with TLS" : ", without TLS"));
 }
 

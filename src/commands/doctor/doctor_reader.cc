@@ -6,7 +6,9 @@
 #include <memory>
 #include <utility>
 
+#include "commands/doctor/doctor_polling.h"
 #include "commands/forget_command.h"
+#include "commands/match_faults.h"
 #include "outrider/base/text.h"
 #include "outrider/config/secrets.h"
 #include "outrider/debezium/outbox_columns.h"
@@ -17,6 +19,8 @@
 #include "postgres/dead_letters/dead_letter_facts.h"
 #include "postgres/preflight/preflight.h"
 #include "postgres/schema/event_trigger.h"
+#include "postgres/snapshot/table_pages.h"
+#include "route/topic_router.h"
 
 namespace outrider {
 namespace {
@@ -57,15 +61,17 @@ class Reader {
  private:
   using Take = void (*)(const QueryResult&, DoctorFacts&);
 
-  void names();
   std::vector<std::string> event_topics() const;
   void kafka();
-  Result<> polling(SqlSession& session);
   Result<> clock(SqlSession& session);
+  Result<> ids(SqlSession& session);
+  Result<> access(SqlSession& session);
   Result<> more(SqlSession& session, const std::string& statement, Take take);
   void walsender(const std::string& conninfo);
   void standbys(const std::map<std::string, std::string>& parameters);
   Result<bool> read_standby(const std::string& conninfo, StandbyFacts& facts) const;
+  void neighbours(SqlSession& session, const InitOptions& plan);
+  void neighbours_elsewhere(const SecretText& dsn, const char* helper);
   void letters(SqlSession* of_source);
   Result<> read_letters(SqlSession& session, LetterFacts& facts) const;
   KafkaQuestion question(ProducerSettings settings) const;
@@ -73,12 +79,6 @@ class Reader {
   DoctorInput& in_;
   const DoctorFlags& flags_;
 };
-
-void Reader::names() {
-  for (const std::string& text : in_.pipeline.outbox.tables) {
-    if (auto name = parse_table_name(text)) in_.wanted.push_back(std::move(*name));
-  }
-}
 
 // Halfway between sending and receiving is the best guess at when the server looked at its clock.
 Result<> Reader::clock(SqlSession& session) {
@@ -93,21 +93,24 @@ Result<> Reader::clock(SqlSession& session) {
   return {};
 }
 
-Result<> Reader::polling(SqlSession& session) {
-  if (!polls(in_.pipeline) || in_.wanted.empty()) return {};
-  OUTRIDER_TRY(QueryResult rows, session.query(paged_tables_sql({in_.wanted.front()})));
-  const PipelineConfig known = with_native_columns(in_.pipeline);
-  auto table = take_polled_table(rows, in_.wanted.front(), known.source, known.outbox, known.route);
-  if (!table) {
-    in_.polling_fault = std::move(table).error();
+Result<> Reader::ids(SqlSession& session) {
+  OUTRIDER_TRY(const QueryResult rows, session.query(numeric_columns_statement(in_)));
+  in_.numbered = numbered_outboxes(in_, rows);
+  return {};
+}
+
+Result<> Reader::access(SqlSession& session) {
+  const TableRule& rule = in_.server.rule;
+  OUTRIDER_TRY(QueryResult rows, session.query(outbox_access_sql(rule, in_.pipeline.cleanup)));
+  in_.access = take_outbox_access(rows);
+  if (in_.pipeline.source.snapshot == SnapshotMode::never || in_.server.slot ||
+      rule.names().empty()) {
     return {};
   }
-  OUTRIDER_TRY(rows, session.query(polling_facts_sql(*table, known.source)));
-  const PollingFacts facts = take_polling_facts(rows);
-  if (auto judged = judge_polling(*table, facts, known.source); !judged) {
-    in_.polling_fault = std::move(judged).error();
+  OUTRIDER_TRY(rows, session.query(paged_tables_sql(rule.names())));
+  if (auto paged = take_paged_tables(rows, rule.names()); !paged) {
+    in_.snapshot_fault = std::move(paged).error();
   }
-  in_.polling_warnings = polling_warnings(*table, facts, known.source);
   return {};
 }
 
@@ -118,7 +121,6 @@ Result<> Reader::more(SqlSession& session, const std::string& statement, Take ta
 }
 
 void Reader::postgres() {
-  names();
   auto conninfo = resolve_conninfo(in_.pipeline.source.dsn);
   if (!conninfo) {
     in_.server_fault = std::move(conninfo).error();
@@ -146,21 +148,51 @@ void Reader::postgres() {
     static_cast<void>(more(**session, doctor_wal_rate_statement(), take_doctor_wal_rate));
     read = more(**session, doctor_slot_statement(in_.pipeline.source.slot), take_doctor_slot);
   }
-  if (read && !in_.wanted.empty()) {
-    read = more(**session, doctor_tables_statement(in_.wanted), take_doctor_tables);
+  if (read && !in_.server.wanted.empty()) {
+    read = more(**session, doctor_tables_statement(in_.server.rule), take_doctor_tables);
+    if (read) read = access(**session);
   }
-  if (read && !in_.wanted.empty() && in_.pipeline.source.mode != SourceMode::polling) {
-    read = more(**session, event_trigger_watches_sql(in_.pipeline.source, in_.wanted),
+  if (read && !in_.server.rule.empty() && in_.pipeline.source.mode != SourceMode::polling) {
+    read = more(**session, event_trigger_watches_sql(in_.pipeline.source, in_.server.rule),
                 [](const QueryResult& rows, DoctorFacts& facts) {
                   facts.records_ddl = !rows.rows.empty();
+                  facts.trigger_is_old = facts.records_ddl && rows.text(0, "version") == "1";
                 });
   }
-  if (read) read = polling(**session);
+  if (read && polls(in_.pipeline)) read = read_polled_tables(**session, in_);
+  if (read) read = ids(**session);
   if (!read) in_.server_fault = std::move(read).error();
   letters(session->get());
+  if (!in_.server_fault) {
+    neighbours(**session, {.role = ""});
+    if (needs_dead_letter_table(in_.pipeline)) {
+      neighbours_elsewhere(in_.pipeline.dead_letters.dsn, "dead_letters");
+    }
+    if (keeps_checkpoints_elsewhere(in_.pipeline)) {
+      neighbours_elsewhere(in_.pipeline.delivery.checkpoint_dsn, "checkpoints");
+    }
+  }
   if (in_.server_fault || !reads_wal) return;
   if (in_.server.may_replicate) walsender(*conninfo);
   if (!in_.server.in_recovery) standbys(*parameters);
+}
+
+// With the tables that init or the relay is yet to create. Other checks report what fails here.
+void Reader::neighbours(SqlSession& session, const InitOptions& plan) {
+  const auto planned = init_statements(in_.pipeline, plan);
+  const auto query = [&session](const std::string& sql) { return session.query(sql); };
+  if (!planned) return;
+  if (auto found = survey_neighbours(query, session.server_version(), in_.pipeline, *planned)) {
+    in_.neighbours.push_back(std::move(*found));
+  }
+}
+
+void Reader::neighbours_elsewhere(const SecretText& dsn, const char* helper) {
+  const auto conninfo = resolve_conninfo(dsn);
+  if (dsn.empty() || !conninfo) return;
+  if (const auto session = SqlSession::open(*conninfo, {.application_name = kName})) {
+    neighbours(**session, {.role = "", .helpers = {helper}, .helpers_only = true});
+  }
 }
 
 void Reader::walsender(const std::string& conninfo) {
@@ -245,8 +277,24 @@ Result<> Reader::read_letters(SqlSession& session, LetterFacts& facts) const {
 
 std::vector<std::string> Reader::event_topics() const {
   std::vector<std::string> topics = flags_.topics;
-  const std::string& fixed = in_.pipeline.route.topic;
-  if (!fixed.empty() && std::ranges::count(topics, fixed) == 0) topics.push_back(fixed);
+  const Result<TopicRouter> router = TopicRouter::create(in_.pipeline.route);
+  if (!router || router->needs_value()) return topics;
+  const auto add = [&topics](const std::string& topic) {
+    if (std::ranges::count(topics, topic) == 0) topics.push_back(topic);
+  };
+  // A topic that names no source is known without the database.
+  if (const std::string& topic = in_.pipeline.route.topic; router->topics_of({}) == topic) {
+    add(topic);
+  }
+  // The first few matches stand for all, since each tenant may have a topic.
+  std::size_t matches = 0;
+  for (const OutboxFacts& table : in_.server.tables) {
+    if (!in_.server.rule.lists(table.name) && ++matches > kMatchFaultsShown) continue;
+    add(router->topics_of(EventSource::of(table.name)));
+  }
+  for (const std::string& prefix : in_.pipeline.outbox.messages.prefixes) {
+    add(router->topics_of(EventSource::of(LogicalMessage{true, {}, prefix, {}})));
+  }
   return topics;
 }
 
@@ -305,10 +353,14 @@ void Reader::kafka() {
 Result<> read_catalogue(SqlSession& session, const PipelineConfig& pipeline, ServerFacts& facts) {
   Preflight preflight(pipeline.source, pipeline.outbox, pipeline.route);
   while (const std::optional<std::string> statement = preflight.next_statement()) {
-    OUTRIDER_TRY(const QueryResult rows, session.query(*statement));
-    preflight.take(rows);
-    facts = preflight.facts();
+    Result<QueryResult> rows = session.query(*statement);
+    if (!rows) {
+      facts = preflight.facts();
+      return fail(std::move(rows).error());
+    }
+    preflight.take(*rows);
   }
+  facts = preflight.facts();
   return {};
 }
 

@@ -31,6 +31,8 @@ const char* place(FixKind kind) {
   switch (kind) {
     case FixKind::sql:
       return "in psql: ";
+    case FixKind::subscriber_sql:
+      return "in psql, on each subscriber: ";
     case FixKind::shell:
       return "in a shell: ";
     case FixKind::config:
@@ -73,7 +75,8 @@ std::string fix_text(const Fix& fix) {
   const std::string indent(kIndent, ' ');
   std::string text;
   if (!fix.text.empty()) {
-    text += indent + place(fix.kind) + fix.text + (fix.kind == FixKind::sql ? ";\n" : "\n");
+    const bool is_sql = fix.kind == FixKind::sql || fix.kind == FixKind::subscriber_sql;
+    text += indent + place(fix.kind) + fix.text + (is_sql ? ";\n" : "\n");
   }
   if (!fix.note.empty()) {
     text += indent + wrapped("(" + fix.note + ")", kIndent) + "\n";

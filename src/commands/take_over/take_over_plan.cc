@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "commands/match_faults.h"
 #include "outrider/base/text.h"
 #include "outrider/route/outbox_layout.h"
 #include "postgres/preflight/preflight_judge.h"
@@ -91,6 +92,10 @@ Result<> plan_new_publication(const Case& known, const std::vector<OutboxTable>&
   }
   StartPlan start;
   Result<> judged = check_publication(known, tables, start);
+  // The old plugin sent the rows of every match, so the publication must not lack one.
+  for (const OutboxTable& table : tables) {
+    if (judged && known.facts.publication) judged = check_match_published(known, table);
+  }
   if (!judged && known.facts.publication) {
     judged.error().hint += ", or name a new publication in publication.name (source.publication)";
   } else if (!judged) {
@@ -104,12 +109,11 @@ Result<> plan_new_publication(const Case& known, const std::vector<OutboxTable>&
 
 Result<> plan_publication(const PipelineConfig& pipeline, const TakeOverFacts& facts,
                           TakeOverPlan& plan) {
-  OUTRIDER_TRY(const std::vector<QualifiedName> wanted, parse_table_names(pipeline.outbox.tables));
   ServerFacts seen = plan.needs_point ? facts.admin : plan.afterwards;
   if (plan.needs_point) seen.slot.reset();
   SourceConfig source = pipeline.source;
   source.create_publication = true;
-  const Case known{seen, source, pipeline.outbox, pipeline.route, wanted};
+  const Case known{seen, source, pipeline.outbox, pipeline.route};
   OUTRIDER_TRY(const std::vector<OutboxTable> tables, check_tables(known));
   for (const OutboxTable& table : tables) plan.tables.push_back(*table.facts);
   if (auto obstacle = plugin_obstacle(known, tables, plan.plugin)) return fail(*obstacle);
@@ -164,8 +168,7 @@ Result<TakeOverPlan> plan_take_over(const PipelineConfig& pipeline, const TakeOv
   plan.afterwards = server;
   plan.afterwards.slot = slot;
   plan.afterwards.spare_slots.clear();
-  const std::vector<QualifiedName> none;
-  const Case known{plan.afterwards, source, pipeline.outbox, pipeline.route, none};
+  const Case known{plan.afterwards, source, pipeline.outbox, pipeline.route};
   OUTRIDER_TRY(check_server(known));
   if (origin->active && !origin->confirmed_flush_lsn.is_valid() && origin->type == "logical") {
     return fail(ErrorKind::transient, slot_called(source.slot) + " is still being created",
@@ -177,6 +180,9 @@ Result<TakeOverPlan> plan_take_over(const PipelineConfig& pipeline, const TakeOv
   }
   if (plan.copies) OUTRIDER_TRY(check_room_for_copy(source, facts));
   OUTRIDER_TRY(plan_publication(pipeline, facts, plan));
+  for (std::string& line : match_fault_lines(match_faults(pipeline, server, plan.plugin))) {
+    plan.warnings.push_back(std::move(line));
+  }
   return plan;
 }
 

@@ -8,6 +8,8 @@
 
 #include "outrider/route/outbox_layout.h"
 #include "postgres/client/sql_text.h"
+#include "postgres/preflight/publish_matches.h"
+#include "postgres/schema/init_sql.h"
 
 namespace outrider {
 namespace {
@@ -15,10 +17,10 @@ namespace {
 constexpr std::string_view kPointNote = "outrider take-over: ";
 constexpr int kPublishesSchemas = 150000;
 
-/// From pg_stat_activity `a`, of which every role sees this much.
+/// From pg_stat_activity `a`, of which every role sees all but the time.
 constexpr char kProcessSql[] =
     "'process ' || a.pid || ' (' || concat_ws(', ', a.usename, nullif(a.application_name, '')) "
-    "|| ')'";
+    "|| ')' || coalesce(' since ' || date_trunc('second', a.xact_start), '')";
 
 struct PublicationState {
   std::string version;
@@ -61,9 +63,8 @@ Result<PublicationState> publication_state(TakeOverSession& session) {
 /// Who holds a lock that a share lock would wait for, by virtual transaction.
 Result<std::map<std::string, std::string>> outbox_writers(TakeOverSession& session,
                                                           const TakeOverPlan& plan) {
-  const std::string tables = join(plan.tables, " || ", [](const OutboxFacts& table) {
-    return table_tree_sql(quote_literal(table.oid));
-  });
+  const std::string tables = "ARRAY(SELECT unnest(" + table_tree_sql("root") + ") FROM unnest('{" +
+                             join(plan.tables, ",", &OutboxFacts::oid) + "}'::oid[]) root)";
   OUTRIDER_TRY(
       const QueryResult rows,
       session.admin().query(
@@ -101,8 +102,11 @@ Result<> create_publication(TakeOverSession& session, const TakeOverPlan& plan) 
   // Statements that are sent together are one transaction.
   std::string sql = "SET LOCAL lock_timeout = " + std::to_string(patience) + "; ";
   if (!plan.tables.empty()) {
-    const auto name = [](const OutboxFacts& table) { return quote_table_name(table.name); };
-    sql += "LOCK TABLE " + join(plan.tables, ", ", name) + " IN SHARE MODE; ";
+    // A tenant may have left since the plan was made.
+    const std::string present =
+        "SELECT string_agg(oid::regclass::text, ', ') FROM pg_class WHERE oid IN (" +
+        join(plan.tables, ", ", &OutboxFacts::oid) + ")";
+    sql += do_block(run_on_present_plpgsql("LOCK TABLE ", present, " IN SHARE MODE")) + "; ";
   }
   while (true) {
     if (!plan.tables.empty()) OUTRIDER_TRY(wait_for_long_writers(session, plan));

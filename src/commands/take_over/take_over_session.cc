@@ -1,5 +1,7 @@
 #include "commands/take_over/take_over_session.h"
 
+#include <fmt/core.h>
+
 #include <cstdio>
 #include <utility>
 
@@ -20,15 +22,7 @@ Result<TakeOverFacts> TakeOverSession::open() {
   OUTRIDER_TRY(conninfo_, resolve_conninfo(source().dsn));
   OUTRIDER_TRY(slots_, SqlSession::open(conninfo_, {.application_name = kName}));
   const std::string spare = spare_slot_name(source().slot);
-  // The server needs a moment to notice that a killed run is gone.
-  const auto locked =
-      slots_->query("SET LOCAL lock_timeout = 5000; SELECT pg_advisory_lock(hashtextextended(" +
-                    quote_literal(spare) + ", 0))");
-  if (!locked && locked.error().code == "55P03") {
-    return fail(ErrorKind::transient, "another take-over of slot \"" + source().slot + "\" runs",
-                "let it finish, or end it and run the command again");
-  }
-  if (!locked) return fail(locked.error());
+  OUTRIDER_TRY(exclude_others(spare));
   TakeOverFacts facts;
   OUTRIDER_TRY(read_catalogue(*slots_, pipeline_, facts.server));
   OUTRIDER_TRY(check_wal_level(facts.server));
@@ -40,6 +34,24 @@ Result<TakeOverFacts> TakeOverSession::open() {
     OUTRIDER_TRY(facts.new_slot, slot(flags_.new_slot));
   }
   return facts;
+}
+
+// A session's lock would outlive the command in a pooled session. There an open transaction holds
+// it, which has neither an id nor a snapshot and so holds nothing back.
+Result<> TakeOverSession::exclude_others(const std::string& key) {
+  if (slots_->pooled()) {
+    OUTRIDER_TRY(lock_, SqlSession::open(conninfo_, {.application_name = kName}));
+    OUTRIDER_TRY(lock_->query("BEGIN ISOLATION LEVEL READ COMMITTED"));
+  }
+  // The server needs a moment to notice that a killed run is gone.
+  const std::string sql =
+      fmt::format("SET LOCAL lock_timeout = 5000; SELECT {}(hashtextextended({}, 0))",
+                  lock_ ? "pg_advisory_xact_lock" : "pg_advisory_lock", quote_literal(key));
+  const auto locked = (lock_ ? lock_ : slots_)->query(sql);
+  if (locked) return {};
+  if (locked.error().code != kLockNotAvailable) return fail(locked.error());
+  return fail(ErrorKind::transient, "another take-over of slot \"" + source().slot + "\" runs",
+              "let it finish, or end it and run the command again");
 }
 
 Result<> TakeOverSession::open_admin(TakeOverFacts& facts) {

@@ -41,6 +41,7 @@ class TakeOverSession {
                 std::chrono::milliseconds pause = std::chrono::milliseconds(100));
 
  private:
+  Result<> exclude_others(const std::string& key);
   Result<> open_admin(TakeOverFacts& facts);
 
   const PipelineConfig& pipeline_;
@@ -50,6 +51,7 @@ class TakeOverSession {
   std::string conninfo_;
   std::unique_ptr<SqlSession> slots_;
   std::unique_ptr<SqlSession> admin_;
+  std::unique_ptr<SqlSession> lock_;  ///< Only behind a pooler.
   int version_num_ = 0;
   std::string said_;
 };

@@ -79,7 +79,8 @@ Result<> check_fits(const ConnectSchema& schema, const ConnectValue& value,
   return fail(
       ErrorKind::poison,
       "the value of field \"" + std::string(field) + "\" does not fit the field's schema",
-      "give the new shape of the payload another schema version, or restart, as with Debezium");
+      "give the new shape of the payload another schema version, or restart the pipeline, as with "
+      "Debezium: outrider reload --restart NAME");
 }
 
 // Each type's number is that of an enum constant, which Java makes up at its start. Defaults and

@@ -184,7 +184,7 @@ class ValueWriter {
       out_ += java_decimal_text(*decimal);
     } else if (std::find(parameters.begin(), parameters.end(), scale) == parameters.end()) {
       return fail(ErrorKind::poison, "a number has not as many decimals as its schema says",
-                  "restart: the column has changed its type");
+                  "the column has changed its type: run outrider reload --restart NAME");
     } else {
       out_ += '"' + base64(two_complement(decimal->unscaled), Base64::standard) + '"';
     }
@@ -241,7 +241,7 @@ class ValueWriter {
     if (row == nullptr) return wrong_type(schema.type);
     if (row->schema.get() != &schema && !(*row->schema == schema)) {
       return fail(ErrorKind::poison, "a struct is not of its schema",
-                  "restart: the table has changed its columns");
+                  "the table has changed its columns: run outrider reload --restart NAME");
     }
     out_ += '{';
     for (std::size_t i = 0; i < row->values.size(); ++i) {

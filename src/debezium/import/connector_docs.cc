@@ -32,9 +32,27 @@ environment variables work as usual.
 
 - Brokers and default converters are in the Connect worker's settings. Pass `--bootstrap-servers`,
   and copy the worker's `key.converter` and `value.converter` into the file.
-- Table lists are matched against the database at the start, in any case. The tables with the
-  router's columns are the outboxes; a warning names the other captured tables, which are no longer
-  published, and listed tables that do not exist. `--table` names the outboxes instead.
+- `--table` replaces the file's [table lists](#table-lists) with names or patterns.
+
+## Table lists
+
+The table and schema lists, and the router's predicate, become `outbox.tables` and
+`outbox.exclude_tables`. They match in any case, and a table that matches later is relayed without a
+restart, provided that it is in the publication. A publication that the relay creates has only the
+tables that match then; `outrider init` installs the event trigger that adds later ones.
+
+- A captured table with the router's columns is an outbox.
+- A plain name that does not exist gets a warning, and is an outbox once it is created. The start is
+  refused if the file has no other source of events.
+- A pattern's match that lacks only one of the columns, or has the name of another outbox or
+  `outbox`, gets a warning. Its rows follow `dead_letters.on_poison`.
+- Any other table that exists when the file is read gets a warning, and is no longer published. If
+  there is one, later tables are excluded too, unless they are named like an outbox. If there is
+  none, the rows of a later one follow `dead_letters.on_poison` until the file is read again.
+
+Patterns may use literals, `.`, `\d`, `\w`, classes, groups, `|`, repetition and look-ahead. With
+other syntax, or more than 200 tables to exclude, the lists are matched only when the file is read,
+and a warning says so.
 
 ## Forms of the file
 

@@ -262,12 +262,13 @@ class Importer {
     OUTRIDER_TRY(const NativeYaml::Secret dsn, import_conninfo(draft_));
     draft_.yaml.set_secret("source.dsn", dsn, "database.*");
     draft_.yaml.set_plain("source.create_slot", "true", "as Debezium does");
-    OUTRIDER_TRY(const std::vector<QualifiedName> tables,
-                 import_tables(draft_, request_, SecretText{dsn.raw}));
-    std::vector<std::string> names(tables.size());
-    std::ranges::transform(tables, names.begin(), quote_table_name);
-    draft_.yaml.set_list("outbox.tables", names, "table.include.list");
-    find_idle_transforms(draft_, tables);
+    OUTRIDER_TRY(const ImportedTables found, import_tables(draft_, request_, SecretText{dsn.raw}));
+    draft_.yaml.set_list("outbox.tables", found.entries.tables, "table.include.list");
+    if (!found.entries.exclude_tables.empty()) {
+      draft_.yaml.set_list("outbox.exclude_tables", found.entries.exclude_tables,
+                           "the other lists, the router's predicate, and what is no outbox");
+    }
+    find_idle_transforms(draft_, found.present);
     return {};
   }
 

@@ -75,7 +75,7 @@ Result<std::optional<TopicMatch>> topics_of(const ImportDraft& draft, const std:
   if (!pattern) {
     return fail(in_words_of(std::move(pattern).error(), key));
   }
-  return TopicMatch{std::move(*pattern), is_negated(draft, alias)};
+  return TopicMatch{std::move(*pattern), is_negated(draft, alias), draft.value_of(key)};
 }
 
 /// Those in `transforms` that are of this class.
@@ -138,8 +138,9 @@ bool sees_no_event(const ImportDraft& draft, const std::string& alias,
     const std::string key = "predicates." + predicate_of(draft, alias) + ".pattern";
     return !may_match_routed_topics(draft, draft.value_of(key), **match);
   }
-  return std::ranges::none_of(
-      *topics, [&match](const std::string& topic) { return (*match)->applies(topic); });
+  // Before a pattern has its first match, nothing is known of the topics.
+  const auto applies = [&match](const std::string& topic) { return (*match)->applies(topic); };
+  return !topics->empty() && std::ranges::none_of(*topics, applies);
 }
 
 }  // namespace

@@ -33,6 +33,7 @@ Result<> find_router(ImportDraft& draft);
 struct TopicMatch {
   TopicPattern pattern;  ///< Of the whole name, with case.
   bool negate = false;
+  std::string text = {};  ///< Of the pattern.
 
   bool applies(std::string_view topic);
 };

@@ -10,7 +10,7 @@ namespace outrider {
 namespace {
 
 constexpr KeyForm kProperty = KeyForm::property;
-constexpr std::string_view kTables = "outbox.tables; a pattern is looked up in the database";
+constexpr std::string_view kTables = "outbox.tables and outbox.exclude_tables";
 
 KeyVerdict take_skipped(ImportDraft& draft, const std::string& value) {
   draft.properties["skipped.operations"] = value;

@@ -13,7 +13,10 @@ namespace outrider {
 namespace {
 
 using Weight = CatalogFinding::Weight;
-using Findings = std::vector<CatalogFinding>;
+
+std::string publication_title(const CatalogRules& rules) {
+  return "publication \"" + rules.publication + "\"";
+}
 
 /// One table (or the publication) under the rules.
 struct Look {
@@ -24,18 +27,17 @@ struct Look {
   bool is_pgoutput() const { return rules.plugin == Plugin::pgoutput; }
   std::string name() const { return quote_table_name(table.name); }
   std::string title() const { return "outbox table " + name(); }
-  std::string publication() const { return "publication \"" + rules.publication + "\""; }
+  std::string publication() const { return publication_title(rules); }
   std::string alter() const {
     return "ALTER PUBLICATION " + quote_identifier(rules.publication) + " ";
   }
   CatalogFinding finding(Weight weight, std::string what, std::string repair = {}) const {
     return {weight, std::move(what), std::move(repair), {table.name}};
   }
+  CatalogFinding drift(const std::string& predicate, std::string repair = {}) const {
+    return finding(Weight::drift, title() + predicate, std::move(repair));
+  }
 };
-
-std::string publication_title(const CatalogRules& rules) {
-  return "publication \"" + rules.publication + "\"";
-}
 
 std::string change(const std::string& from, const std::string& to) {
   return " (" + from + " -> " + to + ")";
@@ -46,18 +48,11 @@ bool covered_whole(const CatalogFacts& facts, const CatalogTable& table) {
   return facts.publication.all_tables || !table.schema_member_oid.empty();
 }
 
-bool is_member(const CatalogFacts& facts, const CatalogTable& table) {
-  return covered_whole(facts, table) || !table.member_oid.empty();
-}
-
 /// The publication covers whatever has this name, then as now.
 bool stayed_covered(const CatalogFacts& good, const CatalogTable& before, const CatalogFacts& seen,
                     const CatalogTable& after) {
-  if (good.publication.oid != seen.publication.oid) {
-    return false;
-  }
-  return seen.publication.all_tables ||
-         (!after.schema_member_oid.empty() && before.schema_member_oid == after.schema_member_oid);
+  return good.publication.oid == seen.publication.oid && covered_whole(seen, after) &&
+         before.schema_member_oid == after.schema_member_oid;
 }
 
 /// The transaction that made the table a member also created it or gave it its name, so that no row
@@ -83,16 +78,12 @@ Findings publication_flaws(const CatalogFacts& seen, const CatalogRules& rules) 
   Findings found;
   const std::string title = publication_title(rules);
   if (seen.publication.oid.empty()) {
-    found.push_back({Weight::drift,
-                     title + " does not exist any more",
-                     "see docs/TROUBLESHOOTING.md, \"Dropped publication\"",
-                     {}});
+    found.push_back({Weight::drift, title + " does not exist any more",
+                     "see docs/TROUBLESHOOTING.md, \"Dropped publication\""});
   } else if (!seen.publication.publishes_insert) {
     found.push_back(
-        {Weight::drift,
-         title + " does not publish inserts any more",
-         "ALTER PUBLICATION " + quote_identifier(rules.publication) + " SET (publish = 'insert')",
-         {}});
+        {Weight::drift, title + " does not publish inserts any more",
+         "ALTER PUBLICATION " + quote_identifier(rules.publication) + " SET (publish = 'insert')"});
   }
   return found;
 }
@@ -115,34 +106,29 @@ std::optional<CatalogFinding> storage_flaw(const Look& look) {
   const CatalogTable& table = look.table;
   if (table.oid.empty()) {
     if (table.moved_to.table.empty()) {
-      return look.finding(Weight::drift, look.title() + " does not exist any more",
-                          "create it and add it to the publication in one transaction");
+      return look.drift(" does not exist any more",
+                        "create it and add it to the publication in one transaction");
     }
-    return look.finding(Weight::drift,
-                        look.title() + " has another name now" +
-                            change(look.name(), quote_table_name(table.moved_to)),
-                        take_back(table.moved_to, table.name));
+    return look.drift(
+        " has another name now" + change(look.name(), quote_table_name(table.moved_to)),
+        take_back(table.moved_to, table.name));
   }
   if (table.kind != 'r' && table.kind != 'p') {
-    return look.finding(Weight::drift,
-                        look.title() + " is no table any more (relkind " + table.kind + ")",
-                        "put a table in its place");
+    return look.drift(std::string(" is no table any more (relkind ") + table.kind + ")",
+                      "put a table in its place");
   }
   if (table.is_partition) {
-    return look.finding(Weight::drift, look.title() + " became a partition of another table",
-                        "detach it");
+    return look.drift(" became a partition of another table", "detach it");
   }
   if (table.kind == 'r' && table.persistence != 'p') {
-    return look.finding(Weight::drift, look.title() + " became unlogged",
-                        "ALTER TABLE " + look.name() + " SET LOGGED");
+    return look.drift(" became unlogged", "ALTER TABLE " + look.name() + " SET LOGGED");
   }
   if (!table.bad_leaf.empty()) {
-    return look.finding(Weight::drift,
-                        look.title() + " has the partition " + table.bad_leaf +
-                            ", whose rows are not in the WAL (foreign or unlogged)",
-                        table.kind == 'p'
-                            ? "ALTER TABLE " + look.name() + " DETACH PARTITION " + table.bad_leaf
-                            : "ALTER TABLE " + table.bad_leaf + " SET LOGGED");
+    return look.drift(" has the partition " + table.bad_leaf +
+                          ", whose rows are not in the WAL (foreign or unlogged)",
+                      table.kind == 'p'
+                          ? "ALTER TABLE " + look.name() + " DETACH PARTITION " + table.bad_leaf
+                          : "ALTER TABLE " + table.bad_leaf + " SET LOGGED");
   }
   return std::nullopt;
 }
@@ -151,9 +137,9 @@ std::optional<CatalogFinding> membership_flaw(const Look& look) {
   if (look.facts.publication.oid.empty() || !look.is_pgoutput()) {
     return std::nullopt;
   }
-  if (!is_member(look.facts, look.table)) {
-    return look.finding(Weight::drift, look.title() + " is not in " + look.publication(),
-                        look.alter() + "ADD TABLE " + look.name());
+  if (!covered_whole(look.facts, look.table) && look.table.member_oid.empty()) {
+    return look.drift(" is not in " + look.publication(),
+                      look.alter() + "ADD TABLE " + look.name());
   }
   if (look.table.has_filter && !look.rules.allow_row_filter &&
       !covered_whole(look.facts, look.table)) {
@@ -163,10 +149,9 @@ std::optional<CatalogFinding> membership_flaw(const Look& look) {
                             look.alter() + "ADD TABLE " + look.name() + "; COMMIT");
   }
   if (const std::string& child = look.table.bad_child; !child.empty()) {
-    return look.finding(Weight::drift,
-                        look.title() + " has the child " + child + ", which is not in " +
-                            look.publication() + " or has a row filter there",
-                        look.alter() + "ADD TABLE ONLY " + child);
+    return look.drift(" has the child " + child + ", which is not in " + look.publication() +
+                          " or has a row filter there",
+                      look.alter() + "ADD TABLE ONLY " + child);
   }
   if (look.table.kind == 'p' && !look.facts.publication.via_root) {
     return look.finding(Weight::drift,
@@ -175,11 +160,6 @@ std::optional<CatalogFinding> membership_flaw(const Look& look) {
                         look.alter() + "SET (publish_via_partition_root = true)");
   }
   return std::nullopt;
-}
-
-std::optional<CatalogFinding> table_flaw(const Look& look) {
-  std::optional<CatalogFinding> flaw = storage_flaw(look);
-  return flaw ? flaw : membership_flaw(look);
 }
 
 // Only the last ALTER PUBLICATION can be seen: it may have undone another that left inserts out.
@@ -199,15 +179,12 @@ Findings publication_changes(const CatalogFacts& good, const CatalogFacts& seen,
     return {{late ? Weight::drift : Weight::doubt,
              title + " was dropped and made again" + change(before.oid, after.oid) +
                  (late ? ", and got an outbox table only afterwards"
-                       : ", and what the old one last published is not known"),
-             "",
-             {}}};
+                       : ", and what the old one last published is not known")}};
   }
   if (before.xmin == after.xmin) {
     return {};
   }
-  return {
-      {Weight::gap, title + " was altered, and what it published meanwhile is not known", "", {}}};
+  return {{Weight::gap, title + " was altered, and what it published meanwhile is not known"}};
 }
 
 CatalogFinding replaced(const Look& look, const CatalogTable& before, const CatalogFacts& good,
@@ -261,8 +238,8 @@ Findings table_changes(const Look& look, const CatalogTable& before, const Catal
   // The rules below let a new table or publication pass; preflight has not seen its column list.
   if (look.is_pgoutput() && (before.oid != after.oid || !same_publication) &&
       !after.column_list.empty() && after.column_list != before.column_list) {
-    return {look.finding(Weight::drift, look.title() + " has a new column list in " +
-                                            look.publication() + ": " + after.column_list)};
+    return {
+        look.drift(" has a new column list in " + look.publication() + ": " + after.column_list)};
   }
   if (before.oid != after.oid) {
     return {replaced(look, before, good, covered)};
@@ -271,18 +248,14 @@ Findings table_changes(const Look& look, const CatalogTable& before, const Catal
   const bool same_member = !before.member_oid.empty() && before.member_oid == after.member_oid &&
                            before.member_xmin == after.member_xmin;
   if (look.is_pgoutput() && same_publication && !covered && !same_member) {
-    found.push_back(
-        look.finding(Weight::drift, look.title() + " was taken out of " + look.publication() +
-                                        " and added again" +
-                                        change(membership_text(before), membership_text(after))));
+    found.push_back(look.drift(" was taken out of " + look.publication() + " and added again" +
+                               change(membership_text(before), membership_text(after))));
   }
   if (before.type_xmin != after.type_xmin) {
     const bool by_owner = (before.owner != after.owner || after.written_with_indexes) &&
                           before.schema_xmin == after.schema_xmin;
-    found.push_back(by_owner
-                        ? owner_changed(look)
-                        : look.finding(Weight::drift,
-                                       look.title() + " had another name or schema for a while"));
+    found.push_back(by_owner ? owner_changed(look)
+                             : look.drift(" had another name or schema for a while"));
   }
   if (before.leaves != after.leaves) {
     found.push_back(look.finding(
@@ -290,12 +263,6 @@ Findings table_changes(const Look& look, const CatalogTable& before, const Catal
         "partitions of " + look.title() + " have changed" + change(before.leaves, after.leaves)));
   }
   return found;
-}
-
-void append(Findings& all, Findings more) {
-  for (CatalogFinding& finding : more) {
-    all.push_back(std::move(finding));
-  }
 }
 
 // A number at or behind next_xid is an old one: rows frozen long ago keep theirs.
@@ -315,17 +282,23 @@ bool is_setup_trace(const CatalogFacts& seen, TraceKind kind, std::uint32_t xid)
          });
 }
 
-/// Stands in for a missing checkpoint: all traces but those of transactions that are still to come.
-Traces passed_traces(const CatalogFacts& seen, bool inherited) {
-  Traces passed = seen.checkpoint.traces;
-  std::erase_if(passed, [&](const std::string& trace) {
+/// The traces that are no news: those of the checkpoint or, without one, those that the slot has
+/// passed. A GRANT alters a schema unrecorded, so one from before the checkpoint is no news either.
+Traces old_traces(const std::optional<CatalogCheckpoint>& before, const CatalogFacts& seen,
+                  bool inherited) {
+  Traces old = before ? before->traces : Traces();
+  for (const std::string& trace : seen.checkpoint.traces) {
     const auto kind = static_cast<TraceKind>(trace.front());
     const bool is_xid = kind == TraceKind::rewrite || kind == TraceKind::schema ||
                         kind == TraceKind::late_child || kind == TraceKind::loaded;
     const std::uint32_t xid = parse_number<std::uint32_t>(trace.substr(1)).value_or(0);
-    return is_xid && slot_has_to_pass(seen, xid) && !(inherited && is_setup_trace(seen, kind, xid));
-  });
-  return passed;
+    if (before ? kind == TraceKind::schema && xid_precedes(xid, before->xid)
+               : !is_xid || !slot_has_to_pass(seen, xid) ||
+                     (inherited && is_setup_trace(seen, kind, xid))) {
+      old.insert(trace);
+    }
+  }
+  return old;
 }
 
 std::string by_transaction(std::uint32_t xid) {
@@ -334,13 +307,19 @@ std::string by_transaction(std::uint32_t xid) {
 
 }  // namespace
 
+std::optional<CatalogFinding> find_flaw(const CatalogFacts& seen, const CatalogTable& table,
+                                        const CatalogRules& rules) {
+  std::optional<CatalogFinding> flaw = storage_flaw({seen, table, rules});
+  return flaw ? flaw : membership_flaw({seen, table, rules});
+}
+
 Findings find_flaws(const CatalogFacts& seen, const CatalogRules& rules) {
   Findings found;
   if (rules.plugin == Plugin::pgoutput) {
     found = publication_flaws(seen, rules);
   }
   for (const CatalogTable& table : seen.tables) {
-    if (auto flaw = table_flaw(Look{seen, table, rules})) {
+    if (auto flaw = find_flaw(seen, table, rules)) {
       found.push_back(std::move(*flaw));
     }
   }
@@ -357,7 +336,7 @@ Findings find_drift(const CatalogFacts& good, const CatalogFacts& seen, const Ca
   }
   for (std::size_t i = 0; i < seen.tables.size() && i < good.tables.size(); ++i) {
     const Look look{seen, seen.tables[i], rules};
-    if (auto flaw = table_flaw(look)) {
+    if (auto flaw = find_flaw(seen, look.table, rules)) {
       const std::string& before = good.tables[i].oid;
       if (!look.table.oid.empty() && before != look.table.oid) {
         flaw->what = look.title() + " was replaced by another table" +
@@ -394,12 +373,9 @@ Findings find_remade(const CatalogFacts& seen, const CatalogRules& rules, bool i
     return inherited && published_from_the_start(seen, table);
   };
   if (rules.plugin == Plugin::pgoutput && since(seen.publication.xmin) &&
-      std::none_of(seen.tables.begin(), seen.tables.end(), is_setup)) {
-    found.push_back(
-        {Weight::gap,
-         publication_title(rules) + " was made or altered" + by_transaction(seen.publication.xmin),
-         "",
-         {}});
+      (seen.tables.empty() ? !inherited : std::ranges::none_of(seen.tables, is_setup))) {
+    found.push_back({Weight::gap, publication_title(rules) + " was made or altered" +
+                                      by_transaction(seen.publication.xmin)});
   }
   for (const CatalogTable& table : seen.tables) {
     const Look look{seen, table, rules};
@@ -426,17 +402,16 @@ Findings find_remade(const CatalogFacts& seen, const CatalogRules& rules, bool i
 
 Findings find_doubts(const std::optional<CatalogCheckpoint>& before, const CatalogFacts& seen,
                      const CatalogRules& rules, bool inherited) {
-  const Traces old = before ? before->traces : passed_traces(seen, inherited);
+  const Traces old = old_traces(before, seen, inherited);
   const auto is_new = [&](TraceKind kind) { return has_trace(seen.checkpoint.traces, kind, old); };
   // PostgreSQL refuses SET UNLOGGED for a table that a publication lists by name.
-  const bool stays_logged =
-      rules.plugin == Plugin::pgoutput &&
-      std::all_of(seen.tables.begin(), seen.tables.end(), [](const CatalogTable& table) {
-        return !table.member_oid.empty() && table.leaves.empty();
-      });
+  const bool stays_logged = rules.plugin == Plugin::pgoutput && seen.matches.empty() &&
+                            std::ranges::all_of(seen.tables, [](const CatalogTable& table) {
+                              return !table.member_oid.empty() && table.leaves.empty();
+                            });
   Findings found;
   const auto add = [&found](Weight weight, std::string what) {
-    found.push_back({weight, std::move(what), "", {}});
+    found.push_back({weight, std::move(what)});
   };
   if (!stays_logged && (is_new(TraceKind::rewrite) || is_new(TraceKind::file))) {
     add(Weight::doubt, "an outbox table or partition was rewritten, and may have been unlogged");

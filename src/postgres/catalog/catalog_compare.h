@@ -25,10 +25,16 @@ struct CatalogFinding {
   };
   Weight weight = Weight::drift;
   std::string what;
-  std::string repair;                 ///< SQL or words that put it back; empty: nothing to do.
-  std::vector<QualifiedName> tables;  ///< Whose rows; empty: of all outbox tables.
-  bool older_rows = false;            ///< Rows of any age, which no range of xids selects.
+  std::string repair = {};                 ///< SQL or words that put it back; empty: nothing to do.
+  std::vector<QualifiedName> tables = {};  ///< Whose rows; empty: of all outbox tables.
+  bool older_rows = false;                 ///< Rows of any age, which no range of xids selects.
 };
+
+using Findings = std::vector<CatalogFinding>;
+
+inline void append(Findings& all, const Findings& more) {
+  all.insert(all.end(), more.begin(), more.end());
+}
 
 struct CatalogRules {
   Plugin plugin = Plugin::pgoutput;
@@ -36,10 +42,12 @@ struct CatalogRules {
   bool allow_row_filter = false;
 };
 
-std::vector<CatalogFinding> find_flaws(const CatalogFacts& seen, const CatalogRules& rules);
+/// Why the rows of this table do not reach the stream now.
+std::optional<CatalogFinding> find_flaw(const CatalogFacts& seen, const CatalogTable& table,
+                                        const CatalogRules& rules);
+Findings find_flaws(const CatalogFacts& seen, const CatalogRules& rules);
 
-std::vector<CatalogFinding> find_drift(const CatalogFacts& good, const CatalogFacts& seen,
-                                       const CatalogRules& rules);
+Findings find_drift(const CatalogFacts& good, const CatalogFacts& seen, const CatalogRules& rules);
 
 /// In a few letters: the same as long as nobody has touched what decides whether rows are sent, and
 /// other after any change, also one that was undone.
@@ -48,13 +56,11 @@ std::string identity_of(const CatalogFacts& seen);
 /// Made or changed by a transaction whose effect the slot has still to decode. Needs the slot's
 /// catalog_xmin. `inherited`: that may be older than the slot, so what merely looks like the
 /// initial setup does not count.
-std::vector<CatalogFinding> find_remade(const CatalogFacts& seen, const CatalogRules& rules,
-                                        bool inherited);
+Findings find_remade(const CatalogFacts& seen, const CatalogRules& rules, bool inherited);
 
 /// What new traces mean where the event trigger has no record. Without `before`, those count that
 /// the slot has still to pass; `inherited` is as above.
-std::vector<CatalogFinding> find_doubts(const std::optional<CatalogCheckpoint>& before,
-                                        const CatalogFacts& seen, const CatalogRules& rules,
-                                        bool inherited);
+Findings find_doubts(const std::optional<CatalogCheckpoint>& before, const CatalogFacts& seen,
+                     const CatalogRules& rules, bool inherited);
 
 }  // namespace outrider

@@ -14,7 +14,8 @@
 
 #include "outrider/base/lsn.h"
 #include "outrider/model/change.h"
-#include "postgres/catalog/catalog_checkpoint.h"
+#include "outrider/route/table_rule.h"
+#include "postgres/catalog/catalog_state.h"
 #include "postgres/client/query_result.h"
 
 namespace outrider {
@@ -49,7 +50,7 @@ struct RecordedGap {
 };
 
 struct CatalogTable {
-  QualifiedName name;  ///< As configured.
+  QualifiedName name;  ///< As listed or matched.
   std::string oid;     ///< Empty: no table has that name.
   std::string owner;   ///< And who may use its row type: changes that touch type_xmin.
   char kind = 'r';
@@ -72,20 +73,31 @@ struct CatalogTable {
   std::string bad_leaf;     ///< A partition whose rows are not in the WAL.
   /// The present name of the table that had this name at the last look; empty: it is gone.
   QualifiedName moved_to;
-  std::string bad_child;  ///< An inheritance child that the publication lacks or filters.
+  std::string bad_child;         ///< An inheritance child that the publication lacks or filters.
+  bool may_have_rows = true;     ///< Only asked of a table that the checkpoint does not know.
+  bool schema_is_newer = false;  ///< The schema was altered after the table was created.
+  std::string columns;           ///< Of a pattern's match, as JSON: [[name, type], …].
   std::vector<CatalogMember> members;
   std::vector<CatalogMember> past_members;  ///< Recorded in what the slot may still decode.
   std::vector<RecordedGap> gaps;            ///< Recorded after the question's bookmark.
 };
 
+/// Whether the event trigger's log can be read, and which release installed the trigger.
+enum class TriggerLog : std::uint8_t { none, first_version, current };
+
 struct CatalogFacts {
+  std::string snapshot;  ///< Of the look.
+  std::string digest;    ///< What catalog_probe() gives until something changes.
+  TriggerLog log = TriggerLog::none;
   Lsn lsn;                       ///< End of the WAL, read before the catalogue.
   std::uint32_t oldest_xid = 0;  ///< All transactions before it had ended.
   std::uint32_t next_xid = 0;    ///< None from it on had begun.
+  ServerMoment moment;
   /// Nobody was changing any of these rows: a change not seen here was committed after `lsn`.
   bool settled = true;
   CatalogPublication publication;
-  std::vector<CatalogTable> tables;
+  std::vector<CatalogTable> tables;   ///< Those that are listed by name.
+  std::vector<CatalogTable> matches;  ///< Of patterns, with those that the log says were once.
   std::optional<std::uint32_t> slot_catalog_xmin;  ///< Only if asked for.
   Lsn slot_restart_lsn;
   bool other_slots = false;      ///< A new slot starts with the oldest catalog_xmin of these.
@@ -93,23 +105,34 @@ struct CatalogFacts {
 };
 
 struct CatalogQuestion {
-  int version_num = 0;
+  const TableRule& rule;
+  const std::optional<CatalogCheckpoint>& checkpoint;  ///< Of the last good look.
   std::string publication;
-  std::string slot;  ///< Empty: do not ask for the slot.
-  std::vector<QualifiedName> tables;
-  std::vector<std::string> known_oids;  ///< As many as tables, or none.
+  std::string slot;
+  Lsn flushed;  ///< Where the log is read from if there is no checkpoint.
+  TriggerLog log = TriggerLog::none;
+  int version_num = 0;
   bool wal2json = false;
-  std::string log_of_slot;                      ///< Empty: do not read the event trigger's log.
-  std::optional<CatalogCheckpoint> checkpoint;  ///< Of the last good look.
-  bool resume_log = false;                      ///< Start that log again if it is out of date.
+  bool resume_log = false;  ///< Start the log again if it is out of date.
+  bool asks_for_slot = false;
+  bool asks_for_rows = false;                ///< CatalogTable::may_have_rows.
+  std::vector<std::string> known_oids = {};  ///< As many as the rule lists tables, or none.
+
+  bool is_recorded() const { return checkpoint && checkpoint->recorded_since.is_valid(); }
+  /// The log alone tells whether anything has changed.
+  bool trusts_log() const { return log == TriggerLog::current && is_recorded(); }
 };
 
 /// Set on a partition by the clean-up, in the transaction that creates and attaches it.
 inline constexpr char kAttachedEmptyComment[] = "created by outrider";
 
 std::string catalog_statement(const CatalogQuestion& question);
-/// For CatalogGate.
-std::string catalog_probe(const std::vector<QualifiedName>& tables, bool with_log);
 CatalogFacts take_catalog(const QueryResult& rows);
+
+/// A cheaper statement for `lsn`, `oldest_xid`, `snapshot` and `digest`, to be prepared. Its
+/// parameter is the snapshot of the last look, or of a probe that found the same digest.
+std::string catalog_probe(const CatalogQuestion& question);
+/// Fills these four fields.
+CatalogFacts take_probe(const QueryResult& rows);
 
 }  // namespace outrider

@@ -17,11 +17,9 @@ std::optional<XidSnapshot> XidSnapshot::parse(std::string_view text) {
   }
   XidSnapshot snapshot{static_cast<std::uint32_t>(*xmax), {}};
   for (const std::string_view item : split_at(fields[2], ',')) {
-    if (const auto xid = parse_number<std::uint64_t>(item)) {
-      snapshot.running.push_back(static_cast<std::uint32_t>(*xid));
-    } else if (!item.empty()) {
-      return std::nullopt;
-    }
+    const auto xid = parse_number<std::uint64_t>(item);
+    if (!xid && !item.empty()) return std::nullopt;
+    if (xid) snapshot.running.push_back(static_cast<std::uint32_t>(*xid));
   }
   return snapshot;
 }
@@ -30,64 +28,39 @@ bool XidSnapshot::sees(std::uint32_t xid) const {
   return xid_precedes(xid, xmax) && std::find(running.begin(), running.end(), xid) == running.end();
 }
 
-void CatalogGate::reset() {
-  digest_.reset();
-  checked_.reset();
-  probed_.reset();
-  waiting_.reset();
+bool CatalogGate::admits(std::uint32_t xid, MonoTime now) {
+  if (!sees(xid) && std::exchange(check_.waiting, xid) != xid) waiting_since_ = now;
+  return sees(xid);
 }
 
-bool CatalogGate::admits(std::uint32_t xid, MonoTime now) {
-  if (checked_ && checked_->sees(xid)) {
-    return true;
-  }
-  if (std::exchange(waiting_, xid) != xid) {
-    waiting_since_ = now;
-  }
-  return false;
+bool CatalogGate::admits_later(std::uint32_t xid) {
+  if (!sees(xid)) check_.wanted = xid;
+  return sees(xid);
 }
 
 std::optional<MonoTime> CatalogGate::waiting_since() const {
-  return waiting_ ? std::optional(waiting_since_) : std::nullopt;
+  return check_.waiting ? std::optional(waiting_since_) : std::nullopt;
 }
 
+// A commit that waits for a synchronous standby is in the stream long before it is visible.
 std::optional<MonoTime> CatalogGate::deadline() const {
-  return waiting_ && !probed_ ? std::optional(next_probe_) : std::nullopt;
+  if (check_.waiting)
+    return asked_ + std::max<MonoTime::duration>(pause_, (asked_ - waiting_since_) / 4);
+  return check_.wanted ? std::optional(asked_ + long_pause_) : std::nullopt;
 }
 
 std::string CatalogGate::ask(const std::string& probe, MonoTime now) {
-  // A commit that waits for a synchronous standby is in the stream long before it is visible.
-  next_probe_ = now + std::max<MonoTime::duration>(pause_, (now - waiting_since_) / 4);
-  std::string sql;
-  if (prepared_ != probe) {
-    prepared_ = probe;
-    sql = "DEALLOCATE ALL; SET LOCAL jit = off; PREPARE outrider_probe AS " + probe + "; ";
-  }
-  return sql + "EXECUTE outrider_probe";
+  asked_ = now;
+  std::string sql = "EXECUTE outrider_probe(" + quote_literal(check_.snapshot) + ")";
+  if (std::exchange(prepared_, probe) == probe) return sql;
+  return "DEALLOCATE ALL; SET jit = off; PREPARE outrider_probe(pg_snapshot) AS " + probe + "; " +
+         sql;
 }
 
-bool CatalogGate::take(const Answer& answer) {
-  if (answer.error || answer.rows.rows.empty()) {
-    // The event trigger's log may have been dropped: a look finds that out.
-    prepared_.clear();
-    digest_.reset();
-    return true;
-  }
-  probed_ = XidSnapshot::parse(answer.rows.text(0, "snapshot"));
-  const std::string digest = answer.rows.text(0, "digest");
-  if (std::exchange(digest_, digest) != digest) {
-    return true;
-  }
-  looked();
-  return false;
-}
-
-// A periodic look drops the snapshot, so none gets old enough for xids to wrap around it.
-void CatalogGate::looked() {
-  if (waiting_ && probed_ && probed_->sees(*waiting_)) {
-    waiting_.reset();
-  }
-  checked_ = std::exchange(probed_, std::nullopt);
+void CatalogGate::checked(const std::string& snapshot, const std::string& digest) {
+  check_ = {snapshot, digest, XidSnapshot::parse(snapshot), check_.waiting, check_.wanted};
+  if (check_.wanted && sees(*check_.wanted)) check_.wanted.reset();
+  if (check_.waiting && sees(*check_.waiting)) check_.waiting.reset();
 }
 
 }  // namespace outrider

@@ -1,182 +1,158 @@
 #include "postgres/catalog/catalog_watch.h"
 
+#include <fmt/format.h>
+
 #include <algorithm>
+#include <array>
+#include <span>
 #include <utility>
 
+#include "outrider/base/murmur2.h"
+#include "outrider/base/text.h"
 #include "outrider/route/outbox_layout.h"
-#include "postgres/client/sql_text.h"
+#include "postgres/cleanup/coverage_update.h"
+#include "postgres/tenants/catalog_matches.h"
 
 namespace outrider {
 namespace {
 
 using Weight = CatalogFinding::Weight;
 
-Weight heaviest(const std::vector<CatalogFinding>& findings) {
-  Weight weight = Weight::harmless;
-  for (const CatalogFinding& finding : findings) {
-    weight = std::max(weight, finding.weight);
-  }
-  return weight;
+/// Each new checkpoint costs a position record, so an unchanged one is renewed only this often.
+constexpr int kChecksPerCheckpoint = 20;
+/// A superuser can run DDL with event triggers switched off, which only a full look finds.
+constexpr int kProbesPerLook = 1'000;
+constexpr std::size_t kFindingsShown = 10;
+
+Weight heaviest(const Findings& findings) {
+  const auto found = std::ranges::max_element(findings, {}, &CatalogFinding::weight);
+  return found == findings.end() ? Weight::harmless : found->weight;
 }
 
-/// Between identity, coverage's beginning and rows_after, none of which holds it.
-constexpr char kBetween = '@';
-/// Behind coverage's beginning.
-constexpr char kNoGap = '=';
-
-/// Each new checkpoint costs a position record, so an unchanged one is renewed only this often.
-constexpr int kLooksPerCheckpoint = 20;
-
-std::string xid_age(std::uint32_t xid) { return "age('" + std::to_string(xid) + "'::xid)"; }
+// Rows are selected by their transaction, since a row does not know its position. To write them
+// again, with their ids, is right whether they arrived or not: consumers know ids.
+std::string republish_sql(const Findings& findings, const std::vector<QualifiedName>& all,
+                          const std::string& where) {
+  std::set<QualifiedName> tables;
+  for (const CatalogFinding& finding : findings) {
+    const std::vector<QualifiedName>& whose = finding.tables.empty() ? all : finding.tables;
+    if (finding.weight != Weight::harmless) tables.insert(whose.begin(), whose.end());
+  }
+  return join(tables, "; ", [&where](const QualifiedName& table) {
+    return fmt::format(
+        "WITH gone AS (DELETE FROM {0} WHERE {1} RETURNING *) INSERT INTO {0} "
+        "OVERRIDING SYSTEM VALUE SELECT * FROM gone",
+        quote_table_name(table), where);
+  });
+}
 
 }  // namespace
-
-Coverage coverage_of(std::string_view seen) {
-  const std::size_t first = seen.find(kBetween);
-  const std::size_t second =
-      first == std::string_view::npos ? first : seen.find(kBetween, first + 1);
-  if (second == std::string_view::npos) {
-    return {};
-  }
-  std::string_view position = seen.substr(first + 1, second - first - 1);
-  const bool gap = !position.ends_with(kNoGap);
-  position.remove_suffix(gap ? 0 : 1);
-  const std::optional<Lsn> since = Lsn::parse(position);
-  return since ? Coverage{*since, std::string(seen.substr(second + 1)), gap} : Coverage{};
-}
-
-bool is_renewal(std::string_view before, std::string_view seen) {
-  const auto without_place = [](std::string_view text) {
-    const std::string_view head = text.substr(0, text.find(kBetween));
-    std::optional<CatalogCheckpoint> checkpoint = CatalogCheckpoint::parse(head);
-    if (!checkpoint) {
-      return std::string(text);
-    }
-    checkpoint->lsn = Lsn{};
-    checkpoint->xid = 0;
-    return std::string(head.substr(0, head.find(';'))) + checkpoint->to_string() +
-           std::string(text.substr(head.size()));
-  };
-  return without_place(before) == without_place(seen);
-}
 
 CatalogWatch::CatalogWatch(const SourceConfig& source, const OutboxConfig& outbox, SinkKind sink)
     : slot_(source.slot),
       verifiable_(sink == SinkKind::kafka),
-      rules_{Plugin::pgoutput, source.publication, source.allow_row_filter} {
-  for (const std::string& text : outbox.tables) {
-    // A name that is none was refused by preflight.
-    if (Result<QualifiedName> name = parse_table_name(text)) {
-      tables_.push_back(std::move(*name));
-    }
-  }
-}
+      snapshots_(source.snapshot != SnapshotMode::never),
+      rule_(TableRule::create(outbox).value_or(TableRule())),
+      rule_trace_(trace_of(
+          TraceKind::rule,
+          std::to_string(murmur2(join(rule_.names(), ",", quote_table_name) + rule_.regex())))),
+      rules_{Plugin::pgoutput, source.publication, source.allow_row_filter} {}
 
 void CatalogWatch::begin(const Stream& stream) {
   stream_ = stream;
   rules_.plugin = stream.plugin;
-  probe_ = catalog_probe(tables_, false);
-  last_layout_ = 0;
-  layouts_.clear();
-  met_.clear();
 }
 
-// What was noted by somebody else counts only if it is the younger: a gap found since then is not
-// forgotten by it.
 void CatalogWatch::remember(std::string_view seen, bool unused, const Known& known) {
-  if (Coverage noted = coverage_of(seen); noted.since > coverage_.since) {
-    coverage_ = std::move(noted);
-    sign();
-  }
+  CatalogState stored = CatalogState::decode(seen);
+  Coverage& coverage = state_.coverage;
+  coverage.adopt(stored.coverage);
   if (stream_.new_slot || stream_.confirmed > known.confirmed || stream_.restart > known.flushed ||
-      !coverage_.since.is_valid()) {
-    cover_from(stream_.confirmed, known.confirmed.is_valid() && coverage_.since.is_valid());
+      !coverage.since.is_valid()) {
+    coverage.restart(stream_.confirmed, known.confirmed.is_valid() && coverage.since.is_valid());
   }
-  const std::string_view head = seen.substr(0, seen.find(kBetween));
-  std::optional<CatalogCheckpoint> stored = CatalogCheckpoint::parse(head);
-  if (stored && stored->lsn > floor_.lsn) {
+  if (stored.checkpoint && stored.checkpoint->lsn > floor_.lsn) {
     good_.reset();  // Another relay held the slot, and has dealt with the changes of its time.
   }
-  if (!good_) {
-    identity_ = head.substr(0, head.find(';'));
-    checkpoint_ = std::move(stored);
-    sign();
-  }
+  if (!good_) state_ = {stored.identity, stored.checkpoint, coverage};
+  // Before the first look this repeats what an earlier process has noted, so that a crash keeps it.
+  seen_ = state_.encode();
   unused_ = unused;
+  flushed_ = stream_.new_slot ? Lsn() : known.flushed;
 }
 
-/// Rows committed before may never have come; those behind it do, until a gap shows.
-void CatalogWatch::cover_from(Lsn since, bool gap) {
-  coverage_ = {since, {}, gap};
-  sign();
+void CatalogWatch::note_rows_after(std::string times, std::string columns) {
+  state_.coverage.rows_after = std::move(times);
+  state_.coverage.time_columns = std::move(columns);
+  seen_ = state_.encode();
 }
 
-void CatalogWatch::note_rows_after(std::string created_at) {
-  coverage_.rows_after = std::move(created_at);
-  sign();
-}
-
-/// Before the first look this repeats what an earlier process has noted, so that a crash keeps it.
-void CatalogWatch::sign() {
-  if (!identity_.empty()) {
-    seen_ = identity_ + (checkpoint_ ? checkpoint_->to_string() : "") + kBetween +
-            coverage_.since.to_string() + (coverage_.gap ? "" : std::string(1, kNoGap)) + kBetween +
-            coverage_.rows_after;
-  }
-}
-
-std::string CatalogWatch::statement() const {
-  CatalogQuestion question;
+CatalogQuestion CatalogWatch::question() const {
+  CatalogQuestion question{rule_, state_.checkpoint, rules_.publication, slot_, flushed_, log_};
   question.version_num = stream_.version_num;
-  question.publication = rules_.publication;
-  question.tables = tables_;
   question.wal2json = rules_.plugin == Plugin::wal2json;
-  question.checkpoint = checkpoint_;
-  if (log_ == Log::read) {
-    question.log_of_slot = slot_;
-    question.resume_log = !good_ || log_may_be_stale_;
+  question.resume_log = !good_ || log_may_be_stale_;
+  question.asks_for_slot = !good_ && !stream_.new_slot;
+  question.asks_for_rows =
+      rule_changed() || (rule_.has_patterns() ? state_.checkpoint && !question.is_recorded()
+                                              : state_.identity.empty());
+  for (std::size_t i = 0; good_ && i < good_->tables.size(); ++i) {
+    question.known_oids.push_back(good_->tables[i].oid.empty() ? "0" : good_->tables[i].oid);
   }
-  if (!good_ && !stream_.new_slot) {
-    question.slot = slot_;
-  }
-  if (good_) {
-    for (const CatalogTable& table : good_->tables) {
-      question.known_oids.push_back(table.oid);
-    }
-  }
-  return catalog_statement(question);
+  return question;
+}
+
+// Releases up to 3226b44 stored no trace of the rule, only the number of tables.
+bool CatalogWatch::rule_changed() const {
+  if (!state_.checkpoint) return false;
+  const Traces& traces = state_.checkpoint->traces;
+  if (has_trace(traces, TraceKind::rule)) return !traces.contains(rule_trace_);
+  return rule_.has_patterns() ||
+         !state_.identity.ends_with(fmt::format("-{}", rule_.names().size()));
 }
 
 CatalogReport CatalogWatch::take(const QueryResult& rows) {
   CatalogFacts seen = take_catalog(rows);
-  if (seen.tables.empty()) {
-    return {};
-  }
-  const bool has_log = has_trace(seen.checkpoint.traces, TraceKind::trigger);
-  if (std::exchange(log_, has_log ? Log::read : Log::absent) == Log::absent && has_log) {
+  const bool log_failed = std::exchange(log_failed_, false);
+  if (std::exchange(log_, seen.log) < seen.log && !log_failed) {
     return {CatalogReport::Kind::repeat, {}, {}, {}};
   }
+  seen.checkpoint.traces.insert(rule_trace_);
+  unrelayed_ = mark_unrelayed(seen, rules_);
   CatalogReport result = look(seen);
   if (result.kind != CatalogReport::Kind::drift) {
-    update_coverage(seen, result.kind);
+    state_.coverage = coverage_after_look(state_, seen, rules_,
+                                          {.missed = result.kind >= CatalogReport::Kind::doubt,
+                                           .recorded = is_recorded(seen),
+                                           .fresh = !good_ && (stream_.new_slot || unused_),
+                                           .snapshot = snapshots_ && stream_.new_slot});
     settle(std::move(seen));
   }
   return result;
 }
 
 bool CatalogWatch::failed() {
-  const bool read_log = log_ == Log::read;
-  log_ = read_log ? Log::failed : Log::absent;
-  return read_log;
+  log_failed_ = std::exchange(log_, TriggerLog::none) != TriggerLog::none;
+  return log_failed_;
+}
+
+bool CatalogWatch::probe_suffices() const {
+  return good_ && good_->settled && probes_since_look_ < kProbesPerLook && question().trusts_log();
+}
+
+void CatalogWatch::unchanged(const CatalogFacts& probed) {
+  ++probes_since_look_;
+  floor_ = {probed.lsn, probed.oldest_xid};
+  if (state_.checkpoint) store(*state_.checkpoint);
 }
 
 /// Whether the event trigger's log holds all DDL since the last good look.
 bool CatalogWatch::is_recorded(const CatalogFacts& seen) const {
   const Lsn since = seen.checkpoint.recorded_since;
-  if (checkpoint_) {
-    return since.is_valid() && since == checkpoint_->recorded_since;
+  if (state_.checkpoint) {
+    return since.is_valid() && since == state_.checkpoint->recorded_since;
   }
-  return since.is_valid() && identity_.empty() && since <= seen.slot_restart_lsn;
+  return since.is_valid() && state_.identity.empty() && since <= seen.slot_restart_lsn;
 }
 
 CatalogWatch::Floor CatalogWatch::floor_of(const CatalogFacts& seen) const {
@@ -186,10 +162,11 @@ CatalogWatch::Floor CatalogWatch::floor_of(const CatalogFacts& seen) const {
   const Lsn restart = seen.slot_restart_lsn.is_valid() ? seen.slot_restart_lsn : stream_.from;
   const Floor slot{std::min(stream_.from, restart),
                    seen.slot_catalog_xmin.value_or(seen.oldest_xid)};
-  if (!checkpoint_) {
+  if (!state_.checkpoint) {
     return slot;
   }
-  return {std::min(slot.lsn, checkpoint_->lsn), std::min(slot.xid, checkpoint_->xid, xid_precedes)};
+  return {std::min(slot.lsn, state_.checkpoint->lsn),
+          std::min(slot.xid, state_.checkpoint->xid, xid_precedes)};
 }
 
 bool CatalogWatch::matters(const RecordedGap& gap) const {
@@ -205,147 +182,122 @@ bool CatalogWatch::matters(const RecordedGap& gap) const {
 
 /// From the catalog alone. At the first look that is known only from the transactions that wrote
 /// its rows.
-std::vector<CatalogFinding> CatalogWatch::infer(const CatalogFacts& seen) const {
-  std::vector<CatalogFinding> found =
-      good_ ? find_drift(*good_, seen, rules_) : find_flaws(seen, rules_);
+Findings CatalogWatch::infer(const CatalogFacts& seen) const {
+  Findings found = good_ ? find_drift(*good_, seen, rules_) : find_flaws(seen, rules_);
   // A slot starts with the catalog_xmin of older slots and open transactions.
-  const bool inherited = identity_.empty() && (unused_ || (seen.other_slots && keeps_checkpoints_));
-  if (!good_ && found.empty() && identity_ != identity_of(seen)) {
-    CatalogFacts unseen = seen;
-    if (unseen.slot_catalog_xmin) {
-      unseen.slot_catalog_xmin = floor_of(seen).xid;  // The slot may have passed the change.
-    }
+  const bool inherited =
+      state_.identity.empty() && (unused_ || (seen.other_slots && keeps_checkpoints_));
+  CatalogFacts unseen = seen;
+  if (unseen.slot_catalog_xmin) {
+    unseen.slot_catalog_xmin = floor_of(seen).xid;  // The slot may have passed the change.
+  }
+  if (!good_ && found.empty() && state_.identity != identity_of(seen)) {
     found = find_remade(unseen, rules_, inherited);
   }
   if (heaviest(found) != Weight::drift) {
-    const std::vector<CatalogFinding> doubts = find_doubts(checkpoint_, seen, rules_, inherited);
-    found.insert(found.end(), doubts.begin(), doubts.end());
+    append(found, find_doubts(state_.checkpoint, seen, rules_, inherited));
+    append(found,
+           find_match_changes(good_, state_.checkpoint, std::move(unseen), rules_, inherited));
   }
   return found;
 }
 
 CatalogReport CatalogWatch::look(const CatalogFacts& seen) const {
-  std::vector<CatalogFinding> found;
-  Floor floor{seen.lsn, seen.oldest_xid};
   const bool recorded = is_recorded(seen);
-  if (!recorded || !find_flaws(seen, rules_).empty()) {
-    found = infer(seen);
-    floor = floor_of(seen);
+  const bool infers = !recorded || !find_flaws(seen, rules_).empty();
+  Findings found = infers ? infer(seen) : Findings();
+  if (state_.checkpoint) {
+    append(found, find_earlier_rows(*state_.checkpoint, seen, rules_, rule_changed(), recorded));
   }
-  for (const CatalogTable& table : seen.tables) {
-    for (const RecordedGap& gap : table.gaps) {
-      if (!matters(gap)) {
-        continue;
+  Floor floor = infers || !found.empty() ? floor_of(seen) : Floor{seen.lsn, seen.oldest_xid};
+  for (const auto* tables : {&seen.tables, &seen.matches}) {
+    for (const CatalogTable& table : *tables) {
+      for (const RecordedGap& gap : table.gaps) {
+        if (!matters(gap)) continue;
+        // As without the trigger: a running relay stops, and the next start warns and goes on.
+        const bool stops = good_ && gap.kind != "joined" && tables == &seen.tables;
+        found.push_back({stops ? Weight::drift : Weight::gap,
+                         "outbox table " + quote_table_name(table.name) + ": " + gap.what,
+                         "",
+                         {table.name},
+                         gap.kind == "joined"});
+        floor = {std::min(floor.lsn, gap.lsn), std::min(floor.xid, gap.xid, xid_precedes)};
       }
-      // As without the trigger: a running relay stops, and the next start warns and goes on.
-      found.push_back({good_ && gap.kind != "joined" ? Weight::drift : Weight::gap,
-                       "outbox table " + quote_table_name(table.name) + ": " + gap.what,
-                       "",
-                       {table.name},
-                       gap.kind == "joined"});
-      floor = {std::min(floor.lsn, gap.lsn), std::min(floor.xid, gap.xid, xid_precedes)};
     }
   }
-  if (found.empty() && checkpoint_ && checkpoint_->recorded_since.is_valid() &&
+  if (found.empty() && question().is_recorded() &&
       (!recorded || !seen.checkpoint.bookmark.empty())) {
     found.push_back({Weight::harmless,
                      recorded ? "the event trigger recorded DDL that hid no row"
                               : "the event trigger's log is incomplete, and the catalog shows no "
-                                "harmful change",
-                     "",
-                     {}});
+                                "harmful change"});
   }
-  return report(found, seen, floor);
-}
-
-void CatalogWatch::update_coverage(const CatalogFacts& seen, CatalogReport::Kind kind) {
-  const Traces old = checkpoint_ ? checkpoint_->traces : Traces();
-  const auto is_new = [&](TraceKind trace) {
-    return has_trace(seen.checkpoint.traces, trace, old);
-  };
-  const bool missed = kind >= CatalogReport::Kind::doubt;
-  if (!missed && !good_ && (stream_.new_slot || unused_)) {
-    return;
-  }
-  if (!missed && identity_.empty()) {
-    // A run that ended before its first look has noted nothing, which says nothing against older
-    // rows.
-    cover_from(seen.lsn, coverage_.gap);
-    return;
-  }
-  // Another table may bring rows of its own. A rewrite renews each row's xmin, by which the
-  // clean-up knows rows older than their ATTACH. Relays that kept no checkpoint ignored children.
-  const bool has_leaves =
-      std::any_of(seen.tables.begin(), seen.tables.end(),
-                  [](const CatalogTable& each) { return !each.leaves.empty(); });
-  const bool other_rows = is_new(checkpoint_ ? TraceKind::table : TraceKind::children) ||
-                          (has_leaves && is_new(TraceKind::rewrite));
-  if (missed || other_rows || (!is_recorded(seen) && identity_ != identity_of(seen))) {
-    cover_from(seen.lsn, true);
-  }
+  return report(std::move(found), seen, floor);
 }
 
 void CatalogWatch::settle(CatalogFacts seen) {
   floor_ = seen.settled ? Floor{seen.lsn, seen.oldest_xid} : floor_of(seen);
-  if (checkpoint_ && seen.checkpoint.bookmark.empty()) {
-    seen.checkpoint.bookmark = checkpoint_->bookmark;
+  if (state_.checkpoint && seen.checkpoint.bookmark.empty()) {
+    seen.checkpoint.bookmark = state_.checkpoint->bookmark;
   }
-  if (checkpoint_) {
-    seen.checkpoint.lsn = checkpoint_->lsn;
-    seen.checkpoint.xid = checkpoint_->xid;
-  }
-  if (!good_ || checkpoint_ != seen.checkpoint ||
-      ++looks_since_checkpoint_ >= kLooksPerCheckpoint) {
-    seen.checkpoint.lsn = floor_.lsn;
-    seen.checkpoint.xid = floor_.xid;
-    looks_since_checkpoint_ = 0;
-  }
-  checkpoint_ = seen.checkpoint;
   // REASSIGN OWNED changes the identity and fires no event trigger.
-  const std::string identity = identity_of(seen);
-  log_may_be_stale_ = !seen.checkpoint.recorded_since.is_valid() || identity != identity_;
-  identity_ = identity;
-  probe_ = catalog_probe(tables_, seen.checkpoint.recorded_since.is_valid());
-  sign();
+  const std::string before = std::exchange(state_.identity, identity_of(seen));
+  log_may_be_stale_ = !seen.checkpoint.recorded_since.is_valid() || state_.identity != before;
+  store(seen.checkpoint);
   good_ = std::move(seen);
+  probes_since_look_ = 0;
+  probe_ = catalog_probe(question());
 }
 
-CatalogReport CatalogWatch::report(const std::vector<CatalogFinding>& findings,
-                                   const CatalogFacts& seen, const Floor& floor) const {
-  CatalogReport result;
-  if (findings.empty()) {
-    return result;
+void CatalogWatch::store(CatalogCheckpoint checkpoint) {
+  checkpoint.lsn = floor_.lsn;
+  checkpoint.xid = floor_.xid;
+  CatalogState next{state_.identity, std::move(checkpoint), state_.coverage};
+  if (!good_ || !next.renews(state_) || ++checks_since_checkpoint_ >= kChecksPerCheckpoint) {
+    state_ = std::move(next);
+    checks_since_checkpoint_ = 0;
   }
-  const Weight weight = heaviest(findings);
-  std::vector<std::string> what;
+  seen_ = state_.encode();
+}
+
+CatalogReport CatalogWatch::report(Findings findings, const CatalogFacts& seen,
+                                   const Floor& floor) const {
+  if (findings.empty()) return {};
+  std::ranges::stable_sort(findings, std::greater(), &CatalogFinding::weight);
+  const std::span shown(findings.data(), std::min(findings.size(), kFindingsShown));
+  using Kind = CatalogReport::Kind;
+  constexpr std::array kKinds = {Kind::changed, Kind::doubt, Kind::gap, Kind::drift};  // By Weight.
+  CatalogReport result{kKinds.at(static_cast<std::size_t>(heaviest(findings))),
+                       join(shown, "; ", &CatalogFinding::what),
+                       {},
+                       {}};
+  if (shown.size() < findings.size())
+    result.what += fmt::format("; and {} more", findings.size() - shown.size());
+  if (result.kind == CatalogReport::Kind::changed) return result;
   std::vector<std::string> repairs;
-  for (const CatalogFinding& finding : findings) {
-    what.push_back(finding.what);
-    if (!finding.repair.empty()) {
-      repairs.push_back(finding.repair);
-    }
+  for (const CatalogFinding& finding : shown) {
+    if (!finding.repair.empty()) repairs.push_back(finding.repair);
   }
-  result.what = join(what, "; ");
-  if (weight == Weight::harmless) {
-    result.kind = CatalogReport::Kind::changed;
-    return result;
-  }
-  result.kind = weight == Weight::gap ? CatalogReport::Kind::gap : CatalogReport::Kind::drift;
-  if (weight == Weight::doubt) {
-    result.kind = CatalogReport::Kind::doubt;
-  }
-  result.rows = "rows written after " + floor.lsn.to_string() +
-                (repairs.empty() ? " and before " + seen.lsn.to_string() + " may never arrive"
-                                 : " may never arrive (the change was still in force at " +
-                                       seen.lsn.to_string() + ")");
+  result.rows = fmt::format(
+      fmt::runtime(
+          repairs.empty()
+              ? "rows written after {} and before {} may never arrive"
+              : "rows written after {} may never arrive (the change was still in force at {})"),
+      floor.lsn.to_string(), seen.lsn.to_string());
   result.hint = verifiable_ ? "run \"outrider verify --republish-missing\""
                             : "send what the consumers lack with \"outrider republish\"";
-  if (std::ranges::none_of(findings, &CatalogFinding::older_rows)) {
-    const Traces old = checkpoint_ ? checkpoint_->traces : Traces();
+  // No statement is offered for rows of any age, or for all of a pattern's tables.
+  if (std::ranges::none_of(findings, [this](const CatalogFinding& each) {
+        return each.older_rows || (each.tables.empty() && rule_.has_patterns());
+      })) {
+    const Traces old = state_.checkpoint ? state_.checkpoint->traces : Traces();
     result.hint += has_trace(seen.checkpoint.traces, TraceKind::rewrite, old)
                        ? ", or send again what may be every row, since a rewrite renews xmin: "
                        : ", or send again what the table still has: ";
-    result.hint += republish(findings, seen, floor);
+    const std::string until = fmt::format(" AND age(xmin) > age('{}'::xid)", seen.next_xid);
+    result.hint += republish_sql(
+        findings, rule_.names(),
+        fmt::format("age(xmin) <= age('{}'::xid){}", floor.xid, repairs.empty() ? until : ""));
   }
   result.hint += " (docs/TROUBLESHOOTING.md, \"Missing rows\")";
   if (!repairs.empty()) {
@@ -354,53 +306,6 @@ CatalogReport CatalogWatch::report(const std::vector<CatalogFinding>& findings,
     result.hint = "start the relay again and " + result.hint;
   }
   return result;
-}
-
-// By the number of the inserting transaction, since a row does not know its position. To write the
-// rows again, with their ids, is right whether they arrived or not: consumers know ids.
-std::string CatalogWatch::republish(const std::vector<CatalogFinding>& findings,
-                                    const CatalogFacts& seen, const Floor& floor) const {
-  std::set<QualifiedName> tables;
-  bool lasts = false;
-  for (const CatalogFinding& finding : findings) {
-    if (finding.weight == Weight::harmless) {
-      continue;
-    }
-    const std::vector<QualifiedName>& whose = finding.tables.empty() ? tables_ : finding.tables;
-    tables.insert(whose.begin(), whose.end());
-    lasts = lasts || !finding.repair.empty();
-  }
-  std::string where = "age(xmin) <= " + xid_age(floor.xid);
-  if (!lasts) {
-    where += " AND age(xmin) > " + xid_age(seen.next_xid);
-  }
-  std::vector<std::string> statements;
-  for (const QualifiedName& table : tables) {
-    const std::string name = quote_table_name(table);
-    statements.push_back("WITH gone AS (DELETE FROM " + name + " WHERE " + where +
-                         " RETURNING *) INSERT INTO " + name +
-                         " OVERRIDING SYSTEM VALUE SELECT * FROM gone");
-  }
-  return join(statements, "; ");
-}
-
-bool CatalogWatch::needs_look(const Relation& relation) {
-  if (relation.layout_id == last_layout_ || tables_.empty()) [[likely]] {
-    return false;
-  }
-  last_layout_ = relation.layout_id;
-  if (layouts_.size() >= kLayoutsMax) {
-    layouts_.clear();
-  }
-  if (!layouts_.insert(relation.layout_id).second) {
-    return false;
-  }
-  const bool is_outbox = std::find(tables_.begin(), tables_.end(), relation.name) != tables_.end();
-  return !is_outbox || !met_.insert(relation.name).second;
-}
-
-std::optional<Lsn> CatalogWatch::last_good() const {
-  return good_ ? std::optional<Lsn>(floor_.lsn) : std::nullopt;
 }
 
 }  // namespace outrider

@@ -2,29 +2,19 @@
 //
 // PostgreSQL decodes each row with the catalogue of its moment: what was written while the table
 // was out of the publication, or had another name, never arrives, and the slot's position passes
-// it. So the catalogue is looked at when the stream begins, every few seconds and when a row comes
-// from a table or layout not met before; each look is compared with the last good one. Where the
-// event trigger has recorded all DDL in between, its log decides instead. Pure: StreamWatch asks
-// the statement and hands in the rows. Thread: loop. Limits: what it can and cannot see is in
-// docs/adr/0017-catalogue-watch.md.
+// it. So the catalogue is looked at when the stream begins and every few seconds, and each look is
+// compared with the last good one. Where the event trigger has recorded all DDL in between, its log
+// decides instead, and a probe replaces the look while the log does not grow. Pure: StreamWatch
+// asks the statement and hands in the rows. Thread: loop. Limits: docs/adr/0017-catalogue-watch.md.
 #pragma once
 
-#include <cstddef>
 #include <cstdint>
 #include <optional>
 #include <set>
 #include <string>
 #include <string_view>
-#include <unordered_set>
-#include <vector>
 
-#include "outrider/base/lsn.h"
-#include "outrider/config/config.h"
-#include "outrider/model/change.h"
 #include "postgres/catalog/catalog_compare.h"
-#include "postgres/catalog/catalog_facts.h"
-#include "postgres/client/query_result.h"
-#include "postgres/preflight/preflight.h"
 
 namespace outrider {
 
@@ -37,24 +27,9 @@ struct CatalogReport {
   std::string hint;  ///< How to put it back and how to send the rows again.
 };
 
-/// Since when the slot has brought every row of the outbox tables: what their clean-up rests on.
-struct Coverage {
-  Lsn since;  ///< Invalid: not known yet.
-  /// No row with a later created_at was there at that time; empty until the clean-up has looked.
-  std::string rows_after;
-  /// It began anew because rows may have been passed by; else nothing is known against older ones.
-  bool gap = true;
-};
-/// What CatalogWatch::seen() holds of it.
-Coverage coverage_of(std::string_view seen);
-/// The two differ at most in where the catalog was looked at.
-bool is_renewal(std::string_view before, std::string_view seen);
-
 class CatalogWatch {
  public:
-  /// Layouts remembered before they are all forgotten and met anew.
-  static constexpr std::size_t kLayoutsMax = 10'000;
-
+  /// The rule of `outbox` must be valid.
   CatalogWatch(const SourceConfig& source, const OutboxConfig& outbox,
                SinkKind sink = SinkKind::kafka);
 
@@ -79,31 +54,29 @@ class CatalogWatch {
   void remember(std::string_view seen, bool unused, const Known& known);
   /// No checkpoint is ever stored, so its absence does not mean that the slot is young.
   void expect_no_checkpoints() { keeps_checkpoints_ = false; }
-  /// The catalogue as it was last seen good, in a few letters, with the coverage; what cannot come
-  /// back is in it.
+  const CatalogState& state() const { return state_; }
+  /// state(), encoded.
   std::string_view seen() const { return seen_; }
-
-  void note_rows_after(std::string created_at);
-  const Coverage& coverage() const { return coverage_; }
+  void note_rows_after(std::string times, std::string columns = {});
 
   /// False: events come as messages only, which no change of the catalogue can hide.
-  bool has_tables() const { return !tables_.empty(); }
+  bool has_tables() const { return !rule_.empty(); }
 
-  std::string statement() const;
+  std::string statement() const { return catalog_statement(question()); }
   CatalogReport take(const QueryResult& rows);
   /// The statement failed. True: repeat it now, without the event trigger's log.
   bool failed();
-  /// For CatalogGate.
   const std::string& probe() const { return probe_; }
-  /// The last good look.
+  /// Whether the periodic check may be a probe.
+  bool probe_suffices() const;
+  /// Takes a periodic probe that found no change.
+  void unchanged(const CatalogFacts& probed);
+
+  /// The last good look, and why the rows of some of its matches do not arrive.
   const std::optional<CatalogFacts>& facts() const { return good_; }
-
-  /// Does this row's table call for a look before the row is passed on? Says so once for each
-  /// layout of another table, and for each but the first of an outbox table.
-  bool needs_look(const Relation& relation);
-
+  const Findings& unrelayed() const { return unrelayed_; }
   /// Where the catalogue was last seen good.
-  std::optional<Lsn> last_good() const;
+  std::optional<Lsn> last_good() const { return good_ ? std::optional(floor_.lsn) : std::nullopt; }
 
  private:
   struct Floor {
@@ -111,43 +84,38 @@ class CatalogWatch {
     std::uint32_t xid = 0;  ///< Rows of older transactions have all been written.
   };
 
-  enum class Log : std::uint8_t { absent, read, failed };
-
+  CatalogQuestion question() const;
+  bool rule_changed() const;
   bool is_recorded(const CatalogFacts& seen) const;
   Floor floor_of(const CatalogFacts& seen) const;
   bool matters(const RecordedGap& gap) const;
-  std::vector<CatalogFinding> infer(const CatalogFacts& seen) const;
+  Findings infer(const CatalogFacts& seen) const;
   CatalogReport look(const CatalogFacts& seen) const;
-  void update_coverage(const CatalogFacts& seen, CatalogReport::Kind kind);
-  CatalogReport report(const std::vector<CatalogFinding>& findings, const CatalogFacts& seen,
-                       const Floor& floor) const;
-  std::string republish(const std::vector<CatalogFinding>& findings, const CatalogFacts& seen,
-                        const Floor& floor) const;
+  CatalogReport report(Findings findings, const CatalogFacts& seen, const Floor& floor) const;
   void settle(CatalogFacts seen);
-  void cover_from(Lsn since, bool gap);
-  void sign();
+  void store(CatalogCheckpoint checkpoint);
 
   std::string slot_;
   bool verifiable_;  ///< `outrider verify` can read the sink.
-  std::vector<QualifiedName> tables_;
+  bool snapshots_;   ///< A slot that the relay makes comes with a snapshot.
+  TableRule rule_;
+  std::string rule_trace_;
   CatalogRules rules_;
   Stream stream_;
   std::optional<CatalogFacts> good_;
-  std::string identity_;  ///< Of good_; until there is one, from the process before.
-  std::optional<CatalogCheckpoint> checkpoint_;  ///< Likewise.
-  Coverage coverage_;
-  std::string seen_;     ///< All three.
+  Findings unrelayed_;
+  CatalogState state_;  ///< Of good_; until there is one, from the process before.
+  std::string seen_;
   bool unused_ = false;  ///< As told to remember().
+  Lsn flushed_;          ///< Likewise.
   bool keeps_checkpoints_ = true;
-  Log log_ = Log::absent;
+  TriggerLog log_ = TriggerLog::none;
+  bool log_failed_ = false;
   bool log_may_be_stale_ = false;
-  int looks_since_checkpoint_ = 0;
+  int checks_since_checkpoint_ = 0;
+  int probes_since_look_ = 0;
   std::string probe_;
   Floor floor_;  ///< Where the catalogue was last seen good and nobody was changing it.
-
-  std::uint64_t last_layout_ = 0;
-  std::unordered_set<std::uint64_t> layouts_;
-  std::set<QualifiedName> met_;  ///< Outbox tables whose rows this stream has brought.
 };
 
 }  // namespace outrider

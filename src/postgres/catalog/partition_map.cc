@@ -9,6 +9,17 @@
 #include "postgres/preflight/preflight_judge.h"
 
 namespace outrider {
+namespace {
+
+tl::unexpected<Error> outdated(const QualifiedName& member) {
+  return fail(ErrorKind::transient,
+              "the stream's table filter leaves out " + quote_table_name(member) +
+                  ", which belongs to an outbox table now",
+              "nothing to do: the stream resumes before the change", "FILTER_OUTDATED");
+}
+
+}  // namespace
+
 Result<PartitionMap> PartitionMap::create(const std::vector<std::string>& former_partitions,
                                           const std::vector<std::string>& foreign_tables) {
   PartitionMap map;
@@ -23,7 +34,15 @@ Result<PartitionMap> PartitionMap::create(const std::vector<std::string>& former
   return map;
 }
 
+void PartitionMap::follow(TableRule rule, std::function<bool(const Relation&)> fits) {
+  rule_ = std::move(rule);
+  fits_ = std::move(fits);
+}
+
 void PartitionMap::begin(const StartPlan& plan) {
+  last_layout_.clear();
+  strangers_.clear();
+  has_filter_ = false;
   by_layout_.clear();
   filter_.clear();
   all_tables_ = plan.follows_all_tables;
@@ -41,11 +60,12 @@ void PartitionMap::extend_filter(StartPlan& plan) {
     if (option != "add-tables") {
       continue;
     }
-    for (const auto& [name, columns] : tables_) {
+    has_filter_ = true;
+    for (const auto& [name, columns] : plan.event_columns) {
       filter_.insert(name);
     }
     for (const auto& [key, member] : members_) {
-      if (filter_.insert(key.first).second) {
+      if (!rule_.matches(key.first) && filter_.insert(key.first).second) {
         value += "," + wal2json_name(key.first.schema) + "." + wal2json_name(key.first.table);
       }
     }
@@ -53,7 +73,10 @@ void PartitionMap::extend_filter(StartPlan& plan) {
 }
 
 Result<> PartitionMap::learn(const CatalogFacts& facts) {
-  update_members(facts);
+  for (const MemberKey* member : update_members(facts)) {
+    if (strangers_.erase(member->first) > 0 && last_stranger_ > passed_)
+      return outdated(member->first);
+  }
   by_layout_.clear();
   const CatalogCheckpoint& now = facts.checkpoint;
   recorded_since_ = now.recorded_since.is_valid() ? now.recorded_since : Lsn::max();
@@ -61,11 +84,8 @@ Result<> PartitionMap::learn(const CatalogFacts& facts) {
               has_trace(now.traces, TraceKind::children_gone);
   for (const auto& [key, member] : members_) {
     const bool excluded = all_tables_ && member.until == Lsn::max() && foreign_.contains(key.first);
-    if (excluded || (!filter_.empty() && !filter_.contains(key.first))) {
-      return fail(ErrorKind::transient,
-                  "the stream's table filter leaves out " + quote_table_name(key.first) +
-                      ", which belongs to outbox table " + quote_table_name(*member.root),
-                  "nothing to do: the stream resumes before the change", "FILTER_OUTDATED");
+    if (excluded || (has_filter_ && !filter_.contains(key.first) && !rule_.matches(key.first))) {
+      return outdated(key.first);
     }
   }
   return {};
@@ -80,34 +100,43 @@ void PartitionMap::extend(Member& member, const QualifiedName* root, Lsn until) 
   member.until = until;
 }
 
-void PartitionMap::update_members(const CatalogFacts& facts) {
+void PartitionMap::forget_oldest() {
   std::vector<Lsn> ends;
+  for (const auto& [key, member] : members_) {
+    if (member.until != Lsn::max()) ends.push_back(member.until);
+  }
+  if (ends.size() <= kLayoutsMax) return;
+  const Lsn oldest = std::ranges::min(ends);
+  std::erase_if(members_, [oldest](const auto& each) { return each.second.until == oldest; });
+  std::set<const QualifiedName*> roots;
+  for (const auto& [key, member] : members_) roots.insert(member.root);
+  std::erase_if(tables_, [&](const auto& each) {
+    return each.second.empty() && !roots.contains(&each.first);
+  });
+  last_layout_.clear();
+}
+
+std::vector<const PartitionMap::MemberKey*> PartitionMap::update_members(
+    const CatalogFacts& facts) {
+  forget_oldest();
+  const Lsn now = std::max(facts.lsn, passed_);  // The stream may have overtaken the look.
   for (auto& [key, member] : members_) {
-    if (member.until == Lsn::max()) {
-      // Unless it is found again below. The stream may have overtaken the look.
-      member.until = std::max(facts.lsn, passed_);
-    } else {
-      ends.push_back(member.until);
-    }
+    member.until = member.until == Lsn::max() ? now : member.until;  // Unless it is found below.
   }
-  if (ends.size() > kLayoutsMax) {
-    const Lsn oldest = *std::min_element(ends.begin(), ends.end());
-    std::erase_if(members_, [oldest](const auto& each) { return each.second.until == oldest; });
-  }
-  for (const CatalogTable& table : facts.tables) {
-    const QualifiedName* root = &tables_.try_emplace(table.name).first->first;
-    for (const CatalogMember& past : table.past_members) {
-      if (Member& member = members_[{past.name, past.oid}]; member.entry != past.entry) {
-        member.entry = past.entry;
-        extend(member, root, std::max(facts.lsn, passed_));
+  std::vector<const MemberKey*> found;
+  for (const bool present : {false, true}) {
+    for (const auto* tables : {&facts.tables, &facts.matches}) {
+      for (const CatalogTable& table : *tables) {
+        for (const CatalogMember& each : present ? table.members : table.past_members) {
+          auto& [key, member] = *members_.try_emplace({each.name, each.oid}).first;
+          if (!present && std::exchange(member.entry, each.entry) == each.entry) continue;
+          extend(member, &tables_.try_emplace(table.name).first->first, present ? Lsn::max() : now);
+          found.push_back(&key);
+        }
       }
     }
   }
-  for (const CatalogTable& table : facts.tables) {
-    for (const CatalogMember& present : table.members) {
-      extend(members_[{present.name, present.oid}], &tables_.find(table.name)->first, Lsn::max());
-    }
-  }
+  return found;
 }
 
 // With several tables of the same columns any of them will do: they are mapped alike.
@@ -117,7 +146,7 @@ const QualifiedName* PartitionMap::lookalike(const Relation& relation) const {
                        [&name](const Column& column) { return column.name == name; });
   };
   for (const auto& [name, columns] : tables_) {
-    if (std::all_of(columns.begin(), columns.end(), has)) {
+    if (!columns.empty() && std::ranges::all_of(columns, has)) {
       return &name;
     }
   }
@@ -154,8 +183,13 @@ Result<PartitionMap::Layout> PartitionMap::judge(const Relation& relation) const
     }
     return Layout{{Member{alike, Lsn::max(), 0, {}, {}}}};
   }
-  const bool holds_no_events = alike == nullptr || is_rebuild_copy(relation.name);
-  Layout layout{.otherwise = holds_no_events ? Kind::foreign : Kind::unknown};
+  const bool fits = alike != nullptr || (rule_.has_patterns() && fits_(relation));
+  Layout layout{.otherwise =
+                    fits && !is_rebuild_copy(relation.name) ? Kind::unknown : Kind::foreign};
+  if (rule_.matches(relation.name)) {
+    layout.otherwise = all_tables_ || inherits_ ? Kind::matched : Kind::own;
+  }
+  if (strangers_.contains(relation.name)) layout.otherwise = Kind::stranger;
   for (const auto& [key, member] : members_) {
     const auto& [name, oid] = key;
     if (relation.oid == 0 ? name != relation.name : oid != relation.oid) {
@@ -165,6 +199,7 @@ Result<PartitionMap::Layout> PartitionMap::judge(const Relation& relation) const
     // another table name a member may have been a staging table, or retired by a swap; its rows
     // count while it is a member and the event trigger cannot say otherwise.
     layout.memberships.push_back(member);
+    layout.is_renamed = layout.is_renamed || (name != relation.name && member.until == Lsn::max());
     if (name.table != relation.name.table) {
       layout.memberships.back().until = member.until == Lsn::max() ? recorded_since_ : Lsn();
     }
@@ -174,39 +209,49 @@ Result<PartitionMap::Layout> PartitionMap::judge(const Relation& relation) const
 
 Result<PartitionMap::Place> PartitionMap::place(const Relation& relation, Lsn lsn, Lsn commit_lsn) {
   auto known = by_layout_.find(relation.layout_id);
+  bool changed = false;
   if (known == by_layout_.end()) {
     OUTRIDER_TRY(const Layout judged, judge(relation));
     if (by_layout_.size() >= kLayoutsMax) {
       by_layout_.clear();
     }
     known = by_layout_.emplace(relation.layout_id, judged).first;
+    if (judged.otherwise == Kind::own || !judged.memberships.empty()) {
+      const std::uint64_t last = std::exchange(last_layout_[relation.name], relation.layout_id);
+      changed = last != relation.layout_id && (last != 0 || judged.is_renamed);
+    }
   }
   const Layout& layout = known->second;
   for (const Member& member : layout.memberships) {
     if (lsn < member.until && (lsn < member.absent_from || commit_lsn > member.absent_through)) {
-      return Place{Kind::leaf, member.root};
+      return Place{Kind::leaf, member.root, changed};
     }
   }
-  return Place{
-      commit_lsn <= passed_ && layout.otherwise == Kind::unknown ? Kind::foreign : layout.otherwise,
-      nullptr};
+  if (layout.otherwise == Kind::stranger) last_stranger_ = commit_lsn;
+  const bool was_skipped = commit_lsn <= passed_ && layout.otherwise == Kind::unknown;
+  return Place{was_skipped ? Kind::foreign : layout.otherwise, nullptr, changed};
 }
 
 Result<bool> PartitionMap::check_stranger(const Relation& relation, Lsn lsn, Lsn commit_lsn) {
-  if (lsn >= recorded_since_ || foreign_.contains(relation.name)) {
-    return false;
-  }
   const auto member = members_.lower_bound({relation.name, 0});
-  const bool seen_leaving = member != members_.end() && member->first.first == relation.name;
+  const bool was_member = member != members_.end() && member->first.first == relation.name;
+  const bool is_proven = lsn >= recorded_since_ || foreign_.contains(relation.name);
+  const bool is_namesake =
+      std::ranges::count(rule_.scopes(), QualifiedName{"", relation.name.table}) > 0;
   // Otherwise a member's rows come under the outbox table's own name or OID.
-  if (seen_leaving || !(all_tables_ || inherits_)) {
-    return told_.size() < kLayoutsMax && told_.insert(relation.name).second;
+  if (is_proven || was_member || is_namesake || !(all_tables_ || inherits_)) {
+    if (!was_member && strangers_.size() < kLayoutsMax && strangers_.insert(relation.name).second) {
+      by_layout_.erase(relation.layout_id);
+    }
+    return !is_proven && told_.size() < kLayoutsMax && told_.insert(relation.name).second;
   }
+  const QualifiedName* alike = lookalike(relation);
   const std::string name = quote_table_name(relation.name);
   return fail(ErrorKind::fatal,
               "the transaction at " + commit_lsn.to_string() + " has rows of table " + name +
                   " that may be events: it has the columns of " +
-                  quote_table_name(*lookalike(relation)) + " and is no partition of it now",
+                  (alike != nullptr ? quote_table_name(*alike) : "an outbox table") +
+                  " and is no partition of it now",
               "if it was a partition, add " + name +
                   " to source.former_partitions, if it never was (the outbox of another service), "
                   "to source.foreign_tables, and start the relay again; nothing was skipped");

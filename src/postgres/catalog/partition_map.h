@@ -10,6 +10,7 @@
 #include <algorithm>
 #include <cstddef>
 #include <cstdint>
+#include <functional>
 #include <map>
 #include <set>
 #include <string>
@@ -30,26 +31,33 @@ class PartitionMap {
   static constexpr std::size_t kLayoutsMax = 10'000;
 
   enum class Kind : std::uint8_t {
-    own,      ///< Has the name of an outbox table.
-    leaf,     ///< A member of `root`.
-    foreign,  ///< None of ours.
-    unknown,  ///< Has the columns of an event. If still so after a look, ask check_stranger().
+    own,       ///< Has the name of an outbox table.
+    leaf,      ///< A member of `root`.
+    foreign,   ///< None of ours.
+    stranger,  ///< Was `unknown`, and no member when that was checked. It may become one.
+    matched,   ///< Matches a pattern, and no look has found it yet. It may be a member.
+    unknown,   ///< Has the columns of an event. If still so after a look, ask check_stranger().
   };
   struct Place {
     Kind kind = Kind::unknown;
     const QualifiedName* root = nullptr;  ///< Lives as long as the map.
+    bool changed = false;  ///< An outbox table or member has another name or other columns.
   };
 
   /// Both as in SourceConfig; an error names the one that is no table name.
   static Result<PartitionMap> create(const std::vector<std::string>& former_partitions,
                                      const std::vector<std::string>& foreign_tables = {});
 
+  /// `fits`: whether a table's columns make an event, for layouts that no table had at the start.
+  void follow(TableRule rule, std::function<bool(const Relation&)> fits);
+
   /// A new connection: forget layouts, keep members, add what preflight found.
   void begin(const StartPlan& plan);
   /// After begin(): adds the other names of members to wal2json's list of tables.
   void extend_filter(StartPlan& plan);
   /// Whether the server leaves out tables by a list of names that DDL can outdate.
-  bool is_filtered() const { return !filter_.empty() || (all_tables_ && !foreign_.empty()); }
+  bool is_filtered() const { return has_filter_ || (all_tables_ && !foreign_.empty()); }
+  bool has_strangers() const { return !strangers_.empty(); }
 
   /// Takes a good look. Errors: `transient` if the stream has to be reopened with a wider filter.
   Result<> learn(const CatalogFacts& facts);
@@ -75,12 +83,15 @@ class PartitionMap {
   struct Layout {
     std::vector<Member> memberships = {};
     Kind otherwise = Kind::unknown;
+    bool is_renamed = false;
   };
   using MemberKey = std::pair<QualifiedName, std::uint32_t>;
 
   PartitionMap() = default;
   void extend(Member& member, const QualifiedName* root, Lsn until) const;
-  void update_members(const CatalogFacts& facts);
+  void forget_oldest();
+  /// Returns the members that are there, or that the log has listed anew.
+  std::vector<const MemberKey*> update_members(const CatalogFacts& facts);
   Result<Layout> judge(const Relation& relation) const;
   /// Whether pg_repack or pg_squeeze made the table, to copy a table's rows into it.
   bool is_rebuild_copy(const QualifiedName& table) const;
@@ -93,7 +104,13 @@ class PartitionMap {
   std::map<QualifiedName, std::vector<std::string>> tables_;
   std::map<MemberKey, Member> members_;
   std::unordered_map<std::uint64_t, Layout> by_layout_;
-  std::set<QualifiedName> filter_;  ///< wal2json's add-tables; empty: there is no such list.
+  std::map<QualifiedName, std::uint64_t> last_layout_;
+  TableRule rule_;
+  std::function<bool(const Relation&)> fits_;
+  bool has_filter_ = false;  ///< wal2json has add-tables: the rule's tables, and `filter_`.
+  std::set<QualifiedName> filter_;
+  std::set<QualifiedName> strangers_;
+  Lsn last_stranger_;  ///< The last transaction with a row of one.
   std::set<QualifiedName> told_;
   Lsn passed_;
   bool all_tables_ = false;          ///< wal2json sends every table.

@@ -8,7 +8,7 @@
 #include "outrider/base/hex.h"
 #include "outrider/checkpoint/position_record.h"
 #include "outrider/checkpoint/witness.h"
-#include "postgres/catalog/catalog_watch.h"
+#include "postgres/catalog/catalog_state.h"
 
 namespace outrider {
 namespace {
@@ -107,7 +107,9 @@ void CheckpointTable::note_snapshot(const std::string& snapshot, Now /*now*/) {
 void CheckpointTable::note_catalog(std::string_view catalog, Now /*now*/) {
   if (catalog == catalog_) return;
   const bool busy = bytes_between(use_.flushed_written, use_.book.wanted()) >= kForeignWalBytes;
-  if (busy || !is_renewal(catalog_, catalog)) use_.book.changed();
+  if (busy || !CatalogState::decode(catalog).renews(CatalogState::decode(catalog_))) {
+    use_.book.changed();
+  }
   catalog_ = catalog;
 }
 

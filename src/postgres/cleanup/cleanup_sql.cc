@@ -1,15 +1,34 @@
 #include "postgres/cleanup/cleanup_sql.h"
 
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <map>
+#include <utility>
+
+#include "outrider/base/check.h"
 #include "outrider/route/outbox_layout.h"
 #include "postgres/catalog/catalog_facts.h"
 #include "postgres/client/sql_text.h"
+#include "postgres/polling/bookkeeping.h"
+#include "postgres/preflight/outbox_tables.h"
+#include "postgres/snapshot/table_parts.h"
 
 namespace outrider {
 namespace {
 
 /// What a change of a table waits for others: while it waits, writers wait behind it.
 constexpr char kShortLock[] = "SET LOCAL lock_timeout = '100ms'; ";
-constexpr std::size_t kDayStemBytesMax = 53;  ///< What names of 63 bytes leave beside "_20260131".
+constexpr std::size_t kPartitionNameBytesMax = 62;
+
+/// outbox_20260131, or outbox_20260131150000 for a partition that does not begin at midnight.
+QualifiedName partition_name(const QualifiedName& root, std::string begins) {
+  if (begins.ends_with(" 00:00:00")) begins.erase(begins.find(' '));
+  std::erase_if(begins, [](char c) { return c < '0' || c > '9'; });
+  return {root.schema,
+          fmt::format("{}_{}", root.table.substr(0, kPartitionNameBytesMax - 1 - begins.size()),
+                      begins)};
+}
 
 /// From the text of a partition's bounds.
 std::string bound(const char* which) {
@@ -17,198 +36,384 @@ std::string bound(const char* which) {
          std::string(which) + " \\(''([^'']+)''\\)')::timestamptz";
 }
 
-/// The last transaction that attached this table or one of its ancestors; NULL: it has no parent.
-std::string joined_by_sql(const std::string& oid) {
-  return "(WITH RECURSIVE up AS (SELECT inhparent, xmin AS xid FROM pg_catalog.pg_inherits "
-         "WHERE inhrelid = " +
-         oid +
-         " UNION ALL SELECT i.inhparent, i.xmin FROM up JOIN pg_catalog.pg_inherits i "
-         "ON i.inhrelid = up.inhparent) SELECT xid FROM up ORDER BY pg_catalog.age(xid) LIMIT 1)";
+/// What follows FROM, up to and including the first conditions.
+std::string rows_of(const CleanupTable& table, const CleanupLeaf& leaf) {
+  std::vector<std::string> oids;
+  for (const CleanupMember& member : leaf.members) oids.push_back(member.oid);
+  return fmt::format("{} o WHERE o.tableoid IN ({}) AND ({})",
+                     leaf.through_root ? quote_table_name(table.name) : "ONLY " + leaf.name,
+                     join(oids, ", "), leaf.bounds.empty() ? "true" : leaf.bounds);
 }
 
-std::string leaf_target(const CleanupTable& table, const CleanupLeaf& leaf) {
-  return leaf.through_root ? quote_table_name(table.name) : "ONLY " + leaf.name;
+std::string published_behind(const CleanupTable& table, const CleanupLeaf& leaf,
+                             const CleanupMark& mark) {
+  return published_sql(table, leaf.members, mark.covered, mark.xid);
+}
+
+std::uint32_t xid_in(const QueryResult& rows, std::size_t row, std::string_view name) {
+  return static_cast<std::uint32_t>(rows.number(row, name).value_or(0));
+}
+
+/// Whether a value in the processed_at of table `c` means that polling has published the row. An
+/// application may have such a column of its own; beside the other two it is polling's.
+std::string has_marks_sql(bool polls) {
+  static constexpr char kColumns[] =
+      "(SELECT pg_catalog.count(*) = {} FROM pg_catalog.pg_attribute a WHERE attrelid = c.oid AND "
+      "(attname = 'processed_at' AND NOT attnotnull AND {} ~ '^[(]*NULL($|[:)])'{}))";
+  const std::string first_value = column_default_sql("a");
+  if (polls) {
+    // It has to be a time: polling also takes a flag, whose false is not NULL.
+    return fmt::format(
+        kColumns, 1, first_value,
+        " AND (SELECT typcategory = 'D' FROM pg_catalog.pg_type WHERE oid = atttypid)");
+  }
+  return fmt::format(kColumns, 3, first_value,
+                     fmt::format(" AND atttypid IN ({}, {}) OR attname = 'retry_after' OR attname "
+                                 "= 'attempts' AND atttypid IN ({}, {}, {})",
+                                 kTimestampOid, kTimestamptzOid, kInt2Oid, kInt4Oid, kInt8Oid));
+}
+
+std::string epoch_ms_sql(const std::string& time) {
+  return fmt::format("pg_catalog.floor(pg_catalog.date_part('epoch', {}) * 1000)::bigint", time);
 }
 
 }  // namespace
 
 CleanupSql::CleanupSql(const PipelineConfig& config)
-    : cleanup_(config.cleanup), polls_(config.source.mode == SourceMode::polling) {}
+    : cleanup_(config.cleanup),
+      publication_(config.source.publication),
+      polls_(config.source.mode == SourceMode::polling) {}
 
 Result<CleanupSql> CleanupSql::create(const PipelineConfig& config) {
   CleanupSql sql(config);
-  OUTRIDER_TRY(sql.tables_, parse_table_names(config.outbox.tables));
+  OUTRIDER_TRY(sql.rule_, TableRule::create(config.outbox));
   return sql;
 }
 
+/// One row for each outbox table that exists. A table's size and bounds wait for its lock, so they
+/// are not asked of a match that is `locked`.
+std::string CleanupSql::table_facts() const {
+  return fmt::format(
+      "SELECT t.number - 1 AS number, t.schema_name, t.table_name, c.oid, c.relkind, "
+      "NOT t.listed AND EXISTS (SELECT FROM pg_catalog.unnest({tree}) m WHERE (m IN (SELECT "
+      "relation FROM pg_catalog.pg_locks WHERE mode = 'AccessExclusiveLock' AND database = (SELECT "
+      "oid FROM pg_catalog.pg_database WHERE datname = pg_catalog.current_database()))) IS TRUE) "
+      "AS locked, pg_catalog.has_schema_privilege(c.relnamespace, 'USAGE') AS may_use, "
+      "current_user AS role, p.*, pg_catalog.has_table_privilege(c.oid, 'SELECT') AND "
+      "pg_catalog.has_table_privilege(c.oid, 'DELETE') AS may_delete, "
+      "pg_catalog.pg_has_role(c.relowner, 'USAGE') AS may_own, "
+      "pg_catalog.pg_get_userbyid(c.relowner) AS owner, "
+      "pg_catalog.pg_get_partkeydef(c.oid) AS partition_key, "
+      "tc.atttypid::bigint AS time_type, tc.attnum AS time_number, tc.xmin AS time_xid, NOT "
+      "tc.xmin = (SELECT xmin FROM pg_catalog.pg_attribute WHERE attrelid = c.oid AND attnum = -1) "
+      "AS time_altered, {marks} AS has_processed FROM ({tables}) t, "
+      "LATERAL (SELECT * FROM pg_catalog.pg_class WHERE relname = "
+      "t.table_name AND relkind IN ('r', 'p') AND relnamespace = (SELECT oid FROM "
+      "pg_catalog.pg_namespace WHERE nspname = t.schema_name) OFFSET 0) c LEFT JOIN LATERAL "
+      "(SELECT xmin, attnum, atttypid FROM pg_catalog.pg_attribute WHERE attrelid = c.oid AND "
+      "attname = {time} OFFSET 0) tc ON true LEFT JOIN LATERAL "
+      "(SELECT r.xmin AS published_xid, r.cmin AS published_command, (SELECT d.cmin FROM "
+      "pg_catalog.pg_depend d WHERE d.classid = 'pg_catalog.pg_type'::pg_catalog.regclass AND "
+      "d.objid = c.reltype AND d.xmin = r.xmin LIMIT 1) AS created_command FROM "
+      "pg_catalog.pg_publication_rel r WHERE NOT t.listed AND r.prrelid = c.oid AND r.prpubid = "
+      "(SELECT oid FROM pg_catalog.pg_publication WHERE pubname = {publication}) OFFSET 0) p ON "
+      "true",
+      fmt::arg("tree", table_tree_sql("c.oid")),
+      fmt::arg("time", quote_literal(cleanup_.time_column)),
+      fmt::arg("marks", has_marks_sql(polls_)), fmt::arg("tables", outbox_tables_sql(rule_)),
+      fmt::arg("publication", quote_literal(publication_)));
+}
+
+// Left to itself, the planner reads all of pg_inherits for each partition. OFFSET makes it work out
+// a subquery's columns once.
 std::string CleanupSql::facts() const {
-  std::vector<std::string> names;
-  for (std::size_t i = 0; i < tables_.size(); ++i) {
-    names.push_back("(" + std::to_string(i) + ", " + quote_literal(tables_[i].schema) + ", " +
-                    quote_literal(tables_[i].table) + ")");
+  // The bounds of other partitions need not be times.
+  const std::string by_time =
+      fmt::format("c.time_type IN ({}, {}) AND c.partition_key = {} AND i.inhrelid IS NOT NULL",
+                  kTimestampOid, kTimestamptzOid,
+                  quote_literal(fmt::format("RANGE ({})", quote_identifier(cleanup_.time_column))));
+  return fmt::format(
+      "SET LOCAL jit = off; SET LOCAL enable_seqscan = off; "
+      "SELECT c.*, c.oid::text AS table_oid, {now} AS now_ms, pg_catalog.pg_is_in_recovery() AS "
+      "recovery, EXISTS (SELECT FROM pg_catalog.pg_class r JOIN pg_catalog.pg_namespace s "
+      "ON s.oid = r.relnamespace WHERE s.nspname = 'outrider' AND r.relname = "
+      "'polling_refusals') AS has_refusals, l.oid::text AS leaf_oid, {attached_by} AS "
+      "attached_by, (SELECT relfrozenxid FROM pg_catalog.pg_class WHERE oid = "
+      "'pg_catalog.pg_inherits'::pg_catalog.regclass) AS frozen_before, (SELECT "
+      "pg_catalog.pg_snapshot_xmax(pg_catalog.pg_current_snapshot())) AS next_xid, "
+      "l.relhastriggers, pg_catalog.pg_stat_get_tuples_deleted(l.oid) AS deletes, NOT "
+      "(pg_catalog.has_schema_privilege(l.relnamespace, 'USAGE') AND "
+      "pg_catalog.has_table_privilege(l.oid, 'SELECT') AND "
+      "pg_catalog.has_table_privilege(l.oid, 'DELETE')) AS through_root, "
+      "l.oid::pg_catalog.regclass::text AS leaf, ({part})::text AS part_oid, "
+      "l.relfilenode::text AS file, CASE WHEN NOT c.locked THEN {pages} END AS pages, "
+      "pg_catalog.pg_stat_get_tuples_inserted(l.oid) + "
+      "pg_catalog.pg_stat_get_tuples_updated(l.oid) AS writes, "
+      "coalesce(pg_catalog.pg_get_expr(l.relpartbound, l.oid) = 'DEFAULT', false) AS is_default, "
+      "nullif(b.ends_at, 'infinity')::text AS ends_at, "
+      "coalesce(b.ends_at <= {cutoff}, false) AS is_over, "
+      "coalesce(b.begins_at >= {cutoff}, false) AS is_young FROM ({tables} OFFSET 0) c, "
+      "LATERAL (SELECT oid, relname, relnamespace, relfilenode, relhastriggers, "
+      "CASE WHEN NOT c.locked THEN relpartbound END AS relpartbound FROM pg_catalog.pg_class WHERE "
+      "relkind <> 'p' AND "
+      "oid = ANY ({tree}) "
+      "OFFSET 0) l LEFT JOIN LATERAL (SELECT inhrelid FROM pg_catalog.pg_inherits WHERE "
+      "c.relkind = 'p' AND inhrelid = l.oid AND (inhparent = c.oid) IS TRUE OFFSET 0) i ON true, "
+      "LATERAL (SELECT CASE WHEN {by_time} THEN {from} END AS begins_at, CASE WHEN {by_time} THEN "
+      "{to} END AS ends_at OFFSET 0) b ORDER BY c.number, c.oid, b.ends_at, l.relname",
+      fmt::arg("now", epoch_ms_sql("pg_catalog.now()")),
+      fmt::arg("attached_by", attached_by_sql("l.oid")), fmt::arg("part", part_oid_sql()),
+      fmt::arg("pages", page_count_sql("l.oid")), fmt::arg("cutoff", cutoff()),
+      fmt::arg("tables", table_facts()), fmt::arg("tree", table_tree_sql("c.oid")),
+      fmt::arg("by_time", by_time), fmt::arg("from", bound("FROM")), fmt::arg("to", bound("TO")));
+}
+
+CleanupTable CleanupSql::take_table(const QueryResult& rows, std::size_t row) const {
+  const auto number = static_cast<std::size_t>(rows.number(row, "number").value_or(0));
+  CleanupTable table;
+  table.is_match = number >= rule_.names().size();
+  table.oid = rows.text(row, "table_oid");
+  table.owner = rows.text(row, "owner");
+  table.time = {cleanup_.time_column, rows.number(row, "time_type").value_or(0),
+                rows.number(row, "time_number").value_or(0), xid_in(rows, row, "time_xid")};
+  table.has_refusals = rows.text(row, "has_refusals") == "t";
+  table.has_processed_at = rows.text(row, "has_processed") == "t";
+  table.by_time =
+      rows.text(row, "partition_key") == "RANGE (" + quote_identifier(cleanup_.time_column) + ")";
+  if (!table.is_match) {
+    table.name = rule_.names()[number];
+    return table;
   }
-  const std::string cutoff =
-      "pg_catalog.now() - " + std::to_string(cleanup_.retention_ms) + " * interval '1 millisecond'";
-  return "SELECT t.number, pg_catalog.pg_is_in_recovery() AS recovery, "
-         "pg_catalog.has_table_privilege(c.oid, 'SELECT') AND "
-         "pg_catalog.has_table_privilege(c.oid, 'DELETE') AS may_delete, "
-         "pg_catalog.pg_has_role(c.relowner, 'USAGE') AS may_own, "
-         "pg_catalog.pg_get_userbyid(c.relowner) AS owner, "
-         "(SELECT a.atttypid::bigint FROM pg_catalog.pg_attribute a WHERE a.attrelid = c.oid AND "
-         "a.attname = " +
-         quote_literal(cleanup_.time_column) +
-         " AND NOT a.attisdropped) AS time_type, "
-         // An application may have a processed_at of its own; with these three it is polling's.
-         "(SELECT pg_catalog.count(*) = 3 FROM pg_catalog.pg_attribute a WHERE a.attrelid = c.oid "
-         "AND a.attname IN ('processed_at', 'retry_after', 'attempts') AND NOT a.attisdropped) AS "
-         "has_processed, EXISTS (SELECT FROM pg_catalog.pg_class r JOIN pg_catalog.pg_namespace s "
-         "ON s.oid = r.relnamespace WHERE s.nspname = 'outrider' AND r.relname = "
-         "'polling_refusals') AS has_refusals, l.oid::text AS leaf_oid, " +
-         joined_by_sql("l.oid") +
-         "::text AS since_xid, "
-         "NOT (pg_catalog.has_schema_privilege(l.relnamespace, 'USAGE') AND "
-         "pg_catalog.has_table_privilege(l.oid, 'SELECT') AND "
-         "pg_catalog.has_table_privilege(l.oid, 'DELETE')) AS through_root, "
-         "pg_catalog.pg_get_partkeydef(c.oid) AS partition_key, l.oid::pg_catalog.regclass::text "
-         "AS leaf, pg_catalog.pg_relation_size(l.oid) / "
-         "pg_catalog.current_setting('block_size')::bigint AS pages, "
-         "coalesce(pg_catalog.pg_get_expr(l.relpartbound, l.oid) = 'DEFAULT', false) AS "
-         "is_default, "
-         "EXISTS (SELECT FROM pg_catalog.pg_inherits WHERE inhrelid = l.oid AND inhparent = c.oid) "
-         "AS is_child, " +
-         bound("TO") + " IS NOT NULL AS has_end, coalesce(" + bound("TO") + " <= " + cutoff +
-         ", false) AS is_over FROM (VALUES " + join(names, ", ") +
-         ") AS t(number, schema_name, table_name) "
-         "JOIN pg_catalog.pg_namespace n ON n.nspname = t.schema_name "
-         "JOIN pg_catalog.pg_class c ON c.relnamespace = n.oid AND c.relname = t.table_name "
-         "AND c.relkind IN ('r', 'p') "
-         "JOIN pg_catalog.pg_class l ON l.relkind <> 'p' AND l.oid = ANY (" +
-         table_tree_sql("c.oid") + ") ORDER BY t.number, l.relname";
+  table.name = {rows.text(row, "schema_name"), rows.text(row, "table_name")};
+  table.membership.xid = rows.text(row, "published_xid");
+  if (const std::optional<std::int64_t> created = rows.number(row, "created_command")) {
+    table.membership.first_command = *created + 1;
+    table.membership.end_command = rows.number(row, "published_command").value_or(0);
+  }
+  return table;
+}
+
+Result<> CleanupSql::check_table(const CleanupTable& table, const QueryResult& rows,
+                                 std::size_t row) const {
+  const bool whole_days = cleanup_.method != CleanupMethod::rows;
+  const std::string name = quote_table_name(table.name);
+  if (table.is_match && (rows.text(row, "may_use") != "t" || rows.text(row, "may_delete") != "t")) {
+    return fail(
+        ErrorKind::configuration, "the relay's role may not read and delete its rows",
+        fmt::format("run GRANT USAGE ON SCHEMA {0} TO {1}; GRANT SELECT, DELETE ON {2} TO {1}",
+                    quote_identifier(table.name.schema), quote_identifier(rows.text(row, "role")),
+                    name));
+  }
+  if (rows.text(row, "may_delete") != "t") {
+    return fail(ErrorKind::configuration, "the relay's role may not delete rows of " + name,
+                "run GRANT SELECT, DELETE ON " + name + " TO the role of source.dsn");
+  }
+  if (whole_days && rows.text(row, "may_own") != "t") {
+    return fail(ErrorKind::configuration,
+                "the relay's role may not change the partitions of " + name,
+                "run outrider init --apply as an administrator, which lets the role share the "
+                "table's ownership, or set cleanup.method: rows");
+  }
+  // Polled rows are aged by their processed_at.
+  if (polls_ && !table.has_processed_at) {
+    return fail(
+        ErrorKind::configuration,
+        fmt::format("{} has no column processed_at that is NULL until a row is published", name),
+        "add such a column of type timestamptz, or set cleanup.retention_ms: 0");
+  }
+  if (!table.time.is_time() && (whole_days || !polls_)) {
+    return fail(ErrorKind::configuration,
+                fmt::format("{} has no column \"{}\" with a time (type timestamptz or timestamp), "
+                            "by which old rows are told",
+                            name, cleanup_.time_column),
+                "set cleanup.time_column to the column with the time of the event");
+  }
+  if (whole_days && !table.by_time) {
+    return fail(ErrorKind::configuration,
+                name + " is not partitioned by \"" + cleanup_.time_column + "\"",
+                "set cleanup.method: rows, or make the table with "
+                "outrider init --with outbox_table_partitioned");
+  }
+  return {};
+}
+
+/// `shared`: the leaves of this table that can gain members.
+void CleanupSql::take_leaf(const QueryResult& rows, std::size_t row, CleanupFacts& facts,
+                           std::map<std::string, std::size_t>& shared) const {
+  CleanupTable& table = facts.tables.back();
+  if (table.is_match && !rows.value(row, "pages")) {
+    table.skipped = true;  // It is locked, or was dropped just now.
+    table.fault.reset();
+  }
+  const bool through_root = rows.text(row, "through_root") == "t";
+  const std::string oid = rows.text(row, through_root ? "part_oid" : "leaf_oid");
+  const std::size_t next = facts.leaves.size();
+  const std::size_t index = through_root ? shared.try_emplace(oid, next).first->second : next;
+  if (index == next) {
+    CleanupLeaf& leaf = facts.leaves.emplace_back();
+    leaf.table = facts.tables.size() - 1;
+    leaf.name = rows.text(row, "leaf");
+    leaf.oid = oid;
+    leaf.version = fmt::format("{} {} {} {}", table.has_processed_at, table.membership.xid,
+                               table.time.number, table.time.type);
+    leaf.through_root = through_root;
+    if (oid == rows.text(row, "leaf_oid")) {
+      leaf.ends_at = rows.text(row, "ends_at");
+      leaf.is_default = rows.text(row, "is_default") == "t";
+      leaf.is_day = !leaf.ends_at.empty();
+      leaf.is_over = rows.text(row, "is_over") == "t";
+      leaf.is_young = !polls_ && rows.text(row, "is_young") == "t";
+    }
+  }
+  CleanupLeaf& leaf = facts.leaves[index];
+  const std::string attached_by = rows.text(row, "attached_by");
+  leaf.members.push_back({rows.text(row, "leaf_oid"), attached_by,
+                          last_attachment(attached_by, xid_in(rows, row, "frozen_before"),
+                                          xid_in(rows, row, "next_xid"))});
+  leaf.version += fmt::format(" {}/{}", rows.text(row, "file"), attached_by);
+  leaf.has_triggers |= rows.text(row, "relhastriggers") == "t";
+  leaf.deletes += rows.number(row, "deletes").value_or(0);
+  table.time.may_be_converted |=
+      rows.text(row, "time_altered") == "t" && rows.text(row, "file") != rows.text(row, "leaf_oid");
+  leaf.pages = std::max(leaf.pages, rows.number(row, "pages").value_or(0));
+  leaf.writes += rows.number(row, "writes").value_or(0);
 }
 
 Result<CleanupFacts> CleanupSql::take_facts(const QueryResult& rows) const {
-  CleanupFacts facts;
-  facts.tables.resize(tables_.size());
-  const bool whole_days = cleanup_.method != CleanupMethod::rows;
-  for (std::size_t row = 0; row < rows.rows.size(); ++row) {
-    const auto number = static_cast<std::size_t>(rows.number(row, "number").value_or(0));
-    const std::string name = quote_table_name(tables_[number]);
-    const std::int64_t type = rows.number(row, "time_type").value_or(0);
-    CleanupTable& table = facts.tables[number];
-    if (rows.text(row, "recovery") == "t") {
-      return fail(ErrorKind::configuration, "the server is a standby, where nothing can be removed",
-                  "point source.dsn at the primary, or set cleanup.retention_ms: 0");
-    }
-    if (rows.text(row, "may_delete") != "t") {
-      return fail(ErrorKind::configuration, "the relay's role may not delete rows of " + name,
-                  "run GRANT SELECT, DELETE ON " + name + " TO the role of source.dsn");
-    }
-    if (whole_days && rows.text(row, "may_own") != "t") {
-      return fail(ErrorKind::configuration,
-                  "the relay's role may not change the partitions of " + name,
-                  "run GRANT " + quote_identifier(rows.text(row, "owner")) +
-                      " TO the role of source.dsn, or set cleanup.method: rows");
-    }
-    if (type != kTimestamptzOid && type != kTimestampOid) {
-      return fail(ErrorKind::configuration,
-                  name + " has no column \"" + cleanup_.time_column +
-                      "\" with a time, by which old rows are told",
-                  "set cleanup.time_column to the column with the time of the event");
-    }
-    table.name = tables_[number];
-    table.owner = rows.text(row, "owner");
-    table.is_timestamp = type == kTimestampOid;
-    table.has_refusals = rows.text(row, "has_refusals") == "t";
-    table.has_processed_at = rows.text(row, "has_processed") == "t";
-    table.by_time =
-        rows.text(row, "partition_key") == "RANGE (" + quote_identifier(cleanup_.time_column) + ")";
-    if (whole_days && !table.by_time) {
-      return fail(ErrorKind::configuration,
-                  name + " is not partitioned by \"" + cleanup_.time_column + "\"",
-                  "set cleanup.method: rows, or make the table with "
-                  "outrider init --with outbox_table_partitioned");
-    }
-    const bool is_day =
-        table.by_time && rows.text(row, "is_child") == "t" && rows.text(row, "has_end") == "t";
-    facts.leaves.push_back(
-        {number, rows.text(row, "leaf"), rows.text(row, "leaf_oid"), rows.text(row, "since_xid"),
-         rows.number(row, "pages").value_or(0), rows.text(row, "is_default") == "t", is_day,
-         is_day && rows.text(row, "is_over") == "t", rows.text(row, "through_root") == "t"});
+  if (!rows.rows.empty() && rows.text(0, "recovery") == "t") {
+    return fail(ErrorKind::configuration, "the server is a standby, where nothing can be removed",
+                "point source.dsn at the primary, or set cleanup.retention_ms: 0");
   }
-  for (std::size_t i = 0; i < tables_.size(); ++i) {
-    if (facts.tables[i].name.table.empty()) {
-      return fail(
-          ErrorKind::configuration,
-          "outbox table " + quote_table_name(tables_[i]) + " does not exist, or has no partition",
-          "correct outbox.tables, or make the table");
+  return take_facts(rows, true);
+}
+
+CleanupFacts CleanupSql::take_facts_to_read(const QueryResult& rows) const {
+  return *take_facts(rows, false);
+}
+
+Result<CleanupFacts> CleanupSql::take_facts(const QueryResult& rows, bool removes) const {
+  CleanupFacts facts;
+  std::vector<bool> exists(rule_.names().size());
+  std::map<std::string, std::size_t> shared;
+  for (std::size_t row = 0; row < rows.rows.size(); ++row) {
+    if (facts.tables.empty() || facts.tables.back().oid != rows.text(row, "table_oid")) {
+      CleanupTable& table = facts.tables.emplace_back(take_table(rows, row));
+      if (Result<> usable = removes ? check_table(table, rows, row) : Result<>(); !usable) {
+        if (!table.is_match) return fail(std::move(usable).error());
+        table.skipped = true;
+        table.fault = std::move(usable).error();
+      }
+      if (!table.is_match) {
+        exists[static_cast<std::size_t>(rows.number(row, "number").value_or(0))] = true;
+      }
+      facts.now_ms = rows.number(row, "now_ms").value_or(0);
+      facts.next_xid = rows.number(row, "next_xid").value_or(0);
+      shared.clear();
     }
+    take_leaf(rows, row, facts, shared);
+  }
+  if (const auto absent = std::find(exists.begin(), exists.end(), false); absent != exists.end()) {
+    const QualifiedName& name = rule_.names()[static_cast<std::size_t>(absent - exists.begin())];
+    facts.missing =
+        fail(ErrorKind::configuration,
+             "outbox table " + quote_table_name(name) + " does not exist, or has no partition",
+             "correct outbox.tables, or make the table")
+            .value();
   }
   return facts;
 }
 
-std::string CleanupSql::time_of(const CleanupTable& table) const {
-  const std::string column = "o." + quote_always(cleanup_.time_column);
-  return table.is_timestamp ? "(" + column + " AT TIME ZONE 'UTC')" : column;
+std::string CleanupSql::aged_by(const CleanupTable& table) const {
+  return polls_ ? "o.processed_at" : row_time_sql(table);
 }
 
-std::string CleanupSql::published(const CleanupTable& table, const CleanupLeaf& leaf,
-                                  const CleanupMark& mark) const {
-  const auto age = [](const std::string& xid) {
-    return "pg_catalog.age(" + quote_literal(xid) + "::pg_catalog.xid)";
-  };
-  std::string sql = table.has_processed_at || polls_ ? "o.processed_at IS NOT NULL" : "false";
-  if (!polls_) {
-    sql += " OR (" + time_of(table) + " > " + quote_literal(mark.rows_after) +
-           "::timestamptz AND pg_catalog.age(o.xmin) > " + age(mark.xid);
-    if (table.has_processed_at) {
-      sql += " AND o.attempts = 0";  // Polling was refused it, and it waits for people.
-    }
-    if (table.has_refusals) {
-      sql +=
-          " AND NOT EXISTS (SELECT FROM outrider.polling_refusals x WHERE x.relation = o.tableoid "
-          "AND x.tid = o.ctid)";
-    }
-    if (!leaf.since_xid.empty()) {
-      // Not loaded beforehand, nor by the transaction that attached it.
-      sql += " AND pg_catalog.age(o.xmin) < " + age(leaf.since_xid);
-      // Nor while it was detached, since the facts were read.
-      sql += " AND " + joined_by_sql(leaf.oid) + "::text = " + quote_literal(leaf.since_xid);
-    }
-    sql += ")";
-  }
-  return "(" + sql + ")";
+/// The row never gets old. A polled row without a time only waits to be published.
+std::string CleanupSql::undated(const CleanupTable& table) const {
+  return fmt::format("coalesce({} = 'infinity', {})", aged_by(table), !polls_);
+}
+
+std::string CleanupSql::cutoff() const {
+  return fmt::format("pg_catalog.now() - {} * interval '1 millisecond'", cleanup_.retention_ms);
 }
 
 std::string CleanupSql::old_enough(const CleanupTable& table) const {
-  return (polls_ ? "o.processed_at" : time_of(table)) + " < pg_catalog.now() - " +
-         std::to_string(cleanup_.retention_ms) + " * interval '1 millisecond'";
-}
-
-std::string CleanupSql::rows_after(const std::string& noted) const {
-  const NotedTime latest = take_noted_time(noted);
-  return latest.column == cleanup_.time_column ? latest.time : std::string();
-}
-
-NotedTime take_noted_time(const std::string& noted) {
-  const std::size_t end = noted.rfind('=');
-  return end == std::string::npos ? NotedTime{}
-                                  : NotedTime{noted.substr(0, end), noted.substr(end + 1)};
+  return aged_by(table) + " < " + cutoff();
 }
 
 std::string CleanupSql::next_xid() {
   return std::string("SELECT ") + kNextXidSql + " AS xid FROM pg_catalog.pg_current_snapshot() s";
 }
 
-std::string CleanupSql::latest_row(const CleanupFacts& facts, const std::string& xid) const {
-  std::vector<std::string> parts;
-  for (const CleanupTable& table : facts.tables) {
-    parts.push_back("SELECT " + time_of(table) + " AS at FROM " + quote_table_name(table.name) +
-                    " o WHERE pg_catalog.isfinite(" + time_of(table) + ")");
+std::string CleanupSql::ended_before(const std::string& xid) {
+  return "SELECT pg_catalog.pg_snapshot_xmin(pg_catalog.pg_current_snapshot())::text::numeric >= " +
+         xid + " AS ended";
+}
+
+// Without a range of pages this is a sequential scan. That is the only way to read a large table
+// through a small ring of buffers, and not through the cache that the application needs.
+std::string CleanupSql::by_ranges(const CleanupTable& table, const CleanupLeaf& leaf,
+                                  const DueMap::Step& step, const CoveredRows& covered,
+                                  const std::string& skip_until) const {
+  std::string from = rows_of(table, leaf);
+  if (step.kind != DueMap::Step::Kind::survey) {
+    from += " AND " + in_pages_sql(step.first, step.end);
   }
-  return "SELECT CASE WHEN "
-         "pg_catalog.pg_snapshot_xmin(pg_catalog.pg_current_snapshot())::text::numeric >= " +
-         xid + " THEN (SELECT coalesce(pg_catalog.max(a.at), '-infinity')::text FROM (" +
-         join(parts, " UNION ALL ") + ") a) END AS latest";
+  if (leaf.is_day && !polls_ && !table.has_processed_at) {
+    from += fmt::format(" AND {}::timestamptz > {}::timestamptz", quote_literal(leaf.ends_at),
+                        quote_literal(skip_until));
+  }
+  // OFFSET keeps the planner from repeating the test for each aggregate.
+  return fmt::format(
+      "SELECT range, pg_catalog.count(*) FILTER (WHERE goes) AS rows, {oldest} AS oldest_ms, "
+      "pg_catalog.count(*) FILTER (WHERE undated) AS undated, pg_catalog.count(at) FILTER (WHERE "
+      "NOT goes AND NOT undated) AS unknown, pg_catalog.max(at) FILTER (WHERE at <= "
+      "pg_catalog.now()) AS latest, pg_catalog.min(at) FILTER (WHERE {ahead}) AS ahead_from, "
+      "pg_catalog.max(at) FILTER (WHERE {ahead}) AS ahead_to FROM (SELECT {range} AS range, (NOT "
+      "{undated} AND {published}) IS TRUE AS goes, {undated} AS undated, {at} AS at FROM {from} "
+      "OFFSET 0) r GROUP BY 1",
+      fmt::arg("oldest", epoch_ms_sql("least(greatest(pg_catalog.min(at) FILTER (WHERE goes), "
+                                      "'epoch'), '9999-01-01')")),
+      fmt::arg("ahead", "at > pg_catalog.now() AND NOT undated"),
+      fmt::arg("range", page_range_sql(step.range_pages)), fmt::arg("undated", undated(table)),
+      fmt::arg("published", published_sql(table, leaf.members, covered)),
+      fmt::arg("at", aged_by(table)), fmt::arg("from", from));
+}
+
+std::string CleanupSql::look(const CleanupFacts& facts, const CleanupLeaf& leaf,
+                             const DueMap::Step& step, const CleanupMark& mark) const {
+  const CleanupTable& table = facts.tables[leaf.table];
+  const std::string kept_until =
+      mark.covered.all ? "-infinity" : mark.covered.noted.times_for(table.oid).until;
+  return kSurveySettings + by_ranges(table, leaf, step, mark.covered, kept_until);
+}
+
+std::string CleanupSql::first_survey(const CleanupFacts& facts, const CleanupLeaf& leaf,
+                                     const DueMap::Step& step, const std::string& at_least) const {
+  const CleanupTable& table = facts.tables[leaf.table];
+  const KeptTimes kept = KeptTimes::decode(at_least);
+  return fmt::format(
+      "{}SELECT s.range, s.rows, s.oldest_ms, s.undated, s.unknown, CASE WHEN "
+      "{}::pg_catalog.regclass::pg_catalog.oid = {} THEN pg_catalog.concat_ws('~', "
+      "greatest(pg_catalog.max(s.latest) OVER (), {}::timestamptz), "
+      "least(pg_catalog.min(s.ahead_from) OVER (), nullif({}, '')::timestamptz), "
+      "greatest(pg_catalog.max(s.ahead_to) OVER (), nullif({}, '')::timestamptz)) END AS latest "
+      "FROM (SELECT) one LEFT JOIN ({}) s ON true",
+      kSurveySettings, quote_literal(leaf.through_root ? quote_table_name(table.name) : leaf.name),
+      leaf.through_root ? table.oid : leaf.oid, quote_literal(kept.until),
+      quote_literal(kept.ahead_from), quote_literal(kept.ahead_to),
+      by_ranges(table, leaf, step, {}, kept.until));
+}
+
+std::vector<DueMap::Found> CleanupSql::take_found(const QueryResult& rows) {
+  std::vector<DueMap::Found> found;
+  for (std::size_t row = 0; row < rows.rows.size(); ++row) {
+    if (const std::optional<std::int64_t> range = rows.number(row, "range")) {
+      found.push_back(
+          {*range, rows.number(row, "rows").value_or(0), rows.number(row, "oldest_ms").value_or(0),
+           rows.number(row, "unknown").value_or(0), rows.number(row, "undated").value_or(0)});
+    }
+  }
+  return found;
 }
 
 // The numbers of transactions go round; those of rows are compared by their age.
@@ -220,23 +425,27 @@ std::string CleanupSql::horizon() {
 /// That of the last record, written to disk or not: a row is seen before its commit is.
 std::string CleanupSql::wal_end() { return "SELECT pg_catalog.pg_current_wal_insert_lsn() AS lsn"; }
 
+// IS TRUE hides the time from an index, which would give the old rows of all pages each time.
 std::string CleanupSql::remove(const CleanupFacts& facts, const CleanupLeaf& leaf,
-                               std::int64_t first_page, std::int64_t pages,
-                               const CleanupMark& mark) const {
+                               const DueMap::Step& step, const CleanupMark& mark) const {
+  OUTRIDER_CHECK(polls_ || !mark.xid.empty(), "rows are removed behind a mark");
   const CleanupTable& table = facts.tables[leaf.table];
-  return "WITH gone AS (DELETE FROM " + leaf_target(table, leaf) + " o WHERE o.ctid >= '(" +
-         std::to_string(first_page) + ",0)'::pg_catalog.tid AND o.ctid < '(" +
-         std::to_string(first_page + pages) + ",0)'::pg_catalog.tid AND o.tableoid = " + leaf.oid +
-         " AND " + old_enough(table) + " AND " + published(table, leaf, mark) +
-         " RETURNING 1) SELECT pg_catalog.count(*) AS removed FROM gone";
+  const std::string due = fmt::format("{} AND {} AND ({} AND {}) IS TRUE", rows_of(table, leaf),
+                                      in_pages_sql(step.first, step.end), old_enough(table),
+                                      published_behind(table, leaf, mark));
+  return fmt::format(
+      "WITH gone AS (DELETE FROM {} RETURNING 1) "
+      "SELECT pg_catalog.count(*) AS removed, {} AS due FROM gone",
+      due, leaf.has_triggers ? fmt::format("(SELECT pg_catalog.count(*) FROM {})", due) : "NULL");
 }
 
 std::string CleanupSql::count(const CleanupFacts& facts, const CleanupLeaf& leaf,
                               const CleanupMark& mark) const {
   const CleanupTable& table = facts.tables[leaf.table];
-  return "SELECT pg_catalog.count(*) AS old, pg_catalog.count(*) FILTER (WHERE " +
-         published(table, leaf, mark) + ") AS removable FROM " + leaf_target(table, leaf) +
-         " o WHERE o.tableoid = " + leaf.oid + " AND " + old_enough(table);
+  return fmt::format(
+      "SELECT pg_catalog.count(*) FILTER (WHERE {0}) AS old, pg_catalog.count(*) FILTER (WHERE {0} "
+      "AND {1}) AS removable, pg_catalog.count(*) FILTER (WHERE {2}) AS undated FROM {3}",
+      old_enough(table), published_behind(table, leaf, mark), undated(table), rows_of(table, leaf));
 }
 
 std::string CleanupSql::as_owner(const CleanupTable& table) const {
@@ -246,60 +455,79 @@ std::string CleanupSql::as_owner(const CleanupTable& table) const {
 // The lock keeps writers out of the one old partition while it is looked at.
 std::string CleanupSql::end_partition(const CleanupFacts& facts, const CleanupLeaf& leaf,
                                       const CleanupMark& mark) const {
+  OUTRIDER_CHECK(polls_ || !mark.xid.empty(), "partitions are removed behind a mark");
   const CleanupTable& table = facts.tables[leaf.table];
-  const std::string look =
+  const std::string check =
       "BEGIN IF " + quote_literal(leaf.name) + "::pg_catalog.regclass::pg_catalog.oid <> " +
       leaf.oid + " OR EXISTS (SELECT FROM ONLY " + leaf.name + " o WHERE " +
-      published(table, leaf, mark) + " IS NOT TRUE) THEN RAISE EXCEPTION USING ERRCODE = '" +
+      published_behind(table, leaf, mark) + " IS NOT TRUE) THEN RAISE EXCEPTION USING ERRCODE = '" +
       kNotPublished + "', MESSAGE = 'not published'; END IF; END";
   return as_owner(table) + "LOCK TABLE ONLY " + leaf.name + " IN SHARE MODE; DO " +
-         quote_literal(look) + "; " +
+         quote_literal(check) + "; " +
          (cleanup_.method == CleanupMethod::drop_partitions
               ? "DROP TABLE " + leaf.name
               : "ALTER TABLE " + quote_table_name(table.name) + " DETACH PARTITION " + leaf.name);
 }
 
-std::string CleanupSql::missing_days(const CleanupFacts& facts, std::size_t table) const {
-  const std::string root = quote_literal(quote_table_name(facts.tables[table].name));
+// A range begins at midnight or where a partition ends, and ends at midnight or where one begins.
+std::string CleanupSql::missing_ranges(const CleanupFacts& facts, std::size_t table) const {
   std::string rows_there;
   for (const CleanupLeaf& leaf : facts.leaves) {
     if (leaf.table == table && leaf.is_default) {
-      const std::string time = time_of(facts.tables[table]);
-      rows_there = " AND NOT EXISTS (SELECT FROM ONLY " + leaf.name + " o WHERE " + time +
-                   " >= d.day AND " + time + " < d.day + interval '1 day')";
+      rows_there = fmt::format(
+          " WHERE NOT EXISTS (SELECT FROM ONLY {0} o WHERE {1} >= r.begins AND {1} < r.ends)",
+          leaf.name, row_time_sql(facts.tables[table]));
     }
   }
-  return "SELECT pg_catalog.to_char(d.day, 'YYYY-MM-DD') AS day FROM "
-         "pg_catalog.generate_series(pg_catalog.date_trunc('day', pg_catalog.now()), "
-         "pg_catalog.date_trunc('day', pg_catalog.now()) + " +
-         std::to_string(cleanup_.days_ahead) +
-         " * interval '1 day', interval '1 day') AS d(day) WHERE NOT EXISTS (SELECT FROM "
-         "pg_catalog.pg_inherits i JOIN pg_catalog.pg_class l ON l.oid = i.inhrelid WHERE "
-         "i.inhparent = " +
-         root + "::pg_catalog.regclass AND coalesce(" + bound("TO") +
-         " > d.day, false) AND coalesce(" + bound("FROM") + " < d.day + interval '1 day', true))" +
-         rows_there + " ORDER BY d.day";
+  return fmt::format(
+      R"(WITH made AS MATERIALIZED (
+  SELECT coalesce({from}, '-infinity') AS begins, coalesce({to}, 'infinity') AS ends
+  FROM pg_catalog.pg_inherits i JOIN pg_catalog.pg_class l ON l.oid = i.inhrelid
+  WHERE i.inhparent = {root}::pg_catalog.regclass AND l.oid <> (
+    SELECT partdefid FROM pg_catalog.pg_partitioned_table WHERE partrelid = i.inhparent)),
+days AS (SELECT pg_catalog.date_trunc('day', pg_catalog.now()) + n * interval '1 day' AS at
+  FROM pg_catalog.generate_series(0, {ahead}) n)
+SELECT r.begins::timestamp AS begins, r.ends::timestamp AS ends FROM (
+  SELECT at AS begins, least(pg_catalog.date_trunc('day', at) + interval '1 day',
+    (SELECT pg_catalog.min(begins) FROM made WHERE begins > at)) AS ends
+  FROM (SELECT at FROM days UNION SELECT ends FROM made
+    WHERE pg_catalog.date_trunc('day', ends) IN (SELECT at FROM days)) s
+  WHERE NOT EXISTS (SELECT FROM made WHERE begins <= at AND at < ends) OFFSET 0) r{rows_there}
+ORDER BY 1)",
+      fmt::arg("from", bound("FROM")), fmt::arg("to", bound("TO")),
+      fmt::arg("root", quote_literal(quote_table_name(facts.tables[table].name))),
+      fmt::arg("ahead", cleanup_.days_ahead), fmt::arg("rows_there", rows_there));
+}
+
+std::vector<TimeRange> CleanupSql::take_ranges(const QueryResult& rows) {
+  std::vector<TimeRange> ranges;
+  for (std::size_t row = 0; row < rows.rows.size(); ++row) {
+    ranges.push_back({rows.text(row, "begins"), rows.text(row, "ends")});
+  }
+  return ranges;
 }
 
 // Made first and attached then: ATTACH lets writers go on, CREATE … PARTITION OF does not.
 std::string CleanupSql::make_partition(const CleanupFacts& facts, std::size_t table,
-                                       const std::string& day) const {
+                                       const TimeRange& range) const {
   const CleanupTable& root = facts.tables[table];
-  std::string digits;
-  for (const char c : day) {
-    if (c != '-') digits += c;
-  }
-  const QualifiedName leaf{root.name.schema,
-                           root.name.table.substr(0, kDayStemBytesMax) + "_" + digits};
-  const std::string zone = root.is_timestamp ? "" : "+00";
-  const std::string from = day + " 00:00:00" + zone;
-  return as_owner(root) + "CREATE TABLE " + quote_table_name(leaf) + " (LIKE " +
-         quote_table_name(root.name) +
-         " INCLUDING ALL EXCLUDING IDENTITY EXCLUDING INDEXES); COMMENT ON TABLE " +
-         quote_table_name(leaf) + " IS " + quote_literal(kAttachedEmptyComment) + "; ALTER TABLE " +
-         quote_table_name(root.name) + " ATTACH PARTITION " + quote_table_name(leaf) +
-         " FOR VALUES FROM (" + quote_literal(from) + ") TO (" + quote_literal(from) +
-         (root.is_timestamp ? "::timestamp" : "::timestamptz") + " + interval '1 day')";
+  const std::string root_name = quote_table_name(root.name);
+  const std::string leaf = quote_table_name(partition_name(root.name, range.begins));
+  const std::string zone = root.time.lacks_zone() ? "" : "+00";
+  // Where only the partitions have a primary key, the new one takes that of the newest.
+  const std::string add_key = fmt::format(
+      "BEGIN EXECUTE coalesce((SELECT {0} || pg_catalog.pg_get_constraintdef(oid) FROM (SELECT oid "
+      "FROM pg_catalog.pg_constraint WHERE contype = 'p' AND conrelid = ANY ({1}) ORDER BY "
+      "conrelid "
+      "DESC LIMIT 1) k WHERE NOT EXISTS (SELECT FROM pg_catalog.pg_constraint WHERE contype = 'p' "
+      "AND conrelid = {2})), ''); END",
+      quote_literal(fmt::format("ALTER TABLE {} ADD ", leaf)), table_tree_sql(root.oid), root.oid);
+  return fmt::format(
+      "{0}CREATE TABLE {1} (LIKE {2} INCLUDING ALL EXCLUDING IDENTITY EXCLUDING INDEXES); DO {3}; "
+      "COMMENT ON TABLE {1} IS {4}; ALTER TABLE {2} ATTACH PARTITION {1} FOR VALUES FROM ({5}) TO "
+      "({6})",
+      as_owner(root), leaf, root_name, quote_literal(add_key), quote_literal(kAttachedEmptyComment),
+      quote_literal(range.begins + zone), quote_literal(range.ends + zone));
 }
 
 }  // namespace outrider

@@ -1,13 +1,12 @@
 // CleanupSql: the statements that remove published rows from the outbox tables.
 //
-// Pure. Which rows are certainly published: with source.mode wal those that transactions wrote
-// which had ended when a mark was taken, once the slot is confirmed past that mark, and which did
-// not exist before the slot covered the table (docs/adr/0026); in either mode those whose
-// processed_at is set. Rows are found by ranges of a table's pages, so that no index is needed.
+// Pure. Which rows are known to be published is defined in published_rows.h. Rows are found by
+// ranges of a table's pages, so that no index is needed.
 #pragma once
 
 #include <cstddef>
 #include <cstdint>
+#include <map>
 #include <optional>
 #include <string>
 #include <vector>
@@ -15,75 +14,51 @@
 #include "outrider/base/result.h"
 #include "outrider/config/config.h"
 #include "outrider/model/change.h"
+#include "outrider/route/table_rule.h"
+#include "postgres/cleanup/due_map.h"
+#include "postgres/cleanup/published_rows.h"
 #include "postgres/client/query_result.h"
 
 namespace outrider {
 
-/// A table without partitions, one partition, or one inheritance child.
-struct CleanupLeaf {
-  std::size_t table = 0;  ///< Of the configured ones.
-  std::string name;       ///< As SQL names it, with its schema.
-  std::string oid;
-  std::string since_xid;  ///< Of the transaction that made it part of the table; empty: it is none.
-  std::int64_t pages = 0;
-  bool is_default = false;    ///< The partition for rows of days that nobody made.
-  bool is_day = false;        ///< Has an end in time, so that it can go as a whole.
-  bool is_over = false;       ///< That end is older than the retention.
-  bool through_root = false;  ///< Our role has its rights on the outbox table only.
-};
-
-struct CleanupTable {
-  QualifiedName name;
-  std::string owner;
-  bool by_time = false;       ///< Partitioned by ranges of the time column.
-  bool is_timestamp = false;  ///< Without time zone: UTC.
-  bool has_processed_at = false;
-  bool has_refusals = false;  ///< outrider.polling_refusals may name rows of it.
-};
-
-struct CleanupFacts {
-  std::vector<CleanupTable> tables;
-  std::vector<CleanupLeaf> leaves;
-};
-
 /// Which rows a mark vouches for; unused in polling mode.
 struct CleanupMark {
-  std::string xid;         ///< Transactions before it had ended.
-  std::string rows_after;  ///< Older rows may never have been published.
+  std::string xid;  ///< Transactions before it had ended; empty: any may.
+  CoveredRows covered;
 };
-
-/// A time and its column, as CleanupSql::noted() writes them; empty if nothing was noted.
-struct NotedTime {
-  std::string column;
-  std::string time;
-};
-NotedTime take_noted_time(const std::string& noted);
 
 class CleanupSql {
  public:
-  /// Errors: a name that is no table's.
+  /// Errors: an entry of outbox.tables that is no name or pattern.
   static Result<CleanupSql> create(const PipelineConfig& config);
 
   std::string facts() const;
-  /// Errors: `configuration`, with what repairs it.
+  /// Errors: `configuration`, with what repairs it. Those of a match are its `fault`.
   Result<CleanupFacts> take_facts(const QueryResult& rows) const;
+  /// The same for a command that removes nothing, and so needs no right to.
+  CleanupFacts take_facts_to_read(const QueryResult& rows) const;
 
   /// `xid`: of the next transaction.
   static std::string next_xid();
-  /// `latest`: the highest time of any row that is there; NULL while a transaction before that
-  /// number is open, whose rows nobody sees yet.
-  std::string latest_row(const CleanupFacts& facts, const std::string& xid) const;
-  /// As it is noted with the coverage, and back: empty if it was another column's.
-  std::string noted(const std::string& latest) const { return cleanup_.time_column + '=' + latest; }
-  std::string rows_after(const std::string& noted) const;
+  /// `ended`: no transaction before that number is open, whose rows nobody would see yet.
+  static std::string ended_before(const std::string& xid);
+  /// A survey while no row is covered yet, which also gives `latest`: the KeptTimes of `at_least`,
+  /// widened by the time of each row. It is NULL if the leaf's name has passed to another table.
+  std::string first_survey(const CleanupFacts& facts, const CleanupLeaf& leaf,
+                           const DueMap::Step& step, const std::string& at_least) const;
   /// `xid`; and after it, in a statement of its own, `lsn`.
   static std::string horizon();
   static std::string wal_end();
 
-  /// Removes what is published and old from some pages; `removed`.
-  std::string remove(const CleanupFacts& facts, const CleanupLeaf& leaf, std::int64_t first_page,
-                     std::int64_t pages, const CleanupMark& mark) const;
-  /// Counts instead, over all pages: `old`, `removable`.
+  /// A survey or a look, for take_found().
+  std::string look(const CleanupFacts& facts, const CleanupLeaf& leaf, const DueMap::Step& step,
+                   const CleanupMark& mark) const;
+  static std::vector<DueMap::Found> take_found(const QueryResult& rows);
+  /// Removes what is published and old from some pages; `removed`, and `due` for how many were
+  /// meant to go, which is NULL where no trigger can keep any.
+  std::string remove(const CleanupFacts& facts, const CleanupLeaf& leaf, const DueMap::Step& step,
+                     const CleanupMark& mark) const;
+  /// Counts instead, over all pages: `old`, `removable`, `undated`.
   std::string count(const CleanupFacts& facts, const CleanupLeaf& leaf,
                     const CleanupMark& mark) const;
 
@@ -91,24 +66,35 @@ class CleanupSql {
   /// statement fails with kNotPublished and changes nothing.
   std::string end_partition(const CleanupFacts& facts, const CleanupLeaf& leaf,
                             const CleanupMark& mark) const;
-  /// `day`: each day from today on that has no partition, and no row in the default one.
-  std::string missing_days(const CleanupFacts& facts, std::size_t table) const;
+  /// Each day from today on, or part of one, that has no partition and no row in the default one.
+  std::string missing_ranges(const CleanupFacts& facts, std::size_t table) const;
+  static std::vector<TimeRange> take_ranges(const QueryResult& rows);
   std::string make_partition(const CleanupFacts& facts, std::size_t table,
-                             const std::string& day) const;
+                             const TimeRange& range) const;
 
   static constexpr char kNotPublished[] = "ZO001";
 
  private:
   explicit CleanupSql(const PipelineConfig& config);
 
-  std::string time_of(const CleanupTable& table) const;
-  std::string published(const CleanupTable& table, const CleanupLeaf& leaf,
-                        const CleanupMark& mark) const;
+  std::string table_facts() const;
+  std::string cutoff() const;
+  Result<CleanupFacts> take_facts(const QueryResult& rows, bool removes) const;
+  CleanupTable take_table(const QueryResult& rows, std::size_t row) const;
+  Result<> check_table(const CleanupTable& table, const QueryResult& rows, std::size_t row) const;
+  void take_leaf(const QueryResult& rows, std::size_t row, CleanupFacts& facts,
+                 std::map<std::string, std::size_t>& shared) const;
+  std::string by_ranges(const CleanupTable& table, const CleanupLeaf& leaf,
+                        const DueMap::Step& step, const CoveredRows& covered,
+                        const std::string& skip_until) const;
+  std::string aged_by(const CleanupTable& table) const;
+  std::string undated(const CleanupTable& table) const;
   std::string old_enough(const CleanupTable& table) const;
   std::string as_owner(const CleanupTable& table) const;
 
   CleanupConfig cleanup_;
-  std::vector<QualifiedName> tables_;
+  std::string publication_;
+  TableRule rule_;
   bool polls_ = false;
 };
 

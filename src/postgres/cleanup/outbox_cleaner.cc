@@ -1,17 +1,30 @@
 #include "postgres/cleanup/outbox_cleaner.h"
 
+#include <fmt/format.h>
+
 #include <algorithm>
+#include <numeric>
+#include <set>
 #include <utility>
 
+#include "outrider/base/timestamp_text.h"
+#include "outrider/route/outbox_layout.h"
 #include "postgres/client/sql_text.h"
+#include "postgres/snapshot/table_parts.h"
 
 namespace outrider {
 namespace {
 
 using std::chrono::milliseconds;
 
-/// Half a megabyte: some milliseconds of the server's time.
-constexpr std::int64_t kPagesAtOnce = 64;
+/// The maps of all leaves share this number of ranges, but no leaf gets more or fewer than these.
+constexpr std::int64_t kRangesInAll = 262'144;
+constexpr std::int64_t kLeafRangesMin = 16;
+constexpr std::int64_t kLeafRangesMax = 8'192;
+/// So many leaves in turn are looked at in each round, whatever the server's counters say.
+constexpr std::size_t kSpotChecks = 4;
+constexpr std::uint64_t kPartitionRetryRoundsMax = 256;
+constexpr std::int64_t kDaysCheckMs = 3'600'000;
 /// Between two statements, so that a large table is not read at full speed.
 constexpr milliseconds kBreath{5};
 constexpr milliseconds kRestMin{1'000};
@@ -21,6 +34,8 @@ constexpr milliseconds kLockPatience{1'000};
 constexpr milliseconds kCleanupPatience{600'000};
 /// How often a mark is compared with what the relay has confirmed.
 constexpr milliseconds kMarkLook{100};
+/// A wait for the mark is reported when it has lasted so long.
+constexpr milliseconds kMarkPatience{5'000};
 
 ConnectionOptions cleanup_connection(const SourceConfig& source, const DsnProvider& dsn) {
   ConnectionOptions options = pooled_connection(source, dsn, "outrider_cleanup");
@@ -32,8 +47,25 @@ bool is_locked(const ServerError& error) {
   return error.sqlstate == "55P03" || error.sqlstate == "40P01";
 }
 
+// The children of an inheritance tree that are reached through its root have the root's OID.
+std::string state_key(const CleanupFacts& facts, const CleanupLeaf& leaf) {
+  return fmt::format("{} {} {}", facts.tables[leaf.table].oid, leaf.oid, leaf.through_root);
+}
+
 tl::unexpected<Error> cleanup_refused(const ServerError& error) {
-  return fail(classify_server_error("cannot clean up the outbox tables", error));
+  Error why = classify_server_error("cannot clean up the outbox tables", error);
+  if (error.sqlstate.starts_with("23")) {
+    why.hint =
+        "let the foreign key cascade (ON DELETE CASCADE), or delete the rows that refer to "
+        "old events first";
+  } else if (error.sqlstate == "0A000" || error.sqlstate == "P0001") {
+    why.hint =
+        "a rule or trigger on the table refuses DELETE: drop it, or set "
+        "cleanup.retention_ms: 0";
+  } else if (why.message.find("row-level security") != std::string::npos) {
+    why.hint = "run ALTER ROLE the_relays_role BYPASSRLS, or disable row security on the table";
+  }
+  return fail(std::move(why));
 }
 
 }  // namespace
@@ -45,9 +77,11 @@ Result<std::unique_ptr<OutboxCleaner>> OutboxCleaner::create(EventLoop& loop,
   OUTRIDER_TRY(CleanupSql sql, CleanupSql::create(config));
   std::optional<SlotCoverage> slot;
   if (source != nullptr) {
-    slot = SlotCoverage{[source]() -> const Coverage& { return source->coverage(); },
-                        [source] { return source->covered_until(); },
-                        [source](std::string time) { source->note_rows_after(std::move(time)); }};
+    slot = SlotCoverage{
+        [source]() -> const Coverage& { return source->coverage(); },
+        [source] { return source->covered_until(); },
+        std::bind_front(&WalSource::note_rows_after, source),
+        [source](const std::string& oid) { return source->catalog_state().relays(oid); }};
   }
   return std::make_unique<OutboxCleaner>(loop, config, std::move(sql), dsn, std::move(note),
                                          std::move(slot));
@@ -118,15 +152,122 @@ Result<> OutboxCleaner::query(const std::string& sql, OnRows on_rows, Now now) {
 
 /// The table's own triggers find what they call. `then` also gets the errors that leave the change
 /// to a later round: a lock, or an unpublished row.
-Result<> OutboxCleaner::change(const std::string& sql, Now now, SqlRunner::OnAnswer then) {
-  auto checked = [then = std::move(then)](Answer answer, Now at) -> Result<> {
+Result<> OutboxCleaner::change(std::size_t table, const std::string& sql, Now now,
+                               SqlRunner::OnAnswer then) {
+  if (!may_change(table)) {
+    facts_.tables[table].skipped = true;
+    return pause(now, kBreath, &OutboxCleaner::next_leaf);
+  }
+  auto checked = [this, table, then = std::move(then)](Answer answer, Now at) -> Result<> {
     const std::optional<ServerError>& error = answer.error;
     if (error && !is_locked(*error) && error->sqlstate != CleanupSql::kNotPublished) {
-      return cleanup_refused(*error);
+      return refused(table, *error, at, &OutboxCleaner::next_leaf);
     }
     return then(std::move(answer), at);
   };
   return send("SET LOCAL search_path TO DEFAULT; " + sql, now, std::move(checked));
+}
+
+/// A query of one table. The round goes on at `otherwise` if that table has to be skipped.
+Result<> OutboxCleaner::read(std::size_t table, const std::string& sql, OnRows on_rows, Now now,
+                             Resume otherwise) {
+  return send(sql, now, [this, table, on_rows, otherwise](const Answer& answer, Now at) {
+    return answer.error ? refused(table, *answer.error, at, otherwise)
+                        : (this->*on_rows)(answer.rows, at);
+  });
+}
+
+Result<> OutboxCleaner::refused(std::size_t table, const ServerError& error, Now now,
+                                Resume go_on) {
+  CleanupTable& failed = facts_.tables[table];
+  if (!failed.is_match) return cleanup_refused(error);
+  failed.skipped = true;
+  if (!is_locked(error)) {
+    Error why = classify_server_error("the server refused", error);
+    why.hint = "correct the table, or name it in outbox.exclude_tables if it is no outbox";
+    note_problem(failed, why, false);
+  }
+  return pause(now, kBreath, go_on);
+}
+
+/// The look that finds a match mended also restarts the coverage, so the two are asked together.
+bool OutboxCleaner::may_change(std::size_t table) const {
+  const CleanupTable& wanted = facts_.tables[table];
+  if (wanted.skipped) return false;
+  return !slot_ || !wanted.is_match ||
+         (slot_->coverage().since == covered_since_ && slot_->relays(wanted.oid));
+}
+
+/// A statement also fails when its table has just been dropped. Unless the fault is `certain`, it
+/// is therefore told only when it comes again in the next round.
+void OutboxCleaner::note_problem(const CleanupTable& table, const Error& error, bool certain) {
+  const auto [known, is_new] = problems_.try_emplace(table.oid);
+  TableProblem& problem = known->second;
+  if (is_new && !certain) return;
+  const bool same_cause = problem.told && problem.error.hint == error.hint;
+  problem = {error, true};
+  problem.error.message = fmt::format("table {} is not cleaned up, and keeps its rows: {}",
+                                      quote_table_name(table.name), error.message);
+  if (!same_cause) tell(LogLevel::warn, problem.error.message, error.hint);
+}
+
+/// Of the tables that are gone, and at the end of a round also of those that it did not skip.
+void OutboxCleaner::forget_problems(bool round_ended) {
+  std::map<std::string, TableProblem> remaining;
+  for (const CleanupTable& table : facts_.tables) {
+    if (table.skipped || !round_ended) remaining.insert(problems_.extract(table.oid));
+  }
+  problems_ = std::move(remaining);
+}
+
+std::vector<Error> OutboxCleaner::table_problems() const {
+  std::vector<Error> told;
+  for (const auto& [oid, problem] : problems_) {
+    if (problem.told && confirmed_) told.push_back(problem.error);
+  }
+  return told;
+}
+
+std::vector<CleanupObstacle> OutboxCleaner::obstacles() const {
+  std::vector<CleanupObstacle> all;
+  if (!confirmed_) return all;
+  if (standstill_) all.push_back(*standstill_);
+  for (const Error& problem : table_problems()) {
+    all.push_back({CleanupObstacle::Reason::error, problem.message, problem.hint});
+  }
+  all.insert(all.end(), leftovers_.begin(), leftovers_.end());
+  return all;
+}
+
+void OutboxCleaner::note_leftovers() {
+  std::vector<TableLeftovers> tables(facts_.tables.size());
+  for (const CleanupLeaf& leaf : facts_.leaves) {
+    LeafState& state = state_of(leaf);
+    TableLeftovers& table = tables[leaf.table];
+    if (config_.method != CleanupMethod::rows && leaf.is_day) {
+      table.locked |= state.locked;
+      if (state.must_stay && table.partition.empty()) table.partition = leaf.name;
+      continue;
+    }
+    const DueMap::Leftovers left = state.map.leftovers();
+    state.swallowed &= left.overdue;
+    table.unknown += left.unknown;
+    table.undated += left.undated;
+    table.ahead |= left.ahead;
+    table.locked |= left.overdue && state.locked;
+    table.swallowed |= state.swallowed;
+    table.behind_mark |= left.overdue && mark_stands_still_ && !state.locked && !state.swallowed;
+  }
+  leftovers_.clear();
+  const bool snapshot = slot_ && slot_->coverage().older == OlderRows::snapshot;
+  for (std::size_t i = 0; i < tables.size(); ++i) {
+    const CleanupTable& table = facts_.tables[i];
+    if (table.skipped && !problems_.contains(table.oid)) tables[i] = {.locked = true};
+    tables[i].of_snapshot = snapshot;
+    tables[i].is_polled = !slot_;
+    std::ranges::move(table_obstacles(table, tables[i], mark_.covered, verifiable_),
+                      std::back_inserter(leftovers_));
+  }
 }
 
 Result<> OutboxCleaner::pause(Now now, milliseconds delay, Resume then) {
@@ -138,10 +279,53 @@ Result<> OutboxCleaner::pause(Now now, milliseconds delay, Resume then) {
 Result<> OutboxCleaner::on_facts(const QueryResult& rows, Now now) {
   OUTRIDER_TRY(facts_, sql_.take_facts(rows));
   leaf_ = 0;
-  page_ = 0;
+  leaf_begun_ = false;
   table_ = 0;
   days_.clear();
+  ++round_;
+  remember_leaves();
+  forget_problems(false);
+  for (const CleanupTable& table : facts_.tables) {
+    if (table.fault) note_problem(table, *table.fault, true);
+  }
   return slot_ ? take_mark(now) : next_leaf(now);
+}
+
+/// Forgets the tables that are gone, and what is known of those whose rows may have moved.
+void OutboxCleaner::remember_leaves() {
+  std::map<std::string, LeafState> states;
+  for (const CleanupLeaf& leaf : facts_.leaves) {
+    const std::string key = state_key(facts_, leaf);
+    auto known = states_.extract(key);
+    if (known && known.mapped().version == leaf.version) {
+      states.insert(std::move(known));
+    } else {
+      states[key].version = leaf.version;
+    }
+  }
+  states_ = std::move(states);
+  std::map<std::string, std::string> complete;
+  for (const CleanupTable& table : facts_.tables) {
+    complete.insert(days_complete_.extract(table.oid));
+  }
+  days_complete_ = std::move(complete);
+}
+
+OutboxCleaner::LeafState& OutboxCleaner::state_of(const CleanupLeaf& leaf) {
+  return states_[state_key(facts_, leaf)];
+}
+
+DueMap::Round OutboxCleaner::round_of(std::size_t leaf) const {
+  const std::size_t leaves = facts_.leaves.size();
+  const std::int64_t share = kRangesInAll / static_cast<std::int64_t>(leaves);
+  return {.now_ms = facts_.now_ms,
+          .retention_ms = config_.retention_ms,
+          .pages = facts_.leaves[leaf].pages,
+          .writes = facts_.leaves[leaf].writes,
+          .ranges_max = std::clamp(share, kLeafRangesMin, kLeafRangesMax),
+          .spot_check = (leaf + round_ * kSpotChecks) % leaves < kSpotChecks,
+          .horizon = mark_.xid,
+          .deletes = facts_.leaves[leaf].deletes};
 }
 
 Result<> OutboxCleaner::take_mark(Now now) {
@@ -149,79 +333,221 @@ Result<> OutboxCleaner::take_mark(Now now) {
   if (covered_since_ != coverage.since) {
     covered_since_ = coverage.since;
     first_xid_.clear();
+    earlier_ended_ = false;
   }
-  mark_.rows_after = sql_.rows_after(coverage.rows_after);
-  if (mark_.rows_after.empty() && first_xid_.empty()) {
+  mark_.covered = removable_rows(coverage, facts_, config_.time_column);
+  if (mark_.covered.is_surveyed() && (has_surveyed_ || !keeps_the_present())) {
+    forget_own_times();
+    store_noted_time();
+    return survey_left_out(now);
+  }
+  if (facts_.missing) {
+    return fail(*facts_.missing);  // It may come back, with rows that the first survey has to see.
+  }
+  if (first_xid_.empty()) {
     return query(CleanupSql::next_xid(), &OutboxCleaner::on_xid, now);
   }
-  if (mark_.rows_after.empty()) {
-    return query(sql_.latest_row(facts_, first_xid_), &OutboxCleaner::on_latest, now);
+  if (!earlier_ended_) {
+    return query(CleanupSql::ended_before(first_xid_), &OutboxCleaner::on_ended, now);
   }
-  return query(CleanupSql::horizon(), &OutboxCleaner::on_horizon, now);
+  latest_ = "-infinity";
+  late_table_.reset();
+  unsurveyed_.resize(facts_.leaves.size());
+  std::iota(unsurveyed_.begin(), unsurveyed_.end(), 0);
+  return survey_for_latest(now);
+}
+
+/// Rows that were dated far apart in the future keep all rows between them, and for earlier
+/// releases one such row kept all before it. Somebody may have removed these rows since, so each
+/// start of the relay looks again while that concerns new rows.
+bool OutboxCleaner::keeps_the_present() const {
+  const KeptTimes kept = KeptTimes::decode(mark_.covered.noted.time);
+  const WallTime now{milliseconds(facts_.now_ms)};
+  const auto is_far_ahead = [now](const std::string& time) {
+    return parse_timestamptz(time).value_or(now) > now + std::chrono::days(1);
+  };
+  return is_far_ahead(kept.until) ||
+         (parse_timestamptz(kept.ahead_from).value_or(now) < now && is_far_ahead(kept.ahead_to));
+}
+
+/// Of tables that are no outboxes any more. If one becomes an outbox again, the coverage restarts.
+void OutboxCleaner::forget_own_times() {
+  if (mark_.covered.noted.own_times.empty()) return;
+  std::set<std::string> present;
+  for (const CleanupTable& table : facts_.tables) present.insert(table.oid);
+  std::erase_if(mark_.covered.noted.own_times, [&](const auto& own) {
+    return !present.contains(own.first) && !slot_->relays(own.first);
+  });
+}
+
+void OutboxCleaner::store_noted_time() {
+  const NotedTime& noted = mark_.covered.noted;
+  if (!noted.time.empty()) slot_->note_rows_after(noted.encode(), noted.encode_stamps());
+}
+
+/// The next table that the first survey left out and that can be read now; after them, the mark.
+Result<> OutboxCleaner::survey_left_out(Now now) {
+  const std::map<std::string, std::string>& own = mark_.covered.noted.own_times;
+  const auto table = std::ranges::find_if(facts_.tables, [&own](const CleanupTable& each) {
+    const auto noted = own.find(each.oid);
+    return !each.skipped && noted != own.end() && noted->second.empty();
+  });
+  if (table == facts_.tables.end()) {
+    leaf_ = 0;
+    return query(CleanupSql::horizon(), &OutboxCleaner::on_horizon, now);
+  }
+  latest_ = "-infinity";
+  late_table_ = static_cast<std::size_t>(table - facts_.tables.begin());
+  unsurveyed_.clear();
+  for (std::size_t leaf = 0; leaf < facts_.leaves.size(); ++leaf) {
+    if (facts_.leaves[leaf].table == *late_table_) unsurveyed_.push_back(leaf);
+  }
+  return survey_for_latest(now);
 }
 
 Result<> OutboxCleaner::on_xid(const QueryResult& rows, Now now) {
   first_xid_ = rows.text(0, "xid");
-  return query(sql_.latest_row(facts_, first_xid_), &OutboxCleaner::on_latest, now);
+  return query(CleanupSql::ended_before(first_xid_), &OutboxCleaner::on_ended, now);
 }
 
-Result<> OutboxCleaner::on_latest(const QueryResult& rows, Now now) {
-  mark_.rows_after = rows.text(0, "latest");
-  if (mark_.rows_after.empty() || slot_->coverage().since != covered_since_) {
+// The facts are read again, because those transactions may have added partitions.
+Result<> OutboxCleaner::on_ended(const QueryResult& rows, Now now) {
+  earlier_ended_ = rows.text(0, "ended") == "t";
+  if (!earlier_ended_) {
+    standstill_ = open_transaction_obstacle("the clean-up cannot begin");
     rest(now);
     return {};
   }
-  slot_->note_rows_after(sql_.noted(mark_.rows_after));
-  if (mark_.rows_after != "-infinity") {
-    const bool gap = slot_->coverage().gap;
+  return query(sql_.facts(), &OutboxCleaner::on_facts, now);
+}
+
+/// From the last leaf to the first, so that the newest partition spares reading the older ones.
+Result<> OutboxCleaner::survey_for_latest(Now now) {
+  while (!unsurveyed_.empty() && facts_.tables[facts_.leaves[unsurveyed_.back()].table].skipped) {
+    unsurveyed_.pop_back();
+  }
+  if (unsurveyed_.empty()) {
+    return note_latest(now);
+  }
+  leaf_ = unsurveyed_.back();
+  const CleanupLeaf& leaf = facts_.leaves[leaf_];
+  if (leaf.lacks_bounds()) {
+    return ask_bounds(now, &OutboxCleaner::survey_for_latest, &OutboxCleaner::survey_for_latest);
+  }
+  const DueMap::Round round = round_of(leaf_);
+  DueMap& map = state_of(leaf).map = DueMap();
+  map.begin_round(round);
+  // Also a table without pages is read: it may have been rewritten or filled since the facts.
+  step_ = {DueMap::Step::Kind::survey, 0, 0, range_pages_for(round.pages, round.ranges_max)};
+  return read(leaf.table, sql_.first_survey(facts_, leaf, step_, latest_),
+              &OutboxCleaner::on_latest, now, &OutboxCleaner::survey_for_latest);
+}
+
+Result<> OutboxCleaner::on_latest(const QueryResult& rows, Now now) {
+  const CleanupLeaf& leaf = facts_.leaves[leaf_];
+  unsurveyed_.pop_back();
+  if (const std::optional<std::string>& latest = rows.value(0, "latest")) {
+    latest_ = *latest;
+    state_of(leaf).map.found(step_, CleanupSql::take_found(rows));
+  } else if (facts_.tables[leaf.table].is_match) {
+    facts_.tables[leaf.table].skipped = true;
+  } else {
+    rest(now);
+    return {};
+  }
+  return unsurveyed_.empty() && !late_table_
+             ? note_latest(now)
+             : pause(now, kBreath, &OutboxCleaner::survey_for_latest);
+}
+
+Result<> OutboxCleaner::note_latest(Now now) {
+  if (slot_->coverage().since != covered_since_) {
+    rest(now);
+    return {};
+  }
+  std::string whose;
+  NotedTime& noted = mark_.covered.noted;
+  if (!late_table_) {
+    noted = {config_.time_column, latest_};
+    noted.stamps.emplace();
+    has_surveyed_ = true;
+    for (const CleanupTable& table : facts_.tables) {
+      if (table.skipped) noted.own_times.try_emplace(table.oid);
+    }
+  } else if (const CleanupTable& table = facts_.tables[*late_table_]; table.skipped) {
+    return survey_left_out(now);
+  } else {
+    noted.own_times[table.oid] = latest_;
+    whose = "of " + quote_table_name(table.name) + " ";
+  }
+  // A table without pages has no unpublished row that a change of its column could bring to light.
+  for (const CleanupLeaf& leaf : facts_.leaves) {
+    const CleanupTable& table = facts_.tables[leaf.table];
+    if (leaf.pages > 0 && !table.skipped && late_table_.value_or(leaf.table) == leaf.table) {
+      (*noted.stamps)[table.oid] = table.time.stamp();
+    }
+  }
+  store_noted_time();
+  if (latest_ != "-infinity") {
+    const char* when = slot_->coverage().gap
+                           ? "when the slot or the tables changed"
+                           : "before it could follow the slot, or when their time column changed";
     tell(LogLevel::info,
-         "clean-up keeps rows up to " + mark_.rows_after +
-             (gap ? ": they were there when the slot or the tables changed"
-                  : ": they were there before it could follow the slot") +
-             ", so nobody knows whether they were published",
+         fmt::format("clean-up keeps rows {}{}: they were there {}, so nobody knows whether "
+                     "they were published",
+                     whose, kept_times_text(KeptTimes::decode(latest_)),
+                     late_table_ ? "before it could read the table" : when),
          std::string(verifiable_ ? "once \"outrider verify\" finds none missing"
                                  : "once the consumers have them all") +
              ", delete them yourself (docs/OPERATIONS.md, \"Removing old rows\")");
   }
-  return query(CleanupSql::horizon(), &OutboxCleaner::on_horizon, now);
+  return survey_left_out(now);
 }
 
 Result<> OutboxCleaner::on_horizon(const QueryResult& rows, Now now) {
+  mark_stands_still_ = rows.text(0, "xid") == mark_.xid;
   mark_.xid = rows.text(0, "xid");
   return query(CleanupSql::wal_end(), &OutboxCleaner::on_wal_end, now);
 }
 
 Result<> OutboxCleaner::on_wal_end(const QueryResult& rows, Now now) {
   mark_lsn_ = Lsn::parse(rows.text(0, "lsn")).value_or(Lsn::max());
+  marked_at_ = now.mono;
   return pause(now, kMarkLook, &OutboxCleaner::await_mark);
 }
 
 Result<> OutboxCleaner::await_mark(Now now) {
   const bool reached = std::min(*confirmed_, slot_->covered_until()) >= mark_lsn_;
+  if (!reached && now.mono - marked_at_ >= kMarkPatience) {
+    standstill_ = relay_behind_obstacle(mark_lsn_);
+  } else if (reached && standstill_ && trouble_.empty()) {
+    standstill_.reset();
+  }
   return reached ? next_leaf(now) : pause(now, kMarkLook, &OutboxCleaner::await_mark);
 }
 
 /// The next pages, the next table or partition, and then the days ahead.
 Result<> OutboxCleaner::next_leaf(Now now) {
   const bool whole_days = config_.method != CleanupMethod::rows;
-  while (leaf_ < facts_.leaves.size()) {
+  for (; leaf_ < facts_.leaves.size(); ++leaf_, leaf_begun_ = false) {
     const CleanupLeaf& leaf = facts_.leaves[leaf_];
+    if (!may_change(leaf.table)) continue;
+    LeafState& state = state_of(leaf);
     if (whole_days && leaf.is_day) {
-      ++leaf_;
-      if (leaf.is_over) {
-        return change(sql_.end_partition(facts_, leaf, mark_), now,
-                      [this](const Answer& answer, Now at) {
-                        counts_.ended_partitions += answer.error ? 0U : 1U;
-                        return next_leaf(at);
-                      });
+      if (leaf.is_over && round_ >= state.retry_round) {
+        return change(
+            leaf.table, sql_.end_partition(facts_, leaf, mark_), now,
+            [this](const Answer& answer, Now at) { return on_partition_ended(answer, at); });
       }
-    } else if (page_ < leaf.pages) {
-      const std::int64_t first = std::exchange(page_, page_ + kPagesAtOnce);
-      return change(sql_.remove(facts_, leaf, first, kPagesAtOnce, mark_), now,
-                    [this](const Answer& answer, Now at) { return on_removed(answer, at); });
-    } else {
-      ++leaf_;
-      page_ = 0;
+    } else if (!leaf.is_young) {
+      if (!std::exchange(leaf_begun_, true)) {
+        state.map.begin_round(round_of(leaf_));
+        state.locked = false;
+      }
+      if (const std::optional<DueMap::Step> step = state.map.next()) {
+        step_ = *step;
+        return take_step(now);
+      }
     }
   }
   if (!whole_days) {
@@ -230,8 +556,56 @@ Result<> OutboxCleaner::next_leaf(Now now) {
   return next_table(now);
 }
 
+Result<> OutboxCleaner::ask_bounds(Now now, Resume then, Resume otherwise) {
+  return send(part_bounds_sql(facts_.leaves[leaf_].oid), now,
+              [this, then, otherwise](const Answer& answer, Now at) -> Result<> {
+                if (answer.error) {
+                  return refused(facts_.leaves[leaf_].table, *answer.error, at, otherwise);
+                }
+                facts_.leaves[leaf_].bounds = answer.rows.text(0, "bounds");
+                return (this->*then)(at);
+              });
+}
+
+Result<> OutboxCleaner::take_step(Now now) {
+  const CleanupLeaf& leaf = facts_.leaves[leaf_];
+  if (leaf.lacks_bounds()) {
+    return ask_bounds(now, &OutboxCleaner::take_step, &OutboxCleaner::next_leaf);
+  }
+  if (step_.kind != DueMap::Step::Kind::remove) {
+    return read(leaf.table, sql_.look(facts_, leaf, step_, mark_), &OutboxCleaner::on_found, now,
+                &OutboxCleaner::next_leaf);
+  }
+  return change(leaf.table, sql_.remove(facts_, leaf, step_, mark_), now,
+                [this](const Answer& answer, Now at) { return on_removed(answer, at); });
+}
+
+Result<> OutboxCleaner::on_found(const QueryResult& rows, Now now) {
+  state_of(facts_.leaves[leaf_]).map.found(step_, CleanupSql::take_found(rows));
+  return pause(now, kBreath, &OutboxCleaner::next_leaf);
+}
+
+Result<> OutboxCleaner::on_partition_ended(const Answer& answer, Now now) {
+  LeafState& state = state_of(facts_.leaves[leaf_++]);
+  state.locked = answer.error && is_locked(*answer.error);
+  state.must_stay = answer.error && !state.locked;
+  if (!answer.error) {
+    ++counts_.ended_partitions;
+  } else if (state.must_stay) {
+    state.retry_round = round_ + state.retry_delay;
+    state.retry_delay = std::min(2 * state.retry_delay, kPartitionRetryRoundsMax);
+  }
+  return next_leaf(now);
+}
+
 Result<> OutboxCleaner::on_removed(const Answer& answer, Now now) {
   const std::int64_t removed = answer.error ? 0 : answer.rows.number(0, "removed").value_or(0);
+  LeafState& state = state_of(facts_.leaves[leaf_]);
+  state.map.removed(step_, answer.error ? std::nullopt : std::optional(removed));
+  state.locked |= answer.error.has_value();
+  if (!answer.error && answer.rows.number(0, "due").value_or(removed) > removed) {
+    state.swallowed = true;
+  }
   counts_.removed_rows += static_cast<std::uint64_t>(removed);
   return pause(now, std::max(kBreath, milliseconds(removed * 1'000 / config_.rows_per_second)),
                &OutboxCleaner::next_leaf);
@@ -239,27 +613,48 @@ Result<> OutboxCleaner::on_removed(const Answer& answer, Now now) {
 
 Result<> OutboxCleaner::next_table(Now now) {
   if (!days_.empty()) {
-    const std::string day = std::move(days_.back());
+    const TimeRange day = std::move(days_.back());
     days_.pop_back();
-    return change(sql_.make_partition(facts_, table_ - 1, day), now,
+    return change(table_ - 1, sql_.make_partition(facts_, table_ - 1, day), now,
                   [this](const Answer& answer, Now at) {
                     counts_.made_partitions += answer.error ? 0U : 1U;
                     return next_table(at);
                   });
   }
-  if (table_ < facts_.tables.size()) {
-    return query(sql_.missing_days(facts_, table_++), &OutboxCleaner::on_days, now);
+  while (table_ < facts_.tables.size()) {
+    const std::size_t table = table_++;
+    if (may_change(table) && days_complete_[facts_.tables[table].oid] != days_version(table)) {
+      return read(table, sql_.missing_ranges(facts_, table), &OutboxCleaner::on_days, now,
+                  &OutboxCleaner::next_table);
+    }
+  }
+  if (facts_.tables.empty() && facts_.missing) {
+    return fail(*facts_.missing);
   }
   counts_.round_ended = now.mono;
   trouble_.clear();
+  standstill_.reset();
+  forget_problems(true);
+  note_leftovers();
   rest(now);
   return {};
 }
 
+/// The search for missing days may read the default partition, so it waits until this changes.
+std::string OutboxCleaner::days_version(std::size_t table) const {
+  std::string version = std::to_string(facts_.now_ms / kDaysCheckMs);
+  auto leaf = std::partition_point(facts_.leaves.begin(), facts_.leaves.end(),
+                                   [table](const CleanupLeaf& one) { return one.table < table; });
+  for (; leaf != facts_.leaves.end() && leaf->table == table; ++leaf) version += ' ' + leaf->oid;
+  return version;
+}
+
 Result<> OutboxCleaner::on_days(const QueryResult& rows, Now now) {
-  for (std::size_t row = rows.rows.size(); row > 0; --row) {
-    days_.push_back(rows.text(row - 1, "day"));
+  if (rows.rows.empty()) {
+    days_complete_[facts_.tables[table_ - 1].oid] = days_version(table_ - 1);
   }
+  days_ = CleanupSql::take_ranges(rows);
+  std::ranges::reverse(days_);
   return next_table(now);
 }
 
@@ -271,8 +666,11 @@ void OutboxCleaner::rest(Now now) {
 void OutboxCleaner::give_up(const Error& error, Now now) {
   runner_.close();
   rest(now);
+  using Reason = CleanupObstacle::Reason;
+  standstill_ = {error.code == "55P03" ? Reason::lock : Reason::error,
+                 "no rows are cleaned up: " + error.message, error.hint};
   if (const std::string text = describe(error); text != trouble_) {
-    tell(LogLevel::warn, "no rows are cleaned up: " + error.message, error.hint);
+    tell(LogLevel::warn, standstill_->message, error.hint);
     trouble_ = text;
   }
 }

@@ -1,24 +1,28 @@
 // OutboxCleaner: removes published rows that are older than the retention from the outbox tables.
 //
-// It goes through the tables some pages at a time, as fast as cleanup.rows_per_second allows, and
+// Each round visits the pages that a DueMap chooses, as fast as cleanup.rows_per_second allows, and
 // then rests. What may go is decided by the server within each statement (cleanup_sql.h);
 // with source.mode wal a mark is taken first, and nothing goes before the relay has confirmed that
 // position. Owns its connection, which works behind a transaction pooler, too. `source` outlives
 // it, and so does the loop. Thread: loop; nothing blocks. Errors never end the relay: each is told
-// once, and the next round comes a minute later at the latest. See docs/adr/0026.
+// once, and the next round comes a minute later at the latest. An error of a pattern's match only
+// leaves that table out of the round. See docs/adr/0026.
 #pragma once
 
 #include <chrono>
 #include <cstdint>
 #include <functional>
+#include <map>
 #include <memory>
 #include <optional>
 #include <string>
+#include <vector>
 
 #include "outrider/base/clock.h"
 #include "outrider/config/config.h"
 #include "outrider/loop/event_loop.h"
 #include "postgres/catalog/catalog_watch.h"
+#include "postgres/cleanup/cleanup_obstacles.h"
 #include "postgres/cleanup/cleanup_sql.h"
 #include "postgres/client/notes.h"
 #include "postgres/client/sql_runner.h"
@@ -37,12 +41,14 @@ struct CleanupCounts {
 struct SlotCoverage {
   std::function<const Coverage&()> coverage;
   std::function<Lsn()> covered_until;
-  std::function<void(std::string)> note_rows_after;
+  std::function<void(std::string times, std::string columns)> note_rows_after;
+  /// CatalogState::relays(), which is asked of a pattern's matches.
+  std::function<bool(const std::string& oid)> relays = {};
 };
 
 class OutboxCleaner {
  public:
-  /// `source`: null with source.mode polling. Errors: a name in outbox.tables that is none.
+  /// `source`: null with source.mode polling. Errors: those of CleanupSql::create().
   static Result<std::unique_ptr<OutboxCleaner>> create(EventLoop& loop,
                                                        const PipelineConfig& config,
                                                        const DsnProvider& dsn, NoteSink note,
@@ -57,27 +63,71 @@ class OutboxCleaner {
   std::optional<MonoTime> deadline() const;
 
   const CleanupCounts& counts() const { return counts_; }
+  /// Why matches of a pattern are not cleaned up, with the remedies.
+  std::vector<Error> table_problems() const;
+  /// Why old rows stay, as of the last round; what holds up all tables comes first.
+  std::vector<CleanupObstacle> obstacles() const;
 
  private:
   using Resume = Result<> (OutboxCleaner::*)(Now);
   using OnRows = Result<> (OutboxCleaner::*)(const QueryResult&, Now);
 
+  /// What is remembered of a leaf from round to round.
+  struct LeafState {
+    std::string version;
+    DueMap map;
+    /// A partition with a row that has to stay is read again after ever more rounds.
+    std::uint64_t retry_round = 0;
+    std::uint64_t retry_delay = 1;
+    /// How the last attempt to remove rows or the partition went.
+    bool locked = false;
+    bool swallowed = false;
+    bool must_stay = false;
+  };
+
+  struct TableProblem {
+    Error error;
+    bool told = false;
+  };
+
   Result<> advance(Now now);
   Result<> on_facts(const QueryResult& rows, Now now);
   Result<> take_mark(Now now);
   Result<> on_xid(const QueryResult& rows, Now now);
+  Result<> on_ended(const QueryResult& rows, Now now);
+  Result<> survey_left_out(Now now);
+  Result<> survey_for_latest(Now now);
   Result<> on_latest(const QueryResult& rows, Now now);
+  Result<> note_latest(Now now);
   Result<> on_horizon(const QueryResult& rows, Now now);
   Result<> on_wal_end(const QueryResult& rows, Now now);
   Result<> await_mark(Now now);
   Result<> next_leaf(Now now);
+  Result<> take_step(Now now);
+  Result<> on_found(const QueryResult& rows, Now now);
   Result<> on_removed(const Answer& answer, Now now);
+  Result<> on_partition_ended(const Answer& answer, Now now);
+  Result<> ask_bounds(Now now, Resume then, Resume otherwise);
   Result<> next_table(Now now);
   Result<> on_days(const QueryResult& rows, Now now);
   Result<> send(const std::string& sql, Now now, SqlRunner::OnAnswer then);
   Result<> query(const std::string& sql, OnRows on_rows, Now now);
-  Result<> change(const std::string& sql, Now now, SqlRunner::OnAnswer then);
+  Result<> change(std::size_t table, const std::string& sql, Now now, SqlRunner::OnAnswer then);
+  Result<> read(std::size_t table, const std::string& sql, OnRows on_rows, Now now,
+                Resume otherwise);
+  Result<> refused(std::size_t table, const ServerError& error, Now now, Resume go_on);
+  bool may_change(std::size_t table) const;
+  void note_problem(const CleanupTable& table, const Error& error, bool certain);
+  void forget_problems(bool round_ended);
   Result<> pause(Now now, std::chrono::milliseconds delay, Resume then);
+  void forget_own_times();
+  void store_noted_time();
+  bool keeps_the_present() const;
+  void note_leftovers();
+  void remember_leaves();
+  LeafState& state_of(const CleanupLeaf& leaf);
+  DueMap::Round round_of(std::size_t leaf) const;
+  std::string days_version(std::size_t table) const;
   void rest(Now now);
   void give_up(const Error& error, Now now);
   void tell(LogLevel level, std::string message, std::string hint) const;
@@ -98,13 +148,28 @@ class OutboxCleaner {
   CleanupFacts facts_;
   CleanupMark mark_;
   Lsn mark_lsn_;
-  Lsn covered_since_;      ///< When the mark was taken.
+  MonoTime marked_at_{};
+  bool mark_stands_still_ = false;  ///< The round before had the same oldest transaction.
+  bool has_surveyed_ = false;       ///< This process has noted the times of the rows to keep.
+  Lsn covered_since_;               ///< When the mark was taken.
   std::string first_xid_;  ///< Of transactions that began after that; empty: not asked for yet.
+  bool earlier_ended_ = false;             ///< All transactions before that one have ended.
+  std::string latest_;                     ///< The KeptTimes of the rows surveyed so far.
+  std::vector<std::size_t> unsurveyed_;    ///< The leaves that are still to be read for it.
+  std::optional<std::size_t> late_table_;  ///< The survey is of this table alone.
+  std::uint64_t round_ = 0;
+  std::map<std::string, TableProblem> problems_;  ///< By OID.
+  std::map<std::string, LeafState> states_;       ///< By the OIDs of table and leaf.
+  /// By a table's OID: its days_version() when no partition was missing.
+  std::map<std::string, std::string> days_complete_;
   std::size_t leaf_ = 0;
-  std::int64_t page_ = 0;
+  bool leaf_begun_ = false;
+  DueMap::Step step_;
   std::size_t table_ = 0;
-  std::vector<std::string> days_;  ///< That have no partition yet.
-  std::string trouble_;            ///< The last one, told once.
+  std::vector<TimeRange> days_;                ///< That have no partition yet.
+  std::string trouble_;                        ///< The last one, told once.
+  std::optional<CleanupObstacle> standstill_;  ///< Why the present round does not go on.
+  std::vector<CleanupObstacle> leftovers_;     ///< Of the last round that ended.
   CleanupCounts counts_;
 };
 

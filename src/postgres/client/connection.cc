@@ -5,6 +5,7 @@
 #include <sys/ioctl.h>
 #include <sys/socket.h>
 
+#include <algorithm>
 #include <map>
 #include <utility>
 #include <vector>
@@ -12,6 +13,7 @@
 #include "outrider/base/check.h"
 #include "outrider/base/large_buffers.h"
 #include "postgres/client/conninfo.h"
+#include "postgres/client/lock_watch.h"
 
 namespace outrider {
 namespace {
@@ -73,18 +75,21 @@ ServerError server_error_of(const pg_result* result) {
 }
 
 Connection::Connection(EventLoop& loop, ConnectionOptions options)
-    : loop_(loop), options_(std::move(options)) {}
+    : loop_(loop), options_(std::move(options)) {
+  if (options_.on_lock_wait) lock_watch_ = std::make_unique<LockWatch>(loop_, options_);
+}
 
 Connection::~Connection() { close(); }
 
 void Connection::close() {
   watch_.reset();
+  if (lock_watch_) lock_watch_->close();
   if (conn_ != nullptr) {
     PQfinish(conn_);
     conn_ = nullptr;
   }
   state_ = State::closed;
-  pinning_ = polled_once_ = copy_both_seen_ = large_values_ = false;
+  pinning_ = pooled_ = settings_first_ = polled_once_ = copy_both_seen_ = large_values_ = false;
   deadline_.reset();
   answer_.reset();
   pending_ = Answer{};
@@ -156,7 +161,10 @@ void Connection::rewatch(bool readable, bool writable) {
   }
 }
 
-void Connection::rest() { watch_.reset(); }
+void Connection::rest() {
+  watch_.reset();
+  if (lock_watch_) lock_watch_->close();
+}
 
 void Connection::wake() {
   if (conn_ != nullptr && watch_ == nullptr) {
@@ -176,6 +184,7 @@ Result<> Connection::drive(Now now) {
       if (conn_ == nullptr) return start_connecting(now);
       return pinning_ ? drive_query(now) : drive_connecting(now);
     case State::querying:
+      if (lock_watch_) lock_watch_->drive(now);
       return drive_query(now);
     case State::idle:
       return drive_idle();
@@ -244,14 +253,36 @@ Result<> Connection::on_connected(Now now) {
     return {};
   }
   pinning_ = true;
-  return begin_statement(pin_settings_sql(options_), now, options_.connect_timeout);
+  // A pooler makes up the process id that it names at login. It never shares a walsender.
+  const auto own_pid = options_.replication ? std::nullopt : std::optional(backend_pid());
+  return begin_statement(pin_settings_sql(options_, own_pid), now, options_.connect_timeout);
+}
+
+bool Connection::needs_local_settings() const {
+  return pooled_ && PQtransactionStatus(conn_) == PQTRANS_IDLE;
+}
+
+/// For the extended protocol, which takes one statement a message. The statements of a pipeline are
+/// one transaction, up to its synchronisation point.
+template <typename Send>
+bool Connection::send_with_settings(Send send) {
+  if (!needs_local_settings()) return send() != 0;
+  const std::string sql = local_settings_sql(options_, server_version(), {});
+  settings_first_ = true;
+  return PQenterPipelineMode(conn_) != 0 &&
+         PQsendQueryParams(conn_, sql.c_str(), 0, nullptr, nullptr, nullptr, nullptr, 0) != 0 &&
+         send() != 0 && PQpipelineSync(conn_) != 0;
 }
 
 Result<> Connection::begin_statement(const std::string& sql, Now now,
                                      std::chrono::milliseconds timeout) {
   pending_ = Answer{};
   copy_both_seen_ = false;
-  return after_send(PQsendQuery(conn_, sql.c_str()) != 0, now, timeout);
+  const int sent =
+      needs_local_settings()
+          ? PQsendQuery(conn_, (set_local_sql(options_, server_version()) + sql).c_str())
+          : PQsendQuery(conn_, sql.c_str());
+  return after_send(sent != 0, now, timeout);
 }
 
 Result<> Connection::after_send(bool sent, Now now, std::chrono::milliseconds timeout) {
@@ -259,6 +290,11 @@ Result<> Connection::after_send(bool sent, Now now, std::chrono::milliseconds ti
     return fail(lost("cannot send a statement"));
   }
   deadline_ = timeout.count() > 0 ? std::optional<MonoTime>(now.mono + timeout) : std::nullopt;
+  if (lock_watch_ && !pinning_) {
+    const bool own_process = options_.pin_settings && !pooled_;
+    lock_watch_->begin(own_process ? std::optional(backend_pid()) : std::nullopt,
+                       now.mono + lock_watch_delay_);
+  }
   int flushed = PQflush(conn_);
   if (flushed < 0) {
     return fail(lost("cannot send a statement"));
@@ -294,11 +330,14 @@ Result<> Connection::send(const std::string& sql, const std::vector<SqlParameter
   pending_ = Answer{};
   copy_both_seen_ = false;
   state_ = State::querying;
-  const int sent = heap_.run([&] {
-    return PQsendQueryParams(conn_, sql.c_str(), static_cast<int>(parameters.size()), types.data(),
-                             values.data(), lengths.data(), formats.data(), kBinary);
+  const bool sent = send_with_settings([&] {
+    return heap_.run([&] {
+      return PQsendQueryParams(conn_, sql.c_str(), static_cast<int>(parameters.size()),
+                               types.data(), values.data(), lengths.data(), formats.data(),
+                               kBinary);
+    });
   });
-  return after_send(sent != 0, now, timeout);
+  return after_send(sent, now, timeout);
 }
 
 Result<> Connection::send_single(const std::string& sql, Now now,
@@ -309,18 +348,19 @@ Result<> Connection::send_single(const std::string& sql, Now now,
   pending_ = Answer{};
   copy_both_seen_ = false;
   state_ = State::querying;
-  const int sent =
-      PQsendQueryParams(conn_, sql.c_str(), 0, nullptr, nullptr, nullptr, nullptr, kText);
-  return after_send(sent != 0, now, timeout);
+  const bool sent = send_with_settings([&] {
+    return PQsendQueryParams(conn_, sql.c_str(), 0, nullptr, nullptr, nullptr, nullptr, kText);
+  });
+  return after_send(sent, now, timeout);
 }
 
-bool Connection::take_notifications() {
-  bool any = false;
+std::set<std::string> Connection::take_notifications() {
+  std::set<std::string> payloads;
   while (PGnotify* notification = conn_ == nullptr ? nullptr : PQnotifies(conn_)) {
+    payloads.emplace(notification->extra);
     PQfreemem(notification);
-    any = true;
   }
-  return any;
+  return payloads;
 }
 
 std::optional<Answer> Connection::take_answer() { return std::exchange(answer_, std::nullopt); }
@@ -364,6 +404,7 @@ Result<> Connection::drive_query(Now now) {
         close();
         return fail(std::move(error));
       }
+      pooled_ = pinned && pinned->rows.rows.empty();
     }
   }
   return {};
@@ -374,9 +415,16 @@ bool Connection::collect() {
   while (heap_.run([this] { return PQisBusy(conn_); }) == 0) {
     ResultPtr result(PQgetResult(conn_), &PQclear);
     if (result == nullptr) {
-      return true;
+      if (PQpipelineStatus(conn_) == PQ_PIPELINE_OFF || PQstatus(conn_) == CONNECTION_BAD) {
+        return true;
+      }
+      if (std::exchange(settings_first_, false)) pending_.rows = QueryResult{};
+      continue;
     }
     switch (PQresultStatus(result.get())) {
+      case PGRES_PIPELINE_SYNC:  // Only now has the transaction committed.
+        (void)PQexitPipelineMode(conn_);
+        return true;
       case PGRES_TUPLES_OK:
         large_values_ = move_rows(result.get(), pending_.rows) || large_values_;
         break;
@@ -407,6 +455,10 @@ bool Connection::shrink_buffers() {
 
 void Connection::finish_statement() {
   deadline_.reset();
+  const std::string holders = lock_watch_ ? lock_watch_->end() : std::string();
+  if (!holders.empty() && pending_.error && pending_.error->sqlstate == kLockNotAvailable) {
+    pending_.error->detail = "it waited for " + holders;
+  }
   state_ = copy_both_seen_ ? State::copy_both : State::idle;
   answer_ = std::exchange(pending_, Answer{});
 }
@@ -481,7 +533,11 @@ Error Connection::lost(std::string_view what) {
   return error;
 }
 
-std::optional<MonoTime> Connection::deadline() const { return deadline_; }
+std::optional<MonoTime> Connection::deadline() const {
+  const std::optional<MonoTime> look = lock_watch_ ? lock_watch_->deadline() : std::nullopt;
+  if (look && deadline_) return std::min(*look, *deadline_);
+  return look ? look : deadline_;
+}
 
 int Connection::backend_pid() const { return conn_ == nullptr ? 0 : PQbackendPID(conn_); }
 

@@ -1,7 +1,9 @@
 // Connection: one libpq connection as a state machine without callbacks.
 //
 // Connects (several hosts, TLS), pins the session's settings in one statement, then runs one
-// statement at a time; the answer is taken with take_answer(). A statement with parameters sends
+// statement at a time; the answer is taken with take_answer(). Behind a pooler the session is
+// shared with others, so the settings are made ahead of each transaction's first statement instead;
+// what follows a COMMIT within one text runs without them. A statement with parameters sends
 // them and gets its rows in binary form (binary_values.h). START_REPLICATION's answer
 // leaves it in copy-both, where ReplicationStream takes over the socket. Owns the PGconn and its
 // FdWatch; outlived by the loop. Thread: loop; nothing blocks except name look-up inside libpq
@@ -13,8 +15,10 @@
 #include <chrono>
 #include <cstddef>
 #include <cstdint>
+#include <functional>
 #include <memory>
 #include <optional>
+#include <set>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -33,6 +37,18 @@ struct pg_result;
 
 namespace outrider {
 
+class LockWatch;
+
+/// A statement waits for a lock, or for a transaction to end.
+struct LockWait {
+  std::string holders;      ///< "process 12 (role app, application "shop", open for 3 s)".
+  bool autovacuum = false;  ///< Is among them. It gives way only after deadlock_timeout.
+};
+using OnLockWait = std::function<void(const LockWait&)>;
+
+inline constexpr std::chrono::milliseconds kLockWatchDelay{1'000};
+inline constexpr char kLockNotAvailable[] = "55P03";  ///< The SQLSTATE of a lock timeout.
+
 struct ConnectionOptions {
   DsnProvider dsn;
   bool replication = false;  ///< A walsender that also takes SQL (replication=database).
@@ -41,11 +57,12 @@ struct ConnectionOptions {
   std::chrono::milliseconds dead_after{30'000};  ///< For TCP keepalives and unsent bytes.
   std::chrono::milliseconds lock_timeout{10'000};
   std::chrono::milliseconds wal_sender_timeout{0};  ///< Replication only; zero: the server's.
-  /// False for a session that a pooler may share with others: nothing may be set for longer than a
-  /// transaction, so each begins with local_settings_sql().
+  /// False if the owner begins its transactions with local_settings_sql() itself.
   bool pin_settings = true;
   bool durable_writes = false;  ///< synchronous_commit=on, and of several hosts one that writes.
   std::string dsn_name = "source.dsn";  ///< The option that holds the dsn, for messages.
+  /// If set, it is told whom a slow statement waits for. Finding out takes a second connection.
+  OnLockWait on_lock_wait;
 };
 
 /// For a session that may lead through a transaction pooler.
@@ -92,8 +109,8 @@ class SqlConnection {
   /// The answer to the last statement, once.
   virtual std::optional<Answer> take_answer() = 0;
 
-  /// A NOTIFY came since the last call, of whatever the session listens to.
-  virtual bool take_notifications() = 0;
+  /// The payloads of the notifications since the last call, of whatever the session listens to.
+  virtual std::set<std::string> take_notifications() = 0;
 
   virtual void close() = 0;
 
@@ -124,7 +141,7 @@ class Connection final : public SqlConnection {
                 std::chrono::milliseconds timeout) override;
   Result<> send_single(const std::string& sql, Now now, std::chrono::milliseconds timeout) override;
   std::optional<Answer> take_answer() override;
-  bool take_notifications() override;
+  std::set<std::string> take_notifications() override;
   void close() override;
   void rest() override;
   void wake() override;
@@ -134,6 +151,10 @@ class Connection final : public SqlConnection {
   int backend_pid() const override;
   int server_version() const override;
   std::string host() const;
+  /// The server's process is not the one that was named at login. Known with pin_settings only.
+  bool pooled() const { return pooled_; }
+  /// How long the next statements may take before on_lock_wait is to hear why.
+  void set_lock_watch_delay(std::chrono::milliseconds delay) { lock_watch_delay_ = delay; }
 
   // For ReplicationStream, in copy_both.
   pg_conn* raw() const { return conn_; }
@@ -170,6 +191,9 @@ class Connection final : public SqlConnection {
   bool shrink_buffers();
   void finish_statement();
   Result<> begin_statement(const std::string& sql, Now now, std::chrono::milliseconds timeout);
+  bool needs_local_settings() const;
+  template <typename Send>
+  bool send_with_settings(Send send);
   Result<> after_send(bool sent, Now now, std::chrono::milliseconds timeout);
   void rewatch(bool readable, bool writable);
   static void keep_notice(void* self, const pg_result* notice);
@@ -182,7 +206,11 @@ class Connection final : public SqlConnection {
   pg_conn* conn_ = nullptr;  ///< Still null while `connecting` waits for AWS credentials.
   std::unique_ptr<FdWatch> watch_;
   State state_ = State::closed;
+  std::unique_ptr<LockWatch> lock_watch_;
+  std::chrono::milliseconds lock_watch_delay_ = kLockWatchDelay;
   bool pinning_ = false;
+  bool pooled_ = false;
+  bool settings_first_ = false;  ///< The next result is that of the settings, not the statement's.
   bool polled_once_ = false;
   bool copy_both_seen_ = false;
   bool large_values_ = false;  ///< The statement has enlarged libpq's buffers.
@@ -198,12 +226,17 @@ class Connection final : public SqlConnection {
 ServerError server_error_of(const pg_result* result);
 
 /// The statement that pins whatever changes the text of values, plus timeouts; settings that a
-/// server does not know are passed over.
-std::string pin_settings_sql(const ConnectionOptions& options);
+/// server does not know are passed over. With `only_pid` it sets nothing and returns no row in any
+/// other process.
+std::string pin_settings_sql(const ConnectionOptions& options,
+                             std::optional<int> only_pid = std::nullopt);
 
 /// The same for one transaction, as its first statement; `idle_timeout`: after which the server
 /// ends a transaction that nobody goes on with.
 std::string local_settings_sql(const ConnectionOptions& options, int server_version,
                                std::chrono::milliseconds idle_timeout);
+
+/// The same as SET LOCAL statements. These take no snapshot, so SET TRANSACTION may follow.
+std::string set_local_sql(const ConnectionOptions& options, int server_version);
 
 }  // namespace outrider

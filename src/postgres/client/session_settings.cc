@@ -1,4 +1,6 @@
 // What a session or a transaction is set to, so that values have one text everywhere.
+#include <fmt/core.h>
+
 #include <chrono>
 #include <string>
 #include <utility>
@@ -17,7 +19,7 @@ struct SessionSetting {
 
 std::vector<SessionSetting> settings_of(const ConnectionOptions& options,
                                         std::chrono::milliseconds idle_timeout) {
-  return {
+  std::vector<SessionSetting> settings = {
       {"datestyle", "ISO, MDY"},
       {"intervalstyle", "postgres"},
       {"timezone", "UTC"},
@@ -37,6 +39,10 @@ std::vector<SessionSetting> settings_of(const ConnectionOptions& options,
       // by a killed relay does not come to life later.
       {"client_connection_check_interval", "1000", 140'000},
   };
+  if (options.durable_writes) {
+    settings.push_back({"synchronous_commit", "on"});
+  }
+  return settings;
 }
 
 }  // namespace
@@ -56,13 +62,10 @@ ConnectionOptions pooled_connection(const SourceConfig& source, const DsnProvide
 
 // As SELECT, not SET: one statement is all that a walsender before 15 takes, and a setting that
 // this version does not have drops out of the join instead of failing.
-std::string pin_settings_sql(const ConnectionOptions& options) {
+std::string pin_settings_sql(const ConnectionOptions& options, std::optional<int> only_pid) {
   std::vector<SessionSetting> settings = settings_of(options, std::chrono::milliseconds(0));
   if (options.replication && options.wal_sender_timeout.count() > 0) {
     settings.push_back({"wal_sender_timeout", std::to_string(options.wal_sender_timeout.count())});
-  }
-  if (options.durable_writes) {
-    settings.push_back({"synchronous_commit", "on"});
   }
   std::string sql = "SELECT pg_catalog.set_config(s.name, v.value, false) FROM (VALUES ";
   const char* separator = "";
@@ -73,6 +76,9 @@ std::string pin_settings_sql(const ConnectionOptions& options) {
   sql +=
       ") AS v(name, value) JOIN pg_catalog.pg_settings s "
       "ON pg_catalog.lower(s.name) = v.name WHERE s.context = 'user'";
+  if (only_pid) {
+    sql += fmt::format(" AND pg_catalog.pg_backend_pid() = {}", *only_pid);
+  }
   return sql;
 }
 
@@ -88,6 +94,16 @@ std::string local_settings_sql(const ConnectionOptions& options, int server_vers
     sql += separator + ("pg_catalog.set_config('" + std::string(setting.name)) + "', '" +
            setting.value + "', true)";
     separator = ", ";
+  }
+  return sql;
+}
+
+std::string set_local_sql(const ConnectionOptions& options, int server_version) {
+  std::string sql;
+  for (const SessionSetting& setting : settings_of(options, std::chrono::milliseconds(0))) {
+    if (server_version >= setting.since) {
+      sql += fmt::format("SET LOCAL {} = '{}'; ", setting.name, setting.value);
+    }
   }
   return sql;
 }

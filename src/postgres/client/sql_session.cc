@@ -1,9 +1,24 @@
 #include "postgres/client/sql_session.h"
 
+#include <fmt/core.h>
+
 #include <optional>
 #include <utility>
 
+#include "postgres/client/lock_watch.h"
+
 namespace outrider {
+namespace {
+
+constexpr std::chrono::milliseconds kBriefLockWait{250};
+constexpr std::chrono::milliseconds kBriefLockWatchDelay{100};
+constexpr std::chrono::milliseconds kLockRetryPause{2'000};
+
+bool is_lock_conflict(const Error& error) {
+  return error.code == kLockNotAvailable || error.code == "40P01";
+}
+
+}  // namespace
 
 Result<std::unique_ptr<SqlSession>> SqlSession::open(const std::string& conninfo,
                                                      const Options& options) {
@@ -14,6 +29,10 @@ Result<std::unique_ptr<SqlSession>> SqlSession::open(const std::string& conninfo
   how.application_name = options.application_name;
   how.replication = options.replication;
   how.dsn_name = options.dsn_name;
+  how.on_lock_wait = [self = session.get()](const LockWait& wait) {
+    self->behind_autovacuum_ = wait.autovacuum;
+    print_lock_wait(wait);
+  };
   session->connection_ = std::make_unique<Connection>(*session->loop_, how);
   OUTRIDER_TRY(session->connection_->open(session->clock_.now()));
   OUTRIDER_TRY(session->wait_for(Connection::State::idle));
@@ -32,9 +51,40 @@ Result<QueryResult> SqlSession::query(const std::string& sql) {
     return fail(ErrorKind::transient, "the server gave no answer", "run the command again");
   }
   if (answer->error) {
-    return fail(classify_server_error("the statement was refused", *answer->error));
+    Error error = classify_server_error("the statement was refused", *answer->error);
+    if (error.code == kLockNotAvailable) {
+      error.hint = "let that transaction finish, or end it, then run the command again";
+    }
+    return fail(std::move(error));
   }
   return std::move(answer->rows);
+}
+
+Result<> SqlSession::change_schema(const std::function<Result<>()>& work) {
+  const MonoTime give_up = clock_.now().mono + kStatementTimeout;
+  while (true) {
+    connection_->set_lock_watch_delay(kBriefLockWatchDelay);
+    Result<> done = try_change(work);
+    connection_->set_lock_watch_delay(kLockWatchDelay);
+    if (done) return done;
+    // If this fails, the end of the session rolls back.
+    const bool rolled_back = query("ROLLBACK").has_value();
+    if (!rolled_back || !is_lock_conflict(done.error()) || clock_.now().mono >= give_up) {
+      return done;
+    }
+    OUTRIDER_TRY(pause(kLockRetryPause));
+  }
+}
+
+// The server cancels an autovacuum only for a statement that has waited for deadlock_timeout.
+Result<> SqlSession::try_change(const std::function<Result<>()>& work) {
+  OUTRIDER_TRY(query(fmt::format(
+      "BEGIN ISOLATION LEVEL READ COMMITTED; SELECT set_config('lock_timeout', ({} + {})::text, "
+      "true) FROM pg_settings WHERE name = 'deadlock_timeout'",
+      kBriefLockWait.count(), behind_autovacuum_ ? "setting::integer" : "0")));
+  OUTRIDER_TRY(work());
+  OUTRIDER_TRY(query("COMMIT"));
+  return {};
 }
 
 Result<> SqlSession::wait_for(Connection::State state) {

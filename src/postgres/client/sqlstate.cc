@@ -181,6 +181,12 @@ Error classify_connect_failure(std::string_view text, bool needs_password) {
     out.kind = ErrorKind::transient;
     out.hint = "wait until the database allows connections again (ALLOW_CONNECTIONS)";
   }
+  if (last.find("unsupported startup parameter: replication") != std::string::npos) {
+    out.kind = ErrorKind::configuration;
+    out.hint =
+        "source.dsn leads to a connection pooler, which cannot carry the WAL: for source.mode: wal "
+        "and for change-over, let it name the server itself";
+  }
   if (error.sqlstate.empty() && (needs_password || is_lasting(last))) {
     out.kind = ErrorKind::configuration;
     out.hint = needs_password ? "give a password in source.dsn or in a password file"

@@ -42,6 +42,7 @@ void PollSchedule::retry_in(Now now, milliseconds delay) {
 
 void PollSchedule::on_checked(const PollingLook& check, Now now) {
   check_ = check;
+  rows_left_ = check.work && !check.by_log;
   checked_at_ = now.mono;
   next_retry_.reset();
   if (check.next_retry) {
@@ -63,6 +64,9 @@ void PollSchedule::on_take_sent(Now now) {
 }
 
 void PollSchedule::on_taken(const Taken& taken, Now now) {
+  if (taken.found) {
+    rows_left_ = taken.gate.missed == 0 && taken.gate.seen > taken.rows;
+  }
   backlog_ = taken.found && taken.full;
   for (const std::string& queue : taken.blocked) {
     if (blocked_.size() < kBlockedMax) {
@@ -70,7 +74,9 @@ void PollSchedule::on_taken(const Taken& taken, Now now) {
       blocked_.push_back(queue);
     }
   }
-  if (taken.held) {
+  if (taken.gate.changed) {
+    expects_rows_ = true;  // Once the table has been examined again.
+  } else if (taken.held) {
     contention_.reset();
     expects_rows_ = true;  // There may be more behind them.
   } else if (taken.gate.paused || taken.gate.by_log) {
@@ -84,6 +90,7 @@ void PollSchedule::on_taken(const Taken& taken, Now now) {
   } else {
     const bool notified = expects_rows_;
     empty_at_ = sent_at_;
+    rows_left_ = false;
     pause(now, interval_);
     expects_rows_ = notified;
   }

@@ -1,4 +1,4 @@
-// PollSchedule: when the outbox table is polled next, from what the last polls found.
+// PollSchedule: when an outbox table is polled next, from what the last polls found.
 //
 // A check (PollingSql::look) is the cheap statement of an idle relay; a take (PollingSql::take)
 // locks a batch. No I/O: PollingSource reports what it sent and what came back.
@@ -24,6 +24,7 @@ class PollSchedule {
     PollingGate gate;
     bool found = false;  ///< Any row, even one that another session has locked.
     bool full = false;
+    std::size_t rows = 0;
     bool held = false;  ///< There are rows to publish.
     std::vector<std::string> blocked = {};
   };
@@ -31,6 +32,11 @@ class PollSchedule {
   PollSchedule(std::chrono::milliseconds interval, std::uint64_t seed);
 
   void expect_rows() { expects_rows_ = true; }
+  /// The next statement is a check, and is due now.
+  void check_at_once() {
+    expects_rows_ = false;
+    wake_at_ = MonoTime{};
+  }
   void pause(Now now, std::chrono::milliseconds delay);
   /// A refused row is due again after `delay`.
   void retry_in(Now now, std::chrono::milliseconds delay);
@@ -38,6 +44,12 @@ class PollSchedule {
   void on_checked(const PollingLook& check, Now now);
   void on_take_sent(Now now);
   void on_taken(const Taken& taken, Now now);
+
+  /// Rows were seen that no batch has marked.
+  void note_rows_left() { rows_left_ = true; }
+  bool has_refused() const { return next_retry_ || (check_ && check_->dead > 0); }
+  /// As far as is known, the table has unpublished rows.
+  bool has_rows_left() const { return rows_left_ || has_refused(); }
 
   MonoTime due_at() const { return expects_rows_ ? MonoTime{} : wake_at_; }
   /// Rows are expected, and the last check is recent enough to skip the next.
@@ -47,7 +59,6 @@ class PollSchedule {
   const std::vector<std::string>& blocked() const { return blocked_; }
 
   const std::optional<PollingLook>& last_check() const { return check_; }
-  bool slot_exists() const { return check_ && check_->by_log; }
   MonoTime checked_at() const { return checked_at_; }
   MonoTime empty_at() const { return empty_at_; }
   bool caught_up() const { return empty_at_ != MonoTime{} && empty_at_ == sent_at_; }
@@ -56,6 +67,7 @@ class PollSchedule {
   std::chrono::milliseconds interval_;
   Backoff contention_;  ///< Other relays hold the lanes that have work.
   bool expects_rows_ = false;
+  bool rows_left_ = false;
   bool backlog_ = false;  ///< The last batch was full.
   std::vector<std::string> blocked_;
   MonoTime blocked_at_{};  ///< When the last of them was found.

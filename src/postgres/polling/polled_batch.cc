@@ -1,12 +1,12 @@
 #include "postgres/polling/polled_batch.h"
 
-#include <map>
 #include <set>
 #include <utility>
 
 namespace outrider {
 
-std::vector<std::string> PolledBatch::load(QueryResult page, bool in_order, Now now) {
+std::vector<std::string> PolledBatch::load(QueryResult page, bool in_order, WallTime earliest,
+                                           Now now) {
   page_ = std::move(page);
   rows_.clear();
   next_ = 0;
@@ -21,8 +21,8 @@ std::vector<std::string> PolledBatch::load(QueryResult page, bool in_order, Now 
       }
     } else if (!in_order || passed.count(queue) == 0) {
       const std::optional<std::int64_t> since = page_.number(i, kPolledSince);
-      rows_.push_back(
-          {i, position_, since ? WallTime(std::chrono::microseconds(*since)) : now.wall});
+      const WallTime created = since ? WallTime(std::chrono::microseconds(*since)) : now.wall;
+      rows_.push_back({i, position_, std::min(std::max(created, earliest), now.wall)});
       position_ = behind(position_);
     }
   }
@@ -69,10 +69,10 @@ void PolledBatch::rewind() {
   part_ = Part::begin;
 }
 
-void PolledBatch::abandon_from(Lsn flushed) {
-  while (!rows_.empty() && rows_.back().position >= flushed) {
-    rows_.pop_back();
-  }
+void PolledBatch::abandon_unsettled(const IsSettled& is_settled) {
+  std::erase_if(rows_, [&](const Row& row) {
+    return row.position >= flushed_ && !(is_settled && is_settled(row.position));
+  });
   next_ = rows_.size();
   flushed_ = position_;
 }
@@ -87,29 +87,32 @@ void PolledBatch::refuse(Lsn position, std::string why, bool follows) {
   }
 }
 
-std::string PolledBatch::marks(const PollingSql& sql, const RetryDelay& retry_delay_after) const {
-  std::map<std::string, std::vector<std::string>> published;
-  std::string refused;
+std::int64_t PolledBatch::attempt_of(const Row& row) const {
+  return page_.number(row.at, kPolledAttempts).value_or(0) + 1;
+}
+
+std::int64_t PolledBatch::attempt_at(Lsn position) const {
+  const auto row = std::ranges::find(rows_, position, &Row::position);
+  return row == rows_.end() ? 1 : attempt_of(*row);
+}
+
+PolledOutcomes PolledBatch::outcomes(const RetryDelay& retry_delay_after) const {
+  PolledOutcomes outcomes;
+  outcomes.root = root();
   for (const Row& row : rows_) {
     if (row.position >= flushed_ || row.follows) {
       continue;
     }
-    const std::string relation = page_.text(row.at, kPolledRelation);
+    const std::string relation = page_.text(row.at, kPolledRelationOid);
     const std::string tid = page_.text(row.at, kPolledTid);
     if (row.refused) {
-      const std::int64_t refusals = page_.number(row.at, kPolledAttempts).value_or(0) + 1;
-      refused += sql.refuse(relation, tid, retry_delay_after(refusals), row.why) + "; ";
+      outcomes.refused.push_back(
+          {relation, tid, attempt_of(row), retry_delay_after(attempt_of(row)), row.why});
     } else {
-      published[relation].push_back(tid);
+      outcomes.published[relation].push_back(tid);
     }
   }
-  std::string marks;
-  for (const auto& [relation, tids] : published) {
-    marks += sql.publish(relation, tids) + "; ";
-  }
-  marks += refused;
-  // The table's own triggers find what they call.
-  return marks.empty() ? marks : "SET LOCAL search_path TO DEFAULT; " + marks;
+  return outcomes;
 }
 
 }  // namespace outrider

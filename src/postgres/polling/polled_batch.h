@@ -1,7 +1,7 @@
 // PolledBatch: the rows that one polling transaction has locked, until they are marked.
 //
 // Gives each row as a transaction of its own. Positions are made up and keep growing from batch to
-// batch; a row is marked only once the flushed position has passed it. No I/O.
+// batch; a row is marked only once the core has settled it. No I/O.
 #pragma once
 
 #include <algorithm>
@@ -21,10 +21,13 @@ class PolledBatch {
  public:
   /// The delay before a row is tried again, after so many refusals.
   using RetryDelay = std::function<std::chrono::milliseconds(std::int64_t refusals)>;
+  /// Whether the row at this position is settled, although it may be behind one that is not.
+  using IsSettled = std::function<bool(Lsn)>;
 
   /// `page`: the answer to PollingSql::take(). Returns the queues with a row that another session
-  /// has locked; with `in_order`, their later rows are left out.
-  std::vector<std::string> load(QueryResult page, bool in_order, Now now);
+  /// has locked; with `in_order`, their later rows are left out. A row's time is brought between
+  /// `earliest` and now.
+  std::vector<std::string> load(QueryResult page, bool in_order, WallTime earliest, Now now);
   void clear();
 
   bool has_next() const { return next_ < rows_.size(); }
@@ -34,13 +37,17 @@ class PolledBatch {
   std::string table_row() const;
   /// Gives the rows that are not flushed once more.
   void rewind();
-  /// Drops the rows from `flushed` on, which stay unmarked.
-  void abandon_from(Lsn flushed);
+  /// Keeps the rows that are flushed or settled, to be marked, and drops the others.
+  void abandon_unsettled(const IsSettled& is_settled);
 
   void flush(Lsn position) { flushed_ = std::max(flushed_, position); }
   void refuse(Lsn position, std::string why, bool follows);
-  /// The statements that mark the flushed rows, each ending in "; ".
-  std::string marks(const PollingSql& sql, const RetryDelay& retry_delay_after) const;
+  /// Which attempt at the row this is; 1 for a row that is not in the batch.
+  std::int64_t attempt_at(Lsn position) const;
+  /// What is to be written about the flushed rows.
+  PolledOutcomes outcomes(const RetryDelay& retry_delay_after) const;
+  /// The OID of the outbox table. Only while held().
+  std::string root() const { return page_.text(0, kPolledRootOid); }
 
   /// From a load() that found rows until clear().
   bool held() const { return held_; }
@@ -65,6 +72,8 @@ class PolledBatch {
   /// Where positions begin; any would do.
   static constexpr Lsn kFirstPosition = Lsn::from_wire(std::uint64_t{1} << 40U);
   static Lsn behind(Lsn position) { return Lsn::from_wire(position.to_wire() + 1); }
+
+  std::int64_t attempt_of(const Row& row) const;
 
   QueryResult page_;
   std::deque<Row> rows_;

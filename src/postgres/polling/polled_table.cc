@@ -1,7 +1,9 @@
 #include "postgres/polling/polled_table.h"
 
+#include <fmt/core.h>
+
 #include <algorithm>
-#include <array>
+#include <utility>
 
 #include "outrider/route/outbox_layout.h"
 #include "postgres/client/sql_text.h"
@@ -10,68 +12,152 @@
 namespace outrider {
 namespace {
 
-const Column* polled_column(const PagedTable& table, std::string_view name) {
-  const auto found = std::find_if(table.columns.begin(), table.columns.end(),
-                                  [name](const Column& column) { return column.name == name; });
-  return found == table.columns.end() ? nullptr : &*found;
+std::string add_serial_sql(const std::string& table, const std::string& column) {
+  return fmt::format("ALTER TABLE {} ADD COLUMN {} bigint GENERATED ALWAYS AS IDENTITY (CACHE 1)",
+                     table, quote_identifier(column));
 }
 
-/// What polling writes, and what the shipped table has for it.
-struct OwnColumn {
-  const char* name;
-  const char* definition;
-};
-constexpr std::array<OwnColumn, 3> kOwnColumns = {{
-    {"processed_at", "timestamptz"},
-    {"attempts", "integer NOT NULL DEFAULT 0"},
-    {"retry_after", "timestamptz"},
-}};
-
-/// None of what polling_refusals has for a table without.
-bool lacks_refusal_columns(const PagedTable& table) {
-  return polled_column(table, "attempts") == nullptr &&
-         polled_column(table, "retry_after") == nullptr &&
-         polled_column(table, "last_error") == nullptr;
-}
-
-Result<> check_columns(const PagedTable& table, const PollingConfig& polling) {
-  const std::string name = quote_table_name(table.name);
-  std::vector<std::string> missing;
-  std::vector<std::string> additions;
-  const bool aside = lacks_refusal_columns(table);
-  for (const OwnColumn& column : kOwnColumns) {
-    const bool needed = !aside || column.name == std::string_view("processed_at");
-    if (needed && polled_column(table, column.name) == nullptr) {
-      missing.emplace_back(column.name);
-      additions.push_back("ADD COLUMN " + std::string(column.name) + " " + column.definition);
-    }
-  }
-  if (!missing.empty()) {
+Result<> check_mark_column(const PolledTable& polled, const PollingConfig& polling) {
+  const std::string name = quote_table_name(polled.table.name);
+  const std::optional<ColumnTraits>& column = polled.book.processed;
+  const bool marks = polling.on_success == OnPublished::mark;
+  if (!column && marks) {
     return fail(
         ErrorKind::configuration,
-        "outbox table " + name + " cannot be polled: it has no column " + join(missing, ", "),
-        "run ALTER TABLE " + name + " " + join(additions, ", "));
+        fmt::format("outbox table {} cannot be polled: it has no column processed_at", name),
+        fmt::format("run ALTER TABLE {} ADD COLUMN processed_at timestamptz, or have "
+                    "published rows deleted with source.polling.on_success: delete; mind that "
+                    "either sends every row that is in the table now",
+                    name));
   }
-  if (polled_column(table, polling.order_by) == nullptr) {
+  if (column && !polled.book.can_mark() && (marks || column->not_null)) {
     return fail(ErrorKind::configuration,
-                "outbox table " + name + " cannot be polled in order: it has no column \"" +
-                    polling.order_by + "\" (source.polling.order_by)",
-                "run ALTER TABLE " + name + " ADD COLUMN " + quote_identifier(polling.order_by) +
-                    " bigint GENERATED ALWAYS AS IDENTITY (CACHE 1), or name another column that "
-                    "tells the order of insertion");
+                fmt::format("outbox table {} cannot be polled: its column {} cannot tell new rows "
+                            "from published ones",
+                            name, column->name),
+                "make it a timestamptz that is NULL in new rows, or a boolean");
+  }
+  if (column && !polled.book.new_rows_wait()) {
+    return fail(
+        ErrorKind::configuration,
+        fmt::format("outbox table {} cannot be polled: its column {} has a default or is "
+                    "generated, so new rows look published; such rows were never sent",
+                    name, column->name),
+        fmt::format("run ALTER TABLE {0} ALTER COLUMN {1} SET DEFAULT {2}; mind that rows which "
+                    "got the default are sent only if you set their {1} to {2}",
+                    name, column->name, polled.book.waiting_value()));
   }
   return {};
 }
 
+Result<> choose_order(PolledTable& polled, const std::vector<ColumnTraits>& columns,
+                      const PollingConfig& polling) {
+  const auto serial = std::ranges::find_if(
+      columns, [](const ColumnTraits& column) { return column.is_serial && column.is_integer(); });
+  if (serial != columns.end()) polled.serial = serial->name;
+  const ColumnTraits* order = find_traits(columns, polling.order_by);
+  if (order == nullptr && polling.order_by == PollingConfig{}.order_by) {
+    order = find_traits(columns, polled.serial.empty() ? "created_at" : polled.serial);
+  }
+  if (order == nullptr) {
+    const std::string name = quote_table_name(polled.table.name);
+    return fail(ErrorKind::configuration,
+                fmt::format("outbox table {} cannot be polled in order: it has no column \"{}\" "
+                            "(source.polling.order_by)",
+                            name, polling.order_by),
+                fmt::format("run {}, or name another column that tells the order of insertion",
+                            add_serial_sql(name, polling.order_by)));
+  }
+  polled.order = *order;
+  return {};
+}
+
+Error refusals_have_no_place(const PolledTable& table) {
+  const std::string name = quote_table_name(table.table.name);
+  const std::string side_table =
+      "outrider init --only polling_refusals --dsn 'an administrator' --role ROLE --apply";
+  std::vector<std::string> additions;
+  bool can_add = true;
+  const auto need = [&](bool fits, const char* column, const char* definition) {
+    if (fits) return;
+    can_add = can_add && !find_column(table.table.columns, column);
+    additions.push_back(fmt::format("ADD COLUMN {} {}", column, definition));
+  };
+  need(table.book.attempts.has_value(), "attempts", "integer NOT NULL DEFAULT 0");
+  need(table.book.retry_after.has_value(), "retry_after", "timestamptz");
+  return {ErrorKind::configuration,
+          fmt::format("outbox table {} lacks a column for refused rows (a number attempts, a time "
+                      "retry_after), and "
+                      "the relay's role has no table outrider.polling_refusals to note them in; to "
+                      "leave the table as it is, run {}",
+                      name, side_table),
+          can_add ? fmt::format("run ALTER TABLE {} {}", name, join(additions, ", "))
+                  : "run " + side_table,
+          {}};
+}
+
 }  // namespace
+
+std::string table_shape_sql(const std::string& oid) {
+  return fmt::format(
+      "(SELECT pg_catalog.sum(pg_catalog.hashtext(pg_catalog.concat_ws(' ', attname, atttypid, "
+      "atttypmod, attnotnull, xmin))) FROM pg_catalog.pg_attribute WHERE attrelid = {} AND attnum "
+      "> 0 "
+      "AND NOT attisdropped)",
+      oid);
+}
+
+// A domain may be over another domain, and each may add a constraint or a default.
+std::string polled_table_sql(const QualifiedName& name) {
+  return fmt::format(
+      R"(SET LOCAL jit = off; SELECT p.*, t.*, {} AS shape, {} AS default_value,
+  a.attidentity <> '' OR (SELECT pg_catalog.pg_get_expr(d.adbin, d.adrelid) LIKE 'nextval(%'
+    FROM pg_catalog.pg_attrdef d WHERE d.adrelid = a.attrelid AND d.adnum = a.attnum) AS is_serial,
+  EXISTS (SELECT FROM pg_catalog.pg_index i WHERE i.indrelid = a.attrelid AND i.indisunique
+    AND i.indnkeyatts = 1 AND i.indkey[0] = a.attnum) AS is_unique,
+  (t.base_type <> a.atttypid OR EXISTS (SELECT FROM pg_catalog.pg_constraint k
+    WHERE k.conrelid = a.attrelid AND k.contype = 'c' AND a.attnum = ANY (k.conkey)))
+  AND EXISTS (SELECT FROM pg_catalog.pg_language l WHERE l.lanname = 'plpgsql'
+    AND pg_catalog.has_language_privilege(l.oid, 'USAGE')) AS is_checked
+FROM ({}) p JOIN pg_catalog.pg_attribute a ON a.attname = p.attname AND a.attrelid = (
+  SELECT c.oid FROM pg_catalog.pg_class c WHERE c.relname = {} AND c.relnamespace = (
+    SELECT oid FROM pg_catalog.pg_namespace WHERE nspname = {})), LATERAL (
+  WITH RECURSIVE down(depth, base_type, base_typmod, not_null, has_default) AS (
+    SELECT 0, a.atttypid, a.atttypmod, a.attnotnull, a.atthasdef UNION ALL
+    SELECT depth + 1, y.typbasetype, y.typtypmod, not_null OR y.typnotnull,
+      has_default OR y.typdefault IS NOT NULL
+    FROM down, LATERAL (SELECT * FROM pg_catalog.pg_type WHERE oid = base_type OFFSET 0) y
+    WHERE y.typtype = 'd')
+  SELECT * FROM down ORDER BY depth DESC LIMIT 1) t
+ORDER BY a.attnum)",
+      table_shape_sql("a.attrelid"), column_default_sql("a"), paged_tables_sql({name}),
+      quote_literal(name.table), quote_literal(name.schema));
+}
+
+std::vector<ColumnTraits> take_column_traits(const QueryResult& rows) {
+  std::vector<ColumnTraits> columns;
+  for (std::size_t row = 0; row < rows.rows.size(); ++row) {
+    const auto is = [&](const char* trait) { return rows.text(row, trait) == "t"; };
+    columns.push_back({rows.text(row, "attname"),
+                       static_cast<std::uint32_t>(rows.number(row, "base_type").value_or(0)),
+                       static_cast<std::int32_t>(rows.number(row, "base_typmod").value_or(-1)),
+                       is("not_null"), is("has_default"), is("is_serial"), is("is_unique"),
+                       is("is_checked"), rows.text(row, "default_value")});
+  }
+  return columns;
+}
 
 Result<PolledTable> take_polled_table(const QueryResult& rows, const QualifiedName& name,
                                       const SourceConfig& source, const OutboxConfig& outbox,
                                       const RouteConfig& route) {
   OUTRIDER_TRY(const std::vector<PagedTable> tables, take_paged_tables(rows, {name}));
+  const std::vector<ColumnTraits> columns = take_column_traits(rows);
   PolledTable polled;
   polled.table = tables.front();
-  OUTRIDER_TRY(check_columns(polled.table, source.polling));
+  polled.shape = rows.text(0, "shape");
+  polled.book = Bookkeeping::of(columns);
+  OUTRIDER_TRY(check_mark_column(polled, source.polling));
+  OUTRIDER_TRY(choose_order(polled, columns, source.polling));
   OUTRIDER_TRY(const OutboxLayout layout, find_outbox_layout(polled.table.columns, outbox, route));
   polled.id = layout.id;
   if (layout.aggregate_id) {
@@ -82,59 +168,104 @@ Result<PolledTable> take_polled_table(const QueryResult& rows, const QualifiedNa
     polled.event_type = layout.column_of(*layout.event_type);
     polled.event_type_members = layout.members_to(*layout.event_type);
   }
-  const std::uint32_t order = polled_column(polled.table, source.polling.order_by)->type_oid;
-  polled.exact_order = order == kInt8Oid || order == kInt4Oid;
-  const Column* created_at = polled_column(polled.table, "created_at");
-  polled.has_created_at = created_at != nullptr && (created_at->type_oid == kTimestamptzOid ||
-                                                    created_at->type_oid == kTimestampOid);
-  polled.notes_refusals = !lacks_refusal_columns(polled.table);
-  polled.has_last_error =
-      !polled.notes_refusals || polled_column(polled.table, "last_error") != nullptr;
+  if (const ColumnTraits* time = find_traits(columns, "created_at");
+      time != nullptr && time->is_time()) {
+    polled.created_at = *time;
+  }
   return polled;
 }
 
+Result<> check_polled_cleanup(const PolledTable& table, const CleanupConfig& cleanup) {
+  if (cleanup.retention_ms == 0 || table.book.marks_with_time()) return {};
+  return fail(ErrorKind::configuration,
+              fmt::format("outbox table {} has no time in a column processed_at, from which "
+                          "cleanup.retention_ms would count",
+                          quote_table_name(table.table.name)),
+              "remove cleanup.retention_ms; source.polling.on_success: delete needs no clean-up");
+}
+
+Result<> check_plain_marks(const PolledTable& table, std::string_view command) {
+  if (table.book.waits() == "processed_at IS NULL") return {};
+  const std::string name = quote_table_name(table.table.name);
+  return fail(ErrorKind::configuration,
+              fmt::format("{} needs a column processed_at that is NULL until a row is published, "
+                          "and outbox table {} has none; nothing was changed",
+                          command, name),
+              table.book.processed
+                  ? "stop the relays, and replace the flag by a timestamptz of that name"
+                  : fmt::format("run ALTER TABLE {} ADD COLUMN processed_at timestamptz", name));
+}
+
+// Describing an index locks its table, so OFFSET 0 keeps that from happening to other tables.
+std::string polling_index_present_sql(const PolledTable& table, bool of_refused) {
+  const std::optional<ColumnTraits>& processed = table.book.processed;
+  const std::string begins_with =
+      fmt::format("pg_catalog.pg_get_indexdef(i.indexrelid, 1, true) = pg_catalog.quote_ident({})",
+                  quote_literal(of_refused ? table.refused_index_column() : table.order.name));
+  std::string wanted = "p IS NULL AND " + begins_with;
+  if (of_refused) {
+    wanted = "p ~ 'attempts.* > ' AND " + begins_with;
+  } else if (processed) {
+    wanted = "p NOT LIKE '%attempts%'";
+  }
+  if (processed) {
+    wanted +=
+        fmt::format(" AND p LIKE '%{0}%' AND p NOT LIKE '%{0} IS NOT NULL%'", processed->name);
+  }
+  return fmt::format(
+      "SELECT 1 FROM (SELECT * FROM pg_catalog.pg_index WHERE indrelid = "
+      "pg_catalog.to_regclass({}) AND indisvalid OFFSET 0) i, pg_catalog.pg_get_expr(i.indpred, "
+      "i.indrelid) p WHERE {}",
+      quote_literal(quote_table_name(table.table.name)), wanted);
+}
+
+std::string polling_index_definition(const PolledTable& table, bool of_refused) {
+  std::vector<std::string> conditions;
+  if (table.book.processed) conditions.push_back(table.book.waits());
+  if (of_refused) conditions.emplace_back("attempts > 0");
+  return fmt::format("({}){}{}",
+                     quote_identifier(of_refused ? table.refused_index_column() : table.order.name),
+                     conditions.empty() ? "" : " WHERE ", join(conditions, " AND "));
+}
+
 std::string polling_facts_sql(const PolledTable& table, const SourceConfig& source) {
-  const std::string name = quote_literal(quote_table_name(table.table.name));
-  const std::string order = quote_literal(source.polling.order_by);
-  const auto index = [&](const std::string& refused) {
-    return "EXISTS (SELECT FROM pg_catalog.pg_index i WHERE i.indrelid = c.oid AND i.indisvalid "
-           "AND pg_catalog.pg_get_expr(i.indpred, i.indrelid) LIKE '%processed_at IS NULL%' AND "
-           "pg_catalog.pg_get_expr(i.indpred, i.indrelid) " +
-           refused + ")";
-  };
-  return "SELECT pg_catalog.pg_backend_pid() AS pid, pg_catalog.pg_is_in_recovery() AS recovery, "
-         "pg_catalog.has_function_privilege('pg_catalog.pg_control_system()', 'EXECUTE') AS "
-         "may_identify, "
-         "pg_catalog.has_" +
-         std::string(source.polling.on_success == OnPublished::mark
-                         ? "any_column_privilege(c.oid, 'UPDATE')"
-                         : "table_privilege(c.oid, 'DELETE')") +
-         " AS may_mark, " + index("NOT LIKE '%attempts%'") + " AS has_index, " +
-         index(
-             "LIKE '%attempts > 0%' AND pg_catalog.pg_get_indexdef(i.indexrelid, 1, true) = "
-             "pg_catalog.quote_ident(" +
-             quote_literal(table.refused_index_column()) + ")") +
-         " AS has_refused, EXISTS (SELECT FROM pg_catalog.pg_trigger t JOIN pg_catalog.pg_proc p "
-         "ON p.oid = t.tgfoid WHERE t.tgrelid = c.oid AND t.tgenabled IN ('O', 'A') AND p.proname "
-         "= 'outrider_wake') AS is_notified, "
-         "pg_catalog.row_security_active(c.oid) AS hides_rows, "
-         "EXISTS (SELECT FROM pg_catalog.pg_class r JOIN pg_catalog.pg_namespace n ON n.oid = "
-         "r.relnamespace WHERE n.nspname = 'outrider' AND r.relname = 'polling_refusals' AND "
-         "pg_catalog.has_schema_privilege(n.oid, 'USAGE') AND "
-         "pg_catalog.has_table_privilege(r.oid, 'SELECT') AND "
-         "pg_catalog.has_table_privilege(r.oid, 'INSERT') AND "
-         "pg_catalog.has_table_privilege(r.oid, 'UPDATE') AND "
-         "pg_catalog.has_table_privilege(r.oid, 'DELETE')) AS may_note, "
-         "(SELECT s.seqcache FROM pg_catalog.pg_sequence s WHERE s.seqrelid = "
-         "pg_catalog.pg_get_serial_sequence(" +
-         name + ", " + order +
-         ")::pg_catalog.regclass) AS cache, EXISTS (" + message_functions_present_sql() +
-         ") AS has_emit_message, "
-         "EXISTS (SELECT FROM pg_catalog.pg_replication_slots WHERE slot_name = " +
-         quote_literal(source.slot) +
-         " AND database = pg_catalog.current_database()) AS slot_exists "
-         "FROM pg_catalog.pg_class c WHERE c.oid = " +
-         name + "::pg_catalog.regclass";
+  return fmt::format(
+      R"(SET LOCAL jit = off; SELECT f.*, n.nspname AS relative_schema, r.relname AS relative_table
+FROM (SELECT c.oid, pg_catalog.pg_backend_pid() AS pid, pg_catalog.pg_is_in_recovery() AS recovery,
+  pg_catalog.has_function_privilege('pg_catalog.pg_control_system()', 'EXECUTE') AS may_identify,
+  pg_catalog.has_any_column_privilege(c.oid, 'UPDATE') AND {may_mark} AS may_mark,
+  EXISTS ({index}) AS has_index, EXISTS ({refused}) AS has_refused,
+  pg_catalog.row_security_active(c.oid) AS hides_rows,
+  EXISTS (SELECT FROM pg_catalog.pg_class r JOIN pg_catalog.pg_namespace n ON n.oid = r.relnamespace
+    WHERE n.nspname = 'outrider' AND r.relname = 'polling_refusals'
+    AND pg_catalog.has_schema_privilege(n.oid, 'USAGE')
+    AND pg_catalog.has_table_privilege(r.oid, 'SELECT')
+    AND pg_catalog.has_table_privilege(r.oid, 'INSERT')
+    AND pg_catalog.has_table_privilege(r.oid, 'UPDATE')
+    AND pg_catalog.has_table_privilege(r.oid, 'DELETE')) AS may_note,
+  (SELECT s.seqcache FROM pg_catalog.pg_sequence s WHERE s.seqrelid =
+    pg_catalog.pg_get_serial_sequence({name}, {order})::pg_catalog.regclass) AS cache,
+  EXISTS ({messages}) AS has_emit_message, pg_catalog.getdatabaseencoding() AS encoding,
+  pg_catalog.concat_ws(' ', pg_catalog.date_part('epoch', pg_catalog.pg_postmaster_start_time()),
+    pg_catalog.current_database()) AS database
+  FROM pg_catalog.pg_class c WHERE c.oid = {name}::pg_catalog.regclass OFFSET 0) f,
+  pg_catalog.unnest({tree} || ARRAY(WITH RECURSIVE up(oid) AS (
+    SELECT inhparent FROM pg_catalog.pg_inherits WHERE inhrelid = f.oid UNION
+    SELECT i.inhparent FROM up, pg_catalog.pg_inherits i WHERE i.inhrelid = up.oid)
+    SELECT oid FROM up)) m(oid),
+  LATERAL (SELECT * FROM pg_catalog.pg_class WHERE oid = m.oid OFFSET 0) r,
+  LATERAL (SELECT * FROM pg_catalog.pg_namespace WHERE oid = r.relnamespace OFFSET 0) n)",
+      fmt::arg("name", quote_literal(quote_table_name(table.table.name))),
+      fmt::arg("order", quote_literal(table.order.name)),
+      fmt::arg("may_mark",
+               source.polling.on_success == OnPublished::mark && table.book.processed
+                   ? fmt::format("pg_catalog.has_column_privilege(c.oid, '{}', 'UPDATE')",
+                                 table.book.processed->name)
+                   : "pg_catalog.has_table_privilege(c.oid, 'DELETE')"),
+      fmt::arg("index", polling_index_present_sql(table, false)),
+      fmt::arg("refused", polling_index_present_sql(table, true)),
+      fmt::arg("messages", message_functions_present_sql()),
+      fmt::arg("tree", table_tree_sql("f.oid")));
 }
 
 PollingFacts take_polling_facts(const QueryResult& rows) {
@@ -145,22 +276,39 @@ PollingFacts take_polling_facts(const QueryResult& rows) {
   facts.may_mark = rows.text(0, "may_mark") == "t";
   facts.has_index = rows.text(0, "has_index") == "t";
   facts.has_refused = rows.text(0, "has_refused") == "t";
-  facts.is_notified = rows.text(0, "is_notified") == "t";
   facts.hides_rows = rows.text(0, "hides_rows") == "t";
   facts.may_note = rows.text(0, "may_note") == "t";
   facts.sequence_cache = rows.number(0, "cache");
   facts.has_emit_message = rows.text(0, "has_emit_message") == "t";
-  facts.slot_exists = rows.text(0, "slot_exists") == "t";
+  facts.is_utf8 = rows.text(0, "encoding") == "UTF8";
+  facts.database = rows.text(0, "database");
+  for (std::size_t row = 0; row < rows.rows.size(); ++row) {
+    facts.relatives.push_back(
+        {rows.text(row, "relative_schema"), rows.text(row, "relative_table")});
+  }
   return facts;
+}
+
+Error standby_error() {
+  return {ErrorKind::transient,
+          "the server is a standby, where no row can be marked as published",
+          "point source.dsn at the primary (several hosts may be named)",
+          {}};
+}
+
+Error naming_table(Error error, const QualifiedName& table) {
+  const std::string name = quote_table_name(table);
+  if (error.message.find(name) == std::string::npos) {
+    error.message = fmt::format("outbox table {} cannot be polled: {}", name, error.message);
+  }
+  return error;
 }
 
 Result<> judge_polling(const PolledTable& table, const PollingFacts& facts,
                        const SourceConfig& source) {
   const std::string name = quote_table_name(table.table.name);
   if (facts.in_recovery) {
-    return fail(ErrorKind::transient,
-                "the server is a standby, where no row can be marked as published",
-                "point source.dsn at the primary (several hosts may be named)");
+    return fail(standby_error());
   }
   if (!facts.may_mark) {
     const bool mark = source.polling.on_success == OnPublished::mark;
@@ -175,19 +323,11 @@ Result<> judge_polling(const PolledTable& table, const PollingFacts& facts,
                 "row security of " + name + " may hide rows from the relay's role",
                 "run ALTER ROLE the_relays_role BYPASSRLS");
   }
-  if (!table.notes_refusals && !facts.may_note) {
-    return fail(
-        ErrorKind::configuration,
-        "outbox table " + name +
-            " has no columns for refused rows (attempts, retry_after), and the relay's role "
-            "has no table outrider.polling_refusals to note them in",
-        "run ALTER TABLE " + name +
-            " ADD COLUMN attempts integer NOT NULL DEFAULT 0, ADD COLUMN retry_after "
-            "timestamptz, or leave the table as it is and run: outrider init --only "
-            "polling_refusals --dsn 'an administrator' --role ROLE --apply");
+  if (!table.book.notes_refusals() && !facts.may_note) {
+    return fail(refusals_have_no_place(table));
   }
   if (facts.sequence_cache.value_or(1) > 1 && source.polling.ordering == PollingOrder::per_key) {
-    const std::string column = quote_identifier(source.polling.order_by);
+    const std::string column = quote_identifier(table.order.name);
     return fail(ErrorKind::configuration,
                 "column " + column + " of " + name +
                     " does not tell the order of insertion: each session takes " +
@@ -210,22 +350,30 @@ std::vector<Error> polling_warnings(const PolledTable& table, const PollingFacts
              " keep one order: a refused row holds back every other",
          "make the column jsonb, or set source.polling.ordering: none");
   }
+  const auto create_index = [&](bool of_refused) {
+    return fmt::format("run CREATE INDEX CONCURRENTLY ON {} {}", name,
+                       polling_index_definition(table, of_refused));
+  };
   if (!facts.has_index) {
     warn("no index finds the rows of " + name +
              " that are not processed: each look reads the whole table",
-         "run CREATE INDEX CONCURRENTLY ON " + name + " (" +
-             quote_identifier(source.polling.order_by) + ") WHERE processed_at IS NULL");
+         create_index(false));
   }
-  if (table.notes_refusals && !facts.has_refused) {
+  if (table.book.notes_refusals() && !facts.has_refused) {
     warn("no index finds the refused rows of " + name + ": each look reads all that wait",
-         "run CREATE INDEX CONCURRENTLY ON " + name + " (" +
-             quote_identifier(table.refused_index_column()) +
-             ") WHERE processed_at IS NULL AND attempts > 0");
+         create_index(true));
   }
-  if (!table.exact_order && source.polling.ordering == PollingOrder::per_key) {
-    warn("rows are published in the order of \"" + source.polling.order_by +
-             "\", which need not be the order of their commits",
-         "see docs/POLLING.md, \"Order\"");
+  if (!table.exact_order() && source.polling.ordering == PollingOrder::per_key) {
+    warn(fmt::format("rows are published in the order of \"{}\", which need not be the order of "
+                     "their commits{}",
+                     table.order.name,
+                     table.has_ties() ? "; among rows with the same value, one that your "
+                                        "application updates may change its place"
+                                      : ""),
+         table.has_ties() && !find_column(table.table.columns, "number")
+             ? fmt::format("for a strict order run {}; see docs/POLLING.md, \"Order\"",
+                           add_serial_sql(name, "number"))
+             : "see docs/POLLING.md, \"Order\"");
   }
   return warnings;
 }

@@ -10,12 +10,14 @@
 #include <cstdint>
 #include <optional>
 #include <string>
+#include <string_view>
 #include <vector>
 
 #include "outrider/base/result.h"
 #include "outrider/config/config.h"
 #include "postgres/client/notes.h"
 #include "postgres/client/query_result.h"
+#include "postgres/polling/bookkeeping.h"
 #include "postgres/snapshot/table_pages.h"
 
 namespace outrider {
@@ -28,13 +30,17 @@ struct PolledTable {
   /// Where these are inside a JSON column: the names that lead to them.
   std::vector<std::string> key_members;
   std::vector<std::string> event_type_members;
-  bool exact_order = false;     ///< No two rows have the same `order_by`.
-  bool has_created_at = false;  ///< As a time.
-  bool has_last_error = false;
-  /// Refusals are noted in the row itself; else in outrider.polling_refusals, for a table that has
-  /// no columns for them.
-  bool notes_refusals = true;
+  ColumnTraits order;  ///< source.polling.order_by, or what stands in for its default.
+  /// A serial column, which orders rows that are equal in `order`; empty if there is none.
+  std::string serial;
+  std::optional<ColumnTraits> created_at;  ///< Only as a time.
+  Bookkeeping book;
+  std::string shape;  ///< The value of table_shape_sql() for these columns.
 
+  /// No two rows have the same `order`, and it is a whole number.
+  bool exact_order() const { return order.is_integer() && (order.is_serial || order.is_unique); }
+  /// No column tells the order of rows that are equal in `order`.
+  bool has_ties() const { return !exact_order() && serial.empty(); }
   bool key_is_column() const { return key && key_members.empty(); }
   /// What the index of the refused rows begins with.
   std::string refused_index_column() const {
@@ -46,10 +52,19 @@ struct PolledTable {
   }
 };
 
-/// `rows` of paged_tables_sql() for the one table.
+/// An expression that changes with the columns of the table that has this OID.
+std::string table_shape_sql(const std::string& oid);
+
+std::string polled_table_sql(const QualifiedName& name);
+/// Both take the `rows` of polled_table_sql().
+std::vector<ColumnTraits> take_column_traits(const QueryResult& rows);
 Result<PolledTable> take_polled_table(const QueryResult& rows, const QualifiedName& name,
                                       const SourceConfig& source, const OutboxConfig& outbox,
                                       const RouteConfig& route);
+/// Fails if a clean-up is configured and the table's marks do not tell the time of publication.
+Result<> check_polled_cleanup(const PolledTable& table, const CleanupConfig& cleanup);
+/// For a command that knows a waiting row only by `processed_at IS NULL`.
+Result<> check_plain_marks(const PolledTable& table, std::string_view command);
 
 struct PollingFacts {
   int backend_pid = 0;
@@ -57,17 +72,29 @@ struct PollingFacts {
   bool may_mark = false;     ///< Or delete, as the policy is.
   bool has_index = false;    ///< Of what is not processed.
   bool has_refused = false;  ///< Of what was refused.
-  bool is_notified = false;  ///< A trigger wakes the relays.
   bool hides_rows = false;   ///< Row security, from this role.
   bool may_note = false;     ///< outrider.polling_refusals is there, and may be used.
   std::optional<std::int64_t> sequence_cache;
   bool has_emit_message = false;
   bool may_identify = false;  ///< The role may read the system identifier.
-  bool slot_exists = false;  ///< The log is relayed, so nobody may poll.
+  bool is_utf8 = true;        ///< The database can store any character.
+  std::string database;       ///< Tells the database from others, however the dsn spells it.
+  /// The table itself, and its ancestors and descendants, which share rows with it.
+  std::vector<QualifiedName> relatives;
 };
 
+/// Gives a row for each of the relatives, or none if the table is gone.
 std::string polling_facts_sql(const PolledTable& table, const SourceConfig& source);
 PollingFacts take_polling_facts(const QueryResult& rows);
+/// A query with a row if the table has an index of the rows that wait, or of the refused ones.
+std::string polling_index_present_sql(const PolledTable& table, bool of_refused);
+/// The part of CREATE INDEX behind the table's name, for the same two.
+std::string polling_index_definition(const PolledTable& table, bool of_refused);
+
+/// The error of a server on which no table can be polled.
+Error standby_error();
+/// `error`, whose message names the table if it did not before.
+Error naming_table(Error error, const QualifiedName& table);
 /// What keeps the table from being polled.
 Result<> judge_polling(const PolledTable& table, const PollingFacts& facts,
                        const SourceConfig& source);

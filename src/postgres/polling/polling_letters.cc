@@ -1,5 +1,6 @@
 #include "postgres/polling/polling_letters.h"
 
+#include <algorithm>
 #include <chrono>
 #include <random>
 #include <string_view>
@@ -14,6 +15,7 @@ namespace {
 constexpr std::chrono::milliseconds kLetterPatience{60'000};
 constexpr std::chrono::milliseconds kLetterTryFirst{100};
 constexpr std::chrono::milliseconds kLetterTryMax{10'000};
+constexpr char kTableIsGone[] = "42P01";
 
 /// "reason: message (CODE)", as it stands in last_error.
 std::string refusal_text(const DeadLetter& letter) {
@@ -67,12 +69,23 @@ bool PollingLetters::takes_over_keys() {
 void PollingLetters::fetch(const DeadLetterFilter& filter, std::int64_t after, std::uint32_t count,
                            Now) {
   fetched_.reset();
-  if (filter.due_only || source_.sql() == nullptr) {
+  if (filter.due_only) {
     fetched_.emplace();  // Rows that are due come by themselves.
     return;
   }
-  work_.push_back({source_.sql()->refused(filter, after, count),
-                   [this](const QueryResult& rows) { on_fetched(rows); }});
+  found_.clear();
+  for (const auto& entry : source_.tables().all()) {
+    const TableRotation::Table& table = entry.second;
+    if (!table.sql) continue;
+    ++fetches_;
+    work_.push_back({table.name, table.sql->refused(filter, after, count),
+                     [this, name = table.name, count](const QueryResult& rows) {
+                       on_fetched(name, rows, count);
+                     }});
+  }
+  if (fetches_ == 0) {
+    fetched_.emplace();
+  }
 }
 
 std::optional<std::vector<StoredLetter>> PollingLetters::take_fetched() {
@@ -80,27 +93,45 @@ std::optional<std::vector<StoredLetter>> PollingLetters::take_fetched() {
 }
 
 void PollingLetters::discard(std::int64_t number, Now) {
+  const TableRotation& tables = source_.tables();
+  const TableRotation::Table* table = nullptr;
+  if (!tables.several()) {
+    table = &tables.current();
+  } else if (const auto found = std::ranges::find(
+                 found_, number, [](const Found& each) { return each.letter.number; });
+             found != found_.end()) {
+    table = tables.find(found->table);
+  }
+  if (table == nullptr || !table->sql) {
+    return;  // The row has gone with its table.
+  }
   DeadLetterFilter filter;
   filter.numbers = {number};
   ++discards_;
-  work_.push_back({source_.sql()->discard(filter), [this](const QueryResult&) { --discards_; }});
+  work_.push_back({table->name, table->sql->discard(filter),
+                   [this](const QueryResult&) { --discards_; }, true});
 }
 
 bool PollingLetters::start_retry(const DeadLetterFilter& filter) {
-  if (retrying_ || source_.sql() == nullptr) {
+  if (retrying() || !ready()) {
     return false;
   }
-  retrying_ = true;
-  work_.push_back({source_.sql()->retry(filter), [this](const QueryResult& rows) {
-                     retrying_ = false;
-                     retried_ = static_cast<std::uint64_t>(rows.number(0, "count").value_or(0));
-                   }});
+  retried_ = 0;
+  for (const auto& [name, table] : source_.tables().all()) {
+    if (!table.sql) continue;
+    ++retries_;
+    work_.push_back({name, table.sql->retry(filter), [this](const QueryResult& rows) {
+                       --retries_;
+                       if (rows.rows.empty()) return;
+                       retried_ += static_cast<std::uint64_t>(rows.number(0, "count").value_or(0));
+                     }});
+  }
   return true;
 }
 
 Result<> PollingLetters::drive(Now now) {
-  if (const std::optional<PollingLook>& seen = source_.looked()) {
-    summary_ = LetterSummary{seen->dead, std::nullopt, {}};
+  if (const std::optional<std::uint64_t> dead = source_.tables().dead_rows()) {
+    summary_ = LetterSummary{*dead, std::nullopt, {}};
   }
   if (work_.empty()) {
     runner_.close();
@@ -118,27 +149,34 @@ Result<> PollingLetters::drive(Now now) {
   return {};
 }
 
+// A discard that did not happen must not count as done, unless its row is gone anyway.
+bool PollingLetters::passes_over(const Work& work, const ServerError& refusal) const {
+  const TableRotation::Table* table = source_.tables().find(work.table);
+  return source_.tables().several() && (table == nullptr || refusal.sqlstate == kTableIsGone ||
+                                        (table->has_problem() && !work.is_discard));
+}
+
 // The work stays queued until it has succeeded, so it is sent again on the next connection.
 Result<> PollingLetters::send_next(Now now) {
   const auto then = [this](const Answer& answer, Now) -> Result<> {
-    if (answer.error) {
+    if (answer.error && !passes_over(work_.front(), *answer.error)) {
       return fail(classify_server_error("the refused rows cannot be read", *answer.error));
     }
     trouble_.clear();
     runner_.reset_backoff();
-    work_.front().on_rows(answer.rows);
+    work_.front().on_rows(answer.error ? QueryResult{} : answer.rows);
     work_.pop_front();
     return {};
   };
   return runner_.submit(work_.front().sql, now, kLetterPatience, then);
 }
 
-void PollingLetters::on_fetched(const QueryResult& rows) {
-  fetched_.emplace();
+void PollingLetters::on_fetched(const QualifiedName& table, const QueryResult& rows,
+                                std::uint32_t count) {
   for (std::size_t row = 0; row < rows.rows.size(); ++row) {
-    StoredLetter& letter = fetched_->emplace_back();
+    StoredLetter& letter = found_.emplace_back(Found{{}, table}).letter;
     letter.number = rows.number(row, "number").value_or(0);
-    letter.table = quote_table_name(source_.sql()->table().table.name);
+    letter.table = quote_table_name(table);
     letter.event_id = rows.text(row, "event_id");
     letter.event_type = rows.text(row, "event_type");
     letter.aggregate_id = rows.text(row, "aggregate_id");
@@ -147,6 +185,18 @@ void PollingLetters::on_fetched(const QueryResult& rows) {
     letter.commit_time = wall_time(rows.number(row, "since")).value_or(WallTime{});
     letter.retry_after = wall_time(rows.number(row, "retry_after"));
     take_refusal(rows.text(row, "last_error"), letter);
+  }
+  if (!rows.rows.empty()) {
+    std::ranges::stable_sort(found_, {}, [](const Found& each) { return each.letter.number; });
+    found_.resize(std::min<std::size_t>(found_.size(), count));
+  }
+  if (--fetches_ > 0) {
+    return;
+  }
+  fetched_.emplace();
+  for (Found& each : found_) {
+    fetched_->push_back(each.letter);
+    each.letter.raw_row = std::string();  // A discard needs only the number and the table.
   }
 }
 

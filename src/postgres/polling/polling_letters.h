@@ -1,11 +1,12 @@
-// PollingLetters: refused rows of a table that is polled; they stay where they are.
+// PollingLetters: refused rows of the tables that are polled; they stay where they are.
 //
 // To the core a dead-letter store that is done at once, since nothing leaves the table: the source
 // notes the refusal in the row when it marks the batch, and holds back later rows of the key from
 // then on. To the commands the refused rows themselves: `retry` resets their attempts, `discard`
 // marks them as processed without sending them. Owns a session that is open only while a command
 // wants something. Outlived by the source and the loop. Thread: loop. Errors of that session are
-// tried again without an end and named by trouble().
+// tried again without an end and named by trouble(). Of several tables each is asked in turn, and
+// one that is dropped or has a problem is passed over.
 #pragma once
 
 #include <cstdint>
@@ -29,7 +30,7 @@ class PollingLetters final : public DeadLetterWriter, public DeadLetterReader {
                  const Connector& connector = libpq_connector);
 
   void open(const SlotIdentity&, Now) override {}
-  bool ready() const override { return source_.sql() != nullptr; }
+  bool ready() const override { return source_.knows_tables(); }
   const std::vector<ParkedKey>& parked_keys() const override { return none_; }
   bool takes_over_keys() override;
   Result<> drive(Now now) override;
@@ -46,7 +47,7 @@ class PollingLetters final : public DeadLetterWriter, public DeadLetterReader {
 
   /// Try refused rows again from the first attempt on; false while another retry runs.
   bool start_retry(const DeadLetterFilter& filter);
-  bool retrying() const { return retrying_; }
+  bool retrying() const { return retries_ > 0; }
   std::uint64_t retried() const { return retried_; }
 
   /// Rows that are refused for good, as last counted.
@@ -54,11 +55,18 @@ class PollingLetters final : public DeadLetterWriter, public DeadLetterReader {
 
  private:
   struct Work {
+    QualifiedName table;
     std::string sql;
-    std::function<void(const QueryResult&)> on_rows;
+    std::function<void(const QueryResult&)> on_rows;  ///< Without rows if it is passed over.
+    bool is_discard = false;
   };
+  struct Found {
+    StoredLetter letter;
+    QualifiedName table;
+  };
+  bool passes_over(const Work& work, const ServerError& refusal) const;
   Result<> send_next(Now now);
-  void on_fetched(const QueryResult& rows);
+  void on_fetched(const QualifiedName& table, const QueryResult& rows, std::uint32_t count);
 
   PollingSource& source_;
   SqlRunner runner_;
@@ -67,7 +75,9 @@ class PollingLetters final : public DeadLetterWriter, public DeadLetterReader {
   std::uint64_t batches_ = 0;
   std::deque<Work> work_;
   std::size_t discards_ = 0;
-  bool retrying_ = false;
+  std::size_t retries_ = 0;  ///< Tables that are still to be asked.
+  std::size_t fetches_ = 0;
+  std::vector<Found> found_;  ///< By the last fetch, in the order of their numbers.
   std::uint64_t retried_ = 0;
   std::optional<std::vector<StoredLetter>> fetched_;
   std::optional<LetterSummary> summary_;

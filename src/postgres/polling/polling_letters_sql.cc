@@ -1,4 +1,6 @@
 // PollingSql: refused rows as the commands about dead letters see them.
+#include <fmt/core.h>
+
 #include <vector>
 
 #include "postgres/client/sql_text.h"
@@ -7,8 +9,10 @@
 namespace outrider {
 namespace {
 
-/// In a table that notes refusals itself.
-constexpr char kRefused[] = " WHERE o.processed_at IS NULL AND o.attempts > 0";
+/// Of the refused row `o`, wherever that is noted.
+std::string last_error_of(const Bookkeeping& book) {
+  return book.notes_refusals() ? book.error_text("o.") : "o.last_error";
+}
 
 std::string list_of(const std::vector<std::string>& texts) {
   std::vector<std::string> quoted;
@@ -22,10 +26,17 @@ std::string list_of(const std::vector<std::string>& texts) {
 
 std::string PollingSql::number() const {
   // Else made from the event's id: a row's place changes with each attempt.
-  return table_.exact_order ? "o." + quote_always(polling_.order_by)
-                            : "(('x' || pg_catalog.substr(pg_catalog.md5(o." +
-                                  quote_always(table_.table.columns[table_.id].name) +
-                                  "::text), 1, 13))::bit(52)::bigint)";
+  if (table_.exact_order() && !numbers_apart_) {
+    return "o." + quote_always(table_.order.name);
+  }
+  std::string identity = "o." + id_ + "::text";
+  if (numbers_apart_) {
+    identity = fmt::format("pg_catalog.concat_ws(' ', {}, o.{})",
+                           quote_literal(quote_table_name(table_.table.name)),
+                           table_.exact_order() ? quote_always(table_.order.name) : id_);
+  }
+  return fmt::format("(('x' || pg_catalog.substr(pg_catalog.md5({}), 1, 13))::bit(52)::bigint)",
+                     identity);
 }
 
 /// Of the refused row `o`, each with " AND " before it.
@@ -34,8 +45,9 @@ std::string PollingSql::meant(const DeadLetterFilter& filter) const {
   const auto column = [this](std::size_t at) {
     return "o." + quote_always(table_.table.columns[at].name) + "::text";
   };
-  if (filter.reason && table_.has_last_error) {
-    sql += " AND o.last_error LIKE " + quote_literal(std::string(to_string(*filter.reason)) + ":%");
+  if (filter.reason && (table_.book.last_error || !table_.book.notes_refusals())) {
+    sql += " AND " + last_error_of(table_.book) + " LIKE " +
+           quote_literal(std::string(to_string(*filter.reason)) + ":%");
   }
   if (!filter.event_type.empty()) {
     sql += " AND " + text_of("o", table_.event_type, table_.event_type_members) + " = " +
@@ -56,7 +68,7 @@ std::string PollingSql::meant(const DeadLetterFilter& filter) const {
   if (!filter.event_ids.empty()) {
     sql += " AND " + column(table_.id) + " IN " + list_of(filter.event_ids);
   }
-  if (filter.older_than && table_.has_created_at) {
+  if (filter.older_than && table_.created_at) {
     sql += " AND o.created_at <= pg_catalog.now() - interval '" +
            std::to_string(filter.older_than->count()) + " seconds'";
   }
@@ -77,43 +89,43 @@ std::string PollingSql::refused(const DeadLetterFilter& filter, std::int64_t aft
   return "SELECT " + number() + " AS number, " + column(table_.id) + " AS event_id, " +
          text_of("o", table_.event_type, table_.event_type_members) + " AS event_type, " +
          key_of("o") + " AS aggregate_id, " + (whole ? "pg_catalog.row_to_json(o)::text" : "''") +
-         " AS raw_row, o.attempts, " +
-         (table_.has_created_at ? microseconds("o.created_at") : "NULL::bigint") + " AS since, " +
-         microseconds("o.retry_after") + " AS retry_after, " +
-         (table_.has_last_error ? "o.last_error" : "''") + " AS last_error" + refused_rows("o") +
-         meant(filter) + " AND " + number() + " > " + std::to_string(after) + " ORDER BY 1 LIMIT " +
-         std::to_string(count);
+         " AS raw_row, o.attempts::bigint AS attempts, " +
+         (table_.created_at ? microseconds("o.created_at") : "NULL::bigint") + " AS since, " +
+         microseconds("o.retry_after") + " AS retry_after, " + last_error_of(table_.book) +
+         " AS last_error" + refused_rows("o") + meant(filter) + " AND " + number() + " > " +
+         std::to_string(after) + " ORDER BY 1 LIMIT " + std::to_string(count);
 }
 
-// A row that a relay has at hand is waited for, and judged as it is then.
+// A row that a relay has at hand is waited for, and judged as it is then. Where the order has ties,
+// a retry_after of -infinity keeps the row ahead of its followers: see order().
 std::string PollingSql::retry(const DeadLetterFilter& filter) const {
-  const std::string again =
-      table_.notes_refusals
-          ? "UPDATE" + from_.substr(5) + " o SET attempts = 0, retry_after = NULL" + kRefused +
-                meant(filter)
-          : "DELETE FROM outrider.polling_refusals WHERE (relation, tid) IN (SELECT o.refused_in, "
-            "o.refused_at" +
-                refused_rows("o") + meant(filter) + ")";
-  return "WITH again AS (" + again +
-         " RETURNING 1) SELECT pg_catalog.count(*) AS count, pg_catalog.pg_notify('" +
-         kPollingChannel + "', '') FROM again";
+  const Bookkeeping& book = table_.book;
+  std::string again;
+  if (book.retry_after && book.notes_refusals()) {
+    again =
+        fmt::format("UPDATE {} o SET attempts = 0, retry_after = {} WHERE {} AND o.attempts > 0{}",
+                    name_, table_.has_ties() || book.retry_after->not_null ? "'-infinity'" : "NULL",
+                    book.waits("o."), meant(filter));
+  } else {
+    again = fmt::format(
+        "UPDATE outrider.polling_refusals SET attempts = 0, retry_after = '-infinity' WHERE "
+        "(relation, tid) IN (SELECT o.refused_in, o.refused_at{}{})",
+        refused_rows("o"), meant(filter));
+  }
+  return fmt::format(
+      "WITH again AS ({} RETURNING 1) SELECT pg_catalog.count(*) AS count, "
+      "pg_catalog.pg_notify('{}', '') FROM again",
+      again, kPollingChannel);
 }
 
 std::string PollingSql::discard(const DeadLetterFilter& filter) const {
-  const std::string verb = polling_.on_success == OnPublished::mark ? "UPDATE" : "DELETE FROM";
-  const std::string mark =
-      polling_.on_success == OnPublished::mark ? " SET processed_at = pg_catalog.now()" : "";
-  const std::string table = verb + from_.substr(5) + " o" + mark;
-  const std::string counted = " RETURNING 1) SELECT pg_catalog.count(*) AS count FROM gone";
-  if (table_.notes_refusals) {
-    return "WITH gone AS (" + table + kRefused + meant(filter) + counted;
-  }
-  // The note goes with its row: another row may get that place.
-  return "WITH meant AS MATERIALIZED (SELECT o.refused_in, o.refused_at" + refused_rows("o") +
-         meant(filter) +
-         "), noted AS (DELETE FROM outrider.polling_refusals WHERE (relation, tid) IN (SELECT * "
-         "FROM meant)), gone AS (" +
-         table + " WHERE (o.tableoid, o.ctid) IN (SELECT * FROM meant)" + counted;
+  const std::string rows =
+      table_.book.notes_refusals()
+          ? fmt::format("{} AND o.attempts > 0{}", table_.book.waits("o."), meant(filter))
+          : fmt::format("(o.tableoid, o.ctid) IN (SELECT o.refused_in, o.refused_at{}{})",
+                        refused_rows("o"), meant(filter));
+  return fmt::format("{} SELECT pg_catalog.count(*) AS count FROM gone",
+                     finish_rows("gone", name_, rows));
 }
 
 }  // namespace outrider

@@ -1,5 +1,9 @@
 #include "postgres/polling/polling_source.h"
 
+#include <fmt/core.h>
+
+#include <algorithm>
+#include <initializer_list>
 #include <utility>
 
 #include "outrider/route/outbox_layout.h"
@@ -17,18 +21,59 @@ std::uint64_t next_polled_layout = 1ULL << 61;
 constexpr milliseconds kPollPatience{60'000};
 /// The table has changed since its columns were read.
 constexpr char kNoSuchColumn[] = "42703";
-/// A division by zero: PollingSql::publish().
+/// A division by zero: PollingSql::marks().
 constexpr char kNotMarked[] = "22012";
+
+constexpr char kLockTimedOut[] = "55P03";
+/// One of several tables is waited for only briefly, since the others wait meanwhile. It also ends
+/// long before a deadlock with a migration of several tables could be detected.
+constexpr milliseconds kSharedLockPatience{25};
+
+/// A schema can be renamed in spite of our locks. After holding a batch this long, the relay asks
+/// for its table's name before it marks the rows; a rename in a shorter time only repeats the
+/// batch.
+constexpr milliseconds kLocateAfter{50};
+constexpr milliseconds kSlotExaminedEvery{1'000};
+
+bool is_in_class(const std::string& sqlstate, std::initializer_list<std::string_view> classes) {
+  return std::ranges::any_of(classes, [&](auto prefix) { return sqlstate.starts_with(prefix); });
+}
+
+/// The connection, a read-only server, its resources or its operator: no table is at fault.
+bool concerns_the_server(const std::string& sqlstate) {
+  return sqlstate.empty() || is_in_class(sqlstate, {"08", "25", "53", "57"});
+}
+
+bool is_lock_conflict(const std::string& sqlstate) {
+  return is_in_class(sqlstate, {"40", kLockTimedOut});
+}
+
+std::string local_lock_timeout(milliseconds timeout) {
+  return fmt::format("SET LOCAL lock_timeout = {}; ", timeout.count());
+}
 
 /// What would refuse the same marks for ever, while their rows are published again and again: a
 /// value, a constraint, a view's condition, a trigger that raises.
 bool refuses_marks(const std::string& sqlstate) {
-  for (const char* prefix : {"22", "23", "44", "P0"}) {
-    if (sqlstate.starts_with(prefix)) {
-      return true;
-    }
+  return is_in_class(sqlstate, {"22", "23", "44", "P0"});
+}
+
+std::vector<const PolledTable*> surveyed_tables(const TableRotation& tables) {
+  std::vector<const PolledTable*> surveyed;
+  for (const QualifiedName& name : tables.surveyed()) {
+    surveyed.push_back(&tables.find(name)->sql->table());
   }
-  return false;
+  return surveyed;
+}
+
+/// A time without a zone may be hours off, but its row came after the table was last seen empty.
+WallTime earliest_creation(const TableRotation::Table& table, Now now) {
+  const std::optional<ColumnTraits>& column = table.sql->table().created_at;
+  const MonoTime empty_at = table.schedule.empty_at();
+  if (!column || column->type != kTimestampOid || empty_at == MonoTime{}) {
+    return WallTime::min();
+  }
+  return now.wall - std::chrono::duration_cast<WallTime::duration>(now.mono - empty_at);
 }
 
 /// Drawn from the upper half, so that rows that failed together do not come back together.
@@ -44,27 +89,33 @@ Result<std::unique_ptr<PollingSource>> PollingSource::create(EventLoop& loop,
                                                              const PipelineConfig& config,
                                                              const DsnProvider& dsn, NoteSink note,
                                                              const Connector& connector) {
-  OUTRIDER_TRY(QualifiedName table, parse_table_name(config.outbox.tables.at(0)));
+  OUTRIDER_TRY(const TableRule rule, TableRule::create(config.outbox));
   return std::unique_ptr<PollingSource>(
-      new PollingSource(loop, config, std::move(table), dsn, std::move(note), connector));
+      new PollingSource(loop, config, rule, dsn, std::move(note), connector));
 }
 
-PollingSource::PollingSource(EventLoop& loop, const PipelineConfig& config, QualifiedName table,
+PollingSource::PollingSource(EventLoop& loop, const PipelineConfig& config, const TableRule& rule,
                              const DsnProvider& dsn, NoteSink note, const Connector& connector)
     : source_(config.source),
       outbox_(config.outbox),
       route_(config.route),
       letters_(config.dead_letters),
-      name_(std::move(table)),
+      cleanup_(config.cleanup),
+      listing_(table_listing_sql(rule, config.source.polling)),
+      slot_sql_(polling_slot_sql(rule, config.source)),
       note_(std::move(note)),
       hold_max_(config.source.polling.hold_max_ms),
       options_(pooled_connection(config.source, dsn, "outrider_polling")),
       runner_(connector(loop, options_)),
       random_(std::random_device{}()),
-      schedule_(milliseconds(config.source.polling.interval_ms), random_()) {}
+      tables_(rule, milliseconds(config.source.polling.interval_ms), note_, random_()),
+      claim_(config.name, rule, dsn ? dsn().value_or(config.source.dsn.raw) : "") {}
 
 void PollingSource::note(LogLevel level, std::string message, std::string hint) const {
-  SourceNote line{level, std::move(message), {{"table", quote_table_name(name_)}}};
+  SourceNote line{level, std::move(message), {}};
+  if (!tables_.several()) {
+    line.fields.emplace_back("table", quote_table_name(tables_.current().name));
+  }
   if (!hint.empty()) {
     line.fields.emplace_back("hint", std::move(hint));
   }
@@ -74,6 +125,7 @@ void PollingSource::note(LogLevel level, std::string message, std::string hint) 
 // ---- the link ----------------------------------------------------------------------------------
 
 void PollingSource::open(std::optional<Lsn> resume_from, Now now) {
+  claim_.announce();
   open_ = true;
   started_ = finishing_ = false;
   if (!runner_.closed() && runner_.connection().hung_up()) {
@@ -105,6 +157,7 @@ void PollingSource::close() {
 
 void PollingSource::forget_batch() {
   batch_.clear();
+  located_.reset();
   give_back_ = false;
 }
 
@@ -125,40 +178,68 @@ Result<> PollingSource::drive(Now now) {
 Result<> PollingSource::advance(Now now) {
   prepared_ = prepared_ && !runner_.closed();
   OUTRIDER_TRY(runner_.poll(now, [this](Now at) { return on_connected(at); }));
-  if (runner_.connection().take_notifications()) {
-    schedule_.expect_rows();
+  for (const std::string& payload : runner_.connection().take_notifications()) {
+    tables_.on_notification(payload, source_.polling.channel == kPollingChannel);
   }
   OUTRIDER_TRY(runner_.dispatch(now));
   if (!runner_.idle()) {
     return {};
   }
+  if (!prepared_) {
+    return prepare(now);
+  }
   return batch_.held() ? on_holding(now) : on_idle(now);
 }
 
 /// `on_rows` may be null.
-Result<> PollingSource::send(const std::string& sql, OnRows on_rows, Now now) {
-  return runner_.submit(
-      sql, now, kPollPatience, [this, on_rows](Answer answer, Now at) -> Result<> {
-        if (answer.error) {
-          return fail(explain(*answer.error));
-        }
-        ++answers_;
-        return on_rows == nullptr ? Result<>() : (this->*on_rows)(answer.rows, at);
-      });
+Result<> PollingSource::send(const std::string& sql, OnRows on_rows, Now now,
+                             OnRefusal on_refusal) {
+  return runner_.submit(sql, now, kPollPatience,
+                        [this, on_rows, on_refusal](Answer answer, Now at) {
+                          return on_answer(answer, on_rows, on_refusal, at);
+                        });
+}
+
+Result<> PollingSource::on_answer(Answer& answer, OnRows on_rows, OnRefusal on_refusal, Now now) {
+  MarksProgress marks = MarksProgress::committed;
+  if (std::exchange(marking_, false)) {
+    marks = answer.error ? marks_progress(answer.rows) : marks;
+    marks_failed_ = marks_failed_ && marks != MarksProgress::committed;
+  }
+  if (!answer.error) {
+    ++answers_;
+    return on_rows == nullptr ? Result<>() : (this->*on_rows)(answer.rows, now);
+  }
+  const ServerError& refusal = *answer.error;
+  if (marks == MarksProgress::renamed) {
+    return fail(
+        ErrorKind::transient,
+        fmt::format("outbox table {} was renamed while rows of it were published",
+                    quote_table_name(tables_.current().name)),
+        "nothing is lost: they stay unmarked, and are published again if it is polled under "
+        "its new name");
+  }
+  const bool passes = concerns_the_server(refusal.sqlstate);
+  if (tables_.several()) {
+    if (passes || on_refusal == nullptr) {
+      return fail(classify_server_error("cannot poll the outbox tables", refusal));
+    }
+    ++answers_;
+    return (this->*on_refusal)(refusal, now);
+  }
+  if (marks == MarksProgress::committed || passes || is_lock_conflict(refusal.sqlstate)) {
+    return fail(explain(refusal));
+  }
+  // Each retry publishes the same rows once more. One is allowed where the cause may have come up
+  // during the batch, as a REVOKE or a DETACH PARTITION can; the next start then waits for its
+  // cure.
+  const bool lasts =
+      refuses_marks(refusal.sqlstate) && !(refusal.sqlstate == kNotMarked && marks_members_);
+  const Error error = explain_marks(refusal);
+  return fail(std::exchange(marks_failed_, true) || lasts ? never_retried(error) : error);
 }
 
 Error PollingSource::explain(const ServerError& refusal) const {
-  if (prepared_ && refuses_marks(refusal.sqlstate)) {
-    const bool silent = refusal.sqlstate == kNotMarked;
-    // Each retry would publish the same rows once more.
-    return never_retried(
-        {ErrorKind::configuration,
-         "published rows of " + quote_table_name(name_) + " cannot be marked" +
-             (silent ? "" : ": " + refusal.message),
-         "a trigger, rule or constraint keeps them as they are: remove it, or let it pass the "
-         "relay's role",
-         refusal.sqlstate});
-  }
   Error error = classify_server_error("cannot poll the outbox table", refusal);
   if (prepared_ && refusal.sqlstate == kNoSuchColumn) {
     error.kind = ErrorKind::transient;  // They are read again, and judged then.
@@ -166,41 +247,152 @@ Error PollingSource::explain(const ServerError& refusal) const {
   return error;
 }
 
+Error PollingSource::explain_marks(const ServerError& refusal) const {
+  const bool silent = refusal.sqlstate == kNotMarked;
+  return {
+      ErrorKind::configuration,
+      fmt::format("published rows of {} cannot be marked{}",
+                  quote_table_name(tables_.current().name), silent ? "" : ": " + refusal.message),
+      refuses_marks(refusal.sqlstate)
+          ? "a trigger, rule or constraint keeps them as they are: remove it, or let it pass "
+            "the relay's role"
+          : "let the relay's role change them, with all that the table's triggers need",
+      refusal.sqlstate};
+}
+
+// ---- errors of one among several tables --------------------------------------------------------
+
+Result<> PollingSource::on_survey_refused(const ServerError&, Now) {
+  tables_.on_survey_failed();
+  return {};
+}
+
+Result<> PollingSource::on_table_refused(const ServerError& refusal, Now now) {
+  const std::string name = quote_table_name(tables_.current().name);
+  Error error = classify_server_error(fmt::format("cannot poll outbox table {}", name), refusal);
+  if (refusal.sqlstate != kLockTimedOut) {
+    return on_unfit(std::move(error), now);
+  }
+  error.hint = "its rows wait until the transaction that has locked the table ends; see pg_locks";
+  tables_.set_aside(std::move(error), now, milliseconds(source_.lock_timeout_ms));
+  return {};
+}
+
+Result<> PollingSource::on_take_refused(const ServerError& refusal, Now now) {
+  OUTRIDER_TRY(on_table_refused(refusal, now));
+  return send("ROLLBACK", nullptr, now);
+}
+
+// Each retry would publish the same rows once more, so only an error that passes is retried.
+Result<> PollingSource::on_marks_refused(const ServerError& refusal, Now now) {
+  if (is_lock_conflict(refusal.sqlstate)) {
+    return on_take_refused(refusal, now);
+  }
+  Error error = explain_marks(refusal);
+  error.hint = fmt::format(
+      "{}; then repeat the role's GRANT on the table, or restart the relay: either has these rows "
+      "published again",
+      error.hint);
+  tables_.give_up(std::move(error), now);
+  return send("ROLLBACK", nullptr, now);
+}
+
+Result<> PollingSource::on_unfit(Error error, Now now) {
+  if (!tables_.several()) {
+    return fail(std::move(error));
+  }
+  tables_.set_aside(naming_table(std::move(error), tables_.current().name), now);
+  return {};
+}
+
+// ---- the tables --------------------------------------------------------------------------------
+
 Result<> PollingSource::on_connected(Now now) {
   ++opens_;
-  return send(paged_tables_sql({name_}), &PollingSource::on_columns, now);
+  begin_ =
+      "BEGIN ISOLATION LEVEL READ COMMITTED READ WRITE; " +
+      local_settings_sql(options_, runner_.connection().server_version(), 2 * hold_max_) + "; " +
+      PollingSql::plan_settings() +
+      // The idle timeout does not end a backend that waits for a frozen relay to read its rows.
+      fmt::format("; SET LOCAL tcp_user_timeout = {}; ", (2 * hold_max_).count());
+  marking_ = false;
+  slot_is_due_ = true;
+  if (!tables_.several()) {
+    return inspect(now);
+  }
+  // The statements of one message share a transaction, which the settings last for.
+  brief_ = local_lock_timeout(kSharedLockPatience);
+  begin_ += brief_;
+  return list(now);
+}
+
+Result<> PollingSource::list(Now now) {
+  tables_.on_sent(now);
+  return send(listing_, &PollingSource::on_listed, now);
+}
+
+Result<> PollingSource::on_listed(QueryResult& rows, Now now) {
+  OUTRIDER_TRY(const TableListing listing, take_table_listing(rows, source_.polling));
+  tables_.on_listed(listing.tables, now);
+  return prepared_ ? Result<>() : listen(listing.backend_pid, now);
+}
+
+Result<> PollingSource::inspect(Now now) {
+  return send(brief_ + polled_table_sql(tables_.current().name), &PollingSource::on_columns, now,
+              &PollingSource::on_table_refused);
 }
 
 Result<> PollingSource::on_columns(QueryResult& rows, Now now) {
-  OUTRIDER_TRY(const PolledTable table, take_polled_table(rows, name_, source_, outbox_, route_));
-  sql_.emplace(table, source_, letters_.max_attempts);
-  relation_ = Relation{next_polled_layout++, name_, table.table.columns};
-  begin_ = "BEGIN ISOLATION LEVEL READ COMMITTED READ WRITE; " +
-           local_settings_sql(options_, runner_.connection().server_version(), 2 * hold_max_) +
-           "; " + PollingSql::plan_settings() + "; ";
-  return send(polling_facts_sql(table, source_), &PollingSource::on_facts, now);
+  Result<PolledTable> table =
+      take_polled_table(rows, tables_.current().name, source_, outbox_, route_);
+  if (!table) {
+    return on_unfit(std::move(table).error(), now);
+  }
+  inspected_ = std::move(*table);
+  return send(brief_ + polling_facts_sql(*inspected_, source_), &PollingSource::on_facts, now,
+              &PollingSource::on_table_refused);
 }
 
 Result<> PollingSource::on_facts(QueryResult& rows, Now now) {
+  if (rows.rows.empty()) {
+    return on_unfit({ErrorKind::transient, "the outbox table was replaced meanwhile", {}, {}}, now);
+  }
   const PollingFacts facts = take_polling_facts(rows);
-  OUTRIDER_TRY(judge_polling(sql_->table(), facts, source_));
+  Result<> judged = claim_.check(inspected_->table.name, facts, knows_tables_);
+  if (judged) judged = judge_polling(*inspected_, facts, source_);
+  if (judged) judged = check_polled_cleanup(*inspected_, cleanup_);
+  if (!judged) {
+    return on_unfit(std::move(judged).error(), now);
+  }
+  PollingSql sql(*inspected_, source_, letters_.max_attempts);
   if (facts.has_refused) {
-    sql_->use_index_of_refused();
+    sql.use_index_of_refused();
+  }
+  if (!facts.is_utf8) {
+    sql.use_ascii();
   }
   // Only SQS asks what names a row.
   if (facts.may_identify && route_.sink == SinkKind::sqs) {
-    sql_->use_system_identifier();
+    sql.use_system_identifier();
   }
-  const bool pooled = facts.backend_pid != runner_.connection().backend_pid();
+  if (tables_.several()) {
+    sql.number_apart();
+  }
+  const PagedTable& table = inspected_->table;
+  const bool has_messages = facts.has_emit_message && !std::exchange(told_of_messages_, true);
+  std::vector<Error> warnings = polling_warnings(*inspected_, facts, source_);
+  for (const auto& warning : {skipped_messages_warning(has_messages, source_, outbox_, route_),
+                              large_object_warning(table.name, table.columns, outbox_, route_)}) {
+    if (warning) warnings.push_back(*warning);
+  }
+  tables_.on_inspected(std::move(sql), Relation{next_polled_layout++, table.name, table.columns},
+                       warnings, now);
+  return tables_.several() ? Result<>() : listen(facts.backend_pid, now);
+}
+
+Result<> PollingSource::listen(int backend_pid, Now now) {
+  const bool pooled = backend_pid != runner_.connection().backend_pid();
   if (!std::exchange(told_, true)) {
-    for (const Error& warning : polling_warnings(sql_->table(), facts, source_)) {
-      note(LogLevel::warn, warning.message, warning.hint);
-    }
-    for (const auto& warning :
-         {skipped_messages_warning(facts.has_emit_message, source_, outbox_, route_),
-          large_object_warning(name_, relation_.columns, outbox_, route_)}) {
-      if (warning) note(LogLevel::warn, warning->message, warning->hint);
-    }
     if (pooled) {
       note(LogLevel::warn,
            "a connection pooler stands before the server, so no notification wakes this relay: it "
@@ -208,61 +400,167 @@ Result<> PollingSource::on_facts(QueryResult& rows, Now now) {
                std::to_string(source_.polling.interval_ms) + " ms",
            "let source.dsn lead to the server itself, or lower source.polling.interval_ms");
     }
-    note(LogLevel::info, "polling the outbox table");
+    note(LogLevel::info, tables_.several() ? fmt::format("polling the outbox tables, {} at present",
+                                                         tables_.all().size())
+                                           : "polling the outbox table");
   }
-  return pooled ? on_prepared(rows, now)
-                : send(std::string("LISTEN ") + kPollingChannel, &PollingSource::on_prepared, now);
+  return pooled ? Result<>()
+                : send(fmt::format("LISTEN {}; LISTEN {}", kPollingChannel,
+                                   quote_always(source_.polling.channel)),
+                       nullptr, now);
 }
 
-Result<> PollingSource::on_prepared(QueryResult&, Now) {
-  prepared_ = true;
-  schedule_.expect_rows();
+Result<> PollingSource::prepare(Now now) {
+  if (tables_.turn_to_new()) {
+    return inspect(now);
+  }
+  if (slot_is_due_) {
+    return examine_slot(now);
+  }
+  prepared_ = knows_tables_ = true;
+  tables_.on_notification({});  // None could be heard until now.
   return {};
 }
 
 // ---- batches -----------------------------------------------------------------------------------
 
 Result<> PollingSource::on_idle(Now now) {
-  if (finishing_ || !reading_ || !started_ || now.mono < schedule_.due_at()) {
+  if (finishing_ || !reading_ || !started_) {
     return {};
   }
-  if (schedule_.may_take(now) && !stands_by()) {
+  if (slot_is_due_) {
+    return examine_slot(now);
+  }
+  if (!eviction_.empty() && now.mono >= evict_at_) {
+    evict_at_ = now.mono + hold_max_ / 4;
+    // Its error is ignored, since a role that may not end sessions can still poll.
+    return runner_.submit(std::exchange(eviction_, {}), now, kPollPatience, {});
+  }
+  switch (tables_.next(now)) {
+    case TableRotation::Step::none:
+      return {};
+    case TableRotation::Step::list:
+      return list(now);
+    case TableRotation::Step::inspect:
+      return inspect(now);
+    case TableRotation::Step::survey:
+      tables_.on_sent(now);
+      return send(fmt::format("{}{}; {}", brief_, PollingSql::plan_settings(),
+                              survey_sql(surveyed_tables(tables_), source_.slot)),
+                  &PollingSource::on_surveyed, now, &PollingSource::on_survey_refused);
+    case TableRotation::Step::poll:
+      break;
+  }
+  TableRotation::Table& table = tables_.current();
+  if (table.schedule.may_take(now) && !stands_by()) {
     return take("", now);
   }
-  schedule_.on_check_sent(now);
-  return send(sql_->look(), &PollingSource::on_looked, now);
+  table.schedule.on_check_sent(now);
+  return send(brief_ + table.sql->look(), &PollingSource::on_looked, now,
+              &PollingSource::on_table_refused);
+}
+
+Result<> PollingSource::on_surveyed(QueryResult& rows, Now now) {
+  PollingSurvey survey = take_survey(rows);
+  survey.by_log = sees_slot(survey.by_log, now);
+  tables_.on_surveyed(survey, now);
+  return {};
 }
 
 Result<> PollingSource::on_looked(QueryResult& rows, Now now) {
-  const bool stood_by = stands_by();
-  schedule_.on_checked(take_look(rows), now);
-  if (stands_by() != stood_by) {
-    note(LogLevel::info,
-         stands_by() ? "slot \"" + source_.slot +
-                           "\" exists, so the log is relayed: this relay waits until it is gone"
-                     : "slot \"" + source_.slot + "\" is gone: polling goes on");
-  }
+  PollingLook look = take_look(rows);
+  look.by_log = sees_slot(look.by_log, now);
+  tables_.on_looked(look, now);
   return {};
+}
+
+/// Returns whether the slot keeps this relay from polling.
+bool PollingSource::sees_slot(bool exists, Now now) {
+  if (!exists) {
+    note_slot(PollingSlot::none);
+  }
+  slot_is_due_ =
+      exists && (slot_ == PollingSlot::none || now.mono >= slot_examined_at_ + kSlotExaminedEvery);
+  return exists && slot_ != PollingSlot::foreign;
+}
+
+Result<> PollingSource::examine_slot(Now now) {
+  slot_is_due_ = false;
+  slot_examined_at_ = now.mono;
+  return send(slot_sql_, &PollingSource::on_slot, now);
+}
+
+Result<> PollingSource::on_slot(QueryResult& rows, Now) {
+  const PollingSlot slot = take_polling_slot(rows);
+  if (slot == PollingSlot::foreign && slot_ != slot) {
+    tables_.on_notification({});  // The look that saw the slot has left its rows alone.
+  }
+  note_slot(slot);
+  return {};
+}
+
+void PollingSource::note_slot(PollingSlot slot) {
+  if (std::exchange(slot_, slot) == slot) {
+    return;
+  }
+  if (const std::optional<Error> trouble = slot_trouble()) {
+    note(LogLevel::warn, trouble->message, trouble->hint);
+  } else {
+    note(LogLevel::info, polling_slot_news(slot, source_));
+  }
+}
+
+bool PollingSource::knows_none_waits() const {
+  const auto has_refused = [](const auto& entry) { return entry.second.schedule.has_refused(); };
+  return slot_ == PollingSlot::relayed ||
+         (is_reading() && caught_up() && std::ranges::none_of(tables_.all(), has_refused));
 }
 
 /// `before`: what ends the last batch, in the same message to the server.
 Result<> PollingSource::take(const std::string& before, Now now) {
-  schedule_.on_take_sent(now);
-  return send(before + begin_ +
-                  sql_->take(static_cast<std::uint32_t>(random_() % kLanes), schedule_.lanes_max(),
-                             schedule_.blocked()),
-              &PollingSource::on_taken, now);
+  TableRotation::Table& table = tables_.current();
+  table.schedule.on_take_sent(now);
+  const PollingSql::Turn turn{static_cast<std::uint32_t>(random_() % kLanes),
+                              table.schedule.lanes_max(), slot_ != PollingSlot::foreign};
+  return send(fmt::format("{}{}{}; {}", before, begin_, table.sql->reserve_marks(),
+                          table.sql->take(turn, table.schedule.blocked())),
+              &PollingSource::on_taken, now, &PollingSource::on_take_refused);
 }
 
 Result<> PollingSource::on_taken(QueryResult& rows, Now now) {
   PollSchedule::Taken taken{take_gate(rows.text(0, kPolledState))};
   taken.found = rows.value(0, kPolledFound).has_value();
   taken.full = rows.rows.size() >= static_cast<std::size_t>(source_.polling.batch_rows_max);
-  taken.blocked =
-      batch_.load(std::move(rows), source_.polling.ordering == PollingOrder::per_key, now);
+  TableRotation::Table& table = tables_.current();
+  taken.blocked = batch_.load(std::move(rows), source_.polling.ordering == PollingOrder::per_key,
+                              earliest_creation(table, now), now);
   taken.held = batch_.held();
-  schedule_.on_taken(taken, now);
-  return taken.held ? Result<>() : send("ROLLBACK", nullptr, now);
+  taken.rows = batch_.size();
+  table.schedule.on_taken(taken, now);
+  if (taken.gate.changed) {
+    tables_.inspect_again();
+  }
+  // Without lanes, rows that others hold are skipped unseen.
+  const bool contended = taken.gate.missed > 0 || !taken.blocked.empty() ||
+                         source_.polling.ordering == PollingOrder::none;
+  if (contended && eviction_.empty()) {
+    eviction_ = table.sql->end_frozen_sessions(2 * hold_max_);
+  }
+  if (taken.held) {
+    return {};
+  }
+  tables_.on_success();
+  return send("ROLLBACK", nullptr, now);
+}
+
+Result<> PollingSource::on_marked(QueryResult&, Now) {
+  tables_.on_success();
+  return {};
+}
+
+Result<> PollingSource::on_located(QueryResult& rows, Now) {
+  located_ = rows.text(0, "name");
+  return {};
 }
 
 Result<> PollingSource::on_holding(Now now) {
@@ -287,19 +585,36 @@ Result<> PollingSource::on_holding(Now now) {
 }
 
 Result<> PollingSource::release(Now now) {
+  if (!located_ && now.mono >= batch_.loaded_at() + kLocateAfter) {
+    return send(locate_table_sql(batch_.root()), &PollingSource::on_located, now);
+  }
+  PollSchedule& schedule = tables_.current().schedule;
+  if (!batch_.all_flushed()) {
+    batch_.abandon_unsettled(is_settled_);
+  }
   const auto delay_after = [&](std::int64_t refusals) {
     const milliseconds pause = retry_pause(letters_, refusals, random_);
-    schedule_.retry_in(now, pause);
+    schedule.retry_in(now, pause);
     return pause;
   };
-  const std::string end = batch_.marks(*sql_, delay_after) + "COMMIT";
+  PolledOutcomes outcomes = batch_.outcomes(delay_after);
+  outcomes.name = located_.value_or("");
+  marking_ = !outcomes.published.empty() || !outcomes.refused.empty();
+  marks_members_ = outcomes.published.size() > outcomes.published.count(outcomes.root);
+  const std::string end = (marking_ ? tables_.current().sql->marks(outcomes) : "") + "COMMIT";
   forget_batch();
   if (std::exchange(gave_back_, false)) {
-    schedule_.pause(now, PollSchedule::kLongPause);
+    schedule.note_rows_left();
+    schedule.pause(now, PollSchedule::kLongPause);
   } else {
     overdue_at_.reset();
   }
-  const bool goes_on = schedule_.may_take(now) && reading_ && !finishing_ && started_;
+  if (tables_.several()) {
+    // The marks go alone, so that their errors are told from those of the next table.
+    return send(local_lock_timeout(options_.lock_timeout) + end, &PollingSource::on_marked, now,
+                &PollingSource::on_marks_refused);
+  }
+  const bool goes_on = schedule.may_take(now) && reading_ && !finishing_ && started_;
   return goes_on ? take(end + "; ", now) : send(end, nullptr, now);
 }
 
@@ -310,7 +625,8 @@ Result<> PollingSource::join(std::optional<StoredPosition>&, StreamStart&, Lsn f
     return {};
   }
   // The producer has thrown away what it held, so the rest can be somebody else's.
-  batch_.abandon_from(flushed);
+  batch_.flush(flushed);
+  batch_.abandon_unsettled(is_settled_);
   gave_back_ = std::exchange(give_back_, false);
   return {};
 }
@@ -334,7 +650,8 @@ Result<bool> PollingSource::next(Change& change, Now) {
   if (!batch_.has_next()) {
     return false;
   }
-  change = batch_.next(relation_, sql_->table().table);
+  const TableRotation::Table& table = tables_.current();
+  change = batch_.next(table.relation, table.sql->table().table);
   return true;
 }
 
@@ -371,7 +688,7 @@ std::optional<MonoTime> PollingSource::deadline() const {
     return runner_.deadline();
   }
   if (!batch_.held() && started_ && reading_ && !finishing_) {
-    return schedule_.due_at();
+    return tables_.due_at();
   }
   if (batch_.held() && !give_back_) {
     return batch_.all_flushed() || finishing_ ? MonoTime{} : batch_.loaded_at() + hold_max_;

@@ -1,13 +1,15 @@
-// PollingSource: rows that are selected from the outbox table as the relay's ChangeSource.
+// PollingSource: rows that are selected from outbox tables as the relay's ChangeSource.
 //
 // A batch is one database transaction: it takes lanes of keys, locks the oldest rows of them, gives
 // each as a transaction of its own, and marks it when the core has flushed it. Positions are made
 // up: they only grow, and mean nothing to the server. A batch that Kafka does not acknowledge
 // within source.polling.hold_max_ms is given back: the core first throws away what its producer
-// still holds (begins_anew), then the locks go. A NOTIFY on kPollingChannel wakes an idle source.
-// Owns its one connection. Outlived by the loop. Thread: loop; nothing blocks. Errors: what keeps
-// the table from being polled is `configuration`; all else is `transient`, and the rows come again.
-// Limits: one batch in memory (batch_rows_max, batch_bytes_max).
+// still holds (begins_anew), then the locks go. A NOTIFY wakes an idle source.
+// A batch is of one table, and TableRotation says of which. Owns its one connection. Outlived by
+// the loop. Thread: loop; nothing blocks. Errors: what keeps a single listed table from being
+// polled is `configuration`, and with several tables one of table_problems(); all else is
+// `transient`, and the rows come again. Limits: one batch in memory (batch_rows_max,
+// batch_bytes_max).
 #pragma once
 
 #include <chrono>
@@ -25,16 +27,18 @@
 #include "outrider/ports/source.h"
 #include "postgres/client/notes.h"
 #include "postgres/client/sql_runner.h"
-#include "postgres/polling/poll_schedule.h"
 #include "postgres/polling/polled_batch.h"
 #include "postgres/polling/polled_table.h"
+#include "postgres/polling/polling_claim.h"
+#include "postgres/polling/polling_slot.h"
 #include "postgres/polling/polling_sql.h"
+#include "postgres/polling/table_rotation.h"
 
 namespace outrider {
 
 class PollingSource final : public ChangeSource {
  public:
-  /// `config`: its outbox columns are the native ones. Errors: outbox.tables is not one table.
+  /// `config`: its outbox columns are the native ones. Errors: those of TableRule::create().
   static Result<std::unique_ptr<PollingSource>> create(
       EventLoop& loop, const PipelineConfig& config, const DsnProvider& dsn, NoteSink note,
       const Connector& connector = libpq_connector);
@@ -59,21 +63,36 @@ class PollingSource final : public ChangeSource {
   void refuse(Lsn commit_lsn, std::string why, bool follows) {
     batch_.refuse(commit_lsn, std::move(why), follows);
   }
+  std::int64_t attempt_at(Lsn commit_lsn) const { return batch_.attempt_at(commit_lsn); }
+  /// Tells which rows to mark when a batch ends before all of it is flushed.
+  void learn_settled_from(PolledBatch::IsSettled is_settled) {
+    is_settled_ = std::move(is_settled);
+  }
+  /// The pipeline has stopped, and no longer stands in the way of another that polls its tables.
+  void retire(bool failed) { claim_.retire(failed); }
   /// Grows with each batch that is over, and with it the locks of its keys.
   std::uint64_t batches() const { return batch_.times_cleared(); }
 
-  /// How the table is asked; null until it was looked at.
-  const PollingSql* sql() const { return sql_ ? &*sql_ : nullptr; }
+  const TableRotation& tables() const { return tables_; }
+  /// The tables have been examined, at least once.
+  bool knows_tables() const { return knows_tables_; }
+  const std::vector<Error>& table_problems() const { return tables_.problems(); }
   const ConnectionOptions& options() const { return options_; }
-  /// The log is relayed by somebody else: this relay only waits.
-  bool stands_by() const { return schedule_.slot_exists(); }
-  /// What the last look said of refused rows; nothing before the first.
-  const std::optional<PollingLook>& looked() const { return schedule_.last_check(); }
-  MonoTime looked_at() const { return schedule_.checked_at(); }
+  /// A slot says that the log is relayed instead: this relay only waits.
+  bool stands_by() const { return slot_ != PollingSlot::none && slot_ != PollingSlot::foreign; }
+  /// Why rows may not arrive although it stands by.
+  std::optional<Error> slot_trouble() const { return polling_slot_trouble(slot_, source_); }
+  /// It is polling, so its last looks at the tables are recent.
+  bool is_reading() const { return open_ && started_ && reading_; }
+  /// No row waits, as far as polling knows without counting.
+  bool knows_none_waits() const;
+  void note_rows_left(const QualifiedName& table) { tables_.note_rows_left(table); }
+  /// When the refused rows were last counted.
+  MonoTime looked_at() const { return tables_.checked_at(); }
   /// The last moment at which nothing was left to publish.
-  MonoTime empty_at() const { return schedule_.empty_at(); }
+  MonoTime empty_at() const { return tables_.empty_at(); }
   /// The last look found nothing to publish.
-  bool caught_up() const { return schedule_.caught_up(); }
+  bool caught_up() const { return tables_.caught_up(); }
   /// Rows were given back for want of an acknowledgement, and may still wait in the table.
   bool rows_overdue() const { return overdue_at_ && empty_at() < *overdue_at_ && !stands_by(); }
   std::uint64_t opens() const { return opens_; }
@@ -81,23 +100,43 @@ class PollingSource final : public ChangeSource {
 
  private:
   using OnRows = Result<> (PollingSource::*)(QueryResult&, Now);
+  using OnRefusal = Result<> (PollingSource::*)(const ServerError&, Now);
 
-  PollingSource(EventLoop& loop, const PipelineConfig& config, QualifiedName table,
+  PollingSource(EventLoop& loop, const PipelineConfig& config, const TableRule& rule,
                 const DsnProvider& dsn, NoteSink note, const Connector& connector);
 
   Result<> advance(Now now);
   Result<> on_connected(Now now);
+  Result<> list(Now now);
+  Result<> on_listed(QueryResult& rows, Now now);
+  Result<> inspect(Now now);
   Result<> on_columns(QueryResult& rows, Now now);
   Result<> on_facts(QueryResult& rows, Now now);
-  Result<> on_prepared(QueryResult& rows, Now now);
+  Result<> listen(int backend_pid, Now now);
+  Result<> prepare(Now now);
   Result<> on_idle(Now now);
+  Result<> on_surveyed(QueryResult& rows, Now now);
   Result<> on_looked(QueryResult& rows, Now now);
   Result<> on_taken(QueryResult& rows, Now now);
+  Result<> on_marked(QueryResult& rows, Now now);
+  Result<> on_located(QueryResult& rows, Now now);
+  Result<> examine_slot(Now now);
+  Result<> on_slot(QueryResult& rows, Now now);
   Result<> on_holding(Now now);
   Result<> take(const std::string& before, Now now);
   Result<> release(Now now);
-  Result<> send(const std::string& sql, OnRows on_rows, Now now);
+  /// `on_refusal` gets an error of the server that may concern only some of several tables.
+  Result<> send(const std::string& sql, OnRows on_rows, Now now, OnRefusal on_refusal = nullptr);
+  Result<> on_survey_refused(const ServerError& refusal, Now now);
+  Result<> on_table_refused(const ServerError& refusal, Now now);
+  Result<> on_take_refused(const ServerError& refusal, Now now);
+  Result<> on_marks_refused(const ServerError& refusal, Now now);
+  Result<> on_unfit(Error error, Now now);
+  Result<> on_answer(Answer& answer, OnRows on_rows, OnRefusal on_refusal, Now now);
+  bool sees_slot(bool exists, Now now);
+  void note_slot(PollingSlot slot);
   Error explain(const ServerError& refusal) const;
+  Error explain_marks(const ServerError& refusal) const;
   bool between_batches() const { return prepared_ && !batch_.held() && runner_.idle(); }
   void forget_batch();
   void note(LogLevel level, std::string message, std::string hint = {}) const;
@@ -106,20 +145,34 @@ class PollingSource final : public ChangeSource {
   const OutboxConfig outbox_;
   const RouteConfig route_;
   const DeadLetterConfig letters_;
-  const QualifiedName name_;
+  const CleanupConfig cleanup_;
+  const std::string listing_;   ///< The statement that finds the tables.
+  const std::string slot_sql_;  ///< The statement that tells whose the slot is.
   const NoteSink note_;
   const std::chrono::milliseconds hold_max_;
   ConnectionOptions options_;
   SqlRunner runner_;
   std::mt19937_64 random_;
-  PollSchedule schedule_;
+  TableRotation tables_;
   PolledBatch batch_;
+  PolledBatch::IsSettled is_settled_;
+  PollingClaim claim_;
   SlotIdentity identity_;
 
-  bool prepared_ = false;  ///< This connection has validated the table, and listens if it can.
-  std::optional<PollingSql> sql_;
-  Relation relation_;
-  std::string begin_;  ///< Of each transaction.
+  bool prepared_ = false;  ///< This connection has validated the tables, and listens if it can.
+  bool knows_tables_ = false;
+  PollingSlot slot_ = PollingSlot::none;
+  bool slot_is_due_ = false;  ///< The next statement examines the slot.
+  MonoTime slot_examined_at_{};
+  std::optional<std::string> located_;  ///< The name that the batch's table was found under.
+  bool marking_ = false;                ///< The statement in flight begins with marks.
+  bool marks_members_ = false;          ///< Some of them are in a partition or child.
+  bool marks_failed_ = false;           ///< The last marks were refused.
+  std::string eviction_;                ///< Is sent once it is due, since others held rows.
+  MonoTime evict_at_{};
+  std::optional<PolledTable> inspected_;  ///< Between the two statements that examine a table.
+  std::string brief_;                     ///< What precedes a statement outside a batch.
+  std::string begin_;                     ///< Of each transaction.
   bool open_ = false;
   bool started_ = false;  ///< StreamStart was given since open().
   bool anew_ = false;
@@ -129,6 +182,7 @@ class PollingSource final : public ChangeSource {
   bool reading_ = false;
   bool finishing_ = false;
   bool told_ = false;  ///< The first start was.
+  bool told_of_messages_ = false;
   std::uint64_t opens_ = 0;
   std::uint64_t answers_ = 0;
 };

@@ -1,5 +1,7 @@
 #include "postgres/polling/polling_sql.h"
 
+#include <fmt/core.h>
+
 #include <cstdlib>
 
 #include "outrider/route/outbox_layout.h"
@@ -7,12 +9,6 @@
 
 namespace outrider {
 namespace {
-
-/// Not refused, or its pause is over; that of a dead row never is.
-std::string due(const std::string& row) {
-  return "(coalesce(" + row + ".attempts, 0) = 0 OR coalesce(" + row +
-         ".retry_after <= pg_catalog.now(), true))";
-}
 
 constexpr char kDead[] = "r.retry_after = 'infinity'";
 
@@ -24,6 +20,17 @@ std::string polling_lock_class(const QualifiedName& table) {
 /// Lock number within the class, shared by every batch; who changes over to the log takes it alone.
 std::string everybody() { return std::to_string(kLanes); }
 
+std::string polled_slot_exists(const std::string& slot) {
+  return "EXISTS (SELECT FROM pg_catalog.pg_replication_slots WHERE slot_name = " +
+         quote_literal(slot) + " AND database = pg_catalog.current_database())";
+}
+
+std::string has_changed(const PolledTable& table) {
+  const std::string name = quote_literal(quote_table_name(table.table.name));
+  return fmt::format("{} <> {}", table_shape_sql(name + "::pg_catalog.regclass"),
+                     quote_literal(table.shape));
+}
+
 }  // namespace
 
 PollingSql::PollingSql(const PolledTable& table, const SourceConfig& source,
@@ -31,13 +38,12 @@ PollingSql::PollingSql(const PolledTable& table, const SourceConfig& source,
     : table_(table),
       polling_(source.polling),
       slot_(source.slot),
-      attempts_max_(std::to_string(max_attempts)) {
-  const std::string name = quote_table_name(table.table.name);
-  from_ = " FROM " + name;
+      attempts_max_(max_attempts),
+      name_(quote_table_name(table.table.name)),
+      from_(" FROM " + name_) {
   const bool one_order = table.hides_key() && polling_.ordering == PollingOrder::per_key;
   key_ = one_order ? "'*'::text" : key_of("o");
   id_ = quote_always(table.table.columns[table.id].name);
-  order_ = "o." + quote_always(polling_.order_by) + (table.exact_order ? "" : ", o.ctid");
   lock_class_ = polling_lock_class(table.table.name);
 }
 
@@ -61,30 +67,77 @@ std::string PollingSql::plan_settings() {
          "SET LOCAL enable_sort = off; SET LOCAL row_security = off";
 }
 
-// By its place and its id: one that was changed since begins anew. IS NULL would let the
-// planner begin with all rows that wait: see key_is_free().
+std::string PollingSql::id_of(const std::string& row) const {
+  return fmt::format("coalesce({}.{}::text, '')", row, id_);
+}
+
+std::string PollingSql::due(const std::string& row) const {
+  return fmt::format("(coalesce({0}.attempts, 0) = 0 OR coalesce({0}.retry_after <= {1}, true))",
+                     row, table_.book.as_retry_time("pg_catalog.now()"));
+}
+
+// A note in the side table goes by the row's place and id, so a row that was changed since begins
+// anew. The cast hides the condition from the planner, which would otherwise begin with all rows
+// that wait: see key_is_free().
 std::string PollingSql::refused_rows(const std::string& name) const {
-  if (table_.notes_refusals) {
-    return from_ + " " + name + " WHERE " + name + ".processed_at IS NULL AND " + name +
-           ".attempts > 0";
+  if (table_.book.notes_refusals()) {
+    return fmt::format("{0} {1} WHERE {2} AND {1}.attempts > 0", from_, name,
+                       table_.book.waits(name + "."));
   }
-  return " FROM (SELECT q.*, x.attempts, x.retry_after, x.last_error, x.relation AS refused_in, "
-         "x.tid AS refused_at FROM outrider.polling_refusals x JOIN" +
-         from_.substr(5) + " q ON q.tableoid = x.relation AND q.ctid = x.tid AND q." + id_ +
-         "::text = x.event_id WHERE pg_catalog.num_nulls(q.processed_at) = 1) " + name +
-         " WHERE true";
+  std::string columns;
+  for (const Column& column : table_.table.columns) {
+    if (column.name != "attempts" && column.name != "retry_after" && column.name != "last_error") {
+      columns += fmt::format("q.{}, ", quote_always(column.name));
+    }
+  }
+  return fmt::format(
+      " FROM (SELECT {}x.attempts, x.retry_after, x.last_error, x.relation AS refused_in, x.tid AS "
+      "refused_at FROM outrider.polling_refusals x JOIN {} q ON q.tableoid = x.relation AND q.ctid "
+      "= x.tid AND {} = x.event_id WHERE x.attempts > 0 AND ({})::integer = 1) {} WHERE true",
+      columns, name_, id_of("q"), table_.book.waits("q."), name);
 }
 
 std::string PollingSql::refusal_aside() const {
   return " FROM outrider.polling_refusals x WHERE x.relation = o.tableoid AND x.tid = o.ctid AND "
-         "x.event_id = o." +
-         id_ + "::text";
+         "x.event_id = " +
+         id_of("o");
+}
+
+// This stays true when the row is updated, moved or given new attempts.
+std::string PollingSql::was_refused() const {
+  const Bookkeeping& book = table_.book;
+  if (book.notes_refusals()) {
+    return fmt::format("(o.attempts > 0 OR o.retry_after = '-infinity' OR {} <> '') IS TRUE",
+                       book.error_text("o."));
+  }
+  return fmt::format(
+      "((o.tableoid, {}) IN (SELECT relation, event_id FROM outrider.polling_refusals)) IS TRUE",
+      id_of("o"));
+}
+
+// Where no column orders equal rows, the tuple's header does: the transaction, then its statement,
+// then the place. VACUUM FULL and CLUSTER keep the first two, but an UPDATE replaces all three. A
+// row is refused only as the first of its key, so it stays first whatever has updated it since.
+// Equal times with microseconds are of one transaction, whose savepoints have later ids of their
+// own and would be put last.
+std::string PollingSql::order() const {
+  std::string column = "o." + quote_always(table_.order.name);
+  if (table_.exact_order()) return column;
+  if (!table_.has_ties()) return fmt::format("{}, o.{}", column, quote_always(table_.serial));
+  const std::string may_span_transactions =
+      table_.order.is_time()
+          ? fmt::format("pg_catalog.date_part('microseconds', {})::integer % 1000 = 0", column)
+          : "true";
+  return fmt::format(
+      "{}, {} DESC, CASE WHEN {} THEN pg_catalog.age(o.xmin) END DESC, o.cmin::text::bigint, "
+      "o.ctid",
+      column, was_refused(), may_span_transactions);
 }
 
 /// With `with_key`: and no row of its key was refused and waits. A row without a key waits alone.
 std::string PollingSql::open(bool with_key) const {
-  std::string sql = "o.processed_at IS NULL AND ";
-  sql += table_.notes_refusals
+  std::string sql = table_.book.waits("o.") + " AND ";
+  sql += table_.book.notes_refusals()
              ? due("o")
              : "NOT EXISTS (SELECT" + refusal_aside() + " AND x.retry_after > pg_catalog.now())";
   if (with_key && table_.key && polling_.ordering == PollingOrder::per_key) {
@@ -105,8 +158,12 @@ std::string PollingSql::key_is_free() const {
   } else if (!table_.hides_key()) {
     waiting += " AND " + key_of("r") + " = " + key_;
   }
-  return refused_by_key_ ? "(SELECT 1" + waiting + " ORDER BY r." + first + " LIMIT 1) IS NULL"
-                         : "NOT EXISTS (SELECT" + waiting + ")";
+  if (!refused_by_key_) return fmt::format("NOT EXISTS (SELECT{})", waiting);
+  // The first test runs once a statement. Usually no row is refused, and no key is looked up.
+  return fmt::format(
+      "(SELECT 1{0} ORDER BY r.{2} LIMIT 1) IS NULL OR (SELECT 1{1} ORDER BY r.{2} LIMIT 1) IS "
+      "NULL",
+      refused_rows("r"), waiting, first);
 }
 
 std::string PollingSql::lane() const {
@@ -117,47 +174,59 @@ std::string PollingSql::queue() const {
   return "pg_catalog.hashtext(coalesce(nullif(" + key_ + ", ''), o.ctid::text))";
 }
 
+// With row_security off, a policy that would hide rows is an error instead of an empty table. A
+// changed column may hide rows too, so it counts as work, and the gate then reports it.
 std::string PollingSql::look() const {
-  return "SELECT EXISTS (SELECT" + from_ + " o WHERE " + open(false) +
-         ") AS work, EXISTS (SELECT FROM pg_catalog.pg_replication_slots WHERE slot_name = " +
-         quote_literal(slot_) +
-         " AND database = pg_catalog.current_database()) AS by_log, "
-         "pg_catalog.count(*) FILTER (WHERE " +
-         kDead + ") AS dead, (EXTRACT(EPOCH FROM pg_catalog.min(r.retry_after) FILTER (WHERE NOT " +
-         kDead + ") - pg_catalog.now()) * 1000)::bigint AS next_retry_ms" + refused_rows("r");
+  return fmt::format(
+      "SET LOCAL row_security = off; SELECT EXISTS (SELECT{0} o WHERE {1}) OR {6} AS work, "
+      "{2} AS by_log, "
+      "pg_catalog.count(*) FILTER (WHERE {3}) AS dead, (EXTRACT(EPOCH FROM pg_catalog.min("
+      "r.retry_after) FILTER (WHERE pg_catalog.isfinite(r.retry_after)) - {4}) * 1000)::bigint AS "
+      "next_retry_ms{5}",
+      from_, open(false), polled_slot_exists(slot_), kDead,
+      table_.book.as_retry_time("pg_catalog.now()"), refused_rows("r"), has_changed(table_));
+}
+
+// The dead rows are subtracted, so that the index alone can count the others.
+std::string PollingSql::count_waiting(std::uint64_t cap) const {
+  return fmt::format(
+      "SELECT (SELECT pg_catalog.count(*) FROM (SELECT{} o WHERE {} LIMIT {} + d.dead) w) - d.dead "
+      "AS waiting FROM (SELECT pg_catalog.count(*) AS dead{} AND {}) d",
+      from_, table_.book.waits("o."), cap, refused_rows("r"), kDead);
 }
 
 // The lanes are chosen among those of the oldest rows, each once, and only then locked. CASE sees
 // to it that the slot is looked for after the shared lock is held: whoever makes the slot holds
 // that lock alone meanwhile.
-std::string PollingSql::gate(std::uint32_t turn, std::uint32_t lanes_max,
-                             const std::string& wanted) const {
+std::string PollingSql::gate(const Turn& turn, const std::string& wanted) const {
   std::string lanes = "'*/0'";
   if (polling_.ordering == PollingOrder::per_key) {
     const std::string window = std::to_string(4 * polling_.batch_rows_max);
     lanes =
         "(SELECT coalesce(pg_catalog.string_agg(t.lane::text, ',') FILTER (WHERE t.mine), '') "
-        "|| '/' || pg_catalog.count(*) FILTER (WHERE NOT t.mine) FROM (SELECT w.lane, "
+        "|| '/' || pg_catalog.count(*) FILTER (WHERE NOT t.mine) || '/' || "
+        "coalesce(pg_catalog.max(t.seen), 0) FROM (SELECT w.*, "
         "pg_catalog.pg_try_advisory_xact_lock(" +
-        lock_class_ + ", w.lane) AS mine FROM (SELECT f.lane FROM (SELECT " + lane() + " AS lane" +
-        from_ + " o WHERE " + wanted + " ORDER BY " + order_ + " LIMIT " + window +
-        ") f GROUP BY f.lane ORDER BY (f.lane + " + std::to_string(turn) + ") % " +
-        std::to_string(kLanes) + " LIMIT " + std::to_string(lanes_max) + ") w OFFSET 0) t)";
+        lock_class_ +
+        ", w.lane) AS mine FROM (SELECT f.lane, pg_catalog.sum(pg_catalog.count(*)) OVER () AS "
+        "seen FROM (SELECT " +
+        lane() + " AS lane" + from_ + " o WHERE " + wanted + " ORDER BY o." +
+        quote_always(table_.order.name) + " LIMIT " + window +
+        ") f GROUP BY f.lane ORDER BY (f.lane + " + std::to_string(turn.first_lane) + ") % " +
+        std::to_string(kLanes) + " LIMIT " + std::to_string(turn.lanes_max) + ") w OFFSET 0) t)";
   }
-  return "SELECT pg_catalog.set_config('outrider.lanes', CASE WHEN NOT "
-         "pg_catalog.pg_try_advisory_xact_lock_shared(" +
-         lock_class_ + ", " + everybody() +
-         ") THEN 'paused' WHEN EXISTS (SELECT FROM pg_catalog.pg_replication_slots WHERE slot_name "
-         "= " +
-         quote_literal(slot_) + " AND database = pg_catalog.current_database()) THEN 'log' ELSE " +
-         lanes + " END, true)";
+  return fmt::format(
+      "SELECT pg_catalog.set_config('outrider.lanes', CASE WHEN NOT "
+      "pg_catalog.pg_try_advisory_xact_lock_shared({}, {}) THEN 'paused' WHEN {} THEN 'log' WHEN "
+      "{} THEN 'changed' ELSE {} END, true)",
+      lock_class_, everybody(), turn.heeds_slot ? polled_slot_exists(slot_) : "false",
+      has_changed(table_), lanes);
 }
 
 // Rows are chosen first and locked second, so that one that somebody else has locked is seen to be
 // missing, and later ones of its key can be left out. A statement of its own has a snapshot of its
 // own: it sees what the lanes' holder before has committed.
-std::string PollingSql::take(std::uint32_t turn, std::uint32_t lanes_max,
-                             const std::vector<std::string>& held_up) const {
+std::string PollingSql::take(const Turn& turn, const std::vector<std::string>& held_up) const {
   const std::string wanted =
       open(true) + (held_up.empty() ? std::string()
                                     : " AND " + queue() + " NOT IN (" + join(held_up, ",") + ")");
@@ -176,90 +245,58 @@ std::string PollingSql::take(std::uint32_t turn, std::uint32_t lanes_max,
   const std::string mine =
       "pg_catalog.split_part(pg_catalog.current_setting('outrider.lanes'), '/', 1)";
   const std::string since =
-      table_.has_created_at
+      table_.created_at
           ? "CASE WHEN pg_catalog.isfinite(o.created_at) THEN (EXTRACT(EPOCH FROM o.created_at) * "
             "1000000)::bigint END"
           : "NULL::bigint";
+  // As in refused_rows(), the cast keeps the planner from searching the index of all that wait.
+  const std::string still_waits = fmt::format("({})::integer = 1", table_.book.waits("o."));
   // A mark changes no key, so rows that refer to this one may come meanwhile.
   const std::string lock =
       polling_.on_success == OnPublished::mark ? " FOR NO KEY UPDATE" : " FOR UPDATE";
-  return gate(turn, lanes_max, wanted) +
+  return gate(turn, wanted) +
          "; WITH chosen AS MATERIALIZED (SELECT p.place, p.relation, p.tid, p.queue FROM (SELECT "
          "q.*, "
          "pg_catalog.sum(q.size) OVER (ORDER BY q.place ROWS BETWEEN UNBOUNDED PRECEDING AND 1 "
          "PRECEDING) AS before FROM (SELECT pg_catalog.row_number() OVER () AS place, s.* FROM "
          "(SELECT o.tableoid AS relation, o.ctid AS tid, " +
          queue() + " AS queue, " + join(sizes, " + ") + " AS size" + from_ + " o WHERE (SELECT " +
-         mine + " NOT IN ('', 'paused', 'log')) AND " + wanted +
+         mine + " NOT IN ('', 'paused', 'log', 'changed')) AND " + wanted +
          (in_lanes ? " AND " + lane() + " = ANY ((SELECT pg_catalog.string_to_array(" + mine +
                          ", ','))::integer[])"
                    : std::string()) +
-         " ORDER BY " + order_ + " LIMIT " + std::to_string(polling_.batch_rows_max) +
+         " ORDER BY " + order() + " LIMIT " + std::to_string(polling_.batch_rows_max) +
          (in_lanes ? std::string() : lock + " SKIP LOCKED") +
          ") s) q) p WHERE coalesce(p.before, 0) < " + std::to_string(polling_.batch_bytes_max) +
          ") SELECT " + join(outer, ", ") +
          ", g.state, c.place AS found, l.locked, c.relation::pg_catalog.regclass::text AS "
-         "relation, l.tid, l.version, c.queue, l.attempts_so_far, l.since FROM (SELECT "
+         "relation, c.relation AS relation_oid, " +
+         quote_literal(name_) +
+         "::pg_catalog.regclass::oid AS root_oid, l.tid, l.version, c.queue, l.attempts_so_far, "
+         "l.since FROM (SELECT "
          "pg_catalog.current_setting('outrider.lanes') AS state) g LEFT JOIN chosen c ON true LEFT "
          "JOIN LATERAL (SELECT true AS locked, o.ctid::text AS tid, "
          "pg_catalog.concat_ws(' ', o.xmin, pg_catalog.current_database(), " +
-         server_ + ") AS version, coalesce(" +
-         (table_.notes_refusals ? "o.attempts" : "(SELECT x.attempts" + refusal_aside() + ")") +
-         ", 0)" + " AS attempts_so_far, " + since + " AS since, " + join(inner, ", ") + from_ +
-         " o WHERE o.tableoid = c.relation AND o.ctid = c.tid AND o.processed_at IS NULL" + lock +
+         server_ + ") AS version, greatest(" +
+         (table_.book.notes_refusals() ? "o.attempts"
+                                       : "(SELECT x.attempts" + refusal_aside() + ")") +
+         ", 0)::bigint AS attempts_so_far, " + since + " AS since, " + join(inner, ", ") + from_ +
+         " o WHERE o.tableoid = c.relation AND o.ctid = c.tid AND " + still_waits + lock +
          " SKIP LOCKED) l ON true ORDER BY c.place";
 }
 
-// An inheritance child is reached through its parent, whose grants then suffice.
-std::pair<std::string, std::string> PollingSql::reach(const std::string& relation) const {
-  const std::string root = quote_table_name(table_.table.name);
-  if (table_.table.partitioned || relation == root) {
-    return {"ONLY " + relation, ""};
-  }
-  return {root, " AND tableoid = " + quote_literal(relation) + "::pg_catalog.regclass"};
-}
-
-std::string PollingSql::publish(const std::string& relation,
-                                const std::vector<std::string>& tids) const {
-  const std::string places = " = ANY ('{\"" + join(tids, "\",\"") + "\"}'::tid[])";
-  const auto [target, only_there] = reach(relation);
-  const std::string rows = " WHERE ctid" + places + only_there;
-  // One that stays as it was would be published again and again: then the division fails.
-  return "WITH marked AS (" +
-         (polling_.on_success == OnPublished::mark
-              ? "UPDATE " + target + " SET processed_at = pg_catalog.clock_timestamp()" + rows
-              : "DELETE FROM " + target + rows) +
-         " RETURNING 1) SELECT 1 / (pg_catalog.count(*) = " + std::to_string(tids.size()) +
-         ")::integer FROM marked" +
-         (table_.notes_refusals
-              ? std::string()
-              : "; DELETE FROM outrider.polling_refusals WHERE relation = " +
-                    quote_literal(relation) + "::pg_catalog.regclass AND tid" + places);
-}
-
-std::string PollingSql::refuse(const std::string& relation, const std::string& tid,
-                               std::chrono::milliseconds retry_after,
-                               const std::string& why) const {
-  const auto next = [&](const std::string& attempts) {
-    return "CASE WHEN " + attempts + " >= " + attempts_max_ +
-           " THEN 'infinity' ELSE pg_catalog.clock_timestamp() + " +
-           std::to_string(retry_after.count()) + " * interval '1 millisecond' END";
-  };
-  const auto [target, only_there] = reach(relation);
-  const std::string row = " WHERE ctid = '" + tid + "'::tid" + only_there;
-  if (table_.notes_refusals) {
-    return "UPDATE " + target + " SET attempts = coalesce(attempts, 0) + 1, retry_after = " +
-           next("coalesce(attempts, 0) + 1") +
-           (table_.has_last_error ? ", last_error = " + quote_literal(why) : std::string()) + row;
-  }
-  // A place may have been another row's before.
-  const std::string attempts =
-      "CASE WHEN x.event_id = excluded.event_id THEN x.attempts + 1 ELSE 1 END";
-  return "INSERT INTO outrider.polling_refusals AS x (relation, tid, event_id, attempts, "
-         "retry_after, last_error) SELECT tableoid, ctid, " +
-         id_ + "::text, 1, " + next("1") + ", " + quote_literal(why) + " FROM " + target + row +
-         " ON CONFLICT (relation, tid) DO UPDATE SET event_id = excluded.event_id, attempts = " +
-         attempts + ", retry_after = " + next(attempts) + ", last_error = excluded.last_error";
+// PostgreSQL's timeouts do not apply while a backend waits to write. Over TCP the kernel ends such
+// a session (tcp_user_timeout), but over a Unix socket only another session can.
+std::string PollingSql::end_frozen_sessions(std::chrono::milliseconds limit) const {
+  return fmt::format(
+      "SELECT pg_catalog.pg_terminate_backend(a.pid) FROM pg_catalog.pg_stat_activity a WHERE CASE "
+      "WHEN a.usename = session_user AND a.datname = pg_catalog.current_database() AND "
+      "a.wait_event "
+      "= 'ClientWrite' AND a.client_addr IS NULL AND a.xact_start < pg_catalog.now() - {} * "
+      "interval '1 millisecond' THEN a.pid IN (SELECT pid FROM pg_catalog.pg_locks WHERE locktype "
+      "= "
+      "'advisory' AND classid = {}::oid AND objid = {}) END",
+      limit.count(), lock_class_, everybody());
 }
 
 std::string pause_polling_sql(const QualifiedName& table) {
@@ -278,12 +315,34 @@ PollingLook take_look(const QueryResult& rows) {
   return look;
 }
 
+std::string survey_sql(const std::vector<const PolledTable*>& tables, const std::string& slot) {
+  const auto pending = [](const PolledTable* table) {
+    return fmt::format("EXISTS (SELECT FROM {} WHERE {}) OR {}",
+                       quote_table_name(table->table.name), table->book.waits(),
+                       has_changed(*table));
+  };
+  return fmt::format("SELECT pg_catalog.array_to_string(ARRAY[{}], '') AS pending, {} AS by_log",
+                     join(tables, ", ", pending), polled_slot_exists(slot));
+}
+
+PollingSurvey take_survey(const QueryResult& rows) {
+  PollingSurvey survey;
+  for (const char letter : rows.text(0, "pending")) {
+    survey.pending.push_back(letter == 't');
+  }
+  survey.by_log = rows.text(0, "by_log") == "t";
+  return survey;
+}
+
 PollingGate take_gate(const std::string& state) {
   PollingGate gate;
   gate.paused = state == "paused";
   gate.by_log = state == "log";
+  gate.changed = state == "changed";
   if (const std::size_t slash = state.find('/'); slash != std::string::npos) {
-    gate.missed = std::strtoull(state.c_str() + slash + 1, nullptr, 10);
+    char* end = nullptr;
+    gate.missed = std::strtoull(state.c_str() + slash + 1, &end, 10);
+    gate.seen = *end == '/' ? std::strtoull(end + 1, nullptr, 10) : 0;
   }
   return gate;
 }

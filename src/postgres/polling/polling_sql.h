@@ -7,9 +7,10 @@
 #pragma once
 
 #include <cstdint>
+#include <map>
 #include <optional>
 #include <string>
-#include <utility>
+#include <string_view>
 #include <vector>
 
 #include "outrider/base/clock.h"
@@ -24,31 +25,57 @@ inline constexpr std::uint32_t kLanes = 32;
 /// Behind a backlog a transaction takes no more than these, so that several relays share the work.
 inline constexpr std::uint32_t kLanesOfOne = 8;
 
+/// The rows of a batch whose outcome is known, by the OID of the table or partition that has them.
+struct PolledOutcomes {
+  struct Refusal {
+    std::string relation;
+    std::string tid;
+    std::int64_t attempts = 0;  ///< With this one.
+    std::chrono::milliseconds retry_after{};
+    std::string why;
+  };
+  std::string root;  ///< The OID of the outbox table.
+  std::string name;  ///< The name that it has now, quoted; empty: the one that it was polled by.
+  std::map<std::string, std::vector<std::string>> published;
+  std::vector<Refusal> refused;
+};
+
 class PollingSql {
  public:
   PollingSql(const PolledTable& table, const SourceConfig& source, std::int64_t max_attempts);
 
   /// One cheap statement of an idle relay: is there anything to do? See take_look().
   std::string look() const;
+  /// Gives `waiting`: the rows that are neither processed nor dead, but no more than `cap`.
+  std::string count_waiting(std::uint64_t cap) const;
 
-  /// Within a transaction: take lanes, then lock and read the oldest rows of theirs. `turn`: where
-  /// to begin among the lanes; `lanes_max`: how many to take; `held_up`: values of kPolledQueue
-  /// whose rows are left out.
-  std::string take(std::uint32_t turn, std::uint32_t lanes_max,
-                   const std::vector<std::string>& held_up = {}) const;
+  struct Turn {
+    std::uint32_t first_lane = 0;
+    std::uint32_t lanes_max = kLanes;
+    bool heeds_slot = true;  ///< False if the slot is known to be another table's.
+  };
+  /// Within a transaction: take lanes, then lock and read the oldest rows of theirs. `held_up`:
+  /// values of kPolledQueue whose rows are left out.
+  std::string take(const Turn& turn, const std::vector<std::string>& held_up = {}) const;
 
-  /// Rows of one table or partition that are published.
-  std::string publish(const std::string& relation, const std::vector<std::string>& tids) const;
-  /// One more attempt; the last one that is allowed makes the row dead: retry_after is infinity.
-  std::string refuse(const std::string& relation, const std::string& tid,
-                     std::chrono::milliseconds retry_after, const std::string& why) const;
+  /// Within a transaction, before take(): gets the table lock and checks the privilege that the
+  /// marks need, so that no rows are published whose marks would then wait or fail.
+  std::string reserve_marks() const;
+
+  /// The statements that mark published rows and note refusals, each ending in "; ". The last
+  /// attempt that is allowed makes a row dead: its retry_after is infinity. See marks_progress().
+  std::string marks(const PolledOutcomes& outcomes) const;
+
+  /// Ends the sessions that have held a batch of this table for `limit` and cannot send it, because
+  /// their relay does not read.
+  std::string end_frozen_sessions(std::chrono::milliseconds limit) const;
 
   /// Each transaction begins with it: the order of an index counts, whatever the statistics of a
   /// table say that was empty a moment ago.
   static std::string plan_settings();
 
   // For commands (polling_letters.h). A refused row goes by its `order_by` where that is a
-  // whole number, else by one that is made from the event's id.
+  // whole number, else by one that is made from the event's id; see also number_apart().
   std::string refused(const DeadLetterFilter& filter, std::int64_t after,
                       std::uint32_t count) const;
   /// Both give `count`.
@@ -56,18 +83,34 @@ class PollingSql {
   std::string discard(const DeadLetterFilter& filter) const;
 
   /// An index finds the refused rows by their key (PollingFacts::has_refused).
-  void use_index_of_refused() { refused_by_key_ = table_.notes_refusals; }
+  void use_index_of_refused() { refused_by_key_ = table_.book.notes_refusals(); }
+
+  /// The database's encoding may lack a character of an error's text (PollingFacts::is_utf8).
+  void use_ascii() { only_ascii_ = true; }
 
   /// PollingFacts::may_identify: rows then keep their kPolledVersion over a restart of the server.
   void use_system_identifier() {
     server_ = "(SELECT system_identifier FROM pg_catalog.pg_control_system())";
   }
 
+  /// The pipeline has other tables, whose refused rows need other numbers than those of this one.
+  void number_apart() { numbers_apart_ = true; }
+
   const PolledTable& table() const { return table_; }
 
  private:
-  /// The table to name for rows of `relation`, and what to add to their condition.
-  std::pair<std::string, std::string> reach(const std::string& relation) const;
+  std::string publish(const std::string& target, const PolledOutcomes& outcomes) const;
+  std::string refuse(const std::string& target, const PolledOutcomes::Refusal& refusal) const;
+  /// A WITH clause in which `step` marks or deletes the rows `o` of `target` that meet the
+  /// condition `rows`. Their notes in the side table go with them.
+  std::string finish_rows(std::string_view step, const std::string& target,
+                          const std::string& rows) const;
+  /// The row's event id, as the side table has it.
+  std::string id_of(const std::string& row) const;
+  /// Not refused, or its pause is over; that of a dead row never is.
+  std::string due(const std::string& row) const;
+  std::string order() const;
+  std::string was_refused() const;
   /// " FROM … name WHERE …": the rows that were refused and wait, with attempts, retry_after and
   /// last_error wherever those are noted.
   std::string refused_rows(const std::string& name) const;
@@ -83,23 +126,37 @@ class PollingSql {
   std::string key_is_free() const;
   std::string lane() const;
   std::string queue() const;
-  std::string gate(std::uint32_t turn, std::uint32_t lanes_max, const std::string& wanted) const;
+  std::string gate(const Turn& turn, const std::string& wanted) const;
 
   PolledTable table_;
   PollingConfig polling_;
   bool refused_by_key_ = false;
+  bool numbers_apart_ = false;
+  bool only_ascii_ = false;
   std::string slot_;
-  std::string attempts_max_;
-  std::string from_;  ///< " FROM ONLY …", without an alias.
+  std::int64_t attempts_max_;
+  std::string name_;  ///< Of the table, quoted.
+  std::string from_;  ///< " FROM …", without an alias.
   std::string key_;   ///< What the row `o` keeps its order by, as text; empty for nothing.
   std::string id_;    ///< The column of the event's id, quoted.
-  std::string order_;
   std::string lock_class_;
   std::string server_ = "pg_catalog.pg_postmaster_start_time()";  ///< Tells it from others.
 };
 
 /// Waits until no batch is under way, and keeps others from beginning until the transaction ends.
 std::string pause_polling_sql(const QualifiedName& table);
+
+/// Gives `name`: what the table with this OID is called now.
+std::string locate_table_sql(const std::string& oid);
+
+/// How far a message that began with PollingSql::marks() had come when it failed.
+enum class MarksProgress : std::uint8_t {
+  committed,
+  failed,
+  renamed,  ///< They failed because the name no longer leads to the table that was read.
+};
+/// `rows`: the last that the server gave before the error.
+MarksProgress marks_progress(const QueryResult& rows);
 
 struct PollingLook {
   bool work = false;
@@ -109,11 +166,21 @@ struct PollingLook {
 };
 PollingLook take_look(const QueryResult& rows);
 
+/// One statement that tells which of the tables have rows that are not processed.
+std::string survey_sql(const std::vector<const PolledTable*>& tables, const std::string& slot);
+struct PollingSurvey {
+  std::vector<bool> pending;  ///< For each table.
+  bool by_log = false;
+};
+PollingSurvey take_survey(const QueryResult& rows);
+
 /// Why there are rows, or none.
 struct PollingGate {
   bool paused = false;       ///< Somebody changes over to the log right now.
   bool by_log = false;       ///< The slot exists.
+  bool changed = false;      ///< The table has other columns than when it was examined.
   std::uint64_t missed = 0;  ///< Lanes with work that other relays hold.
+  std::uint64_t seen = 0;    ///< At least so many rows wait.
 };
 PollingGate take_gate(const std::string& state);
 
@@ -122,6 +189,8 @@ inline constexpr char kPolledState[] = "state";
 inline constexpr char kPolledFound[] = "found";    ///< NULL: no row at all.
 inline constexpr char kPolledLocked[] = "locked";  ///< NULL: somebody else holds the row.
 inline constexpr char kPolledRelation[] = "relation";
+inline constexpr char kPolledRelationOid[] = "relation_oid";
+inline constexpr char kPolledRootOid[] = "root_oid";
 inline constexpr char kPolledTid[] = "tid";
 /// With the relation and the tid it names one version of one row, on any server.
 inline constexpr char kPolledVersion[] = "version";

@@ -1,9 +1,12 @@
 #include "postgres/preflight/doctor_facts.h"
 
+#include <fmt/format.h>
+
 #include <set>
 #include <string_view>
 
 #include "postgres/client/sql_text.h"
+#include "postgres/preflight/outbox_tables.h"
 
 namespace outrider {
 
@@ -71,23 +74,20 @@ void take_doctor_slot(const QueryResult& rows, DoctorFacts& facts) {
 }
 
 // Pages as the last vacuum or analyze counted them: the functions that measure a table lock it.
-std::string doctor_tables_statement(const std::vector<QualifiedName>& tables) {
-  std::vector<std::string> wanted;
-  for (const QualifiedName& table : tables) {
-    wanted.push_back("(n.nspname = " + quote_literal(table.schema) +
-                     " AND c.relname = " + quote_literal(table.table) + ")");
-  }
-  return "SELECT n.nspname, c.relname, c.relkind = 'p' AS partitioned, u.rows, u.bytes, u.deleted "
-         "FROM pg_catalog.pg_class c JOIN pg_catalog.pg_namespace n ON n.oid = c.relnamespace "
-         "CROSS JOIN LATERAL (SELECT pg_catalog.sum(coalesce(s.n_live_tup, 0))::bigint AS rows, "
-         "pg_catalog.sum(l.relpages::bigint * 8192)::bigint AS bytes, "
-         "pg_catalog.sum(coalesce(s.n_tup_del, 0))::bigint AS deleted "
-         "FROM pg_catalog.unnest(" +
-         table_tree_sql("c.oid") +
-         ") x(relid) JOIN pg_catalog.pg_class l ON l.oid = x.relid "
-         "LEFT JOIN pg_catalog.pg_stat_all_tables s ON s.relid = x.relid) u "
-         "WHERE c.relkind IN ('r', 'p') AND (" +
-         join(wanted, " OR ") + ") ORDER BY 1, 2";
+std::string doctor_tables_statement(const TableRule& rule) {
+  return fmt::format(R"(SET LOCAL jit = off;
+SELECT o.schema_name AS nspname, c.relname, c.relkind = 'p' AS partitioned, u.*,
+  CASE WHEN pg_catalog.has_schema_privilege(c.relnamespace, 'USAGE') IS NOT FALSE THEN ARRAY(
+    SELECT p FROM pg_catalog.unnest(ARRAY['SELECT', 'UPDATE', 'DELETE']) p
+    WHERE CASE p WHEN 'UPDATE' THEN pg_catalog.has_any_column_privilege(c.oid, p)
+      ELSE pg_catalog.has_table_privilege(c.oid, p) END IS NOT FALSE) END AS privileges
+FROM ({}) o, {} c, LATERAL (
+  SELECT pg_catalog.sum(pg_catalog.pg_stat_get_live_tuples(l.oid))::bigint AS rows,
+    pg_catalog.sum(l.relpages::bigint * 8192)::bigint AS bytes,
+    pg_catalog.sum(pg_catalog.pg_stat_get_tuples_deleted(l.oid))::bigint AS deleted
+  FROM pg_catalog.pg_class l WHERE l.oid = ANY ({})) u
+WHERE c.relkind IN ('r', 'p') ORDER BY 1, 2)",
+                     outbox_tables_sql(rule), kClassOfOutboxTableSql, table_tree_sql("c.oid"));
 }
 
 void take_doctor_tables(const QueryResult& rows, DoctorFacts& facts) {
@@ -99,6 +99,7 @@ void take_doctor_tables(const QueryResult& rows, DoctorFacts& facts) {
     use.rows = rows.number(row, "rows").value_or(0);
     use.bytes = rows.number(row, "bytes").value_or(0);
     use.deleted = rows.number(row, "deleted").value_or(0);
+    use.privileges = rows.text(row, "privileges");
     facts.tables.push_back(std::move(use));
   }
 }

@@ -11,6 +11,7 @@
 #include <vector>
 
 #include "outrider/model/change.h"
+#include "outrider/route/table_rule.h"
 #include "postgres/client/query_result.h"
 
 namespace outrider {
@@ -22,6 +23,7 @@ struct TableUse {
   std::int64_t bytes = 0;
   std::int64_t deleted = 0;  ///< Since the statistics began.
   bool partitioned = false;
+  std::string privileges = {};  ///< Ours, as an array's text; empty without USAGE on the schema.
 };
 
 struct DoctorFacts {
@@ -41,13 +43,14 @@ struct DoctorFacts {
   std::string holder_sync_state;
 
   std::vector<TableUse> tables;
+  bool trigger_is_old = false;  ///< Release 3226b44 installed it.
   bool records_ddl = false;  ///< The event trigger is enabled and watches every outbox table.
 };
 
 std::string doctor_server_statement();
 std::string doctor_wal_rate_statement();  ///< Aurora refuses it.
 std::string doctor_slot_statement(const std::string& slot);
-std::string doctor_tables_statement(const std::vector<QualifiedName>& tables);
+std::string doctor_tables_statement(const TableRule& rule);
 
 void take_doctor_server(const QueryResult& rows, DoctorFacts& facts);
 void take_doctor_wal_rate(const QueryResult& rows, DoctorFacts& facts);

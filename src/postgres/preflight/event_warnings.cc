@@ -53,7 +53,12 @@ std::vector<Error> event_warnings(const Case& known) {
   add(skipped_messages_warning(known.facts.has_emit_message, known.source, known.outbox,
                                known.route));
   for (const OutboxTable& table : usable_tables(known)) {
-    add(large_object_warning(table.facts->name, table.facts->columns, known.outbox, known.route));
+    const OutboxFacts& facts = *table.facts;
+    auto warning = large_object_warning(facts.name, facts.columns, known.outbox, known.route);
+    // The matches come last, and the first one with this warning speaks for all tenants.
+    const bool is_last = warning && !known.facts.rule.lists(facts.name);
+    add(std::move(warning));
+    if (is_last) break;
   }
   return warnings;
 }

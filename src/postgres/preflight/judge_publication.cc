@@ -4,6 +4,7 @@
 
 #include "postgres/client/sql_text.h"
 #include "postgres/preflight/preflight_judge.h"
+#include "postgres/preflight/publish_matches.h"
 
 namespace outrider {
 
@@ -25,12 +26,14 @@ bool uses_generated(const std::vector<OutboxTable>& tables) {
   });
 }
 
+/// One statement, so that the publication never exists without its tables.
 std::string creation(const Case& known, const std::vector<OutboxTable>& tables) {
-  std::vector<QualifiedName> names;
-  for (const OutboxTable& table : tables) {
-    names.push_back(table.facts->name);
-  }
-  return create_publication_sql(known.source.publication, names, uses_generated(tables));
+  const TableRule& rule = known.facts.rule;
+  const std::string& name = known.source.publication;
+  std::string sql = create_publication_sql(name, rule.names(), uses_generated(tables));
+  if (!rule.has_patterns()) return sql;
+  const std::string body = "BEGIN " + sql + ";\n" + publish_matches_plpgsql(rule, name) + "END";
+  return "DO " + quote_literal(body);
 }
 
 /// For a slot that is older than the publication will be.
@@ -54,13 +57,16 @@ std::string passed_rows_warning(const Case& known) {
 }
 
 Result<> plan_creation(const Case& known, const std::vector<OutboxTable>& tables, StartPlan& plan) {
-  const std::string sql = creation(known, tables);
+  const bool has_patterns = known.facts.rule.has_patterns();
+  const std::string sql = has_patterns ? "outrider init --apply with this configuration"
+                                       : creation(known, tables);
   const std::string missing = publication_name(known) + " does not exist";
   const std::string warning = past_rows_warning(known);
   if (!known.source.create_publication) {
     return fail(ErrorKind::configuration, missing + " (pgoutput needs it)",
-                "set source.create_publication: true, run outrider init, or run as the table's "
-                "owner: " +
+                std::string("set source.create_publication: true, ") +
+                    (has_patterns ? "or run "
+                                  : "run outrider init, or run as the table's owner: ") +
                     sql + warning);
   }
   if (known.facts.in_recovery) {
@@ -74,12 +80,12 @@ Result<> plan_creation(const Case& known, const std::vector<OutboxTable>& tables
                 "run as a role that may (owner of the table, with CREATE on the database): " + sql +
                     warning);
   }
-  for (const OutboxTable& table : tables) {
-    if (!table.facts->may_alter) {
+  for (const OutboxFacts& table : known.facts.tables) {
+    if (table.persistence == 'p' && !table.may_alter) {
       return fail(ErrorKind::configuration,
                   missing + ", and role \"" + known.facts.role + "\" does not own " +
-                      quote_table_name(table.facts->name),
-                  "run as the owner \"" + table.facts->owner + "\": " + sql + warning);
+                      quote_table_name(table.name),
+                  "run as the owner \"" + table.owner + "\": " + sql + warning);
     }
   }
   if (known.facts.slot) {
@@ -88,7 +94,7 @@ Result<> plan_creation(const Case& known, const std::vector<OutboxTable>& tables
         "\": the server cannot decode with it what was written before, and then says that the "
         "publication does not exist");
   }
-  plan.statements.push_back(sql);
+  plan.statements.push_back(creation(known, tables));
   return {};
 }
 
@@ -118,26 +124,15 @@ Result<> check_publishes(const Case& known, const std::vector<OutboxTable>& tabl
   return {};
 }
 
-/// The table and its inheritance children, which unlike partitions are published one by one.
-std::vector<QualifiedName> published_names(const OutboxFacts& table) {
-  std::vector<QualifiedName> names = {table.name};
-  if (table.kind != 'p') {
-    for (const PartitionFacts& child : table.partitions) {
-      names.push_back(child.name);
-    }
-  }
-  return names;
-}
-
 Result<> check_membership(const Case& known, const std::vector<OutboxTable>& tables) {
   std::vector<std::string> missing;
   std::vector<std::string> to_add;
   for (const OutboxTable& table : tables) {
-    const std::vector<QualifiedName> names = published_names(*table.facts);
-    for (const QualifiedName& name : names) {
-      if (known.facts.published.count(name) == 0) {
-        missing.push_back(quote_table_name(name));
-        to_add.push_back((names.size() > 1 ? "ONLY " : "") + missing.back());
+    const std::vector<PartitionFacts> members = published_members(*table.facts);
+    for (const PartitionFacts& member : members) {
+      if (!known.facts.published.contains(member.oid)) {
+        missing.push_back(quote_table_name(member.name));
+        to_add.push_back((members.size() > 1 ? "ONLY " : "") + missing.back());
       }
     }
   }
@@ -206,11 +201,11 @@ Result<> check_carries_every_row(const Case& known, const std::vector<OutboxTabl
   OUTRIDER_TRY(check_publishes(known, tables));
   OUTRIDER_TRY(check_membership(known, tables));
   for (const OutboxTable& table : tables) {
-    for (const QualifiedName& member : published_names(*table.facts)) {
-      const PublishedTable& published = known.facts.published.at(member);
-      const std::string name = quote_table_name(member);
+    for (const PartitionFacts& member : published_members(*table.facts)) {
+      const PublishedTable& published = known.facts.published.at(member.oid);
+      const std::string name = quote_table_name(member.name);
       if (published.has_row_filter) {
-        OUTRIDER_TRY(check_row_filter(known, name, member == table.facts->name, plan));
+        OUTRIDER_TRY(check_row_filter(known, name, member.name == table.facts->name, plan));
       }
       if (published.columns_known) {
         OUTRIDER_TRY(check_columns(known, table, name, published, plan));
@@ -221,6 +216,19 @@ Result<> check_carries_every_row(const Case& known, const std::vector<OutboxTabl
 }
 
 }  // namespace
+
+std::vector<PartitionFacts> published_members(const OutboxFacts& table) {
+  std::vector<PartitionFacts> members = {{table.name, table.kind, table.persistence, table.oid}};
+  if (table.kind != 'p') {
+    members.insert(members.end(), table.partitions.begin(), table.partitions.end());
+  }
+  return members;
+}
+
+Result<> check_match_published(const Case& known, const OutboxTable& table) {
+  StartPlan unused;
+  return check_carries_every_row(known, {table}, unused);
+}
 
 std::string create_publication_sql(const std::string& publication,
                                    const std::vector<QualifiedName>& tables,
@@ -240,12 +248,12 @@ Result<> check_publication(const Case& known, const std::vector<OutboxTable>& ta
   if (!known.facts.publication) {
     return plan_creation(known, tables, plan);
   }
-  if (tables.empty()) {
+  if (known.facts.rule.empty()) {
     return {};  // The server wants one to be named, and reads it for rows only.
   }
   // The server skips rows while this lasts, and the mended catalog may not show it. Rows written
   // without any publication end the stream by themselves.
-  if (Result<> whole = check_carries_every_row(known, tables, plan); !whole) {
+  if (Result<> whole = check_carries_every_row(known, listed_tables(known, tables), plan); !whole) {
     // A connector drops and confirms rows that come under a name which its lists do not match.
     whole.error().hint.insert(0,
                               "if a Debezium connector reads this publication, stop it first and "

@@ -145,13 +145,12 @@ void add_failover_warnings(const Case& known, StartPlan& plan) {
 
 /// Every shipped layout may have processed_at; the two others come only with polling.
 bool may_be_polled(const Case& known) {
-  const auto polled = [&known](const OutboxFacts& table) {
+  const auto polled = [](const OutboxFacts& table) {
     const auto has = [&table](std::string_view name) {
       return std::any_of(table.columns.begin(), table.columns.end(),
                          [name](const Column& column) { return column.name == name; });
     };
-    return std::find(known.wanted.begin(), known.wanted.end(), table.name) != known.wanted.end() &&
-           has("processed_at") && (has("number") || has("retry_after"));
+    return has("processed_at") && (has("number") || has("retry_after"));
   };
   return std::any_of(known.facts.tables.begin(), known.facts.tables.end(), polled);
 }

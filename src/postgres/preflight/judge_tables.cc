@@ -8,23 +8,10 @@ namespace outrider {
 
 namespace {
 
-const OutboxFacts* find_table(const ServerFacts& facts, const QualifiedName& name) {
-  for (const OutboxFacts& table : facts.tables) {
-    if (table.name == name) {
-      return &table;
-    }
-  }
-  return nullptr;
-}
-
 Error missing_table(const Case& known, const QualifiedName& name) {
   std::vector<std::string> near;
-  for (const OutboxFacts& table : known.facts.tables) {
-    const bool is_wanted =
-        std::find(known.wanted.begin(), known.wanted.end(), table.name) != known.wanted.end();
-    if (!is_wanted && near.size() < 5) {
-      near.push_back(quote_table_name(table.name));
-    }
+  for (const QualifiedName& table : known.facts.near_names) {
+    near.push_back(quote_table_name(table));
   }
   const std::string create = "create it with outrider init or sql/outbox_table.sql";
   return {ErrorKind::configuration,
@@ -119,8 +106,10 @@ Error with_table(Error error, const QualifiedName& name) {
   return error;
 }
 
+}  // namespace
+
 Result<OutboxTable> check_table(const Case& known, const QualifiedName& name) {
-  const OutboxFacts* table = find_table(known.facts, name);
+  const OutboxFacts* table = known.facts.find_table(name);
   if (table == nullptr) {
     return fail(missing_table(known, name));
   }
@@ -159,6 +148,8 @@ Result<OutboxTable> check_table(const Case& known, const QualifiedName& name) {
   }
   return outbox;
 }
+
+namespace {
 
 bool is_inexact_in_wal2json(std::uint32_t type_oid) {
   return type_oid == kFloat4Oid || type_oid == kFloat8Oid || type_oid == kNumericOid;
@@ -229,15 +220,27 @@ std::optional<Error> pgoutput_obstacle(const Case& known, const std::vector<Outb
 }  // namespace
 
 Result<std::vector<OutboxTable>> check_tables(const Case& known) {
+  OUTRIDER_TRY(TableRule::create(known.outbox));
   std::vector<OutboxTable> tables;
-  for (const QualifiedName& name : known.wanted) {
-    OUTRIDER_TRY(OutboxTable table, check_table(known, name));
-    tables.push_back(std::move(table));
+  for (const QualifiedName& name : known.facts.wanted) {
+    Result<OutboxTable> table = check_table(known, name);
+    if (table) {
+      tables.push_back(std::move(*table));
+    } else if (known.facts.rule.lists(name)) {
+      return fail(std::move(table).error());
+    }
   }
-  if (tables.empty() && !wanted_messages(known.outbox, known.route).any) {
+  if (known.facts.rule.empty() && !wanted_messages(known.outbox, known.route).any) {
     return fail(ErrorKind::configuration, "no outbox table is configured",
                 "set outbox.tables to at least one table, or outbox.messages.prefixes");
   }
+  return tables;
+}
+
+std::vector<OutboxTable> listed_tables(const Case& known, std::vector<OutboxTable> tables) {
+  std::erase_if(tables, [&known](const OutboxTable& table) {
+    return !known.facts.rule.lists(table.facts->name);
+  });
   return tables;
 }
 

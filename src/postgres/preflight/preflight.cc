@@ -4,7 +4,6 @@
 #include <utility>
 
 #include "outrider/base/check.h"
-#include "outrider/route/outbox_layout.h"
 #include "postgres/preflight/preflight_judge.h"
 #include "postgres/preflight/server_facts.h"
 
@@ -37,17 +36,16 @@ std::vector<std::string> oids_of_kind(const ServerFacts& facts, std::string_view
 
 /// The questions come in stages, because a later one is worded by the answers to the earlier ones.
 struct Preflight::Facts {
-  enum class Stage : std::uint8_t { server, objects, tables, done };
+  enum class Stage : std::uint8_t { server, objects, tables, members, done };
 
   ServerFacts server;
-  std::vector<QualifiedName> wanted;
-  std::optional<Error> bad_name;
   Stage stage = Stage::server;
   std::deque<Question> questions;
   std::optional<Take> pending;
 
   void ask_objects(const SourceConfig& source);
   void ask_tables();
+  void ask_members(const SourceConfig& source);
   void next_stage(const SourceConfig& source);
 };
 
@@ -59,18 +57,36 @@ void Preflight::Facts::ask_objects(const SourceConfig& source) {
   }
   if (streams) {
     questions.push_back({publication_statement(source.publication), take_publication});
-    questions.push_back({published_tables_statement(server.version_num, source.publication),
-                         take_published_tables});
   }
-  if (!wanted.empty()) {
-    questions.push_back({tables_statement(wanted), take_tables});
+  if (!server.rule.empty()) {
+    questions.push_back({tables_statement(server.rule), take_tables});
   }
 }
 
+// From here on tables are named by OID, so that one which is created meanwhile is in no answer.
 void Preflight::Facts::ask_tables() {
   if (const auto oids = oids_of_kind(server, "rp"); !oids.empty()) {
     questions.push_back({columns_statement(oids), take_columns});
     questions.push_back({partitions_statement(oids), take_partitions});
+  }
+  std::vector<QualifiedName> missing;
+  for (const QualifiedName& name : server.rule.names()) {
+    if (server.find_table(name) == nullptr) missing.push_back(name);
+  }
+  if (!missing.empty()) {
+    questions.push_back({near_names_statement(missing, server.tables.size()), take_near_names});
+  }
+}
+
+void Preflight::Facts::ask_members(const SourceConfig& source) {
+  std::set<std::string> oids;  // A listed table may also be the child of another.
+  for (const OutboxFacts& table : server.tables) {
+    for (const PartitionFacts& member : published_members(table)) oids.insert(member.oid);
+  }
+  if (server.publication && !oids.empty()) {
+    questions.push_back({published_tables_statement(server.version_num, source.publication,
+                                                    {oids.begin(), oids.end()}),
+                         take_published_tables});
   }
 }
 
@@ -85,6 +101,10 @@ void Preflight::Facts::next_stage(const SourceConfig& source) {
       stage = Stage::tables;
       break;
     case Stage::tables:
+      ask_members(source);
+      stage = Stage::members;
+      break;
+    case Stage::members:
     case Stage::done:
       stage = Stage::done;
       break;
@@ -94,14 +114,9 @@ void Preflight::Facts::next_stage(const SourceConfig& source) {
 Preflight::Preflight(const SourceConfig& source, const OutboxConfig& outbox,
                      const RouteConfig& route)
     : facts_(std::make_unique<Facts>()), source_(source), outbox_(outbox), route_(route) {
-  for (const std::string& text : outbox_.tables) {
-    Result<QualifiedName> name = parse_table_name(text);
-    if (!name) {
-      facts_->bad_name = name.error();
-      continue;
-    }
-    facts_->wanted.push_back(std::move(*name));
-  }
+  // check_tables() reports a rule that cannot be read.
+  facts_->server.rule = TableRule::create(outbox_).value_or(TableRule());
+  facts_->server.wanted = facts_->server.rule.names();
   facts_->questions.push_back(
       {server_statement(walsender_application_name(source_.slot)), take_server});
 }
@@ -131,10 +146,7 @@ const ServerFacts& Preflight::facts() const { return facts_->server; }
 
 Result<StartPlan> Preflight::judge(std::optional<Plugin> instead) const {
   OUTRIDER_CHECK(facts_->stage == Facts::Stage::done, "all facts are in before they are judged");
-  if (facts_->bad_name) {
-    return fail(*facts_->bad_name);
-  }
-  return judge_case({facts_->server, source_, outbox_, route_, facts_->wanted}, instead);
+  return judge_case({facts_->server, source_, outbox_, route_}, instead);
 }
 
 }  // namespace outrider

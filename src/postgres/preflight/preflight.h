@@ -63,7 +63,8 @@ struct StartPlan {
   /// Every partition under an outbox table, at any depth, to that table. Used with wal2json only.
   std::map<QualifiedName, QualifiedName> partition_roots;
   /// The columns no event can do without, by outbox table: how PartitionMap knows a leaf that the
-  /// catalogue does not. Names only, since their types may have been changed since.
+  /// catalogue does not. Names only, since their types may have been changed since. A table
+  /// that matches a pattern and has a fault is not in here, nor in `partition_roots`.
   std::map<QualifiedName, std::vector<std::string>> event_columns;
   std::set<std::string> used_columns;  ///< What a publication's column list must not omit.
   bool follows_all_tables = false;     ///< wal2json sends every table: an outbox is partitioned.

@@ -55,41 +55,56 @@ Result<> check_allowed(const Case& known, Plugin plugin) {
               hint, "42501");
 }
 
+/// An empty part of a name stands for any, as in TableRule::scopes().
 std::string wal2json_tables(const std::vector<QualifiedName>& names) {
+  const auto part = [](const std::string& text) {
+    return text.empty() ? "*" : wal2json_name(text);
+  };
   std::vector<std::string> items;
   for (const QualifiedName& name : names) {
-    items.push_back(wal2json_name(name.schema) + "." + wal2json_name(name.table));
+    items.push_back(part(name.schema) + "." + part(name.table));
   }
   return join(items, ",");
 }
 
 /// Tables the server need not send although it sends all others.
-Result<std::vector<QualifiedName>> foreign_tables(const Case& known, const StartPlan& plan) {
+Result<std::vector<QualifiedName>> foreign_tables(const Case& known) {
   OUTRIDER_TRY(std::vector<QualifiedName> names, parse_table_names(known.source.foreign_tables));
+  // What a tenant creates must not stop the relay, so a pattern simply wins over this list.
+  std::map<QualifiedName, bool> of_listed;
+  for (const OutboxFacts& table : known.facts.tables) {
+    for (const PartitionFacts& partition : table.partitions) {
+      of_listed[partition.name] |= known.facts.rule.lists(table.name);
+    }
+  }
   for (const QualifiedName& name : names) {
-    const bool is_outbox =
-        std::find(known.wanted.begin(), known.wanted.end(), name) != known.wanted.end();
-    if (is_outbox || plan.partition_roots.contains(name)) {
+    const bool is_outbox = known.facts.rule.lists(name);
+    if (const auto member = of_listed.find(name);
+        is_outbox || (member != of_listed.end() && member->second)) {
       return fail(ErrorKind::configuration,
                   "source.foreign_tables lists " + quote_table_name(name) + ", which is " +
                       (is_outbox ? "an outbox table" : "a partition of an outbox table"),
                   "take it out of source.foreign_tables, its rows would be passed over");
     }
   }
+  std::erase_if(names, [&](const QualifiedName& name) {
+    return known.facts.rule.matches(name) || of_listed.contains(name);
+  });
   return names;
 }
 
 // wal2json's lists are fixed at the start and hold names. A leaf that is attached later, or was
 // dropped with rows that still have to come, may have any name in any schema; with a list its rows
 // would be left out and the position would pass them. So everything is sent and placed here.
-Result<> plan_partitions(const Case& known, StartPlan& plan) {
+Result<> plan_partitions(const Case& known, StartPlan& plan, const std::string& cause) {
   plan.follows_all_tables = true;
-  OUTRIDER_TRY(const std::vector<QualifiedName> foreign, foreign_tables(known, plan));
+  OUTRIDER_TRY(const std::vector<QualifiedName> foreign, foreign_tables(known));
   if (!foreign.empty()) {
     plan.plugin_options.emplace_back("filter-tables", wal2json_tables(foreign));
   }
   plan.warnings.emplace_back(
-      "with a partitioned outbox wal2json sends the inserts of all tables of the database, so that "
+      cause +
+      " wal2json sends the inserts of all tables of the database, so that "
       "no leaf is missed; pgoutput (source.plugin, then outrider take-over) costs less");
   return {};
 }
@@ -98,12 +113,13 @@ Result<> plan_partitions(const Case& known, StartPlan& plan) {
 constexpr const char* kNoPrefix = "outrider/none";
 
 Result<> plan_wal2json(const Case& known, const std::vector<OutboxTable>& tables, StartPlan& plan) {
+  const TableRule& rule = known.facts.rule;
   plan.plugin_options = {
       {"format-version", "2"},       {"include-lsn", "true"},
       {"include-timestamp", "true"}, {"include-types", "false"},
-      {"include-type-oids", "true"}, {"actions", tables.empty() ? "" : "insert"},
+      {"include-type-oids", "true"}, {"actions", rule.empty() ? "" : "insert"},
   };
-  if (known.outbox.position_headers || !tables.empty()) {  // CatalogGate needs them too.
+  if (known.outbox.position_headers || !rule.empty()) {  // CatalogGate needs them too.
     plan.plugin_options.emplace_back("include-xids", "true");
   }
   if (const WantedMessages wanted = wanted_messages(known.outbox, known.route); !wanted.any) {
@@ -111,7 +127,7 @@ Result<> plan_wal2json(const Case& known, const std::vector<OutboxTable>& tables
   } else if (!wanted.prefixes.empty()) {
     plan.plugin_options.emplace_back("add-msg-prefixes", join(wanted.prefixes, ","));
   }
-  if (tables.empty()) {
+  if (rule.empty()) {
     return {};
   }
   for (const OutboxTable& table : tables) {
@@ -119,11 +135,20 @@ Result<> plan_wal2json(const Case& known, const std::vector<OutboxTable>& tables
       plan.partition_roots[partition.name] = table.facts->name;
     }
   }
-  if (any_partitioned(tables) || !plan.partition_roots.empty() ||
+  const auto has_members = [](const OutboxFacts& table) {
+    return table.kind == 'p' || !table.partitions.empty();
+  };
+  if (std::ranges::any_of(known.facts.tables, has_members) ||
       !known.source.former_partitions.empty()) {
-    return plan_partitions(known, plan);
+    return plan_partitions(known, plan, "with a partitioned outbox");
   }
-  plan.plugin_options.emplace_back("add-tables", wal2json_tables(known.wanted));
+  // Only the trigger's log knows the partitions of a match that was dropped with pending rows.
+  if (rule.has_patterns() && (!known.facts.has_event_trigger || known.facts.in_recovery)) {
+    return plan_partitions(known, plan, "with a table pattern and without the event trigger");
+  }
+  std::vector<QualifiedName> sent = rule.names();
+  sent.insert(sent.end(), rule.scopes().begin(), rule.scopes().end());
+  plan.plugin_options.emplace_back("add-tables", wal2json_tables(sent));
   return {};
 }
 
@@ -158,15 +183,11 @@ std::string allow_plugin_sql(const std::optional<std::string>& output_plugin_lib
          "; SELECT pg_reload_conf()";
 }
 
-std::vector<OutboxTable> usable_tables(const Case& known, std::vector<Error>* faults) {
+std::vector<OutboxTable> usable_tables(const Case& known) {
   std::vector<OutboxTable> tables;
-  for (const QualifiedName& name : known.wanted) {
-    const std::vector<QualifiedName> one = {name};
-    auto checked = check_tables({known.facts, known.source, known.outbox, known.route, one});
-    if (checked) {
-      tables.insert(tables.end(), checked->begin(), checked->end());
-    } else if (faults != nullptr) {
-      faults->push_back(checked.error());
+  for (const QualifiedName& name : known.facts.wanted) {
+    if (Result<OutboxTable> checked = check_table(known, name)) {
+      tables.push_back(std::move(*checked));
     }
   }
   return tables;
@@ -187,15 +208,25 @@ Result<> choose_plugin(const Case& known, const std::vector<OutboxTable>& tables
   } else {
     choose_automatically(known, tables, plan);
   }
-  if (auto obstacle = plugin_obstacle(known, tables, plan.plugin)) {
+  if (auto obstacle = plugin_obstacle(known, listed_tables(known, tables), plan.plugin)) {
     return fail(std::move(*obstacle));
   }
   return check_allowed(known, plan.plugin);
 }
 
+std::optional<Error> match_obstacle(const Case& known, const OutboxTable& table, Plugin plugin) {
+  if (auto obstacle = plugin_obstacle(known, {table}, plugin)) return obstacle;
+  if (plugin != Plugin::pgoutput || !known.facts.publication) return std::nullopt;
+  Result<> published = check_match_published(known, table);
+  return published ? std::nullopt : std::optional(std::move(published).error());
+}
+
 Result<> plan_stream(const Case& known, const std::vector<OutboxTable>& tables, StartPlan& plan) {
   for (const OutboxTable& table : tables) {
     plan.event_columns[table.facts->name] = table.event_columns;
+    if (plan.plugin == Plugin::pgoutput && !known.facts.rule.lists(table.facts->name)) {
+      for (const Column& column : table.used_columns) plan.used_columns.insert(column.name);
+    }
   }
   if (plan.plugin == Plugin::wal2json) {
     return plan_wal2json(known, tables, plan);
@@ -216,11 +247,14 @@ Result<StartPlan> judge_case(const Case& known, std::optional<Plugin> instead) {
   OUTRIDER_TRY(check_server(known));
   OUTRIDER_TRY(check_synchronous(known));
   OUTRIDER_TRY(check_slot(known));
-  OUTRIDER_TRY(const std::vector<OutboxTable> tables, check_tables(known));
+  OUTRIDER_TRY(std::vector<OutboxTable> tables, check_tables(known));
   OUTRIDER_TRY(choose_plugin(known, tables, instead, plan));
   if (plan.plugin == Plugin::pgoutput) {
     OUTRIDER_TRY(check_publication(known, tables, plan));
   }
+  std::erase_if(tables, [&](const OutboxTable& table) {
+    return !known.facts.rule.lists(table.facts->name) && match_obstacle(known, table, plan.plugin);
+  });
   OUTRIDER_TRY(check_capacity(known));
   OUTRIDER_TRY(plan_stream(known, tables, plan));
   plan.create_slot = !known.facts.slot;

@@ -24,7 +24,6 @@ struct Case {
   const SourceConfig& source;
   const OutboxConfig& outbox;
   const RouteConfig& route;
-  const std::vector<QualifiedName>& wanted;
 };
 
 /// An outbox table that is there, with the columns a record is made of.
@@ -52,23 +51,39 @@ Result<> check_no_take_over(const ServerFacts& facts, const SourceConfig& source
 Result<> check_slot(const Case& known);
 Result<> check_capacity(const Case& known);
 
+Result<OutboxTable> check_table(const Case& known, const QualifiedName& name);
+
+/// The fault of a listed table is an error. A table that only matches a pattern is left out.
 Result<std::vector<OutboxTable>> check_tables(const Case& known);
 
-/// The tables that pass check_tables one by one; the errors of the others go to `faults`.
-std::vector<OutboxTable> usable_tables(const Case& known, std::vector<Error>* faults = nullptr);
+/// The tables that pass check_table.
+std::vector<OutboxTable> usable_tables(const Case& known);
 
 /// What is wrong with these tables under this plugin; nothing if all is well.
 std::optional<Error> plugin_obstacle(const Case& known, const std::vector<OutboxTable>& tables,
                                      Plugin plugin);
 
-/// Choose the plugin: fills plugin, plugin_reason and fallback_plugin.
+/// Choose the plugin: fills plugin, plugin_reason and fallback_plugin. Only a listed table can rule
+/// out the plugin that the slot or the configuration names.
 Result<> choose_plugin(const Case& known, const std::vector<OutboxTable>& tables,
                        std::optional<Plugin> instead, StartPlan& plan);
 
 /// pgoutput only: adds the statement that creates the publication, or warnings. No table: there
-/// only has to be one.
+/// only has to be one. Judges the publication as a whole and for the listed tables.
 Result<> check_publication(const Case& known, const std::vector<OutboxTable>& tables,
                            StartPlan& plan);
+
+/// Whether the publication, which exists, carries every row of a table that matches a pattern.
+Result<> check_match_published(const Case& known, const OutboxTable& table);
+
+/// The table and its inheritance children, which unlike partitions are published one by one.
+std::vector<PartitionFacts> published_members(const OutboxFacts& table);
+
+/// Those of `tables` that outbox.tables lists by name.
+std::vector<OutboxTable> listed_tables(const Case& known, std::vector<OutboxTable> tables);
+
+/// Why the rows of a table that matches a pattern would not arrive with this plugin.
+std::optional<Error> match_obstacle(const Case& known, const OutboxTable& table, Plugin plugin);
 
 /// wal2json or pgoutput options, partition roots, follows_all_tables.
 Result<> plan_stream(const Case& known, const std::vector<OutboxTable>& tables, StartPlan& plan);

@@ -1,10 +1,14 @@
 #include "postgres/preflight/server_facts.h"
 
+#include <fmt/format.h>
+
+#include <algorithm>
 #include <charconv>
 #include <string_view>
 
 #include "outrider/base/murmur2.h"
 #include "postgres/client/sql_text.h"
+#include "postgres/preflight/outbox_tables.h"
 #include "postgres/schema/message_schema.h"
 
 namespace outrider {
@@ -12,6 +16,9 @@ namespace outrider {
 namespace {
 
 constexpr char kSpareSlotPrefix[] = "outrider_take_over_";
+constexpr std::size_t kNearNames = 5;
+/// With many tables the planner's estimates would start the JIT compiler, which takes seconds.
+constexpr char kWithoutJit[] = "SET LOCAL jit = off; ";
 
 bool flag(const QueryResult& rows, std::size_t row, std::string_view name) {
   return rows.text(row, name) == "t";
@@ -29,13 +36,14 @@ std::string setting(std::string_view name) {
   return "(SELECT setting FROM pg_catalog.pg_settings WHERE name = " + quote_literal(name) + ")";
 }
 
-OutboxFacts* find_by_oid(ServerFacts& facts, const std::string& oid) {
-  for (OutboxFacts& table : facts.tables) {
-    if (table.oid == oid) {
-      return &table;
-    }
-  }
-  return nullptr;
+std::map<std::string, OutboxFacts*> tables_by_oid(ServerFacts& facts) {
+  std::map<std::string, OutboxFacts*> tables;
+  for (OutboxFacts& table : facts.tables) tables[table.oid] = &table;
+  return tables;
+}
+
+std::string oid_array(const std::vector<std::string>& oids) {
+  return "'{" + join(oids, ",") + "}'::pg_catalog.oid[]";
 }
 
 std::string role_exists(std::string_view name) {
@@ -102,7 +110,9 @@ std::string server_statement(const std::string& own_application_name) {
          setting("max_slot_wal_keep_size") + " AS max_slot_wal_keep_mb, " +
          setting("idle_replication_slot_timeout") +
          " AS idle_slot_timeout, EXISTS (" + message_functions_present_sql() +
-         ") AS has_emit_message, (SELECT pg_catalog.string_agg(slot_name::text, ',') FROM "
+         ") AS has_emit_message, EXISTS (SELECT FROM pg_catalog.pg_event_trigger WHERE evtname = "
+         "'outrider_ddl_drop' AND evtenabled = 'A') AS has_event_trigger, "
+         "(SELECT pg_catalog.string_agg(slot_name::text, ',') FROM "
          "pg_catalog.pg_replication_slots WHERE pg_catalog.starts_with(slot_name::text, " +
          quote_literal(kSpareSlotPrefix) +
          ")) AS spare_slots "
@@ -135,6 +145,7 @@ void take_server(const QueryResult& rows, ServerFacts& facts) {
   facts.max_slot_wal_keep_mb = number<std::int64_t>(rows, 0, "max_slot_wal_keep_mb", -1);
   facts.idle_slot_timeout = rows.text(0, "idle_slot_timeout");
   facts.spare_slots = split_setting_list(rows.text(0, "spare_slots"));
+  facts.has_event_trigger = flag(rows, 0, "has_event_trigger");
   facts.has_emit_message = flag(rows, 0, "has_emit_message");
 }
 
@@ -198,26 +209,40 @@ void take_publication(const QueryResult& rows, ServerFacts& facts) {
   };
 }
 
-// One row a column, so that no array text has to be parsed. The view has already weighed table,
-// schema and all-tables members against each other.
-std::string published_tables_statement(int version_num, const std::string& publication) {
-  const std::string where = " WHERE t.pubname = " + quote_literal(publication);
-  if (version_num >= 150000) {
-    return "SELECT t.schemaname, t.tablename, t.rowfilter IS NOT NULL AS has_row_filter, "
-           "a.column_name FROM pg_catalog.pg_publication_tables t "
-           "LEFT JOIN LATERAL pg_catalog.unnest(t.attnames) AS a(column_name) ON true" +
-           where;
-  }
-  return "SELECT t.schemaname, t.tablename, false AS has_row_filter, NULL AS column_name "
-         "FROM pg_catalog.pg_publication_tables t" +
-         where;
+// One row a column, so that no array text has to be parsed. pg_publication_tables would open and
+// lock every published table. As in pgoutput, a published schema overrides a table's row filter and
+// column list. A table that has just been dropped counts as published, as it has no rows to lose.
+std::string published_tables_statement(int version_num, const std::string& publication,
+                                       const std::vector<std::string>& oids) {
+  const bool since_15 = version_num >= 150000;
+  const char* by_schema = since_15 ? "p.puballtables OR EXISTS (SELECT FROM "
+                                     "pg_catalog.pg_publication_namespace WHERE pnnspid = "
+                                     "c.relnamespace AND pnpubid = p.oid)"
+                                   : "p.puballtables";
+  const std::string columns = fmt::format(
+      "SELECT attname FROM pg_catalog.pg_attribute WHERE attrelid = c.oid AND attnum > 0 AND NOT "
+      "attisdropped AND CASE WHEN NOT w.whole AND r.prattrs IS NOT NULL THEN attnum = ANY "
+      "(r.prattrs::pg_catalog.int2[]) ELSE {} END",
+      version_num >= 180000 ? "attgenerated IN ('', p.pubgencols)" : "true");
+  const std::string at_least_one = "coalesce(NULLIF(ARRAY(" + columns + "), '{}'), '{NULL}')";
+  return fmt::format(
+      "{jit}SELECT t.oid, {filter} AS has_row_filter, {column} AS column_name "
+      "FROM pg_catalog.pg_publication p CROSS JOIN pg_catalog.unnest({oids}) t(oid) "
+      "LEFT JOIN pg_catalog.pg_class c ON c.oid = t.oid "
+      "LEFT JOIN pg_catalog.pg_publication_rel r ON r.prrelid = t.oid AND r.prpubid = p.oid "
+      "CROSS JOIN LATERAL (SELECT {by_schema} AS whole OFFSET 0) w "
+      "WHERE p.pubname = {name} AND (c.oid IS NULL OR w.whole OR r.oid IS NOT NULL)",
+      fmt::arg("jit", kWithoutJit),
+      fmt::arg("filter", since_15 ? "NOT w.whole AND r.prqual IS NOT NULL" : "false"),
+      fmt::arg("column", since_15 ? "pg_catalog.unnest(" + at_least_one + ")" : "NULL"),
+      fmt::arg("oids", oid_array(oids)), fmt::arg("by_schema", by_schema),
+      fmt::arg("name", quote_literal(publication)));
 }
 
 void take_published_tables(const QueryResult& rows, ServerFacts& facts) {
   facts.published.clear();
   for (std::size_t row = 0; row < rows.rows.size(); ++row) {
-    PublishedTable& table =
-        facts.published[{rows.text(row, "schemaname"), rows.text(row, "tablename")}];
+    PublishedTable& table = facts.published[rows.text(row, "oid")];
     table.has_row_filter = flag(rows, row, "has_row_filter");
     if (const auto& column = rows.value(row, "column_name")) {
       table.columns_known = true;
@@ -226,29 +251,12 @@ void take_published_tables(const QueryResult& rows, ServerFacts& facts) {
   }
 }
 
-// Near names serve the hint when a table is missing: other case, other schema, or "outbox" in it.
-std::string tables_statement(const std::vector<QualifiedName>& wanted) {
-  std::vector<std::string> exact;
-  std::vector<std::string> near;
-  for (const QualifiedName& name : wanted) {
-    exact.push_back("(n.nspname = " + quote_literal(name.schema) +
-                    " AND c.relname = " + quote_literal(name.table) + ")");
-    near.push_back("pg_catalog.lower(c.relname) = pg_catalog.lower(" + quote_literal(name.table) +
-                   ")");
-  }
-  const std::string is_exact = "(" + join(exact, " OR ") + ")";
-  return "SELECT c.oid, n.nspname, c.relname, c.relkind, c.relpersistence, c.relispartition, "
-         "pg_catalog.pg_get_userbyid(c.relowner) AS owner, "
-         "pg_catalog.pg_has_role(c.relowner, 'USAGE') AS may_alter "
-         "FROM pg_catalog.pg_class c JOIN pg_catalog.pg_namespace n ON n.oid = c.relnamespace "
-         "WHERE " +
-         is_exact +
-         " OR (c.relkind IN ('r', 'p') AND NOT c.relispartition"
-         " AND n.nspname NOT IN ('pg_catalog', 'information_schema') AND (" +
-         join(near, " OR ") +
-         " OR c.relname ILIKE '%outbox%')) "
-         "ORDER BY " +
-         is_exact + " DESC, n.nspname, c.relname LIMIT " + std::to_string(wanted.size() + 20);
+std::string tables_statement(const TableRule& rule) {
+  return fmt::format(
+      "{}SELECT c.oid, o.schema_name AS nspname, c.relname, c.relkind, c.relpersistence, "
+      "c.relispartition, pg_catalog.pg_get_userbyid(c.relowner) AS owner, "
+      "pg_catalog.pg_has_role(c.relowner, 'USAGE') AS may_alter FROM ({}) o, {} c",
+      kWithoutJit, outbox_tables_sql(rule), kClassOfOutboxTableSql);
 }
 
 void take_tables(const QueryResult& rows, ServerFacts& facts) {
@@ -262,22 +270,54 @@ void take_tables(const QueryResult& rows, ServerFacts& facts) {
     table.is_partition = flag(rows, row, "relispartition");
     table.owner = rows.text(row, "owner");
     table.may_alter = flag(rows, row, "may_alter");
-    facts.tables.push_back(table);
+    if (facts.rule.matches(table.name)) facts.tables.push_back(std::move(table));
+  }
+  std::ranges::sort(facts.tables, std::less<>(), &OutboxFacts::name);
+  facts.wanted = facts.rule.names();
+  for (const OutboxFacts& table : facts.tables) {
+    if (!facts.rule.lists(table.name)) facts.wanted.push_back(table.name);
+  }
+}
+
+const OutboxFacts* ServerFacts::find_table(const QualifiedName& name) const {
+  const auto found = std::ranges::lower_bound(tables, name, std::less<>(), &OutboxFacts::name);
+  return found != tables.end() && found->name == name ? &*found : nullptr;
+}
+
+// A name is near if it differs in case or schema, or has "outbox" in it.
+std::string near_names_statement(const std::vector<QualifiedName>& missing, std::size_t present) {
+  const auto lowered = [](const QualifiedName& name) {
+    return "pg_catalog.lower(" + quote_literal(name.table) + ")";
+  };
+  return fmt::format(
+      "SELECT n.nspname, c.relname FROM pg_catalog.pg_class c JOIN pg_catalog.pg_namespace n ON "
+      "n.oid = c.relnamespace WHERE c.relkind IN ('r', 'p') AND NOT c.relispartition AND n.nspname "
+      "NOT IN ('pg_catalog', 'information_schema') AND (pg_catalog.lower(c.relname) IN ({}) OR "
+      "c.relname ILIKE '%outbox%') ORDER BY 1, 2 LIMIT {}",
+      join(missing, ", ", lowered), present + kNearNames);
+}
+
+void take_near_names(const QueryResult& rows, ServerFacts& facts) {
+  for (std::size_t row = 0; row < rows.rows.size() && facts.near_names.size() < kNearNames; ++row) {
+    QualifiedName name{rows.text(row, "nspname"), rows.text(row, "relname")};
+    if (facts.find_table(name) == nullptr) facts.near_names.push_back(std::move(name));
   }
 }
 
 std::string columns_statement(const std::vector<std::string>& oids) {
   return "SELECT attrelid, attname, atttypid, attgenerated FROM pg_catalog.pg_attribute "
-         "WHERE attrelid IN (" +
-         join(oids, ", ") + ") AND attnum > 0 AND NOT attisdropped ORDER BY attrelid, attnum";
+         "WHERE attrelid = ANY (" +
+         oid_array(oids) + ") AND attnum > 0 AND NOT attisdropped ORDER BY attrelid, attnum";
 }
 
 void take_columns(const QueryResult& rows, ServerFacts& facts) {
+  const auto tables = tables_by_oid(facts);
   for (std::size_t row = 0; row < rows.rows.size(); ++row) {
-    OutboxFacts* table = find_by_oid(facts, rows.text(row, "attrelid"));
-    if (table == nullptr) {
+    const auto found = tables.find(rows.text(row, "attrelid"));
+    if (found == tables.end()) {
       continue;
     }
+    OutboxFacts* table = found->second;
     const std::string name = rows.text(row, "attname");
     table->columns.push_back({name, number<std::uint32_t>(rows, row, "atttypid")});
     if (const char generated = rows.letter(row, "attgenerated"); generated != '\0') {
@@ -286,23 +326,25 @@ void take_columns(const QueryResult& rows, ServerFacts& facts) {
   }
 }
 
+// The subqueries keep each look-up on its index, also where the catalogs have never been analyzed.
 std::string partitions_statement(const std::vector<std::string>& oids) {
-  std::vector<std::string> trees;
-  for (const std::string& oid : oids) {
-    trees.push_back("SELECT " + oid + " AS root, n.nspname, c.relname, c.relkind, " +
-                    "c.relpersistence FROM pg_catalog.pg_class c "
-                    "JOIN pg_catalog.pg_namespace n ON n.oid = c.relnamespace WHERE c.oid <> " +
-                    oid + " AND c.oid = ANY (" + table_tree_sql(oid) + ")");
-  }
-  return join(trees, " UNION ALL ");
+  return fmt::format(
+      "{}SELECT r.oid AS root, c.oid, n.nspname, c.relname, c.relkind, c.relpersistence "
+      "FROM pg_catalog.unnest({}) r(oid), pg_catalog.unnest({}) m(oid), "
+      "LATERAL (SELECT * FROM pg_catalog.pg_class WHERE oid = m.oid OFFSET 0) c, "
+      "LATERAL (SELECT * FROM pg_catalog.pg_namespace WHERE oid = c.relnamespace OFFSET 0) n "
+      "WHERE m.oid <> r.oid",
+      kWithoutJit, oid_array(oids), table_tree_sql("r.oid"));
 }
 
 void take_partitions(const QueryResult& rows, ServerFacts& facts) {
+  const auto tables = tables_by_oid(facts);
   for (std::size_t row = 0; row < rows.rows.size(); ++row) {
-    if (OutboxFacts* table = find_by_oid(facts, rows.text(row, "root"))) {
-      table->partitions.push_back({{rows.text(row, "nspname"), rows.text(row, "relname")},
-                                   rows.letter(row, "relkind"),
-                                   rows.letter(row, "relpersistence")});
+    if (const auto found = tables.find(rows.text(row, "root")); found != tables.end()) {
+      found->second->partitions.push_back({{rows.text(row, "nspname"), rows.text(row, "relname")},
+                                           rows.letter(row, "relkind"),
+                                           rows.letter(row, "relpersistence"),
+                                           rows.text(row, "oid")});
     }
   }
 }

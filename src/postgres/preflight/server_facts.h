@@ -14,6 +14,7 @@
 
 #include "outrider/base/lsn.h"
 #include "outrider/model/change.h"
+#include "outrider/route/table_rule.h"
 #include "postgres/client/query_result.h"
 
 namespace outrider {
@@ -54,6 +55,7 @@ struct PartitionFacts {
   QualifiedName name;
   char kind = 'r';
   char persistence = 'p';
+  std::string oid = {};
 };
 
 struct OutboxFacts {
@@ -96,14 +98,23 @@ struct ServerFacts {
   std::int64_t wal_sender_timeout_ms = 0;
   std::int64_t max_slot_wal_keep_mb = -1;
   std::string idle_slot_timeout;  ///< Empty before 18; "0" when off.
+  bool has_event_trigger = false;
   bool has_emit_message = false;  ///< The helpers of sql/messages.sql are installed.
 
   std::vector<std::string> spare_slots;  ///< Of take-overs that are unfinished.
 
   std::optional<SlotFacts> slot;
   std::optional<PublicationFacts> publication;
-  std::map<QualifiedName, PublishedTable> published;
-  std::vector<OutboxFacts> tables;  ///< Candidates: the wanted ones and near names.
+  /// By OID, of the outbox tables and their inheritance children.
+  std::map<std::string, PublishedTable> published;
+
+  TableRule rule;
+  std::vector<QualifiedName> wanted;      ///< The listed names in order, then the present matches.
+  std::vector<OutboxFacts> tables;        ///< The wanted ones that exist, sorted by name.
+  std::vector<QualifiedName> near_names;  ///< For the hint when a listed table is missing.
+
+  /// Null if it is no outbox table, or does not exist.
+  const OutboxFacts* find_table(const QualifiedName& name) const;
 };
 
 /// Where `outrider take-over` keeps a slot's position while it replaces that slot.
@@ -112,8 +123,10 @@ std::string spare_slot_name(const std::string& slot);
 std::string server_statement(const std::string& own_application_name);
 std::string slot_statement(int version_num, const std::string& slot);
 std::string publication_statement(const std::string& publication);
-std::string published_tables_statement(int version_num, const std::string& publication);
-std::string tables_statement(const std::vector<QualifiedName>& wanted);
+std::string published_tables_statement(int version_num, const std::string& publication,
+                                       const std::vector<std::string>& oids);
+std::string tables_statement(const TableRule& rule);
+std::string near_names_statement(const std::vector<QualifiedName>& missing, std::size_t present);
 std::string columns_statement(const std::vector<std::string>& oids);
 std::string partitions_statement(const std::vector<std::string>& oids);
 
@@ -122,6 +135,7 @@ void take_slot(const QueryResult& rows, ServerFacts& facts);
 void take_publication(const QueryResult& rows, ServerFacts& facts);
 void take_published_tables(const QueryResult& rows, ServerFacts& facts);
 void take_tables(const QueryResult& rows, ServerFacts& facts);
+void take_near_names(const QueryResult& rows, ServerFacts& facts);
 void take_columns(const QueryResult& rows, ServerFacts& facts);
 void take_partitions(const QueryResult& rows, ServerFacts& facts);
 

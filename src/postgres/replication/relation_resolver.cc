@@ -10,27 +10,92 @@ namespace outrider {
 
 Result<bool> RelationResolver::resolve(Change& change, Lsn lsn, Now now) {
   change_lsn_ = lsn;
-  bool ready = true;
+  Row row = Row::other;
   if (auto* insert = std::get_if<Insert>(&change)) {
-    Result<bool> resolved = resolve_insert(*insert, now);
+    Result<Row> resolved = resolve_insert(*insert, now);
     if (!resolved) {
       table_fault_ = true;
-      return resolved;
+      return fail(std::move(resolved).error());
     }
-    ready = *resolved;
+    row = *resolved;
+    if (row == Row::other && begin_owed_) change = Skipped{};
   } else if (const auto* begin = std::get_if<Begin>(&change)) {
-    transaction_ = *begin;
-    in_transaction_ = true;
-    // wal2json also sends transactions of which its filter leaves nothing, so none slips by.
-    ready = !partitions_.is_filtered() || watch_.gate().admits(begin->xid, now.mono);
-  } else if (std::holds_alternative<Commit>(change)) {
-    in_transaction_ = false;
-    partitions_.passed(transaction_.commit_lsn);
+    row = resolve_begin(*begin, now) ? Row::other : Row::waits;
+    if (begin_owed_) change = Skipped{};
+  } else if (const auto* commit = std::get_if<Commit>(&change)) {
+    change = resolve_commit(*commit);
+  } else if (std::holds_alternative<LogicalMessage>(change) || refusal_) {
+    row = Row::event;
   }
-  if (!ready) {
+  if (row == Row::event && (begin_owed_ || !unchecked_.empty()) && !admits_event(now)) {
+    row = Row::waits;
+  }
+  if (row == Row::waits || (row == Row::event && begin_owed_)) {
     held_ = change;
+    if (row == Row::waits) return false;
+    begin_owed_ = false;
+    change = transaction_;
+  } else if (refusal_) [[unlikely]] {
+    return fail(*std::exchange(refusal_, std::nullopt));
   }
-  return ready;
+  return true;
+}
+
+Result<bool> RelationResolver::refuse(Error error, Change& change, Now now) {
+  if (!begin_owed_) return fail(std::move(error));
+  refusal_ = std::move(error);
+  change = Skipped{};
+  return resolve(change, change_lsn_, now);
+}
+
+// wal2json also sends transactions of which its filter leaves nothing, so none slips by.
+bool RelationResolver::resolve_begin(const Begin& begin, Now now) {
+  CatalogGate& gate = watch_.gate();
+  transaction_ = begin;
+  in_transaction_ = true;
+  needs_check_ = partitions_.is_filtered();
+  if (!needs_check_ && !partitions_.has_strangers() && unchecked_.empty()) [[likely]] {
+    return true;
+  }
+  if (!gate.has_looked() || unchecked_.full()) return admits_event(now);
+  begin_owed_ = !unchecked_.empty() || !gate.sees(begin.xid);
+  return true;
+}
+
+Change RelationResolver::resolve_commit(const Commit& commit) {
+  in_transaction_ = false;
+  if (!std::exchange(begin_owed_, false)) {
+    partitions_.passed(transaction_.commit_lsn);
+    return commit;
+  }
+  if (needs_check_) {
+    unchecked_.add({transaction_.xid, transaction_.commit_lsn, commit.commit_end_lsn});
+    (void)watch_.gate().admits_later(transaction_.xid);
+  }
+  return Keepalive{.wal_end = unchecked_.hold_back(commit.commit_end_lsn),
+                   .replaces_transaction = true};
+}
+
+/// An event must not overtake rows that were left out, of its own transaction or of earlier ones.
+bool RelationResolver::admits_event(Now now) {
+  CatalogGate& gate = watch_.gate();
+  if (const auto last = unchecked_.release([&](auto xid) { return gate.admits(xid, now.mono); })) {
+    partitions_.passed(last->commit_lsn);
+  }
+  return unchecked_.empty() &&
+         (!in_transaction_ || !needs_check_ || gate.admits(transaction_.xid, now.mono));
+}
+
+Lsn RelationResolver::release() {
+  const auto last =
+      unchecked_.release([this](auto xid) { return watch_.gate().admits_later(xid); });
+  if (last) partitions_.passed(last->commit_lsn);
+  return last ? last->end : Lsn();
+}
+
+void RelationResolver::drop_held() {
+  held_.reset();
+  refusal_.reset();
 }
 
 Result<bool> RelationResolver::resume(Change& change, Now now) {
@@ -48,41 +113,46 @@ Result<bool> RelationResolver::resume(Change& change, Now now) {
   return resolve(change, change_lsn_, now);
 }
 
-Result<bool> RelationResolver::resolve_insert(Insert& insert, Now now) {
-  if (router_ == RouterKind::debezium && insert.relation->facts == nullptr) {
-    needs_facts_ = true;
-    watch_.look_up(table_facts_sql(*insert.relation));
-    return false;
-  }
+Result<RelationResolver::Row> RelationResolver::resolve_insert(Insert& insert, Now now) {
+  Row row = Row::other;
   if (insert.change == nullptr || insert.change->truncated.empty()) {
-    return resolve_table(*insert.relation, insert, now);
-  }
-  for (const Relation* relation : insert.change->truncated) {
-    OUTRIDER_TRY(const bool ready, resolve_table(*relation, insert, now));
-    if (!ready || insert.root != nullptr) {
-      return ready;
+    OUTRIDER_TRY(row, resolve_table(*insert.relation, insert, now));
+  } else {
+    for (const Relation* relation : insert.change->truncated) {
+      OUTRIDER_TRY(row, resolve_table(*relation, insert, now));
+      if (row != Row::other) break;
     }
   }
-  return true;
+  if (row == Row::event && router_ == RouterKind::debezium && insert.relation->facts == nullptr) {
+    needs_facts_ = true;
+    watch_.look_up(table_facts_sql(*insert.relation));
+    return Row::waits;
+  }
+  return row;
 }
 
-Result<bool> RelationResolver::resolve_table(const Relation& relation, Insert& insert, Now now) {
+Result<RelationResolver::Row> RelationResolver::resolve_table(const Relation& relation,
+                                                              Insert& insert, Now now) {
+  using Kind = PartitionMap::Kind;
   CatalogGate& gate = watch_.gate();
-  // Under pgoutput a renamed table's rows come under the new name, and a swapped or re-added one
-  // brings a new layout: check the catalog before anything later can be confirmed.
-  if (plugin_ == Plugin::pgoutput && catalog_.needs_look(relation)) {
-    gate.reset();
-    return gate.admits(transaction_.xid, now.mono);
-  }
   OUTRIDER_TRY(const PartitionMap::Place place,
                partitions_.place(relation, change_lsn_, transaction_.commit_lsn));
   insert.root = place.root;
-  if (place.kind != PartitionMap::Kind::unknown) {
-    return true;
+  // Under pgoutput a renamed table's rows come under the new name, and a swapped or re-added one
+  // brings a new layout: check the catalog before anything later can be confirmed.
+  if (place.changed && plugin_ == Plugin::pgoutput) [[unlikely]] {
+    gate.reset();
+    (void)gate.admits(transaction_.xid, now.mono);
+    return Row::waits;
   }
-  if (!gate.admits(transaction_.xid, now.mono)) {
-    return false;
+  if (place.kind == Kind::own || place.kind == Kind::leaf) return Row::event;
+  if (place.kind == Kind::foreign) return Row::other;
+  if (place.kind == Kind::stranger && begin_owed_) {
+    needs_check_ = true;
+    return Row::other;
   }
+  if (!gate.admits(transaction_.xid, now.mono)) return Row::waits;
+  if (place.kind != Kind::unknown) return place.kind == Kind::matched ? Row::event : Row::other;
   OUTRIDER_TRY(const bool unproven,
                partitions_.check_stranger(relation, change_lsn_, transaction_.commit_lsn));
   if (unproven) {
@@ -90,9 +160,12 @@ Result<bool> RelationResolver::resolve_table(const Relation& relation, Insert& i
            "rows of a table that looks like the outbox are not relayed",
            {{"table", quote_table_name(relation.name)},
             {"lsn", transaction_.commit_lsn.to_string()},
-            {"hint", "if they are no events, list it in source.foreign_tables"}}});
+            {"hint",
+             "if they are events, also of a table that was taken out too early, let outbox.tables "
+             "cover it and send them with \"outrider verify --republish-missing\"; if not, list "
+             "it in source.foreign_tables"}}});
   }
-  return true;
+  return Row::other;
 }
 
 Result<> RelationResolver::check_timeout(Now now) const {

@@ -26,6 +26,12 @@ class SlotSource : public ChangeSource, public SlotRecovery {
   }
   /// Another connection has taken the snapshot over: the stream may start, which ends the export.
   virtual void snapshot_taken() = 0;
+
+  /// Nothing of this stream is published, so the end of a run does not bound it. Until open().
+  virtual void read_ahead() {}
+  /// A position that the stream will reach and before which all was committed that had been by
+  /// `time`, asynchronously too; nothing while none is known.
+  virtual std::optional<Lsn> commits_end(MonoTime /*time*/) const { return std::nullopt; }
 };
 
 }  // namespace outrider

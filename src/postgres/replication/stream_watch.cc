@@ -14,8 +14,11 @@
 namespace outrider {
 namespace {
 
-/// A question takes the server a millisecond; one that takes this long is lost.
-constexpr std::chrono::seconds kAnswerTimeout{10};
+/// A look takes time in proportion to the outbox tables, of which there may be thousands.
+constexpr std::chrono::seconds kLookTimeout{60};
+
+/// Commits without events are confirmed at most this much later under wal2json.
+constexpr std::chrono::seconds kUncheckedCommitsPause{1};
 
 std::string lower(std::string text) {
   std::transform(text.begin(), text.end(), text.begin(),
@@ -50,7 +53,9 @@ StreamWatch::StreamWatch(SqlRunner& control, const SourceConfig& source, Catalog
       note_(note),
       sink_(sink),
       heartbeat_(source, note),
-      gate_(std::chrono::microseconds(source.read_pause_us)) {}
+      gate_(std::chrono::microseconds(source.read_pause_us),
+            std::min<std::chrono::milliseconds>(std::chrono::milliseconds(source.watch_interval_ms),
+                                                kUncheckedCommitsPause)) {}
 
 void StreamWatch::begin(int walsender_pid, std::string application_name, Now now) {
   end();
@@ -129,12 +134,28 @@ Result<> StreamWatch::on_lookup(Answer answer, Now) {
   return {};
 }
 
-Result<> StreamWatch::on_probe(const Answer& answer, Now now) {
-  stream_.probed_last = true;
-  if (gate_.take(answer) && stream_.next_look) {
-    stream_.next_look = now.mono;
-  }
-  return {};
+// A probe also fails if the event trigger's log was dropped, which a look finds out.
+Result<> StreamWatch::probe(bool periodic, Now now) {
+  const auto on_answer = [this, periodic](const Answer& answer, Now) {
+    stream_.probed_last = true;
+    const CatalogFacts probed = answer.error ? CatalogFacts() : take_probe(answer.rows);
+    if (answer.error) gate_.connection_lost();
+    if (answer.error || !gate_.is_unchanged(probed.digest)) {
+      stream_.must_look = true;
+    } else {
+      gate_.checked(probed.snapshot, probed.digest);
+      if (periodic) catalog_.unchanged(probed);
+    }
+    return Result<>();
+  };
+  return submit(gate_.ask(catalog_.probe(), now.mono), now, on_answer);
+}
+
+Result<> StreamWatch::look(Now now) {
+  stream_.must_look = false;
+  gate_.looking(now.mono);
+  const auto on_answer = [this](const Answer& answer, Now) { return on_catalog(answer); };
+  return submit(catalog_.statement(), now, on_answer, kLookTimeout);
 }
 
 Result<> StreamWatch::on_state(const Answer& answer, MonoTime asked_at, Now now) {
@@ -188,16 +209,18 @@ Result<> StreamWatch::on_state_refused(const ServerError& refusal, Now now) {
 void StreamWatch::watch_catalog() {
   if (catalog_.has_tables()) {
     stream_.next_look = MonoTime{};  // At once.
+    stream_.awaits_first_look = !catalog_.facts();
   }
 }
 
 // A look that fails leaves the rest as it is: the bounds of the next report are the wider for it.
 Result<> StreamWatch::on_catalog(const Answer& answer) {
   if (answer.error && catalog_.failed()) {
-    stream_.next_look = MonoTime{};
+    stream_.must_look = true;
     return {};
   }
   if (answer.error) {
+    stream_.awaits_first_look = false;
     std::string trouble =
         describe(classify_server_error("cannot watch the catalogue", *answer.error));
     if (trouble != look_trouble_) {
@@ -212,7 +235,7 @@ Result<> StreamWatch::on_catalog(const Answer& answer) {
     case CatalogReport::Kind::nothing:
       break;
     case CatalogReport::Kind::repeat:
-      stream_.next_look = MonoTime{};
+      stream_.must_look = true;
       return {};
     case CatalogReport::Kind::changed:
       note_(SourceNote{LogLevel::info, "the catalogue changed", {{"what", report.what}}});
@@ -233,8 +256,10 @@ Result<> StreamWatch::on_catalog(const Answer& answer) {
   }
   if (const std::optional<CatalogFacts>& facts = catalog_.facts()) {
     OUTRIDER_TRY(partitions_.learn(*facts));
+    gate_.checked(facts->snapshot, facts->digest);
+    stream_.awaits_first_look = false;
+    on_look();
   }
-  gate_.looked();
   return {};
 }
 
@@ -292,9 +317,9 @@ Result<> StreamWatch::ask(Now now) {
   if (stream_.lookup) {
     return submit(*stream_.lookup, now, std::bind_front(&StreamWatch::on_lookup, this));
   }
-  if (const auto probe = gate_.deadline(); probe && now.mono >= *probe && !after_probe) {
-    return submit(gate_.ask(catalog_.probe(), now.mono), now,
-                  std::bind_front(&StreamWatch::on_probe, this));
+  const auto due = stream_.next_look && !stream_.must_look ? gate_.deadline() : std::nullopt;
+  if (due && now.mono >= *due && !after_probe && gate_.has_looked()) {
+    return probe(false, now);
   }
   if (now.mono >= stream_.next_ask) {
     stream_.next_ask = now.mono + interval;
@@ -309,10 +334,11 @@ Result<> StreamWatch::ask(Now now) {
                     return Result<>();
                   });
   }
-  if (stream_.next_look && now.mono >= *stream_.next_look) {
+  const bool periodic = stream_.next_look && now.mono >= *stream_.next_look;
+  if (periodic || stream_.must_look || (due && now.mono >= *due && !gate_.has_looked())) {
     stream_.next_look = now.mono + kCatalogTurns * interval;
-    return submit(catalog_.statement(), now,
-                  [this](const Answer& answer, Now) { return on_catalog(answer); });
+    const bool is_quiet = !stream_.must_look && gate_.has_looked() && catalog_.probe_suffices();
+    return is_quiet ? probe(true, now) : look(now);
   }
   if (heartbeat_.due(now.mono)) {
     return submit(heartbeat_.ask(now), now, [this](const Answer& answer, Now) {
@@ -323,12 +349,13 @@ Result<> StreamWatch::ask(Now now) {
   return {};
 }
 
-Result<> StreamWatch::submit(const std::string& sql, Now now, SqlRunner::OnAnswer then) {
+Result<> StreamWatch::submit(const std::string& sql, Now now, SqlRunner::OnAnswer then,
+                             std::chrono::seconds timeout) {
   auto on_answer = [this, then = std::move(then)](Answer answer, Now at) {
     stream_.shutdown_suspected = false;  // Any answer shows that the server is up.
     return then(std::move(answer), at);
   };
-  if (Result<> sent = control_.submit(sql, now, kAnswerTimeout, std::move(on_answer)); !sent) {
+  if (Result<> sent = control_.submit(sql, now, timeout, std::move(on_answer)); !sent) {
     return on_control_lost(sent.error(), now);
   }
   return {};
@@ -346,12 +373,12 @@ std::optional<MonoTime> StreamWatch::deadline() const {
   if (!control_.idle()) {
     return control_.deadline();
   }
-  if (stream_.lookup) {
+  if (stream_.lookup || stream_.must_look) {
     return MonoTime{};
   }
   const MonoTime next = std::min(stream_.next_ask, slot_.deadline());
   return std::min({next, stream_.next_look.value_or(next), heartbeat_.deadline().value_or(next),
-                   gate_.deadline().value_or(next)});
+                   stream_.next_look ? gate_.deadline().value_or(next) : next});
 }
 
 }  // namespace outrider

@@ -11,6 +11,7 @@
 
 #include <chrono>
 #include <cstdint>
+#include <functional>
 #include <optional>
 #include <string>
 
@@ -61,8 +62,14 @@ class StreamWatch {
 
   /// Look at the catalogue from now on.
   void watch_catalog();
+  /// Until then the stream waits, or a relay that stops at its first look could have confirmed a
+  /// gap without storing where that began.
+  bool awaits_first_look() const { return stream_.awaits_first_look; }
   CatalogGate& gate() { return gate_; }
   const CatalogGate& gate() const { return gate_; }
+
+  /// Called after each good look.
+  std::function<void()> on_look = [] {};
 
   /// The timeline that the server writes, when last asked; 0: not known, or it is a standby.
   std::uint32_t timeline() const { return stream_.timeline; }
@@ -71,6 +78,9 @@ class StreamWatch {
   std::uint64_t reconnects() const { return reconnects_; }
 
  private:
+  /// A question takes the server a millisecond; one that takes this long is lost.
+  static constexpr std::chrono::seconds kAnswerTimeout{10};
+
   /// How much the role may ask about the server's state.
   enum class StateQuery : std::uint8_t { full, without_timeline, settings_only };
 
@@ -78,6 +88,8 @@ class StreamWatch {
     int walsender_pid = 0;
     std::string application_name;
     bool probed_last = false;
+    bool awaits_first_look = false;
+    bool must_look = false;  ///< A probe has found a change.
     std::optional<std::string> lookup;
     std::optional<QueryResult> lookup_rows;
     MonoTime next_ask{};
@@ -96,14 +108,16 @@ class StreamWatch {
   Result<> on_control_lost(const Error& error, Now now);
   Result<> on_control_back(Now now);
   Result<> on_lookup(Answer answer, Now now);
-  Result<> on_probe(const Answer& answer, Now now);
+  Result<> probe(bool periodic, Now now);
+  Result<> look(Now now);
   Result<> on_state(const Answer& answer, MonoTime asked_at, Now now);
   Result<> on_state_refused(const ServerError& refusal, Now now);
   Result<> on_catalog(const Answer& answer);
   Result<> leave(Error error, Now now);
   void release_waiting_commits(Now now);
   Result<> ask(Now now);
-  Result<> submit(const std::string& sql, Now now, SqlRunner::OnAnswer then);
+  Result<> submit(const std::string& sql, Now now, SqlRunner::OnAnswer then,
+                  std::chrono::seconds timeout = kAnswerTimeout);
   std::string state_sql() const;
 
   SqlRunner& control_;

@@ -42,8 +42,12 @@ Result<std::unique_ptr<WalSource>> WalSource::create(EventLoop& loop, const Sour
   Result<PartitionMap> partitions =
       PartitionMap::create(source.former_partitions, source.foreign_tables);
   if (!partitions) return fail(std::move(partitions).error());
-  return std::unique_ptr<WalSource>(new WalSource(
-      loop, {source, outbox, route, std::move(note), leave_nothing}, dsn, std::move(*partitions)));
+  OUTRIDER_TRY(TableRule rule, TableRule::create(outbox));
+  const WalSettings settings{source, outbox, route, std::move(note), leave_nothing};
+  partitions->follow(std::move(rule), [settings](const Relation& relation) {
+    return check_event_columns(relation.columns, settings).has_value();
+  });
+  return std::unique_ptr<WalSource>(new WalSource(loop, settings, dsn, std::move(*partitions)));
 }
 
 WalSource::WalSource(EventLoop& loop, WalSettings settings, const DsnProvider& dsn,
@@ -57,12 +61,15 @@ WalSource::WalSource(EventLoop& loop, WalSettings settings, const DsnProvider& d
                   settings_.note),
       partitions_(std::move(partitions)),
       watch_(control_, settings_.source, catalog_, partitions_, slot_watch_, settings_.note,
-             settings_.route.sink) {}
+             settings_.route.sink) {
+  watch_.on_look = [this] { problems_.update(catalog_, settings_); };
+}
 
 void WalSource::open(std::optional<Lsn> resume_from, Now) {
   OUTRIDER_CHECK(!opener_ && !stream_, "a source is opened when closed");
   opener_.emplace(settings_, control_, replication_.connection(), slot_watch_, partitions_,
                   history_, resume_from, replay_from_);
+  progress_.bound = bound_;
   progress_.bound_reached = false;
   ++opens_;
 }
@@ -149,10 +156,10 @@ Result<> WalSource::drive_opening(Now now) {
                   plan.confirmed_flush_lsn, slot_.decoded ? Lsn() : slot_.restart_lsn,
                   plan.used_columns});
   watch_.begin(slot_.walsender_pid, walsender_application_name(settings_.source.slot), now);
-  stream_.emplace(settings_, slot_, replication_, *decoder_, watch_,
-                  RelationResolver(plan.plugin, settings_.route.router, partitions_, catalog_,
-                                   watch_, settings_.note),
-                  progress_, now);
+  stream_.emplace(
+      settings_, slot_, replication_, *decoder_, watch_,
+      RelationResolver(plan.plugin, settings_.route.router, partitions_, watch_, settings_.note),
+      progress_, now);
   stream_->set_reading(reading_);
   settings_.note({LogLevel::info,
                   "streaming",
@@ -192,6 +199,12 @@ Result<bool> WalSource::next(Change& change, Now now) {
 
 std::optional<Lsn> WalSource::fork_of(std::uint32_t timeline) const {
   return latest().fork_of(timeline);
+}
+
+std::optional<Lsn> WalSource::commits_end(MonoTime time) const {
+  const std::optional<SlotHealth>& health = slot_health();
+  if (!health || health->seen_at < time + health->write_delay) return std::nullopt;
+  return health->wal_end;
 }
 
 void WalSource::allow_creation() {

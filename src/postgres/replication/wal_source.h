@@ -26,6 +26,7 @@
 #include "postgres/replication/slot_watch.h"
 #include "postgres/replication/stream_watch.h"
 #include "postgres/replication/wal_stream.h"
+#include "postgres/tenants/table_problems.h"
 
 namespace outrider {
 
@@ -64,10 +65,16 @@ class WalSource final : public SlotSource {
   void watch_catalog(const std::optional<StoredPosition>& stored) override;
   std::string_view catalog() const override { return catalog_.seen(); }
   /// Of the outbox tables by the slot, up to where the catalogue was last seen good.
-  const Coverage& coverage() const { return catalog_.coverage(); }
+  const Coverage& coverage() const { return catalog_.state().coverage; }
+  const CatalogState& catalog_state() const { return catalog_.state(); }
   Lsn covered_until() const { return catalog_.last_good().value_or(Lsn()); }
+  bool has_looked() const { return catalog_.facts().has_value(); }
   void expect_no_checkpoints() { catalog_.expect_no_checkpoints(); }
-  void note_rows_after(std::string created_at) { catalog_.note_rows_after(std::move(created_at)); }
+  void note_rows_after(std::string times, std::string columns) {
+    catalog_.note_rows_after(std::move(times), std::move(columns));
+  }
+  /// No row is read from the stream, and none is known to be covered, before that look.
+  bool awaits_first_look() const { return watch_.awaits_first_look(); }
   Lsn wal_end() const override { return latest().server_wal_end; }
   void allow_creation() override;
   SourceState state() const override;
@@ -75,7 +82,7 @@ class WalSource final : public SlotSource {
   std::optional<MonoTime> deadline() const override;
 
   /// Give nothing that lies behind the bound.
-  void stop_before(const StreamBound& bound) { progress_.bound = bound; }
+  void stop_before(const StreamBound& bound) { progress_.bound = bound_ = bound; }
   /// Everything before the bound was given; for a time only if something came behind it.
   bool bound_reached() const { return progress_.bound_reached; }
 
@@ -85,6 +92,8 @@ class WalSource final : public SlotSource {
   void snapshot_taken() override {
     if (opener_) opener_->snapshot_taken();
   }
+  void read_ahead() override { progress_.bound = {}; }
+  std::optional<Lsn> commits_end(MonoTime time) const override;
 
   /// Of the last stream.
   const StartPlan& plan() const { return slot_.plan; }
@@ -93,6 +102,8 @@ class WalSource final : public SlotSource {
   /// What the server says about the slot, asked every watch_interval_ms while streaming and while
   /// waiting; nothing while there is no control connection.
   const std::optional<SlotHealth>& slot_health() const { return slot_watch_.health(); }
+  /// What is wrong with single outbox tables now. Each names its table, and has the remedy as hint.
+  const std::vector<Error>& table_problems() const { return problems_.all(); }
   /// Estimates of the time spent on taking messages from the connection, and on decoding them.
   double receive_seconds() const { return progress_.receive_time.seconds(); }
   double decode_seconds() const { return progress_.decode_time.seconds(); }
@@ -126,11 +137,13 @@ class WalSource final : public SlotSource {
   SlotWatch slot_watch_;
   PartitionMap partitions_;
   StreamWatch watch_;
+  TableProblems problems_;
   std::unique_ptr<Decoder> decoder_;
 
   SlotOpener::History history_;
   OpenedSlot slot_;  ///< Of the last stream.
   WalStream::Progress progress_;
+  StreamBound bound_;
   RepeatedError repeated_;
   Lsn replay_from_ = Lsn::max();
   Lsn told_flushed_lsn_;  ///< Highest ever, over all connections.

@@ -38,12 +38,16 @@ Result<> WalStream::drive(Now now) {
     return {};
   }
   OUTRIDER_TRY(watch_.drive(now));
+  if (paused_ != watch_.awaits_first_look()) {
+    paused_ = !paused_;
+    apply_reading();
+  }
   OUTRIDER_TRY(resolver_.check_timeout(now));
   return check_silence(now);
 }
 
 Result<> WalStream::check_silence(Now now) {
-  if (!reading_ || resolver_.holding()) {
+  if (!reading_ || paused_ || resolver_.holding()) {
     silence_.restart(now.mono);
     return {};
   }
@@ -81,6 +85,13 @@ Result<bool> WalStream::next(Change& change, Now now) {
   if (deferred_reply_ && now.mono >= reply_allowed_) {
     change = *std::exchange(deferred_reply_, std::nullopt);
     reply_allowed_ = now.mono + kReplyGap;
+    return true;
+  }
+  if (watch_.awaits_first_look() && !finishing_) {
+    return false;
+  }
+  if (resolver_.can_release() && !finishing_) {
+    change = Keepalive{resolver_.release(), false};
     return true;
   }
   if (!resolver_.holding()) [[likely]] {
@@ -131,7 +142,8 @@ Result<bool> WalStream::on_message(std::span<char> message, Change& change, Now 
       progress_.decode_time.run([&] { return decoder_.decode(data.wal_start, data.payload); });
   if (!decoded) {
     refused_bytes_ = {data.payload.data(), data.payload.size()};
-    return fail(std::move(decoded).error());
+    if (decoded.error().kind != ErrorKind::poison) return fail(std::move(decoded).error());
+    return resolver_.refuse(std::move(decoded).error(), change, now);
   }
   change = *decoded;
   if (const auto* begin = std::get_if<Begin>(&change)) {
@@ -149,15 +161,16 @@ Result<bool> WalStream::on_message(std::span<char> message, Change& change, Now 
 /// A request for a reply inside the gap is kept for later, never forgotten.
 bool WalStream::on_keepalive(const PrimaryKeepalive& keepalive, Change& change, Now now) {
   const bool reply = keepalive.reply_requested;
+  const Lsn wal_end = resolver_.hold_back(keepalive.wal_end);
   if (reply && now.mono < reply_allowed_) {
-    deferred_reply_ = Keepalive{keepalive.wal_end, true};
+    deferred_reply_ = Keepalive{wal_end, true};
     return false;
   }
   if (reply) {
     reply_allowed_ = now.mono + kReplyGap;
     deferred_reply_.reset();
   }
-  change = Keepalive{keepalive.wal_end, reply};
+  change = Keepalive{wal_end, reply};
   const std::optional<Lsn>& bound = progress_.bound.lsn;
   progress_.bound_reached = bound && !resolver_.in_transaction() && keepalive.wal_end >= *bound;
   return true;
@@ -179,7 +192,7 @@ void WalStream::set_reading(bool on) {
 
 /// While a change waits for the catalog, those after it must not wake the loop.
 void WalStream::apply_reading() {
-  connection_.set_reading(reading_ && !resolver_.holding() && !progress_.bound_reached);
+  connection_.set_reading(reading_ && !paused_ && !resolver_.holding() && !progress_.bound_reached);
 }
 
 Result<> WalStream::send_status(const StandbyStatus& status, Now now) {
@@ -192,14 +205,18 @@ void WalStream::finish() {
   finishing_ = true;
   deferred_reply_.reset();
   resolver_.drop_held();
+  if (std::exchange(paused_, false)) apply_reading();
   (void)connection_.finish();  // A failure shows when the answer is read.
 }
 
 bool WalStream::has_buffered() const {
+  if (resolver_.can_release() && !finishing_) {
+    return true;
+  }
   if (resolver_.holding()) {
     return resolver_.can_resume();
   }
-  return start_pending_ || (!progress_.bound_reached && connection_.has_buffered());
+  return start_pending_ || (!paused_ && !progress_.bound_reached && connection_.has_buffered());
 }
 
 std::optional<MonoTime> WalStream::deadline() const {
@@ -207,7 +224,7 @@ std::optional<MonoTime> WalStream::deadline() const {
     return connection_.deadline();
   }
   std::optional<MonoTime> at = earliest(connection_.deadline(), watch_.deadline());
-  if (reading_ && !resolver_.holding()) {
+  if (reading_ && !paused_ && !resolver_.holding()) {
     at = earliest(at, silence_.deadline());
   }
   return deferred_reply_ ? earliest(at, reply_allowed_) : at;

@@ -84,6 +84,7 @@ class WalStream {
   SilenceJudge silence_;
   bool start_pending_ = true;
   bool reading_ = true;
+  bool paused_ = false;  ///< For the first look at the catalog.
   bool finishing_ = false;
   std::string_view refused_bytes_;
   std::optional<Keepalive> deferred_reply_;

@@ -1,29 +1,70 @@
 #include "postgres/schema/event_trigger.h"
 
+#include <fmt/format.h>
+
 #include "postgres/client/sql_text.h"
 #include "postgres/schema/embedded_sql.h"
 
 namespace outrider {
 namespace {
 
-constexpr char kWatchedColumns[] = "slot, schema_name, table_name, publication";
+constexpr char kAllEnabled[] =
+    " AND NOT EXISTS (SELECT FROM pg_catalog.pg_event_trigger WHERE evtenabled <> 'A' AND evtname "
+    "IN ('outrider_ddl_start', 'outrider_ddl_end', 'outrider_ddl_drop'))";
 
-std::string watched_values(const SourceConfig& source, const std::vector<QualifiedName>& tables) {
-  std::vector<std::string> rows;
-  rows.reserve(tables.size());
-  for (const QualifiedName& table : tables) {
-    rows.push_back("(" + quote_literal(source.slot) + ", " + quote_literal(table.schema) + ", " +
-                   quote_literal(table.table) + ", " + quote_literal(source.publication) + ")");
-  }
-  return "VALUES " + join(rows, ", ");
+/// A from-clause with the `schema_name` and `table_name` of each listed table.
+std::string listed_tables(const TableRule& rule) {
+  const auto array = [&rule](std::string QualifiedName::*part) {
+    const auto literal = [part](const QualifiedName& name) { return quote_literal(name.*part); };
+    return "ARRAY[" + join(rule.names(), ", ", literal) + "]::text[]";
+  };
+  return fmt::format(
+      "FROM ROWS FROM (pg_catalog.unnest({}), pg_catalog.unnest({})) t(schema_name, table_name)",
+      array(&QualifiedName::schema), array(&QualifiedName::table));
 }
 
-/// A query cannot name a table that may be missing, so a block tests `condition` first.
-std::string select_if_installed(const std::string& columns, const std::string& condition) {
-  const std::string block = std::string("BEGIN IF EXISTS (SELECT ") + kEventTriggerRow +
-                            ") AND pg_catalog.to_regclass('outrider_ddl.watched') IS NOT NULL "
-                            "THEN PERFORM pg_catalog.set_config('outrider.found', (" +
-                            condition + ")::text, true); END IF; END";
+std::string installed_rule(const std::string& slot) {
+  return "(outrider_ddl.rules() -> " + quote_literal(slot) + ")";
+}
+
+/// The expression for the slot's entry in outrider_ddl.rules().
+std::string rule_json(const SourceConfig& source, const TableRule& rule, const MatchGrant& grant) {
+  const auto granted = [&](const char* key, const std::string& value) -> std::string {
+    if (grant.role.empty()) return fmt::format("{} -> '{}'", installed_rule(source.slot), key);
+    return grant.privileges.empty() ? "NULL" : quote_literal(value);
+  };
+  const std::string patterns =
+      fmt::format(",\n    'pattern', {}, 'schemas', {}, 'role', {}, 'privileges', {}",
+                  quote_literal(rule.regex()), quote_literal(rule.schema_regex()),
+                  granted("role", grant.role), granted("privileges", grant.privileges));
+  // A table that an earlier run listed stays watched for as long as it exists, as it stays
+  // published.
+  const std::string earlier = fmt::format(
+      "UNION SELECT s.key, t FROM pg_catalog.jsonb_each({} -> 'tables') s, "
+      "pg_catalog.jsonb_array_elements_text(s.value) t\n"
+      "     WHERE EXISTS (SELECT FROM pg_catalog.pg_tables WHERE schemaname = s.key::name AND "
+      "tablename = t::name){}",
+      installed_rule(source.slot),
+      rule.has_patterns() ? " AND s.key || '.' || t !~ " + quote_literal(rule.regex()) : "");
+  return fmt::format(
+      "pg_catalog.jsonb_strip_nulls(pg_catalog.jsonb_build_object('publication', {}, 'tables',\n"
+      "    (SELECT pg_catalog.jsonb_object_agg(schema_name, names) FROM (SELECT schema_name,\n"
+      "     pg_catalog.jsonb_agg(table_name ORDER BY table_name) AS names FROM (SELECT * {}\n     "
+      "{}) a GROUP BY 1) s){}))",
+      quote_literal(source.publication), listed_tables(rule), earlier,
+      rule.has_patterns() ? patterns : "");
+}
+
+/// A query cannot name what may be missing, so a block tests the installed version's condition
+/// first.
+std::string select_if_installed(const std::string& columns, const std::string& first_version,
+                                const std::string& current) {
+  const std::string block = fmt::format(
+      "BEGIN IF NOT EXISTS (SELECT {0}) OR pg_catalog.to_regclass('outrider_ddl.watched') IS NULL "
+      "THEN RETURN; ELSIF pg_catalog.to_regproc('outrider_ddl.rules') IS NULL "
+      "THEN PERFORM pg_catalog.set_config('outrider.found', ({1})::text, true); "
+      "ELSE PERFORM pg_catalog.set_config('outrider.found', ({2})::text, true); END IF; END",
+      kEventTriggerRow, first_version, current);
   return "DO " + quote_literal(block) + "; SELECT " + columns + " " + kEventTriggerRow +
          " AND pg_catalog.current_setting('outrider.found', true) = 'true'";
 }
@@ -31,36 +72,53 @@ std::string select_if_installed(const std::string& columns, const std::string& c
 }  // namespace
 
 // Managed services give this right to roles of their own, so it is tried rather than predicted.
-std::string install_event_trigger_body(const SourceConfig& source,
-                                       const std::vector<QualifiedName>& tables) {
-  return "  SET LOCAL client_min_messages = warning;\n  EXECUTE $objects$\n" +
-         std::string(sql_file_objects("event_trigger")) +
-         "$objects$;\n  INSERT INTO outrider_ddl.watched (" + kWatchedColumns + ")\n  " +
-         watched_values(source, tables) +
-         " ON CONFLICT DO NOTHING;\n  PERFORM outrider_ddl.resume(" + quote_literal(source.slot) +
-         ");\nEXCEPTION WHEN insufficient_privilege OR feature_not_supported THEN\n"
-         "  RAISE WARNING 'the optional event trigger was not installed: %', SQLERRM;\n";
+std::string install_event_trigger_body(const SourceConfig& source, const TableRule& rule,
+                                       const MatchGrant& grant) {
+  return fmt::format(
+      "  SET LOCAL client_min_messages = warning;\n  EXECUTE $objects$\n{}$objects$;\n"
+      "  PERFORM outrider_ddl.watch({}, {});\n"
+      "EXCEPTION WHEN insufficient_privilege OR feature_not_supported THEN\n"
+      "  RAISE WARNING 'the optional event trigger was not installed: %', SQLERRM;\n",
+      sql_file_objects("event_trigger"), quote_literal(source.slot),
+      rule_json(source, rule, grant));
 }
 
-std::string event_trigger_watches_sql(const SourceConfig& source,
-                                      const std::vector<QualifiedName>& tables) {
-  return select_if_installed("1", "NOT EXISTS (" + watched_values(source, tables) +
-                                      " EXCEPT SELECT " + kWatchedColumns +
-                                      " FROM outrider_ddl.watched)") +
-         " AND e.evtenabled = 'A'";
+std::string event_trigger_installed_sql(const SourceConfig& source, const TableRule& rule,
+                                        const MatchGrant& grant) {
+  const std::string same = installed_rule(source.slot) + " = " + rule_json(source, rule, grant);
+  return select_if_installed("1", "false", same) + kAllEnabled + " AND " + kEventTriggerVersion +
+         " = 2";
+}
+
+std::string event_trigger_watches_sql(const SourceConfig& source, const TableRule& rule) {
+  const std::string first_version = fmt::format(
+      "{} AND NOT EXISTS (SELECT {}, {}, * {} EXCEPT SELECT slot, publication, schema_name, "
+      "table_name FROM outrider_ddl.watched)",
+      !rule.has_patterns(), quote_literal(source.slot), quote_literal(source.publication),
+      listed_tables(rule));
+  return select_if_installed(fmt::format("{} AS version", kEventTriggerVersion), first_version,
+                             installed_rule(source.slot) + " @> " + rule_json(source, rule, {})) +
+         kAllEnabled;
 }
 
 std::string event_trigger_serves_sql(const std::string& slot) {
   return select_if_installed(
       "pg_catalog.pg_has_role(en.nspowner, 'USAGE') AS may_remove",
-      "EXISTS (SELECT FROM outrider_ddl.watched WHERE slot = " + quote_literal(slot) + ")");
+      "EXISTS (SELECT FROM outrider_ddl.watched WHERE slot = " + quote_literal(slot) + ")",
+      installed_rule(slot) + " IS NOT NULL");
 }
 
 std::string remove_event_trigger_sql(const std::string& slot) {
-  return "WITH gone AS (DELETE FROM outrider_ddl.watched WHERE slot = " + quote_literal(slot) +
-         " RETURNING id) DELETE FROM outrider_ddl.log WHERE watched IN (SELECT id FROM gone); "
-         "DO $$ BEGIN IF NOT EXISTS (SELECT FROM outrider_ddl.watched) THEN "
-         "DROP SCHEMA outrider_ddl CASCADE; END IF; END $$";
+  return "DO " + quote_literal(fmt::format(
+                     "BEGIN IF pg_catalog.to_regproc('outrider_ddl.rules') IS NULL THEN "
+                     "DELETE FROM outrider_ddl.log WHERE watched IN (SELECT id FROM "
+                     "outrider_ddl.watched WHERE slot = {0}); "
+                     "IF EXISTS (SELECT FROM outrider_ddl.watched WHERE slot <> {0}) THEN "
+                     "DELETE FROM outrider_ddl.watched WHERE slot = {0}; RETURN; END IF; "
+                     "ELSIF outrider_ddl.rules() - {0} <> '{{}}' THEN PERFORM "
+                     "outrider_ddl.watch({0}, NULL); RETURN; "
+                     "END IF; DROP SCHEMA outrider_ddl CASCADE; END",
+                     quote_literal(slot)));
 }
 
 }  // namespace outrider

@@ -5,11 +5,9 @@
 #pragma once
 
 #include <string>
-#include <string_view>
-#include <vector>
 
 #include "outrider/config/config.h"
-#include "outrider/model/change.h"
+#include "outrider/route/table_rule.h"
 
 namespace outrider {
 
@@ -20,13 +18,28 @@ inline constexpr char kEventTriggerRow[] =
     "JOIN pg_catalog.pg_namespace en ON en.oid = ef.pronamespace "
     "WHERE e.evtname = 'outrider_ddl_end' AND en.nspname = 'outrider_ddl'";
 
-/// PL/pgSQL that installs the trigger for these tables, or does nothing if the role may not.
-std::string install_event_trigger_body(const SourceConfig& source,
-                                       const std::vector<QualifiedName>& tables);
+/// The expression for the trigger's version: 1 as release 3226b44 installed it, else 2.
+inline constexpr char kEventTriggerVersion[] =
+    "CASE WHEN EXISTS (SELECT FROM pg_catalog.pg_event_trigger WHERE evtname = "
+    "'outrider_ddl_drop') THEN 2 ELSE 1 END";
 
-/// Has a row if the trigger is enabled and watches all these tables.
-std::string event_trigger_watches_sql(const SourceConfig& source,
-                                      const std::vector<QualifiedName>& tables);
+/// What the trigger grants on each new match of a pattern. Without a role it goes on as before.
+struct MatchGrant {
+  std::string role;
+  std::string privileges;  ///< As GRANT lists them; with SELECT, or empty for none.
+};
+
+/// PL/pgSQL that installs or upgrades the trigger and has it watch the rule for the slot, or does
+/// nothing if the role may not.
+std::string install_event_trigger_body(const SourceConfig& source, const TableRule& rule,
+                                       const MatchGrant& grant);
+
+/// Has a row if that would change nothing.
+std::string event_trigger_installed_sql(const SourceConfig& source, const TableRule& rule,
+                                        const MatchGrant& grant);
+
+/// Has a row, with its `version`, if the trigger is enabled and watches all tables of the rule.
+std::string event_trigger_watches_sql(const SourceConfig& source, const TableRule& rule);
 
 /// Has a row if the trigger watches anything for the slot: `may_remove`.
 std::string event_trigger_serves_sql(const std::string& slot);

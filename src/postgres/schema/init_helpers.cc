@@ -6,6 +6,8 @@
 #include "outrider/route/outbox_layout.h"
 #include "postgres/client/sql_text.h"
 #include "postgres/schema/embedded_sql.h"
+#include "postgres/schema/init_grants.h"
+#include "postgres/schema/outbox_access.h"
 
 namespace outrider {
 namespace {
@@ -19,6 +21,7 @@ InitStatement script_statement(std::string_view file, std::string purpose,
   InitStatement statement{InitPart::functions, std::move(purpose), {}, {}};
   statement.script = sql_file_text(file);
   statement.variables = std::move(variables);
+  statement.tables = tables_created_by(statement.script);
   return statement;
 }
 
@@ -49,12 +52,12 @@ ColumnMapping emit_columns(const OutboxConfig& outbox) {
   return columns;
 }
 
-Result<InitStatement> emit_statement(const PipelineConfig& pipeline,
-                                     const std::vector<QualifiedName>& tables) {
-  if (tables.size() != 1) {
+Result<InitStatement> emit_statement(const PipelineConfig& pipeline, const TableRule& rule) {
+  const std::vector<QualifiedName>& tables = rule.names();
+  if (tables.size() != 1 || rule.has_patterns()) {
     return fail(ErrorKind::configuration,
                 "outrider.emit() writes to one table, and the pipeline has " +
-                    std::to_string(tables.size()),
+                    (rule.has_patterns() ? "a pattern" : std::to_string(tables.size())),
                 "install it separately: outrider init --only emit --table NAME");
   }
   const ColumnMapping columns = emit_columns(pipeline.outbox);
@@ -85,25 +88,17 @@ InitStatement uuidv7_default(const QualifiedName& table, const std::string& id_c
           {}};
 }
 
-void add_app_grants(const PipelineConfig& pipeline, const std::vector<QualifiedName>& tables,
+void add_app_grants(const PipelineConfig& pipeline, const TableRule& rule,
                     const InitOptions& options, std::vector<InitStatement>& statements) {
-  const std::string to = " TO " + quote_identifier(options.app_role);
-  const auto grant = [&](const std::string& purpose, const std::string& sql) {
-    statements.push_back({InitPart::app_grant, "the application may " + purpose, sql, {}});
-  };
   const bool emits = options.helpers.contains("emit");
   if (!options.helpers_only || emits || wants_table_helper(options)) {
-    for (const QualifiedName& table : tables) {
-      const std::string name = quote_table_name(table);
-      std::string sql = "GRANT INSERT ON " + name + to;
-      if (table.schema != "public") {
-        sql += ";\nGRANT USAGE ON SCHEMA " + quote_identifier(table.schema) + to;
-      }
-      grant("insert into " + name, sql);
-    }
+    add_insert_grants(rule, options.app_role, statements);
   }
   if (emits || options.wants("messages", needs_message_functions(pipeline))) {
-    grant("call the functions that send events", "GRANT USAGE ON SCHEMA outrider" + to);
+    statements.push_back({InitPart::app_grant,
+                          "the application may call the functions that send events",
+                          "GRANT USAGE ON SCHEMA outrider TO " + quote_identifier(options.app_role),
+                          {}});
   }
 }
 
@@ -144,6 +139,11 @@ Result<InitStatement> fixed_layout_statement(std::string_view file, const Qualif
   std::string problem;
   if (pipeline.source.mode == SourceMode::polling) {
     problem = "it has no columns for polling";
+  } else if (ends_partitions(pipeline)) {
+    problem = "it is not partitioned, as cleanup.method needs";
+  } else if (pipeline.cleanup.retention_ms > 0 &&
+             std::ranges::count(columns, pipeline.cleanup.time_column, &Column::name) == 0) {
+    problem = "it lacks cleanup.time_column";
   } else if (pipeline.route.router == RouterKind::debezium) {
     if (auto found = find_router_columns(columns, pipeline.outbox); !found) {
       problem = found.error().message;
@@ -156,18 +156,23 @@ Result<InitStatement> fixed_layout_statement(std::string_view file, const Qualif
                 "the table of \"" + std::string(file) + "\" does not suit the pipeline: " + problem,
                 "leave that helper out, and init creates a table with the configured columns");
   }
-  return script_statement(file, "outbox table " + quote_table_name(table) + ", if it is missing",
-                          table_variables(table));
+  InitStatement statement =
+      script_statement(file, "outbox table " + quote_table_name(table) + ", if it is missing",
+                       table_variables(table));
+  statement.tables = tables_created_by(statement.script, table);
+  return statement;
 }
 
-InitStatement partitions_statement(const QualifiedName& table) {
+InitStatement partitions_statement(const QualifiedName& table, const CleanupConfig& cleanup) {
+  PsqlVariables variables = table_variables(table);
+  variables["time_column"] = cleanup.time_column;
   return script_statement("outbox_table_partitioned",
-                          "daily partitions of " + quote_table_name(table), table_variables(table));
+                          "daily partitions of " + quote_table_name(table), std::move(variables));
 }
 
-Result<> add_helper_statements(const PipelineConfig& pipeline,
-                               const std::vector<QualifiedName>& tables, const InitOptions& options,
-                               std::vector<InitStatement>& statements) {
+Result<> add_helper_statements(const PipelineConfig& pipeline, const TableRule& rule,
+                               const InitOptions& options, std::vector<InitStatement>& statements) {
+  const std::vector<QualifiedName>& tables = rule.names();
   // Before emit, which copies the default of the id.
   if (options.helpers.contains("uuidv7")) {
     statements.push_back(script_statement("uuidv7", "function outrider.uuidv7()", {}));
@@ -177,7 +182,7 @@ Result<> add_helper_statements(const PipelineConfig& pipeline,
     }
   }
   if (options.helpers.contains("emit")) {
-    OUTRIDER_TRY(InitStatement emit, emit_statement(pipeline, tables));
+    OUTRIDER_TRY(InitStatement emit, emit_statement(pipeline, rule));
     statements.push_back(std::move(emit));
   }
   if (options.helpers.contains("inbox")) {
@@ -189,7 +194,9 @@ Result<> add_helper_statements(const PipelineConfig& pipeline,
   // Of a file's pipelines, those that read the WAL have no use for these two.
   const bool polls = pipeline.source.mode == SourceMode::polling || options.helpers_only;
   if (polls && options.helpers.contains("outbox_notify")) {
-    for (const QualifiedName& table : tables) {
+    std::vector<QualifiedName> polled = tables;
+    polled.insert(polled.end(), options.polled_matches.begin(), options.polled_matches.end());
+    for (const QualifiedName& table : polled) {
       statements.push_back(script_statement(
           "outbox_notify", "trigger on " + quote_table_name(table) + " that wakes the relay",
           table_variables(table)));
@@ -199,7 +206,7 @@ Result<> add_helper_statements(const PipelineConfig& pipeline,
     statements.push_back(script_statement("polling_refusals", "table outrider.polling_refusals",
                                           {{"role", options.role}}));
   }
-  if (!options.app_role.empty()) add_app_grants(pipeline, tables, options, statements);
+  if (!options.app_role.empty()) add_app_grants(pipeline, rule, options, statements);
   return {};
 }
 

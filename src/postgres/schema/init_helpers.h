@@ -9,6 +9,7 @@
 #include <string_view>
 #include <vector>
 
+#include "outrider/route/table_rule.h"
 #include "postgres/schema/init_sql.h"
 
 namespace outrider {
@@ -24,11 +25,10 @@ Result<InitStatement> fixed_layout_statement(std::string_view file, const Qualif
                                              const PipelineConfig& pipeline);
 
 /// The daily partitions of a partitioned `table`.
-InitStatement partitions_statement(const QualifiedName& table);
+InitStatement partitions_statement(const QualifiedName& table, const CleanupConfig& cleanup);
 
 /// The requested functions, triggers and side tables, and the grants for InitOptions::app_role.
-Result<> add_helper_statements(const PipelineConfig& pipeline,
-                               const std::vector<QualifiedName>& tables, const InitOptions& options,
-                               std::vector<InitStatement>& statements);
+Result<> add_helper_statements(const PipelineConfig& pipeline, const TableRule& rule,
+                               const InitOptions& options, std::vector<InitStatement>& statements);
 
 }  // namespace outrider

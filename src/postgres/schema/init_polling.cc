@@ -1,5 +1,13 @@
 // What `outrider init` makes for source.mode: polling, as sql/outbox_table.sql does with
 // polling=on.
+#include "postgres/schema/init_polling.h"
+
+#include <fmt/core.h>
+
+#include <algorithm>
+#include <set>
+#include <utility>
+
 #include "outrider/route/outbox_layout.h"
 #include "postgres/client/sql_text.h"
 #include "postgres/schema/init_sql.h"
@@ -15,12 +23,10 @@ std::string relation_present(const std::string& schema, const std::string& name)
          quote_literal(schema) + " AND c.relname = " + quote_literal(name);
 }
 
-/// A table that was there before without them has its refusals in outrider.polling_refusals.
-std::string refusal_columns_missing(const std::string& table) {
-  return " UNION ALL SELECT 1 FROM pg_catalog.pg_class c WHERE c.oid = pg_catalog.to_regclass(" +
-         quote_literal(table) +
-         ") AND NOT EXISTS (SELECT FROM pg_catalog.pg_attribute a WHERE a.attrelid = c.oid AND "
-         "a.attname = 'attempts' AND NOT a.attisdropped)";
+/// What the index of the refused rows begins with; empty if the key's column is to be recognised.
+std::string refused_index_key(const PipelineConfig& pipeline) {
+  const std::string& mapped = pipeline.outbox.columns.aggregate_id;
+  return pipeline.outbox.key != RecordKey::none && !parse_column_path(mapped) ? mapped : "attempts";
 }
 
 /// A statement around the key's column, which a table that is there may spell in several ways.
@@ -37,6 +43,70 @@ std::string on_recognised_key(const std::string& table, const std::string& befor
   return "DO " + quote_literal(block);
 }
 
+std::string polling_index_name(const QualifiedName& table, bool of_refused) {
+  return table.table.substr(0, kStemBytesMax) + (of_refused ? "_refused" : "_pending");
+}
+
+std::string create_index_on(const QualifiedName& table, bool of_refused) {
+  return fmt::format("CREATE INDEX IF NOT EXISTS {} ON {} ",
+                     quote_identifier(polling_index_name(table, of_refused)),
+                     quote_table_name(table));
+}
+
+InitStatement polling_index(const QualifiedName& table, bool of_refused, std::string sql) {
+  const std::string index = polling_index_name(table, of_refused);
+  return {InitPart::index,
+          fmt::format("index {} of rows that wait in {}", index, quote_table_name(table)),
+          std::move(sql), relation_present(table.schema, index)};
+}
+
+/// For a table that init creates, or cannot look at.
+void add_shipped_indexes(const QualifiedName& table, const PipelineConfig& pipeline,
+                         std::vector<InitStatement>& statements) {
+  for (const bool of_refused : {false, true}) {
+    const std::string column =
+        of_refused ? refused_index_key(pipeline) : pipeline.source.polling.order_by;
+    const std::string before = create_index_on(table, of_refused) + "(";
+    const std::string after =
+        fmt::format(") WHERE processed_at IS NULL{}", of_refused ? " AND attempts > 0" : "");
+    statements.push_back(
+        polling_index(table, of_refused,
+                      column.empty() ? on_recognised_key(quote_table_name(table), before, after)
+                                     : before + quote_identifier(column) + after));
+  }
+}
+
+/// `any_name`: an index of another name counts too, as a tenant's migration chooses its own.
+void add_fitted_indexes(const PolledTable& polled, bool any_name,
+                        std::vector<InitStatement>& statements) {
+  const QualifiedName& table = polled.table.name;
+  for (const bool of_refused : {false, true}) {
+    if (of_refused && !polled.book.notes_refusals()) continue;
+    statements.push_back(polling_index(
+        table, of_refused,
+        create_index_on(table, of_refused) + polling_index_definition(polled, of_refused)));
+    if (any_name) {
+      statements.back().present += " UNION ALL " + polling_index_present_sql(polled, of_refused);
+    }
+  }
+}
+
+const PolledTable* find_polled(const InitOptions& options, const QualifiedName& table) {
+  const auto found = std::ranges::find(options.polled_tables, table,
+                                       [](const PolledTable& each) { return each.table.name; });
+  return found == options.polled_tables.end() ? nullptr : &*found;
+}
+
+Result<PolledTable> take_table_for_init(QueryResult& rows, const QualifiedName& name,
+                                        const PipelineConfig& pipeline) {
+  // The script may be printed by a role that gets its grants only from that script.
+  for (auto& row : rows.rows) row[rows.column("readable")] = "t";
+  OUTRIDER_TRY(PolledTable table,
+               take_polled_table(rows, name, pipeline.source, pipeline.outbox, pipeline.route));
+  OUTRIDER_TRY(check_polled_cleanup(table, pipeline.cleanup));
+  return table;
+}
+
 }  // namespace
 
 QualifiedName refused_view(const QualifiedName& table) {
@@ -44,53 +114,66 @@ QualifiedName refused_view(const QualifiedName& table) {
 }
 
 std::string polled_present_sql(const QualifiedName& table) {
-  return relation_present(table.schema, table.table.substr(0, kStemBytesMax) + "_pending");
+  return relation_present(table.schema, polling_index_name(table, false));
+}
+
+Result<> examine_polled_tables(SqlSession& session, const ServerFacts& facts,
+                               const PipelineConfig& pipeline, InitOptions& options) {
+  if (pipeline.source.mode != SourceMode::polling) return {};
+  for (const OutboxFacts& each : facts.tables) {
+    OUTRIDER_TRY(QueryResult rows, session.query(polled_table_sql(each.name)));
+    if (rows.rows.empty()) continue;
+    const bool is_listed = facts.rule.lists(each.name);
+    Result<PolledTable> table = take_table_for_init(rows, each.name, pipeline);
+    if (!table && is_listed && !options.helpers_only) {
+      return fail(naming_table(std::move(table).error(), each.name));
+    }
+    if (!table) continue;
+    if (!is_listed) options.polled_matches.push_back(each.name);
+    if (!table->book.notes_refusals() && !options.helpers_only) {
+      options.helpers.insert("polling_refusals");
+    }
+    options.polled_tables.push_back(std::move(*table));
+  }
+  return {};
+}
+
+std::string polling_indexes_sql(const std::string& table, const PipelineConfig& pipeline) {
+  const std::string key = refused_index_key(pipeline);
+  return fmt::format(
+      "CREATE INDEX ON {0} ({1}) WHERE processed_at IS NULL;\n"
+      "CREATE INDEX ON {0} ({2}) WHERE processed_at IS NULL AND attempts > 0;\n",
+      table, quote_identifier(pipeline.source.polling.order_by),
+      quote_identifier(key.empty() ? "aggregate_id" : key));
+}
+
+void add_indexes_of_matches(const InitOptions& options, std::vector<InitStatement>& statements) {
+  const std::set<QualifiedName> matches(options.polled_matches.begin(),
+                                        options.polled_matches.end());
+  for (const PolledTable& table : options.polled_tables) {
+    if (matches.contains(table.table.name)) add_fitted_indexes(table, true, statements);
+  }
 }
 
 void add_polling_statements(const QualifiedName& table, const PipelineConfig& pipeline,
-                            const std::string& role, std::vector<InitStatement>& statements) {
+                            const InitOptions& options, std::vector<InitStatement>& statements) {
   const std::string name = quote_table_name(table);
-  const std::string stem = table.table.substr(0, kStemBytesMax);
-  const std::string& mapped = pipeline.outbox.columns.aggregate_id;
-  const auto index = [&](const char* suffix, const std::string& column, const char* condition) {
-    const std::string before =
-        "CREATE INDEX IF NOT EXISTS " + quote_identifier(stem + suffix) + " ON " + name + " (";
-    const std::string after = std::string(") WHERE processed_at IS NULL") + condition;
+  const PolledTable* polled = find_polled(options, table);
+  if (polled == nullptr) {
+    add_shipped_indexes(table, pipeline, statements);
+  } else {
+    add_fitted_indexes(*polled, false, statements);
+  }
+  if (polled == nullptr || polled->book.notes_refusals()) {
+    const QualifiedName view = refused_view(table);
     statements.push_back(
-        {InitPart::table, "index " + stem + suffix + " of rows that wait in " + name,
-         column.empty() ? on_recognised_key(name, before, after)
-                        : before + quote_identifier(column) + after,
-         relation_present(table.schema, stem + suffix) +
-             (*condition != '\0' ? refusal_columns_missing(name) : "")});
-  };
-  index("_pending", pipeline.source.polling.order_by, "");
-  const bool key_is_column = pipeline.outbox.key != RecordKey::none && !parse_column_path(mapped);
-  index("_refused", key_is_column ? mapped : "attempts", " AND attempts > 0");
-  const QualifiedName view = refused_view(table);
-  statements.push_back({InitPart::table, "view of the rows that were refused for good",
-                        "CREATE OR REPLACE VIEW " + quote_table_name(view) + " AS SELECT * FROM " +
-                            name +
-                            " WHERE processed_at IS NULL AND attempts > 0 AND retry_after = "
-                            "'infinity'",
-                        relation_present(view.schema, view.table) + refusal_columns_missing(name)});
-  if (role.empty()) {
-    return;
+        {InitPart::table, "view of the rows that were refused for good",
+         fmt::format("CREATE OR REPLACE VIEW {} AS SELECT * FROM {} WHERE {} AND attempts > 0 AND "
+                     "retry_after = 'infinity'",
+                     quote_table_name(view), name,
+                     polled == nullptr ? "processed_at IS NULL" : polled->book.waits()),
+         relation_present(view.schema, view.table)});
   }
-  const bool removes = pipeline.source.polling.on_success == OnPublished::remove ||
-                       pipeline.cleanup.retention_ms > 0;
-  const std::string rights = removes ? "SELECT, UPDATE, DELETE" : "SELECT, UPDATE";
-  std::string present =
-      "SELECT 1 FROM pg_catalog.pg_roles r WHERE r.rolname = " + quote_literal(role) +
-      " AND pg_catalog.to_regclass(" + quote_literal(name) + ") IS NOT NULL";
-  for (const char* right : {"SELECT", "UPDATE", "DELETE"}) {
-    if (removes || right != std::string_view("DELETE")) {
-      present += " AND pg_catalog.has_table_privilege(r.oid, pg_catalog.to_regclass(" +
-                 quote_literal(name) + "), '" + right + "')";
-    }
-  }
-  statements.push_back({InitPart::grant, "the role reads rows of " + name + " and marks them",
-                        "GRANT " + rights + " ON " + name + " TO " + quote_identifier(role),
-                        present});
 }
 
 }  // namespace outrider

@@ -1,5 +1,7 @@
 #include "postgres/schema/init_sql.h"
 
+#include <fmt/format.h>
+
 #include <algorithm>
 #include <iterator>
 #include <set>
@@ -9,16 +11,19 @@
 #include "postgres/checkpoints/checkpoint_sql.h"
 #include "postgres/client/sql_text.h"
 #include "postgres/preflight/preflight_judge.h"
+#include "postgres/preflight/publish_matches.h"
 #include "postgres/schema/dead_letter_schema.h"
+#include "postgres/schema/embedded_sql.h"
 #include "postgres/schema/event_trigger.h"
+#include "postgres/schema/init_grants.h"
 #include "postgres/schema/init_helpers.h"
+#include "postgres/schema/init_matches.h"
+#include "postgres/schema/init_polling.h"
 #include "postgres/schema/message_schema.h"
+#include "postgres/schema/outbox_access.h"
 
 namespace outrider {
 
-namespace {
-
-/// DO with a dollar quote that the body does not contain.
 std::string do_block(const std::string& body) {
   std::string tag = "$outrider$";
   while (body.find(tag) != std::string::npos) {
@@ -26,6 +31,8 @@ std::string do_block(const std::string& body) {
   }
   return "DO " + tag + "\nBEGIN\n" + body + "END\n" + tag;
 }
+
+namespace {
 
 std::string if_missing(const std::string& query, const std::string& statement) {
   return "  IF NOT EXISTS (" + query + ") THEN\n    " + statement + ";\n  END IF;\n";
@@ -158,8 +165,9 @@ void add_router_columns(const OutboxConfig& outbox, ColumnList& list) {
   }
 }
 
-std::string create_table_sql(const QualifiedName& table, const PipelineConfig& pipeline,
-                             bool partitioned) {
+}  // namespace
+
+std::string outbox_definition(const PipelineConfig& pipeline, bool partitioned) {
   ColumnList list;
   const std::string id = pipeline.outbox.columns.id.empty() ? "id" : pipeline.outbox.columns.id;
   if (partitioned) list.add(id, "uuid NOT NULL DEFAULT gen_random_uuid()");
@@ -172,6 +180,8 @@ std::string create_table_sql(const QualifiedName& table, const PipelineConfig& p
     }
   }
   list.add("created_at", "timestamptz NOT NULL DEFAULT now()");
+  const std::string& time = pipeline.cleanup.time_column;
+  list.add(time, "timestamptz NOT NULL DEFAULT now()");
   list.add("attempts", "integer NOT NULL DEFAULT 0");
   list.add("processed_at", "timestamptz");
   if (pipeline.source.mode == SourceMode::polling) {
@@ -179,16 +189,39 @@ std::string create_table_sql(const QualifiedName& table, const PipelineConfig& p
     list.add("retry_after", "timestamptz");
     list.add("last_error", "text");
   }
-  const std::string end = partitioned ? ",\n  PRIMARY KEY (" + quote_identifier(id) +
-                                            ", created_at)\n) PARTITION BY RANGE (created_at)"
-                                      : "\n)";
-  return "CREATE TABLE IF NOT EXISTS " + quote_table_name(table) + " (\n" + list.sql() + end;
+  if (!partitioned) return list.sql();
+  return fmt::format("{0},\n  PRIMARY KEY ({1}, {2})", list.sql(), quote_identifier(id),
+                     quote_identifier(time));
+}
+
+namespace {
+
+InitStatement create_outbox(const QualifiedName& table, const PipelineConfig& pipeline,
+                            bool partitioned) {
+  const std::string definition = outbox_definition(pipeline, partitioned);
+  InitStatement statement{
+      InitPart::table,
+      "outbox table " + quote_table_name(table) + ", if it is missing",
+      "CREATE TABLE IF NOT EXISTS " + quote_table_name(table) + " (\n" + definition + "\n)" +
+          (partitioned
+               ? " PARTITION BY RANGE (" + quote_identifier(pipeline.cleanup.time_column) + ")"
+               : ""),
+      "SELECT 1 FROM pg_catalog.pg_class c JOIN pg_catalog.pg_namespace n "
+      "ON n.oid = c.relnamespace WHERE n.nspname = " +
+          quote_literal(table.schema) + " AND c.relname = " + quote_literal(table.table),
+  };
+  const bool numbered = definition.find(" AS IDENTITY") != std::string::npos;
+  statement.tables = {{table, replace_all(trim(definition, " "), ",\n  ", ", "),
+                       numbered ? pipeline.source.polling.order_by : "", partitioned}};
+  return statement;
 }
 
 Result<> add_tables(const PipelineConfig& pipeline, const std::vector<QualifiedName>& tables,
                     const InitOptions& options, std::vector<InitStatement>& statements) {
-  const bool partitioned = options.helpers.contains("outbox_table_partitioned");
   for (const QualifiedName& table : tables) {
+    const bool partitioned =
+        options.helpers.contains("outbox_table_partitioned") ||
+        (ends_partitions(pipeline) && std::ranges::count(options.existing, table) == 0);
     if (table.schema != "public") {
       statements.push_back({
           InitPart::schema,
@@ -197,25 +230,19 @@ Result<> add_tables(const PipelineConfig& pipeline, const std::vector<QualifiedN
           "SELECT 1 FROM pg_catalog.pg_namespace WHERE nspname = " + quote_literal(table.schema),
       });
     }
-    statements.push_back({
-        InitPart::table,
-        "outbox table " + quote_table_name(table) + ", if it is missing",
-        create_table_sql(table, pipeline, partitioned),
-        "SELECT 1 FROM pg_catalog.pg_class c JOIN pg_catalog.pg_namespace n "
-        "ON n.oid = c.relnamespace WHERE n.nspname = " +
-            quote_literal(table.schema) + " AND c.relname = " + quote_literal(table.table),
-    });
+    statements.push_back(create_outbox(table, pipeline, partitioned));
     for (const char* file : {"outbox_table_simple", "outbox_table_debezium"}) {
       if (!options.helpers.contains(file)) continue;
       OUTRIDER_TRY(InitStatement fixed, fixed_layout_statement(file, table, pipeline));
       fixed.present = statements.back().present;
       statements.back() = std::move(fixed);
     }
-    if (partitioned) statements.push_back(partitions_statement(table));
+    if (partitioned) statements.push_back(partitions_statement(table, pipeline.cleanup));
     if (pipeline.source.mode == SourceMode::polling) {
-      add_polling_statements(table, pipeline, options.role, statements);
+      add_polling_statements(table, pipeline, options, statements);
     }
   }
+  add_indexes_of_matches(options, statements);
   return {};
 }
 
@@ -245,6 +272,7 @@ void add_dead_letters(const std::string& role, std::vector<InitStatement>& state
       dead_letter_objects_sql(),
       dead_letter_objects_present_sql(),
   });
+  statements.back().tables = tables_created_by(sql_file_objects("dead_letters"));
   if (!role.empty()) {
     statements.push_back({
         InitPart::grant,
@@ -258,6 +286,7 @@ void add_dead_letters(const std::string& role, std::vector<InitStatement>& state
 void add_checkpoints(const std::string& role, std::vector<InitStatement>& statements) {
   statements.push_back({InitPart::table, "checkpoint table outrider.checkpoints",
                         checkpoint_table_sql(), checkpoint_table_present_sql()});
+  statements.back().tables = tables_created_by(sql_file_objects("checkpoints"));
   if (!role.empty()) {
     statements.push_back({InitPart::grant, "the role may read and write checkpoints",
                           checkpoint_grants_sql(role), checkpoint_grants_present_sql(role)});
@@ -279,8 +308,8 @@ std::string unpublished_children(const std::string& publication, const Qualified
 }
 
 // CREATE PUBLICATION for the first run, ADD TABLE for a table that joined the configuration since.
-InitStatement create_publication(const SourceConfig& source,
-                                 const std::vector<QualifiedName>& tables) {
+InitStatement create_publication(const SourceConfig& source, const TableRule& rule) {
+  const std::vector<QualifiedName>& tables = rule.names();
   const std::string name = quote_literal(source.publication);
   std::string body = if_missing("SELECT FROM pg_catalog.pg_publication WHERE pubname = " + name,
                                 create_publication_sql(source.publication, tables, false));
@@ -301,10 +330,15 @@ InitStatement create_publication(const SourceConfig& source,
         children + ");\n  END IF;\n";
     present += " AND NOT EXISTS (SELECT " + children + ")";
   }
+  if (rule.has_patterns()) {
+    body += publish_matches_plpgsql(rule, source.publication);
+    present = "SET LOCAL jit = off; " + present + " AND NOT EXISTS (" +
+              unpublished_matches_sql(rule, source.publication) + ")";
+  }
   return {InitPart::publication,
           "publication " + quote_identifier(source.publication) +
-              (tables.empty() ? ": empty, since events are messages (read by pgoutput)"
-                              : ": inserts into the outbox, nothing else (read by pgoutput)"),
+              (rule.empty() ? ": empty, since events are messages (read by pgoutput)"
+                            : ": inserts into the outbox, nothing else (read by pgoutput)"),
           do_block(body), present};
 }
 
@@ -326,22 +360,6 @@ InitStatement create_slot(const SourceConfig& source, const InitOptions& options
           "SELECT 1 " + there, true};
 }
 
-/// `right`: SELECT, or DELETE, which is of no use without it.
-InitStatement grant_on(const QualifiedName& table, const std::string& role,
-                       const std::string& right) {
-  const std::string name = quote_table_name(table);
-  const bool deletes = right == "DELETE";
-  return {InitPart::grant,
-          deletes ? "the role removes published rows from " + name
-                  : "the role reads rows that are older than its slot from " + name,
-          "GRANT " + (deletes ? "SELECT, " + right : right) + " ON " + name + " TO " +
-              quote_identifier(role),
-          "SELECT 1 FROM pg_catalog.pg_roles r WHERE r.rolname = " + quote_literal(role) +
-              " AND pg_catalog.to_regclass(" + quote_literal(name) +
-              ") IS NOT NULL AND pg_catalog.has_table_privilege(r.oid, pg_catalog.to_regclass(" +
-              quote_literal(name) + "), " + quote_literal(right) + ")"};
-}
-
 }  // namespace
 
 bool needs_message_functions(const PipelineConfig& pipeline) {
@@ -360,8 +378,9 @@ bool keeps_checkpoints_elsewhere(const PipelineConfig& pipeline) {
 
 Result<std::vector<InitStatement>> init_statements(const PipelineConfig& pipeline,
                                                    const InitOptions& options) {
-  OUTRIDER_TRY(const std::vector<QualifiedName> tables, parse_table_names(pipeline.outbox.tables));
-  if (tables.empty() && !wanted_messages(pipeline.outbox, pipeline.route).any) {
+  OUTRIDER_TRY(const TableRule rule, TableRule::create(pipeline.outbox));
+  const std::vector<QualifiedName>& tables = rule.names();
+  if (rule.empty() && !wanted_messages(pipeline.outbox, pipeline.route).any) {
     return fail(ErrorKind::configuration, "no outbox table is configured",
                 "set outbox.tables to at least one table, or outbox.messages.prefixes");
   }
@@ -377,15 +396,12 @@ Result<std::vector<InitStatement>> init_statements(const PipelineConfig& pipelin
     OUTRIDER_TRY(add_tables(pipeline, tables, options, statements));
   }
   const bool streams = !polling && !options.helpers_only;
-  const auto grant_on_tables = [&](const char* right) {
-    for (const QualifiedName& table : tables) {
-      if (!options.role.empty()) {
-        statements.push_back(grant_on(table, options.role, right));
-      }
+  const bool prepares_tables = !options.helpers_only || (polling && wants_table_helper(options));
+  if (prepares_tables && !options.role.empty()) {
+    add_relay_grants(pipeline, rule, options.role, statements);
+    if (polling && options.has_slot) {
+      statements.push_back(grant_temporary_tables(options.database, options.role));
     }
-  };
-  if (streams && pipeline.cleanup.retention_ms > 0) {
-    grant_on_tables("DELETE");
   }
   const bool functions = options.wants("messages", streams && needs_message_functions(pipeline));
   const bool dead_letters =
@@ -404,20 +420,19 @@ Result<std::vector<InitStatement>> init_statements(const PipelineConfig& pipelin
   if (checkpoints) {
     add_checkpoints(options.role, statements);
   }
-  OUTRIDER_TRY(add_helper_statements(pipeline, tables, options, statements));
+  OUTRIDER_TRY(add_helper_statements(pipeline, rule, options, statements));
   if (options.wants("publication", streams)) {
-    statements.push_back(create_publication(pipeline.source, tables));
+    statements.push_back(create_publication(pipeline.source, rule));
   }
-  if (options.wants("event_trigger", streams && options.event_trigger) && !tables.empty()) {
+  if (options.wants("event_trigger", streams && options.event_trigger) && !rule.empty()) {
+    const MatchGrant grant{options.role, join(outbox_privileges(pipeline), ", ")};
     statements.push_back({InitPart::event_trigger,
                           "event trigger that records DDL on the outbox (optional)",
-                          do_block(install_event_trigger_body(pipeline.source, tables)),
-                          event_trigger_watches_sql(pipeline.source, tables)});
+                          do_block(install_event_trigger_body(pipeline.source, rule, grant)),
+                          event_trigger_installed_sql(pipeline.source, rule, grant)});
   }
-  if (streams && pipeline.source.snapshot != SnapshotMode::never) {
-    // The relay makes the slot itself, with the snapshot that belongs to it.
-    grant_on_tables("SELECT");
-  } else if (streams && options.create_slot) {
+  // With a snapshot the relay makes the slot itself, since the two belong together.
+  if (streams && options.create_slot && pipeline.source.snapshot == SnapshotMode::never) {
     statements.push_back(create_slot(pipeline.source, options));
   }
   return statements;
@@ -438,9 +453,12 @@ std::string privilege_needed(InitPart part, const std::string& database) {
       return "CREATE on database \"" + database + "\" and, to publish a table, to own it";
     case InitPart::slot:
       return "REPLICATION; or run init again with the relay's own role, since the rest is there";
+    case InitPart::ownership:
+      return "CREATEROLE, and to own the outbox and its schema; or set cleanup.method: rows";
     case InitPart::grant:
     case InitPart::app_grant:
     case InitPart::table:
+    case InitPart::index:
     case InitPart::functions:
     case InitPart::dead_letters:
     case InitPart::event_trigger:
@@ -449,7 +467,8 @@ std::string privilege_needed(InitPart part, const std::string& database) {
   return "CREATE on database \"" + database + "\" and on the schema, and to own what is there";
 }
 
-Result<std::string> init_sql(const PipelineConfig& pipeline, const InitOptions& options) {
+Result<std::string> init_sql(const PipelineConfig& pipeline, const InitOptions& options,
+                             std::string_view notice) {
   OUTRIDER_TRY(const std::vector<InitStatement> statements, init_statements(pipeline, options));
   std::string script =
       "-- Prepares a database for Outrider. Run it with psql as a superuser, or as the owner of\n"
@@ -472,6 +491,7 @@ Result<std::string> init_sql(const PipelineConfig& pipeline, const InitOptions& 
         "-- The checkpoint table belongs into the database of delivery.checkpoint_dsn: there, run\n"
         "-- outrider init --only checkpoints, or psql -f sql/checkpoints.sql.\n";
   }
+  script += notice;
   script += "\\set ON_ERROR_STOP on\n";
   for (const InitStatement& statement : statements) {
     script += "\n-- " + as_comment_text(statement.purpose) + "\n";
@@ -479,7 +499,7 @@ Result<std::string> init_sql(const PipelineConfig& pipeline, const InitOptions& 
                   ? statement.sql + ";\n"
                   : psql_set_lines(statement.variables) + std::string(statement.script);
   }
-  return script;
+  return script + tenant_migration_text("-- ", pipeline, options);
 }
 
 }  // namespace outrider

@@ -15,7 +15,9 @@
 
 #include "outrider/base/result.h"
 #include "outrider/config/config.h"
+#include "postgres/polling/polled_table.h"
 #include "postgres/preflight/preflight.h"
+#include "postgres/schema/new_tables.h"
 #include "postgres/schema/psql_script.h"
 
 namespace outrider {
@@ -32,6 +34,10 @@ struct InitOptions {
   HelperNames helpers = {};   ///< Files of sql/ to install too (init_helpers.h).
   bool helpers_only = false;  ///< Those and nothing else.
   std::string app_role = {};  ///< Gets what an application needs of all that; empty: nobody.
+  std::vector<PolledTable> polled_tables = {};     ///< Present now, listed or not.
+  std::vector<QualifiedName> polled_matches = {};  ///< Present now (init_polling.h).
+  std::vector<QualifiedName> existing = {};        ///< The outbox tables that are known to exist.
+  bool has_slot = false;                           ///< With polling, a change-over is to come.
 
   /// Whether to install what that file of sql/ has.
   bool wants(std::string_view helper, bool by_default) const {
@@ -52,8 +58,10 @@ enum class InitPart : std::uint8_t {
   role,
   grant,
   app_grant,
+  ownership,
   schema,
   table,
+  index,  ///< Blocks the table's writers while it is built.
   functions,
   dead_letters,
   publication,
@@ -70,10 +78,17 @@ struct InitStatement {
   bool alone = false;            ///< Not inside a transaction with others.
   std::string_view script = {};  ///< A file of sql/ in place of `sql`.
   PsqlVariables variables = {};  ///< For `script`.
+  std::vector<NewTable> tables = {};  ///< What it creates, if that is missing.
 };
 
 Result<std::vector<InitStatement>> init_statements(const PipelineConfig& pipeline,
                                                    const InitOptions& options);
+
+/// DO with a dollar quote that the body does not contain.
+std::string do_block(const std::string& body);
+
+/// What stands between the brackets of CREATE TABLE, one column a line.
+std::string outbox_definition(const PipelineConfig& pipeline, bool partitioned);
 
 /// The view of a polled table's dead rows.
 QualifiedName refused_view(const QualifiedName& table);
@@ -81,10 +96,10 @@ QualifiedName refused_view(const QualifiedName& table);
 /// A query with a row if the table was prepared for polling.
 std::string polled_present_sql(const QualifiedName& table);
 
-/// What a table that is polled needs beside its columns: indexes, the view of dead rows, the role's
-/// rights (init_polling.cc).
+/// What a table that is polled needs beside its columns: indexes and the view of dead rows
+/// (init_polling.cc).
 void add_polling_statements(const QualifiedName& table, const PipelineConfig& pipeline,
-                            const std::string& role, std::vector<InitStatement>& statements);
+                            const InitOptions& options, std::vector<InitStatement>& statements);
 
 /// What a role needs for a statement of this part, and any way around it; for a hint.
 std::string privilege_needed(InitPart part, const std::string& database);
@@ -92,7 +107,8 @@ std::string privilege_needed(InitPart part, const std::string& database);
 /// Text with its line breaks escaped, so that no name in it ends a comment.
 std::string as_comment_text(std::string_view text);
 
-/// All of them as a psql script.
-Result<std::string> init_sql(const PipelineConfig& pipeline, const InitOptions& options);
+/// All of them as a psql script, with the comment lines of `notice` ahead of the first.
+Result<std::string> init_sql(const PipelineConfig& pipeline, const InitOptions& options,
+                             std::string_view notice = {});
 
 }  // namespace outrider

@@ -52,6 +52,8 @@ class RowReader {
   /// Tables that lost or changed their files since, so that rows may be gone with them.
   virtual const std::vector<std::string>& replaced() const = 0;
   virtual WallTime taken_at() const = 0;
+  /// The snapshot sees no transaction that commits behind this position.
+  virtual Lsn sees_until() const = 0;
 
   /// Only when ready and nothing is under way.
   virtual Result<> ask(std::size_t table, const PageRange& range, Now now) = 0;

@@ -1,5 +1,6 @@
 #include "postgres/snapshot/snapshot_progress.h"
 
+#include <algorithm>
 #include <utility>
 
 #include "outrider/base/hex.h"
@@ -58,9 +59,26 @@ bool read_number(const JsonDom& value, std::uint64_t& number) {
   return value.as_uint64().has_value();
 }
 
+/// The three numbers of `later`, then the OIDs of the matches with which `tables` ends.
+bool read_matches(const JsonDom& array, SnapshotProgress& progress) {
+  constexpr std::size_t kFirstOid = 3;
+  const std::vector<JsonDom> numbers = array.elements();
+  if (numbers.size() < kFirstOid || numbers.size() - kFirstOid > progress.tables.size())
+    return false;
+  std::size_t table = progress.tables.size() - (numbers.size() - kFirstOid);
+  for (std::size_t i = kFirstOid; i < numbers.size(); ++i, ++table) {
+    std::uint64_t& oid = progress.tables[table].oid;
+    if (!read_number(numbers[i], oid) || oid == 0) return false;
+  }
+  LaterMatches& later = progress.later;
+  return read_number(numbers[0], later.after) && read_number(numbers[1], later.until) &&
+         read_number(numbers[2], later.count);
+}
+
 bool read_member(std::string_view name, const JsonDom& value, SnapshotProgress& progress) {
   if (name == "tables") return read_tables(value, progress.tables);
   if (name == "marks") return read_marks(value, progress.tables);
+  if (name == "matches") return read_matches(value, progress);
   if (name == "after") return read_values(value, progress.after);
   if (name == "slot" || name == "id") {
     if (value.kind() != JsonKind::string) return false;
@@ -84,6 +102,11 @@ bool read_member(std::string_view name, const JsonDom& value, SnapshotProgress& 
 
 }  // namespace
 
+std::size_t SnapshotProgress::listed() const {
+  const auto match = std::ranges::find_if(tables, [](const auto& each) { return each.oid != 0; });
+  return static_cast<std::size_t>(match - tables.begin());
+}
+
 std::string encode_snapshot(const SnapshotProgress& progress) {
   JsonWriter json;
   json.open_object().name("slot").text(progress.slot.to_string());
@@ -105,6 +128,14 @@ std::string encode_snapshot(const SnapshotProgress& progress) {
     json.open_array();
     write_values(json, {table.mark.newest, table.mark.files, table.mark.key});
     json.close_array();
+  }
+  // Without a match the text is one that the earlier releases read.
+  if (const LaterMatches& later = progress.later; later.until != 0) {
+    json.close_array().name("matches").open_array();
+    json.number(later.after).number(later.until).number(later.count);
+    for (const SnapshotTable& table : progress.tables) {
+      if (table.oid != 0) json.number(table.oid);
+    }
   }
   json.close_array().close_object();
   return json.json();

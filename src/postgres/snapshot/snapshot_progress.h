@@ -1,8 +1,8 @@
 // SnapshotProgress: how far a snapshot of the outbox tables has come, and its text form.
 //
 // The text stands beside the position in the position topic (ResumePoint::snapshot), so that
-// another process goes on behind the last key that is in Kafka. Keys are the texts of the values
-// of a table's primary key, in its order. Pure. Errors: a text that another version wrote
+// another process goes on behind the last key that is in Kafka. Keys are cursors, as
+// row_identity.h defines them. Pure. Errors: a text that another version wrote
 // (`configuration`). Rules: docs/adr/0022-snapshot-before-the-stream.md.
 #pragma once
 
@@ -15,7 +15,7 @@
 
 #include "outrider/base/lsn.h"
 #include "outrider/base/result.h"
-#include "postgres/catalog/table_marks.h"
+#include "postgres/snapshot/table_marks.h"
 
 namespace outrider {
 
@@ -25,8 +25,18 @@ struct SnapshotTable {
   std::string name;   ///< "schema.table" in SQL syntax.
   SnapshotKey until;  ///< The highest key when the slot was made; empty: the table held no row.
   TableMark mark = {};
+  std::uint64_t oid = 0;  ///< Of a pattern's match; 0: the table is listed.
 
   bool operator==(const SnapshotTable&) const = default;
+};
+
+/// The matches that are read after those with an entry, by their OIDs (snapshot_matches.h).
+struct LaterMatches {
+  std::uint64_t after = 0;
+  std::uint64_t until = 0;  ///< The highest when the snapshot began; 0: there was no match.
+  std::uint64_t count = 0;
+
+  bool operator==(const LaterMatches&) const = default;
 };
 
 struct SnapshotProgress {
@@ -34,11 +44,17 @@ struct SnapshotProgress {
   std::string id;          ///< Names the snapshot whose pages are counted.
   std::uint64_t page = 0;  ///< The last one of which a row is in.
   std::uint64_t row = 0;   ///< So many of its rows are.
-  std::vector<SnapshotTable> tables;
+  std::vector<SnapshotTable> tables;   ///< The listed ones, then matches.
   std::size_t table = 0;               ///< The one being read; as many as there are: all were.
   SnapshotKey after;                   ///< Its last key that is in; empty: none.
   std::uint64_t rows = 0;              ///< Published, of all tables.
   std::optional<std::uint64_t> total;  ///< Counted, where that did not take too long.
+  LaterMatches later = {};
+
+  /// Whether it says which tables are read. If not, the snapshot begins at its first row.
+  bool has_begun() const { return !tables.empty() || later.until != 0; }
+  /// How many of `tables` are listed.
+  std::size_t listed() const;
 
   bool operator==(const SnapshotProgress&) const = default;
 };

@@ -1,5 +1,7 @@
 #include "postgres/snapshot/snapshot_reader.h"
 
+#include <fmt/format.h>
+
 #include <algorithm>
 #include <array>
 #include <string_view>
@@ -9,6 +11,7 @@
 #include "outrider/route/outbox_layout.h"
 #include "postgres/client/sql_text.h"
 #include "postgres/preflight/table_facts_query.h"
+#include "postgres/snapshot/row_identity.h"
 
 namespace outrider {
 namespace {
@@ -17,13 +20,15 @@ namespace {
 constexpr std::chrono::minutes kPatience{5};
 
 /// A row-level policy would hide rows without a word; so it is an error instead.
-constexpr char kSession[] = "SET row_security = off";
 /// Undone as soon as something is read, and with it the locks: whoever wants to alter a table waits
 /// for a page at most. We wait for him as long as a statement may take.
-constexpr char kSavepoint[] = "SET LOCAL lock_timeout = 0; SAVEPOINT tables";
+constexpr char kSavepoint[] =
+    "SET LOCAL row_security = off; SET LOCAL lock_timeout = 0; SET LOCAL jit = off; SAVEPOINT "
+    "tables";
 constexpr char kUnlock[] = "ROLLBACK TO tables";
 
 constexpr std::string_view kCanceled = "57014";  ///< By statement_timeout.
+constexpr std::string_view kSyntaxError = "42601";
 
 /// SQLSTATEs that say nothing about the statement itself: it may succeed the next time.
 constexpr std::array<std::string_view, 7> kPassing = {"08", "40", "53", "55P03", "57", "58", "XX"};
@@ -31,6 +36,11 @@ constexpr std::array<std::string_view, 7> kPassing = {"08", "40", "53", "55P03",
 bool is_passing(std::string_view sqlstate) {
   return std::any_of(kPassing.begin(), kPassing.end(),
                      [sqlstate](std::string_view prefix) { return sqlstate.starts_with(prefix); });
+}
+
+/// Of a table, a column or a schema.
+bool is_unknown_name(std::string_view sqlstate) {
+  return sqlstate == "42P01" || sqlstate == "42703" || sqlstate == "3F000";
 }
 
 Relation relation_of(const PagedTable& table) { return Relation{0, table.name, table.columns}; }
@@ -44,13 +54,17 @@ std::string key_text(const PagedTable& table) {
   return join(columns, ", ");
 }
 
-ConnectionOptions reader_options(const SourceConfig& source, const DsnProvider& dsn) {
+ConnectionOptions reader_options(const SourceConfig& source, const DsnProvider& dsn,
+                                 NoteSink note) {
   ConnectionOptions options;
   options.dsn = dsn;
   options.application_name = "outrider_snapshot";
   options.connect_timeout = std::chrono::milliseconds(source.connect_timeout_ms);
   options.dead_after = std::chrono::milliseconds(2 * source.silence_probe_ms);
   options.lock_timeout = std::chrono::milliseconds(source.lock_timeout_ms);
+  options.on_lock_wait = [note = std::move(note)](const LockWait& wait) {
+    note({LogLevel::warn, "reading the outbox waits for a lock of " + wait.holders, {}});
+  };
   return options;
 }
 
@@ -61,7 +75,42 @@ tl::unexpected<Error> rows_are_gone(const QualifiedName& table) {
               "nothing to do: what is there is read with a new snapshot");
 }
 
+/// Also ends the locks of the last count, and the failure of a statement.
+std::string counting_sql() {
+  return fmt::format("{}; SET LOCAL statement_timeout = {}", kUnlock,
+                     std::chrono::milliseconds(SnapshotReader::kCountPatience).count());
+}
+
+Result<SnapshotKey> last_key_of(const PagedTable& table, const QueryResult& rows) {
+  SnapshotKey key;
+  for (const auto& row : rows.rows) {
+    key.clear();
+    for (const std::optional<std::string>& value : row) {
+      if (!value) {
+        return fail(never_retried(
+            {ErrorKind::configuration,
+             fmt::format("a partition or child of {} has rows with NULL in the key by which "
+                         "the table is read; nothing was skipped",
+                         quote_table_name(table.name)),
+             fmt::format("give those rows a value in ({})", join(table.key, ", ",
+                                                                 [&table](std::size_t column) {
+                                                                   return quote_identifier(
+                                                                       table.columns[column].name);
+                                                                 })),
+             ""}));
+      }
+      key.push_back(*value);
+    }
+  }
+  return key;
+}
+
 }  // namespace
+
+void SnapshotReader::follow(TableRule rule, OnLeftOut on_left_out) {
+  rule_ = std::move(rule);
+  on_left_out_ = std::move(on_left_out);
+}
 
 void SnapshotReader::open() {
   OUTRIDER_CHECK(phase_ == Phase::closed, "a reader is opened when closed");
@@ -75,14 +124,14 @@ void SnapshotReader::take(std::string exported, SnapshotProgress from) {
   }
   wanted_ = true;
   exported_ = std::move(exported);
-  resumed_ = !from.tables.empty();
+  resumed_ = from.has_begun();
   progress_ = std::move(from);
 }
 
 void SnapshotReader::close() {
   sql_.close();
   phase_ = Phase::closed;
-  wanted_ = asking_ = unwanted_ = false;
+  wanted_ = asking_ = unwanted_ = checking_ = false;
   page_.reset();
 }
 
@@ -108,6 +157,7 @@ Result<> SnapshotReader::drive(Now now) {
 
 Result<> SnapshotReader::advance(Now now) {
   OUTRIDER_TRY(sql_.drive(now, [this](Now at) {
+    if (names_.empty()) return on_looked({}, at);
     return send(paged_tables_sql(names_), at, std::bind_front(&SnapshotReader::on_looked, this));
   }));
   return phase_ == Phase::looked && wanted_ ? begin_taking(now) : Result<>();
@@ -131,14 +181,14 @@ SqlRunner::OnAnswer SnapshotReader::expect_rows(bool conditional, OnRows then) c
 /// ends with its session: both are looked at again.
 Error SnapshotReader::judged(const ServerError& error, bool conditional) const {
   Error out = classify_server_error("cannot read the outbox tables", error);
-  const bool gone = error.sqlstate == "42P01" || error.sqlstate == "42703";
-  if (phase_ == Phase::taking || (gone && holds())) {
+  const bool gone = is_unknown_name(error.sqlstate);
+  if (phase_ == Phase::taking || (gone && holds() && !checking_)) {
     out.kind = ErrorKind::transient;
   } else if (conditional && !conditions_.empty() && !is_passing(error.sqlstate)) {
     out.kind = ErrorKind::configuration;
     if (error.hint.empty() && error.sqlstate != "42501") {
       out.hint =
-          !looked() && error.sqlstate == "42601"
+          (!looked() || checking_) && error.sqlstate == kSyntaxError
               ? "--where has to be one whole SQL condition, with all its brackets, quotes and "
                 "comments closed, such as \"event_type = 'OrderPaid'\""
               : "correct what --where, --ids or --since says";
@@ -151,23 +201,30 @@ Result<> SnapshotReader::on_looked(const QueryResult& rows, Now now) {
   OUTRIDER_TRY(tables_, take_paged_tables(rows, names_));
   conditions_.clear();
   checks_.clear();
-  for (PagedTable& table : tables_) {
-    const auto first =
-        std::find_if(table.columns.begin(), table.columns.end(),
-                     [this](const Column& column) { return column.name == order_by_; });
-    if (first != table.columns.end()) {
-      table.key.insert(table.key.begin(), static_cast<std::size_t>(first - table.columns.begin()));
-    }
-    if (conditions_of_) {
-      OUTRIDER_TRY(conditions_.emplace_back(), conditions_of_(table));
-      for (const std::string& condition : conditions_.back()) {
-        const std::vector<std::string> checks = check_condition_sql(table, condition);
-        checks_.insert(checks_.end(), checks.begin(), checks.end());
-      }
-    }
+  left_out_.clear();
+  for (std::size_t table = 0; table < tables_.size(); ++table) {
+    OUTRIDER_TRY(prepare(table));
   }
   facts_.clear();
   return ask_for_facts(now);
+}
+
+/// Notes the table's conditions, and adds their checks to those that are due.
+Result<> SnapshotReader::prepare(std::size_t index) {
+  PagedTable& table = tables_[index];
+  const auto first = std::ranges::find(table.columns, order_by_, &Column::name);
+  if (first != table.columns.end()) {
+    table.key.insert(table.key.begin(), static_cast<std::size_t>(first - table.columns.begin()));
+  }
+  if (conditions_of_) {
+    conditions_.resize(tables_.size());
+    OUTRIDER_TRY(conditions_[index], conditions_of_(table));
+    for (const std::string& condition : conditions_[index]) {
+      const std::vector<std::string> checks = check_condition_sql(table, condition);
+      checks_.insert(checks_.end(), checks.begin(), checks.end());
+    }
+  }
+  return {};
 }
 
 Result<> SnapshotReader::ask_for_facts(Now now) {
@@ -200,7 +257,7 @@ PageRange SnapshotReader::wanted(std::size_t table, PageRange range) const {
 // The export ends with the next command of the connection that made the slot, so this comes first.
 Result<> SnapshotReader::begin_taking(Now now) {
   phase_ = Phase::taking;
-  std::string sql = std::string(kSession) + "; BEGIN ISOLATION LEVEL REPEATABLE READ READ ONLY";
+  std::string sql = "BEGIN ISOLATION LEVEL REPEATABLE READ READ ONLY";
   if (!exported_.empty()) {
     sql += "; SET TRANSACTION SNAPSHOT " + quote_literal(exported_);
   }
@@ -208,13 +265,16 @@ Result<> SnapshotReader::begin_taking(Now now) {
     phase_ = Phase::holding;
     return send(
         "SELECT (EXTRACT(EPOCH FROM pg_catalog.now()) * 1000000)::bigint AS at, "
-        "pg_catalog.pg_backend_pid() AS pid",
+        "pg_catalog.pg_backend_pid() AS pid, CASE WHEN pg_catalog.pg_is_in_recovery() THEN "
+        "pg_catalog.pg_last_wal_replay_lsn() ELSE pg_catalog.pg_current_wal_insert_lsn() END AS "
+        "lsn",
         at, std::bind_front(&SnapshotReader::on_taken, this));
   });
 }
 
 Result<> SnapshotReader::on_taken(const QueryResult& rows, Now now) {
   taken_at_ = WallTime(std::chrono::microseconds(rows.number(0, "at").value_or(0)));
+  sees_until_ = Lsn::parse(rows.text(0, "lsn")).value_or(Lsn::max());
   progress_.id = rows.text(0, "at") + "-" + rows.text(0, "pid");
   missing_ = 0;
   replaced_.clear();
@@ -225,7 +285,7 @@ Result<> SnapshotReader::on_taken(const QueryResult& rows, Now now) {
     }
     return next_bound(0, now);
   }
-  bool same = progress_.tables.size() == names_.size();
+  bool same = progress_.listed() == names_.size();
   for (std::size_t i = 0; same && i < names_.size(); ++i) {
     same = progress_.tables[i].name == quote_table_name(names_[i]);
   }
@@ -245,15 +305,15 @@ Result<> SnapshotReader::next_bound(std::size_t table, Now now) {
   if (table == tables_.size()) {
     return ask_for_marks(now);
   }
-  return send(last_key_sql(tables_[table]), now, [this, table](const QueryResult& rows, Now at) {
-    for (std::size_t i = 0; !rows.rows.empty() && i < rows.columns.size(); ++i) {
-      progress_.tables[table].until.push_back(rows.rows[0][i].value_or(""));
-    }
-    return next_bound(table + 1, at);
-  });
+  return send(last_key_sql(tables_[table]), now,
+              [this, table](const QueryResult& rows, Now at) -> Result<> {
+                OUTRIDER_TRY(progress_.tables[table].until, last_key_of(tables_[table], rows));
+                return next_bound(table + 1, at);
+              });
 }
 
 Result<> SnapshotReader::ask_for_marks(Now now) {
+  if (names_.empty()) return on_marks({}, now);
   std::vector<TableMark> known;
   for (const SnapshotTable& table : progress_.tables) {
     known.push_back(table.mark);
@@ -262,30 +322,177 @@ Result<> SnapshotReader::ask_for_marks(Now now) {
               std::bind_front(&SnapshotReader::on_marks, this));
 }
 
-/// Then of each table the number of rows, for which there is not much time.
 Result<> SnapshotReader::on_marks(const QueryResult& rows, Now now) {
   const std::vector<SeenTable> seen = take_table_marks(rows, names_.size());
   for (std::size_t i = progress_.table; i < names_.size(); ++i) {
     OUTRIDER_TRY(compare(i, seen[i]));
   }
-  const std::string patience =
-      std::to_string(std::chrono::duration_cast<std::chrono::milliseconds>(kCountPatience).count());
-  return send(std::string(kUnlock) + "; SET LOCAL statement_timeout = " + patience, now,
+  if (!rule_.has_patterns()) return on_matches({}, now);
+  return send(fmt::format("{}; {}", kUnlock, table_matches_sql(rule_)), now,
+              std::bind_front(&SnapshotReader::on_matches, this));
+}
+
+// ---- the matches of patterns -------------------------------------------------------------------
+
+Result<> SnapshotReader::on_matches(const QueryResult& rows, Now now) {
+  std::vector<TableMatch> matches = take_table_matches(rows);
+  VanishedMatches vanished = plan_matches(progress_, matches, resumed_);
+  if (vanished.unnamed > 0) {
+    vanished.names.push_back(
+        fmt::format("a table whose name is not stored ({} in all)", vanished.unnamed));
+  }
+  for (std::string& name : vanished.names) on_left_out_({std::move(name), std::nullopt});
+  if (matches.empty()) return begin_counting(now);
+  std::vector<QualifiedName> names = names_;
+  for (TableMatch& match : matches) names.push_back(std::move(match.name));
+  const std::string sql = paged_tables_sql(names);
+  return send(sql, now, [this, names = std::move(names)](const QueryResult& columns, Now at) {
+    return on_match_columns(columns, names, at);
+  });
+}
+
+Result<> SnapshotReader::on_match_columns(const QueryResult& rows,
+                                          const std::vector<QualifiedName>& names, Now now) {
+  auto paged = take_paged_matches(rows, names, names_.size());
+  tables_.resize(names.size());
+  facts_.resize(names.size());
+  for (std::size_t i = 0; i < names.size(); ++i) {
+    if (!paged[i] || !*paged[i]) {
+      tables_[i].name = names[i];
+      if (is_match(i)) leave_out(i, paged[i] ? std::optional(paged[i]->error()) : std::nullopt);
+    } else if (is_match(i)) {
+      tables_[i] = std::move(**paged[i]);
+    } else {
+      tables_[i].listed_children = (*paged[i])->listed_children;
+    }
+  }
+  return next_match(names_.size(), now);
+}
+
+/// Its last key, unless that is stored, and its marks. One match is locked at a time.
+Result<> SnapshotReader::next_match(std::size_t table, Now now) {
+  checking_ = false;
+  checks_.clear();
+  while (left_out_.contains(table)) ++table;
+  if (table == tables_.size()) return begin_counting(now);
+  // Most tables of a republish may be empty, and those need not have the columns that it names.
+  const Result<> prepared = prepare(table);
+  const auto on_marks = [this, table, prepared](const QueryResult& rows, Now at) {
+    if (prepared || progress_.tables[table].until.empty()) return on_match_marks(table, rows, at);
+    leave_out(table, prepared.error());
+    return next_match(table + 1, at);
+  };
+  const auto on_key = [this, table, on_marks](const QueryResult& rows, Now at) {
+    SnapshotTable& noted = progress_.tables[table];
+    Result<SnapshotKey> last = last_key_of(tables_[table], rows);
+    if (!last) return skip_if_lost(table, std::move(last).error(), at, after_match(table));
+    if (noted.until.empty()) noted.until = std::move(*last);
+    return sql_.submit(
+        fmt::format("{}; {}", table_marks_sql({tables_[table].name}, {noted.mark}), kUnlock), at,
+        kPatience, expect_rows_of(table, on_marks, after_match(table)));
+  };
+  return sql_.submit(last_key_sql(tables_[table]), now, kPatience,
+                     expect_rows_of(table, on_key, after_match(table)));
+}
+
+Result<> SnapshotReader::on_match_marks(std::size_t table, const QueryResult& rows, Now now) {
+  if (Result<> same = compare(table, take_table_marks(rows, 1).front()); !same) {
+    if (same.error().kind != ErrorKind::transient) same.error().hint.clear();
+    return skip_if_lost(table, same.error(), now, after_match(table));
+  }
+  if (progress_.tables[table].until.empty()) return next_match(table + 1, now);
+  if (!with_facts_) return next_match_check(table, 0, now);
+  const Relation relation = relation_of(tables_[table]);
+  return send(table_facts_sql(relation), now,
+              [this, table, relation](const QueryResult& facts, Now at) {
+                facts_[table] = std::make_shared<TableFacts>(take_table_facts(relation, facts));
+                return next_match_check(table, 0, at);
+              });
+}
+
+Result<> SnapshotReader::next_match_check(std::size_t table, std::size_t check, Now now) {
+  if (check == checks_.size()) return next_match(table + 1, now);
+  checking_ = true;
+  const auto next = [this, table, check](const QueryResult&, Now at) {
+    return next_match_check(table, check + 1, at);
+  };
+  return sql_.submit_single(checks_[check], now, kPatience,
+                            expect_rows_of(table, next, after_match(table)));
+}
+
+SqlRunner::OnIdle SnapshotReader::after_match(std::size_t table) {
+  return [this, table](Now now) { return next_match(table + 1, now); };
+}
+
+/// For a statement that reads one table. After a match is left out, `otherwise` goes on.
+SqlRunner::OnAnswer SnapshotReader::expect_rows_of(std::size_t table, OnRows then,
+                                                   SqlRunner::OnIdle otherwise) {
+  return [this, table, then = std::move(then), otherwise = std::move(otherwise)](
+             Answer answer, Now now) -> Result<> {
+    if (!answer.error) return then(std::move(answer.rows), now);
+    Error why = judged(*answer.error, true);
+    if (checking_ && answer.error->sqlstate == kSyntaxError) return fail(std::move(why));
+    if (is_match(table)) {
+      const std::string& sqlstate = answer.error->sqlstate;
+      const bool passes = is_passing(sqlstate) || (is_unknown_name(sqlstate) && !checking_);
+      why.kind = passes ? ErrorKind::transient : ErrorKind::configuration;
+    }
+    return skip_if_lost(table, std::move(why), now, otherwise);
+  };
+}
+
+/// Leaves a match out if it is dropped, or if a new snapshot would fail for the same reason.
+Result<> SnapshotReader::skip_if_lost(std::size_t table, Error why, Now now,
+                                      SqlRunner::OnIdle go_on) {
+  if (!is_match(table)) return fail(std::move(why));
+  // Unlike the catalog in this snapshot, the function answers for the present moment.
+  const std::string sql = fmt::format(
+      "{}; SELECT pg_catalog.has_table_privilege({}::pg_catalog.oid, 'SELECT') IS NULL AS gone",
+      kUnlock, progress_.tables[table].oid);
+  return send(sql, now,
+              [this, table, why = std::move(why), go_on = std::move(go_on)](const QueryResult& rows,
+                                                                            Now at) -> Result<> {
+                const bool gone = rows.text(0, "gone") == "t";
+                if (!gone && why.kind == ErrorKind::transient) return fail(why);
+                leave_out(table, gone ? std::nullopt : std::optional(why));
+                return go_on(at);
+              });
+}
+
+void SnapshotReader::leave_out(std::size_t table, std::optional<Error> fault) {
+  SnapshotTable& noted = progress_.tables[table];
+  const bool was_read =
+      table == progress_.table && !noted.until.empty() && progress_.after == noted.until;
+  if (left_out_.insert(table).second && !was_read) on_left_out_({noted.name, std::move(fault)});
+  if (ready()) return;
+  noted.until.clear();
+  if (table == progress_.table) progress_.after.clear();
+}
+
+// ---- counts and pages --------------------------------------------------------------------------
+
+/// Of each table the number of rows, for which there is not much time.
+Result<> SnapshotReader::begin_counting(Now now) {
+  return send(counting_sql(), now,
               [this](const QueryResult&, Now at) { return next_count(progress_.table, 0, at); });
 }
 
 /// With what is noted of it, if rows of it are still to come.
 Result<> SnapshotReader::compare(std::size_t table, const SeenTable& seen) {
   if (!seen.intact) {
-    return rows_are_gone(names_[table]);
+    return rows_are_gone(tables_[table].name);
   }
+  // The first child may be younger than the look at the table, which came before the slot.
+  PagedTable& paged = tables_[table];
+  paged.shared_keys = paged.shared_keys || (seen.has_members && !paged.partitioned);
+  if (table == progress_.table) progress_.after = cursor_for_new_snapshot(paged, progress_.after);
   TableMark& mark = progress_.tables[table].mark;
   const std::string key = key_text(tables_[table]);
   const bool noted = !mark.newest.empty() && !progress_.tables[table].until.empty();
   if (noted && mark.key != key) {
     return fail(never_retried(
         {ErrorKind::configuration,
-         "the key of table " + quote_table_name(names_[table]) + " was (" + mark.key +
+         "the key of table " + quote_table_name(tables_[table].name) + " was (" + mark.key +
              ") when its snapshot began and is (" + key + ")",
          "put the old key back until the snapshot is finished, or give the rest of it up "
          "with source.snapshot: never and send it with \"outrider republish\"",
@@ -295,7 +502,7 @@ Result<> SnapshotReader::compare(std::size_t table, const SeenTable& seen) {
     return {};
   }
   if (noted) {
-    replaced_.push_back(quote_table_name(names_[table]));
+    replaced_.push_back(quote_table_name(tables_[table].name));
   }
   mark = seen.mark;
   mark.key = key;
@@ -312,17 +519,23 @@ Result<> SnapshotReader::next_count(std::size_t table, std::uint64_t counted, No
   }
   const PageRange range{table == progress_.table ? progress_.after : SnapshotKey{},
                         progress_.tables[table].until};
-  const auto add = [this, table, counted](const Answer& answer, Now at) -> Result<> {
-    if (answer.error && answer.error->sqlstate != kCanceled) {
-      return fail(judged(*answer.error, true));
-    }
-    if (answer.error) {
-      return end_counting(std::nullopt, at);
-    }
-    const auto count = static_cast<std::uint64_t>(answer.rows.number(0, "count").value_or(0));
-    return next_count(table + 1, counted + count, at);
+  const auto go_on = [this, table](std::uint64_t sum, Now at) {
+    if (!is_match(table)) return next_count(table + 1, sum, at);
+    return send(counting_sql(), at, [this, table, sum](const QueryResult&, Now later) {
+      return next_count(table + 1, sum, later);
+    });
   };
-  return sql_.submit_single(count_sql(tables_[table], wanted(table, range)), now, kPatience, add);
+  const auto add = [go_on, counted](const QueryResult& rows, Now at) {
+    return go_on(counted + static_cast<std::uint64_t>(rows.number(0, "count").value_or(0)), at);
+  };
+  const auto on_answer = [this,
+                          counting = expect_rows_of(table, add, std::bind_front(go_on, counted))](
+                             Answer answer, Now at) {
+    const bool too_slow = answer.error && answer.error->sqlstate == kCanceled;
+    return too_slow ? end_counting(std::nullopt, at) : counting(std::move(answer), at);
+  };
+  return sql_.submit_single(count_sql(tables_[table], wanted(table, range)), now, kPatience,
+                            on_answer);
 }
 
 Result<> SnapshotReader::end_counting(std::optional<std::uint64_t> left, Now now) {
@@ -342,9 +555,10 @@ Result<> SnapshotReader::ask(std::size_t table, const PageRange& range, Now now)
   asking_ = true;
   page_.reset();
   const std::string sql = page_sql(tables_[table], wanted(table, range));
-  Result<> sent =
-      sql_.submit_single(sql, now, kPatience,
-                         expect_rows(true, std::bind_front(&SnapshotReader::on_page, this, table)));
+  Result<> sent = sql_.submit_single(
+      sql, now, kPatience,
+      expect_rows_of(table, std::bind_front(&SnapshotReader::on_page, this, table),
+                     give_no_page()));
   if (!sent) {
     close();
   }
@@ -354,9 +568,9 @@ Result<> SnapshotReader::ask(std::size_t table, const PageRange& range, Now now)
 /// The page, then whether it was whole, asked while its lock is still there.
 Result<> SnapshotReader::on_page(std::size_t table, QueryResult page, Now now) {
   auto check = [this, table, page = std::move(page)](const QueryResult& marks,
-                                                     Now) mutable -> Result<> {
+                                                     Now at) mutable -> Result<> {
     if (!take_table_marks(marks, 1).front().intact) {
-      return rows_are_gone(names_[table]);
+      return skip_if_lost(table, rows_are_gone(tables_[table].name).value(), at, give_no_page());
     }
     asking_ = false;
     if (!std::exchange(unwanted_, false)) {
@@ -364,7 +578,17 @@ Result<> SnapshotReader::on_page(std::size_t table, QueryResult page, Now now) {
     }
     return {};
   };
-  return send(table_marks_sql({names_[table]}, {}) + "; " + kUnlock, now, std::move(check));
+  return sql_.submit(table_marks_sql({tables_[table].name}, {}) + "; " + kUnlock, now, kPatience,
+                     expect_rows_of(table, std::move(check), give_no_page()));
+}
+
+/// An empty page ends its table.
+SqlRunner::OnIdle SnapshotReader::give_no_page() {
+  return [this](Now) {
+    asking_ = false;
+    if (!std::exchange(unwanted_, false)) page_.emplace();
+    return Result<>();
+  };
 }
 
 std::optional<QueryResult> SnapshotReader::take_page() {
@@ -382,12 +606,14 @@ std::optional<MonoTime> SnapshotReader::deadline() const {
 
 std::unique_ptr<RowReader> make_snapshot_reader(EventLoop& loop, const SourceConfig& source,
                                                 const RouteConfig& route, const DsnProvider& dsn,
-                                                std::vector<QualifiedName> tables,
-                                                ConditionsOf conditions) {
-  return std::make_unique<SnapshotReader>(
-      libpq_connector(loop, reader_options(source, dsn)), std::move(tables), std::move(conditions),
-      route.router == RouterKind::debezium,
+                                                TableRule rule, ConditionsOf conditions,
+                                                NoteSink note, OnLeftOut on_left_out) {
+  auto reader = std::make_unique<SnapshotReader>(
+      libpq_connector(loop, reader_options(source, dsn, std::move(note))), rule.names(),
+      std::move(conditions), route.router == RouterKind::debezium,
       source.snapshot_after_polling ? source.polling.order_by : std::string());
+  reader->follow(std::move(rule), std::move(on_left_out));
+  return reader;
 }
 
 }  // namespace outrider

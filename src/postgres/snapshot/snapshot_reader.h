@@ -7,22 +7,32 @@
 // rewriting ALTER is noticed with each page, and ends the snapshot (`transient`). Owns its
 // connection. Outlived by the loop. Thread: loop; nothing blocks. Limits: one page at a time;
 // counting gives up after kCountPatience. While it holds a snapshot the server cannot remove rows
-// that died since (xmin).
+// that died since (xmin). A pattern's matches are looked for within the snapshot. One that is
+// dropped or cannot be read is left out and reported, and the snapshot goes on.
 #pragma once
 
 #include <chrono>
 #include <functional>
+#include <set>
 #include <utility>
 
 #include "outrider/config/config.h"
 #include "outrider/loop/event_loop.h"
 #include "postgres/client/sql_runner.h"
 #include "postgres/snapshot/row_reader.h"
+#include "postgres/snapshot/snapshot_matches.h"
 
 namespace outrider {
 
 /// Which rows of a table are wanted, in SQL: those for which all of these hold.
 using ConditionsOf = std::function<Result<std::vector<std::string>>(const PagedTable&)>;
+
+/// A match of which rows may remain unread.
+struct LeftOutTable {
+  std::string name;            ///< In SQL syntax; without `fault` it may be a description.
+  std::optional<Error> fault;  ///< Nothing: the table is gone.
+};
+using OnLeftOut = std::function<void(const LeftOutTable&)>;
 
 class SnapshotReader final : public RowReader {
  public:
@@ -35,6 +45,9 @@ class SnapshotReader final : public RowReader {
         conditions_of_(std::move(conditions)),
         with_facts_(with_facts),
         order_by_(std::move(order_by)) {}
+
+  /// Also read the matches of this rule, whose names are the listed tables. Before open().
+  void follow(TableRule rule, OnLeftOut on_left_out);
 
   void open() override;
   void take(std::string exported, SnapshotProgress from) override;
@@ -56,6 +69,7 @@ class SnapshotReader final : public RowReader {
   std::uint64_t missing() const override { return missing_; }
   const std::vector<std::string>& replaced() const override { return replaced_; }
   WallTime taken_at() const override { return taken_at_; }
+  Lsn sees_until() const override { return sees_until_; }
 
   Result<> ask(std::size_t table, const PageRange& range, Now now) override;
   std::optional<QueryResult> take_page() override;
@@ -72,6 +86,7 @@ class SnapshotReader final : public RowReader {
 
   Result<> advance(Now now);
   Result<> on_looked(const QueryResult& rows, Now now);
+  Result<> prepare(std::size_t table);
   Result<> ask_for_facts(Now now);
   Result<> next_check(std::size_t check, Now now);
   Result<> begin_taking(Now now);
@@ -80,6 +95,19 @@ class SnapshotReader final : public RowReader {
   Result<> ask_for_marks(Now now);
   Result<> on_marks(const QueryResult& rows, Now now);
   Result<> compare(std::size_t table, const SeenTable& seen);
+  Result<> on_matches(const QueryResult& rows, Now now);
+  Result<> on_match_columns(const QueryResult& rows, const std::vector<QualifiedName>& names,
+                            Now now);
+  Result<> next_match(std::size_t table, Now now);
+  Result<> on_match_marks(std::size_t table, const QueryResult& rows, Now now);
+  Result<> next_match_check(std::size_t table, std::size_t check, Now now);
+  Result<> skip_if_lost(std::size_t table, Error why, Now now, SqlRunner::OnIdle go_on);
+  SqlRunner::OnAnswer expect_rows_of(std::size_t table, OnRows then, SqlRunner::OnIdle otherwise);
+  SqlRunner::OnIdle after_match(std::size_t table);
+  SqlRunner::OnIdle give_no_page();
+  void leave_out(std::size_t table, std::optional<Error> fault);
+  bool is_match(std::size_t table) const { return table >= names_.size(); }
+  Result<> begin_counting(Now now);
   Result<> next_count(std::size_t table, std::uint64_t counted, Now now);
   Result<> end_counting(std::optional<std::uint64_t> left, Now now);
   Result<> on_page(std::size_t table, QueryResult page, Now now);
@@ -89,11 +117,15 @@ class SnapshotReader final : public RowReader {
   PageRange wanted(std::size_t table, PageRange range) const;
 
   SqlRunner sql_;
-  const std::vector<QualifiedName> names_;
+  const std::vector<QualifiedName> names_;  ///< The listed tables.
   const ConditionsOf conditions_of_;
   const bool with_facts_;
   const std::string order_by_;  ///< Column that goes before those of the key; empty: none.
+  TableRule rule_;
+  OnLeftOut on_left_out_;
   std::vector<PagedTable> tables_;
+  std::set<std::size_t> left_out_;
+  bool checking_ = false;  ///< The conditions of a match are being checked.
   std::vector<std::vector<std::string>> conditions_;  ///< Of each table.
   std::vector<std::string> checks_;                   ///< Of the conditions.
   std::vector<std::shared_ptr<const TableFacts>> facts_;
@@ -106,6 +138,7 @@ class SnapshotReader final : public RowReader {
   std::uint64_t missing_ = 0;
   std::vector<std::string> replaced_;
   WallTime taken_at_{};
+  Lsn sees_until_;
 
   bool asking_ = false;
   bool unwanted_ = false;  ///< The page under way.
@@ -115,7 +148,7 @@ class SnapshotReader final : public RowReader {
 /// As the options of a source say.
 std::unique_ptr<RowReader> make_snapshot_reader(EventLoop& loop, const SourceConfig& source,
                                                 const RouteConfig& route, const DsnProvider& dsn,
-                                                std::vector<QualifiedName> tables,
-                                                ConditionsOf conditions = {});
+                                                TableRule rule, ConditionsOf conditions,
+                                                NoteSink note, OnLeftOut on_left_out);
 
 }  // namespace outrider

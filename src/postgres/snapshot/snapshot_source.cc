@@ -1,8 +1,12 @@
 #include "postgres/snapshot/snapshot_source.h"
 
+#include <fmt/format.h>
+
 #include <algorithm>
 #include <chrono>
 
+#include "outrider/base/spill_directory.h"
+#include "outrider/base/text.h"
 #include "outrider/route/outbox_layout.h"
 #include "postgres/snapshot/snapshot_reader.h"
 
@@ -21,19 +25,42 @@ ConditionsOf wanted_rows(const SourceConfig& source) {
   };
 }
 
+bool has_patterns(const OutboxConfig& outbox) {
+  const Result<TableRule> rule = TableRule::create(outbox);
+  return rule && rule->has_patterns();
+}
+
+SourceNote left_out_warning(const LeftOutTable& table) {
+  if (!table.fault) {
+    return {
+        LogLevel::warn,
+        fmt::format("{} was dropped, or is no outbox any more, before the snapshot had read it: "
+                    "its rows that are older than the slot may not be published",
+                    table.name),
+        {{"hint",
+          "if they are needed, restore the table and send them with \"outrider republish "
+          "--table\" (docs/SNAPSHOTS.md, \"Patterns\")"}}};
+  }
+  return {LogLevel::warn,
+          fmt::format("the snapshot leaves out {}, whose older rows stay in it unpublished: {}",
+                      table.name, table.fault->message),
+          {{"hint", fmt::format("{}; then run: outrider republish --table {} --where true",
+                                table.fault->hint.empty() ? "correct the table" : table.fault->hint,
+                                shell_word(table.name))}}};
+}
+
 }  // namespace
 
 Result<std::unique_ptr<SnapshotSource>> SnapshotSource::create(
     EventLoop& loop, const SourceConfig& source, const OutboxConfig& outbox,
     const RouteConfig& route, const DsnProvider& dsn, const NoteSink& note, SlotSource& inner) {
-  std::vector<QualifiedName> tables;
-  for (const std::string& text : outbox.tables) {
-    OUTRIDER_TRY(tables.emplace_back(), parse_table_name(text));
-  }
+  OUTRIDER_TRY(TableRule rule, TableRule::create(outbox));
+  const auto warn = [note](const LeftOutTable& table) { note(left_out_warning(table)); };
   return std::make_unique<SnapshotSource>(
       source.snapshot, source.slot,
-      make_snapshot_reader(loop, source, route, dsn, std::move(tables), wanted_rows(source)), note,
-      inner, route.sink);
+      make_snapshot_reader(loop, source, route, dsn, std::move(rule), wanted_rows(source), note,
+                           warn),
+      note, inner, outbox, route);
 }
 
 void SnapshotSource::note(LogLevel level, std::string message,
@@ -44,7 +71,8 @@ void SnapshotSource::note(LogLevel level, std::string message,
 // ---- the slot and the session ------------------------------------------------------------------
 
 void SnapshotSource::open(std::optional<Lsn> resume_from, Now now) {
-  started_ = creation_allowed_ = false;
+  started_ = creation_allowed_ = stream_spent_ = false;
+  if (look_) look_->restart();
   rows_.reader().wake();
   if (resume_from && underway()) {
     flushed_ = std::max(flushed_, *resume_from);
@@ -115,19 +143,27 @@ void SnapshotSource::set_reading(bool on) {
 
 /// The stream waits in the server until the rows are given.
 void SnapshotSource::apply_reading() {
-  const bool stream = stage_ != Stage::rows && mode_ != SnapshotMode::only;
+  const bool stream =
+      looks_ahead() || (stage_ != Stage::rows && mode_ != SnapshotMode::only && !stream_spent_);
   inner_.set_reading(reading_ && (stream || inner_.state() == SourceState::finishing));
 }
 
 Result<> SnapshotSource::send_status(const StandbyStatus& status, Now now) {
   flushed_ = std::max(flushed_, status.flushed_lsn);
   look_at_end();
-  return inner_.send_status(
-      {std::max(status.received_lsn, joint_), std::max(status.flushed_lsn, joint_)}, now);
+  // An idle server says how far it has read only to a client that has received less.
+  const Lsn received = stage_ == Stage::rows ? status.flushed_lsn : status.received_lsn;
+  return inner_.send_status({std::max(received, joint_), std::max(status.flushed_lsn, joint_)},
+                            now);
 }
 
 bool SnapshotSource::has_buffered() const {
-  return started_ && stage_ == Stage::rows ? rows_.has_buffered() : inner_.has_buffered();
+  if (!started_ || inner_.state() != SourceState::streaming || looks_ahead()) {
+    return inner_.has_buffered();
+  }
+  if (stage_ == Stage::rows) return rows_.has_buffered();
+  if (mode_ == SnapshotMode::only) return false;
+  return stream_spent_ ? stage_ == Stage::over : inner_.has_buffered();
 }
 
 std::optional<MonoTime> SnapshotSource::deadline() const {
@@ -167,7 +203,7 @@ Result<> SnapshotSource::join(std::optional<StoredPosition>& stored, StreamStart
          "row is skipped by it, and the tables are published from their first row",
          {{"stored", from.slot.to_string()}, {"slot", start.slot_confirmed_lsn.to_string()}});
     from = SnapshotProgress{};
-  } else if (!from.tables.empty()) {
+  } else if (from.has_begun()) {
     note(LogLevel::info,
          "an unfinished snapshot goes on behind the last key that is in " + rows_.sink_name(),
          {{"rows", std::to_string(from.rows)}});
@@ -186,7 +222,8 @@ Result<> SnapshotSource::go_on(std::optional<StoredPosition>& stored, StreamStar
   if (joined_text_.empty() && (start.slot_confirmed_lsn > joint_ || committed)) {
     stage_ = Stage::over;
     anew_ = true;  // The core may still count rows of it.
-    rows_.reader().close();
+    look_.reset();
+    rows_.end();
     apply_reading();
     return {};
   }
@@ -217,6 +254,16 @@ void SnapshotSource::begin(SnapshotProgress from, const StreamStart& start) {
   joint_ = std::max(joint_, start.slot_confirmed_lsn);
   made_ = false;
   stage_ = Stage::rows;
+  sees_newer_ = !rows_.reader().holds();
+  if (sees_newer_ && !from.has_begun() && has_patterns(outbox_)) {
+    note(LogLevel::warn,
+         "the snapshot was interrupted before it had stored which tables match: if one of them was "
+         "dropped since the slot was made, its older rows are not published",
+         {{"hint",
+           "nothing is missing if no tenant was dropped; else restore its table and send its rows "
+           "with \"outrider republish --table\" (docs/SNAPSHOTS.md, \"Patterns\")"}});
+  }
+  look_.reset();
   rows_.begin(std::move(from), joint_);
 }
 
@@ -270,13 +317,57 @@ Result<bool> SnapshotSource::next(Change& change, Now now) {
   }
   if (inner_.state() == SourceState::streaming) {
     if (stage_ == Stage::rows) {
-      return next_row(change, now);
+      return looks_ahead() ? look_ahead(change, now) : next_row(change, now);
     }
     if (mode_ == SnapshotMode::only) {
       return false;
     }
   }
-  return inner_.next(change, now);
+  return stream_spent_ ? next_after_look_ahead(change, now) : inner_.next(change, now);
+}
+
+Result<bool> SnapshotSource::look_ahead(Change& change, Now now) {
+  const RowReader& reader = rows_.reader();
+  const SnapshotProgress& progress = reader.progress();
+  if (!look_) {
+    look_.emplace(StreamedRows(reader.tables(), progress, outbox_, route_, spill_directory()),
+                  joint_, reader.sees_until(), now.mono);
+  }
+  if (progress.total == progress.rows || look_->done(inner_)) {
+    end_look_ahead();
+    return next_row(change, now);
+  }
+  inner_.read_ahead();
+  stream_spent_ = true;
+  tell_progress(now);
+  Result<bool> given = look_->next(inner_, change, now);
+  if (!given && given.error().kind == ErrorKind::transient) close();
+  return given;
+}
+
+void SnapshotSource::end_look_ahead() {
+  for (const QualifiedName& table : look_->rows().unrecognised()) {
+    note(LogLevel::warn,
+         fmt::format("the stream lacks columns of {} by which the resumed snapshot could tell its "
+                     "newer rows: they may be sent twice and out of order, and none is lost",
+                     quote_table_name(table)));
+  }
+  rows_.leave_out(std::move(look_->rows()));
+  look_.reset();
+  sees_newer_ = false;
+  inner_.release_change();
+  apply_reading();
+}
+
+// The slot is free for a moment then. A standby that takes it finds all older rows published.
+Result<bool> SnapshotSource::next_after_look_ahead(Change& change, Now now) {
+  if (inner_.state() == SourceState::streaming) {
+    change = StreamEnd{.rewinds = true};
+    return stage_ == Stage::over;
+  }
+  Result<bool> given = inner_.next(change, now);
+  if (given && *given && !std::holds_alternative<StreamEnd>(change)) change = Skipped{};
+  return given;
 }
 
 Result<bool> SnapshotSource::next_row(Change& change, Now now) {
@@ -301,7 +392,7 @@ std::string SnapshotSource::table_row() const {
   if (stage_ != Stage::rows) {
     return {};
   }
-  return "snapshot " + joint_.to_string() + " " + std::to_string(rows_.twins_before());
+  return "snapshot " + joint_.to_string() + " " + rows_.beyond_key();
 }
 
 void SnapshotSource::look_at_end() {
@@ -312,7 +403,7 @@ void SnapshotSource::look_at_end() {
   // Also when the link was lost behind the last row, and they would be given once more.
   if (flushed_ >= joint_ && rows_.all_flushed()) {
     stage_ = Stage::over;
-    rows_.reader().close();
+    rows_.end();
     apply_reading();
     note(LogLevel::info, "all rows that are older than the slot are published",
          {{"slot", slot_}, {"rows", std::to_string(rows_.progress().rows)}});
@@ -335,7 +426,7 @@ ResumePoint SnapshotSource::written(const ResumePoint& point) const {
                      Lsn{},
                      0,
                      point.retried_letter,
-                     progress.tables.empty() ? kSnapshotPending : encode_snapshot(progress),
+                     progress.has_begun() ? encode_snapshot(progress) : kSnapshotPending,
                      point.retried_row};
 }
 
@@ -373,6 +464,11 @@ void SnapshotSource::tell_progress(Now now) {
     return;
   }
   next_note_ = now.mono + kProgressInterval;
+  if (look_) {
+    note(LogLevel::info, "the snapshot reads the WAL to find the rows that are newer than the slot",
+         {{"at", look_->passed().to_string()}, {"until", look_->until().to_string()}});
+    return;
+  }
   const SnapshotStatus at = status();
   note(LogLevel::info, "snapshot under way",
        {{"table", at.table},

@@ -5,8 +5,9 @@
 // positions lie below the slot's own; then the stream follows. So the core tracks, limits and
 // acknowledges those rows like any others, and the slot stays where it is until all are in Kafka.
 // How far they are goes with the stored position (written()), and another process goes on there
-// with a new snapshot (join()). Owns the reader's session; the stream outlives it. Thread: loop.
-// Limits: those of TableRows. Rules and reasons: docs/adr/0022.
+// with a new snapshot (join()). That one also sees newer rows, so a LookAhead comes before its
+// pages, and the stream is started again behind them. Owns the reader's session; the stream
+// outlives it. Thread: loop. Limits: those of TableRows. Rules and reasons: docs/adr/0022.
 #pragma once
 
 #include <cstdint>
@@ -21,6 +22,7 @@
 #include "outrider/ports/source.h"
 #include "postgres/client/notes.h"
 #include "postgres/replication/slot_source.h"
+#include "postgres/snapshot/look_ahead.h"
 #include "postgres/snapshot/table_rows.h"
 
 namespace outrider {
@@ -38,19 +40,22 @@ const char* to_string(SnapshotStatus::State state);
 
 class SnapshotSource final : public ChangeSource, public SlotRecovery {
  public:
-  /// Errors: `configuration` for an outbox table whose name is none.
+  /// Errors: `configuration` for an entry of outbox.tables that is no name or pattern.
   static Result<std::unique_ptr<SnapshotSource>> create(EventLoop& loop, const SourceConfig& source,
                                                         const OutboxConfig& outbox,
                                                         const RouteConfig& route,
                                                         const DsnProvider& dsn,
                                                         const NoteSink& note, SlotSource& inner);
   SnapshotSource(SnapshotMode mode, std::string slot, std::unique_ptr<RowReader> reader,
-                 const NoteSink& note, SlotSource& inner, SinkKind sink = SinkKind::kafka)
+                 const NoteSink& note, SlotSource& inner, OutboxConfig outbox = {},
+                 RouteConfig route = {})
       : mode_(mode),
         slot_(std::move(slot)),
+        outbox_(std::move(outbox)),
+        route_(std::move(route)),
         note_(note),
         inner_(inner),
-        rows_(std::move(reader), note, sink) {}
+        rows_(std::move(reader), note, route_.sink) {}
 
   void open(std::optional<Lsn> resume_from, Now now) override;
   void replay_from(Lsn lsn) override { inner_.replay_from(underway() ? joint_ : lsn); }
@@ -104,6 +109,12 @@ class SnapshotSource final : public ChangeSource, public SlotRecovery {
   void begin(SnapshotProgress from, const StreamStart& start);
   void give_from_here(std::optional<StoredPosition>& stored, StreamStart& start);
   Result<> no_snapshot(bool anything_stored);
+  bool looks_ahead() const {
+    return stage_ == Stage::rows && sees_newer_ && rows_.reader().ready();
+  }
+  Result<bool> look_ahead(Change& change, Now now);
+  void end_look_ahead();
+  Result<bool> next_after_look_ahead(Change& change, Now now);
   Result<bool> next_row(Change& change, Now now);
   void look_at_end();
   void apply_reading();
@@ -113,6 +124,8 @@ class SnapshotSource final : public ChangeSource, public SlotRecovery {
 
   const SnapshotMode mode_;
   const std::string slot_;
+  const OutboxConfig outbox_;
+  const RouteConfig route_;
   const NoteSink note_;
   SlotSource& inner_;
   TableRows rows_;
@@ -126,6 +139,10 @@ class SnapshotSource final : public ChangeSource, public SlotRecovery {
   std::string joined_text_;  ///< What was stored at the last join.
   Lsn joint_;                ///< The slot's position: rows lie below it, the stream above.
   Lsn flushed_;              ///< By the core.
+  /// The snapshot is newer than the slot, and its rows that the stream brings are not known yet.
+  bool sees_newer_ = false;
+  std::optional<LookAhead> look_;
+  bool stream_spent_ = false;  ///< A look ahead has taken changes from this stream.
   MonoTime next_note_{};
 };
 

@@ -1,47 +1,31 @@
 #include "postgres/snapshot/table_pages.h"
 
+#include <fmt/format.h>
+
 #include <algorithm>
 #include <utility>
 
 #include "outrider/route/outbox_layout.h"
 #include "postgres/client/sql_text.h"
+#include "postgres/preflight/outbox_tables.h"
+#include "postgres/snapshot/row_identity.h"
 
 namespace outrider {
 namespace {
-
-/// With the table's name: ORDER BY takes a bare one for a name of the list of results first, and a
-/// column called "size" or "c1" would order the page by something else.
-std::string key_columns(const PagedTable& table, const char* suffix = "") {
-  const std::string of_table = quote_always(table.name.table) + ".";
-  std::vector<std::string> names;
-  for (const std::size_t column : table.key) {
-    names.push_back(of_table + quote_always(table.columns[column].name) + suffix);
-  }
-  return join(names, ", ");
-}
-
-std::string key_values(const SnapshotKey& key) {
-  std::vector<std::string> values;
-  for (const std::string& value : key) {
-    values.push_back(quote_literal(value));
-  }
-  return "(" + join(values, ", ") + ")";
-}
 
 /// With its partitions and inheritance children.
 std::string from(const PagedTable& table) { return " FROM " + quote_table_name(table.name); }
 
 std::string where(const PagedTable& table, const PageRange& range) {
   std::vector<std::string> conditions;
-  const std::string key = "(" + key_columns(table) + ")";
   if (!table.listed_children.empty()) {
     conditions.push_back("tableoid NOT IN (" + table.listed_children + ")");
   }
   if (!range.after.empty()) {
-    conditions.push_back(key + " > " + key_values(range.after));
+    conditions.push_back(behind_sql(table, range.after));
   }
   if (!range.until.empty()) {
-    conditions.push_back(key + " <= " + key_values(range.until));
+    conditions.push_back(up_to_identity_sql(table, range.until));
   }
   for (const std::string& condition : range.conditions) {
     conditions.push_back("(" + condition + "\n)");  // It may end with a comment.
@@ -65,11 +49,62 @@ Result<> check_readable(const QueryResult& rows, std::size_t row, const Qualifie
   return {};
 }
 
+/// A listed table's schema and row security show when it is read, and stop everything then.
+Result<> check_readable_match(const QueryResult& rows, std::size_t row, const QualifiedName& name) {
+  const std::string table = quote_table_name(name);
+  const std::string role = quote_identifier(rows.text(row, "role"));
+  if (rows.text(row, "readable") != "t" || rows.text(row, "may_use") != "t") {
+    return fail(ErrorKind::configuration, fmt::format("role {} may not read {}", role, table),
+                fmt::format("run GRANT USAGE ON SCHEMA {0} TO {1}; GRANT SELECT ON {2} TO {1}",
+                            quote_identifier(name.schema), role, table));
+  }
+  if (rows.text(row, "has_policies") == "t") {
+    return fail(ErrorKind::configuration,
+                fmt::format("row-level security may hide rows of {} from role {}", table, role),
+                fmt::format("disable it on that table, or run ALTER ROLE {} BYPASSRLS", role));
+  }
+  return {};
+}
+
+/// From its rows `first` to before `end`.
+Result<PagedTable> take_paged_table(const QueryResult& rows, std::size_t first, std::size_t end,
+                                    const QualifiedName& name, bool is_match) {
+  if (first == end) return no_table(name);
+  OUTRIDER_TRY(is_match ? check_readable_match(rows, first, name)
+                        : check_readable(rows, first, name));
+  PagedTable table;
+  table.name = name;
+  table.partitioned = rows.text(first, "partitioned") == "t";
+  table.listed_children = rows.text(first, "listed_children");
+  std::vector<std::pair<std::int64_t, std::size_t>> key;
+  for (std::size_t row = first; row < end; ++row) {
+    if (rows.text(row, "attname") == "tableoid") {
+      table.shared_keys = true;
+      continue;
+    }
+    if (const std::optional<std::int64_t> at = rows.number(row, "key_position")) {
+      key.emplace_back(*at, table.columns.size());
+    }
+    table.columns.push_back(
+        {rows.text(row, "attname"),
+         static_cast<std::uint32_t>(rows.number(row, "atttypid").value_or(0)),
+         static_cast<std::int32_t>(rows.number(row, "atttypmod").value_or(-1))});
+  }
+  std::sort(key.begin(), key.end());
+  for (const auto& [position, column] : key) {
+    table.key.push_back(column);
+  }
+  if (table.key.empty()) {
+    return fail(ErrorKind::configuration,
+                "outbox table " + quote_table_name(name) +
+                    " has no primary key whose order PostgreSQL itself knows",
+                "its rows are read in the order of the key: add a primary key of built-in types");
+  }
+  return table;
+}
+
 }  // namespace
 
-// The key: the primary one, else the first unique index that orders all rows. With search_path
-// pg_catalog the operators of another schema's types would not be found, and their rows compared in
-// another order than they are sorted.
 std::string paged_tables_sql(const std::vector<QualifiedName>& tables) {
   std::vector<std::string> names;
   for (std::size_t i = 0; i < tables.size(); ++i) {
@@ -79,71 +114,54 @@ std::string paged_tables_sql(const std::vector<QualifiedName>& tables) {
   const std::string listed_children =
       "CASE WHEN c.relkind = 'r' AND c.relhassubclass THEN (SELECT pg_catalog.string_agg("
       "pg_catalog.array_to_string(" +
-      table_tree_sql("x.oid") + ", ','), ',') FROM (VALUES " + join(names, ", ") +
-      ") AS o(number, schema_name, table_name) "
-      "JOIN pg_catalog.pg_namespace xn ON xn.nspname = o.schema_name "
-      "JOIN pg_catalog.pg_class x ON x.relnamespace = xn.oid AND x.relname = o.table_name "
+      table_tree_sql("x.oid") +
+      ", ','), ',') FROM pg_catalog.pg_class x "
+      "JOIN pg_catalog.pg_namespace xn ON xn.oid = x.relnamespace "
       "WHERE x.oid <> c.oid AND x.oid = ANY (" +
-      table_tree_sql("c.oid") + ")) END";
-  return "SELECT t.number, c.relkind = 'p' AS partitioned, " + listed_children +
+      table_tree_sql("c.oid") +
+      ") AND ((xn.nspname, x.relname) IN (SELECT schema_name::pg_catalog.name, "
+      "table_name::pg_catalog.name FROM (VALUES " +
+      join(names, ", ") + ") AS o(number, schema_name, table_name))) IS TRUE) END";
+  return "SELECT o.number, c.relkind = 'p' AS partitioned, " + listed_children +
          " AS listed_children, "
-         "pg_catalog.has_table_privilege(c.oid, 'SELECT') AS readable, a.attname, a.atttypid, "
+         "pg_catalog.has_table_privilege(c.oid, 'SELECT') AS readable, current_user AS role, "
+         "pg_catalog.has_schema_privilege(c.relnamespace, 'USAGE') AS may_use, "
+         "pg_catalog.row_security_active(c.oid) AS has_policies, a.attname, a.atttypid, "
          "a.atttypmod, "
-         "pg_catalog.array_position(k.columns, a.attnum) AS key_position "
+         "pg_catalog.array_position(k.columns, a.attname) AS key_position "
          "FROM (VALUES " +
-         join(names, ", ") +
-         ") AS t(number, schema_name, table_name) "
-         "JOIN pg_catalog.pg_namespace n ON n.nspname = t.schema_name "
-         "JOIN pg_catalog.pg_class c ON c.relnamespace = n.oid AND c.relname = t.table_name "
-         "AND c.relkind IN ('r', 'p') "
-         "JOIN pg_catalog.pg_attribute a ON a.attrelid = c.oid AND a.attnum > 0 "
-         "AND NOT a.attisdropped "
-         "LEFT JOIN LATERAL (SELECT (pg_catalog.string_to_array(i.indkey::text, ' ')::int2[])"
-         "[1:i.indnkeyatts] AS columns FROM pg_catalog.pg_index i WHERE i.indrelid = c.oid "
-         "AND i.indisunique AND i.indisvalid AND i.indpred IS NULL AND i.indexprs IS NULL "
-         "AND NOT EXISTS (SELECT FROM pg_catalog.pg_attribute ka "
-         "JOIN pg_catalog.pg_type ty ON ty.oid = ka.atttypid "
-         "LEFT JOIN pg_catalog.pg_type base ON base.oid = ty.typbasetype "
-         "WHERE ka.attrelid = c.oid AND ka.attnum = ANY "
-         "((pg_catalog.string_to_array(i.indkey::text, ' ')::int2[])[1:i.indnkeyatts]) "
-         "AND NOT (ka.attnotnull AND (ty.typtype = 'e' OR base.typtype = 'e' OR "
-         "coalesce(base.typnamespace, ty.typnamespace) = 'pg_catalog'::pg_catalog.regnamespace))) "
-         "ORDER BY i.indisprimary DESC, i.indexrelid LIMIT 1) k ON true "
-         "ORDER BY t.number, a.attnum";
+         join(names, ", ") + ") AS o(number, schema_name, table_name) JOIN " +
+         kClassOfOutboxTableSql +
+         " c ON c.relkind IN ('r', 'p') "
+         "LEFT JOIN LATERAL (" +
+         row_key_sql() +
+         ") k ON true "
+         "JOIN pg_catalog.pg_attribute a ON a.attrelid = c.oid AND NOT a.attisdropped "
+         "AND (a.attnum > 0 OR (a.attname = 'tableoid' AND NOT k.covers_all)) ORDER BY o.number, "
+         "a.attnum";
 }
 
 Result<std::vector<PagedTable>> take_paged_tables(const QueryResult& rows,
                                                   const std::vector<QualifiedName>& tables) {
-  std::vector<PagedTable> paged(tables.size());
-  std::vector<std::vector<std::pair<std::int64_t, std::size_t>>> keys(tables.size());
-  for (std::size_t row = 0; row < rows.rows.size(); ++row) {
-    const auto number = static_cast<std::size_t>(rows.number(row, "number").value_or(0));
-    OUTRIDER_TRY(check_readable(rows, row, tables[number]));
-    PagedTable& table = paged[number];
-    table.partitioned = rows.text(row, "partitioned") == "t";
-    table.listed_children = rows.text(row, "listed_children");
-    if (const std::optional<std::int64_t> at = rows.number(row, "key_position")) {
-      keys[number].emplace_back(*at, table.columns.size());
-    }
-    table.columns.push_back(
-        {rows.text(row, "attname"),
-         static_cast<std::uint32_t>(rows.number(row, "atttypid").value_or(0)),
-         static_cast<std::int32_t>(rows.number(row, "atttypmod").value_or(-1))});
+  std::vector<PagedTable> paged;
+  for (auto& table : take_paged_matches(rows, tables, tables.size())) {
+    OUTRIDER_TRY(paged.emplace_back(), std::move(*table));
   }
+  return paged;
+}
+
+std::vector<std::optional<Result<PagedTable>>> take_paged_matches(
+    const QueryResult& rows, const std::vector<QualifiedName>& tables, std::size_t listed) {
+  std::vector<std::optional<Result<PagedTable>>> paged(tables.size());
+  std::size_t end = 0;
   for (std::size_t i = 0; i < tables.size(); ++i) {
-    paged[i].name = tables[i];
-    if (paged[i].columns.empty()) {
-      return no_table(tables[i]);
+    const std::size_t first = end;
+    while (end < rows.rows.size() && rows.number(end, "number") == static_cast<std::int64_t>(i)) {
+      ++end;
     }
-    std::sort(keys[i].begin(), keys[i].end());
-    for (const auto& [position, column] : keys[i]) {
-      paged[i].key.push_back(column);
-    }
-    if (paged[i].key.empty()) {
-      return fail(ErrorKind::configuration,
-                  "outbox table " + quote_table_name(tables[i]) +
-                      " has no primary key whose order PostgreSQL itself knows",
-                  "its rows are read in the order of the key: add a primary key of built-in types");
+    // A snapshot still shows a dropped table in the catalog, but no privilege is known of it.
+    if (i < listed || (first < end && rows.value(first, "readable"))) {
+      paged[i] = take_paged_table(rows, first, end, tables[i], i >= listed);
     }
   }
   return paged;
@@ -157,30 +175,59 @@ std::string page_sql(const PagedTable& table, const PageRange& range) {
   for (std::size_t i = 0; i < table.columns.size(); ++i) {
     const std::string name = quote_always(table.columns[i].name);
     const std::string alias = "c" + std::to_string(i);
-    inner.push_back(name + " AS " + alias);
+    const bool computed = table.computed.contains(i);
+    inner.push_back((computed ? table.computed.at(i) : name) + " AS " + alias);
     outer.push_back(alias);
+    if (computed) continue;
     sizes.push_back("coalesce(pg_catalog.pg_column_size(" + name + "), 0)::bigint");
   }
   for (const std::size_t column : table.key) {
     order.push_back("c" + std::to_string(column));
   }
-  const std::string by = " ORDER BY " + join(order, ", ");
-  return "SELECT " + join(outer, ", ") + " FROM (SELECT r.*, pg_catalog.sum(r.size) OVER (" +
-         by.substr(1) +
-         " ROWS BETWEEN UNBOUNDED PRECEDING AND 1 PRECEDING) AS before FROM (SELECT " +
-         join(inner, ", ") + ", " + join(sizes, " + ") + " AS size" + from(table) +
-         where(table, range) + " ORDER BY " + key_columns(table) + " LIMIT " +
-         std::to_string(kPageRowsMax) + ") r) p WHERE coalesce(before, 0) < " +
-         std::to_string(kPageBytesMax) + by;
+  std::string beside;
+  std::string wanted = fmt::format("coalesce(before, 0) < {}", kPageBytesMax);
+  std::uint32_t limit = kPageRowsMax;
+  if (table.shared_keys) {
+    // One more row is read, and the last twin that is wanted is picked only afterwards, so that
+    // each row knows whether a twin follows it.
+    inner.emplace_back("tableoid AS member, ctid AS place");
+    outer.emplace_back(
+        "member, CASE WHEN twinned THEN place END, member::pg_catalog.regclass AS name");
+    order.emplace_back("member");
+    const auto next = [](const std::string& column) {
+      return fmt::format("pg_catalog.lead({0}) OVER w = {0}", column);
+    };
+    beside = fmt::format(", {} AS twinned, pg_catalog.row_number() OVER w AS number",
+                         join(order, " AND ", next));
+    order.emplace_back("place");
+    wanted += fmt::format(" AND number <= {}", limit++);
+    if (is_among_twins(table, range.until)) {
+      wanted += fmt::format(" AND ({}) <= ({})", join(order, ", "),
+                            join(range.until, ", ", quote_literal));
+    }
+  }
+  return fmt::format(
+      "SELECT {0} FROM (SELECT r.*, pg_catalog.sum(r.size) OVER w AS before{1} FROM (SELECT {2}, "
+      "{3} AS size{4}{5} ORDER BY {6} LIMIT {7}) r WINDOW w AS (ORDER BY {8} ROWS BETWEEN "
+      "UNBOUNDED PRECEDING AND 1 PRECEDING)) p WHERE {9} ORDER BY {8}",
+      join(outer, ", "), beside, join(inner, ", "), join(sizes, " + "), from(table),
+      where(table, range), join(order_columns(table), ", "), limit, join(order, ", "), wanted);
 }
 
 std::string last_key_sql(const PagedTable& table) {
+  const std::vector<std::string> identity = identity_columns(table);
   std::vector<std::string> columns;
-  for (std::size_t i = 0; i < table.key.size(); ++i) {
-    columns.push_back(quote_always(table.columns[table.key[i]].name) + " AS k" + std::to_string(i));
+  for (std::size_t i = 0; i < identity.size(); ++i) {
+    columns.push_back(fmt::format("{} AS k{}", identity[i], i));
   }
-  return "SELECT " + join(columns, ", ") + from(table) + " ORDER BY " +
-         key_columns(table, " DESC") + " LIMIT 1";
+  const std::string select = "SELECT " + join(columns, ", ") + from(table);
+  std::string last = fmt::format("{}{} ORDER BY {} DESC LIMIT 1", select, where(table, {}),
+                                 join(identity, " DESC, "));
+  if (!table.shared_keys) return last;
+  // A member need not have the NOT NULL of the table whose key it is.
+  const std::vector<std::string> key(identity.begin(), identity.end() - 1);
+  const PageRange keyless{{}, {}, {join(key, " IS NULL OR ") + " IS NULL"}};
+  return fmt::format("({}{} LIMIT 1) UNION ALL ({})", select, where(table, keyless), last);
 }
 
 std::string count_sql(const PagedTable& table, const PageRange& range) {
@@ -192,14 +239,6 @@ std::vector<std::string> check_condition_sql(const PagedTable& table,
                                              const std::string& condition) {
   const std::string begin = "EXPLAIN SELECT" + from(table) + " WHERE (";
   return {begin + condition + "\n)", begin + "ARRAY[" + condition + "\n]::boolean[])[1]"};
-}
-
-SnapshotKey key_of(const PagedTable& table, const QueryResult& page, std::size_t row) {
-  SnapshotKey key;
-  for (const std::size_t column : table.key) {
-    key.push_back(page.rows[row][column].value_or(""));
-  }
-  return key;
 }
 
 void values_of(const PagedTable& table, const QueryResult& page, std::size_t row,

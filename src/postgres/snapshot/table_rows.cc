@@ -1,9 +1,13 @@
 #include "postgres/snapshot/table_rows.h"
 
 #include <algorithm>
+#include <span>
 #include <utility>
 
 #include "outrider/base/check.h"
+#include "outrider/base/text.h"
+#include "postgres/snapshot/row_identity.h"
+#include "postgres/snapshot/snapshot_matches.h"
 
 namespace outrider {
 namespace {
@@ -25,16 +29,21 @@ void TableRows::begin(SnapshotProgress from, Lsn end) {
   at_.slot = end;
   at_.page = last_page_;
   at_.row = 0;
-  table_ = at_.table;
-  after_ = at_.after;
   rows_ = at_.rows;
   pages_.clear();
   next_page_ = last_page_ + 1;
   hand_.reset();
   begun_ = false;
+  streamed_.reset();
+  left_out_ = 0;
   if (!reader_->holds()) {
     reader_->take({}, at_);
   }
+}
+
+void TableRows::end() {
+  reader_->close();
+  streamed_.reset();
 }
 
 void TableRows::pause(Lsn flushed_lsn) {
@@ -68,10 +77,12 @@ Result<TableRows::Given> TableRows::next(Change& change, Now now) {
 }
 
 void TableRows::start_reading() {
-  const SnapshotProgress& known = reader_->progress();
-  at_.id = known.id;
-  at_.tables = known.tables;
-  at_.total = known.total;
+  planned_ = reader_->progress();
+  table_ = planned_.table;
+  at_.after = after_ = planned_.after;
+  at_.id = planned_.id;
+  at_.total = planned_.total;
+  keep_tables_from(planned_, table_, at_);
   relations_.clear();
   for (const PagedTable& table : reader_->tables()) {
     relations_.push_back(
@@ -120,14 +131,27 @@ Result<bool> TableRows::take_page(Now now) {
           "the outbox tables have more than " + std::to_string(kPagesMax) + " pages of older rows",
           "delete what nobody needs, or publish a part with \"outrider republish\"");
     }
-    SnapshotKey last = key_of(reader_->tables()[table_], *rows, rows->rows.size() - 1);
-    pages_.push_back(Page{++last_page_, table_, {after_, last}, rows->rows.size(), rows_});
+    SnapshotKey last = cursor_of(reader_->tables()[table_], *rows, rows->rows.size() - 1);
+    OUTRIDER_TRY(const std::uint64_t removed, remove_streamed(table_, *rows));
+    left_out_ += removed;
+    pages_.push_back(
+        Page{++last_page_, table_, {after_, last}, rows->rows.size(), rows_, left_out_});
     rows_ += rows->rows.size();
     after_ = std::move(last);
+  } else if (rows->rows.empty() && planned_.tables[page(next_page_).table].oid != 0) {
+    reader_->close();  // The core expects the rows that this page had when it was first given.
+    return fail(ErrorKind::transient, "a table was dropped while its rows were on their way",
+                "nothing to do: the other tables are read with a new snapshot");
+  } else {
+    OUTRIDER_TRY(remove_streamed(page(next_page_).table, *rows));
   }
   hand_ = Hand{next_page_++, std::move(*rows), 0, false};
   OUTRIDER_TRY(ask(now));  // The next one comes while this one is given.
   return true;
+}
+
+Result<std::uint64_t> TableRows::remove_streamed(std::size_t table, QueryResult& rows) const {
+  return streamed_ ? streamed_->remove_from(reader_->tables()[table], rows) : 0;
 }
 
 Result<> TableRows::ask(Now now) {
@@ -138,12 +162,17 @@ Result<> TableRows::ask(Now now) {
   if (table_ == relations_.size()) {
     return {};
   }
-  return reader_->ask(table_, PageRange{after_, at_.tables[table_].until}, now);
+  return reader_->ask(table_, PageRange{after_, planned_.tables[table_].until}, now);
 }
 
 void TableRows::pass_empty_tables() {
-  while (table_ < relations_.size() && at_.tables[table_].until.empty()) {
+  // A match is not read again to find its end, since it may be dropped once it is drained.
+  const auto is_over = [this](const SnapshotTable& table) {
+    return table.until.empty() || (table.oid != 0 && after_ == table.until);
+  };
+  while (table_ < relations_.size() && is_over(planned_.tables[table_])) {
     ++table_;
+    after_.clear();
   }
 }
 
@@ -164,16 +193,12 @@ void TableRows::give(Change& change) {
   hand_.reset();
 }
 
-std::size_t TableRows::twins_before() const {
+std::string TableRows::beyond_key() const {
   OUTRIDER_CHECK(hand_ && hand_->next > 0, "a row was given");
   const PagedTable& table = reader_->tables()[page(hand_->number).table];
-  const std::size_t last = hand_->next - 1;
-  const SnapshotKey key = key_of(table, hand_->rows, last);
-  std::size_t first = last;
-  while (first > 0 && key_of(table, hand_->rows, first - 1) == key) {
-    --first;
-  }
-  return last - first;
+  if (!table.shared_keys) return "0";  // Deduplication ids of earlier releases end so.
+  const SnapshotKey cursor = cursor_of(table, hand_->rows, hand_->next - 1);
+  return join(std::span(cursor).subspan(table.key.size()), " ");
 }
 
 /// Pages that are in Kafka need not be given again. Not the one at hand, nor those to come.
@@ -189,9 +214,10 @@ SnapshotProgress TableRows::behind(const Page& page) const {
   SnapshotProgress progress = at_;
   progress.page = page.number;
   progress.row = page.rows;
-  progress.table = page.table;
+  keep_tables_from(planned_, page.table, progress);
   progress.after = page.range.until;
   progress.rows = page.before + page.rows;
+  if (planned_.total) progress.total = *planned_.total - std::min(*planned_.total, page.left_out);
   return progress;
 }
 
@@ -201,7 +227,7 @@ SnapshotProgress TableRows::progress_at(const ResumePoint& point) const {
     const Page& open = page(number);
     SnapshotProgress progress = behind(open);
     progress.row = point.partial_rows;
-    progress.after = key_of(reader_->tables()[open.table], hand_->rows, hand_->next - 1);
+    progress.after = cursor_of(reader_->tables()[open.table], hand_->rows, hand_->next - 1);
     progress.rows = open.before + hand_->next;
     return progress;
   }

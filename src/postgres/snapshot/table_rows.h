@@ -21,6 +21,7 @@
 #include "outrider/ports/position.h"
 #include "postgres/client/notes.h"
 #include "postgres/snapshot/row_reader.h"
+#include "postgres/snapshot/streamed_rows.h"
 
 namespace outrider {
 
@@ -44,6 +45,10 @@ class TableRows {
 
   /// Begin behind `from`, in the snapshot that the reader holds, or in a new one.
   void begin(SnapshotProgress from, Lsn end);
+  /// These rows of that snapshot are not given. Before the first next().
+  void leave_out(StreamedRows rows) { streamed_ = std::move(rows); }
+  /// The snapshot is needed no more.
+  void end();
   /// Nobody takes rows for a while; `flushed` are not wanted again.
   void pause(Lsn flushed);
   /// Go on with the first page that is not flushed.
@@ -57,9 +62,8 @@ class TableRows {
   bool all_flushed() const { return pages_.empty(); }
   bool has_buffered() const { return hand_ || reader_->has_page(); }
 
-  /// Of the row that was given last: so many before it have its key, as rows of inheritance
-  /// children may. They are all in one page.
-  std::size_t twins_before() const;
+  /// What tells the row that was given last from others with its key.
+  std::string beyond_key() const;
 
   /// How far what is flushed goes.
   const SnapshotProgress& progress() const { return at_; }
@@ -75,7 +79,8 @@ class TableRows {
     std::size_t table = 0;
     PageRange range;  ///< Both ends are known, so that it can be read again as it was.
     std::uint64_t rows = 0;
-    std::uint64_t before = 0;  ///< Rows published before it.
+    std::uint64_t before = 0;    ///< Rows published before it.
+    std::uint64_t left_out = 0;  ///< Rows of this snapshot that the stream brings, up to its end.
   };
   /// The one being given.
   struct Hand {
@@ -89,6 +94,7 @@ class TableRows {
   Lsn position(std::uint64_t page) const;
   void start_reading();
   Result<bool> take_page(Now now);
+  Result<std::uint64_t> remove_streamed(std::size_t table, QueryResult& rows) const;
   Result<> ask(Now now);
   void pass_empty_tables();
   void give(Change& change);
@@ -100,8 +106,9 @@ class TableRows {
   const std::unique_ptr<RowReader> reader_;
   const std::string sink_name_;
   Lsn end_;
-  bool begun_ = false;   ///< The reader was ready; relations_ are its tables.
-  SnapshotProgress at_;  ///< What is flushed.
+  bool begun_ = false;        ///< The reader was ready; relations_ are its tables.
+  SnapshotProgress at_;       ///< What is flushed, as it is stored.
+  SnapshotProgress planned_;  ///< The reader's, with all tables.
   std::deque<Page> pages_;
   std::uint64_t last_page_ = 0;  ///< The newest that was made, here or before.
   std::uint64_t next_page_ = 1;  ///< To be given: up to last_page_ again, behind it anew.
@@ -109,6 +116,8 @@ class TableRows {
   std::size_t table_ = 0;  ///< Where a new page begins.
   SnapshotKey after_;
   std::uint64_t rows_ = 0;
+  std::optional<StreamedRows> streamed_;
+  std::uint64_t left_out_ = 0;
 
   std::vector<Relation> relations_;
   std::vector<ColumnValue> values_;

@@ -38,7 +38,7 @@ Result<> TableSource::drive(Now now) {
 }
 
 std::string TableSource::table_row() const {
-  return "republish " + run_ + " " + std::to_string(rows_.twins_before());
+  return "republish " + run_ + " " + rows_.beyond_key();
 }
 
 void TableSource::close() {

@@ -17,9 +17,10 @@ tl::unexpected<Error> refuse(const std::string& reason) {
 struct Reference {
   std::uint32_t group = 0;
   std::size_t size = 0;
+  EventSource::Part source = nullptr;
 };
 
-Result<Reference> parse_name(std::string_view text, const JavaPattern& pattern) {
+Result<Reference> parse_name(std::string_view text, const JavaPattern& pattern, bool with_source) {
   std::size_t end = 1;
   while (end < text.size() && is_alnum(text[end])) {
     ++end;
@@ -30,17 +31,21 @@ Result<Reference> parse_name(std::string_view text, const JavaPattern& pattern) 
   }
   auto found = pattern.names.find(name);
   if (found == pattern.names.end()) {
+    if (const EventSource::Part part = EventSource::part_named(name); part && with_source) {
+      return Reference{0, end + 1, part};
+    }
     return refuse("no group named \"" + std::string(name) + "\" in route.pattern");
   }
   return Reference{found->second, end + 1};
 }
 
-Result<Reference> parse_reference(std::string_view text, const JavaPattern& pattern) {
+Result<Reference> parse_reference(std::string_view text, const JavaPattern& pattern,
+                                  bool with_source) {
   if (text.empty()) {
     return refuse("\"$\" at the end refers to no group");
   }
   if (text[0] == '{') {
-    return parse_name(text, pattern);
+    return parse_name(text, pattern, with_source);
   }
   if (!is_digit(text[0])) {
     return refuse("\"$\" that is followed by neither a digit nor \"{\"");
@@ -63,7 +68,8 @@ Result<Reference> parse_reference(std::string_view text, const JavaPattern& patt
 
 }  // namespace
 
-Result<JavaReplacement> JavaReplacement::create(std::string_view text, const JavaPattern& pattern) {
+Result<JavaReplacement> JavaReplacement::create(std::string_view text, const JavaPattern& pattern,
+                                                bool with_source) {
   JavaReplacement replacement;
   std::size_t at = 0;
   while (at < text.size()) {
@@ -74,8 +80,8 @@ Result<JavaReplacement> JavaReplacement::create(std::string_view text, const Jav
       replacement.add_literal(text[at + 1]);
       at += 2;
     } else if (text[at] == '$') {
-      OUTRIDER_TRY(Reference reference, parse_reference(text.substr(at + 1), pattern));
-      replacement.add_group(reference.group);
+      OUTRIDER_TRY(Reference reference, parse_reference(text.substr(at + 1), pattern, with_source));
+      replacement.pieces_.push_back({!reference.source, reference.group, {}, reference.source});
       at += 1 + reference.size;
     } else {
       replacement.add_literal(text[at]);
@@ -94,12 +100,10 @@ std::string JavaReplacement::literal_text() const {
 }
 
 void JavaReplacement::add_literal(char c) {
-  if (pieces_.empty() || pieces_.back().is_group) {
+  if (pieces_.empty() || pieces_.back().is_group || pieces_.back().source) {
     pieces_.emplace_back();
   }
   pieces_.back().literal.push_back(c);
 }
-
-void JavaReplacement::add_group(std::uint32_t group) { pieces_.push_back(Piece{true, group, {}}); }
 
 }  // namespace outrider

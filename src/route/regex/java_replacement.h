@@ -11,6 +11,7 @@
 #include <vector>
 
 #include "outrider/base/result.h"
+#include "outrider/route/event_source.h"
 #include "route/regex/java_pattern.h"
 
 namespace outrider {
@@ -21,9 +22,12 @@ class JavaReplacement {
     bool is_group = false;
     std::uint32_t group = 0;
     std::string literal;
+    EventSource::Part source = nullptr;  ///< Not null: the piece is this part of the source.
   };
 
-  static Result<JavaReplacement> create(std::string_view text, const JavaPattern& pattern);
+  /// `with_source`: ${schema} and ${table} name the event's source, unless they name a group.
+  static Result<JavaReplacement> create(std::string_view text, const JavaPattern& pattern,
+                                        bool with_source);
 
   const std::vector<Piece>& pieces() const { return pieces_; }
 
@@ -32,7 +36,6 @@ class JavaReplacement {
 
  private:
   void add_literal(char c);
-  void add_group(std::uint32_t group);
 
   std::vector<Piece> pieces_;
 };

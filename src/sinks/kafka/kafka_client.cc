@@ -1,11 +1,14 @@
 #include "sinks/kafka/kafka_client.h"
 
+#include <fmt/format.h>
+
 #include <algorithm>
 #include <array>
 #include <chrono>
 #include <utility>
 
 #include "sinks/kafka/checkpoints/position_topic.h"
+#include "sinks/kafka/checkpoints/position_writer.h"
 #include "sinks/kafka/client/client_conf.h"
 #include "sinks/kafka/client/errors.h"
 #include "sinks/kafka/transactions/transaction_step.h"
@@ -19,11 +22,14 @@ constexpr milliseconds kCredentialInterval{2'000};
 /// For the abort of a transaction that is left behind; without one its readers wait for the
 /// broker's timeout, or for the next producer.
 constexpr milliseconds kAbortTimeout{300};
-constexpr milliseconds kRecentMetadata{3'000};
+constexpr milliseconds kRecentMetadata{7'000};
 /// After an additional producer was stranded.
 constexpr std::chrono::minutes kOneProducerFor{10};
+/// Fewer bytes in flight do not time out for their size, so a new producer would not help.
+constexpr std::int64_t kSlowBytesLeast = std::int64_t{8} * 1024;
+/// A transaction is to be acknowledged within about this part of its timeout.
+constexpr int kDrainsInTransaction = 4;
 constexpr int kAbortPollMs = 2;
-constexpr int kPurgeUnsent = RD_KAFKA_PURGE_F_QUEUE | RD_KAFKA_PURGE_F_NON_BLOCKING;
 
 }  // namespace
 
@@ -48,15 +54,21 @@ Result<ConfHandle> KafkaClient::make_conf(const ProducerSettings& settings) cons
   const bool waits = exactly_once() && transactional_id_.empty();
   OUTRIDER_TRY(ConfHandle conf, waits ? make_waiting_conf(settings)
                                       : make_producer_conf(settings, transactional_id_));
-  if (topic_batch_bytes_ && *topic_batch_bytes_ < get_number(conf.get(), "batch.size")) {
-    OUTRIDER_TRY(set_property(conf.get(), "batch.size", std::to_string(*topic_batch_bytes_)));
-  }
+  const milliseconds timeout = request_timeout(settings, last_pace_.timeouts());
+  OUTRIDER_TRY(set_property(conf.get(), "socket.timeout.ms", std::to_string(timeout.count())));
   return conf;
+}
+
+// Under exactly once a transaction's records gather anyway while the one before it ends.
+BatchPace::Settings KafkaClient::pace_settings() const {
+  const milliseconds timeout = request_timeout(settings_);
+  if (!exactly_once()) return {linger_of(settings_), timeout};
+  const milliseconds transaction(settings_.delivery.transaction_timeout_ms);
+  return {milliseconds(0), std::min(timeout, transaction / kDrainsInTransaction)};
 }
 
 Result<> KafkaClient::start() {
   OUTRIDER_TRY(ConfHandle conf, make_conf(settings_));
-  const std::int64_t bytes = get_number(conf.get(), "batch.size");
   const bool compressed = get_property(conf.get(), "compression.codec") != "none";
   const std::string partitioner = get_property(conf.get(), "partitioner");
   const milliseconds sticky_for(get_number(conf.get(), "sticky.partitioning.linger.ms"));
@@ -67,16 +79,14 @@ Result<> KafkaClient::start() {
   auto pool = std::make_unique<ProducerPool>(
       *created, exactly_once() ? 1 : static_cast<std::size_t>(settings_.producers_max));
   ProducerPool& producers = *pool;
-  // Whoever sets the wait for a batch gets no other.
-  const BatchPace pace(!exactly_once() && !settings_.properties.contains("linger.ms") &&
-                       !settings_.properties.contains("queue.buffering.max.ms"));
+  BatchPace pace = last_pace_;
+  pace.configure(pace_settings());
   producer_.reset(new Producer{.instance = std::move(created),
                                .pool = std::move(pool),
                                .queues = {producers, Partitioner(partitioner, sticky_for), pace},
                                .refresh = MetadataRefresh(client),
                                .stall = StallDiagnosis(log_level),
                                .credentials = Credentials(settings_),
-                               .batch_bytes = bytes,
                                .compresses = compressed,
                                .murmur2 = partitioner.starts_with("murmur2")});
   producer_->stall.set_log_level(client);
@@ -86,6 +96,7 @@ Result<> KafkaClient::start() {
 void KafkaClient::stop() {
   if (producer_ == nullptr) return;
   abort_open_transaction();
+  last_pace_ = queues().pace();
   // Requests, events and topic handles must be gone before the instance.
   const std::unique_ptr<ClientInstance> old = std::move(producer_->instance);
   producer_.reset();
@@ -129,13 +140,19 @@ void KafkaClient::reload_settings() {
        "the kafka settings cannot be read again, the old ones stay in force: " + error.message);
 }
 
-void KafkaClient::cap_batches(std::string_view topic, std::int64_t bytes) {
-  if (topic_batch_bytes_ && bytes >= *topic_batch_bytes_) return;
-  log_(LogLevel::warn, quoted_topic(topic) + " takes at most " + std::to_string(bytes) +
-                           " bytes a batch: all batches become that small; raise its "
-                           "max.message.bytes to " +
-                           std::to_string(batch_bytes()));
-  topic_batch_bytes_ = std::max<std::int64_t>(bytes, 1);
+// Within a PostgreSQL transaction, a wait could make delivery.transaction_max_ms split it.
+// So records wait before one, and early enough to leave it room in a window that has shrunk.
+bool KafkaClient::transaction_takes_records() const {
+  if (!transactions_.takes_records(now_.mono)) return false;
+  const BatchPace& pace = queues().pace();
+  const std::int64_t most = pace.open_bytes_max() / (pace.timeouts() > 0 ? 3 : 1);
+  return !transactions_.at_boundary() || queues().open_bytes() < most;
+}
+
+void KafkaClient::acknowledged(const rd_kafka_message_t& message) {
+  queues().acknowledged(message, now_.mono);
+  link_.note_acknowledgement();
+  producer_->stall.note_progress();
 }
 
 Result<> KafkaClient::drive() {
@@ -163,7 +180,8 @@ void KafkaClient::drive_pool() {
   if (wanted == 1 && pool().numbers() == 1) return;
   const std::size_t before = pool().in_use();
   const Result<> driven = producer_->pool->drive(
-      wanted, [this] { return pool_recipe(); }, now_.mono);
+      {wanted, topics_.topics_used(), topics_.partitions_used()}, [this] { return pool_recipe(); },
+      now_.mono);
   if (!driven) warn_of_pool(driven.error());
   if (pool().in_use() != before) {
     for_each_producer([this](rd_kafka_t* client) { producer_->stall.set_log_level(client); });
@@ -204,11 +222,24 @@ void KafkaClient::send_batches() {
   // The rows come again, and the next producer meets a lasting fault with the row at hand.
   Error error = kafka_error(rd_kafka_error_code(failure.get()), "cannot send queued records");
   error.kind = ErrorKind::transient;
-  if (exactly_once()) {
-    lose_transaction(abort_reason(handle()).value_or(std::move(error)));
-  } else {
-    lose_unless_fatal(std::move(error));
-  }
+  if (!note_aborted_transaction()) lose_unless_fatal(std::move(error));
+}
+
+// The client would repeat the same batch for ever, and only a new producer can send a smaller one.
+void KafkaClient::shrink_if_timing_out() {
+  if (!usable() || !producer_->stall.keeps_timing_out()) return;
+  const std::int64_t bytes = queues().in_flight_bytes();
+  const milliseconds timeout(get_number(rd_kafka_conf(handle()), "socket.timeout.ms"));
+  const bool can_wait_longer = request_timeout(settings_, BatchPace::kTimeoutsCounted) > timeout;
+  if (bytes < kSlowBytesLeast || !(queues().divisible() || can_wait_longer)) return;
+  queues().pace().timed_out(bytes, now_.mono);
+  lose({ErrorKind::transient,
+        fmt::format("Kafka is reachable, but requests with {} bytes of records keep timing out "
+                    "after {} ms (socket.timeout.ms)",
+                    bytes, timeout.count()),
+        "no event is lost, and they are sent again in smaller batches; look for a slow link or a "
+        "quota",
+        rd_kafka_err2name(RD_KAFKA_RESP_ERR_REQUEST_TIMED_OUT)});
 }
 
 // Takes up a rotated password or certificate while there is no connection. A new password is set on
@@ -274,10 +305,7 @@ EventHandle KafkaClient::serve_event() {
       take_error(event.get(), producer);
       break;
     case RD_KAFKA_EVENT_LOG:
-      // The other producers would only repeat the first.
-      if (!producer_->stall.take_log_line(event.get(), now_.mono) && producer == 0) {
-        link_.take_log_line(event.get(), now_.mono);
-      }
+      take_log_line(event.get(), producer);
       break;
     case RD_KAFKA_EVENT_STATS:
       take_statistics(event.get(), producer);
@@ -290,6 +318,16 @@ EventHandle KafkaClient::serve_event() {
   return nullptr;
 }
 
+void KafkaClient::take_log_line(rd_kafka_event_t* event, std::size_t producer) {
+  // The other producers would only repeat the first.
+  if (!producer_->stall.take_log_line(event, now_.mono) && producer == 0) {
+    link_.take_log_line(event, now_.mono);
+  }
+  shrink_if_timing_out();
+  if (producer_->forbidden_topic.empty()) producer_->forbidden_topic = forbidden_topic_of(event);
+  name_forbidden_topic();
+}
+
 // The first producer tells whether brokers answer. Of the others only a refused login counts, and
 // only when a batch waits for it.
 void KafkaClient::take_error(rd_kafka_event_t* event, std::size_t producer) {
@@ -297,7 +335,7 @@ void KafkaClient::take_error(rd_kafka_event_t* event, std::size_t producer) {
   stats_.failed(rd_kafka_err2name(code));
   if (note_fatal_error()) return;
   if (producer == 0) return link_.take_client_error(event, now_.mono);
-  const ProducerPool::Failure failure = producer_->pool->note_failure(producer, now_.mono);
+  const ProducerPool::Failure failure = producer_->pool->note_failure(producer, code, now_.mono);
   if (failure.holds_batches && is_login_failure(code)) {
     link_.take_client_error(event, now_.mono);
   } else if (!failure.ever_served && link_.connected()) {
@@ -335,9 +373,12 @@ void KafkaClient::release_reports() {
 // already still gets its real outcome.
 void KafkaClient::lose(Error error) {
   if (producer_->loss) return;
+  const milliseconds transaction_timeout(settings_.delivery.transaction_timeout_ms);
+  if (transactions_.busy() && now_.mono - transactions_.begun_at() >= transaction_timeout) {
+    queues().pace().timed_out(BatchPace::kFirstAllowance, now_.mono);
+  }
   producer_->loss = Loss{std::move(error), now_.mono, queues().queued()};
-  for_each_producer(
-      [](rd_kafka_t* client) { static_cast<void>(rd_kafka_purge(client, kPurgeUnsent)); });
+  pool().purge_unsent();
 }
 
 // An event of a fatal error carries the code of its cause, so the client itself is asked.
@@ -368,15 +409,34 @@ void KafkaClient::lose_unless_fatal(Error error) {
   if (usable() && !note_fatal_error()) lose(std::move(error));
 }
 
-// The broker refuses the topics of a transaction, not its records; then every record that was not
-// sent is a suspect, so that the relay finds the right one.
+// The broker refuses the topics of a transaction, not its records.
 void KafkaClient::lose_transaction(Error error) {
-  if (note_fatal_error()) return;
+  if (note_fatal_error() || !usable()) return;
   const bool of_topic =
       error.code == rd_kafka_err2name(RD_KAFKA_RESP_ERR_TOPIC_AUTHORIZATION_FAILED);
   if (!of_topic && error.kind == ErrorKind::poison) error.kind = ErrorKind::transient;
   lose(std::move(error));
   producer_->loss->of_topic = of_topic;
+  name_forbidden_topic();
+}
+
+// The abort and the log line that names its topic may be noticed in either order.
+void KafkaClient::name_forbidden_topic() {
+  std::optional<Loss>& loss = producer_->loss;
+  const std::string& topic = producer_->forbidden_topic;
+  if (!loss || !loss->of_topic || !loss->topic.empty() || topic.empty()) return;
+  constexpr rd_kafka_resp_err_t kCode = RD_KAFKA_RESP_ERR_TOPIC_AUTHORIZATION_FAILED;
+  loss->topic = topic;
+  loss->error = topic == settings_.delivery.position_topic
+                    ? position_write_error(kCode, topic)
+                    : kafka_error(kCode, "cannot send to " + quoted_topic(topic));
+}
+
+bool KafkaClient::note_aborted_transaction() {
+  if (usable() && transactions_.busy()) {
+    if (auto reason = abort_reason(handle())) lose_transaction(std::move(*reason));
+  }
+  return !usable();
 }
 
 // The record is never reported, so it is sent again; an open Kafka transaction is aborted.

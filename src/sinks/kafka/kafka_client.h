@@ -32,7 +32,8 @@ class KafkaClient {
     Error error;
     MonoTime since;
     std::uint64_t unsent = 0;  ///< Records that librdkafka was never given; they get no report.
-    bool of_topic = false;     ///< Purged records are refused for this reason.
+    bool of_topic = false;     ///< A topic was not let into the transaction.
+    std::string topic = {};    ///< That topic, if the client has named it.
   };
 
   KafkaClient(EventLoop& loop, ProducerSettings settings, SettingsProvider provider,
@@ -54,9 +55,8 @@ class KafkaClient {
   const ProducerSettings& settings() const { return settings_; }
   bool exactly_once() const { return settings_.delivery.guarantee == Delivery::exactly_once; }
   const std::string& transactional_id() const { return transactional_id_; }
-  /// These two take effect with the next producer.
+  /// Takes effect with the next producer.
   void set_transactional_id(const std::string& id) { transactional_id_ = id; }
-  void cap_batches(std::string_view topic, std::int64_t bytes);
 
   LinkWatch& link() { return link_; }
   TopicCatalog& topics() { return topics_; }
@@ -79,11 +79,15 @@ class KafkaClient {
   PartitionQueues& queues() { return producer_->queues; }
   const PartitionQueues& queues() const { return producer_->queues; }
   const ProducerPool& pool() const { return *producer_->pool; }
-  std::int64_t batch_bytes() const { return producer_->batch_bytes; }
+  /// Exactly once: the open transaction, or a new one, takes a record now.
+  bool transaction_takes_records() const;
+  /// The broker has acknowledged a record.
+  void acknowledged(const rd_kafka_message_t& message);
   /// The checkpoint store's record, which passes no partition queue.
   void set_checkpoint_in_flight(bool on) {
     producer_->checkpoint_sent_at = on ? std::optional(now_.mono) : std::nullopt;
   }
+  bool checkpoint_in_flight() const { return producer_ && producer_->checkpoint_sent_at; }
   bool compresses() const { return producer_->compresses; }
   bool partitions_by_murmur2() const { return producer_->murmur2; }
 
@@ -106,6 +110,9 @@ class KafkaClient {
   /// As lose(), but librdkafka's fatal error, if there is one, is the better cause.
   void lose_unless_fatal(Error error);
   void lose_transaction(Error error);
+  /// Gives the producer up if its transaction can only be aborted, and says whether it is lost.
+  /// The client purges all records then, so this cause explains what becomes of any of them.
+  bool note_aborted_transaction();
   void lose_unknown_outcome(const rd_kafka_message_t& message);
 
  private:
@@ -117,13 +124,13 @@ class KafkaClient {
     MetadataRefresh refresh;
     StallDiagnosis stall;
     Credentials credentials;
-    std::int64_t batch_bytes;
     bool compresses;
     bool murmur2;
     bool events_pending = true;
     std::optional<DeliveryReports> reports = {};
     std::optional<Loss> loss = {};
     std::optional<MonoTime> checkpoint_sent_at = {};
+    std::string forbidden_topic = {};  ///< The first that was not let into a transaction.
   };
 
   void stop();
@@ -137,6 +144,10 @@ class KafkaClient {
   void warn_of_pool(const Error& error);
   Result<ProducerPool::Recipe> pool_recipe() const;
   void watch_stall();
+  void take_log_line(rd_kafka_event_t* event, std::size_t producer);
+  void shrink_if_timing_out();
+  void name_forbidden_topic();
+  BatchPace::Settings pace_settings() const;
   template <typename Visit>
   void for_each_producer(Visit visit) const;
   void take_error(rd_kafka_event_t* event, std::size_t producer);
@@ -151,8 +162,8 @@ class KafkaClient {
   Now now_{};
   MonoTime poll_credentials_at_{};
   MonoTime one_producer_until_{};
-  std::string transactional_id_;                   ///< Known once the slot is held.
-  std::optional<std::int64_t> topic_batch_bytes_;  ///< Smallest limit of the topics seen.
+  std::string transactional_id_;  ///< Known once the slot is held.
+  BatchPace last_pace_;           ///< As the last producer left it.
   LinkWatch link_;
   TopicCatalog topics_;
   Transactions transactions_;

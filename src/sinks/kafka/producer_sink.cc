@@ -18,9 +18,12 @@ using std::chrono::milliseconds;
 
 /// Events other than delivery reports taken in one go; the rest waits for the next turn.
 constexpr int kEventsPerTurnMax = 64;
-/// Purged records come back within this time of a loss, the real cause among them, and so do the
-/// answers to most of what was under way.
-constexpr milliseconds kLossDelay{500};
+/// Purged records come back within this time of a loss, the real cause among them.
+constexpr milliseconds kPurgeTime{500};
+/// The client looks for requests that have timed out once a second.
+constexpr milliseconds kTimeoutScan{1'000};
+/// How often a lost producer is purged again: it queues what a broker turns down for a retry.
+constexpr milliseconds kPurgeInterval{100};
 constexpr milliseconds kBacklogAge{1'000};
 constexpr const char* kOriginalTimestamp = "outrider.original_timestamp";
 
@@ -71,6 +74,16 @@ std::optional<std::int32_t> ProducerSink::partition_of(std::string_view topic,
 Result<> ProducerSink::drive(Now now) {
   client_.set_time(now);
   Result<> driven = drive_parts();
+  // The caller replaces the producer after a failure too, so that waits like a loss.
+  if (!driven && !reporting_.failure && !client_.exactly_once() && answers_due()) {
+    reporting_.failure = driven.error();
+    client_.lose(driven.error());
+  }
+  if (reporting_.failure) driven = awaits_answers() ? Result<>() : fail(*reporting_.failure);
+  if (awaits_answers() && now.mono >= reporting_.purge_at) {
+    reporting_.purge_at = now.mono + kPurgeInterval;
+    client_.pool().purge_unsent();
+  }
   reporting_.drive_failed = !driven;
   if (!driven || !client_.usable()) store_.suspend();
   return driven;
@@ -114,14 +127,28 @@ bool ProducerSink::reports_due() const {
   return reporting_.open > (loss == nullptr ? 0 : loss->unsent);
 }
 
-// What can be refused before the library sees it; false: wait.
-Result<bool> ProducerSink::fits(const KafkaRecord& record, const TopicLimits& limits) {
-  if (!limits.message_bytes_max) return true;
-  const std::int64_t most = *limits.message_bytes_max;
-  if (most < client_.batch_bytes()) {
-    cap_batches(record.topic, most);
-    return false;
+bool ProducerSink::answers_due() const {
+  return reports_due() || (!client_.exactly_once() && client_.checkpoint_in_flight());
+}
+
+// A request of a lost producer may still be carried out. Its records would then be repeated, and
+// might land behind their successors, so the next producer waits until the client itself gives the
+// request up. Under exactly once the next producer fences such requests.
+bool ProducerSink::awaits_answers() const {
+  const KafkaClient::Loss* loss = client_.loss();
+  if (loss == nullptr || !answers_due()) return false;
+  milliseconds patience = kPurgeTime;
+  if (!client_.exactly_once()) {
+    patience += kTimeoutScan +
+                milliseconds(get_number(rd_kafka_conf(client_.handle()), "socket.timeout.ms"));
   }
+  return client_.now().mono - loss->since < patience;
+}
+
+// What can be refused before the library sees it.
+Result<> ProducerSink::check_size(const KafkaRecord& record, const TopicLimits& limits) const {
+  if (!limits.message_bytes_max) return {};
+  const std::int64_t most = *limits.message_bytes_max;
   // Compressed it may still fit: then only the broker can tell.
   if (!client_.compresses() && lone_batch_bytes(record) > most) {
     return fail(ErrorKind::poison,
@@ -130,19 +157,7 @@ Result<bool> ProducerSink::fits(const KafkaRecord& record, const TopicLimits& li
                 "raise max.message.bytes of the topic, or make the payload smaller",
                 rd_kafka_err2name(RD_KAFKA_RESP_ERR_MSG_SIZE_TOO_LARGE));
   }
-  return true;
-}
-
-// Batches are not split by a broker, so a topic that takes less than our batches would refuse rows
-// that are small enough.
-void ProducerSink::cap_batches(std::string_view topic, std::int64_t bytes) {
-  client_.cap_batches(topic, bytes);
-  if (client_.exactly_once()) {
-    client_.lose(
-        {ErrorKind::transient, "the Kafka producer is made anew for smaller batches", "", ""});
-  } else if (!reports_due()) {
-    store_.replace_producer_and_reopen();
-  }
+  return {};
 }
 
 // True: the topic would delete the record soon after it acknowledged it.
@@ -166,8 +181,7 @@ Result<ProduceStatus> ProducerSink::try_produce(const KafkaRecord& record, std::
   client_.set_time(now);
   OUTRIDER_TRY(check_record(record, client_.settings().delivery.position_topic));
   if (!client_.usable()) return ProduceStatus::busy;
-  if (client_.exactly_once() &&
-      (!store_.is_open() || !client_.transactions().takes_records(now.mono))) {
+  if (client_.exactly_once() && (!store_.is_open() || !client_.transaction_takes_records())) {
     return ProduceStatus::busy;
   }
   OUTRIDER_TRY(rd_kafka_topic_t* const topic,
@@ -181,22 +195,25 @@ Result<ProduceStatus> ProducerSink::try_produce(const KafkaRecord& record, std::
                     quoted_topic(record.topic) + " does not exist";
     return fail(std::move(error));
   }
-  const Result<bool> fitting = fits(record, limits);
-  if (!fitting) {
+  if (const Result<> fitting = check_size(record, limits); !fitting) {
     if (client_.topics().look_again(record.topic, now)) return ProduceStatus::busy;
     return fail(fitting.error());
   }
-  if (!*fitting) return ProduceStatus::busy;
-  OUTRIDER_TRY(const bool expired, expires(record, limits));
+  const Result<bool> expiring = expires(record, limits);
+  if (!expiring) {
+    if (client_.topics().look_again(record.topic, now)) return ProduceStatus::busy;
+    return fail(expiring.error());
+  }
+  const bool expired = *expiring;
   if (expired &&
       (options.stamp_expired || client_.settings().delivery.on_expired == OnExpired::stamp_now)) {
-    return enqueue_stamped_now(record, sequence, topic, limits.partitions);
+    return enqueue_stamped_now(record, sequence, topic, limits);
   }
   if (Result<> timely = check_time(record, limits, wall_ms(now)); !timely) {
     if (client_.topics().look_again(record.topic, now)) return ProduceStatus::busy;
     return fail(std::move(timely).error());
   }
-  OUTRIDER_TRY(const ProduceStatus status, enqueue(record, sequence, topic, limits.partitions));
+  OUTRIDER_TRY(const ProduceStatus status, enqueue(record, sequence, topic, limits));
   if (expired && status == ProduceStatus::accepted) {
     ++expired_;
     client_.link().warn("expired " + std::string(record.topic),
@@ -208,28 +225,26 @@ Result<ProduceStatus> ProducerSink::try_produce(const KafkaRecord& record, std::
 Result<ProduceStatus> ProducerSink::enqueue_stamped_now(const KafkaRecord& record,
                                                         std::uint64_t sequence,
                                                         rd_kafka_topic_t* topic,
-                                                        const TopicPartitions& partitions) {
+                                                        const TopicLimits& limits) {
   const std::string original = std::to_string(record.timestamp_ms);
   KafkaRecord stamped = record;
   stamped.timestamp_ms = wall_ms(client_.now());
   stamped.headers.push_back({kOriginalTimestamp, original});
-  OUTRIDER_TRY(const ProduceStatus status, enqueue(stamped, sequence, topic, partitions));
+  OUTRIDER_TRY(const ProduceStatus status, enqueue(stamped, sequence, topic, limits));
   if (status == ProduceStatus::accepted) ++expired_;
   return status;
 }
 
 Result<ProduceStatus> ProducerSink::enqueue(const KafkaRecord& record, std::uint64_t sequence,
-                                            rd_kafka_topic_t* topic,
-                                            const TopicPartitions& partitions) {
+                                            rd_kafka_topic_t* topic, const TopicLimits& limits) {
   if (client_.exactly_once()) {
     if (auto begun = client_.transactions().begin(client_.handle(), client_.now().mono); !begun) {
       client_.lose_transaction(std::move(begun).error());
       return ProduceStatus::busy;
     }
   }
-  const auto added = client_.stats().produce_time.run([&] {
-    return client_.queues().add(topic, partitions, record, sequence, client_.now().mono);
-  });
+  const auto added = client_.stats().produce_time.run(
+      [&] { return client_.queues().add(topic, limits, record, sequence, client_.now().mono); });
   if (!added) return not_enqueued(added.error().get(), record);
   if (!*added) return ProduceStatus::busy;
   const bool old = record.timestamp_ms < wall_ms(client_.now()) - kBacklogAge.count();
@@ -302,8 +317,7 @@ bool ProducerSink::take_report(const rd_kafka_message_t& message, SinkReport& re
     client_.lose_unknown_outcome(message);
     return false;
   }
-  client_.queues().acknowledged(message, client_.now().mono);
-  client_.link().note_acknowledgement();
+  client_.acknowledged(message);
   client_.stats().delivered(client_.pool().first_handle(message.rkt), topic_of(message),
                             message.len + message.key_len,
                             static_cast<double>(rd_kafka_message_latency(&message)) / 1e6);
@@ -320,18 +334,8 @@ bool ProducerSink::take_report(const rd_kafka_message_t& message, SinkReport& re
 // Purged records are no culprits, except where the broker named a topic and not its records.
 bool ProducerSink::take_failure(const rd_kafka_message_t& message, SinkReport& report) {
   const bool purged = is_purge(message.err) || message.err == RD_KAFKA_RESP_ERR__FATAL;
-  if (purged && client_.exactly_once() && client_.usable()) {
-    if (auto reason = abort_reason(client_.handle())) client_.lose_transaction(std::move(*reason));
-  }
-  if (const KafkaClient::Loss* loss = client_.loss(); purged && loss != nullptr && loss->of_topic) {
-    if (reporting_.first_cause.empty()) {
-      // The only one: its topic is the culprit.
-      if (!reports_due()) client_.topics().deny(topic_of(message), loss->error, client_.now());
-      reporting_.first_cause = loss->error.message;
-    }
-    report = Refused{sequence_of(message), to_rejection(loss->error), event_id_of(message),
-                     std::string(topic_of(message))};
-    return true;
+  if (purged && client_.note_aborted_transaction() && client_.loss()->of_topic) {
+    return take_forbidden(message, report);
   }
   if (is_login_failure(message.err)) {
     client_.lose_unless_fatal(kafka_error(message.err, "records were dropped with a connection"));
@@ -343,7 +347,31 @@ bool ProducerSink::take_failure(const rd_kafka_message_t& message, SinkReport& r
     if (client_.usable()) client_.lose_unless_fatal(kafka_error(message.err, what));
     return false;
   }
-  report = refusal(message);
+  if (is_too_large(message.err) &&
+      !client_.queues().refused_for_size(message, client_.now().mono)) {
+    return false;
+  }
+  Refused refused = refusal(message);
+  if (refused.error.kind == ErrorKind::transient && !client_.exactly_once()) {
+    if (!reporting_.unknown_outcome) reporting_.unknown_outcome = std::move(refused);
+    return false;
+  }
+  report = std::move(refused);
+  return true;
+}
+
+// If the client has not named the forbidden topic, every purged record is a suspect, and the relay
+// finds the topic by sending them alone.
+bool ProducerSink::take_forbidden(const rd_kafka_message_t& message, SinkReport& report) {
+  const KafkaClient::Loss& loss = *client_.loss();
+  const std::string_view topic = topic_of(message);
+  if (!loss.topic.empty() && topic != loss.topic) return false;
+  const Error error = kafka_error(RD_KAFKA_RESP_ERR_TOPIC_AUTHORIZATION_FAILED,
+                                  "cannot send to " + quoted_topic(topic));
+  const bool only_one = !std::exchange(reporting_.has_suspect, true) && !reports_due();
+  if (only_one || !loss.topic.empty()) client_.topics().deny(topic, error, client_.now());
+  report =
+      Refused{sequence_of(message), to_rejection(error), event_id_of(message), std::string(topic)};
   return true;
 }
 
@@ -354,10 +382,7 @@ std::string ProducerSink::refusal_detail(const rd_kafka_message_t& message) cons
     return "; compression.codec is " +
            get_property(rd_kafka_conf(client_.handle()), "compression.codec");
   }
-  if (message.err != RD_KAFKA_RESP_ERR_MSG_SIZE_TOO_LARGE &&
-      message.err != RD_KAFKA_RESP_ERR_RECORD_LIST_TOO_LARGE) {
-    return {};
-  }
+  if (!is_too_large(message.err)) return {};
   const TopicLimits* limits = topic_limits(topic_of(message));
   return ": key and value take " + std::to_string(message.key_len + message.len) +
          " bytes before compression, max.message.bytes of the topic is " +
@@ -371,6 +396,7 @@ Refused ProducerSink::refusal(const rd_kafka_message_t& message) {
   client_.stats().failed(rd_kafka_err2name(message.err));
   Error error = kafka_error(message.err, "cannot send to " + topic);
   error.message += refusal_detail(message);
+  client_.topics().forget_settings(topic_of(message));
   if (message.err == RD_KAFKA_RESP_ERR__UNKNOWN_PARTITION) {
     // It existed when the record was taken: the topic was deleted, or recreated smaller.
     error.kind = ErrorKind::transient;
@@ -389,8 +415,13 @@ Refused ProducerSink::refusal(const rd_kafka_message_t& message) {
 
 bool ProducerSink::take_loss(SinkReport& report) {
   const KafkaClient::Loss* loss = client_.loss();
-  if (loss == nullptr || reporting_.loss_told) return false;
-  if (reports_due() && client_.now().mono - loss->since < kLossDelay) return false;
+  if (loss == nullptr || reporting_.loss_told || reporting_.failure || awaits_answers()) {
+    return false;
+  }
+  if (auto refused = std::exchange(reporting_.unknown_outcome, std::nullopt)) {
+    report = std::move(*refused);
+    return true;
+  }
   Error error = loss->error;
   if (loss->of_topic) error.kind = ErrorKind::transient;  // The refused records say the rest.
   if (!reporting_.first_cause.empty()) error.message += "; first cause: " + reporting_.first_cause;
@@ -410,7 +441,7 @@ std::optional<MonoTime> ProducerSink::deadline() const {
   const std::optional<MonoTime> due = client_.deadline(reports_due());
   const KafkaClient::Loss* loss = client_.loss();
   if (loss == nullptr) return earliest(due, store_.deadline(reports_due()));
-  return reporting_.loss_told ? due : earliest(due, loss->since + kLossDelay);
+  return reporting_.loss_told ? due : earliest(due, reporting_.purge_at);
 }
 
 }  // namespace outrider

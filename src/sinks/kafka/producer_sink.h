@@ -50,26 +50,32 @@ class ProducerSink final : public KafkaProducerSink {
   struct Reporting {
     std::uint64_t open = 0;   ///< Records accepted and not reported.
     std::string first_cause;  ///< Of the first record that failed by itself.
+    /// These two make the core replace the producer at once, so they are kept until it may.
+    std::optional<Refused> unknown_outcome;
+    std::optional<Error> failure;
+    MonoTime purge_at{};
+    bool has_suspect = false;  ///< For a forbidden topic.
     bool loss_told = false;
     bool drive_failed = false;
   };
 
   Result<ProduceStatus> try_produce(const KafkaRecord& record, std::uint64_t sequence,
                                     ProduceOptions options, Now now);
-  Result<bool> fits(const KafkaRecord& record, const TopicLimits& limits);
-  void cap_batches(std::string_view topic, std::int64_t bytes);
+  Result<> check_size(const KafkaRecord& record, const TopicLimits& limits) const;
   Result<bool> expires(const KafkaRecord& record, const TopicLimits& limits);
   Result<ProduceStatus> enqueue(const KafkaRecord& record, std::uint64_t sequence,
-                                rd_kafka_topic_t* topic, const TopicPartitions& partitions);
+                                rd_kafka_topic_t* topic, const TopicLimits& limits);
   Result<ProduceStatus> enqueue_stamped_now(const KafkaRecord& record, std::uint64_t sequence,
-                                            rd_kafka_topic_t* topic,
-                                            const TopicPartitions& partitions);
+                                            rd_kafka_topic_t* topic, const TopicLimits& limits);
   Result<ProduceStatus> not_enqueued(const rd_kafka_error_t* failure, const KafkaRecord& record);
   Result<> drive_parts();
   void pump();
   bool reports_due() const;
+  bool answers_due() const;
+  bool awaits_answers() const;
   bool take_report(const rd_kafka_message_t& message, SinkReport& report);
   bool take_failure(const rd_kafka_message_t& message, SinkReport& report);
+  bool take_forbidden(const rd_kafka_message_t& message, SinkReport& report);
   std::string refusal_detail(const rd_kafka_message_t& message) const;
   Refused refusal(const rd_kafka_message_t& message);
   bool take_loss(SinkReport& report);

@@ -1,11 +1,15 @@
 #include "sinks/kafka/topic_catalog.h"
 
+#include <fmt/core.h>
+
 #include <algorithm>
 #include <array>
 #include <charconv>
+#include <span>
 #include <utility>
 
 #include "outrider/base/parse_number.h"
+#include "sinks/kafka/client/client_conf.h"
 #include "sinks/kafka/client/errors.h"
 
 namespace outrider {
@@ -22,6 +26,10 @@ constexpr milliseconds kDenialFirst{1'000};
 constexpr milliseconds kDenialMax{15'000};
 /// So long an answer may take before it is called trouble.
 constexpr milliseconds kPatience{2'000};
+/// So often the cluster is searched for a name that rules a missing topic out.
+constexpr std::chrono::seconds kCollisionSearchEvery{15};
+/// After an outage this long the client may forget a topic, so no record goes before it is found.
+constexpr milliseconds kPartitionsKept = kMetadataKept - std::chrono::minutes(10);
 
 TopicPartitions read_partitions(const rd_kafka_metadata_topic_t& topic) {
   TopicPartitions partitions{topic.partition_cnt, {}};
@@ -65,30 +73,31 @@ TopicLimits read_limits(const rd_kafka_ConfigResource_t* resource, TopicPartitio
   return limits;
 }
 
-/// The settings of the one topic asked for, or why there are none.
-struct Description {
-  rd_kafka_resp_err_t code = RD_KAFKA_RESP_ERR_NO_ERROR;
-  const rd_kafka_ConfigResource_t* resource = nullptr;
-  bool answered = false;
-};
-
-Description read_description(rd_kafka_event_t* event) {
-  Description description;
-  description.code = rd_kafka_event_error(event);
-  // Not supported is known only after a connect.
-  description.answered = description.code == RD_KAFKA_RESP_ERR_NO_ERROR ||
-                         description.code == RD_KAFKA_RESP_ERR__UNSUPPORTED_FEATURE;
-  if (description.code != RD_KAFKA_RESP_ERR_NO_ERROR) return description;
+/// Empty if the request failed as a whole.
+std::vector<const rd_kafka_ConfigResource_t*> described_topics(rd_kafka_event_t* event) {
+  if (rd_kafka_event_error(event) != RD_KAFKA_RESP_ERR_NO_ERROR) return {};
   std::size_t count = 0;
-  const rd_kafka_ConfigResource_t** resources = rd_kafka_DescribeConfigs_result_resources(
+  const rd_kafka_ConfigResource_t** first = rd_kafka_DescribeConfigs_result_resources(
       rd_kafka_event_DescribeConfigs_result(event), &count);
-  if (count != 1) {
-    description.code = RD_KAFKA_RESP_ERR__BAD_MSG;
-    return description;
+  std::vector<const rd_kafka_ConfigResource_t*> resources(first, first + count);
+  std::erase(resources, nullptr);
+  return resources;
+}
+
+rd_kafka_resp_err_t description_code(rd_kafka_event_t* event, std::string_view topic) {
+  for (const rd_kafka_ConfigResource_t* resource : described_topics(event)) {
+    if (topic == rd_kafka_ConfigResource_name(resource)) {
+      return rd_kafka_ConfigResource_error(resource);
+    }
   }
-  description.code = rd_kafka_ConfigResource_error(resources[0]);
-  if (description.code == RD_KAFKA_RESP_ERR_NO_ERROR) description.resource = resources[0];
-  return description;
+  const rd_kafka_resp_err_t code = rd_kafka_event_error(event);
+  return code == RD_KAFKA_RESP_ERR_NO_ERROR ? RD_KAFKA_RESP_ERR__BAD_MSG : code;
+}
+
+/// From a broker's "Topic 'a_b' collides with existing topic: a.b"; empty for any other refusal.
+std::string_view collision_in(std::string_view refusal) {
+  const std::size_t at = refusal.find(": ", refusal.find(" collides with existing topic"));
+  return at == std::string_view::npos ? std::string_view() : refusal.substr(at + 2);
 }
 
 std::string topic_label(std::string_view name) { return "topic \"" + std::string(name) + "\""; }
@@ -102,11 +111,25 @@ TopicCatalog::TopicCatalog(std::vector<TopicConfig> configs, LogFunction log,
 void TopicCatalog::attach(rd_kafka_t* client, rd_kafka_queue_t* queue) {
   client_ = client;
   queue_ = queue;
+  const std::string servers = get_property(rd_kafka_conf(client), "bootstrap.servers");
+  if (std::exchange(servers_, servers) != servers) {
+    topics_.clear();
+    topics_used_ = partitions_used_ = 0;
+  }
+  found_alone_ = topics_used_;
 }
 
 void TopicCatalog::detach() {
   probe_.reset();
-  topics_.clear();
+  listing_ = {};
+  for (auto& [name, topic] : topics_) {
+    Topic fresh;
+    fresh.limits = std::move(topic.limits);
+    fresh.settings_known = topic.settings_known;
+    fresh.seen_partitions = topic.seen_partitions;
+    fresh.doubted_since = topic.doubted_since;
+    topic = std::move(fresh);
+  }
   wanted_.clear();
   asked_.reset();
   failure_.reset();
@@ -116,25 +139,33 @@ void TopicCatalog::detach() {
 
 Result<rd_kafka_topic_t*> TopicCatalog::use(std::string_view topic, Now now, bool connected) {
   auto place = topics_.find(topic);
-  if (place == topics_.end()) {
-    place = topics_.emplace(topic, Topic{}).first;
-    place->second.waiting_since = now.mono;
-  }
+  if (place == topics_.end()) place = topics_.emplace(topic, Topic{}).first;
+  Topic& known = place->second;
+  if (known.waiting_since == MonoTime{}) known.waiting_since = now.mono;
   const auto denial = denied_.find(topic);
   if (denial != denied_.end() && now.mono < denial->second.until) {
     if (wanted_ != topic) wanted_ = topic;
     return fail(denial->second.error);
   }
-  if (place->second.state != State::ready) {
+  if (known.state == State::ready && now.mono - known.answered_at > kPartitionsKept) {
+    known.state = State::probing;
+  }
+  if (known.state != State::ready) {
+    // Nobody waits for such a topic, so it is asked about only when another row names it.
+    if (known.fault && known.fault->kind == ErrorKind::poison) {
+      if (now.mono < known.due) return fail(*known.fault);
+      known.fault.reset();
+      known.waiting_since = now.mono;
+    }
     if (wanted_ != topic) wanted_ = topic;
     drive(now, connected);
   }
-  if (place->second.state != State::ready) {
-    if (place->second.fault) return fail(*place->second.fault);
+  if (known.state != State::ready) {
+    if (known.fault) return fail(*known.fault);
     return nullptr;
   }
   wanted_.clear();
-  return place->second.handle.get();
+  return known.handle.get();
 }
 
 void TopicCatalog::deny(std::string_view topic, const Error& error, Now now) {
@@ -151,6 +182,11 @@ void TopicCatalog::allow(std::string_view topic) {
   if (place != denied_.end()) denied_.erase(place);
 }
 
+void TopicCatalog::forget_settings(std::string_view topic) {
+  const auto place = topics_.find(topic);
+  if (place != topics_.end()) place->second.settings_known = false;
+}
+
 void TopicCatalog::drive(Now now, bool connected) {
   if (probe_) {
     if (const auto answer = probe_->poll(now.mono)) {
@@ -158,6 +194,7 @@ void TopicCatalog::drive(Now now, bool connected) {
       probe_.reset();
     }
   }
+  if (listing_.poll(now.mono)) list_from_ = listing_.answered() ? kListFromTopics : 2 * list_from_;
   if (client_ == nullptr || wanted_.empty()) return;
   const std::string name = wanted_;
   Topic& topic = topics_.find(name)->second;
@@ -167,27 +204,50 @@ void TopicCatalog::drive(Now now, bool connected) {
     return;
   }
   connected_ = connected;
-  if (!connected) return;
-  if (!asked_ && topic.state == State::unchecked && topic.due <= now.mono) {
-    describe(name, now);
-    topic.state = State::describing;
-    return;
+  if (connected && !listing_.pending()) look_up(name, topic, now);
+}
+
+void TopicCatalog::look_up(const std::string& name, Topic& topic, Now now) {
+  if (topic.state == State::listing) {
+    if (listing_.find(name) == nullptr) return wait_for_topic(name, topic, now);
+    topic.state = State::unchecked;  // The broker that denied it lags.
   }
-  const bool unanswered = asked_ && now.mono - asked_->since >= kDescribePatience;
-  const bool open = topic.state == State::describing ||
-                    (topic.state == State::unchecked && topic.due <= now.mono);
-  if (unanswered && open) topic.state = State::probing;
-  if (topic.state == State::probing && !probe_) {
-    probed_ = name;
-    topic.handle.reset(rd_kafka_topic_new(client_, name.c_str(), nullptr));
-    probe_ = request_metadata(client_, topic.handle.get(), milliseconds(topic.probe_timeout_ms),
-                              now.mono);
+  const bool unanswered = asked_ && now.mono >= asked_->patient_until;
+  if (topic.state == State::unchecked && topic.due <= now.mono) {
+    if (found_alone_ >= list_from_ && TopicListing::fills_cache()) {
+      found_alone_ = 0;
+      return listing_.ask(client_, now.mono);
+    }
+    topic.just_asked = !topic.settings_known;
+    if (topic.settings_known || unanswered) {
+      topic.state = State::probing;
+    } else if (!asked_) {
+      describe(name, now);
+      topic.state = State::describing;
+    }
+  } else if (topic.state == State::describing && unanswered) {
+    topic.state = State::probing;
   }
+  if (topic.state == State::probing && !probe_) probe(name, topic, now);
+}
+
+void TopicCatalog::probe(const std::string& name, Topic& topic, Now now) {
+  const bool first = topic.handle == nullptr && !topic.created && !topic.missing;
+  topic.handle.reset(rd_kafka_topic_new(client_, name.c_str(), nullptr));
+  const rd_kafka_metadata_topic_t* listed =
+      first && TopicListing::fills_cache() ? listing_.find(name) : nullptr;
+  if (listed != nullptr && believe(topic, listed->partition_cnt, now.mono)) {
+    return found(name, topic, *listed, now);
+  }
+  if (first) ++found_alone_;
+  probed_ = name;
+  probe_ = request_metadata(client_, {topic.handle.get()}, milliseconds(topic.probe_timeout_ms),
+                            now.mono);
 }
 
 AdminOptionsHandle TopicCatalog::ask(const std::string& name, rd_kafka_admin_op_t operation,
                                      Now now) {
-  asked_ = Question{++questions_, name, now.mono};
+  asked_ = Question{++questions_, name, now.mono + kDescribePatience};
   AdminOptionsHandle options(rd_kafka_AdminOptions_new(client_, operation));
   std::array<char, 256> text{};
   // The constant is within the documented range, so this cannot be refused.
@@ -198,12 +258,36 @@ AdminOptionsHandle TopicCatalog::ask(const std::string& name, rd_kafka_admin_op_
   return options;
 }
 
+// The topic, and listed ones that rows will probably name too: those that follow it in the alphabet
+// and begin like all topics so far.
+std::vector<std::string> TopicCatalog::described_with(const std::string& name) {
+  std::vector<std::string> names{name};
+  const TopicListing::Topics& listed = listing_.topics();
+  auto next = listed.find(name);
+  if (next == listed.end() || !prefix_ || topics_used_ < kListFromTopics) return names;
+  while (names.size() < described_together_ && topics_.size() < kTopicsAheadMax) {
+    if (++next == listed.end()) next = listed.begin();
+    const std::string_view other = next->first;
+    if (other == name) break;
+    if (!other.starts_with(*prefix_) || other.starts_with("__")) continue;
+    if (!topics_.try_emplace(std::string(other)).first->second.settings_known) {
+      names.emplace_back(other);
+    }
+  }
+  return names;
+}
+
 void TopicCatalog::describe(const std::string& name, Now now) {
   const AdminOptionsHandle options = ask(name, RD_KAFKA_ADMIN_OP_DESCRIBECONFIGS, now);
-  const ConfigResourceHandle resource(
-      rd_kafka_ConfigResource_new(RD_KAFKA_RESOURCE_TOPIC, name.c_str()));
-  rd_kafka_ConfigResource_t* resources[] = {resource.get()};
-  rd_kafka_DescribeConfigs(client_, resources, 1, options.get(), queue_);
+  std::vector<ConfigResourceHandle> owned;
+  std::vector<rd_kafka_ConfigResource_t*> resources;
+  for (const std::string& each : described_with(name)) {
+    owned.emplace_back(rd_kafka_ConfigResource_new(RD_KAFKA_RESOURCE_TOPIC, each.c_str()));
+    resources.push_back(owned.back().get());
+  }
+  // A long answer takes its time, and all its topics would go without their limits meanwhile.
+  if (resources.size() > 1) asked_->patient_until = now.mono + milliseconds(kRequestTimeoutMs);
+  rd_kafka_DescribeConfigs(client_, resources.data(), resources.size(), options.get(), queue_);
 }
 
 void TopicCatalog::create(const std::string& name, Topic& topic, Now now) {
@@ -234,8 +318,8 @@ bool TopicCatalog::take_answer(rd_kafka_event_t* event, Now now) {
   const bool description = type == RD_KAFKA_EVENT_DESCRIBECONFIGS_RESULT;
   if (!description && type != RD_KAFKA_EVENT_CREATETOPICS_RESULT) return false;
   const auto number = reinterpret_cast<std::uintptr_t>(rd_kafka_event_opaque(event));
+  if (description) take_settings(event);
   if (!asked_ || asked_->number != number) {
-    if (description) take_late_description(event, now);
     return rd_kafka_event_error(event) == RD_KAFKA_RESP_ERR_NO_ERROR;
   }
   if (description) return take_description(event, now);
@@ -246,33 +330,40 @@ bool TopicCatalog::take_answer(rd_kafka_event_t* event, Now now) {
 bool TopicCatalog::take_description(rd_kafka_event_t* event, Now now) {
   const std::string name = asked_->topic;
   asked_.reset();
-  const Description answer = read_description(event);
+  const rd_kafka_resp_err_t whole = rd_kafka_event_error(event);
+  described_together_ = whole == RD_KAFKA_RESP_ERR_NO_ERROR
+                            ? std::min(2 * described_together_, kDescribedTogetherMax)
+                            : 1;
+  // Not supported is known only after a connect.
+  const bool unsupported = whole == RD_KAFKA_RESP_ERR__UNSUPPORTED_FEATURE;
   Topic& topic = topics_.find(name)->second;
-  if (topic.state != State::describing) {
-    take_late_description(event, now);
-  } else if (answer.resource != nullptr) {
-    topic.limits = read_limits(answer.resource, {});
-    topic.described = true;
-    topic.state = State::probing;
-  } else if (is_missing_topic(answer.code)) {
-    not_found(name, topic, now);
-  } else if (answer.answered && kafka_error(answer.code, {}).kind == ErrorKind::configuration) {
-    topic.limits.settings_denied = answer.code == RD_KAFKA_RESP_ERR_TOPIC_AUTHORIZATION_FAILED;
-    topic.state = State::probing;
-  } else {
-    ask_again(topic, kFirstDelay, now);
+  if (topic.state == State::describing) {
+    if (topic.settings_known || unsupported) {
+      topic.state = State::probing;
+    } else if (is_missing_topic(description_code(event, name))) {
+      not_found(name, topic, now);
+    } else {
+      ask_again(topic, kFirstDelay, now);
+    }
   }
-  return answer.answered;
+  return whole == RD_KAFKA_RESP_ERR_NO_ERROR || unsupported;
 }
 
-// The topic was found by other means meanwhile; its limits are still wanted.
-void TopicCatalog::take_late_description(rd_kafka_event_t* event, Now now) {
-  const Description answer = read_description(event);
-  if (answer.resource == nullptr) return;
-  const auto place = topics_.find(rd_kafka_ConfigResource_name(answer.resource));
-  if (place == topics_.end()) return;
-  place->second.limits = read_limits(answer.resource, place->second.limits.partitions);
-  place->second.limits_read_at = now.mono;
+// Also of topics that were found by other means meanwhile, or that no row has named yet.
+void TopicCatalog::take_settings(rd_kafka_event_t* event) {
+  for (const rd_kafka_ConfigResource_t* resource : described_topics(event)) {
+    const auto place = topics_.find(rd_kafka_ConfigResource_name(resource));
+    if (place == topics_.end()) continue;
+    Topic& topic = place->second;
+    const rd_kafka_resp_err_t code = rd_kafka_ConfigResource_error(resource);
+    if (code == RD_KAFKA_RESP_ERR_NO_ERROR) {
+      topic.limits = read_limits(resource, std::move(topic.limits.partitions));
+      topic.described = topic.settings_known = true;
+    } else if (kafka_error(code, {}).kind == ErrorKind::configuration) {
+      topic.limits.settings_denied = code == RD_KAFKA_RESP_ERR_TOPIC_AUTHORIZATION_FAILED;
+      topic.settings_known = true;
+    }
+  }
 }
 
 void TopicCatalog::take_creation(rd_kafka_event_t* event, Now now) {
@@ -300,6 +391,9 @@ void TopicCatalog::take_creation(rd_kafka_event_t* event, Now now) {
     if (code == RD_KAFKA_RESP_ERR_NO_ERROR) log_(LogLevel::info, "created " + topic_label(name));
     ask_again(topic, kCreatedDelay, now);
     return;
+  }
+  if (const std::string_view other = collision_in(text); !other.empty()) {
+    return collides(name, topic, other, now);
   }
   Error error = kafka_error(code, "cannot create " + topic_label(name));
   if (!text.empty()) error.message = "cannot create " + topic_label(name) + ": " + text;
@@ -332,9 +426,11 @@ void TopicCatalog::take_probe(const MetadataAnswer& answer, Now now) {
     topic.described = described;
   } else if (answered && code == RD_KAFKA_RESP_ERR_NO_ERROR &&
              answer.metadata->topics[0].partition_cnt > 0) {
-    topic.limits.partitions = read_partitions(answer.metadata->topics[0]);
-    topic.limits_read_at = now.mono;
-    found(name, topic);
+    if (!believe(topic, answer.metadata->topics[0].partition_cnt, now.mono)) {
+      return ask_again(topic, kCreatedDelay, now);
+    }
+    if (topic.just_asked) topic.limits_read_at = now.mono;
+    found(name, topic, answer.metadata->topics[0], now);
   } else if (is_missing_topic(code) && !described) {
     not_found(name, topic, now);
   } else if (kafka_error(code, {}).kind == ErrorKind::transient) {
@@ -353,22 +449,43 @@ void TopicCatalog::take_probe(const MetadataAnswer& answer, Now now) {
   }
 }
 
-const rd_kafka_topic_t* TopicCatalog::update(const rd_kafka_metadata_topic_t& metadata) {
+const rd_kafka_topic_t* TopicCatalog::update(const rd_kafka_metadata_topic_t& metadata,
+                                             MonoTime now) {
   const auto place = topics_.find(metadata.topic);
   if (place == topics_.end()) return nullptr;
   Topic& topic = place->second;
+  if (topic.handle == nullptr || !believe(topic, metadata.partition_cnt, now)) return nullptr;
   if (topic.state == State::ready) {
     topic.limits.partitions = read_partitions(metadata);
-    if (metadata.partition_cnt == 0) topic.state = State::unchecked;
+    topic.answered_at = now;
+    if (metadata.partition_cnt == 0) {
+      topic.state = State::unchecked;
+      topic.settings_known = false;
+    }
   }
   return topic.handle.get();
 }
 
-bool TopicCatalog::lacks_leaders() const {
+// Whether an answer that gives the topic so many partitions holds.
+bool TopicCatalog::believe(Topic& topic, std::int32_t partitions, MonoTime now) {
+  if (partitions < topic.seen_partitions) {
+    if (!topic.doubted_since) topic.doubted_since = now;
+    if (now - *topic.doubted_since < kGoneAfter) return false;
+  }
+  if (topic.seen_partitions > 0) --topics_used_;
+  if (partitions > 0) ++topics_used_;
+  partitions_used_ -= static_cast<std::size_t>(topic.seen_partitions);
+  partitions_used_ += static_cast<std::size_t>(partitions);
+  topic.seen_partitions = partitions;
+  topic.doubted_since.reset();
+  return true;
+}
+
+bool TopicCatalog::unsettled() const {
   return std::ranges::any_of(topics_, [](const auto& topic) {
     const TopicPartitions& partitions = topic.second.limits.partitions;
     return topic.second.state == State::ready &&
-           std::ssize(partitions.with_leader) < partitions.count;
+           (topic.second.doubted_since || std::ssize(partitions.with_leader) < partitions.count);
   });
 }
 
@@ -379,30 +496,61 @@ void TopicCatalog::blame(Topic& topic, Error error) {
   topic.fault = std::move(error);
 }
 
-void TopicCatalog::found(const std::string& name, Topic& topic) {
+void TopicCatalog::found(const std::string& name, Topic& topic,
+                         const rd_kafka_metadata_topic_t& metadata, Now now) {
+  if (!prefix_) prefix_ = name;
+  prefix_->erase(std::ranges::mismatch(*prefix_, name).in1, prefix_->end());
+  topic.limits.partitions = read_partitions(metadata);
+  topic.answered_at = now.mono;
+  topic.described = topic.just_asked = false;
   if (topic.missing) log_(LogLevel::info, topic_label(name) + " exists now");
   topic.missing = false;
   topic.fault.reset();
   topic.created = false;
+  topic.delay = milliseconds(0);
   topic.state = State::ready;
   if (wanted_ == name && !denied_.contains(name)) wanted_.clear();
 }
 
 void TopicCatalog::not_found(const std::string& name, Topic& topic, Now now) {
-  if (topic.created) {
+  if (topic.created || !believe(topic, 0, now.mono)) {
     ask_again(topic, kCreatedDelay, now);
     return;
   }
+  if (configs_.front().create) {
+    if (!topic.missing) log_(LogLevel::warn, topic_label(name) + " does not exist; creating it");
+    topic.missing = true;
+    return create(name, topic, now);
+  }
+  const bool may_collide = name.find_first_of("._") != std::string::npos;
+  if (may_collide && !listing_.asked_within(kCollisionSearchEvery, now.mono)) {
+    listing_.ask(client_, now.mono);
+  }
+  if (!listing_.pending()) return wait_for_topic(name, topic, now);
+  topic.state = State::listing;
+}
+
+// Only the cluster knows which of two such names is the real one.
+void TopicCatalog::collides(const std::string& name, Topic& topic, std::string_view other,
+                            Now now) {
+  topic.missing = false;
+  topic.fault = Error{ErrorKind::poison,
+                      fmt::format("{} differs from {} only by '.' and '_', which no broker allows",
+                                  topic_label(name), topic_label(other)),
+                      "spell the value of the route column as the existing topic does",
+                      rd_kafka_err2name(RD_KAFKA_RESP_ERR_TOPIC_EXCEPTION)};
+  ask_again(topic, kFirstDelay, now);
+  if (wanted_ == name) wanted_.clear();
+}
+
+void TopicCatalog::wait_for_topic(const std::string& name, Topic& topic, Now now) {
+  if (const std::string_view other = listing_.collision(name); !other.empty()) {
+    return collides(name, topic, other, now);
+  }
   if (!topic.missing) {
-    log_(LogLevel::warn,
-         topic_label(name) + " does not exist" +
-             (configs_.front().create ? "; creating it" : "; waiting until it does"));
+    log_(LogLevel::warn, topic_label(name) + " does not exist; waiting until it does");
   }
   topic.missing = true;
-  if (configs_.front().create) {
-    create(name, topic, now);
-    return;
-  }
   topic.fault = Error{ErrorKind::configuration, topic_label(name) + " does not exist",
                       "create it, or set kafka.topics.create: true to have it created",
                       rd_kafka_err2name(RD_KAFKA_RESP_ERR_UNKNOWN_TOPIC_OR_PART)};
@@ -412,6 +560,7 @@ void TopicCatalog::not_found(const std::string& name, Topic& topic, Now now) {
 void TopicCatalog::ask_again(Topic& topic, milliseconds first, Now now) {
   topic.delay = std::min(kDelayMax, topic.delay == milliseconds(0) ? first : topic.delay * 3 / 2);
   topic.state = State::unchecked;
+  topic.settings_known = false;
   topic.due = now.mono + topic.delay;
 }
 
@@ -426,6 +575,7 @@ bool TopicCatalog::look_again(std::string_view topic, Now now) {
   if (place == topics_.end() || place->second.state != State::ready) return false;
   if (now.mono - place->second.limits_read_at < kLimitsFresh) return false;
   place->second.state = State::unchecked;
+  place->second.settings_known = false;
   place->second.due = place->second.waiting_since = now.mono;
   place->second.delay = milliseconds(0);
   wanted_ = topic;
@@ -445,7 +595,9 @@ std::string TopicCatalog::trouble(Now now) const {
 }
 
 std::optional<MonoTime> TopicCatalog::deadline() const {
-  if (probe_) return probe_->deadline();
+  if (probe_ || listing_.pending()) {
+    return earliest(listing_.deadline(), probe_ ? std::optional(probe_->deadline()) : std::nullopt);
+  }
   if (wanted_.empty()) return std::nullopt;
   const Topic& topic = topics_.find(wanted_)->second;
   const auto denial = denied_.find(wanted_);
@@ -453,8 +605,9 @@ std::optional<MonoTime> TopicCatalog::deadline() const {
     return denial == denied_.end() ? std::nullopt : std::optional(denial->second.until);
   }
   if (topic.state == State::creating || !connected_) return std::nullopt;
-  if (!asked_ || topic.state == State::probing) return topic.due;
-  return std::max(topic.due, asked_->since + kDescribePatience);
+  const bool asks = topic.state != State::probing && topic.state != State::listing;
+  if (!asked_ || !asks || topic.settings_known) return topic.due;
+  return std::max(topic.due, asked_->patient_until);
 }
 
 }  // namespace outrider

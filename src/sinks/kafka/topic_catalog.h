@@ -1,16 +1,17 @@
 // TopicCatalog: what is known about each topic, and the questions that find it out.
 //
-// Before the first record of a topic goes out the broker is asked for the topic's settings
-// (DescribeConfigs, asynchronous). A missing topic is created if that is configured, else asked for
-// again every 1 to 5 s. A metadata request for its partitions follows; it also stands in for the
-// first question where that is not allowed, not known or not answered in kDescribePatience.
-// One question at a time: the relay holds the row while its topic is looked up. None while no
-// broker is connected: for a question that waits the library tries to connect thousands of times a
-// second. What is wrong with one topic (missing, forbidden, cannot be created) is that topic's
-// fault and asked about again; a refusal that concerns the whole cluster is failure(). A topic that
-// a broker let us find but not write to is left alone for a while (deny()), across clients. Owns
-// topic handles of the attached client. Bounded by the topics the mapper lets through
-// (route.topics_max). Thread: loop.
+// Before a topic's first record the broker is asked for its settings (DescribeConfigs) and its
+// partitions (Metadata); the second stands in where the first is not allowed, not known or not
+// answered in time. A missing topic is created if that is configured, else asked for again every 1
+// to 5 s. The relay holds the row meanwhile, so the next topic is unknown: after kListFromTopics
+// look-ups the cluster's topics are listed, and those named like ours are described together.
+// Settings outlive the client. Nothing is asked while no broker is connected: for a question that
+// waits the library tries to connect thousands of times a second.
+//
+// What is wrong with one topic is that topic's fault and asked about again; a refusal that concerns
+// the whole cluster is failure(). A topic that a broker let us find but not write to is left alone
+// for a while (deny()). Owns topic handles of the attached client. Bounded by route.topics_max and
+// kTopicsAheadMax. Thread: loop.
 #pragma once
 
 #include <chrono>
@@ -26,6 +27,7 @@
 #include "outrider/config/config.h"
 #include "sinks/kafka/client/handles.h"
 #include "sinks/kafka/client/metadata_request.h"
+#include "sinks/kafka/client/topic_listing.h"
 #include "sinks/kafka/producer.h"
 
 namespace outrider {
@@ -37,6 +39,13 @@ constexpr std::chrono::milliseconds kDescribePatience{500};
 /// So long a topic's settings are relied on to refuse a record: somebody may have changed them.
 constexpr std::chrono::milliseconds kLimitsFresh{2'000};
 
+/// So long brokers must deny a topic or partition that was seen: one of them may only lag.
+constexpr std::chrono::milliseconds kGoneAfter{3'000};
+
+constexpr std::size_t kDescribedTogetherMax = 100;
+/// With so many topics known, no more are described before a row needs them.
+constexpr std::size_t kTopicsAheadMax = 20'000;
+
 /// A second catalog on the same queue numbers its questions from here.
 constexpr std::uintptr_t kSecondCatalogQuestions = std::uintptr_t{1} << 48;
 
@@ -45,13 +54,14 @@ class TopicCatalog {
   /// A topic is created with the first of `configs` that the broker's rules allow.
   TopicCatalog(std::vector<TopicConfig> configs, LogFunction log, std::uintptr_t questions = 0);
 
-  /// Work with this client from now on; all topics are looked up again.
+  /// Work with this client from now on; the partitions of all topics are looked up again.
   void attach(rd_kafka_t* client, rd_kafka_queue_t* queue);
   /// Give up all handles; before the client is destroyed.
   void detach();
 
-  /// The topic's handle; nullptr while nothing is known; the topic's fault (kind configuration)
-  /// while the last answer named one. `connected`: a broker answers at the moment.
+  /// The topic's handle; nullptr while nothing is known; the topic's fault while the last answer
+  /// named one. That is of kind configuration, or poison where an existing topic rules the name
+  /// out. `connected`: a broker answers at the moment.
   Result<rd_kafka_topic_t*> use(std::string_view topic, Now now, bool connected);
 
   /// A broker refused a record because of its topic: nothing more for a while.
@@ -59,6 +69,9 @@ class TopicCatalog {
   /// A broker took a record of the topic.
   void allow(std::string_view topic);
   bool denies() const { return !denied_.empty(); }
+
+  /// A broker refused records of the topic, so the next client reads its settings again.
+  void forget_settings(std::string_view topic);
 
   /// Ask what is due.
   void drive(Now now, bool connected);
@@ -72,11 +85,16 @@ class TopicCatalog {
   /// the topic is looked up again, and use() gives nothing until that is answered.
   bool look_again(std::string_view topic, Now now);
 
-  /// Take newer metadata of a topic in use and return its handle; null for any other topic. One
-  /// that has no partitions any more is looked up again before its next record.
-  const rd_kafka_topic_t* update(const rd_kafka_metadata_topic_t& metadata);
-  /// Some partition of a topic in use had no leader when last seen.
-  bool lacks_leaders() const;
+  /// Take newer metadata of a topic in use and return its handle; null for any other topic, and
+  /// while the answer is doubted. One that has no partitions any more is looked up again before its
+  /// next record.
+  const rd_kafka_topic_t* update(const rd_kafka_metadata_topic_t& metadata, MonoTime now);
+  /// Some partition of a topic in use had no leader, or was denied, when last seen.
+  bool unsettled() const;
+
+  /// The topics that rows have gone to, through any client, and their partitions.
+  std::size_t topics_used() const { return topics_used_; }
+  std::size_t partitions_used() const { return partitions_used_; }
 
   /// A broker's refusal that only people can resolve, whatever the topic.
   const std::optional<Error>& failure() const { return failure_; }
@@ -91,22 +109,28 @@ class TopicCatalog {
     unchecked,  ///< To be asked about at `due`.
     describing,
     creating,
+    listing,  ///< It is missing; the listing will tell whether another topic has its name.
     probing,  ///< Its metadata is asked for, or will be after that of another topic.
     ready,
   };
 
   struct Topic {
     State state = State::unchecked;
-    bool missing = false;    ///< The last answer was that it does not exist.
-    bool created = false;    ///< We created it; brokers may not know it yet.
-    bool described = false;  ///< The last description found it; other brokers may lag.
-    std::size_t config = 0;  ///< Which of `configs_` is tried.
+    bool missing = false;         ///< The last answer was that it does not exist.
+    bool created = false;         ///< We created it; brokers may not know it yet.
+    bool described = false;       ///< The last description found it; other brokers may lag.
+    bool settings_known = false;  ///< As far as the broker tells; kept for the next client.
+    bool just_asked = false;      ///< Its settings were asked for in this look-up.
+    std::size_t config = 0;       ///< Which of `configs_` is tried.
     MonoTime due{};
     MonoTime waiting_since{};
     std::chrono::milliseconds delay{};
+    std::int32_t seen_partitions = 0;       ///< Kept for the next client.
+    std::optional<MonoTime> doubted_since;  ///< Since then every answer has had fewer.
     TopicHandle handle;
     TopicLimits limits;
     MonoTime limits_read_at{};
+    MonoTime answered_at{};  ///< When the client last had its metadata.
     int probe_timeout_ms = kProbeTimeoutFirstMs;
     std::optional<Error> fault;  ///< What the last answer said.
   };
@@ -121,18 +145,25 @@ class TopicCatalog {
   struct Question {
     std::uintptr_t number = 0;  ///< Travels with the request as its opaque.
     std::string topic;
-    MonoTime since{};
+    MonoTime patient_until{};
   };
 
   AdminOptionsHandle ask(const std::string& name, rd_kafka_admin_op_t operation, Now now);
+  void look_up(const std::string& name, Topic& topic, Now now);
+  std::vector<std::string> described_with(const std::string& name);
   void describe(const std::string& name, Now now);
+  void probe(const std::string& name, Topic& topic, Now now);
   void create(const std::string& name, Topic& topic, Now now);
   bool take_description(rd_kafka_event_t* event, Now now);
   void take_creation(rd_kafka_event_t* event, Now now);
-  void take_late_description(rd_kafka_event_t* event, Now now);
+  void take_settings(rd_kafka_event_t* event);
   void take_probe(const MetadataAnswer& answer, Now now);
-  void found(const std::string& name, Topic& topic);
+  bool believe(Topic& topic, std::int32_t partitions, MonoTime now);
+  void found(const std::string& name, Topic& topic, const rd_kafka_metadata_topic_t& metadata,
+             Now now);
   void not_found(const std::string& name, Topic& topic, Now now);
+  void wait_for_topic(const std::string& name, Topic& topic, Now now);
+  void collides(const std::string& name, Topic& topic, std::string_view other, Now now);
   void blame(Topic& topic, Error error);
   void ask_again(Topic& topic, std::chrono::milliseconds first, Now now);
 
@@ -147,6 +178,14 @@ class TopicCatalog {
   std::optional<Question> asked_;  ///< The question under way.
   std::optional<MetadataRequest> probe_;
   std::string probed_;  ///< The topic of `probe_`.
+  TopicListing listing_;
+  std::size_t found_alone_ = 0;  ///< Existing topics that took a request each since the listing.
+  std::size_t list_from_ = kListFromTopics;                 ///< Grows while listings fail.
+  std::size_t described_together_ = kDescribedTogetherMax;  ///< One after a failure, then more.
+  std::optional<std::string> prefix_;  ///< Of the names of all topics that were found.
+  std::size_t topics_used_ = 0;
+  std::size_t partitions_used_ = 0;
+  std::string servers_;  ///< Those that the topics are known from.
   std::uintptr_t questions_;
   std::optional<Error> failure_;
 };

@@ -9,34 +9,75 @@ namespace {
 constexpr std::size_t kTopicHandlesMax = 4'096;
 /// A code may be the broker's own text, and each is a series of a metric.
 constexpr std::size_t kErrorCodesMax = 64;
+/// A very short shutdown timeout must not take away the parallelism of ordinary traffic.
+constexpr std::chrono::milliseconds kLaneTimeMin{2'000};
+constexpr std::chrono::milliseconds kRoundTripAssumed{50};
+constexpr int kRoundTripSmoothing = 16;
 
-std::string event_id_in(const Record& record) {
-  const auto id = std::ranges::find(record.headers, "id", &RecordHeader::name);
-  return std::string(id == record.headers.end() ? "" : id->value.value_or(""));
-}
+bool is_too_large(const Rejection& error) { return error.reason == RejectReason::too_large; }
 
 }  // namespace
 
 KeyedSink::KeyedSink(std::unique_ptr<Transport> transport,
-                     std::unique_ptr<DrivenCheckpointStore> store)
-    : transport_(std::move(transport)), store_(std::move(store)), run_(transport_->lanes()) {
+                     std::unique_ptr<DrivenCheckpointStore> store,
+                     std::chrono::milliseconds shutdown_timeout)
+    : transport_(std::move(transport)),
+      store_(std::move(store)),
+      lane_time_max_(std::max(shutdown_timeout / 4, kLaneTimeMin)),
+      run_(transport_->lanes()) {
   if (transport_->deduplicates()) identities_.emplace();
 }
 
 // Nothing is sent from here: the next drive() has the records of a whole turn for one write.
 ProduceResult KeyedSink::produce(const Record& record, std::uint64_t sequence,
                                  ProduceOptions options, Now now) {
-  if (run_.halted) return ProduceStatus::busy;
+  if (run_.halted || run_.parts || lane_is_full(record)) return ProduceStatus::busy;
   return counts_.produce_time.run([&] {
-    ProduceResult admitted = transport_->admit(record, now);
-    if (!admitted) {
-      count_failure(admitted.error());
-    } else if (*admitted == ProduceStatus::accepted) {
-      std::string identity = identities_ ? identities_->make(record.topic, options.origin) : "";
-      run_.lanes.add({sequence, make_message(record, std::move(identity)), now.mono});
+    ProduceResult taken = options.divisible ? take_divisible(record, sequence, options.origin, now)
+                                            : take_whole(record, sequence, options.origin, now);
+    if (!taken) count_failure(taken.error());
+    return taken;
+  });
+}
+
+// A clean stop has to send all that was taken, because rows of other keys that lie behind it in the
+// WAL are delivered already. While a message is stuck no stop is clean, and the others may go on.
+bool KeyedSink::lane_is_full(const Record& record) {
+  const MonoTime::duration step = round_trip_.value_or(kRoundTripAssumed);
+  const auto too_long = [&](std::size_t messages) {
+    return step * static_cast<std::int64_t>(messages) >= lane_time_max_;
+  };
+  return too_long(run_.lanes.size()) && !run_.retries.overdue() &&
+         too_long(run_.lanes.length_before(record));
+}
+
+MessagePtr KeyedSink::copy_of(const Record& record, const RecordOrigin* origin) {
+  return make_message(record, identities_ ? identities_->make(record.topic, origin) : "");
+}
+
+ProduceResult KeyedSink::take_whole(const Record& record, std::uint64_t sequence,
+                                    const RecordOrigin* origin, Now now) {
+  ProduceResult admitted = transport_->admit(record, now);
+  if (admitted == ProduceStatus::accepted) {
+    run_.lanes.add({sequence, copy_of(record, origin), now.mono});
+  }
+  return admitted;
+}
+
+ProduceResult KeyedSink::take_divisible(const Record& record, std::uint64_t sequence,
+                                        const RecordOrigin* origin, Now now) {
+  if (run_.lanes.size() > 0) return ProduceStatus::busy;
+  MessageParts parts(copy_of(record, origin));
+  for (;;) {
+    MessagePtr part = parts.current(identities());
+    ProduceResult admitted = transport_->admit(part->record, now);
+    if (!admitted && is_too_large(admitted.error()) && parts.halve()) continue;
+    if (admitted == ProduceStatus::accepted) {
+      run_.lanes.add({sequence, std::move(part), now.mono});
+      run_.parts = std::move(parts);
     }
     return admitted;
-  });
+  }
 }
 
 Result<> KeyedSink::drive(Now now) {
@@ -61,9 +102,9 @@ void KeyedSink::take(SendOutcome& outcome, Now now) {
   QueuedMessage& queued = sent.mapped();
   if (outcome.kind == SendOutcome::Kind::delivered) {
     count_delivery(queued, now);
-    run_.delivered.push_back(queued.sequence);
-    run_.retries.delivered(queued);
-    run_.lanes.finish(queued);
+    const MonoTime::duration took = now.mono - queued.sent_at;
+    round_trip_ = round_trip_ ? *round_trip_ + (took - *round_trip_) / kRoundTripSmoothing : took;
+    finish(queued, run_.parts && run_.parts->advance(), now);
     return;
   }
   count_failure(outcome.error);
@@ -71,20 +112,35 @@ void KeyedSink::take(SendOutcome& outcome, Now now) {
     run_.retries.put_off(std::move(queued), outcome.error, now.mono);
     return;
   }
+  if (run_.parts && is_too_large(outcome.error) && run_.parts->halve()) {
+    finish(queued, true, now);
+    return;
+  }
   const Record& record = queued.message->record;
-  run_.refused.push_back(
-      {queued.sequence, std::move(outcome.error), event_id_in(record), std::string(record.topic)});
+  run_.refused.push_back({queued.sequence, std::move(outcome.error),
+                          std::string(event_id_in(record)), std::string(record.topic)});
   run_.halted = true;
 }
 
-void KeyedSink::send_ready(Now now) {
-  while (std::optional<QueuedMessage> due = run_.retries.take_due(now.mono)) {
-    run_.lanes.put_back(std::move(*due));
+/// Takes the message out of its lane. Its record is delivered, unless `more_parts` have to follow.
+void KeyedSink::finish(const QueuedMessage& queued, bool more_parts, Now now) {
+  run_.retries.delivered(queued, now.mono);
+  run_.lanes.finish(queued);
+  if (run_.parts && more_parts) {
+    run_.lanes.add({queued.sequence, run_.parts->current(identities()), now.mono});
+    return;
   }
+  run_.parts.reset();
+  run_.delivered.push_back(queued.sequence);
+}
+
+void KeyedSink::send_ready(Now now) {
+  run_.retries.release_due(run_.lanes, now.mono);
   const std::uint64_t first = next_ticket_;
   while (run_.lanes.has_ready() && transport_->has_room()) {
     const std::uint64_t ticket = next_ticket_++;
-    const QueuedMessage& queued = run_.in_flight.emplace(ticket, run_.lanes.take()).first->second;
+    QueuedMessage& queued = run_.in_flight.emplace(ticket, run_.lanes.take()).first->second;
+    queued.sent_at = now.mono;
     retries_ += queued.times_put_off > 0 ? 1 : 0;
     transport_->send(ticket, queued.message, now);
   }

@@ -5,9 +5,11 @@
 // nothing more is sent; what is in flight gets its outcome, so that it is not repeated, and then
 // come Refused and SinkLost. Owns the transport and the checkpoint store, and drives both; their
 // errors are those of drive(). Thread: loop. Limits: one copy of each record, so the core's flow
-// gate bounds the memory. Reasons: docs/adr/0032-one-message-per-key.md.
+// gate bounds the memory; a key's queue holds only what can be sent in a quarter of the time that a
+// stop may take. Reasons: docs/adr/0032-one-message-per-key.md.
 #pragma once
 
+#include <chrono>
 #include <cstddef>
 #include <cstdint>
 #include <deque>
@@ -23,6 +25,7 @@
 #include "outrider/ports/sink.h"
 #include "sinks/keyed/identity.h"
 #include "sinks/keyed/lane_queues.h"
+#include "sinks/keyed/message_parts.h"
 #include "sinks/keyed/retry_schedule.h"
 #include "sinks/keyed/transport.h"
 
@@ -32,7 +35,8 @@ class KeyedSink final : public EventSink {
  public:
   /// No store: no checkpoints are kept.
   explicit KeyedSink(std::unique_ptr<Transport> transport,
-                     std::unique_ptr<DrivenCheckpointStore> store = nullptr);
+                     std::unique_ptr<DrivenCheckpointStore> store = nullptr,
+                     std::chrono::milliseconds shutdown_timeout = std::chrono::seconds(30));
 
   Result<> drive(Now now) override;
   std::optional<MonoTime> deadline() const override;
@@ -68,10 +72,19 @@ class KeyedSink final : public EventSink {
     std::deque<std::uint64_t> delivered;                         ///< To be reported.
     std::vector<Refused> refused;                                ///< Until nothing is in flight.
     std::deque<SinkReport> last_words;
-    bool halted = false;  ///< By a refusal.
+    std::optional<MessageParts> parts;  ///< Of a divisible record, which is alone in the sink.
+    bool halted = false;                ///< By a refusal.
   };
 
+  ProduceResult take_whole(const Record& record, std::uint64_t sequence, const RecordOrigin* origin,
+                           Now now);
+  ProduceResult take_divisible(const Record& record, std::uint64_t sequence,
+                               const RecordOrigin* origin, Now now);
+  MessagePtr copy_of(const Record& record, const RecordOrigin* origin);
+  IdentityMaker* identities() { return identities_ ? &*identities_ : nullptr; }
+  bool lane_is_full(const Record& record);
   void take(SendOutcome& outcome, Now now);
+  void finish(const QueuedMessage& queued, bool more_parts, Now now);
   void count_delivery(const QueuedMessage& queued, Now now);
   void count_failure(const Error& error);
   void send_ready(Now now);
@@ -79,6 +92,8 @@ class KeyedSink final : public EventSink {
 
   const std::unique_ptr<Transport> transport_;
   const std::unique_ptr<DrivenCheckpointStore> store_;
+  const MonoTime::duration lane_time_max_;
+  std::optional<MonoTime::duration> round_trip_;  ///< A moving average, from send to delivery.
   NoCheckpoints no_checkpoints_;
   std::optional<IdentityMaker> identities_;
   Run run_;

@@ -32,6 +32,12 @@ void LaneQueues::add(QueuedMessage queued) {
   put_back(std::move(queued));
 }
 
+std::size_t LaneQueues::length_before(const Record& record) {
+  if (!name_lane(record)) return 0;
+  const auto lane = behind_.find(name_);
+  return lane == behind_.end() ? 0 : lane->second.size() + 1;
+}
+
 QueuedMessage LaneQueues::take() {
   std::pop_heap(ready_.begin(), ready_.end(), is_younger);
   QueuedMessage oldest = std::move(ready_.back());

@@ -21,9 +21,8 @@ struct QueuedMessage {
   std::uint64_t sequence = 0;
   MessagePtr message;
   MonoTime taken_at{};
-  MonoTime first_put_off_at{};
+  MonoTime sent_at{};  ///< The last time.
   std::uint32_t times_put_off = 0;
-  bool overdue = false;
 };
 
 class LaneQueues {
@@ -37,6 +36,8 @@ class LaneQueues {
   void put_back(QueuedMessage queued);
   void finish(const QueuedMessage& queued);
 
+  /// How many messages this record would have to wait for.
+  std::size_t length_before(const Record& record);
   /// Added and not finished.
   std::size_t size() const { return size_; }
 

@@ -32,4 +32,9 @@ MessagePtr make_message(const Record& record, std::string identity) {
   return message;
 }
 
+std::string_view event_id_in(const Record& record) {
+  const auto id = std::ranges::find(record.headers, "id", &RecordHeader::name);
+  return id == record.headers.end() ? "" : id->value.value_or("");
+}
+
 }  // namespace outrider

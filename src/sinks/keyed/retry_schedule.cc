@@ -1,55 +1,96 @@
 #include "sinks/keyed/retry_schedule.h"
 
+#include <fmt/format.h>
+
 #include <algorithm>
 #include <utility>
+
+#include "outrider/base/text.h"
 
 namespace outrider {
 
 void RetrySchedule::put_off(QueuedMessage queued, const Error& why, MonoTime now) {
   using std::chrono::milliseconds;
   constexpr std::uint32_t kDoublingsMax = 16;
-  last_ = why;
-  if (queued.times_put_off == 0) {
-    queued.first_put_off_at = now;
-    ++undelivered_;
-  } else if (!braked()) {
-    ++failures_;
-  }
-  if (!queued.overdue && now - queued.first_put_off_at >= kOverdue) {
-    queued.overdue = true;
+  const auto [entry, is_new] =
+      undelivered_.try_emplace(queued.sequence, Undelivered{causes_.end(), queued.message, now});
+  Undelivered& undelivered = entry->second;
+  const auto cause = join(queued.message->record, why, undelivered.since, now);
+  if (!is_new) leave(undelivered.cause);
+  undelivered.cause = cause;
+  if (!undelivered.overdue && now - undelivered.since >= kOverdue) {
+    undelivered.overdue = true;
     ++overdue_;
   }
   const milliseconds most =
       std::min(kPauseFirst * (std::int64_t{1} << queued.times_put_off), kPauseMax);
   queued.times_put_off = std::min(queued.times_put_off + 1, kDoublingsMax);
   std::uniform_int_distribution<milliseconds::rep> pause(most.count() / 2, most.count());
-  paused_.emplace(now + milliseconds(pause(jitter_)), std::move(queued));
+  cause->second.paused.emplace(now + milliseconds(pause(jitter_)), std::move(queued));
 }
 
-void RetrySchedule::delivered(const QueuedMessage& queued) {
-  if (queued.times_put_off == 0) return;
-  --undelivered_;
-  overdue_ -= queued.overdue ? 1 : 0;
-  failures_ = 0;
-}
-
-std::optional<QueuedMessage> RetrySchedule::take_due(MonoTime now) {
-  const std::optional<MonoTime> due = deadline();
-  if (!due || now < *due) return std::nullopt;
-  if (braked() && ++probes_ == kProbes) {
-    probes_ = 0;
-    next_probes_at_ = now + kProbeInterval;
+RetrySchedule::Causes::iterator RetrySchedule::join(const Record& record, const Error& why,
+                                                    MonoTime since, MonoTime now) {
+  const auto [entry, is_new] = causes_.try_emplace({std::string(record.topic), why.code});
+  Cause& cause = entry->second;
+  if (is_new) {
+    cause.failing_since = since;
+    cause.next_probes_at = now + kProbeIntervalMin;
   }
-  return std::move(paused_.extract(paused_.begin()).mapped());
+  cause.error = why;
+  ++cause.messages;
+  return entry;
+}
+
+void RetrySchedule::leave(Causes::iterator cause) {
+  if (--cause->second.messages == 0) causes_.erase(cause);
+}
+
+void RetrySchedule::delivered(const QueuedMessage& queued, MonoTime now) {
+  if (queued.times_put_off == 0) return;
+  const Undelivered undelivered = std::move(undelivered_.extract(queued.sequence).mapped());
+  overdue_ -= undelivered.overdue ? 1 : 0;
+  Cause& cause = undelivered.cause->second;
+  cause.allowance = std::min(cause.allowance + kRetriesPerDelivery, cause.messages);
+  cause.failing_since = now;
+  cause.next_probes_at = std::min(cause.next_probes_at, now + kProbeIntervalMin);
+  leave(undelivered.cause);
+}
+
+void RetrySchedule::release_due(LaneQueues& lanes, MonoTime now) {
+  for (auto& [name, cause] : causes_) {
+    while (!cause.paused.empty() && cause.paused.begin()->first <= now) {
+      if (cause.allowance == 0) {
+        if (now < cause.next_probes_at) break;
+        cause.allowance = kProbes;
+        cause.next_probes_at =
+            now + std::clamp<MonoTime::duration>((now - cause.failing_since) / 4, kProbeIntervalMin,
+                                                 kProbeIntervalMax);
+      }
+      --cause.allowance;
+      lanes.put_back(std::move(cause.paused.extract(cause.paused.begin()).mapped()));
+    }
+  }
 }
 
 std::optional<MonoTime> RetrySchedule::deadline() const {
-  if (paused_.empty()) return std::nullopt;
-  return braked() ? std::max(paused_.begin()->first, next_probes_at_) : paused_.begin()->first;
+  std::optional<MonoTime> due;
+  for (const auto& [name, cause] : causes_) {
+    if (cause.paused.empty()) continue;
+    const MonoTime first = cause.paused.begin()->first;
+    due = earliest(due, cause.allowance > 0 ? first : std::max(first, cause.next_probes_at));
+  }
+  return due;
 }
 
 std::string RetrySchedule::reason() const {
-  return undelivered_ == 0 ? std::string() : "messages wait to be sent again: " + describe(last_);
+  if (undelivered_.empty()) return {};
+  const Undelivered& oldest = undelivered_.begin()->second;
+  const Record& record = oldest.message->record;
+  return fmt::format(
+      "messages wait to be sent again: {}; the first event that waits is {} (topic {})",
+      describe(oldest.cause->second.error), quote_escaping(event_id_in(record), '"'),
+      quote_escaping(record.topic, '"'));
 }
 
 }  // namespace outrider

@@ -9,6 +9,7 @@
 #include <cstdint>
 #include <memory>
 #include <string>
+#include <string_view>
 
 #include "outrider/ports/sink.h"
 
@@ -26,6 +27,9 @@ using MessagePtr = std::shared_ptr<const Message>;
 
 /// Copies the record.
 MessagePtr make_message(const Record& record, std::string identity = {});
+
+/// The value of the header `id`, or empty.
+std::string_view event_id_in(const Record& record);
 
 /// What became of one send().
 struct SendOutcome {

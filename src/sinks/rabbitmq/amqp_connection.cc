@@ -11,14 +11,6 @@ namespace {
 
 constexpr std::string_view kProtocolHeader{"AMQP\0\0\x09\x01", 8};
 
-amqp_table_entry_t capability(std::string_view name) {
-  amqp_table_entry_t entry = {};
-  entry.key = amqp_view(name);
-  entry.value.kind = AMQP_FIELD_KIND_BOOLEAN;
-  entry.value.value.boolean = 1;
-  return entry;
-}
-
 }  // namespace
 
 AmqpConnection::AmqpConnection(AmqpLogin login, MonoTime now)
@@ -55,22 +47,30 @@ Result<> AmqpConnection::take(const AmqpFrame& frame, MonoTime now) {
 
 Result<> AmqpConnection::log_in(const amqp_connection_start_t& start) {
   server_version_ = amqp_text_in(start.server_properties, "version");
-  if (std::ranges::count(split_at(amqp_text(start.mechanisms), ' '), "PLAIN") == 0) {
+  const auto mechanisms = split_at(amqp_text(start.mechanisms), ' ');
+  const bool offers_plain = std::ranges::count(mechanisms, "PLAIN") > 0;
+  offers_external_ = std::ranges::count(mechanisms, "EXTERNAL") > 0;
+  by_certificate_ =
+      offers_external_ && login_.has_certificate && (login_.password.empty() || !offers_plain);
+  if (!by_certificate_ && !offers_plain) {
     return fail(ErrorKind::configuration, "it offers no login by password",
-                "add PLAIN to the broker's auth_mechanisms", "ACCESS_REFUSED");
+                "add PLAIN to the broker's auth_mechanisms, or log in by certificate: set "
+                "rabbitmq.tls and certificate_file, and have the broker offer EXTERNAL",
+                "ACCESS_REFUSED");
   }
   // Without the last two, a refused login is a cut connection and an alarm is silence.
-  std::array capabilities = {capability("publisher_confirms"), capability("basic.nack"),
-                             capability("authentication_failure_close"),
-                             capability("connection.blocked")};
+  std::array capabilities = {amqp_true_entry("publisher_confirms"), amqp_true_entry("basic.nack"),
+                             amqp_true_entry("authentication_failure_close"),
+                             amqp_true_entry("connection.blocked")};
   std::array properties = {amqp_text_entry("capabilities", {}),
                            amqp_text_entry("product", "outrider"),
                            amqp_text_entry("connection_name", login_.connection_name)};
   properties[0].value.kind = AMQP_FIELD_KIND_TABLE;
   properties[0].value.value.table = {static_cast<int>(capabilities.size()), capabilities.data()};
-  const std::string response = '\0' + login_.username + '\0' + login_.password;
+  const std::string response =
+      by_certificate_ ? std::string() : '\0' + login_.username + '\0' + login_.password;
   amqp_connection_start_ok_t answer = {{static_cast<int>(properties.size()), properties.data()},
-                                       amqp_view("PLAIN"),
+                                       amqp_view(by_certificate_ ? "EXTERNAL" : "PLAIN"),
                                        amqp_view(response),
                                        amqp_view("en_US")};
   append_amqp_method(output_, 0, AMQP_CONNECTION_START_OK_METHOD, answer,
@@ -100,9 +100,7 @@ Error AmqpConnection::closed(const amqp_connection_close_t& close) {
   append_amqp_method(output_, 0, AMQP_CONNECTION_CLOSE_OK_METHOD, amqp_connection_close_ok_t{});
   const std::string why(amqp_text(close.reply_text));
   if (!is_open() && close.reply_code == AMQP_ACCESS_REFUSED) {
-    return {ErrorKind::configuration, "it refuses the login: " + why,
-            "check rabbitmq.username and rabbitmq.password; guest works only from the broker's "
-            "own host",
+    return {ErrorKind::configuration, "it refuses the login: " + why, login_hint(),
             "ACCESS_REFUSED"};
   }
   // A limit on connections has the same code, and passes.
@@ -113,6 +111,27 @@ Error AmqpConnection::closed(const amqp_connection_close_t& close) {
   }
   return {ErrorKind::transient, "it closed the connection: " + why, "see the broker's log",
           "CONNECTION_CLOSED"};
+}
+
+const char* AmqpConnection::login_hint() const {
+  if (by_certificate_) {
+    return "create the user that rabbitmq.certificate_file names, and check the broker's "
+           "ssl_cert_login_from; its log shows the name that it read";
+  }
+  if (login_.password.empty() && login_.has_certificate) {
+    return "set rabbitmq.password, or let the broker take a login by certificate: enable the "
+           "plugin rabbitmq_auth_mechanism_ssl, and add EXTERNAL to auth_mechanisms";
+  }
+  if (login_.password.empty()) {
+    return "rabbitmq.password is empty: set it or, to log in by certificate, set rabbitmq.tls and "
+           "certificate_file";
+  }
+  if (offers_external_ && login_.has_certificate) {
+    return "check rabbitmq.username and rabbitmq.password or, to log in by the certificate, write "
+           "password: \"\"";
+  }
+  return "check rabbitmq.username and rabbitmq.password; guest works only from the broker's own "
+         "host";
 }
 
 Result<> AmqpConnection::keep_alive(MonoTime now) {

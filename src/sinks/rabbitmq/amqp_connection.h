@@ -2,7 +2,8 @@
 //
 // Pure: it takes the bytes that came, and appends what is to be written to output(). After an error
 // the connection is over. Errors: `configuration` for a refused login or virtual host, else
-// `transient`; they speak of the broker as "it", and hold no password.
+// `transient`; they speak of the broker as "it", and hold no password. The login is by the client
+// certificate (SASL EXTERNAL) if the password is empty or the broker takes none, else by PLAIN.
 #pragma once
 
 #include <chrono>
@@ -40,12 +41,14 @@ class AmqpConnection {
   const std::optional<std::string>& alarm() const { return alarm_; }
   std::size_t frame_bytes_max() const { return frame_bytes_max_; }
   const std::string& server_version() const { return server_version_; }
+  bool logs_in_by_certificate() const { return by_certificate_; }
 
  private:
   Result<> take(const AmqpFrame& frame, MonoTime now);
   Result<> log_in(const amqp_connection_start_t& start);
   Result<> tune(const amqp_connection_tune_t& offer, MonoTime now);
   Error closed(const amqp_connection_close_t& close);
+  const char* login_hint() const;
 
   AmqpLogin login_;
   AmqpFrameReader reader_;
@@ -53,6 +56,8 @@ class AmqpConnection {
   amqp_method_number_t awaited_ = AMQP_CONNECTION_START_METHOD;
   std::size_t frame_bytes_max_ = kAmqpFrameBytesMax;
   std::string server_version_;
+  bool offers_external_ = false;
+  bool by_certificate_ = false;
   std::optional<std::string> alarm_;
   MonoTime heard_at_;
   std::optional<MonoTime> beat_at_;

@@ -50,6 +50,14 @@ amqp_table_entry_t amqp_text_entry(std::string_view name, std::string_view text)
   return entry;
 }
 
+amqp_table_entry_t amqp_true_entry(std::string_view name) {
+  amqp_table_entry_t entry = {};
+  entry.key = amqp_view(name);
+  entry.value.kind = AMQP_FIELD_KIND_BOOLEAN;
+  entry.value.value.boolean = 1;
+  return entry;
+}
+
 std::string_view amqp_text_in(const amqp_table_t& table, std::string_view name) {
   for (const auto& entry : std::span(table.entries, static_cast<std::size_t>(table.num_entries))) {
     if (entry.value.kind == AMQP_FIELD_KIND_UTF8 && amqp_text(entry.key) == name) {

@@ -38,6 +38,7 @@ inline std::string_view amqp_text(amqp_bytes_t bytes) {
   return {static_cast<const char*>(bytes.bytes), bytes.len};
 }
 amqp_table_entry_t amqp_text_entry(std::string_view name, std::string_view text);
+amqp_table_entry_t amqp_true_entry(std::string_view name);
 /// Empty if the table has no text of that name.
 std::string_view amqp_text_in(const amqp_table_t& table, std::string_view name);
 

@@ -43,8 +43,13 @@ void ConfirmChannel::detach(const Error& why) {
   book_.abandon({0, SendOutcome::Kind::again, {why}}, outcomes_);
   if (held_) outcomes_.push_back({held_->ticket, SendOutcome::Kind::again, {why}});
   held_.reset();
+  retiring_ = false;
   connection_ = nullptr;
   exchanges_.use(nullptr);
+}
+
+bool ConfirmChannel::has_several_on(std::uint16_t channel) const {
+  return channel == kPublishChannel && book_.span() > 1;
 }
 
 Expected<void, Rejection> ConfirmChannel::take_form(const Record& record) {
@@ -53,11 +58,20 @@ Expected<void, Rejection> ConfirmChannel::take_form(const Record& record) {
 
 ProduceResult ConfirmChannel::admit(const Record& record, MonoTime now) {
   if (auto taken = take_form(record); !taken) return tl::unexpected(std::move(taken).error());
-  return exchanges_.check(form_.exchange(), form_.routing_key(), now);
+  if (retiring_) return ProduceStatus::busy;
+  return exchanges_.check(form_.exchange(), form_.routing_key(), now)
+      .map_error([this](Rejection error) { return scoped(std::move(error)); });
+}
+
+/// A missing or forbidden exchange is the topic's fault only if all its rows go there.
+Rejection ConfirmChannel::scoped(Rejection error) const {
+  if (form_.exchange_template().varies_by_row()) error.scope = FaultScope::route;
+  return error;
 }
 
 bool ConfirmChannel::has_room() const {
-  return is_open() && !renewing_ && !held_ && !trial_ && book_.span() < kUnconfirmedMax;
+  return is_open() && !renewing_ && !retiring_ && !held_ && !trial_ &&
+         book_.span() < kUnconfirmedMax;
 }
 
 std::optional<MonoTime> ConfirmChannel::waits_since() const {
@@ -89,7 +103,7 @@ void ConfirmChannel::publish(std::uint64_t ticket, MonoTime now) {
 
 /// With what waits for an empty channel.
 void ConfirmChannel::go_on(MonoTime now) {
-  if (!is_open() || !book_.empty()) return;
+  if (!is_open() || !book_.empty() || retiring_) return;
   if (renewing_) {
     ask(AMQP_CHANNEL_CLOSE_METHOD, amqp_channel_close_t{AMQP_REPLY_SUCCESS, {}, 0, 0},
         AMQP_CHANNEL_CLOSE_OK_METHOD, now);
@@ -144,13 +158,15 @@ Rejection ConfirmChannel::unroutable(const amqp_basic_return_t& returned) const 
   std::string message = exchange.empty() ? "the default exchange" : "exchange \"" + exchange + "\"";
   message += " routes the message to no queue";
   // A header's value is not for the log.
-  if (!form_.routing_key_template().varies_by_row()) {
+  if (!form_.routing_key_template().names_header()) {
     message += " (routing key \"" + std::string(amqp_text(returned.routing_key)) + "\")";
   }
   return {{ErrorKind::configuration, std::move(message),
            exchange.empty() ? "declare a quorum queue that is named as the routing key"
                             : "bind a quorum queue to it, or give it an alternate exchange",
-           "NO_ROUTE"}};
+           "NO_ROUTE"},
+          RejectReason::no_route,
+          FaultScope::route};
 }
 
 Result<> ConfirmChannel::take_returned(const amqp_basic_properties_t& properties) {
@@ -158,7 +174,7 @@ Result<> ConfirmChannel::take_returned(const amqp_basic_properties_t& properties
   const auto has = [&](amqp_flags_t flag) { return (properties._flags & flag) != 0; };
   const std::string_view id =
       has(AMQP_BASIC_MESSAGE_ID_FLAG) ? amqp_text(properties.message_id) : "";
-  if (form_.routing_key_template().varies_by_row()) {
+  if (form_.routing_key_template().names_header()) {
     returning_->message.append(" (by the routing key of event \"").append(id).append("\")");
   }
   return book_.returned(
@@ -180,12 +196,15 @@ Result<> ConfirmChannel::confirmed(std::uint64_t tag, bool multiple, const SendO
 }
 
 void ConfirmChannel::closed(const amqp_channel_close_t& close, MonoTime now) {
-  SendOutcome outcome{0, SendOutcome::Kind::refused, rejection_of(close)};
+  SendOutcome outcome{0, SendOutcome::Kind::refused, scoped(rejection_of(close))};
   if (outcome.error.kind == ErrorKind::configuration) exchanges_.forget_all();
   if (outcome.error.reason == RejectReason::too_large) known_body_bytes_ = kAmqpFrameBytesMax;
   // The next trials find a deleted exchange. Otherwise all are blamed, and the core sends each
   // alone.
   if (close.reply_code == AMQP_NOT_FOUND && book_.span() > 1) {
+    outcome.error.kind = ErrorKind::transient;
+  }
+  if (close.reply_code == AMQP_ACCESS_REFUSED && retiring_) {
     outcome.error.kind = ErrorKind::transient;
   }
   if (outcome.error.kind == ErrorKind::transient) outcome.kind = SendOutcome::Kind::again;

@@ -35,6 +35,16 @@ class ConfirmChannel {
   void detach(const Error& why);
   bool is_attached() const { return connection_ != nullptr; }
 
+  /// The connection is to be replaced. Until detach() no message is taken, and a refused permission
+  /// is nobody's fault. Those in flight still get their confirms; then it is_retired().
+  void retire() { retiring_ = true; }
+  bool is_retiring() const { return retiring_; }
+  bool is_retired() const { return retiring_ && book_.empty(); }
+  /// Whether the close of that channel would leave its culprit unknown.
+  bool has_several_on(std::uint16_t channel) const;
+  /// Another user may have other permissions.
+  void forget_exchanges() { exchanges_.forget_all(); }
+
   ProduceResult admit(const Record& record, MonoTime now);
   bool has_room() const;
   void send(std::uint64_t ticket, MessagePtr message, MonoTime now);
@@ -67,6 +77,7 @@ class ConfirmChannel {
   Result<> take_returned(const amqp_basic_properties_t& properties);
   Result<> confirmed(std::uint64_t tag, bool multiple, const SendOutcome& outcome, MonoTime now);
   void closed(const amqp_channel_close_t& close, MonoTime now);
+  Rejection scoped(Rejection error) const;
   Rejection unroutable(const amqp_basic_return_t& returned) const;
 
   MessageForm form_;
@@ -78,6 +89,7 @@ class ConfirmChannel {
   std::optional<Rejection> returning_;  ///< Between a return and its properties.
   std::optional<MonoTime> rejected_at_;
   bool renewing_ = false;
+  bool retiring_ = false;
 
   std::optional<Held> held_;    ///< Waits for the channel to be empty.
   std::optional<Trial> trial_;  ///< Is alone in flight.

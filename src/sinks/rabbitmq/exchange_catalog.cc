@@ -10,6 +10,7 @@ namespace {
 constexpr std::size_t kKnownExchangesMax = 10'000;
 /// A fault that nobody has fetched by then may be over.
 constexpr std::chrono::seconds kFaultLife{10};
+constexpr std::size_t kTestPropertyBytes = 64;
 
 }  // namespace
 
@@ -21,10 +22,13 @@ Rejection rejection_of(const amqp_channel_close_t& close) {
              "declare the exchange, or change rabbitmq.exchange or the route", "NOT_FOUND"}};
   }
   if (close.reply_code == AMQP_ACCESS_REFUSED) {
+    // RabbitMQ's topic permissions go by the routing key.
+    const bool by_key = text.find("access to topic") != text.npos;
     return {{ErrorKind::configuration, message,
              "give the user write permission for the exchange, which must not be internal",
              "ACCESS_REFUSED"},
-            RejectReason::not_authorised};
+            RejectReason::not_authorised,
+            by_key ? FaultScope::route : FaultScope::topic};
   }
   const bool invalid = close.reply_code == AMQP_PRECONDITION_FAILED;
   if (close.reply_code == AMQP_CONTENT_TOO_LARGE ||
@@ -40,6 +44,7 @@ Rejection rejection_of(const amqp_channel_close_t& close) {
 
 void ExchangeCatalog::use(AmqpConnection* connection) {
   connection_ = connection;
+  faults_.clear();
   transactional_ = false;
   awaited_ = 0;
 }
@@ -77,7 +82,12 @@ void ExchangeCatalog::publish_and_roll_back() {
   append_amqp_method(
       out, kChannel, AMQP_BASIC_PUBLISH_METHOD,
       amqp_basic_publish_t{0, amqp_view(asked_.first), amqp_view(asked_.second), 0, 0});
-  AmqpContent nothing;
+  // An x-recent-history exchange stores a message when it routes it, which a rollback does not
+  // undo.
+  amqp_table_entry_t no_store = amqp_true_entry("x-recent-history-no-store");
+  AmqpContent nothing = {{}, kTestPropertyBytes, {}};
+  nothing.properties._flags = AMQP_BASIC_HEADERS_FLAG;
+  nothing.properties.headers = {1, &no_store};
   append_amqp_content(out, kChannel, nothing, connection_->frame_bytes_max());
   append_amqp_method(out, kChannel, AMQP_TX_ROLLBACK_METHOD, amqp_tx_rollback_t{});
   awaited_ = AMQP_TX_ROLLBACK_OK_METHOD;

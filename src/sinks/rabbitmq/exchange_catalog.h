@@ -1,9 +1,9 @@
 // ExchangeCatalog: the exchanges that exist and that the relay may write to.
 //
 // It asks on a channel of its own, by an empty message in a transaction that it rolls back: the
-// broker checks exchange and permission at the publish, and would route at the commit. A passive
-// declare would not test the permission. One question at a time. Pure. An error of take() ends the
-// connection.
+// broker checks exchange and permission at the publish, and would fill queues at the commit. A
+// passive declare would not test the permission. One question at a time. Pure. An error of take()
+// ends the connection.
 #pragma once
 
 #include <cstdint>
@@ -22,7 +22,7 @@ class ExchangeCatalog {
  public:
   static constexpr std::uint16_t kChannel = 2;
 
-  /// Null while there is no open connection. What is known stays.
+  /// Null while there is no open connection. Known exchanges stay, and faults are asked anew.
   void use(AmqpConnection* connection);
 
   /// Busy until the broker has answered. A fault (`configuration`) is told once, and then asked

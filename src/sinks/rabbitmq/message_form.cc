@@ -74,6 +74,10 @@ bool NameTemplate::names_topic() const {
   return std::ranges::count(parts_, Kind::topic, &Part::kind) > 0;
 }
 
+bool NameTemplate::names_header() const {
+  return std::ranges::count(parts_, Kind::header, &Part::kind) > 0;
+}
+
 bool NameTemplate::varies_by_row() const {
   return std::ranges::any_of(
       parts_, [](const Part& part) { return part.kind == Kind::key || part.kind == Kind::header; });

@@ -28,6 +28,7 @@ class NameTemplate {
   /// A key or header that is missing is empty text.
   void fill(const Record& record, std::string& name) const;
   bool names_topic() const;
+  bool names_header() const;
   /// It names the key or a header.
   bool varies_by_row() const;
 

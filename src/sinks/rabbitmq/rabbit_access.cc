@@ -1,5 +1,8 @@
 #include "sinks/rabbitmq/rabbit_access.h"
 
+#include <fmt/core.h>
+#include <sys/stat.h>
+
 #include <cstdint>
 #include <optional>
 #include <utility>
@@ -22,6 +25,13 @@ std::optional<std::string> with_port(std::string_view text, bool tls) {
   const std::uint16_t port = parse_number<std::uint16_t>(text.substr(1)).value_or(0);
   if (text.front() != ':' || port == 0) return std::nullopt;
   return std::string(host) + ":" + std::to_string(port);
+}
+
+std::string file_version(const std::string& path) {
+  struct stat file = {};
+  if (path.empty() || ::stat(path.c_str(), &file) != 0) return {};
+  return fmt::format("{} {} {}.{}", file.st_ino, file.st_size, file.st_mtim.tv_sec,
+                     file.st_mtim.tv_nsec);
 }
 
 }  // namespace
@@ -53,6 +63,12 @@ Result<RabbitAccess> rabbit_access(const PipelineConfig& pipeline, const RabbitS
   access.login.connection_name = "outrider " + pipeline.name;
   access.login.heartbeat =
       std::chrono::ceil<std::chrono::seconds>(std::chrono::milliseconds(config.heartbeat_ms));
+  access.login.has_certificate = !config.certificate_file.empty();
+  for (const std::string& part : {hosts, access.login.username, access.login.password,
+                                  access.key_password, file_version(config.certificate_file),
+                                  file_version(config.key_file), file_version(config.ca_file)}) {
+    access.version.append(part).push_back('\0');
+  }
   return access;
 }
 

@@ -23,6 +23,7 @@ struct AmqpLogin {
   std::string password;
   std::string connection_name;     ///< As the broker lists it.
   std::chrono::seconds heartbeat;  ///< Zero: none.
+  bool has_certificate = false;    ///< The TLS connection presents a client certificate.
 };
 
 struct RabbitAccess {
@@ -30,6 +31,8 @@ struct RabbitAccess {
   std::vector<std::string> addresses;  ///< host:port; at least one.
   std::string key_password;
   AmqpLogin login;
+  /// Differs once a secret, a host or a TLS file has changed. It holds secrets: only compare it.
+  std::string version;
 };
 
 /// Of rabbitmq.hosts, each with its port.

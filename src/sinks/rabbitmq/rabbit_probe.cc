@@ -130,6 +130,7 @@ RabbitFacts probe_rabbitmq(const PipelineConfig& pipeline, const RabbitSecrets& 
       continue;
     }
     host.version = session.connection().server_version();
+    host.by_certificate = session.connection().logs_in_by_certificate();
     if (!std::exchange(asked, true)) probe_exchanges(session, *form, topics, facts);
   }
   return facts;

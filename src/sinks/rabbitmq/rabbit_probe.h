@@ -22,6 +22,7 @@ struct RabbitFacts {
     std::string address;
     std::string version;
     std::optional<Error> fault;
+    bool by_certificate = false;
   };
   struct Exchange {
     std::string name;

@@ -1,5 +1,6 @@
 #include "sinks/rabbitmq/rabbit_socket.h"
 
+#include <fmt/core.h>
 #include <sys/socket.h>
 
 #include <algorithm>
@@ -34,6 +35,21 @@ void set_tls(CURL* curl, const RabbitAccess& access) {
   curl_easy_setopt(curl, CURLOPT_KEYPASSWD, access.key_password.c_str());
 }
 
+/// The alerts by which a server refuses a client's certificate, or the lack of one, in OpenSSL's
+/// words. Before TLS 1.3 the lack has no alert of its own.
+constexpr std::string_view kCertificateAlerts[] = {
+    "alert certificate required", "alert handshake failure",      "alert unknown ca",
+    "alert bad certificate",      "alert certificate expired",    "alert certificate revoked",
+    "alert certificate unknown",  "alert unsupported certificate"};
+
+const char* certificate_hint(bool has_certificate) {
+  return has_certificate
+             ? "check that rabbitmq.certificate_file is valid, and from an authority in the "
+               "broker's ssl_options.cacertfile; the broker's log has the reason"
+             : "it probably requires a client certificate: set rabbitmq.certificate_file and "
+               "key_file; the broker's log has the reason";
+}
+
 }  // namespace
 
 RabbitSocket::RabbitSocket()
@@ -58,10 +74,12 @@ Result<std::unique_ptr<RabbitSocket>> RabbitSocket::connect(const std::string& a
                    static_cast<long>(access.config.connect_timeout_ms));
   curl_easy_setopt(curl, CURLOPT_ERRORBUFFER, made->details_.data());
   if (access.config.tls) set_tls(curl, access);
+  made->has_certificate_ = access.login.has_certificate;
   CURLcode code = curl_easy_perform(curl);
   if (code == CURLE_OK) code = curl_easy_getinfo(curl, CURLINFO_ACTIVESOCKET, &made->fd_);
   if (code == CURLE_OK && made->fd_ < 0) code = CURLE_COULDNT_CONNECT;
   if (code != CURLE_OK) return fail(made->failure(code));
+  made->awaits_tls_verdict_ = access.config.tls;
   return made;
 }
 
@@ -70,7 +88,10 @@ Error RabbitSocket::failure(int code) const {
   const bool timed = code == CURLE_COULDNT_CONNECT || code == CURLE_OPERATION_TIMEDOUT;
   std::string why = timed ? "" : details_.substr(0, details_.find('\0'));
   if (why.empty()) why = curl_easy_strerror(static_cast<CURLcode>(code));
-  if (code == CURLE_PEER_FAILED_VERIFICATION || code == CURLE_SSL_CACERT_BADFILE) {
+  // libcurl words this one alert as if the broker's certificate were at fault.
+  if (has_certificate_ && why == "SSL certificate verification failed") {
+    why = "alert certificate expired";
+  } else if (code == CURLE_PEER_FAILED_VERIFICATION || code == CURLE_SSL_CACERT_BADFILE) {
     return {ErrorKind::configuration, "its certificate is not trusted: " + why,
             "name its authority in rabbitmq.ca_file, and the host as the certificate does", "TLS"};
   }
@@ -79,20 +100,41 @@ Error RabbitSocket::failure(int code) const {
     return {ErrorKind::configuration, "the relay's certificate is unusable: " + why,
             "check rabbitmq.certificate_file, key_file and key_password", "TLS"};
   }
+  for (const std::string_view alert : kCertificateAlerts) {
+    if (why.find(alert) == std::string::npos) continue;
+    return {ErrorKind::configuration,
+            fmt::format("it refuses TLS {} ({})",
+                        has_certificate_ ? "with the relay's client certificate"
+                                         : "without a client certificate",
+                        alert),
+            certificate_hint(has_certificate_), "TLS"};
+  }
   return {ErrorKind::transient, why,
           "check that the broker runs, and that rabbitmq.hosts and rabbitmq.tls match its listener",
           "NETWORK"};
 }
 
+/// Of a connection that was made; CURLE_OK stands for its orderly end. Under TLS 1.3 the broker
+/// judges the client's certificate after the client's handshake has ended, and its alert may be
+/// lost.
+Error RabbitSocket::broken(int code) const {
+  Error error =
+      code != CURLE_OK
+          ? failure(code)
+          : Error{ErrorKind::transient, "it ended the connection",
+                  "see the broker's log, and check that rabbitmq.tls matches the port", "NETWORK"};
+  if (!awaits_tls_verdict_ || error.kind == ErrorKind::configuration) return error;
+  return {ErrorKind::transient, "it ended the connection right after the TLS handshake",
+          certificate_hint(has_certificate_), "NETWORK"};
+}
+
 Result<std::string_view> RabbitSocket::read() {
   std::size_t size = 0;
+  details_[0] = '\0';
   const CURLcode code = curl_easy_recv(curl_, received_.data(), received_.size(), &size);
   if (code == CURLE_AGAIN) return std::string_view();
-  if (code != CURLE_OK) return fail(failure(code));
-  if (size == 0) {
-    return fail(ErrorKind::transient, "it ended the connection",
-                "see the broker's log, and check that rabbitmq.tls matches the port", "NETWORK");
-  }
+  if (code != CURLE_OK || size == 0) return fail(broken(code));
+  awaits_tls_verdict_ = false;
   return std::string_view(received_.data(), size);
 }
 
@@ -109,7 +151,10 @@ Result<> RabbitSocket::write(std::string& output) {
     const CURLcode code = curl_easy_send(curl_, writing_.data() + written_,
                                          std::min(unwritten(), kTransferBytes), &size);
     if (code == CURLE_AGAIN) return {};
-    if (code != CURLE_OK) return fail(failure(code));
+    if (code != CURLE_OK) {
+      if (awaits_tls_verdict_) OUTRIDER_TRY(read());  // The alert says why.
+      return fail(broken(code));
+    }
     written_ += size;
   }
 }

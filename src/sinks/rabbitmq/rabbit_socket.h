@@ -39,9 +39,12 @@ class RabbitSocket {
  private:
   RabbitSocket();
   Error failure(int code) const;
+  Error broken(int code) const;
 
   void* curl_;
   int fd_ = -1;
+  bool has_certificate_ = false;
+  bool awaits_tls_verdict_ = false;  ///< TLS is used, and the broker has sent no byte through it.
   std::string details_;
   std::string received_;
   std::string writing_;  ///< TLS repeats an interrupted write, from the same address.

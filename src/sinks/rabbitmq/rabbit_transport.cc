@@ -1,5 +1,7 @@
 #include "sinks/rabbitmq/rabbit_transport.h"
 
+#include <fmt/core.h>
+
 #include <algorithm>
 #include <chrono>
 #include <optional>
@@ -25,6 +27,40 @@ constexpr milliseconds kRoundPauseFirst{100};
 constexpr milliseconds kRoundPauseMax{2'000};
 /// After a connection that lasted so long, the pauses begin anew.
 constexpr milliseconds kSoundAfter{3'000};
+constexpr milliseconds kRefusalPauseFirst{1'000};
+constexpr milliseconds kRefusedLoginPauseMax{16'000};
+/// Longer, because each new login interrupts the messages that are allowed.
+constexpr milliseconds kRefusedPermissionPauseMax{60'000};
+
+/// When credentials that were refused may be tried again, if they have not changed.
+class RefusalPause {
+ public:
+  explicit RefusalPause(milliseconds most)
+      : most_(most), pauses_(kRefusalPauseFirst, most, std::random_device()()) {}
+
+  bool is_over(MonoTime now) const { return now >= end_; }
+
+  /// Each is longer than the last, unless that one is long past.
+  void begin(MonoTime now) {
+    if (now > end_ + 2 * most_) pauses_.reset();
+    end_ = now + pauses_.next();
+  }
+
+  void forget() {
+    pauses_.reset();
+    end_ = {};
+  }
+
+ private:
+  milliseconds most_;
+  Backoff pauses_;
+  MonoTime end_;
+};
+
+bool refuses_permission(const AmqpFrame& frame) {
+  return frame.method == AMQP_CHANNEL_CLOSE_METHOD &&
+         frame.as<amqp_channel_close_t>().reply_code == AMQP_ACCESS_REFUSED;
+}
 
 class RabbitTransport final : public Transport {
  public:
@@ -135,6 +171,14 @@ class RabbitTransport final : public Transport {
       dial_at_ = now + pauses_.next();
       return;
     }
+    if (std::exchange(access_version_, access->version) != access->version) {
+      login_pause_.forget();
+      channel_.forget_exchanges();
+    }
+    if (!login_pause_.is_over(now)) {
+      dial_at_ = now + pauses_.next();  // To look for other credentials.
+      return;
+    }
     hosts_ = access->addresses.size();
     address_ = access->addresses[host_ % hosts_];
     login_ = access->login;
@@ -159,6 +203,11 @@ class RabbitTransport final : public Transport {
     const std::optional<MonoTime> due = earliest(connection.deadline(), answer_due_at());
     // Before a timeout too: this turn may have come late, and without a look at the descriptor.
     if (link_->watch->readable() || link_->unread || (due && now >= *due)) OUTRIDER_TRY(read(now));
+    if (channel_.is_retired()) {
+      hang_up({ErrorKind::transient, "the relay logs in to RabbitMQ again", {}, "ACCESS_REFUSED"});
+      dial_at_ = now;
+      return {};
+    }
     if (had_alarm) link_->alarm_seen_at = now;
     if (had_alarm != connection.alarm().has_value()) {
       log_(had_alarm ? LogLevel::info : LogLevel::warn,
@@ -177,11 +226,32 @@ class RabbitTransport final : public Transport {
     for (int reads = 0; reads < kReadsPerTurnMax; ++reads) {
       OUTRIDER_TRY(const std::string_view bytes, link_->socket->read());
       if (bytes.empty()) return {};
-      OUTRIDER_TRY(link_->connection.receive(
-          bytes, now, [&](const AmqpFrame& frame) { return channel_.take(frame, now); }));
+      OUTRIDER_TRY(link_->connection.receive(bytes, now, [&](const AmqpFrame& frame) {
+        if (refuses_permission(frame)) doubt_login(frame.channel, now);
+        return channel_.take(frame, now);
+      }));
     }
     link_->unread = owes_turn_ = true;
     return {};
+  }
+
+  /// A permission may have ended with the login's token, and then no row is to blame. With the same
+  /// credentials the culprit among several messages is found first: it would only close the next
+  /// channel too, and have the others repeated once more.
+  void doubt_login(std::uint16_t closed_channel, MonoTime now) {
+    if (channel_.is_retiring()) return;
+    const Result<RabbitAccess> access = rabbit_access(pipeline_, resolve_);
+    const bool changed = !access || access->version != access_version_;
+    if (changed) {
+      permission_pause_.forget();
+    } else if (!permission_pause_.is_over(now) || channel_.has_several_on(closed_channel)) {
+      return;
+    }
+    permission_pause_.begin(now);
+    channel_.retire();
+    log_(changed ? LogLevel::info : LogLevel::debug,
+         fmt::format("RabbitMQ refuses a permission; logging in again with {} credentials",
+                     changed ? "the new" : "the same"));
   }
 
   Result<> write() {
@@ -192,8 +262,9 @@ class RabbitTransport final : public Transport {
 
   void become_ready(MonoTime now) {
     link_->ready_at = now;
-    failures_ = 0;
+    failures_ = refusals_ = 0;
     refusal_.reset();
+    login_pause_.forget();
     if (!trouble_.empty()) {
       log_(LogLevel::info, "connected to RabbitMQ " + link_->connection.server_version() +
                                " at \"" + address_ + "\"");
@@ -232,22 +303,27 @@ class RabbitTransport final : public Transport {
     trouble_ = describe(error);
     if (logged_.size() >= kLoggedErrorsMax) logged_.clear();
     if (logged_.insert(error.message).second) log_(LogLevel::warn, trouble_);
-    if (error.kind == ErrorKind::configuration) refusal_ = error;
+    if (error.kind == ErrorKind::configuration) {
+      refusal_ = error;
+      ++refusals_;
+    }
     ++host_;
     if (was_sound) pauses_.reset();
     const bool round_over = !was_ready && ++failures_ >= hosts_;
     dial_at_ = round_over || (was_ready && !was_sound) ? now + pauses_.next() : now;
     if (!round_over) return;
-    failures_ = 0;
+    // A host that was only down may be back at any moment.
+    if (refusals_ >= hosts_) login_pause_.begin(now);
+    failures_ = refusals_ = 0;
     verdict_ = std::exchange(refusal_, std::nullopt);
   }
 
-  void hang_up() {
+  void hang_up(const Error& why = {}) {
     if (link_ && link_->socket->unwritten() == 0) {
       link_->connection.say_goodbye();  // Spares the broker's log a warning.
       static_cast<void>(write());
     }
-    drop_link({});
+    drop_link(why);
   }
 
   void drop_link(const Error& why) {
@@ -271,11 +347,15 @@ class RabbitTransport final : public Transport {
   std::size_t hosts_ = 1;
   std::string address_;
   AmqpLogin login_ = {};
+  std::string access_version_;  ///< Of the latest login.
+  RefusalPause login_pause_{kRefusedLoginPauseMax};
+  RefusalPause permission_pause_{kRefusedPermissionPauseMax};
   MonoTime dial_at_;
   MonoTime attempt_ends_at_;
   Backoff pauses_{kRoundPauseFirst, kRoundPauseMax, std::random_device()()};
   std::size_t failures_ = 0;      ///< In this round over the hosts.
-  std::optional<Error> refusal_;  ///< Of the settings, in this round.
+  std::size_t refusals_ = 0;      ///< How many of them refused the settings.
+  std::optional<Error> refusal_;  ///< The last of these.
   std::optional<Error> verdict_;  ///< For drive() to return.
   std::string trouble_ = "not yet connected to RabbitMQ";
   std::set<std::string> logged_;  ///< In this outage.

@@ -2,7 +2,8 @@
 //
 // Nothing blocks the loop: a connection is made on a thread that nobody waits for, and then never
 // waited on. drive() fails, with `configuration`, when no host was reached and one of them refused
-// the settings. Thread: loop. Limit: 1 MiB of unwritten messages, and one more message.
+// the settings. A refused permission counts only once a recent login, with the present credentials,
+// has met it. Thread: loop. Limit: 1 MiB of unwritten messages, and one more message.
 #pragma once
 
 #include <functional>

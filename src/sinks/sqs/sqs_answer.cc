@@ -1,6 +1,7 @@
 #include "sinks/sqs/sqs_answer.h"
 
 #include <algorithm>
+#include <array>
 #include <utility>
 
 #include "outrider/base/json.h"
@@ -33,6 +34,10 @@ constexpr CodeMeaning kCodeMeanings[] = {
     {"unrecognizedclient", FaultKind::login},
     {"authenticationtoken", FaultKind::login},
     {"invalidsecurity", FaultKind::login},
+    {"accesskey", FaultKind::login},
+    {"authfailure", FaultKind::login},
+    {"optinrequired", FaultKind::not_subscribed},
+    {"subscriptionrequired", FaultKind::not_subscribed},
     {"queuedoesnotexist", FaultKind::missing_queue},
     {"nonexistentqueue", FaultKind::missing_queue},
     {"invalidaddress", FaultKind::missing_queue},
@@ -89,6 +94,13 @@ SqsFault entry_fault(const JsonDom& failure) {
 
 }  // namespace
 
+// SQS says EmptyBatchRequest. Other servers with its interface call the list a bad parameter.
+bool SqsFault::only_misses_entries() const {
+  const std::string lower = to_lower(code);
+  return std::ranges::any_of(std::array{"empty", "parameter", "validation"},
+                             [&](const char* part) { return lower.find(part) != lower.npos; });
+}
+
 std::optional<SqsFault> sqs_request_fault(const SqsReply& reply) {
   return request_fault(reply, JsonDom::parse(reply.body).value_or(JsonDom{}));
 }
@@ -138,6 +150,9 @@ Rejection explain_sqs_fault(const SqsFault& fault, const SqsTarget& target,
     case FaultKind::login:
       return error(ErrorKind::configuration, server + " does not accept the credentials",
                    "check the keys, sqs.aws_region and this machine's clock");
+    case FaultKind::not_subscribed:
+      return error(ErrorKind::configuration, server + " is not enabled for the AWS account",
+                   "finish the account's sign-up, and enable region " + target.region + " for it");
     case FaultKind::untrusted:
       return error(ErrorKind::configuration, "the certificate of " + server + " is not trusted",
                    "check the host's name, or name its authority's PEM file in AWS_CA_BUNDLE");

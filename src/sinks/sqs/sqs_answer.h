@@ -29,6 +29,7 @@ struct SqsFault {
     throttled,
     expired,  ///< The credentials.
     login,
+    not_subscribed,  ///< The account may not use SQS, or not in this region.
     untrusted,
     not_sqs,
     missing_queue,
@@ -41,11 +42,16 @@ struct SqsFault {
 
   /// It is neither a queue's nor a message's.
   bool concerns_all() const {
-    return kind == Kind::unavailable || kind == Kind::throttled || kind == Kind::expired ||
-           kind == Kind::login || kind == Kind::untrusted || kind == Kind::not_sqs;
+    return kind == Kind::unavailable || kind == Kind::throttled || refuses_login() ||
+           kind == Kind::untrusted || kind == Kind::not_sqs;
   }
-  /// For a batch without entries, of which any other complaint is that it has none.
+  bool refuses_login() const {
+    return kind == Kind::expired || kind == Kind::login || kind == Kind::not_subscribed;
+  }
+  /// These two are for a batch without entries. Of an answer that is neither, only a real message
+  /// can tell what it means.
   bool bars_queue() const { return kind == Kind::missing_queue || kind == Kind::forbidden; }
+  bool only_misses_entries() const;
 
   Kind kind = Kind::unavailable;
   std::string code;

@@ -34,11 +34,14 @@ class SqsPace {
     if (pause_end_ && now >= *pause_end_) pause_end_.reset();
   }
 
-  void set_back(std::uint64_t round, MonoTime now) {
+  /// A refused login seldom mends itself, and each try asks the source of the credentials too.
+  static constexpr int kRefusedLoginFactor = 8;
+
+  void set_back(std::uint64_t round, MonoTime now, bool refused_login = false) {
     if (round != round_) return;
     ++round_;
     window_ = std::max<std::size_t>(window_ / 2, 1);
-    pause_end_ = now + backoff_.next();
+    pause_end_ = now + backoff_.next() * (refused_login ? kRefusedLoginFactor : 1);
   }
 
   void succeed(std::uint64_t round) {

@@ -33,15 +33,17 @@ struct SqsProbe {
     return SqsCall(target, authorities, credentials, action, std::move(body)).perform();
   }
 
-  /// Fails for what is not the queue's fault.
+  /// Fails for what is not known to be the queue's fault.
   Result<SqsQueueFacts> look_at(const std::string& url) const {
     SqsQueueFacts facts{std::string(sqs_queue_name(url))};
     const auto fault = sqs_request_fault(call("SendMessageBatch", sqs_batch_body(url)));
-    if (fault && fault->concerns_all()) return fail(explain_sqs_fault(*fault, target, url));
     if (fault && fault->bars_queue()) {
       facts.fault = explain_sqs_fault(*fault, target, url);
       facts.missing = fault->kind == SqsFault::Kind::missing_queue;
       return facts;
+    }
+    if (fault && (fault->concerns_all() || !fault->only_misses_entries())) {
+      return fail(explain_sqs_fault(*fault, target, url));
     }
     const SqsReply reply = call(
         "GetQueueAttributes", R"({"AttributeNames":["All"],"QueueUrl":)" + json_quoted(url) + "}");

@@ -220,11 +220,13 @@ class SqsTransport final : public Transport {
   }
 
   void set_back(const SqsBatch& batch, const SqsFault& fault, Now now) {
-    pace_.set_back(batch.round, now.mono);
+    pace_.set_back(batch.round, now.mono, fault.refuses_login());
     const Rejection error = explain_sqs_fault(fault, target_, batch.queue->url);
     setback_ = describe(error);
-    if (fault.kind == Kind::expired || fault.kind == Kind::login) {
+    if (fault.refuses_login()) {
       renew_aws_credentials(target_.config.aws_profile);
+      // This starts the fetch, so that the request after the pause has its result.
+      static_cast<void>(poll_sqs_credentials(target_));
       credentials_at_ = now.mono;
     }
     const bool outage = fault.kind != Kind::throttled && pace_.setbacks() >= kSetbacksOfAnOutage;

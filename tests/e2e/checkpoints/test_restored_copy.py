@@ -89,9 +89,10 @@ def test_a_stored_position_skips_no_row_of_a_restored_copy(forked, plugin):
     stops_and_loses_nothing(r, before)
 
 
+@pytest.mark.full
 def test_nor_does_a_position_of_the_released_relay(forked):
     r = forked(over=EXACTLY_ONCE)
-    before = relay_rows(r, program=released.binary())
+    before = relay_rows(r, program=released.binary(released.FIRST))
     assert r.relay.stop() == EXIT_OK
     switch(r, "data")
     time.sleep(1.3)  # Such a position has its time in whole seconds, and nothing else.

@@ -51,7 +51,7 @@ def refuses_to_forget(relay):
 
 
 @GUARANTEES
-def test_a_collision_is_named_and_a_name_ends_it(rig, twin, second_server, delivery):
+def test_a_collision_is_named_and_a_name_ends_it(rig, twin, second_server, delivery, release):
     r = rig(over=delivery)
     relayed(r)
     r.start()
@@ -70,7 +70,7 @@ def test_a_collision_is_named_and_a_name_ends_it(rig, twin, second_server, deliv
     assert run_command(second, "forget-position").returncode == EXIT_OK
 
     assert r.relay.stop() == EXIT_OK
-    r.start(program=released.binary()).insert("2")
+    r.start(program=release).insert("2")
     arrive(r, [1, 2])
     assert r.relay.log_text().count("adopted") == 1
     assert "not written by Outrider" not in r.relay.log_text()
@@ -98,8 +98,9 @@ def test_the_position_of_a_killed_relay_is_forgotten_by_force(rig, twin):
     assert "adopted" in moved.start().log_text()
 
 
+@pytest.mark.full
 def test_a_position_that_a_released_relay_is_writing_is_not_forgotten(rig, twin):
-    r = rig(over=EXACTLY_ONCE).start(program=released.binary())
+    r = rig(over=EXACTLY_ONCE).start(program=released.binary(released.FIRST))
     r.insert("0")
     r.wait_confirmed()
     second, done = twin(r), threading.Event()

@@ -7,6 +7,8 @@ clock says when its record was there. A table by days loses old partitions and g
 import random
 import time
 
+import pytest
+
 from support.cleanup import wait_until
 from support.consumer import Consumer
 from support.kafka_broker import KafkaBroker
@@ -32,6 +34,7 @@ CREATE TRIGGER note_removed AFTER DELETE ON outbox FOR EACH ROW EXECUTE FUNCTION
 """
 
 
+@pytest.mark.full
 @with_medium_form
 def prove(short):
     seconds, retention_s, rate = by_form(short, (60, 2, 100), (120, 10, RATE), (1_800, 60, RATE))

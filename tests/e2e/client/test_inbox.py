@@ -33,13 +33,14 @@ class Stage:
                                        self.kafka.bootstrap_servers, self.topic, **options))
         return self.made[-1]
 
-    def send(self, *payloads, key="k", event=None, partition=0):
+    def send(self, *payloads, key="k", event=None, partition=0, headers=()):
         """Records as the relay makes them; returns the last one's id."""
         for payload in payloads:
             name = event or str(uuid.uuid4())
             subprocess.run(["kcat", "-P", "-b", self.kafka.bootstrap_servers, "-t", self.topic, "-k",
                             key, "-p", str(partition), *(["-H", f"id={name}"] if name != "none"
-                                                         else [])],
+                                                         else []),
+                            *(f"-H{header}" for header in headers)],
                            input=json.dumps(payload), text=True, check=True)
         return name
 
@@ -80,6 +81,13 @@ def test_a_repeated_record_has_no_second_effect(stage):
         stage.sql("TRUNCATE outrider.processed_events")
         stage.send(3)
         consumer.start()
+        assert stage.effects(3) == [1, 2, 3]
+
+
+def test_equal_ids_of_different_outboxes_are_different_events(stage):
+    for payload, schema in ((1, "a"), (2, "b"), (1, "a"), (3, "c")):
+        stage.send(payload, event="7", headers=[f"outrider.schema={schema}", "outrider.table=outbox"])
+    with stage.consumer():
         assert stage.effects(3) == [1, 2, 3]
 
 

@@ -8,7 +8,7 @@ import shutil
 import subprocess
 from pathlib import Path
 
-from support import released_tests
+from support import released, released_tests
 from support.proofs import say
 from support.relay import ROOT
 
@@ -63,7 +63,7 @@ def prove(short):
     if short:
         released_tests.find(TESTS)
         return
-    with released_tests.sources() as tree:
+    with released_tests.sources(released.FIRST) as tree:
         _fail_the_unit_test(tree)
         released_tests.expect_failures(tree, TESTS)
 

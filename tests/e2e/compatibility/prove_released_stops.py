@@ -4,7 +4,7 @@
 lose or garble events are in prove_released_faults.py.
 """
 
-from support import released_tests
+from support import released, released_tests
 
 TESTS = {
     "one pipeline stops all": [
@@ -112,5 +112,5 @@ def prove(short):
     if short:
         released_tests.find(TESTS)
         return
-    with released_tests.sources() as tree:
+    with released_tests.sources(released.FIRST) as tree:
         released_tests.expect_failures(tree, TESTS)

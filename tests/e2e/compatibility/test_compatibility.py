@@ -1,4 +1,4 @@
-"""Everything that release 4cbaf54 offered still exists. tests/compatibility has the lists."""
+"""Everything that the releases offered still exists. tests/compatibility has the lists."""
 
 import contextlib
 import functools
@@ -7,9 +7,12 @@ import subprocess
 import urllib.request
 from pathlib import Path
 
+import pytest
 import yaml
 
+from support import released_values
 from support.cleanup import wait_until
+from support.elasticmq import SqsDestination
 from support.relay import ROOT, binary, check_config, environment
 from support.shipped_sql import run_file
 
@@ -59,13 +62,37 @@ def paths_in(node, prefix=""):
 
 
 def test_a_configuration_with_every_option_is_accepted():
-    text = (DATA / "released-options.yaml").read_text()
-    assert released("option") - set(paths_in(yaml.safe_load(text))) == set()
-    done = check_config(text)
-    assert done.returncode == 0, done.stderr
+    texts = [file.read_text() for file in sorted(DATA.glob("released-options*.yaml"))]
+    written = {path for text in texts for path in paths_in(yaml.safe_load(text))}
+    assert released("option") - written == set()
+    for text in texts:
+        done = check_config(text)
+        assert done.returncode == 0, done.stderr
 
+    text = (DATA / "released-options.yaml").read_text()
     refused = check_config(text.replace("days_ahead", "weeks_ahead"))
     assert refused.returncode == 78 and "weeks_ahead" in refused.stderr, "no option is passed over"
+
+
+@pytest.mark.parametrize("revision", released_values.REVISIONS)
+def test_each_option_alone_takes_the_values_that_a_release_took(revision):
+    withdrawn = released_values.read(DATA / "withdrawn-values.txt")
+    settings = [one for one in released_values.recorded(revision) if one not in withdrawn]
+    assert len(settings) > 200
+    assert released_values.refused(binary(), settings) == {}
+
+
+def test_a_withdrawn_value_is_refused_and_named_in_the_upgrade_steps():
+    changelog = Path(ROOT, "docs", "CHANGELOG.md").read_text()
+    steps = "".join(re.findall(r"^### Upgrade\b.*?^#", changelog, flags=re.M | re.S))
+    for setting in released_values.read(DATA / "withdrawn-values.txt"):
+        assert released_values.refused(binary(), [setting])
+        assert setting.name in steps
+
+
+def test_the_release_takes_the_values_that_are_recorded_for_it(release):
+    (revision,) = [one for one in released_values.REVISIONS if one in Path(release).name]
+    assert released_values.refused(release, released_values.recorded(revision)) == {}
 
 
 # HTTP
@@ -82,13 +109,16 @@ def test_routes(rig):
 
 #: Has a sample only while a server of version 16 or later gives a reason for losing the slot.
 REGISTERED_ONLY = {"outbox_slot_invalidated"}
+#: Served for the other sinks in place of Kafka's.
+SINK_METRICS = "outbox_sink_"
 
 
 def test_metrics(rig, victim_postgres, victim_kafka):
     """Many have a sample only after some event: a snapshot, a cleanup, a dead letter, a stall."""
     registered = re.findall(r"^\| `(\w+)`", outrider("metrics-docs").stdout, flags=re.M)
     assert released("metric") - set(registered) == set()
-    missing = released("metric") - REGISTERED_ONLY
+    missing = {name for name in released("metric") if not name.startswith(SINK_METRICS)}
+    missing -= REGISTERED_ONLY
 
     def expect_all_but(*later):
         def served():
@@ -106,13 +136,15 @@ def test_metrics(rig, victim_postgres, victim_kafka):
             "source": {"snapshot": "initial", "watch_interval_ms": 50},
             "kafka": {"properties": {"statistics.interval.ms": "100"}},
             "cleanup": {"retention_ms": 1_000},
+            "limits": {"stall_timeout_ms": 1_000},
         }
     )
     r.sql("ALTER TABLE outbox ADD created_at timestamptz DEFAULT now()")
     r.insert("before the slot")
     r.start()
     r.insert(TOO_LARGE, "streamed")
-    expect_all_but("outbox_front_record_age_seconds", "outbox_dead_letter_oldest_age_seconds")
+    of_a_stall = ("outbox_front_record_age_seconds", "outbox_stall_seconds")
+    expect_all_but(*of_a_stall, "outbox_dead_letter_oldest_age_seconds")
     r.wait_confirmed()
     r.relay.stop()
     r.start()  # Dead letters are counted at the start, and then only every 10 s.
@@ -121,6 +153,12 @@ def test_metrics(rig, victim_postgres, victim_kafka):
     victim_kafka.freeze()
     r.insert("stalled")
     expect_all_but()
+
+
+def test_metrics_of_the_other_sinks(sink_rig, elasticmq):
+    r = sink_rig(SqsDestination(elasticmq)).start()
+    wanted = {name for name in released("metric") if name.startswith(SINK_METRICS)}
+    assert wanted - set(re.findall(r"# TYPE (\w+)", r.relay.get("/metrics", 30)[1])) == set()
 
 
 # Exit codes

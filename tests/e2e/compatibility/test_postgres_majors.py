@@ -56,10 +56,10 @@ def test_the_event_trigger_tells_harmless_ddl_from_a_gap(rig, major):
           "INSERT INTO child (payload) VALUES ('1')")
     r.expect([1])
     assert "never arrive" not in r.relay.log_text()
-    r.sql("ALTER TABLE child SET UNLOGGED; INSERT INTO child (payload) VALUES ('2');"
-          "ALTER TABLE child SET LOGGED")
+    r.sql("CREATE UNLOGGED TABLE other () INHERITS (outbox);"
+          "INSERT INTO other (payload) VALUES ('2'); ALTER TABLE other SET LOGGED")
     assert r.relay.wait() == EXIT_FATAL
-    assert "public.child was unlogged" in r.relay.log_text()
+    assert "public.other was unlogged" in r.relay.log_text()
 
 
 def test_a_loaded_table_that_is_attached_is_told_from_a_new_partition(rig, major):

@@ -1,11 +1,17 @@
-"""What the released relay has stored is picked up whole, and it can read what this one stores."""
+"""What a released relay has stored is picked up whole, and it can read what this one stores."""
+
+import json
+import subprocess
 
 import pytest
 
 from support import released
+from support.changing_outbox import PLAIN, ChangingOutbox
 from support.cleanup import wait_until
 from support.control import obeyed, socket_in
+from support.elasticmq import SqsDestination
 from support.field_faults import EXACTLY_ONCE, GUARANTEES, LETTERS, arrive, letters
+from support.neighbours import outrider
 from support.positions import (
     SPLITTING,
     committed,
@@ -13,15 +19,29 @@ from support.positions import (
     save_slot,
     stop_in_split_transaction,
     stored_position,
+    wait_slot_free,
 )
-from support.relay import EXIT_OK, EXIT_POISON, binary
+from support.relay import EXIT_FATAL, EXIT_OK, EXIT_POISON, binary, environment
 from support.rig import first_appearances, merged
 
-BOTH_WAYS = pytest.mark.parametrize(
-    ("writer", "reader"),
-    [(released.binary, binary), (binary, released.binary)],
-    ids=["upgrade", "rollback"],
-)
+
+def init(r, program, role=""):
+    """That binary's `init --apply`, as an administrator."""
+    words = ["init", "--apply", "--role", role, "--dsn", r.cluster.dsn(r.dbname)]
+    done = subprocess.run(
+        [program, *words, "-c", r.relay.config_path],
+        capture_output=True,
+        text=True,
+        timeout=90,
+        env=environment(),
+    )
+    assert done.returncode == 0, done.stdout + done.stderr
+
+
+def prepared_by(r, release, role=""):
+    """Outrider's own tables as the release made them, in place of today's."""
+    r.sql("DROP SCHEMA IF EXISTS outrider CASCADE")
+    init(r, release, role)
 
 
 def ends_with(r, values, delivery=EXACTLY_ONCE):
@@ -33,9 +53,9 @@ def ends_with(r, values, delivery=EXACTLY_ONCE):
 
 
 @GUARANTEES
-def test_the_two_versions_take_turns_without_a_duplicate(rig, delivery):
+def test_the_two_versions_take_turns_without_a_duplicate(rig, release, delivery):
     r = rig(plugin="wal2json", over=delivery)
-    for turn, program in enumerate([released.binary(), binary(), released.binary()]):
+    for turn, program in enumerate([release, binary(), release]):
         r.start(program=program)
         r.singles(10, start=20 * turn + 1)
         ends_with(r, range(1, 20 * turn + 11))
@@ -44,16 +64,17 @@ def test_the_two_versions_take_turns_without_a_duplicate(rig, delivery):
 
 
 @pytest.mark.parametrize(
-    ("writer", "reader", "delivery", "idle"),
+    ("rollback", "delivery", "idle"),
     [
-        pytest.param(released.binary, binary, {}, False, id="at_least_once"),
-        pytest.param(released.binary, binary, EXACTLY_ONCE, False, id="exactly_once"),
-        pytest.param(released.binary, binary, EXACTLY_ONCE, True, id="idle_position"),
-        pytest.param(binary, released.binary, EXACTLY_ONCE, True, id="rollback"),
+        pytest.param(False, {}, False, id="at_least_once"),
+        pytest.param(False, EXACTLY_ONCE, False, id="exactly_once"),
+        pytest.param(False, EXACTLY_ONCE, True, id="idle_position"),
+        pytest.param(True, EXACTLY_ONCE, True, id="rollback"),
     ],
 )
-def test_a_position_ahead_of_its_slot(rig, writer, reader, delivery, idle):
-    r = rig(over=delivery).start(program=writer())
+def test_a_position_ahead_of_its_slot(rig, release, rollback, delivery, idle):
+    writer, reader = (binary(), release) if rollback else (release, binary())
+    r = rig(over=delivery).start(program=writer)
     rewind = save_slot(r)
     r.singles(50)
     arrive(r, range(1, 51), 60)
@@ -62,21 +83,22 @@ def test_a_position_ahead_of_its_slot(rig, writer, reader, delivery, idle):
     r.relay.kill()
     rewind()
     r.singles(10, start=51)
-    r.start(program=reader())
+    r.start(program=reader)
     ends_with(r, range(1, 61), delivery)
 
 
-@BOTH_WAYS
-def test_a_split_transaction_goes_on_at_its_next_row(rig, writer, reader):
-    r = rig(over=SPLITTING).start(program=writer())
+@pytest.mark.parametrize("rollback", [False, True], ids=["upgrade", "rollback"])
+def test_a_split_transaction_goes_on_at_its_next_row(rig, release, rollback):
+    writer, reader = (binary(), release) if rollback else (release, binary())
+    r = rig(over=SPLITTING).start(program=writer)
     stop_in_split_transaction(r)
-    r.start(program=reader())
+    r.start(program=reader)
     ends_with(r, range(1, 31))
     letters(r, 1)
 
 
 @GUARANTEES
-def test_dead_letters_and_parked_keys(rig, delivery):
+def test_dead_letters_and_parked_keys(rig, release, delivery):
     """The slot goes back as well, so the rows of the letters come again."""
     parking = {
         "kafka": {"properties": {"compression.codec": "none"}},
@@ -85,7 +107,8 @@ def test_dead_letters_and_parked_keys(rig, delivery):
     r = rig(create_topic=False, over=merged(parking, delivery))
     r.kafka.create_topics(r.topic, partitions=1, config={"max.message.bytes": 5_000})
     socket_in(r.relay)
-    r.start(program=released.binary())
+    prepared_by(r, release)
+    r.start(program=release)
     rewind = save_slot(r)
     r.insert("2 " + "x" * 9_000, "3", key="parked")
     ends_with(r, [])
@@ -110,7 +133,7 @@ def test_dead_letters_and_parked_keys(rig, delivery):
 
 
 @GUARANTEES
-def test_a_half_finished_snapshot(rig, delivery):
+def test_a_half_finished_snapshot(rig, release, delivery):
     """A row without an id stops the released relay in the middle."""
     snapshot = {
         "source": {"snapshot": "initial"},
@@ -122,7 +145,7 @@ def test_a_half_finished_snapshot(rig, delivery):
     r.sql("ALTER TABLE outbox ADD n serial PRIMARY KEY")
     r.numbers(3_000)
     r.sql("UPDATE outbox SET id = NULL WHERE n = 1500")
-    r.start(program=released.binary(), wait_ready=False)
+    r.start(program=release, wait_ready=False)
     assert r.relay.wait(90) == EXIT_POISON
     assert '"after":["' in stored_position(r)["snapshot"]
     r.sql("UPDATE outbox SET id = gen_random_uuid() WHERE n = 1500")
@@ -130,3 +153,95 @@ def test_a_half_finished_snapshot(rig, delivery):
     r.start()
     ends_with(r, range(1, 3_011), delivery)
     assert len(committed(r)) < 3_010 + 1_000, "the snapshot began anew"
+
+
+# The first release had neither a checkpoint table nor an event trigger.
+
+
+def test_a_checkpoint_in_the_table(sink_rig, elasticmq):
+    """The versions take turns. The slot that is moved at the end shows that the row is read."""
+    r = sink_rig(SqsDestination(elasticmq))
+    prepared_by(r, released.binary())
+    for turn, program in enumerate([released.binary(), binary(), released.binary()]):
+        r.start(program=program).singles(5, start=10 * turn + 1)
+        r.wait_confirmed()
+        assert r.relay.stop() == EXIT_OK
+        r.singles(5, start=10 * turn + 6)
+    r.expect(range(1, 26))
+    assert r.relay.log_text().count("adopted") == 1, "a stored checkpoint was not found"
+
+    wait_slot_free(r)
+    r.sql("SELECT pg_replication_slot_advance(%s, pg_current_wal_lsn())", (r.slot,))
+    assert r.start(wait_ready=False).relay.wait(60) == EXIT_FATAL
+
+
+#: For each plugin, DDL that hides the rows which follow it, and DDL that undoes it.
+HIDING = {
+    "pgoutput": [
+        f"ALTER PUBLICATION {{slot}} SET (publish = '{what}')" for what in ("delete", "insert")
+    ],
+    "wal2json": [f"ALTER TABLE outbox SET {what}" for what in ("UNLOGGED", "LOGGED")],
+}
+
+
+@pytest.fixture(params=HIDING)
+def watched(request, victim_postgres, victim_kafka):
+    """An outbox with the trigger, role and grants of the latest release's `init`."""
+    # PostgreSQL refuses SET UNLOGGED for a table that a publication lists by name.
+    members = "TABLES IN SCHEMA app" if request.param == "wal2json" else "TABLE outbox"
+    options = {
+        "plugin": request.param,
+        "members": members,
+        "over": {"cleanup": {"retention_ms": 0}},
+    }
+    r = ChangingOutbox(victim_postgres, victim_kafka, PLAIN, trigger=False, **options)
+    try:
+        r.pipeline["source"]["dsn"] = victim_postgres.dsn(r.dbname, r.slot)
+        r.relay.write_config()
+        prepared_by(r, released.binary(), role=r.slot)
+        assert r.sql("SELECT evtname FROM pg_event_trigger")
+        yield r
+    finally:
+        r.close()
+        victim_postgres.query(f"DROP ROLE IF EXISTS {r.slot}")
+
+
+def trigger_check(r):
+    told = outrider("doctor", "--json", "-c", r.relay.config_path, code=None).stdout
+    return next(check for check in json.loads(told)["checks"] if check["number"] == 44)
+
+
+@pytest.mark.parametrize("init_again", [False, True], ids=["old_trigger", "after_init"])
+def test_the_log_of_the_event_trigger(watched, init_again):
+    r = watched.start(program=released.binary())
+    r.write("first")
+    r.wait_confirmed(60)
+    wait_until(lambda: stored_position(r).get("catalog"), 60, "the first look to be stored")
+    assert r.relay.stop() == EXIT_OK
+    of_the_release = r.complaints()
+
+    hide, undo = (ddl.format(slot=r.slot) for ddl in HIDING[r.pipeline["source"]["plugin"]])
+    # Only the log can tell that this rewrite of the table is harmless.
+    r.sql("ALTER TABLE outbox ADD noise float8 DEFAULT random()")
+    before = r.write("before")
+    r.sql(hide)
+    hidden = r.write("hidden")
+    r.sql(undo)
+    r.write("after")
+    check = trigger_check(r)
+    assert check["verdict"] == "warn" and "init --apply" in json.dumps(check)
+    if init_again:
+        init(r, binary(), role=r.slot)
+        assert trigger_check(r)["verdict"] == "pass"
+
+    r.start().relay.wait_for_log("rows may be missing", 60)
+    last = r.write("last")
+    r.wait_confirmed(60)
+    assert r.relay.stop() == EXIT_OK
+    assert r.arrived() == ["first", "before", "after", "last"]
+    (gap,) = r.gaps()
+    # The log says where a gap begins. It ends when the relay sees that the DDL is undone.
+    assert [gap.covers(row) for row in (before, hidden, last)] == [False, True, False], gap
+    usual = {json.loads(line)["message"] for line in of_the_release}
+    alarms = [line for line in r.complaints() if json.loads(line)["message"] not in usual]
+    assert len(alarms) == 1 and "rows may be missing" in alarms[0], alarms

@@ -196,7 +196,10 @@ def test_hostile_bytes_survive_in_every_field(postgres, prepared, table):
     first, second = table.fetch()
     for name in set(sent) - {"code", "message"}:
         assert first[name] == HOSTILE, name
-    assert first["message"] == HOSTILE and first["waits"] == b"5000000"
+    # The failure is dated back by the time for which the letter was queued; the retry is not.
+    waits = postgres.scalar("SELECT extract(epoch FROM retry_after - last_failure) * 1000000"
+                            " FROM outrider.dead_letters ORDER BY number LIMIT 1", dbname=prepared)
+    assert first["message"] == HOSTILE and int(first["waits"]) == waits >= 5_000_000
     assert "h1v" not in first and first["h2n"] == b"" and first["h2v"] == b""
     assert second["key"] == b"" and "payload" not in second and "parked_key" not in second
     view = postgres.query("SELECT event_id, topic, payload, message, number, age"

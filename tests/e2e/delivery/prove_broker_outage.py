@@ -9,6 +9,8 @@ arrives afterwards; twice only what was in flight when a producer had to be repl
 import threading
 import time
 
+import pytest
+
 from support.cleanup import wait_until
 from support.kafka_broker import shared_broker
 from support.postgres_cluster import PostgresCluster
@@ -24,6 +26,7 @@ TOPIC = "outage"
 FEW_EVENTS = 200
 
 
+@pytest.mark.full
 @with_medium_form
 def prove(short):
     # The small form reaches the limits by one large transaction, the others by their rate.

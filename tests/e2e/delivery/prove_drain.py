@@ -6,6 +6,8 @@ without Debezium: beside the bare reader and pg_recvlogical, on the same log.
 
 import os
 
+import pytest
+
 from audit.report import plain
 from bench import contestants, goals, plans
 from bench.report import failures, rows
@@ -19,6 +21,7 @@ CONTESTANTS = ("paced-reader-pgoutput", "pg-recvlogical-pgoutput", "outrider-pgo
                "paced-reader-wal2json", "outrider-wal2json", "outrider-pgoutput-exactly-once")
 
 
+@pytest.mark.full
 @with_medium_form
 def prove(short):
     size, rounds = by_form(short, (4_000, 1), (20_000, 1), (300_000, 3))

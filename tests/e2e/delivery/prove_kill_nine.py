@@ -7,6 +7,8 @@ seconds before one of them, or before the next process was ready.
 import random
 import time
 
+import pytest
+
 from support.kafka_broker import shared_broker
 from support.postgres_cluster import PostgresCluster
 from support.proofs import PLUGINS, SteadyLoad, audit_topics, say, stop_cleanly, wait_caught_up
@@ -19,6 +21,7 @@ RATE = 1_000
 SHORT_RATE = 75
 
 
+@pytest.mark.full
 def prove(short):
     with shared_broker() as kafka:
         for plugin in PLUGINS:

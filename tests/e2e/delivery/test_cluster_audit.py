@@ -145,7 +145,12 @@ def audited(stage, text):
     [
         ("pgoutput", plan.AT_LEAST_ONCE, "new_partitions,expiry_by_timestamp,relay_crash,ddl_swap"),
         ("wal2json", plan.EXACTLY_ONCE, "new_topic,leader_kill,ddl_column"),
-        ("polling", plan.AT_LEAST_ONCE, "reassignment,expiry_by_quiet,ddl_rewrite"),
+        pytest.param(
+            "polling",
+            plan.AT_LEAST_ONCE,
+            "reassignment,expiry_by_quiet,ddl_rewrite",
+            marks=pytest.mark.full,
+        ),
     ],
 )
 def test_the_short_form_holds(stage, plugin, guarantee, kinds):
@@ -158,8 +163,9 @@ def test_the_short_form_holds(stage, plugin, guarantee, kinds):
 
 
 @pytest.mark.slow
+@pytest.mark.full
 def test_the_audit_finds_what_the_released_relay_loses(stage, monkeypatch):
     """Timing decides whether a second batch follows a refused one, so a seed may miss."""
-    monkeypatch.setenv("OUTRIDER_BIN", released.binary())
+    monkeypatch.setenv("OUTRIDER_BIN", released.binary(released.FIRST))
     options = "--cluster-faults 6 --plugin pgoutput --only new_topic,expiry_by_timestamp"
     assert any(audited(stage, f"--seed {seed} {options}")["lost"] for seed in range(1, 21))

@@ -1,6 +1,7 @@
 """Several producers and a growing window keep the contract. A proxy makes the broker slow."""
 
 import collections
+import functools
 import threading
 import time
 
@@ -102,6 +103,47 @@ def test_a_partition_changes_its_producer_only_between_batches(slow):
     assert s.metric("outbox_producer_restarts_total") == 0
 
 
+@pytest.fixture
+def three(rig, kafka):
+    """All three producers that are allowed, at a broker that leaves idle connections open."""
+    with KafkaProxy(kafka.bootstrap_servers) as proxy:
+        s = Slow(functools.partial(rig, kafka=kafka), proxy, {"kafka": {"producers_max": 3}})
+        yield s.spread(), proxy
+        s.rig.relay.stop()
+
+
+def test_a_partition_keeps_to_one_producer(three):
+    s, _proxy = three
+    s.rig.wait_confirmed(60)
+    further = collections.defaultdict(set)
+
+    def note(request):
+        if request.producer_id != s.producers[0]:  # The first stands in for one that is not ready.
+            further[request.partition].add(request.producer_id)
+        return SLOW
+
+    s.fate = note
+    for _ in range(10):
+        s.write(KEYS // 3)
+        s.write()
+    s.all_arrive_in_order()
+    assert {len(producers) for producers in further.values()} == {1}
+
+
+@pytest.mark.full
+def test_idle_producers_are_kept_also_when_their_connections_are_closed(three):
+    s, proxy = three
+    s.rig.wait_confirmed(60)
+    time.sleep(35)  # Release 3226b44 ended them after at most 30 s.
+    proxy.cut()
+    time.sleep(2)
+    again = set()
+    s.fate = lambda request: again.add(request.producer_id) or SLOW
+    s.write_until(lambda: len(again) >= 3, "batches from three producers")
+    s.all_arrive_in_order()
+    assert len(s.producers) == 3
+
+
 @pytest.mark.parametrize(
     "over", [{"kafka": {"producers_max": 1}}, {"delivery": {"guarantee": "exactly_once"}}]
 )
@@ -127,7 +169,7 @@ def test_a_row_that_an_additional_producer_is_refused_becomes_a_dead_letter(slow
     s.fate = refuse_the_marked
     while not refused_at:
         s.write()
-        s.rig.insert(f"{s.written + 1} marked")
+        s.rig.insert(f"{s.written + 1} marked", key=f"marked{s.written}")
         s.written += 1
         s.rig.wait_confirmed(60)
     s.write()

@@ -10,6 +10,8 @@ import statistics
 import threading
 import time
 
+import pytest
+
 from support.cleanup import wait_until
 from support.consumer import Consumer, Tail
 from support.kafka_broker import KafkaBroker, shared_broker
@@ -43,6 +45,7 @@ DO $body$ BEGIN FOR i IN {first}..{last} LOOP
 """
 
 
+@pytest.mark.full
 @with_medium_form
 def prove(short):
     rows, rounds, seconds, rate = by_form(short, (5_000, 1, 4, 200), (20_000, 1, 4, RATE),

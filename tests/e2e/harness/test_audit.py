@@ -252,6 +252,7 @@ def audited(stage, relay_command, kills=2, walsender=False, rate=300):
 
 
 @pytest.mark.slow
+@pytest.mark.full
 def test_a_right_relay_of_another_kind_holds(stage, capsys):
     result, code = audited(stage, fake_relay("none"))
     assert code == command.HOLDS, capsys.readouterr().out
@@ -264,6 +265,7 @@ def test_a_right_relay_of_another_kind_holds(stage, capsys):
     ("drop", "lost"), ("repeat", "unprovoked"), ("reverse", "inversions"),
     ("corrupt", "wrong_payload"), ("phantom", "phantoms"), ("key", "wrong_key"),
     ("early", "lost")])
+@pytest.mark.full
 def test_a_wrong_relay_is_caught(stage, wrong, name, capsys):
     result, code = audited(stage, fake_relay(wrong), kills=3 if wrong == "early" else 1)
     assert code == command.DOES_NOT_HOLD

@@ -18,6 +18,9 @@ class Machine:
         shutil.copytree(ROOT / "scripts", self.checkout / "scripts")
         for name in ("dev", "environment.yml"):
             shutil.copy(ROOT / name, self.checkout)
+        (self.checkout / "tests/support").mkdir(parents=True)
+        for name in ("summary.py", "failures.py"):
+            shutil.copy(ROOT / "tests/support" / name, self.checkout / "tests/support")
         self._bin.mkdir()
         for name in BASICS:
             (self._bin / name).symlink_to(shutil.which(name))

@@ -88,6 +88,7 @@ def test_a_finding_in_a_new_file_fails_the_test_run(repository, tool):
     )
     assert summary.returncode == 1
     assert f"failed: pytest-lint: {tool}\n" in summary.stdout
+    assert finding in summary.stdout
     assert summary.stdout.endswith(" passed, 1 failed\n")
 
 

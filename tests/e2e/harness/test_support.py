@@ -66,6 +66,7 @@ def test_clusters_of_one_template_are_different_systems(postgres):
 # Kafka -----------------------------------------------------------------------------------------
 
 
+@pytest.mark.full
 def test_broker_keeps_data_over_a_kill_and_topics_can_be_changed():
     with KafkaBroker(message_max_bytes=2_000_000) as kafka:
         kafka.create_topics("one", "two", partitions=3, config={"max.message.bytes": 3000})

@@ -11,6 +11,8 @@ relay: neither the relay nor its producer is disturbed, and rows flow on.
 import bisect
 import time
 
+import pytest
+
 from support.cleanup import wait_until
 from support.consumer import Tail
 from support.kafka_broker import shared_broker
@@ -34,6 +36,7 @@ DUPLICATES_HALF_OPEN = RATE
 SLOT_POLL_MS = 250
 
 
+@pytest.mark.full
 @with_medium_form
 def prove(short):
     with shared_broker() as kafka:

@@ -114,6 +114,7 @@ def test_an_alert_is_critical_or_the_age_rises_in_each_of_the_five_cases(case):
     assert told & {"OutriderEventsOld", "OutriderPipelineGone"}, told
 
 
+@pytest.mark.full
 def test_a_wrong_rule_does_not_pass(tmp_path):
     """The tests above can fail: each threshold changed is noticed."""
     for old, new in (("> 1000", "> 1001"), ("> 5\n", "> 8\n"), ("> 60\n", "> 6000\n"),

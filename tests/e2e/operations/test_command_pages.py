@@ -21,7 +21,7 @@ def help_of(*words):
     text = outrider(*words, "--help")
     _options, _mark, rest = text.partition("\nOptions:\n")
     flags = set(re.findall(r"(?<![\w-])--?[a-z][\w-]*", "\n".join(
-        line[:30] for line in rest.splitlines() if re.match(r"  -", line))))
+        line.split()[0] for line in rest.splitlines() if re.match(r"  -", line))))
     commands = []
     group = False
     for line in rest.splitlines():

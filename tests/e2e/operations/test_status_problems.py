@@ -166,3 +166,19 @@ def test_one_outage_is_one_problem_for_all_its_pipelines(victim_kafka, browser):
         assert browser.script("document.querySelectorAll('.problem').length") == 1
         assert browser.script("document.querySelectorAll('details.pipeline[open]').length") == 0
         assert_readable(browser, "many")
+
+
+def test_a_changed_file_shows_and_its_command_applies_it(rig, browser):
+    r = rig(over={"name": "old"})
+    socket_in(r.relay)
+    r.start()
+    show(browser, r.relay)
+    browser.wait_text("#overall", "✓ ready")
+    r.pipeline["name"] = "new"
+    r.relay.write_config()
+    browser.wait_text("#problems", "pipeline new would be added; pipeline old would be removed")
+    assert_readable(browser, "changed")
+    assert run_shown(browser, "reload")[0] == 0
+    browser.wait_text("#overall", "✓ ready", 30)
+    names = "[...document.querySelectorAll('[data-pipeline]')].map(e => e.dataset.pipeline)"
+    assert browser.script(names) == ["new"] and browser.errors == []

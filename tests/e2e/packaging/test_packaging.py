@@ -163,6 +163,7 @@ def test_nothing_is_started_and_a_slot_left_behind_is_warned_of(package):
     assert "rm -r" not in package.control("postrm")
 
 
+@pytest.mark.full
 def test_the_same_binary_gives_the_same_package(package, tmp_path):
     again = debian_package.DebianPackage(str(tmp_path))
     with open(package.path, "rb") as one, open(again.path, "rb") as two:

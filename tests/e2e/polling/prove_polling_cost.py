@@ -8,6 +8,8 @@ import re
 import statistics
 import subprocess
 
+import pytest
+
 from support.kafka_broker import KafkaBroker
 from support.polled import PolledRig, latencies
 from support.postgres_cluster import PostgresCluster
@@ -22,6 +24,7 @@ _WAYS = {"the log": (Rig, 1, {}),
 WRITERS = 8
 
 
+@pytest.mark.full
 def prove(short):
     rounds, rows, seconds = (1, 2_000, 1) if short else (3, 50_000, 3)
     found = {name: [] for name in (["none, 3 relays"] if short else _WAYS)}

@@ -7,6 +7,8 @@ misses nothing. An idle relay asks one cheap question every five seconds.
 import re
 import time
 
+import pytest
+
 from support.cleanup import wait_until
 from support.consumer import Tail
 from support.kafka_broker import shared_broker
@@ -19,6 +21,7 @@ P99_MS = 50
 SHORT_P99_MS = 2_000
 
 
+@pytest.mark.full
 def prove(short):
     settings = {"log_statement": "all", "log_line_prefix": "[%a] "}
     with PostgresCluster(settings=settings) as cluster, shared_broker() as kafka:

@@ -48,6 +48,7 @@ def done(rig, to, *more):
     process = change_over(rig, to, *more)
     output = process.communicate(timeout=120)[0]
     assert process.returncode == 0 and "done:" in output, output
+    return output
 
 
 def test_an_interrupted_way_to_the_log_goes_on_and_no_relay_passes_the_rest_over(r):
@@ -65,6 +66,27 @@ def test_an_interrupted_way_to_the_log_goes_on_and_no_relay_passes_the_rest_over
     r.consumer.wait_for(r.topic, ROWS + 1, 60)
     assert by_log.stop() == 0
     by_log.close()
+
+
+@pytest.mark.parametrize("has_serial", [True, False])
+def test_the_way_to_the_log_warns_if_no_column_orders_the_rows(r, has_serial):
+    if not has_serial:
+        r.sql("ALTER TABLE outbox DROP number CASCADE")
+    r.insert("left")
+    assert ("in the order of the primary key" not in done(r, "wal")) == has_serial
+    r.expect(["left"])
+
+
+@pytest.mark.parametrize("waiting", [["left"], pytest.param([], marks=pytest.mark.full)])
+def test_an_exactly_once_relay_starts_after_the_way_to_the_log(r, waiting):
+    for payload in waiting:
+        r.insert(payload)
+    r.pipeline["source"]["mode"] = "wal"
+    r.pipeline["delivery"] = {**r.pipeline.get("delivery", {}), "guarantee": "exactly_once"}
+    r.relay = r.another_relay()
+    done(r, "wal")
+    r.start().insert("after")
+    r.expect([*waiting, "after"])
 
 
 def test_an_interrupted_way_back_loses_nothing(r):

@@ -182,8 +182,9 @@ def test_two_relays_behind_a_transaction_pooler_keep_the_order(polled, victim_po
 
 def test_a_slot_says_that_nobody_polls(polled):
     r = polled(over={"source": {"polling": {"interval_ms": 100}}})
-    r.sql("SELECT pg_create_logical_replication_slot(%s, 'pgoutput')", (r.slot,))
     r.start()
+    r.sql(f"CREATE PUBLICATION {r.slot} FOR TABLE outbox")
+    r.sql("SELECT pg_create_logical_replication_slot(%s, 'pgoutput')", (r.slot,))
     r.insert("waits")
     wait_until(lambda: r.relay.role() == "standby", 5, "the relay to stand by")
     assert r.records() == []
@@ -275,7 +276,7 @@ def test_a_refused_row_is_given_up_holds_up_its_key_and_comes_back(polled, victi
 
 @pytest.mark.parametrize("over, words", [
     ({"delivery": {"guarantee": "exactly_once"}}, "a crash may repeat records"),
-    ({"outbox": {"tables": ["a", "b"]}}, "a pipeline for each"),
+    ({"outbox": {"messages": {"prefixes": ["outbox"]}}}, "only rows are seen"),
     ({"outbox": {"position_headers": True}}, "positions are those of the log"),
 ])
 def test_what_polling_cannot_give_is_refused(over, words):

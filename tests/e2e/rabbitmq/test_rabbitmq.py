@@ -1,20 +1,17 @@
 """The relay against a real RabbitMQ, read through pika."""
 
 import json
-import subprocess
 
 import pytest
 
 from support.certificates import Authority
 from support.cleanup import free_port, wait_until
-from support.relay import EXIT_CONFIGURATION, EXIT_DUPLICATES_POSSIBLE, binary, environment
+from support.rabbit_rig import PATIENT, TIMEOUT_S, doctor, letters, reconfigure, started
+from support.relay import EXIT_CONFIGURATION, EXIT_DUPLICATES_POSSIBLE
 from support.rig import first_appearances
 from support.tcp_proxy import TcpProxy
 
-TIMEOUT_S = 90
 EVENT_ID = "272f01ff-1ee3-4c28-ac06-32776db98ea4"
-# No timeout of the relay may end a test on a slow machine.
-PATIENT = {"heartbeat_ms": 120_000, "connect_timeout_ms": 120_000, "confirm_timeout_ms": 120_000}
 
 
 @pytest.fixture
@@ -24,27 +21,6 @@ def make(sink_rig, rabbit):
         return sink_rig(rabbit, over=over, **options)
 
     return made
-
-
-def started(rig):
-    return rig.start(timeout_s=TIMEOUT_S)
-
-
-def reconfigure(rig, **settings):
-    rig.relay.config["pipelines"][0]["rabbitmq"].update(settings)
-    rig.relay.write_config()
-
-
-def doctor(rig, *arguments):
-    done = subprocess.run(
-        [binary(), "doctor", "--json", "-c", rig.relay.config_path, *arguments],
-        capture_output=True,
-        text=True,
-        timeout=300,
-        env=environment(),
-        check=False,
-    )
-    return {check["number"]: check for check in json.loads(done.stdout)["checks"]}
 
 
 def verdicts(checks):
@@ -60,10 +36,6 @@ def assert_in_order_by_key(messages, count, keys):
     assert {key: first_appearances(numbers) for key, numbers in seen.items()} == {
         f"k{key}": [n for n in range(1, count + 1) if n % keys == key] for key in range(keys)
     }
-
-
-def letters(rig):
-    return [code for (code,) in rig.sql("SELECT code FROM outrider.dead_letters ORDER BY number")]
 
 
 def test_pika_reads_body_id_and_headers_and_nothing_is_cut(make):

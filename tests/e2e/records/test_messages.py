@@ -144,11 +144,16 @@ def test_a_message_and_the_row_behind_it_share_a_position_and_neither_is_lost(ri
         for record in r.records():
             assert ids.setdefault(record.value, record.header("id")) == record.header("id")
     r.wait_confirmed()
+    # A fast relay has sent all rows before a kill; its repeats end before this row.
+    r.sql(row(401))
+    wait_until(lambda: r.values()[-1] == "401", 20, "the row before the stop")
+    before = r.values()
+    r.wait_confirmed()
     assert r.relay.stop() == EXIT_OK
     r.relay.start()
-    r.sql(row(401))
-    wait_until(lambda: r.values()[-1] == "401", 20, "the last row")
-    assert r.values().count("400") == 1, "nothing comes again after a clean stop"
+    r.sql(row(402))
+    wait_until(lambda: r.values()[-1] == "402", 20, "the last row")
+    assert r.values() == [*before, "402"], "nothing comes again after a clean stop"
 
 
 @PLUGINS

@@ -12,6 +12,8 @@ import re
 import threading
 import time
 
+import pytest
+
 from support.cleanup import wait_until
 from support.consumer import Consumer
 from support.kafka_broker import shared_broker
@@ -27,6 +29,7 @@ _SWAP = ("BEGIN; ALTER TABLE outbox RENAME TO outbox_old;"
 _LSN = r"[0-9A-F]+/[0-9A-F]+"
 
 
+@pytest.mark.full
 def prove(short):
     interval_ms = 200 if short else 1_000
     with shared_broker() as kafka:

@@ -128,7 +128,12 @@ class _Migrations:
             child = ("outbox", 0)
         else:
             child = yield from self._child()
-        yield f"ALTER TABLE {child[0]} SET UNLOGGED", child
+        # PostgreSQL refuses this for a child that the publication lists by name.
+        yield (
+            f"DO $$ BEGIN ALTER TABLE {child[0]} SET UNLOGGED;"
+            " EXCEPTION WHEN object_not_in_prerequisite_state THEN NULL; END $$",
+            child,
+        )
         yield f"ALTER TABLE {child[0]} SET LOGGED", child
 
     def detach_and_attach(self):
@@ -310,12 +315,15 @@ class _Sequence:
         self._story.append(f"-- {action}")
         if action == "start":
             self._start_if_down()
-            wait_until(
-                lambda: not relay.running() or relay.get("/readyz")[0] == 200, 60, "the start", 0.1
-            )
+            wait_until(self._has_started, 60, "the start", 0.1)
         elif relay.running():
             self._stopped_by_us = True
             getattr(relay, action)()
+
+    def _has_started(self):
+        """A relay that reconnects while its table has another name waits for the table."""
+        status, reason = self._rig.relay.get("/readyz")
+        return not self._rig.relay.running() or status == 200 or "does not exist" in reason
 
     def _start_if_down(self):
         relay = self._rig.relay

@@ -36,22 +36,23 @@ def outbox(victim_postgres, victim_kafka):
 
 
 def checked(r):
-    """Waits until the relay has checked the catalog as it is now."""
+    """Waits until the relay has checked the catalog as it is now: by a probe, then by a look."""
     starts = set()
     since = r.sql("SELECT clock_timestamp()")[0][0]
 
-    def a_second_check_began():
+    def a_third_check_began():
         assert r.relay.running(), r.relay.log_text()[-3000:]
         starts.update(
             r.cluster.observe(
                 "SELECT query_start FROM pg_stat_activity WHERE datname = %s AND query_start > %s"
-                " AND application_name = 'outrider_control' AND query LIKE '%%SELECT w.lsn%%'",
+                " AND application_name = 'outrider_control'"
+                " AND query ~ 'SELECT w.lsn|outrider_probe'",
                 (r.dbname, since),
             )
         )
-        return len(starts) >= 2
+        return len(starts) >= 3
 
-    wait_until(a_second_check_began, 30, "two checks of the catalog", 0.005)
+    wait_until(a_third_check_began, 30, "three checks of the catalog", 0.005)
     return r
 
 

@@ -15,7 +15,7 @@ from support.changing_outbox import (
 )
 from support.cleanup import wait_until
 from support.polled import PolledRig
-from support.positions import stored_position
+from support.positions import store_position, stored_position
 from support.relay import EXIT_FATAL, binary, environment
 from support.shipped_sql import run_file
 
@@ -245,13 +245,15 @@ def test_rows_of_an_attached_table_are_kept_although_their_xid_is_newer(
 
 @pytest.mark.parametrize("trigger", [False, True])
 def test_a_row_written_before_its_child_is_published_is_reported_and_kept(outbox, trigger):
-    """The trigger does not record a serializable transaction."""
+    """The trigger does not publish a child without a key where deletes are published."""
     r = outbox(trigger=trigger)
+    r.sql(f"ALTER PUBLICATION {r.slot} SET (publish = 'insert, delete')")
     stop_after_cleaning(r)
     r.sql("BEGIN ISOLATION LEVEL SERIALIZABLE")
     r.sql("CREATE TABLE child () INHERITS (outbox); SAVEPOINT s")
     row = r.write("hidden", "child")
-    r.sql(f"RELEASE s; ALTER PUBLICATION {r.slot} ADD TABLE child; COMMIT")
+    r.sql("RELEASE s; ALTER TABLE child REPLICA IDENTITY FULL")
+    r.sql(f"ALTER PUBLICATION {r.slot} ADD TABLE child; COMMIT")
     assert_reported_and_kept(r, row)
 
 
@@ -319,6 +321,30 @@ def test_a_hidden_row_that_commits_after_the_repair_is_reported_and_kept(outbox)
     r.sql("COMMIT")
     r.wait_cleaned()
     assert r.left() == {"hidden"} and r.arrived() == []
+    assert any(gap.covers(row) for gap in r.gaps())
+
+
+def test_a_gap_is_reported_although_a_relay_passed_it_before_storing_its_first_look(outbox):
+    r = outbox(trigger=True, over=NO_LOOKS).start()
+    first = wait_until(lambda: stored_position(r), 60, "the first checkpoint")
+    wait_until(lambda: stored_position(r).get("catalog"), 60, "the first look")
+    r.sql(f"ALTER PUBLICATION {r.slot} SET (publish = 'delete')")
+    row = r.write("hidden")
+    r.sql(f"ALTER PUBLICATION {r.slot} SET (publish = 'insert')")
+    after = r.cluster.current_lsn()
+
+    def slot_has_passed():
+        r.sql("CHECKPOINT")
+        r.wait_confirmed(60)
+        passed = "SELECT restart_lsn > %s FROM pg_replication_slots WHERE slot_name = %s"
+        return r.sql(passed, (after, r.slot))[0][0]
+
+    wait_until(slot_has_passed, 60, "the slot to pass the log's entries")
+    r.relay.kill()
+    # This is what a kill within the first second leaves.
+    first.pop("catalog", None)
+    store_position(r, first)
+    r.start().relay.wait_for_log("rows may be missing")
     assert any(gap.covers(row) for gap in r.gaps())
 
 

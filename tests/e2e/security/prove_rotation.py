@@ -8,6 +8,8 @@ in every other round first at the server, and in its file once the old one was r
 
 import time
 
+import pytest
+
 from support import audit as audits
 from support.certificates import Authority, put_in_place
 from support.cleanup import wait_until
@@ -23,6 +25,7 @@ RECOVERY_MAX_S = 15
 CERTIFICATE_S = 6
 
 
+@pytest.mark.full
 def prove(short):
     rounds, rate = (1, 200) if short else (4, 400)
     with SecurePostgres(Authority("database authority")) as cluster, \

@@ -11,6 +11,8 @@ import os
 import subprocess
 import time
 
+import pytest
+
 from support import cleanup
 from support.guarded_kafka import PASSWORD, USER, GuardedKafka
 from support.kafka_broker import fetch_libs
@@ -31,6 +33,7 @@ _TABLE = ("CREATE TABLE outbox (id uuid PRIMARY KEY, aggregate_type text, aggreg
 FIX_PATIENCE_S = 20
 
 
+@pytest.mark.full
 def prove(short):
     cases = [_NoReplication, _WrongCa, _TopicMissing, _SlotBusy]
     if not short:

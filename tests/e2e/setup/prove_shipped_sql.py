@@ -7,6 +7,8 @@ in any catalogue of the server that was not there before.
 import os
 import time
 
+import pytest
+
 from support import postgres_majors
 from support.postgres_majors import MajorCluster
 from support.proofs import say
@@ -22,6 +24,7 @@ FILES = {"least_privilege_role.sql": {}, "uuidv7.sql": {}, "emit.sql": {"app": "
 ALL_OF_IT = {"drop_table": "on", "drop_inbox": "on", "drop_dead_letters": "on"}
 
 
+@pytest.mark.full
 def prove(short):
     assert {*FILES, *TABLE_FILES, "queries.sql", "uninstall.sql"} == set(os.listdir(SQL))
     for major in SHORT if short else postgres_majors.WITH_SQL:

@@ -39,6 +39,7 @@ def setup(postgres, kafka, database, unique):
     postgres.query(f"CREATE ROLE {name} LOGIN REPLICATION")
     postgres.psql(f"{TABLE}; CREATE PUBLICATION {name} FOR TABLE outbox WITH (publish = 'insert');"
                   f" SELECT pg_create_logical_replication_slot('{name}', 'pgoutput')", database)
+    postgres.query(f"GRANT SELECT ON outbox TO {name}", dbname=database)
     postgres.install_dead_letters(database, name)
     run_file(postgres, database, "event_trigger.sql", slot=name, publication=name)
     kafka.create_topics(name)

@@ -135,7 +135,7 @@ def test_init_tries_and_a_refusal_leaves_nothing_behind(server, name):
     server.query(f"CREATE ROLE {name} LOGIN REPLICATION")
     server.query("CREATE TABLE theirs (LIKE pg_am)", dbname=name)
     late = outrider(*flags, "--table", "public.outbox", "--table", "public.theirs")
-    assert late.returncode == EXIT_CONFIGURATION and "must be owner" in late.stderr
+    assert late.returncode == EXIT_CONFIGURATION and "table theirs" in late.stderr
     assert server.scalar("SELECT to_regclass('outbox')", dbname=name) is None
     done = outrider(*flags)
     assert done.returncode == 0, done.stderr

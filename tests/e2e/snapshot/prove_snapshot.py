@@ -46,8 +46,12 @@ def _run(kafka, rows, guarantee, kills):
         cluster.query(TABLE)
         cluster.query("INSERT INTO outbox (aggregate_id, payload) SELECT 'key-' || i % 1000,"
                       f" repeat(md5(i::text), 5) FROM generate_series(1, {rows}) AS i")
-        settings = pipeline(cluster.dsn(), kafka.bootstrap_servers, topic=topic, plugin="pgoutput",
-                            source={"snapshot": "initial"})
+        settings = pipeline(cluster.dsn(), kafka.bootstrap_servers, plugin="pgoutput",
+                            source={"snapshot": "initial"}, kafka={"topics": {"create": False}},
+                            route={"replacement": topic + "-${routedByValue}"})
+        # The snapshot cannot end before the last kill: the topic of its last row is missing.
+        cluster.query(f"UPDATE outbox SET event_type = 'gate', aggregate_id = '' WHERE id = {rows}")
+        kafka.create_topics(f"{topic}-made", partitions=6)
         settings["delivery"]["guarantee"] = guarantee
         with Relay(settings) as relay, _Writers(cluster) as writers:
             began = time.monotonic()
@@ -61,6 +65,7 @@ def _run(kafka, rows, guarantee, kills):
                 sent += _metric(relay, "outbox_snapshot_published_rows", rows) + IN_FLIGHT_MAX
                 relay.kill()
                 relay.start()
+            kafka.create_topics(f"{topic}-gate", partitions=1)
             wait_until(lambda: _published(relay, rss), 300, "the snapshot to be published", 0.05)
             took = time.monotonic() - began
             newer = writers.stop()
@@ -104,7 +109,8 @@ def _judge(kafka, topic, committed, guarantee, kills):
     """Number of rows that came twice, where that may be."""
     seen = {}
     last = {}
-    for record in Consumer(kafka.bootstrap_servers, guarantee == "exactly_once").stream([topic]):
+    topics = [f"{topic}-made", f"{topic}-gate"]
+    for record in Consumer(kafka.bootstrap_servers, guarantee == "exactly_once").stream(topics):
         number = record.header("id").decode()
         if number not in seen:
             # Keys and commits of one writer grow alike, so the order of each key shows.

@@ -12,6 +12,7 @@ import pytest
 from support.cleanup import wait_until
 from support.control import command, obeyed, socket_in
 from support.relay import EXIT_CONFIGURATION, EXIT_OK, EXIT_POISON, EXIT_USAGE
+from support.snapshot_gates import SNAPSHOT_END, Gates, uuid_at
 
 INITIAL = {"source": {"snapshot": "initial"}}
 ONLY = {"source": {"snapshot": "only"}}
@@ -60,7 +61,7 @@ def test_a_key_may_have_any_name(rig, key):
     r.sql(f"ALTER TABLE outbox ADD {key} bigint GENERATED ALWAYS AS IDENTITY PRIMARY KEY")
     r.numbers(2_500)
     r.start()
-    r.wait_confirmed()
+    r.relay.wait_for_log(SNAPSHOT_END, 60)
     assert published(r) == list(range(1, 2_501))
 
 
@@ -88,8 +89,9 @@ def test_a_slot_that_was_there_gets_no_snapshot(rig):
     assert "no snapshot belongs to it" in r.relay.log_text()
 
 
-def test_only_ends_when_the_rows_are_published_and_the_stream_joins_later(rig):
-    r = rig(over=ONLY)
+@pytest.mark.parametrize("guarantee", ["at_least_once", "exactly_once"])
+def test_only_ends_when_the_rows_are_published_and_the_stream_joins_later(rig, guarantee):
+    r = rig(over={**ONLY, "delivery": {"guarantee": guarantee}})
     r.numbers(1_200)
     run_to_end(r, config=r.relay)
     assert published(r) == list(range(1, 1_201))
@@ -149,62 +151,48 @@ def test_several_tables_a_partitioned_one_and_a_row_at_fault(rig):
 def test_lost_links_and_a_standby_within_the_snapshot(rig, guarantee):
     r = rig(over={**INITIAL, "delivery": {"guarantee": guarantee},
                   "limits": {"in_flight_records_max": 500}})
+    gates = Gates(r)
     r.numbers(12_000, filler=200)
-    r.start()
+    for number, gate in enumerate(("stream", "session", "kill"), start=1):
+        gates.put(uuid_at(number / 4), gate)
+    r.start(wait_ready=False)
     first, standby = r.relay, r.another_relay()
     try:
-        for name in ("outrider_" + r.slot, "outrider_snapshot"):
-            _wait_for_rows(first)
+        for gate, name in (("stream", "outrider_" + r.slot), ("session", "outrider_snapshot")):
+            gates.reached(gate)
             r.sql("SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE datname = %s"
                   " AND application_name = %s", (r.dbname, name))
+            gates.open(gate)
+        gates.reached("kill")
         standby.start()
         r.singles(20, start=12_001)
         first.kill()
+        gates.open("kill")
         r.relay = standby
-        # The first may have been quick enough to finish.
-        wait_until(lambda: "all rows that are older than the slot are published"
-                   in first.log_text() + standby.log_text(), 60, "the end of the snapshot")
+        standby.wait_for_log(SNAPSHOT_END, 60)
         r.wait_confirmed(60)
         assert set(published(r)) == set(range(1, 12_021))
     finally:
         first.close()
 
 
-def _wait_for_rows(relay):
-    def metric(name):
-        try:
-            return relay.metric("outbox_snapshot_" + name)
-        except RuntimeError:
-            return None  # On a busy machine an answer may take longer than a client waits.
-
-    seen = metric("published_rows") or 0
-    wait_until(lambda: (metric("published_rows") or 0) > seen or metric("running") == 0, 30,
-               "more rows", 0.005)
+def _held_within(rig):
+    """A relay that stands at a gate, with its progress stored and most rows still to come."""
+    r = rig(over=INITIAL)
+    gates = Gates(r)
+    r.numbers(10_000)
+    gates.put(uuid_at(1 / 4))
+    r.start(wait_ready=False)
+    gates.reached()
+    return r, gates
 
 
 def test_rows_deleted_before_they_came_are_reported(rig):
-    r = rig(over={**INITIAL, "limits": {"in_flight_records_max": 100}})
-    socket_in(r.relay)
-    r.numbers(40_000, filler=300)
-    r.start()
-    _wait_for_rows(r.relay)
-    obeyed(r.relay, "pause")
-    time.sleep(1.2)  # The progress is stored once a second.
+    r, _gates = _held_within(rig)
     r.relay.kill()
     r.sql("DELETE FROM outbox")
     r.start()
     r.relay.wait_for_log("were deleted before they were published")
-
-
-def _paused_within(rig):
-    """A relay that holds still with most rows of its snapshot still to come."""
-    r = rig(over={**INITIAL, "limits": {"in_flight_records_max": 100}})
-    socket_in(r.relay)
-    r.numbers(40_000, filler=300)
-    r.start()
-    _wait_for_rows(r.relay)
-    obeyed(r.relay, "pause")
-    return r
 
 
 @pytest.mark.parametrize("statement", [
@@ -214,14 +202,14 @@ def _paused_within(rig):
     "VACUUM FULL outbox",
 ])
 def test_a_table_may_be_altered_within_its_snapshot(rig, statement):
-    r = _paused_within(rig)
+    r, gates = _held_within(rig)
     r.sql("SET lock_timeout = '2s'")
     r.sql(statement)
-    r.insert("40001")
-    obeyed(r.relay, "resume")
+    r.insert("10001")
+    gates.open()
     r.relay.wait_for_log("all rows that are older than the slot are published", 60)
     r.wait_confirmed()
-    assert {value.split()[0] for value in r.values()} == {str(i) for i in range(1, 40_002)}
+    assert {value.split()[0] for value in r.values()} == {str(i) for i in range(1, 10_002)}
 
 
 @pytest.mark.parametrize("killed", [False, True])
@@ -232,23 +220,21 @@ def test_a_table_may_be_altered_within_its_snapshot(rig, statement):
 ])
 def test_rows_that_went_with_their_table_are_reported(rig, statement, killed):
     """Also when as many others came in their place."""
-    r = _paused_within(rig)
+    r, gates = _held_within(rig)
     if killed:
-        time.sleep(1.2)  # The progress is stored once a second.
         r.relay.kill()
     r.sql("SET lock_timeout = '2s'")
     r.sql(statement.format(slot=r.slot))
-    r.numbers(40_000, start=50_001)
+    r.numbers(10_000, start=50_001)
     if killed:
         r.start()
     else:
-        obeyed(r.relay, "resume")
+        gates.open()
     r.relay.wait_for_log("a table was truncated, replaced or rewritten", 30)
 
 
 def test_another_key_is_no_order_to_go_on_in(rig):
-    r = _paused_within(rig)
-    time.sleep(1.2)
+    r, _gates = _held_within(rig)
     r.relay.kill()
     r.sql("ALTER TABLE outbox DROP CONSTRAINT outbox_pkey, ADD other bigserial PRIMARY KEY")
     r.relay.start(wait_ready=False)

@@ -198,6 +198,16 @@ def test_a_missing_standard_queue_is_waited_for(sink_rig, elasticmq):
     assert len(rig.records()) == 1
 
 
+def test_doctor_fails_where_every_request_is_refused(sink_rig, proxy, proxied):
+    rig = sink_rig(proxied)
+    for code, status in (("OptInRequired", 403), ("SomethingNew", 400)):
+        proxy.refuse(math.inf, code, status)
+        check = doctor(rig)[80]
+        assert check["verdict"] == "fail" and code in check["found"], check
+        proxy.heal()
+    assert doctor(rig)[80]["verdict"] == "pass"
+
+
 def test_a_refused_login_stops_a_first_start_and_later_is_waited_out(sink_rig, proxy, proxied):
     rig = sink_rig(proxied)
     proxy.refuse(math.inf, "InvalidClientTokenId", 403)

@@ -12,6 +12,7 @@ from support.cleanup import wait_until
 from support.consumer import Consumer
 from support.guarded_kafka import GuardedKafka
 from support.polled import PolledRig
+from support.published import plain
 from support.relay import EXIT_CONFIGURATION, EXIT_FATAL, EXIT_OK, EXIT_USAGE, environment
 from support.rig import merged
 from support.verify import (
@@ -370,6 +371,72 @@ def test_a_compacted_topic_needs_a_further_flag(outbox, broker, relay_factory):
     everything = [REPAIR, "--include-undecidable", "--allow-compacted"]
     assert "WRITE" in Verification(reader, EXIT_CONFIGURATION, *everything).stderr
     assert "replaced" not in ids_in_kafka(r)
+
+
+READS_ROWS = {"cleanup": {"retention_ms": 30 * 86_400_000}}  # For this, init grants SELECT.
+
+
+def verdicts_by_payload(r, code):
+    payloads = dict(r.sql("SELECT id::text, payload FROM outbox"))
+    return {payloads[id_]: each for id_, each in Verification(r.relay, code).verdicts.items()}
+
+
+def test_records_that_expired_before_the_topic_grew_are_undecidable(init_rig, broker):
+    r = init_rig(plain(), over={**READS_ROWS, "outbox": {"columns": {"timestamp": "created_at"}}})
+    r.init().start()
+    expired = [f"expired-{number}" for number in range(8)]
+    for payload in expired:
+        r.write(payload, aggregate_id=repr(payload), created_at="now() - interval '2 days'")
+    r.records(8)
+    broker.admin.alter_topic(r.topic, {"retention.ms": 86_400_000})
+    wait_until(lambda: broker.count(r.topic) == 0, 90, "retention")
+    broker.admin.alter_topic(r.topic, {"retention.ms": -1})
+    r.write("kept", created_at="now() - interval '1 hour'")
+    r.records(1)
+    broker.admin.create_partitions(r.topic, 4)
+    withhold(r, "INSERT INTO outbox (payload) VALUES ('lost')")
+    expected = {**dict.fromkeys(expired, "undecidable/retention"), "lost": "missing"}
+    assert verdicts_by_payload(r, EXIT_FAILED) == expected
+
+
+def test_undecidable_rows_say_whether_they_are_known_to_be_published(init_rig, broker):
+    r = init_rig(plain(), over=READS_ROWS)
+    r.write("pre-slot")
+    r.init().start().wait_round()
+    r.write("dropped")
+    r.records(1)
+    broker.admin.alter_topic(r.topic, {"retention.ms": 1})
+    wait_until(lambda: broker.count(r.topic) == 0, 90, "retention")
+    payloads = dict(r.sql("SELECT id::text, payload FROM outbox"))
+    events = Verification(r.relay, EXIT_INCOMPLETE).events
+    known = {payloads[event["id"]]: event["known_published"] for event in events}
+    assert known == {"pre-slot": False, "dropped": True}
+    assert "1 of the undecidable are not known to be published" in run(command(r.relay)).stdout
+
+
+@pytest.mark.parametrize("over", [{}, EXACTLY_ONCE], ids=["at_least_once", "exactly_once"])
+def test_what_an_earlier_compaction_has_removed_is_undecidable(init_rig, broker, over):
+    timed = {**over, **READS_ROWS, "outbox": {"columns": {"timestamp": "created_at"}}}
+    r = init_rig(plain(), over=timed).init().start()
+    long_ago = "now() - interval '1 hour'"
+    # In the middle of a transaction, its gap is as wide as that of a commit marker.
+    r.sql(
+        "INSERT INTO outbox (aggregate_id, payload, created_at) SELECT *, " + long_ago + " FROM"
+        " (VALUES ('a', 'first'), ('b', 'replaced'), ('b', 'newest'), ('c', 'last')) v"
+    )
+    r.records(4)
+    compacted = {"cleanup.policy": "compact", "min.cleanable.dirty.ratio": 0, "segment.ms": 1}
+    broker.admin.alter_topic(r.topic, compacted)
+
+    def rolled_and_compacted():
+        r.write("filler", aggregate_id="random()")
+        return "replaced" not in r.values()
+
+    wait_until(rolled_and_compacted, 90, "compaction", 0.3)
+    broker.admin.alter_topic(r.topic, {"cleanup.policy": "delete"})
+    withhold(r, "INSERT INTO outbox (payload) VALUES ('lost')")
+    expected = {"replaced": "undecidable/compaction", "lost": "missing"}
+    assert verdicts_by_payload(r, EXIT_FAILED) == expected
 
 
 def test_each_pipeline_is_checked_although_others_cannot_be(outbox, broker, relay_factory, topic):

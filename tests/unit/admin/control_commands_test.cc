@@ -229,6 +229,15 @@ TEST_F(ControlCommandsTest, RestartWaitsForTheOutcomeButNotForEver) {
   EXPECT_THAT(lines(second), ElementsAre(HasSubstr(R"("reason":"restarting","exit_code":0)")));
 }
 
+TEST_F(ControlCommandsTest, ARestartDoesNotWaitForAPipelineThatIsRemoved) {
+  orders_.state = {false, Error{ErrorKind::fatal, "gone", "", ""}, "failed"};
+  const int fd = ask("restart");
+  turn();
+  commands_->remove_target(orders_);
+  turn();
+  EXPECT_THAT(lines(fd), ElementsAre(R"({"result":{"pipelines":[]}})"));
+}
+
 TEST_F(ControlCommandsTest, AJobEndsWithItsPipeline) {
   orders_.place.answers = false;
   const int fd = ask("dead-letters.list");

@@ -4,6 +4,7 @@
 #include <gmock/gmock.h>
 
 #include <cstdlib>
+#include <utility>
 
 namespace outrider {
 namespace {
@@ -20,10 +21,27 @@ TEST(AwsRegion, ComesFromTheSettingThenTheHostThenTheEnvironment) {
   EXPECT_EQ(region_of("", "db.abc.rds.cn-north-1.amazonaws.com.cn"), "cn-north-1");
   EXPECT_EQ(region_of("", "b-1.c.x.c2.kafka.us-gov-west-1.amazonaws.com:9098"), "us-gov-west-1");
   EXPECT_EQ(region_of("", "boot-x.c1.kafka-serverless.eu-north-1.amazonaws.com"), "eu-north-1");
-  for (const char* host : {"db.internal", ".amazonaws.com", "rds.amazonaws.com", ""}) {
+  for (const char* host : {"db.internal", ".amazonaws.com", "rds.amazonaws.com", "",
+                           "db.eu-west-1.example", "..api.aws"}) {
     EXPECT_EQ(region_of("", host), "ap-south-1") << host;
   }
   unsetenv("AWS_REGION");
+}
+
+TEST(AwsRegion, IsFoundInEachFormOfAwsHostNames) {
+  for (const auto& [host, region] : {std::pair{"sqs.eu-west-1.api.aws", "eu-west-1"},
+                                     {"sqs-fips.us-east-2.amazonaws.com.", "us-east-2"},
+                                     {"eu-west-2.queue.amazonaws.com", "eu-west-2"},
+                                     {"queue.amazonaws.com", "us-east-1"},
+                                     {"vpce-1-a-b2.sqs.sa-east-1.vpce.amazonaws.com", "sa-east-1"},
+                                     {"sqs.cn-north-1.api.amazonwebservices.com.cn", "cn-north-1"},
+                                     {"sqs.eusc-de-east-1.amazonaws.eu", "eusc-de-east-1"},
+                                     {"sqs.us-iso-east-1.c2s.ic.gov", "us-iso-east-1"},
+                                     {"sqs.us-isob-east-1.sc2s.sgov.gov", "us-isob-east-1"},
+                                     {"sqs.eu-isoe-west-1.cloud.adc-e.uk", "eu-isoe-west-1"},
+                                     {"sqs.us-isof-east-1.api.aws.hci.ic.gov", "us-isof-east-1"}}) {
+    EXPECT_EQ(region_of("", host), region) << host;
+  }
 }
 
 TEST(AwsRegion, ThatIsUnknownOrMalformedNamesTheSetting) {

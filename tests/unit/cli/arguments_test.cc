@@ -3,6 +3,9 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
+#include "config/options.h"
+#include "outrider/base/text.h"
+
 namespace outrider {
 namespace {
 
@@ -22,6 +25,31 @@ TEST(Arguments, HideWhatMayBeSecret) {
   EXPECT_EQ(shown("pipelines.0.kafka={properties: {a: b}}"), "pipelines.0.kafka=*");
   EXPECT_EQ(shown("host=h password=p", "--dsn"), "*");
   EXPECT_EQ(shown("--dsn=postgresql://u:p@h/d"), "--dsn=*");
+}
+
+TEST(Arguments, HideEverySecretOfTheOptionTable) {
+  for (const Option& option : options()) {
+    DefaultScope defaults;
+    const Field field = option.field(defaults.scope());
+    const bool secret = std::holds_alternative<SecretText*>(field) || is_map(field);
+    EXPECT_TRUE(secret || !(option.rule.hidden || option.rule.conninfo)) << option.path;
+    for (const char* pipeline : {".0", "[0]", ".orders"}) {
+      const std::string path = replace_all(std::string(option.path), "[]", pipeline);
+      EXPECT_EQ(shown(path + "=v", "--set"), path + (secret ? "=*" : "=v"));
+      EXPECT_EQ(shown("--set=" + path + "=v"), "--set=" + path + (secret ? "=*" : "=v"));
+    }
+  }
+}
+
+TEST(Arguments, HideWhatTheOptionTableDoesNotVouchFor) {
+  for (const std::string path : {"http", "http.tokn", "pipelines.0.schema_registry", "pipelines.0",
+                                 "pipelines.0.schema_registry.headers.authorization", "password"}) {
+    EXPECT_EQ(shown(path + "=v"), path + "=*");
+  }
+  EXPECT_EQ(shown("k:9092", "--bootstrap-servers"), "*");
+  EXPECT_EQ(shown("--bootstrap-servers=k:9092"), "--bootstrap-servers=*");
+  EXPECT_EQ(shown("--config=/etc/shop.yaml"), "--config=/etc/shop.yaml");
+  EXPECT_EQ(shown("shop.yaml", "--config"), "shop.yaml");
 }
 
 TEST(Arguments, LeaveTheRestToBeSeen) {

@@ -3,6 +3,7 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
+#include <algorithm>
 #include <string>
 
 namespace outrider {
@@ -57,6 +58,28 @@ TEST(Changes, KnowAPipelineByItsName) {
   after.pipelines[1].name = "c";
   EXPECT_THAT(shown(changed_settings(sample(), after)),
               ElementsAre("pipelines[0].limits.in_flight_bytes_max reloads", "pipelines restart"));
+}
+
+TEST(Changes, SayWhatAReloadDoesToEachPipeline) {
+  using Kind = PipelineChange::Kind;
+  Config before = sample();
+  before.pipelines.emplace_back().name = "gone";
+  before.pipelines.emplace_back().name = "same";
+  Config after = before;
+  std::ranges::reverse(after.pipelines);
+  EXPECT_FALSE(compare_configs(before, after).any());
+  after.pipelines[1].name = "new";
+  after.pipelines[2].limits.in_flight_records_max = 7;
+  after.pipelines[3].limits.in_flight_records_max = 7;
+  after.pipelines[3].route.topic = "another";
+  const auto is = [](const char* name, Kind kind, auto... settings) {
+    return testing::FieldsAre(name, kind, ElementsAre(settings...));
+  };
+  EXPECT_THAT(compare_configs(before, after).pipelines,
+              ElementsAre(is("same", Kind::unchanged), is("new", Kind::added),
+                          is("b", Kind::adjusted, "limits.in_flight_records_max"),
+                          is("a", Kind::restarted, "route.topic", "limits.in_flight_records_max"),
+                          is("gone", Kind::removed)));
 }
 
 }  // namespace

@@ -129,9 +129,6 @@ TEST(Options, RoundTripThroughTheEffectiveText) {
     std::string path = option.concrete_path(0);
     LoadRequest request;
     request.sets = {path + "=" + other_value(option)};
-    if (option.key() == "confirm_interval_ms") {
-      request.sets.push_back("pipelines.0.source.status_interval_ms=3600000");
-    }
     if (option.key() == "evict_holder_after_ms") {
       request.sets = {path + "=10000"};
     }

@@ -111,14 +111,14 @@ TEST(Validate, IntervalsFitTogether) {
   };
   EXPECT_EQ(problem("confirm_interval_ms: 5000"), "");
   EXPECT_THAT(
-      problem("confirm_interval_ms: 5001"),
+      problem("confirm_interval_ms: 5001, status_interval_ms: 5000"),
       HasSubstr("pipelines[0].source.confirm_interval_ms: source.confirm_interval_ms (5001) "
                 "must not be more than source.status_interval_ms (5000)"));
-  EXPECT_THAT(problem("reconnect_max_ms: 50"),
-              HasSubstr("pipelines[0].source.reconnect_max_ms: source.reconnect_first_ms (100) "
-                        "must not be more than"));
+  EXPECT_THAT(problem("reconnect_first_ms: 100, reconnect_max_ms: 50"),
+              HasSubstr("pipelines[0].source.reconnect_first_ms: source.reconnect_first_ms "
+                        "(100) must not be more than"));
   EXPECT_EQ(problem("evict_holder_after_ms: 10000"), "");
-  EXPECT_THAT(problem("evict_holder_after_ms: 9999"),
+  EXPECT_THAT(problem("evict_holder_after_ms: 9999, status_interval_ms: 5000"),
               HasSubstr("allowed: 0, or at least twice source.status_interval_ms (10000)"));
 }
 
@@ -177,15 +177,18 @@ TEST(Validate, ASnapshotNeedsAPlaceForItsProgress) {
 }
 
 TEST(Validate, TransactionTimesAreOrdered) {
-  EXPECT_THAT(problem_of(minimal_file("    delivery: {transaction_ms: 20000}\n")),
+  const auto problem = [](const std::string& times) {
+    return problem_of(minimal_file("    delivery: {" + times + "}\n"));
+  };
+  EXPECT_THAT(problem("transaction_ms: 20000, transaction_max_ms: 10000"),
               HasSubstr("delivery.transaction_ms (20000) must not be more than "
                         "delivery.transaction_max_ms (10000)"));
-  EXPECT_THAT(problem_of(minimal_file("    delivery: {transaction_timeout_ms: 10000}\n")),
+  EXPECT_THAT(problem("transaction_ms: 10000, transaction_timeout_ms: 10000"),
               HasSubstr("pipelines[0].delivery.transaction_timeout_ms: "
                         "delivery.transaction_max_ms (10000) must be less than"));
-  EXPECT_THAT(problem_of(minimal_file("    delivery: {transaction_max_ms: 60000}\n")),
+  EXPECT_THAT(problem("transaction_max_ms: 60000, transaction_timeout_ms: 60000"),
               HasSubstr("pipelines[0].delivery.transaction_max_ms: "));
-  EXPECT_EQ(problem_of(minimal_file("    delivery: {transaction_ms: 10000}\n")), "");
+  EXPECT_EQ(problem("transaction_ms: 10000"), "");
 }
 
 TEST(Validate, TopicsOfItsOwnHaveLegalNames) {
@@ -217,7 +220,8 @@ TEST(Validate, ATopicOfDeadLettersExcludesWhatNeedsTheTable) {
 }
 
 TEST(Validate, RetryPausesAreOrdered) {
-  EXPECT_THAT(problem_of(minimal_file("    dead_letters: {retry_first_ms: 700000}\n")),
+  EXPECT_THAT(problem_of(minimal_file(
+                  "    dead_letters: {retry_first_ms: 700000, retry_max_ms: 600000}\n")),
               HasSubstr("dead_letters.retry_first_ms (700000) must not be more than "
                         "dead_letters.retry_max_ms (600000)"));
 }

@@ -18,6 +18,7 @@
 #include <cstdio>
 #include <cstdlib>
 #include <memory>
+#include <thread>
 #include <vector>
 
 namespace outrider {
@@ -158,6 +159,13 @@ TEST(EventLoop, TakesSignalsWithoutAWait) {
   EXPECT_EQ(loop->take_signals().reload, 1U);
   look(*loop);
   EXPECT_EQ(loop->take_signals().reload, 0U);
+}
+
+TEST(EventLoop, OnAnotherThreadLeavesSignalsToTheMainLoop) {
+  auto loop = make_loop();
+  ASSERT_EQ(kill(getpid(), SIGTERM), 0);
+  std::thread([] { EXPECT_EQ(make_loop()->take_signals().stop, 0U); }).join();
+  EXPECT_EQ(loop->take_signals().stop, 1U);
 }
 
 TEST(EventLoop, SurvivesAWriteToAClosedPipe) {

@@ -243,6 +243,27 @@ TEST(Gauge, SharesOtherOverTheLimit) {
   EXPECT_EQ(series(registry.text()).size(), 1U);
 }
 
+TEST(MetricsRegistry, ForgetsALabelValueAndFreesItsPlace) {
+  MetricsRegistry registry;
+  auto counters = registry.counters("outrider_total", "T.", {"pipeline", "topic"}, 2);
+  auto gauges = registry.gauges("outrider_level", "L.", {"pipeline"});
+  auto histograms = registry.histograms("outrider_seconds", "S.", {"pipeline"}, {1});
+  counters.with({"a", "x"}).set_total(5);
+  counters.with({"ab", "x"}).set_total(6);
+  counters.with({"a", "over the limit"}).set_total(7);
+  gauges.with({"a"}).set(1);
+  histograms.with({"a"}).observe(1);
+  registry.forget("pipeline", "a");
+  EXPECT_EQ(series(registry.text()).size(), 1U);
+  counters.with({"a", "over the limit"}).set_total(2);
+  registry.set_limit("outrider_total", 3);
+  counters.with({"c", "x"}).set_total(3);
+  const auto values = series(registry.text());
+  EXPECT_EQ(values.at("outrider_total{pipeline=\"a\",topic=\"over the limit\"}"), "2");
+  EXPECT_EQ(values.at("outrider_total{pipeline=\"ab\",topic=\"x\"}"), "6");
+  EXPECT_EQ(values.at("outrider_total{pipeline=\"c\",topic=\"x\"}"), "3");
+}
+
 TEST(Histogram, KeepsBucketsForEachLabelSet) {
   MetricsRegistry registry;
   auto family = registry.histograms("outrider_seconds", "S.", {"slot"}, {1, 2}, 1);

@@ -220,6 +220,19 @@ TEST_F(AckTrackerTest, AfterALostProducerOnlyWhatWasNotAcknowledgedIsWantedAgain
   EXPECT_EQ(tracker_.flushed_lsn(), at(310));
 }
 
+TEST_F(AckTrackerTest, AReplayIsAtItsNewestRowUnlessTheProducerHasLaterOnes) {
+  run_transaction(tracker_, 200, 1);
+  run_transaction(tracker_, 300, 1);
+  tracker_.link_lost();
+  ASSERT_FALSE(tracker_.begin(at(200), WallTime{}).value());
+  tracker_.pass_row();
+  EXPECT_FALSE(tracker_.at_newest());
+  tracker_.producer_lost();
+  ASSERT_FALSE(tracker_.begin(at(200), WallTime{}).value());
+  take(tracker_);
+  EXPECT_TRUE(tracker_.at_newest());
+}
+
 TEST_F(AckTrackerTest, ADeadLetterUnderWayOutlivesALostProducer) {
   ASSERT_TRUE(tracker_.begin(at(200), WallTime{}));
   const std::uint64_t letter = take(tracker_, Place::dead_letters);

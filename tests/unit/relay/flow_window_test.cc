@@ -37,6 +37,15 @@ TEST_F(FlowWindowTest, ASlowBrokerNearbyGetsNoLargerWindow) {
   EXPECT_EQ(window_.records_max(), 20'000U);
 }
 
+TEST_F(FlowWindowTest, TheSinkMayAskForLessThanAnyLimit) {
+  window_.fit({.window_bytes_max = 1'000});
+  EXPECT_EQ(window_.bytes_max(), 1'000U);
+  window_.set_limits(10, 2'000);
+  EXPECT_EQ(window_.bytes_max(), 1'000U);
+  window_.fit({.window_bytes_max = 3'000});
+  EXPECT_EQ(window_.bytes_max(), 2'000U);
+}
+
 TEST_F(FlowWindowTest, GrowsToAFewRoundTripsOfTheStream) {
   hold_back(10, 100 * kMebibyte, {50ms, 0});
   EXPECT_NEAR(static_cast<double>(window_.bytes_max()), 20 * kMebibyte, 16);

@@ -9,6 +9,7 @@ namespace {
 using std::chrono::milliseconds;
 using testing::at;
 using ::testing::Contains;
+using ::testing::HasSubstr;
 using ::testing::Not;
 
 class RelayRefusalsTest : public testing::RelayFixture {
@@ -224,6 +225,119 @@ TEST_F(RelayRefusalsTest, AMissingTopicIsADeadLetterOnlyWhereThatIsThePolicy) {
   settle();
   EXPECT_THAT(trace_, Contains("letter a topic_missing"));
   EXPECT_THAT(trace_, Contains("status 0/D2"));
+}
+
+class UnroutableKeyTest : public RelayRefusalsTest {
+ protected:
+  UnroutableKeyTest() {
+    sink_.acknowledge_at_once = true;
+    sink_.refuse_key = "x";
+    sink_.refusal = {{ErrorKind::configuration, "no queue", "bind one", "NO_ROUTE"},
+                     RejectReason::no_route,
+                     FaultScope::route};
+    options_.dead_letters.on_topic_error = OnTopicError::dead_letter;
+    options_.dead_letters.automatic_retry = AutomaticRetry::off;
+  }
+
+  RelayOptions options_;
+};
+
+TEST_F(UnroutableKeyTest, TakesOnlyItsOwnRowsAndCostsOneReplay) {
+  remake(options_);
+  server_has(200, {"x", "a", "x", "b", "x"});
+  settle();
+  EXPECT_EQ(count("letter x topic_missing"), 3);
+  EXPECT_EQ(relay_->counters().dead_letters, 3U);
+  EXPECT_EQ(sink_.written.size(), 2U);
+  EXPECT_EQ(count("restart"), 1);
+  EXPECT_THAT(trace_, Contains("status 0/D2"));
+}
+
+TEST_F(UnroutableKeyTest, BecomesADeadLetterAlsoAfterALongReplay) {
+  remake(options_);
+  server_has(200, {"x"});
+  while (count("produce 1 x") == 0) turn();
+  relay_->pause();
+  for (int second = 0; second < 20; ++second) turn(milliseconds(1'000));
+  relay_->resume();
+  settle();
+  EXPECT_EQ(count("produce 1 x"), 1);
+  EXPECT_EQ(count("letter x topic_missing"), 1);
+}
+
+TEST_F(UnroutableKeyTest, KeepsNoOtherLetterOfItsTopicFromARetry) {
+  settle();
+  place_.letters = {letter(7, "x", false), letter(8, "x", false), letter(9, "y", false)};
+  ASSERT_TRUE(relay_->start_retry(RetryRequest{}));
+  settle();
+  settle();
+  EXPECT_THAT(trace_, Contains("resolve 9"));
+  EXPECT_EQ(count("restart"), 1) << "the second letter of the key must not overtake the first";
+  EXPECT_EQ(count("again 7") + count("again 8"), 0);
+}
+
+TEST_F(UnroutableKeyTest, IsForgottenOnceALetterOfItIsDelivered) {
+  remake(options_);
+  server_has(200, {"x"});
+  settle();
+  sink_.refuse_key.clear();
+  place_.letters = {letter(7, "x", false)};
+  ASSERT_TRUE(relay_->start_retry(RetryRequest{}));
+  settle();
+  queue_transaction(300, {"x"});
+  settle();
+  EXPECT_EQ(sink_.written.size(), 2U);
+}
+
+TEST_F(UnroutableKeyTest, IsReportedWithItsEventUntilTheRowIsAcknowledged) {
+  server_has(200, {"x"});
+  settle();
+  sink_.acknowledge_at_once = false;
+  for (int step = 0; step < 2'000; ++step) {  // The last attempt is left without an answer.
+    if (step == 500) sink_.refuse_key.clear();
+    turn();
+    ASSERT_THAT(relay_->trouble(), HasSubstr("the first event that waits is \"x\""));
+    ASSERT_THAT(observer_.held, HasSubstr("no queue"));
+  }
+  ASSERT_GE(count("produce 1 x"), 3);
+  sink_.reports = {Delivered{1}};
+  settle();
+  EXPECT_EQ(relay_->trouble() + observer_.held, "");
+}
+
+class MissingTopicParksKeysTest : public RelayRefusalsTest {
+ protected:
+  MissingTopicParksKeysTest() {
+    RelayOptions options;
+    options.dead_letters.on_poison = OnPoison::park_key;
+    options.dead_letters.on_topic_error = OnTopicError::dead_letter;
+    options.dead_letters.automatic_retry = AutomaticRetry::off;
+    options.dead_letters.parked_keys_max = 2;
+    remake(options);
+    sink_.acknowledge_at_once = true;
+    sink_.produce_error = Error{ErrorKind::configuration, "does not exist", "make it", ""};
+  }
+};
+
+TEST_F(MissingTopicParksKeysTest, ButNoMoreThanTheLimit) {
+  queue_transaction(200, {"a", "b", "c"});
+  settle();
+  EXPECT_EQ(relay_->parked_keys(), 2U);
+  EXPECT_THAT(relay_->trouble(), HasSubstr("parked_keys_max"));
+}
+
+TEST_F(MissingTopicParksKeysTest, AndIsTroubleWhileNoRowArrives) {
+  for (std::uint64_t commit = 200; commit < 1'200; commit += 20) {
+    EXPECT_EQ(relay_->trouble(), "");
+    queue_transaction(commit, {"a", "b"});
+    settle();
+  }
+  EXPECT_THAT(relay_->trouble(), HasSubstr("event \"a\" was refused: does not exist"));
+  sink_.produce_error.reset();
+  for (int second = 0; second < 11; ++second) turn(milliseconds(1'000));
+  queue_transaction(2'000, {"c"});
+  settle();
+  EXPECT_EQ(relay_->trouble(), "");
 }
 
 TEST_F(RelayRefusalsTest, ARetrySendsEachLetterAloneAndRemovesIt) {

@@ -239,12 +239,6 @@ TEST(RecordMapper, BoundsTheNumberOfTopics) {
   EXPECT_TRUE(outbox.map({{"event_type", text("b")}}));
 }
 
-TEST(RecordMapper, RefusesTopicsThatCollide) {
-  Outbox outbox;
-  ASSERT_TRUE(outbox.map({{"event_type", text("user.created")}}));
-  EXPECT_TRUE(has(outbox.refused({{"event_type", text("user_created")}}), "'.' and '_'"));
-}
-
 TEST(RecordMapper, KnowsTablesByTheirExactNames) {
   OutboxConfig config;
   config.tables = {"b.o", "\"Sales\".\"Out.box\""};

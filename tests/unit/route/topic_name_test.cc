@@ -72,15 +72,10 @@ TEST(TopicSet, RefusesOneTopicMoreThanTheLimit) {
   EXPECT_TRUE(topics.add("a")) << "known topics go on";
 }
 
-TEST(TopicSet, RefusesNamesThatDifferOnlyByDotAndUnderscore) {
+TEST(TopicSet, AMisspeltNameDoesNotDisplaceTheRightOne) {
   TopicSet topics(9);
-  ASSERT_TRUE(topics.add("user.created"));
-  auto other = topics.add("user_created");
-  ASSERT_FALSE(other);
-  EXPECT_EQ(other.error().kind, ErrorKind::poison);
-  EXPECT_NE(other.error().message.find("\"user.created\""), std::string::npos);
-  EXPECT_TRUE(topics.add("user-created"));
-  EXPECT_TRUE(topics.add("user.created"));
+  ASSERT_TRUE(topics.add("user_created"));
+  EXPECT_EQ(topics.add("user.created"), "user.created");
 }
 
 TEST(TopicSet, OtherSinksTakeAnyPrintableName) {

@@ -39,6 +39,34 @@ TEST(Verdict, OtherPartitionsAreRuledOutOnlyByAPolicyThatKeepsTheRecord) {
   EXPECT_EQ(of_absent(topic, 11 * kHour), Status::undecidable);
 }
 
+TEST(Verdict, TheKeyMayHaveBeenInAnotherPartitionBeforeTheTopicGrew) {
+  TopicState topic{"t", std::vector<PartitionState>(3), TopicPolicy{}};
+  topic.partitions[0].trimmed = true;
+  EXPECT_EQ(of_absent(topic, 11 * kHour, 5), Status::undecidable);
+  // By then there were two partitions at least, so an odd hash did not lead to the first.
+  topic.partitions[1].first_time_ms = 10 * kHour;
+  EXPECT_EQ(of_absent(topic, 11 * kHour, 5), Status::missing);
+  EXPECT_EQ(of_absent(topic, 11 * kHour, 2), Status::undecidable);
+}
+
+TEST(Verdict, GapsExplainOlderRowsWhateverThePolicyIsNow) {
+  TopicState topic{"t", std::vector<PartitionState>(1), TopicPolicy{}};
+  topic.partitions[0].has_gaps = true;
+  EXPECT_EQ(of_absent(topic, 11 * kHour), Status::undecidable);
+  topic.partitions[0].gaps_until_ms = 10 * kHour;
+  EXPECT_EQ(of_absent(topic, 9 * kHour), Status::undecidable);
+  EXPECT_EQ(of_absent(topic, 11 * kHour), Status::missing);
+}
+
+TEST(Verdict, NeitherAFutureTimeNorAnotherTablesRecordProvesALoss) {
+  const TopicState topic = trimmed_topic();
+  const Circumstances known{.topic = &topic, .now_ms = 12 * kHour};
+  const RowFacts future{.time_ms = 13 * kHour, .partition_hash = 0};
+  EXPECT_EQ(judge(future, Mismatch::Kind::absent, known).status, Status::undecidable);
+  const RowFacts old{.time_ms = 9 * kHour, .partition_hash = 0};
+  EXPECT_EQ(judge(old, Mismatch::Kind::key, known).status, Status::undecidable);
+}
+
 TEST(Verdict, AnIntactLogNeedsNeitherTimeNorSettings) {
   const TopicState topic{"t", std::vector<PartitionState>(2), std::nullopt};
   EXPECT_EQ(of_absent(topic, kUnknownTime), Status::missing);

@@ -102,7 +102,7 @@ groups:
           runbook: docs/ALERTS.md#outridereventsold
 
       - alert: OutriderPendingHigh
-        expr: sum by (job, pipeline) (outbox_events_pending) > 1000
+        expr: max by (job, pipeline) (outbox_events_pending) > 1000
         for: 2m
         labels: {severity: warning}
         annotations:
@@ -112,8 +112,8 @@ groups:
       - alert: OutriderPendingGrowing
         # At no moment of the last five minutes as few as ever in five minutes a little before.
         expr: |
-          min_over_time(sum by (job, pipeline) (outbox_events_pending)[5m:15s])
-          > max_over_time(sum by (job, pipeline) (outbox_events_pending)[5m:15s] offset 7m)
+          min_over_time(max by (job, pipeline) (outbox_events_pending)[5m:15s])
+          > max_over_time(max by (job, pipeline) (outbox_events_pending)[5m:15s] offset 7m)
         for: 5m
         labels: {severity: warning}
         annotations:
@@ -176,6 +176,14 @@ groups:
           runbook: docs/ALERTS.md#outriderpaused
 
       # Rows that were refused -----------------------------------------------------------------
+      - alert: OutriderTableProblems
+        expr: max by (job, pipeline) (outbox_table_problems) > 0
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: events of some outbox tables of pipeline {{ $labels.pipeline }} do not arrive
+          runbook: docs/ALERTS.md#outridertableproblems
+
       - alert: OutriderDeadLetters
         # The table as counted, or, where they go to a topic, those of the last 15 minutes.
         expr: |

@@ -21,6 +21,18 @@ constexpr milliseconds kManyPartitionsPause{40};
 /// The source rests now and then while it reads a backlog.
 constexpr milliseconds kBacklogSilence{40};
 
+/// The allowance aims at what the path carries in this part of the timeout.
+constexpr int kAllowancesInTimeout = 3;
+constexpr std::int64_t kSmallestAllowance = 1'024;
+constexpr std::int64_t kLargestAllowance = std::int64_t{1} << 30;
+/// With this allowance no window is too large for the path any more.
+constexpr std::int64_t kAmpleAllowance = std::int64_t{4} * 1024 * 1024;
+constexpr std::chrono::minutes kTimeoutRemembered{5};
+
+/// A batch that is too large costs a producer, so a topic's limit is probed ever more rarely.
+constexpr std::chrono::seconds kTopicHoldFirst{30};
+constexpr std::chrono::seconds kTopicHoldMax{3'600};
+
 }  // namespace
 
 void BatchPace::added(bool old, MonoTime now) {
@@ -37,7 +49,7 @@ void BatchPace::added(bool old, MonoTime now) {
 
 MonoTime BatchPace::due(const Queued& queued) const {
   const std::int64_t partitions = std::max(queued.busy_partitions, kFewPartitions);
-  if (!reading_ || !dense_) return MonoTime::min();
+  if (!reading_ || !dense_ || queued.batch_full) return MonoTime::min();
   if (queued.bytes >= partitions * kBatchBytes) {
     return partitions > 2 * kFewPartitions ? sent_at_ + kManyPartitionsPause : MonoTime::min();
   }
@@ -47,8 +59,66 @@ MonoTime BatchPace::due(const Queued& queued) const {
     return std::min(sent_at_ + longest, added_at_ + kBacklogSilence);
   }
   // A partition's records gather anyway while its batch is in flight.
-  if (!gathers_live_ || queued.round_trip >= kLiveGather) return MonoTime::min();
-  return std::min(sent_at_ + kLiveGather, added_at_ + kLiveSilence);
+  const std::chrono::microseconds gather = settings_.linger.value_or(kLiveGather);
+  if (queued.round_trip >= gather) return MonoTime::min();
+  return std::min(sent_at_ + gather, added_at_ + kLiveSilence);
+}
+
+std::int64_t BatchPace::batch_bytes(std::string_view topic, std::int64_t under_way) const {
+  const std::int64_t share = allowance_ / std::max<std::int64_t>(under_way, 1);
+  const auto limit = topic_limits_.find(topic);
+  return limit == topic_limits_.end() ? share : std::min(share, limit->second.bytes);
+}
+
+std::int64_t BatchPace::open_bytes_max() const { return kAllowancesInTimeout * allowance_; }
+
+void BatchPace::acknowledged(std::string_view topic, const Batch& batch, MonoTime now) {
+  using Seconds = std::chrono::duration<double>;
+  acknowledged_bytes_ += batch.bytes;
+  const Seconds timeout = Seconds(settings_.timeout) / (1 << std::max(timeouts_ - 1, 0));
+  const Seconds took = std::max<MonoTime::duration>(now - batch.sent_at, milliseconds(1));
+  const auto meanwhile = static_cast<double>(acknowledged_bytes_ - batch.acknowledged_before);
+  const auto carried = static_cast<std::int64_t>(
+      std::min<double>(meanwhile * (timeout / kAllowancesInTimeout / took), kLargestAllowance));
+  if (took > timeout / 2) {
+    // An outage makes a batch late too, so only a timeout takes the allowance below its start.
+    allowance_ = std::min(allowance_, std::max(carried, kFirstAllowance));
+  } else {
+    // A quota lets a burst pass at once, so the allowance at most doubles in a round trip.
+    allowance_ = std::clamp(carried, allowance_, allowance_ + batch.bytes);
+  }
+  if (timeouts_ > 0 && now - timeouts_changed_at_ >= kTimeoutRemembered &&
+      (timeouts_ > 1 || allowance_ >= kAmpleAllowance)) {
+    --timeouts_;
+    timeouts_changed_at_ = now;
+  }
+  if (batch.full) raise_topic_limit(topic, batch, now);
+}
+
+void BatchPace::timed_out(std::int64_t bytes, MonoTime now) {
+  allowance_ = std::max(std::min({allowance_, bytes, kFirstAllowance}) / 2, kSmallestAllowance);
+  timeouts_ = std::min(timeouts_ + 1, kTimeoutsCounted);
+  timeouts_changed_at_ = now;
+}
+
+void BatchPace::too_large(std::string_view topic, std::int64_t bytes, MonoTime now) {
+  TopicLimit& limit = topic_limits_[std::string(topic)];
+  limit.bytes = bytes / 2;
+  limit.hold = std::clamp(limit.hold * (limit.raised ? 2 : 1), kTopicHoldFirst, kTopicHoldMax);
+  limit.changed_at = now;
+  limit.raised = false;
+}
+
+void BatchPace::raise_topic_limit(std::string_view topic, const Batch& batch, MonoTime now) {
+  const auto found = topic_limits_.find(topic);
+  if (found == topic_limits_.end()) return;
+  TopicLimit& limit = found->second;
+  if (2 * batch.bytes <= limit.bytes || batch.sent_at < limit.changed_at) return;
+  // Once a raised limit has held, the topic's own limit has probably been raised.
+  if (now - limit.changed_at < (limit.raised ? kTopicHoldFirst : limit.hold)) return;
+  limit.bytes = std::min(2 * limit.bytes, kLargestAllowance);
+  limit.changed_at = now;
+  limit.raised = true;
 }
 
 }  // namespace outrider

@@ -2,7 +2,7 @@
 
 #include <algorithm>
 #include <chrono>
-#include <cstring>
+#include <string_view>
 #include <utility>
 
 #include "outrider/base/large_buffers.h"
@@ -24,11 +24,11 @@ constexpr std::int64_t kDirectBatches = 5;
 /// A batch that fills and one in flight, as the flow gate counts them, in half of its window.
 constexpr std::int64_t kBatchesInWindow = 8;
 constexpr std::int64_t kPartitionsInWindowMax = 128;
-/// Every producer keeps some kilobytes for each partition of its topics, and walks them all.
-constexpr std::size_t kProducerPartitionsMax = 6'000;
 /// The fixed fields of a Produce request and its batch, which the client counts against batch.size.
 constexpr std::int64_t kRequestFieldsBytes = 160;
 constexpr std::int64_t kCopyBytesMax = 1 << 20;
+/// Further batches wait inside the client, where no timeout runs.
+constexpr std::int64_t kRequestsOfConnection = 6;
 
 std::int64_t property_bytes(const rd_kafka_conf_t* conf, const char* name) {
   std::size_t size = 0;
@@ -41,7 +41,7 @@ std::int64_t property_bytes(const rd_kafka_conf_t* conf, const char* name) {
 PartitionQueues::PartitionQueues(ProducerPool& pool, Partitioner partitioner, BatchPace pace)
     : pool_(pool),
       partitioner_(partitioner),
-      pace_(pace),
+      pace_(std::move(pace)),
       transactional_(!get_property(rd_kafka_conf(pool.client(0)), "transactional.id").empty()) {
   const rd_kafka_conf_t* const conf = rd_kafka_conf(pool.client(0));
   record_bytes_max_ = get_number(conf, "message.max.bytes");
@@ -55,9 +55,10 @@ PartitionQueues::PartitionQueues(ProducerPool& pool, Partitioner partitioner, Ba
 }
 
 tl::expected<bool, ErrorHandle> PartitionQueues::add(rd_kafka_topic_t* topic,
-                                                     const TopicPartitions& partitions,
+                                                     const TopicLimits& limits,
                                                      const KafkaRecord& record,
                                                      std::uintptr_t opaque, MonoTime now) {
+  const TopicPartitions& partitions = limits.partitions;
   const std::int64_t value_bytes = std::ssize(record.value.value_or(""));
   if (value_bytes >= record_bytes_max_) {
     return tl::unexpected(
@@ -73,14 +74,28 @@ tl::expected<bool, ErrorHandle> PartitionQueues::add(rd_kafka_topic_t* topic,
   // A record that the client may refuse for its size must be refused here, where its row is known.
   const bool large = bytes > std::min({kCopyBytesMax, record_bytes_max_, open_max_.bytes});
   const bool resting = partition.idle() && now >= partition.active_until;
-  if (partition.queue.empty()) partition.leader = partitions.leader_of(partition.number);
-  if (partition.idle() && (large || first_of_topic || (resting && first_has_room(partition)))) {
-    if (ErrorHandle error = hand_over(pool_.client(0), topic, partition.number, record, opaque)) {
+  if (partition.queue.empty()) {
+    partition.leader = partitions.leader_of(partition.number);
+    partition.topic_batch_bytes = limits.message_bytes_max.value_or(INT64_MAX);
+  }
+  std::optional<Route> direct;
+  if (partition.idle() && (large || first_of_topic)) {
+    direct = route(partition);
+  } else if (resting) {
+    direct = free_route(partition);
+  }
+  if (direct) {
+    rd_kafka_t* const client = pool_.client(direct->producer);
+    if (ErrorHandle error = hand_over(client, direct->handle, partition.number, record, opaque)) {
       return tl::unexpected(std::move(error));
     }
     ++partition.in_flight;
     partition.due_at = now;
-    occupy(partition, 0, now);
+    occupy(partition, direct->producer, now);
+    partition.batch.bytes = bytes;
+    partition.largest = opaque;
+    partition.full_at_bytes = batch_bytes(partition);
+    in_flight_bytes_ += bytes;
   } else if (large) {
     return false;
   } else {
@@ -88,6 +103,8 @@ tl::expected<bool, ErrorHandle> PartitionQueues::add(rd_kafka_topic_t* topic,
     partition.queue.push_back({RecordCopy(record), opaque, bytes});
     ++queued_.records;
     queued_.bytes += bytes;
+    partition.queued_bytes += bytes;
+    if (partition.in_flight == 0) note_if_full(partition);
   }
   if (resting) ++busy_partitions_;
   ++open_.records;
@@ -99,7 +116,6 @@ tl::expected<bool, ErrorHandle> PartitionQueues::add(rd_kafka_topic_t* topic,
 // again on the new one, behind its successor, so the topic drains first.
 bool PartitionQueues::resize(Partitions& partitions, rd_kafka_topic_t* topic, std::int32_t count) {
   if (!std::ranges::all_of(partitions, &Partition::idle)) return false;
-  partitions_ = partitions_ - partitions.size() + static_cast<std::size_t>(count);
   partitions.clear();
   for (std::int32_t number = 0; number < count; ++number) {
     partitions.push_back({.topic = topic, .number = number, .topic_size = count});
@@ -113,26 +129,25 @@ PartitionQueues::Broker& PartitionQueues::broker_of(const Partition& partition) 
   return broker;
 }
 
-bool PartitionQueues::first_has_room(const Partition& partition) {
-  const Broker& broker = broker_of(partition);
-  return broker.waiting.empty() && broker.batches[0] < (pool_.numbers() > 1 ? 1 : kDirectBatches);
+// Brokers remember each pair of producer and partition for a day, so a partition has its own
+// producer. The first one stands in while that is not ready.
+PartitionQueues::Route PartitionQueues::route(Partition& partition) {
+  if (!partition.slot) partition.slot = broker_of(partition).slots++;
+  const std::size_t own = *partition.slot % pool_.size();
+  rd_kafka_topic_t* const handle =
+      own < pool_.numbers() ? pool_.topic(own, partition.topic, partition.topic_size) : nullptr;
+  return handle != nullptr ? Route{&partition, own, handle} : Route{&partition, 0, partition.topic};
 }
 
-std::optional<PartitionQueues::Route> PartitionQueues::route(Partition& partition,
-                                                             const Broker& broker,
-                                                             bool regardless) {
-  std::optional<Route> best;
-  const std::int64_t usual = broker.meter.connection_batches();
-  std::int64_t fewest = pace_.backlog() ? std::max(usual, kBacklogBatches) : usual;
-  if (regardless) fewest = INT64_MAX;
-  for (std::size_t producer = 0; producer < pool_.numbers() && fewest > 0; ++producer) {
-    if (broker.batches[producer] >= fewest) continue;
-    if (rd_kafka_topic_t* handle = pool_.topic(producer, partition.topic, partition.topic_size)) {
-      best = Route{&partition, producer, handle};
-      fewest = broker.batches[producer];
-    }
+// For a record that need not wait for the end of the turn.
+std::optional<PartitionQueues::Route> PartitionQueues::free_route(Partition& partition) {
+  const Broker& broker = broker_of(partition);
+  if (!broker.waiting.empty()) return std::nullopt;
+  const Route found = route(partition);
+  if (broker.batches[found.producer] >= (pool_.size() > 1 ? 1 : kDirectBatches)) {
+    return std::nullopt;
   }
-  return best;
+  return found;
 }
 
 void PartitionQueues::occupy(Partition& partition, std::size_t producer, MonoTime now) {
@@ -141,7 +156,7 @@ void PartitionQueues::occupy(Partition& partition, std::size_t producer, MonoTim
   ++broker.batches_total;
   partition.counted_at = &broker;
   partition.producer = producer;
-  partition.sent_at = now;
+  partition.batch = {.sent_at = now, .acknowledged_before = pace_.acknowledged_bytes()};
   pool_.batch_sent(producer);
 }
 
@@ -160,8 +175,8 @@ void PartitionQueues::sweep(MonoTime now) {
     for (Partition& partition : topic.second) {
       if (!partition.idle() || now < partition.active_until) ++busy_partitions_;
       if (partition.counted_at == nullptr) continue;
-      if (now - partition.sent_at < kStuckAfter + 2 * partition.counted_at->meter.round_trip())
-        continue;
+      const auto patience = kStuckAfter + 2 * partition.counted_at->meter.round_trip();
+      if (now - partition.batch.sent_at < patience) continue;
       partition.counted_at->silent = now - partition.counted_at->acknowledged_at >= kStuckAfter;
       vacate(partition);
     }
@@ -169,7 +184,7 @@ void PartitionQueues::sweep(MonoTime now) {
 }
 
 MonoTime PartitionQueues::ready_due() const {
-  return pace_.due({queued_.bytes, busy_partitions_, round_trip()});
+  return pace_.due({queued_.bytes, busy_partitions_, round_trip(), batch_full_});
 }
 
 // Of the farthest broker that has batches.
@@ -182,7 +197,7 @@ std::chrono::microseconds PartitionQueues::round_trip() const {
 std::size_t PartitionQueues::producers_wanted() const {
   std::size_t most = 1;
   for (const auto& [id, broker] : brokers_) most = std::max(most, broker.meter.producers_wanted());
-  return std::min(most, std::max<std::size_t>(kProducerPartitionsMax / (partitions_ + 1), 2));
+  return most;
 }
 
 std::optional<MonoTime> PartitionQueues::deadline() const {
@@ -197,7 +212,9 @@ SinkPath PartitionQueues::path() const {
   const std::int64_t batches = kBatchesInWindow * (transactional_ ? 2 : 1);
   const std::int64_t bytes =
       std::min(busy_partitions_, kPartitionsInWindowMax) * batches * BatchPace::kBatchBytes;
-  return {round_trip(), static_cast<std::uint64_t>(bytes)};
+  // Under exactly once the window is only for PostgreSQL transactions that are too large.
+  const std::uint64_t window = pace_.window_bytes_max() * (transactional_ ? 2 : 1);
+  return {round_trip(), static_cast<std::uint64_t>(bytes), window};
 }
 
 ErrorHandle PartitionQueues::send_batches(MonoTime now) {
@@ -213,6 +230,7 @@ ErrorHandle PartitionQueues::send_batches(MonoTime now) {
     }
     waiting_ += ready_.size();
     ready_.clear();
+    batch_full_ = false;
   }
   vacated_ = false;
   if (waiting_ == 0) return nullptr;
@@ -234,16 +252,24 @@ ErrorHandle PartitionQueues::send_batches(MonoTime now) {
 void PartitionQueues::route_waiting(Broker& broker, std::vector<Route>& routes, MonoTime now) {
   const bool regardless = std::exchange(broker.silent, false) || transactional_;
   broker.meter.note_load(broker.batches_total + std::ssize(broker.waiting));
-  const std::int64_t most =
-      regardless || pace_.backlog() ? INT64_MAX : broker.meter.broker_batches();
-  while (!broker.waiting.empty() && broker.batches_total < most) {
-    const std::optional<Route> found = route(*broker.waiting.front(), broker, regardless);
-    if (!found) return;
-    routes.push_back(*found);
-    occupy(*found->partition, found->producer, now);
-    broker.waiting.pop_front();
+  std::int64_t room = broker.meter.connection_batches();
+  if (pace_.backlog()) room = std::max(room, kBacklogBatches);
+  std::int64_t most = room * static_cast<std::int64_t>(pool_.size());
+  if (!pace_.backlog()) most = std::min(most, broker.meter.broker_batches());
+  if (regardless) room = most = INT64_MAX;
+  auto kept = broker.waiting.begin();
+  auto next = kept;
+  for (; next != broker.waiting.end() && broker.batches_total < most; ++next) {
+    const Route found = route(**next);
+    if (broker.batches[found.producer] >= room) {
+      *kept++ = *next;
+      continue;
+    }
+    routes.push_back(found);
+    occupy(*found.partition, found.producer, now);
     --waiting_;
   }
+  broker.waiting.erase(kept, next);
 }
 
 ErrorHandle PartitionQueues::send_routed(std::vector<Route>& routes) {
@@ -266,20 +292,55 @@ ErrorHandle PartitionQueues::send_routed(std::vector<Route>& routes) {
 ErrorHandle PartitionQueues::send_batch(const Route& route) {
   Partition& partition = *route.partition;
   rd_kafka_t* const client = pool_.client(route.producer);
-  auto bytes = static_cast<std::int64_t>(std::strlen(rd_kafka_topic_name(partition.topic)));
+  partition.full_at_bytes = batch_bytes(partition);
+  std::int64_t largest = 0;
   while (!partition.queue.empty() && partition.in_flight < batch_max_.records) {
     Queued& next = partition.queue.front();
-    bytes += next.batch_bytes;
-    if (partition.in_flight > 0 && bytes > batch_max_.bytes) break;
+    const std::int64_t bytes = partition.batch.bytes + next.batch_bytes;
+    if (partition.in_flight > 0 && bytes > partition.full_at_bytes) break;
     if (auto error = next.record.hand_over(client, route.handle, partition.number, next.opaque)) {
       return error;
     }
+    if (next.batch_bytes > largest) {
+      largest = next.batch_bytes;
+      partition.largest = next.opaque;
+    }
+    partition.batch.bytes = bytes;
+    partition.queued_bytes -= next.batch_bytes;
+    in_flight_bytes_ += next.batch_bytes;
     queued_.bytes -= next.batch_bytes;
     --queued_.records;
     partition.queue.pop_front();
     ++partition.in_flight;
   }
+  partition.batch.full = !partition.queue.empty();
   return nullptr;
+}
+
+// A broker does not split a batch, so one over the topic's limit would take sound rows with it.
+std::int64_t PartitionQueues::batch_bytes(const Partition& partition) const {
+  const std::string_view topic = rd_kafka_topic_name(partition.topic);
+  const auto connections = static_cast<std::int64_t>(pool_.numbers() * brokers_.size());
+  const std::int64_t under_way = std::min(busy_partitions_, kRequestsOfConnection * connections);
+  return std::min({batch_max_.bytes - std::ssize(topic), partition.topic_batch_bytes,
+                   pace_.batch_bytes(topic, under_way)});
+}
+
+void PartitionQueues::note_if_full(const Partition& partition) {
+  if (partition.queued_bytes >= partition.full_at_bytes ||
+      std::ssize(partition.queue) >= batch_max_.records) {
+    batch_full_ = true;
+  }
+}
+
+bool PartitionQueues::refused_for_size(const rd_kafka_message_t& message, MonoTime now) {
+  const Partition& partition =
+      topics_.at(pool_.first_handle(message.rkt)).at(static_cast<std::size_t>(message.partition));
+  if (reinterpret_cast<std::uintptr_t>(message._private) != partition.largest) return false;
+  if (partition.in_flight > 1) {
+    pace_.too_large(rd_kafka_topic_name(partition.topic), partition.batch.bytes, now);
+  }
+  return true;
 }
 
 void PartitionQueues::acknowledged(const rd_kafka_message_t& message, MonoTime now) {
@@ -292,12 +353,16 @@ void PartitionQueues::acknowledged(const rd_kafka_message_t& message, MonoTime n
   Broker& broker = partition.counted_at != nullptr ? *partition.counted_at : broker_of(partition);
   broker.acknowledged_at = now;
   broker.silent = false;
-  broker.meter.acknowledged(partition.due_at, partition.sent_at, now);
+  broker.meter.acknowledged(partition.due_at, partition.batch.sent_at, now);
+  pace_.acknowledged(rd_kafka_topic_name(partition.topic), partition.batch, now);
+  in_flight_bytes_ -= partition.batch.bytes;
   vacate(partition);
   vacated_ = true;
   pool_.batch_ended(partition.producer);
   partition.active_until = now + kActiveFor;
-  if (!partition.queue.empty()) ready_.push_back(&partition);
+  if (partition.queue.empty()) return;
+  ready_.push_back(&partition);
+  note_if_full(partition);
 }
 
 std::optional<BatchInFlight> PartitionQueues::oldest_in_flight() const {
@@ -305,11 +370,11 @@ std::optional<BatchInFlight> PartitionQueues::oldest_in_flight() const {
   for (const auto& topic : topics_) {
     for (const Partition& partition : topic.second) {
       if (partition.in_flight == 0) continue;
-      if (oldest == nullptr || partition.sent_at < oldest->sent_at) oldest = &partition;
+      if (oldest == nullptr || partition.batch.sent_at < oldest->batch.sent_at) oldest = &partition;
     }
   }
   if (oldest == nullptr) return std::nullopt;
-  return BatchInFlight{rd_kafka_topic_name(oldest->topic), oldest->number, oldest->sent_at,
+  return BatchInFlight{rd_kafka_topic_name(oldest->topic), oldest->number, oldest->batch.sent_at,
                        oldest->producer};
 }
 

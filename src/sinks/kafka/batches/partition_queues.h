@@ -2,8 +2,8 @@
 //
 // A broker without state for a producer accepts any sequence number, so a second batch can overtake
 // a first one that failed, and a client cannot know when the broker has dropped that state
-// (docs/adr/0029). So each batch may go through any producer of the pool, and takes the least busy
-// one; while all are busy it waits here, and grows. A partition that is stuck does not hold up the
+// (docs/adr/0029). A partition keeps to one producer of the pool; while that is busy its batch
+// waits here, and grows. A partition that is stuck does not hold up the
 // others. Must go before the pool. Bounded by the first producer's queue.buffering.max.* settings.
 // Thread: loop.
 #pragma once
@@ -37,7 +37,7 @@ class PartitionQueues {
 
   /// Send or queue a record; a partition that it names must exist. `topic` is the first producer's.
   /// `opaque` comes back with its report. False: nothing was taken, try again after a report.
-  tl::expected<bool, ErrorHandle> add(rd_kafka_topic_t* topic, const TopicPartitions& partitions,
+  tl::expected<bool, ErrorHandle> add(rd_kafka_topic_t* topic, const TopicLimits& limits,
                                       const KafkaRecord& record, std::uintptr_t opaque,
                                       MonoTime now);
 
@@ -50,10 +50,20 @@ class PartitionQueues {
   /// The client has freed the records of a delivery event.
   void room_freed() { client_full_ = false; }
   BatchPace& pace() { return pace_; }
+  const BatchPace& pace() const { return pace_; }
 
   /// The broker has acknowledged a record. After any other outcome its partition stays blocked.
   void acknowledged(const rd_kafka_message_t& message, MonoTime now);
 
+  /// The broker has refused a record's batch for its size. True for its largest record, the only
+  /// one that may be too large by itself; the topic's next batches are then half as large.
+  bool refused_for_size(const rd_kafka_message_t& message, MonoTime now);
+
+  /// The records that are queued or in flight, as batches count them.
+  std::int64_t open_bytes() const { return queued_.bytes + in_flight_bytes_; }
+  std::int64_t in_flight_bytes() const { return in_flight_bytes_; }
+  /// Some batch in flight has more than one record, or there is more than one.
+  bool divisible() const { return open_.records - queued_.records > 1; }
   /// No record was added yet.
   bool unused() const { return topics_.empty(); }
   /// Walks all partitions.
@@ -79,13 +89,18 @@ class PartitionQueues {
     rd_kafka_topic_t* topic = nullptr;
     std::int32_t number = 0;
     std::int32_t topic_size = 0;
-    std::int32_t leader = -1;  ///< When last seen; an old one only upsets the balance.
+    std::int32_t leader = -1;              ///< When last seen; an old one only upsets the balance.
+    std::optional<std::size_t> slot = {};  ///< Its number among its leader's; picks the producer.
     std::int64_t in_flight = 0;
     std::size_t producer = 0;      ///< Of the batch in flight.
     Broker* counted_at = nullptr;  ///< Whose connection that batch occupies.
     MonoTime due_at{};
-    MonoTime sent_at{};
-    MonoTime active_until{};  ///< A moment after its last acknowledgement.
+    BatchPace::Batch batch = {};  ///< The one in flight.
+    std::uintptr_t largest = 0;   ///< The opaque of that batch's largest record.
+    std::int64_t topic_batch_bytes = INT64_MAX;
+    std::int64_t queued_bytes = 0;
+    std::int64_t full_at_bytes = INT64_MAX;  ///< The limit of its last batch.
+    MonoTime active_until{};                 ///< A moment after its last acknowledgement.
     std::deque<Queued> queue = {};
 
     bool idle() const { return in_flight == 0 && queue.empty(); }
@@ -95,6 +110,7 @@ class PartitionQueues {
   struct Broker {
     std::vector<std::int64_t> batches;  ///< In flight, by producer.
     std::int64_t batches_total = 0;
+    std::size_t slots = 0;
     std::deque<Partition*> waiting;  ///< Due, and without a connection.
     RequestMeter meter;
     MonoTime acknowledged_at{};
@@ -114,8 +130,8 @@ class PartitionQueues {
 
   bool resize(Partitions& partitions, rd_kafka_topic_t* topic, std::int32_t count);
   Broker& broker_of(const Partition& partition);
-  bool first_has_room(const Partition& partition);
-  std::optional<Route> route(Partition& partition, const Broker& broker, bool regardless);
+  Route route(Partition& partition);
+  std::optional<Route> free_route(Partition& partition);
   void occupy(Partition& partition, std::size_t producer, MonoTime now);
   static void vacate(Partition& partition);
   void sweep(MonoTime now);
@@ -124,6 +140,8 @@ class PartitionQueues {
   void route_waiting(Broker& broker, std::vector<Route>& routes, MonoTime now);
   ErrorHandle send_routed(std::vector<Route>& routes);
   ErrorHandle send_batch(const Route& route);
+  std::int64_t batch_bytes(const Partition& partition) const;
+  void note_if_full(const Partition& partition);
 
   ProducerPool& pool_;
   Partitioner partitioner_;
@@ -138,11 +156,12 @@ class PartitionQueues {
   std::vector<Partition*> ready_;  ///< With records, and neither in flight nor due.
   std::size_t waiting_ = 0;        ///< At all brokers.
   bool vacated_ = false;           ///< A connection has become free since the last send.
-  std::size_t partitions_ = 0;
   std::int64_t busy_partitions_ = 0;
   MonoTime sweep_at_{};
   Amount open_;  ///< Queued or in flight; bytes of values, as the client counts.
   Amount queued_;
+  std::int64_t in_flight_bytes_ = 0;
+  bool batch_full_ = false;  ///< Of a partition in `ready_`.
   bool client_full_ = false;
 };
 

@@ -10,6 +10,7 @@
 #include "outrider/loop/blocking_call.h"
 #include "outrider/loop/detached.h"
 #include "sinks/kafka/client/metadata_request.h"
+#include "sinks/kafka/client/topic_listing.h"
 
 namespace outrider {
 namespace {
@@ -17,6 +18,10 @@ namespace {
 constexpr std::chrono::milliseconds kLookupTimeout{2'000};
 /// After an answer that lacked a topic or some of its partitions.
 constexpr std::chrono::milliseconds kLookupPause{1'000};
+/// A topic that is newer than a producer's listing goes through the first one for at most so long.
+constexpr std::chrono::seconds kListingPause{60};
+/// Every producer keeps some kilobytes for each partition of its topics, and walks them all.
+constexpr std::size_t kProducerPartitionsMax = 6'000;
 /// Brokers that limit connections or logins must not be stormed.
 constexpr std::chrono::seconds kPauseAfterFailure{10};
 constexpr std::chrono::milliseconds kPoolEndWait{100};
@@ -45,6 +50,8 @@ struct ProducerPool::Member {
   std::optional<MetadataRequest> lookup;
   bool lookup_wanted = false;
   MonoTime lookup_at{};
+  TopicListing listing;
+  bool listing_wanted = false;
   std::int64_t batches = 0;
   bool served = false;
   bool leaving = false;
@@ -66,9 +73,12 @@ ProducerPool::~ProducerPool() {
       kPoolEndWait);
 }
 
-Result<> ProducerPool::drive(std::size_t wanted, const std::function<Result<Recipe>()>& recipe,
+Result<> ProducerPool::drive(Demand demand, const std::function<Result<Recipe>()>& recipe,
                              MonoTime now) {
-  const std::size_t others = std::min(wanted, most_) - 1;
+  const std::size_t affordable = kProducerPartitionsMax / (demand.partitions + 1);
+  size_ = std::min({demand.producers, most_, std::max<std::size_t>(affordable, 2)});
+  lists_ = demand.topics >= kListFromTopics && TopicListing::fills_cache();
+  const std::size_t others = size_ - 1;
   if (members_.size() < others) members_.resize(others);
   Result<> outcome;
   for (std::size_t index = 0; index < members_.size(); ++index) {
@@ -109,6 +119,13 @@ Result<> ProducerPool::drive_member(Member& member, MonoTime now) {
     OUTRIDER_TRY(member.instance, std::move(*made));
     OUTRIDER_TRY(member.instance->share_wake(first_));
   }
+  if (member.listing.poll(now) && member.listing.answered()) {
+    OUTRIDER_TRY(check_cluster(member));
+  }
+  const auto pause = member.listing.answered() ? kListingPause : kPauseAfterFailure;
+  if (std::exchange(member.listing_wanted, false) && !member.listing.asked_within(pause, now)) {
+    member.listing.ask(member.instance->client(), now);
+  }
   if (member.lookup) {
     const std::optional<MetadataAnswer> answer = member.lookup->poll(now);
     if (!answer) return {};
@@ -121,17 +138,20 @@ Result<> ProducerPool::drive_member(Member& member, MonoTime now) {
   if (member.lookup_wanted && now >= member.lookup_at && !member.leaving) {
     member.lookup_wanted = false;
     for (auto& [first, topic] : member.topics) topic.asked = true;
-    member.lookup = request_metadata(member.instance->client(), nullptr, kLookupTimeout, now);
+    member.lookup = request_metadata(member.instance->client(), kTopicsInUse, kLookupTimeout, now);
   }
   return {};
 }
 
+// The name of the bootstrap server may lead elsewhere by now.
+Result<> ProducerPool::check_cluster(const Member& member) const {
+  if (cluster_of(member.instance->client()) == cluster_of(first_.client())) return {};
+  return fail(ErrorKind::transient, "kafka.bootstrap_servers leads to another cluster now");
+}
+
 Result<> ProducerPool::take_lookup(Member& member, const rd_kafka_metadata_t* metadata) {
   if (metadata == nullptr) return {};
-  // The name of the bootstrap server may lead elsewhere by now.
-  if (cluster_of(member.instance->client()) != cluster_of(first_.client())) {
-    return fail(ErrorKind::transient, "kafka.bootstrap_servers leads to another cluster now");
-  }
+  OUTRIDER_TRY(check_cluster(member));
   const std::span answers(metadata->topics, static_cast<std::size_t>(metadata->topic_cnt));
   member.lookup_wanted = false;
   for (auto& [first, topic] : member.topics) {
@@ -156,6 +176,7 @@ std::optional<MonoTime> ProducerPool::deadline() const {
     if (member == nullptr) continue;
     if (member->making) due = earliest(due, member->making->deadline());
     if (member->lookup) due = earliest(due, member->lookup->deadline());
+    due = earliest(due, member->listing.deadline());
   }
   return due;
 }
@@ -180,11 +201,17 @@ rd_kafka_topic_t* ProducerPool::topic(std::size_t number, rd_kafka_topic_t* firs
   if (member == nullptr || !member->takes_batches()) return nullptr;
   auto found = member->topics.find(first_handle);
   if (found == member->topics.end()) {
-    TopicHandle handle(
-        rd_kafka_topic_new(member->instance->client(), rd_kafka_topic_name(first_handle), nullptr));
+    const char* const name = rd_kafka_topic_name(first_handle);
+    const rd_kafka_metadata_topic_t* const listed = member->listing.find(name);
+    if (lists_ && listed == nullptr) {
+      member->listing_wanted = true;
+      return nullptr;
+    }
+    TopicHandle handle(rd_kafka_topic_new(member->instance->client(), name, nullptr));
     if (handle == nullptr) return nullptr;
     first_handles_[handle.get()] = first_handle;
     found = member->topics.emplace(first_handle, Member::Topic{std::move(handle)}).first;
+    if (listed != nullptr) found->second.partitions = listed->partition_cnt;
   }
   Member::Topic& topic = found->second;
   topic.wanted = partitions;
@@ -209,6 +236,13 @@ void ProducerPool::batch_ended(std::size_t number) {
   members_[number - 1]->served = true;
 }
 
+void ProducerPool::purge_unsent() const {
+  constexpr int kUnsent = RD_KAFKA_PURGE_F_QUEUE | RD_KAFKA_PURGE_F_NON_BLOCKING;
+  for (std::size_t number = 0; number < numbers(); ++number) {
+    if (rd_kafka_t* const each = client(number)) static_cast<void>(rd_kafka_purge(each, kUnsent));
+  }
+}
+
 // In turns, so that a busy producer does not starve the others.
 EventHandle ProducerPool::poll(std::size_t& number) {
   for (std::size_t tried = 0; tried < numbers(); ++tried) {
@@ -221,10 +255,16 @@ EventHandle ProducerPool::poll(std::size_t& number) {
   return nullptr;
 }
 
-ProducerPool::Failure ProducerPool::note_failure(std::size_t number, MonoTime now) {
+ProducerPool::Failure ProducerPool::note_failure(std::size_t number, rd_kafka_resp_err_t code,
+                                                 MonoTime now) {
   Member& member = *members_.at(number - 1);
-  member.leaving = true;
-  grow_at_ = now + kPauseAfterFailure;
+  if (code == RD_KAFKA_RESP_ERR__ALL_BROKERS_DOWN && member.served && member.batches == 0) {
+    // Brokers close idle connections. A lookup shows that it can connect again before a batch goes.
+    for (auto& [first, topic] : member.topics) topic.partitions = 0;
+  } else {
+    member.leaving = true;
+    grow_at_ = now + kPauseAfterFailure;
+  }
   return {member.batches > 0, member.served};
 }
 

@@ -41,7 +41,6 @@ void RequestMeter::drive(MonoTime now) {
   end_moment(now);
   if (now - period_.since < kPeriod) return;
   round_trip_ = period_.fastest == microseconds::max() ? microseconds(0) : period_.fastest;
-  producers_ = std::min(producers_, period_.producers);
   period_ = {.since = now};
 }
 
@@ -54,7 +53,6 @@ void RequestMeter::end_moment(MonoTime now) {
     const std::int64_t batches = std::min(load_, broker_batches());
     const auto useful =
         static_cast<std::size_t>((batches + kBatchesPerProducer - 1) / kBatchesPerProducer);
-    period_.producers = std::max(period_.producers, useful);
     if (moment_.batches > 0 && moment_.took / moment_.batches > round_trip_ + kTurnTime) {
       producers_ = std::max(producers_, useful);
     }

@@ -29,6 +29,7 @@ class RequestMeter {
   std::int64_t connection_batches() const;
   /// The batches in flight that keep the broker busy.
   std::int64_t broker_batches() const;
+  /// The most that were ever of use: a new producer costs the brokers more than an idle one.
   std::size_t producers_wanted() const { return producers_; }
 
  private:
@@ -40,10 +41,9 @@ class RequestMeter {
     std::chrono::microseconds took{};  ///< All of them together.
   };
 
-  /// Decides on fewer.
+  /// Lets the round trip rise again.
   struct Period {
     MonoTime since{};
-    std::size_t producers = 1;  ///< The most that were of use.
     std::chrono::microseconds fastest = std::chrono::microseconds::max();
   };
 

@@ -89,12 +89,6 @@ void KafkaCheckpointStore::replace_producer() {
   client_.replace_producer();
 }
 
-void KafkaCheckpointStore::replace_producer_and_reopen() {
-  const bool opened = use_.opened;
-  replace_producer();
-  if (opened) begin_session(session_.identity());
-}
-
 void KafkaCheckpointStore::mark(const ResumePoint& point, bool whole, Now now) {
   client_.set_time(now);
   if (is_open()) client_.transactions().mark(point, whole);
@@ -129,6 +123,11 @@ void KafkaCheckpointStore::save(Lsn lsn, SaveMode mode, Now now) {
 Lsn KafkaCheckpointStore::durable() const {
   if (client_.exactly_once()) return client_.transactions().committed();
   return config().witness ? schedule_.limit() : Lsn::max();
+}
+
+bool KafkaCheckpointStore::settled_at(Lsn lsn) const {
+  if (client_.exactly_once() && client_.transactions().snapshot_end_waits()) return false;
+  return CheckpointStore::settled_at(lsn);
 }
 
 Result<> KafkaCheckpointStore::drive(bool records_in_flight) {
@@ -213,6 +212,7 @@ Result<bool> KafkaCheckpointStore::write(const ResumePoint& point, Lsn flushed) 
   }
   const rd_kafka_resp_err_t code = rd_kafka_error_code(failure.get());
   if (code == RD_KAFKA_RESP_ERR__QUEUE_FULL || client_.note_fatal_error()) return false;
+  if (client_.note_aborted_transaction()) return false;
   Error error = position_write_error(code, config().position_topic);
   if (error.kind == ErrorKind::configuration) return fail(std::move(error));
   client_.lose_transaction(std::move(error));
@@ -239,6 +239,7 @@ void KafkaCheckpointStore::take_report(const rd_kafka_message_t& message) {
     return;
   }
   schedule_.lost();
+  if (is_purge(message.err) && client_.note_aborted_transaction()) return;
   Error error = position_write_error(message.err, config().position_topic);
   if (error.kind == ErrorKind::configuration) {
     failure_ = std::move(error);

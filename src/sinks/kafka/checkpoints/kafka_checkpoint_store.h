@@ -33,14 +33,13 @@ class KafkaCheckpointStore final : public CheckpointStore, public Transactional 
   void note_catalog(std::string_view catalog, Now now) override;
   void save(Lsn lsn, SaveMode mode, Now now) override;
   Lsn durable() const override;
+  bool settled_at(Lsn lsn) const override;
   std::string_view writer() const override { return writer_; }
   void mark(const ResumePoint& point, bool whole, Now now) override;
   void note_history(const HistoryMark& mark) override { client_.transactions().note_history(mark); }
 
   /// Closes the store and has the client replace its producer.
   void replace_producer();
-  /// The same, and opens the store again if it had been opened.
-  void replace_producer_and_reopen();
 
   Result<> drive(bool records_in_flight);
   void take_answer(rd_kafka_event_t* event);

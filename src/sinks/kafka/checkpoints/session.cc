@@ -119,6 +119,10 @@ Result<> Session::find_topic(bool connected, Now now) {
 }
 
 Error Session::topic_error(Error error) {
+  if (error.kind == ErrorKind::poison) {
+    return {ErrorKind::configuration, std::move(error.message),
+            "name the existing topic, or another one, in delivery.position_topic", error.code};
+  }
   if (topic_seen_ && error.code == rd_kafka_err2name(RD_KAFKA_RESP_ERR_UNKNOWN_TOPIC_OR_PART)) {
     topic_vanished_ = true;
     error.message = "the position topic \"" + settings_.delivery.position_topic +

@@ -213,6 +213,22 @@ void note_connection_error(rd_kafka_event_t* event, std::optional<Error>& last) 
   last = connection_error(code, rd_kafka_event_error_string(event));
 }
 
+// `… Failed to add partition "orders" [0] to transaction: Broker: Topic authorization failed`
+std::string forbidden_topic_of(rd_kafka_event_t* event) {
+  const char* facility = nullptr;
+  const char* line = nullptr;
+  if (rd_kafka_event_log(event, &facility, &line, nullptr) != 0 || line == nullptr) return {};
+  constexpr std::string_view kBefore = "Failed to add partition \"";
+  std::string_view text = line;
+  const std::size_t at = text.find(kBefore);
+  if (at == text.npos ||
+      !text.ends_with(rd_kafka_err2str(RD_KAFKA_RESP_ERR_TOPIC_AUTHORIZATION_FAILED))) {
+    return {};
+  }
+  text.remove_prefix(at + kBefore.size());
+  return std::string(text.substr(0, text.find('"')));
+}
+
 std::span<const KafkaErrorRow> kafka_error_table() { return kTable; }
 
 const KafkaErrorRow* find_kafka_error(rd_kafka_resp_err_t code) {
@@ -251,6 +267,11 @@ bool is_login_failure(rd_kafka_resp_err_t code) {
 
 bool is_purge(rd_kafka_resp_err_t code) {
   return code == RD_KAFKA_RESP_ERR__PURGE_QUEUE || code == RD_KAFKA_RESP_ERR__PURGE_INFLIGHT;
+}
+
+bool is_too_large(rd_kafka_resp_err_t code) {
+  return code == RD_KAFKA_RESP_ERR_MSG_SIZE_TOO_LARGE ||
+         code == RD_KAFKA_RESP_ERR_RECORD_LIST_TOO_LARGE;
 }
 
 bool refuses_topic_settings(rd_kafka_resp_err_t code) {

@@ -41,6 +41,10 @@ Error connection_error(rd_kafka_resp_err_t code, std::string_view text);
 /// Keeps an error event in `last`, unless it only repeats that no broker is connected.
 void note_connection_error(rd_kafka_event_t* event, std::optional<Error>& last);
 
+/// The topic that a log event says was not let into a transaction for want of a grant, or nothing.
+/// The client's error about that transaction names none.
+std::string forbidden_topic_of(rd_kafka_event_t* event);
+
 inline std::string quoted_topic(std::string_view name) {
   return "topic \"" + std::string(name) + "\"";
 }
@@ -55,6 +59,9 @@ bool is_login_failure(rd_kafka_resp_err_t code);
 
 /// The record left the client because another one failed or a purge was asked for: never a cause.
 bool is_purge(rd_kafka_resp_err_t code);
+
+/// A batch or a record was refused for its size.
+bool is_too_large(rd_kafka_resp_err_t code);
 
 /// The broker would create the topic, but perhaps not with these settings.
 bool refuses_topic_settings(rd_kafka_resp_err_t code);

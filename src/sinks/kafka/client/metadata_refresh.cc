@@ -12,9 +12,12 @@ namespace {
 
 /// Also the request's timeout.
 constexpr std::chrono::milliseconds kRefreshCheckInterval{1'000};
+/// Batches that only queue are overdue too, and an answer about many topics makes them later.
+constexpr std::chrono::milliseconds kStallPauseFirst{500};
+constexpr std::chrono::milliseconds kStallPauseMax{4'500};
 
 Result<> apply_metadata(const rd_kafka_metadata_t& metadata, TopicCatalog& catalog,
-                        const PartitionQueues& queues) {
+                        const PartitionQueues& queues, MonoTime now) {
   for (int i = 0; i < metadata.topic_cnt; ++i) {
     rd_kafka_metadata_topic_t topic = metadata.topics[i];
     if (is_missing_topic(topic.err) || topic.err == RD_KAFKA_RESP_ERR_TOPIC_AUTHORIZATION_FAILED) {
@@ -22,7 +25,7 @@ Result<> apply_metadata(const rd_kafka_metadata_t& metadata, TopicCatalog& catal
     } else if (topic.err != RD_KAFKA_RESP_ERR_NO_ERROR) {
       continue;
     }
-    if (queues.open_beyond(catalog.update(topic), topic.partition_cnt)) {
+    if (queues.open_beyond(catalog.update(topic, now), topic.partition_cnt)) {
       const rd_kafka_resp_err_t code =
           topic.partition_cnt > 0 ? RD_KAFKA_RESP_ERR__UNKNOWN_PARTITION : topic.err;
       return fail(
@@ -49,15 +52,16 @@ Result<> MetadataRefresh::drive(TopicCatalog& catalog, const PartitionQueues& qu
     if (answer->metadata == nullptr) return {};
     refreshed_at_ = answered_at_ = now;
     answer_ = std::move(answer->metadata);
-    return apply_metadata(*answer_, catalog, queues);
+    return apply_metadata(*answer_, catalog, queues, now);
   }
   if (queues.unused()) refreshed_at_ = now;
   if (now < check_at_) return {};
-  const bool periodic = interval_.count() > 0;
-  check_at_ = now + (periodic ? std::min(interval_, kRefreshCheckInterval) : kRefreshCheckInterval);
-  if (connected &&
-      ((periodic && now - refreshed_at_ >= interval_) || catalog.lacks_leaders() || stalled)) {
-    request_ = request_metadata(client_, nullptr, kRefreshCheckInterval, now);
+  check_at_ = now + std::min(interval_, kRefreshCheckInterval);
+  if (!stalled) stall_pause_ = {};
+  const bool stall_due = stalled && now - refreshed_at_ >= stall_pause_;
+  if (connected && (now - refreshed_at_ >= interval_ || catalog.unsettled() || stall_due)) {
+    if (stalled) stall_pause_ = std::min(2 * stall_pause_ + kStallPauseFirst, kStallPauseMax);
+    request_ = request_metadata(client_, kTopicsInUse, kRefreshCheckInterval, now);
   }
   return {};
 }
@@ -65,7 +69,6 @@ Result<> MetadataRefresh::drive(TopicCatalog& catalog, const PartitionQueues& qu
 std::optional<MonoTime> MetadataRefresh::deadline(bool records_open) const {
   if (request_) return request_->deadline();
   if (records_open) return check_at_;
-  if (interval_.count() <= 0) return std::nullopt;
   return std::max(check_at_, refreshed_at_ + interval_);
 }
 

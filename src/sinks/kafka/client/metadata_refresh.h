@@ -1,8 +1,9 @@
 // MetadataRefresh: keeps the partitions of the topics in use current, for one client.
 //
-// It asks every topic.metadata.refresh.interval.ms, and every second while a batch is overdue or a
-// partition has no leader. An overdue batch may belong to a topic that was deleted or forbidden:
-// the client never reports on those for a partition that it has once paused. Thread: loop.
+// It asks every topic.metadata.refresh.interval.ms, every second while the catalog is unsettled,
+// and every 1 to 5 s while a batch is overdue. That batch may belong to a topic that was deleted or
+// forbidden: the client never reports on those for a partition that it has once paused.
+// Thread: loop.
 #pragma once
 
 #include <chrono>
@@ -30,7 +31,8 @@ class MetadataRefresh {
 
  private:
   rd_kafka_t* client_;
-  std::chrono::milliseconds interval_;  ///< Not above 0: no periodic refresh.
+  std::chrono::milliseconds interval_;
+  std::chrono::milliseconds stall_pause_{};
   MonoTime refreshed_at_{};
   MonoTime check_at_{};
   std::optional<MetadataRequest> request_;

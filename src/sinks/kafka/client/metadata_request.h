@@ -11,6 +11,10 @@
 
 namespace outrider {
 
+/// A producer's metadata.max.age.ms. librdkafka turns it into microseconds in an int, so it can be
+/// no longer.
+constexpr std::chrono::milliseconds kMetadataKept = std::chrono::minutes(35);
+
 struct MetadataAnswer {
   rd_kafka_resp_err_t code = RD_KAFKA_RESP_ERR_NO_ERROR;
   MetadataHandle metadata;  ///< Null unless a broker answered.
@@ -18,13 +22,21 @@ struct MetadataAnswer {
 
 using MetadataRequest = BlockingCall<MetadataAnswer>;
 
-/// Without a topic, about all that the client has handles of.
-inline MetadataRequest request_metadata(rd_kafka_t* client, rd_kafka_topic_t* topic,
+/// What a request is about. Without either: all topics that the client has handles of.
+struct MetadataScope {
+  rd_kafka_topic_t* topic = nullptr;
+  bool whole_cluster = false;
+};
+constexpr MetadataScope kTopicsInUse{};
+constexpr MetadataScope kEveryTopic{.whole_cluster = true};
+
+inline MetadataRequest request_metadata(rd_kafka_t* client, MetadataScope scope,
                                         std::chrono::milliseconds timeout, MonoTime now) {
   const auto call = [=] {
     const rd_kafka_metadata_t* metadata = nullptr;
     const rd_kafka_resp_err_t code =
-        rd_kafka_metadata(client, 0, topic, &metadata, static_cast<int>(timeout.count()));
+        rd_kafka_metadata(client, scope.whole_cluster ? 1 : 0, scope.topic, &metadata,
+                          static_cast<int>(timeout.count()));
     return MetadataAnswer{code, MetadataHandle(metadata)};
   };
   return {call, now};

@@ -1,8 +1,14 @@
 #include "sinks/kafka/client/producer_config.h"
 
+#include <linux/sockios.h>
+#include <sys/ioctl.h>
+#include <sys/socket.h>
+#include <unistd.h>
+
 #include <algorithm>
 #include <array>
 #include <charconv>
+#include <cstdlib>
 #include <initializer_list>
 #include <string_view>
 
@@ -10,6 +16,7 @@
 #include "outrider/base/parse_number.h"
 #include "outrider/base/text.h"
 #include "sinks/kafka/client/client_conf.h"
+#include "sinks/kafka/client/metadata_request.h"
 #include "sinks/kafka/record_size.h"
 
 namespace outrider {
@@ -31,9 +38,6 @@ constexpr Setting kDefaults[] = {
     {"partitioner", "murmur2_random"},  // The Java client's choice of partition.
     {"message.max.bytes", "1048576"},   // And its largest record, which a stock broker takes.
     {"compression.codec", "lz4"},
-    // Waiting fills no batches that a backlog does not fill by itself: 2 ms cost each record of a
-    // quiet stream 2 ms, and drained no faster (./dev bench).
-    {"linger.ms", "0"},
     // Or a request waits until the one before it is acknowledged.
     {"socket.nagle.disable", "true"},
     {"max.in.flight.requests.per.connection", "5"},
@@ -58,6 +62,8 @@ constexpr Setting kContract[] = {
     // A refused batch stops the producer instead of letting later records of a key overtake it.
     {"enable.gapless.guarantee", "true"},
     {"message.timeout.ms", "0"},  // No local expiry: the backlog waits in the WAL.
+    // The sink hands over finished batches, so a wait in the client would only delay them.
+    {"linger.ms", "0"},
     {"delivery.report.only.error", "false"},
     {"allow.auto.create.topics", "false"},
     {"log.queue", "true"},
@@ -152,8 +158,13 @@ tl::unexpected<Error> refuse(const std::string& name, std::string_view reason) {
 
 Result<> check_property(const std::string& name, const std::string& value) {
   const std::string word = to_lower(value);
+  // The library takes a topic's properties with this prefix too.
+  constexpr std::string_view kTopicPrefix = "topic.";
+  const std::string bare = name.starts_with(kTopicPrefix) ? name.substr(kTopicPrefix.size()) : name;
   for (const Refusal& row : kRefusals) {
-    if (name == row.name && !contains(row.allowed, word)) return refuse(name, row.reason);
+    if ((name == row.name || bare == row.name) && !contains(row.allowed, word)) {
+      return refuse(name, row.reason);
+    }
   }
   if (name.starts_with("test.")) return refuse(name, "records would go nowhere");
   if (name.ends_with("_cb")) return refuse(name, "callbacks would run outside the relay's loop");
@@ -222,6 +233,34 @@ Result<> set_queue_limits(rd_kafka_conf_t* conf, const ProducerSettings& setting
       conf, {{"queue.buffering.max.messages", records}, {"queue.buffering.max.kbytes", kbytes}});
 }
 
+// The library refuses a first pause above the longest one, so our default gives way to the user's.
+Result<> fit_reconnect_pauses(rd_kafka_conf_t* conf, const ProducerSettings& settings) {
+  constexpr char kFirst[] = "reconnect.backoff.ms";
+  constexpr char kLongest[] = "reconnect.backoff.max.ms";
+  const std::int64_t first = get_number(conf, kFirst);
+  const std::int64_t longest = get_number(conf, kLongest);
+  if (first <= longest) return {};
+  if (!settings.properties.contains(kLongest)) return set_all(conf, {{kLongest, first}});
+  if (!settings.properties.contains(kFirst)) return set_all(conf, {{kFirst, longest}});
+  return refuse(kFirst, "it is more than reconnect.backoff.max.ms");
+}
+
+// When the client's metadata of a topic expires, its records go to a queue that cannot be paused,
+// and a batch is cut in two. So metadata.max.age.ms gets the meaning that it has in the Java
+// client, a time between refreshes, and the client keeps what it knows for as long as it can.
+Result<> keep_metadata_fresh(rd_kafka_conf_t* conf, const ProducerSettings& settings) {
+  constexpr char kAge[] = "metadata.max.age.ms";
+  constexpr char kInterval[] = "topic.metadata.refresh.interval.ms";
+  constexpr std::int64_t kFromAgeMinMs = 1'000;  // The client looked for expired topics so often.
+  std::int64_t longest = kMetadataKept.count() / 3;
+  if (settings.properties.contains(kAge)) {
+    longest = std::clamp(get_number(conf, kAge), kFromAgeMinMs, longest);
+  }
+  const std::int64_t interval = get_number(conf, kInterval);
+  return set_all(conf, {{kInterval, interval > 0 ? std::min(interval, longest) : longest},
+                        {kAge, kMetadataKept.count()}});
+}
+
 Result<> check_servers(const ProducerSettings& settings) {
   if (!settings.bootstrap_servers.empty()) return {};
   return fail(ErrorKind::configuration, "\"kafka.bootstrap_servers\" is empty",
@@ -250,7 +289,45 @@ Result<> set_transactions(rd_kafka_conf_t* conf, const ProducerSettings& setting
   return set_property(conf, "message.timeout.ms", timeout);
 }
 
+// The library refuses a request timeout above the transaction's.
+std::int64_t within_transaction(const ProducerSettings& settings, std::int64_t timeout_ms) {
+  return std::clamp<std::int64_t>(settings.delivery.transaction_timeout_ms - 100, 900, timeout_ms);
+}
+
+// The kernel would go on sending a request that has timed out. On a slow link it would take the
+// place of its own repeat, and might land after it.
+int close_discarding(int socket, void* /*opaque*/) {
+  int unsent = 0;
+  if (ioctl(socket, SIOCOUTQ, &unsent) == 0 && unsent > 0) {
+    const linger at_once = {1, 0};
+    static_cast<void>(setsockopt(socket, SOL_SOCKET, SO_LINGER, &at_once, sizeof(at_once)));
+  }
+  return close(socket);
+}
+
 }  // namespace
+
+std::optional<std::chrono::microseconds> linger_of(const ProducerSettings& settings) {
+  for (const char* name : {"queue.buffering.max.ms", "linger.ms"}) {
+    const auto found = settings.properties.find(name);
+    if (found == settings.properties.end()) continue;
+    const std::chrono::duration<double, std::milli> time(
+        std::strtod(found->second.c_str(), nullptr));
+    if (time.count() > 0) return std::chrono::duration_cast<std::chrono::microseconds>(time);
+    return std::chrono::microseconds(0);
+  }
+  return std::nullopt;
+}
+
+std::chrono::milliseconds request_timeout(const ProducerSettings& settings, int timeouts) {
+  std::int64_t timeout_ms = kSocketTimeoutMs << std::max(timeouts - 1, 0);
+  if (settings.delivery.guarantee == Delivery::exactly_once) {
+    timeout_ms = within_transaction(settings, timeout_ms);
+  }
+  const auto own = settings.properties.find("socket.timeout.ms");
+  if (own != settings.properties.end()) timeout_ms = parse_number(own->second).value_or(timeout_ms);
+  return std::chrono::milliseconds(timeout_ms);
+}
 
 bool uses_oidc(const ProducerSettings& settings) {
   const auto method = settings.properties.find("sasl.oauthbearer.method");
@@ -286,19 +363,18 @@ Result<ConfHandle> make_producer_conf(const ProducerSettings& settings,
   for (const Setting& setting : kDefaults) {
     OUTRIDER_TRY(set_property(conf.get(), setting.name, setting.value));
   }
-  // The library refuses one above the transaction's timeout.
   const std::int64_t socket_ms =
-      transactional_id.empty()
-          ? kSocketTimeoutMs
-          : std::clamp<std::int64_t>(settings.delivery.transaction_timeout_ms - 100, 900,
-                                     kSocketTimeoutMs);
+      transactional_id.empty() ? kSocketTimeoutMs : within_transaction(settings, kSocketTimeoutMs);
   OUTRIDER_TRY(set_all(conf.get(), {{"socket.timeout.ms", socket_ms}}));
+  rd_kafka_conf_set_closesocket_cb(conf.get(), close_discarding);
   OUTRIDER_TRY(set_queue_limits(conf.get(), settings));
   OUTRIDER_TRY(check_oauth(conf.get(), settings));
   for (const auto& [name, value] : settings.properties) {
     OUTRIDER_TRY(check_property(name, value));
     OUTRIDER_TRY(set_property(conf.get(), name, value));
   }
+  OUTRIDER_TRY(fit_reconnect_pauses(conf.get(), settings));
+  OUTRIDER_TRY(keep_metadata_fresh(conf.get(), settings));
   set_token_endpoint_ca(conf.get(), settings);
   for (const Setting& setting : kContract) {
     OUTRIDER_TRY(set_property(conf.get(), setting.name, setting.value));
@@ -320,8 +396,7 @@ Result<ConfHandle> make_waiting_conf(const ProducerSettings& settings) {
 Result<ConfHandle> make_writer_conf(const ProducerSettings& settings) {
   OUTRIDER_TRY(ConfHandle conf, make_waiting_conf(settings));
   OUTRIDER_TRY(set_property(conf.get(), "compression.codec", "none"));
-  OUTRIDER_TRY(
-      set_all(conf.get(), {{"retries", 3}, {"linger.ms", 0}, {"statistics.interval.ms", 0}}));
+  OUTRIDER_TRY(set_all(conf.get(), {{"retries", 3}, {"statistics.interval.ms", 0}}));
   return conf;
 }
 

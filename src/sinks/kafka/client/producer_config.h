@@ -5,8 +5,10 @@
 // are configuration errors. Which values we set ourselves, and why, stands in the .cc.
 #pragma once
 
+#include <chrono>
 #include <cstdint>
 #include <map>
+#include <optional>
 #include <string>
 
 #include "outrider/base/result.h"
@@ -31,6 +33,13 @@ struct ProducerSettings {
 /// librdkafka fetches the tokens. It retries an endpoint that is busy or hangs for up to a minute
 /// before it tells.
 bool uses_oidc(const ProducerSettings& settings);
+
+/// The user's linger.ms. The sink applies it, since it cuts the batches; the client's own is 0.
+std::optional<std::chrono::microseconds> linger_of(const ProducerSettings& settings);
+
+/// The socket.timeout.ms of a producer after so many timeouts. The first is answered by smaller
+/// batches alone, and a value that the user has set stays.
+std::chrono::milliseconds request_timeout(const ProducerSettings& settings, int timeouts = 0);
 
 /// No connection is made; files named in properties (keys, certificates) are not opened.
 Result<> check_producer_settings(const ProducerSettings& settings);

@@ -14,6 +14,9 @@ constexpr std::chrono::seconds kStallCheckInterval{1};
 constexpr std::chrono::seconds kRefusalHolds{20};
 /// Longer than a request's timeout, after which a sound producer connects again.
 constexpr std::chrono::seconds kStrandedAfter{20};
+/// A batch that is given up may be repeated, so it gets more tries while others get through.
+constexpr int kTimeoutsMax = 2;
+constexpr int kTimeoutsWithProgressMax = 4;
 /// The client repeats a connection error only every 30 s.
 constexpr std::chrono::seconds kNoteHolds{60};
 
@@ -75,6 +78,8 @@ void StallDiagnosis::watch(std::optional<BatchInFlight> oldest, MonoTime now) {
   if (oldest == batch_) return;
   batch_ = std::move(oldest);
   refusal_ = {};
+  timeouts_ = 0;
+  progressed_ = false;
   explained_at_ = now;
 }
 
@@ -87,6 +92,10 @@ bool StallDiagnosis::stranded(const rd_kafka_metadata_t* metadata,
                       partition->isr_cnt >= in_sync_min.value_or(0));
   if (!sound || refusal_.holds(now) || throttling_.holds(now)) explained_at_ = now;
   return now - explained_at_ >= kStrandedAfter;
+}
+
+bool StallDiagnosis::keeps_timing_out() const {
+  return timeouts_ >= (progressed_ ? kTimeoutsWithProgressMax : kTimeoutsMax);
 }
 
 bool StallDiagnosis::take_log_line(rd_kafka_event_t* event, MonoTime now) {
@@ -107,6 +116,8 @@ void StallDiagnosis::take_produce_line(std::string_view text, MonoTime now) {
   const std::string partition =
       " " + batch_->topic + " [" + std::to_string(batch_->partition) + "]";
   if (text.find(partition) == text.npos) return;
+  // This also matches "Timed out in queue", the error of a request that was sent in part.
+  if (text.find(rd_kafka_err2str(RD_KAFKA_RESP_ERR__TIMED_OUT)) != text.npos) ++timeouts_;
   for (const KafkaErrorRow& row : kafka_error_table()) {
     const std::string error = std::string("error: ") + rd_kafka_err2str(row.code) + " (";
     if (row.code > 0 && text.find(error) != text.npos) {

@@ -56,6 +56,11 @@ class StallDiagnosis {
   /// after watch(); `metadata` is recent or null.
   bool stranded(const rd_kafka_metadata_t* metadata, std::optional<std::int64_t> in_sync_min,
                 MonoTime now);
+  /// The batch's request has timed out again and again, on connections that the broker had
+  /// accepted. A frozen broker accepts none, so this is a path that is too slow for the batch.
+  bool keeps_timing_out() const;
+  /// Some batch was acknowledged.
+  void note_progress() { progressed_ = timeouts_ > 0; }
   /// "; last connection error: …" if there was one lately.
   std::string connection_note(MonoTime now) const;
 
@@ -74,6 +79,8 @@ class StallDiagnosis {
   std::optional<BatchInFlight> batch_;
   MonoTime explained_at_{};  ///< When `batch_` last had a reason to wait.
   Note refusal_;             ///< Of `batch_`.
+  int timeouts_ = 0;         ///< Of `batch_`.
+  bool progressed_ = false;  ///< Since the first of them.
   Note throttling_;
   Note connection_;
 };

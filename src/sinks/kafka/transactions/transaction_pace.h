@@ -34,6 +34,9 @@ class TransactionPace {
   /// A transaction that took no more records from `ending_at` on is committed.
   void committed(std::int64_t records, MonoTime ending_at, MonoTime now);
 
+  /// After a lost transaction the next one is short.
+  void lost() { ending_took_ = {}; }
+
   /// For the transaction that has got so many records since `begun`.
   bool over(MonoTime begun, std::int64_t records, MonoTime now) const;
   /// When to ask over() again.

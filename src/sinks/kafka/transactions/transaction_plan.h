@@ -37,6 +37,8 @@ class TransactionPlan {
   void clear();
 
   bool empty() const { return all_.records == 0; }
+  /// It holds only whole PostgreSQL transactions, and at least one.
+  bool at_boundary() const { return covered_ && whole_; }
   std::int64_t records() const { return all_.records; }
   const ResumePoint& point() const { return point_; }
   /// Which limit one PostgreSQL transaction passed; only after too_large.

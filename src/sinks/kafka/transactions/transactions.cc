@@ -25,6 +25,7 @@ constexpr milliseconds kCommitPatience{2'000};
 
 void Transactions::reset() {
   plan_.clear();
+  plan_.pace().lost();
   phase_ = Phase::idle;
   sequences_.clear();
   finished_.clear();
@@ -135,7 +136,12 @@ std::optional<std::uint64_t> Transactions::take_finished() {
 }
 
 bool Transactions::reserve_due(MonoTime now) const {
-  return wanted_ > committed_.lsn && (!reserved_at_ || now - *reserved_at_ >= kReserveInterval);
+  return wants_position() && (!reserved_at_ || now - *reserved_at_ >= kReserveInterval);
+}
+
+// A snapshot ends at the LSN that all its checkpoints have, so its end is a change of its own.
+bool Transactions::wants_position() const {
+  return wanted_ > committed_.lsn || (wanted_ == committed_.lsn && snapshot_end_waits());
 }
 
 // Rows of a split transaction that are in stay known until its end is passed.
@@ -189,7 +195,7 @@ std::optional<MonoTime> Transactions::deadline(bool waiting) const {
     case Phase::idle:
       break;
   }
-  if (wanted_ <= committed_.lsn) return std::nullopt;
+  if (!wants_position()) return std::nullopt;
   return reserved_at_ ? *reserved_at_ + kReserveInterval : MonoTime::min();
 }
 

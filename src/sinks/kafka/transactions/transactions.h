@@ -33,6 +33,8 @@ class Transactions {
 
   /// Records may be handed over: no commit is under way or due.
   bool takes_records(MonoTime now) const;
+  /// The next record would begin a further PostgreSQL transaction in the open one.
+  bool at_boundary() const { return plan_.at_boundary(); }
   /// Something is open that a new session would throw away.
   bool busy() const { return phase_ != Phase::idle; }
   /// A transaction was begun that can still be aborted.
@@ -66,6 +68,8 @@ class Transactions {
   std::optional<std::uint64_t> take_finished();
   /// The slot may be confirmed up to here.
   Lsn committed() const { return committed_.lsn; }
+  /// No snapshot is under way, but the stored position still has the progress of one.
+  bool snapshot_end_waits() const { return snapshot_.empty() && !committed_.snapshot.empty(); }
 
   /// Why a commit takes so long; empty if it does not.
   std::string trouble(MonoTime now) const;
@@ -75,6 +79,7 @@ class Transactions {
  private:
   enum class Phase : std::uint8_t { idle, filling, ending, flushing, committing };
 
+  bool wants_position() const;
   bool reserve_due(MonoTime now) const;
   ResumePoint reserve_point() const;
   Error too_large(MonoTime now) const;

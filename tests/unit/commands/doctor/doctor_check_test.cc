@@ -30,11 +30,10 @@ DoctorInput good() {
     preflight.take(catalog.answer(*statement));
   }
   in.server = preflight.facts();
-  in.wanted = {{"public", "outbox"}};
   in.more.max_wal_size_mb = 1024;
   in.more.sees_all_settings = true;
   in.more.records_ddl = true;
-  in.more.tables = {{{"public", "outbox"}, 12, 8192, 0, false}};
+  in.more.tables = {{{"public", "outbox"}, 12, 8192, 0, false, "{SELECT}"}};
   in.walsender_asked = true;
   LetterFacts letters;
   letters.facts = rows_of({{{"standby", "f"},
@@ -212,6 +211,11 @@ const Fault kFaults[] = {
      [](DoctorInput& in) { in.more.records_ddl = false; }},
     {45, Verdict::warn, FixKind::none, "",
      [](DoctorInput& in) { in.server.has_emit_message = true; }},
+    {46, Verdict::warn, FixKind::config, "outbox.source_headers: true",
+     [](DoctorInput& in) {
+       in.numbered = {{"shop", "a.outbox", "1", "all", "events"},
+                      {"shop", "b.outbox", "2", "all", "events"}};
+     }},
     {42, Verdict::warn, FixKind::sql, "DELETE FROM public.outbox",
      [](DoctorInput& in) { in.more.tables.front().rows = 100'000; }},
     {50, Verdict::fail, FixKind::shell, "outrider sql dead_letters | psql -d app -v role=relay",

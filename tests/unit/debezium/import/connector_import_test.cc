@@ -266,11 +266,13 @@ TEST(ConnectorImport, FindsTheTablesThatDebeziumsPatternsMatch) {
     const std::size_t begin = yaml.find("tables: ") + 8;
     return yaml.substr(begin, yaml.find('\n', begin) - begin);
   };
-  EXPECT_EQ(tables("\"table.include.list\": \"SHOP.out.*\""),
+  EXPECT_EQ(tables("\"table.include.list\": \"SHOP.out.*\""), "[\"/SHOP.out.*/\"]");
+  EXPECT_EQ(tables("\"table.include.list\": \"SHOP.out.*+\""),
             "[\"shop.\\\"Out Box\\\"\", \"shop.outbox\"]");
-  EXPECT_EQ(tables("\"schema.exclude.list\": \"\\\\w{4}\""), "[\"other.outbox\"]");
-  EXPECT_EQ(tables("\"table.include.list\": \"shop.outbox_\\\\d\""), "[\"shop.outbox_1\"]");
-  EXPECT_EQ(asked, 3);
+  EXPECT_EQ(tables("\"schema.exclude.list\": \"\\\\w{4}+\""), "[\"other.outbox\"]");
+  EXPECT_EQ(tables("\"table.include.list\": \"shop.outbox_\\\\d\""),
+            "[\"shop.outbox_1\", \"/shop.outbox_\\\\d/\"]");
+  EXPECT_EQ(asked, 4);
   EXPECT_EQ(tables("\"table.include.list\": \"a.b, c.d\", \"schema.exclude.list\": \"c\""),
             "[\"a.b\"]");
   EXPECT_EQ(tables("\"table.include.list\": \"shop.outbox, other.outbox\""),

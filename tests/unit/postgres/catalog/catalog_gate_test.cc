@@ -5,34 +5,40 @@
 namespace outrider {
 namespace {
 
-Answer probe_answer(const char* snapshot, const char* digest) {
-  return {{{"snapshot", "digest"}, {{snapshot, digest}}}, std::nullopt};
-}
+using std::chrono::seconds;
 
-TEST(CatalogGate, AdmitsWhatAProbeSawOnceAChangeWasLookedAt) {
-  CatalogGate gate({});
+TEST(CatalogGate, AdmitsWhatTheLastCheckSaw) {
+  CatalogGate gate({}, seconds(1));
   EXPECT_FALSE(gate.admits(10, {}));
-  EXPECT_TRUE(gate.take(probe_answer("11:14:11", "a")));
-  EXPECT_FALSE(gate.admits(10, {}));
-  gate.looked();
+  EXPECT_FALSE(gate.is_unchanged("")) << "only a look can be compared with";
+  gate.checked("11:14:11", "a");
   EXPECT_TRUE(gate.admits(10, {}));
   EXPECT_TRUE(gate.admits(13, {}));
   EXPECT_FALSE(gate.deadline());
   EXPECT_FALSE(gate.admits(11, {})) << "committed in the WAL, not yet visible";
-  EXPECT_FALSE(gate.take(probe_answer("14:14:", "a")));
+  EXPECT_TRUE(gate.is_unchanged("a"));
+  EXPECT_FALSE(gate.is_unchanged("b"));
+  gate.checked("14:14:", "a");
   EXPECT_TRUE(gate.admits(11, {}));
   EXPECT_FALSE(gate.admits(14, {}));
-  EXPECT_TRUE(gate.take(probe_answer("15:15:", "b")));
-  EXPECT_FALSE(gate.admits(14, {}));
-}
-
-TEST(CatalogGate, AdmitsNothingAfterAProbeThatFailed) {
-  CatalogGate gate({});
-  EXPECT_FALSE(gate.admits(10, {}));
-  EXPECT_TRUE(gate.take({{}, ServerError{}}));
-  gate.looked();
+  gate.reset();
   EXPECT_FALSE(gate.admits(10, {}));
   EXPECT_TRUE(gate.deadline());
+}
+
+TEST(CatalogGate, TransactionsWithoutEventsShareAProbeUntilAnEventWaits) {
+  CatalogGate gate({}, seconds(1));
+  const MonoTime asked = MonoTime{} + seconds(5);
+  gate.checked("10:10:", "a");
+  (void)gate.ask("SELECT", asked);
+  EXPECT_FALSE(gate.admits_later(10));
+  gate.checked("10:10:", "a");
+  EXPECT_EQ(gate.deadline(), asked + seconds(1));
+  EXPECT_FALSE(gate.waiting_since());
+  EXPECT_FALSE(gate.admits(11, asked));
+  EXPECT_EQ(gate.deadline(), asked);
+  gate.checked("12:12:", "a");
+  EXPECT_FALSE(gate.deadline());
 }
 
 TEST(CatalogGate, ComparesXidsAcrossAWraparound) {

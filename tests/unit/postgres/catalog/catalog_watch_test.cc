@@ -372,7 +372,7 @@ TEST_F(CatalogWatchTest, CoversRowsFromWhereTheSlotBeganUntilAGap) {
   watch_.remember("", true, {});
   look(healthy());
   watch_.note_rows_after("2026-02-03 04:05:06+00");
-  EXPECT_EQ(watch_.coverage().since, begin);
+  EXPECT_EQ(watch_.state().coverage.since, begin);
   const std::string seen(watch_.seen());
 
   // The next process goes on with it, and so does the next stream of the same one.
@@ -381,7 +381,7 @@ TEST_F(CatalogWatchTest, CoversRowsFromWhereTheSlotBeganUntilAGap) {
     watch_.remember(seen, false, {begin, begin});
     look(healthy());
     EXPECT_EQ(watch_.seen(), seen);
-    EXPECT_EQ(coverage_of(watch_.seen()).rows_after, "2026-02-03 04:05:06+00");
+    EXPECT_EQ(CatalogState::decode(watch_.seen()).coverage.rows_after, "2026-02-03 04:05:06+00");
   }
   watch_ = CatalogWatch(source_config(), outbox_config());
   watch_.begin(known);
@@ -394,8 +394,8 @@ TEST_F(CatalogWatchTest, CoversRowsFromWhereTheSlotBeganUntilAGap) {
   moved.confirmed = Lsn::from_wire(0x700);
   watch_.begin(moved);
   watch_.remember(seen, false, {begin, begin});
-  EXPECT_EQ(watch_.coverage().since, moved.confirmed);
-  EXPECT_EQ(watch_.coverage().rows_after, "");
+  EXPECT_EQ(watch_.state().coverage.since, moved.confirmed);
+  EXPECT_EQ(watch_.state().coverage.rows_after, "");
 
   // So is the beginning after a gap, whatever is still noted elsewhere.
   watch_ = CatalogWatch(source_config(), outbox_config());
@@ -404,9 +404,9 @@ TEST_F(CatalogWatchTest, CoversRowsFromWhereTheSlotBeganUntilAGap) {
   Row row = healthy();
   row["member"] = "16502";
   look(row);
-  EXPECT_EQ(watch_.coverage().since, Lsn::from_wire(0x1000));
+  EXPECT_EQ(watch_.state().coverage.since, Lsn::from_wire(0x1000));
   watch_.remember(seen, false, {begin, begin});
-  EXPECT_EQ(watch_.coverage().since, Lsn::from_wire(0x1000));
+  EXPECT_EQ(watch_.state().coverage.since, Lsn::from_wire(0x1000));
 }
 
 TEST_F(CatalogWatchTest, TellsTheInitialSetupFromALaterChangeWhenTheSlotsXminMayBeInherited) {
@@ -482,12 +482,12 @@ TEST_F(CatalogWatchTest, TakesANumberFromTheFutureForAnOldOne) {
 }
 
 TEST_F(CatalogWatchTest, AsksForTheSlotAtTheFirstLookOnlyAndNotForANewSlot) {
-  EXPECT_THAT(watch_.statement(), HasSubstr("slot_name = 'orders'"));
+  EXPECT_THAT(watch_.statement(), HasSubstr("WHERE true AND slot_name = 'orders'"));
   begin(Plugin::pgoutput, true);
-  EXPECT_THAT(watch_.statement(), Not(HasSubstr("slot_name")));
+  EXPECT_THAT(watch_.statement(), HasSubstr("WHERE false AND slot_name"));
   begin(Plugin::pgoutput);
   look(healthy());
-  EXPECT_THAT(watch_.statement(), Not(HasSubstr("slot_name")));
+  EXPECT_THAT(watch_.statement(), HasSubstr("WHERE false AND slot_name"));
   EXPECT_THAT(watch_.statement(), HasSubstr("16400::pg_catalog.oid"));
 }
 
@@ -534,13 +534,14 @@ TEST_F(CatalogWatchTest, KeepsACoverageStoredWithoutCheckpointUnlessThereAreChil
     Row row = healthy();
     row["traces"] = children ? "t16400,i16400" : "t16400";
     look(row);
-    EXPECT_EQ(watch_.coverage().rows_after, children ? "" : "at=then");
+    EXPECT_EQ(watch_.state().coverage.rows_after, children ? "" : "at=then");
   }
 }
 
 TEST_F(CatalogWatchTest, TrustsTheEventTriggerOnlyWhileItsLogIsUnbroken) {
   Row row = healthy();
   row["traces"] = "t16400,g720";
+  row["log"] = "2";
   row["recorded_since"] = "0/300";
   EXPECT_EQ(look(row).kind, Kind::repeat);
   EXPECT_EQ(look(row).kind, Kind::nothing);
@@ -551,20 +552,101 @@ TEST_F(CatalogWatchTest, TrustsTheEventTriggerOnlyWhileItsLogIsUnbroken) {
   EXPECT_EQ(look(row).kind, Kind::drift);
 }
 
-// Rows that call for a look -------------------------------------------------------------------
-
-Relation relation(std::uint64_t layout, const char* table) {
-  return {layout, {"public", table}, {}};
+TEST_F(CatalogWatchTest, AProbeSufficesOnlyWithAnUnbrokenLogOfTheCurrentTrigger) {
+  const auto suffices = [this](const char* version, const char* since, const char* xmaxes) {
+    Row row = healthy();
+    row["log"] = version;
+    row["recorded_since"] = since;
+    row["xmaxes"] = xmaxes;
+    look(row);
+    look(row);
+    return watch_.probe_suffices();
+  };
+  EXPECT_FALSE(suffices("1", "0/300", "0"));
+  EXPECT_FALSE(suffices("2", "", "0"));
+  EXPECT_FALSE(suffices("2", "0/300", "900")) << "DDL is in progress";
+  EXPECT_TRUE(suffices("2", "0/300", "0"));
+  CatalogFacts probed;
+  probed.lsn = Lsn::from_wire(0x5000);
+  int probes = 0;
+  for (; watch_.probe_suffices(); ++probes) watch_.unchanged(probed);
+  EXPECT_EQ(probes, 1'000);
+  EXPECT_EQ(watch_.last_good(), probed.lsn);
 }
 
-TEST_F(CatalogWatchTest, ALookPrecedesARowOfAnUnknownTableOrANewLayout) {
-  EXPECT_FALSE(watch_.needs_look(relation(1, "outbox")));
-  EXPECT_TRUE(watch_.needs_look(relation(2, "outbox_old")));
-  EXPECT_FALSE(watch_.needs_look(relation(1, "outbox")));
-  EXPECT_FALSE(watch_.needs_look(relation(2, "outbox_old")));
-  EXPECT_TRUE(watch_.needs_look(relation(3, "outbox")));
-  begin(Plugin::pgoutput);
-  EXPECT_FALSE(watch_.needs_look(relation(4, "outbox")));
+TEST(CatalogState, KeepsTheBytesOfEarlierReleases) {
+  for (const char* text : {"12-1@0/100=@2026-02-03 04:05:06+00", "12-1@0/100@",
+                           "12-1;g720,t16400;0/300;9:11:9/17.5;0/1000;900@0/100=@at=then"}) {
+    EXPECT_EQ(CatalogState::decode(text).encode(), text);
+  }
+}
+
+// Patterns ------------------------------------------------------------------------------------
+
+class CatalogPatternTest : public ::testing::Test {
+ protected:
+  CatalogPatternTest() : watch_(source_config(), pattern_config()) {
+    watch_.begin({Plugin::pgoutput, 150020, Lsn::from_wire(0x500), true});
+    watch_.remember("", true, {});
+    EXPECT_EQ(look({}).kind, Kind::nothing);
+  }
+
+  static OutboxConfig pattern_config() {
+    OutboxConfig outbox;
+    outbox.tables = {"*.outbox"};
+    return outbox;
+  }
+
+  /// Created and published by one transaction after the first look.
+  static Row tenant() {
+    Row row = healthy();
+    row["listed"] = "f";
+    row["type_xmin"] = row["created_xmin"] = row["member_xmin"] = "900";
+    return row;
+  }
+
+  CatalogReport look(std::vector<Row> rows) {
+    Row patterns = tenant();
+    patterns["oid"] = patterns["traces"] = patterns["member"] = std::nullopt;
+    rows.push_back(patterns);
+    return watch_.take(rows_of(rows));
+  }
+
+  CatalogWatch watch_;
+};
+
+TEST_F(CatalogPatternTest, AMatchComesAndGoesWithoutAWordOrANewCoverage) {
+  watch_.note_rows_after("then");
+  EXPECT_EQ(look({tenant()}).kind, Kind::nothing);
+  EXPECT_TRUE(watch_.state().relays("16400"));
+  EXPECT_EQ(look({}).kind, Kind::nothing);
+  EXPECT_EQ(watch_.state().coverage.rows_after, "then");
+}
+
+TEST_F(CatalogPatternTest, AnUnpublishedMatchStopsNothingAndIsAGapOnceItIsPublished) {
+  Row row = tenant();
+  row["member"] = row["member_xmin"] = std::nullopt;
+  EXPECT_EQ(look({row}).kind, Kind::nothing);
+  ASSERT_EQ(watch_.unrelayed().size(), 1U);
+  EXPECT_THAT(watch_.unrelayed()[0].repair, HasSubstr("ADD TABLE public.outbox"));
+  EXPECT_FALSE(watch_.state().relays("16400"));
+  watch_.note_rows_after("then");
+  EXPECT_EQ(look({tenant()}).kind, Kind::gap);
+  EXPECT_EQ(watch_.state().coverage.rows_after, "");
+}
+
+TEST_F(CatalogPatternTest, ATableThatGotItsNameOrMembershipLaterIsAGapUnlessItIsEmpty) {
+  int oid = 16400;
+  for (const char* later : {"type_xmin", "member_xmin"}) {
+    for (const bool has_rows : {true, false}) {
+      Row row = tenant();
+      row["oid"] = std::to_string(++oid);
+      row["traces"] = "t" + std::to_string(oid);
+      row[later] = "901";
+      row["has_rows"] = has_rows ? "t" : "f";
+      EXPECT_EQ(look({row}).kind, has_rows ? Kind::gap : Kind::nothing) << later;
+    }
+  }
 }
 
 }  // namespace

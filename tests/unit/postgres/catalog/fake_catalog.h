@@ -36,7 +36,15 @@ inline QueryResult rows_of(const std::vector<Row>& rows) {
 inline Row healthy_catalog_row() {
   return {{"lsn", "0/1000"},
           {"oldest_xid", "900"},
+          {"now_ms", "1000"},
           {"next_xid", "901"},
+          {"snapshot", "900:901:"},
+          {"digest", "1"},
+          {"log", std::nullopt},
+          {"listed", "t"},
+          {"columns", std::nullopt},
+          {"has_rows", std::nullopt},
+          {"schema_is_newer", "f"},
           {"catalog_xmin", std::nullopt},
           {"restart_lsn", std::nullopt},
           {"schema_name", "public"},
@@ -107,6 +115,7 @@ struct FakeCatalog {
                 {"slots_used", "1"},
                 {"spare_slots", std::nullopt},
                 {"has_emit_message", "f"},
+                {"has_event_trigger", "t"},
                 {"senders_max", "10"},
                 {"senders_used", "1"},
                 {"in_recovery", "f"},
@@ -153,10 +162,8 @@ struct FakeCatalog {
     published.clear();
     for (const FakeTable& table : tables) {
       for (const FakeColumn& column : table.columns) {
-        published.push_back({{"schemaname", table.schema},
-                             {"tablename", table.name},
-                             {"has_row_filter", "f"},
-                             {"column_name", column.name}});
+        published.push_back(
+            {{"oid", table.oid}, {"has_row_filter", "f"}, {"column_name", column.name}});
       }
     }
   }
@@ -164,6 +171,7 @@ struct FakeCatalog {
   void add_partition(const std::string& name, const std::string& kind = "r",
                      const std::string& persistence = "p", const std::string& schema = "public") {
     partitions.push_back({{"root", tables.front().oid},
+                          {"oid", std::to_string(17000 + partitions.size())},
                           {"nspname", schema},
                           {"relname", name},
                           {"relkind", kind},
@@ -178,10 +186,10 @@ struct FakeCatalog {
     if (about("server_version_num")) {
       return rows_of({server});
     }
-    if (about("pg_publication_tables")) {
+    if (about("has_row_filter")) {
       return rows_of(published);
     }
-    if (about("pg_inherits")) {
+    if (about("AS root")) {
       return rows_of(partitions);
     }
     if (about("pg_publication")) {

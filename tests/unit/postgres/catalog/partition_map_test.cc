@@ -52,6 +52,21 @@ TEST_F(PartitionMapTest, KnowsTheTableItselfAndItsLeaves) {
   EXPECT_EQ(*leaf->root, kRoot);
 }
 
+TEST_F(PartitionMapTest, TellsOnceOfANewLayoutOrNameOfAnOutboxTable) {
+  make();
+  ASSERT_TRUE(map_->learn(look_with({})));
+  Relation renamed = relation(2, "outbox_old");
+  renamed.oid = 1;
+  EXPECT_FALSE(map_->place(relation(1, "outbox"))->changed);
+  EXPECT_TRUE(map_->place(renamed)->changed);
+  EXPECT_FALSE(map_->place(relation(1, "outbox"))->changed);
+  EXPECT_FALSE(map_->place(renamed)->changed);
+  EXPECT_TRUE(map_->place(relation(3, "outbox"))->changed);
+  EXPECT_FALSE(map_->place(relation(4, "other"))->changed);
+  map_->begin(plan());
+  EXPECT_FALSE(map_->place(relation(5, "outbox"))->changed);
+}
+
 TEST_F(PartitionMapTest, AsksForATableItDoesNotKnow) {
   make();
   EXPECT_EQ(map_->place(relation(1, "outbox_2025"))->kind, Kind::unknown);

@@ -24,15 +24,21 @@ PipelineConfig config_of(CleanupMethod method, SourceMode mode = SourceMode::wal
 }
 
 Values healthy() {
-  return {{"number", "0"},        {"recovery", "f"},
-          {"may_delete", "t"},    {"may_own", "t"},
-          {"owner", "app owner"}, {"time_type", std::to_string(kTimestamptzOid)},
-          {"has_processed", "t"}, {"partition_key", "RANGE (created_at)"},
-          {"leaf", "public.old"}, {"pages", "7"},
-          {"leaf_oid", "16400"},  {"since_xid", "700"},
-          {"is_default", "f"},    {"is_child", "t"},
-          {"has_end", "t"},       {"is_over", "t"},
-          {"through_root", "f"},  {"has_refusals", "f"}};
+  return {{"number", "0"},          {"recovery", "f"},
+          {"may_delete", "t"},      {"may_own", "t"},
+          {"owner", "app owner"},   {"time_type", std::to_string(kTimestamptzOid)},
+          {"has_processed", "t"},   {"partition_key", "RANGE (created_at)"},
+          {"leaf", "public.old"},   {"pages", "7"},
+          {"leaf_oid", "16400"},    {"attached_by", "700"},
+          {"is_default", "f"},      {"table_oid", "16390"},
+          {"part_oid", "16400"},    {"now_ms", "0"},
+          {"file", "16400"},        {"writes", "0"},
+          {"is_young", "f"},        {"ends_at", "2026-01-01 00:00:00+00"},
+          {"is_over", "t"},         {"through_root", "f"},
+          {"has_refusals", "f"},    {"time_number", "6"},
+          {"time_xid", "600"},      {"time_altered", "f"},
+          {"frozen_before", "500"}, {"next_xid", "900"},
+          {"relhastriggers", "f"},  {"deletes", "0"}};
 }
 
 Result<CleanupFacts> facts_of(const PipelineConfig& config, const Values& values) {
@@ -56,7 +62,7 @@ TEST(CleanupSql, SaysWhatIsInTheWay) {
   EXPECT_THAT(hint_without("recovery", "t"), HasSubstr("at the primary"));
   EXPECT_THAT(hint_without("may_delete", "f"),
               HasSubstr("GRANT SELECT, DELETE ON public.outbox TO"));
-  EXPECT_THAT(hint_without("may_own", "f"), HasSubstr("GRANT \"app owner\" TO"));
+  EXPECT_THAT(hint_without("may_own", "f"), HasSubstr("run outrider init --apply"));
   EXPECT_THAT(hint_without("time_type", "0"), HasSubstr("cleanup.time_column"));
   EXPECT_THAT(hint_without("partition_key", "HASH (id)"), HasSubstr("method: rows"));
 }
@@ -67,18 +73,29 @@ TEST(CleanupSql, EndsOnlyPartitionsThatAreOver) {
   ASSERT_TRUE(facts) << describe(facts.error());
   EXPECT_TRUE(facts->leaves.front().is_over);
   Values grandchild = healthy();
-  grandchild["is_child"] = "f";
+  grandchild["ends_at"] = "";
   facts = facts_of(config, grandchild);
   ASSERT_TRUE(facts);
   EXPECT_FALSE(facts->leaves.front().is_day);
+}
+
+TEST(CleanupSql, LeavesOutATableThatHasVanished) {
+  PipelineConfig config = config_of(CleanupMethod::rows);
+  config.outbox.tables = {"public.gone", "public.outbox"};
+  Values second = healthy();
+  second["number"] = "1";
+  const auto facts = facts_of(config, second);
+  ASSERT_TRUE(facts && facts->missing);
+  EXPECT_THAT(facts->missing->message, HasSubstr("public.gone does not exist"));
+  EXPECT_EQ(facts->tables.at(facts->leaves.at(0).table).name.table, "outbox");
 }
 
 TEST(CleanupSql, TakesTheWordOfAPolledRowAlone) {
   const PipelineConfig polled = config_of(CleanupMethod::rows, SourceMode::polling);
   const auto facts = facts_of(polled, healthy());
   ASSERT_TRUE(facts);
-  const std::string sql =
-      CleanupSql::create(polled)->remove(*facts, facts->leaves.front(), 0, 64, {});
+  const std::string sql = CleanupSql::create(polled)->remove(
+      *facts, facts->leaves.front(), {DueMap::Step::Kind::remove, 0, 64}, {});
   EXPECT_THAT(sql, HasSubstr("o.processed_at < pg_catalog.now()"));
   EXPECT_THAT(sql, Not(HasSubstr("xmin")));
 }

@@ -30,7 +30,10 @@ class CleanupRig {
     config.source.mode = mode;
     const SlotCoverage slot{[this]() -> const Coverage& { return coverage; },
                             [this] { return covered_until_; },
-                            [this](std::string time) { coverage.rows_after = std::move(time); }};
+                            [this](std::string times, std::string columns) {
+                              coverage.rows_after = std::move(times);
+                              coverage.time_columns = std::move(columns);
+                            }};
     const auto note = [this](const SourceNote& line) {
       warnings += line.level == LogLevel::warn ? 1 : 0;
     };
@@ -83,7 +86,8 @@ class CleanupRig {
     }
     EXPECT_TRUE(guards.facts) << statement.sql;
     if (statement.has(CleanupSql::next_xid())) return rows_answer({"xid"}, {{"500"}});
-    if (statement.has("AS latest")) return rows_answer({"latest"}, {{kLatestRow}});
+    if (statement.has(CleanupSql::ended_before("500"))) return rows_answer({"ended"}, {{"t"}});
+    if (statement.has("AS oldest_ms")) return look();
     if (statement.has(CleanupSql::horizon())) {
       guards = {true, std::to_string(++xid_)};
       return rows_answer({"xid"}, {{guards.horizon}});
@@ -98,12 +102,22 @@ class CleanupRig {
                                                                        : days(statement);
   }
 
+  Answer look() const {
+    Answer answer = rows_answer({"range", "rows", "oldest_ms", "latest", "unknown", "undated"}, {});
+    for (int page = 0; page < 130; ++page) {
+      const bool full = full_ranges.contains(page / 64 * 64);
+      answer.rows.rows.push_back(
+          {std::to_string(page), full ? "1" : "0", "0", kLatestRow, "0", "0"});
+    }
+    return answer;
+  }
+
   Answer remove(const FakeStatement& statement, const Guards& guards) {
     EXPECT_THAT(statement.sql, HasSubstr("o.processed_at IS NOT NULL"));
     if (!polls_) {
       const std::string quote = statement.has("DROP TABLE") ? "''" : "'";  // Within a DO block.
-      EXPECT_THAT(statement.sql,
-                  HasSubstr("xmin) > pg_catalog.age(" + quote + guards.horizon + "'"));
+      EXPECT_THAT(statement.sql, HasSubstr("NOT (pg_catalog.age(o.xmin) <= pg_catalog.age(" +
+                                           quote + guards.horizon + "'"));
       EXPECT_THAT(statement.sql, HasSubstr(" > " + quote + kLatestRow));
       EXPECT_TRUE(confirmed_ >= guards.mark && covered_until_ >= guards.mark);
     }
@@ -115,7 +129,7 @@ class CleanupRig {
     const std::size_t ranges = std::erase_if(full_ranges, [&](int page) {
       return statement.has(">= '(" + std::to_string(page) + ",0)'");
     });
-    return rows_answer({"removed"}, {{std::to_string(10 * ranges)}});
+    return rows_answer({"removed", "due"}, {{std::to_string(10 * ranges), std::nullopt}});
   }
 
   Answer days(const FakeStatement& statement) {
@@ -123,18 +137,36 @@ class CleanupRig {
       EXPECT_EQ(std::erase_if(missing_days, [&](auto& day) { return statement.has(day); }), 1U);
       return {};
     }
-    Answer answer = rows_answer({"day"}, {});
-    for (const std::string& day : missing_days) answer.rows.rows.push_back({day});
+    Answer answer = rows_answer({"begins", "ends"}, {});
+    for (const std::string& day : missing_days) {
+      answer.rows.rows.push_back({day + " 00:00:00", day + " 12:00:00"});
+    }
     return answer;
   }
 
   Answer facts() const {
     return rows_answer(
-        {"number", "recovery", "may_delete", "may_own", "owner", "time_type", "has_processed",
-         "partition_key", "leaf", "pages", "leaf_oid", "since_xid", "is_default", "is_child",
-         "has_end", "is_over", "through_root", "has_refusals"},
-        {{"0", "f", "t", "t", "app", std::to_string(kTimestamptzOid), "t", "RANGE (created_at)",
-          "public.old", "130", "16400", "", "f", "t", "t", dropped ? "f" : "t", "f", "f"}});
+        {"number",        "recovery",      "may_delete",     "may_own",   "owner",
+         "time_type",     "has_processed", "partition_key",  "leaf",      "pages",
+         "leaf_oid",      "attached_by",   "is_default",     "is_young",  "ends_at",
+         "is_over",       "through_root",  "has_refusals",   "table_oid", "now_ms",
+         "file",          "writes",        "time_number",    "time_xid",  "time_altered",
+         "frozen_before", "next_xid",      "relhastriggers", "deletes"},
+        {{"0",          "f",
+          "t",          "t",
+          "app",        std::to_string(kTimestamptzOid),
+          "t",          "RANGE (created_at)",
+          "public.old", "130",
+          "16400",      "",
+          "f",          "f",
+          kLatestRow,   dropped ? "f" : "t",
+          "f",          "f",
+          "16390",      "1000000",
+          "16400",      "0",
+          "6",          "400",
+          "f",          "300",
+          "500",        "f",
+          "0"}});
   }
 
   const bool polls_;
@@ -156,7 +188,7 @@ TEST(OutboxCleanerCutConnection, DeletesOnlyBehindAConfirmedMarkOfTheSameSession
       EXPECT_LE(rig.cleaner->counts().removed_rows, 30U);
       EXPECT_EQ(rig.warnings, server.was_cut() ? 1 : 0);
     });
-    EXPECT_EQ(statements.size(), mode == SourceMode::wal ? 14U : 8U);
+    EXPECT_EQ(statements.size(), mode == SourceMode::wal ? 18U : 10U);
   }
 }
 
@@ -180,6 +212,9 @@ TEST(OutboxCleaner, ALockOrAnUnpublishedRowOnlyPostponesTheChange) {
     ASSERT_TRUE(rig.ends_a_round());
     EXPECT_EQ(rig.cleaner->counts().removed_rows + rig.cleaner->counts().ended_partitions, 0U);
     EXPECT_EQ(rig.warnings, 0);
+    ASSERT_EQ(rig.cleaner->obstacles().size(), 1U);
+    EXPECT_STREQ(to_string(rig.cleaner->obstacles().front().reason),
+                 rig.refusal == "55P03" ? "lock" : "not_known_published");
   }
 }
 

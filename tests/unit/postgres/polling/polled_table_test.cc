@@ -3,55 +3,61 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
+#include "support/polled_answers.h"
+
 namespace outrider {
 namespace {
 
 using testing::HasSubstr;
 
-QueryResult columns_without(const std::string& missing) {
-  QueryResult rows{{"number", "listed_children", "partitioned", "readable", "attname", "atttypid",
-                    "atttypmod", "key_position"},
-                   {}};
-  const std::vector<std::pair<std::string, std::uint32_t>> all = {
-      {"id", kUuidOid},           {"aggregate_type", kTextOid},
-      {"aggregate_id", kTextOid}, {"event_type", kTextOid},
-      {"payload", kJsonbOid},     {"created_at", kTimestamptzOid},
-      {"attempts", kInt4Oid},     {"processed_at", kTimestamptzOid},
-      {"number", kInt8Oid},       {"retry_after", kTimestamptzOid}};
-  for (const auto& [name, type] : all) {
-    if (name != missing) {
-      rows.rows.push_back({"0", "", "f", "t", name, std::to_string(type), "-1",
-                           name == "id" ? std::optional<std::string>("1") : std::nullopt});
-    }
-  }
-  return rows;
-}
-
-Result<PolledTable> taken(const std::string& missing, const SourceConfig& source = {}) {
-  return take_polled_table(columns_without(missing), {"public", "outbox"}, source, {}, {});
+Result<PolledTable> taken(const std::string& missing, const SourceConfig& source = {},
+                          const std::vector<ColumnTraits>& added = {}) {
+  std::vector<ColumnTraits> columns = shipped_polled_columns();
+  std::erase_if(columns, [&](const ColumnTraits& column) { return column.name == missing; });
+  columns.insert(columns.end(), added.begin(), added.end());
+  return take_polled_table(polled_column_rows(columns), {"public", "outbox"}, source, {}, {});
 }
 
 TEST(PolledTable, KnowsTheShippedTable) {
-  const auto table = taken("");
+  const auto table = taken("", {}, {{"created_at", kTimestamptzOid}});
   ASSERT_TRUE(table) << describe(table.error());
   EXPECT_EQ(table->table.columns[table->key.value()].name, "aggregate_id");
-  EXPECT_TRUE(table->exact_order);
-  EXPECT_TRUE(table->has_created_at);
-  EXPECT_FALSE(table->has_last_error);
+  EXPECT_TRUE(table->exact_order());
+  EXPECT_TRUE(table->created_at);
+  EXPECT_FALSE(table->book.last_error);
 }
 
 TEST(PolledTable, NamesTheStatementThatAddsWhatIsMissing) {
-  EXPECT_THAT(taken("retry_after").error().hint,
+  PollingFacts facts;
+  facts.may_mark = true;
+  EXPECT_THAT(judge_polling(*taken("retry_after"), facts, {}).error().hint,
               HasSubstr("ALTER TABLE public.outbox ADD COLUMN retry_after timestamptz"));
   EXPECT_THAT(taken("number").error().hint, HasSubstr("IDENTITY (CACHE 1)"));
-  SourceConfig by_time;
-  by_time.polling.order_by = "created_at";
-  const auto table = taken("number", by_time);
+  EXPECT_THAT(taken("processed_at").error().hint, HasSubstr("ADD COLUMN processed_at"));
+}
+
+TEST(PolledTable, WithoutNumberGoesByASerialColumnOrElseByTimeWithAWarning) {
+  const ColumnTraits time{"created_at", kTimestamptzOid};
+  const ColumnTraits serial{.name = "n", .type = kInt4Oid, .is_serial = true};
+  EXPECT_EQ(taken("number", {}, {time, serial})->order.name, "n");
+  const auto table = taken("number", {}, {time});
   ASSERT_TRUE(table);
-  EXPECT_FALSE(table->exact_order);
+  EXPECT_TRUE(table->has_ties());
   PollingFacts facts;
   facts.has_index = facts.has_refused = true;
-  EXPECT_FALSE(polling_warnings(*table, facts, by_time).empty());
+  EXPECT_FALSE(polling_warnings(*table, facts, {}).empty());
+  SourceConfig misspelt;
+  misspelt.polling.order_by = "numero";
+  EXPECT_FALSE(taken("", misspelt, {time}));
+}
+
+TEST(PolledTable, CountsAttemptsAsFarAsTheirTypeAllows) {
+  const auto limit = [](std::uint32_t type, std::int32_t typmod) {
+    return taken("attempts", {}, {{"attempts", type, typmod}})->book.attempts_limit();
+  };
+  EXPECT_EQ(limit(kInt2Oid, -1), 32'767);
+  EXPECT_EQ(limit(kNumericOid, (3 << 16) + 1 + 4), 99);  // numeric(3,1)
+  EXPECT_EQ(limit(kNumericOid, (40 << 16) + 4), 2'147'483'647);
 }
 
 TEST(PolledTable, RefusesWhatWouldLoseOrderOrMarks) {

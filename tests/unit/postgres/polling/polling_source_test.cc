@@ -8,6 +8,7 @@
 #include "postgres/polling/polling_letters.h"
 #include "support/deadline_loop.h"
 #include "support/fake_postgres.h"
+#include "support/polled_answers.h"
 
 namespace outrider {
 namespace {
@@ -29,6 +30,7 @@ class OutboxModel {
   };
   std::deque<Row> rows;
   bool pooled = false;
+  std::string name = "public.outbox";
 
   void add(int count) {
     while (count-- > 0) rows.push_back({static_cast<int>(rows.size()) + 1});
@@ -43,8 +45,10 @@ class OutboxModel {
   }
 
   Answer run(const FakeStatement& statement) {
-    if (statement.has("AS may_mark")) return facts(statement.session);
-    if (statement.has("key_position")) return columns();
+    if (statement.has("AS may_mark"))
+      return {polling_fact_rows(pooled ? -1 : statement.session), {}};
+    if (statement.has("key_position")) return {polled_column_rows(shipped_polled_columns()), {}};
+    if (statement.has("relname) AS name")) return rows_answer({"name"}, {{name}});
     if (statement.has("AS by_log")) {
       return rows_answer({"work", "by_log", "dead", "next_retry_ms"},
                          {{drained() ? "f" : "t", "f", "0", std::nullopt}});
@@ -63,41 +67,15 @@ class OutboxModel {
   static bool waits(const Row& row) { return !row.processed && row.attempts == 0; }
   static std::string tid(const Row& row) { return "(0," + std::to_string(row.number) + ")"; }
 
-  static Answer columns() {
-    Answer answer = rows_answer({"number", "listed_children", "partitioned", "readable", "attname",
-                                 "atttypid", "atttypmod", "key_position"},
-                                {});
-    for (const std::string name : {"id", "aggregate_type", "aggregate_id", "event_type", "payload",
-                                   "attempts", "processed_at", "number", "retry_after"}) {
-      answer.rows.rows.push_back({"0", "", "f", "t", name,
-                                  std::to_string(name == "number" ? kInt8Oid : kTextOid), "-1",
-                                  name == "id" ? "1" : ""});
-    }
-    return answer;
-  }
-
-  Answer facts(int session) const {
-    return rows_answer(
-        {"pid", "recovery", "may_mark", "has_index", "has_refused", "is_notified", "hides_rows",
-         "may_note", "cache", "slot_exists", "has_emit_message", "may_identify"},
-        {{std::to_string(pooled ? -1 : session), "f", "t", "t", "t", "t", "f", "f", "1", "f", "f",
-          "t"}});
-  }
-
   Answer take(int session) {
-    Answer answer = rows_answer(
-        {"c0", "c1", "c2", "c3", "c4", "c5", "c6", "c7", "c8", kPolledState, kPolledFound,
-         kPolledLocked, kPolledRelation, kPolledTid, kPolledQueue, kPolledAttempts, kPolledSince},
-        {});
+    std::vector<int> taken;
     for (Row& each : rows) {
-      if (!waits(each) || std::ssize(answer.rows.rows) == kBatchRows) continue;
+      if (!waits(each) || std::ssize(taken) == kBatchRows) continue;
       EXPECT_EQ(each.locked_by, 0) << "an earlier transaction is still open";
       each.locked_by = session;
-      answer.rows.rows.push_back({std::to_string(each.number), "", "", "", "", "", "", "", "",
-                                  "0/0", "1", "t", "public.outbox", tid(each), "7", "0", "0"});
+      taken.push_back(each.number);
     }
-    if (answer.rows.rows.empty()) answer.rows.rows.emplace_back(answer.rows.columns.size());
-    return answer;
+    return {taken_rows("public.outbox", taken), {}};
   }
 
   void commit_marks(const FakeStatement& statement) {
@@ -260,6 +238,22 @@ TEST(PollingSourceCutConnection, AnOverdueBatchIsGivenBackExceptForItsAcknowledg
     ASSERT_TRUE(rig.drains());
     EXPECT_THAT(rig.arrived, ElementsAre(1, 2, 3));
   });
+}
+
+TEST(PollingSource, AnOverdueBatchMarksASettledRowBehindOneThatIsNot) {
+  FakePostgres server;
+  PollingRig rig(server);
+  rig.model.add(3);
+  rig.acknowledgements_left = 0;
+  ASSERT_TRUE(rig.loop.run_until([&] { return rig.in_flight.size() == 3; }));
+  rig.model.row(2).acknowledged = true;
+  rig.source->learn_settled_from(
+      [second = rig.in_flight[1].second.commit_lsn](Lsn row) { return row == second; });
+  rig.model.name = "renamed.outbox";
+  ASSERT_TRUE(rig.loop.run_until([&] { return rig.model.row(2).processed; }));
+  EXPECT_FALSE(rig.model.row(1).processed || rig.model.row(3).processed);
+  EXPECT_TRUE(std::ranges::any_of(server.statements(),
+                                  [](auto& each) { return each.has("UPDATE renamed.outbox o"); }));
 }
 
 TEST(PollingSourceCutConnection, AStopMarksOnlyWhatWasAcknowledged) {

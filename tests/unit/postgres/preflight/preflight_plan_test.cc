@@ -184,14 +184,18 @@ TEST(PreflightPlan, AsksEachVersionOnlyForColumnsItHas) {
   EXPECT_THAT(slot_statement(160000, "s"), HasSubstr("WHEN conflicting"));
   EXPECT_THAT(slot_statement(160000, "s"), Not(HasSubstr("WHEN invalidation_reason")));
   EXPECT_THAT(slot_statement(170000, "s"), HasSubstr("synced AS synced"));
-  EXPECT_THAT(published_tables_statement(140000, "p"), Not(HasSubstr("attnames")));
-  EXPECT_THAT(published_tables_statement(150000, "p"), HasSubstr("attnames"));
+  EXPECT_THAT(published_tables_statement(140000, "p", {"1"}), Not(HasSubstr("prattrs")));
+  EXPECT_THAT(published_tables_statement(150000, "p", {"1"}), HasSubstr("prattrs"));
+  EXPECT_THAT(published_tables_statement(170000, "p", {"1"}), Not(HasSubstr("pubgencols")));
 }
 
 TEST(PreflightPlan, QuotesNamesInItsStatements) {
   EXPECT_THAT(slot_statement(150000, "o'b\\x"), HasSubstr("slot_name =  E'o''b\\\\x'"));
-  EXPECT_THAT(tables_statement({{"s'1", "t\"2"}}),
-              HasSubstr("(n.nspname = 's''1' AND c.relname = 't\"2')"));
+  OutboxConfig outbox;
+  outbox.tables = {R"("s'1"."t""2")"};
+  const std::string statement = tables_statement(TableRule::create(outbox).value());
+  EXPECT_THAT(statement, HasSubstr("ARRAY['s''1']"));
+  EXPECT_THAT(statement, HasSubstr("ARRAY['t\"2']"));
 }
 
 TEST(PreflightPlan, UsesAPublicationThatPublishesMore) {

@@ -96,7 +96,7 @@ class WatchRig {
                {"exists", "t"},
                {"wait_event", "WalSenderWaitForWAL"},
                {"timeline", "00000002"}};
-  Row probe = {{"snapshot", "900:901:"}, {"digest", "1"}};
+  Row probe = {{"snapshot", "950:951:"}, {"digest", "1"}, {"lsn", "0/2000"}, {"oldest_xid", "950"}};
   Row table = healthy_catalog_row();
   std::string revoked;             ///< Statements that name it are refused.
   std::set<std::string> answered;  ///< Kinds of statements whose answer has reached the client.
@@ -110,7 +110,7 @@ TEST(StreamWatchCutConnection, TheStreamGoesOnAndEveryCheckIsMade) {
     WatchRig rig(server);
     rig.watch.look_up("SELECT 'lookup'");
     const Result<> ran = rig.run_until([&rig] {
-      if (!rig.admits(899)) return false;
+      if (!rig.admits(940)) return false;
       EXPECT_THAT(rig.answered, IsSupersetOf({"probe", "catalog"}));
       return rig.answered.size() == 6 && rig.watch.timeline() == 2;
     });
@@ -128,7 +128,8 @@ TEST(StreamWatchCutConnection, ACutCatalogCheckNeverCountsAsPassed) {
     WatchRig rig(server);
     ASSERT_TRUE(rig.run_until([&rig] { return rig.admits(899); }));
     // Transaction 950 takes the table out of the publication.
-    rig.probe = {{"snapshot", "951:951:"}, {"digest", "2"}};
+    rig.probe["snapshot"] = rig.table["snapshot"] = "951:951:";
+    rig.probe["digest"] = rig.table["digest"] = "2";
     rig.table["member"] = rig.table["member_xmin"] = std::nullopt;
     rig.table["lsn"] = "0/2000";
     const Result<> ran = rig.run_until([&rig] { return rig.admits(950); });

@@ -26,16 +26,19 @@ TEST(InitSql, MakesRoleTablesPublicationAndSlotInThatOrder) {
   PipelineConfig pipeline;
   pipeline.outbox.tables = {"shop.outbox"};
   const auto statements = statements_of(pipeline, {.database = "app"});
-  ASSERT_EQ(statements.size(), 9U);
+  ASSERT_EQ(statements.size(), 10U);
   EXPECT_THAT(statements[0].sql, HasSubstr("CREATE ROLE outrider_relay LOGIN"));
   EXPECT_THAT(statements[1].sql, HasSubstr("GRANT CONNECT ON DATABASE app TO outrider_relay"));
   EXPECT_THAT(statements[2].sql, HasSubstr("CREATE SCHEMA IF NOT EXISTS shop"));
   EXPECT_THAT(statements[3].sql, HasSubstr("CREATE TABLE IF NOT EXISTS shop.outbox"));
-  EXPECT_THAT(statements[4].sql, HasSubstr("CREATE SCHEMA IF NOT EXISTS outrider"));
-  EXPECT_THAT(statements[5].sql, HasSubstr("CREATE TABLE IF NOT EXISTS outrider.dead_letters"));
-  EXPECT_THAT(statements[6].sql, HasSubstr("ON outrider.dead_letters TO outrider_relay"));
-  EXPECT_THAT(statements[7].sql, HasSubstr("CREATE PUBLICATION outrider FOR TABLE shop.outbox"));
-  EXPECT_THAT(statements[8].sql, HasSubstr("pg_create_logical_replication_slot('outrider'"));
+  EXPECT_EQ(statements[4].sql,
+            "GRANT USAGE ON SCHEMA shop TO outrider_relay;\n"
+            "GRANT SELECT ON shop.outbox TO outrider_relay");
+  EXPECT_THAT(statements[5].sql, HasSubstr("CREATE SCHEMA IF NOT EXISTS outrider"));
+  EXPECT_THAT(statements[6].sql, HasSubstr("CREATE TABLE IF NOT EXISTS outrider.dead_letters"));
+  EXPECT_THAT(statements[7].sql, HasSubstr("ON outrider.dead_letters TO outrider_relay"));
+  EXPECT_THAT(statements[8].sql, HasSubstr("CREATE PUBLICATION outrider FOR TABLE shop.outbox"));
+  EXPECT_THAT(statements[9].sql, HasSubstr("pg_create_logical_replication_slot('outrider'"));
 }
 
 TEST(InitSql, MakesTheDeadLetterTableOnlyWhereItIsUsed) {
@@ -83,11 +86,12 @@ TEST(InitSql, MakesTheSlotLastAndAlone) {
   }
 }
 
-TEST(InitSql, GivesTheRoleNoPasswordAndNoRightOnTheOutbox) {
+TEST(InitSql, GivesTheRoleNoPasswordAndOnlyLetsItReadTheOutbox) {
   const Result<std::string> script = init_sql(PipelineConfig{}, {.database = "app"});
   ASSERT_TRUE(script.has_value());
   EXPECT_THAT(*script, Not(HasSubstr("PASSWORD")));
-  EXPECT_THAT(*script, Not(::testing::ContainsRegex("GRANT [A-Z, ]*ON [a-z.]*outbox")));
+  EXPECT_THAT(*script, HasSubstr("GRANT SELECT ON public.outbox TO"));
+  EXPECT_THAT(*script, Not(::testing::ContainsRegex("(INSERT|UPDATE|DELETE) ON [a-z.]*outbox")));
   EXPECT_THAT(*script, Not(HasSubstr("ON outrider.outbox_dead_letters TO")));
   EXPECT_THAT(*script, Not(HasSubstr("SUPERUSER")));
 }
@@ -167,7 +171,8 @@ TEST(InitSql, RefusesATableNameThatIsNone) {
 
 TEST(InitSql, EveryStatementKnowsHowToSeeThatItIsDone) {
   for (const InitStatement& each : statements_of(PipelineConfig{}, {.database = "app"})) {
-    EXPECT_THAT(each.present, ::testing::StartsWith("SELECT 1 FROM")) << each.purpose;
+    EXPECT_THAT(each.present, ::testing::ContainsRegex("^(SET LOCAL jit = off; )?SELECT 1 "))
+        << each.purpose;
   }
 }
 

@@ -57,12 +57,14 @@ class FakeTables {
     }
     EXPECT_EQ(statement.session, snapshot_in_) << "outside a snapshot: " << statement.sql;
     if (statement.has("AS pid")) {
-      return rows_answer({"at", "pid"}, {{"1000", std::to_string(statement.session)}});
+      return rows_answer({"at", "pid", "lsn"},
+                         {{"1000", std::to_string(statement.session), "0/10"}});
     }
     if (statement.has("AS intact")) {
       const char* const intact = truncated_ ? "f" : "t";
-      Answer marks = rows_answer({"number", "newest", "files", "known", "intact"},
-                                 {{"0", "7", "8", "8", intact}, {"1", "7", "8", "8", intact}});
+      Answer marks =
+          rows_answer({"number", "newest", "files", "known", "intact", "has_members"},
+                      {{"0", "7", "8", "8", intact, "f"}, {"1", "7", "8", "8", intact, "f"}});
       marks.rows.rows.resize(statement.has("(1, 'public'") ? 2 : 1);
       return marks;
     }

@@ -3,6 +3,8 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
+#include "postgres/snapshot/row_identity.h"
+
 namespace outrider {
 namespace {
 
@@ -40,10 +42,26 @@ TEST(TablePages, LeavesOutWhatHasNoBound) {
   days.partitioned = true;
   EXPECT_EQ(count_sql(days, {}), "SELECT pg_catalog.count(*) AS count FROM public.outbox");
   EXPECT_EQ(last_key_sql(days),
-            "SELECT \"Day \"\"x\"\"\" AS k0, \"id\" AS k1 FROM public.outbox ORDER BY "
+            "SELECT \"outbox\".\"Day \"\"x\"\"\" AS k0, \"outbox\".\"id\" AS k1 FROM public.outbox "
+            "ORDER BY "
             "\"outbox\".\"Day \"\"x\"\"\" DESC, \"outbox\".\"id\" DESC LIMIT 1");
   EXPECT_THAT(page_sql(days, {{}, {}, {"id = 1 -- one", "true"}}),
               HasSubstr("WHERE (id = 1 -- one\n) AND (true\n)"));
+}
+
+TEST(TablePages, ACursorNamesTheMemberAndAmongTwinsThePlace) {
+  PagedTable table = outbox();
+  table.shared_keys = true;
+  const QueryResult page{{},
+                         {{"", "7", "today", "16400", "(0,1)", "public.child"},
+                          {"", "7", "today", "16400", std::nullopt, "public.child"}}};
+  EXPECT_EQ(identity_of(table, page, 0), identity_of(table, page, 1));
+  const SnapshotKey first = cursor_of(table, page, 0);
+  const SnapshotKey last = cursor_of(table, page, 1);
+  EXPECT_THAT(first, ElementsAre("today", "7", "16400", "(0,1)"));
+  EXPECT_THAT(last, ElementsAre("today", "7", "16400"));
+  EXPECT_THAT(cursor_for_new_snapshot(table, first), ElementsAre("today", "7", "16400", "(0,0)"));
+  EXPECT_EQ(cursor_for_new_snapshot(table, last), last);
 }
 
 TEST(TablePages, AsksWhetherAConditionIsWholeWithinTwoKindsOfBrackets) {

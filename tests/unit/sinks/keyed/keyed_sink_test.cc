@@ -3,6 +3,7 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
+#include "outrider/base/utf8.h"
 #include "support/fake_transport.h"
 
 namespace outrider {
@@ -26,7 +27,28 @@ class KeyedSinkTest : public ::testing::Test {
     record.topic = topic;
     record.key = key;
     record.value = value;
+    record.headers = {{"id", value}};
     return sink().produce(record, next_++, {}, now_);
+  }
+
+  ProduceResult offer_divisible(std::string_view value) {
+    Record record;
+    record.topic = "dead";
+    record.value = value;
+    return sink().produce(record, next_++, {.divisible = true}, now_);
+  }
+
+  std::size_t sends_in(std::chrono::milliseconds time) {
+    const std::size_t before = broker_.sends;
+    run_for(time);
+    return broker_.sends - before;
+  }
+
+  /// How many records of the key the sink takes now, of at most 5,000.
+  int fill(std::string_view key) {
+    int taken = 0;
+    while (taken < 5'000 && offer(key) == ProduceStatus::accepted) ++taken;
+    return taken;
   }
 
   void run_for(std::chrono::milliseconds time) {
@@ -104,11 +126,12 @@ TEST_F(KeyedSinkTest, AMessageThatIsPutOffHoldsOnlyItsKeyAndIsTroubleAfterAWhile
   EXPECT_THAT(sink().stall_reason(), HasSubstr("the queue is full"));
   run_for(1min);
   EXPECT_THAT(sink().trouble(), HasSubstr("the queue is full"));
-  EXPECT_GT(sink().retries(), 60U);
-  EXPECT_LT(sink().retries(), 130U);
+  EXPECT_THAT(sink().trouble(), HasSubstr(R"(the first event that waits is "1" (topic "t"))"));
+  EXPECT_GT(sink().retries(), 20U);
+  EXPECT_LT(sink().retries(), 60U);
 
   only_key("a", Fate::store);
-  run_for(RetrySchedule::kPauseMax + 10ms);
+  run_for(16s);  // A quarter of the time for which it has failed.
   EXPECT_THAT(reports_, ElementsAre("2", "4", "1", "3"));
   EXPECT_EQ(sink().trouble() + sink().stall_reason(), "");
   EXPECT_EQ(sink().deadline(), std::nullopt);
@@ -116,16 +139,95 @@ TEST_F(KeyedSinkTest, AMessageThatIsPutOffHoldsOnlyItsKeyAndIsTroubleAfterAWhile
   EXPECT_EQ(sink().counts().topics().at(0).records, 4U);
 }
 
-TEST_F(KeyedSinkTest, AFullQueueIsProbedSlowlyHoweverManyKeysWait) {
+TEST_F(KeyedSinkTest, AFullQueueIsProbedEverMoreRarelyHoweverManyKeysWait) {
   broker_.fate = [](const Message&) { return Fate::put_off; };
   for (int key = 0; key < 2'000; ++key) ASSERT_TRUE(offer(std::to_string(key)));
-  run_for(1s);
-  const std::size_t before = broker_.sends;
-  run_for(10s);
-  EXPECT_NEAR(static_cast<double>(broker_.sends - before), 1'000, 20);
+  EXPECT_LT(sends_in(10s), 2'000U + 100U);
+  EXPECT_LT(sends_in(10s), 20U);
+  run_for(5min);
+  EXPECT_EQ(sends_in(5min), 10 * RetrySchedule::kProbes);
   broker_.fate = [](const Message&) { return Fate::store; };
-  run_for(RetrySchedule::kPauseMax + RetrySchedule::kProbeInterval);
+  EXPECT_EQ(sends_in(RetrySchedule::kProbeIntervalMax + 100ms), 2'000U);
   EXPECT_EQ(reports_.size(), 2'000U);
+}
+
+TEST_F(KeyedSinkTest, AQueueThatFreesOnePlaceAtATimeGetsFewRetriesForEach) {
+  int places = 0;
+  broker_.fate = [&places](const Message&) {
+    return std::exchange(places, 0) > 0 ? Fate::store : Fate::put_off;
+  };
+  for (int key = 0; key < 2'000; ++key) ASSERT_TRUE(offer(std::to_string(key)));
+  run_for(1s);
+  for (std::size_t freed = 1; freed <= 20; ++freed) {
+    places = 1;
+    EXPECT_LT(sends_in(500ms), 30U);
+    EXPECT_EQ(reports_.size(), freed);
+  }
+}
+
+TEST_F(KeyedSinkTest, AFullQueueDelaysNoRetryOfAnotherTopicOrAnotherError) {
+  std::map<std::string, Fate> once = {{"other topic", Fate::put_off},
+                                      {"other error", Fate::store_unconfirmed}};
+  broker_.fate = [&once](const Message& message) {
+    if (!message.record.key->starts_with("other")) return Fate::put_off;
+    return std::exchange(once.at(std::string(*message.record.key)), Fate::store);
+  };
+  for (int key = 0; key < 100; ++key) ASSERT_TRUE(offer(std::to_string(key)));
+  run_for(10min);
+  ASSERT_TRUE(offer("other topic", "u") && offer("other error"));
+  run_for(50ms);
+  EXPECT_THAT(reports_, UnorderedElementsAre("101", "102"));
+}
+
+TEST_F(KeyedSinkTest, AHotKeyQueuesOnlyWhatAStopCanSend) {
+  broker_.latency_min_ms = broker_.latency_max_ms = 20;
+  EXPECT_LE(fill("hot"), 150) << "before the first round trip is known";
+  run_for(1s);
+  fill("hot");
+  EXPECT_EQ(sink().waiting() + sink().in_flight(), 375U);
+  EXPECT_TRUE(offer("cold") == ProduceStatus::accepted);
+  run_for(7'500ms);
+  EXPECT_EQ(sink().waiting() + sink().in_flight(), 0U);
+}
+
+TEST_F(KeyedSinkTest, AKeyThatIsStuckDoesNotHoldUpTheOthersByItsLength) {
+  only_key("stuck", Fate::put_off);
+  EXPECT_LT(fill("stuck"), 5'000);
+  run_for(5s);
+  EXPECT_EQ(fill("stuck"), 5'000);
+}
+
+TEST_F(KeyedSinkTest, ADivisibleRecordThatIsTooLargeGoesInPartsAndIsReportedOnce) {
+  broker_.deduplicates = true;
+  std::vector<std::string> places;
+  broker_.fate = [&](const Message& message) {
+    if (message.record.value->size() > 1'000) return Fate::too_large;
+    if (broker_.sends == 4) return Fate::store_unconfirmed;
+    EXPECT_THAT(reports_, ElementsAre());
+    places.emplace_back(*message.record.headers.at(0).value);
+    return Fate::store;
+  };
+  std::string value = "a";
+  while (value.size() < 3'001) value += "€";
+  ASSERT_TRUE(offer_divisible(value) == ProduceStatus::accepted);
+  EXPECT_TRUE(offer("next") == ProduceStatus::busy);
+  run_for(1s);
+  EXPECT_THAT(reports_, ElementsAre("1"));
+  ASSERT_EQ(places.size(), broker_.log.size());
+  std::string joined;
+  for (std::size_t part = 0; part < places.size(); ++part) {
+    EXPECT_EQ(places[part], std::to_string(joined.size()) + "/3001");
+    EXPECT_TRUE(is_utf8(broker_.log[part].value));
+    joined += broker_.log[part].value;
+  }
+  EXPECT_EQ(joined, value);
+}
+
+TEST_F(KeyedSinkTest, ADivisibleRecordIsRefusedIfNoPartIsSmallEnough) {
+  broker_.fate = [](const Message&) { return Fate::too_large; };
+  ASSERT_TRUE(offer_divisible(std::string(2'048, 'x')));
+  EXPECT_EQ(sends_in(1s), 4U);
+  EXPECT_THAT(reports_, ElementsAre("refused 1 dead", "lost"));
 }
 
 TEST_F(KeyedSinkTest, ARefusalIsReportedWhenAllElseInFlightHasItsOutcome) {

@@ -5,6 +5,7 @@
 #include <chrono>
 #include <map>
 #include <string>
+#include <tuple>
 #include <vector>
 
 #include "fault/silent_listener.h"
@@ -176,19 +177,86 @@ TEST_F(RabbitTransportTest, AnAnswerThatFitsNoMessageIsNoSuccess) {
   EXPECT_EQ(fates(2)[2], "again PROTOCOL");
 }
 
-TEST_F(RabbitTransportTest, AMissingOrForbiddenExchangeDisturbsNoOtherMessage) {
-  broker_.refused_exchanges = {{"missing", AMQP_NOT_FOUND}, {"forbidden", AMQP_ACCESS_REFUSED}};
+TEST_F(RabbitTransportTest, AMissingExchangeDisturbsNoOtherMessage) {
+  broker_.refused_exchanges = {{"missing", AMQP_NOT_FOUND}};
   ASSERT_TRUE(connect());
   send_unanswered({"1"});
   const Rejection missing = admit(record_of("missing", "2", "")).error();
   EXPECT_EQ(missing.kind, ErrorKind::configuration);
   EXPECT_EQ(missing.code, "NOT_FOUND");
-  EXPECT_EQ(admit(record_of("forbidden", "3", "")).error().reason, RejectReason::not_authorised);
   broker_.ack(1);
   broker_.refused_exchanges.clear();
   send("2", "", "missing");
   EXPECT_EQ(fates(2), (Fates{{1, "ok"}, {2, "ok"}}));
   EXPECT_EQ(broker_.confirming_channels, 1U);
+}
+
+TEST_F(RabbitTransportTest, AForbiddenExchangeIsAskedOfANewLoginAndRepeatsNoOtherMessage) {
+  broker_.refused_exchanges = {{"forbidden", AMQP_ACCESS_REFUSED}};
+  ASSERT_TRUE(connect());
+  send_unanswered({"1"});
+  const Record forbidden = record_of("forbidden", "2", "");
+  ASSERT_TRUE(until([&] {
+    EXPECT_EQ(transport_->admit(forbidden, now()), ProduceStatus::busy);
+    return !transport_->has_room();
+  }));
+  idle();
+  EXPECT_EQ(broker_.connections, 1U);
+  broker_.ack(1);
+  EXPECT_EQ(admit(forbidden).error().reason, RejectReason::not_authorised);
+  EXPECT_GE(broker_.connections, 2U);
+  send("3");
+  EXPECT_EQ(fates(2), (Fates{{1, "ok"}, {2, "ok"}}));
+  EXPECT_EQ(broker_.published.size(), 2U);
+  EXPECT_EQ(transport_->trouble(), "");
+}
+
+TEST_F(RabbitTransportTest, AnExpiredTokenBlamesNoMessageAndItsSuccessorIsUsed) {
+  ASSERT_TRUE(connect());
+  for (const char* token : {"second", "third"}) {
+    fates_.clear();
+    send_unanswered({"1", "2"});
+    pipeline_.rabbitmq.password.raw = broker_.password = token;
+    broker_.close_channel(1, AMQP_ACCESS_REFUSED, "token has expired");
+    fates(2);
+    send("1");
+    const std::string again = "again ACCESS_REFUSED";
+    EXPECT_EQ(fates(3), (Fates{{tickets_ - 2, again}, {tickets_ - 1, again}, {tickets_, "ok"}}));
+  }
+  EXPECT_EQ(broker_.connections, 3U);
+  EXPECT_TRUE(errors_.empty());
+}
+
+TEST_F(RabbitTransportTest, AnExpiredTokenWithoutASuccessorIsTheBrokersTrouble) {
+  ASSERT_TRUE(connect());
+  send_unanswered({"1"});
+  broker_.password = "not yet known";
+  broker_.close_channel(1, AMQP_ACCESS_REFUSED, "token has expired");
+  EXPECT_EQ(fates(1)[1], "again ACCESS_REFUSED");
+  ASSERT_TRUE(until([&] { return !errors_.empty(); }));
+  EXPECT_THAT(transport_->trouble(), HasSubstr("refuses the login"));
+}
+
+TEST_F(RabbitTransportTest, WithTheSameCredentialsTheCulpritAmongSeveralIsFoundFirst) {
+  ASSERT_TRUE(connect());
+  send_unanswered({"1", "2"});
+  broker_.close_channel(1, AMQP_ACCESS_REFUSED, "access to topic");
+  EXPECT_EQ(fates(2), (Fates{{1, "refused ACCESS_REFUSED"}, {2, "refused ACCESS_REFUSED"}}));
+  EXPECT_EQ(broker_.connections, 1U);
+}
+
+TEST_F(RabbitTransportTest, NewLoginsForAPermissionGetRarerUntilTheCredentialsChange) {
+  broker_.refused_exchanges = {{"a", AMQP_ACCESS_REFUSED}};
+  ASSERT_TRUE(connect());
+  for (int second = 0; second < 300; second += 2, skip(2s)) {
+    ASSERT_FALSE(admit(record_of("a", "1", "")));
+  }
+  const std::size_t before = broker_.connections;
+  EXPECT_GE(before, 6U);
+  EXPECT_LE(before, 20U);
+  pipeline_.rabbitmq.password.raw = broker_.password = "other";
+  ASSERT_FALSE(admit(record_of("a", "1", "")));
+  EXPECT_GT(broker_.connections, before);
 }
 
 TEST_F(RabbitTransportTest, AfterAnExchangeIsDeletedOnlyItsMessageIsRefused) {
@@ -330,6 +398,44 @@ TEST_F(RabbitTransportTest, ARefusedLoginIsAnErrorAndARotatedPasswordIsPickedUp)
   EXPECT_THAT(log_ + transport_->trouble() + describe(errors_[0]), Not(HasSubstr("hunter2")));
   pipeline_.rabbitmq.password.raw = broker_.password = std::string(5'000, 't');
   EXPECT_TRUE(until([&] { return transport_->has_room(); }));
+}
+
+TEST_F(RabbitTransportTest, RefusedLoginsGetRarerUntilTheCredentialsChange) {
+  broker_.password = "other";
+  make();
+  // A connection that is being made has a deadline within 100 ms, or else the long timeout.
+  const auto pauses = [&] {
+    const auto left = transport_->deadline().value() - now().mono;
+    return left > 100ms && left <= 2s;
+  };
+  for (int second = 0; second < 200; second += 2, skip(2s)) {
+    turn();
+    ASSERT_TRUE(until(pauses));
+  }
+  EXPECT_GE(broker_.connections, 8U);
+  EXPECT_LE(broker_.connections, 40U);
+  pipeline_.rabbitmq.password.raw = "other";
+  turn();
+  EXPECT_FALSE(pauses());
+  EXPECT_TRUE(until([&] { return transport_->has_room(); }));
+}
+
+TEST_F(RabbitTransportTest, TheCertificateLogsInIfThereIsNoPasswordOrTheBrokerTakesNone) {
+  pipeline_.rabbitmq.certificate_file = "unused without TLS";
+  for (const auto& [password, offered, chosen] : {std::tuple{"guest", "EXTERNAL PLAIN", "PLAIN"},
+                                                  {"", "PLAIN EXTERNAL", "EXTERNAL"},
+                                                  {"guest", "EXTERNAL", "EXTERNAL"},
+                                                  {"", "PLAIN", "PLAIN"}}) {
+    pipeline_.rabbitmq.password.raw = broker_.password = password;
+    broker_.mechanisms = offered;
+    ASSERT_TRUE(connect());
+    EXPECT_EQ(broker_.mechanism, chosen) << offered;
+  }
+  pipeline_.rabbitmq.certificate_file.clear();
+  broker_.mechanisms = "EXTERNAL";
+  make();
+  ASSERT_TRUE(until([&] { return !errors_.empty(); }));
+  EXPECT_THAT(errors_[0].hint, HasSubstr("certificate_file"));
 }
 
 TEST_F(RabbitTransportTest, ARestartKeepsOnlyAnIdleConnection) {

@@ -56,6 +56,8 @@ TEST(SqsAnswer, TellsWhoseFaultARefusedRequestIs) {
            {403, "ExpiredTokenException", Meaning::expired},
            {403, "SignatureDoesNotMatch", Meaning::login},
            {400, "UnrecognizedClientException", Meaning::login},
+           {403, "InvalidAccessKeyId", Meaning::login},
+           {403, "OptInRequired", Meaning::not_subscribed},
            {403, "AccessDeniedException", Meaning::forbidden},
            {400, "QueueDoesNotExist", Meaning::missing_queue},
            {400, "BatchRequestTooLong", Meaning::too_large},

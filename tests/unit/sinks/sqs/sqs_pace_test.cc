@@ -27,5 +27,13 @@ TEST(SqsPace, AnOutageLeavesOneRequestAndSuccessBringsAllBack) {
   EXPECT_EQ(pace.setbacks(), 0U);
 }
 
+TEST(SqsPace, ALoginThatStaysRefusedIsTriedRarely) {
+  SqsPace pace(8, 1);
+  pace.set_back(pace.round(), MonoTime{}, true);
+  EXPECT_LT(pace.pause_end(), MonoTime{} + std::chrono::seconds(1));
+  for (int i = 0; i < 20; ++i) pace.set_back(pace.round(), MonoTime{}, true);
+  EXPECT_GE(pace.pause_end(), MonoTime{} + std::chrono::seconds(8));
+}
+
 }  // namespace
 }  // namespace outrider

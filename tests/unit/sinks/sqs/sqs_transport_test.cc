@@ -165,6 +165,19 @@ TEST_F(SqsTransportTest, ExpiredCredentialsAreFetchedAgain) {
   EXPECT_FALSE(error_);
 }
 
+TEST_F(SqsTransportTest, RefusedCredentialsAreFetchedAgain) {
+  connect();
+  const std::string token = std::string(std::getenv("AWS_SESSION_TOKEN")) + "+";
+  server_.refuse = [&token](const FakeSqs::Request& request) {
+    const bool renewed = request.head.find("Token: " + token) != std::string::npos;
+    return renewed ? std::nullopt : std::optional(FakeSqs::Refusal{403, "InvalidClientTokenId"});
+  };
+  EXPECT_THAT(exchange(1), Each(Sent::again));
+  EXPECT_THAT(transport_->trouble(), HasSubstr("does not accept the credentials"));
+  ::setenv("AWS_SESSION_TOKEN", token.c_str(), 1);
+  EXPECT_THAT(exchange(1), Each(Sent::delivered));
+}
+
 TEST_F(SqsTransportTest, AQueueThatVanishesIsTheDestinationsFault) {
   connect();
   server_.refuse = refusing(400, "QueueDoesNotExist");

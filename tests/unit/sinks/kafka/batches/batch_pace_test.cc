@@ -25,7 +25,16 @@ class BatchPaceTest : public testing::Test {
     return std::chrono::floor<std::chrono::milliseconds>(now_ - sent);
   }
 
-  BatchPace pace_{true};
+  /// Sends a full batch over a path of this rate, and returns its size.
+  std::int64_t carry(std::int64_t bytes_per_second, std::string_view topic = "t") {
+    const BatchPace::Batch batch{pace_.batch_bytes(topic, 1), true, now_,
+                                 pace_.acknowledged_bytes()};
+    now_ += 1'000'000us * batch.bytes / bytes_per_second;
+    pace_.acknowledged(topic, batch, now_);
+    return batch.bytes;
+  }
+
+  BatchPace pace_;
   BatchPace::Queued queued_{.bytes = 1'000, .busy_partitions = 6, .round_trip = 300us};
   MonoTime now_{1h};
 };
@@ -46,10 +55,62 @@ TEST_F(BatchPaceTest, ALongRoundTripGathersByItself) {
 }
 
 TEST_F(BatchPaceTest, TheUsersLingerReplacesOursExceptInABacklog) {
-  pace_ = BatchPace(false);
-  pace_.set_reading(true);
+  pace_.configure({.linger = 0ms});
   EXPECT_EQ(wait(5'000, false), 0ms);
   EXPECT_EQ(wait(5'000, true), 50ms);
+  pace_.configure({.linger = 100ms});
+  EXPECT_EQ(wait(5'000, false), 100ms);
+  EXPECT_EQ(wait(1'000, false), 0ms);
+}
+
+TEST_F(BatchPaceTest, AFullBatchNeverWaits) {
+  pace_.configure({.linger = 100ms});
+  queued_.batch_full = true;
+  EXPECT_EQ(wait(5'000, false), 0ms);
+  EXPECT_EQ(wait(5'000, true), 0ms);
+}
+
+TEST_F(BatchPaceTest, BatchesDoubleUntilTheyTakeAThirdOfTheTimeout) {
+  EXPECT_EQ(carry(1'000'000), BatchPace::kFirstAllowance);
+  EXPECT_EQ(carry(1'000'000), 2 * BatchPace::kFirstAllowance);
+  for (int i = 0; i < 10; ++i) carry(1'000'000);
+  EXPECT_NEAR(static_cast<double>(pace_.batch_bytes("t", 1)), 5'000'000, 10);
+  EXPECT_NEAR(static_cast<double>(pace_.batch_bytes("t", 10)), 500'000, 10);
+  EXPECT_EQ(pace_.window_bytes_max(), 0U);
+}
+
+TEST_F(BatchPaceTest, ALateBatchTakesTheAllowanceNoLowerThanItsStart) {
+  for (int i = 0; i < 10; ++i) carry(1'000'000);
+  carry(100);
+  EXPECT_EQ(pace_.batch_bytes("t", 1), BatchPace::kFirstAllowance);
+  EXPECT_EQ(pace_.window_bytes_max(), 0U);
+}
+
+TEST_F(BatchPaceTest, TimeoutsShrinkBatchAndWindowAndSuccessUndoesThat) {
+  pace_.timed_out(1'000'000, now_);
+  EXPECT_EQ(pace_.batch_bytes("t", 1), BatchPace::kFirstAllowance / 2);
+  pace_.timed_out(20'000, now_);
+  EXPECT_EQ(pace_.batch_bytes("t", 1), 10'000);
+  EXPECT_EQ(pace_.window_bytes_max(), 30'000U);
+  for (int i = 0; i < 1'000; ++i) carry(10'000);
+  EXPECT_NEAR(static_cast<double>(pace_.window_bytes_max()), 150'000, 10) << "still slow";
+  for (int i = 0; i < 10; ++i) carry(100'000'000);
+  EXPECT_EQ(pace_.window_bytes_max(), 0U);
+}
+
+TEST_F(BatchPaceTest, ARefusedSizeIsHalvedForItsTopicAndProbedEverMoreRarely) {
+  const auto time_to_grow = [this] {
+    const MonoTime refused = now_;
+    pace_.too_large("small", 100'000, now_);
+    while (carry(50'000, "small") == 50'000 && pace_.batch_bytes("small", 1) == 50'000) {
+    }
+    return now_ - refused;
+  };
+  EXPECT_EQ(time_to_grow(), 30s);
+  EXPECT_EQ(pace_.batch_bytes("small", 1), 100'000);
+  EXPECT_GE(pace_.batch_bytes("other", 1), BatchPace::kFirstAllowance);
+  EXPECT_EQ(time_to_grow(), 60s);
+  EXPECT_EQ(time_to_grow(), 120s);
 }
 
 TEST_F(BatchPaceTest, ABacklogWaitsLongerTheMorePartitionsItFills) {

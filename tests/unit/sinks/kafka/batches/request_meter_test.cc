@@ -47,11 +47,12 @@ TEST_F(RequestMeterTest, ManyBatchesThatDoNotQueueNeedNoMoreProducers) {
   EXPECT_EQ(meter_.producers_wanted(), 1U);
 }
 
-TEST_F(RequestMeterTest, QueueingCallsForProducersAndQuietEndsThem) {
+TEST_F(RequestMeterTest, QueueingCallsForProducersAndQuietKeepsThem) {
   run({144, 250, 20ms, 500ms}, 1s);
   EXPECT_GE(meter_.producers_wanted(), 8U);
+  const std::size_t wanted = meter_.producers_wanted();
   run({1, 10, 20ms, 0ms}, 31s);
-  EXPECT_EQ(meter_.producers_wanted(), 1U);
+  EXPECT_EQ(meter_.producers_wanted(), wanted);
 }
 
 TEST_F(RequestMeterTest, ABusyBrokerGetsFewBatchesAndADistantOneMany) {

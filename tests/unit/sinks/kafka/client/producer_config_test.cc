@@ -36,6 +36,23 @@ TEST(ProducerConfig, SetsTheDeliveryContract) {
   EXPECT_EQ(effective(settings, "bootstrap.servers"), "127.0.0.1:9092");
 }
 
+TEST(ProducerConfig, MetadataIsRefreshedLongBeforeItExpires) {
+  constexpr char kAge[] = "metadata.max.age.ms";
+  constexpr char kInterval[] = "topic.metadata.refresh.interval.ms";
+  const std::vector<std::pair<std::map<std::string, std::string>, std::string>> cases = {
+      {{}, "300000"},
+      {{{kAge, "180000"}}, "180000"},
+      {{{kAge, "1"}}, "1000"},
+      {{{kAge, "86400000"}}, "300000"},
+      {{{kInterval, "50"}}, "50"},
+      {{{kInterval, "-1"}}, "700000"},
+      {{{kInterval, "3600000"}}, "700000"}};
+  for (const auto& [properties, interval] : cases) {
+    EXPECT_EQ(effective(settings_with(properties), kInterval), interval);
+    EXPECT_EQ(effective(settings_with(properties), kAge), "2100000");
+  }
+}
+
 TEST(ProducerConfig, LeavesHeadRoomAboveTheFlowGate) {
   ProducerSettings settings = settings_with({});
   settings.in_flight_records_max = 20'000;
@@ -53,12 +70,33 @@ TEST(ProducerConfig, HugeLimitsStayInLibrdkafkasRange) {
   EXPECT_TRUE(make_producer_conf(settings));
 }
 
+TEST(ProducerConfig, ADefaultPauseGivesWayToTheOtherOne) {
+  const std::string first = "reconnect.backoff.ms";
+  const std::string longest = "reconnect.backoff.max.ms";
+  EXPECT_EQ(effective(settings_with({{first, "5000"}}), longest.c_str()), "5000");
+  EXPECT_EQ(effective(settings_with({{longest, "100"}}), first.c_str()), "100");
+  EXPECT_EQ(effective(settings_with({{first, "500"}}), longest.c_str()), "1000");
+  EXPECT_THAT(effective(settings_with({{first, "500"}, {longest, "100"}}), first.c_str()),
+              HasSubstr("it is more than reconnect.backoff.max.ms"));
+}
+
 TEST(ProducerConfig, PassesOtherPropertiesThrough) {
   const ProducerSettings settings = settings_with(
       {{"linger.ms", "50"}, {"compression.type", "zstd"}, {"sasl.username", "relay"}});
-  EXPECT_EQ(effective(settings, "linger.ms"), "50");
+  EXPECT_EQ(effective(settings, "linger.ms"), "0") << "the sink does the waiting";
+  EXPECT_EQ(linger_of(settings), std::chrono::milliseconds(50));
   EXPECT_EQ(effective(settings, "compression.codec"), "zstd");
   EXPECT_EQ(effective(settings, "sasl.username"), "relay");
+}
+
+TEST(ProducerConfig, RepeatedTimeoutsLengthenOnlyTheDefaultTimeout) {
+  using std::chrono::milliseconds;
+  ProducerSettings settings = settings_with({});
+  EXPECT_EQ(request_timeout(settings, 1), milliseconds(15'000));
+  EXPECT_EQ(request_timeout(settings, 4), milliseconds(120'000));
+  settings.delivery.guarantee = Delivery::exactly_once;
+  EXPECT_EQ(request_timeout(settings, 4), milliseconds(59'900));
+  EXPECT_EQ(request_timeout(settings_with({{"socket.timeout.ms", "2000"}}), 4), milliseconds(2000));
 }
 
 TEST(ProducerConfig, AcceptsContractPropertiesAtTheirOnlyValue) {
@@ -83,6 +121,9 @@ TEST(ProducerConfig, RefusesEachPropertyThatBreaksTheContract) {
       {"max.in.flight.requests.per.connection", "100"},
       {"queuing.strategy", "lifo"},
       {"partitioner", "random"},
+      {"topic.acks", "1"},
+      {"topic.partitioner", "random"},
+      {"topic.message.timeout.ms", "5000"},
       {"allow.auto.create.topics", "true"},
       {"log.queue", "false"},
       {"transactional.id", "t"},

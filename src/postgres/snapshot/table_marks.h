@@ -24,9 +24,10 @@ struct TableMark {
 };
 
 struct SeenTable {
-  TableMark mark;       ///< Of what the snapshot sees, without `key`.
-  std::string known;    ///< `files` up to the newest of the known mark.
-  bool intact = false;  ///< All that the snapshot sees of the table can be read.
+  TableMark mark;            ///< Of what the snapshot sees, without `key`.
+  std::string known;         ///< `files` up to the newest of the known mark.
+  bool has_members = false;  ///< Partitions or children.
+  bool intact = false;       ///< All that the snapshot sees of the table can be read.
 };
 
 /// To be asked within the snapshot, while the tables are locked by a statement that has read them.

@@ -1,7 +1,8 @@
-#include "postgres/catalog/table_marks.h"
+#include "postgres/snapshot/table_marks.h"
 
 #include "outrider/route/outbox_layout.h"
 #include "postgres/client/sql_text.h"
+#include "postgres/preflight/outbox_tables.h"
 
 namespace outrider {
 namespace {
@@ -25,19 +26,17 @@ std::string table_marks_sql(const std::vector<QualifiedName>& tables,
   const std::string files =
       "pg_catalog.hashtextextended(pg_catalog.string_agg(oid::text || ':' || relfilenode::text, "
       "',' ORDER BY oid)";
-  return "WITH RECURSIVE tree AS (SELECT t.number, t.newest, c.oid AS root, c.oid, "
+  return "WITH RECURSIVE tree AS (SELECT o.number, o.newest, c.oid AS root, c.oid, "
          "c.relispartition, "
-         "c.relfilenode, pg_catalog.to_regclass(t.name) IS NOT DISTINCT FROM c.oid AS named "
+         "c.relfilenode, pg_catalog.to_regclass(o.name) IS NOT DISTINCT FROM c.oid AS named "
          "FROM (VALUES " +
-         join(rows, ", ") +
-         ") AS t(number, schema_name, table_name, name, newest) "
-         "JOIN pg_catalog.pg_namespace n ON n.nspname = t.schema_name "
-         "JOIN pg_catalog.pg_class c ON c.relnamespace = n.oid AND c.relname = t.table_name "
-         "UNION ALL SELECT p.number, p.newest, p.root, c.oid, c.relispartition, c.relfilenode, "
+         join(rows, ", ") + ") AS o(number, schema_name, table_name, name, newest), " +
+         kClassOfOutboxTableSql +
+         " c UNION ALL SELECT p.number, p.newest, p.root, c.oid, c.relispartition, c.relfilenode, "
          "p.named "
          "FROM tree p JOIN pg_catalog.pg_inherits i ON i.inhparent = p.oid "
          "JOIN pg_catalog.pg_class c ON c.oid = i.inhrelid) "
-         "SELECT number, pg_catalog.max(oid) AS newest, " +
+         "SELECT number, pg_catalog.count(*) > 1 AS has_members, pg_catalog.max(oid) AS newest, " +
          files + ", 0) AS files, " + files +
          " FILTER (WHERE oid <= newest), 0) AS known, "
          "pg_catalog.bool_and(named AND relfilenode = "
@@ -53,6 +52,7 @@ std::vector<SeenTable> take_table_marks(const QueryResult& rows, std::size_t tab
     SeenTable& table = seen[static_cast<std::size_t>(rows.number(row, "number").value_or(0))];
     table.mark = {rows.text(row, "newest"), rows.text(row, "files"), {}};
     table.known = rows.text(row, "known");
+    table.has_members = rows.text(row, "has_members") == "t";
     table.intact = rows.text(row, "intact") == "t";
   }
   return seen;

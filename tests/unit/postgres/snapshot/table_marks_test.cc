@@ -1,4 +1,4 @@
-#include "postgres/catalog/table_marks.h"
+#include "postgres/snapshot/table_marks.h"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
@@ -16,8 +16,8 @@ TEST(TableMarks, AsksForEachTableWithWhatIsKnownOfIt) {
 }
 
 TEST(TableMarks, ATableThatTheSnapshotDoesNotSeeIsNotIntact) {
-  const QueryResult rows{{"number", "newest", "files", "known", "intact"},
-                         {{"1", "16400", "-42", "7", "t"}}};
+  const QueryResult rows{{"number", "newest", "files", "known", "intact", "has_members"},
+                         {{"1", "16400", "-42", "7", "t", "f"}}};
   const std::vector<SeenTable> seen = take_table_marks(rows, 2);
   ASSERT_EQ(seen.size(), 2U);
   EXPECT_FALSE(seen[0].intact);

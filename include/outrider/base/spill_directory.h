@@ -1,0 +1,15 @@
+// Where temporary files go that may be too large for memory.
+#pragma once
+
+#include <cstdlib>
+#include <string>
+
+namespace outrider {
+
+/// TMPDIR, or /var/tmp: /tmp is often held in memory.
+inline std::string spill_directory() {
+  const char* chosen = std::getenv("TMPDIR");
+  return chosen != nullptr && *chosen != '\0' ? chosen : "/var/tmp";
+}
+
+}  // namespace outrider

@@ -1,0 +1,19 @@
+// destination_of: names the topic or the route of a record, so that a fault is remembered for
+// exactly the records that share it.
+//
+// The names are hashes, because keys and headers may be large. They are never stored. Pure.
+#pragma once
+
+#include <cstdint>
+
+#include "outrider/ports/sink.h"
+
+namespace outrider {
+
+using Destination = std::uint64_t;
+
+/// A route is everything by which a broker may choose a queue: the topic, the key and the headers.
+/// The event id is left out, since no two records would share a route otherwise.
+Destination destination_of(const Record& record, FaultScope scope);
+
+}  // namespace outrider

@@ -1,0 +1,69 @@
+// ConfigControl: the process's configuration as the commands and the status see it.
+//
+// Through it `outrider reload` is requested and followed, and the status learns whether the file
+// differs from what runs. Settings are named and never shown, since a value may be a secret. The
+// daemon implements it (daemon/reloader.h). Thread: loop; nothing blocks.
+#pragma once
+
+#include <cstdint>
+#include <memory>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "outrider/base/clock.h"
+#include "outrider/base/result.h"
+#include "outrider/config/changes.h"
+
+namespace outrider {
+
+struct ReloadedPipeline {
+  enum class State : std::uint8_t { removed, ready, standby, paused, ended, not_ready, failed };
+
+  PipelineChange change;
+  State state = State::not_ready;
+  std::string reason = {};
+  std::optional<Error> failure = {};
+  /// Whether everything was confirmed; nothing if the reload did not stop a running pipeline.
+  std::optional<bool> clean_stop = {};
+};
+
+/// One reload, filled in while it runs.
+struct ReloadReport {
+  std::vector<std::string> restart;  ///< Pipelines to restart even if they have not changed.
+  std::string waiting;               ///< What it waits for, until it is done.
+  bool done = false;
+  std::optional<Error> error;  ///< It was refused or interrupted; the rest does not count.
+  std::string file;
+  std::vector<ReloadedPipeline> pipelines;
+  std::vector<SettingChange> process;
+  std::vector<std::string> warnings;
+};
+
+struct FileStatus {
+  enum class State : std::uint8_t { same, differs, invalid, reloading };
+
+  std::string path;
+  State state = State::same;
+  MonoTime seen_at{};
+  ConfigChanges changes = {};
+  std::optional<Error> error = {};
+};
+
+class ConfigControl {
+ public:
+  virtual ~ConfigControl() = default;
+
+  /// Reloads run one after the other. One that has begun goes on without the caller; one that still
+  /// waits is dropped with its report. Errors: this process cannot reload.
+  virtual Result<std::shared_ptr<const ReloadReport>> request_reload(
+      std::vector<std::string> restart) = 0;
+
+  /// Looks at the file in the background; file_seen_at() reaches `now` when that is done.
+  virtual void look_at_file(Now now) = 0;
+  virtual MonoTime file_seen_at() const = 0;
+  /// As of the last look. Nothing: there is no file that could be read again.
+  virtual std::optional<FileStatus> file_status() const = 0;
+};
+
+}  // namespace outrider

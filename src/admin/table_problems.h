@@ -1,0 +1,27 @@
+// The problems of single outbox tables, as the status and /readyz show them.
+//
+// A pipeline may have thousands of tables with the same fault, so both give the count and only the
+// first few. Pure. Thread: any.
+#pragma once
+
+#include <cstddef>
+#include <string>
+#include <vector>
+
+#include "outrider/base/json.h"
+#include "outrider/base/result.h"
+#include "postgres/cleanup/cleanup_obstacles.h"
+
+namespace outrider {
+
+inline constexpr std::size_t kTableProblemsShown = 5;
+
+/// Writes the member `table_problems` into the object that is open.
+void append_table_problems(JsonWriter& json, const std::vector<Error>& problems);
+/// Likewise `cleanup_blocked`.
+void append_cleanup_obstacles(JsonWriter& json, const std::vector<CleanupObstacle>& obstacles);
+
+/// What follows a pipeline's reason on its line of /readyz; empty without problems.
+std::string table_problem_words(const std::vector<Error>& problems);
+
+}  // namespace outrider

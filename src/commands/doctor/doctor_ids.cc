@@ -1,0 +1,109 @@
+#include "commands/doctor/doctor_ids.h"
+
+#include <fmt/core.h>
+
+#include <algorithm>
+#include <map>
+#include <utility>
+
+#include "commands/doctor/doctor_input.h"
+#include "outrider/base/text.h"
+#include "outrider/route/outbox_layout.h"
+#include "route/column_plan.h"
+#include "route/topic_router.h"
+
+namespace outrider {
+namespace {
+
+std::string broker_address(const PipelineConfig& pipeline) {
+  switch (pipeline.sink()) {
+    case SinkKind::rabbitmq:
+      return fmt::format("{}\n{}\n{}", pipeline.rabbitmq.hosts.raw, pipeline.rabbitmq.vhost,
+                         pipeline.rabbitmq.exchange);
+    case SinkKind::sqs:
+      return pipeline.sqs.queue_url;
+    case SinkKind::kafka:
+      break;
+  }
+  return pipeline.kafka.bootstrap_servers.raw;
+}
+
+Fix fix_for_equal_ids(const DoctorInput& in, const NumberedOutbox& own,
+                      const NumberedOutbox& other) {
+  if (own.table == other.table) {  // Of two databases, which the headers do not tell apart.
+    return {FixKind::none, {}, "give each pipeline its own topics, or use UUIDs as ids"};
+  }
+  const bool native = in.pipeline.route.router == RouterKind::native;
+  return {FixKind::config, "outbox.source_headers: true",
+          fmt::format("then deduplicate by the headers outrider.schema, outrider.table and id "
+                      "together (docs/APPLICATIONS.md); or {}use UUIDs as ids",
+                      native ? "put ${schema} and ${table} into the topic, or " : "")};
+}
+
+}  // namespace
+
+std::string numeric_columns_statement(const DoctorInput& in) {
+  return fmt::format(
+      "SELECT a.attrelid, a.attname, (SELECT pg_catalog.min(s.oid) FROM pg_catalog.pg_attrdef f "
+      "JOIN pg_catalog.pg_depend d ON d.classid = f.tableoid AND d.objid = f.oid "
+      "JOIN pg_catalog.pg_class s ON s.tableoid = d.refclassid AND s.oid = d.refobjid "
+      "WHERE f.adrelid = a.attrelid AND f.adnum = a.attnum AND s.relkind = 'S') AS sequence "
+      "FROM pg_catalog.pg_attribute a JOIN pg_catalog.pg_type t ON t.oid = a.atttypid "
+      "WHERE a.attrelid = ANY ('{{{}}}'::pg_catalog.oid[]) AND a.attnum > 0 "
+      "AND t.typcategory = 'N'",
+      join(in.server.tables, ",", &OutboxFacts::oid));
+}
+
+std::vector<NumberedOutbox> numbered_outboxes(const DoctorInput& in, const QueryResult& columns) {
+  const Result<TopicRouter> router = TopicRouter::create(in.pipeline.route);
+  if (!router) return {};  // The check of the configuration says why.
+  std::map<std::pair<std::string, std::string>, std::string> sequences;
+  for (std::size_t row = 0; row < columns.rows.size(); ++row) {
+    sequences[{columns.text(row, "attrelid"), columns.text(row, "attname")}] =
+        columns.text(row, "sequence");
+  }
+  const OutboxConfig& outbox = in.pipeline.outbox;
+  std::vector<NumberedOutbox> found;
+  for (const OutboxFacts& table : in.server.tables) {
+    const std::optional<std::size_t> id = find_named_columns(table.columns, outbox.columns).id;
+    const auto sequence =
+        id ? sequences.find({table.oid, table.columns[*id].name}) : sequences.end();
+    if (sequence == sequences.end()) continue;
+    NumberedOutbox& one = found.emplace_back();
+    one.pipeline = in.pipeline.name;
+    one.table = quote_table_name(table.name);
+    one.counter = fmt::format("{}\n{}\n{}", in.system_id, in.server.database,
+                              sequence->second.empty() ? table.oid : sequence->second);
+    one.topic = router->topics_of(EventSource::of(table.name));
+    one.audience = fmt::format("{}\n{}\n{}\n{}", broker_address(in.pipeline), one.topic,
+                               outbox.cloudevents.source, outbox.source_headers ? one.table : "");
+  }
+  return found;
+}
+
+Outcome check_ids_differ(const DoctorInput& in) {
+  std::map<std::string_view, std::vector<const NumberedOutbox*>> by_audience;
+  for (const std::vector<NumberedOutbox>* some : {&in.numbered_before, &in.numbered}) {
+    for (const NumberedOutbox& one : *some) by_audience[one.audience].push_back(&one);
+  }
+  for (const NumberedOutbox& own : in.numbered) {
+    const std::vector<const NumberedOutbox*>& meeting = by_audience[own.audience];
+    const auto other = std::ranges::find_if(
+        meeting, [&own](const NumberedOutbox* one) { return one->counter != own.counter; });
+    if (other == meeting.end()) continue;
+    const std::string whose = (*other)->pipeline == own.pipeline
+                                  ? ""
+                                  : fmt::format(" of pipeline \"{}\"", (*other)->pipeline);
+    const std::string more =
+        meeting.size() > 2 ? fmt::format(" (and {} more)", meeting.size() - 2) : "";
+    return {Verdict::warn,
+            fmt::format("{} and {}{}{} number their events separately and can send the same id to "
+                        "topic \"{}\". All events are delivered, but a consumer that deduplicates "
+                        "by id alone drops some of them",
+                        own.table, (*other)->table, whose, more, own.topic),
+            fix_for_equal_ids(in, own, **other)};
+  }
+  return passed("no two outboxes send ids from different sequences to one topic unmarked");
+}
+
+}  // namespace outrider

@@ -1,0 +1,68 @@
+// Check 47: the tables that match a pattern of outbox.tables.
+#include <fmt/format.h>
+
+#include <algorithm>
+
+#include "commands/doctor/doctor_input.h"
+#include "commands/match_faults.h"
+#include "outrider/base/text.h"
+#include "outrider/route/outbox_layout.h"
+
+namespace outrider {
+namespace {
+
+void add_unreadable_matches(const DoctorInput& in, std::vector<Error>& faults) {
+  const std::vector<std::string> needed = running_privileges(in.pipeline);
+  for (const TableUse& table : in.more.tables) {
+    if (in.server.rule.lists(table.name)) continue;
+    if (std::optional<Error> fault = missing_grant(in, table, needed)) faults.push_back(*fault);
+  }
+}
+
+Outcome faulty_matches(const std::vector<Error>& faults) {
+  Outcome outcome =
+      failed(faults, "outrider init --apply publishes and grants on all matches at once");
+  outcome.fix.note += fmt::format("{}put a table that is no outbox in outbox.exclude_tables",
+                                  outcome.fix.note.empty() ? "" : "; ");
+  return outcome;
+}
+
+std::vector<std::string> patterns_without_match(const DoctorInput& in) {
+  std::vector<std::string> idle;
+  OutboxConfig one = in.pipeline.outbox;
+  for (const std::string& entry : in.pipeline.outbox.tables) {
+    one.tables = {entry};
+    const Result<TableRule> rule = TableRule::create(one);
+    const auto matches = [&rule](const OutboxFacts& table) { return rule->matches(table.name); };
+    if (rule && rule->has_patterns() && std::ranges::none_of(in.server.tables, matches)) {
+      idle.push_back(entry);
+    }
+  }
+  return idle;
+}
+
+}  // namespace
+
+Outcome check_matches(const DoctorInput& in) {
+  if (!in.server.rule.has_patterns()) return skipped("outbox.tables has no pattern");
+  // A slot of a foreign plugin has no publication until it is taken over.
+  ServerFacts facts = in.server;
+  if (facts.slot && has_foreign_plugin(*facts.slot)) facts.publication.reset();
+  const Plugin plugin = slot_plugin(in) == "wal2json" ? Plugin::wal2json : Plugin::pgoutput;
+  std::vector<Error> faults = match_faults(in.pipeline, facts, plugin);
+  add_unreadable_matches(in, faults);
+  if (!faults.empty()) return faulty_matches(faults);
+  if (const std::vector<std::string> idle = patterns_without_match(in); !idle.empty()) {
+    return {Verdict::warn,
+            fmt::format("no table of database \"{}\" matches {}", facts.database, join(idle, ", ")),
+            {FixKind::none,
+             {},
+             "the relay waits for the first one; if there should be one already, check "
+             "outbox.tables and outbox.exclude_tables"}};
+  }
+  const bool is_polled = in.pipeline.source.mode == SourceMode::polling;
+  return passed(fmt::format("{} found; {}", facts.wanted.size() - facts.rule.names().size(),
+                            is_polled ? "for their columns see 43" : "all can be relayed"));
+}
+
+}  // namespace outrider

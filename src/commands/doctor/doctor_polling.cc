@@ -1,0 +1,80 @@
+#include "commands/doctor/doctor_polling.h"
+
+#include <fmt/core.h>
+
+#include <cstddef>
+#include <utility>
+#include <vector>
+
+#include "outrider/config/secrets.h"
+#include "outrider/debezium/outbox_columns.h"
+#include "postgres/polling/polled_table.h"
+#include "postgres/polling/polling_claim.h"
+#include "postgres/polling/polling_slot.h"
+#include "postgres/polling/table_listing.h"
+
+namespace outrider {
+namespace {
+
+constexpr std::size_t kPollingFaultsShown = 20;
+
+/// Adds the table's warnings. The error is why it cannot be polled.
+Result<> examine_polled_table(SqlSession& session, const PipelineConfig& config,
+                              const QualifiedName& name, PollingClaim& claim,
+                              std::vector<Error>& warnings) {
+  OUTRIDER_TRY(QueryResult rows, session.query(polled_table_sql(name)));
+  OUTRIDER_TRY(const PolledTable table,
+               take_polled_table(rows, name, config.source, config.outbox, config.route));
+  OUTRIDER_TRY(rows, session.query(polling_facts_sql(table, config.source)));
+  if (rows.rows.empty()) return {};  // The table was dropped meanwhile.
+  const PollingFacts facts = take_polling_facts(rows);
+  for (Error& warning : polling_warnings(table, facts, config.source)) {
+    warnings.push_back(std::move(warning));
+  }
+  OUTRIDER_TRY(claim.check(name, facts, false));
+  OUTRIDER_TRY(judge_polling(table, facts, config.source));
+  return check_polled_cleanup(table, config.cleanup);
+}
+
+/// A check has one fix, which is that of the first fault; the others bring theirs in the text.
+Error joined_polling_faults(const std::vector<Error>& faults) {
+  Error joined = faults.front();
+  for (std::size_t i = 1; i < faults.size() && i < kPollingFaultsShown; ++i) {
+    joined.message += fmt::format("; also, {} ({})", faults[i].message, faults[i].hint);
+  }
+  if (faults.size() > kPollingFaultsShown) {
+    joined.message += fmt::format("; and {} more", faults.size() - kPollingFaultsShown);
+  }
+  return joined;
+}
+
+}  // namespace
+
+Result<> read_polled_tables(SqlSession& session, DoctorInput& in) {
+  const PipelineConfig config = with_native_columns(in.pipeline);
+  const Result<TableRule> rule = TableRule::create(config.outbox);
+  if (!rule) return {};  // The check of the configuration says why.
+  OUTRIDER_TRY(const QueryResult rows,
+               session.query(table_listing_sql(*rule, config.source.polling)));
+  const Result<TableListing> listing = take_table_listing(rows, config.source.polling);
+  if (!listing) {
+    in.polling_fault = listing.error();
+    return {};
+  }
+  std::vector<Error> faults;
+  PollingClaim claim(config.name, *rule, resolve_conninfo(config.source.dsn).value_or(""));
+  for (const ListedTable& table : listing->tables) {
+    Result<> examined =
+        table.fault ? Result<>(fail(*table.fault))
+                    : examine_polled_table(session, config, table.name, claim, in.polling_warnings);
+    if (!examined) faults.push_back(naming_table(std::move(examined).error(), table.name));
+  }
+  OUTRIDER_TRY(const QueryResult slot, session.query(polling_slot_sql(*rule, config.source)));
+  if (const auto trouble = polling_slot_trouble(take_polling_slot(slot), config.source)) {
+    faults.push_back(*trouble);
+  }
+  if (!faults.empty()) in.polling_fault = joined_polling_faults(faults);
+  return {};
+}
+
+}  // namespace outrider

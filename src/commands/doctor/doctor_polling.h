@@ -1,0 +1,14 @@
+// Reads whether the outbox tables can be polled, with the statements and rules of the relay.
+//
+// Blocks, and changes nothing. What is wrong with a table goes into DoctorInput::polling_fault and
+// polling_warnings; an error is returned only if the tables cannot be listed.
+#pragma once
+
+#include "commands/doctor/doctor_input.h"
+#include "postgres/client/sql_session.h"
+
+namespace outrider {
+
+Result<> read_polled_tables(SqlSession& session, DoctorInput& in);
+
+}  // namespace outrider

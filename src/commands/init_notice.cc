@@ -1,0 +1,109 @@
+#include "commands/init_notice.h"
+
+#include <fmt/core.h>
+
+#include <algorithm>
+
+#include "outrider/base/text.h"
+
+namespace outrider {
+namespace {
+
+constexpr std::size_t kNoticeWidth = 96;
+
+class Notice {
+ public:
+  explicit Notice(std::string_view prefix) : prefix_(prefix) {}
+
+  /// A paragraph that begins with its topic.
+  void say(std::string_view topic, std::string_view words) {
+    text_ += '\n';
+    wrap(fmt::format("{}: {}", topic, words));
+  }
+
+  /// `action` says where and when to run the statements.
+  void advise(std::string_view topic, const Advice& advice, std::string_view action) {
+    if (advice.problem.empty()) return;
+    say(topic, fmt::format("{}. {}:", advice.problem, action));
+    for (const std::string& statement : advice.sql) line("    " + statement + ";");
+    wrap(fmt::format("Note: {}.", advice.note));
+  }
+
+  const std::string& text() const { return text_; }
+
+ private:
+  void line(std::string_view words) { text_ += prefix_ + as_comment_text(words) + "\n"; }
+
+  void wrap(std::string_view words) {
+    while (words.size() > kNoticeWidth) {
+      const std::size_t blank = words.rfind(' ', kNoticeWidth);
+      if (blank == std::string_view::npos) break;
+      line(words.substr(0, blank));
+      words.remove_prefix(blank + 1);
+    }
+    line(words);
+  }
+
+  const std::string prefix_;
+  std::string text_;
+};
+
+/// An index on a table that is created in the same run holds nobody up.
+void tell_of_indexes(const std::vector<InitStatement>& adding, Notice& notice) {
+  const auto builds_index = [](const InitStatement& each) { return each.part == InitPart::index; };
+  const auto first = std::ranges::find_if(adding, builds_index);
+  const auto creates_table = [](const InitStatement& each) { return !each.tables.empty(); };
+  if (first == adding.end() || std::any_of(adding.begin(), first, creates_table)) return;
+  notice.say("Writers",
+             "inserts into the outbox wait while its indexes for polling are built. If the table "
+             "is large, first create them as init without --apply prints them, but CONCURRENTLY.");
+}
+
+}  // namespace
+
+std::string init_notice(std::string_view prefix, const Neighbours* neighbours,
+                        const PipelineConfig& pipeline, const std::vector<InitStatement>& adding) {
+  Notice notice(prefix);
+  if (neighbours != nullptr) {
+    notice.advise("Subscribers", subscriber_advice(*neighbours, pipeline),
+                  "Before the first event is written or the relay starts, run on each subscriber");
+    notice.advise("Replica identity", replica_identity_advice(*neighbours), "Run in this database");
+    notice.advise(
+        "Backups", backup_advice(*neighbours, true),
+        "After init, run in this database, and likewise for any other role that dumps it");
+  } else if (std::ranges::any_of(adding, [](const auto& each) { return !each.tables.empty(); })) {
+    notice.say(
+        "Subscribers and backups",
+        "new tables can stop the subscribers of a publication of all tables, and pg_dump "
+        "for a role that may not read them. With --dsn, init looks and prints the remedies.");
+  }
+  tell_of_indexes(adding, notice);
+  if (std::ranges::count(adding, InitPart::event_trigger, &InitStatement::part) > 0) {
+    notice.say("Event trigger",
+               "it runs as its owner after DDL statements in this database, and returns at once "
+               "unless the command touched an outbox. --no-event-trigger leaves it out.");
+    notice.say("Restores", fmt::format("{}.", kRestoreAdvice));
+  }
+  return notice.text();
+}
+
+std::string init_reminder(const Neighbours& before, const Neighbours& after,
+                          const PipelineConfig& pipeline) {
+  Notice notice("");
+  Advice subscribers = subscriber_advice(after, pipeline);
+  // The partitions that init has made could not be named beforehand.
+  if (after.publishes_partitions && after.subscriber_sql.size() > before.subscriber_sql.size()) {
+    notice.advise("Subscribers", subscribers, "With the new partitions, run on each subscriber");
+  } else if (!subscribers.problem.empty()) {
+    notice.say("Do not forget", "the subscribers' tables, as printed above.");
+  }
+  const Advice backups = backup_advice(after, false);
+  if (after.unreadable.size() > before.unreadable.size() + before.unreadable_new.size()) {
+    notice.advise("Backups", backups, "With all that is there now, run in this database");
+  } else if (!backups.problem.empty()) {
+    notice.say("Do not forget", "the grant or the flags for pg_dump, as printed above.");
+  }
+  return notice.text();
+}
+
+}  // namespace outrider

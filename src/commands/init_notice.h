@@ -1,0 +1,23 @@
+// What `outrider init` says before it changes anything: whom its objects affect, and the remedies.
+//
+// Prose is wrapped, and statements stand indented on lines of their own so that they can be copied.
+// Each line begins with `prefix`, which makes it a comment in a script. Pure.
+#pragma once
+
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "postgres/schema/neighbours.h"
+
+namespace outrider {
+
+/// `adding`: the statements that are going to run. `neighbours` is null if there is no connection.
+std::string init_notice(std::string_view prefix, const Neighbours* neighbours,
+                        const PipelineConfig& pipeline, const std::vector<InitStatement>& adding);
+
+/// What is still to do for the neighbours once the objects are there; empty if nothing is.
+std::string init_reminder(const Neighbours& before, const Neighbours& after,
+                          const PipelineConfig& pipeline);
+
+}  // namespace outrider

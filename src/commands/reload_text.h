@@ -1,0 +1,17 @@
+// The result of `outrider reload`, and what `outrider status` says of the file, as text for people.
+//
+// Pure functions of the relay's JSON (docs/adr/0016-control-socket.md).
+#pragma once
+
+#include <string>
+
+#include "outrider/base/json.h"
+
+namespace outrider {
+
+std::string reload_text(const JsonDom& result);
+
+/// Empty while the file is what runs, and for a relay that does not say.
+std::string config_file_text(const JsonDom& file);
+
+}  // namespace outrider

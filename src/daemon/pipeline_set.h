@@ -1,0 +1,95 @@
+// PipelineSet: the pipelines of the process, as they start, fail, restart, come and go.
+//
+// Owns them, and keeps the metrics, the HTTP routes and the commands in step with the set. A
+// reference to a member is valid until that member is removed. Thread: loop; only close() blocks.
+// Loop, log, clock, metrics, routes and commands must outlive their use here.
+#pragma once
+
+#include <list>
+#include <memory>
+#include <optional>
+#include <string>
+#include <utility>
+
+#include "admin/control_commands.h"
+#include "admin/control_status.h"
+#include "admin/http_routes.h"
+#include "daemon/run_end.h"
+#include "metrics/pipeline_metrics.h"
+#include "pipeline/supervised_pipeline.h"
+
+namespace outrider {
+
+class PipelineSet {
+ public:
+  struct Member {
+    Member(PipelineConfig settings, std::unique_ptr<Pipeline> first, OnPipelineFailure policy,
+           PipelineTarget::ConfigLoader load)
+        : config(std::move(settings)),
+          pipeline(std::move(first), policy),
+          target(pipeline, std::move(load)) {}
+
+    PipelineConfig config;  ///< As the file had it; a Pipeline adapts its own copy.
+    SupervisedPipeline pipeline;
+    PipelineTarget target;
+    std::optional<RunEnd> end;  ///< Of the current pipeline.
+    bool in_reload = false;     ///< Its trial does not end before the reload has reported on it.
+  };
+
+  struct Options {
+    OnPipelineFailure policy = OnPipelineFailure::exit;
+    bool dry_run = false;
+    RunUntil until;
+    PipelineTarget::ConfigLoader load;  ///< For `outrider restart`.
+  };
+
+  PipelineSet(EventLoop& loop, Log& log, const Clock& clock, PipelineMetrics& metrics,
+              Options options)
+      : loop_(loop), log_(log), clock_(clock), metrics_(metrics), options_(std::move(options)) {}
+
+  /// Before the first pipeline is added.
+  void show_in(HttpRoutes& routes) { routes_ = &routes; }
+  /// Null: there are no commands any more.
+  void take_commands(ControlCommands* commands);
+
+  /// Whether a pipeline could be made of these settings; connects to nothing.
+  Result<> check(const PipelineConfig& config) const;
+  /// `on_trial`: see SupervisedPipeline::begin_trial().
+  Result<Member*> add(const PipelineConfig& config, bool on_trial);
+  /// These two are for a member whose pipeline is closed.
+  void replace(Member& member, const PipelineConfig& config, Now now);
+  void remove(const Member& member);
+  static void set_limits(Member& member, const LimitConfig& limits);
+
+  Member* find(const std::string& name);
+  const std::list<Member>& members() const { return members_; }
+
+  void turn(Now now);
+  std::optional<MonoTime> deadline(Now now) const;
+
+  void stop_all(Now now);
+  bool stopping() const { return stopping_; }
+  /// Every pipeline has ended, and none that a reload started waits to be mended.
+  bool over() const;
+  /// Waits a moment for the sinks of a process that is about to exit.
+  void close();
+
+ private:
+  Result<PipelineConfig> load_for_restart(const std::string& name);
+  void release(Member& member, Now now);
+  void restart(Member& member, Now now);
+  void follow_successor(Member& member);
+  void end_if_over(Member& member, Now now);
+
+  EventLoop& loop_;
+  Log& log_;
+  const Clock& clock_;
+  PipelineMetrics& metrics_;
+  const Options options_;
+  HttpRoutes* routes_ = nullptr;
+  ControlCommands* commands_ = nullptr;
+  std::list<Member> members_;  ///< In the order in which they were added.
+  bool stopping_ = false;
+};
+
+}  // namespace outrider

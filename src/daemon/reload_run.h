@@ -1,0 +1,63 @@
+// ReloadRun: takes the pipelines from what runs to what a checked file says, a piece a turn.
+//
+// A pipeline that has changed or is gone stops as at SIGTERM. Its successor, or a new pipeline,
+// starts once no pipeline with that slot is still stopping, so that a slow stop holds up nothing
+// else and slots may change hands. One pipeline is made a turn. The outcome goes into the report
+// and the log. Thread: loop; nothing blocks. Set, log and report outlive it.
+#pragma once
+
+#include <chrono>
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "admin/config_control.h"
+#include "daemon/pipeline_set.h"
+
+namespace outrider {
+
+/// A pipeline that is neither ready nor failed so long after its start is reported as not ready.
+inline constexpr std::chrono::seconds kReloadStartWait{15};
+
+class ReloadRun {
+ public:
+  /// Begins with the changes that `report.pipelines` lists.
+  ReloadRun(PipelineSet& set, Log& log, Config wanted, ReloadReport& report, Now now);
+
+  /// True when the report is complete.
+  bool turn(Now now);
+  MonoTime deadline() const { return due_; }
+
+ private:
+  enum class Stage : std::uint8_t { stopping, waiting, starting, done };
+  struct Step {
+    ReloadedPipeline* outcome = nullptr;
+    const PipelineConfig* wanted = nullptr;  ///< Null if it is removed.
+    PipelineSet::Member* member = nullptr;   ///< Null before it is added and after it is removed.
+    Stage stage = Stage::done;
+    bool was_running = false;
+    bool inherits_pause = false;
+    MonoTime started_at{};
+    std::optional<MonoTime> up_since = {};
+  };
+
+  void begin(Step& step, Now now);
+  void finish_stop(Step& step);
+  void warn_of_slot_left(const PipelineConfig& old);
+  bool may_start(const Step& step) const;
+  void start(Step& step, Now now);
+  static void follow_start(Step& step, Now now);
+  void conclude(Step& step);
+  void warn(const std::string& pipeline, const std::string& text);
+  std::string waiting_text() const;
+
+  PipelineSet& set_;
+  Log& log_;
+  const Config wanted_;
+  ReloadReport& report_;
+  std::vector<Step> steps_;
+  MonoTime due_;
+};
+
+}  // namespace outrider

@@ -1,0 +1,64 @@
+// Reloader: applies a changed configuration to the running process.
+//
+// SIGHUP applies the settings that need no stop. `outrider reload` also adds, restarts and removes
+// pipelines: it reads and checks the whole file first, so that a bad one changes nothing, and then
+// hands over to a ReloadRun. Reloads run one after the other. Thread: loop. The file, the set and
+// the log outlive it.
+#pragma once
+
+#include <chrono>
+#include <deque>
+#include <memory>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "admin/config_control.h"
+#include "daemon/config_file.h"
+#include "daemon/pipeline_set.h"
+#include "daemon/reload_run.h"
+
+namespace outrider {
+
+/// A reading that takes longer is given up, so that later reloads get their turn.
+inline constexpr std::chrono::seconds kReloadReadMax{60};
+
+class Reloader final : public ConfigControl {
+ public:
+  Reloader(ConfigFile& file, PipelineSet& set, Log& log, Config first);
+
+  void on_sighup();
+
+  Result<std::shared_ptr<const ReloadReport>> request_reload(
+      std::vector<std::string> restart) override;
+  void look_at_file(Now now) override { file_.look(now.mono); }
+  MonoTime file_seen_at() const override { return file_.seen_at(); }
+  std::optional<FileStatus> file_status() const override;
+
+  /// After the pipelines' turn.
+  void turn(Now now);
+  std::optional<MonoTime> deadline(Now now) const;
+  /// The process must not end now, even if no pipeline runs.
+  bool busy() const { return report_ != nullptr; }
+
+ private:
+  Config running() const;
+  void begin_next(Now now);
+  void follow_reading(Now now);
+  Result<ConfigChanges> plan(const ConfigReading& reading);
+  void apply(ConfigReading reading, ConfigChanges changes, Now now);
+  void refuse(Error error);
+  void interrupt();
+  void finish();
+
+  ConfigFile& file_;
+  PipelineSet& set_;
+  Log& log_;
+  Config process_;  ///< The process-wide settings in force; the set has those of the pipelines.
+  std::deque<std::weak_ptr<ReloadReport>> queued_;  ///< At most one for each control client.
+  std::shared_ptr<ReloadReport> report_;            ///< Of the reload under way.
+  std::optional<DetachedCall<Result<ConfigReading>>> reading_;
+  std::optional<ReloadRun> run_;
+};
+
+}  // namespace outrider

@@ -1,0 +1,21 @@
+// What is left of a regular expression once a text has been matched against its beginning.
+//
+// A router's predicate is written for "prefix.schema.table", and outbox.tables for "schema.table".
+// Pure. No errors: an expression that cannot be followed gives nothing.
+#pragma once
+
+#include <optional>
+#include <string>
+#include <string_view>
+#include <vector>
+
+namespace outrider {
+
+/// The alternatives of an expression, split at the bars outside groups and classes.
+std::vector<std::string_view> regex_alternatives(std::string_view regex);
+
+/// Expressions of which one matches a whole text exactly if `regex` matches `start` and that text.
+/// Nothing if `start` reaches a count in braces, a look-around or a flag.
+std::optional<std::vector<std::string>> regex_rest(std::string_view regex, std::string_view start);
+
+}  // namespace outrider

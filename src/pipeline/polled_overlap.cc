@@ -1,0 +1,149 @@
+#include "pipeline/polled_overlap.h"
+
+#include <algorithm>
+#include <optional>
+#include <set>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "outrider/base/text.h"
+#include "outrider/config/secrets.h"
+#include "outrider/route/outbox_layout.h"
+
+namespace outrider {
+namespace {
+
+/// A secret that is not on this machine is compared by its reference.
+std::string polled_conninfo(const PipelineConfig& pipeline) {
+  return resolve_conninfo(pipeline.source.dsn).value_or(pipeline.source.dsn.raw);
+}
+
+/// Finds a text that two wildcard patterns both match, with `filler` where any character would do.
+class CommonMatch {
+ public:
+  CommonMatch(std::string one, std::string other, char filler)
+      : one_(std::move(one)), other_(std::move(other)), filler_(filler) {}
+
+  std::optional<std::string> from(std::size_t i, std::size_t j) {
+    if (i == one_.size() && j == other_.size()) return std::string();
+    if (!seen_.emplace(i, j).second) return std::nullopt;
+    const char a = one_[i];  // Zero at the end.
+    const char b = other_[j];
+    std::optional<std::string> rest;
+    const bool both_wild = is_wild(a) && is_wild(b);
+    const char next = both_wild ? filler_ : is_wild(a) ? b : a;
+    if (a == '*' && b == '*') {  // Each gets a character, since a name is never empty.
+      rest = from(i + 1, j);
+      if (!rest) rest = from(i, j + 1);
+    } else if (takes(a, next) && takes(b, next)) {
+      rest = from(a == '*' ? i : i + 1, b == '*' ? j : j + 1);
+    }
+    if (rest) return next + *rest;
+    if (a == '*') rest = from(i + 1, j);
+    if (!rest && b == '*') rest = from(i, j + 1);
+    return rest;
+  }
+
+ private:
+  static bool is_wild(char c) { return c == '*' || c == '?'; }
+  static bool takes(char token, char c) {
+    return c != '\0' && (is_wild(token) ? c != '.' : token == c);
+  }
+
+  const std::string one_;
+  const std::string other_;
+  const char filler_;
+  std::set<std::pair<std::size_t, std::size_t>> seen_;
+};
+
+/// The wildcard entries as plain "schema.table" texts.
+std::vector<std::string> wildcard_entries(const OutboxConfig& outbox) {
+  std::vector<std::string> entries;
+  for (const std::string& entry : outbox.tables) {
+    if (!is_table_pattern(entry) || entry.starts_with('/')) continue;
+    std::string plain;
+    bool in_quotes = false;
+    for (const char c : trim(entry, " \t")) {
+      in_quotes = in_quotes != (c == '"');
+      if (c != '"') plain += in_quotes ? c : to_lower(c);
+    }
+    entries.push_back(plain.find('.') == std::string::npos ? "public." + plain : plain);
+  }
+  return entries;
+}
+
+/// Names that both might select. They are only guesses, which the two rules then judge.
+std::vector<QualifiedName> overlap_candidates(const OutboxConfig& one, const OutboxConfig& other) {
+  std::vector<std::string> entries = wildcard_entries(one);
+  for (std::string& entry : wildcard_entries(other)) entries.push_back(std::move(entry));
+  std::vector<QualifiedName> names;
+  for (const std::string& first : entries) {
+    for (const std::string& second : entries) {
+      for (const char filler : {'a', '1'}) {
+        const std::string name = CommonMatch(first, second, filler).from(0, 0).value_or("");
+        if (const std::size_t dot = name.find('.'); dot != std::string::npos) {
+          names.push_back({name.substr(0, dot), name.substr(dot + 1)});
+        }
+      }
+    }
+  }
+  return names;
+}
+
+/// What both select, in words; nothing if that cannot be told without the server.
+std::optional<std::string> shared_tables(const OutboxConfig& one, const OutboxConfig& other) {
+  const Result<TableRule> first = TableRule::create(one);
+  const Result<TableRule> second = TableRule::create(other);
+  if (!first || !second) return std::nullopt;  // The check of each pipeline says why.
+  const auto in_both = [&](const QualifiedName& name) {
+    return first->matches(name) && second->matches(name);
+  };
+  for (const TableRule* rule : {&*first, &*second}) {
+    if (const auto name = std::ranges::find_if(rule->names(), in_both);
+        name != rule->names().end()) {
+      return "outbox table " + quote_table_name(*name);
+    }
+  }
+  for (const QualifiedName& name : overlap_candidates(one, other)) {
+    if (in_both(name)) return "any table with a name such as " + quote_table_name(name);
+  }
+  for (const std::string& entry : one.tables) {
+    if (entry.starts_with('/') && std::ranges::count(other.tables, entry) > 0 &&
+        one.exclude_tables == other.exclude_tables) {
+      return "the tables that match " + entry;
+    }
+  }
+  return std::nullopt;
+}
+
+}  // namespace
+
+Result<> check_polled_tables_apart(const Config& config) {
+  std::vector<std::pair<const PipelineConfig*, std::string>> earlier;
+  for (const PipelineConfig& pipeline : config.pipelines) {
+    if (pipeline.source.mode != SourceMode::polling || pipeline.source.dsn.empty()) continue;
+    const std::string address = database_address(polled_conninfo(pipeline));
+    for (const auto& [other, its_address] : earlier) {
+      if (its_address != address) continue;
+      if (const auto shared = shared_tables(other->outbox, pipeline.outbox)) {
+        return fail(polled_twice(other->name, pipeline.name, *shared));
+      }
+    }
+    earlier.emplace_back(&pipeline, address);
+  }
+  return {};
+}
+
+std::list<PollingClaim> claim_polled_tables(const Config& config) {
+  std::list<PollingClaim> claims;
+  for (const PipelineConfig& pipeline : config.pipelines) {
+    const Result<TableRule> rule = TableRule::create(pipeline.outbox);
+    if (pipeline.source.mode == SourceMode::polling && rule) {
+      claims.emplace_back(pipeline.name, *rule, polled_conninfo(pipeline)).announce();
+    }
+  }
+  return claims;
+}
+
+}  // namespace outrider

@@ -1,0 +1,67 @@
+#include "postgres/catalog/catalog_state.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <vector>
+
+#include "outrider/base/parse_number.h"
+#include "outrider/base/text.h"
+
+namespace outrider {
+
+Traces parse_traces(std::string_view text) {
+  const std::vector<std::string_view> items = split_at(text, ',');
+  Traces traces(items.begin(), items.end());
+  traces.erase("");
+  return traces;
+}
+
+bool has_trace(const Traces& traces, TraceKind kind, const Traces& other) {
+  return std::ranges::any_of(traces, [&](const std::string& trace) {
+    return trace.front() == static_cast<char>(kind) && !other.contains(trace);
+  });
+}
+
+std::string CatalogState::encode() const {
+  std::string text = identity;
+  if (const auto& at = checkpoint) {
+    text += fmt::format(";{};{};{};{};{}", join(at->traces, ","), at->recorded_since.to_string(),
+                        at->bookmark, at->lsn.to_string(), at->xid);
+    if (const std::string more = coverage.encode_premises(); !more.empty()) text += ';' + more;
+  }
+  return identity.empty() ? "" : text + '@' + coverage.encode();
+}
+
+CatalogState CatalogState::decode(std::string_view text) {
+  const std::string_view head = text.substr(0, text.find('@'));
+  const std::vector<std::string_view> fields = split_at(head, ';');
+  const std::string_view coverage = text.substr(std::min(head.size() + 1, text.size()));
+  CatalogState state{std::string(head.substr(0, head.find(';'))), std::nullopt,
+                     Coverage::decode(coverage, "")};
+  if (fields.size() < 6 || fields[3].find_first_not_of("0123456789:,/.") != std::string::npos) {
+    return state;
+  }
+  const std::optional<Lsn> since = Lsn::parse(fields[2]);
+  const std::optional<Lsn> seen_at = Lsn::parse(fields[4]);
+  if (const auto xid = parse_number<std::uint32_t>(fields[5]); since && seen_at && xid) {
+    state.checkpoint = {parse_traces(fields[1]), *since, std::string(fields[3]), *seen_at, *xid};
+    if (fields.size() > 6) state.coverage = Coverage::decode(coverage, fields[6]);
+  }
+  return state;
+}
+
+bool CatalogState::renews(CatalogState before) const {
+  if (checkpoint && before.checkpoint) {
+    before.checkpoint->lsn = checkpoint->lsn;
+    before.checkpoint->xid = checkpoint->xid;
+  }
+  return before == *this;
+}
+
+bool CatalogState::relays(const std::string& oid) const {
+  return checkpoint && checkpoint->traces.contains(trace_of(TraceKind::table, oid)) &&
+         !checkpoint->traces.contains(trace_of(TraceKind::unrelayed, oid));
+}
+
+}  // namespace outrider

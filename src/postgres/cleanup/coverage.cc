@@ -1,0 +1,51 @@
+#include "postgres/cleanup/coverage.h"
+
+#include <fmt/format.h>
+
+#include <cstddef>
+#include <optional>
+#include <vector>
+
+#include "outrider/base/parse_number.h"
+#include "outrider/base/text.h"
+
+namespace outrider {
+
+void Coverage::restart(Lsn lsn, bool after_gap) { *this = {lsn, {}, after_gap}; }
+
+void Coverage::adopt(const Coverage& stored) {
+  if (stored.since > since) *this = stored;
+}
+
+std::string Coverage::encode() const { return since.to_string() + (gap ? "@" : "=@") + rows_after; }
+
+std::string Coverage::encode_premises() const {
+  if (*this == Coverage{since, rows_after, gap}) return {};
+  return fmt::format("{}/{}/{}/{}/{}", static_cast<int>(older), origin.next_xid, origin.time_ms,
+                     row_filters, time_columns);
+}
+
+Coverage Coverage::decode(std::string_view text, std::string_view premises) {
+  const std::size_t end = text.find('@');
+  std::string_view position = text.substr(0, end);
+  const bool after_gap = !position.ends_with('=');
+  position.remove_suffix(after_gap ? 0 : 1);
+  const std::optional<Lsn> lsn = Lsn::parse(position);
+  if (!lsn || end == std::string_view::npos) return {};
+  Coverage coverage{*lsn, std::string(text.substr(end + 1)), after_gap};
+  if (premises.empty()) return coverage;
+  const std::vector<std::string_view> fields = split_at(premises, '/');
+  if (fields.size() < 5) return {};
+  const std::optional<std::int64_t> xid = parse_number(fields[1]);
+  const std::optional<std::int64_t> time_ms = parse_number(fields[2]);
+  const auto filters = parse_number<std::uint32_t>(fields[3]);
+  if (!xid || !time_ms || !filters) return {};
+  if (fields[0] == "1") coverage.older = OlderRows::none;
+  if (fields[0] == "2") coverage.older = OlderRows::snapshot;
+  coverage.origin = {*xid, *time_ms};
+  coverage.row_filters = *filters;
+  coverage.time_columns = fields[4];
+  return coverage;
+}
+
+}  // namespace outrider

@@ -1,0 +1,82 @@
+#include "postgres/cleanup/coverage_update.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+
+#include "outrider/base/murmur2.h"
+
+namespace outrider {
+namespace {
+
+struct RowFilters {
+  std::uint32_t digest = 0;
+  bool recorded = false;  ///< The event trigger has seen one since the last look.
+};
+
+/// A filter that is not allowed is a gap, which the catalog watch reports itself. PostgreSQL gives
+/// a table a new entry in the publication whenever its filter changes.
+RowFilters allowed_row_filters(const CatalogFacts& seen, const CatalogRules& rules) {
+  RowFilters filters;
+  if (rules.plugin != Plugin::pgoutput || !rules.allow_row_filter) return filters;
+  std::string entries;
+  for (const auto* tables : {&seen.tables, &seen.matches}) {
+    for (const CatalogTable& table : *tables) {
+      if (table.has_filter) entries += fmt::format("{} {} ", table.member_oid, table.member_xmin);
+      filters.recorded |= std::ranges::count(table.gaps, "filtered", &RecordedGap::kind) > 0;
+    }
+  }
+  filters.digest = entries.empty() ? 0 : murmur2(entries) | 1U;
+  return filters;
+}
+
+/// Another table may bring rows of its own. A rewrite renews each row's xmin, by which rows older
+/// than their ATTACH are known. Relays that kept no checkpoint ignored children.
+bool tables_have_changed(const CatalogState& before, const CatalogFacts& seen) {
+  const Traces old = before.checkpoint ? before.checkpoint->traces : Traces();
+  const auto is_new = [&before](const CatalogTable& each) { return !before.relays(each.oid); };
+  const auto has_leaves = [](const CatalogTable& each) { return !each.leaves.empty(); };
+  const bool other_table = before.checkpoint
+                               ? std::ranges::any_of(seen.tables, is_new)
+                               : has_trace(seen.checkpoint.traces, TraceKind::children);
+  return other_table || (has_trace(seen.checkpoint.traces, TraceKind::rewrite, old) &&
+                         (std::ranges::any_of(seen.tables, has_leaves) ||
+                          std::ranges::any_of(seen.matches, has_leaves)));
+}
+
+}  // namespace
+
+Coverage coverage_after_look(const CatalogState& before, const CatalogFacts& seen,
+                             const CatalogRules& rules, const LookCircumstances& look) {
+  Coverage coverage = before.coverage;
+  const RowFilters filters = allowed_row_filters(seen, rules);
+  const bool first = before.identity.empty();
+  const bool has_origin = coverage.origin.next_xid != 0;
+  // Earlier releases noted no filter, so any change of the publication may have removed one.
+  const bool filters_changed = filters.recorded || filters.digest != coverage.row_filters ||
+                               (!has_origin && before.identity != identity_of(seen));
+  if (look.missed) {
+    coverage.restart(seen.lsn, true);
+  } else if (first) {
+    // A run that ended before its first look has noted nothing, which says nothing against older
+    // rows.
+    if (!look.fresh) coverage.restart(seen.lsn, coverage.gap);
+  } else if (!look.fresh && (filters_changed || tables_have_changed(before, seen) ||
+                             (!look.recorded && before.identity != identity_of(seen)))) {
+    coverage.restart(seen.lsn, true);
+  } else if (!has_origin) {
+    coverage.gap = true;  // Rows from before this look may be older than the slot or newer.
+  }
+  if (coverage.since.is_valid() && coverage.origin.next_xid == 0) coverage.origin = seen.moment;
+  coverage.row_filters = filters.digest;
+  // Where there are patterns, the snapshot may leave out a match.
+  if (first && seen.matches.empty()) {
+    if (look.snapshot && !look.missed) coverage.older = OlderRows::snapshot;
+    if (std::ranges::none_of(seen.tables, &CatalogTable::may_have_rows)) {
+      coverage.older = OlderRows::none;
+    }
+  }
+  return coverage;
+}
+
+}  // namespace outrider

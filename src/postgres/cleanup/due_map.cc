@@ -1,0 +1,266 @@
+#include "postgres/cleanup/due_map.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "postgres/snapshot/table_parts.h"
+
+namespace outrider {
+namespace {
+
+constexpr std::int64_t kLookPagesMax = 512;
+/// The search for reused pages reads so many in a round without finding a row.
+constexpr std::int64_t kRoomPagesInVain = 64;
+constexpr std::int64_t kRoomCreditMax = 4'096;
+/// A survey for rows that no look has found waits until they are so many for each page...
+constexpr std::int64_t kWritesPerSurveyedPage = 16;
+/// ...or until it costs a round this share of the table on average, or kSmallPages.
+constexpr std::int64_t kRoundsPerSurveyMax = 200;
+/// Allowed between the clock that dates the rows and the server's.
+constexpr std::int64_t kAheadMs = 60'000;
+
+}  // namespace
+
+void DueMap::begin_round(Round round) {
+  if (round.horizon != round_.horizon) {
+    for (Range& range : ranges_) range.held = false;
+  }
+  // A count that fell was reset, and may hide writes.
+  const bool reset = round.writes < round_.writes;
+  const std::int64_t written = reset ? 1 + round.writes : round.writes - round_.writes;
+  if (reset) unexplained_ = std::max<std::int64_t>(unexplained_, 0);
+  // Pages that keep being added while no write is counted belong to an open transaction.
+  const bool loading = written == 0 && round.pages > round_.pages + kSmallPages;
+  round_ = std::move(round);
+  ++rounds_since_survey_;
+  deleted_by_others_ = std::max(deleted_by_others_, round_.deletes - removed_);  // The count lags.
+  const bool may_have_changed =
+      !loading && (written > 0 || round_.spot_check || round_.pages != seen_pages_);
+  const bool mostly_unseen = round_.pages > 2 * seen_pages_ + kSmallPages;
+  if (survey_is_due() || recount_is_due() ||
+      (may_have_changed && (mostly_unseen || round_.pages <= kSmallPages))) {
+    phase_ = Phase::survey;
+    unexplained_ += written;
+    return;
+  }
+  room_credit_ = std::min((unexplained_ > 0 ? room_credit_ : 0) + written, kRoomCreditMax);
+  room_allowed_ = kRoomPagesInVain;
+  unexplained_ += written;
+  seen_pages_ = std::min(seen_pages_, round_.pages);
+  while (round_.pages > 2 * round_.ranges_max * range_pages_) merge_pairs();
+  ranges_.resize(range_of(round_.pages + range_pages_ - 1));
+  at_ = may_have_changed ? range_of(std::max<std::int64_t>(seen_pages_ - 1, 0)) : ranges_.size();
+  phase_ = Phase::tail;
+}
+
+/// Keeps the map of a growing table small without reading the table again.
+void DueMap::merge_pairs() {
+  std::vector<Range> merged((ranges_.size() + 1) / 2, Range{.has_room = false});
+  for (std::size_t i = 0; i < ranges_.size(); ++i) {
+    const Range& half = ranges_[i];
+    Range& whole = merged[i / 2];
+    if (half.rows > 0 && (whole.rows == 0 || half.oldest_ms < whole.oldest_ms)) {
+      whole.oldest_ms = half.oldest_ms;
+    }
+    whole.rows += half.rows;
+    whole.unknown += half.unknown;
+    whole.undated += half.undated;
+    whole.has_room = whole.has_room || half.has_room;
+  }
+  ranges_ = std::move(merged);
+  range_pages_ *= 2;
+  room_at_ /= 2;
+}
+
+// A row that was written after the last survey is not due before the retention has passed, unless
+// its time was set back. So one survey in that time is enough, and each row is in about one.
+bool DueMap::survey_is_due() const {
+  if (!surveyed_ms_) return true;
+  const std::int64_t age_ms = round_.now_ms - *surveyed_ms_;
+  if (age_ms < round_.retention_ms) return false;
+  if (age_ms >= kSurveyAnywayMs || unexplained_ > kWritesPerSurveyedPage * round_.pages)
+    return true;
+  return unexplained_ > 0 &&
+         rounds_since_survey_ >= std::min(round_.pages / kSmallPages, kRoundsPerSurveyMax);
+}
+
+/// Rows that stay are reported, and the report should end once somebody has deleted them.
+bool DueMap::recount_is_due() const {
+  if (deleted_by_others_ <= deleted_at_survey_ ||
+      rounds_since_survey_ < std::min(round_.pages / kSmallPages, kRoundsPerSurveyMax)) {
+    return false;
+  }
+  const Leftovers left = leftovers();
+  return left.unknown > 0 || left.undated > 0 || left.ahead;
+}
+
+DueMap::Leftovers DueMap::leftovers() const {
+  Leftovers left;
+  for (const Range& range : ranges_) {
+    left.unknown += range.unknown;
+    left.undated += range.undated;
+    if (range.rows == 0) continue;
+    left.overdue |= range.oldest_ms < round_.now_ms - round_.retention_ms;
+    left.ahead |= range.oldest_ms > round_.now_ms + kAheadMs;
+  }
+  return left;
+}
+
+DueMap::Range DueMap::range_from(const Found& found) {
+  return {.oldest_ms = found.oldest_ms,
+          .rows = static_cast<std::uint32_t>(found.rows),
+          .has_room = false,
+          .unknown = static_cast<std::uint32_t>(found.unknown),
+          .undated = static_cast<std::uint32_t>(found.undated)};
+}
+
+bool DueMap::is_due(const Range& range) const {
+  return range.rows > 0 && !range.held && range.oldest_ms < round_.now_ms - round_.retention_ms;
+}
+
+std::size_t DueMap::range_of(std::int64_t page) const {
+  return static_cast<std::size_t>(page / range_pages_);
+}
+
+std::size_t DueMap::ranges_in(std::int64_t pages) const {
+  return std::max<std::size_t>(range_of(pages), 1);
+}
+
+DueMap::Step DueMap::step_over(Step::Kind kind, std::size_t first, std::size_t end) const {
+  return {kind, static_cast<std::int64_t>(first) * range_pages_,
+          static_cast<std::int64_t>(end) * range_pages_, range_pages_};
+}
+
+std::optional<DueMap::Step> DueMap::next() {
+  if (phase_ == Phase::survey) {
+    const Step step{Step::Kind::survey, 0, 0, range_pages_for(round_.pages, round_.ranges_max)};
+    if (round_.pages > 0) return step;
+    found(step, {});
+  }
+  if (phase_ == Phase::tail) {
+    if (const std::optional<Step> step = look_at_tail()) return step;
+    phase_ = Phase::room;
+  }
+  if (phase_ == Phase::room) {
+    if (const std::optional<Step> step = look_for_room()) return step;
+    phase_ = Phase::sweep;
+    at_ = 0;
+  }
+  return sweep();
+}
+
+std::optional<DueMap::Step> DueMap::look_at_tail() {
+  if (at_ >= ranges_.size()) return std::nullopt;
+  return step_over(Step::Kind::look, at_, std::min(at_ + ranges_in(kLookPagesMax), ranges_.size()));
+}
+
+// The server fills free pages roughly in their order, so the search goes on where it last found
+// rows.
+std::optional<DueMap::Step> DueMap::look_for_room() {
+  const std::int64_t allowed = std::min(room_credit_, room_allowed_);
+  if (unexplained_ <= 0 || allowed <= 0) return std::nullopt;
+  for (std::size_t i = 0; i < ranges_.size(); ++i) {
+    const std::size_t first = (room_at_ + i) % ranges_.size();
+    if (!ranges_[first].has_room) continue;
+    const std::size_t limit = std::min(first + ranges_in(allowed), ranges_.size());
+    std::size_t end = first + 1;
+    while (end < limit && ranges_[end].has_room) ++end;
+    return step_over(Step::Kind::look, first, end);
+  }
+  return std::nullopt;
+}
+
+std::optional<DueMap::Step> DueMap::sweep() {
+  if (phase_ == Phase::sweep) {
+    while (at_ < ranges_.size() && !is_due(ranges_[at_])) ++at_;
+    if (at_ >= ranges_.size()) return std::nullopt;
+    const std::size_t limit = std::min(at_ + ranges_in(kRemovePagesMax), ranges_.size());
+    run_end_ = at_ + 1;
+    while (run_end_ < limit && is_due(ranges_[run_end_])) ++run_end_;
+    run_page_ = static_cast<std::int64_t>(at_) * range_pages_;
+    run_removed_ = 0;
+    run_locked_ = false;
+    phase_ = Phase::removal;
+  }
+  const Step run = step_over(Step::Kind::look, at_, run_end_);
+  if (phase_ == Phase::remainder) return run;
+  return Step{Step::Kind::remove, run_page_, std::min(run_page_ + kRemovePagesMax, run.end),
+              range_pages_};
+}
+
+void DueMap::removed(const Step& step, std::optional<std::int64_t> rows) {
+  run_removed_ += rows.value_or(0);
+  removed_ += rows.value_or(0);
+  run_locked_ = run_locked_ || !rows;
+  run_page_ = step.end;
+  if (range_of(run_page_) < run_end_) return;
+  std::int64_t known = 0;
+  for (std::size_t i = at_; i < run_end_; ++i) known += ranges_[i].rows;
+  if (run_removed_ != known || run_locked_) {
+    phase_ = Phase::remainder;
+    return;
+  }
+  for (; at_ < run_end_; ++at_) {
+    ranges_[at_] = {.unknown = ranges_[at_].unknown, .undated = ranges_[at_].undated};
+  }
+  phase_ = Phase::sweep;
+}
+
+void DueMap::found(const Step& step, const std::vector<Found>& ranges) {
+  if (step.kind == Step::Kind::look) {
+    take_look(range_of(step.first), range_of(step.end), ranges);
+    return;
+  }
+  range_pages_ = step.range_pages;
+  ranges_.assign(range_of(round_.pages + range_pages_ - 1), Range{});
+  for (const Found& one : ranges) {
+    // Pages that were added during the survey are the tail of the next round.
+    if (const auto index = static_cast<std::size_t>(one.range); index < ranges_.size()) {
+      ranges_[index] = range_from(one);
+    }
+  }
+  surveyed_ms_ = round_.now_ms;
+  deleted_at_survey_ = deleted_by_others_;
+  seen_pages_ = round_.pages;
+  rounds_since_survey_ = unexplained_ = room_credit_ = 0;
+  at_ = room_at_ = 0;
+  phase_ = Phase::sweep;
+}
+
+void DueMap::take_look(std::size_t first, std::size_t end, const std::vector<Found>& ranges) {
+  const bool after_removal = phase_ == Phase::remainder;
+  std::vector<Range> seen(end - first);
+  for (const Found& one : ranges) {
+    if (const auto index = static_cast<std::size_t>(one.range) - first; index < seen.size()) {
+      seen[index] = range_from(one);
+    }
+  }
+  std::int64_t gained = after_removal ? run_removed_ : 0;
+  std::optional<std::size_t> filling;
+  for (std::size_t i = first; i < end; ++i) {
+    Range now = seen[i - first];
+    const Range& before = ranges_[i];
+    gained += std::int64_t{now.rows} - before.rows;
+    if (now.rows > before.rows) filling = i;
+    now.has_room = now.has_room || after_removal || (before.has_room && now.rows <= before.rows);
+    now.held = after_removal ? !run_locked_ && !round_.horizon.empty() && is_due(now) : before.held;
+    ranges_[i] = now;
+  }
+  if (filling) ranges_[*filling].has_room = true;
+  unexplained_ -= std::max<std::int64_t>(gained, 0);
+  const std::int64_t pages = static_cast<std::int64_t>(end - first) * range_pages_;
+  if (phase_ == Phase::room) {
+    room_at_ = filling && (*filling + 1 < end || unexplained_ <= 0) ? *filling : end;
+    room_credit_ -= gained > 0 ? 0 : pages;
+    room_allowed_ = gained > 0 ? kRoomPagesInVain : room_allowed_ - pages;
+    return;
+  }
+  at_ = end;
+  if (after_removal) {
+    phase_ = Phase::sweep;
+  } else {
+    seen_pages_ = std::min(static_cast<std::int64_t>(end) * range_pages_, round_.pages);
+  }
+}
+
+}  // namespace outrider

@@ -1,0 +1,124 @@
+// DueMap: knows when each range of a table's pages has a row to remove, and chooses what to read.
+//
+// A survey of the whole table fills the map. After that it reads only ranges that are due, and
+// the places where new rows land: the end of the table, and ranges that had room. The server's
+// count of written rows shows whether that has found them all; if not, another survey follows. The
+// map only chooses pages. The DELETE decides which rows go, so a wrong map can delay a removal but
+// never cause one. Pure. Limits: 24 bytes a range, and at most twice `ranges_max` ranges.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <vector>
+
+namespace outrider {
+
+class DueMap {
+ public:
+  /// Half a megabyte: some milliseconds of the server's time.
+  static constexpr std::int64_t kRemovePagesMax = 64;
+  /// A table of this size is surveyed whenever it may have changed.
+  static constexpr std::int64_t kSmallPages = 16;
+  /// Even a table whose counters show no writes is surveyed so often, unless rows are kept longer.
+  static constexpr std::int64_t kSurveyAnywayMs = 86'400'000;
+
+  /// What is known about the table at the start of a round.
+  struct Round {
+    std::int64_t now_ms = 0;  ///< By the server's clock.
+    std::int64_t retention_ms = 0;
+    std::int64_t pages = 0;
+    std::int64_t writes = 0;  ///< The server's count of inserted and updated rows.
+    std::int64_t ranges_max = 1;
+    bool spot_check = false;   ///< Look for new rows although the count, which lags, shows none.
+    std::string horizon;       ///< The mark's transaction; empty in polling mode.
+    std::int64_t deletes = 0;  ///< The server's count of deleted rows.
+  };
+
+  struct Step {
+    enum class Kind : std::uint8_t { survey, look, remove };
+    Kind kind = Kind::survey;
+    std::int64_t first = 0;  ///< The first page; unused in a survey, like `end`.
+    std::int64_t end = 0;
+    std::int64_t range_pages = 1;
+  };
+
+  /// A range that is not empty.
+  struct Found {
+    std::int64_t range = 0;
+    std::int64_t rows = 0;       ///< Those that can be removed one day.
+    std::int64_t oldest_ms = 0;  ///< Of these, if there are any.
+    std::int64_t unknown = 0;    ///< Others, which are not known to be published.
+    std::int64_t undated = 0;    ///< Others, which have no time by which they could get old.
+  };
+
+  /// What stays, as far as it has been seen.
+  struct Leftovers {
+    std::int64_t unknown = 0;
+    std::int64_t undated = 0;
+    bool overdue = false;  ///< Rows that can be removed one day are older than the retention.
+    bool ahead = false;    ///< Such rows are dated in the future.
+  };
+
+  /// Forgets the steps of a round that was broken off; what was due is still due.
+  void begin_round(Round round);
+  /// Nothing: the round is over. Otherwise call found() or removed() before asking again.
+  std::optional<Step> next();
+  /// The result of a survey or a look.
+  void found(const Step& step, const std::vector<Found>& ranges);
+  /// The result of a removal; nothing if a lock was in its way.
+  void removed(const Step& step, std::optional<std::int64_t> rows);
+  Leftovers leftovers() const;
+
+ private:
+  enum class Phase : std::uint8_t { survey, tail, room, sweep, removal, remainder };
+
+  struct Range {
+    std::int64_t oldest_ms = 0;
+    std::uint32_t rows = 0;
+    bool has_room = true;
+    bool held = false;  ///< It has old rows that the present horizon does not cover.
+    std::uint32_t unknown = 0;
+    std::uint32_t undated = 0;
+  };
+
+  static Range range_from(const Found& found);
+  void merge_pairs();
+  bool survey_is_due() const;
+  bool recount_is_due() const;
+  bool is_due(const Range& range) const;
+  std::optional<Step> look_at_tail();
+  std::optional<Step> look_for_room();
+  std::optional<Step> sweep();
+  Step step_over(Step::Kind kind, std::size_t first, std::size_t end) const;
+  std::size_t ranges_in(std::int64_t pages) const;
+  std::size_t range_of(std::int64_t page) const;
+  void take_look(std::size_t first, std::size_t end, const std::vector<Found>& ranges);
+
+  std::vector<Range> ranges_;
+  std::int64_t range_pages_ = 1;
+  Round round_;
+
+  std::optional<std::int64_t> surveyed_ms_;
+  std::int64_t rounds_since_survey_ = 0;
+  /// Rows written since the survey that no look has found. Negative while the count lags.
+  std::int64_t unexplained_ = 0;
+  std::int64_t removed_ = 0;  ///< By the steps of this map.
+  /// The rows that others have deleted, and how many these were at the last survey.
+  std::int64_t deleted_by_others_ = 0;
+  std::int64_t deleted_at_survey_ = 0;
+  std::int64_t seen_pages_ = 0;    ///< Later pages have not been looked at.
+  std::size_t room_at_ = 0;        ///< Where the search for reused pages goes on.
+  std::int64_t room_credit_ = 0;   ///< Pages that this search may still read, earned by writes.
+  std::int64_t room_allowed_ = 0;  ///< Of these, in this round.
+
+  Phase phase_ = Phase::survey;
+  std::size_t at_ = 0;       ///< The next range of the tail or of the sweep.
+  std::size_t run_end_ = 0;  ///< The due ranges at hand are those from `at_` to before this one.
+  std::int64_t run_page_ = 0;
+  std::int64_t run_removed_ = 0;
+  bool run_locked_ = false;
+};
+
+}  // namespace outrider

@@ -1,0 +1,230 @@
+#include "postgres/cleanup/published_rows.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <optional>
+#include <vector>
+
+#include "outrider/base/parse_number.h"
+#include "outrider/base/text.h"
+#include "postgres/client/sql_text.h"
+
+namespace outrider {
+namespace {
+
+/// How far the id of a subtransaction is taken to lie behind that of its transaction, at most.
+constexpr int kSubtransactionDistanceMax = 1'000;
+/// Transaction ids can be compared only if they are closer than this.
+constexpr std::int64_t kComparableXids = std::int64_t{1} << 31U;
+
+std::string xid_literal(const std::string& xid) {
+  return fmt::format("{}::pg_catalog.xid", quote_literal(xid));
+}
+
+/// The row was written by this recent transaction or by a later one. A frozen row keeps its xmin
+/// while the counter goes round, so one that seems to come from the future is in fact very old.
+std::string written_since(const std::string& xid_sql) {
+  return fmt::format(
+      "(pg_catalog.age(o.xmin) <= pg_catalog.age({}) AND pg_catalog.age(o.xmin) > (SELECT "
+      "pg_catalog.age(pg_catalog.xid(pg_catalog.pg_snapshot_xmax("
+      "pg_catalog.pg_current_snapshot())))))",
+      xid_sql);
+}
+
+/// The row was neither loaded before its table was attached, nor by the transaction that attached
+/// it. With `recheck`, nor while it was detached again since the facts were read.
+std::string written_as_member(std::span<const CleanupMember> members, bool recheck) {
+  std::string settled = "0";
+  std::string recent;
+  std::string unchanged;
+  for (const CleanupMember& member : members) {
+    if (member.since_xid.empty()) {
+      settled += ", " + member.oid;
+    } else {
+      recent += fmt::format(" WHEN {} THEN {}", member.oid, xid_literal(member.since_xid));
+    }
+    if (recheck && !member.attached_by.empty()) {
+      unchanged += fmt::format(" AND (o.tableoid <> {} OR {} = {})", member.oid,
+                               attached_by_sql(member.oid), quote_literal(member.attached_by));
+    }
+  }
+  std::string sql = fmt::format("o.tableoid IN ({})", settled);
+  if (!recent.empty()) {
+    const std::string since = fmt::format("CASE o.tableoid{} END", recent);
+    sql += fmt::format(" OR {} AND o.xmin <> {}", written_since(since), since);
+  }
+  return fmt::format("({}){}", sql, unchanged);
+}
+
+/// The row was not written by the transaction that published its table. SQL cannot tell whose
+/// subtransaction wrote a row, but those share their numbers of commands with their transaction.
+std::string written_once_published(const CleanupMembership& membership) {
+  std::string sql = fmt::format("o.xmin <> {}", xid_literal(membership.xid));
+  if (membership.first_command < membership.end_command) {
+    sql += fmt::format(
+        " AND NOT ((pg_catalog.age({})::bigint - pg_catalog.age(o.xmin)) & 4294967295 BETWEEN 1 "
+        "AND {} AND "
+        "o.cmin::text::bigint BETWEEN {} AND {})",
+        xid_literal(membership.xid), kSubtransactionDistanceMax, membership.first_command,
+        membership.end_command - 1);
+  }
+  return sql;
+}
+
+std::string later_than_noted(const CleanupTable& table, const NotedTime& noted, bool recheck) {
+  const KeptTimes kept = noted.times_for(table.oid);
+  const std::string time = row_time_sql(table);
+  std::string sql =
+      fmt::format("{0} > {1}::timestamptz AND {0} < 'infinity'", time, quote_literal(kept.until));
+  if (!kept.ahead_from.empty()) {
+    sql += fmt::format(" AND {} NOT BETWEEN {}::timestamptz AND {}::timestamptz", time,
+                       quote_literal(kept.ahead_from), quote_literal(kept.ahead_to));
+  }
+  if (recheck && noted.stamps && noted.stamps->contains(table.oid)) {
+    sql += fmt::format(
+        " AND (SELECT pg_catalog.concat_ws('.', attnum, atttypid, xmin) FROM "
+        "pg_catalog.pg_attribute WHERE attrelid = {} AND attname = {}) = {}",
+        table.oid, quote_literal(table.time.name), quote_literal(table.time.stamp()));
+  }
+  return sql;
+}
+
+/// A time without a zone may be local time, which is up to 14 hours ahead of UTC. A row that is
+/// dated in the future may have been written at any time.
+std::string later_than_origin(const CleanupTable& table, const ServerMoment& origin) {
+  return fmt::format(
+      "{0} - interval '{1} hours' BETWEEN pg_catalog.to_timestamp({2} / 1000.0) AND "
+      "pg_catalog.now() + interval '1 minute' AND {3}",
+      row_time_sql(table), table.time.lacks_zone() ? 14 : 0, origin.time_ms,
+      written_since(xid_literal(std::to_string(static_cast<std::uint32_t>(origin.next_xid)))));
+}
+
+/// Whether the noted times still mean what they meant. If so, the stamps are brought up to date.
+bool renew_stamps(NotedTime& noted, const CleanupFacts& facts) {
+  std::map<std::string, std::string> stamps;
+  for (const CleanupTable& table : facts.tables) {
+    if (!noted.stamps) {
+      if (noted.times_for(table.oid).until == "-infinity") continue;
+      if (table.time.may_be_converted) return false;
+      stamps[table.oid] = table.time.stamp();
+      continue;
+    }
+    const auto known = noted.stamps->find(table.oid);
+    if (known == noted.stamps->end()) continue;
+    const std::string now = table.time.stamp();
+    const bool same_column = known->second.starts_with(now.substr(0, now.rfind('.') + 1));
+    const bool holds = known->second == now || (same_column && !table.time.may_be_converted);
+    // A match that is at fault is judged when it is mended, so that it holds up no other.
+    if (!holds && !table.skipped) return false;
+    stamps[table.oid] = holds ? now : known->second;
+  }
+  // A listed table that is missing may only have another name for a moment.
+  if (noted.stamps && facts.missing) stamps.merge(*noted.stamps);
+  noted.stamps = std::move(stamps);
+  return true;
+}
+
+bool origin_holds(const ServerMoment& origin, const CleanupFacts& facts) {
+  const std::int64_t since = facts.next_xid - origin.next_xid;
+  const auto is_altered = [&](const CleanupTable& table) {
+    return table.time.altered_by - static_cast<std::uint32_t>(origin.next_xid) < since;
+  };
+  return origin.next_xid != 0 && since >= 0 && since < kComparableXids &&
+         std::ranges::none_of(facts.tables, is_altered);
+}
+
+}  // namespace
+
+CoveredRows covered_rows(const Coverage& coverage, const CleanupFacts& facts,
+                         const std::string& time_column) {
+  CoveredRows covered{coverage.older != OlderRows::unknown,
+                      take_noted_time(coverage.rows_after, coverage.time_columns)};
+  if (covered.noted.column != time_column || !renew_stamps(covered.noted, facts)) {
+    covered.noted = {time_column, {}};
+  }
+  if (origin_holds(coverage.origin, facts)) covered.origin = coverage.origin;
+  return covered;
+}
+
+CoveredRows removable_rows(const Coverage& coverage, const CleanupFacts& facts,
+                           const std::string& time_column) {
+  return {coverage.older == OlderRows::none, covered_rows(coverage, facts, time_column).noted};
+}
+
+bool covers_some(const CoveredRows& covered, const CleanupTable& table) {
+  return covered.all ||
+         (table.time.is_time() && (covered.is_surveyed() || covered.origin.next_xid != 0));
+}
+
+std::string published_sql(const CleanupTable& table, std::span<const CleanupMember> members,
+                          const CoveredRows& covered, const std::string& mark) {
+  const std::string marked = table.has_processed_at ? "o.processed_at IS NOT NULL" : "false";
+  if (!covers_some(covered, table)) return fmt::format("({})", marked);
+  std::vector<std::string> tests;
+  if (!covered.all) {
+    tests.push_back(covered.is_surveyed() ? later_than_noted(table, covered.noted, !mark.empty())
+                                          : later_than_origin(table, covered.origin));
+    // A row that polling was refused is older than the slot, whatever its time says.
+    if (table.has_processed_at) tests.emplace_back("coalesce(o.attempts, 0) = 0");
+    if (table.has_refusals) {
+      tests.emplace_back(
+          "NOT EXISTS (SELECT FROM outrider.polling_refusals x WHERE x.relation = o.tableoid AND "
+          "x.tid = o.ctid)");
+    }
+  }
+  if (!mark.empty()) tests.push_back("NOT " + written_since(xid_literal(mark)));
+  if (!table.membership.xid.empty()) tests.push_back(written_once_published(table.membership));
+  tests.push_back(written_as_member(members, !mark.empty()));
+  return fmt::format("({} OR ({}))", marked, join(tests, " AND "));
+}
+
+std::string published_sql(const CleanupFacts& facts, std::size_t table,
+                          const CoveredRows& covered) {
+  std::vector<CleanupMember> members;
+  for (const CleanupLeaf& leaf : facts.leaves) {
+    if (leaf.table == table)
+      members.insert(members.end(), leaf.members.begin(), leaf.members.end());
+  }
+  return published_sql(facts.tables[table], members, covered);
+}
+
+std::string published_value_sql(const CleanupFacts& facts, std::size_t table,
+                                const CoveredRows& covered) {
+  const CleanupTable& own = facts.tables[table];
+  const bool has_own_time =
+      own.time.is_time() && !(own.has_processed_at && own.time.name == "processed_at");
+  return fmt::format("(SELECT {} IS TRUE FROM (SELECT tableoid, ctid, xmin, cmin{}{}) o)",
+                     published_sql(facts, table, covered),
+                     own.has_processed_at ? ", processed_at, attempts" : "",
+                     has_own_time ? ", " + quote_always(own.time.name) : "");
+}
+
+std::string row_time_sql(const CleanupTable& table) {
+  const std::string column = "o." + quote_always(table.time.name);
+  return table.time.lacks_zone() ? fmt::format("({} AT TIME ZONE 'UTC')", column) : column;
+}
+
+std::string attached_by_sql(const std::string& oid) {
+  return fmt::format(
+      "(WITH RECURSIVE up AS (SELECT inhparent, xmin AS xid FROM pg_catalog.pg_inherits WHERE "
+      "inhrelid = {} UNION ALL SELECT i.inhparent, i.xmin FROM up, LATERAL (SELECT inhparent, xmin "
+      "FROM pg_catalog.pg_inherits WHERE inhrelid = up.inhparent OFFSET 0) i) "
+      "SELECT pg_catalog.string_agg(xid::text, ',' ORDER BY xid::text) FROM up)",
+      oid);
+}
+
+// By the time an attachment is frozen the catalog watch has long judged it. If it brought rows, the
+// coverage began anew, and their times keep them.
+std::string last_attachment(std::string_view attached_by, std::uint32_t frozen_before,
+                            std::uint32_t next_xid) {
+  std::optional<std::uint32_t> last;
+  for (const std::string_view text : split_at(attached_by, ',')) {
+    const auto xid = parse_number<std::uint32_t>(text);
+    if (!xid || *xid - frozen_before >= next_xid - frozen_before) continue;
+    last = std::max(last.value_or(0), *xid - frozen_before);
+  }
+  return last ? std::to_string(*last + frozen_before) : std::string();
+}
+
+}  // namespace outrider

@@ -1,0 +1,60 @@
+// Which rows are known to be published: the one definition, for clean-up, change-over and verify.
+//
+// A row is known to be published, or to be a dead letter, if polling has marked it, or if it was
+// written within the slot's coverage and the slot has passed it. A row does not know its position
+// in the WAL, and an UPDATE or a rewrite renews its xmin, so its time tells whether it is newer
+// than the coverage (docs/adr/0026). Pure: the result is a condition on the row `o`.
+#pragma once
+
+#include <cstddef>
+#include <span>
+#include <string>
+
+#include "postgres/cleanup/cleanup_facts.h"
+#include "postgres/cleanup/coverage.h"
+#include "postgres/cleanup/noted_time.h"
+
+namespace outrider {
+
+/// Which rows the coverage includes. The first member that is set decides; without any, none.
+struct CoveredRows {
+  bool all = false;
+  NotedTime noted = {};      ///< Those with other times than the clean-up's first survey found.
+  ServerMoment origin = {};  ///< Those that are newer by both measures.
+
+  bool is_surveyed() const { return all || !noted.time.empty(); }
+};
+
+/// Leaves out what was noted about another time column than the tables have now, or about one that
+/// may have been converted since. The stamps of the result are the present ones.
+CoveredRows covered_rows(const Coverage& coverage, const CleanupFacts& facts,
+                         const std::string& time_column);
+
+/// Of these, the ones that the clean-up may remove. Since that cannot be undone, it relies neither
+/// on the server's clock nor on a snapshot, but keeps what its first survey finds.
+CoveredRows removable_rows(const Coverage& coverage, const CleanupFacts& facts,
+                           const std::string& time_column);
+
+/// Whether the rows of this table can be told apart at all.
+bool covers_some(const CoveredRows& covered, const CleanupTable& table);
+
+/// The condition for the rows of these members of `table`. `mark`: the slot has passed all
+/// transactions before this one. With a mark, the statement also checks for itself that the facts
+/// still hold. Without, the caller has to know which rows the slot has passed.
+std::string published_sql(const CleanupTable& table, std::span<const CleanupMember> members,
+                          const CoveredRows& covered, const std::string& mark = {});
+/// The same without a mark, for all members of a table.
+std::string published_sql(const CleanupFacts& facts, std::size_t table, const CoveredRows& covered);
+/// The same as a value, for a statement that reads the table under no name or another one.
+std::string published_value_sql(const CleanupFacts& facts, std::size_t table,
+                                const CoveredRows& covered);
+
+/// The row's time, with a zone.
+std::string row_time_sql(const CleanupTable& table);
+/// The expression for CleanupMember::attached_by.
+std::string attached_by_sql(const std::string& oid);
+/// CleanupMember::since_xid. pg_inherits has no unfrozen row older than `frozen_before`.
+std::string last_attachment(std::string_view attached_by, std::uint32_t frozen_before,
+                            std::uint32_t next_xid);
+
+}  // namespace outrider

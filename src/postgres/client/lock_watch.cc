@@ -1,0 +1,128 @@
+#include "postgres/client/lock_watch.h"
+
+#include <fmt/core.h>
+
+#include <cstdio>
+#include <utility>
+#include <vector>
+
+#include "outrider/base/text.h"
+
+namespace outrider {
+namespace {
+
+constexpr std::chrono::seconds kBlockerLookInterval{2};
+constexpr std::chrono::seconds kBlockerLookTimeout{10};
+constexpr std::size_t kBlockersNamedMax = 5;
+
+ConnectionOptions watch_options(ConnectionOptions options) {
+  options.replication = false;
+  options.pin_settings = true;
+  options.on_lock_wait = nullptr;
+  return options;
+}
+
+// Every role sees the user, application and transaction id of a process, but when the transaction
+// began only with pg_read_all_stats. A prepared transaction has the pid 0, and autovacuum no user.
+std::string lock_holders_sql(std::optional<int> pid) {
+  const std::string ours =
+      pid ? fmt::format("w.pid = {}", *pid)
+          : "w.usename = session_user AND w.datname = current_database() AND w.application_name = "
+            "current_setting('application_name')";
+  return fmt::format(
+      "SELECT DISTINCT b.pid, quote_ident(a.usename) AS role, a.application_name, a.backend_xid, "
+      "floor(extract(epoch FROM now() - a.xact_start)) AS seconds, "
+      "a.pid IS NOT NULL AND a.usesysid IS NULL AS autovacuum "
+      "FROM pg_stat_activity w CROSS JOIN LATERAL unnest(pg_blocking_pids(w.pid)) b(pid) "
+      "LEFT JOIN pg_stat_activity a ON a.pid = b.pid "
+      "WHERE w.wait_event_type = 'Lock' AND {} ORDER BY seconds DESC NULLS LAST, b.pid",
+      ours);
+}
+
+std::string lock_holder_text(const QueryResult& rows, std::size_t row) {
+  const std::string pid = rows.text(row, "pid");
+  if (pid == "0") return "a prepared transaction (see pg_prepared_xacts)";
+  std::vector<std::string> facts;
+  const auto add = [&](const char* column, fmt::format_string<const std::string&> form) {
+    const std::string value = rows.text(row, column);
+    if (!value.empty()) facts.push_back(fmt::format(form, value));
+  };
+  if (rows.text(row, "autovacuum") == "t") facts.emplace_back("autovacuum");
+  add("role", "role {}");
+  add("application_name", "application \"{}\"");
+  add("backend_xid", "transaction {}");
+  add("seconds", "open for {} s");
+  return facts.empty() ? "process " + pid : fmt::format("process {} ({})", pid, join(facts, ", "));
+}
+
+}  // namespace
+
+LockWatch::LockWatch(EventLoop& loop, const ConnectionOptions& watched)
+    : tell_(watched.on_lock_wait), runner_(libpq_connector(loop, watch_options(watched))) {}
+
+void LockWatch::begin(std::optional<int> pid, MonoTime first_look) {
+  pid_ = pid;
+  next_look_ = first_look;
+  if (!runner_.closed()) runner_.connection().wake();
+}
+
+// Nobody drives the watch between statements, so its socket must not wake the loop then.
+std::string LockWatch::end() {
+  next_look_.reset();
+  runner_.cancel();
+  if (runner_.connection().state() == SqlConnection::State::connecting) runner_.close();
+  runner_.connection().rest();
+  return std::exchange(holders_, {});
+}
+
+void LockWatch::close() {
+  end();
+  runner_.close();
+}
+
+void LockWatch::drive(Now now) {
+  if (next_look_ && !advance(now)) next_look_ = now.mono + kBlockerLookTimeout;
+}
+
+Result<> LockWatch::advance(Now now) {
+  const bool due = now.mono >= *next_look_;
+  if (runner_.closed() && !due) return {};
+  OUTRIDER_TRY(runner_.drive(now));
+  if (!due || !runner_.idle()) return {};
+  next_look_ = now.mono + kBlockerLookInterval;
+  return runner_.submit(lock_holders_sql(pid_), now, kBlockerLookTimeout,
+                        [this](const Answer& answer, Now) -> Result<> {
+                          if (!answer.error) take(answer.rows);
+                          return {};
+                        });
+}
+
+void LockWatch::take(const QueryResult& rows) {
+  if (rows.rows.empty()) return;
+  LockWait wait;
+  std::vector<std::string> holders;
+  std::string which;
+  for (std::size_t row = 0; row < rows.rows.size(); ++row) {
+    wait.autovacuum = wait.autovacuum || rows.text(row, "autovacuum") == "t";
+    if (row >= kBlockersNamedMax) continue;
+    holders.push_back(lock_holder_text(rows, row));
+    which += fmt::format("{}/{} ", rows.text(row, "pid"), rows.text(row, "backend_xid"));
+  }
+  if (rows.rows.size() > holders.size()) {
+    holders.push_back(fmt::format("and {} more", rows.rows.size() - holders.size()));
+  }
+  wait.holders = holders_ = join(holders, ", ");
+  if (std::exchange(told_, which) != which) tell_(wait);
+}
+
+std::optional<MonoTime> LockWatch::deadline() const {
+  if (!next_look_ || runner_.closed() || runner_.idle()) return next_look_;
+  return runner_.deadline();
+}
+
+void print_lock_wait(const LockWait& wait) {
+  std::fflush(stdout);
+  std::fprintf(stderr, "outrider: waiting for %s to end its transaction\n", wait.holders.c_str());
+}
+
+}  // namespace outrider

@@ -1,0 +1,170 @@
+#include "postgres/polling/bookkeeping.h"
+
+#include <fmt/core.h>
+
+#include <algorithm>
+#include <limits>
+
+#include "postgres/client/sql_text.h"
+
+namespace outrider {
+namespace {
+
+constexpr std::uint32_t kTimeOfDayOid = 1083;
+constexpr std::uint32_t kZonedTimeOfDayOid = 1266;
+/// PostgreSQL adds this to the length or precision that a type modifier holds.
+constexpr std::int32_t kTypmodOffset = 4;
+
+bool holds_json(const ColumnTraits& column) {
+  return column.type == kJsonOid || column.type == kJsonbOid;
+}
+
+bool holds_count(const ColumnTraits& column) {
+  return column.is_integer() || column.type == kNumericOid || column.type == kFloat4Oid ||
+         column.type == kFloat8Oid;
+}
+
+/// Such a column says "not processed" by false or 0 as well as by NULL.
+bool is_flag(const ColumnTraits& column) {
+  return column.type == kBoolOid ||
+         (column.is_integer() && (column.not_null || column.has_default));
+}
+
+std::string cut_to_length(const ColumnTraits& column, const std::string& text) {
+  return column.typmod < kTypmodOffset
+             ? text
+             : fmt::format("pg_catalog.left({}, {})", text, column.typmod - kTypmodOffset);
+}
+
+/// A time without a zone is written in UTC, whatever the session's zone is.
+std::string as_time_of(const ColumnTraits& column, const std::string& time) {
+  return column.type == kTimestampOid ? fmt::format("(({}) AT TIME ZONE 'UTC')", time) : time;
+}
+
+std::string processed_value(const ColumnTraits& column) {
+  const std::string now = "pg_catalog.clock_timestamp()";
+  if (column.type == kBoolOid) return "true";
+  if (column.is_text()) return cut_to_length(column, now + "::text");
+  if (!column.is_integer()) return as_time_of(column, now);
+  if (column.type == kInt2Oid || column.name == "processed") return "1";
+  return fmt::format("pg_catalog.date_part('epoch', {}) * {}", now,
+                     column.type == kInt8Oid ? 1000 : 1);
+}
+
+}  // namespace
+
+std::string column_default_sql(std::string_view attribute) {
+  return fmt::format(
+      "CASE WHEN {0}.attgenerated <> '' THEN 'GENERATED' ELSE coalesce((SELECT "
+      "pg_catalog.pg_get_expr(adbin, 0) FROM pg_catalog.pg_attrdef WHERE adrelid = {0}.attrelid "
+      "AND adnum = {0}.attnum), (SELECT typdefault FROM pg_catalog.pg_type WHERE oid = "
+      "{0}.atttypid), 'NULL') END",
+      attribute);
+}
+
+const ColumnTraits* find_traits(std::span<const ColumnTraits> columns, std::string_view name) {
+  const auto found = std::ranges::find(columns, name, &ColumnTraits::name);
+  return found == columns.end() ? nullptr : &*found;
+}
+
+Bookkeeping Bookkeeping::of(std::span<const ColumnTraits> columns) {
+  const auto fitting = [columns](std::string_view name, auto fits) {
+    const ColumnTraits* column = find_traits(columns, name);
+    return column != nullptr && fits(*column) ? std::optional(*column) : std::nullopt;
+  };
+  Bookkeeping book;
+  book.processed = fitting("processed_at", [](const ColumnTraits&) { return true; });
+  if (!book.processed) {
+    book.processed = fitting("processed", [](const ColumnTraits& column) {
+      return column.type == kBoolOid || column.is_integer() || column.is_time();
+    });
+  }
+  book.attempts = fitting("attempts", holds_count);
+  book.retry_after =
+      fitting("retry_after", [](const ColumnTraits& column) { return column.is_time(); });
+  book.last_error = fitting("last_error", [](const ColumnTraits& column) {
+    return column.is_text() || holds_json(column);
+  });
+  return book;
+}
+
+bool Bookkeeping::can_mark() const {
+  if (!processed) return false;
+  const ColumnTraits& column = *processed;
+  const bool takes_mark = column.is_integer() || column.is_time() || column.is_text() ||
+                          column.type == kDateOid || column.type == kTimeOfDayOid ||
+                          column.type == kZonedTimeOfDayOid;
+  return is_flag(column) || (takes_mark && !column.not_null);
+}
+
+// The server writes a constant with brackets, quotes and casts around it, such as
+// ('0'::int8)::flag.
+bool Bookkeeping::new_rows_wait() const {
+  if (!processed) return true;
+  std::string value = processed->default_value.substr(0, processed->default_value.find("::"));
+  std::erase_if(value, [](char c) { return c == '(' || c == ')'; });
+  return value == "NULL" || (is_flag(*processed) && (value == waiting_value() || value == "'0'"));
+}
+
+const char* Bookkeeping::waiting_value() const {
+  if (!processed || !is_flag(*processed)) return "NULL";
+  return processed->type == kBoolOid ? "false" : "0";
+}
+
+bool Bookkeeping::marks_with_time() const {
+  return processed && processed->name == "processed_at" &&
+         (processed->is_time() || processed->type == kDateOid);
+}
+
+// The planner uses a partial index only if it can derive its predicate, so each form is the one
+// that such an index usually has.
+std::string Bookkeeping::waits(std::string_view row) const {
+  if (!processed) return "true";
+  const std::string column = fmt::format("{}{}", row, processed->name);
+  if (!is_flag(*processed)) return column + " IS NULL";
+  if (processed->type == kBoolOid) {
+    return processed->not_null ? "NOT " + column : column + " IS NOT TRUE";
+  }
+  return processed->not_null ? column + " = 0" : fmt::format("coalesce({}, 0) = 0", column);
+}
+
+bool Bookkeeping::waits_with(const ColumnValue& value) const {
+  if (!processed || value.state == ColumnValue::State::null) return true;
+  return is_flag(*processed) && (value.text == "f" || value.text == "0");
+}
+
+std::string Bookkeeping::mark() const {
+  return processed ? fmt::format("{} = {}", processed->name, processed_value(*processed)) : "";
+}
+
+std::string Bookkeeping::as_retry_time(const std::string& time) const {
+  return attempts && retry_after ? as_time_of(*retry_after, time) : time;
+}
+
+std::int64_t Bookkeeping::attempts_limit() const {
+  constexpr std::int64_t kMost = std::numeric_limits<std::int32_t>::max();
+  if (!attempts) return kMost;
+  if (attempts->type == kInt2Oid) return std::numeric_limits<std::int16_t>::max();
+  if (attempts->type != kNumericOid || attempts->typmod < kTypmodOffset) return kMost;
+  const auto modifier = static_cast<std::uint32_t>(attempts->typmod - kTypmodOffset);
+  std::int64_t limit = 0;
+  // The precision is in the upper half of the modifier, and the scale in the lower.
+  for (auto digit = modifier & 0xFFFFU; digit < modifier >> 16U && limit < kMost; ++digit) {
+    limit = 10 * limit + 9;
+  }
+  return std::min(limit, kMost);
+}
+
+std::string Bookkeeping::error_value(const std::string& text) const {
+  std::string literal = quote_literal(text);
+  if (!last_error) return literal;
+  return holds_json(*last_error) ? fmt::format("pg_catalog.to_jsonb({}::text)", literal)
+                                 : cut_to_length(*last_error, literal);
+}
+
+std::string Bookkeeping::error_text(std::string_view row) const {
+  if (!last_error) return "''";
+  return fmt::format("({}last_error{})", row, holds_json(*last_error) ? " #>> '{}'" : "::text");
+}
+
+}  // namespace outrider

@@ -1,0 +1,169 @@
+// PollingSql: the statements that write down what became of a batch's rows.
+//
+// Rows are reached through the outbox table, whose grants thus suffice for its partitions and
+// children. They are named by OID and place, so no other table's row is hit if the name has moved.
+#include <fmt/core.h>
+
+#include <algorithm>
+#include <vector>
+
+#include "outrider/base/utf8.h"
+#include "postgres/client/sql_text.h"
+#include "postgres/polling/polling_sql.h"
+
+namespace outrider {
+namespace {
+
+std::string at_places(const std::vector<std::string>& tids) {
+  return fmt::format("o.ctid = ANY ('{{\"{}\"}}'::tid[])", join(tids, "\",\""));
+}
+
+/// An error may quote bytes of the row, which the server would refuse as text.
+std::string storable_text(std::string_view text, bool only_ascii) {
+  std::string stored;
+  while (!text.empty()) {
+    const Utf8Character next = front_character(text);
+    stored += next.code == 0 || (only_ascii && next.code > 0x7F) ? "?" : next.bytes;
+    text.remove_prefix(next.size);
+  }
+  return stored;
+}
+
+/// Runs the first of the statements that no CHECK refuses.
+std::string first_that_passes(const std::vector<std::string>& statements) {
+  std::string block = "BEGIN ";
+  for (std::size_t i = 0; i + 1 < statements.size(); ++i) {
+    block += fmt::format("BEGIN {}; RETURN; EXCEPTION WHEN check_violation THEN NULL; END; ",
+                         statements[i]);
+  }
+  return "DO " + quote_literal(block + statements.back() + "; END");
+}
+
+/// A cast to regclass would not do: within a transaction it can give a schema's former name.
+std::string class_with_schema(const std::string& oid) {
+  return fmt::format(
+      "FROM pg_catalog.pg_class c JOIN pg_catalog.pg_namespace n ON n.oid = c.relnamespace WHERE "
+      "c.oid = '{}'",
+      oid);
+}
+
+bool has_check(const std::optional<ColumnTraits>& column) { return column && column->is_checked; }
+
+}  // namespace
+
+// Unlike LOCK TABLE, EXPLAIN is content with a grant on columns; and it fires no trigger.
+std::string PollingSql::reserve_marks() const {
+  return polling_.on_success == OnPublished::mark
+             ? fmt::format("EXPLAIN UPDATE {} SET {} WHERE false", name_, table_.book.mark())
+             : fmt::format("EXPLAIN DELETE FROM {} WHERE false", name_);
+}
+
+// A note is found by the event's id, since its row may have been moved after it was written.
+std::string PollingSql::finish_rows(std::string_view step, const std::string& target,
+                                    const std::string& rows) const {
+  const std::string change = polling_.on_success == OnPublished::mark
+                                 ? fmt::format("UPDATE {} o SET {}", target, table_.book.mark())
+                                 : fmt::format("DELETE FROM {} o", target);
+  if (table_.book.notes_refusals()) {
+    return fmt::format("WITH {} AS ({} WHERE {} RETURNING 1)", step, change, rows);
+  }
+  return fmt::format(
+      "WITH {0} AS ({1} WHERE {2} RETURNING o.tableoid AS relation, {3} AS event_id), noted AS "
+      "(DELETE FROM outrider.polling_refusals WHERE ((relation, event_id) IN (SELECT * FROM {0})) "
+      "IS TRUE)",
+      step, change, rows, id_of("o"));
+}
+
+std::string PollingSql::publish(const std::string& target, const PolledOutcomes& outcomes) const {
+  std::vector<std::string> tids;
+  std::vector<std::string> members;
+  for (const auto& [relation, places] : outcomes.published) {
+    tids.insert(tids.end(), places.begin(), places.end());
+    members.push_back(
+        fmt::format("o.tableoid = '{}'{}", relation,
+                    outcomes.published.size() > 1 ? " AND " + at_places(places) : ""));
+  }
+  // A row that stays as it was would be published again and again: then the division fails.
+  return fmt::format(
+      "{} SELECT 1 / (pg_catalog.count(*) = {})::integer AS marked FROM marked",
+      finish_rows("marked", target,
+                  fmt::format("{} AND ({})", at_places(tids), join(members, " OR "))),
+      tids.size());
+}
+
+// Where a CHECK refuses the note, less is noted. A row whose attempts cannot be counted on is dead.
+std::string PollingSql::refuse(const std::string& target,
+                               const PolledOutcomes::Refusal& refusal) const {
+  const Bookkeeping& book = table_.book;
+  const std::int64_t limit = book.attempts_limit();
+  const std::int64_t attempts =
+      std::min(refusal.attempts, book.notes_refusals() ? limit : attempts_max_);
+  const bool is_dead = attempts >= attempts_max_ || (book.notes_refusals() && attempts == limit);
+  const std::string next =
+      is_dead
+          ? "'infinity'"
+          : book.as_retry_time(fmt::format("pg_catalog.clock_timestamp() + {} * interval '1 ms'",
+                                           refusal.retry_after.count()));
+  const std::string why = storable_text(refusal.why, only_ascii_);
+  const std::string error = book.last_error ? "last_error = " + book.error_value(why) : "";
+  const std::string row =
+      fmt::format("WHERE o.tableoid = '{}' AND o.ctid = '{}'", refusal.relation, refusal.tid);
+  const auto update = [&](std::vector<std::string> assignments) {
+    std::erase(assignments, "");
+    return fmt::format("UPDATE {} o SET {} {}", target, join(assignments, ", "), row);
+  };
+  const bool is_checked = has_check(book.attempts) || has_check(book.last_error);
+  if (book.notes_refusals()) {
+    const std::string count = fmt::format("attempts = {}, retry_after = {}", attempts, next);
+    const std::string end = "attempts = greatest(attempts, 1), retry_after = 'infinity'";
+    return is_checked ? first_that_passes({update({count, error}), update({count}),
+                                           update({end, error}), update({end})})
+                      : update({count, error});
+  }
+  const auto note = [&](const std::string& rows) {
+    return fmt::format(
+        "WITH refused AS ({}) INSERT INTO outrider.polling_refusals (relation, tid, event_id, "
+        "attempts, retry_after, last_error) SELECT refused.*, {}, {}, {} FROM refused ON CONFLICT "
+        "(relation, tid) DO UPDATE SET event_id = excluded.event_id, attempts = excluded.attempts, "
+        "retry_after = excluded.retry_after, last_error = excluded.last_error",
+        rows, attempts, next, quote_literal(why));
+  };
+  const std::string identity = "o.tableoid, o.ctid, " + id_of("o");
+  std::string alone = note(fmt::format("SELECT {} FROM {} o {}", identity, target, row));
+  if (!book.attempts && !book.last_error) return alone;
+  // The columns that the table does have are kept up as well, which moves the row.
+  const std::string count =
+      book.attempts ? fmt::format("attempts = least(greatest(attempts, 0)::bigint + 1, {})", limit)
+                    : "";
+  const std::string both = note(fmt::format("{} RETURNING {}", update({count, error}), identity));
+  return fmt::format(
+      "DELETE FROM outrider.polling_refusals WHERE relation = '{}' AND tid = '{}'; {}",
+      refusal.relation, refusal.tid, is_checked ? first_that_passes({both, alone}) : both);
+}
+
+// The default search path lets the table's own triggers find what they call.
+std::string PollingSql::marks(const PolledOutcomes& outcomes) const {
+  const std::string& target = outcomes.name.empty() ? name_ : outcomes.name;
+  std::string sql = fmt::format(
+      "SELECT EXISTS (SELECT {} AND ARRAY[n.nspname, c.relname]::text[] = "
+      "pg_catalog.parse_ident({})) AS in_place; SET LOCAL search_path TO DEFAULT; ",
+      class_with_schema(outcomes.root), quote_literal(target));
+  if (!outcomes.published.empty()) sql += publish(target, outcomes) + "; ";
+  for (const PolledOutcomes::Refusal& refusal : outcomes.refused) {
+    sql += refuse(target, refusal) + "; ";
+  }
+  return sql;
+}
+
+std::string locate_table_sql(const std::string& oid) {
+  return "SELECT pg_catalog.format('%I.%I', n.nspname, c.relname) AS name " +
+         class_with_schema(oid);
+}
+
+MarksProgress marks_progress(const QueryResult& rows) {
+  if (rows.columns.empty() || rows.columns.front() == "marked") return MarksProgress::failed;
+  if (rows.columns.front() != "in_place") return MarksProgress::committed;
+  return rows.text(0, "in_place") == "t" ? MarksProgress::failed : MarksProgress::renamed;
+}
+
+}  // namespace outrider

@@ -1,0 +1,36 @@
+// What a replication slot with the name in source.slot means to a pipeline that polls.
+//
+// `outrider change-over` ends polling by creating that slot, so a poller stands by behind it. It is
+// ready only while it can see that somebody relays its tables from the slot. A slot does not know
+// its tables, so the publications are the evidence. The relay and doctor both use this. Pure.
+#pragma once
+
+#include <cstdint>
+#include <optional>
+#include <string>
+
+#include "outrider/base/result.h"
+#include "outrider/config/config.h"
+#include "outrider/route/table_rule.h"
+#include "postgres/client/query_result.h"
+
+namespace outrider {
+
+enum class PollingSlot : std::uint8_t {
+  none,
+  foreign,  ///< It cannot bring any of the tables, so they are polled.
+  relayed,  ///< It is being read, and the pipeline's publication has the tables.
+  unread,
+  unclear,  ///< It is being read, perhaps for other tables.
+};
+
+/// Reads catalogs only, and locks no table.
+std::string polling_slot_sql(const TableRule& rule, const SourceConfig& source);
+PollingSlot take_polling_slot(const QueryResult& rows);
+
+/// Why rows may not arrive; nothing if they do.
+std::optional<Error> polling_slot_trouble(PollingSlot slot, const SourceConfig& source);
+/// The log line for a state without trouble.
+std::string polling_slot_news(PollingSlot slot, const SourceConfig& source);
+
+}  // namespace outrider

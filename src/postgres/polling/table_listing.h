@@ -1,0 +1,40 @@
+// The tables that a pipeline polls at present, where outbox.tables has several or a pattern.
+//
+// One statement finds them, and judges what the catalogs alone can tell; it locks no table. The
+// relay and doctor both use it. Pure. Thread: any.
+#pragma once
+
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "outrider/base/result.h"
+#include "outrider/config/config.h"
+#include "outrider/route/table_rule.h"
+#include "postgres/client/query_result.h"
+
+namespace outrider {
+
+/// Whether the rule can select more than one table, so that each has to fail alone.
+inline bool selects_several(const TableRule& rule) {
+  return rule.has_patterns() || rule.names().size() != 1;
+}
+
+struct ListedTable {
+  QualifiedName name;
+  std::string oid;
+  /// Changes when the table is replaced, gets a column, or its grants change.
+  std::string version;
+  std::optional<Error> fault;  ///< Why it cannot be polled.
+};
+
+struct TableListing {
+  int backend_pid = 0;
+  std::vector<ListedTable> tables;
+};
+
+std::string table_listing_sql(const TableRule& rule, const PollingConfig& polling);
+/// Errors: the server is a standby.
+Result<TableListing> take_table_listing(const QueryResult& rows, const PollingConfig& polling);
+
+}  // namespace outrider

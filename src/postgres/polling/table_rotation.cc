@@ -1,0 +1,320 @@
+#include "postgres/polling/table_rotation.h"
+
+#include <algorithm>
+#include <set>
+#include <utility>
+
+#include "outrider/base/text.h"
+#include "outrider/route/outbox_layout.h"
+
+namespace outrider {
+namespace {
+
+using TableStage = TableRotation::Table::Stage;
+
+MonoTime turn_due_at(const TableRotation::Table& table) {
+  if (table.stage == TableStage::quiet) {
+    return table.survey_due ? MonoTime{} : MonoTime::max();
+  }
+  return table.stage == TableStage::busy ? table.schedule.due_at() : table.inspect_at;
+}
+
+void wake_table(TableRotation::Table& table) {
+  if (table.stage == TableStage::quiet) table.stage = TableStage::busy;
+  table.schedule.expect_rows();
+}
+
+Error dropped_undrained() {
+  return {ErrorKind::transient,
+          "an outbox table was dropped or renamed, and had unpublished rows when it was last read; "
+          "they may be lost",
+          "if they are needed, bring the table back under a name that outbox.tables matches; drain "
+          "a table before you drop it (docs/POLLING.md)",
+          {}};
+}
+
+}  // namespace
+
+TableRotation::TableRotation(const TableRule& rule, std::chrono::milliseconds interval,
+                             NoteSink note, std::uint64_t seed)
+    : several_(selects_several(rule)), interval_(interval), note_(std::move(note)), seed_(seed) {
+  if (!several_) current_ = &add(rule.names().front());
+}
+
+TableRotation::Table& TableRotation::add(const QualifiedName& name) {
+  Table table{name, PollSchedule(interval_, seed_ + tables_.size())};
+  table.absent_at = listed_at_;
+  return tables_.emplace(name, std::move(table)).first->second;
+}
+
+const TableRotation::Table* TableRotation::find(const QualifiedName& name) const {
+  const auto found = tables_.find(name);
+  return found == tables_.end() ? nullptr : &found->second;
+}
+
+// ---- whose turn it is --------------------------------------------------------------------------
+
+MonoTime TableRotation::sweep_at() const {
+  const auto least = kSweepPerTable * std::ssize(tables_);
+  return swept_at_ + (sweep_wanted_ ? least : std::max(least, interval_));
+}
+
+MonoTime TableRotation::due_at() const {
+  MonoTime due = several_ ? std::min(list_at_, sweep_at()) : MonoTime::max();
+  for (const auto& [name, table] : tables_) due = std::min(due, turn_due_at(table));
+  return due;
+}
+
+TableRotation::Step TableRotation::next(Now now) {
+  if (several_ && now.mono >= list_at_) return Step::list;
+  if (several_ && now.mono >= sweep_at()) {
+    swept_at_ = now.mono;
+    sweep_wanted_ = false;
+    for (auto& [name, table] : tables_) table.survey_due = true;
+  }
+  const auto is_due = [now](const auto& entry) { return turn_due_at(entry.second) <= now.mono; };
+  const auto start = tables_.upper_bound(last_turn_);
+  auto due = std::find_if(start, tables_.end(), is_due);
+  if (due == tables_.end()) {
+    due = std::find_if(tables_.begin(), start, is_due);
+    if (due == start) return Step::none;
+  }
+  last_turn_ = due->first;
+  current_ = &due->second;
+  if (current_->stage != TableStage::quiet) {
+    return current_->stage == TableStage::busy ? Step::poll : Step::inspect;
+  }
+  surveyed_.clear();
+  for (; due != tables_.end() && surveyed_.size() < kSurveyedMax; ++due) {
+    if (due->second.stage == TableStage::quiet && std::exchange(due->second.survey_due, false)) {
+      surveyed_.push_back(due->first);
+    }
+  }
+  return Step::survey;
+}
+
+bool TableRotation::turn_to_new() {
+  for (auto& [name, table] : tables_) {
+    if (table.stage == TableStage::unchecked && table.inspect_at == MonoTime{}) {
+      current_ = &table;
+      return true;
+    }
+  }
+  return false;
+}
+
+// On our own channel, an OID that is not known belongs to another pipeline, or to a table that the
+// next listing brings.
+void TableRotation::on_notification(const std::string& payload, bool only_oids) {
+  if (several_ && !payload.empty() && std::ranges::all_of(payload, is_digit)) {
+    if (const auto found = by_oid_.find(payload); found != by_oid_.end()) {
+      wake_table(*found->second);
+      return;
+    }
+    if (only_oids) return;
+  }
+  sweep_wanted_ = true;
+  for (auto& [name, table] : tables_) {
+    if (table.stage == TableStage::busy) wake_table(table);
+  }
+}
+
+// ---- answers -----------------------------------------------------------------------------------
+
+// Only a listing turns a failure into a problem, so a table that failed by being dropped is none.
+void TableRotation::on_listed(const std::vector<ListedTable>& listed, Now now) {
+  current_ = nullptr;
+  by_oid_.clear();
+  std::set<const Table*> present;
+  for (const ListedTable& each : listed) {
+    const auto found = tables_.find(each.name);
+    Table& table = found == tables_.end() ? add(each.name) : found->second;
+    present.insert(&table);
+    by_oid_.emplace(each.oid, &table);
+    if (each.fault) {
+      fail_table(table, *each.fault, now, kGrace);
+      table.inspect_at = MonoTime::max();
+      table.version.clear();
+    } else if (table.version != each.version) {
+      table.version = each.version;
+      table.stage = TableStage::unchecked;
+      table.inspect_at = MonoTime{};
+      continue;  // What was wrong may have been mended.
+    }
+    if (table.failure && table.failure->lasts && !std::exchange(table.failure->reported, true)) {
+      warn(table, table.failure->error, problem_notes_, now);
+    }
+  }
+  std::erase_if(tables_, [&](const auto& entry) {
+    if (present.contains(&entry.second)) return false;
+    if (entry.second.schedule.has_rows_left()) {
+      warn(entry.second, dropped_undrained(), problem_notes_, now);
+    }
+    inform(entry.second, "the table was dropped or no longer matches, and is no longer polled");
+    return true;
+  });
+  listed_at_ = sent_.mono;
+  list_at_ = now.mono + kListEvery;
+  collect_problems();
+  count_dead_rows();
+}
+
+// A notification may have woken a table meanwhile, and then knows better.
+void TableRotation::on_surveyed(const PollingSurvey& survey, Now now) {
+  for (std::size_t i = 0; i < surveyed_.size(); ++i) {
+    Table& table = tables_.at(surveyed_[i]);
+    if (table.stage != TableStage::quiet) continue;
+    PollingLook look;
+    look.work = survey.pending.at(i);
+    look.by_log = survey.by_log;
+    table.schedule.on_check_sent(sent_);
+    table.schedule.on_checked(look, now);
+    if (look.work && !look.by_log) wake_table(table);
+  }
+  count_dead_rows();
+}
+
+void TableRotation::on_survey_failed() {
+  for (const QualifiedName& name : surveyed_) {
+    Table& table = tables_.at(name);
+    table.stage = TableStage::busy;
+    table.schedule.check_at_once();
+  }
+}
+
+void TableRotation::on_inspected(PollingSql sql, Relation relation,
+                                 const std::vector<Error>& warnings, Now now) {
+  Table& table = current();
+  if (!table.sql) {
+    if (table.absent_at != MonoTime{}) inform(table, "polling a new outbox table");
+    for (const Error& warning : warnings) warn(table, warning, advice_notes_, now);
+  }
+  table.sql.emplace(std::move(sql));
+  table.relation = std::move(relation);
+  table.stage = TableStage::busy;
+  if (several_) table.schedule.check_at_once();
+}
+
+void TableRotation::inspect_again() {
+  current().stage = TableStage::unchecked;
+  current().inspect_at = MonoTime{};
+}
+
+void TableRotation::note_rows_left(const QualifiedName& name) {
+  if (const auto found = tables_.find(name); found != tables_.end()) {
+    found->second.schedule.note_rows_left();
+  }
+}
+
+void TableRotation::on_looked(const PollingLook& look, Now now) {
+  Table& table = current();
+  table.schedule.on_checked(look, now);
+  count_dead_rows();
+  if (look.work && !look.by_log) return;
+  on_success();
+  if (several_ && (look.by_log || (look.dead == 0 && !look.next_retry))) {
+    table.stage = TableStage::quiet;
+    table.survey_due = false;
+  }
+}
+
+// ---- failures ----------------------------------------------------------------------------------
+
+void TableRotation::on_success() {
+  const bool had_problem = current().has_problem();
+  current().failure.reset();
+  if (had_problem) {
+    inform(current(), "the problem of the outbox table is gone, and its rows are polled");
+    collect_problems();
+  }
+}
+
+void TableRotation::fail_table(Table& table, Error error, Now now,
+                               std::chrono::milliseconds grace) {
+  // The grace starts again for another kind of failure, such as a table that is dropped after a
+  // lock.
+  if (!table.failure || (!table.failure->reported && table.failure->error.code != error.code)) {
+    table.failure = Table::Failure{{}, now.mono};
+  }
+  table.failure->error = std::move(error);
+  table.failure->lasts = now.mono >= table.failure->since + grace;
+  table.stage = TableStage::unchecked;
+}
+
+void TableRotation::set_aside(Error error, Now now, std::chrono::milliseconds grace) {
+  Table& table = current();
+  // A lock ends without a change that a listing would show, so its table is retried more often.
+  const auto longest = error.kind == ErrorKind::transient ? kListEvery : kRetryMax;
+  fail_table(table, std::move(error), now, grace);
+  table.inspect_at = now.mono + table.failure->pause;
+  table.failure->pause = std::min(2 * table.failure->pause, longest);
+}
+
+void TableRotation::give_up(Error error, Now now) {
+  fail_table(current(), std::move(error), now, {});
+  current().inspect_at = MonoTime::max();
+}
+
+void TableRotation::collect_problems() {
+  problems_.clear();
+  for (const auto& [name, table] : tables_) {
+    if (table.has_problem()) problems_.push_back(table.failure->error);
+  }
+}
+
+void TableRotation::warn(const Table& table, const Error& what, NoteBudget& budget, Now now) {
+  if (now.mono >= budget.renewed_at + std::chrono::minutes(1)) budget = {now.mono};
+  if (budget.left > 0) {
+    note_({LogLevel::warn,
+           what.message,
+           {{"table", quote_table_name(table.name)}, {"hint", what.hint}}});
+  } else if (budget.left == 0) {
+    note_({LogLevel::warn,
+           "further warnings about outbox tables are left out for a minute",
+           {{"hint", "outrider doctor checks every table"}}});
+  }
+  budget.left = std::max(budget.left - 1, -1);
+}
+
+void TableRotation::inform(const Table& table, std::string message) const {
+  note_({LogLevel::info, std::move(message), {{"table", quote_table_name(table.name)}}});
+}
+
+// ---- figures -----------------------------------------------------------------------------------
+
+void TableRotation::count_dead_rows() {
+  dead_rows_ = 0;
+  for (const auto& [name, table] : tables_) {
+    if (const std::optional<PollingLook>& look = table.schedule.last_check()) {
+      *dead_rows_ += look->dead;
+    }
+  }
+}
+
+MonoTime TableRotation::checked_at() const {
+  MonoTime oldest = several_ ? listed_at_ : MonoTime::max();
+  for (const auto& [name, table] : tables_) {
+    if (table.has_problem()) continue;
+    oldest = std::min(oldest, std::max(table.absent_at, table.schedule.checked_at()));
+  }
+  return oldest;
+}
+
+// A table that no listing has shown yet may have rows too.
+MonoTime TableRotation::empty_at() const {
+  MonoTime oldest = several_ ? listed_at_ : MonoTime::max();
+  for (const auto& [name, table] : tables_) {
+    if (table.has_problem()) continue;
+    oldest = std::min(oldest, std::max(table.absent_at, table.schedule.empty_at()));
+  }
+  return oldest;
+}
+
+bool TableRotation::caught_up() const {
+  const auto is_done = [](const auto& entry) {
+    return entry.second.has_problem() || entry.second.schedule.caught_up();
+  };
+  return (!several_ || listed_at_ != MonoTime{}) && std::ranges::all_of(tables_, is_done);
+}
+
+}  // namespace outrider

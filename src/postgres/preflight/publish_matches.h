@@ -1,0 +1,31 @@
+// SQL that puts the tables which match a pattern of outbox.tables into a publication.
+//
+// The server resolves the patterns when it runs the statements, so they can be printed without a
+// database and stay right while tenants come and go. Pure. Works on PostgreSQL 14 and later.
+#pragma once
+
+#include <string>
+
+#include "outrider/route/table_rule.h"
+
+namespace outrider {
+
+/// A SELECT of the `oid` of each match and of its inheritance children. Locks no table.
+std::string matching_members_sql(const TableRule& rule);
+
+/// A condition: the publication `p` of this name does not include the table `c` (a pg_class row).
+std::string lacks_table_sql(const std::string& publication);
+
+/// Like matching_members_sql, for those that the publication lacks and can take: unlogged tables
+/// are left out.
+std::string unpublished_matches_sql(const TableRule& rule, const std::string& publication);
+
+/// A PL/pgSQL block that runs `before || list || after`, unless the list is empty. `list` is a
+/// SELECT of one text. The block starts again if one of the objects is dropped meanwhile.
+std::string run_on_present_plpgsql(const std::string& before, const std::string& list,
+                                   const std::string& after);
+
+/// A PL/pgSQL block that adds the unpublished matches to the publication.
+std::string publish_matches_plpgsql(const TableRule& rule, const std::string& publication);
+
+}  // namespace outrider

@@ -1,0 +1,55 @@
+// UncheckedCommits: transactions without events whose position the relay must not confirm yet.
+//
+// Such a transaction may have had rows that an outdated table filter hid. It is kept from the core
+// until the catalog has been checked past it, and then stands for no more than its position. Pure.
+// Thread: loop. Limits: kMax transactions; the caller waits for the catalog beyond that.
+#pragma once
+
+#include <algorithm>
+#include <cstddef>
+#include <cstdint>
+#include <deque>
+#include <optional>
+
+#include "outrider/base/lsn.h"
+
+namespace outrider {
+
+class UncheckedCommits {
+ public:
+  static constexpr std::size_t kMax = 100'000;
+
+  struct Entry {
+    std::uint32_t xid = 0;
+    Lsn commit_lsn;
+    Lsn end;  ///< What may be confirmed once this transaction and those before it are checked.
+  };
+
+  bool empty() const { return entries_.empty(); }
+  bool full() const { return entries_.size() >= kMax; }
+  std::uint32_t oldest_xid() const { return entries_.front().xid; }
+  void add(const Entry& entry) { entries_.push_back(entry); }
+
+  /// Returns `position` if it may be passed on now. Otherwise it is kept, and the result is
+  /// invalid.
+  Lsn hold_back(Lsn position) {
+    if (entries_.empty()) return position;
+    entries_.back().end = std::max(entries_.back().end, position);
+    return {};
+  }
+
+  /// Removes transactions in commit order while `is_checked(xid)`, and returns the last of them.
+  template <typename IsChecked>
+  std::optional<Entry> release(IsChecked is_checked) {
+    std::optional<Entry> last;
+    for (; !entries_.empty() && is_checked(entries_.front().xid); entries_.pop_front()) {
+      last = entries_.front();
+    }
+    return last;
+  }
+
+ private:
+  std::deque<Entry> entries_;
+};
+
+}  // namespace outrider

@@ -1,0 +1,171 @@
+#include "postgres/schema/init_grants.h"
+
+#include <fmt/format.h>
+
+#include "outrider/route/outbox_layout.h"
+#include "postgres/client/sql_text.h"
+#include "postgres/preflight/outbox_tables.h"
+#include "postgres/preflight/publish_matches.h"
+#include "postgres/schema/init_matches.h"
+#include "postgres/schema/outbox_access.h"
+
+namespace outrider {
+namespace {
+
+/// An InitStatement's `present`. The privilege functions fail for a role that does not exist yet.
+std::string holds_for_role(const std::string& role, const std::string& condition) {
+  return fmt::format(
+      "SET LOCAL jit = off; SELECT 1 WHERE CASE WHEN EXISTS (SELECT FROM pg_catalog.pg_roles WHERE "
+      "rolname = {}) THEN {} END",
+      quote_literal(role), condition);
+}
+
+/// A from-clause with the pg_class row `c` of each outbox table, and the start of a condition.
+std::string from_outbox_classes(const TableRule& rule) {
+  return fmt::format("FROM ({}) o, {} c WHERE c.relkind IN ('r', 'p')", outbox_tables_sql(rule),
+                     kClassOfOutboxTableSql);
+}
+
+InitStatement grant_on_table(InitPart part, const QualifiedName& table, const std::string& role,
+                             const std::vector<std::string>& privileges) {
+  const std::string name = quote_table_name(table);
+  const std::string list = join(privileges, ", ");
+  const std::string grantee = quote_identifier(role);
+  std::string usage =
+      fmt::format("GRANT USAGE ON SCHEMA {} TO {}", quote_identifier(table.schema), grantee);
+  if (table.schema == "public") {
+    // Everyone may use it unless that was revoked, and the table's owner may be unable to grant it.
+    usage =
+        do_block(fmt::format("  IF NOT pg_catalog.has_schema_privilege({}, 'public', 'USAGE') "
+                             "THEN\n    {};\n  END IF;\n",
+                             quote_literal(role), usage));
+  }
+  const auto holds = [&role](const std::string& privilege) {
+    return fmt::format("pg_catalog.has_table_privilege({}, c.oid, '{}')", quote_literal(role),
+                       privilege);
+  };
+  const std::string granted = fmt::format(
+      "EXISTS (SELECT FROM pg_catalog.pg_class c JOIN pg_catalog.pg_namespace n ON n.oid = "
+      "c.relnamespace WHERE n.nspname = {} AND c.relname = {} AND "
+      "pg_catalog.has_schema_privilege({}, n.oid, 'USAGE') AND {})",
+      quote_literal(table.schema), quote_literal(table.table), quote_literal(role),
+      join(privileges, " AND ", holds));
+  return {part, fmt::format("role {} has {} on {}", grantee, list, name),
+          fmt::format("{};\nGRANT {} ON {} TO {}", usage, list, name, grantee),
+          holds_for_role(role, granted)};
+}
+
+void add_table_grants(InitPart part, const TableRule& rule, const std::string& role,
+                      const std::vector<std::string>& privileges,
+                      std::vector<InitStatement>& statements) {
+  for (const QualifiedName& table : rule.names()) {
+    statements.push_back(grant_on_table(part, table, role, privileges));
+  }
+  if (rule.has_patterns()) statements.push_back(grant_on_matches(part, rule, role, privileges));
+}
+
+// Only an owner may drop or attach partitions. Membership in the present owner would give the relay
+// all of the application's tables, or a superuser's rights. So the outbox goes to a role that owns
+// nothing else, and its former owner keeps every right as a member of that role. There is one such
+// role for each owner, so that no owner gains another's outbox.
+constexpr char kShareOwnership[] = R"(  DECLARE
+    outbox record;
+    member record;
+    keeper name;
+  BEGIN
+    SET LOCAL jit = off;
+    FOR outbox IN SELECT c.oid, c.relnamespace, pg_catalog.pg_get_userbyid(c.relowner) AS owner
+        {unmanaged} LOOP
+      keeper := outbox.owner;
+      IF NOT pg_catalog.pg_has_role({role}, keeper, 'USAGE') THEN
+        IF NOT pg_catalog.starts_with(keeper, 'outrider_for_') THEN
+          keeper := 'outrider_for_' || keeper;
+        END IF;
+        IF NOT EXISTS (SELECT FROM pg_catalog.pg_roles WHERE rolname = keeper) THEN
+          EXECUTE pg_catalog.format('CREATE ROLE %I', keeper);
+        END IF;
+        EXECUTE pg_catalog.format('GRANT %I TO %I', keeper, {role});
+      END IF;
+      EXECUTE pg_catalog.format('GRANT USAGE, CREATE ON SCHEMA %s TO %I',
+                                outbox.relnamespace::pg_catalog.regnamespace, keeper);
+      FOR member IN SELECT oid, pg_catalog.pg_get_userbyid(relowner) AS owner
+          FROM pg_catalog.pg_class WHERE oid = ANY ({tree})
+          AND NOT pg_catalog.pg_has_role(keeper, relowner, 'USAGE') ORDER BY oid <> outbox.oid LOOP
+        IF NOT pg_catalog.pg_has_role(member.owner, keeper, 'USAGE') THEN
+          EXECUTE pg_catalog.format('GRANT %I TO %I', keeper, member.owner);
+        END IF;
+        IF NOT pg_catalog.pg_has_role(member.owner, keeper, 'USAGE') THEN
+          RAISE object_not_in_prerequisite_state USING MESSAGE = pg_catalog.format(
+            'role %I is NOINHERIT and would lose its rights on %s: set cleanup.method: rows',
+            member.owner, member.oid::pg_catalog.regclass);
+        END IF;
+        EXECUTE pg_catalog.format('ALTER TABLE %s OWNER TO %I', member.oid::pg_catalog.regclass,
+                                  keeper);
+      END LOOP;
+    END LOOP;
+  END;
+)";
+
+InitStatement share_ownership(const PipelineConfig& pipeline, const TableRule& rule,
+                              const std::string& role) {
+  const std::string unmanaged = fmt::format("{} AND {} AND NOT {}", from_outbox_classes(rule),
+                                            partitioned_by_time_sql(pipeline.cleanup),
+                                            manages_partitions_sql(quote_literal(role)));
+  return {InitPart::ownership,
+          "the role may replace partitions: the outbox passes to a role outrider_for_OWNER, which "
+          "it shares with the present owner",
+          do_block(fmt::format(kShareOwnership, fmt::arg("unmanaged", unmanaged),
+                               fmt::arg("role", quote_literal(role)),
+                               fmt::arg("tree", table_tree_sql("outbox.oid")))),
+          holds_for_role(role, fmt::format("NOT EXISTS (SELECT {})", unmanaged))};
+}
+
+/// A serial column's default calls nextval(), and a child is written by its own name.
+InitStatement grant_on_dependents(const TableRule& rule, const std::string& role) {
+  const std::string missing = fmt::format(
+      R"(WITH member AS (SELECT pg_catalog.unnest({tree}) AS oid, c.oid AS root {outboxes})
+SELECT 'GRANT INSERT ON ' || l.oid::pg_catalog.regclass AS statement
+FROM member m JOIN pg_catalog.pg_class l USING (oid) WHERE m.oid <> m.root AND NOT l.relispartition
+  AND NOT pg_catalog.has_table_privilege({role}, m.oid, 'INSERT')
+UNION SELECT 'GRANT USAGE ON SEQUENCE ' || s.seqrelid::pg_catalog.regclass
+FROM member m JOIN pg_catalog.pg_attrdef a ON a.adrelid = m.oid
+  JOIN pg_catalog.pg_depend d ON d.classid = a.tableoid AND d.objid = a.oid
+  JOIN pg_catalog.pg_sequence s ON s.seqrelid = d.refobjid
+WHERE d.refclassid = 'pg_catalog.pg_class'::pg_catalog.regclass
+  AND NOT pg_catalog.has_sequence_privilege({role}, s.seqrelid, 'USAGE'))",
+      fmt::arg("tree", table_tree_sql("c.oid")), fmt::arg("outboxes", from_outbox_classes(rule)),
+      fmt::arg("role", quote_literal(role)));
+  const std::string grants =
+      fmt::format("SELECT pg_catalog.string_agg(statement || {}, '; ') FROM ({}) missing",
+                  quote_literal(" TO " + quote_identifier(role)), missing);
+  return {InitPart::app_grant,
+          fmt::format("role {} may use the outbox's sequences and inheritance children",
+                      quote_identifier(role)),
+          do_block(run_on_present_plpgsql("", grants, "")),
+          holds_for_role(role, fmt::format("NOT EXISTS ({})", missing))};
+}
+
+}  // namespace
+
+void add_relay_grants(const PipelineConfig& pipeline, const TableRule& rule,
+                      const std::string& role, std::vector<InitStatement>& statements) {
+  add_table_grants(InitPart::grant, rule, role, outbox_privileges(pipeline), statements);
+  if (ends_partitions(pipeline)) statements.push_back(share_ownership(pipeline, rule, role));
+}
+
+InitStatement grant_temporary_tables(const std::string& database, const std::string& role) {
+  return {InitPart::grant, "the role may create the temporary tables of change-over",
+          fmt::format("GRANT TEMPORARY ON DATABASE {} TO {}", quote_identifier(database),
+                      quote_identifier(role)),
+          holds_for_role(role, fmt::format("pg_catalog.has_database_privilege({}, {}, 'TEMPORARY')",
+                                           quote_literal(role), quote_literal(database)))};
+}
+
+void add_insert_grants(const TableRule& rule, const std::string& role,
+                       std::vector<InitStatement>& statements) {
+  if (rule.empty()) return;
+  add_table_grants(InitPart::app_grant, rule, role, {"INSERT"}, statements);
+  statements.push_back(grant_on_dependents(rule, role));
+}
+
+}  // namespace outrider

@@ -1,0 +1,27 @@
+// What `outrider init` grants on the outbox tables, to the relay and to the application.
+//
+// Which privileges the relay needs is decided in outbox_access.h. It reaches partitions and
+// inheritance children through their outbox table, so they need no grant of their own. Pure.
+#pragma once
+
+#include <string>
+#include <vector>
+
+#include "outrider/config/config.h"
+#include "outrider/route/table_rule.h"
+#include "postgres/schema/init_sql.h"
+
+namespace outrider {
+
+/// All that the relay's role needs on the listed tables, the present matches and their schemas.
+void add_relay_grants(const PipelineConfig& pipeline, const TableRule& rule,
+                      const std::string& role, std::vector<InitStatement>& statements);
+
+/// `change-over --to polling` keeps the ids of the rows to mark in a temporary table.
+InitStatement grant_temporary_tables(const std::string& database, const std::string& role);
+
+/// All that an INSERT needs: the schema, the table, its inheritance children and its sequences.
+void add_insert_grants(const TableRule& rule, const std::string& role,
+                       std::vector<InitStatement>& statements);
+
+}  // namespace outrider

@@ -1,0 +1,110 @@
+#include "postgres/schema/init_matches.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+
+#include "outrider/route/outbox_layout.h"
+#include "postgres/client/sql_text.h"
+#include "postgres/preflight/outbox_tables.h"
+#include "postgres/preflight/publish_matches.h"
+#include "postgres/schema/init_polling.h"
+#include "postgres/schema/outbox_access.h"
+
+namespace outrider {
+namespace {
+
+/// A part of the name that all patterns fix, or else a psql variable.
+std::string migration_name(const TableRule& rule, std::string QualifiedName::*part,
+                           const char* variable) {
+  const std::string& first = rule.scopes().front().*part;
+  const auto agrees = [&](const QualifiedName& scope) { return scope.*part == first; };
+  return !first.empty() && std::ranges::all_of(rule.scopes(), agrees)
+             ? quote_identifier(first)
+             : fmt::format(":\"{}\"", variable);
+}
+
+std::string migration_grant(const std::string& schema, const std::string& table,
+                            const std::vector<std::string>& privileges, const std::string& role) {
+  if (role.empty() || privileges.empty()) return {};
+  return fmt::format("GRANT USAGE ON SCHEMA {0} TO {3};\nGRANT {2} ON {0}.{1} TO {3};\n", schema,
+                     table, join(privileges, ", "), quote_identifier(role));
+}
+
+}  // namespace
+
+InitStatement grant_on_matches(InitPart part, const TableRule& rule, const std::string& role,
+                               const std::vector<std::string>& privileges) {
+  const std::string name = quote_literal(role);
+  const std::string matches = fmt::format("FROM ({}) o, {} c WHERE NOT o.listed",
+                                          outbox_tables_sql(rule), kClassOfOutboxTableSql);
+  const std::string uses_schema =
+      fmt::format("pg_catalog.has_schema_privilege({}, c.relnamespace, 'USAGE')", name);
+  const auto holds = [&name](const std::string& privilege) {
+    return fmt::format("pg_catalog.has_table_privilege({}, c.oid, '{}')", name, privilege);
+  };
+  const std::string closed =
+      fmt::format("{} AND NOT ({} AND {})", matches, uses_schema, join(privileges, " AND ", holds));
+  const std::string list = join(privileges, ", ");
+  const std::string to = " TO " + quote_identifier(role);
+  // GRANT locks nothing, so a tenant's DROP would fail at the changed catalog row, or deadlock with
+  // a later statement of init. The lock makes it wait instead, and holds up no writer.
+  const std::string statements = fmt::format(
+      "SELECT pg_catalog.string_agg('ONLY ' || c.oid::pg_catalog.regclass, ', ') || ' IN ACCESS "
+      "SHARE MODE; ' || coalesce('GRANT USAGE ON SCHEMA ' || pg_catalog.string_agg(DISTINCT "
+      "pg_catalog.quote_ident(o.schema_name), ', ') FILTER (WHERE NOT {}) || {}, '') || 'GRANT {} "
+      "ON ' || pg_catalog.string_agg(c.oid::pg_catalog.regclass::text, ', ') {}",
+      uses_schema, quote_literal(to + "; "), list, closed);
+  return {part,
+          fmt::format("role {} has {} on the tables that match a pattern", quote_identifier(role),
+                      list),
+          do_block(run_on_present_plpgsql("LOCK TABLE ", statements, to)),
+          // The privilege functions fail for a role that does not exist yet.
+          fmt::format("SET LOCAL jit = off; SELECT 1 WHERE CASE WHEN EXISTS (SELECT FROM "
+                      "pg_catalog.pg_roles WHERE rolname = {}) THEN NOT EXISTS (SELECT {}) END",
+                      name, closed)};
+}
+
+std::string tenant_migration_text(std::string_view prefix, const PipelineConfig& pipeline,
+                                  const InitOptions& options) {
+  const TableRule rule = TableRule::create(pipeline.outbox).value_or(TableRule());
+  if (!rule.has_patterns() || options.helpers_only) return {};
+  const bool polls = pipeline.source.mode == SourceMode::polling;
+  const std::string schema = migration_name(rule, &QualifiedName::schema, "schema");
+  const std::string table = migration_name(rule, &QualifiedName::table, "table");
+  const std::string name = schema + "." + table;
+  const bool by_day = ends_partitions(pipeline);
+  std::string always = fmt::format(
+      "CREATE TABLE {} (\n{}\n){};\n", name, outbox_definition(pipeline, by_day),
+      by_day ? " PARTITION BY RANGE (" + quote_identifier(pipeline.cleanup.time_column) + ")" : "");
+  if (by_day) {
+    always += fmt::format("CREATE TABLE {}.:\"default_partition\" PARTITION OF {} DEFAULT;\n",
+                          schema, name);
+  }
+  std::string relay = migration_grant(schema, table, outbox_privileges(pipeline), options.role);
+  always += migration_grant(schema, table, {"INSERT"}, options.app_role);
+  if (polls) always += polling_indexes_sql(name, pipeline) + relay;
+  std::string text;
+  const auto add = [&](std::string_view heading, std::string_view statements) {
+    text += fmt::format("{}{}\n", prefix, heading);
+    for (const std::string_view line : split_at(statements, '\n')) {
+      if (!line.empty()) text += fmt::format("{}    {}\n", prefix, as_comment_text(line));
+    }
+  };
+  add("No table is created for a pattern. A tenant's migration does that (in psql's syntax):",
+      always);
+  if (by_day) add("Afterwards run init again, so that the relay may replace its partitions.", "");
+  if (polls && options.helpers.contains("outbox_notify")) {
+    add("For the trigger that wakes the relay, it also runs what outrider sql outbox_notify "
+        "prints.",
+        "");
+  }
+  if (polls) return "\n" + text;
+  add("Without the event trigger it goes on, in the same transaction and before the first row:",
+      fmt::format("ALTER PUBLICATION {} ADD TABLE {};\n{}",
+                  quote_identifier(pipeline.source.publication), name, relay));
+  add("Leave out ALTER PUBLICATION if the publication is FOR ALL TABLES.", "");
+  return "\n" + text;
+}
+
+}  // namespace outrider

@@ -1,0 +1,24 @@
+// What `outrider init` does for the tables that match a pattern of outbox.tables.
+//
+// It creates none of them. It grants on those that the server finds when the statements run, and
+// prints what a tenant's migration has to do for later ones. Pure.
+#pragma once
+
+#include <string>
+#include <vector>
+
+#include "outrider/config/config.h"
+#include "outrider/route/table_rule.h"
+#include "postgres/schema/init_sql.h"
+
+namespace outrider {
+
+/// Grants `privileges` on the matches, and USAGE on their schemas, where the role lacks them.
+InitStatement grant_on_matches(InitPart part, const TableRule& rule, const std::string& role,
+                               const std::vector<std::string>& privileges);
+
+/// The statements for a new tenant, each line behind `prefix`. Empty without patterns.
+std::string tenant_migration_text(std::string_view prefix, const PipelineConfig& pipeline,
+                                  const InitOptions& options);
+
+}  // namespace outrider

@@ -1,0 +1,66 @@
+// Neighbours: who else in a database is affected by the outbox and by Outrider's own tables.
+//
+// A publication of all tables, or of a schema, takes in every new table, and its subscribers stop
+// at a row of one that they lack. The owner's pg_dump stops at a table that it may not read. `init`
+// and doctor ask the same questions and give the same remedies. Only the catalog is read, which
+// needs no privilege and locks no table, from PostgreSQL 12 on. Errors: those of the queries.
+#pragma once
+
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "postgres/schema/init_sql.h"
+
+namespace outrider {
+
+/// An outbox table whose rows the relay changes, which PostgreSQL refuses.
+struct TableWithoutIdentity {
+  QualifiedName name;
+  std::string publication;  ///< It publishes the table's updates or deletes.
+};
+
+struct Neighbours {
+  std::string database;
+  std::string owner;  ///< Of the database.
+  bool has_event_trigger = false;
+
+  /// Those that publish our tables without listing them, and may have subscribers.
+  std::vector<std::string> publications;
+  std::vector<std::string> subscriber_sql;  ///< Statements that create these tables.
+  bool publishes_partitions = false;        ///< Of an outbox, each under its own name.
+  std::vector<TableWithoutIdentity> without_identity;
+
+  std::vector<QualifiedName> unreadable;      ///< Tables and sequences that the owner may not read.
+  std::vector<QualifiedName> unreadable_new;  ///< The same, of those that are yet to be created.
+  bool unreadable_partitions = false;
+};
+
+/// Of the pipeline's tables that are there, and of those that `planned` creates as this role.
+Result<Neighbours> survey_neighbours(const RunStatement& query, int version_num,
+                                     const PipelineConfig& pipeline,
+                                     const std::vector<InitStatement>& planned);
+
+/// A fault that neighbours would meet, and its remedy.
+struct Advice {
+  std::string problem;           ///< One clause, without a full stop; empty: there is none.
+  std::vector<std::string> sql;  ///< Statements without semicolons.
+  std::string note;              ///< The same form as `problem`.
+};
+
+/// Its statements are for each subscriber; those of the others for the database itself.
+Advice subscriber_advice(const Neighbours& neighbours, const PipelineConfig& pipeline);
+Advice replica_identity_advice(const Neighbours& neighbours);
+/// `with_new`: also for the tables that are yet to be created.
+Advice backup_advice(const Neighbours& neighbours, bool with_new);
+
+/// PL/pgSQL that runs `statement`, a write to a small table of ours, without sending its rows to
+/// the subscribers of a publication of all tables. Where there is one, the table is rewritten.
+std::string unseen_by_subscribers(std::string_view table, std::string_view statement);
+
+/// How to restore a dump that holds the event trigger.
+inline constexpr char kRestoreAdvice[] =
+    "only a superuser can restore the event trigger from a dump; any other role leaves it out with "
+    "pg_restore -l DUMP | grep -v outrider_ddl > LIST and pg_restore --no-owner -L LIST";
+
+}  // namespace outrider

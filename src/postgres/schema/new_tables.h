@@ -1,0 +1,26 @@
+// NewTable: a logged table that `outrider init` is about to create, as far as its neighbours care.
+//
+// Subscribers need a table like it, and backups the right to read it, before the catalog can be
+// asked about it. The definitions come from the files of sql/, which have one column a line. Pure.
+#pragma once
+
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "outrider/model/change.h"
+
+namespace outrider {
+
+struct NewTable {
+  QualifiedName name;
+  std::string columns;               ///< With the constraints, on one line.
+  std::string identity_column = {};  ///< Has a sequence; empty: none does.
+  bool partitioned = false;
+};
+
+/// The logged tables that the text of a file of sql/ creates. `outbox` is the name that its psql
+/// variables stand for; without one that table is left out.
+std::vector<NewTable> tables_created_by(std::string_view sql, const QualifiedName& outbox = {});
+
+}  // namespace outrider

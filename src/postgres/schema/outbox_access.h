@@ -1,0 +1,57 @@
+// What a pipeline needs of its outbox tables beyond their columns: privileges, and a shape that
+// suits its clean-up.
+//
+// `init` grants and refuses by these rules, and doctor and `check-config --connect` judge by them.
+// The statements read catalogs only and lock no table. Pure; errors are `configuration`.
+#pragma once
+
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "outrider/base/result.h"
+#include "outrider/config/config.h"
+#include "outrider/route/table_rule.h"
+#include "postgres/client/query_result.h"
+
+namespace outrider {
+
+/// The privileges on each outbox table without which the running relay fails. Streaming alone needs
+/// none.
+std::vector<std::string> running_privileges(const PipelineConfig& pipeline);
+
+/// Those, and always SELECT, which `verify` and `republish` need.
+std::vector<std::string> outbox_privileges(const PipelineConfig& pipeline);
+
+/// Whether the clean-up drops or detaches partitions, which only their owner may.
+bool ends_partitions(const PipelineConfig& pipeline);
+
+/// A condition on the pg_class row `c`: it is partitioned by ranges of cleanup.time_column.
+std::string partitioned_by_time_sql(const CleanupConfig& cleanup);
+
+/// A condition on the pg_class row `c`: the role that this expression names can act as its owner,
+/// and as such drop each partition and create new ones.
+std::string manages_partitions_sql(const std::string& role);
+
+/// An outbox table that exists, as the session's role finds it.
+struct OutboxAccess {
+  QualifiedName name;
+  bool is_listed = true;
+  bool hides_rows = false;         ///< Row security applies to the role.
+  bool has_time = true;            ///< cleanup.time_column is there, and is a timestamp.
+  bool has_processed_time = true;  ///< So is processed_at, by which polled rows age.
+  bool by_time = false;
+  bool manages_partitions = false;
+};
+
+std::string outbox_access_sql(const TableRule& rule, const CleanupConfig& cleanup);
+std::vector<OutboxAccess> take_outbox_access(const QueryResult& rows);
+
+/// Why the configured clean-up cannot work on this table, whatever the role may do.
+std::optional<Error> cleanup_misfit(const PipelineConfig& pipeline, const OutboxAccess& table);
+
+/// Fails if the clean-up does not suit a listed table, or suits none of a pattern's matches.
+Result<> check_cleanup_fits(const PipelineConfig& pipeline,
+                            const std::vector<OutboxAccess>& tables);
+
+}  // namespace outrider

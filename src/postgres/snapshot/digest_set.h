@@ -1,0 +1,60 @@
+// DigestSet: a set of texts that remembers only their 128-bit digests, in bounded memory.
+//
+// The first digests go into a hash table in memory. Later ones go into tables in a temporary file
+// without a name, each four times as large as the one before, so nothing is ever copied. Thread:
+// loop; the file is read and written a few bytes at a time. Errors: those of the file
+// (`transient`). Limits: `memory_slots` × 16 bytes of memory; 32 to 130 bytes of file for each
+// further text.
+#pragma once
+
+#include <array>
+#include <cstdint>
+#include <string>
+#include <string_view>
+#include <utility>
+#include <vector>
+
+#include "outrider/base/result.h"
+#include "outrider/base/unique_fd.h"
+
+namespace outrider {
+
+class DigestSet {
+ public:
+  /// Half of them are used: 4 MiB for 131,072 texts.
+  static constexpr std::uint64_t kMemorySlots = std::uint64_t{256} * 1024;
+
+  explicit DigestSet(std::string directory, std::uint64_t memory_slots = kMemorySlots)
+      : directory_(std::move(directory)), memory_slots_(memory_slots) {}
+
+  Result<> add(std::string_view text);
+  Result<bool> contains(std::string_view text) const;
+
+ private:
+  using Digest = std::array<std::uint64_t, 2>;  ///< All zero: a free slot.
+  /// Slots are numbered through all tables, those in memory first.
+  struct Table {
+    std::uint64_t first = 0;
+    std::uint64_t slots = 0;
+    std::uint64_t used = 0;
+  };
+  struct Found {
+    std::uint64_t slot = 0;
+    bool present = false;  ///< Else the slot is free.
+  };
+
+  static Digest digest_of(std::string_view text);
+  Result<> add_table();
+  Result<Found> find(const Table& table, const Digest& digest) const;
+  Result<Digest> read(std::uint64_t slot) const;
+  Result<> write(std::uint64_t slot, const Digest& digest);
+  tl::unexpected<Error> file_error(const char* action) const;
+
+  std::string directory_;
+  std::uint64_t memory_slots_;
+  std::vector<Table> tables_;
+  std::vector<Digest> memory_;
+  UniqueFd file_;
+};
+
+}  // namespace outrider

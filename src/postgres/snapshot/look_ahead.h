@@ -1,0 +1,42 @@
+// LookAhead: reads the stream up to a snapshot that is newer than the slot, and publishes nothing.
+//
+// Such a snapshot also sees rows that the stream will bring. This finds them, so that they can be
+// left out of its pages and keep their commit order. Nothing is confirmed meanwhile, and the stream
+// has to be started again afterwards. Thread: loop. Errors: the stream's, and those of
+// StreamedRows. Reasons: docs/adr/0022.
+#pragma once
+
+#include <utility>
+
+#include "postgres/replication/slot_source.h"
+#include "postgres/snapshot/streamed_rows.h"
+
+namespace outrider {
+
+class LookAhead {
+ public:
+  /// The stream begins at `from`. The snapshot was taken before `now`, and sees no commit behind
+  /// `until`.
+  LookAhead(StreamedRows rows, Lsn from, Lsn until, MonoTime now)
+      : rows_(std::move(rows)), passed_(from), until_(until), since_(now) {}
+
+  /// The stream begins again. What was found is kept.
+  void restart() { in_transaction_ = false; }
+  /// As ChangeSource::next(), but each change except StreamEnd becomes Skipped.
+  Result<bool> next(SlotSource& stream, Change& change, Now now);
+  /// Every transaction that the snapshot sees was read.
+  bool done(const SlotSource& stream) const;
+
+  Lsn passed() const { return passed_; }
+  Lsn until() const { return until_; }
+  StreamedRows& rows() { return rows_; }
+
+ private:
+  StreamedRows rows_;
+  Lsn passed_;
+  Lsn until_;
+  MonoTime since_;
+  bool in_transaction_ = false;
+};
+
+}  // namespace outrider

@@ -1,0 +1,126 @@
+#include "postgres/snapshot/row_identity.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+
+#include "outrider/route/outbox_layout.h"
+#include "postgres/client/sql_text.h"
+
+namespace outrider {
+namespace {
+
+// What a page has behind the table's own columns if the table has `shared_keys`.
+constexpr std::size_t kMemberOffset = 0;
+constexpr std::size_t kPlaceOffset = 1;
+constexpr std::size_t kMemberNameOffset = 2;
+
+/// The names have their table's before them, since ORDER BY takes a bare one for a result's name.
+std::vector<std::string> first_columns(const PagedTable& table, std::size_t count) {
+  std::vector<std::string> names;
+  for (const std::size_t column : table.key) {
+    names.push_back(quote_always(table.columns[column].name));
+  }
+  names.insert(names.end(), {"tableoid", "ctid"});
+  names.resize(std::min(count, names.size()));
+  for (std::string& name : names) name.insert(0, quote_always(table.name.table) + ".");
+  return names;
+}
+
+std::string compared_sql(const PagedTable& table, const char* comparison,
+                         const SnapshotKey& cursor) {
+  return fmt::format("({}) {} ({})", join(first_columns(table, cursor.size()), ", "), comparison,
+                     join(cursor, ", ", quote_literal));
+}
+
+}  // namespace
+
+// The key is the primary one, else the first unique index that orders all rows, else that of a
+// partition. With search_path pg_catalog the operators of another schema's types would not be
+// found, and their rows would be compared in another order than they are sorted.
+std::string row_key_sql() {
+  return fmt::format(R"(
+SELECT k.columns, i.indrelid = c.oid AND (c.relkind = 'p' OR NOT c.relhassubclass OR NOT EXISTS (
+  SELECT FROM pg_catalog.pg_inherits WHERE inhparent = c.oid)) AS covers_all
+FROM pg_catalog.pg_index i, LATERAL (
+  SELECT pg_catalog.array_agg(ka.attname ORDER BY n.position) AS columns,
+    pg_catalog.bool_and(ka.attnotnull AND (ty.typtype = 'e' OR base.typtype IS NOT DISTINCT FROM 'e'
+      OR coalesce(base.typnamespace, ty.typnamespace) = 'pg_catalog'::pg_catalog.regnamespace))
+    AS orders
+  FROM pg_catalog.unnest(i.indkey::pg_catalog.int2[]) WITH ORDINALITY n(attnum, position)
+  JOIN pg_catalog.pg_attribute ka ON ka.attrelid = i.indrelid AND ka.attnum = n.attnum
+  JOIN pg_catalog.pg_type ty ON ty.oid = ka.atttypid
+  LEFT JOIN pg_catalog.pg_type base ON base.oid = ty.typbasetype
+  WHERE n.position <= i.indnkeyatts) k
+WHERE i.indrelid = ANY (CASE WHEN c.relkind = 'p' AND NOT EXISTS (
+    SELECT FROM pg_catalog.pg_index WHERE indrelid = c.oid AND indisprimary AND indisvalid)
+  THEN {} ELSE ARRAY[c.oid] END)
+  AND i.indisunique AND i.indisvalid AND i.indpred IS NULL AND i.indexprs IS NULL AND k.orders
+ORDER BY i.indrelid = c.oid DESC, i.indisprimary DESC, i.indexrelid LIMIT 1)",
+                     table_tree_sql("c.oid"));
+}
+
+std::vector<std::string> identity_columns(const PagedTable& table) {
+  return first_columns(table, table.key.size() + (table.shared_keys ? 1 : 0));
+}
+
+std::vector<std::string> order_columns(const PagedTable& table) {
+  return first_columns(table, table.key.size() + (table.shared_keys ? 2 : 0));
+}
+
+SnapshotKey key_of(const PagedTable& table, const QueryResult& page, std::size_t row) {
+  SnapshotKey key;
+  for (const std::size_t column : table.key) {
+    key.push_back(page.rows[row][column].value_or(""));
+  }
+  return key;
+}
+
+SnapshotKey identity_of(const PagedTable& table, const QueryResult& page, std::size_t row) {
+  SnapshotKey identity = key_of(table, page, row);
+  if (table.shared_keys) {
+    identity.push_back(page.rows[row][table.columns.size() + kMemberOffset].value_or(""));
+  }
+  return identity;
+}
+
+SnapshotKey cursor_of(const PagedTable& table, const QueryResult& page, std::size_t row) {
+  SnapshotKey cursor = identity_of(table, page, row);
+  if (table.shared_keys) {
+    if (const auto& place = page.rows[row][table.columns.size() + kPlaceOffset]) {
+      cursor.push_back(*place);
+    }
+  }
+  return cursor;
+}
+
+std::string member_name_of(const PagedTable& table, const QueryResult& page, std::size_t row) {
+  return page.rows[row][table.columns.size() + kMemberNameOffset].value_or("");
+}
+
+std::string behind_sql(const PagedTable& table, const SnapshotKey& cursor) {
+  if (!table.shared_keys || cursor.size() > table.key.size()) {
+    return compared_sql(table, ">", cursor);
+  }
+  // Earlier releases stored the key alone, which does not say how many of its rows are published.
+  return fmt::format("{} AND ({} OR (SELECT pg_catalog.count(*) FROM {} WHERE {}) > 1)",
+                     compared_sql(table, ">=", cursor), compared_sql(table, ">", cursor),
+                     quote_table_name(table.name), compared_sql(table, "=", cursor));
+}
+
+std::string up_to_identity_sql(const PagedTable& table, const SnapshotKey& cursor) {
+  SnapshotKey identity = cursor;
+  if (is_among_twins(table, cursor)) identity.pop_back();
+  return compared_sql(table, "<=", identity);
+}
+
+bool is_among_twins(const PagedTable& table, const SnapshotKey& cursor) {
+  return cursor.size() == table.key.size() + 2;
+}
+
+SnapshotKey cursor_for_new_snapshot(const PagedTable& table, SnapshotKey cursor) {
+  if (is_among_twins(table, cursor)) cursor.back() = "(0,0)";
+  return cursor;
+}
+
+}  // namespace outrider

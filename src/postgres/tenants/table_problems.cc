@@ -1,0 +1,66 @@
+#include "postgres/tenants/table_problems.h"
+
+#include <map>
+#include <set>
+#include <string>
+#include <utility>
+
+#include "outrider/base/json.h"
+#include "outrider/base/parse_number.h"
+#include "outrider/route/outbox_layout.h"
+
+namespace outrider {
+namespace {
+
+std::vector<Column> columns_of(const CatalogTable& table) {
+  std::vector<Column> columns;
+  for (const JsonDom& pair : JsonDom::parse(table.columns).value_or(JsonDom()).elements()) {
+    const std::vector<JsonDom> parts = pair.elements();
+    columns.push_back(
+        {parts.at(0).text(), parse_number<std::uint32_t>(parts.at(1).text()).value_or(0)});
+  }
+  return columns;
+}
+
+}  // namespace
+
+Result<> check_event_columns(std::span<const Column> columns, const WalSettings& settings) {
+  if (settings.route.router == RouterKind::debezium) {
+    OUTRIDER_TRY(find_router_columns(columns, settings.outbox));
+  } else {
+    OUTRIDER_TRY(find_outbox_layout(columns, settings.outbox, settings.route));
+  }
+  return {};
+}
+
+void TableProblems::update(const CatalogWatch& catalog, const WalSettings& settings) {
+  constexpr char kOrExclude[] = "; if it is no outbox, add it to outbox.exclude_tables";
+  std::set<std::string> told;
+  for (const Error& problem : std::exchange(problems_, {})) told.insert(problem.message);
+  for (const CatalogFinding& flaw : catalog.unrelayed()) {
+    problems_.push_back({ErrorKind::configuration,
+                         flaw.what + ", so its rows are not relayed; the clean-up keeps them",
+                         flaw.repair + kOrExclude, "TABLE_NOT_RELAYED"});
+  }
+  // Tenants share a few layouts, so each is checked once.
+  std::map<std::string, Result<>> verdicts;
+  for (const CatalogTable& table : catalog.facts()->matches) {
+    if (table.oid.empty()) continue;
+    const auto [verdict, is_new] = verdicts.try_emplace(table.columns);
+    if (is_new) verdict->second = check_event_columns(columns_of(table), settings);
+    if (!verdict->second) {
+      const Error& error = verdict->second.error();
+      problems_.push_back({ErrorKind::configuration,
+                           "rows of outbox table " + quote_table_name(table.name) +
+                               " become dead letters: " + error.message,
+                           error.hint + kOrExclude, "TABLE_COLUMNS"});
+    }
+  }
+  for (const Error& problem : problems_) {
+    if (!told.contains(problem.message)) {
+      settings.note({LogLevel::warn, problem.message, {{"hint", problem.hint}}});
+    }
+  }
+}
+
+}  // namespace outrider

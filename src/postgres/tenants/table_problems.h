@@ -1,0 +1,29 @@
+// TableProblems: the matches of a pattern whose rows do not become events, with the remedies.
+//
+// Such a table holds up no other, so health has to name it. Each problem is logged when it begins.
+// Pure. Thread: loop.
+#pragma once
+
+#include <span>
+#include <vector>
+
+#include "outrider/base/result.h"
+#include "postgres/catalog/catalog_watch.h"
+#include "postgres/replication/wal_context.h"
+
+namespace outrider {
+
+/// Errors: what the router lacks in these columns.
+Result<> check_event_columns(std::span<const Column> columns, const WalSettings& settings);
+
+class TableProblems {
+ public:
+  /// After a good look.
+  void update(const CatalogWatch& catalog, const WalSettings& settings);
+  const std::vector<Error>& all() const { return problems_; }
+
+ private:
+  std::vector<Error> problems_;
+};
+
+}  // namespace outrider

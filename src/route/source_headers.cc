@@ -1,0 +1,43 @@
+#include "outrider/route/source_headers.h"
+
+#include <utility>
+
+#include "outrider/route/event_source.h"
+
+namespace outrider {
+namespace {
+
+class SourceHeaderMapper final : public RecordMapper {
+ public:
+  explicit SourceHeaderMapper(std::unique_ptr<RecordMapper> inner) : inner_(std::move(inner)) {}
+
+  Result<MapOutcome> map(const Insert& insert, const RowContext& context, MappedRow& row) override {
+    return add(inner_->map(insert, context, row), EventSource::of(insert), row);
+  }
+
+  Result<MapOutcome> map_message(const LogicalMessage& message, const RowContext& context,
+                                 MappedRow& row) override {
+    return add(inner_->map_message(message, context, row), EventSource::of(message), row);
+  }
+
+  void release_row() override { inner_->release_row(); }
+
+ private:
+  static Result<MapOutcome> add(Result<MapOutcome> outcome, EventSource source, MappedRow& row) {
+    if (outcome && *outcome == MapOutcome::event) {
+      row.record.headers.push_back({"outrider.schema", source.schema});
+      row.record.headers.push_back({"outrider.table", source.table});
+    }
+    return outcome;
+  }
+
+  std::unique_ptr<RecordMapper> inner_;
+};
+
+}  // namespace
+
+std::unique_ptr<RecordMapper> with_source_headers(std::unique_ptr<RecordMapper> inner) {
+  return std::make_unique<SourceHeaderMapper>(std::move(inner));
+}
+
+}  // namespace outrider

@@ -1,0 +1,23 @@
+// Which rows are known to be published, by the definition of the clean-up (published_rows.h).
+//
+// Where Kafka cannot tell any more, this separates records that it has dropped from events that
+// may never have been sent. Blocks. Errors: those of the connection.
+#pragma once
+
+#include <map>
+#include <string>
+
+#include "outrider/config/config.h"
+#include "outrider/model/change.h"
+#include "postgres/cleanup/coverage.h"
+#include "verify/database.h"
+
+namespace outrider::verify {
+
+/// For each table, a boolean expression over its columns. Of other tables no row is known.
+using KnownRows = std::map<QualifiedName, std::string>;
+
+Result<KnownRows> find_known_rows(const PipelineConfig& config, const Coverage& coverage,
+                                  Database& database);
+
+}  // namespace outrider::verify

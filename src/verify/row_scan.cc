@@ -1,0 +1,341 @@
+#include "verify/row_scan.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <utility>
+
+#include "outrider/base/parse_number.h"
+#include "outrider/route/outbox_layout.h"
+#include "postgres/client/sql_text.h"
+#include "postgres/snapshot/row_identity.h"
+#include "postgres/snapshot/table_parts.h"
+#include "verify/external_sort.h"
+
+namespace outrider::verify {
+namespace {
+
+constexpr std::int64_t kSurveyRangesMax = 16'384;
+/// In the answer to one scan.
+constexpr std::size_t kListedKeysMax = 50'000;
+constexpr std::size_t kKeysAtOnce = 500;
+/// The last byte of an entry in the sort. A row that was seen comes before the wish for it.
+constexpr char kSeenMark = '0';
+/// The survey found the row unsettled, so a row of its identity that was seen is its twin.
+constexpr char kUnsettledMark = '1';
+constexpr char kChangedMark = '2';
+
+/// `part` and `members`, the OIDs of its tables.
+std::string scanned_parts_sql(const PagedTable& table) {
+  return fmt::format(
+      "SET LOCAL enable_seqscan = off; "  // Or the catalog is read once for each partition.
+      "SELECT ({})::text AS part, pg_catalog.string_agg(l.oid::text, ',') AS members FROM "
+      "pg_catalog.pg_class c JOIN pg_catalog.pg_class l ON l.relkind = 'r' AND l.oid = ANY ({}) "
+      "AND l.oid <> ALL ('{{{}}}') WHERE c.oid = {}::pg_catalog.regclass GROUP BY 1 ORDER BY 1",
+      part_oid_sql(), table_tree_sql("c.oid"), table.listed_children,
+      quote_literal(quote_table_name(table.name)));
+}
+
+/// Fetches rows, and hands each page to the visitor while the server looks for the next one.
+class PageFetcher {
+ public:
+  PageFetcher(Database& database, const PageVisitor& visit) : database_(database), visit_(visit) {}
+
+  /// The result is valid until the next call.
+  Result<const QueryResult*> fetch(const PagedTable& table, const PageRange& range) {
+    OUTRIDER_TRY(database_.send(fmt::format("{} LIMIT {}", page_sql(table, range), limit_)));
+    OUTRIDER_TRY(flush());
+    OUTRIDER_TRY(page_, database_.receive());
+    adapt_limit();
+    return &page_;
+  }
+
+  Result<> flush() { return visit_(std::exchange(page_, {})); }
+  std::int64_t limit() const { return static_cast<std::int64_t>(limit_); }
+
+ private:
+  // page_sql() limits the stored size, and compressed values can be a hundred times larger in
+  // memory. So pages start small and follow the real size of the rows just read.
+  void adapt_limit() {
+    const std::size_t rows = page_.rows.size();
+    if (rows == 0) return;
+    std::size_t bytes = 1;
+    for (const auto& row : page_.rows) {
+      for (const std::optional<std::string>& value : row) bytes += value ? value->size() : 0;
+    }
+    limit_ = std::min<std::size_t>(
+        {std::max(limit_, 8 * rows), 1 + rows * kPageBytesMax / bytes, kPageRowsMax});
+  }
+
+  Database& database_;
+  const PageVisitor& visit_;
+  QueryResult page_;
+  std::size_t limit_ = 1;
+};
+
+class PartScan {
+ public:
+  PartScan(const RowScanRequest& request, Database& database, Activity& activity,
+           PageFetcher& fetcher, std::string members)
+      : request_(request),
+        database_(database),
+        fetcher_(fetcher),
+        members_(std::move(members)),
+        by_place_(request.table),
+        keys_(request.spill_directory, [&activity] { return activity.advance(0); }) {
+    // The OID comes first, where identity_of() expects it.
+    by_place_.key = {by_place_.columns.size() + 1, by_place_.columns.size()};
+    by_place_.columns.push_back({"tableoid"});
+    by_place_.columns.push_back({"ctid"});
+    by_place_.shared_keys = false;
+    for (const std::size_t column : request.table.key) {
+      key_names_.push_back(quote_always(request.table.columns[column].name));
+    }
+    for (const std::string& condition : request.conditions) {
+      wanted_ += fmt::format(" AND ({}\n)", condition);
+    }
+  }
+
+  Result<> run(const std::string& part) {
+    OUTRIDER_TRY(const bool has_pages, describe(part));
+    if (!has_pages) return {};
+    OUTRIDER_TRY(survey());
+    OUTRIDER_TRY(read_ranges());
+    if (!complete_) OUTRIDER_TRY(list_changed_rows());
+    return any_wanted_ ? read_wanted() : Result<>();
+  }
+
+ private:
+  struct Counted {
+    std::int64_t range = 0;
+    std::int64_t rows = 0;
+  };
+
+  Result<bool> describe(const std::string& part) {
+    const std::string each =
+        fmt::format("pg_catalog.unnest('{{{}}}'::pg_catalog.oid[]) m", members_);
+    const std::string files = fmt::format(
+        "(SELECT pg_catalog.array_agg(pg_catalog.pg_relation_filenode(m))::text FROM {})", each);
+    OUTRIDER_TRY(
+        const QueryResult rows,
+        database_.query(fmt::format(
+            "{}, pg_catalog.xid(pg_catalog.pg_snapshot_xmin(pg_catalog.pg_current_snapshot())) "
+            "AS horizon, {} AS files, (SELECT pg_catalog.max({}) FROM {}) AS pages",
+            part_bounds_sql(part), files, page_count_sql("m"), each)));
+    in_part_ = fmt::format("tableoid IN ({}) AND ({})", members_, rows.text(0, "bounds"));
+    recent_ = fmt::format("pg_catalog.age(xmin) BETWEEN 0 AND pg_catalog.age({}::pg_catalog.xid)",
+                          quote_literal(rows.text(0, "horizon")));
+    rewritten_ = fmt::format("{} <> {}", files, quote_literal(rows.text(0, "files")));
+    const std::int64_t pages = rows.number(0, "pages").value_or(0);
+    range_pages_ = range_pages_for(pages, kSurveyRangesMax);
+    return pages > 0;
+  }
+
+  std::string from_part() const {
+    return fmt::format("FROM {} WHERE {}{}", quote_table_name(request_.table.name), in_part_,
+                       wanted_);
+  }
+
+  /// If too many rows are about to change, they are not changing: nobody works them off.
+  Result<> survey() {
+    QueryResult rows;
+    if (!request_.about_to_change.empty()) {
+      unsettled_ = fmt::format("({} OR {})", recent_, request_.about_to_change);
+      OUTRIDER_TRY(rows, database_.query(survey_sql()));
+    }
+    if (request_.about_to_change.empty() || rows.rows.size() == kListedKeysMax) {
+      unsettled_ = fmt::format("({})", recent_);
+      rows = {};
+      OUTRIDER_TRY(rows, database_.query(survey_sql()));
+    }
+    complete_ = rows.rows.size() < kListedKeysMax;
+    for (std::size_t row = 0; row < rows.rows.size(); ++row) {
+      if (const std::optional<std::int64_t> range = rows.number(row, "range")) {
+        ranges_.push_back({*range, rows.number(row, "rows").value_or(0)});
+      } else {
+        OUTRIDER_TRY(want(rows, row, kUnsettledMark));
+      }
+    }
+    return {};
+  }
+
+  /// A row for each range, in their order; then one for each unsettled row, as want() takes it.
+  std::string survey_sql() const {
+    std::string columns = fmt::format("CASE WHEN {} THEN tableoid END", unsettled_);
+    std::string groups = "1, 2";
+    for (std::size_t i = 0; i < key_names_.size(); ++i) {
+      columns += fmt::format(", CASE WHEN {} THEN {} END AS k{}", unsettled_, key_names_[i], i);
+      groups += fmt::format(", {}", i + 3);
+    }
+    return fmt::format(
+        "{}SELECT {}, CASE WHEN NOT {} THEN {} END AS range, pg_catalog.count(*) AS rows {} "
+        "GROUP BY {} ORDER BY {} LIMIT {}",
+        kSurveySettings, columns, unsettled_, page_range_sql(range_pages_), from_part(), groups,
+        key_names_.size() + 2, kListedKeysMax);
+  }
+
+  Result<> note(const std::string& table_oid, const SnapshotKey& key, char mark) {
+    return keys_.add(
+        fmt::format("{} {}{}{}", table_oid, join(key, ",", quote_literal), '\0', mark));
+  }
+
+  /// The row begins with the table's OID and the columns of the key.
+  Result<> want(const QueryResult& rows, std::size_t row, char mark) {
+    SnapshotKey key;
+    for (std::size_t i = 1; i <= key_names_.size(); ++i)
+      key.push_back(rows.rows[row][i].value_or(""));
+    any_wanted_ = true;
+    return note(rows.rows[row][0].value_or(""), key, mark);
+  }
+
+  Result<> read_ranges() {
+    for (std::size_t i = 0; i < ranges_.size();) {
+      const std::int64_t first = ranges_[i].range;
+      std::int64_t end = first;
+      std::int64_t rows = 0;
+      do {
+        rows += ranges_[i++].rows;
+        ++end;
+      } while (i < ranges_.size() && ranges_[i].range == end &&
+               rows + ranges_[i].rows <= fetcher_.limit() &&
+               (end - first) * range_pages_ < kPageRowsMax);
+      OUTRIDER_TRY(read_pages(first * range_pages_, end * range_pages_, rows));
+    }
+    return {};
+  }
+
+  /// The count tells when all rows have come, which saves reading the last page again.
+  Result<> read_pages(std::int64_t page, std::int64_t end, std::int64_t rows) {
+    // IS TRUE hides the conditions from an index, which would give the rows of all pages each time.
+    const std::string settled = fmt::format("(NOT {}{}) IS TRUE", unsettled_, wanted_);
+    PageRange range;
+    while (rows > 0 && page < end) {
+      const std::int64_t step = std::max<std::int64_t>((end - page) * fetcher_.limit() / rows, 2);
+      const std::int64_t stop = std::min(page + step, end);
+      range.conditions = {in_part_, in_pages_sql(page, stop), settled, "NOT " + rewritten_};
+      OUTRIDER_TRY(const QueryResult* found, fetcher_.fetch(by_place_, range));
+      page = stop;
+      for (std::size_t row = 0; row < found->rows.size(); ++row, --rows) {
+        range.after = key_of(by_place_, *found, row);
+        OUTRIDER_TRY(note(range.after[1], key_of(request_.table, *found, row), kSeenMark));
+      }
+      if (!found->rows.empty()) {
+        const std::string_view tid = range.after[0];  // "(page,item)"
+        page = parse_number<std::int64_t>(tid.substr(1, tid.find(',') - 1)).value_or(page);
+      }
+    }
+    complete_ = complete_ && rows == 0;
+    return {};
+  }
+
+  /// In the order of a text that no index has. The first answer sets the end, or the list might
+  /// never catch up with the writers.
+  Result<> list_changed_rows() {
+    std::string columns = "tableoid AS member";
+    for (std::size_t i = 0; i < key_names_.size(); ++i) {
+      columns += fmt::format(", {} AS k{}", key_names_[i], i);
+    }
+    const std::string changed =
+        fmt::format("SELECT {}, ROW(tableoid, {})::text COLLATE \"C\" AS place {} AND ({} OR {})",
+                    columns, join(key_names_, ", "), from_part(), unsettled_, rewritten_);
+    for (std::string rest = "true";;) {
+      OUTRIDER_TRY(const QueryResult rows,
+                   database_.query(fmt::format("SELECT *, pg_catalog.max(place) OVER () AS last "
+                                               "FROM ({}) c WHERE {} ORDER BY place LIMIT {}",
+                                               changed, rest, kListedKeysMax)));
+      for (std::size_t row = 0; row < rows.rows.size(); ++row) {
+        OUTRIDER_TRY(want(rows, row, kChangedMark));
+      }
+      if (rows.rows.size() < kListedKeysMax) return {};
+      rest = fmt::format("place > {} AND place <= {}",
+                         quote_literal(rows.text(kListedKeysMax - 1, "place")),
+                         quote_literal(rows.text(0, "last")));
+    }
+  }
+
+  /// Keys of one member that are fetched together.
+  struct Batch {
+    std::string condition;
+    std::string table_oid = {};
+    std::vector<std::string> keys = {};
+  };
+
+  Result<> read_wanted() {
+    std::string previous;
+    bool seen = false;  // The first entry of `previous` said so, and no other has followed.
+    Batch unseen{"true"};
+    Batch twins{unsettled_};
+    const auto collect = [&](std::string_view entry) -> Result<> {
+      const std::string_view row = entry.substr(0, entry.size() - 2);
+      const bool again = row == previous;
+      const bool after_seen = std::exchange(seen, entry.back() == kSeenMark);
+      previous = row;
+      if (seen) return {};
+      if (!again) return add(unseen, row);
+      return after_seen && entry.back() == kUnsettledMark ? add(twins, row) : Result<>();
+    };
+    OUTRIDER_TRY(keys_.drain(collect));
+    OUTRIDER_TRY(read_keys(unseen));
+    return read_keys(twins);
+  }
+
+  Result<> add(Batch& batch, std::string_view row) {
+    const std::string_view oid = row.substr(0, row.find(' '));
+    if (oid != batch.table_oid || batch.keys.size() == kKeysAtOnce) {
+      OUTRIDER_TRY(read_keys(batch));
+      batch.table_oid = oid;
+    }
+    batch.keys.push_back(fmt::format("({})", row.substr(oid.size() + 1)));
+    return {};
+  }
+
+  Result<> read_keys(Batch& batch) {
+    const PagedTable& table = request_.table;
+    const std::vector<std::string> keys = std::exchange(batch.keys, {});
+    if (keys.empty()) return {};
+    PageRange range;
+    range.conditions = {in_part_, "tableoid = " + batch.table_oid, batch.condition,
+                        fmt::format("({}) IN ({})", join(key_names_, ", "), join(keys, ", "))};
+    for (std::size_t rows = 0; table.shared_keys || rows < keys.size();) {
+      OUTRIDER_TRY(const QueryResult* found, fetcher_.fetch(table, range));
+      if (found->rows.empty()) break;  // The others were deleted.
+      rows += found->rows.size();
+      range.after = cursor_of(table, *found, found->rows.size() - 1);
+    }
+    return {};
+  }
+
+  const RowScanRequest& request_;
+  Database& database_;
+  PageFetcher& fetcher_;
+  const std::string members_;
+  PagedTable by_place_;  ///< The table with its rows' places as their key.
+  std::vector<std::string> key_names_;
+  // Conditions in SQL. `wanted_` has AND before each of its own.
+  std::string wanted_;
+  std::string in_part_;
+  std::string recent_;
+  std::string unsettled_;
+  std::string rewritten_;
+
+  std::int64_t range_pages_ = 1;
+  std::vector<Counted> ranges_;
+  ExternalSort keys_;  ///< Of the rows that were seen, and of those that are wanted.
+  bool any_wanted_ = false;
+  bool complete_ = true;  ///< Each row of the survey was seen or is wanted.
+};
+
+}  // namespace
+
+Result<> scan_rows(const RowScanRequest& request, Database& database, Activity& activity,
+                   const PageVisitor& visit) {
+  OUTRIDER_TRY(const QueryResult parts, database.query(scanned_parts_sql(request.table)));
+  PageFetcher fetcher(database, visit);
+  for (std::size_t row = 0; row < parts.rows.size(); ++row) {
+    PartScan scan(request, database, activity, fetcher, parts.text(row, "members"));
+    OUTRIDER_TRY(scan.run(parts.text(row, "part")));
+  }
+  return fetcher.flush();
+}
+
+}  // namespace outrider::verify
