@@ -1,0 +1,165 @@
+"""The end of `.ci/run`'s output names each failure, in a small project with our scripts.
+
+cmake, ctest and pytest are the real ones. Nothing is installed or downloaded.
+"""
+
+import json
+import os
+import re
+import shutil
+import subprocess
+from pathlib import Path
+
+import pytest
+
+from support.cleanup import wait_until
+
+ROOT = Path(__file__).resolve().parents[3]
+NOTHING_TO_FETCH = """
+uses_apt() { true; }
+setup_first() { true; }
+fetch_test_tools() { true; }
+released() { true; }
+lint_new() { true; }
+"""
+CMAKE = """
+cmake_minimum_required(VERSION 3.25)
+project(small NONE)
+enable_testing()
+add_custom_target(compile ALL sh ${CMAKE_SOURCE_DIR}/compile)
+foreach(label unit sanitized)
+  add_test(${label}_program sh ${CMAKE_SOURCE_DIR}/${label})
+  set_tests_properties(${label}_program PROPERTIES LABELS ${label})
+endforeach()
+"""
+PRESETS = {
+    "version": 3,
+    "configurePresets": [{"name": "ci", "generator": "Ninja", "binaryDir": "build/ci"}],
+}
+GOOGLE_TEST = """cat <<END
+[==========] Running 3 tests from 1 test suite.
+[ RUN      ] Suite.Holds
+chatter of a passing case
+[       OK ] Suite.Holds (0 ms)
+[ RUN      ] Suite.Fails
+one is not two
+[  FAILED  ] Suite.Fails (0 ms)
+END
+exit 1
+"""
+CRASH = """cat <<END
+[==========] Running 1 test from 1 test suite.
+[ RUN      ] Suite.Crashes
+heap-use-after-free
+END
+exit 134
+"""
+FAILS = """
+def test_fails():
+    raise TimeoutError("no record came\\n" + "a line of the log\\n" * 100 + "the last line")
+"""
+HANGS = """
+def test_hangs():
+    import pathlib, threading
+    pathlib.Path("hangs").touch()
+    threading.Event().wait()
+"""
+
+
+class Project:
+    def __init__(self, folder):
+        self.folder = folder
+        for name in ("scripts", ".ci"):
+            shutil.copytree(ROOT / name, folder / name)
+        for name in ("dev", "tests/pytest.ini", *self._support("summary", "failures", "cleanup")):
+            self.write(name, (ROOT / name).read_text())
+        dev = (ROOT / "dev").read_text()
+        self.write("dev", dev.replace('\nmain "$@"', NOTHING_TO_FETCH + 'main "$@"'))
+        (folder / "dev").chmod(0o755)
+        self.write("CMakeLists.txt", CMAKE)
+        self.write("CMakePresets.json", json.dumps(PRESETS))
+        self.write("tests/conftest.py", "import support.cleanup\n")
+        for name in ("compile", "unit", "sanitized"):
+            self.write(name, "true\n")
+        self.python_tests("")
+
+    @staticmethod
+    def _support(*names):
+        return [f"tests/support/{name}.py" for name in names]
+
+    def write(self, name, text):
+        (self.folder / name).parent.mkdir(parents=True, exist_ok=True)
+        (self.folder / name).write_text(text)
+
+    def python_tests(self, text):
+        self.write("tests/e2e/test_small.py", "def test_holds():\n    assert 1 < 2\n" + text)
+
+    def start(self, **more):
+        ours = {name: value for name, value in os.environ.items() if "PYTEST" not in name}
+        return subprocess.Popen(
+            [self.folder / ".ci/run"],
+            env={**ours, "TEST_WORKERS": "1", **more},
+            stdout=subprocess.PIPE,
+            stderr=subprocess.STDOUT,
+            text=True,
+        )
+
+    def run(self, **more):
+        return summary_of(self.start(**more))
+
+
+def summary_of(process):
+    """(exit code, what follows the last heading)."""
+    output = process.communicate(timeout=180)[0]
+    heading, _, rest = output.rpartition("\n== ")[2].partition("\n")
+    assert heading == "summary", output
+    return process.returncode, rest
+
+
+@pytest.fixture
+def project(tmp_path):
+    return Project(tmp_path)
+
+
+def test_a_good_run_ends_with_its_count(project):
+    code, end = project.run()
+    assert code == 0 and end.endswith("\n3 passed, 0 failed\n") and "failed:" not in end, end
+
+
+def test_each_failed_test_is_named_with_its_last_lines(project):
+    project.write("unit", GOOGLE_TEST)
+    project.write("sanitized", CRASH)
+    project.python_tests(FAILS)
+    code, end = project.run()
+    assert code == 1 and end.endswith("\n2 passed, 3 failed\n"), end
+    assert "unit_program: Suite.Fails\n      | one is not two\n" in end
+    assert "sanitized_program: Suite.Crashes\n      | heap-use-after-free\n" in end
+    assert re.search(r"test_small.py::test_fails\n.*no record came.*the last line", end, re.S)
+    assert "chatter" not in end and len(end.splitlines()) < 40
+
+
+def test_a_failed_build_ends_with_its_errors(project):
+    project.write("compile", "echo 'a.cc:1:2: error: no such name'; seq 100; exit 1\n")
+    code, end = project.run()
+    assert code == 1 and end.endswith("\n0 passed, 1 failed\n"), end
+    assert "failed: build-ci: ended with exit code 1\n" in end and "error: no such name" in end
+
+
+def test_a_run_that_is_stopped_names_the_test_that_hangs(project):
+    project.python_tests(FAILS + HANGS)
+    process = project.start()
+    try:
+        wait_until((project.folder / "hangs").exists, 120, "the test to hang")
+    finally:
+        process.terminate()
+    code, end = summary_of(process)
+    assert code == 130 and end.endswith("\n3 passed, 2 failed\n"), end
+    assert "test_small.py::test_fails\n" in end and "failed: pytest-all: was stopped\n" in end
+    assert re.search(r"still running: \S*test_small.py::test_hangs\n", end), end
+
+
+def test_a_run_that_times_out_is_a_failure(project):
+    project.python_tests(HANGS)
+    code, end = project.run(TEST_TIMEOUT="1")
+    assert code == 1 and end.endswith(" passed, 1 failed\n"), end
+    assert "failed: pytest-all: timed out\n" in end
