@@ -88,6 +88,12 @@ std::vector<HealthVerdict> slot_verdicts(const std::optional<SlotHealth>& health
   std::vector<HealthVerdict> verdicts;
   judge_wal(*health, verdicts);
   judge_xmin(*health, verdicts);
+  if (health->large_transaction_since) {
+    add(verdicts, Concern::watch,
+        "the server has been decoding a large transaction on disk for " +
+            duration_words(health->large_transaction_seconds()) +
+            "; later events wait for it and none is lost; outrider doctor has the remedies");
+  }
   if (!health->active) {
     add(verdicts, Concern::watch,
         "no process reads from the slot: " + bytes_words(health->retained_bytes()) +

@@ -65,6 +65,7 @@ void append_slot_health(JsonWriter& json, const Pipeline& pipeline, Now now) {
     number_or_null(json, "spilled_transactions", health->spilled_transactions);
     number_or_null(json, "spilled_bytes", health->spilled_bytes);
     number_or_null(json, "decoded_transactions", health->decoded_transactions);
+    json.name("large_transaction_ms").number(whole(health->large_transaction_seconds() * 1e3));
     json.name("invalidation_reason").text(health->invalidation_reason);
     json.close_object();
   } else {

@@ -93,6 +93,14 @@ const std::vector<Option> kOptions = {
      "Accept a publication with a row filter for an outbox table (pgoutput). The stream never "
      "brings the rows that it hides.",
      {}},
+    {PIPELINE_OPTION(source.streaming),
+     "pgoutput only: let the server send large transactions while they are open, so that it spills "
+     "nothing to disk and later events do not wait. No event is published before its commit.",
+     {}},
+    {PIPELINE_OPTION(source.streaming_bytes_max),
+     "Memory for the published rows of open transactions. Beyond it the relay reconnects, and "
+     "reads them after their commit.",
+     {.min = 4'096, .max = 16 * kGiB}},
     {PIPELINE_OPTION(source.connect_timeout_ms),
      "Longest time for one attempt to connect.",
      {.min = 100, .max = kHourMs}},

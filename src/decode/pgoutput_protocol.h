@@ -1,4 +1,4 @@
-// The constants of pgoutput, protocol version 1 (PostgreSQL manual, "Logical Replication Message
+// The constants of pgoutput, protocols 1 and 2 (PostgreSQL manual, "Logical Replication Message
 // Formats"). Not the layouts: each stands above its parser in pgoutput_decoder.cc. Numbers on the
 // wire are big-endian, strings end with a zero byte, timestamps count microseconds since 2000.
 #pragma once
@@ -19,7 +19,7 @@ enum MessageType : char {
   kDelete = 'D',
   kTruncate = 'T',
   kLogicalMessage = 'M',
-  // Only with the `streaming` option, which is never asked for.
+  // Only with the `streaming` option; their layouts stand in streamed_transactions.cc.
   kStreamStart = 'S',
   kStreamStop = 'E',
   kStreamCommit = 'c',

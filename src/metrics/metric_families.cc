@@ -320,6 +320,15 @@ const Metrics kRelayMetrics = {
 };
 
 const Metrics kWalMetrics = {
+    {gauge, "outbox_streaming_enabled",
+     "1 if the server streams open transactions to the relay now, 0 if it would spill them",
+     [](S s) { s.put(s.pipeline.wal()->streams_open_transactions()); }},
+    {gauge, "outbox_streaming_held_bytes",
+     "Memory that holds rows of open transactions, at most source.streaming_bytes_max",
+     [](S s) { s.put(s.pipeline.wal()->open_transaction_bytes()); }},
+    {counter, "outbox_streaming_suspensions_total",
+     "Times that the relay reconnected to read a large transaction without streaming",
+     [](S s) { s.put(s.pipeline.wal()->streaming_suspensions()); }},
     {gauge, "outbox_received_lsn_bytes",
      "WAL position up to which everything was received; 0 before the first stream",
      [](S s) { s.put(s.pipeline.at_server(s.relay().tracker().received_lsn()).to_wire()); }},
@@ -385,6 +394,10 @@ const Metrics kSlotMetrics = {
      [](S s) { s.put(s.slot().spilled_transactions); }},
     {gauge, "outbox_slot_spilled_bytes", "Bytes of these (PostgreSQL 14 and later)",
      [](S s) { s.put(s.slot().spilled_bytes); }},
+    {gauge, "outbox_slot_large_transaction_seconds",
+     "How long the server has been decoding a large transaction on disk, which holds up later "
+     "events; 0 if it is not",
+     [](S s) { s.put(s.slot().large_transaction_seconds()); }},
     {gauge, "outbox_slot_decoded_transactions",
      "Transactions that the server decoded for the slot, since its statistics were reset "
      "(PostgreSQL 14 and later)",

@@ -89,7 +89,9 @@ class Stage:
     def __init__(self, disk=True):
         self.disk = small_disk() if disk else None
         self.kafka = self._new_kafka()
-        self.cluster = PostgresCluster(settings={"max_wal_size": "1GB"})
+        # With so little memory pgoutput streams the larger transactions while they are open.
+        self.cluster = PostgresCluster(
+            settings={"max_wal_size": "1GB", "logical_decoding_work_mem": "64kB"})
         self.proxy = TcpProxy(self.cluster.port)
         self._numbers = 0
 

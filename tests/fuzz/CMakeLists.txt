@@ -34,6 +34,7 @@ if(NOT OUTRIDER_FUZZ)
 endif()
 
 outrider_fuzz(pgoutput decode)
+outrider_fuzz(streamed decode)
 outrider_fuzz(wal2json decode)
 outrider_fuzz(config config)
 outrider_fuzz(connector debezium config)

@@ -88,11 +88,31 @@ std::uint64_t postgres_time(WallTime time) {
   return static_cast<std::uint64_t>(time.time_since_epoch().count() - kPostgresEpochUs);
 }
 
+/// Leaves room for the xids of its savepoints.
+std::uint32_t xid_of(const Transaction& transaction) {
+  return static_cast<std::uint32_t>(transaction.commit_lsn.to_wire() * 16);
+}
+
+std::string annotation_message(const Transaction& transaction) {
+  return logical_message(transaction, "outrider", R"({"annotate": {"note": "noted"}})");
+}
+
+std::vector<std::string> streamed_changes(const Transaction& transaction) {
+  std::vector<std::string> changes = {relation_message(kOtherOid, "other"),
+                                      relation_message(kOutboxOid, "outbox")};
+  for (std::size_t i = 0; i < transaction.rows.size(); ++i) {
+    const Row& row = transaction.rows[i];
+    if (transaction.annotated_from == i) changes.push_back(annotation_message(transaction));
+    changes.push_back(row.message ? event_message(transaction, row) : insert_message(row));
+  }
+  return changes;
+}
+
 std::string begin_message(const Transaction& transaction) {
   std::string out = "B";
   put(out, transaction.commit_lsn.to_wire(), 8);
   put(out, postgres_time(transaction.commit_time), 8);
-  put(out, 777, 4);
+  put(out, xid_of(transaction), 4);
   return out;
 }
 
@@ -163,6 +183,8 @@ void FakeSource::begin_stream(Now now) {
       db_.wal.begin());
   row_ = 0;
   begun_ = relation_sent_ = false;
+  streaming_.reset();
+  if (odds_.streaming && start_ >= no_streaming_until_) streaming_.emplace();
   start_pending_ = true;
   arrived_ = 1;
   invariants_.stream_started(db_.confirmed, now);
@@ -209,6 +231,9 @@ Result<bool> FakeSource::next_message(Change& change) {
     change = StreamStart{start_, {}, false, false, db_.wal_end, db_.confirmed, db_.confirmed};
     return true;
   }
+  if (streaming_ && streaming_->held().has_next()) {
+    return next_streamed(change);
+  }
   if (transaction_ >= db_.wal.size()) {
     arrived_ = 0;
     change = Keepalive{db_.wal_end, happens(random_, 0.2)};
@@ -218,6 +243,13 @@ Result<bool> FakeSource::next_message(Change& change) {
   if (happens(random_, 0.05)) {
     change = Keepalive{transaction.commit_lsn, happens(random_, 0.5)};
     return true;
+  }
+  if (streaming_ && !begun_) {
+    if (!stream_ahead()) {
+      change = StreamEnd{.rewinds = true};
+      return true;
+    }
+    if (streaming_->held().has_next()) return next_streamed(change);
   }
   if (transaction.alone) {
     ++transaction_;
@@ -236,8 +268,7 @@ Result<bool> FakeSource::next_message(Change& change) {
     return emit(change, transaction.commit_lsn, relation_message(kOutboxOid, "outbox"));
   }
   if (transaction.annotated_from == row_ && !std::exchange(annotated_, true)) {
-    return emit(change, transaction.commit_lsn,
-                logical_message(transaction, "outrider", R"({"annotate": {"note": "noted"}})"));
+    return emit(change, transaction.commit_lsn, annotation_message(transaction));
   }
   if (row_ < transaction.rows.size()) {
     const Row& row = transaction.rows[row_++];
@@ -248,6 +279,37 @@ Result<bool> FakeSource::next_message(Change& change) {
   row_ = 0;
   ++transaction_;
   return emit(change, transaction.commit_end_lsn, commit_message(transaction));
+}
+
+/// Streams parts of the next few transactions, and commits the first if it was streamed. False: the
+/// relay has to reconnect.
+bool FakeSource::stream_ahead() {
+  for (std::size_t i = std::min(transaction_ + 3, db_.wal.size()); i-- > transaction_;) {
+    const Transaction& open = db_.wal[i];
+    const bool commits = i == transaction_;
+    const bool due = (commits && streaming_->has(xid_of(open))) || happens(random_, 0.2);
+    if (open.alone || !due) continue;
+    const std::vector<std::string> changes = streamed_changes(open);
+    Row undone;
+    undone.id = "0";
+    undone.key = undone.topic = "undone";
+    if (!streaming_->stream(xid_of(open), changes,
+                            commits ? changes.size() : draw(random_, 0, changes.size()),
+                            happens(random_, 0.3) ? insert_message(undone) : "")) {
+      no_streaming_until_ = open.commit_end_lsn;
+      return false;
+    }
+    if (commits) {
+      streaming_->commit(xid_of(open), commit_message(open));
+      ++transaction_;
+    }
+  }
+  return true;
+}
+
+Result<bool> FakeSource::next_streamed(Change& change) {
+  const StreamedTransactions::Message& message = streaming_->held().next();
+  return emit(change, message.wal_start, message.bytes);
 }
 
 Result<bool> FakeSource::emit(Change& change, Lsn wal_start, std::string bytes) {

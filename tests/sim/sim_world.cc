@@ -18,6 +18,7 @@ SimWorld::SimWorld(std::uint64_t seed) : seed_(seed), random_(seed), key_numbers
   now_ = Now{MonoTime{} + std::chrono::hours(1), WallTime{microseconds{1'800'000'000'000'000}}};
   draw_odds();
   draw_path();
+  odds_.streaming = seed % 3 == 0;
   invariants_.expect_transactions(odds_.transactional);
   if (odds_.random_keys) {
     invariants_.expect_older_rows_in_any_order();
@@ -246,7 +247,8 @@ void SimWorld::calm_down() {
                .records_max = odds_.records_max,
                .bytes_max = odds_.bytes_max,
                .transactions = odds_.transactions,
-               .path = odds_.path};
+               .path = odds_.path,
+               .streaming = odds_.streaming};
   const std::int64_t room = DeadLetterConfig{}.parked_keys_max;
   if (odds_.policy.on_poison == OnPoison::park_key &&
       std::exchange(odds_.policy.parked_keys_max, room) < room) {

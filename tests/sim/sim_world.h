@@ -25,6 +25,7 @@
 #include "outrider/decode/decoder.h"
 #include "outrider/relay/relay.h"
 #include "postgres/snapshot/snapshot_source.h"
+#include "sim/fake_streaming.h"
 #include "sim/invariants.h"
 #include "sim/narrow_path.h"
 
@@ -73,6 +74,7 @@ struct Odds {
   std::uint64_t records_max = 16, bytes_max = 1 << 14;
   int transactions = 40;
   PathLimit path = {};  ///< Unlike the faults, it stays to the end.
+  bool streaming = false;  ///< The server streams some transactions while they are open.
 };
 
 struct TableRow {
@@ -153,6 +155,8 @@ class FakeSource final : public SlotSource {
   void make_slot();
   void begin_stream(Now now);
   Result<bool> next_message(Change& change);
+  bool stream_ahead();
+  Result<bool> next_streamed(Change& change);
   Result<bool> emit(Change& change, Lsn wal_start, std::string bytes);
   void deliver_statuses(std::size_t count);
 
@@ -181,6 +185,8 @@ class FakeSource final : public SlotSource {
   bool annotated_ = false;
   std::string buffer_;
   std::deque<StandbyStatus> statuses_;
+  std::optional<FakeStreaming> streaming_;
+  Lsn no_streaming_until_;  ///< The end of the transaction that the relay could not hold.
 };
 
 /// A session that reads pages of a few rows.

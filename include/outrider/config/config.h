@@ -63,6 +63,8 @@ struct SourceConfig {
   std::string publication = "outrider";
   bool create_publication = false;
   bool allow_row_filter = false;  ///< Rows that the publication hides are no events.
+  bool streaming = true;          ///< pgoutput sends large transactions before they commit.
+  std::int64_t streaming_bytes_max = 16 * 1024 * 1024;  ///< What is held of them, in all.
   std::int64_t connect_timeout_ms = 10'000;
   std::int64_t status_interval_ms = 5'000;  ///< Upper bound; a shorter server timeout shortens it.
   std::int64_t confirm_interval_ms = 5;     ///< Coalesces statuses that only move the position.

@@ -34,8 +34,14 @@ struct SlotHealth {
   std::optional<std::uint64_t> spilled_transactions;
   std::optional<std::uint64_t> spilled_bytes;
   std::optional<std::uint64_t> decoded_transactions;
+  /// Has a value while the server decodes a transaction on disk, which holds up later events.
+  std::optional<MonoTime> large_transaction_since;
   std::string invalidation_reason;  ///< 17 and later; 16 only knows "conflicting".
 
+  double large_transaction_seconds() const {
+    return std::chrono::duration<double>(seen_at - large_transaction_since.value_or(seen_at))
+        .count();
+  }
   /// WAL that the server keeps because of this slot.
   std::uint64_t retained_bytes() const {
     return restart_lsn.is_valid() ? bytes_between(restart_lsn, wal_end) : 0;

@@ -92,8 +92,8 @@ std::vector<CheckRow> all_checks() {
 std::vector<Check> judge_all(const DoctorInput& input) {
   // What these ask for, only a relay that reads the log needs. Number 42 would have rows deleted
   // that nobody has published yet.
-  constexpr std::array<int, 23> kOfTheLog = {12, 13, 14, 15, 16, 17, 20, 21, 22, 30, 31, 32,
-                                             33, 34, 35, 36, 41, 42, 50, 51, 66, 67, 68};
+  constexpr std::array<int, 24> kOfTheLog = {12, 13, 14, 15, 16, 17, 20, 21, 22, 30, 31, 32,
+                                             33, 34, 35, 36, 37, 41, 42, 50, 51, 66, 67, 68};
   const bool polling = input.pipeline.source.mode == SourceMode::polling;
   std::vector<Check> checks;
   for (const CheckRow& row : checks_of(input.pipeline.sink())) {

@@ -98,6 +98,9 @@ Outcome failed(const std::vector<Error>& faults, const std::string& for_the_rest
 Outcome check_failover_slot(const DoctorInput& in);
 Outcome check_patroni(const DoctorInput& in);
 
+/// Check 37 (doctor_spills.cc).
+Outcome check_spills(const DoctorInput& in);
+
 /// Check 47 (doctor_matches.cc).
 Outcome check_matches(const DoctorInput& in);
 

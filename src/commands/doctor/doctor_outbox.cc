@@ -400,6 +400,7 @@ constexpr std::array kSlotRows = {
     CheckRow{34, kSlot, "failover slot", check_failover_slot, Needs::server},
     CheckRow{35, kSlot, "output plugin", plugin_usable, Needs::server},
     CheckRow{36, kSlot, "Patroni keeps the slot", check_patroni, Needs::server},
+    CheckRow{37, kSlot, "large transactions", check_spills, Needs::slot},
 };
 
 constexpr std::array kOutboxRows = {

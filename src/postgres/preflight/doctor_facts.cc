@@ -55,8 +55,11 @@ std::string doctor_slot_statement(const std::string& slot) {
   return "SELECT pg_catalog.pg_wal_lsn_diff(" + end +
          ", s.restart_lsn)::bigint AS retained_bytes, pg_catalog.pg_wal_lsn_diff(" + end +
          ", s.confirmed_flush_lsn)::bigint AS unconfirmed_bytes, "
-         "s.safe_wal_size AS safe_wal_bytes, r.application_name AS holder, r.sync_state "
+         "s.safe_wal_size AS safe_wal_bytes, r.application_name AS holder, r.sync_state, "
+         "t.spill_txns, t.spill_bytes, pg_catalog.pg_size_bytes("
+         "pg_catalog.current_setting('logical_decoding_work_mem')) AS decoding_memory "
          "FROM pg_catalog.pg_replication_slots s "
+         "LEFT JOIN pg_catalog.pg_stat_replication_slots t ON t.slot_name = s.slot_name "
          "LEFT JOIN pg_catalog.pg_stat_replication r ON r.pid = s.active_pid "
          "WHERE s.slot_name = " +
          quote_literal(slot);
@@ -69,6 +72,9 @@ void take_doctor_slot(const QueryResult& rows, DoctorFacts& facts) {
   facts.retained_bytes = rows.number(0, "retained_bytes").value_or(0);
   facts.unconfirmed_bytes = rows.number(0, "unconfirmed_bytes").value_or(0);
   facts.safe_wal_bytes = rows.number(0, "safe_wal_bytes");
+  facts.spilled_transactions = rows.number(0, "spill_txns").value_or(0);
+  facts.spilled_bytes = rows.number(0, "spill_bytes").value_or(0);
+  facts.decoding_memory_bytes = rows.number(0, "decoding_memory").value_or(0);
   facts.holder_application = rows.text(0, "holder");
   facts.holder_sync_state = rows.text(0, "sync_state");
 }

@@ -39,6 +39,9 @@ struct DoctorFacts {
   std::int64_t retained_bytes = 0;     ///< Of the slot.
   std::int64_t unconfirmed_bytes = 0;  ///< Of the slot.
   std::optional<std::int64_t> safe_wal_bytes;
+  std::int64_t spilled_transactions = 0;  ///< Since the slot's statistics were reset.
+  std::int64_t spilled_bytes = 0;
+  std::int64_t decoding_memory_bytes = 0;  ///< logical_decoding_work_mem of the relay's role.
   std::string holder_application;  ///< Empty: another role's, or nobody.
   std::string holder_sync_state;
 

@@ -32,6 +32,13 @@ std::string slot_recheck_sql(const std::string& slot) {
          quote_literal(slot);
 }
 
+void ask_for_streaming(StartPlan& plan) {
+  for (auto& [name, value] : plan.plugin_options) {
+    if (name == "proto_version") value = "2";
+  }
+  plan.plugin_options.emplace_back("streaming", "on");
+}
+
 }  // namespace
 
 SlotOpener::SlotOpener(const WalSettings& settings, SqlRunner& control, SqlConnection& walsender,
@@ -431,6 +438,10 @@ Result<> SlotOpener::start(const QueryResult& rows, Now now) {
   slot_.decoded = rows.text(0, "decoded") == "t";
   slot_.start_lsn =
       std::max(std::min(resume_from_.value_or(Lsn()), replay_from_), plan.confirmed_flush_lsn);
+  // A dry run's slot ends with its connection, so it could not read a transaction again.
+  slot_.streams_open_transactions = plan.plugin == Plugin::pgoutput && source_.streaming &&
+                                    !settings_.dry_run && !history_.streaming.suspended();
+  if (slot_.streams_open_transactions) ask_for_streaming(plan);
   phase_ = Phase::starting;
   return walsender_.submit(start_replication_sql(streamed_slot(), slot_.start_lsn, plan), now,
                            kStartTimeout, std::bind_front(&SlotOpener::on_started, this));

@@ -14,6 +14,7 @@
 #include "postgres/catalog/partition_map.h"
 #include "postgres/client/sql_runner.h"
 #include "postgres/replication/slot_watch.h"
+#include "postgres/replication/streaming_switch.h"
 #include "postgres/replication/wal_context.h"
 
 namespace outrider {
@@ -27,6 +28,7 @@ class SlotOpener {
     std::uint32_t streamed_timeline = 0;  ///< Of the last stream.
     std::string streamed_system_id;
     bool was_primary = false;  ///< The server, when the slot was last streamed or waited for.
+    StreamingSwitch streaming;
   };
 
   /// As far as it matters to the caller, or to the meaning of an error.

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <string_view>
+#include <utility>
 
 #include "postgres/client/sql_text.h"
 #include "postgres/client/sqlstate.h"
@@ -21,6 +22,14 @@ std::optional<std::uint64_t> amount(std::optional<std::int64_t> number) {
 }
 
 Lsn position(const std::string& text) { return Lsn::parse(text).value_or(Lsn()); }
+
+// The server spills while a large transaction is open. After the commit it reads all of that back,
+// and finishes no other transaction meanwhile.
+bool decodes_on_disk(const SlotHealth& before, const SlotHealth& now, bool sender_works) {
+  return now.spilled_bytes.value_or(0) > before.spilled_bytes.value_or(0) ||
+         (before.large_transaction_since && sender_works &&
+          now.decoded_transactions == before.decoded_transactions);
+}
 
 }  // namespace
 
@@ -90,10 +99,13 @@ std::string SlotWatch::ask(int server_version, Now now) {
   return slot_health_sql(slot_, server_version);
 }
 
-void SlotWatch::take(const Answer& answer) {
+void SlotWatch::take(const Answer& answer, bool sender_works) {
   if (!answer.error) {
     trouble_.clear();
-    health_ = read_slot_health(answer.rows, asked_);
+    const auto before = std::exchange(health_, read_slot_health(answer.rows, asked_));
+    if (before && health_ && decodes_on_disk(*before, *health_, sender_works)) {
+      health_->large_transaction_since = before->large_transaction_since.value_or(before->seen_at);
+    }
     return;
   }
   health_.reset();

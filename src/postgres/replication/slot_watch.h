@@ -33,7 +33,8 @@ class SlotWatch {
   bool due(MonoTime now) const { return now >= next_; }
   /// The statement to send now; its answer goes to take().
   std::string ask(int server_version, Now now);
-  void take(const Answer& answer);
+  /// `sender_works`: our walsender was last seen decoding, not waiting.
+  void take(const Answer& answer, bool sender_works = false);
   /// The connection is lost: what it measured is not known any more.
   void lost();
 

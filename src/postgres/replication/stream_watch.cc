@@ -330,7 +330,7 @@ Result<> StreamWatch::ask(Now now) {
   if (slot_.due(now.mono)) {
     return submit(slot_.ask(control_.connection().server_version(), now), now,
                   [this](const Answer& answer, Now) {
-                    slot_.take(answer);
+                    slot_.take(answer, stream_.activity == WalsenderActivity::working);
                     return Result<>();
                   });
   }

@@ -34,6 +34,7 @@ struct OpenedSlot {
   bool waited = false;   ///< As a standby, in this attempt.
   bool created = false;  ///< In this attempt.
   bool decoded = true;   ///< Some transaction was read from the slot before.
+  bool streams_open_transactions = false;
 
   std::optional<Lsn> fork_of(std::uint32_t timeline) const {
     const auto fork = forks.find(timeline);

@@ -83,7 +83,13 @@ void WalSource::close() {
   slot_watch_.lost();
 }
 
-tl::unexpected<Error> WalSource::close_with(Error error) {
+tl::unexpected<Error> WalSource::close_with(Error error, Now now) {
+  // The server may have failed at a row that will never be committed.
+  if (open_transaction_failed(error)) {
+    suspend_streaming("the server reported error " + error.code + " while it was open", now);
+    error.kind = ErrorKind::transient;
+    error.stops = false;
+  }
   error = with_last_good(judge_repeated(std::move(error)));
   close();
   return fail(std::move(error));
@@ -133,7 +139,7 @@ Error WalSource::judge_repeated(Error error) {
 Result<> WalSource::drive(Now now) {
   if (!opener_ && !stream_) return {};
   if (Result<> driven = opener_ ? drive_opening(now) : drive_streaming(now); !driven) {
-    return close_with(std::move(driven).error());
+    return close_with(std::move(driven).error(), now);
   }
   return {};
 }
@@ -180,7 +186,36 @@ Result<> WalSource::drive_streaming(Now now) {
     slot_.identity.timeline = history_.streamed_timeline = watch_.timeline();
     history_.was_primary = true;
   }
+  switch_streaming(now);
   return {};
+}
+
+void WalSource::switch_streaming(Now now) {
+  if (const std::optional<CommitGate>& gate = stream_->commit_gate()) {
+    if (gate->gave_up() == nullptr || history_.streaming.suspended()) return;
+    suspend_streaming(gate->gave_up(), now);
+    stream_->reconnect();
+  } else if (const std::optional<SlotHealth>& health = slot_health();
+             health && !health->large_transaction_since &&
+             history_.streaming.resume(health->restart_lsn, now.mono)) {
+    settings_.note({LogLevel::info, "reconnecting to stream open transactions again", {}});
+    stream_->reconnect();
+  }
+}
+
+void WalSource::suspend_streaming(const std::string& why, Now now) {
+  history_.streaming.suspend(progress_.furthest, now.mono);
+  settings_.note({LogLevel::info,
+                  "reconnecting to read a large transaction after its commit; later events may "
+                  "wait for it, and none is lost",
+                  {{"why", why}, {"lsn", progress_.furthest.to_string()}}});
+}
+
+bool WalSource::open_transaction_failed(const Error& error) const {
+  constexpr std::size_t kSqlstateLength = 5;
+  return streams_open_transactions() && !stream_->commit_gate()->streamed().empty() &&
+         !history_.streaming.suspended() && error.code.size() == kSqlstateLength &&
+         !passes_by_itself(error.code);
 }
 
 // One named result, so that it is built in place: this runs for every row.
@@ -189,7 +224,7 @@ Result<bool> WalSource::next(Change& change, Now now) {
   if (!given) {
     if (!stream_->take_table_fault() && given.error().kind != ErrorKind::poison) {
       given.error().stops = given.error().stops || comes_again(given.error());
-      given = close_with(std::move(given.error()));
+      given = close_with(std::move(given.error()), now);
     }
   } else if (*given && std::holds_alternative<StreamEnd>(change)) {
     close();
@@ -235,7 +270,7 @@ Result<> WalSource::send_status(const StandbyStatus& status, Now now) {
   OUTRIDER_CHECK(state() == SourceState::streaming, "a status needs a stream");
   told_flushed_lsn_ = std::max(told_flushed_lsn_, status.flushed_lsn);
   if (Result<> sent = stream_->send_status(status, now); !sent) {
-    return close_with(std::move(sent).error());
+    return close_with(std::move(sent).error(), now);
   }
   return {};
 }

@@ -102,6 +102,12 @@ class WalSource final : public SlotSource {
   /// What the server says about the slot, asked every watch_interval_ms while streaming and while
   /// waiting; nothing while there is no control connection.
   const std::optional<SlotHealth>& slot_health() const { return slot_watch_.health(); }
+  /// Whether the server streams open transactions now, and the memory that they take here.
+  bool streams_open_transactions() const { return stream_ && stream_->commit_gate(); }
+  std::uint64_t open_transaction_bytes() const {
+    return streams_open_transactions() ? stream_->commit_gate()->streamed().held_bytes() : 0;
+  }
+  std::uint64_t streaming_suspensions() const { return history_.streaming.suspensions(); }
   /// What is wrong with single outbox tables now. Each names its table, and has the remedy as hint.
   const std::vector<Error>& table_problems() const { return problems_.all(); }
   /// Estimates of the time spent on taking messages from the connection, and on decoding them.
@@ -123,7 +129,10 @@ class WalSource final : public SlotSource {
   bool in_phase(SlotOpener::Phase phase) const { return opener_ && opener_->phase() == phase; }
   Result<> drive_opening(Now now);
   Result<> drive_streaming(Now now);
-  tl::unexpected<Error> close_with(Error error);
+  void switch_streaming(Now now);
+  void suspend_streaming(const std::string& why, Now now);
+  bool open_transaction_failed(const Error& error) const;
+  tl::unexpected<Error> close_with(Error error, Now now);
   Error with_last_good(Error error) const;
   Error judge_repeated(Error error);
   bool comes_again(const Error& error);

@@ -27,6 +27,9 @@ WalStream::WalStream(const WalSettings& settings, const OpenedSlot& slot,
       resolver_(resolver),
       message_encoding_(slot.plan.encoding, settings.outbox, settings.route),
       silence_(std::chrono::milliseconds(source_.silence_probe_ms)) {
+  if (slot.streams_open_transactions) {
+    gate_.emplace(static_cast<std::size_t>(source_.streaming_bytes_max), watch);
+  }
   decoder_.reset();
   connection_.begin(now);
   silence_.restart(now.mono);
@@ -34,10 +37,12 @@ WalStream::WalStream(const WalSettings& settings, const OpenedSlot& slot,
 
 Result<> WalStream::drive(Now now) {
   OUTRIDER_TRY(connection_.drive(now));
+  if (reconnect_) reconnect_->drive(last_status_.flushed_lsn, now);
   if (finishing_) {
     return {};
   }
   OUTRIDER_TRY(watch_.drive(now));
+  if (gate_) gate_->drive(now.mono);
   if (paused_ != watch_.awaits_first_look()) {
     paused_ = !paused_;
     apply_reading();
@@ -47,7 +52,7 @@ Result<> WalStream::drive(Now now) {
 }
 
 Result<> WalStream::check_silence(Now now) {
-  if (!reading_ || paused_ || resolver_.holding()) {
+  if (!listens()) {
     silence_.restart(now.mono);
     return {};
   }
@@ -103,8 +108,23 @@ Result<bool> WalStream::next(Change& change, Now now) {
 }
 
 Result<bool> WalStream::pull(Change& change, Now now) {
+  if (reconnect_) [[unlikely]] {
+    change = StreamEnd{.rewinds = !finishing_ || !reconnect_->all_confirmed()};
+    return reconnect_->closed();
+  }
   if (progress_.bound_reached && !finishing_) {
     return false;
+  }
+  if (reconnect_due()) [[unlikely]] {
+    reconnect_.emplace(connection_, given_end_, now.mono);
+    apply_reading();
+    change = Keepalive{resolver_.hold_back(given_end_), false};
+    return true;
+  }
+  if (gate_ && gate_->blocks() && !finishing_) [[unlikely]] {
+    Result<bool> given = gate_->has_next() ? on_data(gate_->next(), change, now) : false;
+    apply_reading();
+    return given;
   }
   for (;;) {
     auto pulled = progress_.receive_time.run([&] { return connection_.pull(now); });
@@ -138,6 +158,14 @@ Result<bool> WalStream::on_message(std::span<char> message, Change& change, Now 
   }
   const XLogData& data = std::get<XLogData>(parsed);
   progress_.furthest = std::max(progress_.furthest, data.wal_start);
+  if (!gate_ || gate_->passes(data, now.mono)) [[likely]] {
+    return on_data(data, change, now);
+  }
+  change = Skipped{};  // The core counts it, so that a long block does not make a long turn.
+  return true;
+}
+
+Result<bool> WalStream::on_data(const XLogData& data, Change& change, Now now) {
   Result<Change> decoded =
       progress_.decode_time.run([&] { return decoder_.decode(data.wal_start, data.payload); });
   if (!decoded) {
@@ -154,6 +182,12 @@ Result<bool> WalStream::on_message(std::span<char> message, Change& change, Now 
   if (progress_.bound.passed_by(change)) {
     progress_.bound_reached = true;
     return false;
+  }
+  if (const auto* commit = std::get_if<Commit>(&change)) {
+    given_end_ = commit->commit_end_lsn;
+  } else if (const auto* lone = std::get_if<LogicalMessage>(&change);
+             lone != nullptr && !lone->transactional) {
+    given_end_ = lone->lsn;
   }
   return resolver_.resolve(change, data.wal_start, now);
 }
@@ -190,13 +224,20 @@ void WalStream::set_reading(bool on) {
   apply_reading();
 }
 
-/// While a change waits for the catalog, those after it must not wake the loop.
-void WalStream::apply_reading() {
-  connection_.set_reading(reading_ && !paused_ && !resolver_.holding() && !progress_.bound_reached);
+bool WalStream::reconnect_due() const {
+  return reconnect_wanted_ && !finishing_ && !resolver_.in_transaction();
 }
+
+/// While a change waits, those after it must not wake the loop, and silence means nothing.
+bool WalStream::listens() const {
+  return reading_ && !paused_ && !resolver_.holding() && !reconnect_ && !(gate_ && gate_->blocks());
+}
+
+void WalStream::apply_reading() { connection_.set_reading(listens() && !progress_.bound_reached); }
 
 Result<> WalStream::send_status(const StandbyStatus& status, Now now) {
   OUTRIDER_CHECK(status.flushed_lsn >= last_status_.flushed_lsn, "a status never goes back");
+  if (reconnect_ && !reconnect_->takes_status()) return {};  // The next connection sends it.
   last_status_ = status;
   return connection_.send_status(status, false, now);
 }
@@ -205,6 +246,8 @@ void WalStream::finish() {
   finishing_ = true;
   deferred_reply_.reset();
   resolver_.drop_held();
+  if (reconnect_ && !reconnect_->takes_status()) return;
+  reconnect_.reset();
   if (std::exchange(paused_, false)) apply_reading();
   (void)connection_.finish();  // A failure shows when the answer is read.
 }
@@ -216,15 +259,21 @@ bool WalStream::has_buffered() const {
   if (resolver_.holding()) {
     return resolver_.can_resume();
   }
-  return start_pending_ || (!paused_ && !progress_.bound_reached && connection_.has_buffered());
+  if (reconnect_) return reconnect_->closed();
+  const bool from_gate = gate_ && gate_->blocks() && !finishing_;
+  const bool waits = from_gate ? !gate_->deadline() : connection_.has_buffered();
+  return start_pending_ || (!paused_ && !progress_.bound_reached && waits);
 }
 
 std::optional<MonoTime> WalStream::deadline() const {
+  std::optional<MonoTime> at =
+      reconnect_ ? reconnect_->deadline(last_status_.flushed_lsn) : connection_.deadline();
   if (finishing_) {
-    return connection_.deadline();
+    return at;
   }
-  std::optional<MonoTime> at = earliest(connection_.deadline(), watch_.deadline());
-  if (reading_ && !paused_ && !resolver_.holding()) {
+  at = earliest(at, watch_.deadline());
+  if (gate_) at = earliest(at, gate_->deadline());
+  if (listens()) {
     at = earliest(at, silence_.deadline());
   }
   return deferred_reply_ ? earliest(at, reply_allowed_) : at;

@@ -11,7 +11,9 @@
 
 #include "outrider/base/stage_timer.h"
 #include "outrider/decode/decoder.h"
+#include "postgres/replication/commit_gate.h"
 #include "postgres/replication/message_encoding.h"
+#include "postgres/replication/planned_reconnect.h"
 #include "postgres/replication/relation_resolver.h"
 #include "postgres/replication/replication_protocol.h"
 #include "postgres/replication/replication_stream.h"
@@ -64,12 +66,19 @@ class WalStream {
   bool finishing() const { return finishing_; }
   /// After an error of next(): it is about a table, and the connection is still good.
   bool take_table_fault() { return resolver_.take_table_fault(); }
+  /// Has a value if the server streams open transactions on this connection.
+  const std::optional<CommitGate>& commit_gate() const { return gate_; }
+  /// Ends the stream before its next transaction, with a StreamEnd that rewinds.
+  void reconnect() { reconnect_wanted_ = true; }
 
  private:
   Result<> check_silence(Now now);
   Result<bool> pull(Change& change, Now now);
   Result<bool> on_message(std::span<char> message, Change& change, Now now);
+  Result<bool> on_data(const XLogData& data, Change& change, Now now);
   bool on_keepalive(const PrimaryKeepalive& keepalive, Change& change, Now now);
+  bool reconnect_due() const;
+  bool listens() const;
   void apply_reading();
 
   const SourceConfig& source_;
@@ -82,6 +91,10 @@ class WalStream {
   RelationResolver resolver_;
   MessageEncoding message_encoding_;
   SilenceJudge silence_;
+  std::optional<CommitGate> gate_;
+  Lsn given_end_;  ///< Where the last transaction that was given ends.
+  bool reconnect_wanted_ = false;
+  std::optional<PlannedReconnect> reconnect_;
   bool start_pending_ = true;
   bool reading_ = true;
   bool paused_ = false;  ///< For the first look at the catalog.

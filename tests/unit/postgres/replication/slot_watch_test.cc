@@ -103,6 +103,24 @@ TEST_F(SlotWatchTest, ALostConnectionTakesItsFiguresAlongAndIsAskedAtOnceWhenBac
   EXPECT_TRUE(watch_.due(at(1).mono));
 }
 
+TEST_F(SlotWatchTest, ALargeTransactionLastsFromItsFirstSpillUntilItIsReadBack) {
+  int ms = 0;
+  const auto seconds = [&](const char* spilled, const char* decoded, bool sender_works) {
+    Answer given = answer();
+    given.rows.rows[0][11] = spilled;
+    given.rows.rows[0][12] = decoded;
+    (void)watch_.ask(150'020, at(ms += 1'000));
+    watch_.take(given, sender_works);
+    return watch_.health()->large_transaction_seconds();
+  };
+  EXPECT_EQ(seconds("100", "1", true), 0) << "an old spill";
+  EXPECT_EQ(seconds("200", "2", false), 1);
+  EXPECT_EQ(seconds("200", "2", true), 2) << "it is read back";
+  EXPECT_EQ(seconds("200", "3", true), 0);
+  EXPECT_EQ(seconds("300", "3", true), 1);
+  EXPECT_EQ(seconds("300", "3", false), 0) << "it is open and idle";
+}
+
 TEST_F(SlotWatchTest, ARefusalIsToldOnceAndLeavesNoFigures) {
   Answer refused;
   refused.error = ServerError{};

@@ -1,0 +1,42 @@
+// Check 37: whether the server has decoded transactions on disk for this slot, and what helps.
+#include <fmt/format.h>
+
+#include <string>
+
+#include "commands/doctor/doctor_input.h"
+#include "postgres/client/sql_text.h"
+
+namespace outrider {
+namespace {
+
+const char* streaming_remedy(const DoctorInput& in) {
+  if (slot_plugin(in) != "pgoutput") {
+    return "move to a slot of pgoutput, which streams open transactions";
+  }
+  if (!in.pipeline.source.streaming) return "set source.streaming: true";
+  return "if outbox_streaming_suspensions_total rises, publish only the outbox tables or raise "
+         "source.streaming_bytes_max";
+}
+
+}  // namespace
+
+Outcome check_spills(const DoctorInput& in) {
+  const DoctorFacts& facts = in.more;
+  const std::string memory = size_text(facts.decoding_memory_bytes);
+  if (facts.spilled_transactions == 0) {
+    return passed("none was spilled to disk; logical_decoding_work_mem is " + memory);
+  }
+  return {Verdict::warn,
+          fmt::format("the server has spilled {} to disk for {} transaction{} beyond "
+                      "logical_decoding_work_mem ({}); events waited meanwhile, and none was lost",
+                      size_text(facts.spilled_bytes), facts.spilled_transactions,
+                      facts.spilled_transactions == 1 ? "" : "s", memory),
+          {FixKind::none, "",
+           fmt::format("{}; or commit bulk jobs in parts, or raise logical_decoding_work_mem for "
+                       "role {} (docs/LARGE_TRANSACTIONS.md). SELECT "
+                       "pg_stat_reset_replication_slot({}) resets the count",
+                       streaming_remedy(in), quote_identifier(in.server.role),
+                       quote_literal(in.pipeline.source.slot))}};
+}
+
+}  // namespace outrider

@@ -1,0 +1,172 @@
+#include "outrider/decode/streamed_transactions.h"
+
+#include <map>
+#include <set>
+#include <utility>
+
+#include "decode/pgoutput_protocol.h"
+#include "outrider/base/check.h"
+
+namespace outrider {
+namespace {
+
+using Outcome = StreamedTransactions::Outcome;
+
+/// The containers and the allocator add about this much to each.
+constexpr std::size_t kHeldMessageBytes = 80;
+constexpr std::size_t kHeldTransactionBytes = 1'024;
+
+bool is_read_whole(const ByteReader& reader) { return reader.ok() && reader.left() == 0; }
+
+std::uint32_t relation_oid(std::string_view message) { return ByteReader(message.substr(1)).u32(); }
+
+/// Transaction ids wrap around.
+bool xid_precedes(std::uint32_t one, std::uint32_t other) {
+  return static_cast<std::int32_t>(one - other) < 0;
+}
+
+}  // namespace
+
+Outcome StreamedTransactions::take(Lsn wal_start, std::string_view payload) {
+  OUTRIDER_CHECK(!has_next(), "a committed transaction is read before what follows it");
+  ByteReader reader(payload);
+  const auto type = static_cast<char>(reader.u8());
+  if (block_ != nullptr) return hold(type, wal_start, reader);
+  switch (type) {
+    case pgoutput::kStreamStart:
+      return start_block(reader);
+    case pgoutput::kStreamAbort:
+      return abort(reader);
+    case pgoutput::kStreamCommit:
+      return commit(wal_start, reader);
+    case pgoutput::kRelation:
+      relations_[relation_oid(payload)] = {wal_start, std::string(payload), 0, ++arrivals_};
+      return Outcome::passes;
+    default:
+      return Outcome::passes;
+  }
+}
+
+// Stream Start: Byte1 'S', Int32 xid, Int8 1 for the transaction's first block.
+Outcome StreamedTransactions::start_block(ByteReader& reader) {
+  const std::uint32_t xid = reader.u32();
+  const bool first = reader.u8() == 1;
+  if (!is_read_whole(reader) || first == open_.contains(xid)) return Outcome::malformed;
+  if (first) {
+    if (kHeldTransactionBytes > bytes_max_ - bytes_) return Outcome::too_large;
+    bytes_ += kHeldTransactionBytes;
+  }
+  block_ = &open_[xid];
+  return Outcome::taken;
+}
+
+// Inside a block, a change has an Int32 xid between its type and its usual fields.
+Outcome StreamedTransactions::hold(char type, Lsn wal_start, ByteReader& reader) {
+  switch (type) {
+    case pgoutput::kStreamStop:
+      block_ = nullptr;
+      return Outcome::taken;
+    case pgoutput::kOrigin:
+    case pgoutput::kType:
+      return Outcome::taken;  // The decoder has no use for these.
+    case pgoutput::kLogicalMessage:
+      return Outcome::has_message;
+    case pgoutput::kRelation:
+    case pgoutput::kInsert:
+    case pgoutput::kUpdate:
+    case pgoutput::kDelete:
+    case pgoutput::kTruncate:
+      break;
+    default:
+      return Outcome::malformed;
+  }
+  Message message{wal_start, {}, reader.u32(), ++arrivals_};
+  if (!reader.ok()) return Outcome::malformed;
+  const std::size_t size = 1 + reader.left();
+  if (size + kHeldMessageBytes > bytes_max_ - bytes_) return Outcome::too_large;
+  bytes_ += size + kHeldMessageBytes;
+  message.bytes.reserve(size);
+  message.bytes.append(1, type).append(reader.bytes(reader.left()));
+  block_->push_back(std::move(message));
+  return Outcome::taken;
+}
+
+// Stream Abort: Byte1 'A', Int32 xid, Int32 xid of the subtransaction, or the same again.
+Outcome StreamedTransactions::abort(ByteReader& reader) {
+  const std::uint32_t xid = reader.u32();
+  const std::uint32_t aborted = reader.u32();
+  if (!is_read_whole(reader)) return Outcome::malformed;
+  const auto found = open_.find(xid);
+  // PostgreSQL 18 also reports transactions that it has never streamed.
+  if (found == open_.end()) return Outcome::taken;
+  if (aborted == xid) {
+    remove(xid);
+    return Outcome::taken;
+  }
+  // All that was written since the savepoint has its xid or a later one.
+  Messages& held = found->second;
+  for (; !held.empty() && !xid_precedes(held.back().xid, aborted); held.pop_back()) {
+    bytes_ -= held.back().bytes.size() + kHeldMessageBytes;
+  }
+  return Outcome::taken;
+}
+
+// Stream Commit: Byte1 'c', Int32 xid, then the fields of a Commit.
+Outcome StreamedTransactions::commit(Lsn wal_start, ByteReader& reader) {
+  const std::string xid_field(reader.bytes(4));
+  const std::string flags(reader.bytes(1));
+  const std::string commit_lsn(reader.bytes(8));
+  const std::string end_lsn(reader.bytes(8));
+  const std::string time(reader.bytes(8));
+  const std::uint32_t xid = ByteReader(xid_field).u32();
+  if (!is_read_whole(reader) || !open_.contains(xid)) return Outcome::malformed;
+  committed_ = remove(xid);
+  committed_.push_front({wal_start, char{pgoutput::kBegin} + commit_lsn + time + xid_field, xid});
+  keep_newest_relations();
+  committed_.push_back(
+      {wal_start, char{pgoutput::kCommit} + flags + commit_lsn + end_lsn + time, xid});
+  return Outcome::committed;
+}
+
+StreamedTransactions::Messages StreamedTransactions::remove(std::uint32_t xid) {
+  Messages held = std::move(open_.extract(xid).mapped());
+  bytes_ -= kHeldTransactionBytes;
+  for (const Message& message : held) bytes_ -= message.bytes.size() + kHeldMessageBytes;
+  return held;
+}
+
+// A table may have been described anew while this transaction was open. The server does not repeat
+// that description, so the decoder gets it again after the transaction's older one.
+void StreamedTransactions::keep_newest_relations() {
+  std::map<std::uint32_t, const Message*> described;
+  for (const Message& message : committed_) {
+    if (message.bytes.front() == pgoutput::kRelation) {
+      described[relation_oid(message.bytes)] = &message;
+    }
+  }
+  for (const auto& [oid, own] : described) {
+    Message& newest = relations_[oid];
+    if (newest.arrival < own->arrival) {
+      newest = *own;
+    } else if (newest.bytes != own->bytes) {
+      committed_.push_back({newest.wal_start, newest.bytes, committed_.front().xid});
+    }
+  }
+}
+
+std::vector<std::uint32_t> StreamedTransactions::subtransactions() const {
+  std::set<std::uint32_t> xids;
+  for (const Message& message : committed_) {
+    if (message.xid != committed_.back().xid) xids.insert(message.xid);
+  }
+  return {xids.begin(), xids.end()};
+}
+
+StreamedTransactions::Message& StreamedTransactions::next() {
+  OUTRIDER_CHECK(has_next(), "only a committed transaction is read");
+  given_ = std::move(committed_.front());
+  committed_.pop_front();
+  return given_;
+}
+
+}  // namespace outrider

@@ -1,0 +1,63 @@
+// PlannedReconnect: ends a healthy replication connection, so that the next can have other options.
+//
+// A standby relay may take the slot in between, and would repeat whatever is not confirmed. So the
+// connection first waits for the confirmation of all that it has given, and then for the server to
+// end the copy, which proves that the status has arrived. Thread: loop. Limits: both waits have a
+// timeout, after which this is no different from a lost connection.
+#pragma once
+
+#include <chrono>
+#include <cstdint>
+#include <optional>
+
+#include "outrider/base/clock.h"
+#include "outrider/base/lsn.h"
+#include "postgres/replication/replication_stream.h"
+
+namespace outrider {
+
+class PlannedReconnect {
+ public:
+  static constexpr std::chrono::seconds kConfirmTimeout{5};
+  static constexpr std::chrono::seconds kEndTimeout{1};
+
+  PlannedReconnect(ReplicationStream& connection, Lsn given_end, MonoTime now)
+      : connection_(connection), given_end_(given_end), until_(now + kConfirmTimeout) {}
+
+  /// `confirmed` is the position in the last status that was sent.
+  void drive(Lsn confirmed, Now now) {
+    if (step_ == Step::confirming && (confirmed >= given_end_ || now.mono >= until_)) {
+      step_ = Step::ending;
+      until_ = now.mono + kEndTimeout;
+      static_cast<void>(connection_.finish());  // A failure shows when the answer is read.
+    }
+    if (step_ != Step::ending) return;
+    const auto pulled = connection_.pull(now);
+    const bool ended = pulled && pulled->what == ReplicationStream::Pulled::What::ended;
+    if (pulled && !ended && now.mono < until_) return;
+    all_confirmed_ = ended && confirmed >= given_end_;
+    step_ = Step::closed;
+    connection_.close();
+  }
+
+  std::optional<MonoTime> deadline(Lsn confirmed) const {
+    if (closed()) return std::nullopt;
+    if (step_ == Step::confirming && confirmed >= given_end_) return MonoTime{};
+    return earliest(connection_.deadline(), until_);
+  }
+
+  bool takes_status() const { return step_ == Step::confirming; }
+  bool closed() const { return step_ == Step::closed; }
+  bool all_confirmed() const { return all_confirmed_; }
+
+ private:
+  enum class Step : std::uint8_t { confirming, ending, closed };
+
+  ReplicationStream& connection_;
+  const Lsn given_end_;
+  MonoTime until_;
+  Step step_ = Step::confirming;
+  bool all_confirmed_ = false;
+};
+
+}  // namespace outrider

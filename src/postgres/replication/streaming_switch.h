@@ -1,0 +1,56 @@
+// StreamingSwitch: whether the next connection asks pgoutput to stream open transactions.
+//
+// Streaming is suspended for a transaction that the relay cannot hold. Each change takes a new
+// connection, on which the server decodes again from the slot's restart_lsn. So streaming resumes
+// only when that has passed the transaction, and ever later if it keeps being suspended
+// (docs/adr/0034). Thread: loop. Pure.
+#pragma once
+
+#include <algorithm>
+#include <chrono>
+#include <cstdint>
+#include <optional>
+
+#include "outrider/base/clock.h"
+#include "outrider/base/lsn.h"
+
+namespace outrider {
+
+class StreamingSwitch {
+ public:
+  static constexpr std::chrono::minutes kPauseFirst{1};
+  static constexpr std::chrono::minutes kPauseMax{60};
+  /// A suspension that comes so soon after streaming has resumed is a relapse.
+  static constexpr std::chrono::minutes kRelapseWithin{10};
+
+  bool suspended() const { return suspended_; }
+  std::uint64_t suspensions() const { return suspensions_; }
+
+  /// `lsn` lies within the transaction at fault.
+  void suspend(Lsn lsn, MonoTime now) {
+    const bool relapse = resumed_at_ && now - *resumed_at_ < kRelapseWithin;
+    pause_ = relapse ? std::clamp(2 * pause_, kPauseFirst, kPauseMax) : std::chrono::minutes(0);
+    not_before_ = now + pause_;
+    lsn_ = lsn;
+    suspended_ = true;
+    ++suspensions_;
+  }
+
+  /// Ends the suspension if its time has come, and says whether it has.
+  bool resume(Lsn restart_lsn, MonoTime now) {
+    if (!suspended_ || restart_lsn <= lsn_ || now < not_before_) return false;
+    suspended_ = false;
+    resumed_at_ = now;
+    return true;
+  }
+
+ private:
+  bool suspended_ = false;
+  Lsn lsn_;
+  MonoTime not_before_{};
+  std::chrono::minutes pause_{0};
+  std::optional<MonoTime> resumed_at_;
+  std::uint64_t suspensions_ = 0;
+};
+
+}  // namespace outrider
