@@ -137,8 +137,8 @@ LANGUAGE sql STABLE AS $$
   WHERE CASE WHEN listed THEN true
     WHEN type = 'table' AND array_to_string(name, '.') ~ (rule ->> 'pattern') THEN NOT EXISTS (
       SELECT FROM pg_inherits, pg_identify_object_as_address('pg_class'::regclass, inhparent, 0) p
-      WHERE inhrelid = t AND (pg_partition_root(t) IS NOT NULL
-        OR rule -> 'tables' -> p.object_names[1] ? p.object_names[2]
+      WHERE inhrelid = ANY (t || ARRAY(SELECT pg_partition_ancestors(t)::oid)) AND (
+        rule -> 'tables' -> p.object_names[1] ? p.object_names[2]
         OR array_to_string(p.object_names, '.') ~ (rule ->> 'pattern'))) END
 $$;
 
@@ -355,8 +355,9 @@ BEGIN
     FROM pg_publication_rel WHERE prrelid = ANY (tables)
       AND (SELECT pubname FROM pg_publication WHERE oid = prpubid) = w.publication;
   END IF;
-  IF w.matched AND NOT has_table_privilege(to_regrole(quote_ident(rule ->> 'role')),
-                                           (state ->> 'root')::oid, 'SELECT') THEN
+  IF w.matched AND EXISTS (SELECT FROM pg_class c, to_regrole(quote_ident(rule ->> 'role')) r,
+      string_to_table(rule ->> 'privileges', ',') p WHERE c.oid = (state ->> 'root')::oid AND NOT (
+      has_table_privilege(r, c.oid, p) AND has_schema_privilege(r, relnamespace, 'USAGE'))) THEN
     BEGIN
       EXECUTE format('GRANT USAGE ON SCHEMA %1$I TO %3$I; GRANT %4$s ON %1$I.%2$I TO %3$I',
                      w.schema_name, w.table_name, rule ->> 'role', rule ->> 'privileges');
@@ -523,7 +524,7 @@ BEGIN
     SELECT key, jsonb_array_elements_text(value), false FROM jsonb_each(rule -> 'tables')
     UNION ALL SELECT '', '', true WHERE rule ? 'pattern'
     UNION ALL SELECT schema_name, table_name, true FROM outrider_ddl.outboxes(ARRAY(SELECT oid
-      FROM pg_class WHERE rule ? 'pattern' AND relkind IN ('r', 'p') AND NOT relispartition)) o
+      FROM pg_class WHERE rule ? 'pattern' AND relkind IN ('r', 'p'))) o
     WHERE o.slot = resume.slot AND matched) t
   EXCEPT SELECT w.slot, publication, schema_name, table_name, matched FROM outrider_ddl.watched w
   ON CONFLICT DO NOTHING;
@@ -548,7 +549,8 @@ BEGIN
   PERFORM outrider_ddl.forget(ARRAY(SELECT id FROM outrider_ddl.watched WHERE slot = slot_name
     AND (publication = rule ->> 'publication'
       AND matched <> coalesce(rule -> 'tables' -> schema_name ? table_name, false)
-      AND (NOT matched OR was -> 'pattern' = rule -> 'pattern')) IS NOT TRUE));
+      AND (NOT matched OR was -> 'pattern' = rule -> 'pattern' OR table_name <> ''
+           AND schema_name || '.' || table_name ~ (rule ->> 'pattern'))) IS NOT TRUE));
   DELETE FROM outrider_ddl.added WHERE was <> coalesce(rule, '{}');  -- They might not come back.
   PERFORM outrider_ddl.resume(slot_name);
 END $$;

@@ -36,11 +36,12 @@ std::string outbox_tables_sql(const TableRule& rule) {
   return fmt::format(
       R"({sql} UNION ALL SELECT n.nspname, c.relname, false, {number} FROM pg_catalog.pg_class c,
   LATERAL (SELECT nspname FROM pg_catalog.pg_namespace WHERE oid = c.relnamespace OFFSET 0) n
-WHERE c.relkind IN ('r', 'p') AND NOT c.relispartition AND {scopes}
+WHERE c.relkind IN ('r', 'p') AND {scopes}
   AND (n.nspname || '.' || c.relname) ~ {regex}
   AND (n.nspname, c.relname) NOT IN (SELECT * FROM {listed}) AND NOT EXISTS (
     SELECT FROM pg_catalog.pg_inherits i, pg_catalog.pg_class p, pg_catalog.pg_namespace s
-    WHERE i.inhrelid = c.oid AND p.oid = i.inhparent AND s.oid = p.relnamespace
+    WHERE i.inhrelid = ANY (c.oid || ARRAY(SELECT pg_catalog.pg_partition_ancestors(c.oid)::oid))
+      AND p.oid = i.inhparent AND s.oid = p.relnamespace
       AND ((s.nspname || '.' || p.relname) ~ {regex}
            OR (s.nspname, p.relname) IN (SELECT * FROM {listed})) OFFSET 0))",
       fmt::arg("sql", sql), fmt::arg("number", rule.names().size() + 1),

@@ -58,6 +58,9 @@ void Preflight::Facts::ask_objects(const SourceConfig& source) {
   if (streams) {
     questions.push_back({publication_statement(source.publication), take_publication});
   }
+  if (streams && server.rule.has_patterns() && server.has_event_trigger && !server.in_recovery) {
+    questions.push_back({trigger_log_statement(source.slot, server.rule), take_trigger_log});
+  }
   if (!server.rule.empty()) {
     questions.push_back({tables_statement(server.rule), take_tables});
   }

@@ -146,6 +146,11 @@ Result<> plan_wal2json(const Case& known, const std::vector<OutboxTable>& tables
   if (rule.has_patterns() && (!known.facts.has_event_trigger || known.facts.in_recovery)) {
     return plan_partitions(known, plan, "with a table pattern and without the event trigger");
   }
+  if (rule.has_patterns() && !known.facts.log_knows_matches) {
+    return plan_partitions(known, plan,
+                           "the event trigger's log does not cover the slot's backlog, so until "
+                           "the next reconnect");
+  }
   std::vector<QualifiedName> sent = rule.names();
   sent.insert(sent.end(), rule.scopes().begin(), rule.scopes().end());
   plan.plugin_options.emplace_back("add-tables", wal2json_tables(sent));

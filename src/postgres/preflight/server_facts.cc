@@ -111,7 +111,10 @@ std::string server_statement(const std::string& own_application_name) {
          setting("idle_replication_slot_timeout") +
          " AS idle_slot_timeout, EXISTS (" + message_functions_present_sql() +
          ") AS has_emit_message, EXISTS (SELECT FROM pg_catalog.pg_event_trigger WHERE evtname = "
-         "'outrider_ddl_drop' AND evtenabled = 'A') AS has_event_trigger, "
+         "'outrider_ddl_drop' AND evtenabled = 'A' AND EXISTS (SELECT FROM pg_catalog.pg_proc f, "
+         "pg_catalog.pg_proc r WHERE f.oid = evtfoid AND r.proname = 'rules' AND r.pronamespace = "
+         "f.pronamespace AND pg_catalog.has_schema_privilege(r.pronamespace, 'USAGE'))) "
+         "AS has_event_trigger, "
          "(SELECT pg_catalog.string_agg(slot_name::text, ',') FROM "
          "pg_catalog.pg_replication_slots WHERE pg_catalog.starts_with(slot_name::text, " +
          quote_literal(kSpareSlotPrefix) +
@@ -147,6 +150,22 @@ void take_server(const QueryResult& rows, ServerFacts& facts) {
   facts.spare_slots = split_setting_list(rows.text(0, "spare_slots"));
   facts.has_event_trigger = flag(rows, 0, "has_event_trigger");
   facts.has_emit_message = flag(rows, 0, "has_emit_message");
+}
+
+// A crash empties the log, and a new pattern begins it anew. The row without a name is the
+// pattern's own.
+std::string trigger_log_statement(const std::string& slot, const TableRule& rule) {
+  return "SELECT 1 AS log_knows_matches FROM outrider_ddl.watched w, outrider_ddl.newest(w) n "
+         "WHERE w.slot = " +
+         quote_literal(slot) +
+         " AND w.schema_name = '' AND n.epoch = outrider_ddl.epoch() AND n.complete_since <= ALL "
+         "(SELECT confirmed_flush_lsn FROM pg_catalog.pg_replication_slots WHERE slot_name = "
+         "w.slot) AND outrider_ddl.rules() -> w.slot ->> 'pattern' = " +
+         quote_literal(rule.regex());
+}
+
+void take_trigger_log(const QueryResult& rows, ServerFacts& facts) {
+  facts.log_knows_matches = !rows.rows.empty();
 }
 
 std::string slot_statement(int version_num, const std::string& slot) {

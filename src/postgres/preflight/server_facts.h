@@ -98,7 +98,9 @@ struct ServerFacts {
   std::int64_t wal_sender_timeout_ms = 0;
   std::int64_t max_slot_wal_keep_mb = -1;
   std::string idle_slot_timeout;  ///< Empty before 18; "0" when off.
-  bool has_event_trigger = false;
+  bool has_event_trigger = false;  ///< In a version that follows patterns, and open to the role.
+  /// Its log names every table that matched the patterns in what the slot may still decode.
+  bool log_knows_matches = false;
   bool has_emit_message = false;  ///< The helpers of sql/messages.sql are installed.
 
   std::vector<std::string> spare_slots;  ///< Of take-overs that are unfinished.
@@ -122,6 +124,8 @@ std::string spare_slot_name(const std::string& slot);
 
 std::string server_statement(const std::string& own_application_name);
 std::string slot_statement(int version_num, const std::string& slot);
+std::string trigger_log_statement(const std::string& slot, const TableRule& rule);
+void take_trigger_log(const QueryResult& rows, ServerFacts& facts);
 std::string publication_statement(const std::string& publication);
 std::string published_tables_statement(int version_num, const std::string& publication,
                                        const std::vector<std::string>& oids);

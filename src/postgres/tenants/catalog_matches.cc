@@ -2,6 +2,8 @@
 
 #include <algorithm>
 #include <map>
+#include <set>
+#include <string>
 #include <utility>
 
 #include "outrider/route/outbox_layout.h"
@@ -29,13 +31,28 @@ bool is_born_outbox(const CatalogCheckpoint& before, const CatalogFacts& seen,
          !table.schema_is_newer;
 }
 
+/// Returns the OIDs of all partitions and inheritance children.
+std::set<std::string> members_of_outboxes(const CatalogFacts& seen) {
+  std::set<std::string> oids;
+  for (const auto* tables : {&seen.tables, &seen.matches}) {
+    for (const CatalogTable& table : *tables) {
+      for (const CatalogMember& member : table.members) {
+        if (member.name != table.name) oids.insert(std::to_string(member.oid));
+      }
+    }
+  }
+  return oids;
+}
+
 }  // namespace
 
 Findings mark_unrelayed(CatalogFacts& seen, const CatalogRules& rules) {
   Findings flaws;
+  const std::set<std::string> members = members_of_outboxes(seen);
   for (const CatalogTable& table : seen.matches) {
-    if (auto flaw = table.oid.empty() || table.is_partition ? std::nullopt
-                                                            : find_flaw(seen, table, rules)) {
+    if (table.oid.empty() || (table.is_partition && members.contains(table.oid))) continue;
+    if (auto flaw = find_flaw(seen, table, rules)) {
+      if (table.is_partition) flaw->repair = "add its partitioned table to outbox.tables";
       seen.checkpoint.traces.insert(trace_of(TraceKind::unrelayed, table.oid));
       flaws.push_back(std::move(*flaw));
     }

@@ -7,6 +7,7 @@ import pytest
 
 from support.cleanup import wait_until
 from support.footprint import COLUMNS, Installed, counting_cluster, many_tables
+from support.neighbours import outrider
 from support.positions import stored_position
 from support.proofs import PLUGINS
 from support.relay import EXIT_FATAL
@@ -121,6 +122,57 @@ def test_without_the_trigger_wal2json_skips_no_partition_of_a_dropped_tenant(ten
     r.sql(f"{r.event('a', 2)}; DROP SCHEMA tenant_a CASCADE")
     assert r.start(wait_ready=False).relay.wait() == EXIT_FATAL
     assert "add tenant_a.rest to source.former_partitions" in r.relay.log_text()
+
+
+def with_dropped_partition(tenants):
+    r = tenants(plugin="wal2json")
+    r.sql(r.creation("a", f"{COLUMNS} PARTITION BY LIST (part)"))
+    r.sql("CREATE TABLE tenant_a.rest PARTITION OF tenant_a.outbox DEFAULT")
+    r.sql(r.creation("b"))
+    stop_with_checkpoint(r.start())
+    r.sql(f"{r.event('a', 1)}; DROP SCHEMA tenant_a CASCADE")
+    return r
+
+
+def test_a_changed_pattern_keeps_the_backlog_of_a_dropped_partition(tenants):
+    r = with_dropped_partition(tenants)
+    r.pipeline["outbox"]["exclude_tables"] = ["tenant_x.outbox"]
+    r.relay.write_config()
+    admin = r.cluster.dsn(r.dbname)
+    outrider("init", "-c", r.relay.config_path, "--apply", "--role", r.role, "--dsn", admin)
+    r.start().expect([1])
+
+
+def test_a_crash_that_empties_the_log_skips_no_dropped_partition(tenants):
+    r = with_dropped_partition(tenants)
+    r.cluster.restart("immediate")
+    r.reconnect()
+    assert r.start(wait_ready=False).relay.wait() == EXIT_FATAL
+    assert "add tenant_a.rest to source.former_partitions" in r.relay.log_text()
+    r.pipeline["source"]["former_partitions"] = ["tenant_a.rest"]
+    r.relay.write_config()
+    r.start().expect([1])
+
+
+@TRIGGER
+def test_a_matching_partition_of_another_table_is_named(tenants, trigger):
+    r = tenants(trigger=trigger).start()
+    r.sql(
+        f"CREATE TABLE everyone {COLUMNS} PARTITION BY LIST (part); CREATE SCHEMA tenant_a;"
+        f"CREATE TABLE tenant_a.outbox PARTITION OF everyone DEFAULT; {r.creation('b')}"
+    )
+    r.sql(r.event("b", 1))
+    r.expect([1])
+    wait_until(lambda: "tenant_a.outbox" in r.relay.get("/readyz")[1], 30, "the health to name it")
+    told = outrider("doctor", "--json", "-c", r.relay.config_path, code=None).stdout
+    assert "tenant_a.outbox is a partition" in told
+
+
+def test_grants_follow_a_table_into_another_schema(tenants):
+    r = tenants()
+    r.sql(f"{r.creation('a')}; CREATE SCHEMA tenant_b")
+    r.sql("ALTER TABLE tenant_a.outbox SET SCHEMA tenant_b")
+    assert r.sql(f"SET LOCAL ROLE {r.role}; SELECT count(*) FROM tenant_b.outbox") == [(0,)]
 
 
 def test_the_trigger_publishes_a_tenant_after_a_crash_has_emptied_its_tables(tenants):

@@ -186,6 +186,9 @@ struct FakeCatalog {
     if (about("server_version_num")) {
       return rows_of({server});
     }
+    if (about("log_knows_matches")) {
+      return rows_of({Row{{"log_knows_matches", "1"}}});
+    }
     if (about("has_row_filter")) {
       return rows_of(published);
     }
