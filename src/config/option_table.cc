@@ -144,7 +144,7 @@ const std::vector<Option> kOptions = {
      {.min = 1, .max = kHourMs}},
     {PIPELINE_OPTION(source.read_pause_us),
      "Longest pause, in microseconds, between two reads of a dense stream (from about "
-     "3,000 events a second on); it saves wake-ups. A backlog from a server on this "
+     "2,500 events a second on); it saves wake-ups. A backlog from a server on this "
      "host has pauses of up to 100 ms. 0: neither.",
      {.min = 0, .max = 100'000}},
     {PIPELINE_OPTION(source.heartbeat_sql),
@@ -470,7 +470,7 @@ const std::vector<Option> kOptions = {
      {.min = 100, .max = 300'000}},
     {PIPELINE_OPTION(rabbitmq.confirm_timeout_ms),
      "After so long without a confirm, outside an alarm, the relay connects to the next node and "
-     "sends again.",
+     "sends again. It then waits twice as long, up to 16 times this.",
      {.min = 100, .max = kHourMs}},
     {PIPELINE_OPTION(sqs.queue_url),
      "URL of the queue; a name that ends in `.fifo` is a FIFO queue. With `${topic}` in the name "
@@ -494,7 +494,8 @@ const std::vector<Option> kOptions = {
      "Requests under way at once, each with up to ten messages.",
      {.min = 1, .max = 256}},
     {PIPELINE_OPTION(sqs.timeout_ms),
-     "Longest time for one request.",
+     "Longest time for one request. For those of 64 KiB or more it doubles after each timeout, up "
+     "to 16 times this.",
      {.min = 100, .max = 120'000}},
     {PIPELINE_OPTION(delivery.guarantee),
      "at_least_once: nothing is lost, a crash may repeat records. exactly_once: nor "

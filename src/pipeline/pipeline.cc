@@ -176,6 +176,7 @@ void Pipeline::attach_polling(RelayPorts& ports) {
   ports.letter_reader = polled_letters_.get();
   waiting_rows_ = std::make_unique<WaitingRows>(loop_, *polling_);
   polling_->learn_settled_from([this](Lsn row) { return relay_->tracker().has_settled(row); });
+  polling_->learn_broker_fault_from([&sink = ports.sink] { return !sink.healthy(); });
   observer_->learn_attempts_from([this](Lsn row) { return polling_->attempt_at(row); });
 }
 

@@ -521,7 +521,8 @@ Result<> PollingSource::take(const std::string& before, Now now) {
   TableRotation::Table& table = tables_.current();
   table.schedule.on_take_sent(now);
   const PollingSql::Turn turn{static_cast<std::uint32_t>(random_() % kLanes),
-                              table.schedule.lanes_max(), slot_ != PollingSlot::foreign};
+                              table.schedule.lanes_max(), slot_ != PollingSlot::foreign,
+                              limit_.rows()};
   return send(fmt::format("{}{}{}; {}", before, begin_, table.sql->reserve_marks(),
                           table.sql->take(turn, table.schedule.blocked())),
               &PollingSource::on_taken, now, &PollingSource::on_take_refused);
@@ -530,7 +531,7 @@ Result<> PollingSource::take(const std::string& before, Now now) {
 Result<> PollingSource::on_taken(QueryResult& rows, Now now) {
   PollSchedule::Taken taken{take_gate(rows.text(0, kPolledState))};
   taken.found = rows.value(0, kPolledFound).has_value();
-  taken.full = rows.rows.size() >= static_cast<std::size_t>(source_.polling.batch_rows_max);
+  taken.full = std::ssize(rows.rows) >= limit_.rows();
   TableRotation::Table& table = tables_.current();
   taken.blocked = batch_.load(std::move(rows), source_.polling.ordering == PollingOrder::per_key,
                               earliest_creation(table, now), now);
@@ -575,6 +576,7 @@ Result<> PollingSource::on_holding(Now now) {
   }
   give_back_ = true;
   overdue_at_ = now.mono;
+  limit_.overdue(std::ssize(batch_), broker_at_fault_ && broker_at_fault_());
   const std::string sink = words_of(route_.sink).name;
   return fail(
       ErrorKind::transient,
@@ -602,6 +604,7 @@ Result<> PollingSource::release(Now now) {
   marking_ = !outcomes.published.empty() || !outcomes.refused.empty();
   marks_members_ = outcomes.published.size() > outcomes.published.count(outcomes.root);
   const std::string end = (marking_ ? tables_.current().sql->marks(outcomes) : "") + "COMMIT";
+  if (!gave_back_) limit_.acknowledged(std::ssize(batch_), now.mono - batch_.loaded_at());
   forget_batch();
   if (std::exchange(gave_back_, false)) {
     schedule.note_rows_left();

@@ -14,6 +14,7 @@
 
 #include <chrono>
 #include <cstdint>
+#include <functional>
 #include <memory>
 #include <optional>
 #include <random>
@@ -27,6 +28,7 @@
 #include "outrider/ports/source.h"
 #include "postgres/client/notes.h"
 #include "postgres/client/sql_runner.h"
+#include "postgres/polling/batch_limit.h"
 #include "postgres/polling/polled_batch.h"
 #include "postgres/polling/polled_table.h"
 #include "postgres/polling/polling_claim.h"
@@ -67,6 +69,10 @@ class PollingSource final : public ChangeSource {
   /// Tells which rows to mark when a batch ends before all of it is flushed.
   void learn_settled_from(PolledBatch::IsSettled is_settled) {
     is_settled_ = std::move(is_settled);
+  }
+  /// Tells a batch that was too large for a slow path from one that the broker refuses.
+  void learn_broker_fault_from(std::function<bool()> at_fault) {
+    broker_at_fault_ = std::move(at_fault);
   }
   /// The pipeline has stopped, and no longer stands in the way of another that polls its tables.
   void retire(bool failed) { claim_.retire(failed); }
@@ -150,6 +156,8 @@ class PollingSource final : public ChangeSource {
   const std::string slot_sql_;  ///< The statement that tells whose the slot is.
   const NoteSink note_;
   const std::chrono::milliseconds hold_max_;
+  BatchLimit limit_{source_.polling.batch_rows_max, hold_max_};
+  std::function<bool()> broker_at_fault_;
   ConnectionOptions options_;
   SqlRunner runner_;
   std::mt19937_64 random_;

@@ -2,6 +2,7 @@
 
 #include <fmt/core.h>
 
+#include <algorithm>
 #include <cstdlib>
 
 #include "outrider/route/outbox_layout.h"
@@ -265,7 +266,8 @@ std::string PollingSql::take(const Turn& turn, const std::vector<std::string>& h
          (in_lanes ? " AND " + lane() + " = ANY ((SELECT pg_catalog.string_to_array(" + mine +
                          ", ','))::integer[])"
                    : std::string()) +
-         " ORDER BY " + order() + " LIMIT " + std::to_string(polling_.batch_rows_max) +
+         " ORDER BY " + order() + " LIMIT " +
+         std::to_string(std::min(turn.rows_max, polling_.batch_rows_max)) +
          (in_lanes ? std::string() : lock + " SKIP LOCKED") +
          ") s) q) p WHERE coalesce(p.before, 0) < " + std::to_string(polling_.batch_bytes_max) +
          ") SELECT " + join(outer, ", ") +

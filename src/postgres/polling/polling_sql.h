@@ -53,6 +53,7 @@ class PollingSql {
     std::uint32_t first_lane = 0;
     std::uint32_t lanes_max = kLanes;
     bool heeds_slot = true;  ///< False if the slot is known to be another table's.
+    std::int64_t rows_max = INT64_MAX;  ///< Lowers source.polling.batch_rows_max.
   };
   /// Within a transaction: take lanes, then lock and read the oldest rows of theirs. `held_up`:
   /// values of kPolledQueue whose rows are left out.

@@ -11,6 +11,7 @@
 #include <utility>
 
 #include "outrider/base/backoff.h"
+#include "outrider/base/growing_timeout.h"
 #include "outrider/loop/detached_call.h"
 #include "sinks/rabbitmq/confirm_channel.h"
 #include "sinks/rabbitmq/rabbit_socket.h"
@@ -216,7 +217,10 @@ class RabbitTransport final : public Transport {
     if (connection.is_open() && !channel_.is_attached()) channel_.attach(connection, now);
     if (channel_.is_open() && !link_->ready_at) become_ready(now);
     OUTRIDER_TRY(connection.keep_alive(now));
-    if (const auto limit = answer_due_at(); limit && now >= *limit) return fail(no_answer());
+    if (const auto limit = answer_due_at(); limit && now >= *limit) {
+      if (link_->ready_at) confirm_timeout_.expired(channel_.waits_since().value_or(now), now);
+      return fail(no_answer());
+    }
     return write();
   }
 
@@ -279,13 +283,14 @@ class RabbitTransport final : public Transport {
     const std::optional<MonoTime> since = channel_.waits_since();
     if (!since || link_->connection.alarm()) return std::nullopt;
     return std::max(*since, link_->alarm_seen_at) +
-           milliseconds(pipeline_.rabbitmq.confirm_timeout_ms);
+           confirm_timeout_.at(*since, milliseconds(pipeline_.rabbitmq.confirm_timeout_ms));
   }
 
   Error no_answer() const {
     if (link_ && link_->ready_at) {
       return {ErrorKind::transient, "no confirm came within rabbitmq.confirm_timeout_ms",
-              "check that each quorum queue has most of its members", "CONFIRM_TIMEOUT"};
+              "check that each quorum queue has most of its members, and look for a slow link",
+              "CONFIRM_TIMEOUT"};
     }
     return {
         ErrorKind::transient, "no answer came within rabbitmq.connect_timeout_ms",
@@ -341,6 +346,7 @@ class RabbitTransport final : public Transport {
   std::optional<DetachedCall<Dialled>> dial_;
   std::unique_ptr<Link> link_;
   ConfirmChannel channel_;
+  GrowingTimeout confirm_timeout_;
   bool owes_turn_ = false;
 
   std::size_t host_ = 0;

@@ -20,6 +20,7 @@ struct SqsReply {
   long status = 0;         ///< 0: there was no answer.
   std::string body;        ///< Without an answer, why.
   bool untrusted = false;  ///< The server's certificate was not accepted.
+  bool timed_out = false;
 };
 
 struct SqsFault {

@@ -98,6 +98,10 @@ SqsCall::~SqsCall() {
   curl_slist_free_all(headers_);
 }
 
+void SqsCall::set_timeout(std::chrono::milliseconds timeout) {
+  curl_easy_setopt(handle_, CURLOPT_TIMEOUT_MS, static_cast<long>(timeout.count()));
+}
+
 void SqsCall::add_header(const std::string& line) {
   headers_ = curl_slist_append(headers_, line.c_str());
   OUTRIDER_CHECK(headers_ != nullptr, "libcurl has memory");
@@ -110,6 +114,7 @@ SqsReply SqsCall::finish(int code) {
     if (reply.status != 0) reply.body = std::move(answer_);
     return reply;
   }
+  reply.timed_out = code == CURLE_OPERATION_TIMEDOUT;
   reply.untrusted = code == CURLE_PEER_FAILED_VERIFICATION || code == CURLE_SSL_CACERT_BADFILE;
   reply.body = code == CURLE_WRITE_ERROR ? "its answer is too large"
                                          : curl_easy_strerror(static_cast<CURLcode>(code));

@@ -4,6 +4,7 @@
 // its owner. Limit: kSqsReplyBytesMax.
 #pragma once
 
+#include <chrono>
 #include <cstddef>
 #include <memory>
 #include <string>
@@ -39,6 +40,8 @@ class SqsCall {
   SqsCall& operator=(const SqsCall&) = delete;
 
   void* handle() const { return handle_; }
+  /// Replaces sqs.timeout_ms.
+  void set_timeout(std::chrono::milliseconds timeout);
 
   /// Once libcurl has ended the transfer with this CURLcode.
   SqsReply finish(int code);

@@ -10,6 +10,7 @@
 #include <utility>
 #include <vector>
 
+#include "outrider/base/growing_timeout.h"
 #include "sinks/sqs/sqs_answer.h"
 #include "sinks/sqs/sqs_connections.h"
 #include "sinks/sqs/sqs_entry.h"
@@ -20,6 +21,7 @@ namespace {
 
 /// A queue's fault is the answer for so long; then the queue is tried again.
 constexpr std::chrono::seconds kQueueFaultLifetime{1};
+constexpr std::size_t kLargeRequestBytes = std::size_t{64} * 1024;
 constexpr std::chrono::seconds kCredentialsRecheck{1};
 /// One failed request is no outage.
 constexpr std::uint32_t kSetbacksOfAnOutage = 3;
@@ -40,6 +42,9 @@ struct SqsBatch {
   std::size_t size = 0;  ///< As SQS counts.
   std::size_t held = 0;  ///< As it is sent.
   std::uint64_t round = 0;
+  MonoTime sent_at{};
+
+  bool may_time_out_for_size() const { return held >= kLargeRequestBytes; }
 };
 
 class SqsTransport final : public Transport {
@@ -164,9 +169,14 @@ class SqsTransport final : public Transport {
       batch.round = pace_.round();
       std::string body = sqs_batch_body(batch.queue->url, batch.entries);
       std::string().swap(batch.entries);
-      connections_.start(++requests_,
-                         std::make_unique<SqsCall>(target_, authorities_, *credentials_,
-                                                   "SendMessageBatch", std::move(body)));
+      auto call = std::make_unique<SqsCall>(target_, authorities_, *credentials_,
+                                            "SendMessageBatch", std::move(body));
+      batch.sent_at = now.mono;
+      if (batch.may_time_out_for_size()) {
+        call->set_timeout(
+            timeout_.at(now.mono, std::chrono::milliseconds(target_.config.timeout_ms)));
+      }
+      connections_.start(++requests_, std::move(call));
       running_.emplace(requests_, std::move(batch));
     }
   }
@@ -194,6 +204,7 @@ class SqsTransport final : public Transport {
 
   void settle(const SqsBatch& batch, const SqsReply& reply, Now now) {
     held_ -= batch.held;
+    if (reply.timed_out && batch.may_time_out_for_size()) timeout_.expired(batch.sent_at, now.mono);
     const SqsBatchAnswer answer = read_sqs_batch_answer(reply, batch.tickets.size());
     const auto concerns_all = [](const std::optional<SqsFault>& fault) {
       return fault && fault->concerns_all();
@@ -270,6 +281,7 @@ class SqsTransport final : public Transport {
   CaCertificates authorities_;
   SqsConnections connections_;
   SqsPace pace_;
+  GrowingTimeout timeout_;
 
   SqsQueue login_;  ///< Also the queue of all topics, where they share one.
   std::map<std::string, SqsQueue, std::less<>> queues_;  ///< By topic; at most route.topics_max.

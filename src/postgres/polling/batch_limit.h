@@ -1,0 +1,43 @@
+// BatchLimit: how many rows a polled batch takes, so that it is acknowledged within hold_max_ms.
+//
+// On a slow link or behind a hot key a full batch would be given back, and partly repeated, every
+// time. Thread: loop. Pure.
+#pragma once
+
+#include <algorithm>
+#include <chrono>
+#include <cstdint>
+
+#include "outrider/base/clock.h"
+
+namespace outrider {
+
+class BatchLimit {
+ public:
+  BatchLimit(std::int64_t rows_max, std::chrono::milliseconds hold_max)
+      : rows_max_(rows_max), hold_max_(hold_max), rows_(rows_max) {}
+
+  std::int64_t rows() const { return rows_; }
+
+  /// The next batch aims at half of the time that it may take, and is at most twice as large.
+  void acknowledged(std::int64_t rows, MonoTime::duration took) {
+    if (took > hold_max_ / 2) {
+      rows_ = std::max<std::int64_t>(rows * (hold_max_ / 2) / took, 1);
+    } else if (took < hold_max_ / 4) {
+      rows_ = std::clamp(2 * rows, rows_, rows_max_);
+    }
+  }
+
+  /// If a row is overdue by itself, or the broker is at fault, a small batch would only keep the
+  /// sound rows behind it waiting.
+  void overdue(std::int64_t rows, bool broker_at_fault) {
+    rows_ = rows <= 1 || broker_at_fault ? rows_max_ : std::max<std::int64_t>(rows / 8, 1);
+  }
+
+ private:
+  std::int64_t rows_max_;
+  std::chrono::milliseconds hold_max_;
+  std::int64_t rows_;
+};
+
+}  // namespace outrider
