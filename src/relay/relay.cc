@@ -116,7 +116,11 @@ void Relay::request_stop(Now now) {
 }
 
 bool Relay::start_retry(RetryRequest request) {
-  return reader_ != nullptr && publisher_.retry().start(std::move(request));
+  if (reader_ == nullptr || !publisher_.retry().start(std::move(request))) {
+    return false;
+  }
+  sink_.forget_faults();
+  return true;
 }
 
 std::uint64_t Relay::pending_records() const {

@@ -149,6 +149,9 @@ class EventSink : public Pollable {
   /// A hint. While off, no record comes before a report, so waiting for more is of no use.
   virtual void set_reading(bool /*on*/) {}
 
+  /// An operator says that the broker was repaired, so what it refused earlier is asked anew.
+  virtual void forget_faults() {}
+
   virtual SinkPath path() const { return {}; }
 };
 

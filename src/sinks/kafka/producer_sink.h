@@ -30,6 +30,7 @@ class ProducerSink final : public KafkaProducerSink {
   CheckpointStore& checkpoints() override { return store_; }
   void set_waking(bool on) override;
   void set_reading(bool on) override;
+  void forget_faults() override { client_.topics().forget_faults(); }
   SinkPath path() const override;
   std::size_t producers() const override;
   std::string trouble() const override;

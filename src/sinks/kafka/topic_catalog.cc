@@ -182,6 +182,13 @@ void TopicCatalog::allow(std::string_view topic) {
   if (place != denied_.end()) denied_.erase(place);
 }
 
+void TopicCatalog::forget_faults() {
+  denied_.clear();
+  for (auto& [name, topic] : topics_) {
+    if (std::exchange(topic.fault, std::nullopt)) topic.due = {};
+  }
+}
+
 void TopicCatalog::forget_settings(std::string_view topic) {
   const auto place = topics_.find(topic);
   if (place != topics_.end()) place->second.settings_known = false;

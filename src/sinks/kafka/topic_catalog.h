@@ -68,6 +68,8 @@ class TopicCatalog {
   void deny(std::string_view topic, const Error& error, Now now);
   /// A broker took a record of the topic.
   void allow(std::string_view topic);
+  /// The next record for a missing or forbidden topic waits for a new answer of the broker.
+  void forget_faults();
   bool denies() const { return !denied_.empty(); }
 
   /// A broker refused records of the topic, so the next client reads its settings again.
