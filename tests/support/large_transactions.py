@@ -7,7 +7,11 @@ import random
 from support.published import plain
 
 #: A few hundred rows then make a transaction large.
-SETTINGS = {"logical_decoding_work_mem": "64kB", "max_prepared_transactions": 5}
+SETTINGS = {
+    "max_slot_wal_keep_size": "10GB",
+    "logical_decoding_work_mem": "64kB",
+    "max_prepared_transactions": 5,
+}
 OUTBOXES = ("outbox", "second")
 TABLES = f"""{plain()}; {plain(table="second")}; CREATE TABLE bulk (filler text);
   ALTER TABLE bulk ALTER filler SET STORAGE EXTERNAL;

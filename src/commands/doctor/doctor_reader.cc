@@ -143,7 +143,8 @@ void Reader::postgres() {
   if (read) read = clock(**session);
   if (read) in_.system_id = system_identifier_of(**session);
   const bool reads_wal = !polls(in_.pipeline) && in_.server.wal_level == "logical";
-  if (read && reads_wal) {
+  constexpr int kHasSlotStatistics = 140'000;  // An older server fails the check of its version.
+  if (read && reads_wal && in_.server.version_num >= kHasSlotStatistics) {
     // Only adds an estimate to one check, so a server may refuse it.
     static_cast<void>(more(**session, doctor_wal_rate_statement(), take_doctor_wal_rate));
     read = more(**session, doctor_slot_statement(in_.pipeline.source.slot), take_doctor_slot);

@@ -29,7 +29,9 @@ def events(first, last=None):
 
 
 def statistic(rig, name):
-    return rig.sql(f"SELECT {name} FROM pg_stat_replication_slots WHERE slot_name = %s", (rig.slot,))[0][0]
+    return rig.sql(
+        f"SELECT {name} FROM pg_stat_replication_slots WHERE slot_name = %s", (rig.slot,)
+    )[0][0]
 
 
 def expect(rig, values):
@@ -73,7 +75,7 @@ def test_a_rollback_that_the_server_does_not_report_publishes_nothing(site, undo
 def test_a_row_at_which_the_server_fails_does_no_harm_if_it_is_rolled_back(site):
     rig, job = site(over={"source": {"allow_row_filter": True}})
     rig.stop()
-    rig.sql("ALTER PUBLICATION outrider SET TABLE outbox WHERE (1 / (part + 1) = 1)")
+    rig.sql(f"ALTER PUBLICATION {rig.slot} SET TABLE outbox WHERE (1 / (part + 1) = 1)")
     rig.start()
     job(f"BEGIN; INSERT INTO outbox (part) VALUES (-1); {bulk(2_000)}")
     rig.write("1")
@@ -131,7 +133,9 @@ def test_a_standby_that_takes_the_slot_at_the_reconnect_repeats_nothing(site):
     [("wal2json", True, "slot of pgoutput"), ("pgoutput", False, "source.streaming: true")],
 )
 def test_status_metrics_and_doctor_tell_of_spills(site, plugin, streaming, remedy):
-    rig, job = site(plugin=plugin, over={"source": {"streaming": streaming, "watch_interval_ms": 500}})
+    rig, job = site(
+        plugin=plugin, over={"source": {"streaming": streaming, "watch_interval_ms": 500}}
+    )
     seconds = "outbox_slot_large_transaction_seconds"
 
     def told(command):
