@@ -27,13 +27,11 @@ def unfit(data, sizes):
 
 
 def results(data, scenarios, full=None):
-    """The measured part of the page. `full` adds its other scenarios, and its memory to a goal."""
+    """The measured part of the page. `full` adds its other scenarios."""
     longer = full["runs"] if full else []
     known = {scenario.name for scenario in scenarios}
     more = [run for run in longer if run["scenario"] not in known]
-    apart = [{**run, "scenario": "full, " + run["scenario"]} for run in longer]
-    parts = [_facts(data), "### Targets\n",
-             markdown(report.goal_rows(data["runs"] + apart)) + "\n"]
+    parts = [_facts(data)]
     for name, (scenario, figure, title) in plots.PLOTS.items():
         if plots.draw(data["runs"], scenario, figure, title):
             parts.append(f"![{title}](images/{name}.svg)\n")
@@ -51,8 +49,10 @@ def _facts(data):
 
 
 def _tables(data, scenarios):
+    """Without the last release, which is there for the targets and not for the reader."""
     parts = []
-    for title, table in shape_report.all_tables(data["runs"], scenarios):
+    runs = [run for run in data["runs"] if not run["contestant"].startswith("released")]
+    for title, table in shape_report.all_tables(runs, scenarios):
         parts += [f"### {title[0].upper()}{title[1:]}\n", markdown(table) + "\n"]
     failures = report.failures(data)
     if failures:
@@ -66,7 +66,8 @@ def capacity(runs):
     wal = goals.Figure("single", goals.OURS, "wal_bytes").value(runs)
     lines = [["events/s", "relay, share of a core", "walsender, share of a core", "p99 ms",
               "WAL an hour, kept in an outage"]]
-    for scenario, rate in (("live-1k", 1_000), ("live-5k", 5_000), ("live-10k", 10_000)):
+    for scenario, rate in (("live-1k", 1_000), ("sustained-5k-144p-2ms", 5_000),
+                           ("sustained-20k-144p-2ms", 20_000)):
         row = report.medians(runs, scenario).get(goals.OURS)
         if row:
             lines.append([f"{rate:,}", f"{row['cpu_s_per_million'] * rate / 1e4:.0f} %",

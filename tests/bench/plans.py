@@ -2,10 +2,11 @@
 
 import dataclasses
 
-from bench.goals import MODES, OURS, OURS_JSON, OURS_ONCE, TUNED
+from bench.goals import MODES, OURS, OURS_JSON, OURS_ONCE, RELEASED, RELEASED_ONCE, TUNED
 from bench.scenarios import Ceiling, Drain, Idle, Live, Outage, Start
 from bench.shapes import Shape
 from bench.stage import DataSet
+from bench.sustained import BesideBulkJob, Sustained
 
 PGOUTPUT = ("outrider-pgoutput", "pg-recvlogical-pgoutput")
 WAL2JSON = ("outrider-wal2json", "pg-recvlogical-wal2json")
@@ -32,6 +33,11 @@ def _live(rate, seconds, shape):
                 rate, seconds, shape=shape)
 
 
+def _sustained(rate, seconds, shape):
+    return Sustained(f"sustained-{rate // 1000}k-{shape.name}",
+                     f"{rate:,} events a second, {shape.title}", rate, seconds, 10, shape=shape)
+
+
 def _drain(name, data, shape):
     return Drain(f"{name}-{shape.name}", f"backlog of {data.rows:,} rows, {shape.title}", data,
                  shape=shape)
@@ -44,33 +50,31 @@ def warm_up(rows):
     drain = Drain("warm-drain", "warming up with a backlog", DataSet(min(rows, 150_000)))
     everybody = (OURS, OURS_ONCE, TUNED, "debezium-stock", "debezium-eager")
     far = Shape(2, 144)
-    return [Item(live, everybody, 1), Item(dataclasses.replace(live, shape=far), everybody, 1),
-            Item(drain, everybody, 1), Item(dataclasses.replace(drain, shape=far), everybody, 1)]
+    return [Item(live, everybody, 1), Item(drain, everybody, 1),
+            Item(dataclasses.replace(drain, shape=far), everybody, 1),
+            Item(_sustained(5_000, 8, far), everybody, 2)]
 
 
 def quick(rows, seconds):
     """The lines that must hold, in about half an hour on a quiet machine."""
-    far_database = Shape(2, 144, postgres_ms=2)
-    backlog, ours = DataSet(rows), (OURS, OURS_JSON)
+    backlog, near = DataSet(rows), Shape(2, 144)
     return [
-        *(Item(_live(rate, seconds, Shape(round_trip, partitions)), RELAYS)
-          for rate in (1_000, 5_000) for partitions in (18, 144) for round_trip in (0, 2, 20)),
-        Item(_live(1_000, seconds, far_database), RELAYS),
-        *(Item(_live(rate, seconds, Shape(20, 1_000)), RELAYS, 1) for rate in (1_000, 5_000)),
-        Item(Live("live-100", "100 events a second on loopback", 100, seconds),
-             (OURS_ONCE, "released-pgoutput-exactly-once")),
+        Item(_sustained(5_000, seconds, near), (*RELAYS, RELEASED)),
+        Item(_sustained(20_000, seconds, near), (*RELAYS, OURS_ONCE, RELEASED_ONCE)),
+        Item(_sustained(1_000, seconds, Shape(20, 1_000)), RELAYS, 1),
         Item(Live("live-1k", "1,000 events a second on loopback", 1_000, seconds),
-             (*RELAYS, OURS_JSON, "released-pgoutput")),
-        Item(Live("live-5k", "5,000 events a second on loopback", 5_000, seconds), RELAYS),
+             (*RELAYS, OURS_JSON, RELEASED)),
+        *(Item(BesideBulkJob(name, title, 500, seconds, 2, rows * 15 // 2, events),
+               (*RELAYS, RELEASED))
+          for name, title, events in (
+              ("bulk", "500 events a second beside a bulk job", 0),
+              ("bulk-events", "the same, and the job writes 100 events", 100))),
         Item(Drain("single", "backlog of one-row transactions on loopback", backlog),
-             (*ours, OURS_ONCE, "released-pgoutput", "released-wal2json")),
-        Item(_drain("single", backlog, Shape(0, 18)), ours),
-        *(Item(_drain("single", backlog, Shape(round_trip, 144)), (*ours, OURS_ONCE, TUNED))
-          for round_trip in (2, 20)),
-        Item(_drain("single", backlog, far_database), ours, 1),
-        Item(_drain("single", backlog, Shape(20, 1_000)), RELAYS, 1),
-        Item(_drain("short", DataSet(rows // 2, 10), Shape(20, 144)), (OURS,), 1),
-        Item(_drain("long", DataSet(rows * 5, 10), Shape(20, 144)), (OURS,), 1),
+             BESIDE_RELEASED),
+        Item(_drain("single", backlog, Shape(20, 144)), (*RELAYS, OURS_JSON, OURS_ONCE), 1),
+        Item(_drain("single", backlog, Shape(20, 1_000)), (OURS,), 1),
+        Item(Drain("huge", f"one transaction of {rows * 5 // 2:,} events", DataSet(rows * 5 // 2, 0)),
+             (OURS, RELEASED)),
     ]
 
 
@@ -111,4 +115,4 @@ def full(rows, seconds):
 
 
 PROFILES = {"quick": quick, "full": full}
-SIZES = {"quick": (400_000, 4), "full": (1_000_000, 10)}
+SIZES = {"quick": (400_000, 10), "full": (1_000_000, 10)}

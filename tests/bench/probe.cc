@@ -2,10 +2,11 @@
 //
 //   probe audit FIRST COUNT KEYS BROKERS TOPIC…   reads the topics to their end
 //   probe live  FIRST COUNT KEYS BROKERS TOPIC…   writes COUNT events meanwhile and times each
+//   probe sustained …                             writes them, then times each by its append
 //   probe write FIRST COUNT KEYS BROKERS TOPIC…   writes them, and does not look at Kafka
 //
-// OUTBOX_DSN, RATE, WRITERS, WARM_UP (events that are not timed) and PAYLOAD_BYTES come from the
-// environment. Each prints one line of JSON; exit code 0 whatever it says.
+// OUTBOX_DSN, RATE, WRITERS, TRANSACTION_ROWS, WARM_UP (events that are not timed) and
+// PAYLOAD_BYTES come from the environment. Each prints one line of JSON; its exit code is 0.
 #include <algorithm>
 #include <chrono>
 #include <cstdio>
@@ -98,6 +99,7 @@ Load load_of(const Job& job) {
   load.keys = job.keys;
   load.rate = setting("RATE", load.rate);
   load.writers = setting("WRITERS", load.writers);
+  load.transaction_rows = setting("TRANSACTION_ROWS", load.transaction_rows);
   load.payload_bytes = setting("PAYLOAD_BYTES", load.payload_bytes);
   return load;
 }
@@ -119,9 +121,10 @@ void write(const Job& job) {
   print_rate(writers, job, 0);
 }
 
-/// The median from commit to the broker's log, which keeps whole milliseconds.
-void print_time_to_broker(const Writers& writers, const Job& job,
-                          const std::vector<std::int64_t>& appended_ms, std::uint64_t without) {
+/// From commit to the broker's log, which keeps whole milliseconds; sorted.
+std::vector<std::int64_t> times_to_broker(const Writers& writers, const Job& job,
+                                          const std::vector<std::int64_t>& appended_ms,
+                                          std::uint64_t without) {
   const std::chrono::nanoseconds wall = std::chrono::system_clock::now().time_since_epoch();
   const std::int64_t clocks_apart = wall.count() - now_ns();
   std::vector<std::int64_t> delays;
@@ -130,7 +133,35 @@ void print_time_to_broker(const Writers& writers, const Job& job,
     delays.push_back(appended - writers.committed_ns(job.first + i));
   }
   std::sort(delays.begin(), delays.end());
-  std::printf(",\"appended_p50_ms\":%.1f", static_cast<double>(delays[delays.size() / 2]) / 1e6);
+  return delays;
+}
+
+/// No consumer runs beside the load, nor for a second after it, so the cores are the relay's.
+void sustained(const Job& job) {
+  Writers writers(load_of(job));
+  writers.start();
+  writers.join();
+  const std::int64_t ended_ns = now_ns();
+  std::this_thread::sleep_for(std::chrono::seconds(1));
+  TopicReader reader(job.brokers, job.topics, TopicReader::From::beginning);
+  Ledger ledger(job.first, job.count, job.keys);
+  std::vector<std::int64_t> appended_ms(job.count);
+  for (std::int64_t moved_ns = now_ns(); !ledger.complete() && now_ns() - moved_ns < kSilenceNs;) {
+    const std::size_t records = reader.poll(100, [&](const SeenRecord& record) {
+      if (ledger.take(record.topic, record.key, record.payload)) {
+        appended_ms[ledger.number() - job.first] = record.timestamp_ms;
+      }
+    });
+    if (records > 0) moved_ns = now_ns();
+  }
+  const std::uint64_t warm_up = std::min(setting("WARM_UP", 0), job.count - 1);
+  std::vector<std::int64_t> delays = times_to_broker(writers, job, appended_ms, warm_up);
+  print_ledger(ledger);
+  print_delays(delays);
+  std::printf(",\"began_s\":%.3f,\"ended_s\":%.3f,",
+              static_cast<double>(writers.committed_ns(job.first + warm_up)) / 1e9,
+              static_cast<double>(ended_ns) / 1e9);
+  print_rate(writers, job, warm_up);
 }
 
 void live(const Job& job) {
@@ -162,8 +193,8 @@ void live(const Job& job) {
   }
   print_ledger(ledger);
   print_delays(delays);
-  print_time_to_broker(writers, job, appended_ms, warm_up);
-  std::printf(",");
+  delays = times_to_broker(writers, job, appended_ms, warm_up);
+  std::printf(",\"appended_p50_ms\":%.1f,", static_cast<double>(delays[delays.size() / 2]) / 1e6);
   print_rate(writers, job, warm_up);
 }
 
@@ -173,7 +204,7 @@ void live(const Job& job) {
 int main(int argc, char** argv) {
   using namespace outrider::bench;
   if (argc < 7) {
-    std::fprintf(stderr, "usage: probe audit|live|write FIRST COUNT KEYS BROKERS TOPIC…\n");
+    std::fprintf(stderr, "usage: probe audit|live|sustained|write FIRST COUNT KEYS BROKERS TOPIC…\n");
     return 64;
   }
   Job job;
@@ -185,6 +216,8 @@ int main(int argc, char** argv) {
   const std::string_view what = argv[1];
   if (what == "live") {
     live(job);
+  } else if (what == "sustained") {
+    sustained(job);
   } else if (what == "write") {
     write(job);
   } else {

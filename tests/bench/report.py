@@ -7,6 +7,7 @@ from bench import goals
 # Figure: (heading, digits).
 FIGURES = {
     "rows_per_s": ("rows/s", 0), "start_s": ("first record after s", 1),
+    "total_s": ("last record after s", 1), "written_per_s": ("written/s", 0),
     "p50_ms": ("p50 ms", 2), "p95_ms": ("p95 ms", 1), "p99_ms": ("p99 ms", 1),
     "p999_ms": ("p99.9 ms", 1), "ceiling_per_s": ("events/s", 0), "start_ms": ("ms", 0),
     "next_written_per_s": ("next step: written/s", 0), "next_p99_ms": ("next step: p99 ms", 0),
@@ -14,6 +15,7 @@ FIGURES = {
     "walsender_percent": ("walsender CPU %", 2),
     "cpu_s_per_million": ("CPU s / M", 1), "walsender_s_per_million": ("walsender CPU s / M", 1),
     "broker_s_per_million": ("broker CPU s / M", 1),
+    "job_s": ("job s", 1), "spilled_mb": ("spilled MB", 0),
     "peak_mb": ("peak MB", 0), "duplicates": ("repeated", 0),
 }
 # The figure that a scenario is about, and whether more of it is better.

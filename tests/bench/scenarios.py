@@ -72,6 +72,7 @@ class Drain(Scenario):
         return {**self._figures(seconds, relay, walsender, run.sampler.peak_kb()),
                 "broker_s_per_million": broker * 1e6 / stage.rows,
                 "start_s": found["first_ms"] / 1000 - run.started_at,
+                "total_s": found["last_ms"] / 1000 - run.started_at,
                 "middle_per_s": 0.8 * stage.rows / max(0.001, found["middle_ms"] / 1000),
                 "duplicates": found["duplicates"], "wal_bytes": stage.wal_bytes_per_row}
 

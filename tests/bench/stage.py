@@ -173,7 +173,7 @@ class Stage:
         free = shutil.disk_usage(self.cluster.directory).free
         if free < needed:
             return f"{needed / 1e9:.0f} GB of disk are needed, {free / 1e9:.0f} are free"
-        self._forget_rows()
+        self.forget_rows()
         self._data = data
         self.cluster.query("SELECT pg_create_logical_replication_slot(%s, 'pgoutput')",
                            (MASTER_SLOT,))
@@ -192,7 +192,7 @@ class Stage:
     def drop_data(self):
         """Or its slot would keep all the log that a steady load writes."""
         if self._data:
-            self._forget_rows()
+            self.forget_rows()
             self._data = None
 
     def take_numbers(self, count):
@@ -220,7 +220,7 @@ class Stage:
         finally:
             connection.close()
 
-    def _forget_rows(self):
+    def forget_rows(self):
         for (name,) in self.cluster.query("SELECT slot_name FROM pg_replication_slots"):
             self._drop_slot(name)
         self.cluster.query("TRUNCATE outbox, orders")

@@ -2,6 +2,7 @@
 
 #include <libpq-fe.h>
 
+#include <algorithm>
 #include <array>
 #include <chrono>
 #include <cstdio>
@@ -54,24 +55,33 @@ void Writers::join() {
 
 void Writers::write(std::uint64_t writer) {
   PGconn* connection = PQconnectdb(load_.dsn.c_str());
-  const std::string insert = "INSERT INTO " + load_.table +
-                             " (aggregatetype, aggregateid, type, payload)"
-                             " VALUES ('order', $1, $2, $3)";
-  check(connection, PQprepare(connection, "insert", insert.c_str(), 3, nullptr));
-  for (std::uint64_t i = writer; i < load_.count; i += load_.writers) {
-    const std::uint64_t number = load_.first + i;
-    const std::string key = "key-" + std::to_string(number % load_.keys);
-    const std::string payload = make_payload(number, load_.payload_bytes);
-    const std::array<const char*, 3> values = {key.c_str(), kEventTypes[number % 3],
-                                               payload.c_str()};
+  const std::uint64_t rows = load_.transaction_rows;
+  const int parameters = static_cast<int>(3 * rows);
+  std::string insert =
+      "INSERT INTO " + load_.table + " (aggregatetype, aggregateid, type, payload) VALUES ";
+  for (int at = 1; at < parameters; at += 3) {
+    insert += std::string(at == 1 ? "" : ", ") + "('order', $" + std::to_string(at) + ", $" +
+              std::to_string(at + 1) + ", $" + std::to_string(at + 2) + ")";
+  }
+  check(connection, PQprepare(connection, "insert", insert.c_str(), parameters, nullptr));
+  for (std::uint64_t i = writer * rows; i < load_.count; i += load_.writers * rows) {
+    std::vector<std::string> texts;
+    for (std::uint64_t number = load_.first + i; number < load_.first + i + rows; ++number) {
+      texts.push_back("key-" + std::to_string(number % load_.keys));
+      texts.emplace_back(kEventTypes[number % 3]);
+      texts.push_back(make_payload(number, load_.payload_bytes));
+    }
+    std::vector<const char*> values;
+    for (const std::string& text : texts) values.push_back(text.c_str());
     const std::int64_t due =
         began_ns_ + static_cast<std::int64_t>(static_cast<double>(i) * kNsPerSecond /
                                               static_cast<double>(load_.rate));
     if (const std::int64_t early = due - now_ns(); early > 0) {
       std::this_thread::sleep_for(std::chrono::nanoseconds(early));
     }
-    check(connection, PQexecPrepared(connection, "insert", 3, values.data(), nullptr, nullptr, 0));
-    committed_[i] = now_ns();
+    check(connection,
+          PQexecPrepared(connection, "insert", parameters, values.data(), nullptr, nullptr, 0));
+    std::fill_n(&committed_[i], rows, now_ns());
   }
   PQfinish(connection);
 }

@@ -1,7 +1,7 @@
 // Writers: an application that commits events at a steady rate and notes when each commit returned.
 //
-// Owns one connection and one thread a writer. Event `number` is one row in a transaction of its
-// own; writers take numbers in turns, so all events of a key are one writer's and rise. A writer
+// Owns one connection and one thread a writer. Event `number` is one row, and writers take
+// transactions in turns, so all events of a key are one writer's and rise. A writer
 // that is late goes on at once, until it has caught up: the rate that was reached is part of the
 // result. Thread: any one; commit times may be read after join(). Errors: the process ends.
 #pragma once
@@ -20,8 +20,9 @@ struct Load {
   std::uint64_t first = 1;
   std::uint64_t count = 0;
   std::uint64_t rate = 1'000;  ///< Events a second, all writers together.
-  std::uint64_t keys = 1'000;  ///< A multiple of writers.
+  std::uint64_t keys = 1'000;  ///< A multiple of writers × transaction_rows.
   std::uint64_t writers = 4;
+  std::uint64_t transaction_rows = 1;  ///< `count` is a multiple of it.
   std::uint64_t payload_bytes = 160;
 };
 

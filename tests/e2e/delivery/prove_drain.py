@@ -1,7 +1,6 @@
 """10: a backlog drains near the limit that one slot has, and in little memory; each row is audited.
 
-The lines of `./dev bench` (tests/bench/goals.py) that are about a backlog of one-row transactions,
-without Debezium: beside the bare reader and pg_recvlogical, on the same log.
+A backlog of one-row transactions, beside the bare reader and pg_recvlogical, on the same log.
 """
 
 import os
@@ -19,6 +18,13 @@ from support.relay import ROOT, binary
 
 CONTESTANTS = ("paced-reader-pgoutput", "pg-recvlogical-pgoutput", "outrider-pgoutput",
                "paced-reader-wal2json", "outrider-wal2json", "outrider-pgoutput-exactly-once")
+GOALS = [goals.ratio(f"{ours}: {figure} of {other}", "single", figure, ours, other, **limit)
+         for ours, figure, other, limit in (
+             (goals.OURS, "rows_per_s", "paced-reader-pgoutput", {"at_least": 0.8}),
+             (goals.OURS, "rows_per_s", "pg-recvlogical-pgoutput", {"at_least": 1.5}),
+             (goals.OURS_JSON, "rows_per_s", "paced-reader-wal2json", {"at_least": 0.85}),
+             (goals.OURS_JSON, "walsender_s_per_million", "paced-reader-wal2json", {"at_most": 1.1}),
+             (goals.OURS_ONCE, "rows_per_s", goals.OURS, {"at_least": 0.7}))]
 
 
 @pytest.mark.full
@@ -34,7 +40,7 @@ def prove(short):
     assert not failures(state.data), "\n".join(failures(state.data))
     # A short run is mostly starting up: it shows that the bench works, not how fast.
     missed = [f"{what}: {reached}, wanted {limit}"
-              for what, limit, reached, holds in goals.lines(state.runs) if holds is False]
+              for what, limit, reached, holds in goals.lines(state.runs, GOALS) if holds is False]
     for line in missed:
         say(line)
     assert short or not missed, "; ".join(missed)

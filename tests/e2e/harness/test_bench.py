@@ -43,11 +43,21 @@ def test_ratios_are_of_medians():
 
 
 def test_a_line_holds_or_not_or_was_not_measured():
-    held = {what: (reached, holds) for what, _limit, reached, holds in goals.lines(some_runs())}
-    assert held["backlog of one-row transactions, pgoutput: rate of paced-reader-pgoutput"] == (
-        "0.90 ×", True)
-    assert held["walsender's CPU a row, pgoutput: that under tuned Debezium"] == ("1.17 ×", False)
-    assert held["1,000 events/s, p50"] == ("not measured", None)
+    runs = [*some_runs(), run("released-pgoutput", rows_per_s=100_000),
+            run("outrider-pgoutput", scenario="bulk", spilled_mb=0, peak_mb=49)]
+    held = {what: (reached, holds) for what, _limit, reached, holds in goals.lines(runs)}
+    assert held["backlog, pgoutput: the last release's rate"] == ("0.90 ×", False)
+    assert held["beside a bulk job: spilled"] == ("0.00 MB", True)
+    assert held["peak memory on loopback"] == ("49.0 MB (bulk, outrider-pgoutput)", False)
+    assert held["1,000 events/s, p50: the last release's"] == ("not measured", None)
+
+
+def test_the_quick_plan_measures_every_target():
+    planned = {(item.scenario.name, name) for item in plans.quick(1_000, 1)
+               for name in item.contestants if item.rounds == 3}
+    for goal in goals.GOALS:
+        for figure in filter(None, (goal.above, goal.below)):
+            assert (figure.scenario, figure.contestant) in planned, goal.text
 
 
 def test_what_was_done_is_not_done_again(tmp_path):
@@ -71,21 +81,24 @@ def test_page_and_pictures_come_from_the_figures():
     assert "| 1,000 | 2 % | 1 % | 5.0 |" in "".join(docs.capacity([live]))
     full = {**data, "runs": [run("outrider-pgoutput", scenario="megabyte", rows_per_s=9, peak_mb=49)]}
     text = docs.results(data, [Drain("single", "backlog", DataSet(1))], full)
-    assert "### Payloads of 1 MB" in text and "49.0 MB (full, megabyte, outrider-pgoutput) | NO" in text
+    assert "### Payloads of 1 MB" in text and "| outrider-pgoutput | 9 | 49 |" in text
     far = [{**one, "scenario": "single-144p-20ms"} for one in data["runs"]]
     picture = xml.fromstring(plots.draw(far, *plots.PLOTS["bench-drain"]))
     assert sum(part.get("class") == "ours" for part in picture.iter()) == 1
 
 
 def test_a_shape_in_which_debezium_wins_is_shown_and_fails_its_line():
-    scenarios = [item.scenario for item in plans.quick(1_000, 1)]
+    scenarios = [item.scenario for item in plans.full(1_000, 1)]
     runs = [run(name, scenario=one.name, p50_ms=p50, p99_ms=50, broker_s_per_million=100)
             for one in scenarios if one.name.startswith("live-1k-")
             for name, p50 in (("outrider-pgoutput", 30 if one.shape.name == "144p-20ms" else 5),
                               ("debezium-tuned", 20))]
     assert ["1,000", "144", "20 ms", "loopback", "30.0 / 50.0", "20.0 / 50.0", "10 / 10",
             "1"] in shape_report.latencies(runs, scenarios)
-    assert goals.lines(runs)[0][2:] == ("in 5", False)
+    slower = [{**one, "scenario": "sustained-5k-144p-2ms"} for one in runs
+              if one["scenario"] == "live-1k-144p-20ms"]
+    assert ("5,000 events/s, 144 partitions, p50: Debezium's", "at most 1 ×", "1.50 ×",
+            False) in goals.lines(slower)
 
 
 def test_no_figure_of_a_small_or_disturbed_session_is_published():

@@ -1,0 +1,83 @@
+"""Steady loads that leave the cores to the contestant, alone and beside a bulk job.
+
+Transactions have several rows, and no consumer runs meanwhile. Each event is timed from the return
+of its commit to the broker's append time.
+"""
+
+import concurrent.futures
+import dataclasses
+import time
+
+from bench.scenarios import WARM_UP_S, Scenario
+from bench.stage import judged
+
+_JOB_PARTS = 100
+_JOB_TYPE = "BatchDone"
+_JOB = f"""
+DO $body$ BEGIN FOR part IN 0..{_JOB_PARTS - 1} LOOP
+  INSERT INTO orders SELECT i, 'customer ' || i, 'imported by the nightly job'
+    FROM generate_series(1, %(rows)s / {_JOB_PARTS}) AS i;
+  INSERT INTO outbox (aggregatetype, aggregateid, type, payload)
+    SELECT 'order', r.key, '{_JOB_TYPE}', r.body FROM row_of(%(first)s + part, 160) AS r
+    WHERE part < %(events)s;
+END LOOP; END $body$
+"""
+
+
+@dataclasses.dataclass(frozen=True)
+class Sustained(Scenario):
+    rate: int
+    seconds: int
+    transaction_rows: int
+
+    def run(self, stage, contestant):
+        stage.forget_rows()
+        with self.contestant(stage, contestant, False) as (run, slot, topics):
+            stage.wait_streaming(run, slot)
+            return self.measure(stage, run, slot, topics)
+
+    def measure(self, stage, run, _slot, topics):
+        warm_up, timed = self.rate * WARM_UP_S, self.rate * self.seconds
+        load = {"rate": self.rate, "warm_up": warm_up, "transaction_rows": self.transaction_rows}
+        first = stage.take_numbers(warm_up + timed)
+        found = judged(stage.probe("sustained", first, warm_up + timed, topics, **load))
+        run.check()
+        run.sampler.end()
+        used = run.sampler.used(found["began_s"], found["ended_s"])
+        parties = ("cpu_s_per_million", "walsender_s_per_million", "broker_s_per_million")
+        return {
+            **{name: found[name] for name in ("p50_ms", "p99_ms", "written_per_s", "duplicates")},
+            **{name: cpu / timed * 1e6 for name, cpu in zip(parties, used, strict=True)},
+            "peak_mb": run.sampler.peak_kb() / 1024,
+        }
+
+
+@dataclasses.dataclass(frozen=True)
+class BesideBulkJob(Sustained):
+    """After the warm-up, one transaction fills a table that is not published."""
+
+    job_rows: int
+    job_events: int  # At most _JOB_PARTS; they are audited, but not timed.
+
+    def measure(self, stage, run, slot, topics):
+        first, job_topic = stage.take_numbers(self.job_events), f"{slot}.{_JOB_TYPE}"
+        stage.kafka.create_topics(job_topic, partitions=1)
+        with concurrent.futures.ThreadPoolExecutor() as pool:
+            job = pool.submit(self._run_job, stage, first)
+            figures = super().measure(stage, run, slot, topics)
+        stage.wait_records(run, [job_topic], self.job_events)
+        stage.audit(first, self.job_events, [job_topic])
+        stage.kafka.delete_topics(job_topic)
+        spilled = stage.cluster.scalar(
+            "SELECT spill_bytes FROM pg_stat_replication_slots WHERE slot_name = %s", (slot,)
+        )
+        kept = {name: value for name, value in figures.items() if "per_million" not in name}
+        return {**kept, "job_s": job.result(), "spilled_mb": spilled / 2**20}
+
+    def _run_job(self, stage, first):
+        time.sleep(WARM_UP_S)
+        began = time.monotonic()
+        stage.cluster.query(
+            _JOB, {"rows": self.job_rows, "first": first, "events": self.job_events}
+        )
+        return time.monotonic() - began
