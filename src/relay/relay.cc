@@ -473,7 +473,9 @@ void Relay::update_window(Now now) {
   const bool was_open = gate_.open();
   update_gate();
   const SinkPath path = sink_.path();
-  if (!was_open && gate_.open()) {
+  // A Kafka transaction's records go all at once, and a gate that closes costs it a second round.
+  if ((!was_open && gate_.open()) ||
+      (transactional_ && window_.was_nearly_full(tracker_.in_flight_bytes()))) {
     window_.reopened(counters_.bytes + counters_.events * kRecordOverheadBytes, path, now.mono);
   }
   window_.fit(path);

@@ -1,8 +1,8 @@
 // FlowWindow: the limits of the flow gate, where the user has set none.
 //
 // The window starts small. It doubles when it has held the stream back, up to what the path to the
-// broker needs and never beyond the cap, and halves when it is mostly unused. It grows only as the
-// gate opens, that is after acknowledgements, so an outage costs no memory. A limit that the user
+// broker needs and never beyond the cap, and halves when it is mostly unused. It grows only
+// after acknowledgements, so an outage costs no memory. A limit that the user
 // has set is never passed. After a timeout the sink may ask for less than any of these
 // (docs/adr/0031). Thread: loop. Pure.
 #pragma once
@@ -26,10 +26,14 @@ class FlowWindow {
     bytes_max_ = bytes_max;
   }
 
-  /// The gate has opened again. `sent_bytes`: all that ever went through it.
+  /// The gate has opened again, or nearly closed. `sent_bytes`: all that ever went through it.
   void reopened(std::uint64_t sent_bytes, const SinkPath& path, MonoTime now);
   /// Takes the limit that the sink asks for, if any.
   void fit(const SinkPath& path) { path_bytes_max_ = path.window_bytes_max; }
+  /// Over half of the window was in use, and most of that is acknowledged now.
+  bool was_nearly_full(std::uint64_t in_flight_bytes) const {
+    return peak_bytes_ > bytes_max() / 2 && in_flight_bytes < peak_bytes_ / 2;
+  }
   /// Once a turn.
   void observe(std::uint64_t in_flight_bytes, MonoTime now);
 

@@ -12,6 +12,7 @@
 #include <cstdint>
 
 #include "outrider/base/clock.h"
+#include "outrider/base/stream_rate.h"
 
 namespace outrider {
 
@@ -23,15 +24,13 @@ class BacklogRest {
   /// queue by default (net.ipv4.tcp_wmem), so that the server need not wait.
   static constexpr std::int64_t kQueueBytes = 1024 * 1024;
   static constexpr std::chrono::microseconds kRestMax{100'000};
-  /// Events that are so old when they are sent are a backlog: a rest hardly adds to their age.
-  static constexpr std::chrono::seconds kBehind{1};
   /// So many reads in a row that leave nothing behind: the server has no queue either.
   static constexpr int kShortReads = 4;
   static constexpr std::size_t kShortReadBytes = 16 * 1024;
 
   /// A transaction begins; both times are by the server's clock.
   void on_transaction(WallTime committed, WallTime sent) {
-    behind_ = sent > WallTime{} && committed < sent - kBehind;
+    behind_ = sent > WallTime{} && committed < sent - stream_rate::kBacklogAge;
   }
 
   /// A read found `waiting` bytes, and messages of `taken` bytes were handed on since the last one.

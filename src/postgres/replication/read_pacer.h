@@ -14,6 +14,7 @@
 #include <optional>
 
 #include "outrider/base/clock.h"
+#include "outrider/base/stream_rate.h"
 
 namespace outrider {
 
@@ -21,8 +22,8 @@ class ReadPacer {
  public:
   /// The rate is that of the last such time.
   static constexpr std::chrono::microseconds kWindow{20'000};
-  /// From so many bytes a millisecond on a stream is dense: about three small events.
-  static constexpr std::int64_t kDenseBytesPerMs = 1'200;
+  static constexpr std::int64_t kDenseBytesPerMs =
+      stream_rate::kDenseEventsPerSecond * stream_rate::kEventWireBytes / 1'000;
   static constexpr std::int64_t kGatherBytes = 4 * 1024;
   /// libpq takes at least so much in one read; of more, some may be left.
   static constexpr std::size_t kOneReadBytes = 8 * 1024;

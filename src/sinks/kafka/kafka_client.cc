@@ -59,7 +59,7 @@ Result<ConfHandle> KafkaClient::make_conf(const ProducerSettings& settings) cons
   return conf;
 }
 
-// Under exactly once a transaction's records gather anyway while the one before it ends.
+// Under exactly once records gather until their transaction ends, and no longer.
 BatchPace::Settings KafkaClient::pace_settings() const {
   const milliseconds timeout = request_timeout(settings_);
   if (!exactly_once()) return {linger_of(settings_), timeout};
@@ -157,7 +157,6 @@ void KafkaClient::acknowledged(const rd_kafka_message_t& message) {
 
 Result<> KafkaClient::drive() {
   drive_pool();
-  send_batches();
   link_.drive(handle(), now_.mono);
   poll_credentials();
   topics_.drive(now_, link_.connected());
@@ -217,6 +216,7 @@ void KafkaClient::watch_stall() {
 
 void KafkaClient::send_batches() {
   if (!usable()) return;
+  queues().pace().set_transaction_filling(transactions_.filling());
   const ErrorHandle failure = queues().send_batches(now_.mono);
   if (failure == nullptr) return;
   // The rows come again, and the next producer meets a lasting fault with the row at hand.

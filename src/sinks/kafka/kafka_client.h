@@ -93,6 +93,7 @@ class KafkaClient {
 
   /// Sends the batches that are due and looks after the connection, the login and the topics.
   Result<> drive();
+  void send_batches();
 
   void take_wake() { producer_->events_pending |= producer_->instance->take_wake(); }
   /// False while reports() has to be used up first.
@@ -139,7 +140,6 @@ class KafkaClient {
   void poll_credentials();
   bool can_start(const ProducerSettings& fresh);
   Result<ConfHandle> make_conf(const ProducerSettings& settings) const;
-  void send_batches();
   void drive_pool();
   void warn_of_pool(const Error& error);
   Result<ProducerPool::Recipe> pool_recipe() const;

@@ -24,7 +24,6 @@ constexpr milliseconds kPurgeTime{500};
 constexpr milliseconds kTimeoutScan{1'000};
 /// How often a lost producer is purged again: it queues what a broker turns down for a retry.
 constexpr milliseconds kPurgeInterval{100};
-constexpr milliseconds kBacklogAge{1'000};
 constexpr const char* kOriginalTimestamp = "outrider.original_timestamp";
 
 std::string event_id_of(const rd_kafka_message_t& message) {
@@ -94,7 +93,10 @@ Result<> ProducerSink::drive_parts() {
   client_.take_wake();
   pump();
   OUTRIDER_TRY(client_.drive());
-  return store_.drive(reports_due());
+  OUTRIDER_TRY(store_.drive(reports_due()));
+  // After the store, which decides whether the transaction ends, and so whether its batches go.
+  client_.send_batches();
+  return {};
 }
 
 // Off means that the relay reads again within milliseconds, and takes reports then.
@@ -247,12 +249,12 @@ Result<ProduceStatus> ProducerSink::enqueue(const KafkaRecord& record, std::uint
       [&] { return client_.queues().add(topic, limits, record, sequence, client_.now().mono); });
   if (!added) return not_enqueued(added.error().get(), record);
   if (!*added) return ProduceStatus::busy;
-  const bool old = record.timestamp_ms < wall_ms(client_.now()) - kBacklogAge.count();
+  const bool old = record.timestamp_ms < wall_ms(client_.now()) - stream_rate::kBacklogAge.count();
   client_.queues().pace().added(old, client_.now().mono);
   ++reporting_.open;
   if (client_.exactly_once()) {
     client_.transactions().produced(sequence, static_cast<std::uint64_t>(lone_batch_bytes(record)),
-                                    old, client_.now().mono);
+client_.queues().pace().rate(), client_.now().mono);
   }
   return ProduceStatus::accepted;
 }

@@ -81,5 +81,15 @@ TEST_F(FlowWindowTest, TheUsersLimitStays) {
   EXPECT_EQ(window_.bytes_max(), 2'048U);
 }
 
+TEST(FlowWindowUse, ItWasNearlyFullOnlyOnceAcknowledgementsHaveCome) {
+  FlowWindow window(kAutomatic, kAutomatic);
+  const std::uint64_t half = window.bytes_max() / 2;
+  window.observe(half, MonoTime{});
+  EXPECT_FALSE(window.was_nearly_full(0));
+  window.observe(half + 1, MonoTime{});
+  EXPECT_FALSE(window.was_nearly_full(half + 1));
+  EXPECT_TRUE(window.was_nearly_full(0));
+}
+
 }  // namespace
 }  // namespace outrider

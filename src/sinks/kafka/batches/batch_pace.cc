@@ -7,10 +7,9 @@ namespace {
 
 using std::chrono::milliseconds;
 
-/// A stream is dense from 2,500 records a second on, counted over so many.
+/// The stream's rate is counted over so many records.
 constexpr std::int64_t kDenseRecords = 500;
-constexpr milliseconds kDenseWithin{200};
-constexpr milliseconds kLiveGather{15};
+constexpr milliseconds kDenseWithin{1'000 * kDenseRecords / stream_rate::kDenseEventsPerSecond};
 constexpr milliseconds kLiveSilence{3};
 /// For up to kFewPartitions; more need longer to fill their batches.
 constexpr milliseconds kBacklogGather{50};
@@ -49,7 +48,12 @@ void BatchPace::added(bool old, MonoTime now) {
 
 MonoTime BatchPace::due(const Queued& queued) const {
   const std::int64_t partitions = std::max(queued.busy_partitions, kFewPartitions);
-  if (!reading_ || !dense_ || queued.batch_full) return MonoTime::min();
+  if (!reading_ || queued.batch_full) return MonoTime::min();
+  // One request a partition then carries a whole transaction. The time bounds a stream that stalls.
+  if (transaction_filling_ && !backlog() && queued.bytes < partitions * kBatchBytes) {
+    return added_at_ + stream_rate::kDenseCommitInterval;
+  }
+  if (!dense_) return MonoTime::min();
   if (queued.bytes >= partitions * kBatchBytes) {
     return partitions > 2 * kFewPartitions ? sent_at_ + kManyPartitionsPause : MonoTime::min();
   }
@@ -59,7 +63,8 @@ MonoTime BatchPace::due(const Queued& queued) const {
     return std::min(sent_at_ + longest, added_at_ + kBacklogSilence);
   }
   // A partition's records gather anyway while its batch is in flight.
-  const std::chrono::microseconds gather = settings_.linger.value_or(kLiveGather);
+  const std::chrono::microseconds gather =
+      settings_.linger.value_or(stream_rate::kDenseBatchInterval);
   if (queued.round_trip >= gather) return MonoTime::min();
   return std::min(sent_at_ + gather, added_at_ + kLiveSilence);
 }

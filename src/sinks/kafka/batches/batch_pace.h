@@ -18,6 +18,7 @@
 #include <utility>
 
 #include "outrider/base/clock.h"
+#include "outrider/base/stream_rate.h"
 
 namespace outrider {
 
@@ -63,9 +64,14 @@ class BatchPace {
   /// Off: no record comes until some are acknowledged.
   void set_reading(bool on) { reading_ = on; }
   void sent(MonoTime now) { sent_at_ = now; }
+  /// While a Kafka transaction takes records, no reader waits for them.
+  void set_transaction_filling(bool on) { transaction_filling_ = on; }
 
-  /// Throughput is all that matters.
-  bool backlog() const { return old_ && dense_; }
+  StreamRate rate() const {
+    if (!dense_) return StreamRate::thin;
+    return old_ ? StreamRate::backlog : StreamRate::dense;
+  }
+  bool backlog() const { return rate() == StreamRate::backlog; }
   MonoTime due(const Queued& queued) const;
 
   /// The limit of a batch when so many are under way at once. One record may always go.
@@ -99,6 +105,7 @@ class BatchPace {
 
   Settings settings_;
   bool reading_ = false;
+  bool transaction_filling_ = false;
   bool old_ = false;
   bool dense_ = false;
   bool was_slow_ = false;  ///< The last count; one alone may have been held up by the broker.

@@ -17,8 +17,8 @@ namespace {
 constexpr std::chrono::seconds kActiveFor{1};
 /// A batch that takes so long is probably being retried, and does not occupy its connection.
 constexpr std::chrono::milliseconds kStuckAfter{250};
-/// For one connection. Large batches gain nothing by waiting here, and go more cheaply together.
-constexpr std::int64_t kBacklogBatches = 32;
+/// For one connection. Batches that have gathered go together, which wakes its threads only once.
+constexpr std::int64_t kGatheredBatches = 32;
 /// Sent as they come, before the turn ends.
 constexpr std::int64_t kDirectBatches = 5;
 /// A batch that fills and one in flight, as the flow gate counts them, in half of its window.
@@ -126,6 +126,7 @@ bool PartitionQueues::resize(Partitions& partitions, rd_kafka_topic_t* topic, st
 PartitionQueues::Broker& PartitionQueues::broker_of(const Partition& partition) {
   Broker& broker = brokers_[partition.leader];
   broker.batches.resize(pool_.most());
+  broker.connected_until.resize(pool_.most());
   return broker;
 }
 
@@ -236,7 +237,7 @@ ErrorHandle PartitionQueues::send_batches(MonoTime now) {
   if (waiting_ == 0) return nullptr;
   std::vector<Route> routes;
   for (auto& [id, broker] : brokers_) route_waiting(broker, routes, now);
-  ErrorHandle error = send_routed(routes);
+  ErrorHandle error = send_routed(routes, now);
   for (const Route& unsent : routes) {
     if (unsent.partition->in_flight > 0) continue;
     vacate(*unsent.partition);
@@ -253,9 +254,10 @@ void PartitionQueues::route_waiting(Broker& broker, std::vector<Route>& routes, 
   const bool regardless = std::exchange(broker.silent, false) || transactional_;
   broker.meter.note_load(broker.batches_total + std::ssize(broker.waiting));
   std::int64_t room = broker.meter.connection_batches();
-  if (pace_.backlog()) room = std::max(room, kBacklogBatches);
+  const bool gathered = pace_.rate() != StreamRate::thin;
+  if (gathered) room = std::max(room, kGatheredBatches);
   std::int64_t most = room * static_cast<std::int64_t>(pool_.size());
-  if (!pace_.backlog()) most = std::min(most, broker.meter.broker_batches());
+  if (!gathered) most = std::min(most, broker.meter.broker_batches());
   if (regardless) room = most = INT64_MAX;
   auto kept = broker.waiting.begin();
   auto next = kept;
@@ -272,19 +274,21 @@ void PartitionQueues::route_waiting(Broker& broker, std::vector<Route>& routes, 
   broker.waiting.erase(kept, next);
 }
 
-ErrorHandle PartitionQueues::send_routed(std::vector<Route>& routes) {
+ErrorHandle PartitionQueues::send_routed(std::vector<Route>& routes, MonoTime now) {
   std::ranges::stable_sort(routes, {}, &Route::producer);
   ErrorHandle error;
   for (auto first = routes.begin(); first != routes.end() && error == nullptr;) {
     const auto end =
         std::ranges::upper_bound(first, routes.end(), first->producer, {}, &Route::producer);
     PausedPartitions paused(pool_.client(first->producer));
+    bool connected = true;
     for (auto each = first; each != end; ++each) {
+      connected = connected && now < each->partition->counted_at->connected_until[each->producer];
       if (each->partition->queue.size() > 1) paused.add(each->handle, each->partition->number);
     }
     paused.pause();
     for (; first != end && error == nullptr; ++first) error = send_batch(*first);
-    paused.resume();
+    paused.resume(connected);
   }
   return error;
 }
@@ -352,6 +356,7 @@ void PartitionQueues::acknowledged(const rd_kafka_message_t& message, MonoTime n
   if (--partition.in_flight > 0) return;
   Broker& broker = partition.counted_at != nullptr ? *partition.counted_at : broker_of(partition);
   broker.acknowledged_at = now;
+  broker.connected_until[partition.producer] = now + kActiveFor;
   broker.silent = false;
   broker.meter.acknowledged(partition.due_at, partition.batch.sent_at, now);
   pace_.acknowledged(rd_kafka_topic_name(partition.topic), partition.batch, now);

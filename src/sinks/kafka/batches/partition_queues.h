@@ -108,7 +108,8 @@ class PartitionQueues {
   using Partitions = std::deque<Partition>;
 
   struct Broker {
-    std::vector<std::int64_t> batches;  ///< In flight, by producer.
+    std::vector<std::int64_t> batches;      ///< In flight, by producer.
+    std::vector<MonoTime> connected_until;  ///< By producer: a moment after its last answer.
     std::int64_t batches_total = 0;
     std::size_t slots = 0;
     std::deque<Partition*> waiting;  ///< Due, and without a connection.
@@ -138,7 +139,7 @@ class PartitionQueues {
   MonoTime ready_due() const;
   std::chrono::microseconds round_trip() const;
   void route_waiting(Broker& broker, std::vector<Route>& routes, MonoTime now);
-  ErrorHandle send_routed(std::vector<Route>& routes);
+  ErrorHandle send_routed(std::vector<Route>& routes, MonoTime now);
   ErrorHandle send_batch(const Route& route);
   std::int64_t batch_bytes(const Partition& partition) const;
   void note_if_full(const Partition& partition);

@@ -27,12 +27,14 @@ class PausedPartitions {
     if (!partitions_.empty()) static_cast<void>(rd_kafka_pause_partitions(client_, list_.get()));
   }
 
-  void resume() {
+  /// `connected`: the producer has just had answers from the leaders of all these partitions.
+  void resume(bool connected) {
     if (partitions_.empty()) return;
     static_cast<void>(rd_kafka_resume_partitions(client_, list_.get()));
-    // Resuming wakes no thread. A purge that names no queue wakes them all and removes nothing;
-    // a flush would miss those without a connection, and override linger.ms.
-    static_cast<void>(rd_kafka_purge(client_, RD_KAFKA_PURGE_F_NON_BLOCKING));
+    // Resuming wakes no thread. A flush wakes those that have a connection. A purge that names no
+    // queue wakes them all and removes nothing, but it walks every partition.
+    static_cast<void>(connected ? rd_kafka_flush(client_, 0)
+                                : rd_kafka_purge(client_, RD_KAFKA_PURGE_F_NON_BLOCKING));
     // Each pause and resume leaves a marker in the partition's fetch queue, which a producer never
     // reads, and takes longer for every marker that is there. Reading the queue frees them.
     for (const auto& [topic, number] : partitions_) {

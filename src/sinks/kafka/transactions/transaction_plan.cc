@@ -33,7 +33,7 @@ TransactionPlan::Verdict TransactionPlan::judge(MonoTime now) const {
     const bool full = point_.retried_letter != 0 ||
                       all_.records >= config_.transaction_records_max ||
                       all_.bytes >= config_.transaction_bytes_max ||
-                      pace_.over(all_.begun, all_.records, now);
+                      pace_.over(all_.begun, now);
     return full ? Verdict::commit : Verdict::go_on;
   }
   if (passed_limit(now) == nullptr) return Verdict::go_on;
@@ -59,7 +59,7 @@ void TransactionPlan::clear() {
 std::optional<MonoTime> TransactionPlan::deadline() const {
   if (empty()) return std::nullopt;
   if (covered_ && whole_) {
-    return point_.retried_letter != 0 ? all_.begun : pace_.due(all_.begun, all_.records);
+    return point_.retried_letter != 0 ? all_.begun : pace_.due(all_.begun);
   }
   // Past that time without a mark nothing changes until there is one.
   if (!covered_ && config_.on_large_transaction == OnLargeTransaction::split) return std::nullopt;

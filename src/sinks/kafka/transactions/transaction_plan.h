@@ -39,7 +39,6 @@ class TransactionPlan {
   bool empty() const { return all_.records == 0; }
   /// It holds only whole PostgreSQL transactions, and at least one.
   bool at_boundary() const { return covered_ && whole_; }
-  std::int64_t records() const { return all_.records; }
   const ResumePoint& point() const { return point_; }
   /// Which limit one PostgreSQL transaction passed; only after too_large.
   const char* passed_limit(MonoTime now) const;

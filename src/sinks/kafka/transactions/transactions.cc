@@ -62,10 +62,11 @@ Result<> Transactions::probe(rd_kafka_t* client, bool waiting, MonoTime now) {
   return {};
 }
 
-void Transactions::produced(std::uint64_t sequence, std::uint64_t bytes, bool old, MonoTime now) {
+void Transactions::produced(std::uint64_t sequence, std::uint64_t bytes, StreamRate rate,
+                            MonoTime now) {
   sequences_.push_back(sequence);
   plan_.produced(bytes, now);
-  plan_.pace().produced(old, now);
+  plan_.pace().produced(rate, now);
 }
 
 void Transactions::acknowledged(MonoTime now) {
@@ -118,7 +119,7 @@ Result<> Transactions::commit(rd_kafka_t* client, bool waiting, MonoTime now) {
 }
 
 void Transactions::finish(MonoTime now) {
-  if (!plan_.empty()) plan_.pace().committed(plan_.records(), ending_at_, now);
+  if (!plan_.empty()) plan_.pace().committed(ending_at_, now);
   finished_.insert(finished_.end(), sequences_.begin(), sequences_.end());
   sequences_.clear();
   committed_ = point_;

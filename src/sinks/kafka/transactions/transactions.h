@@ -37,6 +37,7 @@ class Transactions {
   bool at_boundary() const { return plan_.at_boundary(); }
   /// Something is open that a new session would throw away.
   bool busy() const { return phase_ != Phase::idle; }
+  bool filling() const { return phase_ == Phase::filling; }
   /// A transaction was begun that can still be aborted.
   bool abortable() const { return phase_ != Phase::idle && phase_ != Phase::committing; }
   /// When the open transaction was begun.
@@ -44,8 +45,7 @@ class Transactions {
 
   /// Begin a transaction unless one is open.
   Result<> begin(rd_kafka_t* client, MonoTime now);
-  /// `old`: the event was written long ago.
-  void produced(std::uint64_t sequence, std::uint64_t bytes, bool old, MonoTime now);
+  void produced(std::uint64_t sequence, std::uint64_t bytes, StreamRate rate, MonoTime now);
   void mark(const ResumePoint& point, bool whole) { plan_.mark(point, whole); }
   void reserve(Lsn lsn) { wanted_ = std::max(wanted_, lsn); }
   /// Goes with what is reserved; a mark brings its own.

@@ -63,6 +63,18 @@ TEST_F(BatchPaceTest, TheUsersLingerReplacesOursExceptInABacklog) {
   EXPECT_EQ(wait(1'000, false), 0ms);
 }
 
+TEST_F(BatchPaceTest, ATransactionsBatchesWaitForItsEndUnlessNoRecordCanCome) {
+  pace_.configure({.linger = 0ms});
+  pace_.set_transaction_filling(true);
+  stream(20'000, false, 1s);
+  EXPECT_GT(pace_.due(queued_), now_ + 50ms);
+  pace_.set_reading(false);
+  EXPECT_LE(pace_.due(queued_), now_);
+  pace_.set_reading(true);
+  pace_.set_transaction_filling(false);
+  EXPECT_LE(pace_.due(queued_), now_);
+}
+
 TEST_F(BatchPaceTest, AFullBatchNeverWaits) {
   pace_.configure({.linger = 100ms});
   queued_.batch_full = true;

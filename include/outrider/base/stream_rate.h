@@ -1,0 +1,28 @@
+// The thresholds by which reads, batches and Kafka transactions are paced.
+//
+// A thin stream is relayed at once, because its events would wait for nothing. A dense one is
+// gathered briefly, because each wake-up and request costs nearly the same however little it
+// carries. A backlog is a dense stream of old events, where only throughput matters
+// (docs/adr/0031).
+#pragma once
+
+#include <chrono>
+#include <cstdint>
+
+namespace outrider {
+
+enum class StreamRate : std::uint8_t { thin, dense, backlog };
+
+namespace stream_rate {
+
+inline constexpr std::int64_t kDenseEventsPerSecond = 2'500;
+/// Converts that rate where only bytes are known: a small event with its Begin and Commit.
+inline constexpr std::int64_t kEventWireBytes = 480;
+inline constexpr std::chrono::milliseconds kBacklogAge{1'000};
+
+/// A dense stream's batches, and its Kafka transactions, follow each other at these intervals.
+inline constexpr std::chrono::milliseconds kDenseBatchInterval{15};
+inline constexpr std::chrono::milliseconds kDenseCommitInterval{100};
+
+}  // namespace stream_rate
+}  // namespace outrider
