@@ -49,14 +49,15 @@ void BatchPace::added(bool old, MonoTime now) {
 MonoTime BatchPace::due(const Queued& queued) const {
   const std::int64_t partitions = std::max(queued.busy_partitions, kFewPartitions);
   if (!reading_ || queued.batch_full) return MonoTime::min();
-  // One request a partition then carries a whole transaction. The time bounds a stream that stalls.
-  if (transaction_filling_ && !backlog() && queued.bytes < partitions * kBatchBytes) {
+  const bool many = partitions > 2 * kFewPartitions;
+  const std::int64_t large = partitions * kBatchBytes;
+  // A transaction has one connection, where each further round over many partitions would make the
+  // next one late. The time only bounds a stream that stalls.
+  if (transaction_filling_ && (many || !backlog()) && queued.bytes < 2 * large) {
     return added_at_ + stream_rate::kDenseCommitInterval;
   }
   if (!dense_) return MonoTime::min();
-  if (queued.bytes >= partitions * kBatchBytes) {
-    return partitions > 2 * kFewPartitions ? sent_at_ + kManyPartitionsPause : MonoTime::min();
-  }
+  if (queued.bytes >= large) return many ? sent_at_ + kManyPartitionsPause : MonoTime::min();
   if (old_) {
     const milliseconds longest =
         std::min(kBacklogGather * partitions / kFewPartitions, kBacklogGatherMax);

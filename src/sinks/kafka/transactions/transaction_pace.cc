@@ -26,15 +26,19 @@ void TransactionPace::committed(MonoTime ending_at, MonoTime now) {
 MonoTime TransactionPace::latest(MonoTime begun) const {
   if (fixed_.count() != kAutomatic) return begun + fixed_;
   const MonoTime usual = begun + std::min(kDenseCommitInterval, longest_);
-  if (rate_ != StreamRate::backlog) return usual;
+  if (rate_ == StreamRate::thin) return usual;
+  if (rate_ == StreamRate::dense) {
+    return std::max(usual, begun + std::min<MonoTime::duration>(ending_took_, longest_) / 2);
+  }
   const auto stretched = std::min<MonoTime::duration>(kBacklogEndings * ending_took_, longest_ / 2);
   return std::max(usual, std::min(begun + stretched, active_at_ + kBacklogOver));
 }
 
 MonoTime TransactionPace::due(MonoTime begun) const {
   if (fixed_.count() != kAutomatic || rate_ == StreamRate::backlog) return latest(begun);
-  MonoTime quiet =
-      std::max(produced_at_ + kShortestPause, begun + ending_took_ / kCatchUpsInEnding);
+  MonoTime quiet = std::max(
+      produced_at_ + kShortestPause,
+      begun + std::min<MonoTime::duration>(ending_took_ / kCatchUpsInEnding, kDenseCommitInterval));
   if (rate_ == StreamRate::dense) quiet = std::max(quiet, ending_at_ + kDenseCommitInterval);
   return std::min(quiet, latest(begun));
 }

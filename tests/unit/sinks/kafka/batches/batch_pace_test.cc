@@ -75,6 +75,14 @@ TEST_F(BatchPaceTest, ATransactionsBatchesWaitForItsEndUnlessNoRecordCanCome) {
   EXPECT_LE(pace_.due(queued_), now_);
 }
 
+TEST_F(BatchPaceTest, ATransactionOfABacklogSendsEarlyOnlyToFewPartitions) {
+  pace_.set_transaction_filling(true);
+  stream(20'000, true, 1s);
+  EXPECT_LE(pace_.due(queued_), now_);
+  queued_.busy_partitions = 144;
+  EXPECT_GT(pace_.due(queued_), now_);
+}
+
 TEST_F(BatchPaceTest, AFullBatchNeverWaits) {
   pace_.configure({.linger = 100ms});
   queued_.batch_full = true;

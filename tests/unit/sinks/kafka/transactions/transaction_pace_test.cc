@@ -43,6 +43,8 @@ TEST_F(TransactionPaceTest, AfterASlowEndingItWaitsOnlyForTheEventsThatQueuedUp)
   pace_.committed(kBegun - 320ms, kBegun);
   pace_.produced(StreamRate::dense, kBegun);
   EXPECT_EQ(pace_.due(kBegun), kBegun + 20ms);
+  pace_.produced(StreamRate::dense, kBegun + 200ms);
+  EXPECT_EQ(pace_.due(kBegun), kBegun + 160ms) << "they keep coming";
 }
 
 TEST_F(TransactionPaceTest, ABacklogSpendsLittleOfItsTimeOnCommits) {
