@@ -92,7 +92,7 @@ std::vector<HealthVerdict> slot_verdicts(const std::optional<SlotHealth>& health
     add(verdicts, Concern::watch,
         "the server has been decoding a large transaction on disk for " +
             duration_words(health->large_transaction_seconds()) +
-            "; later events wait for it and none is lost; outrider doctor has the remedies");
+            "; it may hold up events, and none is lost; outrider doctor has the remedies");
   }
   if (!health->active) {
     add(verdicts, Concern::watch,

@@ -2,8 +2,8 @@
 //
 // A standby relay may take the slot in between, and would repeat whatever is not confirmed. So the
 // connection first waits for the confirmation of all that it has given, and then for the server to
-// end the copy, which proves that the status has arrived. Thread: loop. Limits: both waits have a
-// timeout, after which this is no different from a lost connection.
+// end the copy, which proves that the status has arrived. Thread: loop. Limits: some positions are
+// never confirmed, as in a snapshot's look-ahead, so both waits have a timeout.
 #pragma once
 
 #include <chrono>
@@ -25,7 +25,13 @@ class PlannedReconnect {
       : connection_(connection), given_end_(given_end), until_(now + kConfirmTimeout) {}
 
   /// `confirmed` is the position in the last status that was sent.
-  void drive(Lsn confirmed, Now now) {
+  /// While the relay is `busy` or paused, it keeps the slot for as long as that takes.
+  void drive(Lsn confirmed, bool busy, Now now) {
+    postponed_ = busy && step_ == Step::confirming;
+    if (postponed_) {
+      until_ = now.mono + kConfirmTimeout;
+      return;
+    }
     if (step_ == Step::confirming && (confirmed >= given_end_ || now.mono >= until_)) {
       step_ = Step::ending;
       until_ = now.mono + kEndTimeout;
@@ -42,6 +48,7 @@ class PlannedReconnect {
 
   std::optional<MonoTime> deadline(Lsn confirmed) const {
     if (closed()) return std::nullopt;
+    if (postponed_) return until_;
     if (step_ == Step::confirming && confirmed >= given_end_) return MonoTime{};
     return earliest(connection_.deadline(), until_);
   }
@@ -57,6 +64,7 @@ class PlannedReconnect {
   const Lsn given_end_;
   MonoTime until_;
   Step step_ = Step::confirming;
+  bool postponed_ = false;
   bool all_confirmed_ = false;
 };
 

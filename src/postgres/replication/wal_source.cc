@@ -87,8 +87,8 @@ tl::unexpected<Error> WalSource::close_with(Error error, Now now) {
   // The server may have failed at a row that will never be committed.
   if (open_transaction_failed(error)) {
     suspend_streaming("the server reported error " + error.code + " while it was open", now);
-    error.kind = ErrorKind::transient;
-    error.stops = false;
+    error = {ErrorKind::transient, "the server could not stream an open transaction",
+             "nothing to do: it is read again after its commit", error.code};
   }
   error = with_last_good(judge_repeated(std::move(error)));
   close();

@@ -8,6 +8,7 @@
 #pragma once
 
 #include <cstdint>
+#include <functional>
 #include <memory>
 #include <optional>
 #include <string>
@@ -80,6 +81,11 @@ class WalSource final : public SlotSource {
   SourceState state() const override;
   bool has_buffered() const override;
   std::optional<MonoTime> deadline() const override;
+
+  /// A planned reconnect waits while this says that records are in flight.
+  void learn_in_flight_from(std::function<bool()> in_flight) {
+    progress_.would_repeat = std::move(in_flight);
+  }
 
   /// Give nothing that lies behind the bound.
   void stop_before(const StreamBound& bound) { progress_.bound = bound_ = bound; }

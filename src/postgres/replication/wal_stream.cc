@@ -37,7 +37,9 @@ WalStream::WalStream(const WalSettings& settings, const OpenedSlot& slot,
 
 Result<> WalStream::drive(Now now) {
   OUTRIDER_TRY(connection_.drive(now));
-  if (reconnect_) reconnect_->drive(last_status_.flushed_lsn, now);
+  if (reconnect_) {
+    reconnect_->drive(last_status_.flushed_lsn, !reading_ || progress_.would_repeat(), now);
+  }
   if (finishing_) {
     return {};
   }

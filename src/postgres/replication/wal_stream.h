@@ -5,6 +5,7 @@
 // Thread: loop. Errors: the caller closes the connection, unless a row or a table is at fault.
 #pragma once
 
+#include <functional>
 #include <optional>
 #include <span>
 #include <string_view>
@@ -43,6 +44,8 @@ class WalStream {
   struct Progress {
     StreamBound bound;
     bool bound_reached = false;
+    /// Whether another relay would repeat records if it took the slot now.
+    std::function<bool()> would_repeat = [] { return false; };
     Lsn furthest;  ///< Of all messages.
     StageTimer receive_time;
     StageTimer decode_time;

@@ -1,5 +1,7 @@
 """Large transactions: pgoutput streams them while they are open, and wal2json spills them."""
 
+import time
+
 import pytest
 
 from support.cleanup import wait_until
@@ -126,6 +128,21 @@ def test_a_standby_that_takes_the_slot_at_the_reconnect_repeats_nothing(site):
         job(events(501, 3_000))
         obeyed(rig.relay, "resume")
         expect(rig, range(1, 3_001))
+
+
+def test_the_reconnect_keeps_the_slot_while_records_are_in_flight(site):
+    rig, job = site(over={"source": {"streaming_bytes_max": 50_000}})
+    rig.write("1")
+    expect(rig, [1])
+    holder = rig.slot_state()["active_pid"]
+    rig.kafka.freeze()
+    rig.write("2")
+    job(events(3, 2_000))
+    wait_until(lambda: rig.relay.metric(SUSPENSIONS), 30, "the suspension")
+    time.sleep(6.5)  # Longer than it waits for a confirmation alone.
+    assert rig.slot_state()["active_pid"] == holder
+    rig.kafka.thaw()
+    expect(rig, range(1, 2_001))
 
 
 @pytest.mark.parametrize(
