@@ -204,7 +204,8 @@ void live(const Job& job) {
 int main(int argc, char** argv) {
   using namespace outrider::bench;
   if (argc < 7) {
-    std::fprintf(stderr, "usage: probe audit|live|sustained|write FIRST COUNT KEYS BROKERS TOPIC…\n");
+    std::fprintf(stderr,
+                 "usage: probe audit|live|sustained|write FIRST COUNT KEYS BROKERS TOPIC…\n");
     return 64;
   }
   Job job;

@@ -382,6 +382,8 @@ Findings check_banned_calls(const SourceFile& file) {
   for (std::string_view line : lines_of(text)) {
     ++number;
     for (std::string_view call : kBanned) {
+      // A flush would block the loop, unless its timeout is zero.
+      if (call == kBanned.back() && has_word(line, "rd_kafka_flush(client_, 0)")) continue;
       if (has_word(line, call)) {
         findings.push_back(at(file, number, "banned: " + std::string(call)));
       }

@@ -50,11 +50,15 @@ TEST(DoctorFacts, ReadsWhatTheServerSays) {
   take_doctor_slot(rows_of({{{"retained_bytes", "10"},
                              {"unconfirmed_bytes", std::nullopt},
                              {"safe_wal_bytes", std::nullopt},
+                             {"spill_txns", "2"},
+                             {"spill_bytes", "4096"},
+                             {"decoding_memory", "65536"},
                              {"holder", "psql"},
                              {"sync_state", "async"}}}),
                    facts);
   EXPECT_EQ(facts.retained_bytes, 10);
   EXPECT_FALSE(facts.safe_wal_bytes);
+  EXPECT_EQ(facts.spilled_bytes, 4096);
   EXPECT_EQ(facts.holder_application, "psql");
 }
 
