@@ -12,12 +12,12 @@ import pytest
 
 sys.path.insert(0, os.path.dirname(os.path.abspath(__file__)))
 
-from support.aws_tools import no_identity  # noqa: E402
-from support.consumer import Consumer  # noqa: E402
-from support.elasticmq import process_elasticmq  # noqa: E402
-from support.kafka_broker import process_broker  # noqa: E402
-from support.postgres_cluster import PostgresCluster  # noqa: E402
-from support.relay import Relay  # noqa: E402
+from support.downloads.aws_tools import no_identity  # noqa: E402
+from support.clients.consumer import Consumer  # noqa: E402
+from support.servers.elasticmq import process_elasticmq  # noqa: E402
+from support.servers.kafka_broker import process_broker  # noqa: E402
+from support.servers.postgres_cluster import PostgresCluster  # noqa: E402
+from support.rigs.relay import Relay  # noqa: E402
 
 _numbers = itertools.count(1)
 # Each takes a minute or more. Those that mostly wait stand between those that mostly compute.

@@ -13,7 +13,7 @@ from audit.docs import write_docs
 from audit.episode import Options
 from audit.sinks import command as other_sinks
 from audit.state import State
-from support.relay import binary
+from support.rigs.relay import binary
 
 HOLDS, DOES_NOT_HOLD, NOT_CARRIED_OUT = 0, 1, 2
 # What shapes the plan; the rest may differ when a run is taken up again.

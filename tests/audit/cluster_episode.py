@@ -19,9 +19,9 @@ from audit.relays import OutriderRelay
 from audit.stage import PATIENCE_S
 from audit.verdict import FaultWindow, Ledger, judge
 from support.cleanup import wait_until
-from support.consumer import Consumer
-from support.kafka_proxy import KafkaProxy
-from support.relay import ROOT
+from support.clients.consumer import Consumer
+from support.proxies.kafka_proxy import KafkaProxy
+from support.rigs.relay import ROOT
 
 _LOGS = Path(ROOT, "build", "audit")
 _PARTITIONS = 3

@@ -7,7 +7,7 @@ import time
 
 from audit.faults import NotPossible, hold, relay_kill
 from audit.stage import PATIENCE_S, PRODUCER_EXPIRY_S
-from support.kafka_cluster import NODES, others
+from support.servers.kafka_cluster import NODES, others
 
 _EFFECT_S = 15
 _EVENT_TYPES_MAX = 4

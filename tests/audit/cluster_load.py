@@ -1,7 +1,7 @@
 """The load on three brokers: its event types and record timestamps change while it runs."""
 
 from audit.load import AuditLoad
-from support.shipped_sql import run_file
+from support.rigs.shipped_sql import run_file
 
 TIMESTAMP_COLUMN = "occurred_at"
 _KEYS = 24  # Few, so that neighbouring batches share keys and a swap of two is an inversion.

@@ -17,7 +17,7 @@ from audit.plan import ALL_KINDS, BULK_ROWS, EXACTLY_ONCE
 from audit.relays import CommandRelay, OutriderRelay, RelaySettings
 from audit.stage import PATIENCE_S, Flow
 from audit.verdict import FaultWindow, Ledger, judge
-from support.consumer import Consumer
+from support.clients.consumer import Consumer
 
 EVENT_TYPES = ("OrderPlaced", "OrderPaid", "OrderShipped")
 _PARTITIONS = 2

@@ -1,9 +1,9 @@
-"""The load of an episode: support/workload.py at a steady rate, and large transactions beside it.
+"""The load of an episode: clients/workload.py at a steady rate, and large transactions beside it.
 
 The large ones have keys of their own, so the steady writers do not wait for their locks.
 """
 
-from support.workload import Workload
+from support.clients.workload import Workload
 
 _BULK_KEYS = 250
 _TABLES = """

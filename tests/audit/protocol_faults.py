@@ -8,8 +8,8 @@ import collections
 import random
 import time
 
-from support.kafka_errors import Error
-from support.kafka_proxy import PASS, Action
+from support.proxies.kafka_errors import Error
+from support.proxies.kafka_proxy import PASS, Action
 
 _PARTITION = (Error.NOT_LEADER_OR_FOLLOWER, Error.KAFKA_STORAGE_ERROR)
 _COORDINATOR_GONE = (Error.NOT_COORDINATOR, Error.COORDINATOR_NOT_AVAILABLE)

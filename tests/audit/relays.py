@@ -14,8 +14,8 @@ import subprocess
 
 from audit.plan import EXACTLY_ONCE
 from support import cleanup
-from support.relay import Relay, pipeline
-from support.rig import merged
+from support.rigs.relay import Relay, pipeline
+from support.rigs.rig import merged
 
 # How the audit shortens what a production default would wait for: a run has to see many faults.
 _SOURCE = {"reconnect_first_ms": 20, "reconnect_max_ms": 500, "silence_probe_ms": 1_000,

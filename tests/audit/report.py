@@ -228,8 +228,8 @@ def versions(binary, broker=None):
         except (OSError, subprocess.SubprocessError, IndexError):
             return ""
 
-    from support.kafka_broker import fetch_libs
-    from support.postgres_cluster import find_binaries
+    from support.servers.kafka_broker import fetch_libs
+    from support.servers.postgres_cluster import find_binaries
     if broker is None:
         kafka = [name for name in os.listdir(fetch_libs()) if name.startswith("kafka_2.13-")]
         broker = "Apache Kafka " + (kafka[0][len("kafka_2.13-"):-len(".jar")] if kafka else "?")

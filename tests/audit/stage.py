@@ -12,11 +12,11 @@ import time
 import psycopg2
 
 from support import cleanup
-from support.kafka_admin import KafkaAdmin, KafkaError
-from support.kafka_broker import KafkaBroker
-from support.kafka_cluster import KafkaCluster
-from support.postgres_cluster import PostgresCluster
-from support.tcp_proxy import TcpProxy
+from support.clients.kafka_admin import KafkaAdmin, KafkaError
+from support.servers.kafka_broker import KafkaBroker
+from support.servers.kafka_cluster import KafkaCluster
+from support.servers.postgres_cluster import PostgresCluster
+from support.proxies.tcp_proxy import TcpProxy
 
 # Compilers and other proofs may share the machine: waits are long, and end when the thing is there.
 PATIENCE_S = 180

@@ -12,7 +12,7 @@ from audit.report import machine, plain, today, versions
 from bench import contestants, docs, plans, report, shape_report
 from bench.runner import Runner, State, say
 from bench.stage import programs_folder
-from support.relay import binary
+from support.rigs.relay import binary
 
 ROOT = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
 STATE = os.path.join(ROOT, "build", "bench")

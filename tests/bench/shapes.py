@@ -6,8 +6,8 @@ import subprocess
 
 from bench import network
 from support import cleanup
-from support.certificates import Authority
-from support.kafka_broker import KafkaBroker
+from support.servers.certificates import Authority
+from support.servers.kafka_broker import KafkaBroker
 
 # What replication adds to a request within one region.
 SERVICE_TIME_US = 1_000

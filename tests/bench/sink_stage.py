@@ -11,14 +11,15 @@ import uuid
 from pathlib import Path
 
 from bench.stage import _ONE_BY_ONE, _TABLES, MASTER_SLOT, DataSet
-from support import cleanup, debezium_server
-from support.debezium_connect import TUNED_CONNECTOR
-from support.elasticmq import CREDENTIALS, ElasticMq, fetch_libs, sqs_section
-from support.postgres_cluster import PostgresCluster
+from support import cleanup
+from support.debezium import debezium_server
+from support.debezium.debezium_connect import TUNED_CONNECTOR
 from support.process import OwnedProcess
-from support.rabbitmq import RabbitNode
-from support.relay import Relay, pipeline
-from support.shipped_sql import run_file
+from support.rigs.relay import Relay, pipeline
+from support.rigs.shipped_sql import run_file
+from support.servers.elasticmq import CREDENTIALS, ElasticMq, fetch_libs, sqs_section
+from support.servers.postgres_cluster import PostgresCluster
+from support.servers.rabbitmq import RabbitNode
 
 PUBLICATION = "outrider"
 

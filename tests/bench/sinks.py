@@ -17,9 +17,9 @@ from pathlib import Path
 from audit.report import machine, markdown, today
 from bench.sink_stage import RabbitBroker, SinkStage, SqsBroker
 from bench.stage import KEYS
-from support import debezium_server
+from support.debezium import debezium_server
 from support.process import cpu_seconds, memory_kb
-from support.relay import binary
+from support.rigs.relay import binary
 
 BROKERS = {"rabbitmq": RabbitBroker, "sqs": SqsBroker}
 OUTRIDER, BARE, DEBEZIUM = "Outrider", "bare client", f"Debezium Server {debezium_server.VERSION}"

@@ -17,11 +17,11 @@ from bench import network
 from bench.contestants import BrokenContestant, Residents
 from bench.shapes import LOOPBACK, DistantBroker
 from support import cleanup
-from support.kafka_admin import KafkaError
-from support.kafka_broker import KafkaBroker, warm_start
-from support.postgres_cluster import PostgresCluster
+from support.clients.kafka_admin import KafkaError
+from support.servers.kafka_broker import KafkaBroker, warm_start
+from support.servers.postgres_cluster import PostgresCluster
 from support.process import cpu_seconds
-from support.relay import environment as clean_environment
+from support.rigs.relay import environment as clean_environment
 
 ROOT = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
 KEYS = 1_000

@@ -4,16 +4,16 @@ import contextlib
 
 import pytest
 
-from support import released
-from support.browser import Browser
-from support.kafka_admin import KafkaError
-from support.kafka_broker import KafkaBroker
-from support.open_transactions import abort_open_transactions
-from support.postgres_cluster import PostgresCluster
-from support.rabbitmq import RabbitNode
-from support.published import InitRig
-from support.rig import Rig
-from support.sink_rig import SinkRig
+from support.downloads import released
+from support.clients.browser import Browser
+from support.clients.kafka_admin import KafkaError
+from support.servers.kafka_broker import KafkaBroker
+from support.clients.open_transactions import abort_open_transactions
+from support.servers.postgres_cluster import PostgresCluster
+from support.servers.rabbitmq import RabbitNode
+from support.rigs.published import InitRig
+from support.rigs.rig import Rig
+from support.rigs.sink_rig import SinkRig
 
 
 @pytest.fixture(scope="session")

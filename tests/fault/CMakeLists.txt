@@ -1,7 +1,7 @@
 # Real adapters against servers that misbehave on purpose.
 if(TARGET outrider_kafka)
   file(GLOB sources CONFIGURE_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/*_test.cc)
-  add_executable(fault_kafka ${sources} ${CMAKE_CURRENT_SOURCE_DIR}/../support/mock_broker.cc)
+  add_executable(fault_kafka ${sources} ${CMAKE_CURRENT_SOURCE_DIR}/../support/cpp/mock_broker.cc)
   target_link_libraries(fault_kafka PRIVATE outrider_kafka)
   outrider_gtest(fault_kafka)
   # They mostly wait, so they start first (COST) and wait beside the other tests.
@@ -13,7 +13,7 @@ if(TARGET outrider_kafka)
                  ENVIRONMENT "GTEST_TOTAL_SHARDS=2;GTEST_SHARD_INDEX=${shard}")
   endforeach()
 
-  add_executable(sink_contract sink_contract.cc ../support/mock_broker.cc ../sim/fake_sink.cc
+  add_executable(sink_contract sink_contract.cc ../support/cpp/mock_broker.cc ../sim/fake_sink.cc
                                ../sim/invariants.cc)
   target_link_libraries(sink_contract PRIVATE outrider_kafka outrider_sqs outrider_stdout outrider_relay
                                               outrider_postgres outrider_keyed)

@@ -5,7 +5,7 @@
 #include <gmock/gmock.h>
 
 #include "sinks/kafka/client/client_conf.h"
-#include "support/mock_broker.h"
+#include "support/cpp/mock_broker.h"
 
 namespace outrider {
 namespace {

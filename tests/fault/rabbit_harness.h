@@ -11,9 +11,9 @@
 #include "postgres/checkpoints/checkpoint_table.h"
 #include "sinks/keyed/keyed_sink.h"
 #include "sinks/rabbitmq/rabbit_transport.h"
-#include "support/fake_checkpoints.h"
-#include "support/fake_rabbit.h"
-#include "support/sink_contract.h"
+#include "support/cpp/fake_checkpoints.h"
+#include "support/cpp/fake_rabbit.h"
+#include "support/cpp/sink_contract.h"
 
 namespace outrider::test {
 

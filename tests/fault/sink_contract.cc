@@ -1,5 +1,5 @@
-// Every sink against support/sink_contract.h: the real ones, and the fakes that stand in for them.
-#include "support/sink_contract.h"
+// Every sink against cpp/sink_contract.h: the real ones, and the fakes that stand in for them.
+#include "support/cpp/sink_contract.h"
 
 #include <unistd.h>
 
@@ -16,11 +16,11 @@
 #include "sinks/keyed/keyed_sink.h"
 #include "sinks/sqs/sqs_transport.h"
 #include "sinks/stdout/ndjson_sink.h"
-#include "support/fake_checkpoints.h"
-#include "support/fake_sqs.h"
-#include "support/fake_transport.h"
-#include "support/mock_broker.h"
-#include "support/scripted_ports.h"
+#include "support/cpp/fake_checkpoints.h"
+#include "support/cpp/fake_sqs.h"
+#include "support/cpp/fake_transport.h"
+#include "support/cpp/mock_broker.h"
+#include "support/cpp/scripted_ports.h"
 
 #ifdef OUTRIDER_TESTS_RABBITMQ
 #include "fault/rabbit_harness.h"

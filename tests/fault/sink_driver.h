@@ -16,7 +16,7 @@
 #include "outrider/checkpoint/position_record.h"
 #include "outrider/loop/event_loop.h"
 #include "sinks/kafka/producer.h"
-#include "support/mock_broker.h"
+#include "support/cpp/mock_broker.h"
 
 namespace outrider::test {
 

@@ -16,7 +16,7 @@ outrider_sanitized_test(sim sim_objects MODULES relay postgres route decode base
 
 add_custom_target(simulators DEPENDS sim)
 
-include(${CMAKE_SOURCE_DIR}/tests/support/mutant.cmake)
+include(${CMAKE_SOURCE_DIR}/tests/support/cpp/mutant.cmake)
 
 # A mutant's file is linked ahead of this core, and the linker keeps the first definition of each
 # function. That replaces every call only because nothing here is inlined.

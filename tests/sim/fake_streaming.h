@@ -9,7 +9,7 @@
 
 #include "outrider/base/check.h"
 #include "outrider/decode/streamed_transactions.h"
-#include "support/stream_messages.h"
+#include "support/cpp/stream_messages.h"
 
 namespace outrider::sim {
 

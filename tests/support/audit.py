@@ -2,7 +2,7 @@
 
 Knows lost, duplicated and unknown ids, wrong payload bytes, wrong keys and topics, a key spread
 over partitions, and inversions: the first appearances of a topic and key must have rising numbers,
-the numbers being taken under a row lock in the transaction itself (support/workload.py).
+the numbers being taken under a row lock in the transaction itself (support/clients/workload.py).
 """
 
 import dataclasses

@@ -15,7 +15,7 @@ import time
 import xml.etree.ElementTree as ElementTree
 
 from support import cleanup
-from support.relay import ROOT
+from support.rigs.relay import ROOT
 
 _TESTS = os.path.join(ROOT, "tests")
 _PROGRESS_INTERVAL_S = 5

@@ -6,8 +6,8 @@ import pytest
 
 from support import audit as audits
 from support.cleanup import wait_until
-from support.consumer import Consumer
-from support.workload import Workload
+from support.clients.consumer import Consumer
+from support.clients.workload import Workload
 
 PLUGINS = ("wal2json", "pgoutput")
 PROGRESS_INTERVAL_S = 5

@@ -10,10 +10,10 @@ import tempfile
 from pathlib import Path
 from unittest import mock
 
-from support import released
+from support.downloads import released
 from support.named_tests import collected, node_of, run_pytest
 from support.proofs import say
-from support.relay import ROOT
+from support.rigs.relay import ROOT
 
 #: What the tests download or build once, below build/.
 _FETCHED = """aws debezium deploy-tools elasticmq kafka patroni postgres promtool rabbitmq

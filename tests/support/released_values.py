@@ -16,8 +16,8 @@ from typing import NamedTuple
 
 import yaml
 
-from support import released
-from support.relay import ROOT, environment
+from support.downloads import released
+from support.rigs.relay import ROOT, environment
 
 REVISIONS = (released.FIRST, released.LATEST)
 _DATA = Path(ROOT, "tests", "compatibility")

@@ -4,7 +4,7 @@ import collections
 import struct
 import threading
 
-from support.tcp_proxy import TcpProxy
+from support.proxies.tcp_proxy import TcpProxy
 
 _PROTOCOL_HEADER_BYTES = 8
 _METHOD_FRAME = 1

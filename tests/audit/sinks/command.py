@@ -10,8 +10,8 @@ import traceback
 from audit import docs, report
 from audit.sinks import plan, tables
 from audit.sinks.episode import Episode
-from support.postgres_cluster import PostgresCluster
-from support.relay import binary
+from support.rigs.relay import binary
+from support.servers.postgres_cluster import PostgresCluster
 
 HOLDS, DOES_NOT_HOLD, NOT_CARRIED_OUT = 0, 1, 2
 SINKS = tuple(plan.KINDS)

@@ -13,8 +13,8 @@ from pathlib import Path
 from audit.cluster_load import ClusterLoad
 from audit.sinks import verdict
 from support.cleanup import wait_until
-from support.relay import ROOT, Relay, pipeline
-from support.shipped_sql import run_file
+from support.rigs.relay import ROOT, Relay, pipeline
+from support.rigs.shipped_sql import run_file
 
 PATIENCE_S = 90
 _EFFECT_S = 10

@@ -7,7 +7,7 @@ import time
 from audit.sinks.amqp_tap import AmqpTap, Wire
 from audit.sinks.episode import PATIENCE_S
 from support.cleanup import wait_until
-from support.rabbitmq import RabbitCluster
+from support.servers.rabbitmq import RabbitCluster
 
 _LATENCY_S = 0.004  # Each way; without it a message is hardly ever in flight.
 _NO_LIMIT = 10**9

@@ -7,8 +7,8 @@ import threading
 import time
 from pathlib import Path
 
-from support import elasticmq
-from support.sqs_proxy import SqsProxy
+from support.proxies.sqs_proxy import SqsProxy
+from support.servers import elasticmq
 
 _LATENCY_S = 0.02
 _TIMEOUT_MS = 2000

@@ -1,7 +1,7 @@
 """The audit's judge for one queue: a key has one order there, whatever its event types are."""
 
 from audit import verdict
-from support.consumer import Record
+from support.clients.consumer import Record
 
 _QUEUE = "queue"
 _WRONG = ("phantoms", "wrong_payload", "wrong_key", "missing_id")

@@ -2,8 +2,8 @@
 
 import pytest
 
-from support.kafka_proxy import KafkaProxy
-from support.rig import merged
+from support.proxies.kafka_proxy import KafkaProxy
+from support.rigs.rig import merged
 
 
 @pytest.fixture

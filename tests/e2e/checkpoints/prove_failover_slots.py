@@ -14,11 +14,11 @@ import re
 import time
 
 from support.cleanup import wait_until
-from support.consumer import Consumer
-from support.kafka_broker import shared_broker
-from support.postgres_majors import MajorCluster, Standby
+from support.clients.consumer import Consumer
+from support.servers.kafka_broker import shared_broker
+from support.servers.postgres_majors import MajorCluster, Standby
 from support.proofs import say, stop_cleanly
-from support.relay import EXIT_FATAL, Relay, pipeline
+from support.rigs.relay import EXIT_FATAL, Relay, pipeline
 
 _MAJOR = 17
 _PHYSICAL = "standby"

@@ -7,11 +7,11 @@ wal_sender_timeout and with 0, where the server sends no keepalive by itself.
 import time
 from concurrent.futures import ThreadPoolExecutor
 
-from support.kafka_broker import shared_broker
-from support.postgres_cluster import PostgresCluster
+from support.servers.kafka_broker import shared_broker
+from support.servers.postgres_cluster import PostgresCluster
 from support.proofs import PLUGINS, by_form, say, stop_cleanly, with_medium_form
-from support.relay import Relay, pipeline
-from support.workload import Workload, write_other_wal
+from support.rigs.relay import Relay, pipeline
+from support.clients.workload import Workload, write_other_wal
 
 STATUS_INTERVAL_S = 5
 CONFIRMED_BYTES_MAX = 16 * 1024 * 1024

@@ -26,11 +26,11 @@ import time
 import psycopg2
 
 from support.cleanup import wait_until
-from support.consumer import Consumer, Tail
-from support.kafka_broker import shared_broker
-from support.patroni import PatroniCluster
+from support.clients.consumer import Consumer, Tail
 from support.proofs import say, stop_cleanly
-from support.relay import Relay, binary, environment
+from support.rigs.relay import Relay, binary, environment
+from support.servers.kafka_broker import shared_broker
+from support.servers.patroni import PatroniCluster
 
 RESUME_S_MAX = 10
 _DATABASE = "shop"

@@ -8,13 +8,13 @@ import statistics
 import time
 from pathlib import Path
 
-from support.field_faults import arrive, relayed
-from support.kafka_broker import shared_broker
-from support.kafka_proxy import Action, KafkaProxy
-from support.positions import fill_positions, wait_slot_free
-from support.postgres_cluster import PostgresCluster
 from support.proofs import say, stop_cleanly
-from support.rig import Rig
+from support.proxies.kafka_proxy import Action, KafkaProxy
+from support.rigs.field_faults import arrive, relayed
+from support.rigs.positions import fill_positions, wait_slot_free
+from support.rigs.rig import Rig
+from support.servers.kafka_broker import shared_broker
+from support.servers.postgres_cluster import PostgresCluster
 
 RATIO_MAX = 2
 FETCHED_BYTES_MAX = 256 * 1024

@@ -6,9 +6,9 @@ import subprocess
 import pytest
 
 from support.cleanup import wait_until
-from support.control import forget_position
-from support.elasticmq import CREDENTIALS, SqsDestination
-from support.relay import EXIT_CONFIGURATION, EXIT_FATAL, EXIT_OK, binary, environment
+from support.rigs.control import forget_position
+from support.rigs.relay import EXIT_CONFIGURATION, EXIT_FATAL, EXIT_OK, binary, environment
+from support.servers.elasticmq import CREDENTIALS, SqsDestination
 
 TIMEOUT_S = 90
 MUCH_WAL = (

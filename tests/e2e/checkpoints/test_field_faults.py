@@ -16,10 +16,10 @@ import pytest
 
 from e2e import prove
 from support.cleanup import wait_until
-from support.field_faults import GUARANTEES, arrive, relayed
-from support.postgres_cluster import PostgresCluster
-from support.relay import EXIT_FATAL, EXIT_OK, ROOT
-from support.rig import first_appearances
+from support.rigs.field_faults import GUARANTEES, arrive, relayed
+from support.servers.postgres_cluster import PostgresCluster
+from support.rigs.relay import EXIT_FATAL, EXIT_OK, ROOT
+from support.rigs.rig import first_appearances
 
 PAGE = os.path.join(ROOT, "docs", "FIELD_FAULTS.md")
 LSN = r"[0-9A-F]+/[0-9A-F]+"

@@ -1,8 +1,8 @@
 """outrider forget-position: after a planned move the slot is adopted; never beside a relay."""
 
-from support.control import forget_position
-from support.field_faults import GUARANTEES, arrive, relayed
-from support.relay import EXIT_FATAL, EXIT_OK
+from support.rigs.control import forget_position
+from support.rigs.field_faults import GUARANTEES, arrive, relayed
+from support.rigs.relay import EXIT_FATAL, EXIT_OK
 
 
 @GUARANTEES

@@ -5,13 +5,13 @@ import threading
 
 import pytest
 
-from support import kafka_wire
 from support.cleanup import wait_until
-from support.field_faults import EXACTLY_ONCE, GUARANTEES, arrive, relayed
-from support.kafka_errors import Error
-from support.kafka_proxy import Action
-from support.positions import fill_positions, wait_slot_free
-from support.relay import EXIT_OK
+from support.proxies import kafka_wire
+from support.proxies.kafka_errors import Error
+from support.proxies.kafka_proxy import Action
+from support.rigs.field_faults import EXACTLY_ONCE, GUARANTEES, arrive, relayed
+from support.rigs.positions import fill_positions, wait_slot_free
+from support.rigs.relay import EXIT_OK
 
 SMALL_FETCHES = {"kafka": {"properties": {"max.partition.fetch.bytes": "16384"}}}
 

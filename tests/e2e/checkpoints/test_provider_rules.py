@@ -2,15 +2,15 @@
 
 import pytest
 
-from support import kafka_wire
 from support.cleanup import wait_until
-from support.field_faults import EXACTLY_ONCE, arrive, letters, relayed
-from support.kafka_errors import Error
-from support.kafka_proxy import Action
-from support.positions import doctor_checks
-from support.relay import EXIT_CONFIGURATION
-from support.secure_kafka import SecureKafka
-from support.tcp_proxy import TcpProxy
+from support.proxies import kafka_wire
+from support.proxies.kafka_errors import Error
+from support.proxies.kafka_proxy import Action
+from support.proxies.tcp_proxy import TcpProxy
+from support.rigs.field_faults import EXACTLY_ONCE, arrive, letters, relayed
+from support.rigs.positions import doctor_checks
+from support.rigs.relay import EXIT_CONFIGURATION
+from support.servers.secure_kafka import SecureKafka
 
 REASON = "the rules of this service forbid it"
 

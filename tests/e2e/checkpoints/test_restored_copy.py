@@ -4,11 +4,11 @@ import time
 
 import pytest
 
-from support import released
 from support.cleanup import wait_until
-from support.control import forget_position, obeyed, socket_in
-from support.field_faults import EXACTLY_ONCE, GUARANTEES, arrive, letters
-from support.positions import (
+from support.downloads import released
+from support.rigs.control import forget_position, obeyed, socket_in
+from support.rigs.field_faults import EXACTLY_ONCE, GUARANTEES, arrive, letters
+from support.rigs.positions import (
     SPLITTING,
     committed,
     pass_idle_wal,
@@ -16,9 +16,9 @@ from support.positions import (
     stop_in_split_transaction,
     wait_slot_free,
 )
-from support.postgres_cluster import PostgresCluster
-from support.relay import EXIT_FATAL, EXIT_OK, EXIT_POISON
-from support.rig import merged
+from support.rigs.relay import EXIT_FATAL, EXIT_OK, EXIT_POISON
+from support.rigs.rig import merged
+from support.servers.postgres_cluster import PostgresCluster
 
 NEW = range(1001, 1011)
 

@@ -5,14 +5,14 @@ import threading
 
 import pytest
 
-from support import released
-from support.consumer import Consumer
-from support.field_faults import EXACTLY_ONCE, GUARANTEES, arrive, relayed
-from support.open_transactions import abort_open_transactions
-from support.positions import doctor_checks, run_command, save_slot, wait_slot_free
-from support.postgres_cluster import PostgresCluster
-from support.relay import EXIT_CONFIGURATION, EXIT_FATAL, EXIT_OK, Relay
-from support.rig import OUTBOX
+from support.clients.consumer import Consumer
+from support.clients.open_transactions import abort_open_transactions
+from support.downloads import released
+from support.rigs.field_faults import EXACTLY_ONCE, GUARANTEES, arrive, relayed
+from support.rigs.positions import doctor_checks, run_command, save_slot, wait_slot_free
+from support.rigs.relay import EXIT_CONFIGURATION, EXIT_FATAL, EXIT_OK, Relay
+from support.rigs.rig import OUTBOX
+from support.servers.postgres_cluster import PostgresCluster
 
 
 @pytest.fixture(scope="module")

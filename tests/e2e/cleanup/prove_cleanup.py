@@ -10,13 +10,13 @@ import time
 import pytest
 
 from support.cleanup import wait_until
-from support.consumer import Consumer
-from support.kafka_broker import KafkaBroker
-from support.postgres_cluster import PostgresCluster
+from support.clients.consumer import Consumer
+from support.servers.kafka_broker import KafkaBroker
+from support.servers.postgres_cluster import PostgresCluster
 from support.proofs import Progress, SteadyLoad, by_form, megabytes, say, stop_cleanly, \
     wait_caught_up, with_medium_form
-from support.relay import Relay, pipeline
-from support.shipped_sql import run_file
+from support.rigs.relay import Relay, pipeline
+from support.rigs.shipped_sql import run_file
 
 RATE = 1_000
 TOPIC = "cleaned"

@@ -8,11 +8,11 @@ pages from the first round on. With rows due, each page is read at most three ti
 import pytest
 
 from support.cleanup import wait_until
-from support.kafka_broker import shared_broker
-from support.page_reads import NOT_DUE, CountedRig, counting_cluster
 from support.proofs import say, wait_caught_up
-from support.relay import EXIT_OK
-from support.verify import Verification
+from support.rigs.page_reads import NOT_DUE, CountedRig, counting_cluster
+from support.rigs.relay import EXIT_OK
+from support.rigs.verify import Verification
+from support.servers.kafka_broker import shared_broker
 
 #: PostgreSQL visits a row's page once to delete the row, and once more to return it.
 VISITS_PER_DELETED_ROW = 2

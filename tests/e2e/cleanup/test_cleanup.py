@@ -6,10 +6,10 @@ import time
 import pytest
 
 from support.cleanup import wait_until
-from support.polled import POLLING, PolledRig
-from support.relay import EXIT_FATAL, binary, environment
-from support.rig import merged
-from support.shipped_sql import run_file
+from support.rigs.polled import POLLING, PolledRig
+from support.rigs.relay import EXIT_FATAL, binary, environment
+from support.rigs.rig import merged
+from support.rigs.shipped_sql import run_file
 
 KEEP_1_S = {"cleanup": {"retention_ms": 1_000}, "source": {"watch_interval_ms": 100}}
 #: Longer than a round, with the look at the catalogue that it waits for.

@@ -5,9 +5,9 @@ import contextlib
 import pytest
 
 from support.cleanup import wait_until
-from support.neighbours import outrider
-from support.postgres_cluster import PostgresCluster
-from support.published import CLEANING, InitRig, partitioned, pass_transactions, plain
+from support.rigs.neighbours import outrider
+from support.rigs.published import CLEANING, InitRig, partitioned, pass_transactions, plain
+from support.servers.postgres_cluster import PostgresCluster
 
 FULL = pytest.mark.full
 FILTER = "ALTER PUBLICATION {slot} SET TABLE {table} WHERE (aggregate_id <> 'hidden')"

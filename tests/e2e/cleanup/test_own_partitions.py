@@ -3,8 +3,8 @@
 import pytest
 
 from support.cleanup import wait_until
-from support.neighbours import outrider
-from support.published import CLEANING, plain
+from support.rigs.neighbours import outrider
+from support.rigs.published import CLEANING, plain
 
 KEYLESS = plain().replace(" PRIMARY KEY (id, part),", "")
 DAYS = {"cleanup": {"retention_ms": 86_400_000, "method": "drop_partitions", "days_ahead": 3}}

@@ -3,9 +3,9 @@
 import pytest
 
 from support.cleanup import wait_until
-from support.page_reads import COLUMNS, NOT_DUE, ROLE, CountedRig, counting_cluster
-from support.postgres_majors import ALL, each
-from support.verify import EXIT_INCOMPLETE, Verification
+from support.rigs.page_reads import COLUMNS, NOT_DUE, ROLE, CountedRig, counting_cluster
+from support.rigs.verify import EXIT_INCOMPLETE, Verification
+from support.servers.postgres_majors import ALL, each
 
 ROWS = 60_000
 #: The table is larger than the cache, and the other one small enough to be read into it.

@@ -8,12 +8,12 @@ import os
 import time
 
 from support import cleanup
-from support.client_project import ClientProject, run
-from support.consumer import Consumer
-from support.kafka_broker import process_broker
-from support.postgres_cluster import PostgresCluster
+from support.clients.consumer import Consumer
+from support.packaging.client_project import ClientProject, run
 from support.proofs import say, stop_cleanly
-from support.relay import ROOT, Relay, binary, environment, pipeline
+from support.rigs.relay import ROOT, Relay, binary, environment, pipeline
+from support.servers.kafka_broker import process_broker
+from support.servers.postgres_cluster import PostgresCluster
 
 
 def _repository():

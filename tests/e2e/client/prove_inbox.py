@@ -8,13 +8,13 @@ import random
 import time
 
 from support.cleanup import wait_until
-from support.inbox import EFFECTS, InboxConsumer
-from support.kafka_broker import shared_broker
-from support.postgres_cluster import PostgresCluster
+from support.clients.inbox import EFFECTS, InboxConsumer
+from support.servers.kafka_broker import shared_broker
+from support.servers.postgres_cluster import PostgresCluster
 from support.proofs import Progress, say, stop_cleanly, wait_caught_up
-from support.relay import Relay, pipeline
-from support.shipped_sql import run_file
-from support.workload import Workload
+from support.rigs.relay import Relay, pipeline
+from support.rigs.shipped_sql import run_file
+from support.clients.workload import Workload
 
 TOPIC = "orders"
 _COUNTED = """

@@ -2,8 +2,8 @@
 
 import pytest
 
-from support.client_project import ClientProject, only_libpq, run
-from support.relay import ROOT
+from support.packaging.client_project import ClientProject, only_libpq, run
+from support.rigs.relay import ROOT
 
 SUBDIRECTORY = f'add_subdirectory("{ROOT}" outrider)'
 NO_INBOX = 'if(TARGET Outrider::inbox)\nmessage(FATAL_ERROR "librdkafka was found")\nendif()'

@@ -11,8 +11,8 @@ import pytest
 
 from support import cleanup
 from support.cleanup import wait_until
-from support.relay import ROOT, binary, pipeline
-from support.shipped_sql import run_file
+from support.rigs.relay import ROOT, binary, pipeline
+from support.rigs.shipped_sql import run_file
 
 EXAMPLE = os.path.join(ROOT, "docs", "examples", "email-service")
 

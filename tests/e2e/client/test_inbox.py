@@ -8,9 +8,9 @@ import uuid
 import pytest
 
 from support.cleanup import wait_until
-from support.consumer import Consumer
-from support.inbox import EFFECTS, InboxConsumer
-from support.shipped_sql import run_file
+from support.clients.consumer import Consumer
+from support.clients.inbox import EFFECTS, InboxConsumer
+from support.rigs.shipped_sql import run_file
 
 
 class Stage:

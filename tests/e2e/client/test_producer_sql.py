@@ -5,7 +5,7 @@ import threading
 import psycopg2.errors
 import pytest
 
-from support.shipped_sql import TABLE_FILES, run_file
+from support.rigs.shipped_sql import TABLE_FILES, run_file
 
 ODD = {"schema": "Sho.p", "table": 'Out,Box "q\''}
 

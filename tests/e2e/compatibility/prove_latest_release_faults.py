@@ -4,7 +4,8 @@ Today's tests run in a copy of the released sources, against the released binary
 ./dev test runs the same tests on today's code, so the short form only finds them.
 """
 
-from support import released, released_tests
+from support import released_tests
+from support.downloads import released
 
 TESTS = {
     "init grants no USAGE on the outbox's schema": [

@@ -8,9 +8,10 @@ import shutil
 import subprocess
 from pathlib import Path
 
-from support import released, released_tests
+from support import released_tests
+from support.downloads import released
 from support.proofs import say
-from support.relay import ROOT
+from support.rigs.relay import ROOT
 
 TESTS = {
     "a batch overtakes a refused first one": [

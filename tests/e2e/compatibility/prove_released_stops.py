@@ -4,7 +4,8 @@
 lose or garble events are in prove_released_faults.py.
 """
 
-from support import released, released_tests
+from support import released_tests
+from support.downloads import released
 
 TESTS = {
     "one pipeline stops all": [

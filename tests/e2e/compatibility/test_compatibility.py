@@ -12,9 +12,9 @@ import yaml
 
 from support import released_values
 from support.cleanup import wait_until
-from support.elasticmq import SqsDestination
-from support.relay import ROOT, binary, check_config, environment
-from support.shipped_sql import run_file
+from support.rigs.relay import ROOT, binary, check_config, environment
+from support.rigs.shipped_sql import run_file
+from support.servers.elasticmq import SqsDestination
 
 DATA = Path(ROOT, "tests", "compatibility")
 TOO_LARGE = "x" * 2_000_000

@@ -5,13 +5,13 @@ import time
 
 import pytest
 
-from support import postgres_majors
-from support.changing_outbox import PARTITIONED
+from support.servers import postgres_majors
+from support.rigs.changing_outbox import PARTITIONED
 from support.cleanup import wait_until
-from support.postgres_majors import MajorCluster, Standby
-from support.relay import EXIT_FATAL, binary, check_config, environment
-from support.rig import first_appearances
-from support.shipped_sql import run_file
+from support.servers.postgres_majors import MajorCluster, Standby
+from support.rigs.relay import EXIT_FATAL, binary, check_config, environment
+from support.rigs.rig import first_appearances
+from support.rigs.shipped_sql import run_file
 
 #: The catalogue is looked at every 150 ms.
 FAST = {"source": {"watch_interval_ms": 50}}

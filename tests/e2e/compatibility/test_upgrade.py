@@ -5,14 +5,13 @@ import subprocess
 
 import pytest
 
-from support import released
-from support.changing_outbox import PLAIN, ChangingOutbox
 from support.cleanup import wait_until
-from support.control import obeyed, socket_in
-from support.elasticmq import SqsDestination
-from support.field_faults import EXACTLY_ONCE, GUARANTEES, LETTERS, arrive, letters
-from support.neighbours import outrider
-from support.positions import (
+from support.downloads import released
+from support.rigs.changing_outbox import PLAIN, ChangingOutbox
+from support.rigs.control import obeyed, socket_in
+from support.rigs.field_faults import EXACTLY_ONCE, GUARANTEES, LETTERS, arrive, letters
+from support.rigs.neighbours import outrider
+from support.rigs.positions import (
     SPLITTING,
     committed,
     pass_idle_wal,
@@ -21,8 +20,9 @@ from support.positions import (
     stored_position,
     wait_slot_free,
 )
-from support.relay import EXIT_FATAL, EXIT_OK, EXIT_POISON, binary, environment
-from support.rig import first_appearances, merged
+from support.rigs.relay import EXIT_FATAL, EXIT_OK, EXIT_POISON, binary, environment
+from support.rigs.rig import first_appearances, merged
+from support.servers.elasticmq import SqsDestination
 
 
 def init(r, program, role=""):

@@ -10,11 +10,11 @@ import time
 
 from support import audit as audits
 from support.cleanup import wait_until
-from support.kafka_broker import shared_broker
-from support.postgres_cluster import PostgresCluster
+from support.servers.kafka_broker import shared_broker
+from support.servers.postgres_cluster import PostgresCluster
 from support.proofs import audit_topics, say, sleep_with_progress, stop_cleanly
-from support.rig import Rig
-from support.workload import Workload
+from support.rigs.rig import Rig
+from support.clients.workload import Workload
 
 FRESH, SMALL, LEDGER = "outage.fresh", "outage.small", "outage.ledger"
 PARKED_KEYS = 5

@@ -13,13 +13,13 @@ import time
 
 from support import audit as audits
 from support.cleanup import wait_until
-from support.control import command, obeyed, socket_in
-from support.damaging_proxy import MARK, DamagingProxy
-from support.guarded_kafka import GuardedKafka
-from support.postgres_cluster import PostgresCluster
+from support.rigs.control import command, obeyed, socket_in
+from support.proxies.damaging_proxy import MARK, DamagingProxy
+from support.servers.guarded_kafka import GuardedKafka
+from support.servers.postgres_cluster import PostgresCluster
 from support.proofs import PLUGINS, Progress, audit_topics, say, stop_cleanly
-from support.rig import Rig
-from support.workload import Workload
+from support.rigs.rig import Rig
+from support.clients.workload import Workload
 
 ORDERS, LEDGER, LATE, FORBIDDEN, MISSING, RESCUED = (
     "orders", "ledger", "late", "forbidden", "missing", "rescued")

@@ -9,12 +9,12 @@ import time
 
 from support import audit as audits
 from support.cleanup import wait_until
-from support.control import obeyed, socket_in
-from support.guarded_kafka import GuardedKafka
-from support.postgres_cluster import PostgresCluster
+from support.rigs.control import obeyed, socket_in
+from support.servers.guarded_kafka import GuardedKafka
+from support.servers.postgres_cluster import PostgresCluster
 from support.proofs import EVENT_TYPES, audit_topics, say, sleep_with_progress, stop_cleanly
-from support.rig import Rig
-from support.workload import Workload
+from support.rigs.rig import Rig
+from support.clients.workload import Workload
 
 LETTERS_MAX = 200
 PREFIX = "acl."

@@ -14,9 +14,9 @@ import psycopg2
 import pytest
 
 from support import cleanup
-from support.postgres_cluster import PostgresCluster
-from support.relay import ROOT, binary, environment
-from support.tcp_proxy import TcpProxy
+from support.servers.postgres_cluster import PostgresCluster
+from support.rigs.relay import ROOT, binary, environment
+from support.proxies.tcp_proxy import TcpProxy
 
 SQL = os.path.join(ROOT, "sql")
 ROLE = "outrider_relay"

@@ -6,9 +6,9 @@ import threading
 import pytest
 
 from support.cleanup import wait_until
-from support.control import obeyed, socket_in
-from support.field_faults import EXACTLY_ONCE, GUARANTEES, LETTERS, arrive, letters
-from support.rig import first_appearances, merged
+from support.rigs.control import obeyed, socket_in
+from support.rigs.field_faults import EXACTLY_ONCE, GUARANTEES, LETTERS, arrive, letters
+from support.rigs.rig import first_appearances, merged
 
 PARKING = {"kafka": {"properties": {"compression.codec": "none"}, "topics": {"create": False}},
            "route": {"topic": "", "replacement": "${routedByValue}"},

@@ -7,11 +7,11 @@ import time
 import pytest
 
 from support.cleanup import wait_until
-from support.consumer import Consumer
-from support.control import command, socket_in
-from support.field_faults import arrive
-from support.relay import EXIT_POISON
-from support.rig import first_appearances
+from support.clients.consumer import Consumer
+from support.rigs.control import command, socket_in
+from support.rigs.field_faults import arrive
+from support.rigs.relay import EXIT_POISON
+from support.rigs.rig import first_appearances
 
 GUARANTEES = pytest.mark.parametrize("guarantee", ["at_least_once", "exactly_once"])
 RANDOM_TEXT = "(SELECT string_agg(md5(random()::text), '') FROM generate_series(1, {}))"

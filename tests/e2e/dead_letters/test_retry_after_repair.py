@@ -2,7 +2,7 @@
 
 import pytest
 
-from support.control import obeyed, socket_in
+from support.rigs.control import obeyed, socket_in
 
 
 @pytest.mark.parametrize("guarantee", ["at_least_once", "exactly_once"])

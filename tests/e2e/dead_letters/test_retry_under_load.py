@@ -4,7 +4,7 @@ import json
 import threading
 
 from support.cleanup import wait_until
-from support.control import obeyed, socket_in
+from support.rigs.control import obeyed, socket_in
 
 LETTERS = 30
 

@@ -11,10 +11,10 @@ import os
 import threading
 import time
 
-from support import debezium_cases as cases
-from support.debezium_judge import amended, judge
-from support.kafka_broker import KafkaBroker
-from support.postgres_cluster import PostgresCluster
+from support.debezium import debezium_cases as cases
+from support.debezium.debezium_judge import amended, judge
+from support.servers.kafka_broker import KafkaBroker
+from support.servers.postgres_cluster import PostgresCluster
 from support.proofs import Progress, say
 
 LANES = 3

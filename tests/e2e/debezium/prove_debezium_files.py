@@ -2,7 +2,7 @@
 
     DEBEZIUM_FILES=FOLDER ./dev prove debezium-files
 
-Each file gets a table that fits it (support/debezium_files.py), one row before the start and four
+Each file gets a table that fits it (debezium_files.py), one row before the start and four
 after it; a file that decodes logical messages gets four of those. The real Debezium relays them,
 then Outrider from the same beginning, and the records are compared as in debezium-cases. Debezium's
 heartbeats are no events, and are left out. A refusal counts if it names a key of the file whose row
@@ -13,13 +13,13 @@ import collections
 import os
 import re
 
-from support import debezium_files
-from support.debezium_cases import ROOT
-from support.debezium_judge import judge
-from support.debezium_recorder import Recorder, is_heartbeat
-from support.kafka_broker import KafkaBroker
-from support.postgres_cluster import PostgresCluster
+from support.debezium import debezium_files
+from support.debezium.debezium_cases import ROOT
+from support.debezium.debezium_judge import judge
+from support.debezium.debezium_recorder import Recorder, is_heartbeat
 from support.proofs import say
+from support.servers.kafka_broker import KafkaBroker
+from support.servers.postgres_cluster import PostgresCluster
 
 CONFIGURATION = 78
 NOT_RUN, WRONG = "not run by Debezium", "WRONG"

@@ -15,12 +15,12 @@ import subprocess
 
 from support import cleanup
 from support.cleanup import wait_until
-from support.consumer import Consumer
-from support.debezium_connect import DebeziumConnect, connector
-from support.kafka_broker import KafkaBroker
-from support.postgres_cluster import PostgresCluster
+from support.clients.consumer import Consumer
+from support.debezium.debezium_connect import DebeziumConnect, connector
+from support.servers.kafka_broker import KafkaBroker
+from support.servers.postgres_cluster import PostgresCluster
 from support.proofs import say
-from support.relay import binary, environment
+from support.rigs.relay import binary, environment
 
 JSON = "org.apache.kafka.connect.json.JsonConverter"
 RUN_ID = re.compile(rb"(__debezium\.context\.runId=)[0-9a-f-]{36}")

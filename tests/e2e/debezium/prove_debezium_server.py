@@ -8,13 +8,13 @@ from pathlib import Path
 
 import pytest
 
-from support import debezium_server
 from support.cleanup import wait_until
-from support.elasticmq import CREDENTIALS, ElasticMq
-from support.postgres_cluster import PostgresCluster
+from support.debezium import debezium_server
 from support.proofs import say, stop_cleanly
-from support.rabbitmq import RabbitNode
-from support.relay import Relay
+from support.rigs.relay import Relay
+from support.servers.elasticmq import CREDENTIALS, ElasticMq
+from support.servers.postgres_cluster import PostgresCluster
+from support.servers.rabbitmq import RabbitNode
 
 TIMEOUT_S = 180
 TOPIC = "outbox.event.order"

@@ -14,12 +14,12 @@ import subprocess
 
 from support import cleanup
 from support.cleanup import wait_until
-from support.debezium_connect import DebeziumConnect, connector
-from support.kafka_broker import KafkaBroker
-from support.postgres_cluster import PostgresCluster
+from support.debezium.debezium_connect import DebeziumConnect, connector
+from support.servers.kafka_broker import KafkaBroker
+from support.servers.postgres_cluster import PostgresCluster
 from support.proofs import EVENT_TYPES, SteadyLoad, audit_topics, say, sleep_with_progress
-from support.relay import ROOT, binary, environment
-from support.take_over import allow_decoderbufs
+from support.rigs.relay import ROOT, binary, environment
+from support.debezium.take_over import allow_decoderbufs
 
 RATE = 500
 FLUSH_MS = 5_000

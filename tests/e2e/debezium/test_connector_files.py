@@ -6,7 +6,7 @@ import subprocess
 import pytest
 import yaml
 
-from support.relay import EXIT_CONFIGURATION, binary, environment
+from support.rigs.relay import EXIT_CONFIGURATION, binary, environment
 
 KAFKA = "org.apache.kafka.connect."
 JSON, STRING = KAFKA + "json.JsonConverter", KAFKA + "storage.StringConverter"

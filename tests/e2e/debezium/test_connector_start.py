@@ -6,8 +6,8 @@ import subprocess
 import pytest
 
 from support.cleanup import wait_until
-from support.relay import EXIT_CONFIGURATION, binary, environment
-from support.take_over import allow_decoderbufs
+from support.debezium.take_over import allow_decoderbufs
+from support.rigs.relay import EXIT_CONFIGURATION, binary, environment
 
 COLUMNS = "(id text PRIMARY KEY, aggregatetype text, aggregateid text, type text, payload jsonb)"
 DECODER = "io.debezium.connector.postgresql.transforms.DecodeLogicalDecodingMessageContent"

@@ -5,10 +5,10 @@ import os
 
 import pytest
 
-from support import debezium_cases as cases
-from support import debezium_files
-from support.debezium_judge import Outcome, amended, cause_of, judge
-from support.exact_consumer import ExactRecord
+from support.debezium import debezium_cases as cases
+from support.debezium import debezium_files
+from support.debezium.debezium_judge import Outcome, amended, cause_of, judge
+from support.clients.exact_consumer import ExactRecord
 
 _PAGE = os.path.join(os.path.dirname(cases.ROOT), "docs", "DEBEZIUM.md")
 
@@ -22,7 +22,7 @@ def test_listed_differences_are_cases_and_have_a_reason():
 
 
 def test_the_page_tells_the_differences():
-    """Written by: python3 -m support.debezium_cases, within tests."""
+    """Written by: python3 -m support.debezium.debezium_cases, within tests."""
     with open(_PAGE, encoding="utf-8") as page:
         assert page.read().partition(cases.HEADING)[1:] == (
             cases.HEADING, cases.markdown().partition(cases.HEADING)[2])

@@ -4,7 +4,7 @@ import json
 import os
 import subprocess
 
-from support import relay as relays
+from support.rigs import relay as relays
 
 ROUTER = "io.debezium.transforms.outbox.EventRouter"
 TABLE = """

@@ -8,9 +8,9 @@ from pathlib import Path
 
 import pytest
 
-from support import debezium_server
-from support.elasticmq import CREDENTIALS
-from support.relay import EXIT_OK
+from support.debezium import debezium_server
+from support.rigs.relay import EXIT_OK
+from support.servers.elasticmq import CREDENTIALS
 
 TIMEOUT_S = 120
 ID = "0de1d000-0000-4000-8000-00000000000{}"

@@ -6,13 +6,13 @@ from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 
-from support import postgres_majors
 from support.cleanup import wait_until
-from support.postgres_majors import MajorCluster, Standby
-from support.relay import EXIT_CONFIGURATION, EXIT_FATAL, Relay, binary, environment
-from support.shipped_sql import run_file
-from support.take_over import StandIn, TakeOver, allow_decoderbufs
-from support.verify import Verification
+from support.debezium.take_over import StandIn, TakeOver, allow_decoderbufs
+from support.rigs.relay import EXIT_CONFIGURATION, EXIT_FATAL, Relay, binary, environment
+from support.rigs.shipped_sql import run_file
+from support.rigs.verify import Verification
+from support.servers import postgres_majors
+from support.servers.postgres_majors import MajorCluster, Standby
 
 EVENT = "INSERT INTO outbox (payload) VALUES ('event-{}'); DELETE FROM outbox"
 

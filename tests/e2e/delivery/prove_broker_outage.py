@@ -12,12 +12,12 @@ import time
 import pytest
 
 from support.cleanup import wait_until
-from support.kafka_broker import shared_broker
-from support.postgres_cluster import PostgresCluster
+from support.servers.kafka_broker import shared_broker
+from support.servers.postgres_cluster import PostgresCluster
 from support.proofs import audit_topics, by_form, megabytes, say, sleep_with_progress, \
     stop_cleanly, wait_caught_up, with_medium_form
-from support.relay import Relay, pipeline
-from support.workload import Workload, small_foreign_transactions
+from support.rigs.relay import Relay, pipeline
+from support.clients.workload import Workload, small_foreign_transactions
 
 # Between the moment the limits are reached and the end of the outage; the allocator's noise.
 GROWTH_KB_MAX = 4 * 1024

@@ -14,7 +14,7 @@ from bench.runner import Runner, State
 from bench.scenarios import Drain
 from bench.stage import DataSet, programs_folder
 from support.proofs import by_form, say, with_medium_form
-from support.relay import ROOT, binary
+from support.rigs.relay import ROOT, binary
 
 CONTESTANTS = ("paced-reader-pgoutput", "pg-recvlogical-pgoutput", "outrider-pgoutput",
                "paced-reader-wal2json", "outrider-wal2json", "outrider-pgoutput-exactly-once")

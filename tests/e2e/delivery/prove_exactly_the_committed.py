@@ -8,12 +8,12 @@ topics while the load runs; two more drain the same load to one topic afterwards
 import time
 
 from support.audit import load_oracle, one_topic
-from support.kafka_broker import shared_broker
-from support.postgres_cluster import PostgresCluster
+from support.servers.kafka_broker import shared_broker
+from support.servers.postgres_cluster import PostgresCluster
 from support.proofs import EVENT_TYPES, Progress, audit_topics, by_form, say, stop_cleanly, \
     wait_caught_up, with_medium_form
-from support.relay import Relay, pipeline
-from support.workload import Workload
+from support.rigs.relay import Relay, pipeline
+from support.clients.workload import Workload
 
 
 @with_medium_form

@@ -9,11 +9,11 @@ same relay process goes on: every row arrives once, in order.
 import time
 
 from support.cleanup import wait_until
-from support.field_faults import EXACTLY_ONCE, arrive
-from support.kafka_broker import shared_broker
-from support.postgres_cluster import PostgresCluster
+from support.rigs.field_faults import EXACTLY_ONCE, arrive
+from support.servers.kafka_broker import shared_broker
+from support.servers.postgres_cluster import PostgresCluster
 from support.proofs import say, stop_cleanly
-from support.rig import Rig
+from support.rigs.rig import Rig
 
 STOP_MAX_S = 15
 FEW_ROWS = 2_000

@@ -3,12 +3,12 @@
 import time
 
 from support.cleanup import wait_until
-from support.kafka_broker import shared_broker
-from support.postgres_cluster import PostgresCluster
+from support.servers.kafka_broker import shared_broker
+from support.servers.postgres_cluster import PostgresCluster
 from support.proofs import PLUGINS, Progress, audit_topics, by_form, megabytes, say, stop_cleanly, \
     wait_caught_up, with_medium_form
-from support.relay import Relay, pipeline
-from support.workload import Workload
+from support.rigs.relay import Relay, pipeline
+from support.clients.workload import Workload
 
 PEAK_KB_MAX = 96 * 1024
 

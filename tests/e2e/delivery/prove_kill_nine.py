@@ -9,10 +9,10 @@ import time
 
 import pytest
 
-from support.kafka_broker import shared_broker
-from support.postgres_cluster import PostgresCluster
+from support.servers.kafka_broker import shared_broker
+from support.servers.postgres_cluster import PostgresCluster
 from support.proofs import PLUGINS, SteadyLoad, audit_topics, say, stop_cleanly, wait_caught_up
-from support.relay import Relay, pipeline
+from support.rigs.relay import Relay, pipeline
 
 DUPLICATES_PER_KILL_MAX = 20
 NEAR_MS = 3_000

@@ -12,12 +12,12 @@ import time
 
 import pytest
 
-from support.kafka_broker import KafkaBroker, shared_broker
-from support.kafka_proxy import Action, KafkaProxy
-from support.postgres_cluster import PostgresCluster
 from support.proofs import say, stop_cleanly, wait_caught_up
-from support.relay import Relay, binary, environment, pipeline
-from support.rig import OUTBOX
+from support.proxies.kafka_proxy import Action, KafkaProxy
+from support.rigs.relay import Relay, binary, environment, pipeline
+from support.rigs.rig import OUTBOX
+from support.servers.kafka_broker import KafkaBroker, shared_broker
+from support.servers.postgres_cluster import PostgresCluster
 
 ROUND_TRIP_S = 0.02
 LOOKUPS_AT_START_MAX = 200

@@ -10,10 +10,10 @@ from pathlib import Path
 
 from audit.cluster_load import SteeredLoad
 from support.audit import by_event_type
-from support.kafka_cluster import KafkaCluster
-from support.postgres_cluster import PostgresCluster
 from support.proofs import Progress, audit_topics, say, stop_cleanly, wait_caught_up
-from support.relay import Relay, binary, environment
+from support.rigs.relay import Relay, binary, environment
+from support.servers.kafka_cluster import KafkaCluster
+from support.servers.postgres_cluster import PostgresCluster
 
 RATE = 300
 SECRET = {"RELAY_PASSWORD": "only-for-this-proof"}

@@ -16,13 +16,13 @@ import time
 import pytest
 
 from audit.cluster_load import SteeredLoad
-from support import shipped_librdkafka
 from support.audit import by_event_type, load_oracle
-from support.kafka_cluster import NODES, KafkaCluster
-from support.postgres_cluster import PostgresCluster
+from support.downloads import shipped_librdkafka
 from support.proofs import Progress, audit_topics, say, stop_cleanly, wait_caught_up
-from support.relay import Relay, pipeline
-from support.rig import OUTBOX
+from support.rigs.relay import Relay, pipeline
+from support.rigs.rig import OUTBOX
+from support.servers.kafka_cluster import NODES, KafkaCluster
+from support.servers.postgres_cluster import PostgresCluster
 
 pytestmark = pytest.mark.full
 

@@ -13,14 +13,14 @@ import pytest
 
 from audit.sinks import sqs, verdict
 from audit.sinks.rabbitmq import as_judged
-from support import elasticmq
-from support.postgres_cluster import PostgresCluster
+from support.clients.workload import Workload
 from support.proofs import megabytes, say, stop_cleanly, wait_caught_up
-from support.rabbitmq import RabbitNode
-from support.relay import Relay, pipeline
-from support.shipped_sql import run_file
-from support.sqs_proxy import SqsProxy
-from support.workload import Workload
+from support.proxies.sqs_proxy import SqsProxy
+from support.rigs.relay import Relay, pipeline
+from support.rigs.shipped_sql import run_file
+from support.servers import elasticmq
+from support.servers.postgres_cluster import PostgresCluster
+from support.servers.rabbitmq import RabbitNode
 
 pytestmark = pytest.mark.full
 

@@ -14,11 +14,11 @@ import time
 
 import pytest
 
-from support.kafka_broker import shared_broker
-from support.postgres_cluster import PostgresCluster
 from support.proofs import PROGRESS_INTERVAL_S, Progress, say, stop_cleanly
-from support.rig import Rig
-from support.slow_kafka import ROW_BYTES, Backlog, Quota, SlowLink
+from support.proxies.slow_kafka import ROW_BYTES, Backlog, Quota, SlowLink
+from support.rigs.rig import Rig
+from support.servers.kafka_broker import shared_broker
+from support.servers.postgres_cluster import PostgresCluster
 
 pytestmark = pytest.mark.full
 

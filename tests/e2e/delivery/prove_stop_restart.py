@@ -9,12 +9,12 @@ import time
 
 import psycopg2
 
-from support.kafka_broker import shared_broker
-from support.postgres_cluster import PostgresCluster
+from support.servers.kafka_broker import shared_broker
+from support.servers.postgres_cluster import PostgresCluster
 from support.proofs import PLUGINS, audit_topics, by_form, say, stop_cleanly, wait_caught_up, \
     with_medium_form
-from support.relay import Relay, pipeline
-from support.workload import Workload
+from support.rigs.relay import Relay, pipeline
+from support.clients.workload import Workload
 
 BULK_ROWS = 10_000
 

@@ -6,15 +6,15 @@ import time
 import pytest
 
 from support.cleanup import wait_until
-from support.consumer import Consumer
-from support.control import command, forget_position, socket_in
-from support.field_faults import EXACTLY_ONCE, GUARANTEES, arrive, letters
-from support.kafka_broker import KafkaBroker
-from support.kafka_errors import Error
-from support.kafka_proxy import Action, KafkaProxy
-from support.polled import PolledRig
-from support.relay import EXIT_POISON
-from support.rig import Rig, merged
+from support.clients.consumer import Consumer
+from support.proxies.kafka_errors import Error
+from support.proxies.kafka_proxy import Action, KafkaProxy
+from support.rigs.control import command, forget_position, socket_in
+from support.rigs.field_faults import EXACTLY_ONCE, GUARANTEES, arrive, letters
+from support.rigs.polled import PolledRig
+from support.rigs.relay import EXIT_POISON
+from support.rigs.rig import Rig, merged
+from support.servers.kafka_broker import KafkaBroker
 
 EXPIRY_S = 0.5
 LARGE = 600_000  # Two such rows do not fit into one batch.

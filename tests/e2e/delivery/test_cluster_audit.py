@@ -12,10 +12,11 @@ from audit.protocol_faults import ProtocolFaults
 from audit.stage import ClusterStage
 from audit.verdict import NEVER, Ledger, judge
 from audit.worker import run_episode
-from support import kafka_wire, released
-from support.consumer import Record
-from support.kafka_errors import Error
-from support.kafka_proxy import Request
+from support.clients.consumer import Record
+from support.downloads import released
+from support.proxies import kafka_wire
+from support.proxies.kafka_errors import Error
+from support.proxies.kafka_proxy import Request
 
 # The plan and the command -------------------------------------------------------------------------
 

@@ -11,9 +11,9 @@ import psycopg2
 import pytest
 
 from support.cleanup import wait_until
-from support.inbox import EFFECTS, ROOT, InboxConsumer
-from support.polled import POLLING
-from support.shipped_sql import run_file
+from support.clients.inbox import EFFECTS, ROOT, InboxConsumer
+from support.rigs.polled import POLLING
+from support.rigs.shipped_sql import run_file
 
 #: What the relay's configuration says in each mode.
 MODES = {"wal": {}, "polling": POLLING["source"]}

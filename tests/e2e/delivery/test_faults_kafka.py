@@ -5,7 +5,7 @@ import time
 import pytest
 
 from support.cleanup import wait_until
-from support.rig import first_appearances
+from support.rigs.rig import first_appearances
 
 PLUGINS = pytest.mark.parametrize("plugin", ["pgoutput", "wal2json"])
 RANDOM_TEXT = "(SELECT string_agg(md5(random()::text), '') FROM generate_series(1, {}))"

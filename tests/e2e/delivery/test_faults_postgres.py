@@ -10,11 +10,11 @@ import pytest
 
 from support import cleanup
 from support.cleanup import wait_until
-from support.postgres_cluster import PostgresCluster
-from support.relay import Relay
-from support.rig import first_appearances
-from support.tcp_proxy import TcpProxy
-from support.workload import small_foreign_transactions, write_other_wal
+from support.servers.postgres_cluster import PostgresCluster
+from support.rigs.relay import Relay
+from support.rigs.rig import first_appearances
+from support.proxies.tcp_proxy import TcpProxy
+from support.clients.workload import small_foreign_transactions, write_other_wal
 
 PLUGINS = pytest.mark.parametrize("plugin", ["pgoutput", "wal2json"])
 

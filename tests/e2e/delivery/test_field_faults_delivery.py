@@ -12,11 +12,11 @@ import pytest
 
 from support import cleanup
 from support.cleanup import wait_until
-from support.consumer import Consumer
-from support.field_faults import EXACTLY_ONCE, GUARANTEES, LETTERS, arrive, letters, relayed
-from support.kafka_broker import KafkaBroker
-from support.relay import EXIT_CONFIGURATION, EXIT_DUPLICATES_POSSIBLE, EXIT_FATAL, EXIT_OK
-from support.rig import first_appearances
+from support.clients.consumer import Consumer
+from support.rigs.field_faults import EXACTLY_ONCE, GUARANTEES, LETTERS, arrive, letters, relayed
+from support.servers.kafka_broker import KafkaBroker
+from support.rigs.relay import EXIT_CONFIGURATION, EXIT_DUPLICATES_POSSIBLE, EXIT_FATAL, EXIT_OK
+from support.rigs.rig import first_appearances
 
 EXIT_FENCED = 76
 RANDOM_TEXT = "(SELECT string_agg(md5(random()::text), '') FROM generate_series(1, {}))"

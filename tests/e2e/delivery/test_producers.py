@@ -8,10 +8,10 @@ import time
 import pytest
 
 from support.cleanup import wait_until
-from support.field_faults import letters
-from support.kafka_errors import Error
-from support.kafka_proxy import Action, KafkaProxy
-from support.rig import merged
+from support.proxies.kafka_errors import Error
+from support.proxies.kafka_proxy import Action, KafkaProxy
+from support.rigs.field_faults import letters
+from support.rigs.rig import merged
 
 PARTITIONS = 32
 KEYS = 200

@@ -2,13 +2,13 @@
 
 import pytest
 
-from support.field_faults import EXACTLY_ONCE, LETTERS, arrive
-from support.kafka_broker import shared_broker
-from support.kafka_errors import Error
-from support.kafka_proxy import Action
-from support.relay import check_config, pipeline
-from support.rig import merged
-from support.slow_kafka import Backlog, SlowLink
+from support.proxies.kafka_errors import Error
+from support.proxies.kafka_proxy import Action
+from support.proxies.slow_kafka import Backlog, SlowLink
+from support.rigs.field_faults import EXACTLY_ONCE, LETTERS, arrive
+from support.rigs.relay import check_config, pipeline
+from support.rigs.rig import merged
+from support.servers.kafka_broker import shared_broker
 
 GUARANTEES = pytest.mark.parametrize(
     "delivery",

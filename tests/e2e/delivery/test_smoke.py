@@ -2,7 +2,7 @@
 
 import pytest
 
-from support.rig import first_appearances
+from support.rigs.rig import first_appearances
 
 
 @pytest.mark.smoke

@@ -6,10 +6,10 @@ import threading
 import pytest
 
 from support.cleanup import wait_until
-from support.field_faults import EXACTLY_ONCE, letters
-from support.kafka_errors import Error
-from support.kafka_proxy import Action, KafkaProxy
-from support.rig import merged
+from support.proxies.kafka_errors import Error
+from support.proxies.kafka_proxy import Action, KafkaProxy
+from support.rigs.field_faults import EXACTLY_ONCE, letters
+from support.rigs.rig import merged
 
 OFTEN = {"kafka": {"properties": {"topic.metadata.refresh.interval.ms": "500"}}}
 DEAD_LETTERS_FOR_MISSING_TOPICS = {

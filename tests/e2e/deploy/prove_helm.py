@@ -1,6 +1,6 @@
 """The chart installs, upgrades and rolls back on a real Kubernetes API server, and loses nothing.
 
-The pods run as processes (support/kubernetes.py) and relay a steady load all the while.
+The pods run as processes (support/packaging/kubernetes.py) and relay a steady load all the while.
 """
 
 import json
@@ -8,13 +8,13 @@ import urllib.error
 
 import pytest
 
-from support import rendered
-from support.certificates import Authority
-from support.kafka_broker import shared_broker
-from support.kubernetes import ControlPlane, Node
+from support.packaging import rendered
+from support.packaging.kubernetes import ControlPlane, Node
+from support.packaging.shop import PASSWORD, Shop
 from support.proofs import say
-from support.secure_postgres import SecurePostgres
-from support.shop import PASSWORD, Shop
+from support.servers.certificates import Authority
+from support.servers.kafka_broker import shared_broker
+from support.servers.secure_postgres import SecurePostgres
 
 DEPLOYMENT = "deployment/shop-outrider"
 VALUES = [

@@ -8,10 +8,11 @@ import subprocess
 import pytest
 import yaml
 
-from support import deploy_files, deploy_tools, promtool, rendered
-from support.deploy_tools import ROOT, ToolError
-from support.relay import binary, environment
-from support.rendered import CHART, chart, one
+from support.downloads import deploy_tools, promtool
+from support.downloads.deploy_tools import ROOT, ToolError
+from support.packaging import deploy_files, rendered
+from support.packaging.rendered import CHART, chart, one
+from support.rigs.relay import binary, environment
 
 RULES = ROOT / "monitoring" / "prometheus" / "outrider-alerts.yaml"
 MONITORED = {"serviceMonitor": {"enabled": True}, "prometheusRule": {"enabled": True}}

@@ -7,13 +7,13 @@ import subprocess
 
 import pytest
 
-from support import debian_package, rendered
-from support.certificates import Authority
-from support.consumer import Consumer
-from support.deploy_tools import ROOT
-from support.relay import EXIT_CONFIGURATION
-from support.secure_postgres import SecurePostgres
-from support.shop import PASSWORD, Shop
+from support.clients.consumer import Consumer
+from support.downloads.deploy_tools import ROOT
+from support.packaging import debian_package, rendered
+from support.packaging.shop import PASSWORD, Shop
+from support.rigs.relay import EXIT_CONFIGURATION
+from support.servers.certificates import Authority
+from support.servers.secure_postgres import SecurePostgres
 
 EVENTS = 200
 EXAMPLE = (ROOT / "packaging" / "example.yaml").read_text(encoding="utf-8")

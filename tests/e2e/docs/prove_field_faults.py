@@ -13,7 +13,7 @@ from collections import defaultdict
 
 from e2e.checkpoints.test_field_faults import exists, rows
 from support.proofs import say
-from support.relay import ROOT
+from support.rigs.relay import ROOT
 
 _RESULTS = os.path.join(ROOT, "build", "results")
 _BINARY = os.path.join(ROOT, "build", "ci", "src", "app", "outrider")  # The one that it tests.

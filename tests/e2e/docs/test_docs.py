@@ -9,7 +9,7 @@ import sys
 
 import pytest
 
-from support.relay import ROOT, binary
+from support.rigs.relay import ROOT, binary
 
 PAGES = ["README.md"] + sorted(
     os.path.relpath(path, ROOT) for path in glob.glob(os.path.join(ROOT, "docs", "**", "*.md"),

@@ -5,7 +5,7 @@ from pathlib import Path
 
 import pytest
 
-from support.relay import ROOT
+from support.rigs.relay import ROOT
 
 DATABASES = ("RDS", "Aurora", "Cloud SQL", "Azure Database", "Supabase", "Neon", "CloudNativePG")
 BROKERS = ("MSK", "Confluent Cloud", "Event Hubs", "Redpanda")

@@ -13,12 +13,12 @@ import time
 import pytest
 
 from support.cleanup import wait_until
-from support.consumer import Consumer, Tail
-from support.kafka_broker import KafkaBroker, shared_broker
-from support.postgres_cluster import PostgresCluster
+from support.clients.consumer import Consumer, Tail
+from support.servers.kafka_broker import KafkaBroker, shared_broker
+from support.servers.postgres_cluster import PostgresCluster
 from support.proofs import SteadyLoad, by_form, megabytes, say, sleep_with_progress, stop_cleanly, \
     wait_caught_up, with_medium_form
-from support.relay import Relay, pipeline
+from support.rigs.relay import Relay, pipeline
 
 GUARANTEES = ("at_least_once", "exactly_once")
 RATIO_MIN = 0.6

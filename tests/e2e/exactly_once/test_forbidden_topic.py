@@ -3,9 +3,9 @@
 import pytest
 
 from support.cleanup import wait_until
-from support.field_faults import EXACTLY_ONCE, arrive, letters
-from support.guarded_kafka import GuardedKafka
-from support.rig import merged
+from support.rigs.field_faults import EXACTLY_ONCE, arrive, letters
+from support.rigs.rig import merged
+from support.servers.guarded_kafka import GuardedKafka
 
 
 @pytest.fixture(scope="module")

@@ -5,7 +5,7 @@ import subprocess
 
 import pytest
 
-from support.kafka_broker import KafkaBroker
+from support.servers.kafka_broker import KafkaBroker
 
 
 def _program():

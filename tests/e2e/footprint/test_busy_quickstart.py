@@ -4,9 +4,9 @@ import re
 import subprocess
 
 from support.cleanup import wait_until
-from support.neighbours import Subscriber, printed_sql
-from support.postgres_cluster import PostgresCluster
-from support.quickstart import Terminal, first_terminal, quickstart_blocks
+from support.rigs.neighbours import Subscriber, printed_sql
+from support.rigs.quickstart import Terminal, first_terminal, quickstart_blocks
+from support.servers.postgres_cluster import PostgresCluster
 
 EVENTS = 200
 BANK = """SELECT (SELECT sum(abalance) FROM pgbench_accounts), (SELECT sum(bbalance) FROM

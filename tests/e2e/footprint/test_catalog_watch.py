@@ -5,7 +5,7 @@ import time
 
 import pytest
 
-from support.footprint import (
+from support.rigs.footprint import (
     COLUMNS,
     Installed,
     counting_cluster,

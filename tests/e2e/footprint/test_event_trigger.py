@@ -7,7 +7,7 @@ import psycopg2
 import pytest
 
 from support.cleanup import wait_until
-from support.footprint import (
+from support.rigs.footprint import (
     COLUMNS,
     Installed,
     added_by_trigger,
@@ -16,8 +16,8 @@ from support.footprint import (
     many_tables,
     many_tenants,
 )
-from support.postgres_cluster import PostgresCluster
-from support.relay import EXIT_FATAL
+from support.rigs.relay import EXIT_FATAL
+from support.servers.postgres_cluster import PostgresCluster
 
 INHERITED = f"CREATE TABLE outbox {COLUMNS}"
 ISOLATION = pytest.mark.parametrize("level", ["READ COMMITTED", "REPEATABLE READ", "SERIALIZABLE"])

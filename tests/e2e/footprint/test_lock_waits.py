@@ -6,9 +6,9 @@ import subprocess
 
 import pytest
 
-from support import control
 from support.cleanup import wait_until
-from support.relay import binary, environment
+from support.rigs import control
+from support.rigs.relay import binary, environment
 
 SECRET = "what-the-application-sent"
 

@@ -6,10 +6,10 @@ import subprocess
 
 import pytest
 
-from support import postgres_majors
-from support.neighbours import Subscriber, outrider, printed_sql
-from support.postgres_cluster import PostgresCluster
-from support.postgres_majors import MajorCluster
+from support.rigs.neighbours import Subscriber, outrider, printed_sql
+from support.servers import postgres_majors
+from support.servers.postgres_cluster import PostgresCluster
+from support.servers.postgres_majors import MajorCluster
 
 DEAD_LETTER = """
 INSERT INTO outrider.dead_letters (system_id, slot, commit_lsn, index_in_transaction, commit_time,

@@ -7,14 +7,14 @@ import subprocess
 import psycopg2
 import pytest
 
-from support import control
 from support.cleanup import wait_until
-from support.elasticmq import SqsDestination
-from support.neighbours import outrider
-from support.pgbouncer import POOL_SIZE, PgBouncer
-from support.polled import PolledRig
-from support.relay import EXIT_FATAL, binary, environment
-from support.take_over import TakeOver
+from support.debezium.take_over import TakeOver
+from support.rigs import control
+from support.rigs.neighbours import outrider
+from support.rigs.polled import PolledRig
+from support.rigs.relay import EXIT_FATAL, binary, environment
+from support.servers.elasticmq import SqsDestination
+from support.servers.pgbouncer import POOL_SIZE, PgBouncer
 
 # Older PgBouncers refuse the replication connection that check 14 opens.
 APPLY = ("--apply", "--ignore-check", "14")

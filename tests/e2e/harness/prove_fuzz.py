@@ -15,7 +15,7 @@ import time
 
 from support import cleanup
 from support.proofs import Progress, say
-from support.relay import ROOT
+from support.rigs.relay import ROOT
 
 EXECUTIONS = 10_000_000
 _TESTS = os.path.join(ROOT, "tests", "fuzz")

@@ -12,7 +12,7 @@ import time
 import pytest
 
 from support.proofs import say
-from support.relay import ROOT
+from support.rigs.relay import ROOT
 
 
 @pytest.mark.full  # ctest runs the same programs, as sim_seeds and sim_catches_*.

@@ -14,12 +14,12 @@ import sys
 import time
 
 from support.cleanup import wait_until
-from support.kafka_broker import KafkaBroker
-from support.postgres_cluster import PostgresCluster
+from support.servers.kafka_broker import KafkaBroker
+from support.servers.postgres_cluster import PostgresCluster
 from support.proofs import Progress, say
-from support.relay import EXIT_FATAL, ROOT, binary
-from support.rig import Rig
-from support.workload import write_other_wal
+from support.rigs.relay import EXIT_FATAL, ROOT, binary
+from support.rigs.rig import Rig
+from support.clients.workload import write_other_wal
 
 _TESTS = os.path.join(ROOT, "tests")
 _CHANGES = os.path.join(_TESTS, "e2e", "harness", "wrong_builds.cmake")

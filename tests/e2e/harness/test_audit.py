@@ -24,7 +24,7 @@ from audit.stage import Stage
 from audit.state import State
 from audit.verdict import FaultWindow, Ledger, judge
 from audit.worker import plan_from, run_episode
-from support.consumer import Record
+from support.clients.consumer import Record
 
 PREFIX = "p."
 
@@ -275,7 +275,7 @@ def test_a_wrong_relay_is_caught(stage, wrong, name, capsys):
 
 @pytest.mark.slow
 def test_our_own_binary_runs_by_a_command_line_too(stage, monkeypatch, capsys):
-    from support.relay import binary
+    from support.rigs.relay import binary
     monkeypatch.setenv("OUTRIDER_BIN", binary())
     wrapper = os.path.join(TESTS, "audit", "outrider_wrapper.py")
     _result, code = audited(stage, f"{sys.executable} {wrapper} {{config}}", walsender=True)

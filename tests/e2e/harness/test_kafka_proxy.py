@@ -5,8 +5,8 @@ import threading
 
 import pytest
 
-from support.kafka_errors import Error
-from support.kafka_proxy import Action, KafkaProxy
+from support.proxies.kafka_errors import Error
+from support.proxies.kafka_proxy import Action, KafkaProxy
 
 
 def kcat(proxy, *arguments, text=""):

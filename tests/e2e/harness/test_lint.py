@@ -9,7 +9,7 @@ from pathlib import Path
 
 import pytest
 
-from support.relay import ROOT
+from support.rigs.relay import ROOT
 
 COPIED = "struct Big {\n  Big(const Big&);\n  int size() const;\n};\n"
 COPIED += "int size_of(Big big) { return big.size(); }\n"

@@ -7,7 +7,7 @@ from pathlib import Path
 import pytest
 
 from support.cleanup import wait_until
-from support.rabbitmq import RabbitNode
+from support.servers.rabbitmq import RabbitNode
 
 pytestmark = pytest.mark.full
 _LISTEN = "0A"

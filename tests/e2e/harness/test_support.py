@@ -9,11 +9,11 @@ import pytest
 
 from support import summary
 from support.audit import Expected, audit, by_event_type, load_oracle, one_topic
-from support.consumer import Consumer, Record, Tail
-from support.kafka_admin import KafkaAdmin, KafkaError
-from support.kafka_broker import KafkaBroker
-from support.postgres_cluster import PostgresCluster
-from support.workload import Workload, small_foreign_transactions, write_other_wal
+from support.clients.consumer import Consumer, Record, Tail
+from support.clients.kafka_admin import KafkaAdmin, KafkaError
+from support.servers.kafka_broker import KafkaBroker
+from support.servers.postgres_cluster import PostgresCluster
+from support.clients.workload import Workload, small_foreign_transactions, write_other_wal
 
 
 def produce(kafka, topic, data, *options):

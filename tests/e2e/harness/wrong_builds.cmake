@@ -3,7 +3,7 @@
 # Included by CMakeLists.txt it makes the targets outrider_<name>, none of them part of `all`; as a
 # script (cmake -P, from the top of the sources) it only checks that every change still applies.
 # prove_wrong_builds.py runs what has to catch each of them.
-include(${CMAKE_CURRENT_LIST_DIR}/../../support/mutant.cmake)
+include(${CMAKE_CURRENT_LIST_DIR}/../../support/cpp/mutant.cmake)
 
 if(NOT CMAKE_SCRIPT_MODE_FILE)
   add_custom_target(wrong_builds)

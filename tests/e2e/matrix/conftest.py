@@ -2,8 +2,8 @@
 
 import pytest
 
-from support.elasticmq import SqsDestination
-from support.matrix_site import KafkaDestination, Site
+from support.rigs.matrix_site import KafkaDestination, Site
+from support.servers.elasticmq import SqsDestination
 
 
 @pytest.fixture

@@ -3,11 +3,11 @@
 import pytest
 
 from support.cleanup import wait_until
-from support.matrix_setups import Setup
-from support.matrix_site import PATIENCE_S
-from support.matrix_tables import quoted
-from support.relay import EXIT_CONFIGURATION
-from support.shipped_sql import run_file
+from support.rigs.matrix_setups import Setup
+from support.rigs.matrix_site import PATIENCE_S
+from support.rigs.matrix_tables import quoted
+from support.rigs.relay import EXIT_CONFIGURATION
+from support.rigs.shipped_sql import run_file
 
 FEATURES = {
     "stream": ({}, {"SELECT"}),

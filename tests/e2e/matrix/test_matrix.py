@@ -12,13 +12,13 @@ import re
 import pytest
 
 from support.cleanup import wait_until
-from support.matrix_setups import DIMENSIONS, Setup, refused, working
-from support.matrix_site import LONG_RETENTION_MS, PATIENCE_S, SHORT_RETENTION_MS
-from support.matrix_tables import POLLING_COLUMNS, quoted
-from support.neighbours import outrider
 from support.pairwise import covering, parts
-from support.relay import EXIT_CONFIGURATION
-from support.verify import EXIT_INCOMPLETE
+from support.rigs.matrix_setups import DIMENSIONS, Setup, refused, working
+from support.rigs.matrix_site import LONG_RETENTION_MS, PATIENCE_S, SHORT_RETENTION_MS
+from support.rigs.matrix_tables import POLLING_COLUMNS, quoted
+from support.rigs.neighbours import outrider
+from support.rigs.relay import EXIT_CONFIGURATION
+from support.rigs.verify import EXIT_INCOMPLETE
 
 SEED = int(os.environ.get("TEST_SEED", "1"))
 PAIRWISE = covering(working(), SEED)

@@ -14,13 +14,13 @@ import time
 import pytest
 
 from support.cleanup import wait_until
-from support.consumer import Tail
-from support.kafka_broker import shared_broker
-from support.postgres_cluster import PostgresCluster
+from support.clients.consumer import Tail
+from support.servers.kafka_broker import shared_broker
+from support.servers.postgres_cluster import PostgresCluster
 from support.proofs import SteadyLoad, audit_topics, by_form, say, sleep_with_progress, \
     stop_cleanly, wait_caught_up, with_medium_form
-from support.relay import Relay, pipeline
-from support.tcp_proxy import TcpProxy
+from support.rigs.relay import Relay, pipeline
+from support.proxies.tcp_proxy import TcpProxy
 
 GUARANTEES = ("at_least_once", "exactly_once")
 EXIT_FENCED = 76

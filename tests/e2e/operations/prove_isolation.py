@@ -14,15 +14,15 @@ import time
 import psycopg2
 
 from support.cleanup import wait_until
-from support.consumer import Tail
-from support.control import command, obeyed, socket_in
-from support.kafka_broker import shared_broker
-from support.kafka_proxy import KafkaProxy
-from support.outages import blackholed, wait_status
-from support.postgres_cluster import PostgresCluster
+from support.clients.consumer import Tail
 from support.proofs import say
-from support.relay import Relay, pipeline
-from support.rig import OUTBOX, merged
+from support.proxies.kafka_proxy import KafkaProxy
+from support.proxies.outages import blackholed, wait_status
+from support.rigs.control import command, obeyed, socket_in
+from support.rigs.relay import Relay, pipeline
+from support.rigs.rig import OUTBOX, merged
+from support.servers.kafka_broker import shared_broker
+from support.servers.postgres_cluster import PostgresCluster
 
 TOPIC = "isolation"
 BROKEN = "p0"

@@ -9,12 +9,12 @@ import re
 import time
 
 from support.cleanup import wait_until
-from support.kafka_broker import shared_broker
-from support.postgres_cluster import PostgresCluster
+from support.servers.kafka_broker import shared_broker
+from support.servers.postgres_cluster import PostgresCluster
 from support.proofs import say, stop_cleanly
-from support.relay import EXIT_POISON
-from support.rig import Rig
-from support.tcp_proxy import TcpProxy
+from support.rigs.relay import EXIT_POISON
+from support.rigs.rig import Rig
+from support.proxies.tcp_proxy import TcpProxy
 
 AGE = "outbox_oldest_unconfirmed_age_seconds"
 BOUND = "outbox_oldest_age_is_upper_bound"

@@ -1,6 +1,6 @@
 """54: an active relay and a standby outlast 30 minutes of ordinary operations without a person.
 
-The operations of support/ordinary_operations.py come in shuffled rounds, under load, on three
+The operations of support/rigs/ordinary_operations.py come in shuffled rounds, under load, on three
 brokers and with no supervisor. After each, both relays must be ready and every slot must catch up.
 No process may exit or warn of missing rows, no pipeline may stop unless the other relay has taken
 over, and an independent consumer must find every committed event, in order per key, and under
@@ -18,12 +18,12 @@ import pytest
 
 from support import audit as audits
 from support.cleanup import wait_until
-from support.consumer import Consumer
-from support.deployment import DATABASE, Deployment
-from support.kafka_broker import KafkaBroker
-from support.kafka_cluster import KafkaCluster
-from support.ordinary_operations import OPERATIONS
+from support.clients.consumer import Consumer
 from support.proofs import say
+from support.rigs.deployment import DATABASE, Deployment
+from support.rigs.ordinary_operations import OPERATIONS
+from support.servers.kafka_broker import KafkaBroker
+from support.servers.kafka_cluster import KafkaCluster
 
 pytestmark = pytest.mark.full
 

@@ -14,13 +14,13 @@ import random
 import subprocess
 import threading
 
-from support.consumer import Consumer
-from support.control import command, socket_in
-from support.kafka_broker import shared_broker
-from support.postgres_cluster import PostgresCluster
+from support.clients.consumer import Consumer
 from support.proofs import PLUGINS, Progress, say, stop_cleanly, wait_caught_up
-from support.relay import EXIT_CONFIGURATION, Relay, binary, environment, pipeline
-from support.rig import OUTBOX, merged
+from support.rigs.control import command, socket_in
+from support.rigs.relay import EXIT_CONFIGURATION, Relay, binary, environment, pipeline
+from support.rigs.rig import OUTBOX, merged
+from support.servers.kafka_broker import shared_broker
+from support.servers.postgres_cluster import PostgresCluster
 
 GUARANTEES = ("at_least_once", "exactly_once")
 ROWS = 6  # Of one tenant in one transaction.

@@ -13,15 +13,15 @@ import time
 from collections.abc import Callable
 
 from support.cleanup import wait_until
-from support.consumer import Consumer
-from support.guarded_kafka import GuardedKafka
-from support.kafka_broker import shared_broker
-from support.kafka_cluster import KafkaCluster
-from support.kafka_proxy import KafkaProxy
-from support.outages import blackholed, status_of, wait_status
-from support.postgres_cluster import PostgresCluster
+from support.clients.consumer import Consumer
 from support.proofs import say
-from support.rig import Rig, first_appearances, merged
+from support.proxies.kafka_proxy import KafkaProxy
+from support.proxies.outages import blackholed, status_of, wait_status
+from support.rigs.rig import Rig, first_appearances, merged
+from support.servers.guarded_kafka import GuardedKafka
+from support.servers.kafka_broker import shared_broker
+from support.servers.kafka_cluster import KafkaCluster
+from support.servers.postgres_cluster import PostgresCluster
 
 GUARANTEES = ("at_least_once", "exactly_once")
 LIMIT_S = 30

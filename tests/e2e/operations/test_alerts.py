@@ -9,8 +9,8 @@ import sys
 import pytest
 import yaml
 
-from support import promtool
-from support.relay import ROOT, binary
+from support.downloads import promtool
+from support.rigs.relay import ROOT, binary
 
 MONITORING = os.path.join(ROOT, "monitoring")
 RULES = os.path.join(MONITORING, "prometheus", "outrider-alerts.yaml")

@@ -6,7 +6,7 @@ import subprocess
 
 import pytest
 
-from support.relay import binary
+from support.rigs.relay import binary
 
 pytestmark = pytest.mark.smoke
 

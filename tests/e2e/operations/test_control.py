@@ -10,7 +10,7 @@ import subprocess
 import pytest
 
 from support.cleanup import wait_until
-from support.relay import EXIT_CONFIGURATION, EXIT_FATAL, EXIT_OK, EXIT_USAGE, binary, environment
+from support.rigs.relay import EXIT_CONFIGURATION, EXIT_FATAL, EXIT_OK, EXIT_USAGE, binary, environment
 
 PLUGINS = pytest.mark.parametrize("plugin", ["pgoutput", "wal2json"])
 

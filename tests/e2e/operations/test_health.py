@@ -11,7 +11,7 @@ import urllib.request
 import pytest
 
 from support.cleanup import wait_until
-from support.relay import EXIT_CONFIGURATION, EXIT_FATAL, binary, check_config, environment
+from support.rigs.relay import EXIT_CONFIGURATION, EXIT_FATAL, binary, check_config, environment
 
 PATHS = ("/", "/livez", "/readyz", "/status", "/metrics")
 MARKER = "marker-5bd1e995-token"

@@ -6,10 +6,10 @@ import subprocess
 import pytest
 
 from support.cleanup import wait_until
-from support.consumer import Consumer
-from support.control import command, obeyed, socket_in
-from support.outages import status_of, wait_status
-from support.relay import EXIT_CONFIGURATION, EXIT_POISON, Relay
+from support.clients.consumer import Consumer
+from support.proxies.outages import status_of, wait_status
+from support.rigs.control import command, obeyed, socket_in
+from support.rigs.relay import EXIT_CONFIGURATION, EXIT_POISON, Relay
 
 ISOLATE = {"on_pipeline_failure": "isolate"}
 STOPS = {"dead_letters": {"on_poison": "stop"}}

@@ -5,7 +5,7 @@ import re
 import pytest
 
 from support.cleanup import wait_until
-from support.relay import Relay
+from support.rigs.relay import Relay
 
 SERVER = re.compile(r"^outbox_(slot|server)_(?!seen_age)")
 

@@ -4,13 +4,13 @@ import os
 
 import pytest
 
-from support.certificates import put_in_place
 from support.cleanup import wait_until
-from support.postgres_cluster import PostgresCluster
-from support.postgres_majors import MajorCluster, Standby
-from support.relay import EXIT_FATAL, EXIT_OK
-from support.rig import OUTBOX
-from support.tcp_proxy import TcpProxy
+from support.proxies.tcp_proxy import TcpProxy
+from support.rigs.relay import EXIT_FATAL, EXIT_OK
+from support.rigs.rig import OUTBOX
+from support.servers.certificates import put_in_place
+from support.servers.postgres_cluster import PostgresCluster
+from support.servers.postgres_majors import MajorCluster, Standby
 
 RECREATE = {"delivery": {"on_slot_lost": "recreate"}}
 # Its record is larger than the producer allows.

@@ -9,9 +9,9 @@ import time
 import pytest
 
 from support import cleanup
-from support.relay import Relay, check_config, pipeline
-from support.rig import first_appearances
-from support.tcp_proxy import TcpProxy
+from support.rigs.relay import Relay, check_config, pipeline
+from support.rigs.rig import first_appearances
+from support.proxies.tcp_proxy import TcpProxy
 
 PLUGINS = pytest.mark.parametrize("plugin", ["pgoutput", "wal2json"])
 NOBODY = "127.0.0.1:1"

@@ -3,8 +3,8 @@
 import os
 import signal
 
-from support.control import command, obeyed, socket_in
-from support.relay import EXIT_OK, EXIT_USAGE
+from support.rigs.control import command, obeyed, socket_in
+from support.rigs.relay import EXIT_OK, EXIT_USAGE
 
 LIMIT = "outbox_in_flight_records_limit"
 

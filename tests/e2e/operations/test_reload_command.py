@@ -10,10 +10,10 @@ import subprocess
 import pytest
 
 from support.cleanup import wait_until
-from support.control import command, obeyed, socket_in
-from support.kafka_proxy import KafkaProxy
-from support.outages import blackholed, status_of, wait_status
-from support.relay import (
+from support.proxies.kafka_proxy import KafkaProxy
+from support.proxies.outages import blackholed, status_of, wait_status
+from support.rigs.control import command, obeyed, socket_in
+from support.rigs.relay import (
     EXIT_CONFIGURATION,
     EXIT_DUPLICATES_POSSIBLE,
     EXIT_FATAL,
@@ -22,7 +22,7 @@ from support.relay import (
     binary,
     environment,
 )
-from support.rig import first_appearances
+from support.rigs.rig import first_appearances
 
 EXIT_INCOMPLETE = 2
 TOO_LARGE = "x" * 1_500_000

@@ -6,12 +6,12 @@ import subprocess
 import pytest
 
 from support.cleanup import wait_until
-from support.control import obeyed, socket_in
-from support.kafka_errors import Error
-from support.kafka_proxy import Action, KafkaProxy
-from support.outages import scripted, status_of, wait_status
-from support.polled import PolledRig
-from support.relay import binary, environment
+from support.proxies.kafka_errors import Error
+from support.proxies.kafka_proxy import Action, KafkaProxy
+from support.proxies.outages import scripted, status_of, wait_status
+from support.rigs.control import obeyed, socket_in
+from support.rigs.polled import PolledRig
+from support.rigs.relay import binary, environment
 
 SOON = {"limits": {"stall_timeout_ms": 500}}
 

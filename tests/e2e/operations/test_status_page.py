@@ -6,7 +6,7 @@ The screenshots stay in the folder that OUTRIDER_SCREENSHOTS names, if it does.
 import re
 
 from support.cleanup import wait_until
-from support.status_page import CONTRAST, keep
+from support.rigs.status_page import CONTRAST, keep
 
 PIPELINE = '[data-pipeline="test"] '
 TOKEN = "page-token-1"

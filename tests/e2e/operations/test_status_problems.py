@@ -8,9 +8,9 @@ import shlex
 import subprocess
 
 from support.cleanup import free_port, wait_until
-from support.control import obeyed, socket_in
-from support.relay import Relay, binary, environment, pipeline
-from support.status_page import CONTRAST, keep
+from support.rigs.control import obeyed, socket_in
+from support.rigs.relay import Relay, binary, environment, pipeline
+from support.rigs.status_page import CONTRAST, keep
 
 HEIGHT = 800
 ISOLATE = {"on_pipeline_failure": "isolate"}

@@ -13,9 +13,10 @@ import resource
 import subprocess
 import time
 
-from support import clean_root, cleanup
+from support import cleanup
+from support.packaging import clean_root
 from support.proofs import say
-from support.relay import ROOT
+from support.rigs.relay import ROOT
 
 FIRST_RUN_S_MAX = 240
 SECOND_RUN_S_MAX = 20

@@ -19,13 +19,14 @@ import urllib.request
 
 import pytest
 
-from support import clean_root, cleanup, debian_package
-from support.browser import Browser
-from support.consumer import Consumer
-from support.kafka_broker import KafkaBroker
-from support.postgres_cluster import PostgresCluster
+from support import cleanup
+from support.packaging import clean_root, debian_package
+from support.clients.browser import Browser
+from support.clients.consumer import Consumer
+from support.servers.kafka_broker import KafkaBroker
+from support.servers.postgres_cluster import PostgresCluster
 from support.proofs import say
-from support.relay import ROOT
+from support.rigs.relay import ROOT
 
 ROWS = 1_000
 # From the package to the first record in Kafka, waiting for apt included.

@@ -16,14 +16,16 @@ from pathlib import Path
 
 import pytest
 
-from support import audit, clean_root, cleanup, packaged_sinks, released, shipped_librdkafka
-from support.kafka_broker import KafkaBroker
-from support.postgres_cluster import PostgresCluster
+from support import audit, cleanup
+from support.clients.workload import Workload
+from support.downloads import released, shipped_librdkafka
+from support.packaging import clean_root, packaged_sinks
 from support.proofs import audit_topics, say, stop_cleanly, wait_caught_up
-from support.relay import EXIT_CONFIGURATION, ROOT, Relay, environment, pipeline
-from support.secure_kafka import SecureKafka
-from support.secure_postgres import SecurePostgres
-from support.workload import Workload
+from support.rigs.relay import EXIT_CONFIGURATION, ROOT, Relay, environment, pipeline
+from support.servers.kafka_broker import KafkaBroker
+from support.servers.postgres_cluster import PostgresCluster
+from support.servers.secure_kafka import SecureKafka
+from support.servers.secure_postgres import SecurePostgres
 
 EVENTS = 1_000
 GLIBC_MAX = (2, 28)

@@ -14,9 +14,10 @@ import urllib.request
 
 import pytest
 
-from support import clean_root, cleanup, deploy_files, packaged_sinks
+from support import cleanup
+from support.packaging import clean_root, deploy_files, packaged_sinks
 from support.proofs import say
-from support.relay import ROOT
+from support.rigs.relay import ROOT
 
 
 @pytest.mark.full  # test_deploy_files.py has the same checks as the short form.

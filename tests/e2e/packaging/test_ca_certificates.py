@@ -14,9 +14,9 @@ from pathlib import Path
 
 import pytest
 
-from support import shipped_librdkafka
-from support.certificates import Authority
-from support.relay import binary
+from support.downloads import shipped_librdkafka
+from support.rigs.relay import binary
+from support.servers.certificates import Authority
 
 TIMEOUT_S = 60
 

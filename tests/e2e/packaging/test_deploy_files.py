@@ -10,8 +10,9 @@ import subprocess
 import pytest
 import yaml
 
-from support import deploy_files, promtool
-from support.relay import ROOT, binary, environment
+from support.downloads import promtool
+from support.packaging import deploy_files
+from support.rigs.relay import ROOT, binary, environment
 
 SCRIPTS = (["dev", ".ci/run"] + sorted(
     os.path.relpath(path, ROOT) for path in glob.glob(os.path.join(ROOT, "packaging", "*.sh"))

@@ -14,8 +14,9 @@ import time
 
 import pytest
 
-from support import cleanup, debian_package, deploy_files
-from support.relay import EXIT_DUPLICATES_POSSIBLE, EXIT_OK, ROOT, Relay, binary, pipeline
+from support import cleanup
+from support.packaging import debian_package, deploy_files
+from support.rigs.relay import EXIT_DUPLICATES_POSSIBLE, EXIT_OK, ROOT, Relay, binary, pipeline
 
 WATCHDOG_S = 2.0
 

@@ -12,10 +12,10 @@ from pathlib import Path
 
 import pytest
 
-from support import shipped_librdkafka
-from support.consumer import Consumer
-from support.relay import EXIT_OK, ROOT, binary, environment
-from support.rig import first_appearances
+from support.clients.consumer import Consumer
+from support.downloads import shipped_librdkafka
+from support.rigs.relay import EXIT_OK, ROOT, binary, environment
+from support.rigs.rig import first_appearances
 
 PACKAGING = Path(ROOT, "packaging")
 TIMEOUT_S = 120

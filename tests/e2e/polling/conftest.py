@@ -2,7 +2,7 @@
 
 import pytest
 
-from support.polled_by_init import InitRig
+from support.rigs.polled_by_init import InitRig
 
 
 @pytest.fixture

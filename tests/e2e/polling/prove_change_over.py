@@ -10,13 +10,13 @@ import time
 
 from support import audit as audits
 from support.cleanup import wait_until
-from support.kafka_broker import shared_broker
-from support.pgbouncer import PgBouncer
-from support.polled import PolledRig, loaded
-from support.postgres_cluster import PostgresCluster
+from support.servers.kafka_broker import shared_broker
+from support.servers.pgbouncer import PgBouncer
+from support.rigs.polled import PolledRig, loaded
+from support.servers.postgres_cluster import PostgresCluster
 from support.proofs import audit_topics, say, stop_cleanly
-from support.relay import Relay, binary, environment
-from support.rig import merged
+from support.rigs.relay import Relay, binary, environment
+from support.rigs.rig import merged
 
 def prove(short):
     with PostgresCluster() as cluster, shared_broker() as kafka:

@@ -12,9 +12,9 @@ import time
 
 from support import audit as audits
 from support.cleanup import wait_until
-from support.kafka_broker import shared_broker
-from support.polled import PolledRig, loaded
-from support.postgres_cluster import PostgresCluster
+from support.servers.kafka_broker import shared_broker
+from support.rigs.polled import PolledRig, loaded
+from support.servers.postgres_cluster import PostgresCluster
 from support.proofs import EVENT_TYPES, Progress, audit_topics, say, stop_cleanly
 
 RELAYS = 3

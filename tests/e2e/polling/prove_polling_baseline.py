@@ -8,12 +8,12 @@ binary to compare with. The short form only shows that the comparison runs.
 import os
 import statistics
 
-from support import released
-from support.kafka_broker import KafkaBroker
-from support.polled import PolledRig
-from support.postgres_cluster import PostgresCluster
+from support.downloads import released
 from support.proofs import say
-from support.relay import binary
+from support.rigs.polled import PolledRig
+from support.rigs.relay import binary
+from support.servers.kafka_broker import KafkaBroker
+from support.servers.postgres_cluster import PostgresCluster
 
 RATIO_MIN = 0.9
 

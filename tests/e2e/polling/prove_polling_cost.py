@@ -10,11 +10,11 @@ import subprocess
 
 import pytest
 
-from support.kafka_broker import KafkaBroker
-from support.polled import PolledRig, latencies
-from support.postgres_cluster import PostgresCluster
+from support.servers.kafka_broker import KafkaBroker
+from support.rigs.polled import PolledRig, latencies
+from support.servers.postgres_cluster import PostgresCluster
 from support.proofs import say
-from support.rig import Rig
+from support.rigs.rig import Rig
 
 _ANY_ORDER = {"source": {"polling": {"ordering": "none"}}}
 #: Name: (rig, relays, configuration).

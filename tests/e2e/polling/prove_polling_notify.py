@@ -10,10 +10,10 @@ import time
 import pytest
 
 from support.cleanup import wait_until
-from support.consumer import Tail
-from support.kafka_broker import shared_broker
-from support.polled import PolledRig, latencies
-from support.postgres_cluster import PostgresCluster
+from support.clients.consumer import Tail
+from support.servers.kafka_broker import shared_broker
+from support.rigs.polled import PolledRig, latencies
+from support.servers.postgres_cluster import PostgresCluster
 from support.proofs import say, sleep_with_progress, stop_cleanly
 
 P99_MS = 50

@@ -9,10 +9,10 @@ later rows of its key wait for it, with none they pass. An outage uses up no att
 import time
 
 from support.cleanup import wait_until
-from support.control import command, socket_in
-from support.kafka_broker import shared_broker
-from support.polled import PolledRig
-from support.postgres_cluster import PostgresCluster
+from support.rigs.control import command, socket_in
+from support.servers.kafka_broker import shared_broker
+from support.rigs.polled import PolledRig
+from support.servers.postgres_cluster import PostgresCluster
 from support.proofs import say, sleep_with_progress, stop_cleanly
 
 LIMIT = 10_000

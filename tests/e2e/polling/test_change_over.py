@@ -6,9 +6,9 @@ import subprocess
 import pytest
 
 from support.cleanup import wait_until
-from support.field_faults import relayed
-from support.polled import PolledRig
-from support.relay import binary, environment
+from support.rigs.field_faults import relayed
+from support.rigs.polled import PolledRig
+from support.rigs.relay import binary, environment
 
 ROWS = 20_000
 

@@ -3,10 +3,10 @@
 import pytest
 
 from support.cleanup import wait_until
-from support.control import command, obeyed
-from support.neighbours import outrider
-from support.published import CLEANING, partitioned, plain
-from support.relay import EXIT_CONFIGURATION
+from support.rigs.control import command, obeyed
+from support.rigs.neighbours import outrider
+from support.rigs.published import CLEANING, partitioned, plain
+from support.rigs.relay import EXIT_CONFIGURATION
 
 FULL = pytest.mark.full
 POLLING = {"source": {"mode": "polling", "polling": {"interval_ms": 100}}}

@@ -7,8 +7,8 @@ import time
 import pytest
 
 from support.cleanup import wait_until
-from support.control import command, obeyed
-from support.polled_by_init import (
+from support.rigs.control import command, obeyed
+from support.rigs.polled_by_init import (
     BOOKKEEPING,
     EVENT,
     NUMBERED,

@@ -9,13 +9,13 @@ import pytest
 
 from support import audit as audits
 from support.cleanup import wait_until
-from support.control import command, socket_in
-from support.pgbouncer import PgBouncer
-from support.polled import POLLING, PolledRig, loaded
-from support.postgres_majors import MajorCluster, each
-from support.relay import binary, check_config, environment, pipeline
-from support.rig import Rig, first_appearances, merged
-from support.shipped_sql import run_file
+from support.rigs.control import command, socket_in
+from support.servers.pgbouncer import PgBouncer
+from support.rigs.polled import POLLING, PolledRig, loaded
+from support.servers.postgres_majors import MajorCluster, each
+from support.rigs.relay import binary, check_config, environment, pipeline
+from support.rigs.rig import Rig, first_appearances, merged
+from support.rigs.shipped_sql import run_file
 
 
 def outrider(*arguments):

@@ -9,8 +9,8 @@ import pytest
 
 from support import cleanup
 from support.cleanup import wait_until
-from support.control import command, obeyed
-from support.polled_by_init import (
+from support.rigs.control import command, obeyed
+from support.rigs.polled_by_init import (
     BOOKKEEPING,
     NUMBERED,
     PATIENCE_S,
@@ -20,8 +20,8 @@ from support.polled_by_init import (
     InitRig,
     InitSinkRig,
 )
-from support.postgres_cluster import PostgresCluster
-from support.relay import Relay, check_config, pipeline
+from support.rigs.relay import Relay, check_config, pipeline
+from support.servers.postgres_cluster import PostgresCluster
 
 FAMILY = f"{NUMBERED}; CREATE TABLE child (PRIMARY KEY (id)) INHERITS (outbox)"
 

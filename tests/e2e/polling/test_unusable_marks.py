@@ -3,8 +3,8 @@
 import pytest
 
 from support.cleanup import wait_until
-from support.polled_by_init import PATIENCE_S, UUID_EVENT
-from support.relay import EXIT_CONFIGURATION
+from support.rigs.polled_by_init import PATIENCE_S, UUID_EVENT
+from support.rigs.relay import EXIT_CONFIGURATION
 
 FULL = pytest.mark.full
 TYPES = "CREATE DOMAIN stamped AS timestamptz DEFAULT now(); CREATE DOMAIN flag AS bigint"

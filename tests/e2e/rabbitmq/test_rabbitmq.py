@@ -4,12 +4,12 @@ import json
 
 import pytest
 
-from support.certificates import Authority
 from support.cleanup import free_port, wait_until
-from support.rabbit_rig import PATIENT, TIMEOUT_S, doctor, letters, reconfigure, started
-from support.relay import EXIT_CONFIGURATION, EXIT_DUPLICATES_POSSIBLE
-from support.rig import first_appearances
-from support.tcp_proxy import TcpProxy
+from support.proxies.tcp_proxy import TcpProxy
+from support.rigs.rabbit_rig import PATIENT, TIMEOUT_S, doctor, letters, reconfigure, started
+from support.rigs.relay import EXIT_CONFIGURATION, EXIT_DUPLICATES_POSSIBLE
+from support.rigs.rig import first_appearances
+from support.servers.certificates import Authority
 
 EVENT_ID = "272f01ff-1ee3-4c28-ac06-32776db98ea4"
 

@@ -11,13 +11,13 @@ import time
 
 import pytest
 
-from support.certificates import Authority
 from support.cleanup import wait_until
-from support.erlang import binary
-from support.rabbit_rig import PATIENT, TIMEOUT_S, doctor, letters, reconfigure, started
-from support.rabbitmq import RabbitNode
-from support.rabbitmq_package import can_fetch_4
-from support.relay import EXIT_CONFIGURATION
+from support.downloads.rabbitmq_package import can_fetch_4
+from support.rigs.rabbit_rig import PATIENT, TIMEOUT_S, doctor, letters, reconfigure, started
+from support.rigs.relay import EXIT_CONFIGURATION
+from support.servers.certificates import Authority
+from support.servers.erlang import binary
+from support.servers.rabbitmq import RabbitNode
 
 SIGNING_KEY = b"a key that only this test signs with"
 # Under this policy a refusal that is charged to the rows shows as dead letters.

@@ -9,11 +9,11 @@ import random
 import time
 
 from support.cleanup import wait_until
-from support.kafka_broker import shared_broker
-from support.postgres_cluster import PostgresCluster
+from support.servers.kafka_broker import shared_broker
+from support.servers.postgres_cluster import PostgresCluster
 from support.proofs import PLUGINS, Progress, audit_topics, say, stop_cleanly, wait_caught_up
-from support.relay import Relay, pipeline
-from support.workload import Workload
+from support.rigs.relay import Relay, pipeline
+from support.clients.workload import Workload
 
 IN_FLIGHT = 5_000
 GUARANTEES = ("at_least_once", "exactly_once")

@@ -6,13 +6,13 @@ import json
 import pytest
 
 from support.cleanup import wait_until
-from support.control import obeyed, socket_in
-from support.elasticmq import SqsDestination
-from support.field_faults import letters
-from support.polled import PolledRig
-from support.positions import doctor_checks, run_command
-from support.rig import merged
-from support.verify import EXIT_FAILED, Verification, withhold
+from support.rigs.control import obeyed, socket_in
+from support.rigs.field_faults import letters
+from support.rigs.polled import PolledRig
+from support.rigs.positions import doctor_checks, run_command
+from support.rigs.rig import merged
+from support.rigs.verify import EXIT_FAILED, Verification, withhold
+from support.servers.elasticmq import SqsDestination
 
 COLUMNS = """aggregate_type text DEFAULT 'order', aggregate_id text DEFAULT 'k',
   event_type text DEFAULT 'made', payload text"""

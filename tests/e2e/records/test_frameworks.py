@@ -5,8 +5,8 @@ import re
 
 import yaml
 
-from support import relay as relays
-from support.rig import merged
+from support.rigs import relay as relays
+from support.rigs.rig import merged
 
 FRAMEWORKS = ["Quarkus", "Eventuate Tram", "MassTransit", "CAP", "Spring Modulith", "Watermill"]
 

@@ -13,11 +13,11 @@ import re
 import pytest
 
 from support.cleanup import wait_until
-from support.consumer import Consumer
-from support.control import command, socket_in
-from support.polled import PolledRig
-from support.relay import ROOT
-from support.rig import merged
+from support.clients.consumer import Consumer
+from support.rigs.control import command, socket_in
+from support.rigs.polled import PolledRig
+from support.rigs.relay import ROOT
+from support.rigs.rig import merged
 
 MB = 1_000_000
 ROW = int(os.environ.get("HUGE_ROW_MB", "40")) * MB

@@ -6,10 +6,10 @@ import subprocess
 import pytest
 
 from support.cleanup import wait_until
-from support.consumer import Consumer
-from support.field_faults import GUARANTEES, arrive, letters
-from support.relay import EXIT_OK, EXIT_POISON, Relay, binary, environment
-from support.rig import first_appearances
+from support.clients.consumer import Consumer
+from support.rigs.field_faults import GUARANTEES, arrive, letters
+from support.rigs.relay import EXIT_OK, EXIT_POISON, Relay, binary, environment
+from support.rigs.rig import first_appearances
 
 PLUGINS = pytest.mark.parametrize("plugin", ["pgoutput", "wal2json"])
 EMIT = "SELECT pg_logical_emit_message({}, 'outrider', {});"

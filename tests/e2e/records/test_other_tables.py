@@ -5,10 +5,10 @@ import subprocess
 
 import pytest
 
-from support import control
-from support import relay as relays
 from support.cleanup import wait_until
-from support.shipped_sql import run_file
+from support.rigs import control
+from support.rigs import relay as relays
+from support.rigs.shipped_sql import run_file
 
 POLLED = """number bigint GENERATED ALWAYS AS IDENTITY, processed_at timestamptz,
             attempts integer NOT NULL DEFAULT 0, retry_after timestamptz, last_error text"""

@@ -4,7 +4,7 @@ import json
 
 import pytest
 
-from support import relay as relays
+from support.rigs import relay as relays
 from support.cleanup import wait_until
 
 TRACE = "00-0af7651916cd43dd8448eb211c80319c-b7ad6b7169203331-01"

@@ -11,7 +11,7 @@ import time
 
 import pytest
 
-from support import relay as relays
+from support.rigs import relay as relays
 
 ROOT = relays.ROOT
 PAGE = os.path.join(ROOT, "docs", "RECORDS.md")
@@ -179,7 +179,7 @@ def types(plugin="pgoutput"):
 
 
 def read(kafka, topic, count):
-    from support.consumer import Consumer
+    from support.clients.consumer import Consumer
     records = Consumer(kafka.bootstrap_servers).read_until(topic, count)
     assert len(records) == count
     return {int(record.header("id").decode()[-12:]): record for record in records}

@@ -8,7 +8,7 @@ import subprocess
 
 import pytest
 
-from support.consumer import Consumer
+from support.clients.consumer import Consumer
 
 PLUGINS = pytest.mark.parametrize("plugin", ["pgoutput", "wal2json"])
 

@@ -5,8 +5,8 @@ import subprocess
 
 import pytest
 
-from support.field_faults import arrive
-from support.relay import EXIT_CONFIGURATION, binary, environment
+from support.rigs.field_faults import arrive
+from support.rigs.relay import EXIT_CONFIGURATION, binary, environment
 
 MESSAGES = {"prefixes": ["outrider"]}
 

@@ -15,11 +15,11 @@ import time
 import pytest
 
 from support.cleanup import wait_until
-from support.consumer import Consumer
-from support.kafka_broker import shared_broker
-from support.postgres_cluster import PostgresCluster
+from support.clients.consumer import Consumer
+from support.servers.kafka_broker import shared_broker
+from support.servers.postgres_cluster import PostgresCluster
 from support.proofs import say, stop_cleanly, wait_caught_up
-from support.relay import EXIT_FATAL, Relay, pipeline
+from support.rigs.relay import EXIT_FATAL, Relay, pipeline
 
 _TABLE = """CREATE TABLE outbox (
   id uuid PRIMARY KEY DEFAULT gen_random_uuid(), aggregate_type text NOT NULL DEFAULT 'order',

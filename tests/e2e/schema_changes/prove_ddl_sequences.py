@@ -18,7 +18,10 @@ from concurrent.futures import ThreadPoolExecutor
 
 import psycopg2
 
-from support.changing_outbox import (
+from support.cleanup import wait_until
+from support.clients.consumer import Consumer
+from support.proofs import PLUGINS, say
+from support.rigs.changing_outbox import (
     COLUMNS,
     CREATE_PUBLICATION,
     INHERITED,
@@ -27,12 +30,9 @@ from support.changing_outbox import (
     ChangingOutbox,
     write_row,
 )
-from support.cleanup import wait_until
-from support.consumer import Consumer
-from support.kafka_broker import shared_broker
-from support.postgres_cluster import PostgresCluster
-from support.proofs import PLUGINS, say
-from support.relay import EXIT_CONFIGURATION, EXIT_FATAL
+from support.rigs.relay import EXIT_CONFIGURATION, EXIT_FATAL
+from support.servers.kafka_broker import shared_broker
+from support.servers.postgres_cluster import PostgresCluster
 
 _SIDE_BY_SIDE = 6
 _LAYOUTS = {"plain": PLAIN, "partitioned": PARTITIONED, "inherited": INHERITED}

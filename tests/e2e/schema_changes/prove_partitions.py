@@ -13,11 +13,11 @@ import threading
 import time
 
 from support.cleanup import wait_until
-from support.consumer import Consumer
-from support.kafka_broker import shared_broker
-from support.postgres_cluster import PostgresCluster
+from support.clients.consumer import Consumer
+from support.servers.kafka_broker import shared_broker
+from support.servers.postgres_cluster import PostgresCluster
 from support.proofs import PLUGINS, say, stop_cleanly, wait_caught_up
-from support.relay import EXIT_FATAL, Relay, pipeline
+from support.rigs.relay import EXIT_FATAL, Relay, pipeline
 
 _COLUMNS = """id uuid NOT NULL DEFAULT gen_random_uuid(),
   aggregate_type text NOT NULL DEFAULT 'order', aggregate_id text NOT NULL,

@@ -8,7 +8,7 @@ import time
 import pytest
 
 from support.cleanup import wait_until
-from support.relay import EXIT_CONFIGURATION, EXIT_FATAL
+from support.rigs.relay import EXIT_CONFIGURATION, EXIT_FATAL
 
 PLUGINS = pytest.mark.parametrize("plugin", ["pgoutput", "wal2json"])
 #: Looks at the catalogue every 150 ms.

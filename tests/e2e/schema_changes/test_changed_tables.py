@@ -2,10 +2,10 @@
 
 import pytest
 
-from support.control import forget_position
-from support.field_faults import EXACTLY_ONCE, arrive, letters
-from support.relay import EXIT_CONFIGURATION, EXIT_OK, EXIT_POISON
-from support.rig import merged
+from support.rigs.control import forget_position
+from support.rigs.field_faults import EXACTLY_ONCE, arrive, letters
+from support.rigs.relay import EXIT_CONFIGURATION, EXIT_OK, EXIT_POISON
+from support.rigs.rig import merged
 
 BOTH = ["public.outbox", "public.second"]
 ROUTED = {"outbox": {"tables": BOTH}, "kafka": {"topics": {"create": False}},

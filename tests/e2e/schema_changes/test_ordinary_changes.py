@@ -2,12 +2,12 @@
 
 import pytest
 
-from support.changing_outbox import CREATE_PUBLICATION, PARTITIONED, PLAIN, ChangingOutbox
 from support.cleanup import free_port, wait_until
-from support.pg_repack import repack
-from support.positions import stored_position
-from support.relay import EXIT_CONFIGURATION, EXIT_FATAL
-from support.shipped_sql import run_file
+from support.clients.pg_repack import repack
+from support.rigs.changing_outbox import CREATE_PUBLICATION, PARTITIONED, PLAIN, ChangingOutbox
+from support.rigs.positions import stored_position
+from support.rigs.relay import EXIT_CONFIGURATION, EXIT_FATAL
+from support.rigs.shipped_sql import run_file
 
 PLUGINS = pytest.mark.parametrize("plugin", ["pgoutput", "wal2json"])
 TRIGGER = pytest.mark.parametrize("trigger", [False, True], ids=["bare", "trigger"])

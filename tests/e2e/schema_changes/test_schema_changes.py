@@ -6,18 +6,18 @@ from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 
-from support.changing_outbox import (
+from support.cleanup import wait_until
+from support.rigs.changing_outbox import (
     CREATE_PUBLICATION,
     INHERITED,
     PARTITIONED,
     PLAIN,
     ChangingOutbox,
 )
-from support.cleanup import wait_until
-from support.polled import PolledRig
-from support.positions import store_position, stored_position
-from support.relay import EXIT_FATAL, binary, environment
-from support.shipped_sql import run_file
+from support.rigs.polled import PolledRig
+from support.rigs.positions import store_position, stored_position
+from support.rigs.relay import EXIT_FATAL, binary, environment
+from support.rigs.shipped_sql import run_file
 
 PLUGINS = pytest.mark.parametrize("plugin", ["pgoutput", "wal2json"])
 NO_CLEANUP = {"cleanup": {"retention_ms": 0}}

@@ -1,6 +1,6 @@
 """Avro: the bytes and schemas of Confluent's AvroConverter, and a stock consumer reads them.
 
-The cases of support/avro_cases.py go through the real Debezium with the real converter, and then
+The cases of avro_cases.py go through the real Debezium with the real converter, and then
 through the relay, with one real registry: keys and values must be equal, schema ids included.
 confluent-kafka then reads the relay's records. Last, the relay meets that registry's own answers to
 a look-up, an incompatible schema and framing. WRITE_RESULTS=1 records the converter's results anew;
@@ -11,14 +11,14 @@ import os
 
 import pytest
 
-from support import avro_cases as cases
 from support.cleanup import wait_until
-from support.debezium_connect import DebeziumConnect
-from support.kafka_broker import KafkaBroker
-from support.postgres_cluster import PostgresCluster
+from support.debezium import avro_cases as cases
+from support.debezium.debezium_connect import DebeziumConnect
 from support.proofs import Progress, say
-from support.real_registry import RealRegistry, converter_class_path, stock_consume
-from support.rig import Rig
+from support.rigs.rig import Rig
+from support.servers.kafka_broker import KafkaBroker
+from support.servers.postgres_cluster import PostgresCluster
+from support.servers.real_registry import RealRegistry, converter_class_path, stock_consume
 
 pytestmark = pytest.mark.full
 

@@ -1,8 +1,8 @@
 """What Confluent's AvroConverter made of our cases (`./dev prove avro`), the relay makes too."""
 
-from support import avro_cases as cases
-from support.mock_registry import MockRegistry
-from support.postgres_cluster import PostgresCluster
+from support.debezium import avro_cases as cases
+from support.servers.mock_registry import MockRegistry
+from support.servers.postgres_cluster import PostgresCluster
 
 
 def test_bytes_schemas_and_subjects_are_the_real_converters(kafka):

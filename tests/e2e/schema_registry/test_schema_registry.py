@@ -7,17 +7,17 @@ from pathlib import Path
 
 import pytest
 
-from support import control
-from support.certificates import Authority
 from support.cleanup import free_port, wait_until
-from support.debezium_connect import STRING
-from support.mock_registry import MockRegistry
-from support.polled import PolledRig
-from support.real_registry import CONVERTER
-from support.relay import EXIT_CONFIGURATION, EXIT_OK, check_config, pipeline
-from support.verify import Verification
-from support.verify import command as verify_command
-from support.verify import run as run_command
+from support.debezium.debezium_connect import STRING
+from support.rigs import control
+from support.rigs.polled import PolledRig
+from support.rigs.relay import EXIT_CONFIGURATION, EXIT_OK, check_config, pipeline
+from support.rigs.verify import Verification
+from support.rigs.verify import command as verify_command
+from support.rigs.verify import run as run_command
+from support.servers.certificates import Authority
+from support.servers.mock_registry import MockRegistry
+from support.servers.real_registry import CONVERTER
 
 SCHEMA = '"string"'
 

@@ -11,12 +11,12 @@ import time
 import pytest
 
 from support import audit as audits
-from support.certificates import Authority, put_in_place
+from support.servers.certificates import Authority, put_in_place
 from support.cleanup import wait_until
 from support.proofs import EVENT_TYPES, SteadyLoad, audit_topics, say, stop_cleanly, wait_caught_up
-from support.rig import Rig
-from support.secure_kafka import SecureKafka
-from support.secure_postgres import SecurePostgres
+from support.rigs.rig import Rig
+from support.servers.secure_kafka import SecureKafka
+from support.servers.secure_postgres import SecurePostgres
 
 PREFIX = "rotation."
 TOPICS = [PREFIX + event for event in EVENT_TYPES]

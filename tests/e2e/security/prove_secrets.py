@@ -14,13 +14,13 @@ import subprocess
 import time
 
 from support import cleanup
-from support.certificates import Authority
-from support.control import socket_in
+from support.servers.certificates import Authority
+from support.rigs.control import socket_in
 from support.proofs import say
-from support.relay import Relay, binary, environment, pipeline
-from support.rig import OUTBOX
-from support.secure_kafka import SecureKafka, unsigned_token
-from support.secure_postgres import SecurePostgres
+from support.rigs.relay import Relay, binary, environment, pipeline
+from support.rigs.rig import OUTBOX
+from support.servers.secure_kafka import SecureKafka, unsigned_token
+from support.servers.secure_postgres import SecurePostgres
 
 PAGES = ("/", "/metrics", "/readyz", "/livez", "/status")
 UNREACHABLE = "host=127.0.0.1 port=1 dbname=shop user=relay "

@@ -10,16 +10,23 @@ import subprocess
 
 import pytest
 
-from support import aws_tools
-from support.certificates import Authority
 from support.cleanup import wait_until
-from support.consumer import Consumer
-from support.iam_gates import REGION, MskGate, RdsGate
-from support.login_endpoints import AwsEndpoint
+from support.clients.consumer import Consumer
+from support.downloads import aws_tools
 from support.proofs import stop_cleanly
-from support.relay import EXIT_CONFIGURATION, EXIT_OK, ROOT, check_config, environment, pipeline
-from support.rig import Rig, first_appearances
-from support.verify import command, run
+from support.proxies.iam_gates import REGION, MskGate, RdsGate
+from support.rigs.relay import (
+    EXIT_CONFIGURATION,
+    EXIT_OK,
+    ROOT,
+    check_config,
+    environment,
+    pipeline,
+)
+from support.rigs.rig import Rig, first_appearances
+from support.rigs.verify import command, run
+from support.servers.certificates import Authority
+from support.servers.login_endpoints import AwsEndpoint
 
 NO_LIBRARY = "asks for AWS IAM, but this outrider was built without aws-c-auth"
 IAM_DSN = "postgresql://relay@127.0.0.1:1/shop?aws_iam=on"

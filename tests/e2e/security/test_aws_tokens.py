@@ -9,11 +9,11 @@ import time
 
 import pytest
 
-from support import aws_tools
-from support.aws_tools import access_key_of, signed_parts
-from support.certificates import Authority
 from support.cleanup import wait_until
-from support.login_endpoints import AwsEndpoint, loopback_only, server_tls
+from support.downloads import aws_tools
+from support.downloads.aws_tools import access_key_of, signed_parts
+from support.servers.certificates import Authority
+from support.servers.login_endpoints import AwsEndpoint, loopback_only, server_tls
 
 pytestmark = pytest.mark.skipif(
     not aws_tools.installer(), reason="aws-c-auth needs micromamba or conda on the PATH"

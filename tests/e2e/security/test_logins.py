@@ -8,14 +8,15 @@ import time
 
 import pytest
 
-from support import audit, shipped_librdkafka
-from support.certificates import Authority, put_in_place
+from support import audit
 from support.cleanup import wait_until
-from support.login_endpoints import TokenEndpoint, server_tls
+from support.downloads import shipped_librdkafka
 from support.proofs import EVENT_TYPES, SteadyLoad, audit_topics, stop_cleanly, wait_caught_up
-from support.relay import EXIT_CONFIGURATION, EXIT_OK, binary, environment
-from support.rig import Rig
-from support.secure_kafka import SecureKafka
+from support.rigs.relay import EXIT_CONFIGURATION, EXIT_OK, binary, environment
+from support.rigs.rig import Rig
+from support.servers.certificates import Authority, put_in_place
+from support.servers.login_endpoints import TokenEndpoint, server_tls
+from support.servers.secure_kafka import SecureKafka
 
 LIFETIME_S = 6
 OUTAGE = "no token from the OIDC token endpoint"

@@ -11,8 +11,8 @@ from pathlib import Path
 import pytest
 
 from support.cleanup import wait_until
-from support.relay import binary, environment
 from support.released_values import documented_options
+from support.rigs.relay import binary, environment
 
 SECRET = "not-for-others"
 PUBLIC = ["--set", "log.level=debug", "--set=pipelines.0.source.slot=orders"]

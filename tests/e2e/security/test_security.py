@@ -11,14 +11,14 @@ import time
 
 import pytest
 
-from support.certificates import Authority, put_in_place
+from support.servers.certificates import Authority, put_in_place
 from support.cleanup import wait_until
-from support.relay import EXIT_CONFIGURATION
-from support.rig import Rig
-from support.secure_kafka import SecureKafka, unsigned_token
-from support.secure_postgres import SecurePostgres
-from support.tcp_proxy import TcpProxy
-from support.verify import Verification
+from support.rigs.relay import EXIT_CONFIGURATION
+from support.rigs.rig import Rig
+from support.servers.secure_kafka import SecureKafka, unsigned_token
+from support.servers.secure_postgres import SecurePostgres
+from support.proxies.tcp_proxy import TcpProxy
+from support.rigs.verify import Verification
 
 WATCHED_S = 10
 # The client asks for a connection twice a second, each time followed by one more attempt after its

@@ -5,7 +5,7 @@ import subprocess
 import pytest
 
 from support.cleanup import wait_until
-from support.relay import binary, environment
+from support.rigs.relay import binary, environment
 
 
 @pytest.fixture

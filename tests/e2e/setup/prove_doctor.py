@@ -14,11 +14,11 @@ import time
 import pytest
 
 from support import cleanup
-from support.guarded_kafka import PASSWORD, USER, GuardedKafka
-from support.kafka_broker import fetch_libs
-from support.postgres_cluster import PostgresCluster
+from support.servers.guarded_kafka import PASSWORD, USER, GuardedKafka
+from support.servers.kafka_broker import fetch_libs
+from support.servers.postgres_cluster import PostgresCluster
 from support.proofs import say
-from support.relay import Relay, binary, environment, pipeline
+from support.rigs.relay import Relay, binary, environment, pipeline
 
 _TOOLS = {"kafka-acls.sh": "org.apache.kafka.tools.AclCommand",
           "kafka-topics.sh": "org.apache.kafka.tools.TopicCommand",

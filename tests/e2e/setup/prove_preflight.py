@@ -16,10 +16,10 @@ import threading
 import time
 
 from support import cleanup
-from support.kafka_broker import KafkaBroker
-from support.postgres_cluster import PostgresCluster
+from support.servers.kafka_broker import KafkaBroker
+from support.servers.postgres_cluster import PostgresCluster
 from support.proofs import say
-from support.relay import EXIT_CONFIGURATION, Relay, pipeline
+from support.rigs.relay import EXIT_CONFIGURATION, Relay, pipeline
 
 OUTBOX = """CREATE {kind} TABLE outbox (id uuid PRIMARY KEY DEFAULT gen_random_uuid(),
   aggregate_type text NOT NULL DEFAULT 'order', aggregate_id text NOT NULL,

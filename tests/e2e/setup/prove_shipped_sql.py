@@ -9,10 +9,10 @@ import time
 
 import pytest
 
-from support import postgres_majors
-from support.postgres_majors import MajorCluster
+from support.servers import postgres_majors
+from support.servers.postgres_majors import MajorCluster
 from support.proofs import say
-from support.shipped_sql import SQL, TABLE_FILES, queries, run_file, traces
+from support.rigs.shipped_sql import SQL, TABLE_FILES, queries, run_file, traces
 
 SHORT = (12, 18)
 #: After the table, in the order in which a user needs them.

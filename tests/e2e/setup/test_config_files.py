@@ -5,7 +5,7 @@ import subprocess
 
 import pytest
 
-from support.relay import EXIT_CONFIGURATION, binary, environment
+from support.rigs.relay import EXIT_CONFIGURATION, binary, environment
 
 MIB = 1 << 20
 PIPELINE = """version: 1

@@ -14,7 +14,7 @@ import uuid
 import pytest
 
 from support import cleanup
-from support.relay import binary
+from support.rigs.relay import binary
 
 RUN_LIMIT_S = 60
 

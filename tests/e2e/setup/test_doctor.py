@@ -7,14 +7,14 @@ import subprocess
 
 import pytest
 
-from support import postgres_majors
+from support.servers import postgres_majors
 from support.cleanup import wait_until
-from support.guarded_kafka import GuardedKafka
-from support.kafka_errors import Error
-from support.kafka_proxy import Action, KafkaProxy
-from support.postgres_majors import MajorCluster, Standby
-from support.relay import ROOT, Relay, binary, environment, pipeline
-from support.shipped_sql import run_file
+from support.servers.guarded_kafka import GuardedKafka
+from support.proxies.kafka_errors import Error
+from support.proxies.kafka_proxy import Action, KafkaProxy
+from support.servers.postgres_majors import MajorCluster, Standby
+from support.rigs.relay import ROOT, Relay, binary, environment, pipeline
+from support.rigs.shipped_sql import run_file
 
 TABLE = ("CREATE TABLE outbox (id uuid PRIMARY KEY, aggregate_type text, aggregate_id text,"
          " event_type text, payload jsonb)")

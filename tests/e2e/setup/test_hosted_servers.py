@@ -6,9 +6,9 @@ import subprocess
 import pytest
 
 from support.cleanup import wait_until
-from support.postgres_cluster import PostgresCluster
-from support.postgres_majors import MajorCluster
-from support.relay import EXIT_CONFIGURATION, Relay, binary, environment, pipeline
+from support.rigs.relay import EXIT_CONFIGURATION, Relay, binary, environment, pipeline
+from support.servers.postgres_cluster import PostgresCluster
+from support.servers.postgres_majors import MajorCluster
 
 POLLING = ("--set", "pipelines.0.source.mode=polling")
 OUTBOX = (

@@ -6,8 +6,8 @@ import subprocess
 
 import pytest
 
-from support.postgres_cluster import PostgresCluster
-from support.relay import binary
+from support.servers.postgres_cluster import PostgresCluster
+from support.rigs.relay import binary
 
 
 def outrider(*arguments, environment=None):

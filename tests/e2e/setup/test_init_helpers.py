@@ -6,8 +6,8 @@ import subprocess
 
 import pytest
 
-from support.relay import binary, pipeline
-from support.shipped_sql import SQL, run_file
+from support.rigs.relay import binary, pipeline
+from support.rigs.shipped_sql import SQL, run_file
 
 FILES = sorted(pathlib.Path(SQL).glob("*.sql"))
 INSTALLABLE = [file.stem for file in FILES if file.stem not in ("queries", "uninstall")]

@@ -4,8 +4,8 @@ import json
 
 import pytest
 
-from support.postgres_cluster import PostgresCluster
-from support.relay import pipeline
+from support.rigs.relay import pipeline
+from support.servers.postgres_cluster import PostgresCluster
 
 ROLE = ["--role", "all_relay"]
 INSERT = "INSERT INTO {} (aggregate_type, aggregate_id, event_type) VALUES ('a', %s, 'e')"

@@ -4,7 +4,7 @@ import subprocess
 
 import pytest
 
-from support.relay import EXIT_CONFIGURATION, EXIT_OK, EXIT_USAGE, binary, environment
+from support.rigs.relay import EXIT_CONFIGURATION, EXIT_OK, EXIT_USAGE, binary, environment
 
 FILE = """version: 1
 log: {level: INFO}

@@ -3,8 +3,8 @@
 import pathlib
 
 from support.cleanup import wait_until
-from support.postgres_cluster import PostgresCluster
-from support.quickstart import PASSWORD, Terminal, first_terminal, quickstart_blocks
+from support.rigs.quickstart import PASSWORD, Terminal, first_terminal, quickstart_blocks
+from support.servers.postgres_cluster import PostgresCluster
 
 
 def test_the_quickstart_needs_no_checkout_and_no_root(kafka, consumer, tmp_path):

@@ -8,7 +8,7 @@ import psycopg2.errors
 import psycopg2.extras
 import pytest
 
-from support.shipped_sql import SQL, TABLE_FILES, run_file, traces
+from support.rigs.shipped_sql import SQL, TABLE_FILES, run_file, traces
 
 ODD = {"schema": "Sho.p", "table": 'Out,Box "q\''}
 

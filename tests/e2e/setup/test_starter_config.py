@@ -6,7 +6,7 @@ import subprocess
 import pytest
 
 from support import cleanup
-from support.relay import binary, environment
+from support.rigs.relay import binary, environment
 
 WRITE = ["--write-config", "outrider.yaml"]
 

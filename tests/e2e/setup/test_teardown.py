@@ -7,8 +7,8 @@ import subprocess
 import pytest
 
 from support.cleanup import wait_until
-from support.relay import binary, environment
-from support.shipped_sql import run_file
+from support.rigs.relay import binary, environment
+from support.rigs.shipped_sql import run_file
 
 TABLE = ("CREATE TABLE outbox (id uuid PRIMARY KEY, aggregate_type text, aggregate_id text,"
          " event_type text, payload jsonb)")

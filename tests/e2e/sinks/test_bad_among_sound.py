@@ -12,13 +12,13 @@ from collections.abc import Callable
 import pytest
 
 from support.cleanup import wait_until
-from support.consumer import Consumer
-from support.control import command, obeyed, socket_in
-from support.elasticmq import SqsDestination
-from support.erlang import binary
-from support.guarded_kafka import GuardedKafka
-from support.relay import EXIT_CONFIGURATION, EXIT_POISON
-from support.rig import first_appearances, merged
+from support.clients.consumer import Consumer
+from support.rigs.control import command, obeyed, socket_in
+from support.rigs.relay import EXIT_CONFIGURATION, EXIT_POISON
+from support.rigs.rig import first_appearances, merged
+from support.servers.elasticmq import SqsDestination
+from support.servers.erlang import binary
+from support.servers.guarded_kafka import GuardedKafka
 
 PATIENCE_S = 120
 ROWS = range(1, 41)

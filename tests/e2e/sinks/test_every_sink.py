@@ -12,13 +12,13 @@ from urllib.parse import urlsplit
 import pytest
 
 from support.cleanup import wait_until
-from support.control import obeyed, socket_in
-from support.elasticmq import Boto3, SqsDestination
-from support.relay import binary, check_config, environment
-from support.rig import first_appearances, merged
-from support.shipped_sql import run_file
-from support.take_over import TakeOver
-from support.tcp_proxy import TcpProxy
+from support.debezium.take_over import TakeOver
+from support.proxies.tcp_proxy import TcpProxy
+from support.rigs.control import obeyed, socket_in
+from support.rigs.relay import binary, check_config, environment
+from support.rigs.rig import first_appearances, merged
+from support.rigs.shipped_sql import run_file
+from support.servers.elasticmq import Boto3, SqsDestination
 
 PATIENCE_S = 90
 NAMES = {"rabbitmq": "RabbitMQ", "sqs": "SQS"}

@@ -6,10 +6,10 @@ from urllib.parse import urlsplit
 import pytest
 
 from support.cleanup import wait_until
-from support.control import command, socket_in
-from support.elasticmq import SqsDestination
-from support.relay import EXIT_OK
-from support.tcp_proxy import TcpProxy
+from support.proxies.tcp_proxy import TcpProxy
+from support.rigs.control import command, socket_in
+from support.rigs.relay import EXIT_OK
+from support.servers.elasticmq import SqsDestination
 
 PATIENCE_S = 120
 # No timeout of the relay may make it send again on a slow machine.

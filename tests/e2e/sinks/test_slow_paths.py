@@ -5,11 +5,11 @@ from urllib.parse import urlsplit
 
 import pytest
 
-from support.elasticmq import SqsDestination
-from support.polled_by_init import NUMBERED, InitRig
-from support.rig import first_appearances
-from support.slow_kafka import Backlog, SlowLink
-from support.tcp_proxy import TcpProxy
+from support.proxies.slow_kafka import Backlog, SlowLink
+from support.proxies.tcp_proxy import TcpProxy
+from support.rigs.polled_by_init import NUMBERED, InitRig
+from support.rigs.rig import first_appearances
+from support.servers.elasticmq import SqsDestination
 
 PATIENCE_S = 90
 

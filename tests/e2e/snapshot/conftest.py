@@ -2,10 +2,10 @@ import contextlib
 
 import pytest
 
-from support.control import socket_in
-from support.footprint import Installed
-from support.rig import merged
-from support.snapshot_gates import SNAPSHOT
+from support.rigs.control import socket_in
+from support.rigs.footprint import Installed
+from support.rigs.rig import merged
+from support.rigs.snapshot_gates import SNAPSHOT
 
 
 @pytest.fixture

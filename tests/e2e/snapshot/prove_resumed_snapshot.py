@@ -12,13 +12,13 @@ import threading
 import time
 
 from support.cleanup import wait_until
-from support.consumer import Consumer
-from support.footprint import Installed
-from support.kafka_broker import shared_broker
-from support.postgres_cluster import PostgresCluster
+from support.clients.consumer import Consumer
 from support.proofs import say
-from support.rig import OUTBOX, merged
-from support.snapshot_gates import SNAPSHOT, SNAPSHOT_END, Gates, uuid_at
+from support.rigs.footprint import Installed
+from support.rigs.rig import OUTBOX, merged
+from support.rigs.snapshot_gates import SNAPSHOT, SNAPSHOT_END, Gates, uuid_at
+from support.servers.kafka_broker import shared_broker
+from support.servers.postgres_cluster import PostgresCluster
 
 FIRST_PAGE = "publishing rows from the outbox tables"
 KEYS_PER_WRITER = 10

@@ -8,11 +8,11 @@ import threading
 import time
 
 from support.cleanup import wait_until
-from support.consumer import Consumer
-from support.kafka_broker import shared_broker
-from support.postgres_cluster import PostgresCluster
+from support.clients.consumer import Consumer
+from support.servers.kafka_broker import shared_broker
+from support.servers.postgres_cluster import PostgresCluster
 from support.proofs import say
-from support.relay import Relay, pipeline
+from support.rigs.relay import Relay, pipeline
 
 ROWS = 500_000
 SHORT_ROWS = 60_000

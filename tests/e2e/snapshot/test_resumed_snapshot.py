@@ -4,12 +4,12 @@ import contextlib
 
 import pytest
 
-from support.elasticmq import SqsDestination
-from support.field_faults import EXACTLY_ONCE
-from support.relay import EXIT_OK
-from support.rig import OUTBOX, first_appearances, merged
-from support.sink_rig import SinkRig
-from support.snapshot_gates import SNAPSHOT, SNAPSHOT_END, Gates, finish, uuid_at
+from support.rigs.field_faults import EXACTLY_ONCE
+from support.rigs.relay import EXIT_OK
+from support.rigs.rig import OUTBOX, first_appearances, merged
+from support.rigs.sink_rig import SinkRig
+from support.rigs.snapshot_gates import SNAPSHOT, SNAPSHOT_END, Gates, finish, uuid_at
+from support.servers.elasticmq import SqsDestination
 
 OLDER = 6_000
 PLAIN = OUTBOX.format(table="outbox", payload="text")

@@ -5,12 +5,12 @@ import contextlib
 import pytest
 
 from support.cleanup import wait_until
-from support.control import obeyed
-from support.field_faults import EXACTLY_ONCE
-from support.relay import EXIT_CONFIGURATION, EXIT_OK
-from support.rig import merged
-from support.snapshot_gates import SNAPSHOT, Gates, finish
-from support.verify import EXIT_FAILED, Verification, withhold
+from support.rigs.control import obeyed
+from support.rigs.field_faults import EXACTLY_ONCE
+from support.rigs.relay import EXIT_CONFIGURATION, EXIT_OK
+from support.rigs.rig import merged
+from support.rigs.snapshot_gates import SNAPSHOT, Gates, finish
+from support.rigs.verify import EXIT_FAILED, Verification, withhold
 
 COLUMNS = """id int NOT NULL, aggregate_type text DEFAULT 'order', aggregate_id text DEFAULT 'k',
   event_type text DEFAULT 'made', payload text, part int NOT NULL DEFAULT 0"""

@@ -10,9 +10,9 @@ import time
 import pytest
 
 from support.cleanup import wait_until
-from support.control import command, obeyed, socket_in
-from support.relay import EXIT_CONFIGURATION, EXIT_OK, EXIT_POISON, EXIT_USAGE
-from support.snapshot_gates import SNAPSHOT_END, Gates, uuid_at
+from support.rigs.control import command, obeyed, socket_in
+from support.rigs.relay import EXIT_CONFIGURATION, EXIT_OK, EXIT_POISON, EXIT_USAGE
+from support.rigs.snapshot_gates import SNAPSHOT_END, Gates, uuid_at
 
 INITIAL = {"source": {"snapshot": "initial"}}
 ONLY = {"source": {"snapshot": "only"}}

@@ -2,9 +2,9 @@
 
 import pytest
 
-from support.consumer import Consumer
-from support.control import obeyed, socket_in
-from support.relay import EXIT_OK
+from support.clients.consumer import Consumer
+from support.rigs.control import obeyed, socket_in
+from support.rigs.relay import EXIT_OK
 
 ROWS = 1_200
 TABLE = """

@@ -5,9 +5,9 @@ import math
 import pytest
 
 from support.cleanup import wait_until
-from support.elasticmq import SqsDestination
-from support.shipped_sql import run_file
-from support.sqs_proxy import SqsProxy
+from support.proxies.sqs_proxy import SqsProxy
+from support.rigs.shipped_sql import run_file
+from support.servers.elasticmq import SqsDestination
 
 TIMEOUT_S = 90
 ROW = "('272f01ff-1ee3-4c28-ac06-32776db98ea4', 'order', 'k', 'made', 'same')"

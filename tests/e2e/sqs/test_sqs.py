@@ -8,13 +8,13 @@ import subprocess
 
 import pytest
 
-from support import control
-from support.certificates import Authority
 from support.cleanup import wait_until
-from support.elasticmq import CREDENTIALS, Boto3, SqsDestination, sqs_section
-from support.login_endpoints import server_tls
-from support.relay import EXIT_CONFIGURATION, binary, environment
-from support.sqs_proxy import SqsProxy
+from support.proxies.sqs_proxy import SqsProxy
+from support.rigs import control
+from support.rigs.relay import EXIT_CONFIGURATION, binary, environment
+from support.servers.certificates import Authority
+from support.servers.elasticmq import CREDENTIALS, Boto3, SqsDestination, sqs_section
+from support.servers.login_endpoints import server_tls
 
 TIMEOUT_S = 90
 EVENT_ID = "272f01ff-1ee3-4c28-ac06-32776db98ea4"

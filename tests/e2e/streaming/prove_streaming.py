@@ -9,12 +9,13 @@ import contextlib
 import os
 import re
 
-from support import large_transactions, postgres_majors
-from support.kafka_broker import shared_broker
 from support.proofs import say, stop_cleanly, wait_caught_up
-from support.published import InitRig
-from support.relay import Relay
-from support.rig import difference, first_appearances, merged
+from support.rigs import large_transactions
+from support.rigs.published import InitRig
+from support.rigs.relay import Relay
+from support.rigs.rig import difference, first_appearances, merged
+from support.servers import postgres_majors
+from support.servers.kafka_broker import shared_broker
 
 SEED = int(os.environ.get("TEST_SEED", "0"))
 OPTIONS = {

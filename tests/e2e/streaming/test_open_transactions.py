@@ -5,10 +5,10 @@ import time
 import pytest
 
 from support.cleanup import wait_until
-from support.consumer import Consumer
-from support.control import obeyed
-from support.large_transactions import TABLES, bulk, message
-from support.neighbours import outrider
+from support.clients.consumer import Consumer
+from support.rigs.control import obeyed
+from support.rigs.large_transactions import TABLES, bulk, message
+from support.rigs.neighbours import outrider
 
 SUSPENSIONS = "outbox_streaming_suspensions_total"
 

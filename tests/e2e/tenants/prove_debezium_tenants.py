@@ -11,13 +11,13 @@ import re
 import pytest
 
 from support.cleanup import wait_until
-from support.consumer import Consumer
-from support.debezium_connect import DebeziumConnect, connector
-from support.kafka_broker import KafkaBroker
-from support.postgres_cluster import PostgresCluster
+from support.clients.consumer import Consumer
+from support.debezium.debezium_connect import DebeziumConnect, connector
 from support.proofs import say, wait_caught_up
-from support.relay import Relay
-from support.tenant_database import outrider, tenant_sql
+from support.rigs.relay import Relay
+from support.rigs.tenant_database import outrider, tenant_sql
+from support.servers.kafka_broker import KafkaBroker
+from support.servers.postgres_cluster import PostgresCluster
 
 pytestmark = pytest.mark.full
 

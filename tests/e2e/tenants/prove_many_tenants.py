@@ -11,11 +11,11 @@ import time
 import pytest
 
 from support.cleanup import wait_until
-from support.control import obeyed, socket_in
-from support.footprint import COLUMNS, added_by_trigger, counting_cluster, idle_buffers
-from support.kafka_broker import shared_broker
 from support.proofs import PLUGINS, megabytes, say
-from support.tenants import Tenants
+from support.rigs.control import obeyed, socket_in
+from support.rigs.footprint import COLUMNS, added_by_trigger, counting_cluster, idle_buffers
+from support.rigs.tenants import Tenants
+from support.servers.kafka_broker import shared_broker
 
 pytestmark = pytest.mark.full
 

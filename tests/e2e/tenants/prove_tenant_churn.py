@@ -12,12 +12,12 @@ import threading
 from collections import defaultdict
 from concurrent.futures import ThreadPoolExecutor
 
-from support.consumer import Consumer
-from support.footprint import counting_cluster
-from support.kafka_broker import shared_broker
+from support.clients.consumer import Consumer
 from support.proofs import PLUGINS, say
-from support.rig import first_appearances
-from support.tenants import Tenants
+from support.rigs.footprint import counting_cluster
+from support.rigs.rig import first_appearances
+from support.rigs.tenants import Tenants
+from support.servers.kafka_broker import shared_broker
 
 GUARANTEES = ("at_least_once", "exactly_once")
 

@@ -7,11 +7,11 @@ import subprocess
 import pytest
 
 from support.cleanup import wait_until
-from support.control import command, obeyed, socket_in
-from support.pgbouncer import PgBouncer
-from support.postgres_majors import MajorCluster, each
-from support.relay import binary, environment
-from support.rig import Rig, first_appearances, merged
+from support.rigs.control import command, obeyed, socket_in
+from support.rigs.relay import binary, environment
+from support.rigs.rig import Rig, first_appearances, merged
+from support.servers.pgbouncer import PgBouncer
+from support.servers.postgres_majors import MajorCluster, each
 
 ROLE = "tenant_poller"
 TABLE = """

@@ -6,12 +6,12 @@ import psycopg2
 import pytest
 
 from support.cleanup import wait_until
-from support.footprint import COLUMNS, Installed, counting_cluster, many_tables
-from support.neighbours import outrider
-from support.positions import stored_position
 from support.proofs import PLUGINS
-from support.relay import EXIT_FATAL
-from support.tenants import Tenants
+from support.rigs.footprint import COLUMNS, Installed, counting_cluster, many_tables
+from support.rigs.neighbours import outrider
+from support.rigs.positions import stored_position
+from support.rigs.relay import EXIT_FATAL
+from support.rigs.tenants import Tenants
 
 FAST = {"source": {"watch_interval_ms": 100}}
 PLUGIN = pytest.mark.parametrize("plugin", PLUGINS)

@@ -3,9 +3,9 @@
 import pytest
 
 from support.cleanup import wait_until
-from support.debezium_connect import connector
-from support.take_over import allow_decoderbufs
-from support.tenant_database import outrider, published, tenant_sql
+from support.debezium.debezium_connect import connector
+from support.debezium.take_over import allow_decoderbufs
+from support.rigs.tenant_database import outrider, published, tenant_sql
 
 TENANTS = r"tenant_.*\.outbox"
 

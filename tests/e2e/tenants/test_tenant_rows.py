@@ -6,14 +6,14 @@ import json
 import pytest
 
 from support.cleanup import wait_until
-from support.control import command, obeyed, socket_in
-from support.footprint import COLUMNS, counting_cluster
-from support.neighbours import outrider
-from support.positions import committed, stored_position
-from support.relay import EXIT_OK
-from support.rig import merged
-from support.tenants import Tenants
-from support.verify import EXIT_FAILED, EXIT_INCOMPLETE, Verification
+from support.rigs.control import command, obeyed, socket_in
+from support.rigs.footprint import COLUMNS, counting_cluster
+from support.rigs.neighbours import outrider
+from support.rigs.positions import committed, stored_position
+from support.rigs.relay import EXIT_OK
+from support.rigs.rig import merged
+from support.rigs.tenants import Tenants
+from support.rigs.verify import EXIT_FAILED, EXIT_INCOMPLETE, Verification
 
 FAST = {"source": {"watch_interval_ms": 100}}
 CLEANUP = {"cleanup": {"retention_ms": 1_000}}

@@ -5,9 +5,8 @@ import re
 
 import pytest
 
-from support import postgres_majors
-from support.relay import pipeline
-from support.tenant_database import (
+from support.rigs.relay import pipeline
+from support.rigs.tenant_database import (
     COLUMNS,
     PATTERN,
     coming_and_going,
@@ -15,6 +14,7 @@ from support.tenant_database import (
     published,
     tenant_sql,
 )
+from support.servers import postgres_majors
 
 DOCTOR_FAILS = 1
 

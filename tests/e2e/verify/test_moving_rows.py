@@ -7,8 +7,8 @@ from concurrent.futures import ThreadPoolExecutor
 import pytest
 
 from support.cleanup import wait_until
-from support.relay import environment
-from support.verify import EXIT_INCOMPLETE, command
+from support.rigs.relay import environment
+from support.rigs.verify import EXIT_INCOMPLETE, command
 
 ROWS = 3_000
 CHANGES = {

@@ -9,13 +9,12 @@ import threading
 import pytest
 
 from support.cleanup import wait_until
-from support.consumer import Consumer
-from support.guarded_kafka import GuardedKafka
-from support.polled import PolledRig
-from support.published import plain
-from support.relay import EXIT_CONFIGURATION, EXIT_FATAL, EXIT_OK, EXIT_USAGE, environment
-from support.rig import merged
-from support.verify import (
+from support.clients.consumer import Consumer
+from support.rigs.polled import PolledRig
+from support.rigs.published import plain
+from support.rigs.relay import EXIT_CONFIGURATION, EXIT_FATAL, EXIT_OK, EXIT_USAGE, environment
+from support.rigs.rig import merged
+from support.rigs.verify import (
     EXIT_FAILED,
     EXIT_INCOMPLETE,
     EXIT_INTERRUPTED,
@@ -24,6 +23,7 @@ from support.verify import (
     run,
     withhold,
 )
+from support.servers.guarded_kafka import GuardedKafka
 
 COLUMNS = """(
   number serial, id text, aggregate_type text DEFAULT 'order', aggregate_id text DEFAULT 'k',

@@ -8,7 +8,7 @@
 #include <utility>
 #include <vector>
 
-#include "support/stream_messages.h"
+#include "support/cpp/stream_messages.h"
 #include "unit/decode/decode_testing.h"
 
 namespace outrider {

@@ -3,7 +3,7 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
-#include "support/scripted_ports.h"
+#include "support/cpp/scripted_ports.h"
 
 namespace outrider {
 namespace {

@@ -5,7 +5,7 @@
 #include <vector>
 
 #include "outrider/base/murmur2.h"
-#include "support/relay_fixture.h"
+#include "support/cpp/relay_fixture.h"
 
 namespace outrider {
 namespace {

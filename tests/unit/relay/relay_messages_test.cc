@@ -1,7 +1,7 @@
 // Logical messages as rows of the core: their place between rows, their position, annotations.
 #include <gmock/gmock.h>
 
-#include "support/relay_fixture.h"
+#include "support/cpp/relay_fixture.h"
 
 namespace outrider {
 namespace {

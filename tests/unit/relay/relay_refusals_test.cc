@@ -1,7 +1,7 @@
 // What becomes of refused rows: isolation, dead letters, parked keys, topic faults, retries.
 #include <gmock/gmock.h>
 
-#include "support/relay_fixture.h"
+#include "support/cpp/relay_fixture.h"
 
 namespace outrider {
 namespace {

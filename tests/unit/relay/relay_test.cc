@@ -6,7 +6,7 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
-#include "support/relay_fixture.h"
+#include "support/cpp/relay_fixture.h"
 
 namespace outrider {
 namespace {

@@ -5,7 +5,7 @@
 #include <algorithm>
 #include <chrono>
 
-#include "support/relay_fixture.h"
+#include "support/cpp/relay_fixture.h"
 
 namespace outrider {
 namespace {

@@ -334,7 +334,7 @@ TEST(ConnectorImport, IsDocumented) {
   ASSERT_TRUE(file) << "see docs/CONTRIBUTING.md, Generated files";
   std::stringstream text;
   text << file.rdbuf();
-  // What follows is made from the recorded cases (tests/support/debezium_cases.py).
+  // What follows is made from the recorded cases (tests/support/debezium/debezium_cases.py).
   EXPECT_TRUE(text.str().starts_with(debezium_markdown()))
       << "the table of keys has changed; see docs/CONTRIBUTING.md, Generated files";
 }

@@ -3,8 +3,8 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
-#include "support/deadline_loop.h"
-#include "support/fake_checkpoints.h"
+#include "support/cpp/deadline_loop.h"
+#include "support/cpp/fake_checkpoints.h"
 
 namespace outrider {
 namespace {

@@ -7,8 +7,8 @@
 #include <set>
 
 #include "outrider/route/outbox_layout.h"
-#include "support/deadline_loop.h"
-#include "support/fake_postgres.h"
+#include "support/cpp/deadline_loop.h"
+#include "support/cpp/fake_postgres.h"
 
 namespace outrider {
 namespace {

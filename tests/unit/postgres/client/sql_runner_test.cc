@@ -2,7 +2,7 @@
 
 #include <gtest/gtest.h>
 
-#include "support/fake_postgres.h"
+#include "support/cpp/fake_postgres.h"
 
 namespace outrider {
 namespace {

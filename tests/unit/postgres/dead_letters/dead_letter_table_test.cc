@@ -7,8 +7,8 @@
 
 #include "postgres/client/binary_values.h"
 #include "postgres/dead_letters/dead_letter_facts.h"
-#include "support/deadline_loop.h"
-#include "support/fake_postgres.h"
+#include "support/cpp/deadline_loop.h"
+#include "support/cpp/fake_postgres.h"
 
 namespace outrider {
 namespace {

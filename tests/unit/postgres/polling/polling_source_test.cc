@@ -6,9 +6,9 @@
 #include <deque>
 
 #include "postgres/polling/polling_letters.h"
-#include "support/deadline_loop.h"
-#include "support/fake_postgres.h"
-#include "support/polled_answers.h"
+#include "support/cpp/deadline_loop.h"
+#include "support/cpp/fake_postgres.h"
+#include "support/cpp/polled_answers.h"
 
 namespace outrider {
 namespace {

@@ -3,7 +3,7 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
-#include "support/polled_answers.h"
+#include "support/cpp/polled_answers.h"
 
 namespace outrider {
 namespace {

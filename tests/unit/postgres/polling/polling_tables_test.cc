@@ -10,9 +10,9 @@
 #include "outrider/base/text.h"
 #include "postgres/polling/polling_letters.h"
 #include "postgres/polling/polling_source.h"
-#include "support/deadline_loop.h"
-#include "support/fake_postgres.h"
-#include "support/polled_answers.h"
+#include "support/cpp/deadline_loop.h"
+#include "support/cpp/fake_postgres.h"
+#include "support/cpp/polled_answers.h"
 
 namespace outrider {
 namespace {

@@ -6,7 +6,7 @@
 
 #include <algorithm>
 
-#include "support/fake_postgres.h"
+#include "support/cpp/fake_postgres.h"
 #include "unit/postgres/catalog/fake_catalog.h"
 
 namespace outrider {

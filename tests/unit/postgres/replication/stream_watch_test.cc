@@ -7,7 +7,7 @@
 #include <algorithm>
 #include <set>
 
-#include "support/fake_postgres.h"
+#include "support/cpp/fake_postgres.h"
 #include "unit/postgres/catalog/fake_catalog.h"
 
 namespace outrider {

@@ -7,7 +7,7 @@
 #include <algorithm>
 
 #include "postgres/snapshot/table_source.h"
-#include "support/fake_postgres.h"
+#include "support/cpp/fake_postgres.h"
 
 namespace outrider {
 namespace {

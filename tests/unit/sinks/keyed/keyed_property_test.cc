@@ -6,8 +6,8 @@
 
 #include "outrider/relay/relay.h"
 #include "sinks/keyed/keyed_sink.h"
-#include "support/fake_transport.h"
-#include "support/scripted_ports.h"
+#include "support/cpp/fake_transport.h"
+#include "support/cpp/scripted_ports.h"
 
 namespace outrider {
 namespace {

@@ -4,7 +4,7 @@
 #include <gtest/gtest.h>
 
 #include "outrider/base/utf8.h"
-#include "support/fake_transport.h"
+#include "support/cpp/fake_transport.h"
 
 namespace outrider {
 namespace {

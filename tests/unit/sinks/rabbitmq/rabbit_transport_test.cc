@@ -10,7 +10,7 @@
 
 #include "fault/silent_listener.h"
 #include "sinks/rabbitmq/confirm_channel.h"
-#include "support/fake_rabbit.h"
+#include "support/cpp/fake_rabbit.h"
 
 namespace outrider {
 namespace {

@@ -7,7 +7,7 @@
 #include <cstdlib>
 #include <map>
 
-#include "support/fake_sqs.h"
+#include "support/cpp/fake_sqs.h"
 
 namespace outrider::test {
 namespace {

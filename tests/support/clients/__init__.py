@@ -1,0 +1,1 @@
+"""Independent clients that write events and read back what arrived."""

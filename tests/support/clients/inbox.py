@@ -1,0 +1,71 @@
+"""A consumer that uses outrider/client/inbox.h, as a process: tests/e2e/client/inbox_driver.cc."""
+
+import os
+import signal
+import subprocess
+
+from support import cleanup
+from support.process import OwnedProcess
+from support.paths import CHECKOUT
+
+ROOT = str(CHECKOUT)
+_SOURCE = os.path.join(ROOT, "tests", "e2e", "client", "inbox_driver.cc")
+_HEADERS = os.path.join(ROOT, "include", "outrider", "client")
+#: As strict as another project may be with headers that are not the system's.
+_FLAGS = ["-std=c++17", "-O1", "-Wall", "-Wextra", "-Wpedantic", "-Wconversion", "-Wshadow",
+          "-Wold-style-cast", "-Werror"]
+
+EFFECTS = """
+CREATE TABLE effects (number bigint GENERATED ALWAYS AS IDENTITY, event_id text NOT NULL,
+                      key text, payload text, at timestamptz DEFAULT clock_timestamp());
+"""
+
+
+def program():
+    """The driver's path; compiled if it is older than what it is made from."""
+    path = os.path.join(ROOT, "build", "inbox_driver")
+    sources = [_SOURCE, *(entry.path for entry in os.scandir(_HEADERS))]
+    if os.path.exists(path) and os.path.getmtime(path) > max(map(os.path.getmtime, sources)):
+        return path
+    libraries = subprocess.run(["pkg-config", "--cflags", "--libs", "libpq", "rdkafka"], check=True,
+                               capture_output=True, text=True).stdout.split()
+    fresh = f"{path}.{os.getpid()}"
+    done = subprocess.run(["g++", *_FLAGS, "-I", os.path.join(ROOT, "include"), _SOURCE, "-o", fresh,
+                           *libraries], capture_output=True, text=True, check=False)
+    assert done.returncode == 0, done.stderr
+    os.replace(fresh, path)
+    return path
+
+
+class InboxConsumer(OwnedProcess):
+    """Owns the process; start() may be called again after any end. Its partitions come back at once."""
+
+    def __init__(self, dsn, bootstrap_servers, topic, *, consumer="emails", dead_letters="",
+                 instance="one", **properties):
+        self._command = [
+            program(), dsn, consumer, topic, dead_letters, f"bootstrap.servers={bootstrap_servers}",
+            f"group.instance.id={instance}", "reconnect.backoff.max.ms=500",
+            *(f"{name.replace('_', '.')}={value}" for name, value in properties.items())]
+        self.log_path = os.path.join(cleanup.temporary_directory("outrider-inbox-"), "log")
+        cleanup.at_exit(self.kill)
+
+    def __enter__(self):
+        return self.start()
+
+    def __exit__(self, *_unused):
+        self.kill()
+
+    def start(self):
+        with open(self.log_path, "ab") as log:
+            self._process = subprocess.Popen(self._command, stdin=subprocess.DEVNULL, stdout=log,
+                                             stderr=log, preexec_fn=cleanup.child_setup())
+        return self
+
+    def stop(self):
+        """SIGTERM; returns the exit code."""
+        self._process.send_signal(signal.SIGTERM)
+        return self._process.wait(30)
+
+    def wait(self, timeout_s=30):
+        """The exit code of a process that ends by itself."""
+        return self._process.wait(timeout_s)

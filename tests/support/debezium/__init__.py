@@ -1,0 +1,1 @@
+"""The real Debezium, and comparisons of its records with ours."""

@@ -1,0 +1,1 @@
+"""Programs and libraries that the tests download or build once, below build/."""

@@ -1,0 +1,83 @@
+"""The released relays, each built once from this repository's history into build/released.
+
+Upgrade tests let one write what the current build has to pick up. They take the unoptimised build,
+which compiles in a fraction of the time; the benchmark takes an optimised one. `./dev test` builds
+only the latest release, so a test that needs an older one is marked `full`.
+"""
+
+import argparse
+import fcntl
+import re
+import shutil
+import subprocess
+import sys
+from pathlib import Path
+
+from support.paths import BUILD, CHECKOUT
+
+FIRST = "4cbaf54"
+LATEST = "3226b44"
+_FOLDER = BUILD / "released"
+_QUICKLY = {
+    FIRST: [
+        "-DCMAKE_CXX_FLAGS_RELEASE=-O0 -DNDEBUG -w",
+        f"-DCMAKE_PROJECT_INCLUDE={Path(__file__).resolve().with_suffix('.cmake')}",
+    ],
+    # Under the build type Release its modules would add their own -O flags.
+    LATEST: ["-DCMAKE_BUILD_TYPE=None", "-DCMAKE_CXX_FLAGS=-O0 -DNDEBUG -w"],
+}
+
+
+def binary(revision=LATEST, optimised=False):
+    """The path of a released binary, which is built if it is not there."""
+    fast = _FOLDER / f"outrider-{revision}"
+    path = fast if optimised or fast.exists() else _FOLDER / f"outrider-{revision}-O0"
+    _FOLDER.mkdir(parents=True, exist_ok=True)
+    with open(_FOLDER / f"lock-{revision}", "w", encoding="ascii") as lock:
+        fcntl.flock(lock, fcntl.LOCK_EX)
+        if not path.exists():
+            _build(revision, path, [] if optimised else _QUICKLY[revision])
+    return str(path)
+
+
+def extract(revision, folder):
+    """Put the sources of a release into an empty folder."""
+    archive = subprocess.run(
+        ["git", "-C", CHECKOUT, "archive", revision], capture_output=True, check=False
+    )
+    if archive.returncode != 0:
+        raise RuntimeError(f"this clone lacks commit {revision}: run git fetch --unshallow")
+    subprocess.run(["tar", "-x", "-C", folder], input=archive.stdout, check=True)
+    (folder / "VERSION").write_text(f"0.1.0-{revision}\n")
+
+
+def _rename_quoted(source):
+    """From GCC 14 on, <chrono> brings std::quoted, which wins over the release's own function."""
+    for path in [*source.glob("src/**/*.cc"), *source.glob("src/**/*.h")]:
+        text = path.read_text(encoding="utf-8")
+        if re.search(r"\bquoted\(", text):
+            path.write_text(re.sub(r"\bquoted\b", "quoted_text", text), encoding="utf-8")
+
+
+def _build(revision, path, options):
+    source = _FOLDER / f"source-{revision}"
+    shutil.rmtree(source, ignore_errors=True)
+    source.mkdir()
+    extract(revision, source)
+    if revision == FIRST:
+        _rename_quoted(source)
+    for arguments in (
+        ["--preset", "release", "-Wno-dev", "--log-level=WARNING", *options],
+        ["--build", "build/release", "--target", "outrider"],
+    ):
+        subprocess.run(["cmake", *arguments], cwd=source, stdout=sys.stderr, check=True)
+    (source / "build/release/src/app/outrider").rename(path)
+    shutil.rmtree(source)
+
+
+if __name__ == "__main__":
+    parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument("--first", action="store_true", help=f"{FIRST} in place of {LATEST}")
+    parser.add_argument("--optimised", action="store_true")
+    asked = parser.parse_args()
+    print(binary(FIRST if asked.first else LATEST, asked.optimised))

@@ -1,0 +1,1 @@
+"""Ways to install and run the packages and the deployment files."""

@@ -1,0 +1,54 @@
+"""A packaged relay sends to RabbitMQ and to SQS: what the packaging proofs share."""
+
+import contextlib
+import shlex
+import shutil
+from pathlib import Path
+
+from support.packaging import clean_root
+from support.proofs import say, stop_cleanly
+from support.rigs.sink_rig import SinkRig
+from support.servers.elasticmq import CREDENTIALS, ElasticMq, SqsDestination
+from support.servers.postgres_cluster import PostgresCluster
+from support.servers.rabbitmq import RabbitNode
+
+EVENTS = 200
+
+
+def check_program(program):
+    """On this machine; RabbitMQ over TLS, which the bundled libcurl does."""
+    _relay_to_both(lambda _relay: program, tls=True)
+
+
+def check_root(root, program, uid, gid):
+    """`program` is a path in the root."""
+
+    def launcher(relay):
+        shutil.copyfile(relay.config_path, Path(root, "opt/sinks.yaml"))
+        Path(root, "opt/sinks.yaml").chmod(0o644)
+        as_user = ["setpriv", f"--reuid={uid}", f"--regid={gid}", "--clear-groups"]
+        words = [*as_user, "--no-new-privs", program, "run", "-c", "/opt/sinks.yaml"]
+        command = clean_root.inside(str(root), *words, environment=CREDENTIALS)
+        path = Path(relay.directory, "launcher")
+        path.write_text(f"#!/bin/sh\nexec {shlex.join(command)}\n")
+        path.chmod(0o755)
+        return path
+
+    _relay_to_both(launcher, tls=False)
+
+
+def _relay_to_both(program_for, tls):
+    with PostgresCluster() as postgres, RabbitNode(tls=tls) as rabbit, ElasticMq() as sqs:
+        secure = {}
+        if tls:
+            hosts, authority = f"localhost:{rabbit.tls_port}", str(rabbit.authority.path)
+            secure = {"rabbitmq": {"hosts": hosts, "tls": True, "ca_file": authority}}
+        for name, destination, over in (
+            ("RabbitMQ" + " over TLS" * tls, rabbit, secure),
+            ("SQS", SqsDestination(sqs), {}),
+        ):
+            with contextlib.closing(SinkRig(postgres, destination, over=over)) as rig:
+                rig.start(program=program_for(rig.relay), timeout_s=120).numbers(EVENTS)
+                rig.expect(range(1, EVENTS + 1))
+                stop_cleanly(rig.relay)
+            say(f"{EVENTS} events reach {name}, in order")

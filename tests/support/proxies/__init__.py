@@ -1,0 +1,1 @@
+"""Proxies that inject faults between the relay and a server."""

@@ -1,0 +1,1 @@
+"""The relay under test, and ready-made set-ups of database, relay and broker."""

@@ -1,0 +1,60 @@
+"""Holds a snapshot at chosen rows, however fast the machine is.
+
+A gate is a row whose topic does not exist yet. The relay waits there until the test makes it.
+"""
+
+import json
+
+from support.cleanup import wait_until
+from support.rigs.positions import committed, stored_position
+
+SNAPSHOT = {"source": {"snapshot": "initial"}}
+SNAPSHOT_END = "all rows that are older than the slot are published"
+
+
+def uuid_at(share):
+    """The UUID before which this share of the random ones lies."""
+    return f"{int(share * 2**128):032x}"
+
+
+class Gates:
+    """Routes the rig's rows by event type. `rig.topic` has those of type 'made'."""
+
+    def __init__(self, rig, partitions=1):
+        self._rig = rig
+        self._prefix = rig.topic
+        self._log_length = 0
+        rig.pipeline["route"] = {"replacement": f"{self._prefix}-${{routedByValue}}"}
+        rig.pipeline["kafka"]["topics"]["create"] = False
+        rig.relay.write_config()
+        rig.topic = self.topic("made")
+        rig.kafka.create_topics(rig.topic, partitions=partitions)
+
+    def topic(self, gate):
+        return f"{self._prefix}-{gate}"
+
+    def put(self, row_id, gate="gate", table="outbox"):
+        statement = f"INSERT INTO {table} (id, event_type, payload) VALUES (%s, %s, 'gate')"
+        self._rig.sql(statement, (row_id, gate))
+
+    def reached(self, gate="gate", rows=1):
+        """Waits until the relay stands at the gate and has stored a progress of so many rows."""
+        relay = self._rig.relay
+        self._log_length = relay.wait_for_log(self.topic(gate), 60, after=self._log_length)
+        wait_until(lambda: self.stored().get("rows", 0) >= rows, 60, "the progress to be stored")
+
+    def stored(self):
+        """The stored progress; empty before the first."""
+        text = stored_position(self._rig).get("snapshot", "")
+        return json.loads(text) if text.startswith("{") else {}
+
+    def open(self, gate="gate"):
+        self._rig.kafka.create_topics(self.topic(gate), partitions=1)
+
+
+def finish(rig):
+    """Waits until all is published; returns what read_committed shows. The slot must exist."""
+    # On an idle server a new slot stands at the end of the WAL throughout its snapshot.
+    rig.sql("SELECT pg_logical_emit_message(true, 'test', 'behind the slot')")
+    rig.wait_confirmed(60)
+    return [record.value.decode() for record in committed(rig)]

@@ -1,0 +1,1 @@
+"""Real and mock servers that a test starts on loopback."""

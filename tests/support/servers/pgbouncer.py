@@ -1,0 +1,80 @@
+"""PgBouncer in transaction mode before a PostgresCluster, on a free loopback port."""
+
+import os
+import shutil
+import subprocess
+
+import psycopg2
+
+from support import cleanup
+from support.servers.postgres_cluster import unprivileged_user
+
+POOL_SIZE = 3
+_CONFIG = """
+[databases]
+* = host=127.0.0.1 port={server}
+[pgbouncer]
+listen_addr = 127.0.0.1
+listen_port = {port}
+unix_socket_dir =
+auth_type = {auth_type}
+auth_file = {auth_file}
+pool_mode = transaction
+default_pool_size = {size}
+max_client_conn = 100
+"""
+
+
+class PgBouncer:
+    """Owns the process; few server connections are shared by all clients.
+
+    Every client becomes the superuser, unless `roles` are named: then each keeps its own role.
+    """
+
+    def __init__(self, cluster, roles=()):
+        self.port = cleanup.free_port()
+        self._directory = cleanup.temporary_directory("outrider-pgbouncer-")
+        path = os.path.join(self._directory, "pgbouncer.ini")
+        user = unprivileged_user()
+        auth_file = os.path.join(self._directory, "users.txt")
+        with open(auth_file, "w", encoding="utf-8") as out:
+            out.writelines(f'"{role}" ""\n' for role in (cluster.superuser, *roles))
+        os.chmod(auth_file, 0o644)
+        with open(path, "w", encoding="utf-8") as out:
+            config = _CONFIG.format(server=cluster.port, port=self.port, size=POOL_SIZE,
+                                    auth_type="trust" if roles else "any", auth_file=auth_file)
+            out.write(config if roles else config.replace("* = ", f"* = user={cluster.superuser} "))
+            if user:
+                out.write(f"user = {user.pw_name}\n")
+        os.chmod(self._directory, 0o755)
+        os.chmod(path, 0o644)
+        self._process = subprocess.Popen(
+            [shutil.which("pgbouncer") or "/usr/sbin/pgbouncer", "-q", path],
+            stdin=subprocess.DEVNULL, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL,
+            start_new_session=True, preexec_fn=cleanup.child_setup())
+        self._cancel = cleanup.at_exit(self._destroy)
+        cleanup.wait_until(lambda: self._answers(cluster), 10, "PgBouncer to answer")
+
+    def _answers(self, cluster):
+        try:
+            psycopg2.connect(cluster.dsn().replace(f"port={cluster.port}",
+                                                   f"port={self.port}")).close()
+            return True
+        except psycopg2.OperationalError:
+            return False
+
+    def close(self):
+        self._destroy()
+        self._cancel()
+
+    def _destroy(self):
+        if self._process.poll() is None:
+            self._process.kill()
+            self._process.wait(10)
+        shutil.rmtree(self._directory, ignore_errors=True)
+
+    def __enter__(self):
+        return self
+
+    def __exit__(self, *_unused):
+        self.close()
