@@ -10,7 +10,6 @@
 #include "outrider/route/outbox_layout.h"
 #include "postgres/catalog/catalog_facts.h"
 #include "postgres/client/sql_text.h"
-#include "postgres/polling/bookkeeping.h"
 #include "postgres/preflight/outbox_tables.h"
 #include "postgres/snapshot/table_parts.h"
 
@@ -59,15 +58,15 @@ std::uint32_t xid_in(const QueryResult& rows, std::size_t row, std::string_view 
 std::string has_marks_sql(bool polls) {
   static constexpr char kColumns[] =
       "(SELECT pg_catalog.count(*) = {} FROM pg_catalog.pg_attribute a WHERE attrelid = c.oid AND "
-      "(attname = 'processed_at' AND NOT attnotnull AND {} ~ '^[(]*NULL($|[:)])'{}))";
-  const std::string first_value = column_default_sql("a");
+      "(attname = 'processed_at' AND {}{}))";
+  const std::string is_null = starts_as_null_sql("a");
   if (polls) {
     // It has to be a time: polling also takes a flag, whose false is not NULL.
     return fmt::format(
-        kColumns, 1, first_value,
+        kColumns, 1, is_null,
         " AND (SELECT typcategory = 'D' FROM pg_catalog.pg_type WHERE oid = atttypid)");
   }
-  return fmt::format(kColumns, 3, first_value,
+  return fmt::format(kColumns, 3, is_null,
                      fmt::format(" AND atttypid IN ({}, {}) OR attname = 'retry_after' OR attname "
                                  "= 'attempts' AND atttypid IN ({}, {}, {})",
                                  kTimestampOid, kTimestamptzOid, kInt2Oid, kInt4Oid, kInt8Oid));

@@ -9,6 +9,7 @@
 #include "outrider/base/parse_number.h"
 #include "outrider/base/text.h"
 #include "postgres/client/sql_text.h"
+#include "postgres/polling/bookkeeping.h"
 
 namespace outrider {
 namespace {
@@ -55,6 +56,20 @@ std::string written_as_member(std::span<const CleanupMember> members, bool reche
     sql += fmt::format(" OR {} AND o.xmin <> {}", written_since(since), since);
   }
   return fmt::format("({}){}", sql, unchanged);
+}
+
+/// Polling has marked the row. With `recheck`, the statement reads the column's defaults in its own
+/// snapshot: one that was added since the facts were read would make unsent rows look marked.
+std::string marked_by_polling(const CleanupTable& table, std::span<const CleanupMember> members,
+                              bool recheck) {
+  if (!table.has_processed_at) return "false";
+  if (!recheck) return "o.processed_at IS NOT NULL";
+  std::vector<std::string> oids{table.oid};
+  for (const CleanupMember& member : members) oids.push_back(member.oid);
+  return fmt::format(
+      "o.processed_at IS NOT NULL AND (SELECT pg_catalog.bool_and({}) FROM pg_catalog.pg_attribute "
+      "a WHERE attrelid IN ({}) AND attname = 'processed_at')",
+      starts_as_null_sql("a"), join(oids, ", "));
 }
 
 /// The row was not written by the transaction that published its table. SQL cannot tell whose
@@ -158,12 +173,13 @@ bool covers_some(const CoveredRows& covered, const CleanupTable& table) {
 }
 
 std::string published_sql(const CleanupTable& table, std::span<const CleanupMember> members,
-                          const CoveredRows& covered, const std::string& mark) {
-  const std::string marked = table.has_processed_at ? "o.processed_at IS NOT NULL" : "false";
+                          const CoveredRows& covered, const std::optional<std::string>& mark) {
+  const bool recheck = mark.has_value();
+  const std::string marked = marked_by_polling(table, members, recheck);
   if (!covers_some(covered, table)) return fmt::format("({})", marked);
   std::vector<std::string> tests;
   if (!covered.all) {
-    tests.push_back(covered.is_surveyed() ? later_than_noted(table, covered.noted, !mark.empty())
+    tests.push_back(covered.is_surveyed() ? later_than_noted(table, covered.noted, recheck)
                                           : later_than_origin(table, covered.origin));
     // A row that polling was refused is older than the slot, whatever its time says.
     if (table.has_processed_at) tests.emplace_back("coalesce(o.attempts, 0) = 0");
@@ -173,9 +189,9 @@ std::string published_sql(const CleanupTable& table, std::span<const CleanupMemb
           "x.tid = o.ctid)");
     }
   }
-  if (!mark.empty()) tests.push_back("NOT " + written_since(xid_literal(mark)));
+  if (mark && !mark->empty()) tests.push_back("NOT " + written_since(xid_literal(*mark)));
   if (!table.membership.xid.empty()) tests.push_back(written_once_published(table.membership));
-  tests.push_back(written_as_member(members, !mark.empty()));
+  tests.push_back(written_as_member(members, recheck));
   return fmt::format("({} OR ({}))", marked, join(tests, " AND "));
 }
 
@@ -198,6 +214,11 @@ std::string published_value_sql(const CleanupFacts& facts, std::size_t table,
                      published_sql(facts, table, covered),
                      own.has_processed_at ? ", processed_at, attempts" : "",
                      has_own_time ? ", " + quote_always(own.time.name) : "");
+}
+
+std::string starts_as_null_sql(std::string_view attribute) {
+  return fmt::format("NOT {}.attnotnull AND {} ~ '^[(]*NULL($|[:)])'", attribute,
+                     column_default_sql(attribute));
 }
 
 std::string row_time_sql(const CleanupTable& table) {

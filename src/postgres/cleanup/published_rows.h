@@ -7,6 +7,7 @@
 #pragma once
 
 #include <cstddef>
+#include <optional>
 #include <span>
 #include <string>
 
@@ -38,17 +39,19 @@ CoveredRows removable_rows(const Coverage& coverage, const CleanupFacts& facts,
 /// Whether the rows of this table can be told apart at all.
 bool covers_some(const CoveredRows& covered, const CleanupTable& table);
 
-/// The condition for the rows of these members of `table`. `mark`: the slot has passed all
-/// transactions before this one. With a mark, the statement also checks for itself that the facts
-/// still hold. Without, the caller has to know which rows the slot has passed.
+/// The condition for the rows of these members of `table`. A statement that removes rows passes a
+/// `mark`, and then checks in its own snapshot that the facts still hold. The slot has passed all
+/// transactions before the mark; polling has no slot and passes an empty one.
 std::string published_sql(const CleanupTable& table, std::span<const CleanupMember> members,
-                          const CoveredRows& covered, const std::string& mark = {});
+                          const CoveredRows& covered, const std::optional<std::string>& mark = {});
 /// The same without a mark, for all members of a table.
 std::string published_sql(const CleanupFacts& facts, std::size_t table, const CoveredRows& covered);
 /// The same as a value, for a statement that reads the table under no name or another one.
 std::string published_value_sql(const CleanupFacts& facts, std::size_t table,
                                 const CoveredRows& covered);
 
+/// The condition that new rows get NULL in the column of this pg_attribute row.
+std::string starts_as_null_sql(std::string_view attribute);
 /// The row's time, with a zone.
 std::string row_time_sql(const CleanupTable& table);
 /// The expression for CleanupMember::attached_by.

@@ -44,7 +44,8 @@ Result<> check_mark_column(const PolledTable& polled, const PollingConfig& polli
                     "generated, so new rows look published; such rows were never sent",
                     name, column->name),
         fmt::format("run ALTER TABLE {0} ALTER COLUMN {1} SET DEFAULT {2}; mind that rows which "
-                    "got the default are sent only if you set their {1} to {2}",
+                    "got the default are sent only if you first set their {1} to {2}, and "
+                    "that the clean-up deletes them otherwise",
                     name, column->name, polled.book.waiting_value()));
   }
   return {};

@@ -1,5 +1,9 @@
 """A table whose new rows look published is refused, and keeps its rows."""
 
+import contextlib
+import re
+
+import psycopg2
 import pytest
 
 from support.cleanup import wait_until
@@ -58,3 +62,27 @@ def test_a_default_that_is_added_later_stops_the_relay_and_the_clean_up(by_init)
     assert any("look published" in str(check) for check in r.doctor_failures())
     assert r.outrider("cleanup", "--dry-run").returncode == EXIT_CONFIGURATION
     assert r.sql("SELECT payload FROM outbox") == [("unsent",)]
+
+
+def test_a_default_that_arrives_during_a_round_of_the_clean_up_costs_no_row(by_init):
+    rarely = {"polling": {"interval_ms": 600_000}}
+    over = {"cleanup": {"retention_ms": 1_000}, "source": rarely}
+    r = by_init(table("processed_at timestamptz"), over=over)
+    r.insert("1")
+    r.start().expect([1])
+    r.until("SELECT count(*) FROM outbox", [(0,)])
+    with contextlib.closing(psycopg2.connect(r.cluster.dsn(r.dbname))) as migration:
+        migration.cursor().execute(
+            "ALTER TABLE outbox ALTER processed_at SET DEFAULT 'epoch';"
+            " INSERT INTO outbox (payload) SELECT 'unsent' FROM generate_series(1, 500)"
+        )
+        # The waiting statement has read the catalog as it was before the migration.
+        r.until(
+            "SELECT count(*) FROM pg_stat_activity WHERE datname = current_database()"
+            " AND application_name ~ 'cleanup' AND wait_event_type = 'Lock'",
+            [(1,)],
+        )
+        migration.commit()
+    noticed = "is NULL until a row is published|look published"
+    wait_until(lambda: re.search(noticed, r.relay.log_text()), PATIENCE_S, "the next round")
+    assert r.sql("SELECT count(*) FROM outbox WHERE payload = 'unsent'") == [(500,)]
