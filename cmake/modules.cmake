@@ -1,4 +1,5 @@
-# One static library a module (docs/ARCHITECTURE.md); tests/tidy checks what each may include.
+# One static library a module (docs/internals/architecture.md).
+# tests/tidy checks what each may include.
 #
 # Most compile time goes into headers and templates, so the files of a module are compiled as one
 # translation unit. Debug builds compile each file alone, which checks its own includes.

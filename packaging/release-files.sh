@@ -53,7 +53,8 @@ echo "release-files.sh: in $OUTPUT:"
 cat "$OUTPUT/SHA256SUMS"
 quietly "$WORK/bundle/bin/outrider" --version
 grep -q '^rabbitmq-c [0-9]' "$WORK/log" ||
-  echo "release-files.sh: these packages lack the RabbitMQ sink; see docs/INSTALLATION.md" >&2
+  echo "release-files.sh: these packages lack the RabbitMQ sink;" \
+    "see docs/guides/installation.md" >&2
 if [[ $KIND != portable ]]; then
   echo "release-files.sh: these packages need this system's libraries; for portable ones with a" \
     "current librdkafka, run ./dev package with micromamba or conda on the PATH" >&2

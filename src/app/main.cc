@@ -192,8 +192,8 @@ void add_import(CLI::App& app, CommandLine& line) {
   add_connector_tables(*import, flags);
   import->footer(
       "Passwords that the file holds itself are not printed: set the variables that stand for "
-      "them.\nWhat becomes of each key: docs/DEBEZIUM.md, or outrider check-config --debezium "
-      "FILE.\n");
+      "them.\nWhat becomes of each key: docs/reference/debezium.md, or outrider check-config "
+      "--debezium FILE.\n");
   import->callback([&line] { line.code = import_command(line.flags.connector);
 });
 }  // namespace
@@ -239,7 +239,7 @@ void add_init(CLI::App& app, CommandLine& line) {
       "outbox only.\n"
       "Each pipeline of a file is prepared in the database that its source.dsn names.\n"
       "outrider sql lists the helpers, such as emit (a function that writes events) and inbox\n"
-      "(what consumers have processed). See docs/APPLICATIONS.md.\n");
+      "(what consumers have processed). See docs/guides/applications.md.\n");
   init->callback([&line] {
     line.flags.connector.tables = line.init.tables;
     line.flags.connector.needs_kafka = false;
@@ -317,7 +317,7 @@ void add_verify(CLI::App& app, CommandLine& line) {
   check->footer(
       "Runs beside a live relay or without one. Exit code 0: every event is in Kafka. 1: some are\n"
       "missing, differ, or are duplicates under exactly once. 2: none of that, but some are not\n"
-      "yet relayed, dead-lettered or undecidable. See docs/VERIFY.md.\n");
+      "yet relayed, dead-lettered or undecidable. See docs/operations/verify.md.\n");
   check->callback([&line] { line.code = verify::run_verify(request_of(line.flags), line.verify); });
 }
 
@@ -431,7 +431,7 @@ void add_take_over(CLI::App& app, CommandLine& line) {
       ->check(CLI::Range(std::int64_t{0}, std::int64_t{604'800}));
   take->footer(
       "Begin while the connector runs. Without --apply or --prepare nothing is changed. If it is\n"
-      "interrupted, run it again. See docs/MIGRATING.md.\n");
+      "interrupted, run it again. See docs/guides/migrating.md.\n");
   take->callback([&line] {
     LoadRequest request = request_of(line.flags);  // Makes the source.
     std::optional<ConnectorSource>& source = line.flags.source;
@@ -616,9 +616,9 @@ void add_commands(CLI::App& app, CommandLine& line) {
   demo->callback([&line] { line.code = run_demo(line.demo); });
 #endif
   add_page(app, "options", "every configuration option, with type and default", options_help);
-  add_page(app, "config-docs", "print docs/CONFIGURATION.md", configuration_markdown);
-  add_page(app, "metrics-docs", "print docs/METRICS.md", metrics_markdown);
-  add_page(app, "debezium-docs", "print docs/DEBEZIUM.md", debezium_markdown);
+  add_page(app, "config-docs", "print docs/reference/configuration.md", configuration_markdown);
+  add_page(app, "metrics-docs", "print docs/reference/metrics.md", metrics_markdown);
+  add_page(app, "debezium-docs", "print docs/reference/debezium.md", debezium_markdown);
   add_generated(app);
 }
 

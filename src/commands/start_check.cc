@@ -40,7 +40,7 @@ Result<> check_publication_in_time(const ServerFacts& facts, const SourceConfig&
               "publication \"" + source.publication + "\" does not exist, and what slot \"" +
                   source.slot + "\" has not sent yet cannot be read with one that is made now",
               "keep the slot, name the connector's own publication in publication.name, and run "
-              "outrider take-over with the same file (docs/MIGRATING.md)");
+              "outrider take-over with the same file (docs/guides/migrating.md)");
 }
 
 Result<std::vector<std::string>> check_polling_start(SqlSession& session,

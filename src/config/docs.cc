@@ -14,7 +14,7 @@ constexpr std::size_t kHelpColumns = 96;
 constexpr char kIntro[] = R"(# Configuration
 
 <!-- Made from the table of options. Do not edit; run: )"
-                          R"(outrider config-docs > docs/CONFIGURATION.md -->
+                          R"(outrider config-docs > docs/reference/configuration.md -->
 
 Outrider reads one YAML file, `outrider run -c outrider.yaml`. Try it first with
 `outrider check-config -c outrider.yaml`: it tells everything that is wrong with all pipelines at

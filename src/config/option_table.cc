@@ -425,7 +425,7 @@ const std::vector<Option> kOptions = {
     {PIPELINE_OPTION(rabbitmq.username), "User that the relay logs in as.", {}},
     {PIPELINE_OPTION(rabbitmq.password),
      "Password or token of that user. Write it as `${env:NAME}` or `${file:/path}`. Empty, with "
-     "certificate_file: [log in by the certificate](RABBITMQ.md#logins).",
+     "certificate_file: [log in by the certificate](../sinks/rabbitmq.md#logins).",
      {.may_be_empty = true, .hidden = true}},
     {PIPELINE_OPTION(rabbitmq.exchange),
      "Exchange of a message. `${topic}`, `${key}` and `${header:NAME}` stand for parts of the "

@@ -54,14 +54,14 @@ const std::vector<Section>& sections() {
       {"pipelines[].source", "The PostgreSQL side: connection, slot, plugin and timing."},
       {"pipelines[].source.polling",
        "Only for `source.mode: polling`. What the table needs, and what this mode promises: "
-       "[POLLING](POLLING.md)."},
+       "[POLLING](../guides/polling.md)."},
       {"pipelines[].outbox", "Which tables are the outbox, and what else goes into a record."},
       {"pipelines[].outbox.columns",
        "Needed only where the table's columns have names that are not recognised. All but `id` may "
-       "be `column->member`, [inside a JSON column](RECORDS.md#inside-a-json-column)."},
+       "be `column->member`, [inside a JSON column](records.md#inside-a-json-column)."},
       {"pipelines[].outbox.messages",
        "An outbox without a table: events written with pg_logical_emit_message(). What they hold: "
-       "[RECORDS](RECORDS.md#messages)."},
+       "[RECORDS](records.md#messages)."},
       {"pipelines[].outbox.cloudevents",
        "Records as CloudEvents 1.0 in binary mode, after the Kafka protocol binding: the value "
        "stays the payload, the attributes are headers."},
@@ -75,17 +75,17 @@ const std::vector<Section>& sections() {
        "and connector, under the names and with the values that Debezium gives them."},
       {"pipelines[].schema_registry",
        "A registry with Confluent's REST interface, for Debezium's AvroConverter or for framing "
-       "native payloads: [SCHEMA_REGISTRY](SCHEMA_REGISTRY.md). Secrets and files are read again "
-       "for each request."},
+       "native payloads: [SCHEMA_REGISTRY](../guides/schema-registry.md). Secrets and files are "
+       "read again for each request."},
       {"pipelines[].kafka", "The Kafka side."},
       {"pipelines[].kafka.oauth",
        "Login with a token that a sidecar or a timer writes to a file (`sasl.mechanism: "
        "OAUTHBEARER` in properties). OIDC and `aws_iam` need no file."},
       {"pipelines[].kafka.topics", "What happens when a topic does not exist."},
       {"pipelines[].rabbitmq",
-       "RabbitMQ in place of Kafka: [RABBITMQ](RABBITMQ.md). Secrets and files are read again for "
-       "each connection."},
-      {"pipelines[].sqs", "Amazon SQS in place of Kafka: [SQS](SQS.md)."},
+       "RabbitMQ in place of Kafka: [RABBITMQ](../sinks/rabbitmq.md). Secrets and files are read "
+       "again for each connection."},
+      {"pipelines[].sqs", "Amazon SQS in place of Kafka: [SQS](../sinks/sqs.md)."},
       {"pipelines[].delivery",
        "What is promised, and what happens when the slot does not hold what it should. At least "
        "once: a crash may repeat records. Exactly once: records and position are written in one "
@@ -98,7 +98,7 @@ const std::vector<Section>& sections() {
        "`outrider init` makes, or in a topic."},
       {"pipelines[].cleanup",
        "Whether the relay removes rows that it has published. Only those go of which that is "
-       "certain: [OPERATIONS](OPERATIONS.md#removing-old-rows)."},
+       "certain: [OPERATIONS](../operations/running.md#removing-old-rows)."},
       {"pipelines[].limits", "Bounds on memory and on the time to stop."},
   };
   return rows;

@@ -280,9 +280,9 @@ class OverrideLayer {
         each.from_environment() ? to_upper(each.origin.name) : join_segments(each.segments, "."),
         candidates);
     problem(each, "",
-            std::string("names no option") + (near.empty()
-                                                  ? "; every option is in docs/CONFIGURATION.md"
-                                                  : "; did you mean \"" + near + "\"?"));
+            std::string("names no option") +
+                (near.empty() ? "; every option is in docs/reference/configuration.md"
+                              : "; did you mean \"" + near + "\"?"));
   }
 
   LoadedConfig& loaded_;

@@ -30,7 +30,7 @@ Error problems_error(const std::vector<std::string>& lines, std::size_t count) {
   return {ErrorKind::configuration,
           std::move(message),
           "correct it and try with \"outrider check-config\"; every option is in "
-          "docs/CONFIGURATION.md",
+          "docs/reference/configuration.md",
           {}};
 }
 

@@ -13,11 +13,12 @@ namespace {
 constexpr char kIntro[] = R"(# Metrics
 
 <!-- Made from the registered families. Do not edit; run: )"
-                          R"(outrider metrics-docs > docs/METRICS.md -->
+                          R"(outrider metrics-docs > docs/reference/metrics.md -->
 
 `GET /metrics` on `http.listen` returns Prometheus text. Counters restart with the process, and a
 series appears when it first has a value. Labels taken from data are bounded (most at 200 sets a
-pipeline), and the rest is counted under `other`. [Alerts](ALERTS.md) says how to react.
+pipeline), and the rest is counted under `other`. [Alerts](../operations/alerts.md) says how to
+react.
 
 The column *stays* gives each value's source. While that source is unavailable the series
 disappears, and its age metric remains:

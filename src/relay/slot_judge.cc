@@ -17,8 +17,8 @@ std::string missing_in(SinkKind sink) {
 constexpr const char* kRepublishHint =
     "start once with delivery.on_slot_lost: recreate, so that a slot is there and goes on; only "
     "when it streams, send the rows of the whole gap again (\"outrider republish\", "
-    "docs/TROUBLESHOOTING.md, \"Lost slot\"); Patroni drops a slot that is not listed under "
-    "\"slots:\" (\"outrider doctor\" prints the setting)";
+    "docs/operations/troubleshooting.md, \"Lost slot\"); Patroni drops a slot that is not listed "
+    "under \"slots:\" (\"outrider doctor\" prints the setting)";
 
 /// A position of another server, or of a history that this server does not have.
 Result<> judge_server(const SlotIdentity& identity, Lsn wal_end, const StoredPosition& stored,

@@ -30,11 +30,12 @@ Result<> MessageReader::read(std::string_view content) {
   in_headers_ = false;
   content_ = content;
   if (const auto error = read_json_object(content, scratch_, *this)) {
-    return fail(ErrorKind::poison,
-                "is no JSON object that can be read, at byte " + std::to_string(error->at) + ": " +
-                    error->why,
-                "send events with outrider.emit_message(), or the JSON that docs/RECORDS.md "
-                "describes");
+    return fail(
+        ErrorKind::poison,
+        "is no JSON object that can be read, at byte " + std::to_string(error->at) + ": " +
+            error->why,
+        "send events with outrider.emit_message(), or the JSON that docs/reference/records.md "
+        "describes");
   }
   if (parts_.annotates && (parts_.id.present || parts_.payload.present)) {
     return fail(ErrorKind::poison, "is an event and has a member \"annotate\"",

@@ -63,11 +63,11 @@ def parser():
     add("--duplicates-per-kill", type=float, default=report.DUPLICATES_PER_KILL_MAX, metavar="N",
         help="at most so many duplicates per SIGKILL, at least once (default 10)")
     add("--no-disk-full", action="store_true", help="do not mount a small disk for the broker")
-    add("--write-docs", action="store_true", help="write docs/AUDIT.md")
+    add("--write-docs", action="store_true", help="write docs/evidence/audit.md")
     add("--report", nargs="+", metavar="FILE", help="no run: the report of these state files")
     other = made.add_argument_group("another relay")
     other.add_argument("--relay-command", default="", metavar="CMD",
-                       help="command line with placeholders, see docs/AUDIT.md")
+                       help="command line with placeholders, see docs/evidence/audit.md")
     other.add_argument("--id-header", default="id", metavar="NAME")
     other.add_argument("--ignore", type=_names, default=[], metavar="COUNT,…",
                        help="counts that do not fail the audit, e.g. wrong_payload,wrong_key")

@@ -189,7 +189,7 @@ def ddl_rewrite(episode, _step):
 
 
 def ddl_swap(episode, _step):
-    """As in docs/SCHEMA_CHANGES.md."""
+    """As in docs/guides/schema-changes.md."""
     statements = [
         "LOCK TABLE outbox IN ACCESS EXCLUSIVE MODE",
         f"ALTER TABLE outbox RENAME TO outbox_{len(episode.windows)}",

@@ -1,4 +1,4 @@
-"""The figures of docs/AUDIT.md: a run replaces the section of its own kind and leaves the rest."""
+"""The figures of docs/evidence/audit.md: a run replaces the section of its own kind."""
 
 import os
 import re
@@ -6,7 +6,7 @@ import re
 from audit import report
 
 ROOT = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
-PATH = os.path.join("docs", "AUDIT.md")
+PATH = os.path.join("docs/evidence/audit.md")
 
 
 def _section(state, command_of):

@@ -30,7 +30,8 @@ def parser():
     add("what", nargs="?", default="quick", choices=["quick", "full", "list", "report", "docs"],
         help="quick (default): what must hold, about 25 minutes; full: everything, for hours, and"
              " goes on where it was ended; list: scenarios and contestants; report: the last quick"
-             " session again; docs: docs/PERFORMANCE.md from it, and from as much of a full"
+             " session again; docs: docs/evidence/performance.md from it,"
+             " and from as much of a full"
              " one as there is")
     add("--scenario", type=_names, default=[], metavar="NAME,…")
     add("--contestant", type=_names, default=[], metavar="NAME,…")

@@ -1,4 +1,4 @@
-"""docs/PERFORMANCE.md and its pictures: the template's words, and the figures of a session."""
+"""docs/evidence/performance.md and its pictures: the template, with a session's figures."""
 
 import os
 
@@ -7,7 +7,7 @@ from bench import goals, plans, plots, report, shape_report
 from bench.runner import QUIET_LOAD
 
 ROOT = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
-PATH = os.path.join("docs", "PERFORMANCE.md")
+PATH = os.path.join("docs/evidence/performance.md")
 _TEMPLATE = os.path.join(os.path.dirname(os.path.abspath(__file__)), "PERFORMANCE.template.md")
 _MARK = "<!-- results -->\n"
 _NOTHING = ("No session is written down here yet: `./dev bench quick` measures on your machine and"
@@ -34,7 +34,7 @@ def results(data, scenarios, full=None):
     parts = [_facts(data)]
     for name, (scenario, figure, title) in plots.PLOTS.items():
         if plots.draw(data["runs"], scenario, figure, title):
-            parts.append(f"![{title}](images/{name}.svg)\n")
+            parts.append(f"![{title}](../images/{name}.svg)\n")
     parts += _tables(data, scenarios) + capacity(data["runs"] + more)
     if more:
         others = [item.scenario for item in plans.full(*plans.SIZES["full"])]

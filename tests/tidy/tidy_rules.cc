@@ -20,7 +20,8 @@ struct Room {
   bool composes = false;
 };
 
-/// The module table of docs/ARCHITECTURE.md. base and config/config.h are open to every module.
+/// The module table of docs/internals/architecture.md. base and config/config.h are open to every
+/// module.
 const std::map<std::string, Room, std::less<>>& room_table() {
   static const std::map<std::string, Room, std::less<>> table = {
       {"base", {}},

@@ -1,4 +1,4 @@
-# See docs/KUBERNETES.md, and ../example-values.yaml for a complete start.
+# See docs/guides/kubernetes.md, and ../example-values.yaml for a complete start.
 
 image:
   # Required: where you pushed the image.
@@ -13,7 +13,8 @@ imagePullSecrets: []
 # One relay is active and the others stand by; more than two add nothing.
 replicaCount: 2
 
-# The relay's configuration file (docs/CONFIGURATION.md). It is stored in a ConfigMap, so write
+# The relay's configuration file (docs/reference/configuration.md).
+# It is stored in a ConfigMap, so write
 # secrets as ${file:/run/secrets/SECRET/KEY}. A change replaces the pods. The chart sets
 # http.listen and control.socket.
 config:
@@ -66,12 +67,12 @@ prometheusRule:
   labels: {}
   # Added to every alert, for routing.
   alertLabels: {}
-  # Names of alerts to leave out (docs/ALERTS.md).
+  # Names of alerts to leave out (docs/operations/alerts.md).
   disabled: []
 
 resources:
   requests: {cpu: 100m, memory: 64Mi}
-  # Enough for rows of 150 MB in one pipeline: docs/RECORDS.md#size-limits
+  # Enough for rows of 150 MB in one pipeline: docs/reference/records.md#size-limits
   limits: {memory: 512Mi}
 
 # Says whether the loop turns. An outage of a server does not change it.

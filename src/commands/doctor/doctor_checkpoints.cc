@@ -44,7 +44,7 @@ Outcome compare_with_slot(const DoctorInput& in, const StoredPosition& stored) {
   return lost(std::string(slot ? "the slot is ahead of" : "the slot is missing, but has") +
                   " its checkpoint: rows committed after " + stored.flushed.to_string() +
                   " may be missing",
-              "see docs/TROUBLESHOOTING.md, \"Lost slot\"");
+              "see docs/operations/troubleshooting.md, \"Lost slot\"");
 }
 
 Outcome checkpoint_table_fits(const DoctorInput& in) {

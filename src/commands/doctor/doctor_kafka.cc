@@ -35,7 +35,7 @@ std::string grant(const DoctorInput& in, const std::vector<std::string>& operati
 Fix grant_fix(const DoctorInput& in, const std::vector<std::string>& operations,
               const std::string& resource) {
   if (in.pipeline.kafka.aws_iam) {
-    return {FixKind::none, {}, "allow the AWS identity what docs/MANAGED_SERVICES.md lists"};
+    return {FixKind::none, {}, "allow the AWS identity what docs/guides/managed-services.md lists"};
   }
   std::string note = admin_note(in);
   if (in.kafka_user.empty() && in.kafka_login) {

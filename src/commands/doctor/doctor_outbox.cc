@@ -66,7 +66,7 @@ Outcome slot_exists(const DoctorInput& in) {
           slot_name(in) + " does not exist",
           {FixKind::sql, create_sql(in, plugin_by_hand(in)),
            "a new slot sees only what is committed after it was made; if there was one before, see "
-           "docs/TROUBLESHOOTING.md, \"Lost slot\""}};
+           "docs/operations/troubleshooting.md, \"Lost slot\""}};
 }
 
 Outcome slot_fits(const DoctorInput& in) {
@@ -117,7 +117,7 @@ Outcome slot_health(const DoctorInput& in) {
     const Plugin plugin = slot.plugin == "wal2json" ? Plugin::wal2json : Plugin::pgoutput;
     outcome.fix = {FixKind::sql, drop_sql(in) + "; " + create_sql(in, plugin),
                    "then send what was committed and not relayed again: "
-                   "docs/TROUBLESHOOTING.md, \"Lost slot\""};
+                   "docs/operations/troubleshooting.md, \"Lost slot\""};
     return outcome;
   }
   if (slot.wal_status == "unreserved") {

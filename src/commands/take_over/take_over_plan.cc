@@ -38,7 +38,7 @@ Result<> check_spare(const SourceConfig& source, const TakeOverFacts& facts, con
     return fail(ErrorKind::fatal,
                 title + " cannot replace " + slot_called(source.slot) +
                     ": it is invalidated or in use, or one of them belongs to somebody else",
-                "compare both in pg_replication_slots, and see docs/MIGRATING.md, \"If the "
+                "compare both in pg_replication_slots, and see docs/guides/migrating.md, \"If the "
                 "take-over is interrupted\"");
   }
   return {};

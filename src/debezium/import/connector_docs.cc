@@ -1,4 +1,4 @@
-// docs/DEBEZIUM.md, made from the table of keys.
+// docs/reference/debezium.md, made from the table of keys.
 #include <string>
 #include <string_view>
 
@@ -16,7 +16,7 @@ constexpr std::string_view kIntro = R"(# Debezium compatibility
 Outrider reads the configuration of Debezium's PostgreSQL connector with the Outbox Event Router,
 and sends the events with Debezium's topics and bytes, but for the
 [listed differences](#compared-with-the-real-connector). It refuses some keys, by name.
-[Migrating](MIGRATING.md) has the steps for switching.
+[Migrating](../guides/migrating.md) has the steps for switching.
 
 ```sh
 outrider check-config --debezium connector.json --bootstrap-servers kafka:9092
@@ -106,16 +106,17 @@ outrider run --debezium application.properties
 ```
 
 With `--bootstrap-servers` it sends to Kafka instead. The relay creates its
-[checkpoint table](CHECKPOINTS.md); if the role may not, run `sql/checkpoints.sql` first. Exchange,
+[checkpoint table](../concepts/checkpoints.md); if the role may not, run `sql/checkpoints.sql`
+first. Exchange,
 routing key, queue, message group and body stay as they were (`./dev prove debezium-server` compares
 them with the real Server's). What differs:
 
 | | Debezium Server | Outrider |
 |---|---|---|
-| [RabbitMQ](RABBITMQ.md): order | of all events | of each key |
+| [RabbitMQ](../sinks/rabbitmq.md): order | of all events | of each key |
 | A message that no queue takes | is dropped | waits until a queue or an alternate exchange does |
 | `message_id` | none | the event's id |
-| [SQS](SQS.md): equal bodies | a FIFO queue drops the repeats | all arrive: each row has an id |
+| [SQS](../sinks/sqs.md): equal bodies | a FIFO queue drops repeats | all arrive: rows have ids |
 | Headers on SQS | dropped | message attributes |
 | A body that SQS cannot carry | stops the Server | is encoded, or is a dead letter |
 

@@ -16,8 +16,8 @@ std::span<const KeySection> key_sections() {
       {"Records", "What stands in debezium.properties has Debezium's own meaning.", "",
        record_keys()},
       {"AvroConverter",
-       "Where a converter is Confluent's ([Schema registry](SCHEMA_REGISTRY.md)); the same behind "
-       "`key.converter.` and a `delegate.converter.type.`.",
+       "Where a converter is Confluent's ([Schema registry](../guides/schema-registry.md)); the "
+       "same behind `key.converter.` and a `delegate.converter.type.`.",
        "value.converter.", avro_keys()},
       {"Outbox Event Router",
        "The router is found by its class; `outbox` stands for whatever the file calls it.",

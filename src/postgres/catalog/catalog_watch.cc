@@ -299,7 +299,7 @@ CatalogReport CatalogWatch::report(Findings findings, const CatalogFacts& seen,
         findings, rule_.names(),
         fmt::format("age(xmin) <= age('{}'::xid){}", floor.xid, repairs.empty() ? until : ""));
   }
-  result.hint += " (docs/TROUBLESHOOTING.md, \"Missing rows\")";
+  result.hint += " (docs/operations/troubleshooting.md, \"Missing rows\")";
   if (!repairs.empty()) {
     result.hint = "put it back: " + join(repairs, "; ") + "; start the relay, then " + result.hint;
   } else if (result.kind == CatalogReport::Kind::drift) {

@@ -499,7 +499,7 @@ Result<> OutboxCleaner::note_latest(Now now) {
                      late_table_ ? "before it could read the table" : when),
          std::string(verifiable_ ? "once \"outrider verify\" finds none missing"
                                  : "once the consumers have them all") +
-             ", delete them yourself (docs/OPERATIONS.md, \"Removing old rows\")");
+             ", delete them yourself (docs/operations/running.md, \"Removing old rows\")");
   }
   return survey_left_out(now);
 }

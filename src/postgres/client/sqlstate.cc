@@ -15,7 +15,8 @@ constexpr auto kFatal = ErrorKind::fatal;
 // Manual, "PostgreSQL Error Codes".
 constexpr std::array kTable = {
     SqlstateRow{"08", kTransient, ""},
-    SqlstateRow{"0A000", kConfiguration, "see docs/INSTALLATION.md for what the server needs"},
+    SqlstateRow{"0A000", kConfiguration,
+                "see docs/guides/installation.md for what the server needs"},
     SqlstateRow{"22023", kConfiguration, "check the plugin's options and the server's version"},
     SqlstateRow{"25006", kTransient,
                 "point source.dsn at the primary, or list all hosts with "
@@ -31,7 +32,7 @@ constexpr std::array kTable = {
                 "grant the role what outrider sql least_privilege_role lists"},
     SqlstateRow{"42601", kConfiguration, "this server's version may not be supported"},
     SqlstateRow{"42704", kConfiguration,
-                "a role, slot or publication is gone: see docs/TROUBLESHOOTING.md"},
+                "a role, slot or publication is gone: see docs/operations/troubleshooting.md"},
     SqlstateRow{"42710", kTransient, ""},
     SqlstateRow{"42P01", kConfiguration, "name an existing table in outbox.tables"},
     SqlstateRow{"42", kConfiguration, ""},
@@ -41,9 +42,10 @@ constexpr std::array kTable = {
                 "CONNECTION LIMIT of the role or database"},
     SqlstateRow{"53400", kTransient, "raise max_replication_slots and restart PostgreSQL"},
     SqlstateRow{"54", kFatal, "a row or transaction is beyond a limit of the server"},
-    SqlstateRow{"55000", kConfiguration,
-                "if the message speaks of a slot, see docs/TROUBLESHOOTING.md, \"Lost slot\"; "
-                "else bring the server into the state it asks for"},
+    SqlstateRow{
+        "55000", kConfiguration,
+        "if the message speaks of a slot, see docs/operations/troubleshooting.md, \"Lost slot\"; "
+        "else bring the server into the state it asks for"},
     SqlstateRow{"55006", kTransient, "another process holds the slot"},
     SqlstateRow{"55P03", kTransient,
                 "a transaction holds the lock: end it, or raise "

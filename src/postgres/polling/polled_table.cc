@@ -372,9 +372,9 @@ std::vector<Error> polling_warnings(const PolledTable& table, const PollingFacts
                                         "application updates may change its place"
                                       : ""),
          table.has_ties() && !find_column(table.table.columns, "number")
-             ? fmt::format("for a strict order run {}; see docs/POLLING.md, \"Order\"",
+             ? fmt::format("for a strict order run {}; see docs/guides/polling.md, \"Order\"",
                            add_serial_sql(name, "number"))
-             : "see docs/POLLING.md, \"Order\"");
+             : "see docs/guides/polling.md, \"Order\"");
   }
   return warnings;
 }

@@ -29,7 +29,7 @@ Error dropped_undrained() {
           "an outbox table was dropped or renamed, and had unpublished rows when it was last read; "
           "they may be lost",
           "if they are needed, bring the table back under a name that outbox.tables matches; drain "
-          "a table before you drop it (docs/POLLING.md)",
+          "a table before you drop it (docs/guides/polling.md)",
           {}};
 }
 

@@ -43,7 +43,7 @@ std::string past_rows_warning(const Case& known) {
   }
   return "; mind that rows written while it was missing cannot be read through the slot \"" +
          known.source.slot +
-         "\", not even afterwards: see docs/TROUBLESHOOTING.md, \"Dropped publication\"";
+         "\", not even afterwards: see docs/operations/troubleshooting.md, \"Dropped publication\"";
 }
 
 /// What the slot has not passed yet and was written as the publication is now.
@@ -53,7 +53,7 @@ std::string passed_rows_warning(const Case& known) {
   }
   return "; rows written meanwhile never arrive: those from " +
          known.facts.slot->confirmed_flush_lsn.to_string() +
-         " on may be missing (docs/TROUBLESHOOTING.md, \"Missing rows\")";
+         " on may be missing (docs/operations/troubleshooting.md, \"Missing rows\")";
 }
 
 Result<> plan_creation(const Case& known, const std::vector<OutboxTable>& tables, StartPlan& plan) {

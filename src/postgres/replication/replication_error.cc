@@ -65,12 +65,13 @@ Error explain_permission(const Refusal& refusal) {
 Error explain_missing_object(const Refusal& refusal) {
   if (refusal.names_publication()) {
     // Preflight has just seen or made it, and the server decodes with the catalogue of the past.
-    return refusal.error(ErrorKind::fatal,
-                         "publication \"" + refusal.source.publication +
-                             "\" was missing when rows were written that " + refusal.slot() +
-                             " still has to send; to make it now does not help, PostgreSQL "
-                             "decodes with the catalogue of that time",
-                         "keep the slot, and see docs/TROUBLESHOOTING.md, \"Dropped publication\"");
+    return refusal.error(
+        ErrorKind::fatal,
+        "publication \"" + refusal.source.publication +
+            "\" was missing when rows were written that " + refusal.slot() +
+            " still has to send; to make it now does not help, PostgreSQL "
+            "decodes with the catalogue of that time",
+        "keep the slot, and see docs/operations/troubleshooting.md, \"Dropped publication\"");
   }
   // Preflight has just seen it, so the two connections may have reached different servers.
   return refusal.error(ErrorKind::transient, refusal.slot() + " is gone",

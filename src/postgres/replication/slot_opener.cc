@@ -262,7 +262,7 @@ Result<> SlotOpener::check_same_server() const {
                     "); rows committed on the earlier one after " + resume_from_->to_string() +
                     " may be missing in " + words_of(settings_.route.sink).name,
                 "point source.dsn at the right server; for a planned move see "
-                "docs/HIGH_AVAILABILITY.md",
+                "docs/operations/high-availability.md",
                 "OTHER_CLUSTER");
   }
   if (slot_.identity.timeline < streamed) {

@@ -39,7 +39,7 @@ SourceNote left_out_warning(const LeftOutTable& table) {
                     table.name),
         {{"hint",
           "if they are needed, restore the table and send them with \"outrider republish "
-          "--table\" (docs/SNAPSHOTS.md, \"Patterns\")"}}};
+          "--table\" (docs/guides/snapshots.md, \"Patterns\")"}}};
   }
   return {LogLevel::warn,
           fmt::format("the snapshot leaves out {}, whose older rows stay in it unpublished: {}",
@@ -261,7 +261,7 @@ void SnapshotSource::begin(SnapshotProgress from, const StreamStart& start) {
          "dropped since the slot was made, its older rows are not published",
          {{"hint",
            "nothing is missing if no tenant was dropped; else restore its table and send its rows "
-           "with \"outrider republish --table\" (docs/SNAPSHOTS.md, \"Patterns\")"}});
+           "with \"outrider republish --table\" (docs/guides/snapshots.md, \"Patterns\")"}});
   }
   look_.reset();
   rows_.begin(std::move(from), joint_);

@@ -35,7 +35,7 @@ def _parse(words):
     add("--plugin", choices=[*plan.MODES, "all"], default="all")
     add("--only", default="", metavar="KIND,…", help="only these kinds of fault")
     add("--binary", metavar="PATH", help="the outrider binary (default: OUTRIDER_BIN or the build)")
-    add("--write-docs", action="store_true", help="write docs/AUDIT.md")
+    add("--write-docs", action="store_true", help="write docs/evidence/audit.md")
     asked = parser.parse_args(words)
     asked.only = [name for name in asked.only.split(",") if name]
     for name in asked.only:

@@ -1,6 +1,7 @@
 """Under Patroni, switchovers and failovers lose no event, need nobody, and flow resumes in 10 s.
 
-Three nodes are set up as docs/HIGH_AVAILABILITY.md says, with the command that `outrider init`
+Three nodes are set up as docs/operations/high-availability.md says,
+with the command that `outrider init`
 prints. Two relays, one for each guarantee, stream one outbox without a supervisor while a writer
 commits about 50 rows a second. First Patroni restarts the primary, which drops a slot that it was
 not told of (A1). Then the primary changes, each time once the copies of the slots are usable, and

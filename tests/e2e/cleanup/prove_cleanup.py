@@ -20,7 +20,7 @@ from support.rigs.shipped_sql import run_file
 
 RATE = 1_000
 TOPIC = "cleaned"
-#: As docs/OPERATIONS.md says for a busy outbox; the server looks a minute apart by default.
+#: As docs/operations/running.md says for a busy outbox; the server looks a minute apart by default.
 VACUUM = {"autovacuum_naptime": "5s", "autovacuum_vacuum_cost_delay": "0"}
 #: A killed broker may not come back before the session of its last life is over.
 BACK_SOON = {"broker.session.timeout.ms": "1000", "broker.heartbeat.interval.ms": "200"}

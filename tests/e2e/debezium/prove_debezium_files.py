@@ -6,7 +6,7 @@ Each file gets a table that fits it (debezium_files.py), one row before the star
 after it; a file that decodes logical messages gets four of those. The real Debezium relays them,
 then Outrider from the same beginning, and the records are compared as in debezium-cases. Debezium's
 heartbeats are no events, and are left out. A refusal counts if it names a key of the file whose row
-in docs/DEBEZIUM.md tells of it.
+in docs/reference/debezium.md tells of it.
 """
 
 import collections
@@ -71,7 +71,8 @@ def _verdict(lane, case):
 
 
 def _documented_refusals(options, words):
-    with open(os.path.join(os.path.dirname(ROOT), "docs", "DEBEZIUM.md"), encoding="utf-8") as page:
+    path = os.path.join(os.path.dirname(ROOT), "docs/reference/debezium.md")
+    with open(path, encoding="utf-8") as page:
         rows = re.findall(r"^\| `([^`]+)` \|(.*)$", page.read(), re.MULTILINE)
 
     def is_documented(key):

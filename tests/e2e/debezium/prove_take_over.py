@@ -1,7 +1,7 @@
 """33: from the running Debezium to Outrider, back and forth, under load: nothing lost, order kept.
 
 Debezium begins on a decoderbufs slot, and each row is deleted in its own transaction. The
-steps are those of docs/MIGRATING.md, and its commands are run word for word. Rows may come
+steps are those of docs/guides/migrating.md, and its commands are run word for word. Rows may come
 twice only if Debezium had sent them after its last flush, that is: if they lie behind the position
 of the slot when Outrider takes over. The way back repeats nothing.
 """
@@ -191,10 +191,10 @@ def _audit(kafka, cluster, guide):
 
 
 class _Guide:
-    """docs/MIGRATING.md as a script: the shell block under a heading is run as it stands there."""
+    """docs/guides/migrating.md as a script: the shell block under a heading is run as it is."""
 
     def __init__(self, kafka, cluster, debezium):
-        with open(os.path.join(ROOT, "docs", "MIGRATING.md"), encoding="utf-8") as page:
+        with open(os.path.join(ROOT, "docs/guides/migrating.md"), encoding="utf-8") as page:
             self._page = page.read()
         self.may_repeat = set()
         self._directory = cleanup.temporary_directory("outrider-migrating-")

@@ -10,7 +10,7 @@ from support.debezium import debezium_files
 from support.debezium.debezium_judge import Outcome, amended, cause_of, judge
 from support.clients.exact_consumer import ExactRecord
 
-_PAGE = os.path.join(os.path.dirname(cases.ROOT), "docs", "DEBEZIUM.md")
+_PAGE = os.path.join(os.path.dirname(cases.ROOT), "docs/reference/debezium.md")
 
 
 def test_listed_differences_are_cases_and_have_a_reason():

@@ -1,6 +1,6 @@
 """Faults that users of other relays reported, named after what they saw: rows, topics and Kafka.
 
-docs/FIELD_FAULTS.md has the whole list.
+docs/evidence/failure-modes.md has the whole list.
 """
 
 import os

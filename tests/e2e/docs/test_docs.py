@@ -83,7 +83,7 @@ def test_pages_and_sections_that_the_sources_name_exist():
             if not path.endswith((".h", ".cc", ".yaml", ".sql")):
                 continue
             text = re.sub(r'"\n\s*"', "", read(path))  # Joins the pieces of a C++ string.
-            for page, section in re.findall(r'(docs/[A-Z_]+\.md)(?:, \\?"([\w -]+)\\?")?', text):
+            for page, section in re.findall(r'(docs/[a-z/-]+\.md)(?:, \\?"([\w -]+)\\?")?', text):
                 assert page in PAGES, f"{path}: {page}"
                 assert not section or f"# {section}\n" in read(page), f"{path}: {section}"
 
@@ -162,7 +162,7 @@ def exit_codes():
 def test_the_one_table_of_exit_codes_is_complete():
     tables = [(page, table) for page in PAGES for table in
               re.findall(r"^\| (?:exit )?code \|.*?\n\n", read(page), flags=re.M | re.S | re.I)]
-    assert [page for page, _table in tables] == ["docs/OPERATIONS.md"]
+    assert [page for page, _table in tables] == ["docs/operations/running.md"]
     table = tables[0][1]
     assert {int(code) for code in re.findall(r"^\| (\d+) \|", table, flags=re.M)} == exit_codes()
 
@@ -177,7 +177,7 @@ def options():
     """Every option's path without the list it stands in."""
     found = set()
     section = ""
-    for line in read("docs/CONFIGURATION.md").splitlines():
+    for line in read("docs/reference/configuration.md").splitlines():
         if heading := re.match(r"### `([^`]+)`", line):
             section = re.sub(r"^pipelines\[\]\.?", "", heading.group(1))
         elif line.startswith("### "):
@@ -187,7 +187,7 @@ def options():
     return found
 
 
-@pytest.mark.parametrize("page", [page for page in PAGES if page != "docs/CONFIGURATION.md"])
+@pytest.mark.parametrize("page", sorted(set(PAGES) - {"docs/reference/configuration.md"}))
 def test_options_that_are_named_exist(page):
     known = options()
     last_words = {option.rpartition(".")[2] for option in known}
@@ -204,7 +204,7 @@ def test_options_that_are_named_exist(page):
 
 @pytest.mark.parametrize("page", PAGES)
 def test_metrics_that_are_named_exist(page):
-    listed = re.findall(r"^\| `(outbox_\w+)`", read("docs/METRICS.md"), flags=re.M)
+    listed = re.findall(r"^\| `(outbox_\w+)`", read("docs/reference/metrics.md"), flags=re.M)
     assert len(listed) > 50, "the table of the generated page"
     for name in re.findall(r"`(outbox_[a-z_]+_(?:total|seconds|bytes))(?:\{[a-z,]*\})?`", read(page)):
         assert name in listed, f"{page}: {name}"
@@ -222,7 +222,7 @@ def test_the_table_of_rooms_is_the_one_that_tidy_holds():
         held[name] = (set(re.findall(r'"([^"]+)"', rest)), rest.endswith("true"))
     assert len(held) > 10, held
     written = {}
-    tables = read("docs/ARCHITECTURE.md").split("| module |")[1:]
+    tables = read("docs/internals/architecture.md").split("| module |")[1:]
     for composes, table in zip((False, True), tables, strict=True):
         for name, may in re.findall(r"^\| `([\w/]+)` \|[^|]*\|([^|]*)\|", table, flags=re.M):
             written[name] = ({word.strip(" `") for word in may.split(",")} - {"–"}, composes)
@@ -235,7 +235,7 @@ def test_the_table_of_rooms_names_their_libraries():
     for prefix, rooms in re.findall(r'\{"([\w/.+-]+)", \{([^}]*)\}, (?:true|false)\}', rules):
         for room in re.findall(r'"([\w/]+)"', rooms):
             held.setdefault(room, set()).add(prefix)
-    table = read("docs/ARCHITECTURE.md").partition("| module |")[2].partition("\n\n")[0]
+    table = read("docs/internals/architecture.md").partition("| module |")[2].partition("\n\n")[0]
     rows = re.findall(r"^\| `([\w/]+)` \|[^|]*\|[^|]*\|([^|]*)\|", table, flags=re.M)
     for name, libraries in rows:
         words = {word.strip(" `") for word in libraries.split(",")} - {"–"}

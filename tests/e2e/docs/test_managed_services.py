@@ -13,6 +13,6 @@ BROKERS = ("MSK", "Confluent Cloud", "Event Hubs", "Redpanda")
 
 @pytest.mark.parametrize("service", DATABASES + BROKERS)
 def test_each_service_has_its_evidence_and_a_section(service):
-    page = Path(ROOT, "docs", "MANAGED_SERVICES.md").read_text()
+    page = Path(ROOT, "docs/guides/managed-services.md").read_text()
     assert re.search(rf"^\| \[[^]]*{service}[^|]*\| (run|imitated|read)\b", page, re.M)
     assert re.search(rf"^### .*{service}", page, re.M)

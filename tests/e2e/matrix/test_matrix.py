@@ -193,7 +193,7 @@ def clean_up(s):
 
 
 def change_over(s):
-    """To the other source mode, as docs/MIGRATING.md has it, with events waiting at each step."""
+    """To the other source mode (docs/guides/migrating.md), with events waiting at each step."""
     assert s.relay.stop() == 0
     s.write(8)
     if s.setup.polls:

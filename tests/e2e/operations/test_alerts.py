@@ -156,11 +156,11 @@ def test_the_tests_of_the_rules_use_series_that_exist():
 
 
 def test_each_rule_has_a_page_for_the_night():
-    runbook = read(os.path.join(ROOT, "docs", "ALERTS.md"))
+    runbook = read(os.path.join(ROOT, "docs/operations/alerts.md"))
     for rule in rules():
         assert rule["labels"]["severity"] in ("warning", "critical")
         page, _hash, anchor = rule["annotations"]["runbook"].partition("#")
-        assert page == "docs/ALERTS.md" and anchor, rule["alert"]
+        assert page == "docs/operations/alerts.md" and anchor, rule["alert"]
         headings = [line.lstrip("#").strip().lower().replace(" ", "-")
                     for line in runbook.splitlines() if line.startswith("#")]
         assert anchor in headings, f"{rule['alert']}: no heading {anchor}"

@@ -1,4 +1,4 @@
-"""The recipes of docs/FRAMEWORKS.md, run as they stand on the page."""
+"""The recipes of docs/guides/frameworks.md, run as they stand on the page."""
 
 import pathlib
 import re
@@ -13,7 +13,7 @@ FRAMEWORKS = ["Quarkus", "Eventuate Tram", "MassTransit", "CAP", "Spring Modulit
 
 def recipes():
     """{framework: {language: block}}"""
-    page = pathlib.Path(relays.ROOT, "docs", "FRAMEWORKS.md").read_text(encoding="utf-8")
+    page = pathlib.Path(relays.ROOT, "docs/guides/frameworks.md").read_text(encoding="utf-8")
     return {
         section.partition("\n")[0]: dict(re.findall(r"^```(\w+)\n(.*?)^```", section, re.M | re.S))
         for section in page.split("\n## ")[1:]

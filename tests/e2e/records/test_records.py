@@ -2,7 +2,7 @@
 
 Each case is a table whose key, payload and header column have one type, and a row with one value in
 all three. Both plugins read the same rows; their records must be equal. What was seen is the table
-of examples in docs/RECORDS.md: the test compares it, and writes it anew with WRITE_EXAMPLES=1.
+of examples in docs/reference/records.md: the test compares it, and writes it with WRITE_EXAMPLES=1.
 """
 
 import dataclasses
@@ -14,7 +14,7 @@ import pytest
 from support.rigs import relay as relays
 
 ROOT = relays.ROOT
-PAGE = os.path.join(ROOT, "docs", "RECORDS.md")
+PAGE = os.path.join(ROOT, "docs/reference/records.md")
 BEGIN = "<!-- examples: made by tests/e2e/records/test_records.py with WRITE_EXAMPLES=1 -->\n"
 END = "<!-- end of examples -->\n"
 
@@ -228,13 +228,13 @@ def test_the_examples_in_the_documentation_are_what_was_seen(seen):
         text = page.read()
     before, begin, rest = text.partition(BEGIN)
     _old, end, after = rest.partition(END)
-    assert begin and end, "docs/RECORDS.md has lost the marks around its examples"
+    assert begin and end, "docs/reference/records.md has lost the marks around its examples"
     fresh = before + BEGIN + "\n" + examples(seen) + "\n" + END + after
     if os.environ.get("WRITE_EXAMPLES"):
         with open(PAGE, "w", encoding="utf-8") as page:
             page.write(fresh)
     assert text == fresh or os.environ.get("WRITE_EXAMPLES"), (
-        "docs/RECORDS.md is not what the relay does; look at the difference, then run this test "
+        "docs/reference/records.md is not what the relay does; read the diff, then run this test "
         "with WRITE_EXAMPLES=1")
 
 

@@ -308,7 +308,7 @@ def test_a_change_while_stopped_is_reported_under_a_wide_publication_too(rig, me
     r.relay.wait_for_log("rows may be missing")
 
 
-# How to do it right (docs/SCHEMA_CHANGES.md, "Safe migrations") -------------------------------
+# How to do it right (docs/guides/schema-changes.md, "Safe migrations") ------------------------
 
 
 @PLUGINS

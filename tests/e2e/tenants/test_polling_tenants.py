@@ -75,7 +75,7 @@ class Tenants(Rig):
         return [f"{tenant}:{number}" for number in range(start, start + count)]
 
     def drain(self, *tenants):
-        """Waits by the query that POLLING.md gives."""
+        """Waits by the query that docs/guides/polling.md gives."""
         for tenant in tenants:
             query = f"SELECT count(*) FROM {tenant}.outbox WHERE processed_at IS NULL"
             wait_until(lambda sql=query: self.sql(sql) == [(0,)], 60, f"{tenant} to be drained")

@@ -84,7 +84,7 @@ def differences():
 
 
 def markdown():
-    """The part of docs/DEBEZIUM.md that the cases and the listed differences make."""
+    """The part of docs/reference/debezium.md that the cases and the listed differences make."""
     total, (by_case, listed) = len(load()), differences()
     lines = [HEADING, "",
              f"{total} cases hold what Debezium 3.6.1.Final made of real rows: column types in "
@@ -281,8 +281,8 @@ class Lane:
 
 
 def write_page():
-    """Bring docs/DEBEZIUM.md up to date with the data."""
-    path = os.path.join(os.path.dirname(ROOT), "docs", "DEBEZIUM.md")
+    """Bring docs/reference/debezium.md up to date with the data."""
+    path = os.path.join(os.path.dirname(ROOT), "docs/reference/debezium.md")
     with open(path, encoding="utf-8") as page:
         before = page.read().partition(HEADING)[0].rstrip("\n")
     with open(path, "w", encoding="utf-8") as page:

@@ -6,7 +6,7 @@ PATTERN = "tenant_*.outbox"
 
 
 class Tenants(Installed):
-    """Without the trigger a tenant's migration has the statements of docs/TENANTS.md."""
+    """Without the trigger a tenant's migration has the statements of docs/guides/tenants.md."""
 
     def __init__(self, cluster, kafka, layout="SELECT", *, trigger=True, **options):
         super().__init__(cluster, kafka, layout, [PATTERN], trigger=trigger, **options)

@@ -191,12 +191,13 @@ TEST(EffectiveText, ShowsOriginsAndHidesWrittenPasswords) {
 }
 
 TEST(Documentation, CommittedFileIsTheGeneratedOne) {
-  std::ifstream file("../docs/CONFIGURATION.md");
-  ASSERT_TRUE(file) << "run: outrider config-docs > docs/CONFIGURATION.md";
+  std::ifstream file("../docs/reference/configuration.md");
+  ASSERT_TRUE(file) << "run: outrider config-docs > docs/reference/configuration.md";
   std::stringstream committed;
   committed << file.rdbuf();
   EXPECT_EQ(committed.str(), configuration_markdown())
-      << "the table of options has changed; run: outrider config-docs > docs/CONFIGURATION.md";
+      << "the table of options has changed; run: outrider config-docs > "
+         "docs/reference/configuration.md";
 }
 
 // The example of the documentation is one that works.

@@ -10,11 +10,11 @@ namespace outrider {
 namespace {
 
 TEST(MetricsDocs, IsThePageInDocs) {
-  std::ifstream file("../docs/METRICS.md");
-  ASSERT_TRUE(file) << "run: outrider metrics-docs > docs/METRICS.md";
+  std::ifstream file("../docs/reference/metrics.md");
+  ASSERT_TRUE(file) << "run: outrider metrics-docs > docs/reference/metrics.md";
   const std::string page{std::istreambuf_iterator<char>(file), {}};
   EXPECT_EQ(page, metrics_markdown())
-      << "the metrics have changed; run: outrider metrics-docs > docs/METRICS.md";
+      << "the metrics have changed; run: outrider metrics-docs > docs/reference/metrics.md";
 }
 
 }  // namespace

@@ -330,13 +330,13 @@ TEST(ConnectorImport, PutsEachValueInItsBin) {
 }
 
 TEST(ConnectorImport, IsDocumented) {
-  std::ifstream file("../docs/DEBEZIUM.md");
-  ASSERT_TRUE(file) << "see docs/CONTRIBUTING.md, Generated files";
+  std::ifstream file("../docs/reference/debezium.md");
+  ASSERT_TRUE(file) << "see docs/internals/contributing.md, Generated files";
   std::stringstream text;
   text << file.rdbuf();
   // What follows is made from the recorded cases (tests/support/debezium/debezium_cases.py).
   EXPECT_TRUE(text.str().starts_with(debezium_markdown()))
-      << "the table of keys has changed; see docs/CONTRIBUTING.md, Generated files";
+      << "the table of keys has changed; see docs/internals/contributing.md, Generated files";
 }
 
 }  // namespace

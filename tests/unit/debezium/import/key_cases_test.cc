@@ -1,4 +1,5 @@
-// Each key that docs/DEBEZIUM.md calls honoured or mapped makes a difference that can be seen.
+// Each key that docs/reference/debezium.md calls honoured or mapped makes a difference that can be
+// seen.
 //
 // debezium/key_cases.jsonl has one case a line: `key`, `value`, other keys `with` it (null removes
 // one), and a text that the outcome `shows` with the key and not without it. The outcome is the
