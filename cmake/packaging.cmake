@@ -26,9 +26,14 @@ install(DIRECTORY ${OUTRIDER_ROOT}/sql/ DESTINATION ${CMAKE_INSTALL_DATADIR}/out
         COMPONENT program FILES_MATCHING PATTERN "*.sql")
 install(DIRECTORY ${OUTRIDER_ROOT}/monitoring/ DESTINATION ${CMAKE_INSTALL_DATADIR}/outrider/monitoring
         COMPONENT program FILES_MATCHING PATTERN "outrider*.yaml" PATTERN "outrider.json")
-install(DIRECTORY ${OUTRIDER_ROOT}/docs/ DESTINATION ${doc} COMPONENT program
-        FILES_MATCHING PATTERN "*.md" PATTERN "*.svg" PATTERN "adr" EXCLUDE
-        PATTERN "examples" EXCLUDE)
+# The manual is laid out as in the repository, so that its links and the paths in messages work.
+install(DIRECTORY ${OUTRIDER_ROOT}/docs DESTINATION ${doc} COMPONENT program
+        REGEX "/images/.*[.]py$|/__pycache__$|/node_modules$" EXCLUDE)
+# The unit and the example file of earlier packages name these two pages.
+foreach(page CONFIGURATION.md OPERATIONS.md)
+  file(WRITE ${CMAKE_BINARY_DIR}/moved/${page} "Moved: see [docs/${page}](docs/${page}).\n")
+  install(FILES ${CMAKE_BINARY_DIR}/moved/${page} DESTINATION ${doc} COMPONENT program)
+endforeach()
 install(FILES ${OUTRIDER_ROOT}/README.md DESTINATION ${doc} COMPONENT program)
 install(FILES ${OUTRIDER_ROOT}/LICENSE DESTINATION ${doc} COMPONENT program)
 install(FILES ${OUTRIDER_ROOT}/packaging/debian/copyright DESTINATION ${doc} COMPONENT program)

@@ -58,6 +58,7 @@ def outrider_help(*arguments):
 
 def anchors(text):
     """As GitHub makes them of headings."""
+    text = re.sub(r"\]\([^)]*\)", "]", text)
     return {re.sub(r"[^\w\- ]", "", heading.lower()).replace(" ", "-")
             for heading in re.findall(r"^#+ (.*)$", without_blocks(text), flags=re.M)}
 
@@ -94,7 +95,8 @@ def test_every_page_can_be_reached_from_the_readme():
         for target in re.findall(r"\]\(([^)#\s]+)", read(page)):
             linked.add(os.path.normpath(os.path.join(os.path.dirname(page), target)))
     lost = [page for page in PAGES[1:]
-            if page not in linked and os.path.dirname(page) not in linked]
+            if page not in linked and os.path.dirname(page) not in linked
+            and not read(page).startswith("Moved to ")]
     assert not lost
 
 
