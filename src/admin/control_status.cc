@@ -6,6 +6,7 @@
 #include <chrono>
 
 #include "admin/reload_job.h"
+#include "admin/status_fault.h"
 #include "admin/status_health.h"
 #include "admin/table_problems.h"
 #include "outrider/base/version.h"
@@ -77,6 +78,7 @@ void PipelineTarget::append_status(JsonWriter& json, Now now) const {
   json.open_object().name("name").text(current().name());
   json.name("phase").text(to_string(relay.phase()));
   json.name("ready").boolean(readiness.ready).name("reason").text(readiness.reason);
+  append_fault(json, supervised_, now);
   json.name("role").text(current().role());
   json.name("paused_by_operator").boolean(relay.paused_by_operator());
   json.name("guarantee")

@@ -91,6 +91,9 @@ void append_catch_up(JsonWriter& json, const Pipeline& pipeline, Now now) {
     view.state = polling->caught_up() ? CatchUp::State::caught_up : CatchUp::State::catching_up;
     verdict = {Concern::good, polling->caught_up() ? "caught up" : "publishing what there is"};
   }
+  if (pipeline.relay().paused_by_operator() && verdict.concern == Concern::good) {
+    verdict = {Concern::watch, "paused: new events wait in PostgreSQL"};
+  }
   const bool known = view.state != CatchUp::State::unknown && pipeline.wal() != nullptr;
   json.name("catch_up").open_object().name("state").text(to_string(view.state));
   json.name("concern").text(to_string(verdict.concern)).name("text").text(verdict.text);

@@ -271,6 +271,7 @@ void add_doctor(CLI::App& app, CommandLine& line) {
   doctor->add_option("--topic", flags.topics,
                      "a topic that rows go to, to be looked at as well (may be repeated)");
   doctor->add_flag("--json", flags.json, "one JSON object a pipeline in place of text for people");
+  doctor->add_flag("--all", flags.all, "also print the checks that found nothing wrong");
   doctor->add_flag("--list", flags.list, "only name the checks; asks nobody");
   doctor->footer(
       "Changes nothing on any server. Exit code 0: nothing failed (there may be warnings). 1: a\n"

@@ -18,6 +18,8 @@
 #include "admin/republish_job.h"
 #include "commands/check_config.h"
 #include "commands/control_text.h"
+#include "commands/status_text.h"
+#include "daemon/exit_note.h"
 #include "outrider/base/exit_code.h"
 #include "outrider/base/text.h"
 #include "outrider/base/unique_fd.h"
@@ -140,10 +142,21 @@ Result<std::string> socket_path(const LoadRequest& request, const CommandFlags& 
   return loaded.config.control.socket;
 }
 
+Result<Line> connect_or_explain(const std::string& path, const CommandFlags& flags) {
+  Result<Line> line = Line::connect(path);
+  if (line || flags.command != "status") return line;
+  if (const std::optional<JsonDom> note = read_exit_note(path)) {
+    std::fputs(exit_note_text(*note).c_str(), flags.json ? stderr : stdout);
+    std::fflush(stdout);
+    line.error().hint = "the relay has exited on an error, and was not started again";
+  }
+  return line;
+}
+
 Result<int> converse(const LoadRequest& request, const CommandFlags& flags) {
   OUTRIDER_TRY(const ControlArguments arguments, control_arguments(flags));
   OUTRIDER_TRY(const std::string path, socket_path(request, flags));
-  OUTRIDER_TRY(Line line, Line::connect(path));
+  OUTRIDER_TRY(Line line, connect_or_explain(path, flags));
   line.send_all(control_request_line(flags.command, arguments) + "\n");
   ControlText text(flags.command, flags.json, flags.letters.dry_run);
   while (true) {
@@ -284,6 +297,24 @@ int watch(const LoadRequest& request, const CommandFlags& flags) {
 }
 
 }  // namespace
+
+Result<std::optional<JsonDom>> relay_status(const std::string& socket) {
+  Result<Line> line = Line::connect(socket);
+  if (!line && line.error().kind == ErrorKind::configuration) return fail(line.error());
+  if (!line) return std::optional<JsonDom>();
+  line->send_all(control_request_line("status", {}) + "\n");
+  while (true) {
+    OUTRIDER_TRY(const std::optional<std::string> text, line->next());
+    if (!text) return std::optional<JsonDom>();  // It has just exited.
+    const JsonDom answer = JsonDom::parse(*text).value_or(JsonDom());
+    if (answer.has("result")) return std::optional(answer["result"]);
+    if (!answer.has("progress")) {
+      return fail(ErrorKind::transient,
+                  "the relay gives no status: " + shown_text(answer["error"]["message"].text()),
+                  shown_text(answer["error"]["hint"].text()));
+    }
+  }
+}
 
 int control_command(const LoadRequest& request, const CommandFlags& flags) {
   if (const Result<> checked = check_flags(flags); !checked) {

@@ -13,6 +13,7 @@
 #include <string_view>
 #include <vector>
 
+#include "outrider/base/json.h"
 #include "outrider/base/result.h"
 #include "outrider/config/load.h"
 #include "outrider/control/control_request.h"
@@ -58,6 +59,10 @@ struct CommandFlags {
 
 /// Run the command; the exit code.
 int control_command(const LoadRequest& request, const CommandFlags& flags);
+
+/// The status of the relay at this socket, or nothing if none is running. Errors: it turns us away,
+/// or (fatal) it does not answer.
+Result<std::optional<JsonDom>> relay_status(const std::string& socket);
 
 /// What goes over the wire. Errors: a duration or a reason that is none.
 Result<ControlArguments> control_arguments(const CommandFlags& flags);

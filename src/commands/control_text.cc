@@ -8,6 +8,7 @@
 #include <utility>
 
 #include "commands/reload_text.h"
+#include "commands/status_text.h"
 #include "outrider/base/exit_code.h"
 #include "outrider/base/parse_number.h"
 #include "outrider/base/utf8.h"
@@ -90,92 +91,6 @@ std::string letters_counted(const JsonDom& number) {
   return counted(number, "dead letter", "dead letters");
 }
 
-/// Where the pipeline is, and what the server says about its slot, in words.
-std::string health_text(const JsonDom& pipeline) {
-  std::string out = line_if("catch-up", pipeline["catch_up"]["text"]);
-  for (const JsonDom& verdict : pipeline["slot_verdicts"].elements()) {
-    out += line_of("slot", (verdict["concern"].text() == "act" ? "ACT NOW: " : "") +
-                               shown_text(verdict["text"].text()));
-  }
-  return out;
-}
-
-/// The first problems of a list with their remedies. `rest` follows the count of a longer list.
-std::string problems_text(const JsonDom& problems, const char* label, const char* count_label,
-                          const char* rest) {
-  const std::vector<JsonDom> first = problems["first"].elements();
-  std::string out;
-  for (const JsonDom& problem : first) {
-    out += line_if(label, problem["message"]) + line_if("  remedy", problem["hint"]);
-  }
-  if (!first.empty() && problems["count"].text() != std::to_string(first.size())) {
-    out += line_of(count_label, problems["count"].text() + rest);
-  }
-  return out;
-}
-
-std::string letters_text(const JsonDom& letters) {
-  std::string out = letters["place"].text();
-  if (!letters["in_table"].text().empty()) {
-    out += ", " + letters["in_table"].text() + " at the last count";
-  }
-  for (const auto& [reason, count] : letters["by_reason"].members()) {
-    out += ", " + count.text() + " " + shown_text(reason);
-  }
-  return out + ", " + letters["stored"].text() + " since the start, " +
-         counted(letters["parked_keys"], "key parked", "keys parked") +
-         (letters["retry_running"].is_true() ? ", a retry is running" : "");
-}
-
-std::string pipeline_text(const JsonDom& pipeline) {
-  std::string out = "pipeline " + shown_text(pipeline["name"].text()) + ": " +
-                    (pipeline["ready"].is_true() ? "ready, " : "NOT READY, ") +
-                    shown_text(pipeline["reason"].text()) + "\n";
-  const JsonDom& counters = pipeline["counters"];
-  if (pipeline["paused_by_operator"].is_true()) {
-    out += line_of("paused", "by an operator, until: outrider resume");
-  }
-  if (pipeline["failed"].is_true()) {
-    out += line_of("failed", "remove the cause, then: outrider restart --pipeline " +
-                                 shown_text(pipeline["name"].text()));
-  }
-  const std::string slot = pipeline["slot"].text();
-  out += line_of(
-      "role",
-      pipeline["role"].text() + (slot.empty() ? ", polling" : ", slot " + shown_text(slot)) +
-          (pipeline["plugin"].text().empty() ? std::string() : ", " + pipeline["plugin"].text()) +
-          ", " + pipeline["guarantee"].text());
-  if (!slot.empty()) {
-    out += line_of("positions", "received " + pipeline["received_lsn"].text() + ", flushed " +
-                                    pipeline["flushed_lsn"].text() + ", confirmed " +
-                                    pipeline["confirmed_lsn"].text());
-  }
-  out += line_of("in flight", counted(pipeline["in_flight_records"], "record", "records") + ", " +
-                                  counted(pipeline["in_flight_bytes"], "byte", "bytes") +
-                                  ", oldest " + pipeline["oldest_unconfirmed_age_s"].text() + " s");
-  out += health_text(pipeline);
-  out += line_of("published", counters["events_published"].text() + " of " +
-                                  counters["events_produced"].text() + " produced, " +
-                                  counters["events_failed"].text() + " failed");
-  out += line_of("restarts", "database link lost " + counters["source_losses"].text() +
-                                 " times, producer replaced " +
-                                 counters["producer_restarts"].text() + " times");
-  out += line_of("dead letters", letters_text(pipeline["dead_letters"]));
-  out += line_if("dead letters wait", pipeline["dead_letters"]["trouble"]);
-  out += line_if("database", pipeline["database_trouble"]);
-  // A relay of an earlier release names no sink.
-  out += pipeline.has("sink") ? line_if(pipeline["sink"].text().c_str(), pipeline["sink_trouble"])
-                              : line_if("kafka", pipeline["kafka_trouble"]);
-  out += line_if("checkpoints", pipeline["checkpoint_trouble"]);
-  out += line_if("rows wait", pipeline["relay_trouble"]);
-  out += problems_text(pipeline["table_problems"], "table problem", "table problems",
-                       " in all; see outrider doctor");
-  out += problems_text(pipeline["cleanup_blocked"], "clean-up", "clean-up",
-                       " causes in all; see outrider cleanup --dry-run");
-  out += line_if("stopped by", pipeline["stop_error"]["message"]);
-  return out + line_if("hint", pipeline["stop_error"]["hint"]);
-}
-
 ErrorKind kind_of(const std::string& word) {
   for (ErrorKind kind : {ErrorKind::transient, ErrorKind::configuration, ErrorKind::poison}) {
     if (word == to_string(kind)) {
@@ -197,16 +112,6 @@ std::string shown_text(const std::string& text) {
   }
   const std::string quoted = json_quoted(text);
   return quoted.substr(1, quoted.size() - 2);
-}
-
-std::string status_text(const JsonDom& result) {
-  std::string out = "outrider " + shown_text(result["version"].text()) + ", process " +
-                    result["pid"].text() + ", up " + result["uptime_s"].text() + " s\n";
-  out += config_file_text(result["config_file"]);
-  for (const JsonDom& pipeline : result["pipelines"].elements()) {
-    out += pipeline_text(pipeline);
-  }
-  return out;
 }
 
 std::string letter_text(const JsonDom& letter) {

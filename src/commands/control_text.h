@@ -44,9 +44,6 @@ class ControlText {
 /// For one line of a terminal: control characters and bytes that are no UTF-8 as escapes.
 std::string shown_text(const std::string& text);
 
-/// The whole of `outrider status` for one relay.
-std::string status_text(const JsonDom& result);
-
 /// The whole of `outrider dead-letters show`.
 std::string letter_text(const JsonDom& letter);
 

@@ -7,6 +7,8 @@
 #include <sys/resource.h>
 #include <unistd.h>
 
+#include "admin/status_fault.h"
+#include "daemon/exit_note.h"
 #include "outrider/base/text.h"
 #include "outrider/base/version.h"
 #include "outrider/config/load.h"
@@ -103,6 +105,8 @@ Application::~Application() = default;
 
 Result<> Application::open_control(const CommandAccess& access) {
   OUTRIDER_TRY(control_, ControlServer::create(*loop_, access.control_socket));
+  control_socket_ = access.control_socket;
+  remove_exit_note(control_socket_);
   commands_ = std::make_unique<ControlCommands>(*control_, log_, std::vector<ControlTarget*>{},
                                                 access, &reloader_);
   pipelines_.take_commands(commands_.get());
@@ -172,6 +176,7 @@ ExitCode Application::run() {
   const ExitCode code = turn_until_stopped();
   if (control_) {
     control_->drive(clock_.now());  // Sends the answers of the last turn.
+    leave_exit_note();
   }
   // The process ends without destructors, and the socket's file has to go.
   pipelines_.take_commands(nullptr);
@@ -232,6 +237,20 @@ ExitCode Application::verdict() const {
                 {dry_run_ ? "printed" : "published", relay.counters().acknowledged}});
   }
   return failed.value_or(code);
+}
+
+void Application::leave_exit_note() const {
+  JsonWriter json;
+  json.open_object().name("pipelines").open_array();
+  bool failed = false;
+  for (const PipelineSet::Member& member : pipelines_.members()) {
+    if (!member.pipeline.failed()) continue;
+    failed = true;
+    json.open_object().name("name").text(member.pipeline.name());
+    append_fault(json, member.pipeline, clock_.now(), /*exiting=*/true);
+    json.close_object();
+  }
+  if (failed) write_exit_note(control_socket_, json.close_array().close_object().json());
 }
 
 std::string_view Application::farewell(const Relay& relay) const {

@@ -63,6 +63,7 @@ class Application {
   void restore_control();
   std::optional<MonoTime> next_deadline(Now now) const;
   ExitCode verdict() const;
+  void leave_exit_note() const;
   std::string_view farewell(const Relay& relay) const;
 
   Log& log_;
@@ -75,6 +76,7 @@ class Application {
   std::unique_ptr<HttpRoutes> routes_;
   PipelineSet pipelines_;
   Reloader reloader_;
+  std::string control_socket_;
   std::unique_ptr<ControlServer> control_;
   std::unique_ptr<ControlCommands> commands_;
   std::unique_ptr<ServiceNotify> notify_;  ///< Null where no service manager wants to know.

@@ -241,6 +241,7 @@ void Pipeline::turn(Now now) {
     cleaner_->drive(now, cleaned_until());
   }
   watch_progress(now);
+  watch_readiness(now);
 }
 
 std::optional<MonoTime> Pipeline::deadline(Now now) const {

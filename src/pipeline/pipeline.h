@@ -108,7 +108,11 @@ class Pipeline {
     std::string reason;  ///< Never empty: what it is doing, or why it is not ready.
   };
   Readiness readiness() const;
+  /// When it was first seen not to be ready; nothing while it is.
+  std::optional<MonoTime> unready_since() const { return unready_since_; }
   std::optional<Stall> stall() const;
+  /// What the broker's client alone complains of. Not once released.
+  std::string client_trouble() const { return sink_->broker_trouble(); }
   /// Why the broker takes no records, a stall included; empty if it does.
   std::string broker_trouble() const;
   /// The same of the checkpoint table.
@@ -182,6 +186,7 @@ class Pipeline {
 
   // In pipeline_health.cc.
   void watch_progress(Now now);
+  void watch_readiness(Now now);
   StallWatch::Sample progress_sample() const;
   std::optional<MonoTime> waiting_since() const;
   std::optional<MonoTime> stall_deadline() const;
@@ -220,6 +225,8 @@ class Pipeline {
     MonoTime logged_at;
   };
   std::optional<Stalled> stalled_;
+  std::optional<MonoTime> unready_since_;
+  MonoTime readiness_seen_at_{};
   std::optional<BlockingCall<bool>> closing_;  ///< The sink's destruction.
 };
 

@@ -11,6 +11,8 @@ namespace outrider {
 namespace {
 
 constexpr std::chrono::minutes kStallLogInterval{1};
+/// Readiness builds texts, which is too slow for every turn.
+constexpr std::chrono::milliseconds kReadinessInterval{100};
 /// Exactly once, records are acknowledged by a commit, which may be transaction_max_ms away.
 constexpr std::chrono::milliseconds kCommitAllowance{2'000};
 
@@ -75,6 +77,18 @@ void Pipeline::watch_progress(Now now) {
     const Stall found = *stall();
     observer_->on_stall(found.side, {ErrorKind::transient, found.reason, {}, found.code},
                         elapsed(stalled_->since));
+  }
+}
+
+void Pipeline::watch_readiness(Now now) {
+  if (now.mono - readiness_seen_at_ < kReadinessInterval && relay_->phase() != Phase::stopped) {
+    return;
+  }
+  readiness_seen_at_ = now.mono;
+  if (readiness().ready) {
+    unready_since_.reset();
+  } else if (!unready_since_) {
+    unready_since_ = stalled_ ? stalled_->since : now.mono;
   }
 }
 

@@ -68,6 +68,7 @@ void RelayLog::on_sink_restart(const Error& error, Lsn rewind_to) {
 }
 
 void RelayLog::on_row_refused(const OutboxEvent& event, Lsn commit_lsn, const Error& error) {
+  if (!stopped_at_) refused_event_ = event.event_id.substr(0, RecentTroubles::kTextBytesMax);
   remember("row", error);
   log_.write(LogLevel::error, "row cannot be relayed",
              tagged({{"table", event.table},
@@ -83,6 +84,7 @@ void RelayLog::on_row_refused(const OutboxEvent& event, Lsn commit_lsn, const Er
 
 void RelayLog::on_stop_reason(const Error& error) {
   source_trouble_ = describe(error);
+  stopped_at_ = clock_.now().wall;
   remember(side_of(error.code), error);
   log_.write(error.restarts ? LogLevel::warn : LogLevel::error,
              error.restarts ? "pipeline restarts" : "pipeline stops",

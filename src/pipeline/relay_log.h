@@ -7,6 +7,7 @@
 #pragma once
 
 #include <functional>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -67,6 +68,9 @@ class RelayLog final : public RelayObserver {
 
   /// Why the database link is down, until it is up again.
   const std::string& source_trouble() const { return source_trouble_; }
+  /// When an error stopped the pipeline, and the id of the event that caused it, if one did.
+  std::optional<WallTime> stopped_at() const { return stopped_at_; }
+  const std::string& refused_event() const { return refused_event_; }
   const RecentTroubles& recent() const { return recent_; }
   void inherit_recent(const RelayLog& earlier) { recent_ = earlier.recent_; }
 
@@ -83,6 +87,8 @@ class RelayLog final : public RelayObserver {
   const DeliveryCounts* sink_counts_ = nullptr;
   const Clock& clock_;
   std::string source_trouble_;
+  std::optional<WallTime> stopped_at_;
+  std::string refused_event_;
   bool wait_is_over_ = false;  ///< No row is held any more, and none was acknowledged since.
   RecentTroubles recent_;
   std::function<std::int64_t(Lsn)> attempt_at_ = [](Lsn) { return 1; };

@@ -29,7 +29,7 @@ std::vector<CheckRow> common_checks_and(std::initializer_list<std::span<const Ch
       rows.insert(rows.end(), some.begin(), some.end());
     }
   };
-  add({configuration_checks(), server_checks(), slot_checks(), outbox_checks(),
+  add({configuration_checks(), relay_checks(), server_checks(), slot_checks(), outbox_checks(),
        neighbour_checks()});
   add(more);
   return rows;

@@ -42,9 +42,11 @@ struct Outcome {
 /// What must have been reached for a check to run; otherwise it is skipped.
 enum class Needs : std::uint8_t { nothing, server, slot, kafka };
 
-inline constexpr char kNoServer[] = "not looked at: the server was not reached (10)";
-inline constexpr char kNoSlot[] = "there is no slot yet (30)";
-inline constexpr char kNoKafka[] = "not looked at: no broker was reached (60)";
+inline constexpr char kNoServer[] = "not checked: the server was not reached (check 10)";
+inline constexpr char kNoSlot[] = "there is no slot yet (check 30)";
+inline constexpr char kNoKafka[] = "not checked: no broker was reached (check 60)";
+
+inline constexpr int kRelayCheck = 5;
 
 struct CheckRow {
   int number;
@@ -55,6 +57,7 @@ struct CheckRow {
 };
 
 std::span<const CheckRow> configuration_checks();
+std::span<const CheckRow> relay_checks();
 std::span<const CheckRow> server_checks();
 std::span<const CheckRow> slot_checks();
 std::span<const CheckRow> outbox_checks();

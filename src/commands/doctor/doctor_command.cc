@@ -63,12 +63,13 @@ int doctor_command(const LoadRequest& request, const DoctorFlags& flags) {
     }
     DoctorInput input = read_input(report->loaded.config, with_native_columns(pipeline), flags,
                                    problems_of(*report, pipeline));
+    read_relay(input);
     input.config_name = report->loaded.config_name;
     input.numbered_before = numbered;
     numbered.insert(numbered.end(), input.numbered.begin(), input.numbered.end());
     const std::vector<Check> checks = judge_all(input);
-    const std::string text =
-        flags.json ? doctor_json(pipeline.name, checks) : doctor_text(pipeline.name, checks);
+    const std::string text = flags.json ? doctor_json(pipeline.name, checks)
+                                        : doctor_text(pipeline.name, checks, flags.all);
     std::fputs(text.c_str(), stdout);
     std::fflush(stdout);
     if (count(checks).fail > 0) code = kExitChecksFailed;

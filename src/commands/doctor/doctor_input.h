@@ -10,6 +10,7 @@
 
 #include "commands/doctor/doctor_check.h"
 #include "commands/doctor/doctor_ids.h"
+#include "outrider/base/json.h"
 #include "outrider/base/result.h"
 #include "outrider/config/config.h"
 #include "outrider/ports/position.h"
@@ -40,6 +41,12 @@ struct StandbyFacts {
   std::optional<SlotFacts> slot = {};
 };
 
+struct RelayFacts {
+  bool running = false;
+  std::optional<Error> error;
+  std::optional<JsonDom> pipeline;  ///< From the relay's status, or from the note of its exit.
+};
+
 struct DoctorInput {
   PipelineConfig pipeline;
   std::string control_socket;
@@ -47,6 +54,7 @@ struct DoctorInput {
   std::string config_name;  ///< As in LoadedConfig.
   std::string http_listen;
   std::vector<Error> config_problems;
+  RelayFacts relay;
 
   /// source.dsn as libpq understands it, without passwords.
   std::map<std::string, std::string> connection;
@@ -84,6 +92,9 @@ struct DoctorInput {
 
 /// Asks the broker, and fills its facts. `topics`: those that are known, the dead letters' too.
 void read_rabbitmq(DoctorInput& input, const std::vector<std::string>& topics);
+
+/// Asks the relay at control_socket, if one is running.
+void read_relay(DoctorInput& input);
 
 /// After the server was read.
 void read_checkpoint_table(DoctorInput& input);

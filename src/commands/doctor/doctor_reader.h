@@ -17,6 +17,7 @@ struct DoctorFlags {
   std::vector<std::string> topics;  ///< Of events, besides those that are known.
   bool json = false;
   bool list = false;
+  bool all = false;  ///< Also print the checks that found nothing wrong.
 };
 
 DoctorInput read_input(const Config& config, const PipelineConfig& pipeline,

@@ -1,5 +1,7 @@
 #include "commands/doctor/doctor_report.h"
 
+#include <fmt/format.h>
+
 #include <algorithm>
 #include <cstdint>
 
@@ -116,10 +118,19 @@ DoctorCounts count(const std::vector<Check>& checks) {
   return counts;
 }
 
-std::string doctor_text(const std::string& pipeline, const std::vector<Check>& checks) {
+std::string doctor_text(const std::string& pipeline, const std::vector<Check>& checks, bool all) {
   std::string text = "pipeline \"" + pipeline + "\"\n";
   std::string group;
+  std::string failures;
   for (const Check& check : checks) {
+    const Verdict verdict = check.outcome.verdict;
+    if (verdict == Verdict::fail) {
+      failures += fmt::format("{}{} ({})", failures.empty() ? "Failed: " : ", ", check.number,
+                              check.name);
+    }
+    // Without the relay's line, "0 fail" could be read as "events flow" when none was asked.
+    const bool wrong = verdict == Verdict::warn || verdict == Verdict::fail;
+    if (!all && !wrong && check.number != kRelayCheck) continue;
     if (check.group != group) {
       group = check.group;
       text += "\n" + group + "\n";
@@ -127,9 +138,10 @@ std::string doctor_text(const std::string& pipeline, const std::vector<Check>& c
     text += check_text(check);
   }
   const DoctorCounts counts = count(checks);
-  return text + "\n" + std::to_string(counts.pass) + " pass, " + std::to_string(counts.warn) +
-         " warn, " + std::to_string(counts.fail) + " fail, " +
-         std::to_string(counts.not_applicable) + " not applicable\n";
+  text += fmt::format("\n{} pass, {} warn, {} fail, {} not applicable{}\n", counts.pass,
+                      counts.warn, counts.fail, counts.not_applicable,
+                      all ? "" : " (--all lists every check)");
+  return failures.empty() ? text : text + wrapped(failures, 0) + "\n";
 }
 
 std::string doctor_json(const std::string& pipeline, const std::vector<Check>& checks) {

@@ -21,8 +21,9 @@ struct DoctorCounts {
 
 DoctorCounts count(const std::vector<Check>& checks);
 
-/// Groups, one line a check and below it how to repair what is wrong, and a line of figures.
-std::string doctor_text(const std::string& pipeline, const std::vector<Check>& checks);
+/// The warnings and failures with their repairs, or `all` checks; then a summary.
+std::string doctor_text(const std::string& pipeline, const std::vector<Check>& checks,
+                        bool all = false);
 
 /// One line.
 std::string doctor_json(const std::string& pipeline, const std::vector<Check>& checks);

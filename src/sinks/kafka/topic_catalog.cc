@@ -525,7 +525,7 @@ void TopicCatalog::not_found(const std::string& name, Topic& topic, Now now) {
     return;
   }
   if (configs_.front().create) {
-    if (!topic.missing) log_(LogLevel::warn, topic_label(name) + " does not exist; creating it");
+    if (!topic.missing) log_(LogLevel::info, topic_label(name) + " does not exist; creating it");
     topic.missing = true;
     return create(name, topic, now);
   }

@@ -268,7 +268,7 @@ class _Cases:
                    self.search.markers["the database's password, from a variable"]}
         administrator = UNREACHABLE + f"password={m('init --dsn')}"
         words = [(f"doctor, {case}", "doctor", "-c", path, *more)
-                 for case, path in paths.items() for more in ((), ("--json",))]
+                 for case, path in paths.items() for more in (("--all",), ("--json",))]
         words += [("init", "init", "--apply", "-c", lost.config_path, "--dsn", administrator),
                   ("teardown", "teardown", "--yes", "-c", lost.config_path)]
         with concurrent.futures.ThreadPoolExecutor(len(words)) as pool:

@@ -174,7 +174,7 @@ def test_commands_log_in_by_iam(iam_rig):
     r.insert("1")
     r.wait_confirmed(60)
     program, _verify, *config = command(r.relay)
-    assert "by AWS IAM" in " ".join(run([program, "doctor", *config]).stdout.split())
+    assert "by AWS IAM" in " ".join(run([program, "doctor", "--all", *config]).stdout.split())
     assert run([program, "verify", *config]).returncode == EXIT_OK
     stop_cleanly(r.relay)
     for words in (["teardown", "--yes"], ["forget-position"]):

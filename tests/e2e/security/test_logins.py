@@ -75,7 +75,7 @@ def test_scram_on_kafka_4(login_rig, broker, shipped):
     r = login_rig(broker.login("SCRAM-SHA-512"), shipped).start(timeout_s=90)
     r.insert("1")
     r.expect([1])
-    assert "as User:relay" in command(r, shipped, "doctor")[1]
+    assert "as User:relay" in command(r, shipped, "doctor", "--all")[1]
 
 
 @pytest.mark.parametrize("words", ["doctor", "verify"])
@@ -180,7 +180,7 @@ def test_every_command_logs_in_by_oidc_over_https(login_rig, broker, shipped):
         r.relay.write_config()
         r.start(timeout_s=90).insert("1")
         r.wait_confirmed(60)
-        assert ", by token" in command(r, shipped, "doctor")[1]
+        assert ", by token" in command(r, shipped, "doctor", "--all")[1]
         code, printed = command(r, shipped, "verify", "--json")
         assert code == EXIT_OK and '"delivered":1' in printed.replace(" ", ""), printed
         stop_cleanly(r.relay)

@@ -72,7 +72,7 @@ def test_nothing_fails_where_all_is_right_and_nothing_is_changed(postgres, kafka
     for number in (10, 13, 14, 30, 33, 40, 41, 44, 50, 51, 60, 61, 62, 63, 64, 66):
         assert checks[number]["verdict"] == "pass", checks[number]
     assert everything(postgres, kafka, database) == before
-    text = doctor(relay.config_path)
+    text = doctor(relay.config_path, "--all")
     assert text.returncode == 0 and ", 0 fail, " in text.stdout
     assert all(len(line) <= 100 or line.startswith(" " * 12 + "in ")
                for line in text.stdout.splitlines()), text.stdout
@@ -147,7 +147,7 @@ def test_a_missing_secret_is_a_failed_check_and_secrets_are_never_printed(setup)
     line["kafka"]["properties"] = {"sasl.password": "Marker-of-Bob",
                                    "sasl.username": "${env:NOT_THERE_AT_ALL}"}
     relay.write_config()
-    for arguments in ((), ("--json",)):
+    for arguments in ((), ("--all",), ("--json",)):
         done = doctor(relay.config_path, *arguments)
         assert done.returncode == 1
         assert "NOT_THERE_AT_ALL" in done.stdout

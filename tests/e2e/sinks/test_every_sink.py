@@ -189,7 +189,7 @@ def test_routes_by_its_own_names_and_says_how_it_fares(broker):
     assert_no_kafka("\n".join(metrics))
 
     assert_no_kafka(outrider(r, "status"))
-    report = outrider(r, "doctor", "--topic", topics[0])
+    report = outrider(r, "doctor", "--all", "--topic", topics[0])
     assert f"\n{broker.name}\n" in report and " 0 fail" in report
     assert_no_kafka(report)
     assert "absent" in outrider(r, "doctor", "--topic", f"{r.topic}-absent", code=1)

@@ -7,7 +7,7 @@
 #include <memory>
 #include <string>
 
-#include "commands/control_text.h"
+#include "commands/status_text.h"
 #include "outrider/base/json.h"
 
 namespace outrider {

@@ -386,6 +386,28 @@ TEST(DoctorReport, KeepsACommandOnOneLineAndEndsWithTheFigures) {
   EXPECT_THAT(text, HasSubstr("\n            in psql: ALTER ROLE relay REPLICATION;\n"));
   EXPECT_THAT(text, HasSubstr(" 1 fail, "));
   EXPECT_THAT(text, HasSubstr("  FAIL  13  role"));
+  EXPECT_THAT(text, testing::EndsWith("\nFailed: 13 (role)\n"));
+}
+
+TEST(DoctorReport, ListsWhatPassedOnlyOnRequest) {
+  const std::vector<Check> checks = judge_all(good());
+  EXPECT_THAT(doctor_text("shop", checks), testing::Not(HasSubstr("wal_level")));
+  EXPECT_THAT(doctor_text("shop", checks, true), HasSubstr("  pass  12  wal_level"));
+}
+
+TEST(Doctor, ASilentRelayFailsAndOneThatTurnsUsAwayDoesNot) {
+  DoctorInput in = good();
+  in.relay.error = Error{ErrorKind::fatal, "no answer", {}, {}};
+  EXPECT_EQ(verdict_of(in, kRelayCheck), Verdict::fail);
+  in.relay.error = error_of("");
+  EXPECT_EQ(verdict_of(in, kRelayCheck), Verdict::warn);
+}
+
+TEST(Doctor, UnderstandsTheStatusOfAnEarlierRelease) {
+  DoctorInput in = good();
+  in.relay = {true, {}, JsonDom::parse(R"({"ready":false,"reason":"kafka: down"})")};
+  EXPECT_EQ(verdict_of(in, kRelayCheck), Verdict::fail);
+  EXPECT_EQ(outcome_of(in, kRelayCheck).found, "NOT READY, kafka: down");
 }
 
 }  // namespace

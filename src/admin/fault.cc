@@ -1,0 +1,278 @@
+#include "admin/fault.h"
+
+#include <fmt/format.h>
+
+#include <chrono>
+#include <string_view>
+#include <utility>
+
+#include "admin/health_words.h"
+#include "admin/trouble_text.h"
+#include "outrider/base/exit_code.h"
+#include "outrider/base/text.h"
+#include "outrider/base/timestamp_text.h"
+#include "pipeline/error_origin.h"
+
+namespace outrider {
+namespace {
+
+using FaultState = PipelineFault::State;
+
+constexpr char kReconnects[] = "; the relay reconnects by itself";
+
+/// A stall has a code but no hint.
+constexpr std::pair<std::string_view, const char*> kStallRemedies[] = {
+    {"NOT_ENOUGH_REPLICAS", "bring the partition's replicas back"},
+    {"LEADER_NOT_AVAILABLE", "start the brokers that hold this partition"},
+    {"REQUEST_TIMED_OUT", "check that broker and the network to it"},
+    {"THROTTLING_QUOTA_EXCEEDED", "raise the Kafka quota of the relay's user"},
+    {"COORDINATOR_NOT_AVAILABLE", "check the brokers that hold the topic __transaction_state"},
+};
+
+PipelineFault fault_from(std::string_view trouble) {
+  TroubleParts parts = split_trouble(trouble);
+  PipelineFault fault;
+  fault.code = error_name_in(parts.message);
+  fault.cause = replace_all(parts.message, " (" + fault.code + ")", "");
+  if (!parts.event.empty()) fault.cause += ", which holds up event " + parts.event;
+  fault.remedy = std::move(parts.hint);
+  fault.detail = std::move(parts.detail);
+  for (const auto& [code, remedy] : kStallRemedies) {
+    if (fault.remedy.empty() && fault.code == code) fault.remedy = remedy;
+  }
+  return fault;
+}
+
+// ---- whether events are safe -------------------------------------------------------------------
+
+void set_unknown(PipelineFault& fault) {
+  fault.events = EventSafety::unknown;
+  fault.safety = "The relay cannot tell now whether events are missing";
+}
+
+/// The relay has skipped nothing, but does not see the database.
+void set_unchecked(PipelineFault& fault, const FaultFacts& facts) {
+  if (!facts.has_streamed) return set_unknown(fault);
+  fault.events = EventSafety::unknown;
+  fault.safety = fmt::format(
+      "Unsent events are kept as long as PostgreSQL keeps {}, which the relay cannot check now",
+      facts.slot.empty() ? "their rows" : "replication slot " + quote_escaping(facts.slot, '"'));
+}
+
+void set_missing(PipelineFault& fault, const FaultFacts& facts) {
+  fault.events = EventSafety::may_be_missing;
+  fault.safety = fmt::format("EVENTS MAY BE MISSING in {}", words_of(facts.sink).name);
+}
+
+void judge_waiting_events(PipelineFault& fault, const FaultFacts& facts) {
+  const std::optional<SlotHealth>& slot = facts.slot_health;
+  if (!facts.has_streamed || (!facts.slot.empty() && !slot)) return set_unchecked(fault, facts);
+  fault.events = EventSafety::safe;
+  if (!slot) {
+    fault.safety = "Waiting events are safe in the outbox table";
+  } else if (!slot->exists || slot->wal_status == "lost" || !slot->invalidation_reason.empty()) {
+    set_missing(fault, facts);
+    fault.safety += ", because the replication slot is lost";
+  } else if (slot->wal_status == "unreserved") {
+    fault.events = EventSafety::at_risk;
+    fault.safety =
+        "EVENTS ARE AT RISK: PostgreSQL is about to remove their WAL, so raise "
+        "max_slot_wal_keep_size now";
+  } else {
+    fault.safety = fmt::format(
+        "Waiting events are safe in PostgreSQL ({} of WAL{})", bytes_words(slot->backlog_bytes()),
+        slot->safe_wal_bytes ? ", with room for " + bytes_words(*slot->safe_wal_bytes) + " more"
+                             : "");
+  }
+}
+
+// ---- causes ------------------------------------------------------------------------------------
+
+bool reports_gap(std::string_view text) {
+  return mentions(text, "may be missing") || mentions(text, "may have hidden") ||
+         mentions(text, "may never arrive");
+}
+
+std::string how_to_start(const FaultFacts& facts) {
+  return facts.after_stop == FaultFacts::AfterStop::waits
+             ? "run outrider restart --pipeline " + shell_word(facts.pipeline)
+             : "start the relay again";
+}
+
+PipelineFault stop_fault(const Error& error, const FaultFacts& facts) {
+  PipelineFault fault = fault_from(describe(error));
+  fault.state = FaultState::stopped;
+  fault.code = error.code;
+  fault.remedy = fmt::format("{}; then {}", error.hint.empty() ? "remove the cause" : error.hint,
+                             how_to_start(facts));
+  if (!facts.refused_event.empty()) {
+    fault.cause = fmt::format("event {} cannot be published: {}",
+                              quote_escaping(facts.refused_event, '"'), fault.cause);
+  }
+  if (error.kind == ErrorKind::poison || !facts.refused_event.empty() ||
+      error.code == kFencedCode) {
+    set_unchecked(fault, facts);
+  } else if (reports_gap(fault.detail)) {
+    set_missing(fault, facts);
+  } else {
+    set_unknown(fault);
+  }
+  const bool invalidated = error.code == "55000" && mentions(error.message, "was invalidated");
+  if (fault.events == EventSafety::may_be_missing &&
+      (invalidated || error.code.starts_with("SLOT_"))) {
+    // The WAL positions that follow are of no use at first sight.
+    fault.cause = fault.cause.substr(0, fault.cause.find("; "));
+    fault.remedy = fmt::format(
+        "{}set delivery.on_slot_lost: recreate for one start, {}, then resend the missed rows with "
+        "outrider republish (see \"Lost slot\" in the troubleshooting guide)",
+        invalidated ? "drop the slot, " : "", how_to_start(facts));
+  }
+  if (facts.after_stop == FaultFacts::AfterStop::restarts) {
+    fault.remedy = "wait for the pipeline to restart by itself, then read the log's warnings";
+  }
+  return fault;
+}
+
+PipelineFault database_fault(const FaultFacts& facts) {
+  PipelineFault fault = fault_from(facts.database);
+  const std::string network = network_failure_in(fault.cause);
+  if (reports_gap(facts.database)) {
+    set_missing(fault, facts);
+  } else if (network.empty()) {
+    set_unknown(fault);
+  } else {
+    set_unchecked(fault, facts);
+    fault.cause = fmt::format("PostgreSQL is unreachable ({})", network);
+    fault.remedy =
+        fmt::format("start PostgreSQL, or check source.dsn and the network{}", kReconnects);
+  }
+  return fault;
+}
+
+std::optional<PipelineFault> broker_outage(const FaultFacts& facts) {
+  const bool sqs_down = facts.sink == SinkKind::sqs && mentions(facts.broker, " is not available");
+  if (!facts.broker.starts_with("no connection to ") && !sqs_down) return std::nullopt;
+  PipelineFault fault = fault_from(facts.broker);
+  const std::string network = network_failure_in(fault.cause);
+  const std::string unreachable = fmt::format("{} is unreachable ({})", words_of(facts.sink).name,
+                                              network.empty() ? "no broker answers" : network);
+  if (facts.sink != SinkKind::kafka) {
+    if (!network.empty()) fault.cause = unreachable;
+  } else if (mentions(fault.cause, " token")) {
+    fault.remedy = "check the source of the login token and its settings";
+  } else if (network.empty() && mentions(fault.cause, "SASL")) {
+    fault.cause = "Kafka refuses the relay's login";
+    fault.remedy = "check security.protocol and the sasl.* settings in kafka.properties";
+  } else if (network.empty() && mentions(fault.cause, "SSL")) {
+    fault.cause = "the TLS handshake with Kafka fails";
+    fault.remedy = "check security.protocol and the ssl.* settings in kafka.properties";
+  } else if (!network.empty() || mentions(fault.cause, "brokers are down")) {
+    fault.cause = unreachable;
+    fault.remedy =
+        fmt::format("start Kafka, or check kafka.bootstrap_servers and the network{}", kReconnects);
+  }
+  return fault;
+}
+
+/// Why events wait although the database has no complaint.
+PipelineFault waiting_fault(const FaultFacts& facts) {
+  if (facts.stopping || facts.paused) {
+    PipelineFault fault;
+    fault.state = facts.stopping ? FaultState::stopping : FaultState::paused;
+    fault.cause = facts.stopping ? "the pipeline was asked to stop" : "paused by an operator";
+    fault.remedy = facts.stopping ? "wait until it has stopped"
+                                  : "run outrider resume --pipeline " + shell_word(facts.pipeline);
+    return fault;
+  }
+  if (std::optional<PipelineFault> outage = broker_outage(facts)) return std::move(*outage);
+  if (!facts.held_rows.empty()) {
+    PipelineFault fault = fault_from(facts.held_rows);
+    if (!fault.remedy.empty()) fault.remedy += "; the relay retries by itself";
+    return fault;
+  }
+  if (!facts.checkpoints.empty()) {
+    return fault_from("the checkpoint table cannot be used: " + facts.checkpoints);
+  }
+  for (const std::string* trouble : {&facts.producer, &facts.stall, &facts.broker}) {
+    if (!trouble->empty()) return fault_from(*trouble);
+  }
+  return fault_from(facts.reason);
+}
+
+PipelineFault letters_fault(const FaultFacts::DeadLetters& letters, const FaultFacts& facts) {
+  PipelineFault fault = fault_from(letters.last_error);
+  const std::string last = fault.cause;
+  fault.state = FaultState::dead_letters;
+  fault.since = letters.since;
+  fault.cause = fmt::format("{} event{} could not be published",
+                            letters.count ? std::to_string(*letters.count) : "at least 1",
+                            letters.count.value_or(1) == 1 ? "" : "s");
+  if (!last.empty()) {
+    fault.cause +=
+        fmt::format(" (most recently {}: {})", quote_escaping(letters.last_event, '"'), last);
+  }
+  if (letters.topic.empty()) {
+    fault.events = EventSafety::safe;
+    fault.safety = fmt::format("Such events are safe in the {} table",
+                               facts.slot.empty() ? "outbox" : "dead-letter");
+    fault.remedy =
+        "see outrider dead-letters list, remove the cause, then run outrider dead-letters retry "
+        "--all";
+  } else {
+    fault.safety = fmt::format("Such events are kept in topic {} until its retention ends",
+                               quote_escaping(letters.topic, '"'));
+    fault.remedy = "read them there, remove the cause, and send them again";
+  }
+  return fault;
+}
+
+std::string utc_words(WallTime time) {
+  const auto ms = std::chrono::floor<std::chrono::milliseconds>(time.time_since_epoch());
+  const std::string text = rfc3339_text(ms.count()).value_or("");
+  return replace_all(text.substr(0, text.find_first_of(".Z")), "T", " ") + " UTC";
+}
+
+}  // namespace
+
+const char* to_string(EventSafety safety) {
+  constexpr const char* kNames[] = {"safe", "unknown", "at_risk", "may_be_missing"};
+  return kNames[static_cast<std::size_t>(safety)];
+}
+
+const char* to_string(PipelineFault::State state) {
+  constexpr const char* kNames[] = {"dead_letters", "not_ready", "paused", "stopping", "stopped"};
+  return kNames[static_cast<std::size_t>(state)];
+}
+
+std::optional<PipelineFault> explain_fault(const FaultFacts& facts) {
+  if (facts.ready) {
+    if (!facts.dead_letters) return std::nullopt;
+    return letters_fault(*facts.dead_letters, facts);
+  }
+  PipelineFault fault;
+  if (facts.stop_error) {
+    fault = stop_fault(*facts.stop_error, facts);
+  } else if (!facts.database.empty() && !facts.stopping) {
+    fault = database_fault(facts);
+  } else {
+    fault = waiting_fault(facts);
+    judge_waiting_events(fault, facts);
+  }
+  fault.since = facts.since;
+  if (fault.remedy.empty()) fault.remedy = "if this lasts, run outrider doctor and read the log";
+  return fault;
+}
+
+std::string fault_message(const PipelineFault& fault, WallTime now) {
+  const bool stopped = fault.state == FaultState::stopped;
+  std::string when = stopped ? "STOPPED" : "NOT READY";
+  if (fault.state == FaultState::dead_letters) when = "ready, but with dead letters";
+  if (fault.since) {
+    // The message of a stop is still read after the process has ended, so it gives no duration.
+    when += stopped ? " since " + utc_words(*fault.since)
+                    : " for " + duration_words(to_seconds(now - *fault.since));
+  }
+  return fmt::format("{}: {}. {}. To do: {}.", when, fault.cause, fault.safety, fault.remedy);
+}
+
+}  // namespace outrider

@@ -1,0 +1,77 @@
+// Tells what is wrong with a pipeline: the cause, since when, whether events are safe, what to do.
+//
+// Several parts of a pipeline often complain of one outage, so the cause nearest to the root is
+// chosen. Events are called safe only while the relay can see what holds them. No text has an
+// event's key or payload, because the status page shows them all. Pure; any thread.
+#pragma once
+
+#include <cstdint>
+#include <optional>
+#include <string>
+
+#include "outrider/base/clock.h"
+#include "outrider/base/result.h"
+#include "outrider/config/config.h"
+#include "outrider/model/slot_health.h"
+
+namespace outrider {
+
+/// What the parts of a pipeline report. A text is empty if its part has no complaint.
+struct FaultFacts {
+  std::string pipeline;
+  SinkKind sink = SinkKind::kafka;
+  std::string slot;  ///< Empty with polling.
+  std::optional<SlotHealth> slot_health;
+  bool has_streamed = false;  ///< The slot or table has passed the checks of a start.
+
+  bool ready = false;
+  bool paused = false;
+  bool stopping = false;
+  std::string reason;  ///< As in /readyz.
+  WallTime since;
+
+  std::optional<Error> stop_error;
+  std::string refused_event;  ///< The id of the event that caused stop_error.
+  enum class AfterStop : std::uint8_t { exits, waits, restarts } after_stop = AfterStop::exits;
+
+  // These have the form of describe(Error).
+  std::string database;
+  std::string broker;
+  std::string producer;
+  std::string held_rows;
+  std::string checkpoints;
+  std::string stall;
+
+  struct DeadLetters {
+    std::optional<WallTime> since;
+    std::optional<std::uint64_t> count;
+    std::string topic;  ///< Empty if they are in a table.
+    std::string last_event;
+    std::string last_error;
+  };
+  std::optional<DeadLetters> dead_letters;
+};
+
+enum class EventSafety : std::uint8_t { safe, unknown, at_risk, may_be_missing };
+const char* to_string(EventSafety safety);
+
+struct PipelineFault {
+  enum class State : std::uint8_t { dead_letters, not_ready, paused, stopping, stopped };
+  State state = State::not_ready;
+  std::optional<WallTime> since;  ///< A polled table does not date its dead letters.
+  std::string cause;
+  EventSafety events = EventSafety::unknown;
+  std::string safety;  ///< `events` as a sentence.
+  std::string remedy;
+  std::string code;
+  std::string detail;  ///< The original text, with the words of the client library.
+};
+const char* to_string(PipelineFault::State state);
+
+/// Nothing for a pipeline that is ready and has no dead letters.
+std::optional<PipelineFault> explain_fault(const FaultFacts& facts);
+
+/// All of it but code and detail, for one line.
+std::string fault_message(const PipelineFault& fault, WallTime now);
+
+}  // namespace outrider

@@ -1,0 +1,112 @@
+#include "admin/status_fault.h"
+
+#include <algorithm>
+#include <chrono>
+#include <string_view>
+
+#include "admin/fault.h"
+#include "admin/letter_jobs.h"
+#include "pipeline/error_origin.h"
+
+namespace outrider {
+namespace {
+
+/// The relay cannot see whether a dead letter in a topic was dealt with, so it is news for so long.
+constexpr std::chrono::hours kUncountedLetterAge{1};
+
+std::optional<FaultFacts::DeadLetters> dead_letter_facts(const Pipeline& pipeline, Now now) {
+  const LetterSummary* summary = pipeline.letter_summary();
+  const auto& recent = pipeline.observer().recent().letters();
+  const MonoTime::duration count_age =
+      summary != nullptr ? now.mono - pipeline.letter_summary_at() : kUncountedLetterAge;
+  const bool uncounted = !recent.empty() && now.wall - recent.front().when < count_age;
+  const bool counted = summary != nullptr && summary->letters > 0;
+  if (!counted && !uncounted) return std::nullopt;
+  FaultFacts::DeadLetters letters;
+  letters.topic = pipeline.config().dead_letters.topic;
+  letters.since = counted ? summary->oldest : recent.front().when;
+  if (!uncounted) letters.count = summary->letters;
+  if (!recent.empty()) {
+    letters.last_event = recent.front().event_id;
+    letters.last_error = recent.front().message;
+  }
+  return letters;
+}
+
+/// The last error of the source outlasts its cause until rows flow again.
+std::string database_complaint(const Pipeline& pipeline) {
+  const std::string& trouble = pipeline.observer().source_trouble();
+  const bool brokers_fault = error_name_in(trouble) == "HELD_TOO_LONG";
+  return std::string_view(pipeline.role()) == "none" && !brokers_fault ? trouble : std::string();
+}
+
+void add_complaints(FaultFacts& facts, const Pipeline& pipeline) {
+  // A slot that is ahead of this relay may have been replaced, so its health proves nothing.
+  const std::optional<SlotHealth>& slot = pipeline.slot_health();
+  const Lsn flushed = pipeline.at_server(pipeline.relay().tracker().flushed_lsn());
+  if (slot && slot->confirmed_lsn <= flushed) facts.slot_health = slot;
+  facts.database = database_complaint(pipeline);
+  facts.broker = pipeline.client_trouble();
+  if (const auto& error = pipeline.relay().sink_error()) facts.producer = describe(*error);
+  facts.held_rows = pipeline.relay_trouble();
+  facts.checkpoints = pipeline.checkpoint_trouble();
+  if (const std::optional<Stall> stall = pipeline.stall()) {
+    const bool letters = std::string_view(stall->side) == "dead_letters";
+    facts.stall = (letters ? "dead letters cannot be stored: " : "") + stall->reason;
+  }
+}
+
+FaultFacts fault_facts(const SupervisedPipeline& supervised, Now now) {
+  const Pipeline& pipeline = supervised.current();
+  const Relay& relay = pipeline.relay();
+  const Pipeline::Readiness readiness = supervised.readiness();
+  FaultFacts facts;
+  facts.pipeline = pipeline.name();
+  facts.sink = pipeline.config().sink();
+  if (!polls(pipeline.config())) facts.slot = pipeline.config().source.slot;
+  facts.has_streamed = relay.ever_streamed();
+  facts.ready = readiness.ready;
+  facts.reason = readiness.reason;
+  facts.paused = relay.paused_by_operator();
+  facts.stopping = relay.stopping() || relay.phase() == Phase::stopped;
+  const auto lasted = now.mono - pipeline.unready_since().value_or(now.mono);
+  facts.since = pipeline.observer().stopped_at().value_or(
+      now.wall - std::chrono::duration_cast<WallTime::duration>(lasted));
+  facts.stop_error = supervised.error();
+  facts.refused_event = pipeline.observer().refused_event();
+  if (supervised.isolated()) facts.after_stop = FaultFacts::AfterStop::waits;
+  if (supervised.restarting()) facts.after_stop = FaultFacts::AfterStop::restarts;
+  if (facts.ready) {
+    facts.dead_letters = dead_letter_facts(pipeline, now);
+  } else if (!pipeline.released()) {
+    add_complaints(facts, pipeline);
+  }
+  return facts;
+}
+
+}  // namespace
+
+void append_fault(JsonWriter& json, const SupervisedPipeline& supervised, Now now, bool exiting) {
+  FaultFacts facts = fault_facts(supervised, now);
+  if (exiting) facts.after_stop = FaultFacts::AfterStop::exits;
+  const std::optional<PipelineFault> fault = explain_fault(facts);
+  json.name("message").text(fault ? fault_message(*fault, now.wall) : "ready, " + facts.reason);
+  json.name("detail").text(fault ? fault->detail : "").name("fault");
+  if (!fault) {
+    json.null();
+    return;
+  }
+  json.open_object().name("state").text(to_string(fault->state));
+  if (const std::optional<WallTime> since = fault->since) {
+    const auto lasted = std::chrono::duration_cast<std::chrono::seconds>(now.wall - *since);
+    json.name("since").text(time_text(*since));
+    json.name("seconds").number(std::max<std::int64_t>(lasted.count(), 0));
+  } else {
+    json.name("since").null().name("seconds").null();
+  }
+  json.name("cause").text(fault->cause).name("code").text(fault->code);
+  json.name("events").text(to_string(fault->events)).name("safety").text(fault->safety);
+  json.name("remedy").text(fault->remedy).close_object();
+}
+
+}  // namespace outrider

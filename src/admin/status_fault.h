@@ -1,0 +1,15 @@
+// The fault of a running pipeline, as members of its status.
+//
+// Gathers the facts that admin/fault.h puts into words. Owns nothing. Thread: loop.
+#pragma once
+
+#include "outrider/base/json.h"
+#include "pipeline/supervised_pipeline.h"
+
+namespace outrider {
+
+/// Writes message, detail and fault. `exiting`: the process ends, so no command can restart it.
+void append_fault(JsonWriter& json, const SupervisedPipeline& supervised, Now now,
+                  bool exiting = false);
+
+}  // namespace outrider

@@ -1,0 +1,29 @@
+// Picks out of a component's trouble text the parts that a person needs.
+//
+// Sinks and sources report a trouble as one text, which may quote librdkafka, libpq or libcurl.
+// Only wording depends on what is found here: a text that is not recognised is shown as it is.
+// Pure; any thread.
+#pragma once
+
+#include <string>
+#include <string_view>
+
+namespace outrider {
+
+struct TroubleParts {
+  std::string message;  ///< Without librdkafka's labels.
+  std::string hint;
+  std::string event;   ///< The id of the first event that waits, in quotes.
+  std::string detail;  ///< The whole text up to that event, whose key must not be shown.
+};
+
+TroubleParts split_trouble(std::string_view text);
+
+/// "127.0.0.1:9092: connection refused"; empty if the text names no failure of the network.
+std::string network_failure_in(std::string_view text);
+
+inline bool mentions(std::string_view text, std::string_view words) {
+  return text.find(words) != std::string_view::npos;
+}
+
+}  // namespace outrider

@@ -1,0 +1,83 @@
+// Check 5: what the running relay says about the pipeline. Only the relay knows the topics that
+// rows are really routed to, and which event holds up the others.
+#include <poll.h>
+
+#include <array>
+#include <chrono>
+
+#include "commands/control_client.h"
+#include "commands/doctor/doctor_input.h"
+#include "commands/status_text.h"
+#include "daemon/exit_note.h"
+
+namespace outrider {
+namespace {
+
+/// A relay that starts, reconnects or creates a topic gets so long to become ready.
+constexpr std::chrono::seconds kRelaySettleTime{5};
+constexpr int kRelayAskAgainMs = 200;
+
+std::optional<JsonDom> pipeline_named(const JsonDom& status, const std::string& name) {
+  for (const JsonDom& pipeline : status["pipelines"].elements()) {
+    if (pipeline["name"].text() == name) return pipeline;
+  }
+  return std::nullopt;
+}
+
+RelayFacts ask_relay_once(const std::string& socket, const std::string& name) {
+  RelayFacts facts;
+  const Result<std::optional<JsonDom>> status = relay_status(socket);
+  if (!status) {
+    facts.error = status.error();
+    return facts;
+  }
+  facts.running = status->has_value();
+  const std::optional<JsonDom> told = facts.running ? *status : read_exit_note(socket);
+  if (told) facts.pipeline = pipeline_named(*told, name);
+  return facts;
+}
+
+bool may_settle(const RelayFacts& facts) {
+  const JsonDom fault = facts.pipeline.value_or(JsonDom())["fault"];
+  return fault["state"].text() == "not_ready" &&
+         std::chrono::seconds(fault["seconds"].as_uint64().value_or(0)) < kRelaySettleTime;
+}
+
+Outcome running_relay(const DoctorInput& in) {
+  const RelayFacts& relay = in.relay;
+  if (in.control_socket.empty()) return skipped("not asked: control.socket is not set (check 2)");
+  if (relay.error) {
+    // A relay that turns this user or one more client away may be healthy; a silent one is not.
+    return {relay.error->kind == ErrorKind::fatal ? Verdict::fail : Verdict::warn,
+            relay.error->message,
+            {FixKind::none, "", relay.error->hint}};
+  }
+  if (!relay.pipeline) {
+    return skipped(relay.running ? "the running relay does not have this pipeline"
+                                 : "no relay is running at control.socket");
+  }
+  const JsonDom& pipeline = *relay.pipeline;
+  const std::string message = pipeline_message(pipeline);
+  // The cause may have been removed since, which the other checks tell.
+  if (!relay.running) return {Verdict::warn, "no relay is running; the last one said: " + message};
+  if (!pipeline["ready"].is_true()) return {Verdict::fail, message};
+  return {pipeline["fault"].has("state") ? Verdict::warn : Verdict::pass, message};
+}
+
+constexpr std::array kRelayRows = {CheckRow{kRelayCheck, "Relay", "running relay", running_relay}};
+
+}  // namespace
+
+void read_relay(DoctorInput& input) {
+  if (input.control_socket.empty()) return;
+  const auto end = std::chrono::steady_clock::now() + kRelaySettleTime;
+  while (true) {
+    input.relay = ask_relay_once(input.control_socket, input.pipeline.name);
+    if (!may_settle(input.relay) || std::chrono::steady_clock::now() >= end) return;
+    (void)poll(nullptr, 0, kRelayAskAgainMs);
+  }
+}
+
+std::span<const CheckRow> relay_checks() { return kRelayRows; }
+
+}  // namespace outrider

@@ -1,0 +1,21 @@
+// The text of `outrider status`, made from the relay's JSON.
+//
+// The first line is about the pipeline that most needs attention. The relay may be of an earlier
+// release, whose status lacks some members. Control characters are shown as escapes. Pure.
+#pragma once
+
+#include <string>
+
+#include "outrider/base/json.h"
+
+namespace outrider {
+
+std::string status_text(const JsonDom& status);
+
+/// What is shown in its place after the relay has exited on an error (daemon/exit_note.h).
+std::string exit_note_text(const JsonDom& note);
+
+/// The state of one pipeline of a status, on one line.
+std::string pipeline_message(const JsonDom& pipeline);
+
+}  // namespace outrider
