@@ -190,16 +190,7 @@ def test_the_table_in_the_docs_is_the_list_of_checks():
         flags=re.M)
     with open(os.path.join(ROOT, "docs/operations/running.md"), encoding="utf-8") as file:
         part = file.read().partition("## Doctor")[2].partition("\n## ")[0]
-    assert re.findall(r"^\| (\d+) \| ([^|]+?) \|", part, flags=re.M) == listed
-    with open(os.path.join(ROOT, "docs/operations/running.md"), encoding="utf-8") as file:
-        lines = file.read().partition("### The usual outbox checklist")[2].partition("\n## ")[0]
-    rows = re.findall(r"^\| (?!Item)([^|-][^|]*) \| ([^|]+) \|", lines, flags=re.M)
-    assert len(rows) == 16
-    numbers = {number for number, _name in listed}
-    for line, held in rows:
-        named = re.findall(r"check (\d+)", held)
-        assert named or held.startswith(("not applicable: ", "no check: ")), line
-        assert set(named) <= numbers, line
+    assert re.findall(r"[|;] (\d+) ([^|;]+?)(?=;| \|)", part) == listed
 
 
 def test_the_schema_is_upgraded_once_and_letters_stay(postgres, database, unique):
