@@ -30,7 +30,7 @@ def value(metric, legend, more="", fold="max by (pipeline)"):
 ROWS = [
     ("Does it run?", [
         ("Active relays", "none", "stat", [value("outbox_role", "{{pipeline}}", ', role="active"', "sum by (pipeline)")],
-         "1 is right; 0: nobody streams."),
+         "Should be 1; at 0 none streams."),
         ("Standbys", "none", "stat", [value("outbox_role", "{{pipeline}}", ', role="standby"', "sum by (pipeline)")],
          "Relays that wait for the slot."),
         ("Oldest event waits", "s", "stat",
@@ -108,7 +108,7 @@ ROWS = [
          [(f"sum by (pipeline, event_type) (increase(outbox_events_failed_total{{{PER}}}[5m]))",
            "{{pipeline}} {{event_type}}")],
          "In five minutes."),
-        ("Record that holds the front", "s", "lines",
+        ("Oldest pending record", "s", "lines",
          [(f"max by (pipeline, topic, partition) (outbox_front_record_age_seconds{{{PER}}})",
            "{{pipeline}} {{topic}} {{partition}}")],
          "Nothing behind it is confirmed."),
@@ -150,7 +150,7 @@ ROWS = [
         ("Decoded on disk", "Bps", "lines",
          [(f"max by (pipeline) (rate(outbox_slot_spilled_bytes{{{PER}}}[$__rate_interval]))", "{{pipeline}}")],
          "Transactions larger than logical_decoding_work_mem."),
-        ("Server last heard of", "s", "lines",
+        ("Age of slot figures", "s", "lines",
          [value("outbox_slot_seen_age_seconds", "{{pipeline}}", fold="min by (pipeline)")],
          "When this rises, the figures of this row disappear."),
     ]),

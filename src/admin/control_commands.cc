@@ -229,7 +229,7 @@ void ControlCommands::turn(Now now) {
 void ControlCommands::end_jobs_of(const ControlTarget& target) {
   const Error stopped{ErrorKind::transient,
                       "pipeline \"" + target.name() + "\" stopped before the command was done",
-                      "give the command again when the pipeline runs",
+                      "run the command again when the pipeline runs",
                       {}};
   running_.remove_if([&](const Running& each) {
     if (each.target == &target && server_.is_open(each.session)) {
@@ -351,10 +351,11 @@ void ControlCommands::set_paused(const ControlRequest& request,
   json.open_object().name("result").open_object().name("pipelines").open_array();
   for (ControlTarget* target : targets) {
     paused ? target->pause(now) : target->resume(now);
-    log_.write(LogLevel::warn,
-               paused ? "paused by an operator: no row is taken until outrider resume"
-                      : "resumed by an operator",
-               {{"pipeline", target->name()}, {"uid", request.uid}});
+    log_.write(
+        LogLevel::warn,
+        paused ? "paused by an operator: events wait in PostgreSQL until you run outrider resume"
+               : "resumed by an operator",
+        {{"pipeline", target->name()}, {"uid", request.uid}});
     json.open_object().name("name").text(target->name());
     json.name("paused_by_operator").boolean(paused).close_object();
   }

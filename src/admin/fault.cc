@@ -79,10 +79,14 @@ void judge_waiting_events(PipelineFault& fault, const FaultFacts& facts) {
         "EVENTS ARE AT RISK: PostgreSQL is about to remove their WAL, so raise "
         "max_slot_wal_keep_size now";
   } else {
-    fault.safety = fmt::format(
-        "Waiting events are safe in PostgreSQL ({} of WAL{})", bytes_words(slot->backlog_bytes()),
-        slot->safe_wal_bytes ? ", with room for " + bytes_words(*slot->safe_wal_bytes) + " more"
-                             : "");
+    fault.safety = "Waiting events are safe in PostgreSQL";
+    // The last measurement may be older than the event that waits.
+    if (slot->backlog_bytes() > 0) {
+      fault.safety += fmt::format(" ({} of WAL)", bytes_words(slot->backlog_bytes()));
+    }
+    if (slot->safe_wal_bytes) {
+      fault.safety += " until " + bytes_words(*slot->safe_wal_bytes) + " more WAL is written";
+    }
   }
 }
 

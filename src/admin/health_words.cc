@@ -71,9 +71,7 @@ const char* to_string(Concern concern) {
 
 std::vector<HealthVerdict> slot_verdicts(const std::optional<SlotHealth>& health) {
   if (!health) {
-    return {{Concern::unknown,
-             "not known: there is no connection over which the server could be "
-             "asked"}};
+    return {{Concern::unknown, "not known: there is no connection to PostgreSQL"}};
   }
   if (!health->exists) {
     return {{Concern::act, "the slot does not exist on this server"}};
@@ -101,7 +99,7 @@ std::vector<HealthVerdict> slot_verdicts(const std::optional<SlotHealth>& health
   }
   if (verdicts.empty()) {
     add(verdicts, Concern::good,
-        "healthy: it is read from, and the server keeps " + bytes_words(health->retained_bytes()) +
+        "healthy: in use, and the server keeps " + bytes_words(health->retained_bytes()) +
             " of WAL for it");
   }
   std::stable_sort(
@@ -117,7 +115,7 @@ HealthVerdict catch_up_verdict(const CatchUp::View& view) {
   };
   switch (view.state) {
     case CatchUp::State::unknown:
-      return {Concern::unknown, "not known: the server could not be asked"};
+      return {Concern::unknown, "not known: PostgreSQL has not reported its WAL position"};
     case CatchUp::State::caught_up:
       return {Concern::good, "caught up"};
     case CatchUp::State::catching_up:

@@ -45,7 +45,7 @@ Result<std::string> http_token(const HttpConfig& config) {
   OUTRIDER_TRY(std::string token, resolve_secret(config.token));
   if (!is_bearer_token(token)) {
     return fail(ErrorKind::configuration,
-                token.empty() ? "http.token is set, and what it stands for is empty"
+                token.empty() ? "http.token is set, but its variable or file is empty"
                               : "http.token holds a blank or a character that no header can carry",
                 "make it of printable ASCII without blanks, for example by: openssl rand -hex 32");
   }

@@ -89,7 +89,7 @@ void append_catch_up(JsonWriter& json, const Pipeline& pipeline, Now now) {
   HealthVerdict verdict = catch_up_verdict(view);
   if (const PollingSource* polling = pipeline.polling()) {
     view.state = polling->caught_up() ? CatchUp::State::caught_up : CatchUp::State::catching_up;
-    verdict = {Concern::good, polling->caught_up() ? "caught up" : "publishing what there is"};
+    verdict = {Concern::good, polling->caught_up() ? "caught up" : "publishing the waiting rows"};
   }
   if (pipeline.relay().paused_by_operator() && verdict.concern == Concern::good) {
     verdict = {Concern::watch, "paused: new events wait in PostgreSQL"};

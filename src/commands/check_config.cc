@@ -108,7 +108,7 @@ int check_config_command(const LoadRequest& request, bool print, bool asks_datab
   }
   std::printf("configuration is right: %zu pipeline(s)", report->loaded.config.pipelines.size());
   if (missing > 0) {
-    std::printf(", but %zu secret(s) are not there", missing);
+    std::printf(", but %zu secret(s) are missing", missing);
   }
   std::printf("\n");
   return kExitOk;

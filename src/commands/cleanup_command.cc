@@ -146,9 +146,9 @@ class DryRun {
     }
     return fail(ErrorKind::transient,
                 "slot \"" + config_.source.slot + "\" is not confirmed up to " + lsn +
-                    ", where the log ended when this command began: which rows are published "
-                    "cannot be told",
-                "see that a relay runs and has caught up, then run the command again");
+                    ", where the WAL ended when this command began, so it is unknown which rows "
+                    "are published",
+                "check that a relay is running and has caught up, then run the command again");
   }
 
   /// As in the relay, what is wrong with a pattern's match holds up no other table.

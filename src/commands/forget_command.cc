@@ -72,7 +72,7 @@ Result<std::string> check_slot_is_free(const PipelineConfig& pipeline) {
   };
   if (auto looked = look(); !looked) {
     std::fprintf(stderr,
-                 "outrider: warning: nobody could look whether a relay reads slot \"%s\": %s\n",
+                 "outrider: warning: could not check whether a relay reads slot \"%s\": %s\n",
                  pipeline.source.slot.c_str(), looked.error().message.c_str());
   }
   if (!facts.slot || !facts.slot->active) {

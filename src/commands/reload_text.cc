@@ -37,7 +37,7 @@ std::string reloaded_state_text(const JsonDom& pipeline) {
     return ", still paused until you run outrider resume";
   }
   if (state == "not_ready") {
-    return fmt::format(", NOT READY, {}\n  It keeps trying; outrider status shows how it does.",
+    return fmt::format(", NOT READY, {}\n  It keeps trying; outrider status shows its progress.",
                        reason);
   }
   return state == "ended" ? ", has finished its run" : ", ready, " + reason;

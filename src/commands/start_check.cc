@@ -65,7 +65,7 @@ Result<std::vector<std::string>> check_start(const PipelineConfig& config) {
   const PipelineConfig pipeline = with_native_columns(config);
   auto opened = open_for_check(pipeline.source.dsn, false);
   if (!opened) {
-    opened.error().message.insert(0, "the outbox tables were not looked at: ");
+    opened.error().message.insert(0, "the outbox tables were not checked: ");
     return fail(std::move(opened).error());
   }
   const std::unique_ptr<SqlSession>& session = *opened;

@@ -221,7 +221,7 @@ void tell(const Found& found, const std::vector<Step>& steps, SinkKind sink, boo
           : " (before a slot of this name is made again, run outrider forget-position)",
       tables ? "" : ", all tables (--tables drops them)",
       found.letters_wait
-          ? ", and outrider.dead_letters, which holds letters that were never delivered"
+          ? ", and outrider.dead_letters, which holds dead letters that were never delivered"
           : "");
   if (const std::size_t matches = found.more.tables.size() - found.tables.size(); matches > 0) {
     std::printf("Tables that only match a pattern stay too (%zu).\n", matches);
@@ -292,11 +292,12 @@ Result<> teardown_command(const LoadRequest& request, const TeardownFlags& flags
   }
   tell(found, steps, pipeline.sink(), flags.tables);
   if (!flags.yes && isatty(STDIN_FILENO) == 0) {
-    return fail(left_behind(Error{ErrorKind::configuration,
-                                  "nothing was dropped: nobody is there to be asked",
-                                  "say --yes to go on without being asked",
-                                  {}},
-                            pipeline.source.slot));
+    return fail(
+        left_behind(Error{ErrorKind::configuration,
+                          "nothing was dropped: there is no terminal to ask for confirmation",
+                          "add --yes to skip the confirmation",
+                          {}},
+                    pipeline.source.slot));
   }
   if (!flags.yes && !agreed()) {
     return fail(left_behind(Error{ErrorKind::configuration,

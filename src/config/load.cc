@@ -29,7 +29,7 @@ Result<std::string> read_config_file(const std::string& path, bool may_wait) {
   struct stat info {};
   if (!may_wait && ::stat(path.c_str(), &info) == 0 && !S_ISREG(info.st_mode)) {
     return fail(ErrorKind::configuration,
-                "cannot read the configuration \"" + path + "\" again: it is no regular file",
+                "cannot read the configuration \"" + path + "\" again: it is not a regular file",
                 "restart the relay to change its configuration");
   }
   std::unique_ptr<std::FILE, CloseFile> file(std::fopen(path.c_str(), "rbe"));

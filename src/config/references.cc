@@ -171,7 +171,8 @@ Error too_many_references() {
 Result<Glyphs> split_references(std::string_view text) {
   Glyphs glyphs;
   if (!split(text, glyphs)) {
-    return fail(ErrorKind::configuration, "has a \"${\" that is no reference", kHowToWrite);
+    return fail(ErrorKind::configuration, "has a \"${\" that does not begin a valid reference",
+                kHowToWrite);
   }
   if (count_references(glyphs) > kReferencesMax) {
     return fail(too_many_references());

@@ -148,10 +148,11 @@ class Validator {
     polling(config);
     cleanup(config);
     if (config.source.snapshot == SnapshotMode::only && config.outbox.tables.empty()) {
-      problem(at_ + ".source.snapshot", "only has nothing to publish without outbox.tables");
+      problem(at_ + ".source.snapshot",
+              "the value \"only\" has nothing to publish without outbox.tables");
     }
     if (config.source.snapshot != SnapshotMode::never && !config.delivery.witness) {
-      problem(at_ + ".source.snapshot", "how far a snapshot has come is kept in " +
+      problem(at_ + ".source.snapshot", "a snapshot's progress is kept in " +
                                             checkpoint_place(config) +
                                             "; set witness: true, or snapshot: never");
     }
@@ -198,15 +199,16 @@ class Validator {
     }
     if (!config.outbox.messages.prefixes.empty()) {
       problem(at_ + ".outbox.messages.prefixes",
-              "messages are in the log only" + how + "only rows are seen: remove it");
+              "logical messages exist only in the WAL" + how + "only rows are seen: remove it");
     }
     if (config.outbox.position_headers) {
       problem(at_ + ".outbox.position_headers",
-              "positions are those of the log" + how + "there are none: set false");
+              "checkpoints are positions in the WAL" + how + "there are none: set false");
     }
     if (config.route.router == RouterKind::debezium) {
-      problem(at_ + ".route.router",
-              "Debezium's router wants what only the log tells of a row" + how + "set native");
+      problem(
+          at_ + ".route.router",
+          "Debezium's router needs details of a row that only the WAL has" + how + "set native");
     }
     if (config.dead_letters.on_topic_error == OnTopicError::dead_letter) {
       problem(at_ + ".dead_letters.on_topic_error", "a row is not at fault when its topic is" +
@@ -303,8 +305,8 @@ class Validator {
               "\"witness: false\", or set guarantee: at_least_once");
     } else if (delivery.on_slot_lost == OnSlotLost::recreate && !delivery.witness) {
       problem(at_ + ".delivery.on_slot_lost",
-              "without a witness nobody knows what a new slot leaves out; set witness: true, or "
-              "on_slot_lost: stop");
+              "without a checkpoint (delivery.witness) the relay cannot tell which events a new "
+              "slot misses; set witness: true, or on_slot_lost: stop");
     }
   }
 
@@ -315,7 +317,7 @@ class Validator {
     }
     if (!letters.topic.empty() && letters.on_poison == OnPoison::park_key) {
       problem(at_ + ".dead_letters.on_poison",
-              "park_key has to read the letters back, which a topic does not give; remove "
+              "park_key has to read dead letters back, which needs the table; remove "
               "dead_letters.topic, or set on_poison: dead_letter");
     }
   }
@@ -334,10 +336,9 @@ class Validator {
     }
     topic_name(".dead_letters.topic", letters.topic);
     if (letters.topic == config.delivery.position_topic) {
-      problem(at_ + ".dead_letters.topic",
-              "\"" + letters.topic +
-                  "\" is delivery.position_topic, which is compacted: letters would be deleted; "
-                  "name another topic");
+      problem(at_ + ".dead_letters.topic", "\"" + letters.topic +
+                                               "\" is delivery.position_topic, which is compacted: "
+                                               "dead letters would be deleted; name another topic");
     }
   }
 
@@ -448,7 +449,7 @@ Result<> check_bootstrap_servers(std::string_view servers) {
     if (!is_broker(one)) {
       const bool scheme = one.find("://") != std::string_view::npos;
       return fail(ErrorKind::configuration,
-                  "broker " + std::to_string(number) + " of the list is no host:port" +
+                  "broker " + std::to_string(number) + " of the list is not host:port" +
                       (scheme ? ", it begins with a scheme" : ""),
                   "write host:port[,host:port…] with ports from 1 to 65535" +
                       std::string(scheme ? "; for TLS or SASL set security.protocol in "

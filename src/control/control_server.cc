@@ -136,7 +136,7 @@ bool ControlServer::accept_one(Now now) {
   if (!known || !may_talk(peer)) {
     refuse(*session,
            {ErrorKind::configuration,
-            "user " + std::to_string(peer.uid) + " may not command",
+            "user " + std::to_string(peer.uid) + " may not send commands to this relay",
             "run the command as the relay's user (uid " + std::to_string(geteuid()) + ") or root",
             {}});
   } else if (sessions_.size() >= kControlClientsMax) {
@@ -181,7 +181,7 @@ void ControlServer::read_from(Session& session) {
       refuse(session,
              {ErrorKind::configuration,
               "the request is longer than " + std::to_string(kControlRequestBytesMax) + " bytes",
-              "name fewer letters at once",
+              "name fewer dead letters at once",
               {}});
     }
   }

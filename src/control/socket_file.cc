@@ -69,7 +69,7 @@ Result<> clear_the_way(const std::string& path) {
     return errno == ENOENT ? Result<>() : Result<>(refused(path, errno));
   }
   if (!S_ISSOCK(found.st_mode)) {
-    return refused(path, "something else than a socket has this name",
+    return refused(path, "a file that is not a socket has this name",
                    "move it away, or set control.socket to another path");
   }
   const UniqueFd probe(unix_socket());

@@ -36,7 +36,7 @@ void Reloader::on_sighup() {
   const Result<Config> fresh = file_.read_all();
   if (!fresh) {
     log_.write(LogLevel::error,
-               "SIGHUP: the configuration is refused as a whole, all stays as it was: " +
+               "SIGHUP: the configuration is refused as a whole, nothing has changed: " +
                    fresh.error().message,
                {{"hint", fresh.error().hint}});
     return;
@@ -50,7 +50,7 @@ void Reloader::on_sighup() {
   log_.write(LogLevel::info, "SIGHUP: the configuration was read again",
              {{"applied", applied.empty() ? "nothing has changed" : applied}});
   if (!waiting.empty()) {
-    log_.write(LogLevel::warn, "SIGHUP: settings that count only from the next start have changed",
+    log_.write(LogLevel::warn, "SIGHUP: some changed settings take effect only at the next start",
                {{"settings", waiting},
                 {"hint", "outrider reload applies those of pipelines to the running process"}});
   }

@@ -74,7 +74,7 @@ Result<RunUntil> parse_until(const UntilFlags& flags) {
   if (!flags.lsn.empty()) {
     until.bound.lsn = Lsn::parse(flags.lsn);
     if (!until.bound.lsn) {
-      return fail(ErrorKind::configuration, "\"" + flags.lsn + "\" is no position in the WAL",
+      return fail(ErrorKind::configuration, "\"" + flags.lsn + "\" is not a WAL position",
                   "write it as the server does, for example 16/B374D848 (SELECT "
                   "pg_current_wal_lsn())");
     }

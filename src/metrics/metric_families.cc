@@ -133,15 +133,16 @@ void reconnects_by_link(S s) {
 const Metrics kRelayMetrics = {
     {counter, "outbox_events_published_total",
      "Events whose record the broker has acknowledged (exactly once: whose Kafka transaction is "
-     "committed); each once, dead letters and records sent twice not counted",
+     "committed); duplicates and dead letters are not counted",
      core_counter<&RelayCounters::acknowledged>},
     {counter, "outbox_events_produced_total",
-     "Events handed to the sink, those sent again after a lost producer included",
+     "Events handed to the sink, including those resent after a producer restart",
      core_counter<&RelayCounters::events>},
     {counter, "outbox_dead_letters_total",
-     "Rows that became dead letters, followers of parked keys included",
+     "Rows that became dead letters, including later rows of parked keys",
      core_counter<&RelayCounters::dead_letters>},
-    {counter, "outbox_followers_total", "Of these, rows behind a parked key",
+    {counter, "outbox_followers_total",
+     "Rows that became dead letters only because their key was parked",
      core_counter<&RelayCounters::followers>},
     {counter, "outbox_isolations_total", "Refused batches whose rows were sent again one by one",
      core_counter<&RelayCounters::isolations>},
@@ -154,7 +155,7 @@ const Metrics kRelayMetrics = {
     {counter, "outbox_empty_transactions_total",
      "Transactions without an event that the server sent",
      core_counter<&RelayCounters::empty_transactions>},
-    {counter, "outbox_other_table_rows_total", "Rows received of tables that are no outbox",
+    {counter, "outbox_other_table_rows_total", "Rows received of tables that are not outboxes",
      core_counter<&RelayCounters::other_tables>},
     {counter, "outbox_updates_ignored_total", "Updates of an outbox table, which never are events",
      core_counter<&RelayCounters::updates>},
@@ -163,9 +164,10 @@ const Metrics kRelayMetrics = {
     {counter, "outbox_truncates_ignored_total",
      "Truncates of an outbox table, which never are events",
      core_counter<&RelayCounters::truncates>},
-    {counter, "outbox_messages_ignored_total", "Logical messages received that are no events",
+    {counter, "outbox_messages_ignored_total", "Logical messages received that are not events",
      core_counter<&RelayCounters::messages>},
-    {counter, "outbox_known_rows_total", "Rows the server sent again and the relay left out",
+    {counter, "outbox_known_rows_total",
+     "Rows that the server sent again and the relay skipped as already handled",
      core_counter<&RelayCounters::known_rows>},
     {counter, "outbox_status_updates_total", "Standby status updates sent to the server",
      core_counter<&RelayCounters::statuses>},
@@ -180,27 +182,26 @@ const Metrics kRelayMetrics = {
     {counter,
      "outbox_events_failed_total",
      "Rows that could not be decoded, routed or sent, by event type (unknown: it could not be "
-     "read); rows behind a parked key are no failures, and topics that make a row wait are none "
-     "either",
+     "read); excludes rows behind a parked key and rows that wait for their topic",
      [](S s) {
        for (const auto& [type, count] : s.meter().failed_by_type()) s.put(count, {type});
      },
      {"event_type"}},
     {counter,
      "outbox_received_records_total",
-     "Rows of an outbox table received and taken on, each once however often the server sends it",
+     "Outbox rows received; a row that the server resends counts once",
      by_table<&TableTraffic::rows>,
      {"table"}},
     {counter,
      "outbox_received_bytes_total",
-     "Bytes of these rows' values, as the output plugin prints them",
+     "Bytes of the values of received outbox rows, as the output plugin prints them",
      by_table<&TableTraffic::bytes>,
      {"table"}},
     {counter,
      "outbox_stage_seconds_total",
      "Time of the loop spent on receive (taking messages from the connection), decode (output "
-     "plugin's bytes to rows) and produce (handing records to the sink); an estimate from "
-     "one call in 16; its rate is the stage's saturation, 1 being all of the one thread",
+     "plugin's bytes to rows) and produce (handing records to the sink); an estimate from one call "
+     "in 16; a rate of 1 means that the stage uses a whole core",
      stage_seconds,
      {"stage"}},
     {counter,
@@ -213,17 +214,18 @@ const Metrics kRelayMetrics = {
      {"side", "class"}},
     {counter,
      "outbox_reconnects_total",
-     "Connections made again: stream (attempts included), control, dead_letters (losses), kafka "
-     "(broker connections lost, idle ones included)",
+     "Reconnections: stream (attempts included), control, dead_letters (losses), kafka (broker "
+     "connections lost, idle ones included)",
      reconnects_by_link,
      {"link"}},
     {gauge, "outbox_events_pending",
-     "Rows received from the server whose record or dead letter is not durable yet; what was not "
-     "received is not in it, see outbox_slot_backlog_bytes. With polling: the rows in the "
-     "tables that are neither processed nor dead, counted about every 2 s and up to 100,000",
+     "Rows received from the server whose record or dead letter is not durable yet; for rows not "
+     "yet received see outbox_slot_backlog_bytes. With polling: the rows in the tables that are "
+     "neither processed nor dead, counted about every 2 s and up to 100,000",
      [](S s) { s.put(s.pipeline.pending_events()); }},
     {gauge, "outbox_in_flight_records",
-     "Records from the oldest unacknowledged one to the newest: what the limit is compared with",
+     "Records from the oldest unacknowledged one to the newest, including acknowledged ones "
+     "between them",
      [](S s) { s.put(s.relay().tracker().span()); }},
     {gauge, "outbox_in_flight_bytes", "Memory counted for records not yet acknowledged",
      [](S s) { s.put(s.relay().tracker().in_flight_bytes()); }},
@@ -232,21 +234,20 @@ const Metrics kRelayMetrics = {
     {gauge, "outbox_in_flight_bytes_limit", "Bytes in flight at which reading pauses",
      [](S s) { s.put(s.relay().window().bytes_max()); }},
     {gauge, "outbox_oldest_unconfirmed_age_seconds",
-     "Now minus the commit time of the oldest transaction received and not acknowledged (the "
-     "server's clock against the relay's). With none: 0, or once everything up to the end of the "
-     "server's WAL was last seen published longer ago than 3 questions (3 s at least), the time "
-     "since then, see outbox_oldest_age_is_upper_bound. Until that was seen once it counts from "
-     "the start of the process",
+     "Time since the commit of the oldest unacknowledged transaction (the server's clock against "
+     "the relay's). With none in flight: the time since the relay was last caught up, or started; "
+     "0 while that is within 3 checks of the slot (at least 3 s). See "
+     "outbox_oldest_age_is_upper_bound",
      [](S s) { s.put(unconfirmed_age(s).seconds); }},
     {gauge, "outbox_oldest_age_is_upper_bound",
-     "1 while outbox_oldest_unconfirmed_age_seconds is an upper bound: nothing received is "
-     "unacknowledged, but what the server has beyond is not known (paused, cut, hung, standby)",
+     "1 while outbox_oldest_unconfirmed_age_seconds is an upper bound: nothing is in flight, but "
+     "PostgreSQL may hold unread events (paused, disconnected, hung, standby)",
      [](S s) { s.put(unconfirmed_age(s).upper_bound); }},
     {gauge,
      "outbox_front_record_age_seconds",
-     "Age since commit of the record that holds the front: nothing behind it is confirmed; only "
-     "while older than 1 s. partition: unknown where the record's own key does not tell it; topic "
-     "dead_letters: a letter on its way to its table",
+     "Time since the commit of the oldest unacknowledged record, if over 1 s; nothing later is "
+     "confirmed. partition is unknown if the key does not determine it; topic is dead_letters for "
+     "a write to that table",
      front_age,
      {"topic", "partition"},
      1000},
@@ -294,18 +295,18 @@ const Metrics kRelayMetrics = {
      [](S s) { s.put(s.relay().paused_by_operator()); }},
     {histogram, "outbox_commit_to_ack_seconds",
      "From a transaction's commit to the acknowledgement of its last record, by the server's and "
-     "the relay's clocks; one value a transaction with events",
+     "the relay's clocks; one sample per transaction with events",
      [](S s) { s.put(s.meter().commit_to_ack()); }},
     {histogram, "outbox_batch_duration_seconds",
-     "A batch is the group of transactions whose acknowledgement became complete in the same turn "
-     "of the loop (exactly once: those of one Kafka transaction, committed together); from the "
-     "hand-over of its oldest transaction's first record to that turn",
+     "Time from sending a batch's first record to its last acknowledgement. A batch is the "
+     "transactions that complete in one turn of the event loop (exactly once: in one Kafka "
+     "transaction)",
      [](S s) { s.put(s.meter().batch_duration()); }},
     {gauge, "outbox_slot_seen_age_seconds",
-     "Time since the server was last asked about the slot and answered; stays when the other "
-     "figures about slot and server disappear",
+     "Time since the slot's state was last read; still reported while the other slot metrics are "
+     "absent",
      [](S s) { s.put_age(s.slot_seen_at); }},
-    {gauge, "outbox_dead_letters_seen_age_seconds", "Time since they were last counted",
+    {gauge, "outbox_dead_letters_seen_age_seconds", "Time since the dead letters were last counted",
      [](S s) { s.put_age(s.pipeline.letter_summary_at()); }},
     {gauge, "outbox_parked_keys", "Keys whose rows go to the dead letters (on_poison: park_key)",
      [](S s) { s.put(s.relay().parked_keys()); }},
@@ -348,9 +349,9 @@ const Metrics kSnapshotMetrics = {
     {gauge, "outbox_snapshot_running",
      "1 while rows that are older than the slot are published; only with source.snapshot",
      [](S s) { s.put(s.pipeline.snapshot()->status().state == SnapshotStatus::State::reading); }},
-    {gauge, "outbox_snapshot_published_rows", "Rows older than the slot that the broker has",
+    {gauge, "outbox_snapshot_published_rows", "Snapshot rows that the broker has acknowledged",
      [](S s) { s.put(s.pipeline.snapshot()->status().rows); }},
-    {gauge, "outbox_snapshot_rows", "All rows older than the slot; 0 where they were not counted",
+    {gauge, "outbox_snapshot_rows", "Total rows of the snapshot; 0 if they were not counted",
      [](S s) { s.put(s.pipeline.snapshot()->status().total.value_or(0)); }},
 };
 
@@ -359,7 +360,7 @@ const Metrics kSlotMetrics = {
      [](S s) { s.put(s.slot().exists); }},
     {gauge, "outbox_slot_active", "1 if a process reads from the slot, 0 if not",
      [](S s) { s.put(s.slot().active); }},
-    {gauge, "outbox_server_in_recovery", "1 if the server asked is a standby of another one",
+    {gauge, "outbox_server_in_recovery", "1 if the PostgreSQL server is a standby",
      [](S s) { s.put(s.slot().server_in_recovery); }},
     {gauge, "outbox_server_wal_end_bytes",
      "WAL position up to which the server has written (a standby: has replayed)",
@@ -368,11 +369,11 @@ const Metrics kSlotMetrics = {
      "confirmed_flush_lsn: WAL position confirmed to the slot",
      slot_position<&SlotHealth::confirmed_lsn>},
     {gauge, "outbox_slot_restart_lsn_bytes",
-     "restart_lsn: WAL position from which on the slot keeps WAL; none when it is lost",
+     "restart_lsn: WAL position from which the slot keeps WAL; none when it is lost",
      slot_position<&SlotHealth::restart_lsn>},
     {gauge, "outbox_slot_backlog_bytes",
-     "WAL from the slot's confirmed position to the end: what may still hold unpublished rows, "
-     "foreign WAL included",
+     "WAL from the slot's confirmed position to the end: it may hold unpublished rows, and "
+     "includes other tables' WAL",
      [](S s) {
        if (s.slot().confirmed_lsn.is_valid()) s.put(s.slot().backlog_bytes());
      }},
@@ -381,8 +382,8 @@ const Metrics kSlotMetrics = {
        if (s.slot().restart_lsn.is_valid()) s.put(s.slot().retained_bytes());
      }},
     {gauge, "outbox_slot_safe_wal_bytes",
-     "safe_wal_size: WAL that can be written before the slot is in danger of losing its own; only "
-     "with max_slot_wal_keep_size set, 0 once it is past",
+     "safe_wal_size: WAL that can be written before the slot risks being invalidated; only with "
+     "max_slot_wal_keep_size set, 0 once it is past",
      [](S s) { s.put(s.slot().safe_wal_bytes); }},
     {gauge, "outbox_slot_catalog_xmin_age_transactions",
      "age(catalog_xmin): transactions since the oldest whose catalogue rows the slot keeps from "
@@ -392,7 +393,8 @@ const Metrics kSlotMetrics = {
      "Transactions that the server decoded on disk, since its statistics were reset (PostgreSQL 14 "
      "and later)",
      [](S s) { s.put(s.slot().spilled_transactions); }},
-    {gauge, "outbox_slot_spilled_bytes", "Bytes of these (PostgreSQL 14 and later)",
+    {gauge, "outbox_slot_spilled_bytes",
+     "Bytes of transactions that the server decoded on disk (PostgreSQL 14 and later)",
      [](S s) { s.put(s.slot().spilled_bytes); }},
     {gauge, "outbox_slot_large_transaction_seconds",
      "How long the server has been decoding a large transaction on disk, which holds up later "
@@ -418,16 +420,16 @@ const Metrics kSinkMetrics = {
     {counter,
      "outbox_sent_records_total",
      "Records that a broker has acknowledged, by topic: repeats and dead letters included (exactly "
-     "once: those of transactions that were aborted later, too), positions not",
+     "once: those of transactions that were aborted later, too), checkpoints excluded",
      by_topic<&DeliveryCounts::Topic::records>,
      {"topic"}},
     {counter,
      "outbox_sent_bytes_total",
-     "Bytes of these records' keys and values, uncompressed",
+     "Bytes of acknowledged records' keys and values, uncompressed",
      by_topic<&DeliveryCounts::Topic::bytes>,
      {"topic"}},
     {histogram, "outbox_produce_latency_seconds",
-     "From the hand-over of a record to the sink to the broker's acknowledgement; one value a "
+     "From the hand-over of a record to the sink to the broker's acknowledgement; one sample per "
      "record",
      [](S s) { s.put(s.sink().produce_latency()); }},
     {gauge,
@@ -458,7 +460,8 @@ const Metrics kKafkaMetrics = {
     {counter, "outbox_kafka_network_sent_bytes_total",
      "Bytes sent to brokers, compressed, requests included",
      [](S s) { s.put(s.kafka().totals().sent_bytes); }},
-    {counter, "outbox_expired_records_total", "Records older than their topic keeps records",
+    {counter, "outbox_expired_records_total",
+     "Records whose timestamp is older than their topic's retention",
      [](S s) { s.put(s.pipeline.kafka()->expired_records()); }},
     {gauge, "outbox_kafka_producers", "Kafka producers in use; more than one while requests queue",
      [](S s) { s.put(s.pipeline.kafka()->producers()); }},
@@ -482,13 +485,13 @@ const Metrics kClientMetrics = {
      }},
     {gauge,
      "outbox_kafka_broker_rtt_avg_seconds",
-     "Mean time from a request to its answer, of those since the client's statistics before; 0: "
-     "there was none",
+     "Mean round-trip time of requests to the broker in the last statistics interval; 0 without "
+     "requests",
      by_broker<&BrokerStatistics::rtt_avg_s>,
      {"broker"}},
     {gauge,
      "outbox_kafka_broker_rtt_p99_seconds",
-     "99th percentile of the same",
+     "99th percentile of the round-trip time of requests to the broker",
      by_broker<&BrokerStatistics::rtt_p99_s>,
      {"broker"}},
     {gauge,
@@ -505,11 +508,11 @@ bool has_client_statistics(S s) {
 
 const Metrics kDeadLetterMetrics = {
     {gauge, "outbox_dead_letters_stored",
-     "Dead letters of this slot in the table, as counted every 10 s by the active relay; no line "
+     "Dead letters of this slot in the table, as counted every 10 s by the active relay; absent "
      "with dead_letters.topic, or with on_poison: stop",
      [](S s) { s.put(s.pipeline.letter_summary()->letters); }},
     {gauge, "outbox_dead_letter_oldest_age_seconds",
-     "Time since the first failure of the oldest of them; no line when there is none",
+     "Time since the first failure of the oldest dead letter; absent when there is none",
      [](S s) {
        if (const auto& oldest = s.pipeline.letter_summary()->oldest) {
          s.put(std::max(0.0, to_seconds(s.now.wall - *oldest)));
@@ -519,8 +522,8 @@ const Metrics kDeadLetterMetrics = {
 
 const Metrics kCleanupMetrics = {
     {counter, "outbox_cleanup_removed_rows_total",
-     "Published rows deleted from the outbox tables; those of partitions that went as a whole not "
-     "counted",
+     "Published rows deleted from the outbox tables; excludes rows of dropped or detached "
+     "partitions",
      [](S s) { s.put(s.pipeline.cleaner()->counts().removed_rows); }},
     {counter,
      "outbox_cleanup_partitions_total",
@@ -531,7 +534,7 @@ const Metrics kCleanupMetrics = {
      },
      {"done"}},
     {gauge, "outbox_cleanup_age_seconds",
-     "Time since the clean-up last got through all tables; no line before, and without "
+     "Time since the clean-up last finished all tables; absent until then, and without "
      "cleanup.retention_ms",
      [](S s) { s.put_age(s.pipeline.cleaner()->counts().round_ended); }},
     {gauge,

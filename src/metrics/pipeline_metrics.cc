@@ -35,10 +35,10 @@ PipelineMetrics::PipelineMetrics(MetricsRegistry& registry, const Clock& clock)
       families_.push_back({group, metric, register_family(registry, metric)});
     }
   }
-  busy_ = registry.counter("outbox_loop_busy_seconds_total",
-                           "Time the one thread of all pipelines worked; its rate is the "
-                           "saturation of the process, 1 being all of one core");
-  idle_ = registry.counter("outbox_loop_idle_seconds_total", "Time it waited for something to do");
+  busy_ = registry.counter(
+      "outbox_loop_busy_seconds_total",
+      "Time that the event loop was busy; a rate of 1 means that it uses a whole core");
+  idle_ = registry.counter("outbox_loop_idle_seconds_total", "Time that the event loop was idle");
   longest_turn_ = registry.gauge("outbox_loop_longest_turn_seconds",
                                  "Longest turn of the loop within the last 30 to 60 s");
   registry.gauges("outbox_build_info", "1; the version, from git, is the label", {"version"})

@@ -271,8 +271,8 @@ Result<ChangeSource*> Pipeline::make_source(bool dry_run) {
   if (polls(config_)) {
     if (dry_run) {
       return fail(ErrorKind::configuration,
-                  "a dry run reads the log, and source.mode is polling: rows that nobody marks "
-                  "would come for ever",
+                  "a dry run cannot work with source.mode: polling: it marks no rows, so it would "
+                  "print the same ones for ever",
                   "look at the rows in the table, or set source.mode: wal for the dry run");
     }
     OUTRIDER_TRY(polling_, PollingSource::create(loop_, known, dsn, note));

@@ -202,8 +202,9 @@ Pipeline::Readiness Pipeline::readiness() const {
     return {false, std::string(backpressure ? "waiting" : to_string(phase)) + ": " + causes};
   }
   if (standby) {
-    return {true, polling_ ? "standby: a slot exists, so the log is relayed and not polled"
-                           : "standby: the slot is held by another process"};
+    return {true, polling_
+                      ? "standby: a slot exists, so events are streamed from the WAL and not polled"
+                      : "standby: the slot is held by another process"};
   }
   if (source_ && source_->awaits_first_look()) {
     return {false, "starting: reading the catalog"};

@@ -181,7 +181,7 @@ Result<> check_keyed_sink(const PipelineConfig& config) {
   if (const std::string fault = topic_name_fault(letters, config.sink());
       !letters.empty() && !fault.empty()) {
     return fail(ErrorKind::configuration,
-                "dead_letters.topic \"" + shown(letters) + "\" is no topic name: " + fault,
+                "dead_letters.topic \"" + shown(letters) + "\" is not a valid topic name: " + fault,
                 "name another topic, or remove it to keep dead letters in the table");
   }
   return kind.check(config);

@@ -101,9 +101,10 @@ void RelayLog::on_dead_letter(const OutboxEvent& event, const RowPlace& row,
   const bool follower = reason == DeadLetterReason::key_parked;
   const bool stays = slot_.empty();  // It was read from its table: polled, or republished.
   const char* what =
-      follower ? (stays ? "row waits behind a refused one of its key"
-                        : "row follows its parked key to the dead letters")
-               : (stays ? "row is refused and stays in its table" : "row becomes a dead letter");
+      follower
+          ? (stays ? "row waits behind a refused one of its key"
+                   : "row is stored as a dead letter, because an earlier event of its key is one")
+          : (stays ? "row is refused and stays in its table" : "row becomes a dead letter");
   const std::string line =
       follower ? "/follower/" + std::string(event.aggregate_id)
                : "/letter/" + row.commit_lsn.to_string() + "/" + std::to_string(row.index);

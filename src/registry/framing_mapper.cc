@@ -24,7 +24,7 @@ Result<> put_message_indexes(std::string_view path, std::string& out) {
   for (const std::string_view part : split_at(path, '.')) {
     const std::int32_t index = parse_number<std::int32_t>(part).value_or(-1);
     if (index < 0) {
-      return fail(ErrorKind::poison, "schema_registry.message_indexes is no path to a message",
+      return fail(ErrorKind::poison, "schema_registry.message_indexes is not a path to a message",
                   "give numbers from 0 with dots between, such as 1.0", "SCHEMA_INVALID");
     }
     put_zigzag(index, out);

@@ -27,7 +27,7 @@ Result<std::vector<std::string>> server_urls(std::string_view list) {
     const std::string lower = to_lower(url);
     if ((!lower.starts_with("http://") && !lower.starts_with("https://")) ||
         url.find_first_of(" ?#") != std::string::npos || has_control_character(url)) {
-      return fail(ErrorKind::configuration, "schema_registry.url is no list of HTTP addresses",
+      return fail(ErrorKind::configuration, "schema_registry.url is not a list of HTTP addresses",
                   "write https://host:port, several with commas");
     }
     urls.push_back(std::move(url));
@@ -47,9 +47,10 @@ Result<std::vector<std::string>> header_lines(const RegistryAccess& access) {
   if (!access.token.empty()) headers["Authorization"] = "Bearer " + access.token;
   for (const auto& [name, value] : headers) {
     if (name.empty() || !is_alnum_or(name, "-_.") || has_control_character(value)) {
-      return fail(ErrorKind::configuration,
-                  "schema_registry.token or an entry of schema_registry.headers is no HTTP header",
-                  "use letters, digits and - in a name, and one line as a value");
+      return fail(
+          ErrorKind::configuration,
+          "schema_registry.token or an entry of schema_registry.headers is not a valid HTTP header",
+          "use letters, digits and - in a name, and one line as a value");
     }
     lines.push_back(name + ": " + value);
   }

@@ -26,14 +26,14 @@ Result<> check_outcome(MapOutcome outcome, bool message) {
     return {};
   }
   if (!message) {
-    return fail(ErrorKind::poison, "the row's table is no outbox table any more",
+    return fail(ErrorKind::poison, "the row's table is no longer an outbox table",
                 "list the table in outbox.tables, or discard the dead letter");
   }
   if (outcome == MapOutcome::annotation) {
     return fail(ErrorKind::poison, "the message annotates a transaction that is over",
                 "discard the dead letter");
   }
-  return fail(ErrorKind::poison, "messages of that prefix are no events any more",
+  return fail(ErrorKind::poison, "messages of that prefix are no longer treated as events",
               "list the prefix in outbox.messages.prefixes, or discard the dead letter");
 }
 

@@ -45,7 +45,7 @@ FailurePolicy::Decision FailurePolicy::to_dead_letters(std::string_view key, con
                                 "this row";
     return {Decision::Action::wait, now + kParkedPoll,
             std::to_string(parked_.size()) +
-                " keys are parked, which is dead_letters.parked_keys_max: " + way_out};
+                " keys are parked, the limit set by dead_letters.parked_keys_max: " + way_out};
   }
   return {Decision::Action::dead_letter};
 }

@@ -534,7 +534,7 @@ bool Publisher::serve_retry(bool stopping, bool row_is_held, Now now) {
   }
   if (tracker_.lost_records() > 0 && tracker_.front()->row < retry_.row()) {
     retry_.give_up({ErrorKind::transient, "earlier rows are still waiting: " + holdup_.describe(),
-                    "give the command again when they are published", ""},
+                    "run the command again when they are published", ""},
                    now);
     return false;
   }

@@ -41,8 +41,9 @@ Result<> Recovery::create_slot(Now now) {
   if (!verdict) {
     // Another relay may have created the slot since, and the checkpoint may be of that one.
     if (!std::exchange(slot_missed_before_, true) && verdict.error().kind == ErrorKind::fatal) {
-      return fail(ErrorKind::transient,
-                  "the slot was missing: it is looked for once more before that is judged");
+      return fail(
+          ErrorKind::transient,
+          "the replication slot was not found; checking once more before treating it as lost");
     }
     return fail(std::move(verdict).error());
   }
@@ -136,8 +137,8 @@ std::optional<std::string> Recovery::replaced_server() const {
          "\" is of another server (system identifier " + stored->identity.system_id +
          ", this one has " + identity.system_id + "): rows committed there after " +
          stored->flushed.to_string() + " may be missing in " + words_of(policy_.sink).name +
-         "; going on because delivery.on_slot_lost says recreate; if both "
-         "servers are in use, give each pipeline its own source.name";
+         "; continuing because delivery.on_slot_lost says recreate; if both servers are in use, "
+         "give each pipeline its own source.name";
 }
 
 /// A checkpoint from before a promotion holds up to where the timelines fork; beyond that the same
@@ -153,9 +154,9 @@ Result<std::optional<StoredPosition>> Recovery::checkpoint_in_this_history() con
                   "the server was promoted: timeline " + std::to_string(joined_timeline_) +
                       " ended at " + fork.to_string() + ", this relay had read up to " +
                       tracker_.furthest_lsn().to_string() +
-                      "; records beyond the end are phantoms, the new primary does not have their "
-                      "rows",
-                  "a new start goes on from the new primary's slot", "SERVER_PROMOTED");
+                      "; events after that point were published, but the new primary does not have "
+                      "their rows (phantoms)",
+                  "the next start continues from the new primary's slot", "SERVER_PROMOTED");
     }
   }
   if (replaced_server()) {

@@ -132,7 +132,7 @@ std::uint64_t Relay::pending_records() const {
 
 std::string Relay::trouble() const {
   if (paused_by_operator_) {
-    return "paused by an operator (outrider resume goes on)";
+    return "paused by an operator (run outrider resume to continue)";
   }
   if (place_ != nullptr && !place_->trouble().empty() && recovery_.link_up()) {
     return "dead letters: " + place_->trouble();
@@ -286,7 +286,7 @@ void Relay::handle_start(const StreamStart& start, Now now) {
     if (publisher_.retry().has_letter()) {
       publisher_.retry().give_up(
           {ErrorKind::transient, "another relay may have held the slot meanwhile",
-           "give the command again", ""},
+           "run the command again", ""},
           now);
     }
   }
@@ -666,7 +666,7 @@ void Relay::notice_freeze(Now now) {
     return;
   }
   Error error{ErrorKind::transient,
-              "this process stood still for " + std::to_string(late->count()) + " s",
+              "this process was frozen for " + std::to_string(late->count()) + " s",
               "find out what stopped it; another relay may have taken over meanwhile", ""};
   if (tracker_.in_flight(AckTracker::Place::sink) > 0 || publisher_.isolator().one_alone()) {
     replace_producer(now);

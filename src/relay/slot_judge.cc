@@ -15,8 +15,8 @@ std::string missing_in(SinkKind sink) {
 
 // The slot first: what is written again before there is one to see it would be lost a second time.
 constexpr const char* kRepublishHint =
-    "start once with delivery.on_slot_lost: recreate, so that a slot is there and goes on; only "
-    "when it streams, send the rows of the whole gap again (\"outrider republish\", "
+    "start once with delivery.on_slot_lost: recreate, which creates a new slot; wait until the "
+    "relay streams, then resend the rows of the gap (\"outrider republish\", "
     "docs/operations/troubleshooting.md, \"Lost slot\"); Patroni drops a slot that is not listed "
     "under \"slots:\" (\"outrider doctor\" prints the setting)";
 
@@ -41,7 +41,7 @@ Result<> judge_server(const SlotIdentity& identity, Lsn wal_end, const StoredPos
                     "an older copy",
                 "records of " + between(wal_end, stored.flushed) + " are in " +
                     words_of(sink).name +
-                    " and not in the database; decide what they are worth, run "
+                    " and not in the database; decide how consumers should treat them, run "
                     "\"outrider forget-position\" and start again",
                 "SERVER_RESTORED");
   }
@@ -51,7 +51,7 @@ Result<> judge_server(const SlotIdentity& identity, Lsn wal_end, const StoredPos
 std::string promotion_warning(const SlotIdentity& identity, Lsn from, const StoredPosition& stored,
                               SinkKind sink) {
   return "the server was promoted: timeline " + std::to_string(stored.identity.timeline) + " -> " +
-         std::to_string(identity.timeline) + "; the slot goes on from " + from.to_string() +
+         std::to_string(identity.timeline) + "; the slot continues from " + from.to_string() +
          ", records up to " + stored.flushed.to_string() +
          " were relayed before (rows the new primary never got stay in " + words_of(sink).name +
          " as phantoms, rows it has may come again)";
@@ -88,7 +88,7 @@ Result<SlotVerdict> judge_missing_slot(const SlotIdentity& identity, Lsn wal_end
   if (!policy.witness) {
     return fail(ErrorKind::fatal,
                 named(identity) +
-                    " does not exist, and without a witness nobody can tell whether "
+                    " does not exist, and with delivery.witness off the relay cannot tell whether "
                     "it is new or was lost",
                 "make it by hand (\"outrider init\" prints the statement), or set "
                 "delivery.witness: true",
@@ -142,18 +142,18 @@ Result<SlotVerdict> judge_slot(const SlotIdentity& identity, const StreamStart& 
   const bool made_anew = start.slot_restart_lsn > stored->point.lsn;
   const std::string what =
       identity.timeline > stored->identity.timeline
-          ? " is younger than the promotion of this server"
-          : (made_anew ? " was dropped and made anew, or somebody else read on with it"
+          ? " was created after the promotion of this server"
+          : (made_anew ? " was dropped and recreated, or another client has read from it"
                        : " was advanced by somebody else");
   const std::string message =
-      named(identity) + what + ": it stands at " + start.slot_confirmed_lsn.to_string() +
+      named(identity) + what + ": it is at " + start.slot_confirmed_lsn.to_string() +
       ", the relay confirmed nothing past " + stored->point.lsn.to_string() + "; " +
       between(stored->flushed, start.slot_confirmed_lsn) + missing_in(policy.sink);
   if (policy.on_slot_lost == OnSlotLost::stop) {
     return fail(ErrorKind::fatal, message, kRepublishHint,
                 made_anew ? "SLOT_RECREATED" : "SLOT_ADVANCED");
   }
-  verdict.warnings.push_back(message + "; going on because delivery.on_slot_lost says recreate");
+  verdict.warnings.push_back(message + "; continuing because delivery.on_slot_lost says recreate");
   return verdict;
 }
 

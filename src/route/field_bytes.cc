@@ -64,7 +64,7 @@ Result<std::optional<std::string_view>> field_bytes(const Field& field, std::str
                         "report this row, a server does not send such a value");
   }
   if (!decode_hex(field.value.text, scratch)) {
-    return refuse_field(field, "is bytea with a character that is no hexadecimal digit",
+    return refuse_field(field, "is bytea with a character that is not a hexadecimal digit",
                         "report this row, a server does not send such a value");
   }
   return std::optional<std::string_view>(scratch);

@@ -32,7 +32,7 @@ Result<std::optional<std::int64_t>> field_epoch_ms(const Field& field) {
   }
   const std::optional<std::int64_t> time = epoch_ms(*text);
   if (!time) {
-    return refuse_field(field, "holds no point in time (infinity is none)",
+    return refuse_field(field, "does not hold a finite date and time",
                         "write a date and time, or NULL for the time of the commit");
   }
   if (*time <= 0) {
@@ -49,7 +49,7 @@ Result<std::optional<std::int32_t>> field_partition(const Field& field) {
   }
   const std::optional<std::int64_t> number = parse_number(*text);
   if (!number || *number < 0 || *number > std::numeric_limits<std::int32_t>::max()) {
-    return refuse_field(field, "is no number of a partition",
+    return refuse_field(field, "is not a valid partition number",
                         "write 0 or more, or NULL to let the key decide");
   }
   return std::optional(static_cast<std::int32_t>(*number));

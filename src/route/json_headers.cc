@@ -8,7 +8,7 @@ Result<> JsonHeaders::add(const Field& field, std::vector<RecordHeader>& headers
   const RecordHeader id = headers.front();
   for (const RecordHeader& member : members_) {
     if (member.name.find('\0') != std::string_view::npos) {  // Clients in C would cut it there.
-      return refuse_field(field, "has a member with a zero byte in its name",
+      return refuse_field(field, "has a key with a zero byte in its name",
                           "give the header another name");
     }
     if (member.name != id.name) {

@@ -16,10 +16,10 @@ Result<std::optional<std::string_view>> JsonScratch::read(const Field& field,
     return std::optional<std::string_view>();
   }
   if (const std::optional<JsonError> error = read_json_object(*bytes, parsed, handler)) {
-    return refuse_field(field,
-                        "is no JSON object that can be read, at byte " + std::to_string(error->at) +
-                            ": " + error->why,
-                        "write a JSON object or NULL into the column");
+    return refuse_field(
+        field,
+        "is not a valid JSON object, at byte " + std::to_string(error->at) + ": " + error->why,
+        "write a JSON object or NULL into the column");
   }
   return bytes;
 }

@@ -32,8 +32,7 @@ Result<> MessageReader::read(std::string_view content) {
   if (const auto error = read_json_object(content, scratch_, *this)) {
     return fail(
         ErrorKind::poison,
-        "is no JSON object that can be read, at byte " + std::to_string(error->at) + ": " +
-            error->why,
+        "is not a valid JSON object, at byte " + std::to_string(error->at) + ": " + error->why,
         "send events with outrider.emit_message(), or the JSON that docs/reference/records.md "
         "describes");
   }

@@ -258,7 +258,8 @@ Result<> OutboxRecordMapper::fill_headers(const ColumnPlan& plan, const Insert& 
   record.headers.clear();
   OUTRIDER_TRY(std::optional<std::string_view> id, field_text(field(plan.layout->id)));
   if (!id) {
-    return refuse_field(field(plan.layout->id), "is NULL, and consumers know an event by it",
+    return refuse_field(field(plan.layout->id),
+                        "is NULL, but consumers need it to identify the event",
                         "declare the column NOT NULL");
   }
   record.headers.push_back(RecordHeader{kIdHeader, id});
@@ -340,7 +341,7 @@ Result<> OutboxRecordMapper::fill_from_message(const EventSource& source, const 
   record.headers.clear();
   if (!parts.annotates) {
     if (!parts.id.text) {
-      return fail(ErrorKind::poison, "has no \"id\", and consumers know an event by it",
+      return fail(ErrorKind::poison, "has no \"id\", but consumers need it to identify the event",
                   "send events with outrider.emit_message(), which makes an id");
     }
     const bool keyed = outbox_.key == RecordKey::aggregate_id;

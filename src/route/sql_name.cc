@@ -185,7 +185,7 @@ class NameReader {
 };
 
 tl::unexpected<Error> refuse(const std::string& text, const std::string& reason) {
-  return fail(ErrorKind::configuration, "\"" + text + "\" is no table name: " + reason,
+  return fail(ErrorKind::configuration, "\"" + text + "\" is not a valid table name: " + reason,
               "write schema.table as in SQL, with double quotes around a part that has upper case "
               "letters, dots or spaces");
 }

@@ -83,7 +83,7 @@ std::optional<TableEntry> parse_wildcards(std::string_view text) {
 }
 
 Result<TableEntry> parse_table_entry(const std::string& text) {
-  const std::string refusal = fmt::format("\"{}\" is no table pattern", text);
+  const std::string refusal = fmt::format("\"{}\" is not a valid table pattern", text);
   if (is_regex_entry(text)) {
     Result<std::string> regex = portable_regex(std::string_view(text).substr(1, text.size() - 2));
     if (!regex) {

@@ -38,6 +38,16 @@ std::string character_code(std::string_view text) {
   return size == 0 ? fmt::format("byte 0x{:02X}", byte(0)) : fmt::format("U+{:04X}", code);
 }
 
+/// Names the character at `at`, and says where it is.
+std::string contained_character(std::string_view topic, std::size_t at) {
+  const char c = topic[at];
+  const std::string name = c == ' '              ? "a space"
+                           : c > ' ' && c <= '~' ? fmt::format("'{}'", c)
+                                                 : character_code(topic.substr(at));
+  return "it contains " + name +
+         (at == 0 ? " at the start" : " after \"" + shown(topic.substr(0, at)) + "\"");
+}
+
 std::string length_fault(std::string_view topic, std::size_t bytes_max) {
   if (topic.size() <= bytes_max) {
     return {};
@@ -55,8 +65,7 @@ std::string plain_name_fault(std::string_view topic) {
       topic, [](char c) { return static_cast<unsigned char>(c) < 0x20 || c == 0x7F; });
   if (bad != topic.end()) {
     const auto at = static_cast<std::size_t>(bad - topic.begin());
-    return "character " + character_code(topic.substr(at)) + " at byte " + std::to_string(at) +
-           " is a control character";
+    return contained_character(topic, at) + ", which is a control character";
   }
   return length_fault(topic, kPlainNameBytesMax);
 }
@@ -71,13 +80,12 @@ std::string topic_name_fault(std::string_view topic, SinkKind sink) {
     return plain_name_fault(topic);
   }
   if (topic == "." || topic == "..") {
-    return "\".\" and \"..\" are no names";
+    return "\".\" and \"..\" are reserved names";
   }
   auto bad = std::find_if_not(topic.begin(), topic.end(), is_topic_character);
   if (bad != topic.end()) {
     auto at = static_cast<std::size_t>(bad - topic.begin());
-    return "character " + character_code(topic.substr(at)) + " at byte " + std::to_string(at) +
-           " is none of a-z, A-Z, 0-9, '.', '_' and '-'";
+    return contained_character(topic, at) + "; Kafka allows only a-z, A-Z, 0-9, '.', '_' and '-'";
   }
   return length_fault(topic, kTopicBytesMax);
 }
@@ -100,9 +108,9 @@ Result<std::string_view> TopicSet::add(std::string_view topic) {
     return std::string_view(*found);
   }
   if (std::string fault = topic_name_fault(topic, sink_); !fault.empty()) {
-    return fail(ErrorKind::poison, "\"" + shown(topic) + "\" is no topic name: " + fault,
+    return fail(ErrorKind::poison, "\"" + shown(topic) + "\" is not a valid topic name: " + fault,
                 std::string("make route.pattern and route.replacement give a name that ") +
-                    words_of(sink_).name + " allows, or write the event anew with another value");
+                    words_of(sink_).name + " allows, or insert the event again with another value");
   }
   if (topics_.size() >= topics_max_) {
     return fail(ErrorKind::poison,

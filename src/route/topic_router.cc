@@ -25,7 +25,7 @@ void fill_in_source(std::string_view topic, const EventSource& source, std::stri
 Result<> check_fixed_topic(const std::string& topic, const std::string& sample, SinkKind sink) {
   if (std::string fault = topic_name_fault(sample, sink); !fault.empty()) {
     return fail(ErrorKind::configuration,
-                "route.topic \"" + shown(topic) + "\" is no topic name: " + fault,
+                "route.topic \"" + shown(topic) + "\" is not a valid topic name: " + fault,
                 std::string("set route.topic to a name that ") + words_of(sink).name + " allows");
   }
   return {};

@@ -43,7 +43,7 @@ std::optional<Error> missing_grant(const DoctorInput& in, const TableUse& table,
 }
 
 Outcome check_grants(const DoctorInput& in) {
-  if (in.more.tables.empty()) return skipped("not looked at: no outbox table is there");
+  if (in.more.tables.empty()) return skipped("not checked: no outbox table exists");
   const std::vector<std::string> needed = outbox_privileges(in.pipeline);
   const bool relay_needs_them = !running_privileges(in.pipeline).empty();
   std::vector<Error> faults;
@@ -70,7 +70,7 @@ Outcome check_cleanup(const DoctorInput& in) {
             "the server is a standby, where nothing can be removed",
             {FixKind::config, "cleanup.retention_ms: 0", "or point source.dsn at the primary"}};
   }
-  if (in.access.empty()) return skipped("not looked at: no outbox table is there");
+  if (in.access.empty()) return skipped("not checked: no outbox table exists");
   std::vector<Error> misfits;
   for (const OutboxAccess& table : in.access) {
     if (std::optional<Error> misfit = cleanup_misfit(in.pipeline, table)) {

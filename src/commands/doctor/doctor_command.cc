@@ -17,7 +17,8 @@ namespace {
 std::vector<Error> problems_of(const ConfigReport& report, const PipelineConfig& pipeline) {
   std::vector<Error> problems;
   for (const std::string& line : report.problems) {
-    problems.push_back({ErrorKind::configuration, line, "outrider check-config tells all", {}});
+    problems.push_back(
+        {ErrorKind::configuration, line, "outrider check-config lists every problem", {}});
   }
   if (Result<> apart = check_polled_tables_apart(report.loaded.config); !apart) {
     problems.push_back(std::move(apart).error());

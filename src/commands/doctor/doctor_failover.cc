@@ -62,7 +62,7 @@ Outcome synced_copy(const StandbyFacts& standby, const DoctorInput& in) {
     if (in.server.platform == Platform::patroni) {
       fix = {FixKind::shell, patroni_sync_slots_command(in.server), {}};
     }
-    return {Verdict::fail, copy + " is not there: a failover loses it", std::move(fix)};
+    return {Verdict::fail, copy + " does not exist: a failover loses it", std::move(fix)};
   }
   if (!standby.slot->synced) {
     return {Verdict::fail,
@@ -84,7 +84,7 @@ Outcome synced_copy(const StandbyFacts& standby, const DoctorInput& in) {
   if (is_invalidated(*standby.slot)) {
     return {Verdict::fail,
             copy + " is invalidated",
-            {FixKind::none, {}, "on the standby drop it, so that it is copied anew: " + drop}};
+            {FixKind::none, {}, "on the standby drop it, so that it is copied again: " + drop}};
   }
   return passed(copy + " is synced and not temporary");
 }
@@ -99,7 +99,7 @@ Outcome patroni_copy(const StandbyFacts& standby, const DoctorInput& in) {
   if (!standby.slot) {
     return {Verdict::warn,
             copy +
-                " is not there: a failover loses the slot, and Patroni drops it at the next "
+                " does not exist: a failover loses the slot, and Patroni drops it at the next "
                 "restart unless it is listed under slots: or ignore_slots:",
             keep_slot(in, "Patroni then restarts each replica once, to copy the slot")};
   }
@@ -135,13 +135,13 @@ Outcome check_failover_slot(const DoctorInput& in) {
             {FixKind::none, {}, kNameAllHosts}};
   }
   if (!wanted && in.server.platform == Platform::patroni) {
-    return skipped("an ordinary slot, which is for Patroni to copy (36)");
+    return skipped("an ordinary slot, which is for Patroni to copy (check 36)");
   }
   if (!wanted && in.more.physical_slots == 0 && in.standbys.empty()) {
-    return skipped("no standby is known, and the slot is no failover slot");
+    return skipped("no standby is known, and the slot is not a failover slot");
   }
   return {Verdict::warn,
-          the_slot(in) + " is no failover slot: the promotion of a standby loses it",
+          the_slot(in) + " is not a failover slot: the promotion of a standby loses it",
           {FixKind::shell, make_failover_slot_command(in.server, in.pipeline.source.slot),
            "with the relay stopped, as a role with REPLICATION, at the primary"}};
 }
@@ -149,7 +149,8 @@ Outcome check_failover_slot(const DoctorInput& in) {
 Outcome check_patroni(const DoctorInput& in) {
   if (in.server.platform != Platform::patroni) return skipped("Patroni does not run this server");
   if (in.server.slot ? in.server.slot->failover : in.pipeline.source.failover_slot) {
-    return passed("Patroni 4.1 leaves a failover slot alone (34); do not list it under slots:");
+    return passed(
+        "Patroni 4.1 leaves a failover slot alone (check 34); do not list it under slots:");
   }
   if (!in.server.slot) {
     return {Verdict::warn, "Patroni drops " + the_slot(in) + " unless it is listed under slots:",

@@ -145,7 +145,7 @@ Outcome producer_id(const DoctorInput& in) {
   if (is_refused(*in.kafka.producer_id_fault)) {
     outcome.fix = grant_fix(in, {"IdempotentWrite"}, "--cluster");
     outcome.fix.note += std::string(outcome.fix.note.empty() ? "" : "; ") +
-                        "not needed from Kafka 3.0 on where any topic may be written (63)";
+                        "not needed from Kafka 3.0 on where any topic may be written (check 63)";
   }
   return outcome;
 }
@@ -184,7 +184,7 @@ void judge_missing(const DoctorInput& in, const TopicFacts& topic, Gathered& gat
     gathered.add(Verdict::warn,
                  "no topic of events is known, and kafka.topics.create is false: rows wait until "
                  "the topic of their type is made",
-                 "", "make the topics, and name them with --topic to have them looked at");
+                 "", "make the topics, and name them with --topic to have them checked");
   } else if (!topic.exists && !topic.creation_asked) {
     gathered.add(Verdict::fail, topic_label(topic.name) + " does not exist",
                  create_command(in, topic));
@@ -200,9 +200,9 @@ Outcome topics(const DoctorInput& in) {
     if (topic.use != TopicUse::positions) judge_missing(in, topic, gathered);
   }
   std::string found = names_of(in);
-  found = found.empty() ? "none yet; the relay may make them" : "there: " + found;
+  found = found.empty() ? "none exists yet; the relay may create them" : "there: " + found;
   if (in.kafka.topics_left_out > 0) {
-    found += "; " + std::to_string(in.kafka.topics_left_out) + " more were not looked at";
+    found += "; " + std::to_string(in.kafka.topics_left_out) + " more were not checked";
   }
   return gathered.or_passed(found);
 }
@@ -224,7 +224,7 @@ Outcome write_grants(const DoctorInput& in) {
                  refused ? grant(in, writing(topic), on_topic(topic)) : "",
                  refused ? "" : topic.write->hint);
   }
-  if (asked == 0) return skipped("no topic is there to ask for (62)");
+  if (asked == 0) return skipped("there is no topic to check (check 62)");
   return gathered.or_passed("may write to " + std::to_string(asked) +
                             " topic(s); nothing was written");
 }
@@ -248,11 +248,11 @@ Outcome size_limits(const DoctorInput& in) {
                        std::to_string(*topic.message_bytes_max) +
                        " bytes, and the relay sends up "
                        "to " +
-                       std::to_string(own) + ": rows between become dead letters",
+                       std::to_string(own) + ": events between these sizes become dead letters",
                    set_command(in, topic, "max.message.bytes=" + std::to_string(own)));
     }
   }
-  if (known == 0) return gathered.or_passed("no topic is there to ask for (62)");
+  if (known == 0) return gathered.or_passed("there is no topic to check (check 62)");
   return gathered.or_passed("records of up to " + std::to_string(own) +
                             " bytes (message.max.bytes) fit every topic");
 }
@@ -273,13 +273,13 @@ void judge_replicas(const DoctorInput& in, const TopicFacts& topic, Gathered& ga
                : set_command(in, topic, "min.insync.replicas=" + std::to_string(topic.replicas)),
         enough ? "bring the brokers of the missing replicas back" : more_replicas);
   } else if (topic.replicas < 2) {
-    gathered.add(Verdict::warn, of + ": an acknowledged record stands on one broker only", "",
+    gathered.add(Verdict::warn, of + ": an acknowledged record is stored on one broker only", "",
                  more_replicas);
   } else if (least < 2) {
     gathered.add(Verdict::warn, of + ": an acknowledgement may mean one broker only",
                  set_command(in, topic, "min.insync.replicas=2"));
   } else if (least >= topic.replicas) {
-    gathered.add(Verdict::warn, of + ": one broker down, and every record is refused", "",
+    gathered.add(Verdict::warn, of + ": if one broker fails, every record is refused", "",
                  more_replicas);
   }
 }
@@ -292,7 +292,7 @@ Outcome in_sync(const DoctorInput& in) {
     ++known;
     judge_replicas(in, topic, gathered);
   }
-  if (known == 0) return skipped("no topic is there whose settings may be read (62, 64)");
+  if (known == 0) return skipped("there is no topic whose settings may be read (checks 62, 64)");
   return gathered.or_passed("the relay asks for acks=all, and every topic has replicas for that");
 }
 
@@ -349,8 +349,9 @@ Outcome position_topic(const DoctorInput& in) {
                      " partitions: the relay uses the first only",
                  "");
   }
-  return gathered.or_passed(topic_label(topic->name) +
-                            (topic->exists ? " is there, compacted" : " is made at the start"));
+  return gathered.or_passed(topic_label(topic->name) + (topic->exists
+                                                            ? " is there, compacted"
+                                                            : " is created when the relay starts"));
 }
 
 Outcome position_grants(const DoctorInput& in) {
@@ -359,7 +360,7 @@ Outcome position_grants(const DoctorInput& in) {
   if (in.kafka.mock) return skipped("a mock cluster has no grants");
   const TopicFacts* topic = positions(in);
   if (topic == nullptr || !topic->exists)
-    return skipped("the position topic is not there yet (66)");
+    return skipped("the position topic is not there yet (check 66)");
   Gathered gathered(admin_note(in));
   for (const std::optional<Error>& fault : {topic->write, topic->read}) {
     if (!fault) continue;
@@ -381,8 +382,8 @@ Outcome transactions(const DoctorInput& in) {
   }
   if (!in.has_kafka()) return skipped(kNoKafka);
   Outcome outcome = skipped(
-      "not asked: an answer would fence a relay that runs. Where Kafka has ACLs the relay needs "
-      "WRITE and DESCRIBE on transactional ids that begin with outrider-");
+      "not checked, because the test would stop a running relay. Where Kafka has ACLs the relay "
+      "needs WRITE and DESCRIBE on transactional ids that begin with outrider-");
   outcome.fix = grant_fix(in, {"Write", "Describe"},
                           "--transactional-id outrider- --resource-pattern-type prefixed");
   return outcome;

@@ -22,7 +22,7 @@ void add_unreadable_matches(const DoctorInput& in, std::vector<Error>& faults) {
 Outcome faulty_matches(const std::vector<Error>& faults) {
   Outcome outcome =
       failed(faults, "outrider init --apply publishes and grants on all matches at once");
-  outcome.fix.note += fmt::format("{}put a table that is no outbox in outbox.exclude_tables",
+  outcome.fix.note += fmt::format("{}put a table that is not an outbox in outbox.exclude_tables",
                                   outcome.fix.note.empty() ? "" : "; ");
   return outcome;
 }
@@ -62,7 +62,7 @@ Outcome check_matches(const DoctorInput& in) {
   }
   const bool is_polled = in.pipeline.source.mode == SourceMode::polling;
   return passed(fmt::format("{} found; {}", facts.wanted.size() - facts.rule.names().size(),
-                            is_polled ? "for their columns see 43" : "all can be relayed"));
+                            is_polled ? "check 43 covers their columns" : "all can be relayed"));
 }
 
 }  // namespace outrider

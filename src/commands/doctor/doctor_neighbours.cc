@@ -13,7 +13,7 @@ namespace {
 /// The advice for the first database that needs any; `fine` if none does.
 Outcome first_advice(const DoctorInput& in, Verdict verdict, FixKind kind, std::string fine,
                      const std::function<Advice(const Neighbours&)>& advice_for) {
-  if (in.neighbours.empty()) return skipped("not looked at: the catalog could not be read");
+  if (in.neighbours.empty()) return skipped("not checked: the catalog could not be read");
   Outcome outcome = passed(std::move(fine));
   for (const Neighbours& each : in.neighbours) {
     const Advice advice = advice_for(each);

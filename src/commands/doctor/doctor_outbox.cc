@@ -60,7 +60,7 @@ Outcome slot_exists(const DoctorInput& in) {
                   in.server.slot->confirmed_flush_lsn.to_string());
   }
   if (makes_slot(in.pipeline.source)) {
-    return passed(slot_name(in) + " is not there and is made at the start");
+    return passed(slot_name(in) + " does not exist yet; the relay creates it when it starts");
   }
   return {Verdict::fail,
           slot_name(in) + " does not exist",
@@ -91,13 +91,15 @@ Outcome slot_free(const DoctorInput& in) {
     return passed("held by a relay (" + holder + "); another one waits as its standby");
   }
   if (has_foreign_plugin(slot)) {
-    return skipped("its reader (" + holder + ") has to run until outrider take-over says so (31)");
+    return skipped("its reader (" + holder +
+                   ") has to run until outrider take-over says so (check 31)");
   }
   const std::string who = in.more.holder_application.empty()
                               ? "another role"
                               : "\"" + in.more.holder_application + "\"";
   return {Verdict::fail,
-          slot_name(in) + " is in use by " + who + " (" + holder + "), which is no relay of it",
+          slot_name(in) + " is in use by " + who + " (" + holder +
+              "), which is not a relay of this pipeline",
           {FixKind::sql, "SELECT pg_terminate_backend(" + std::to_string(slot.active_pid) + ")",
            "stop that reader for good, or it comes back; if it is meant to stay, choose another "
            "source.slot"}};
@@ -125,7 +127,7 @@ Outcome slot_health(const DoctorInput& in) {
         Verdict::warn,
         told + ": the slot is lost with the next checkpoint",
         {FixKind::sql, "ALTER SYSTEM SET max_slot_wal_keep_size = '50GB'; SELECT pg_reload_conf()",
-         "at once, and with room for it on the disk; then let the relay catch up"}};
+         "do this now, if the disk has room for it; then let the relay catch up"}};
   }
   if (in.more.safe_wal_bytes)
     told += ", lost after " + size_text(*in.more.safe_wal_bytes) + " more";
@@ -163,7 +165,8 @@ bool messages_only(const DoctorInput& in) {
 Outcome outbox_tables(const DoctorInput& in) {
   if (messages_only(in)) return passed("none is needed: events are logical messages");
   const std::vector<QualifiedName>& names = in.server.rule.names();
-  if (names.empty() && in.server.rule.has_patterns()) return skipped("none is listed by name (47)");
+  if (names.empty() && in.server.rule.has_patterns())
+    return skipped("none is listed by name (check 47)");
   std::vector<Error> faults;
   for (const QualifiedName& name : names) {
     if (auto table = check_table(in.known(), name); !table) faults.push_back(table.error());
@@ -191,24 +194,25 @@ Outcome publication(const DoctorInput& in) {
   const auto [plan, fault] = plugin_plan(in);
   if (plan.plugin != Plugin::pgoutput) return skipped("wal2json reads no publication");
   if (in.server.slot && has_foreign_plugin(*in.server.slot)) {
-    return skipped("outrider take-over prepares it (31)");
+    return skipped("outrider take-over prepares it (check 31)");
   }
   const std::vector<OutboxTable> tables = usable_tables(in.known());
   const bool has_patterns = in.server.rule.has_patterns();
   if (tables.empty() && !has_patterns && !messages_only(in)) {
-    return skipped("not looked at: no outbox table is there (40)");
+    return skipped("not checked: no outbox table exists (check 40)");
   }
   StartPlan checked;
   if (auto judged = check_publication(in.known(), tables, checked); !judged) {
     return failed(judged.error());
   }
   const std::string name = "publication \"" + in.pipeline.source.publication + "\"";
-  if (!in.server.publication) return passed(name + " is not there and is made at the start");
+  if (!in.server.publication)
+    return passed(name + " does not exist yet; the relay creates it when it starts");
   if (!checked.warnings.empty()) {
-    return {
-        Verdict::warn, checked.warnings.front(), {FixKind::none, {}, "change it when it suits"}};
+    return {Verdict::warn, checked.warnings.front(), {FixKind::none, {}, "not urgent"}};
   }
-  if (has_patterns) return passed(name + " publishes inserts; for the matching tables see 47");
+  if (has_patterns)
+    return passed(name + " publishes inserts; for the matching tables see check 47");
   return passed(name + (tables.empty() ? " is there, and needs no table"
                                        : " publishes the inserts of every outbox table"));
 }
@@ -242,7 +246,7 @@ Outcome ddl_recorded(const DoctorInput& in) {
   }
   const std::string without =
       ". Undetectable without it: rows of a table that joins and leaves the outbox between two "
-      "looks at the catalog or while no relay runs, rows hidden before the relay's first start, "
+      "checks of the catalog or while no relay runs, rows hidden before the relay's first start, "
       "and rows that a table swap inserts before its ALTER PUBLICATION. SET UNLOGGED or a rename "
       "that is undone, and ATTACH PARTITION of a table with rows, cannot be told from harmless "
       "DDL, so they hold back the clean-up";
@@ -298,14 +302,14 @@ Outcome old_rows(const DoctorInput& in) {
     if (outcome.fix.kind == FixKind::sql) continue;
     outcome.fix = {FixKind::sql,
                    "DELETE FROM " + name + " WHERE created_at < now() - interval '7 days'",
-                   "periodically; rows may go as soon as they are committed, the relay reads the "
-                   "log. Keep as much as you want to be able to send again"};
+                   "run this regularly; the relay reads the WAL, so rows can be deleted as soon as "
+                   "they are committed. Keep those that you may want to republish"};
   }
   if (in.server.rule.has_patterns()) {
     tell(told.empty() ? "the matching tables hold" : "further matching tables hold", matches);
   }
-  if (messages_only(in)) return skipped("a message leaves nothing behind");
-  if (told.empty()) return skipped("not looked at: no outbox table is there (40)");
+  if (messages_only(in)) return skipped("logical messages leave no rows to remove");
+  if (told.empty()) return skipped("not checked: no outbox table exists (check 40)");
   outcome.found = told;
   if (outcome.verdict == Verdict::warn) outcome.found += ": nothing was ever deleted";
   return outcome;
@@ -379,13 +383,13 @@ Outcome dead_letter_view(const DoctorInput& in) {
   }
   if (!in.letters) return skipped(kNoServer);
   if (in.letters->unreachable || in.letters->facts.text(0, "has_table") != "t") {
-    return skipped("not looked at: the dead-letter table is not there (50)");
+    return skipped("not checked: the dead-letter table is not there (check 50)");
   }
   if (in.letters->columns.has_view) return passed("outrider.outbox_dead_letters");
-  return {
-      Verdict::warn,
-      "view outrider.outbox_dead_letters is not there: nobody can look at dead letters with SQL",
-      install(in)};
+  return {Verdict::warn,
+          "view outrider.outbox_dead_letters does not exist, so dead letters cannot be browsed "
+          "with SQL",
+          install(in)};
 }
 
 constexpr char kSlot[] = "Replication slot";

@@ -10,7 +10,7 @@
 namespace outrider {
 namespace {
 
-constexpr char kNoRabbit[] = "not looked at: no broker was reached (70)";
+constexpr char kNoRabbit[] = "not checked: no broker was reached (check 70)";
 constexpr char kNoExchange[] = "no exchange is known: name the topics with --topic";
 
 bool rabbit_reached(const DoctorInput& in) {
@@ -49,7 +49,7 @@ Outcome rabbit_hosts(const DoctorInput& in) {
 /// A refused permission hides whether the exchange exists.
 Outcome judge_exchanges(const DoctorInput& in, bool permissions) {
   if (!rabbit_reached(in)) return skipped(kNoRabbit);
-  if (in.rabbitmq.alarm) return skipped("not looked at: the broker has an alarm (73)");
+  if (in.rabbitmq.alarm) return skipped("not checked: the broker has an alarm (check 73)");
   if (in.rabbitmq.exchanges.empty()) return skipped(kNoExchange);
   Outcome outcome;
   std::vector<std::string> sound;
@@ -61,7 +61,8 @@ Outcome judge_exchanges(const DoctorInput& in, bool permissions) {
     }
   }
   if (outcome.verdict != Verdict::pass) return outcome;
-  if (sound.empty()) return skipped(permissions ? "no exchange is there (71)" : "refused (72)");
+  if (sound.empty())
+    return skipped(permissions ? "no exchange exists (check 71)" : "refused (check 72)");
   return passed(permissions ? "may write to " + join(sound, ", ") + "; nothing was written"
                             : "there: " + join(sound, ", "));
 }

@@ -62,8 +62,8 @@ Outcome commands(const DoctorInput& in) {
     return {Verdict::fail, found + ", whose folder does not exist: the relay would not start", fix};
   }
   return {Verdict::warn,
-          "control.socket is not set: nobody can ask a running relay, pause it or send dead "
-          "letters again",
+          "control.socket is not set: status, pause and dead-letters cannot reach the relay, and "
+          "doctor cannot check it",
           fix};
 }
 
@@ -80,17 +80,19 @@ Outcome endpoint(const DoctorInput& in) {
 Outcome row_faults(const DoctorInput& in) {
   switch (in.pipeline.dead_letters.on_poison) {
     case OnPoison::dead_letter:
-      return passed("a row at fault becomes a dead letter, the others go on");
+      return passed(
+          "an event that cannot be published becomes a dead letter, and the others continue");
     case OnPoison::park_key:
-      return passed("a row at fault parks its key, the others go on");
+      return passed(
+          "an event that cannot be published holds back its key, and other keys continue");
     case OnPoison::stop:
       break;
   }
   return {
       Verdict::warn,
-      "dead_letters.on_poison is stop: one row at fault ends the relay for all the others",
+      "dead_letters.on_poison is stop: one event that cannot be published stops the whole pipeline",
       {FixKind::config, "pipelines." + in.pipeline.name + ".dead_letters.on_poison: dead_letter",
-       "keep stop only if no row may ever be passed over"}};
+       "keep stop only if no row may ever be set aside"}};
 }
 
 // Server ---------------------------------------------------------------------------------------
@@ -177,8 +179,8 @@ Outcome role(const DoctorInput& in) {
 
 Outcome walsender(const DoctorInput& in) {
   if (!in.walsender_asked) {
-    return skipped(in.server.may_replicate ? "not looked at: wal_level is not logical (12)"
-                                           : "not looked at: the role may not replicate (13)");
+    return skipped(in.server.may_replicate ? "not checked: wal_level is not logical (check 12)"
+                                           : "not checked: the role may not replicate (check 13)");
   }
   if (!in.walsender_fault) return passed("opened, and closed again");
   Outcome outcome = failed(*in.walsender_fault);
@@ -311,7 +313,7 @@ Outcome idle_timeout(const DoctorInput& in) {
 Outcome sender_timeout(const DoctorInput& in) {
   const std::int64_t own = in.pipeline.source.wal_sender_timeout_ms;
   const std::int64_t timeout = own > 0 ? own : in.server.wal_sender_timeout_ms;
-  const std::string told = "a relay that is gone without goodbye is noticed after " +
+  const std::string told = "the server notices a crashed or disconnected relay after " +
                            std::to_string(timeout / 1'000) + " s (" +
                            (own > 0 ? "source.wal_sender_timeout_ms" : "wal_sender_timeout") + ")";
   const Fix fix{FixKind::config,
@@ -319,12 +321,12 @@ Outcome sender_timeout(const DoctorInput& in) {
                 {}};
   if (timeout == 0) {
     return {Verdict::warn,
-            "wal_sender_timeout is 0: the server never notices that a relay is gone without "
-            "goodbye, and a standby never gets the slot",
+            "wal_sender_timeout is 0: the server never notices a crashed or disconnected relay, "
+            "and a standby never gets the slot",
             fix};
   }
   if (timeout > kSenderTimeoutLongMs) {
-    return {Verdict::warn, told + ": so long a standby waits for the slot", fix};
+    return {Verdict::warn, told + ": a standby relay waits that long for the slot", fix};
   }
   return passed(told);
 }

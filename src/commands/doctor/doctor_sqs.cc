@@ -25,7 +25,7 @@ std::string create_queue_command(const DoctorInput& in, const SqsQueueFacts& que
 }
 
 Outcome sqs_queues(const DoctorInput& in) {
-  if (in.sqs.unreachable) return skipped("not looked at: SQS was not reached (80)");
+  if (in.sqs.unreachable) return skipped("not checked: SQS was not reached (check 80)");
   if (in.sqs.queues.empty()) return skipped("no topic is known yet; name some with --topic");
   std::vector<std::string> found;
   std::vector<std::string> faults;
@@ -49,7 +49,7 @@ Outcome sqs_queues(const DoctorInput& in) {
 }
 
 Outcome sqs_order(const DoctorInput& in) {
-  if (in.sqs.endpoint.empty()) return skipped("not looked at: the settings are wrong (80)");
+  if (in.sqs.endpoint.empty()) return skipped("not checked: the settings are wrong (check 80)");
   if (!in.sqs.fifo) {
     return {Verdict::warn,
             "a standard queue keeps no order and removes no duplicates",

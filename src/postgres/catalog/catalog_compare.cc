@@ -114,7 +114,7 @@ std::optional<CatalogFinding> storage_flaw(const Look& look) {
         take_back(table.moved_to, table.name));
   }
   if (table.kind != 'r' && table.kind != 'p') {
-    return look.drift(std::string(" is no table any more (relkind ") + table.kind + ")",
+    return look.drift(std::string(" is no longer a table (relkind ") + table.kind + ")",
                       "put a table in its place");
   }
   if (table.is_partition) {
@@ -302,7 +302,7 @@ Traces old_traces(const std::optional<CatalogCheckpoint>& before, const CatalogF
 }
 
 std::string by_transaction(std::uint32_t xid) {
-  return " by transaction " + std::to_string(xid) + ", which the slot has still to pass";
+  return " by transaction " + std::to_string(xid) + ", which the relay has not reached yet";
 }
 
 }  // namespace

@@ -179,7 +179,7 @@ Result<PartitionMap::Layout> PartitionMap::judge(const Relation& relation) const
       return fail(ErrorKind::fatal,
                   "former partition " + quote_table_name(relation.name) +
                       " lacks columns that every event of the outbox tables has",
-                  "take it out of source.former_partitions if its rows are no events");
+                  "take it out of source.former_partitions if its rows are not events");
     }
     return Layout{{Member{alike, Lsn::max(), 0, {}, {}}}};
   }
@@ -251,7 +251,7 @@ Result<bool> PartitionMap::check_stranger(const Relation& relation, Lsn lsn, Lsn
               "the transaction at " + commit_lsn.to_string() + " has rows of table " + name +
                   " that may be events: it has the columns of " +
                   (alike != nullptr ? quote_table_name(*alike) : "an outbox table") +
-                  " and is no partition of it now",
+                  " and is not one of its partitions now",
               "if it was a partition, add " + name +
                   " to source.former_partitions, if it never was (the outbox of another service), "
                   "to source.foreign_tables, and start the relay again; nothing was skipped");

@@ -223,7 +223,7 @@ Result<> CleanupSql::check_table(const CleanupTable& table, const QueryResult& r
   if (!table.time.is_time() && (whole_days || !polls_)) {
     return fail(ErrorKind::configuration,
                 fmt::format("{} has no column \"{}\" with a time (type timestamptz or timestamp), "
-                            "by which old rows are told",
+                            "by which to find old rows",
                             name, cleanup_.time_column),
                 "set cleanup.time_column to the column with the time of the event");
   }

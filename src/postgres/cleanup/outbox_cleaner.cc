@@ -184,7 +184,7 @@ Result<> OutboxCleaner::refused(std::size_t table, const ServerError& error, Now
   failed.skipped = true;
   if (!is_locked(error)) {
     Error why = classify_server_error("the server refused", error);
-    why.hint = "correct the table, or name it in outbox.exclude_tables if it is no outbox";
+    why.hint = "correct the table, or name it in outbox.exclude_tables if it is not an outbox";
     note_problem(failed, why, false);
   }
   return pause(now, kBreath, go_on);

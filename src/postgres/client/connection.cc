@@ -400,7 +400,7 @@ Result<> Connection::drive_query(Now now) {
       pinning_ = false;
       std::optional<Answer> pinned = take_answer();
       if (pinned && pinned->error) {
-        Error error = classify_server_error("cannot pin the session's settings", *pinned->error);
+        Error error = classify_server_error("cannot apply the session's settings", *pinned->error);
         close();
         return fail(std::move(error));
       }

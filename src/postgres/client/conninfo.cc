@@ -71,7 +71,7 @@ std::set<std::string> libpq_keywords() {
 
 tl::unexpected<Error> refuse_conninfo(const std::string& dsn_name, const ConninfoMistake& mistake) {
   return fail(ErrorKind::configuration,
-              "\"" + dsn_name + "\" is no valid PostgreSQL connection string" +
+              "\"" + dsn_name + "\" is not a valid PostgreSQL connection string" +
                   (mistake.what.empty() ? "" : ": " + mistake.what),
               mistake.hint);
 }

@@ -42,10 +42,9 @@ constexpr std::array kTable = {
                 "CONNECTION LIMIT of the role or database"},
     SqlstateRow{"53400", kTransient, "raise max_replication_slots and restart PostgreSQL"},
     SqlstateRow{"54", kFatal, "a row or transaction is beyond a limit of the server"},
-    SqlstateRow{
-        "55000", kConfiguration,
-        "if the message speaks of a slot, see docs/operations/troubleshooting.md, \"Lost slot\"; "
-        "else bring the server into the state it asks for"},
+    SqlstateRow{"55000", kConfiguration,
+                "if the message mentions a slot, see docs/operations/troubleshooting.md, \"Lost "
+                "slot\"; else bring the server into the state it asks for"},
     SqlstateRow{"55006", kTransient, "another process holds the slot"},
     SqlstateRow{"55P03", kTransient,
                 "a transaction holds the lock: end it, or raise "

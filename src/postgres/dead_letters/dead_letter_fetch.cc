@@ -165,7 +165,7 @@ Result<std::vector<StoredLetter>> read_letters(const QueryResult& rows) {
       const auto number = read_int8(bytes_of(rows, row, "number"));
       return fail(ErrorKind::configuration,
                   "dead letter " + std::to_string(number.value_or(0)) + " was changed by hand",
-                  "put its header arrays right (as many values as names), or delete the row from "
+                  "correct its header arrays (as many values as names), or delete the row from "
                   "outrider.dead_letters");
     }
     letters.push_back(std::move(*letter));

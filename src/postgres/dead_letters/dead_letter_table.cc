@@ -98,7 +98,7 @@ void DeadLetterTable::open(const SlotIdentity& identity, Now now) {
                      "the dead letters are those of slot \"" + identity_->slot + "\" of server " +
                          identity_->system_id + ", and the stream now is of \"" + identity.slot +
                          "\" of server " + identity.system_id,
-                     "start the relay anew", ""};
+                     "restart the relay", ""};
   }
 }
 

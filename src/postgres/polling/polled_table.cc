@@ -357,11 +357,11 @@ std::vector<Error> polling_warnings(const PolledTable& table, const PollingFacts
   };
   if (!facts.has_index) {
     warn("no index finds the rows of " + name +
-             " that are not processed: each look reads the whole table",
+             " that are not processed: each poll reads the whole table",
          create_index(false));
   }
   if (table.book.notes_refusals() && !facts.has_refused) {
-    warn("no index finds the refused rows of " + name + ": each look reads all that wait",
+    warn("no index finds the refused rows of " + name + ": each poll reads all waiting rows",
          create_index(true));
   }
   if (!table.exact_order() && source.polling.ordering == PollingOrder::per_key) {

@@ -63,7 +63,8 @@ std::optional<Error> polling_slot_trouble(PollingSlot slot, const SourceConfig& 
 std::string polling_slot_news(PollingSlot slot, const SourceConfig& source) {
   const char* news = "is gone: polling goes on";
   if (slot == PollingSlot::relayed) {
-    news = "exists, so the log is relayed: this relay waits until it is gone";
+    news =
+        "exists, so events are streamed from the WAL: this polling relay waits until it is dropped";
   } else if (slot == PollingSlot::foreign) {
     news = "exists, but no publication has this pipeline's tables: polling goes on";
   }

@@ -395,8 +395,8 @@ Result<> PollingSource::listen(int backend_pid, Now now) {
   if (!std::exchange(told_, true)) {
     if (pooled) {
       note(LogLevel::warn,
-           "a connection pooler stands before the server, so no notification wakes this relay: it "
-           "looks for rows every " +
+           "the connection goes through a pooler, so no notification wakes this relay: it looks "
+           "for rows every " +
                std::to_string(source_.polling.interval_ms) + " ms",
            "let source.dsn lead to the server itself, or lower source.polling.interval_ms");
     }

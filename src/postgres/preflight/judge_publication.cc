@@ -142,7 +142,7 @@ Result<> check_membership(const Case& known, const std::vector<OutboxTable>& tab
   return fail(
       ErrorKind::configuration,
       publication_name(known) + " lacks " + join(missing, " and ") +
-          ", whose rows would be passed over",
+          ", whose rows would be skipped",
       "run " + alter(known) + " ADD TABLE " + join(to_add, ", ") + passed_rows_warning(known));
 }
 
@@ -189,7 +189,7 @@ Result<> check_row_filter(const Case& known, const std::string& name, bool is_ou
     plan.warnings.push_back(what + ": the rows it hides are not relayed (source.allow_row_filter)");
     return {};
   }
-  return fail(ErrorKind::configuration, what + ", the rows it hides would be passed over",
+  return fail(ErrorKind::configuration, what + ", the rows it hides would be skipped",
               (is_outbox ? "if that is meant, set source.allow_row_filter: true (--set "
                            "pipelines.0.source.allow_row_filter=true); else "
                          : "") +

@@ -93,7 +93,7 @@ Result<> check_slot_health(const SlotFacts& slot, const Case& known) {
                     slot.server_wal_end.to_string() + " may be missing in " +
                     words_of(known.route.sink).name +
                     ", and all later ones until there is a new slot",
-                "look into the table for events that were not relayed, then make the slot anew: " +
+                "look into the table for events that were not relayed, then recreate the slot: " +
                     drop_slot_sql(known.source.slot) + ", and so that it does not happen again " +
                     prevention(why),
                 "55000");
@@ -312,9 +312,10 @@ void add_warnings(const Case& known, StartPlan& plan) {
         ": run outrider init --only messages again, whose functions write UTF-8");
   }
   if (facts.slot && facts.slot->wal_status == "unreserved") {
-    plan.warnings.push_back("replication slot \"" + known.source.slot +
-                            "\" is about to be invalidated: its WAL is beyond "
-                            "max_slot_wal_keep_size and goes with the next checkpoint");
+    plan.warnings.push_back(
+        "replication slot \"" + known.source.slot +
+        "\" is about to be invalidated: its WAL is beyond max_slot_wal_keep_size and will be "
+        "removed at the server's next checkpoint");
   }
   if (!facts.idle_slot_timeout.empty() && facts.idle_slot_timeout != "0") {
     plan.warnings.push_back(
@@ -326,8 +327,8 @@ void add_warnings(const Case& known, StartPlan& plan) {
   if (known.source.wal_sender_timeout_ms == 0) {
     if (facts.wal_sender_timeout_ms == 0) {
       plan.warnings.push_back(
-          "wal_sender_timeout is 0: the server never notices that a relay is gone without goodbye "
-          "and keeps the slot busy; set source.wal_sender_timeout_ms");
+          "wal_sender_timeout is 0: the server never notices a crashed or disconnected relay, and "
+          "keeps the slot busy; set source.wal_sender_timeout_ms");
     }
   } else if (facts.wal_sender_timeout_ms > 0 &&
              facts.wal_sender_timeout_ms < known.source.wal_sender_timeout_ms) {

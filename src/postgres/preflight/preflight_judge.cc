@@ -84,7 +84,7 @@ Result<std::vector<QualifiedName>> foreign_tables(const Case& known) {
       return fail(ErrorKind::configuration,
                   "source.foreign_tables lists " + quote_table_name(name) + ", which is " +
                       (is_outbox ? "an outbox table" : "a partition of an outbox table"),
-                  "take it out of source.foreign_tables, its rows would be passed over");
+                  "take it out of source.foreign_tables, its rows would be skipped");
     }
   }
   std::erase_if(names, [&](const QualifiedName& name) {
@@ -104,8 +104,8 @@ Result<> plan_partitions(const Case& known, StartPlan& plan, const std::string& 
   }
   plan.warnings.emplace_back(
       cause +
-      " wal2json sends the inserts of all tables of the database, so that "
-      "no leaf is missed; pgoutput (source.plugin, then outrider take-over) costs less");
+      " wal2json sends the inserts of all tables of the database, so that no partition is missed; "
+      "pgoutput (source.plugin, then outrider take-over) costs less");
   return {};
 }
 

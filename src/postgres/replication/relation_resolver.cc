@@ -171,11 +171,11 @@ Result<RelationResolver::Row> RelationResolver::resolve_table(const Relation& re
 Result<> RelationResolver::check_timeout(Now now) const {
   constexpr std::chrono::seconds kGateTimeout{30};
   if (const auto since = watch_.gate().waiting_since(); since && now.mono > *since + kGateTimeout) {
-    return fail(ErrorKind::transient,
-                "the catalog could not be checked for the transaction at " +
-                    transaction_.commit_lsn.to_string(),
-                "see that the control connection works and no commit waits for a synchronous "
-                "standby");
+    return fail(
+        ErrorKind::transient,
+        "the catalog could not be checked for the transaction at " +
+            transaction_.commit_lsn.to_string(),
+        "check that the control connection works and no commit waits for a synchronous standby");
   }
   return {};
 }

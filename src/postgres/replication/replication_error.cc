@@ -88,7 +88,7 @@ Error explain_state(const Refusal& refusal) {
                          "choose another source.slot");
   }
   if (refusal.says("not created in this database")) {
-    return refusal.error(ErrorKind::configuration, refusal.slot() + " is of another database",
+    return refusal.error(ErrorKind::configuration, refusal.slot() + " belongs to another database",
                          "correct the database in source.dsn or choose another source.slot");
   }
   if (refusal.says("recovery") || refusal.says("standby")) {
@@ -145,8 +145,9 @@ Error explain_replication_error(const std::string& sqlstate, const std::string& 
     return explain_missing_object(refusal);
   }
   if (sqlstate == "42710") {
-    return refusal.error(ErrorKind::transient, refusal.slot() + " was just made by another",
-                         "nothing to do, the relay looks again");
+    return refusal.error(ErrorKind::transient,
+                         refusal.slot() + " was just created by another process",
+                         "nothing to do: the relay retries by itself");
   }
   if (sqlstate == "53400" || sqlstate == "53300") {
     return explain_limit(refusal);

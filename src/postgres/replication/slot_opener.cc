@@ -166,7 +166,8 @@ Result<> SlotOpener::on_holder(const QueryResult& rows, Now now) {
   }
   if (source_.evict_holder_after_ms != 0 && rows.text(0, "evicted") == "t") {
     settings_.note({LogLevel::warn,
-                    "the process that held the slot had reported nothing: it was ended",
+                    "ended the server process that held the slot, because its client had been "
+                    "silent for too long",
                     {{"slot", source_.slot},
                      {"holder_pid", rows.text(0, "active_pid")},
                      {"silent_ms", rows.text(0, "silent_ms")}}});
@@ -279,10 +280,11 @@ Result<> SlotOpener::check_same_server() const {
   }
   return fail(ErrorKind::fatal,
               "the server was promoted: timeline " + std::to_string(streamed) +
-                  (fork ? " ended at " + fork->to_string() : " is none of its ancestors") +
+                  (fork ? " ended at " + fork->to_string() : " is not one of its ancestors") +
                   ", this relay is at " + resume_from_->to_string() +
-                  "; records beyond the end are phantoms, the new primary does not have their rows",
-              "a new start goes on from the new primary's slot", "SERVER_PROMOTED");
+                  "; events after that point were published, but the new primary does not have "
+                  "their rows (phantoms)",
+              "the next start continues from the new primary's slot", "SERVER_PROMOTED");
 }
 
 // A slot that was there and is gone took events with it: a new one begins after them, and after the
@@ -295,14 +297,14 @@ Result<> SlotOpener::require_slot(Now now) {
   if (resume_from_) {
     return fail(ErrorKind::fatal,
                 "slot \"" + source_.slot +
-                    "\" is gone while the relay runs; rows committed between " +
+                    "\" has disappeared while the relay was running; rows committed between " +
                     resume_from_->to_string() + " and " + slot_.server_wal_end.to_string() +
                     " may be missing in " + words_of(settings_.route.sink).name +
                     ", and all later ones until there is a new slot",
                 "find out who dropped it (Patroni drops a slot that is not listed under "
-                "\"slots:\"; a failover slot that was still temporary goes at a "
-                "promotion), start once with delivery.on_slot_lost: recreate, and only when it "
-                "streams send the rows of the whole gap again (\"outrider republish\")",
+                "\"slots:\"; a failover slot that was still temporary goes at a promotion), start "
+                "once with delivery.on_slot_lost: recreate, wait until the relay streams, then "
+                "resend the rows of the gap (\"outrider republish\")",
                 "SLOT_MISSING");
   }
   phase_ = Phase::asking;
@@ -409,7 +411,7 @@ Result<> SlotOpener::recheck(Now now) {
     return fail(ErrorKind::fatal,
                 "slot \"" + source_.slot + "\" was made with " + to_string(*history_.plugin) +
                     " when the relay started and is now one of " + to_string(plugin),
-                "find out who dropped and made the slot anew, then start the relay again",
+                "find out who dropped and recreated the slot, then start the relay again",
                 "SLOT_RECREATED");
   }
   history_.plugin = plugin;

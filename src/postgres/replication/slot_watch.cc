@@ -112,7 +112,8 @@ void SlotWatch::take(const Answer& answer, bool sender_works) {
   std::string trouble =
       describe(classify_server_error("cannot ask the server about the slot", *answer.error));
   if (trouble != trouble_) {
-    note_(SourceNote{LogLevel::warn, "no figures about the slot", {{"error", trouble}}});
+    note_(
+        SourceNote{LogLevel::warn, "the slot's statistics are unavailable", {{"error", trouble}}});
     trouble_ = std::move(trouble);
   }
 }

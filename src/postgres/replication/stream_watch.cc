@@ -119,7 +119,7 @@ Result<> StreamWatch::on_control_lost(const Error& error, Now now) {
   if (!stream_.down_noted) {
     stream_.down_noted = true;
     note_(SourceNote{LogLevel::warn,
-                     "control connection lost, the stream goes on",
+                     "control connection lost; events are still being streamed",
                      {{"error", describe(error)}}});
   }
   return {};
@@ -127,7 +127,7 @@ Result<> StreamWatch::on_control_lost(const Error& error, Now now) {
 
 Result<> StreamWatch::on_lookup(Answer answer, Now) {
   if (answer.error) {
-    return fail(classify_server_error("cannot ask the catalogue", *answer.error));
+    return fail(classify_server_error("cannot query the system catalog", *answer.error));
   }
   stream_.lookup.reset();
   stream_.lookup_rows = std::move(answer.rows);
@@ -200,8 +200,8 @@ Result<> StreamWatch::on_state_refused(const ServerError& refusal, Now now) {
   stream_.state_query = first ? StateQuery::without_timeline : StateQuery::settings_only;
   stream_.next_ask = now.mono;
   note_({LogLevel::info,
-         first ? "going on without asking for the timeline"
-               : "going on without asking for the walsender's state",
+         first ? "continuing without asking for the timeline"
+               : "continuing without asking for the walsender's state",
          {{"error", error.message}}});
   return {};
 }

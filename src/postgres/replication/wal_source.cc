@@ -99,7 +99,7 @@ tl::unexpected<Error> WalSource::close_with(Error error, Now now) {
 Error WalSource::with_last_good(Error error) const {
   std::optional<Lsn> good = catalog_.last_good();
   if (good && in_phase(SlotOpener::Phase::preflight) && error.stops && error.code.empty()) {
-    error.message += "; the catalogue was last seen good at " + good->to_string() +
+    error.message += "; the schema was last known to be correct at " + good->to_string() +
                      ", and rows written since may never arrive";
   }
   return error;

@@ -149,12 +149,12 @@ Result<SnapshotProgress> decode_snapshot(std::string_view text) {
     good = good && read_member(name, value, progress);
   }
   if (!good || progress.table > progress.tables.size()) {
-    return fail(never_retried(
-        {ErrorKind::configuration,
-         "the stored progress of the snapshot cannot be read: " + std::string(text),
-         "use the version of Outrider that began the snapshot, or give the rest of it up "
-         "with source.snapshot: never",
-         ""}));
+    return fail(
+        never_retried({ErrorKind::configuration,
+                       "the stored progress of the snapshot cannot be read: " + std::string(text),
+                       "use the version of Outrider that began the snapshot, or abandon the rest "
+                       "of it with source.snapshot: never",
+                       ""}));
   }
   return progress;
 }

@@ -290,12 +290,11 @@ Result<> SnapshotReader::on_taken(const QueryResult& rows, Now now) {
     same = progress_.tables[i].name == quote_table_name(names_[i]);
   }
   if (!same) {
-    return fail(never_retried(
-        {ErrorKind::configuration,
-         "outbox.tables was changed while their snapshot was not finished",
-         "put the old list back until the snapshot is finished, or give the rest of it up "
-         "with source.snapshot: never",
-         ""}));
+    return fail(never_retried({ErrorKind::configuration,
+                               "outbox.tables was changed while their snapshot was not finished",
+                               "put the old list back until the snapshot is finished, or abandon "
+                               "the rest of it with source.snapshot: never",
+                               ""}));
   }
   return ask_for_marks(now);
 }
@@ -490,13 +489,13 @@ Result<> SnapshotReader::compare(std::size_t table, const SeenTable& seen) {
   const std::string key = key_text(tables_[table]);
   const bool noted = !mark.newest.empty() && !progress_.tables[table].until.empty();
   if (noted && mark.key != key) {
-    return fail(never_retried(
-        {ErrorKind::configuration,
-         "the key of table " + quote_table_name(tables_[table].name) + " was (" + mark.key +
-             ") when its snapshot began and is (" + key + ")",
-         "put the old key back until the snapshot is finished, or give the rest of it up "
-         "with source.snapshot: never and send it with \"outrider republish\"",
-         ""}));
+    return fail(
+        never_retried({ErrorKind::configuration,
+                       "the key of table " + quote_table_name(tables_[table].name) + " was (" +
+                           mark.key + ") when its snapshot began and is (" + key + ")",
+                       "put the old key back until the snapshot is finished, or abandon the rest "
+                       "of it with source.snapshot: never and send it with \"outrider republish\"",
+                       ""}));
   }
   if (noted && mark.files == seen.known) {
     return {};

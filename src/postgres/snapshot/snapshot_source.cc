@@ -32,14 +32,13 @@ bool has_patterns(const OutboxConfig& outbox) {
 
 SourceNote left_out_warning(const LeftOutTable& table) {
   if (!table.fault) {
-    return {
-        LogLevel::warn,
-        fmt::format("{} was dropped, or is no outbox any more, before the snapshot had read it: "
-                    "its rows that are older than the slot may not be published",
-                    table.name),
-        {{"hint",
-          "if they are needed, restore the table and send them with \"outrider republish "
-          "--table\" (docs/guides/snapshots.md, \"Patterns\")"}}};
+    return {LogLevel::warn,
+            fmt::format("{} was dropped, or is no longer an outbox, before the snapshot had read "
+                        "it: its rows that are older than the slot may not be published",
+                        table.name),
+            {{"hint",
+              "if they are needed, restore the table and send them with \"outrider republish "
+              "--table\" (docs/guides/snapshots.md, \"Patterns\")"}}};
   }
   return {LogLevel::warn,
           fmt::format("the snapshot leaves out {}, whose older rows stay in it unpublished: {}",
@@ -205,7 +204,7 @@ Result<> SnapshotSource::join(std::optional<StoredPosition>& stored, StreamStart
     from = SnapshotProgress{};
   } else if (from.has_begun()) {
     note(LogLevel::info,
-         "an unfinished snapshot goes on behind the last key that is in " + rows_.sink_name(),
+         "an unfinished snapshot continues after the last key that is in " + rows_.sink_name(),
          {{"rows", std::to_string(from.rows)}});
   }
   begin(std::move(from), start);

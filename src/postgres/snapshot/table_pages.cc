@@ -97,7 +97,7 @@ Result<PagedTable> take_paged_table(const QueryResult& rows, std::size_t first, 
   if (table.key.empty()) {
     return fail(ErrorKind::configuration,
                 "outbox table " + quote_table_name(name) +
-                    " has no primary key whose order PostgreSQL itself knows",
+                    " has no primary key of built-in, sortable types",
                 "its rows are read in the order of the key: add a primary key of built-in types");
   }
   return table;

@@ -34,7 +34,7 @@ Result<> check_event_columns(std::span<const Column> columns, const WalSettings&
 }
 
 void TableProblems::update(const CatalogWatch& catalog, const WalSettings& settings) {
-  constexpr char kOrExclude[] = "; if it is no outbox, add it to outbox.exclude_tables";
+  constexpr char kOrExclude[] = "; if it is not an outbox, add it to outbox.exclude_tables";
   std::set<std::string> told;
   for (const Error& problem : std::exchange(problems_, {})) told.insert(problem.message);
   for (const CatalogFinding& flaw : catalog.unrelayed()) {

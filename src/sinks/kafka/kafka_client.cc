@@ -457,7 +457,7 @@ Error KafkaClient::explain_fencing(Error error) const {
     return Error{ErrorKind::transient,
                  "the broker ended a Kafka transaction that was open for " +
                      std::to_string(open_for.count()) + " ms",
-                 "nothing to do: the producer is made anew and the stream rewinds",
+                 "nothing to do: the relay reconnects and resends what was not acknowledged",
                  rd_kafka_err2name(RD_KAFKA_RESP_ERR_INVALID_PRODUCER_EPOCH)};
   }
   error.message = "another relay took over the slot's Kafka transactions: " + error.message;

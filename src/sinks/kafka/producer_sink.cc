@@ -402,7 +402,7 @@ Refused ProducerSink::refusal(const rd_kafka_message_t& message) {
   if (message.err == RD_KAFKA_RESP_ERR__UNKNOWN_PARTITION) {
     // It existed when the record was taken: the topic was deleted, or recreated smaller.
     error.kind = ErrorKind::transient;
-    error.hint = "nothing to do if the topic is made again: the relay looks it up anew";
+    error.hint = "nothing to do if the topic is recreated: the relay retries by itself";
   }
   if (error.kind == ErrorKind::configuration) {
     client_.topics().deny(topic_of(message), error, client_.now());
@@ -410,7 +410,7 @@ Refused ProducerSink::refusal(const rd_kafka_message_t& message) {
   if (reporting_.first_cause.empty()) reporting_.first_cause = error.message;
   // After a record that it refused by itself the client goes on; the relay must not.
   client_.lose_unless_fatal(
-      kafka_error(RD_KAFKA_RESP_ERR__GAPLESS_GUARANTEE, "the Kafka producer is given up"));
+      kafka_error(RD_KAFKA_RESP_ERR__GAPLESS_GUARANTEE, "the Kafka producer is being replaced"));
   return Refused{sequence_of(message), to_rejection(std::move(error)), event_id_of(message),
                  std::string(topic_of(message))};
 }

@@ -123,7 +123,8 @@ Result<> AmqpFrameReader::feed(std::string_view bytes, const OnFrame& on_frame) 
     const bool known = type == AMQP_FRAME_METHOD || type == AMQP_FRAME_HEADER ||
                        type == AMQP_FRAME_BODY || type == AMQP_FRAME_HEARTBEAT;
     // A returned message may have gained headers.
-    if (!known || size > 2 * kAmqpFrameBytesMax) return amqp_violation("bytes that are no frame");
+    if (!known || size > 2 * kAmqpFrameBytesMax)
+      return amqp_violation("bytes that are not an AMQP frame");
     if (in.left() <= size) break;
     const std::string_view payload = in.bytes(size);
     if (in.u8() != AMQP_FRAME_END) return amqp_violation("a frame without its end");

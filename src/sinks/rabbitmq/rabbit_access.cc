@@ -41,7 +41,7 @@ Result<std::vector<std::string>> rabbit_addresses(std::string_view hosts, bool t
   for (const std::string_view part : split_at(hosts, ',')) {
     std::optional<std::string> address = with_port(trim(part, " \t\r\n"), tls);
     if (!address) {
-      return fail(ErrorKind::configuration, "rabbitmq.hosts is no list of hosts",
+      return fail(ErrorKind::configuration, "rabbitmq.hosts is not a list of hosts",
                   "write host or host:port, several with commas; the parts of an amqp:// URI go "
                   "into hosts, username, password, vhost and tls");
     }

@@ -53,7 +53,7 @@ Result<> check_group(const SqsTarget& target) {
                 "remove it, or name a queue that ends in .fifo");
   }
   if (is_sqs_group_id(group)) return {};
-  return fail(ErrorKind::configuration, "sqs.message_group_id is no group id",
+  return fail(ErrorKind::configuration, "sqs.message_group_id is not a valid group id",
               "use at most 128 ASCII letters, digits and punctuation marks");
 }
 
@@ -62,14 +62,14 @@ Result<> check_group(const SqsTarget& target) {
 Result<SqsTarget> SqsTarget::of(const SqsConfig& config) {
   const std::optional<UrlParts> queue = split_url(config.queue_url);
   if (!queue || !is_queue_path(queue->path)) {
-    return fail(ErrorKind::configuration, "sqs.queue_url is no URL of a queue",
+    return fail(ErrorKind::configuration, "sqs.queue_url is not a queue URL",
                 "write https://sqs.REGION.amazonaws.com/ACCOUNT/NAME, with a name of at most 80 "
                 "letters, digits, - and _, which may hold ${topic} and end in .fifo");
   }
   const std::optional<UrlParts> server =
       config.endpoint.empty() ? queue : split_url(config.endpoint);
   if (!server || (!config.endpoint.empty() && server->path.size() > 1)) {
-    return fail(ErrorKind::configuration, "sqs.endpoint is no address of a server",
+    return fail(ErrorKind::configuration, "sqs.endpoint is not a server address",
                 "write https://host or https://host:port, without a path");
   }
   SqsTarget target;

@@ -217,7 +217,7 @@ def test_slot_made_anew_behind_our_back_is_a_gap(rig, delivery):
     if not delivery:
         noise(r)
     r.sql("SELECT pg_create_logical_replication_slot(%s, 'pgoutput')", (r.slot,))
-    bounds = refused(r, "SLOT_RECREATED", "made anew")
+    bounds = refused(r, "SLOT_RECREATED", "dropped and recreated")
     assert within(r, position, bounds)
 
 
@@ -340,7 +340,7 @@ def test_promoted_server_with_a_slot_made_at_now_does_not_skip_rows_silently(rig
         if not delivery:
             noise(r)
         r.sql("SELECT pg_create_logical_replication_slot(%s, 'pgoutput')", (r.slot,))
-        assert within(r, position, refused(r, "younger than the promotion"))
+        assert within(r, position, refused(r, "created after the promotion"))
         r.close()
 
 

@@ -35,6 +35,6 @@ def test_a_database_that_is_away_is_said_and_stops_nothing(rig):
     relayed(r)
     r.cluster.stop()
     done = forget_position(r.relay)
-    assert done.returncode == EXIT_OK and "nobody could look" in done.stderr, done.stderr
+    assert done.returncode == EXIT_OK and "could not check whether" in done.stderr, done.stderr
     r.cluster.start()
     r.reconnect()

@@ -249,7 +249,7 @@ def test_standby_evicts_a_frozen_relay_when_told_to(rig):
         r.insert("2")
         assert first_appearances(r.values(2, timeout_s=10)) == ["1", "2"]
         assert time.monotonic() - began < 5
-        assert standby.log_text().count("it was ended") == 1
+        assert standby.log_text().count("ended the server process") == 1
         assert str(holder) in standby.log_text()
         r.relay.thaw()
         r.relay.wait_for_log("held by another")
@@ -281,7 +281,7 @@ def test_slot_dropped_while_streaming_is_not_a_passing_fault(rig, create):
         EXCEPTION WHEN object_in_use THEN NULL; END; END LOOP; END $$""")
     assert state["active"]
     assert r.relay.wait(15) == 69
-    bounds = re.search(r"is gone while the relay runs; rows committed between (\S+) and (\S+) may",
+    bounds = re.search(r"the relay was running; rows committed between (\S+) and (\S+) may",
                        r.relay.log_text())
     assert bounds and "SLOT_MISSING" in r.relay.log_text()
     assert r.cluster.query("SELECT %s::pg_lsn <= %s::pg_lsn", bounds.groups()) == [(True,)]

@@ -94,6 +94,16 @@ def test_broker_down(init_rig):
     expect_recovery(r)
 
 
+@pytest.mark.full
+def test_rabbitmq_down(sink_rig, rabbit):
+    r = sink_rig(rabbit)
+    socket_in(r.relay)
+    r.start(timeout_s=PATIENCE_S)
+    rabbit.kill()
+    expect_first_line(r, cause="^RabbitMQ is unreachable", events=SAFE, remedy="rabbitmq.hosts")
+    rabbit.start()
+
+
 def test_database_down(init_rig):
     r = started(init_rig(plain()))
     r.cluster.stop("immediate")
@@ -201,6 +211,7 @@ def test_lost_slot_after_the_relay_has_exited(init_rig):
     lose_slot(r)
     assert r.relay.start(wait_ready=False).wait(PATIENCE_S) == EXIT_FATAL
     expect_lost_slot(r, "start the relay again")
+    assert "checking once more before treating it as lost" in r.relay.log_text()
     done = run(r.relay, "status", "--json")
     assert (done.returncode, done.stdout) == (EXIT_FATAL, "") and "MISSING" in done.stderr
     r.configure({"delivery": {"on_slot_lost": "recreate"}}).start(timeout_s=PATIENCE_S)
@@ -218,6 +229,24 @@ def test_lost_slot_while_the_process_lives_on(init_rig):
     expect_lost_slot(r, "outrider restart --pipeline test")
 
 
+def test_lost_slot_that_the_server_has_invalidated(init_rig):
+    r = started(init_rig(plain()))
+    r.stop()
+    r.cluster.set("max_slot_wal_keep_size", "1MB")
+
+    def invalidated():
+        r.sql("SELECT pg_logical_emit_message(true, 'x', ''), pg_switch_wal()")
+        r.sql("CHECKPOINT")
+        return r.sql(
+            "SELECT 1 FROM pg_replication_slots WHERE slot_name = %s AND wal_status = 'lost'",
+            (r.slot,),
+        )
+
+    wait_until(invalidated, PATIENCE_S, "the slot to be invalidated")
+    assert r.relay.start(wait_ready=False).wait(PATIENCE_S) == EXIT_FATAL
+    expect_first_line(r, cause="was invalidated", events="MAY BE MISSING", remedy="^drop the slot")
+
+
 def test_doctor_accepts_no_relay_and_a_standby_and_is_brief(init_rig):
     r = init_rig(plain()).init()
     assert relay_check(r.relay) == (EXIT_OK, "not applicable")
@@ -229,7 +258,9 @@ def test_doctor_accepts_no_relay_and_a_standby_and_is_brief(init_rig):
         standby.kill()
         assert relay_check(standby) == (EXIT_OK, "not applicable")
     assert run(r.relay, "doctor").stdout.count("  pass  ") == 1
-    assert run(r.relay, "doctor", "--all").stdout.count("  pass  ") > 30
+    full_list = run(r.relay, "doctor", "--all").stdout
+    assert full_list.count("  pass  ") > 30
+    assert "notices a crashed or disconnected relay" in " ".join(full_list.split())
 
 
 def test_creating_a_topic_is_not_an_error(init_rig):
@@ -249,3 +280,4 @@ def test_a_paused_relay_does_not_look_caught_up(init_rig, mode):
     wait_until(lambda: "not yet read" in run(r.relay, "status").stdout, PATIENCE_S, "an age", 0.2)
     text = run(r.relay, "status").stdout
     assert "oldest 0 s" not in text and "caught up" not in text
+    assert "run outrider resume to continue" in text

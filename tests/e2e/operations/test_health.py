@@ -90,7 +90,7 @@ def test_status_agrees_with_what_was_done_and_with_the_server(rig, victim_postgr
     assert set(json.loads(done.stdout)) == set(whole), done.stderr
     assert set(json.loads(done.stdout)["pipelines"][0]) == set(found)
     text = run(r.relay, "status").stdout
-    assert "caught up" in text and "healthy: it is read from" in text
+    assert "caught up" in text and "healthy: in use" in text
 
 
 def test_a_backlog_has_bytes_left_a_rate_and_an_end(rig, victim_postgres):

@@ -29,7 +29,7 @@ def test_sighup_applies_level_and_limits_and_names_the_rest(rig):
     r.relay.write_config()
     said = reload(r.relay)
     assert "pipelines[0].limits.in_flight_records_max" in said and "log.level" in said
-    assert "only from the next start" in said
+    assert "only at the next start" in said
     assert "pipelines[0].route.topic" in said and "pipelines[0].kafka.properties" in said
     assert r.relay.metric(LIMIT) == 123
     r.insert("1")
@@ -91,7 +91,7 @@ def test_sighup_waits_for_nobody_and_makes_the_control_socket_again(rig):
     os.mkfifo(path)
     os.remove(r.relay.config["control"]["socket"])
     said = reload(r.relay)
-    assert "is no regular file" in said and "restart the relay" in said
+    assert "is not a regular file" in said and "restart the relay" in said
     assert "the control socket was gone and has been made again" in r.relay.log_text()
     r.insert("1")
     r.expect([1])

@@ -156,7 +156,7 @@ def test_two_relays_behind_a_transaction_pooler_keep_the_order(polled, victim_po
         try:
             r.start()
             other.start()
-            assert "a connection pooler stands before the server" in r.relay.log_text()
+            assert "the connection goes through a pooler" in r.relay.log_text()
             load.run(3_000, writers=4)
             wait_until(lambda: r.pending() == 0, 30, "all rows to be marked")
             oracle = audits.load_oracle(r.cluster, r.dbname)
@@ -277,7 +277,7 @@ def test_a_refused_row_is_given_up_holds_up_its_key_and_comes_back(polled, victi
 @pytest.mark.parametrize("over, words", [
     ({"delivery": {"guarantee": "exactly_once"}}, "a crash may repeat records"),
     ({"outbox": {"messages": {"prefixes": ["outbox"]}}}, "only rows are seen"),
-    ({"outbox": {"position_headers": True}}, "positions are those of the log"),
+    ({"outbox": {"position_headers": True}}, "are positions in the WAL"),
 ])
 def test_what_polling_cannot_give_is_refused(over, words):
     base = pipeline("dbname=x", "localhost:9092", source={"mode": "polling"})

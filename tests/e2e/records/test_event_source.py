@@ -113,7 +113,7 @@ def test_a_name_that_a_topic_cannot_spell_makes_a_dead_letter_that_keeps_its_sou
     route(r, topic=r.topic + ".${schema}")
     r.start().sql("INSERT INTO part (payload) VALUES ('1'); INSERT INTO a.outbox DEFAULT VALUES")
     ((reason, _code, message, *_rest),) = letters(r, 1)
-    assert reason == "unroutable" and f'"{r.topic}.B c" is no topic name' in message
+    assert reason == "unroutable" and f'"{r.topic}.B c" is not a valid topic name' in message
     r.wait_confirmed(60)
     assert identities(r.consumer.read(r.topic + ".a")) == ["a/outbox/1"]
 

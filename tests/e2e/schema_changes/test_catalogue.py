@@ -189,7 +189,7 @@ def test_refusal_at_a_reconnect_names_the_last_good_position(rig):
     r.cluster.query("SELECT pg_terminate_backend(pid) FROM pg_stat_replication")
     r.sql(f"ALTER PUBLICATION {r.slot} DROP TABLE outbox")
     assert r.relay.wait() in (EXIT_CONFIGURATION, EXIT_FATAL)
-    assert "last seen good at" in r.relay.log_text() or "hidden outbox" in r.relay.log_text()
+    assert "to be correct at" in r.relay.log_text() or "hidden outbox" in r.relay.log_text()
 
 
 def test_look_waits_for_no_lock(rig):

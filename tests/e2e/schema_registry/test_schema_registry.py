@@ -250,7 +250,7 @@ def test_tls_checks_the_authority_and_the_name_and_shows_a_certificate(rig, tmp_
     [
         ({"framing": "avro"}, "needs a schema registry"),
         ({"url": "http://registry"}, "nothing uses it"),
-        ({"url": "registry:8081", "framing": "avro"}, "no list of HTTP addresses"),
+        ({"url": "registry:8081", "framing": "avro"}, "not a list of HTTP addresses"),
         ({"url": "http://registry", "framing": "avro", "subject": "${key}"}, "placeholder"),
         ({"url": "http://r", "framing": "avro", "token": "t", "user_info": "u:p"}, "has both"),
     ],

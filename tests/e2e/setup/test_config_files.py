@@ -72,7 +72,7 @@ YAML = {
         % ("x", json.dumps({f"p{n}": "${env:A}" for n in range(33)})),
         "more than 32 references",
     ),
-    "open-references": (PIPELINE % ("${" * 190_000), "is no reference"),
+    "open-references": (PIPELINE % ("${" * 190_000), "a valid reference"),
 }
 
 

@@ -92,7 +92,7 @@ def test_tables_go_when_asked_for_but_not_letters_that_wait(postgres, database, 
         " '', true, '', '{}', '{}', 1, '', 1, 'r', 'c', '', 1, now(), now())", None, database)
     done = run_teardown(dsn, name, "--yes", "--tables")
     assert done.returncode == 0, done.stderr
-    assert "holds letters that were never delivered" in done.stdout
+    assert "dead letters that were never delivered" in done.stdout
     assert there(postgres, database, name) == (False, False, False)
     postgres.query("DELETE FROM outrider.dead_letters", None, database)
     assert run_teardown(dsn, name, "--yes", "--tables").returncode == 0

@@ -277,7 +277,8 @@ TEST(LoadConfig, NeverShowsASecret) {
       "    source: {dsn: \"host=a password=hunter2${\", slot: [hunter2]}\n"
       "    kafka: {bootstrap_servers: [hunter2], properties: {sasl.password: [hunter2], b: "
       "\"${hunter2}\"}}\n");
-  EXPECT_THAT(problem, HasSubstr("has a \"${\" that is no reference; write ${env:NAME}"));
+  EXPECT_THAT(problem,
+              HasSubstr("has a \"${\" that does not begin a valid reference; write ${env:NAME}"));
   EXPECT_THAT(problem, Not(HasSubstr("hunter2")));
 }
 

@@ -49,7 +49,7 @@ TEST(Validate, BrokersAreHostAndPort) {
   file.replace(file.find("k:9092"), 6, "a:1,http://hunter2");
   const std::string problem = problem_of(file);
   EXPECT_THAT(problem, HasSubstr("o.yaml:5:32: pipelines[0].kafka.bootstrap_servers: broker 2 of "
-                                 "the list is no host:port, it begins with a scheme"));
+                                 "the list is not host:port, it begins with a scheme"));
   EXPECT_EQ(problem.find("hunter2"), std::string::npos);
   file.replace(file.find("a:1,http://hunter2"), 18, "${env:K}");
   EXPECT_EQ(problem_of(file), "");
@@ -165,7 +165,7 @@ TEST(Validate, ExactlyOnceNeedsTheWitness) {
 TEST(Validate, ANewSlotInPlaceOfALostOneNeedsTheWitness) {
   EXPECT_EQ(problem_of(minimal_file("    delivery: {on_slot_lost: recreate}\n")), "");
   EXPECT_THAT(problem_of(minimal_file("    delivery: {on_slot_lost: recreate, witness: false}\n")),
-              HasSubstr("pipelines[0].delivery.on_slot_lost: without a witness nobody knows"));
+              HasSubstr("pipelines[0].delivery.on_slot_lost: without a checkpoint"));
 }
 
 TEST(Validate, ASnapshotNeedsAPlaceForItsProgress) {
@@ -173,7 +173,7 @@ TEST(Validate, ASnapshotNeedsAPlaceForItsProgress) {
   request.sets = {"pipelines.0.source.snapshot=only"};
   EXPECT_EQ(problem_of(minimal_file(), request), "");
   EXPECT_THAT(problem_of(minimal_file("    delivery: {witness: false}\n"), request),
-              HasSubstr("source.snapshot: how far a snapshot has come is kept in"));
+              HasSubstr("source.snapshot: a snapshot's progress is kept in"));
 }
 
 TEST(Validate, TransactionTimesAreOrdered) {
@@ -203,13 +203,13 @@ TEST(Validate, TopicsOfItsOwnHaveLegalNames) {
       problem_of(minimal_file("    dead_letters: {topic: " + std::string(250, 't') + "}\n")),
       HasSubstr("1 to 249 of"));
   EXPECT_THAT(problem_of(minimal_file("    dead_letters: {topic: outrider.positions}\n")),
-              HasSubstr("which is compacted: letters would be deleted"));
+              HasSubstr("which is compacted: dead letters would be deleted"));
 }
 
 TEST(Validate, ATopicOfDeadLettersExcludesWhatNeedsTheTable) {
   EXPECT_EQ(problem_of(minimal_file("    dead_letters: {topic: dead, on_poison: stop}\n")), "");
   EXPECT_THAT(problem_of(minimal_file("    dead_letters: {topic: dead, on_poison: park_key}\n")),
-              HasSubstr("pipelines[0].dead_letters.on_poison: park_key has to read the letters"));
+              HasSubstr("pipelines[0].dead_letters.on_poison: park_key has to read dead letters"));
   for (const char* other : {"dsn: host=b", "automatic_retry: on", "max_attempts: 2",
                             "retry_first_ms: 200", "retry_max_ms: 200000"}) {
     EXPECT_THAT(

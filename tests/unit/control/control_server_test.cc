@@ -183,7 +183,7 @@ TEST_F(ControlServerTest, ReplacesTheSocketOfADeadProcess) {
 
 TEST_F(ControlServerTest, LeavesAFileThatIsNoSocketAlone) {
   std::ofstream(path_) << "precious";
-  EXPECT_THAT(refusal(), HasSubstr("something else than a socket has this name"));
+  EXPECT_THAT(refusal(), HasSubstr("a file that is not a socket has this name"));
   std::ifstream file(path_);
   std::string text;
   file >> text;

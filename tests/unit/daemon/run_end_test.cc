@@ -35,7 +35,7 @@ TEST(RunEnd, ReadsAPositionAsTheServerPrintsIt) {
   EXPECT_EQ(until->idle, std::chrono::seconds(3));
   const auto wrong = parse_until({.lsn = "12", .time = "", .idle_seconds = {}});
   ASSERT_FALSE(wrong);
-  EXPECT_THAT(wrong.error().message, testing::HasSubstr("\"12\" is no position"));
+  EXPECT_THAT(wrong.error().message, testing::HasSubstr("\"12\" is not a WAL position"));
 }
 
 }  // namespace

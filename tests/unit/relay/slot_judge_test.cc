@@ -84,7 +84,7 @@ TEST(SlotJudge, APromotionWithItsSlotGoesOnAndIsTold) {
 TEST(SlotJudge, APromotionWithAYoungerSlotIsAGap) {
   auto verdict = judge_slot(kSlot, start(700, 900), witness(600, 550, 2), {});
   ASSERT_FALSE(verdict);
-  EXPECT_NE(verdict.error().message.find("younger than the promotion"), std::string::npos);
+  EXPECT_NE(verdict.error().message.find("created after the promotion"), std::string::npos);
 }
 
 TEST(SlotJudge, RecreateGoesOnAndTellsTheGap) {

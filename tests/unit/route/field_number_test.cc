@@ -29,7 +29,7 @@ TEST(FieldNumber, TakesTheTimestampFromAColumn) {
   EXPECT_EQ(outbox.row.record.timestamp_ms, 5000);
   EXPECT_TRUE(has(outbox.refused({{"tenant", text("0")}}), "is not after 1970"));
   outbox.set_type("tenant", kTimestamptzOid);
-  EXPECT_TRUE(has(outbox.refused({{"tenant", text("infinity")}}), "holds no point in time"));
+  EXPECT_TRUE(has(outbox.refused({{"tenant", text("infinity")}}), "does not hold a finite date"));
   outbox.set_type("tenant", kUuidOid);
   EXPECT_TRUE(has(outbox.refused(), "is no timestamptz, timestamp or bigint"));
 }
@@ -44,8 +44,8 @@ TEST(FieldNumber, TakesThePartitionFromAColumn) {
   ASSERT_TRUE(outbox.map({{"tenant", null()}}));
   EXPECT_EQ(outbox.row.record.partition, std::nullopt);
   outbox.set_type("tenant", kInt8Oid);
-  EXPECT_TRUE(has(outbox.refused({{"tenant", text("-1")}}), "is no number of a partition"));
-  EXPECT_TRUE(has(outbox.refused({{"tenant", text("2147483648")}}), "is no number"));
+  EXPECT_TRUE(has(outbox.refused({{"tenant", text("-1")}}), "is not a valid partition number"));
+  EXPECT_TRUE(has(outbox.refused({{"tenant", text("2147483648")}}), "is not a valid partition"));
 }
 
 }  // namespace

@@ -61,7 +61,7 @@ TEST(JsonMembers, ABrokenColumnLeavesTheKeyForParking) {
   config.columns.payload = "payload->body";
   Outbox outbox(config);
   const Error error = outbox.refused({{"payload", text("secret")}, {"tenant", text("{\"k\":1}")}});
-  EXPECT_TRUE(has(error, "column \"payload\" of table public.outbox is no JSON object"));
+  EXPECT_TRUE(has(error, "column \"payload\" of table public.outbox is not a valid JSON object"));
   EXPECT_FALSE(has(error, "secret"));
   EXPECT_EQ(outbox.row.event.aggregate_id, "1");
 }
@@ -100,7 +100,7 @@ TEST(JsonHeaders, NeverHideTheEventsId) {
   EXPECT_EQ(header_of(outbox.row.record, "b"), "[1]");
   EXPECT_TRUE(has(outbox.refused({{"tenant", text(R"({"id":8})")}}), "not the event's id"));
   EXPECT_TRUE(has(outbox.refused({{"tenant", text(R"({"\u0000":8})")}}), "zero byte"));
-  EXPECT_TRUE(has(outbox.refused({{"tenant", text("[]")}}), "no JSON object"));
+  EXPECT_TRUE(has(outbox.refused({{"tenant", text("[]")}}), "not a valid JSON object"));
 }
 
 TEST(RecordKey, NoneSendsNoKeyAndParksNone) {

@@ -182,7 +182,7 @@ TEST(RecordMapper, RefusesValuesThatTheServerDidNotSend) {
 TEST(RecordMapper, RefusesTopicsThatKafkaDoesNotAllow) {
   Outbox outbox;
   Error error = outbox.refused({{"event_type", text("a b")}});
-  EXPECT_TRUE(has(error, "U+0020 at byte 14")) << error.message;
+  EXPECT_TRUE(has(error, "a space after \"outbox.event.")) << error.message;
   EXPECT_TRUE(has(error, "column \"event_type\" of table public.outbox")) << error.message;
   EXPECT_TRUE(has(outbox.refused({{"event_type", text(std::string(300, 'x'))}}), "313 bytes"));
   std::string longest(249 - 13, 'x');
@@ -378,7 +378,7 @@ TEST(RecordMapper, RefusesBadConfigurations) {
       {{}, route(&RouteConfig::by, ""), "route.by"},
       {{}, route(&RouteConfig::pattern, "("), "route.pattern"},
       {{}, route(&RouteConfig::replacement, "${x}"), "route.replacement"},
-      {{}, route(&RouteConfig::replacement, "a b$0"), "U+0020"},
+      {{}, route(&RouteConfig::replacement, "a b$0"), "a space"},
       {{}, route(&RouteConfig::topics_max, 0), "route.topics_max"},
   };
   for (const Case& item : cases) {

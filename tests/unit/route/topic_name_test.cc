@@ -23,13 +23,13 @@ TEST(TopicName, NamesTheReasonAndTheCharacterAsCode) {
   };
   const std::vector<Case> cases = {
       {"", "empty"},
-      {".", "no names"},
-      {"..", "no names"},
+      {".", "reserved names"},
+      {"..", "reserved names"},
       {std::string(250, 'x'), "250 bytes"},
-      {"a b", "U+0020 at byte 1"},
-      {"a/b", "U+002F"},
+      {"a b", "a space after \"a\""},
+      {"a/b", "'/'"},
       {std::string("a\0b", 3), "U+0000"},
-      {"Ünï", "U+00DC at byte 0"},
+      {"Ünï", "U+00DC at the start"},
       {"a\u2028", "U+2028"},
       {"\U0001F600", "U+1F600"},
       {"a\xff", "byte 0xFF"},

@@ -48,11 +48,12 @@ TEST(TopicRouter, OtherDollarsStayText) {
             "$outbox${other}${");
   EXPECT_EQ(routed_by({.topic = "${schema}", .sink = SinkKind::sqs}, {{"${table}", "t"}}),
             "${table}");
-  EXPECT_THAT(routed_by({.topic = "${tenant}.events"}, {}), HasSubstr("is no topic name"));
+  EXPECT_THAT(routed_by({.topic = "${tenant}.events"}, {}), HasSubstr("is not a valid topic name"));
 }
 
 TEST(TopicRouter, ASourceFollowsTheRulesOfTopics) {
-  EXPECT_THAT(routed_by({.topic = "${schema}"}, {{"a b", "t"}}), HasSubstr("is no topic name"));
+  EXPECT_THAT(routed_by({.topic = "${schema}"}, {{"a b", "t"}}),
+              HasSubstr("is not a valid topic name"));
   EXPECT_THAT(routed_by({.topic = "${schema}", .topics_max = 1}, {kTenantA, kTenantB}),
               HasSubstr("route.topics_max"));
 }

@@ -61,7 +61,7 @@ Result<> forget_position(const ProducerSettings& settings, const SlotIdentity& i
   OUTRIDER_TRY(const auto writer, PositionWriter::create(nullptr, settings, key, std::nullopt));
   Result<> written = writer->wait(std::chrono::steady_clock::now() + kForgetTimeout);
   if (!written && written.error().kind == ErrorKind::transient) {
-    written.error().hint = "see that the topic can be written to, then run the command again";
+    written.error().hint = "check that the topic can be written to, then run the command again";
   }
   return written;
 }

@@ -60,7 +60,7 @@ void KafkaCheckpointStore::open(const SlotIdentity& identity, Now now) {
   if (client_.exactly_once()) {
     if (client_.transactions().busy()) {
       client_.lose(
-          {ErrorKind::transient, "the stream began anew within a Kafka transaction", "", ""});
+          {ErrorKind::transient, "the stream restarted within a Kafka transaction", "", ""});
       return;
     }
     // A producer fences its predecessors only once, when it is initialised.

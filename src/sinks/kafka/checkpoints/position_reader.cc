@@ -200,7 +200,7 @@ Result<PositionSearch> read_position(const ProducerSettings& settings, PositionS
       return fail(reader->connection_error().value_or(
           Error{ErrorKind::transient,
                 quoted_topic(settings.delivery.position_topic) + " could not be read in time",
-                "see that it exists and kafka.bootstrap_servers can be reached, then run the "
+                "check that it exists and kafka.bootstrap_servers can be reached, then run the "
                 "command again",
                 {}}));
     }

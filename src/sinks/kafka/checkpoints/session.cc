@@ -127,7 +127,9 @@ Error Session::topic_error(Error error) {
     topic_vanished_ = true;
     error.message = "the position topic \"" + settings_.delivery.position_topic +
                     "\" vanished while the relay ran";
-    error.hint = "find out who deleted it; a restart makes it anew and takes the slot as it is";
+    error.hint =
+        "find out who deleted it; a restart recreates it, but cannot check the slot for missed "
+        "events";
     return error;
   }
   error.hint = error.code.find("AUTHORIZATION") != std::string::npos
@@ -239,7 +241,7 @@ Result<> Session::take_checkpoint(Now now) {
   }
   if (stored_ && !search.has_own()) {
     log_(LogLevel::info, "source.name \"" + settings_.source_name +
-                             "\" has no checkpoint yet: going on from this server's unnamed one");
+                             "\" has no checkpoint yet: continuing from this server's unnamed one");
   } else if (const auto other = search.has_own() ? std::nullopt : search.other_name()) {
     log_(LogLevel::warn, topic + " has a checkpoint of this slot under source.name \"" + *other +
                              "\", which is not used: unless that is a clone's, restore the name");

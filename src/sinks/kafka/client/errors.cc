@@ -41,13 +41,14 @@ constexpr const char* kFormat =
     "Azure Event Hubs Standard; else use Apache Kafka 2.0 or newer";
 constexpr const char* kCreate = "correct kafka.topics, or create the topic by hand";
 constexpr const char* kSettings = "correct the named property in kafka.properties";
-constexpr const char* kWait = "nothing to do if it passes; else look at the brokers";
+constexpr const char* kWait = "the relay retries by itself; if this lasts, check the brokers";
 constexpr const char* kReplicas =
     "bring the partition's replicas back, or lower min.insync.replicas of the topic";
 constexpr const char* kRewind =
-    "nothing to do: the producer is made anew and the stream rewinds; duplicates are possible";
+    "nothing to do: the relay reconnects and resends what was not acknowledged; duplicates are "
+    "possible";
 constexpr const char* kFenced =
-    "look which other process relays this slot; only one may, and this one has stopped";
+    "find out which other process relays this slot; only one may, and this one has stopped";
 constexpr const char* kNetwork =
     "check kafka.bootstrap_servers, security.protocol, the brokers and the network between";
 

@@ -423,7 +423,7 @@ Result<> check_producer_settings(const ProducerSettings& settings) {
   if (!is_legal_topic(settings.delivery.position_topic)) {
     return fail(ErrorKind::configuration,
                 "delivery.position_topic \"" + settings.delivery.position_topic +
-                    "\" is no legal topic name",
+                    "\" is not a valid topic name",
                 "use a name of at most 249 letters, digits, dots, underscores and hyphens");
   }
   if (exactly_once &&

@@ -67,8 +67,8 @@ Error OidcFailures::classify(std::string_view answer, int status) const {
   Error error{ErrorKind::transient,
               "no token from the OIDC token endpoint: " +
                   (status > 0 ? "HTTP " + std::to_string(status) + ": " : "") + shown,
-              "nothing to do if it passes; else check sasl.oauthbearer.token.endpoint.url, the "
-              "identity provider and the network between",
+              "the relay retries by itself; if this lasts, check "
+              "sasl.oauthbearer.token.endpoint.url, the identity provider and the network between",
               ""};
   if (status >= 400 && status < 500 && status != 408 && status != 425 && status != 429) {
     error.kind = ErrorKind::configuration;

@@ -165,9 +165,9 @@ Error Transactions::too_large(MonoTime now) const {
       {ErrorKind::configuration,
        "a PostgreSQL transaction passes " + option + " and may not be split",
        "raise " + option + ", or set delivery.on_large_transaction: split" +
-           (option.ends_with("_ms") ? "; the time in which its rows waited counts, so mend "
-                                      "first what they waited for, if the log says so"
-                                    : ""),
+           (option.ends_with("_ms")
+                ? "; waiting time counts too, so first fix any outage that the log shows"
+                : ""),
        "TRANSACTION_TOO_LARGE"});
 }
 

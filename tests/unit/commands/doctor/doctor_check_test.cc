@@ -337,7 +337,7 @@ TEST(Doctor, UnderPatroniEveryStandbyNeedsACopyAndTheTwoKindsAreNotMixed) {
   EXPECT_EQ(verdict_of(in, 34), Verdict::not_applicable);
   EXPECT_EQ(verdict_of(in, 36), Verdict::warn);
   in.standbys = {{"b", {}, in.server.slot}, {"c"}};
-  EXPECT_THAT(outcome_of(in, 36).found, HasSubstr("on standby \"c\" is not there"));
+  EXPECT_THAT(outcome_of(in, 36).found, HasSubstr("on standby \"c\" does not exist"));
   EXPECT_THAT(outcome_of(in, 36).fix.text, HasSubstr("slots.outrider={type: logical"));
   in.standbys[1].slot = in.server.slot;
   EXPECT_EQ(verdict_of(in, 36), Verdict::pass);

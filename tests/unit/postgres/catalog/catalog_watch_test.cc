@@ -279,7 +279,7 @@ INSTANTIATE_TEST_SUITE_P(
     All, CatalogFlaw,
     ::testing::Values(Flaw{"Unlogged", "relpersistence", "u", "became unlogged"},
                       Flaw{"Partition", "relispartition", "t", "became a partition"},
-                      Flaw{"View", "relkind", "v", "no table any more"},
+                      Flaw{"View", "relkind", "v", "no longer a table"},
                       Flaw{"NoInsert", "pubinsert", "f", "does not publish inserts"},
                       Flaw{"NoPublication", "publication", nullptr, "does not exist any more"}),
     [](const auto& flaw) { return std::string(flaw.param.name); });

@@ -40,7 +40,7 @@ TEST(SqsTarget, RefusesWhatIsNoQueueAndDoesNotQuoteIt) {
                           "http://h/${topic}/q", "http://${topic}/1/q", "http://h/1/${key}"}) {
     const Result<> checked = check_sqs_config(section_with(url));
     ASSERT_FALSE(checked) << url;
-    EXPECT_EQ(checked.error().message, "sqs.queue_url is no URL of a queue");
+    EXPECT_EQ(checked.error().message, "sqs.queue_url is not a queue URL");
   }
 }
 
