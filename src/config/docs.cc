@@ -16,11 +16,9 @@ constexpr char kIntro[] = R"(# Configuration
 <!-- Made from the table of options. Do not edit; run: )"
                           R"(outrider config-docs > docs/reference/configuration.md -->
 
-Outrider reads one YAML file, `outrider run -c outrider.yaml`. Try it first with
-`outrider check-config -c outrider.yaml`: it tells everything that is wrong with all pipelines at
-once, with file, line and column where there is one, and exits with 78 if there is anything. A
-secret that is not there is a warning to it, since the machine that checks need not be the one that
-runs. With `--print` it shows every value in effect and where it came from.
+Outrider reads one YAML file, `outrider run -c outrider.yaml`. Check it first with
+`outrider check-config -c outrider.yaml`, which lists every mistake and exits with 78 if there is
+one. A missing secret is only a warning there. `--print` shows each value and its origin.
 
 A small complete file:
 
@@ -39,12 +37,6 @@ pipelines:
       bootstrap_servers: kafka-1:9092,kafka-2:9092
       topics:
         create: true
-```
-
-An administrator makes its role, table, publication and slot, once; the relay's own role may not:
-
-```sh
-outrider init -c outrider.yaml --dsn 'host=db.internal dbname=shop user=postgres' --apply
 ```
 
 Everything else has a default. The file is read strictly: an unknown key, a key written twice, a
@@ -86,13 +78,7 @@ The first of these that has a value wins:
    raises `reconnect_max_ms` to 5000. `check-config --print` shows the result.
 
 Pipelines count from 0; a name made only of digits is taken for such a number. The number after the
-last pipeline makes a new one, so a file is not needed at all:
-
-```sh
-outrider run --set pipelines.0.name=orders \
-  --set 'pipelines.0.source.dsn=host=db.internal dbname=shop user=outrider_relay' \
-  --set pipelines.0.kafka.bootstrap_servers=kafka:9092
-```
+last pipeline makes a new one, so no file is needed.
 
 - A list is written as in the file, `--set 'pipelines.0.outbox.tables=[public.a, public.b]'`, or
   without the brackets.
@@ -107,9 +93,8 @@ outrider run --set pipelines.0.name=orders \
 
 ## Secrets
 
-Write passwords as references. What a reference stands for is read again at every connect (for
-Kafka: when a connection is refused), so a rotated secret in a file is picked up without a restart,
-and is shown nowhere.
+Write passwords as references. They are never shown, and are read again at every connect (for
+Kafka: after a refusal), so a secret in a file can change without a restart.
 
 | reference | stands for |
 |---|---|

@@ -14,20 +14,15 @@ const std::vector<Option> kOptions = {
      "version 1.",
      {.min = 1, .max = 1, .required = true, .file_only = true}},
     {PROCESS_OPTION(on_pipeline_failure),
-     "When a pipeline stops on an error. exit: the process ends. isolate: the others go on, "
-     "`outrider restart` starts it again, and a fenced one becomes a standby; the process ends "
-     "when no pipeline is left.",
+     "When a pipeline stops on an error. exit: the process ends. isolate: the other pipelines "
+     "go on.",
      {.words = {"exit", "isolate"}}},
     {PROCESS_OPTION(log.level),
-     "Least important log line that is still written. Read again at SIGHUP; "
-     "`outrider log-level` changes it until then.",
+     "Lowest level that is logged.",
      {.words = {"debug", "info", "warn", "error"}, .reloads = true}},
-    {PROCESS_OPTION(log.format),
-     "Form of a log line on standard error: text for people, json for collectors.",
-     {.words = {"text", "json"}}},
+    {PROCESS_OPTION(log.format), "Format of the log lines.", {.words = {"text", "json"}}},
     {PROCESS_OPTION(http.listen),
-     "Address and port, as `host:port` or `[ipv6]:port`, that serves the status "
-     "page, /status, /metrics, /livez and /readyz. Empty: no HTTP.",
+     "Address to listen on, as `host:port` or `[ipv6]:port`. Empty: no HTTP.",
      {.may_be_empty = true}},
     {PROCESS_OPTION(http.token),
      "Bearer token that /status and /metrics then ask for (`Authorization: Bearer "
@@ -47,9 +42,7 @@ const std::vector<Option> kOptions = {
      "unique.",
      {.required = true}},
     {PIPELINE_OPTION(source.mode),
-     "How rows are found. wal: a replication slot streams them, in commit order. "
-     "polling: they are selected from the table and marked there, which needs no "
-     "right to replicate.",
+     "wal: stream rows from a replication slot. polling: select and mark them in the table.",
      {.words = {"wal", "polling"}}},
     {PIPELINE_OPTION(source.dsn),
      "How to reach the database: any libpq connection string, URI or key=value, several "
@@ -57,9 +50,8 @@ const std::vector<Option> kOptions = {
      "Amazon RDS add `aws_iam=on`, and if needed `aws_region` and `aws_profile`.",
      {.required = true, .conninfo = true}},
     {PIPELINE_OPTION(source.name),
-     "Name of the database server, up to 63 of a-z, 0-9 and _. It keeps the checkpoints of "
-     "servers apart that have the same database and slot names and share a position topic. The "
-     "same for a primary and its standbys. Empty: none.",
+     "Tells apart the checkpoints of servers with the same database and slot names: up to 63 "
+     "of a-z, 0-9 and _. A primary and its standbys share one name.",
      {.may_be_empty = true}},
     {PIPELINE_OPTION(source.slot),
      "Name of the logical replication slot: 1 to 63 of a-z, 0-9 and _. Each pipeline "
@@ -74,10 +66,8 @@ const std::vector<Option> kOptions = {
      "list such a slot under Patroni's `slots`.",
      {}},
     {PIPELINE_OPTION(source.snapshot),
-     "Rows that are in the outbox tables before the slot is made. never: they are not relayed. "
-     "initial: the relay makes the slot if it is missing, publishes those rows in the order of "
-     "their primary key, then what was committed since. only: the same, and it ends when they "
-     "are published. A slot that is there already gets no snapshot.",
+     "Whether rows older than the slot are published. initial: create the slot, publish them, "
+     "then stream. only: exit after them. An existing slot gets no snapshot.",
      {.words = {"never", "initial", "only"}}},
     {PIPELINE_OPTION(source.plugin),
      "Output plugin of the slot. With auto an existing slot keeps its own; a new one "
@@ -90,12 +80,11 @@ const std::vector<Option> kOptions = {
      "Create an insert-only publication of the outbox tables when it does not exist.",
      {}},
     {PIPELINE_OPTION(source.allow_row_filter),
-     "Accept a publication with a row filter for an outbox table (pgoutput). The stream never "
-     "brings the rows that it hides.",
+     "Accept a publication with a row filter on an outbox. Hidden rows are never streamed.",
      {}},
     {PIPELINE_OPTION(source.streaming),
-     "pgoutput only: let the server send large transactions while they are open, so that it spills "
-     "nothing to disk and later events do not wait. No event is published before its commit.",
+     "pgoutput only: receive large transactions while they are open, so that later events do "
+     "not wait. Nothing is published before its commit.",
      {}},
     {PIPELINE_OPTION(source.streaming_bytes_max),
      "Memory for the published rows of open transactions. Beyond it the relay reconnects, and "
@@ -117,8 +106,7 @@ const std::vector<Option> kOptions = {
      "dead relay. 0 keeps the server's setting.",
      {.min = 0, .max = 24 * kHourMs}},
     {PIPELINE_OPTION(source.silence_probe_ms),
-     "After so long without a word from the server a reply is asked for; after twice "
-     "the time the connection counts as lost.",
+     "The relay probes a server that is silent for this long, and reconnects after twice that.",
      {.min = 100, .max = kHourMs}},
     {PIPELINE_OPTION(source.reconnect_first_ms),
      "Pause before the first new attempt to connect; it doubles, with jitter, up to "
@@ -131,28 +119,23 @@ const std::vector<Option> kOptions = {
      "How often a standby relay looks whether the slot has become free.",
      {.min = 10, .max = kHourMs}},
     {PIPELINE_OPTION(source.evict_holder_after_ms),
-     "A standby ends the server process of a holder that has reported nothing for so long (a "
-     "frozen relay, a dead link), sooner than wal_sender_timeout would. At least twice "
-     "status_interval_ms. 0: never.",
+     "A standby disconnects a relay that holds the slot and is silent for this long. At least "
+     "twice status_interval_ms. 0: never.",
      {.min = 0, .max = kHourMs}},
     {PIPELINE_OPTION(source.watch_interval_ms),
-     "How often the server is asked whether it counts this relay as a synchronous standby, and "
-     "what it says about the slot; every third time also about publication and table.",
+     "How often the slot and the synchronous standbys are checked. Every third check includes "
+     "the publication and tables.",
      {.min = 10, .max = kHourMs}},
     {PIPELINE_OPTION(source.lock_timeout_ms),
      "Longest wait for a lock while the slot or the publication is created.",
      {.min = 1, .max = kHourMs}},
     {PIPELINE_OPTION(source.read_pause_us),
-     "Longest pause, in microseconds, between two reads of a dense stream (from about "
-     "2,500 events a second on); it saves wake-ups. A backlog from a server on this "
-     "host has pauses of up to 100 ms. 0: neither.",
+     "Longest pause between reads above 2,500 events a second, which saves CPU. A backlog from "
+     "a local server pauses up to 100 ms. 0: no pauses.",
      {.min = 0, .max = 100'000}},
     {PIPELINE_OPTION(source.heartbeat_sql),
-     "Statement that is run every heartbeat_interval_ms while the relay streams, for "
-     "readers that want a sign of life: an insert into the outbox table becomes a "
-     "record like any other. It has the role's search path. Nothing else needs it; "
-     "WAL is freed without. Empty: "
-     "none.",
+     "Statement to run periodically, such as an insert of a heartbeat event. It has the role's "
+     "search path. It is not needed to free WAL.",
      {.may_be_empty = true, .has_placeholders = true}},
     {PIPELINE_OPTION(source.heartbeat_interval_ms),
      "Time between two runs of heartbeat_sql.",
@@ -162,25 +145,20 @@ const std::vector<Option> kOptions = {
      "Their rows count as events of the outbox table.",
      {.may_be_empty = true}},
     {PIPELINE_OPTION(source.foreign_tables),
-     "Tables whose rows never are events. With a partitioned outbox wal2json sends every "
-     "table of the database: one with the outbox table's columns that is no partition "
-     "of it (the outbox of another service) has to be listed here, a busy one may be, "
-     "so that the server need not send it. Other set-ups do not need it.",
+     "Tables whose rows are never events. With a partitioned outbox wal2json sends all tables, "
+     "so list any other table with the outbox's columns. Listing busy tables saves traffic.",
      {.may_be_empty = true}},
     {PIPELINE_OPTION(source.polling.ordering),
-     "per_key: rows of one key are published in the order of insertion, across all "
-     "relays; while one is refused the later ones of its key wait. none: a row that "
-     "waits holds up nobody, and rows of one key may pass each other.",
+     "per_key: a key's rows are published in order, and wait behind a refused one. none: no "
+     "row waits for another.",
      {.words = {"per_key", "none"}}},
     {PIPELINE_OPTION(source.polling.on_success),
      "What becomes of a row that the broker has acknowledged. mark: `processed_at` is "
      "set. delete: the row is removed.",
      {.words = {"mark", "delete"}}},
     {PIPELINE_OPTION(source.polling.order_by),
-     "Column that tells the order of insertion: an identity or a sequence with "
-     "CACHE 1. With a time such as `created_at` rows go in the order in which their "
-     "transactions began, which need not be the order of their commits. A table without a column "
-     "`number` is ordered by its serial column, or else by `created_at`.",
+     "Column that gives the order of insertion, ideally an identity with CACHE 1. Without a "
+     "column `number`, a serial column is used, or else `created_at`.",
      {}},
     {PIPELINE_OPTION(source.polling.channel),
      "The channel that your own trigger or application notifies after an insert, spelt as in "
@@ -191,7 +169,7 @@ const std::vector<Option> kOptions = {
      "and more repeats after a crash.",
      {.min = 1, .max = 10'000}},
     {PIPELINE_OPTION(source.polling.batch_bytes_max),
-     "The same in bytes as the table stores them. One larger row still passes, alone.",
+     "Stored bytes in one batch. A larger row is sent alone.",
      {.min = 1'024, .max = kGiB}},
     {PIPELINE_OPTION(source.polling.interval_ms),
      "How often an idle relay looks for rows when no notification wakes it "
@@ -207,25 +185,22 @@ const std::vector<Option> kOptions = {
      "events come as messages only.",
      {.may_be_empty = true}},
     {PIPELINE_OPTION(outbox.exclude_tables),
-     "Names and patterns of tables that are no outboxes although they match a pattern of `tables`.",
+     "Names and patterns to exclude from the patterns in `tables`.",
      {.may_be_empty = true}},
     {PIPELINE_OPTION(outbox.columns.id),
-     "Column with the event's id, sent as header `id`. Empty: recognised from the "
-     "table.",
+     "Column with the event's id, sent as header `id`.",
      {.may_be_empty = true, .native_router = true}},
     {PIPELINE_OPTION(outbox.columns.event_type),
-     "Column with the event's type. Empty: recognised from the table.",
+     "Column with the event's type.",
      {.may_be_empty = true, .native_router = true}},
     {PIPELINE_OPTION(outbox.columns.aggregate_type),
-     "Column with the kind of thing the event is about. Empty: recognised from the "
-     "table.",
+     "Column with the kind of thing the event is about.",
      {.may_be_empty = true, .native_router = true}},
     {PIPELINE_OPTION(outbox.columns.aggregate_id),
-     "Column that becomes the record's key. Empty: recognised from the table.",
+     "Column that becomes the record's key.",
      {.may_be_empty = true, .native_router = true}},
     {PIPELINE_OPTION(outbox.columns.payload),
-     "Column that becomes the record's value, byte for byte. Empty: recognised from the "
-     "table.",
+     "Column that becomes the record's value.",
      {.may_be_empty = true, .native_router = true}},
     {PIPELINE_OPTION(outbox.columns.timestamp),
      "Column with the record's timestamp: timestamptz, timestamp (read as UTC) or "
@@ -255,13 +230,11 @@ const std::vector<Option> kOptions = {
      "Further columns sent as record headers, each `column` or `column:header`.",
      {.may_be_empty = true, .native_router = true}},
     {PIPELINE_OPTION(outbox.messages.prefixes),
-     "Prefixes of logical messages that are events, as `outrider`, which is that of "
-     "`outrider.emit_message()`: a-z, A-Z, 0-9 and `_ - . : /`. Empty: no message is "
-     "an event, and the server is not asked for any.",
+     "Prefixes of the messages that are events, from a-z, A-Z, 0-9 and `_-.:/`. "
+     "`outrider.emit_message()` uses `outrider`.",
      {.may_be_empty = true, .native_router = true}},
     {PIPELINE_OPTION(outbox.messages.non_transactional),
-     "Whether non-transactional messages of these prefixes are events too. They are sent as soon "
-     "as they are in the log, also when the transaction that wrote them rolls back.",
+     "Also send non-transactional messages, even if their transaction rolls back.",
      {.native_router = true}},
     {PIPELINE_OPTION(outbox.envelope),
      "Further columns sent in the value, each `column` or `column:name`: the value is "
@@ -278,9 +251,7 @@ const std::vector<Option> kOptions = {
      "null value.",
      {.words = {"send", "tombstone"}, .native_router = true}},
     {PIPELINE_OPTION(outbox.position_headers),
-     "Send where the row stands in the database's log, as headers `outrider.xid`, "
-     "`outrider.commit_lsn` and `outrider.index` (of the transaction's events, from "
-     "0).",
+     "Add the headers `outrider.xid`, `outrider.commit_lsn` and `outrider.index`.",
      {.native_router = true}},
     {PIPELINE_OPTION(outbox.source_headers),
      "Send the name of the event's outbox table, as headers `outrider.schema` and "
@@ -294,10 +265,8 @@ const std::vector<Option> kOptions = {
      "What the payload is, sent as header `content-type`.",
      {.native_router = true}},
     {PIPELINE_OPTION(route.router),
-     "How a row becomes a record. native: as the options of this section and of "
-     "`outbox` say. debezium: byte for byte as Debezium's Outbox Event Router and its "
-     "converters do it, by the settings in `debezium.properties`; then `by`, "
-     "`pattern`, `replacement`, `topic`, `outbox.columns` and `outbox.headers` are "
+     "native: this section and `outbox` shape the records. debezium: `debezium.properties` do, "
+     "and `by`, `pattern`, `replacement`, `topic`, `outbox.columns` and `outbox.headers` are "
      "not used.",
      {.words = {"native", "debezium"}}},
     {PIPELINE_OPTION(route.topic),
@@ -317,7 +286,7 @@ const std::vector<Option> kOptions = {
      "`${schema}` and `${table}` for the event's outbox table.",
      {.excluded_by = kOneTopic, .native_router = true, .has_placeholders = true}},
     {PIPELINE_OPTION(route.topics_max),
-     "So many different topics in one run; an event for one more is refused.",
+     "Most topics in one run. An event for a further topic is refused.",
      {.min = 1, .max = 1'000'000}},
     {PIPELINE_OPTION(debezium.properties),
      "Debezium's own keys and values, as in the connector's JSON file: "
@@ -368,7 +337,7 @@ const std::vector<Option> kOptions = {
      "within the second.",
      {.native_router = true}},
     {PIPELINE_OPTION(schema_registry.latest_ttl_ms),
-     "After so long `latest` is asked for again; the known id is used until there is an answer.",
+     "How long the id of `latest` is cached. It stays in use until the registry answers.",
      {.min = 100, .max = 24 * kHourMs, .native_router = true}},
     {PIPELINE_OPTION(kafka.bootstrap_servers),
      "Brokers to ask first: `host:port`, several with commas or as a list.",
@@ -396,10 +365,7 @@ const std::vector<Option> kOptions = {
     {PIPELINE_OPTION(kafka.oauth.extensions),
      "SASL extensions sent with the token, such as `logicalCluster`.",
      {.may_be_empty = true}},
-    {PIPELINE_OPTION(kafka.topics.create),
-     "Create a topic that does not exist. Otherwise the relay waits for it, not "
-     "ready, until somebody makes it.",
-     {}},
+    {PIPELINE_OPTION(kafka.topics.create), "Create a missing topic instead of waiting for it.", {}},
     {PIPELINE_OPTION(kafka.topics.partitions),
      "Partitions of a created topic; -1 takes the broker's default.",
      {.min = -1, .max = 100'000}},
@@ -410,12 +376,11 @@ const std::vector<Option> kOptions = {
      "Settings of a created topic by Kafka's own names, such as `retention.ms`.",
      {.may_be_empty = true}},
     {PIPELINE_OPTION(kafka.producers_max),
-     "At least once only: further producers are started while requests queue, up to so many in "
-     "all. Each has its own connection to every broker that it writes to.",
+     "Most producers that are started under load, each with its own connections. Exactly once "
+     "uses one.",
      {.min = 1, .max = 64}},
     {PIPELINE_OPTION(kafka.fatal_errors_max),
-     "After so many lost producers within one minute, each further replacement waits with "
-     "backoff, and the pipeline is not ready.",
+     "Producers that may fail within a minute before the relay backs off.",
      {.min = 1, .max = 1'000}},
     {PIPELINE_OPTION(rabbitmq.hosts),
      "Nodes, tried in turn: `host` or `host:port`, several with commas or as a list. The port is "
@@ -469,8 +434,8 @@ const std::vector<Option> kOptions = {
      "Longest time to connect to one node, with TLS and login.",
      {.min = 100, .max = 300'000}},
     {PIPELINE_OPTION(rabbitmq.confirm_timeout_ms),
-     "After so long without a confirm, outside an alarm, the relay connects to the next node and "
-     "sends again. It then waits twice as long, up to 16 times this.",
+     "Longest wait for a confirm, outside an alarm, before the next node is tried. It then "
+     "doubles, up to 16 times this value.",
      {.min = 100, .max = kHourMs}},
     {PIPELINE_OPTION(sqs.queue_url),
      "URL of the queue; a name that ends in `.fifo` is a FIFO queue. With `${topic}` in the name "
@@ -498,17 +463,15 @@ const std::vector<Option> kOptions = {
      "to 16 times this.",
      {.min = 100, .max = 120'000}},
     {PIPELINE_OPTION(delivery.guarantee),
-     "at_least_once: nothing is lost, a crash may repeat records. exactly_once: nor "
-     "repeated, for consumers that read committed records only; it needs Kafka.",
+     "at_least_once: a crash may repeat records. exactly_once: Kafka consumers with "
+     "`read_committed` see no repeats.",
      {.words = {"at_least_once", "exactly_once"}}},
     {PIPELINE_OPTION(delivery.witness),
-     "At least once: keep a checkpoint of how far the slot may have been confirmed, so that "
-     "a slot that was dropped, advanced or restored is noticed at the next start. "
-     "Exactly once needs it.",
+     "Keep a checkpoint, which reveals a dropped, advanced or restored slot. Exactly once "
+     "needs it.",
      {}},
     {PIPELINE_OPTION(delivery.position_topic),
-     "Kafka only: compacted topic for the witness or the stored position; the relay makes it. "
-     "Several pipelines may share one.",
+     "Kafka only: compacted topic for checkpoints. Pipelines may share it.",
      {.kafka_only = true}},
     {PIPELINE_OPTION(delivery.checkpoint_dsn),
      "RabbitMQ and SQS only: database with the table `outrider.checkpoints`, needed when the "
@@ -525,9 +488,8 @@ const std::vector<Option> kOptions = {
      "end.",
      {.words = {"warn", "stamp_now", "stop"}, .kafka_only = true}},
     {PIPELINE_OPTION(delivery.on_large_transaction),
-     "Exactly once only: a PostgreSQL transaction over the limits below. split: it is sent in "
-     "several Kafka transactions, and readers may see a part of it for a while. stop: the relay "
-     "ends and readers have seen nothing of it.",
+     "Exactly once only: a PostgreSQL transaction exceeds the limits below. split: use several "
+     "Kafka transactions. stop: exit before any of it is visible.",
      {.words = {"split", "stop"}, .kafka_only = true}},
     {PIPELINE_OPTION(delivery.transaction_records_max),
      "Exactly once only: records in one Kafka transaction.",
@@ -536,28 +498,25 @@ const std::vector<Option> kOptions = {
      "Exactly once only: bytes in one Kafka transaction.",
      {.min = 1'024, .max = 16 * kGiB, .kafka_only = true}},
     {PIPELINE_OPTION(delivery.transaction_ms),
-     "Exactly once only: a Kafka transaction is ended after so long, at the end of a "
-     "PostgreSQL transaction. Readers wait for it; shorter means more transactions. auto: at "
-     "once in a thin stream, after 100 ms in a dense one, later in a backlog.",
+     "Exactly once only: how long a Kafka transaction gathers records while consumers wait. "
+     "auto: adapt to the load.",
      {.min = 1, .max = kHourMs, .kafka_only = true, .automatic = true}},
     {PIPELINE_OPTION(delivery.transaction_max_ms),
      "Exactly once only: longest time for one PostgreSQL transaction, then "
      "on_large_transaction. At least transaction_ms.",
      {.min = 1, .max = kHourMs, .kafka_only = true}},
     {PIPELINE_OPTION(delivery.transaction_timeout_ms),
-     "Exactly once only: after so long the broker gives up a transaction of a relay "
-     "that is gone, and until then readers wait. More than transaction_max_ms, at "
-     "most the broker's `transaction.max.timeout.ms`.",
+     "Exactly once only: when the broker aborts a dead relay's transaction. More than "
+     "transaction_max_ms, at most the broker's `transaction.max.timeout.ms`.",
      {.min = 1'000, .max = kHourMs, .kafka_only = true}},
     {PIPELINE_OPTION(dead_letters.on_poison),
-     "A row at fault. dead_letter: it leaves its place, later rows of its key go on. "
-     "park_key: they follow it, in order, until it is released or retried. stop: the "
-     "relay ends with exit code 65. A table that is polled keeps its refused rows: "
-     "there `source.polling.ordering` decides, unless this is stop.",
+     "A row cannot be sent. dead_letter: store it and go on. park_key: also store later rows "
+     "of its key. stop: exit with 65. Under polling, `source.polling.ordering` decides unless "
+     "this is stop.",
      {.words = {"dead_letter", "park_key", "stop"}}},
     {PIPELINE_OPTION(dead_letters.on_topic_error),
-     "A topic at fault. wait: not ready, until somebody makes or allows the topic. "
-     "stop: the relay ends. dead_letter: its rows become dead letters.",
+     "A topic is missing or forbidden. wait: all rows wait. stop: exit. dead_letter: its rows "
+     "become dead letters.",
      {.words = {"wait", "stop", "dead_letter"}}},
     {PIPELINE_OPTION(dead_letters.dsn),
      "Database with the table of dead letters, needed when the source is a standby, "
@@ -572,19 +531,17 @@ const std::vector<Option> kOptions = {
      "until one is released.",
      {.min = 1, .max = 10'000'000}},
     {PIPELINE_OPTION(dead_letters.burst),
-     "So many dead letters at once; then per_minute. When more come the relay pauses, "
-     "not ready, for then something else than the rows is wrong.",
+     "Dead letters allowed at once. Beyond that the relay slows to per_minute, and is not "
+     "ready.",
      {.min = 1, .max = 1'000'000}},
     {PIPELINE_OPTION(dead_letters.per_minute),
-     "So many dead letters a minute in the long run.",
+     "Dead letters allowed each minute after a burst.",
      {.min = 1, .max = 1'000'000}},
     {PIPELINE_OPTION(dead_letters.automatic_retry),
-     "Send dead letters again by itself. auto: only with park_key, where that keeps "
-     "the order of a key. An outage of the broker uses up no attempt.",
+     "Retry dead letters automatically. auto: only with park_key, where that keeps order.",
      {.words = {"auto", "on", "off"}, .excluded_by = kLetterTopic}},
     {PIPELINE_OPTION(dead_letters.max_attempts),
-     "So many refusals, the first one counted, and a letter is not sent again by "
-     "itself; `outrider dead-letters retry` still does.",
+     "Refusals, the first included, after which automatic retries end.",
      {.min = 1, .max = 1'000, .excluded_by = kLetterTopic}},
     {PIPELINE_OPTION(dead_letters.retry_first_ms),
      "Pause before the first automatic retry of a letter; it doubles with each, up to "
@@ -607,29 +564,26 @@ const std::vector<Option> kOptions = {
      "`source.mode: polling` it is `processed_at` instead, for rows.",
      {}},
     {PIPELINE_OPTION(cleanup.rows_per_second),
-     "At most so many rows are deleted in a second, on average.",
+     "Highest average rate of deletes.",
      {.min = 1, .max = 1'000'000}},
     {PIPELINE_OPTION(cleanup.days_ahead),
      "How many days ahead partitions are made; not with `method: rows`.",
      {.min = 1, .max = 366}},
     {PIPELINE_OPTION(limits.in_flight_records_max),
-     "Records waiting for the broker's acknowledgement at which reading pauses; it goes on "
-     "at half. auto: from 20,000 to 220,000, as the way to Kafka needs. Read again at SIGHUP; "
-     "the Kafka client's own queue is sized when a "
-     "producer is made, and holds twice the limit of that time.",
+     "Reading pauses at this many unacknowledged records, and resumes at half. auto: 20,000 to "
+     "220,000. A running Kafka producer holds at most twice the limit that it started with.",
      {.min = 1, .max = 10'000'000, .reloads = true, .automatic = true}},
     {PIPELINE_OPTION(limits.in_flight_bytes_max),
-     "The same in bytes; auto: from 5 to 55 MiB. One larger event still passes, alone. Read "
-     "again at SIGHUP.",
+     "Reading pauses at this many unacknowledged bytes. auto: 5 to 55 MiB. A larger event is "
+     "sent alone.",
      {.min = 1'024, .max = 16 * kGiB, .reloads = true, .automatic = true}},
     {PIPELINE_OPTION(limits.shutdown_timeout_ms),
-     "Longest time from SIGTERM to the last acknowledgement. Past it the relay ends "
-     "with its own exit code and duplicates are possible. Read again at SIGHUP.",
+     "Longest wait for acknowledgements after SIGTERM. The relay then exits with 75, and "
+     "duplicates are possible.",
      {.min = 0, .max = 24 * kHourMs, .reloads = true}},
     {PIPELINE_OPTION(limits.stall_timeout_ms),
-     "The pipeline is not ready when its oldest pending record, dead letter or checkpoint has "
-     "had no acknowledgement for so long. Exactly once waits at least 2 s longer than "
-     "delivery.transaction_max_ms. Read again at SIGHUP.",
+     "The pipeline is not ready when a write is unacknowledged for this long. Exactly once "
+     "waits at least 2 s longer than delivery.transaction_max_ms.",
      {.min = 100, .max = 24 * kHourMs, .reloads = true}},
 };
 

@@ -52,54 +52,28 @@ const std::vector<Section>& sections() {
        "one sink: it has exactly one of the sections `kafka`, `rabbitmq` and `sqs`. Pipelines "
        "share nothing but the process; see `on_pipeline_failure`."},
       {"pipelines[].source", "The PostgreSQL side: connection, slot, plugin and timing."},
-      {"pipelines[].source.polling",
-       "Only for `source.mode: polling`. What the table needs, and what this mode promises: "
-       "[POLLING](../guides/polling.md)."},
+      {"pipelines[].source.polling", "Only for [polling](../guides/polling.md)."},
       {"pipelines[].outbox", "Which tables are the outbox, and what else goes into a record."},
       {"pipelines[].outbox.columns",
        "Needed only where the table's columns have names that are not recognised. All but `id` may "
        "be `column->member`, [inside a JSON column](records.md#inside-a-json-column)."},
-      {"pipelines[].outbox.messages",
-       "An outbox without a table: events written with pg_logical_emit_message(). What they hold: "
-       "[RECORDS](records.md#messages)."},
-      {"pipelines[].outbox.cloudevents",
-       "Records as CloudEvents 1.0 in binary mode, after the Kafka protocol binding: the value "
-       "stays the payload, the attributes are headers."},
-      {"pipelines[].route",
-       "How an event finds its topic. Order holds per topic and key, so events that need a common "
-       "order belong in a common topic. For Kafka a topic is up to 249 of a-z, A-Z, 0-9, `.`, `_` "
-       "and `-`. For the other sinks it is up to 255 bytes of UTF-8 without control characters, "
-       "and `${topic}` puts it into an exchange, a routing key or a queue's name."},
-      {"pipelines[].debezium",
-       "For `route.router: debezium`: the settings of Debezium's Outbox Event Router, converters "
-       "and connector, under the names and with the values that Debezium gives them."},
-      {"pipelines[].schema_registry",
-       "A registry with Confluent's REST interface, for Debezium's AvroConverter or for framing "
-       "native payloads: [SCHEMA_REGISTRY](../guides/schema-registry.md). Secrets and files are "
-       "read again for each request."},
-      {"pipelines[].kafka", "The Kafka side."},
+      {"pipelines[].outbox.messages", "Events written as [logical messages](records.md#messages)."},
+      {"pipelines[].outbox.cloudevents", "Adds the headers of CloudEvents 1.0."},
+      {"pipelines[].route", "How an event gets its [topic](../sinks/overview.md#topics)."},
+      {"pipelines[].debezium", "See [Debezium compatibility](debezium.md)."},
+      {"pipelines[].schema_registry", "See [Schema registry](../guides/schema-registry.md)."},
+      {"pipelines[].kafka", "See [Kafka](../sinks/kafka.md)."},
       {"pipelines[].kafka.oauth",
        "Login with a token that a sidecar or a timer writes to a file (`sasl.mechanism: "
        "OAUTHBEARER` in properties). OIDC and `aws_iam` need no file."},
       {"pipelines[].kafka.topics", "What happens when a topic does not exist."},
-      {"pipelines[].rabbitmq",
-       "RabbitMQ in place of Kafka: [RABBITMQ](../sinks/rabbitmq.md). Secrets and files are read "
-       "again for each connection."},
-      {"pipelines[].sqs", "Amazon SQS in place of Kafka: [SQS](../sinks/sqs.md)."},
-      {"pipelines[].delivery",
-       "What is promised, and what happens when the slot does not hold what it should. At least "
-       "once: a crash may repeat records. Exactly once: records and position are written in one "
-       "Kafka transaction, and consumers read with `isolation.level=read_committed`. The other "
-       "sinks give at least once only."},
+      {"pipelines[].rabbitmq", "See [RabbitMQ](../sinks/rabbitmq.md)."},
+      {"pipelines[].sqs", "See [Amazon SQS](../sinks/sqs.md)."},
+      {"pipelines[].delivery", "See [Delivery guarantees](../concepts/delivery.md)."},
       {"pipelines[].dead_letters",
-       "What happens to a row that cannot be sent. A row is at fault when it has no topic, is too "
-       "large or ill-dated, or cannot be decoded; a topic is at fault when it is missing or "
-       "forbidden, and that is not the row's fault. Letters are kept in a table that "
-       "`outrider init` makes, or in a topic."},
-      {"pipelines[].cleanup",
-       "Whether the relay removes rows that it has published. Only those go of which that is "
-       "certain: [OPERATIONS](../operations/running.md#removing-old-rows)."},
-      {"pipelines[].limits", "Bounds on memory and on the time to stop."},
+       "What happens to a [row that cannot be sent](../concepts/dead-letters.md)."},
+      {"pipelines[].cleanup", "See [Removing old rows](../operations/cleanup.md)."},
+      {"pipelines[].limits", "Bounds on memory and time. SIGHUP applies changes to them."},
   };
   return rows;
 }

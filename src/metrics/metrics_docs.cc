@@ -20,10 +20,9 @@ series appears when it first has a value. Labels taken from data are bounded (mo
 pipeline), and the rest is counted under `other`. [Alerts](../operations/alerts.md) says how to
 react.
 
-The column *stays* gives each value's source. While that source is unavailable the series
-disappears, and its age metric remains:
+Most values are the relay's own. The others name one of these sources. While it is unavailable the
+series disappears, and its age metric remains:
 
-- **live**: the relay's own state at the time of the scrape.
 - **server**: queried every `source.watch_interval_ms`, also by standbys
   (`outbox_slot_seen_age_seconds`).
 - **table**: counted every 10 s by the active relay (`outbox_dead_letters_seen_age_seconds`).
@@ -34,35 +33,24 @@ For lag, watch `outbox_oldest_unconfirmed_age_seconds`. It is exact while the br
 row is held, and an upper bound while the database is unreachable or only standbys run. A stopped or
 frozen relay shows as `up` 0. Only a pipeline with Kafka has the `outbox_kafka_` series.
 
-| metric | type | unit | labels | stays | meaning |
-|---|---|---|---|---|---|
+| metric | type | labels | meaning |
+---|---|---|---|
 )";
-
-const char* unit_of(const MetricInfo& family) {
-  const std::string_view name = family.name;
-  constexpr std::string_view kTotal = "_total";
-  const std::string_view stem =
-      name.ends_with(kTotal) ? name.substr(0, name.size() - kTotal.size()) : name;
-  if (stem.ends_with("_seconds")) {
-    return "s";
-  }
-  return stem.ends_with("_bytes") || name.ends_with("_bytes_limit") ? "bytes" : "";
-}
 
 /// By the names, so that a family says it where it is registered.
 const char* source_of(const MetricInfo& family) {
   const std::string_view name = family.name;
   if (family.type != MetricType::gauge || name.find("_seen_age_") != std::string_view::npos ||
       name == "outbox_kafka_statistics_age_seconds" || name == "outbox_kafka_healthy") {
-    return "live";
+    return "";
   }
   if (name.starts_with("outbox_slot_") || name.starts_with("outbox_server_")) {
-    return "server";
+    return "**server**: ";
   }
   if (name.starts_with("outbox_dead_letter")) {
-    return "table";
+    return "**table**: ";
   }
-  return name.starts_with("outbox_kafka_") ? "client" : "live";
+  return name.starts_with("outbox_kafka_") ? "**client**: " : "";
 }
 
 }  // namespace
@@ -75,8 +63,8 @@ std::string metrics_markdown() {
   for (const MetricInfo& family : registry.families()) {
     const std::string labels =
         join(family.labels, ", ", [](const std::string& label) { return "`" + label + "`"; });
-    out += "| `" + family.name + "` | " + to_string(family.type) + " | " + unit_of(family) + " | " +
-           labels + " | " + source_of(family) + " | " + family.help + " |\n";
+    out += "| `" + family.name + "` | " + to_string(family.type) + " | " + labels + " | " +
+           source_of(family) + family.help + " |\n";
   }
   return out;
 }

@@ -7,6 +7,14 @@ from audit import report
 
 ROOT = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
 PATH = os.path.join("docs/evidence/audit.md")
+_SHOWN = ("faults", "cluster faults", "kills", "rows committed", "lost", "inversions",
+          "inversions of first appearances", "duplicates",
+          "duplicates per SIGKILL under steady load")
+
+
+def summary(rows):
+    """The main lines of a run's first table. The terminal shows all tables."""
+    return report.markdown([rows[0], *(row for row in rows[1:] if row[0] in _SHOWN)])
 
 
 def _section(state, command_of):
@@ -19,7 +27,7 @@ def _section(state, command_of):
              f"{state.facts['versions']}; {state.facts['machine']}; "
              f"{state.facts['parallel']} at a time; {len(results)} of "
              f"{state.facts['episodes']} episodes.\n",
-             *(report.markdown(rows) + "\n" for rows in report.tables(groups))]
+             summary(report.tables(groups)[0]) + "\n"]
     parts.append("Everything holds.\n" if not failures else
                  "Does not hold:\n\n" + "\n".join(f"- {_short(text)}" for text in failures) + "\n")
     return "\n".join(parts)

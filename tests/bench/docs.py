@@ -10,6 +10,9 @@ ROOT = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__)
 PATH = os.path.join("docs/evidence/performance.md")
 _TEMPLATE = os.path.join(os.path.dirname(os.path.abspath(__file__)), "PERFORMANCE.template.md")
 _MARK = "<!-- results -->\n"
+# `./dev bench report` prints these columns and facts; the page leaves them out.
+_DETAILS = ("written/s", "p95 ms", "p99.9 ms", "last record after s", "job s", "load_before",
+            "minutes")
 _NOTHING = ("No session is written down here yet: `./dev bench quick` measures on your machine and"
             "\n`./dev bench docs` writes this page.\n")
 
@@ -45,7 +48,12 @@ def results(data, scenarios, full=None):
 
 
 def _facts(data):
-    return "\n".join(f"- {line}" for line in report.facts(data)) + "\n"
+    return "".join(f"- {line}\n" for line in report.facts(data) if not line.startswith(_DETAILS))
+
+
+def _brief(table):
+    return markdown([[cell for head, cell in zip(table[0], row) if head not in _DETAILS]
+                     for row in table])
 
 
 def _tables(data, scenarios):
@@ -53,7 +61,7 @@ def _tables(data, scenarios):
     parts = []
     runs = [run for run in data["runs"] if not run["contestant"].startswith("released")]
     for title, table in shape_report.all_tables(runs, scenarios):
-        parts += [f"### {title[0].upper()}{title[1:]}\n", markdown(table) + "\n"]
+        parts += [f"### {title[0].upper()}{title[1:]}\n", _brief(table) + "\n"]
     failures = report.failures(data)
     if failures:
         parts += ["### Without a figure\n",

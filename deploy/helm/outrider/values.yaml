@@ -72,7 +72,7 @@ prometheusRule:
 
 resources:
   requests: {cpu: 100m, memory: 64Mi}
-  # Enough for rows of 150 MB in one pipeline: docs/reference/records.md#size-limits
+  # Enough for rows of 150 MB in one pipeline: docs/operations/sizing.md#memory
   limits: {memory: 512Mi}
 
 # Says whether the loop turns. An outage of a server does not change it.

@@ -1,6 +1,8 @@
 // docs/reference/debezium.md, made from the table of keys.
+#include <algorithm>
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include "debezium/import/connector_keys.h"
 #include "outrider/base/text.h"
@@ -107,9 +109,7 @@ outrider run --debezium application.properties
 
 With `--bootstrap-servers` it sends to Kafka instead. The relay creates its
 [checkpoint table](../concepts/checkpoints.md); if the role may not, run `sql/checkpoints.sql`
-first. Exchange,
-routing key, queue, message group and body stay as they were (`./dev prove debezium-server` compares
-them with the real Server's). What differs:
+first. Exchange, routing key, queue, message group and body stay as they were. What differs:
 
 | | Debezium Server | Outrider |
 |---|---|---|
@@ -126,11 +126,11 @@ The sink `rabbitmqstream` is not supported.
 
 - **honoured**: means the same here.
 - **mapped**: has an equivalent under another name.
-- **ignored**: is not needed here. `run` names those that somebody may miss all the same.
+- **ignored**: is not needed here. `run` warns of those that you might miss.
 - **rejected**: asks for something that is not done. The relay does not start, and says why.
 
 A key that is not listed is ignored, as Debezium does it, and named in the log. `*` stands for the
-rest of a name.
+rest of a name, and the longest match applies.
 )";
 
 constexpr std::string_view kTransformsText =
@@ -214,10 +214,25 @@ std::string section_text(const KeySection& section) {
   if (!section.prose.empty()) {
     out += std::string(section.prose) + "\n\n";
   }
-  out += "| key | | to what, or why |\n|---|---|---|\n";
+  // Keys that are handled alike share a row.
+  struct Row {
+    std::string keys;
+    std::string handling;
+  };
+  std::vector<Row> rows;
   for (const KeyRule& rule : section.rules) {
-    out += "| `" + std::string(section.prefix) + std::string(rule.key) + "` | " +
-           to_string(rule.bin) + " | " + note_of(rule) + " |\n";
+    const std::string key = "`" + std::string(section.prefix) + std::string(rule.key) + "`";
+    const std::string handling = std::string(to_string(rule.bin)) + ": " + note_of(rule);
+    const auto same = std::ranges::find(rows, handling, &Row::handling);
+    if (same == rows.end()) {
+      rows.push_back({key, handling});
+    } else {
+      same->keys += ", " + key;
+    }
+  }
+  out += "| keys | handling |\n|---|---|\n";
+  for (const Row& row : rows) {
+    out += "| " + row.keys + " | " + row.handling + " |\n";
   }
   return out;
 }

@@ -173,7 +173,7 @@ constexpr KeyRule kConnectionKeys[] = {
     ignored_key("database.query.timeout.ms",
                 "the few questions to the catalogue have limits of their own"),
     rejected_key("database.connection.factory.class", "is Java code"),
-    ignored_key("connection.validation.timeout.ms", "source.connect_timeout_ms is its like"),
+    ignored_key("connection.validation.timeout.ms", "use source.connect_timeout_ms"),
 };
 
 constexpr KeyRule kSlotKeys[] = {
@@ -245,7 +245,7 @@ constexpr KeyRule kSlotKeys[] = {
     ignored_key("streaming.delay.ms", "streaming begins when it can"),
     custom_key("read.only", kMapped, "source.create_publication: false", take_read_only),
     ignored_key("retriable.restart.connector.wait.ms",
-                "source.reconnect_first_ms and reconnect_max_ms are its like"),
+                "use source.reconnect_first_ms and reconnect_max_ms"),
     {.key = "errors.retry.delay.max.ms",
      .bin = kMapped,
      .form = KeyForm::number,

@@ -184,7 +184,7 @@ constexpr KeyRule kRabbitMqKeys[] = {
     custom_key("connection.connection.timeout", kMapped, "rabbitmq.connect_timeout_ms",
                take_connect_timeout),
     ignored_key("connection.handshake.timeout", "rabbitmq.connect_timeout_ms includes the login"),
-    ignored_key("connection.shutdown.timeout", "limits.shutdown_timeout_ms is its like"),
+    ignored_key("connection.shutdown.timeout", "use limits.shutdown_timeout_ms"),
     ignored_key("connection.connection.channel.max", "is agreed with the broker"),
     ignored_key("connection.connection.frame.max", "is agreed with the broker"),
     ignored_key("connection.connection.recovery.*", kReconnects),

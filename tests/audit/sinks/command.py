@@ -86,7 +86,7 @@ def _finish(asked, broker, results, versions):
     if asked.write_docs:
         listed = "".join(f"\n- {text}" for text in failures)
         parts = [f"```sh\n{_command_of(asked)}\n```", f"{versions}; {report.machine()}."]
-        parts += map(report.markdown, both)
+        parts.append(docs.summary(both[0]))
         parts.append(f"Does not hold:\n{listed}" if failures else "Everything holds.")
         docs.replace_results(asked.sink, "\n\n".join(parts) + "\n")
         print(f"{docs.PATH} is written")

@@ -73,7 +73,9 @@ def _verdict(lane, case):
 def _documented_refusals(options, words):
     path = os.path.join(os.path.dirname(ROOT), "docs/reference/debezium.md")
     with open(path, encoding="utf-8") as page:
-        rows = re.findall(r"^\| `([^`]+)` \|(.*)$", page.read(), re.MULTILINE)
+        groups = re.findall(r"^\| `([^|]+)` \|(.*)$", page.read(), re.MULTILINE)
+    rows = [(name, text) for names, text in groups for name in names.split("`, `")]
+    rows.sort(key=lambda row: -len(row[0]))
 
     def is_documented(key):
         row = next(

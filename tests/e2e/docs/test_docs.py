@@ -6,9 +6,12 @@ import os
 import re
 import subprocess
 import sys
+from pathlib import Path
 
 import pytest
 
+from support.markdown import anchors, dead_links, without_blocks
+from support.released_values import REVISIONS
 from support.rigs.relay import ROOT, binary
 
 PAGES = ["README.md"] + sorted(
@@ -23,10 +26,6 @@ SECTIONS = ("log", "http", "control", "source", "outbox", "route", "kafka", "del
 def read(path):
     with open(os.path.join(ROOT, path), encoding="utf-8") as file:
         return file.read()
-
-
-def without_blocks(text):
-    return re.sub(r"^```.*?^```", "", text, flags=re.M | re.S)
 
 
 def code_spans(text):
@@ -56,26 +55,24 @@ def outrider_help(*arguments):
                           timeout=30, check=True).stdout
 
 
-def anchors(text):
-    """As GitHub makes them of headings."""
-    text = re.sub(r"\]\([^)]*\)", "]", text)
-    return {re.sub(r"[^\w\- ]", "", heading.lower()).replace(" ", "-")
-            for heading in re.findall(r"^#+ (.*)$", without_blocks(text), flags=re.M)}
-
-
 # Links, pictures, decisions ----------------------------------------------------------------------
 
 
 @pytest.mark.parametrize("page", PAGES)
 def test_links_lead_somewhere(page):
-    for target in re.findall(r"\]\(([^)\s]+)\)", without_blocks(read(page))):
-        if re.match(r"https?:", target):
-            continue
-        path, _hash, anchor = target.partition("#")
-        path = os.path.normpath(os.path.join(os.path.dirname(page), path)) if path else page
-        assert os.path.exists(os.path.join(ROOT, path)), f"{page}: {target}"
-        if anchor:
-            assert anchor in anchors(read(path)), f"{page}: {target}"
+    assert dead_links(Path(ROOT, page)) == []
+
+
+@pytest.mark.parametrize("revision", REVISIONS)
+def test_pages_that_a_release_names_lead_somewhere(revision):
+    sources = subprocess.check_output(
+        ["git", "grep", "-h", "docs/", revision, "--", "src", "monitoring", "deploy", "packaging"],
+        cwd=ROOT, text=True)
+    named = re.findall(r"(docs/[A-Z_]+\.md)(?:#(outrider\w+))?", re.sub(r"// .*", "", sources))
+    assert len(named) > 20
+    for page, alert in named:
+        assert page in PAGES
+        assert not alert or alert in anchors(read(page)), f"{page}#{alert}"
 
 
 def test_pages_and_sections_that_the_sources_name_exist():

@@ -15,6 +15,7 @@ import time
 import pytest
 
 from support import cleanup
+from support.markdown import dead_links
 from support.packaging import debian_package, deploy_files
 from support.rigs.relay import EXIT_DUPLICATES_POSSIBLE, EXIT_OK, ROOT, Relay, binary, pipeline
 
@@ -38,6 +39,18 @@ def test_the_package_holds_what_it_should(package):
         if not mode.startswith("d"):
             assert ("x" in mode) == (path == "/usr/bin/outrider"), f"{path}: {mode}"
             assert path.startswith(("/usr/", "/etc/outrider/")), path
+
+
+def test_the_links_of_the_packaged_manual_lead_somewhere(package, tmp_path):
+    for name, path in (("relay", package.path), ("dev", package.dev)):
+        subprocess.run(["dpkg-deb", "--extract", path, tmp_path / name], check=True)
+    pages = list(tmp_path.rglob("*.md"))
+    assert len(pages) > 40
+    assert [(page.name, link) for page in pages for link in dead_links(page)] == []
+    (manual,) = re.findall(r"file:///(\S+)", debian_package.unit_text())
+    for path in (manual, "usr/share/doc/outrider/OPERATIONS.md",
+                 "usr/share/doc/outrider/CONFIGURATION.md"):
+        assert tmp_path / "relay" / path in pages
 
 
 def test_the_package_depends_on_the_libraries_the_binary_loads(package):

@@ -239,18 +239,14 @@ def test_the_examples_in_the_documentation_are_what_was_seen(seen):
 
 
 def examples(seen):
-    lines = ["| type | SQL value | key and value | bytes | header, if different | wal2json |",
-             "|---|---|---|---|---|---|"]
+    lines = ["| type | SQL value | key, value and header |", "|---|---|---|"]
     for case in CASES:
         record = seen.records["pgoutput"][case.number]
         header = record.headers_raw.partition(b",copy=")[2]
-        if record.value is None:
-            header = None
-        plugin = "identical" if case.wal2json else "refused"
-        lines.append(
-            f"| {case.type} | {code(case.sql)} | {shown(record.value)} |"
-            f" {'' if record.value is None else len(record.value)} |"
-            f" {'' if header == record.value else shown(header)} | {plugin} |")
+        sent = shown(record.value)
+        if record.value is not None and header != record.value:
+            sent += f"; header {shown(header)}"
+        lines.append(f"| {case.type} | {code(case.sql)} | {sent} |")
     return "\n".join(lines) + "\n"
 
 

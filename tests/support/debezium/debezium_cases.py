@@ -26,18 +26,9 @@ HEADING = "## Compared with the real connector"
 _PUBLIC_FILES = """
 ### Public connector files
 
-`DEBEZIUM_FILES=FOLDER ./dev prove debezium-files` runs each file of a folder through Debezium
-3.6.1.Final and through the relay, and compares the events byte for byte. It replaces the file's
-hosts, login, database and slot, and makes up a table and four or five events to fit the file.
-
-| 31 files from 26 public repositories: 29 JSON, 2 Strimzi resources | files |
-|---|---|
-| equal events; heartbeat records are not compared | 23 |
-| refused by name: `slot.drop.on.stop=true` | 1 |
-| not run by Debezium, so not compared: no `topic.prefix` (5), an unexpanded variable (1) | 6 |
-| not compared: Apicurio's converter, which the worker did not have | 1 |
-
-The files are not in this repository. None is for Debezium Server or has Confluent's Avro converter.
+`DEBEZIUM_FILES=FOLDER ./dev prove debezium-files` compares both programs on made-up events for each
+file of a folder. Of 31 public files, Debezium ran 24. With 23 the events were equal, and one was
+refused for `slot.drop.on.stop`. None was for Debezium Server or had Confluent's Avro converter.
 """
 
 TIMEOUT_S = 60
@@ -95,10 +86,8 @@ def markdown():
              f"{total - len(by_case)} are equal, and {len(by_case)} differ, each only in the way "
              "listed below.",
              "Where Debezium fails, equal means that the relay stops too, for the same cause.", "",
-             "| what | why | cases |", "|---|---|---|"]
-    for what, entry in listed.items():
-        cases = ", ".join(f"`{case}`" for case in entry["cases"])
-        lines.append(f"| {what} | {entry['why']} | {cases} |")
+             "| what | why |", "|---|---|"]
+    lines += [f"| {what} | {entry['why']} |" for what, entry in listed.items()]
     return "\n".join(lines) + "\n" + _PUBLIC_FILES
 
 
