@@ -65,7 +65,7 @@ endif()
 
 include(cmake/modules.cmake)
 foreach(folder base decode route debezium relay loop aws registry config control observe checkpoint
-               postgres ${sinks} pipeline metrics admin daemon commands cli verify demo app)
+               postgres ${sinks} pipeline metrics admin daemon commands cli verify trace demo app)
   add_subdirectory(src/${folder})
 endforeach()
 

@@ -210,7 +210,8 @@ void ControlCommands::turn(Now now) {
   ControlRequest request;
   while (server_.take_request(request)) {
     const bool asks_only = request.command == "status" || request.command == "dead-letters.list" ||
-                           request.command == "dead-letters.show";
+                           request.command == "dead-letters.show" || request.command == "trace" ||
+                           request.command == "tail";
     log_.write(asks_only ? LogLevel::debug : LogLevel::info, "command received",
                {{"command", request.command}, {"uid", request.uid}, {"pid", request.pid}});
     if (Result<> begun = begin(request, now); !begun) {
@@ -256,6 +257,9 @@ std::optional<MonoTime> ControlCommands::deadline() const {
 Result<> ControlCommands::begin(const ControlRequest& request, Now now) {
   if (const std::optional<LetterCommand> command = letter_command_of(request.command)) {
     return begin_letters(request, *command, now);
+  }
+  if ((request.command == "trace" || request.command == "tail") && events_ != nullptr) {
+    return answer_about_events(request);
   }
   if (request.command == "log-level") {
     return set_log_level(request);
@@ -313,6 +317,18 @@ bool ControlCommands::answer_status(const AskedStatus& asked, Now now) {
   json.close_object();
   server_.finish(session, json.json());
   return true;
+}
+
+Result<> ControlCommands::answer_about_events(const ControlRequest& request) {
+  OUTRIDER_TRY(const std::vector<ControlTarget*> targets, targets_of(request));
+  const Result<std::string> result =
+      request.command == "tail" ? tail_json(*events_, request.arguments)
+                                : trace_json({targets.begin(), targets.end()}, request.arguments);
+  if (!result) {
+    return fail(result.error());
+  }
+  server_.finish(request.session, "{\"result\":" + *result + "}");
+  return {};
 }
 
 Result<> ControlCommands::begin_reload(const ControlRequest& request, Now now) {

@@ -15,6 +15,7 @@
 
 #include "admin/config_control.h"
 #include "admin/control_target.h"
+#include "admin/event_queries.h"
 #include "admin/letter_jobs.h"
 #include "outrider/control/control_server.h"
 #include "outrider/observe/log.h"
@@ -26,6 +27,8 @@ class ControlCommands {
   ControlCommands(ControlServer& server, Log& log, std::vector<ControlTarget*> targets,
                   CommandAccess access = {}, ConfigControl* settings = nullptr);
 
+  /// Adds the commands trace and tail. The events outlive this.
+  void show_events(const RecentEvents& events) { events_ = &events; }
   void add_target(ControlTarget& target) { targets_.push_back(&target); }
   void remove_target(const ControlTarget& target);
 
@@ -54,6 +57,7 @@ class ControlCommands {
 
   Result<> begin(const ControlRequest& request, Now now);
   bool answer_status(const AskedStatus& asked, Now now);
+  Result<> answer_about_events(const ControlRequest& request);
   Result<> begin_reload(const ControlRequest& request, Now now);
   Result<> set_log_level(const ControlRequest& request);
   void set_paused(const ControlRequest& request, const std::vector<ControlTarget*>& targets,
@@ -71,6 +75,7 @@ class ControlCommands {
   std::vector<ControlTarget*> targets_;
   const CommandAccess access_;
   ConfigControl* const settings_;
+  const RecentEvents* events_ = nullptr;
   std::list<Running> running_;
   std::list<AskedStatus> asked_;
   std::optional<MonoTime> started_;

@@ -30,6 +30,8 @@ class ControlTarget {
   virtual const std::string& name() const = 0;
   /// One JSON object; its fields are documented in docs/adr/0016-control-socket.md.
   virtual void append_status(JsonWriter& json, Now now) const = 0;
+  /// One JSON object (admin/event_queries.h), or nothing if the target remembers no events.
+  virtual void append_trace(JsonWriter& /*json*/, const std::string& /*id*/) const {}
 
   virtual void pause(Now now) = 0;
   virtual void resume(Now now) = 0;

@@ -9,6 +9,7 @@
 #include "admin/control_status.h"
 #include "admin/status_page.h"
 #include "admin/table_problems.h"
+#include "outrider/base/parse_number.h"
 #include "outrider/base/text.h"
 #include "outrider/config/secrets.h"
 #include "outrider/observe/bearer_token.h"
@@ -19,6 +20,15 @@ namespace {
 constexpr char kText[] = "text/plain; charset=utf-8";
 constexpr std::string_view kNonceMark = "{{nonce}}";
 constexpr std::chrono::minutes kRepeatInterval{1};
+/// A little under a second, so that a loop which wakes once a second gives a sample each time.
+constexpr std::chrono::milliseconds kSampleInterval{950};
+/// All pipelines share this limit, so with hundreds of them the graphs are shorter.
+constexpr std::size_t kGraphPointsMax = 30'000;
+
+HttpResponse json_response(const Result<std::string>& json) {
+  return json ? HttpResponse{200, "application/json", *json + "\n"}
+              : HttpResponse{400, kText, json.error().message + "\n"};
+}
 
 bool is_open(const std::string& path) {
   return path == "/" || path == "/livez" || path == "/readyz" || path == "/readyz/any";
@@ -85,7 +95,8 @@ HttpResponse status_page_response() {
 
 HttpRoutes::HttpRoutes(HttpEndpoint& http, const HttpConfig& config, Log& log, const Clock& clock,
                        MetricsRegistry& registry, CommandAccess access, ConfigControl* settings)
-    : config_(config),
+    : http_(http),
+      config_(config),
       log_(log),
       clock_(clock),
       started_(clock.now().mono),
@@ -100,6 +111,18 @@ HttpRoutes::HttpRoutes(HttpEndpoint& http, const HttpConfig& config, Log& log, c
   http.add_route("/metrics", [&registry](const HttpRequest&) {
     return HttpResponse{200, std::string(kMetricsContentType), registry.text()};
   });
+  http.add_route("/history", [this](const HttpRequest& request) {
+    return json_response(history_json(request));
+  });
+}
+
+void HttpRoutes::show_events(const RecentEvents& events) {
+  http_.add_route("/events", [&events](const HttpRequest& request) {
+    return json_response(tail_json(events, request.query));
+  });
+  http_.add_route("/trace", [this](const HttpRequest& request) {
+    return json_response(trace_json(targets(), request.query));
+  });
 }
 
 LifeWatch HttpRoutes::life_watch_of(const SupervisedPipeline& pipeline) const {
@@ -111,6 +134,7 @@ LifeWatch HttpRoutes::life_watch_of(const SupervisedPipeline& pipeline) const {
 
 void HttpRoutes::add(const SupervisedPipeline& pipeline, const ControlTarget& target) {
   watched_.push_back({&pipeline, &target, life_watch_of(pipeline)});
+  watched_.back().history.count_from(uptime());
 }
 
 void HttpRoutes::remove(const SupervisedPipeline& pipeline) {
@@ -118,7 +142,9 @@ void HttpRoutes::remove(const SupervisedPipeline& pipeline) {
 }
 
 void HttpRoutes::watch_anew(const SupervisedPipeline& pipeline) {
-  std::ranges::find(watched_, &pipeline, &Watched::pipeline)->life = life_watch_of(pipeline);
+  Watched& watched = *std::ranges::find(watched_, &pipeline, &Watched::pipeline);
+  watched.life = life_watch_of(pipeline);
+  watched.history.count_from(uptime());
 }
 
 void HttpRoutes::note_turn(Now after) {
@@ -126,6 +152,49 @@ void HttpRoutes::note_turn(Now after) {
     const Pipeline& pipeline = each.pipeline->current();
     each.life.note(after.mono, pipeline.owes_progress(after), pipeline.progress_mark());
   }
+  if (after.mono - sampled_at_ >= kSampleInterval) {
+    sample_graphs(after);
+  }
+}
+
+std::chrono::milliseconds HttpRoutes::uptime() const {
+  return std::chrono::duration_cast<std::chrono::milliseconds>(clock_.now().mono - started_);
+}
+
+void HttpRoutes::sample_graphs(Now now) {
+  sampled_at_ = now.mono;
+  const std::chrono::milliseconds at = uptime();
+  for (Watched& each : watched_) {
+    const Relay& relay = each.pipeline->current().relay();
+    const PipelineMeter& meter = each.pipeline->current().meter();
+    each.history.add({at, relay.counters().acknowledged, meter.commit_to_ack().counts(),
+                      meter.age().at(now, relay.tracker().oldest_commit_time()).seconds},
+                     kGraphPointsMax / watched_.size());
+  }
+}
+
+Result<std::string> HttpRoutes::history_json(const HttpRequest& request) const {
+  const auto given = request.query.find("after");
+  const std::optional<std::int64_t> after =
+      given == request.query.end() ? 0 : parse_number<std::int64_t>(given->second.front());
+  if (!after) {
+    return fail(ErrorKind::configuration, "argument \"after\" needs a whole number");
+  }
+  JsonWriter json;
+  json.open_object();
+  for (const Watched& each : watched_) {
+    each.history.append_to(json.name(each.pipeline->name()), std::chrono::milliseconds(*after));
+  }
+  return json.close_object().json();
+}
+
+std::vector<const ControlTarget*> HttpRoutes::targets() const {
+  std::vector<const ControlTarget*> all;
+  all.reserve(watched_.size());
+  for (const Watched& each : watched_) {
+    all.push_back(each.target);
+  }
+  return all;
 }
 
 std::optional<HttpResponse> HttpRoutes::guard(const HttpRequest& request) {
@@ -173,13 +242,8 @@ HttpResponse HttpRoutes::status() const {
   if (settings_ != nullptr) {
     settings_->look_at_file(now);  // An answer cannot wait, so this look serves the next one.
   }
-  std::vector<const ControlTarget*> targets;
-  targets.reserve(watched_.size());
-  for (const Watched& each : watched_) {
-    targets.push_back(each.target);
-  }
   JsonWriter json;
-  append_process_status(json, started_, targets, now, access_, settings_);
+  append_process_status(json, started_, targets(), now, access_, settings_);
   return HttpResponse{200, "application/json", json.json() + "\n"};
 }
 

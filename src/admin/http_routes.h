@@ -1,7 +1,7 @@
 // HttpRoutes: what the relay answers over HTTP, by path. Reads only.
 //
 // /livez, /readyz and /readyz/any are for probes and open to all who reach the port; so is the
-// status page at /, which holds no figure. /status and /metrics ask for http.token where one is
+// status page at /, which holds no figure. All other paths ask for http.token where one is
 // set; it is read anew for each request, so a rotated one counts at once. Owns what /livez
 // remembers of each pipeline. Endpoint, registry, log, pipelines and targets outlive it. Thread:
 // loop.
@@ -15,6 +15,8 @@
 
 #include "admin/config_control.h"
 #include "admin/control_target.h"
+#include "admin/event_queries.h"
+#include "admin/graph_history.h"
 #include "outrider/config/config.h"
 #include "outrider/observe/http_endpoint.h"
 #include "outrider/observe/log.h"
@@ -41,6 +43,8 @@ class HttpRoutes {
              MetricsRegistry& registry, CommandAccess access = {},
              ConfigControl* settings = nullptr);
 
+  /// Adds /events and /trace. The events outlive every request.
+  void show_events(const RecentEvents& events);
   /// From now on the pipeline is part of every answer.
   void add(const SupervisedPipeline& pipeline, const ControlTarget& target);
   void remove(const SupervisedPipeline& pipeline);
@@ -55,6 +59,7 @@ class HttpRoutes {
     const SupervisedPipeline* pipeline;
     const ControlTarget* target;
     LifeWatch life;
+    GraphHistory history = {};
   };
 
   LifeWatch life_watch_of(const SupervisedPipeline& pipeline) const;
@@ -63,7 +68,12 @@ class HttpRoutes {
   /// `any`: one ready pipeline is enough.
   HttpResponse readyz(bool any) const;
   HttpResponse status() const;
+  Result<std::string> history_json(const HttpRequest& request) const;
+  void sample_graphs(Now now);
+  std::chrono::milliseconds uptime() const;
+  std::vector<const ControlTarget*> targets() const;
 
+  HttpEndpoint& http_;
   HttpConfig config_;
   Log& log_;
   const Clock& clock_;
@@ -71,6 +81,7 @@ class HttpRoutes {
   const CommandAccess access_;
   ConfigControl* const settings_;
   std::vector<Watched> watched_;
+  MonoTime sampled_at_{};
 };
 
 }  // namespace outrider

@@ -222,6 +222,7 @@ void append_letter_summary(JsonWriter& json, const Pipeline& pipeline, Now now) 
   json.close_object().name("recent").open_array();
   for (const RecentTroubles::Letter& each : pipeline.observer().recent().letters()) {
     json.open_object().name("at").text(time_text(each.when));
+    json.name("counted").boolean(now.wall - each.when >= now.mono - pipeline.letter_summary_at());
     json.name("reason").text(to_string(each.reason)).name("table").text(each.table);
     json.name("event_id").text(each.event_id).name("event_type").text(each.event_type);
     json.name("code").text(each.code).name("message").text(each.message).close_object();

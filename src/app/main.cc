@@ -39,6 +39,8 @@
 #include "outrider/config/load.h"
 #include "outrider/loop/detached.h"
 #include "pipeline/pipeline_sink.h"
+#include "trace/tail_command.h"
+#include "trace/trace_command.h"
 #include "verify/command.h"
 #ifdef OUTRIDER_DEMO
 #include "demo/demo.h"
@@ -126,6 +128,8 @@ struct CommandLine {
   TakeOverFlags take_over;
   DoctorFlags doctor;
   verify::Options verify;
+  trace::TraceFlags trace;
+  trace::TailFlags tail;
   TeardownFlags teardown;
   CommandFlags control;
 #ifdef OUTRIDER_DEMO
@@ -572,6 +576,51 @@ void add_running(CLI::App& app, CommandLine& line) {
   add_dead_letters(app, line);
 }
 
+void add_trace(CLI::App& app, CommandLine& line) {
+  CLI::App* command = add_control(app, line, "trace", "show what became of one event", "trace");
+  command->group(kRunning);
+  trace::TraceFlags& flags = line.trace;
+  command->add_option("ID,--id", flags.id, "the event's id")->required();
+  command->add_option("--topic", flags.topics)
+      ->description("also search this Kafka topic, for a row that is gone (may be repeated)")
+      ->allow_extra_args(false);
+  command->add_option("--timeout", flags.timeout_seconds)
+      ->description("give up on Kafka after this many seconds without progress")
+      ->capture_default_str()
+      ->check(CLI::Range(1, 86'400));
+  command->footer(
+      "The relay remembers recent events. For older ones, or without a relay, this reads the\n"
+      "outbox tables, the dead letters and Kafka. Exit code 0: the event is delivered, in flight,\n"
+      "waiting or a dead letter. 2: its state is unknown, and the answer says why.\n");
+  command->callback([&line] {
+    line.control.command = "trace";
+    line.code = trace::run_trace(request_of(line.flags), line.control, line.trace);
+  });
+}
+
+void add_tail(CLI::App& app, CommandLine& line) {
+  CLI::App* command = add_control(
+      app, line, "tail", "show events as they are delivered or become dead letters", "tail");
+  command->group(kRunning);
+  trace::TailFlags& flags = line.tail;
+  for (const std::string name : {"id", "type", "topic", "table", "state"}) {
+    command->add_option("--" + name, flags.filters[name],
+                        "only events with this " + name + " (may be repeated)");
+  }
+  command->get_option("--state")->check(CLI::IsMember({"delivered", "dead_letter", "waiting"}));
+  command->add_option("-n,--last", flags.last, "begin with this many earlier events")
+      ->capture_default_str()
+      ->check(CLI::Range(0, 1'000));
+  command->add_flag("--no-follow", flags.no_follow, "exit after the earlier events");
+  command->footer(
+      "Keys and payloads are never shown. A reader that falls behind does not slow the relay: it\n"
+      "misses events and is told how many. Write a table as SCHEMA.TABLE.\n");
+  command->callback([&line] {
+    line.control.command = "tail";
+    line.code = trace::run_tail(request_of(line.flags), line.control, line.tail);
+  });
+}
+
 void add_page(CLI::App& app, const char* name, const char* help, std::string (*page)()) {
   CLI::App* command = app.add_subcommand(name, help);
   command->group(kDocumentation);
@@ -609,6 +658,8 @@ void add_commands(CLI::App& app, CommandLine& line) {
   add_change_over(app, line);
   add_cleanup(app, line);
   add_running(app, line);
+  add_trace(app, line);
+  add_tail(app, line);
 #ifdef OUTRIDER_DEMO
   CLI::App* demo = app.add_subcommand("demo", "show it all on a throw-away database and Kafka");
   demo->add_flag("--keep", line.demo.keep, "leave everything running at the end");

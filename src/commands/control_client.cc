@@ -224,6 +224,33 @@ std::optional<std::int64_t> parse_age(std::string_view text) {
   }
 }
 
+Result<std::string> control_socket_path(const LoadRequest& request, const CommandFlags& flags) {
+  return socket_path(request, flags);
+}
+
+Result<RelayReply> query_relay(const std::string& socket, std::string_view command,
+                               const ControlArguments& arguments, std::size_t rows_max) {
+  constexpr int kProgressLinesMax = 10;  // The relay writes one a second.
+  OUTRIDER_TRY(Line line, Line::connect(socket));
+  line.send_all(control_request_line(command, arguments) + "\n");
+  RelayReply reply;
+  for (int waited = 0; waited < kProgressLinesMax;) {
+    OUTRIDER_TRY(const std::optional<std::string> text, line.next());
+    if (!text) break;
+    const JsonDom answer = JsonDom::parse(*text).value_or(JsonDom());
+    if (const JsonDom error = answer["error"]; answer.has("error")) {
+      const bool usage = error["kind"].text() == to_string(ErrorKind::configuration);
+      return fail(usage ? ErrorKind::configuration : ErrorKind::fatal,
+                  shown_text(error["message"].text()), shown_text(error["hint"].text()));
+    }
+    answer.has("row") ? reply.rows.push_back(answer["row"]) : static_cast<void>(++waited);
+    reply.result = answer["result"];
+    if (answer.has("result") || reply.rows.size() == rows_max) return reply;
+  }
+  return fail(ErrorKind::fatal, "the relay did not finish its answer",
+              "see the relay's log, and try again");
+}
+
 std::string letter_reasons() {
   return join(kReasons, ", ", [](DeadLetterReason reason) { return to_string(reason); });
 }

@@ -73,4 +73,15 @@ std::optional<std::int64_t> parse_age(std::string_view text);
 /// The words --reason takes, with commas.
 std::string letter_reasons();
 
+/// --socket, or else the socket of the configuration.
+Result<std::string> control_socket_path(const LoadRequest& request, const CommandFlags& flags);
+
+struct RelayReply {
+  std::vector<JsonDom> rows;
+  JsonDom result;  ///< Null if the answer was cut off at `rows_max`.
+};
+/// For a question that is answered within seconds. Errors: the relay's own, or that it is not.
+Result<RelayReply> query_relay(const std::string& socket, std::string_view command,
+                               const ControlArguments& arguments, std::size_t rows_max = 1);
+
 }  // namespace outrider

@@ -28,6 +28,7 @@ Result<> check_until(const PipelineConfig& pipeline, const RunUntil& until) {
 void PipelineSet::take_commands(ControlCommands* commands) {
   commands_ = commands;
   if (commands_ != nullptr) {
+    commands_->show_events(events_);
     for (Member& member : members_) {
       commands_->add_target(member.target);
     }
@@ -41,8 +42,9 @@ Result<> PipelineSet::check(const PipelineConfig& config) const {
 
 Result<PipelineSet::Member*> PipelineSet::add(const PipelineConfig& config, bool on_trial) {
   OUTRIDER_TRY(check_until(config, options_.until));
-  const PipelineStart start{.defer_sink_error =
-                                on_trial || options_.policy == OnPipelineFailure::isolate};
+  const PipelineStart start{
+      .defer_sink_error = on_trial || options_.policy == OnPipelineFailure::isolate,
+      .journal = options_.dry_run ? nullptr : &events_.open(config.name, clock_.now().wall)};
   OUTRIDER_TRY(auto first, Pipeline::create(loop_, log_, clock_, config,
                                             options_.dry_run ? stdout : nullptr, start));
   Member& member =
@@ -77,6 +79,7 @@ void PipelineSet::remove(const Member& member) {
   if (commands_ != nullptr) {
     commands_->remove_target(member.target);
   }
+  events_.close(member.config.name);
   members_.remove_if([gone = &member](const Member& each) { return &each == gone; });
 }
 

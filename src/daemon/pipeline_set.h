@@ -16,6 +16,7 @@
 #include "admin/http_routes.h"
 #include "daemon/run_end.h"
 #include "metrics/pipeline_metrics.h"
+#include "outrider/relay/recent_events.h"
 #include "pipeline/supervised_pipeline.h"
 
 namespace outrider {
@@ -48,7 +49,10 @@ class PipelineSet {
       : loop_(loop), log_(log), clock_(clock), metrics_(metrics), options_(std::move(options)) {}
 
   /// Before the first pipeline is added.
-  void show_in(HttpRoutes& routes) { routes_ = &routes; }
+  void show_in(HttpRoutes& routes) {
+    routes_ = &routes;
+    routes.show_events(events_);
+  }
   /// Null: there are no commands any more.
   void take_commands(ControlCommands* commands);
 
@@ -88,6 +92,7 @@ class PipelineSet {
   const Options options_;
   HttpRoutes* routes_ = nullptr;
   ControlCommands* commands_ = nullptr;
+  RecentEvents events_;
   std::list<Member> members_;  ///< In the order in which they were added.
   bool stopping_ = false;
 };

@@ -48,6 +48,16 @@ std::string authorization_of(MHD_Connection* connection) {
   return value == nullptr ? std::string() : std::string(value);
 }
 
+HttpRequest read_request(MHD_Connection* connection, const char* method, const char* url) {
+  HttpRequest request{method, url, authorization_of(connection)};
+  const auto add = [](void* to, MHD_ValueKind, const char* name, const char* value) {
+    static_cast<HttpRequest*>(to)->query[name].emplace_back(value == nullptr ? "" : value);
+    return MHD_YES;
+  };
+  MHD_get_connection_values(connection, MHD_GET_ARGUMENT_KIND, add, &request);
+  return request;
+}
+
 }  // namespace
 
 struct HttpEndpoint::Server {
@@ -81,7 +91,7 @@ MHD_Result HttpEndpoint::Server::on_request(void* self, MHD_Connection* connecti
   const std::string_view verb(method);
   const bool allowed = verb == "GET" || verb == "HEAD";
   const HttpResponse answer =
-      allowed ? server.answer(HttpRequest{method, url, authorization_of(connection)})
+      allowed ? server.answer(read_request(connection, method, url))
               : HttpResponse{405, "text/plain; charset=utf-8", "only GET and HEAD\n"};
   const std::unique_ptr<MHD_Response, ResponseDeleter> response(MHD_create_response_from_buffer(
       answer.body.size(), const_cast<char*>(answer.body.data()), MHD_RESPMEM_MUST_COPY));

@@ -151,6 +151,7 @@ Result<std::unique_ptr<Pipeline>> Pipeline::create(EventLoop& loop, Log& log, co
   pipeline->sink_ = sink ? std::move(*sink) : make_failed_sink(sink.error());
   RelayPorts ports{*source, pipeline->sink_->events(), pipeline->sink_->checkpoints(),
                    *pipeline->mapper_, *pipeline->meter_};
+  ports.journal = pipeline->journal_ = start.journal;
   if (dry_run_out == nullptr && needs_dead_letter_table(config)) {
     pipeline->letters_ = make_dead_letter_table(loop, config, observer);
     pipeline->desk_ = std::make_unique<LetterDesk>(*pipeline->letters_);
@@ -182,6 +183,7 @@ void Pipeline::attach_polling(RelayPorts& ports) {
 
 Result<std::unique_ptr<Pipeline>> Pipeline::successor(const PipelineConfig& config,
                                                       PipelineStart start) const {
+  start.journal = journal_;
   OUTRIDER_TRY(auto next, create(loop_, log_, clock_, config, dry_run_out_, start));
   next->observer_->inherit_recent(*observer_);
   if (relay_->paused_by_operator()) {

@@ -61,6 +61,8 @@ struct PipelineStart {
   bool defer_sink_error = false;
   /// Only to learn whether create() takes the settings: no client is made, and it cannot run.
   bool without_sink = false;
+  /// Outlives the pipeline and its successors, which inherit it.
+  EventJournal* journal = nullptr;
 };
 
 /// No acknowledgement for limits.stall_timeout_ms.
@@ -158,6 +160,7 @@ class Pipeline {
   const RelayLog& observer() const { return *observer_; }
   PipelineMeter& meter() { return *meter_; }
   const PipelineMeter& meter() const { return *meter_; }
+  const EventJournal* journal() const { return journal_; }
   SinkWords sink_words() const { return words_of(config_.sink()); }
   /// Null in a dry run, and once released; the last two also for another kind of sink.
   const DeliveryCounts* counts() const { return released() ? nullptr : sink_->counts(); }
@@ -204,6 +207,7 @@ class Pipeline {
   const Clock& clock_;
   PipelineConfig config_;
   std::FILE* const dry_run_out_;
+  EventJournal* journal_ = nullptr;
   std::unique_ptr<RelayLog> observer_;
   std::unique_ptr<PipelineMeter> meter_;
   std::unique_ptr<WalSource> source_;

@@ -8,6 +8,7 @@
 
 #include "outrider/base/murmur2.h"
 #include "outrider/relay/origins.h"
+#include "outrider/relay/recent_events.h"
 
 namespace outrider {
 namespace {
@@ -38,6 +39,13 @@ std::string raw_row_of(const OutgoingRow& row) {
                             : encode_raw_row(std::get<Insert>(row.source.change), annotations);
 }
 
+void note_row(EventJournal* journal, const OutgoingRow& row, EventStage stage, Now now,
+              DeadLetterReason reason = {}) {
+  if (journal == nullptr) return;
+  const std::string_view topic = row.fault == nullptr ? row.mapped.record.topic : "";
+  journal->note(row.sequence, stage, row.mapped.event, topic, now.wall, reason);
+}
+
 }  // namespace
 
 std::uint32_t in_flight_size(const Record& record) {
@@ -61,11 +69,19 @@ Publisher::Publisher(const RelayOptions& options, const RelayPorts& ports, AckTr
       counters_(counters),
       traffic_(traffic),
       policy_(options.dead_letters, options.random_seed),
-      retry_(ports.mapper, options.dead_letters) {}
+      retry_(ports.mapper, options.dead_letters) {
+  if (ports_.journal != nullptr) ports_.journal->begin_run();
+}
 
 // ---- rows --------------------------------------------------------------------------------------
 
 Result<bool> Publisher::publish(const OutgoingRow& row, Now now) {
+  Result<bool> taken = offer(row, now);
+  if (!taken || !*taken) note_row(ports_.journal, row, EventStage::held, now);
+  return taken;
+}
+
+Result<bool> Publisher::offer(const OutgoingRow& row, Now now) {
   if (producer_.isolator.one_alone() || retry_unresolved()) {
     return false;
   }
@@ -77,6 +93,7 @@ Result<bool> Publisher::publish(const OutgoingRow& row, Now now) {
     tracker_.take_row(0, AckTracker::Place::dead_letters, {0, now.mono});
     tracker_.acknowledge(row.sequence);
     ++counters_.known_rows;
+    note_row(ports_.journal, row, EventStage::none, now);  // It may have been noted as held.
     return true;
   }
   if (row.fault != nullptr && row.fault->kind == ErrorKind::transient) {
@@ -126,6 +143,7 @@ Result<bool> Publisher::send_row(const OutgoingRow& row, Now now) {
   const std::uint32_t size = in_flight_size(record);
   tracker_.take_row(size, AckTracker::Place::sink, hand_over(record, record.topic, now));
   producer_.isolator.sent(row.sequence, suspect ? Sent::alone : Sent::in_batch);
+  note_row(ports_.journal, row, EventStage::sent, now);
   ++counters_.events;
   counters_.bytes += size - kRecordOverheadBytes;
   holdup_.release();
@@ -298,6 +316,7 @@ Result<bool> Publisher::dead_letter(const OutgoingRow& row, DeadLetterReason rea
   holdup_.release();
   ++(follower ? counters_.followers : counters_.refused);
   ++counters_.dead_letters;
+  note_row(ports_.journal, row, EventStage::refused, now, reason);
   ports_.observer.on_dead_letter(event, row.place, reason, error);
   return true;
 }
@@ -354,14 +373,18 @@ Error Publisher::letter_topic_failed(Error error) const {
 
 // ---- the sink's reports ------------------------------------------------------------------------
 
-void Publisher::accepted(std::uint64_t sequence) {
+void Publisher::accepted(const Accepted& report) {
+  const std::uint64_t sequence = report.sequence;
+  if (ports_.journal != nullptr) ports_.journal->accepted(sequence, report.place);
   in_broker_log(sequence);
   if (!is_retry(sequence)) {
     tracker_.accepted(sequence);
   }
 }
 
-void Publisher::delivered(std::uint64_t sequence, Now now) {
+void Publisher::delivered(const Delivered& report, Now now) {
+  const std::uint64_t sequence = report.sequence;
+  if (ports_.journal != nullptr) ports_.journal->settled(sequence, report.place, now.wall);
   if (transactions_ == nullptr) {
     in_broker_log(sequence);
   }
@@ -418,11 +441,17 @@ void Publisher::restart_sink(Now now) {
   retry_.lost();
   ports_.sink.restart(now);
   tracker_.producer_lost();
+  if (ports_.journal != nullptr) ports_.journal->producer_lost();
 }
 
 // ---- the dead-letter store ---------------------------------------------------------------------
 
-void Publisher::stream_joined(const Recovery::Joined& joined) {
+void Publisher::stream_joined(const Recovery::Joined& joined, Now now) {
+  if (ports_.journal != nullptr) {
+    const auto awaits = [this](std::uint64_t sequence) { return tracker_.awaits(sequence); };
+    ports_.journal->rejoined(awaits, joined.settled > 0, now.wall);
+    if (joined.taken_over) ports_.journal->took_over(now.wall);
+  }
   producer_.marked = joined.resumed.value_or(producer_.marked);
   counters_.acknowledged += joined.settled;
   if (ports_.letter_writer == nullptr) {
@@ -454,6 +483,7 @@ void Publisher::poll_store(Now now) {
   while (ports_.letter_writer->next_stored(sequence)) {
     if (tracker_.under_way(sequence, AckTracker::Place::dead_letters)) {
       tracker_.acknowledge(sequence);
+      if (ports_.journal != nullptr) ports_.journal->settled(sequence, {}, now.wall);
     }
   }
   read_known_letters(now);
@@ -561,6 +591,12 @@ bool Publisher::send_retry(Now now) {
   }
   producer_.isolator.sent(retry_.sequence(), Sent::alone);
   retry_.sent();
+  if (ports_.journal != nullptr) {
+    const StoredLetter& letter = retry_.letter();
+    ports_.journal->note(retry_.sequence(), EventStage::sent,
+                         {letter.table, letter.event_id, letter.event_type, {}},
+                         retry_.record().topic, now.wall);
+  }
   return true;
 }
 

@@ -180,11 +180,11 @@ void Relay::serve_reports(Now now) {
   SinkReport report;
   for (std::uint32_t served = 0; served < kTurnReportsMax && sink_.next_report(report); ++served) {
     if (const auto* delivered = std::get_if<Delivered>(&report)) {
-      publisher_.delivered(delivered->sequence, now);
+      publisher_.delivered(*delivered, now);
       continue;
     }
     if (const auto* accepted = std::get_if<Accepted>(&report)) {
-      publisher_.accepted(accepted->sequence);
+      publisher_.accepted(*accepted);
       continue;
     }
     settle(now);  // What is acknowledged counts, whatever becomes of the rest.
@@ -304,7 +304,7 @@ void Relay::advance_session(Now now) {
       lose_source(std::move(joined).error(), now);
       return;
     }
-    publisher_.stream_joined(*joined);
+    publisher_.stream_joined(*joined, now);
     confirmer_.stream_joined(recovery_.start(), joined->first);
     backoff_.reset();
     settle(now);

@@ -4,6 +4,7 @@
 #include <csignal>
 #include <cstdio>
 #include <cstdlib>
+#include <map>
 #include <utility>
 
 #include "commands/check_config.h"
@@ -27,6 +28,18 @@ struct Evidence {
   bool transactions_ruled_out = false;
 };
 
+Result<> add_dead_letters(RelayState& relay, const ScannedTables& scanned, Comparison& comparison) {
+  std::map<std::string, std::uint32_t> numbers;
+  for (std::uint32_t i = 0; i < scanned.tables.size(); ++i) {
+    numbers.emplace(quote_table_name(scanned.tables[i].name), i);
+  }
+  return relay.read_dead_letters([&](const Letter& letter) {
+    const auto table = numbers.find(letter.table);
+    return table == numbers.end() ? Result<>()
+                                  : comparison.add_dead_letter(table->second, letter.event_id);
+  });
+}
+
 // The order is what makes this safe beside a live relay. An event moves from the backlog to Kafka,
 // perhaps through the dead-letter queue, and is durable in each place before it leaves the one
 // before. Looking at the places in that same order cannot miss it.
@@ -39,15 +52,22 @@ Result<Evidence> gather(const PipelineConfig& config, const Options& options, Ac
   OUTRIDER_TRY(auto kafka, KafkaClient::connect(settings, options, activity));
   std::optional<Database> database(std::in_place, activity, config.source, config.source.dsn,
                                    "source.dsn");
-  OUTRIDER_TRY(const Coverage coverage,
-               RelayState(config, options, found.scanned, *database, *kafka, activity).coverage());
+  OUTRIDER_TRY(
+      const Coverage coverage,
+      RelayState(config, options, found.scanned, *database, kafka.get(), activity).coverage());
   OUTRIDER_TRY(const KnownRows known, find_known_rows(config, coverage, *database));
   kafka.reset();  // A login may expire during a long scan.
-  OUTRIDER_TRY(found.scanned, scan_tables(config, options, known, *database, activity, comparison));
+  // What was the latest version when a row was sent is not known.
+  const SchemaRegistryConfig& schemas = config.schema_registry;
+  if (schemas.framing != Framing::none && schemas.version == "latest") {
+    comparison.ignore_schema_ids();
+  }
+  const RowVisitor add_row = std::bind_front(&Comparison::add_row, &comparison);
+  OUTRIDER_TRY(found.scanned, scan_tables(config, options, known, *database, activity, add_row));
   OUTRIDER_TRY(kafka, KafkaClient::connect(settings, options, activity));
-  RelayState relay(config, options, found.scanned, *database, *kafka, activity);
+  RelayState relay(config, options, found.scanned, *database, kafka.get(), activity);
   OUTRIDER_TRY(found.progress, relay.await_progress());
-  OUTRIDER_TRY(relay.read_dead_letters(comparison));
+  OUTRIDER_TRY(add_dead_letters(relay, found.scanned, comparison));
   database.reset();
   const RecordVisitor add = [&comparison](const KafkaRecord& record, RecordPlace place) {
     return comparison.add_record(record, place);

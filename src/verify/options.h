@@ -11,6 +11,7 @@ struct Options {
   std::string since;        ///< Inclusive; empty: no bound.
   std::string until;        ///< Exclusive; empty: no bound.
   std::string time_column;  ///< Empty: cleanup.time_column.
+  std::string event_id;     ///< For `outrider trace`: read only the rows with this id.
   std::string spill_directory;
   std::int64_t wait_seconds = 30;     ///< For the relay to catch up, and for open transactions.
   std::int64_t timeout_seconds = 30;  ///< Without progress from Kafka.

@@ -45,6 +45,7 @@ Result<RelayProgress> RelayState::await_progress() {
   using State = RelayProgress::State;
   if (polls(config_)) return RelayProgress{State::polling, kUnprocessed};
   OUTRIDER_TRY(const RelayProgress slot, await_slot());
+  if (kafka_ == nullptr) return slot;
   // After the slot: a relay announces its snapshot before it creates the slot.
   OUTRIDER_TRY(const bool snapshot, snapshot_is_due(slot.state != State::no_slot));
   return snapshot ? RelayProgress{State::snapshot, 0} : slot;
@@ -116,7 +117,7 @@ Result<> RelayState::read_whole_topic(const std::string& topic, const RecordVisi
   // No verdict is safe without these records, so a short --wait does not apply.
   Options patient = options_;
   patient.wait_seconds = std::max(options_.wait_seconds, options_.timeout_seconds);
-  OUTRIDER_TRY(const auto states, scan_topics({topic}, patient, kafka_, activity_, visit));
+  OUTRIDER_TRY(const auto states, scan_topics({topic}, patient, *kafka_, activity_, visit));
   for (const PartitionState& partition : states.front().partitions) {
     if (partition.blocked) {
       return fail(ErrorKind::transient,
@@ -127,13 +128,11 @@ Result<> RelayState::read_whole_topic(const std::string& topic, const RecordVisi
   return {};
 }
 
-Result<> RelayState::read_dead_letters(Comparison& comparison) {
+Result<> RelayState::read_dead_letters(const LetterVisitor& visit) {
   activity_.begin("reading dead letters");
-  for (std::uint32_t i = 0; i < scanned_.tables.size(); ++i) {
-    table_numbers_.emplace(quote_table_name(scanned_.tables[i].name), i);
-    if (!polls(config_)) continue;
+  for (std::uint32_t i = 0; polls(config_) && i < scanned_.tables.size(); ++i) {
     // If a match is gone or cannot be polled, its unprocessed rows count as not yet relayed.
-    const Result<> read = read_polled_letters(i, comparison);
+    const Result<> read = read_polled_letters(i, visit);
     const bool of_table =
         database_.refused() || (!read && read.error().kind == ErrorKind::configuration);
     if (i < scanned_.listed || !of_table) OUTRIDER_TRY(read);
@@ -141,12 +140,12 @@ Result<> RelayState::read_dead_letters(Comparison& comparison) {
   if (polls(config_)) return {};
   const DeadLetterConfig& letters = config_.dead_letters;
   Database separate(activity_, config_.source, letters.dsn, "dead_letters.dsn");
-  OUTRIDER_TRY(read_letter_table(letters.dsn.empty() ? database_ : separate, comparison));
-  return letters.topic.empty() ? Result<>() : read_letter_topic(comparison);
+  OUTRIDER_TRY(read_letter_table(letters.dsn.empty() ? database_ : separate, visit));
+  return read_letter_topic(visit);
 }
 
 // Also when the policy no longer uses the table: it may hold letters from before.
-Result<> RelayState::read_letter_table(Database& database, Comparison& comparison) {
+Result<> RelayState::read_letter_table(Database& database, const LetterVisitor& visit) {
   OUTRIDER_TRY(const QueryResult table, database.query(kLetterTableSql));
   if (table.rows.empty()) return {};
   if (table.text(0, "readable") != "t") {
@@ -154,30 +153,38 @@ Result<> RelayState::read_letter_table(Database& database, Comparison& compariso
     return fail(ErrorKind::configuration, "this role may not read outrider.dead_letters",
                 "grant it USAGE on schema outrider and SELECT on that table");
   }
+  const std::string of_id = options_.event_id.empty() ? ""
+                                                      : " AND event_id = decode('" +
+                                                            to_hex(options_.event_id) + "', 'hex')";
   for (std::string after = "0";;) {
     const std::string sql =
-        "SELECT number, encode(table_name, 'hex') AS name, encode(event_id, 'hex') AS id FROM "
-        "outrider.dead_letters WHERE slot = " +
-        quote_literal(config_.source.slot) + " AND number > " + quote_literal(after) +
+        "SELECT number, encode(table_name, 'hex') AS name, encode(event_id, 'hex') AS id, reason, "
+        "encode(message, 'hex') AS error FROM outrider.dead_letters WHERE slot = " +
+        quote_literal(config_.source.slot) + of_id + " AND number > " + quote_literal(after) +
         " ORDER BY number LIMIT " + std::to_string(kLettersPerPage);
     OUTRIDER_TRY(const QueryResult page, database.query(sql));
     for (std::size_t i = 0; i < page.rows.size(); ++i) {
-      OUTRIDER_TRY(
-          add_letter(from_hex(page.text(i, "name")), from_hex(page.text(i, "id")), comparison));
+      const Letter letter{from_hex(page.text(i, "name")), from_hex(page.text(i, "id")),
+                          page.number(i, "number"), page.text(i, "reason"),
+                          from_hex(page.text(i, "error"))};
+      OUTRIDER_TRY(visit(letter));
       after = page.text(i, "number");
     }
     if (page.rows.size() < kLettersPerPage) return {};
   }
 }
 
-Result<> RelayState::read_letter_topic(Comparison& comparison) {
+Result<> RelayState::read_letter_topic(const LetterVisitor& visit) {
+  if (kafka_ == nullptr || config_.dead_letters.topic.empty()) return {};
   return read_whole_topic(config_.dead_letters.topic, [&](const KafkaRecord& record, RecordPlace) {
-    return add_letter(last_header(record, "outrider.dead_letter.table"),
-                      last_header(record, "outrider.dead_letter.event_id"), comparison);
+    const auto header = [&record](const std::string& name) {
+      return std::string(last_header(record, "outrider.dead_letter." + name));
+    };
+    return visit({header("table"), header("event_id"), {}, header("reason"), header("message")});
   });
 }
 
-Result<> RelayState::read_polled_letters(std::uint32_t index, Comparison& comparison) {
+Result<> RelayState::read_polled_letters(std::uint32_t index, const LetterVisitor& visit) {
   const PipelineConfig native = with_native_columns(config_);
   const QualifiedName& name = scanned_.tables[index].name;
   OUTRIDER_TRY(const QueryResult columns, database_.query(polled_table_sql(name)));
@@ -188,18 +195,15 @@ Result<> RelayState::read_polled_letters(std::uint32_t index, Comparison& compar
     OUTRIDER_TRY(const QueryResult page, database_.query(sql.refused({}, after, kLettersPerPage)));
     for (std::size_t i = 0; i < page.rows.size(); ++i) {
       after = page.number(i, "number").value_or(after);
-      if (page.value(i, "retry_after")) continue;  // The relay will try it again.
-      OUTRIDER_TRY(comparison.add_dead_letter(index, page.text(i, "event_id")));
+      if (page.value(i, "retry_after")) continue;            // The relay will try it again.
+      const std::string error = page.text(i, "last_error");  // "reason: message"
+      const auto reason = parse_dead_letter_reason(error.substr(0, error.find(':')));
+      const Letter letter{quote_table_name(name), page.text(i, "event_id"), after,
+                          to_string(reason.value_or(DeadLetterReason::refused)), error};
+      OUTRIDER_TRY(visit(letter));
     }
     if (page.rows.size() < kLettersPerPage) return {};
   }
-}
-
-Result<> RelayState::add_letter(std::string_view table, std::string_view event_id,
-                                Comparison& comparison) {
-  const auto number = table_numbers_.find(table);
-  return number == table_numbers_.end() ? Result<>()
-                                        : comparison.add_dead_letter(number->second, event_id);
 }
 
 }  // namespace outrider::verify

@@ -5,7 +5,7 @@
 // database and of Kafka.
 #pragma once
 
-#include <map>
+#include <functional>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -16,10 +16,20 @@
 
 namespace outrider::verify {
 
+struct Letter {
+  std::string table;
+  std::string event_id;
+  std::optional<std::int64_t> number;  ///< A dead letter in a topic has none.
+  std::string reason;
+  std::string error;
+};
+using LetterVisitor = std::function<Result<>(const Letter&)>;
+
 class RelayState {
  public:
+  /// Without `kafka` it knows only what the database tells.
   RelayState(const PipelineConfig& config, const Options& options, const ScannedTables& scanned,
-             Database& database, KafkaClient& kafka, Activity& activity)
+             Database& database, KafkaClient* kafka, Activity& activity)
       : config_(config),
         options_(options),
         scanned_(scanned),
@@ -31,25 +41,24 @@ class RelayState {
   Result<Coverage> coverage();
   /// Gives a running relay Options::wait_seconds to pass all scanned rows.
   Result<RelayProgress> await_progress();
-  Result<> read_dead_letters(Comparison& comparison);
+  Result<> read_dead_letters(const LetterVisitor& visit);
+  /// The part of read_dead_letters() that needs Kafka.
+  Result<> read_letter_topic(const LetterVisitor& visit);
 
  private:
   Result<RelayProgress> await_slot();
   Result<std::optional<StoredPosition>> stored_position();
   Result<bool> snapshot_is_due(bool has_slot);
   Result<> read_whole_topic(const std::string& topic, const RecordVisitor& visit);
-  Result<> read_letter_table(Database& database, Comparison& comparison);
-  Result<> read_letter_topic(Comparison& comparison);
-  Result<> read_polled_letters(std::uint32_t index, Comparison& comparison);
-  Result<> add_letter(std::string_view table, std::string_view event_id, Comparison& comparison);
+  Result<> read_letter_table(Database& database, const LetterVisitor& visit);
+  Result<> read_polled_letters(std::uint32_t index, const LetterVisitor& visit);
 
   const PipelineConfig& config_;
   const Options& options_;
   const ScannedTables& scanned_;
   Database& database_;
-  KafkaClient& kafka_;
+  KafkaClient* const kafka_;
   Activity& activity_;
-  std::map<std::string, std::uint32_t, std::less<>> table_numbers_;  ///< By name.
 };
 
 }  // namespace outrider::verify

@@ -39,24 +39,19 @@ std::int64_t earliest_time_ms(const Column& column, std::string_view text) {
 class TableScan {
  public:
   TableScan(const PipelineConfig& config, const Options& options, const KnownRows& known,
-            Database& database, Activity& activity, Comparison& comparison)
+            Database& database, Activity& activity, const RowVisitor& visit)
       : config_(config),
         options_(options),
         known_(known),
         database_(database),
         activity_(activity),
-        comparison_(comparison),
+        visit_(visit),
         default_partitioner_(!config.kafka.properties.contains("partitioner")) {}
 
   Result<ScannedTables> run() {
     PipelineConfig mapping = config_;
     mapping.route.topics_max = std::max(mapping.route.topics_max, kScannedTopicsMax);
     OUTRIDER_TRY(mapper_, make_mapper(mapping, activity_.now().wall, *registry_));
-    // What was the latest version when a row was sent is not known.
-    const SchemaRegistryConfig& schemas = config_.schema_registry;
-    if (schemas.framing != Framing::none && schemas.version == "latest") {
-      comparison_.ignore_schema_ids();
-    }
     OUTRIDER_TRY(find_tables());
     OUTRIDER_TRY(read_row_filters());
     OUTRIDER_TRY(const QueryResult rows,
@@ -201,7 +196,24 @@ class TableScan {
                 "name the column with the time of insertion in --time-column, or check all rows");
   }
 
+  /// One statement, so that an index on the id can serve it.
+  Result<> read_by_id(const Plan& plan) {
+    const PipelineConfig native = with_native_columns(config_);
+    const std::vector<Column>& columns = plan.relation.columns;
+    OUTRIDER_TRY(const OutboxLayout layout,
+                 find_outbox_layout(columns, native.outbox, native.route));
+    PageRange range{{}, {}, plan.conditions};
+    range.conditions.push_back(quote_always(columns[layout.id].name) + " = " +
+                               quote_literal(options_.event_id));
+    const Result<QueryResult> page = database_.query(page_sql(plan.selected, range));
+    // SQLSTATE class 22 means that the text is no value of the column's type, so no row has it.
+    if (!page) return page.error().code.starts_with("22") ? Result<>() : fail(page.error());
+    for (std::size_t i = 0; i < page->rows.size(); ++i) OUTRIDER_TRY(take_row(plan, *page, i));
+    return {};
+  }
+
   Result<> read(const Plan& plan) {
+    if (!options_.event_id.empty()) return read_by_id(plan);
     activity_.begin("reading table " + quote_table_name(plan.relation.name));
     const RowScanRequest request{plan.selected, plan.conditions,
                                  polls(config_) ? plan.book.waits() : "", options_.spill_directory};
@@ -236,7 +248,7 @@ class TableScan {
       row_.facts.time_ms = earliest_time_ms(plan.relation.columns[*at], values_[*at].text);
     }
     if (outcome) note_destination(mapped_.record, row_.facts);
-    return comparison_.add_row(row_, outcome ? &mapped_.record : nullptr);
+    return visit_(row_, outcome ? &mapped_.record : nullptr);
   }
 
   std::uint32_t write_order(const Plan& plan, const ColumnValue& value) const {
@@ -266,7 +278,7 @@ class TableScan {
   const KnownRows& known_;
   Database& database_;
   Activity& activity_;
-  Comparison& comparison_;
+  const RowVisitor& visit_;
   const bool default_partitioner_;
   const std::unique_ptr<SchemaRegistry> registry_ = make_schema_registry(config_, true);
   std::unique_ptr<RecordMapper> mapper_;
@@ -282,8 +294,8 @@ class TableScan {
 
 Result<ScannedTables> scan_tables(const PipelineConfig& config, const Options& options,
                                   const KnownRows& known, Database& database, Activity& activity,
-                                  Comparison& comparison) {
-  return TableScan(config, options, known, database, activity, comparison).run();
+                                  const RowVisitor& visit) {
+  return TableScan(config, options, known, database, activity, visit).run();
 }
 
 }  // namespace outrider::verify

@@ -7,6 +7,7 @@
 #pragma once
 
 #include <cstdint>
+#include <functional>
 #include <string>
 #include <vector>
 
@@ -33,8 +34,11 @@ struct ScannedTables {
   std::uint64_t skipped = 0;  ///< Of `rows`: the mapper makes no event of them.
 };
 
+/// The record is null for a row that the mapper refuses. Both are valid during the call.
+using RowVisitor = std::function<Result<>(const Row&, const KafkaRecord*)>;
+
 Result<ScannedTables> scan_tables(const PipelineConfig& config, const Options& options,
                                   const KnownRows& known, Database& database, Activity& activity,
-                                  Comparison& comparison);
+                                  const RowVisitor& visit);
 
 }  // namespace outrider::verify

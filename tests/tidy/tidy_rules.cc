@@ -54,9 +54,11 @@ const std::map<std::string, Room, std::less<>>& room_table() {
       {"daemon", {{"pipeline", "metrics", "admin"}, {}, true}},
       {"commands", {{"pipeline", "metrics", "admin", "daemon"}, {}, true}},
       {"verify", {{"pipeline", "daemon", "commands"}, {}, true}},
+      {"trace", {{"pipeline", "admin", "commands", "verify"}, {}, true}},
       {"cli", {{}, {}, true}},
       {"demo", {{}, {}, true}},
-      {"app", {{"pipeline", "metrics", "daemon", "commands", "verify", "cli", "demo"}, {}, true}},
+      {"app",
+       {{"pipeline", "metrics", "daemon", "commands", "verify", "trace", "cli", "demo"}, {}, true}},
   };
   return table;
 }

@@ -13,6 +13,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <functional>
+#include <map>
 #include <memory>
 #include <optional>
 #include <string>
@@ -38,6 +39,8 @@ struct HttpRequest {
   std::string method;              ///< "GET" or "HEAD"; the body of the answer to HEAD is dropped.
   std::string path;                ///< Decoded, without the query.
   std::string authorization = {};  ///< The header of that name; empty without one.
+  /// The decoded values of the query, by name.
+  std::map<std::string, std::vector<std::string>, std::less<>> query = {};
 };
 
 struct HttpResponse {

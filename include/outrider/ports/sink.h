@@ -69,14 +69,22 @@ struct ProduceOptions {
   bool divisible = false;
 };
 
+/// Where a record is in its topic; negative for a broker without partitions and offsets.
+struct BrokerPlace {
+  std::int32_t partition = -1;
+  std::int64_t offset = -1;
+};
+
 struct Delivered {
   std::uint64_t sequence = 0;
+  BrokerPlace place = {};  ///< A transactional sink gives it with Accepted instead.
 };
 
 /// Only from a transactional sink, before Delivered: the broker took the record into the open
 /// transaction. Tells a record sent alone from a rejected one before the commit.
 struct Accepted {
   std::uint64_t sequence = 0;
+  BrokerPlace place = {};
 };
 
 /// The broker or the client rejected the record; with kind transient, its outcome is unknown.

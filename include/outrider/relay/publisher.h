@@ -60,8 +60,8 @@ class Publisher {
 
   // The sink's reports.
 
-  void accepted(std::uint64_t sequence);
-  void delivered(std::uint64_t sequence, Now now);
+  void accepted(const Accepted& report);
+  void delivered(const Delivered& report, Now now);
   /// By a fault of the record, its route or its topic. The loss of the producer follows.
   Result<> refused(Refused refused, Now now);
   /// Restarts the sink; what was in flight there is wanted again.
@@ -73,7 +73,7 @@ class Publisher {
   // The dead-letter store.
 
   /// Loads what is parked, and which of the rows to come have a dead letter already.
-  void stream_joined(const Recovery::Joined& joined);
+  void stream_joined(const Recovery::Joined& joined, Now now);
   /// Each turn, after the store was driven.
   void poll_store(Now now);
   std::size_t parked_keys() const { return policy_.parked_keys(); }
@@ -95,6 +95,7 @@ class Publisher {
     ResumePoint marked;
   };
 
+  Result<bool> offer(const OutgoingRow& row, Now now);
   Result<bool> send_row(const OutgoingRow& row, Now now);
   ProduceResult produce(const Record& record, const OutgoingRow& row, bool divisible, Now now);
   Result<bool> poisoned(const OutgoingRow& row, DeadLetterReason reason, const Error& error,

@@ -15,6 +15,8 @@
 
 namespace outrider {
 
+class EventJournal;
+
 /// All of them must outlive the relay.
 struct RelayPorts {
   ChangeSource& source;
@@ -26,6 +28,8 @@ struct RelayPorts {
   DeadLetterWriter* letter_writer = nullptr;
   /// Null where nothing can be read back, and so nothing is retried.
   DeadLetterReader* letter_reader = nullptr;
+  /// Null where nobody can ask what became of an event.
+  EventJournal* journal = nullptr;
 };
 
 struct RelayOptions {

@@ -324,11 +324,12 @@ bool ProducerSink::take_report(const rd_kafka_message_t& message, SinkReport& re
                             message.len + message.key_len,
                             static_cast<double>(rd_kafka_message_latency(&message)) / 1e6);
   if (client_.topics().denies()) client_.topics().allow(topic_of(message));
+  const BrokerPlace place{message.partition, message.offset};
   if (client_.exactly_once()) {
     client_.transactions().acknowledged(client_.now().mono);
-    report = Accepted{sequence_of(message)};  // Delivered when the transaction is committed.
+    report = Accepted{sequence_of(message), place};  // Delivered when the transaction is committed.
   } else {
-    report = Delivered{sequence_of(message)};
+    report = Delivered{sequence_of(message), place};
   }
   return true;
 }

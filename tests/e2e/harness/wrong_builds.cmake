@@ -53,7 +53,7 @@ outrider_wrong_build(confirms_on_produce src/sinks/kafka/producer_sink.cc
     return true;
   }
   if (const auto sequence = client_.transactions().take_finished()) {\n"
-  "    report = Delivered{sequence_of(message)};\n  }\n  return true;"
+  "    report = Delivered{sequence_of(message), place};\n  }\n  return true;"
   "    return false;\n  }\n  return true;"
   "  reporting_ = {};"
   "  reporting_ = {};\n  settled_early.clear();")

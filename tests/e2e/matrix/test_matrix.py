@@ -32,7 +32,7 @@ SNAPSHOT_PAGE_ROWS = 1_000
 COMMANDS = {
     **dict.fromkeys(
         """init check-config doctor run status pause resume restart reload log-level republish
-        verify cleanup change-over forget-position teardown""".split(),
+        verify cleanup change-over forget-position teardown trace tail""".split(),
         lambda _setup: True,
     ),
     **{f"dead-letters {verb}": lambda _setup: True for verb in ("list", "show", "discard")},
@@ -116,6 +116,10 @@ def operate(s):
     s.write(8)
     s.run("resume")
     s.expect_arrival()
+    (event,) = s.json("tail", "--no-follow", "--last", "1", "--state", "delivered")
+    assert "delivered" in {answer["state"] for answer in s.json("trace", event["id"])}
+    (answer,) = s.json("trace", "999999999", code=EXIT_INCOMPLETE)
+    assert answer["reason"] == "not_found", answer
 
 
 def verify(s, dead_letters):

@@ -83,7 +83,7 @@ def test_dead_letters_come_first_however_long_their_values(rig, browser):
     assert level(browser) == "act", "also before the table is counted again"
     assert "1 dead letter" in browser.text("#overall")
     assert "takes at most 5000" in browser.text("#problems")
-    assert browser.script("document.images.length + document.forms.length") == 1, "the token's"
+    assert browser.script("[document.images.length, document.forms.length]") == [0, 2]
     assert_readable(browser, "dead-letter")
     code, listed = run_shown(browser, "dead-letters list")
     assert code == 0 and "too_large" in listed, listed

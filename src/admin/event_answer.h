@@ -1,0 +1,47 @@
+// EventAnswer: what became of one event, as `trace`, `tail` and the status page tell it.
+//
+// The relay makes answers from its memory, and `outrider trace` makes more from the tables and from
+// Kafka. The JSON form is a contract with scripts. An answer never holds a key or a payload.
+#pragma once
+
+#include <cstdint>
+#include <optional>
+#include <string>
+
+#include "outrider/base/json.h"
+
+namespace outrider {
+
+namespace event_state {
+inline constexpr char kDelivered[] = "delivered";
+inline constexpr char kInFlight[] = "in_flight";
+inline constexpr char kWaiting[] = "waiting";
+inline constexpr char kDeadLetter[] = "dead_letter";
+inline constexpr char kUnknown[] = "unknown";
+}  // namespace event_state
+
+/// What is empty does not apply or is not known, and is left out of the JSON.
+struct EventAnswer {
+  std::string id;
+  std::string state;
+  std::string reason;   ///< A word for programs, which refines the state.
+  std::string message;  ///< Sentences for people.
+  std::string pipeline;
+  std::string table;
+  std::string type;
+  std::string topic;
+  std::string time;
+  std::string behind;   ///< The id of an earlier event that it waits for.
+  std::string cause;    ///< What holds up the pipeline, or the error of a dead letter.
+  std::string command;  ///< What to run next.
+  std::string source;   ///< "relay", "dead_letters", "table" or "kafka".
+  std::optional<std::int64_t> partition;
+  std::optional<std::int64_t> offset;
+  std::optional<std::int64_t> number;  ///< Of its dead letter.
+
+  void set(std::string new_state, std::string new_reason, std::string new_message);
+  void append_to(JsonWriter& json) const;
+  static EventAnswer from(const JsonDom& json);
+};
+
+}  // namespace outrider

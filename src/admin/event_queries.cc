@@ -1,0 +1,224 @@
+#include "admin/event_queries.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <map>
+#include <random>
+#include <utility>
+
+#include "admin/event_answer.h"
+#include "admin/letter_jobs.h"
+#include "outrider/base/parse_number.h"
+#include "outrider/relay/recent_events.h"
+#include "pipeline/supervised_pipeline.h"
+
+namespace outrider {
+namespace {
+
+constexpr std::uint64_t kTailEventsDefault = 10;
+
+const char* state_of(const RecentEvent& event) {
+  switch (event.stage) {
+    case EventStage::delivered:
+      return event_state::kDelivered;
+    case EventStage::dead_letter:
+      return event.reason == DeadLetterReason::key_parked ? event_state::kWaiting
+                                                          : event_state::kDeadLetter;
+    case EventStage::sent:
+    case EventStage::uncommitted:
+      return event_state::kInFlight;
+    default:
+      return event_state::kWaiting;
+  }
+}
+
+EventAnswer answer_of(const RecentEvent& event) {
+  EventAnswer answer;
+  answer.id = event.id;
+  answer.state = state_of(event);
+  answer.pipeline = event.pipeline;
+  answer.table = event.table;
+  answer.type = event.type;
+  answer.topic = event.topic;
+  answer.time = time_text(event.at);
+  if (event.stage == EventStage::dead_letter) answer.reason = to_string(event.reason);
+  if (event.retried) answer.reason = "retried";
+  if (event.stage == EventStage::delivered && event.place.offset >= 0) {
+    answer.partition = event.place.partition;
+    answer.offset = event.place.offset;
+  }
+  return answer;
+}
+
+void explain_stage(const RecentEvent& event, const std::string& broker, EventAnswer& answer) {
+  switch (event.stage) {
+    case EventStage::none:
+    case EventStage::held:
+      return answer.set(answer.state, "held", "The relay has read it and cannot send it yet.");
+    case EventStage::sent:
+      return answer.set(answer.state, "unacknowledged",
+                        "The relay is sending it, and " + broker + " has not acknowledged it yet.");
+    case EventStage::uncommitted:
+      return answer.set(answer.state, "uncommitted",
+                        "Kafka has it in a transaction that is not yet known to be committed.");
+    case EventStage::lost:
+      return answer.set(answer.state, "interrupted",
+                        "An attempt to send it was not acknowledged. The relay will try again.");
+    case EventStage::refused:
+      return answer.set(answer.state, "refused",
+                        "It cannot be sent, and is about to be stored as a dead letter.");
+    case EventStage::dead_letter:
+      answer.message = event.reason == DeadLetterReason::key_parked
+                           ? "It was set aside behind a dead letter of the same key."
+                           : "It could not be sent to " + broker + " and became a dead letter.";
+      return;
+    case EventStage::delivered:
+      answer.message = broker + " acknowledged it" +
+                       (event.retried ? " when its dead letter was retried." : ".");
+  }
+}
+
+struct TailQuery {
+  using Field = std::string_view (*)(const RecentEvent&);
+
+  std::optional<std::uint64_t> after;
+  std::optional<std::uint64_t> last;
+  std::vector<std::pair<Field, const std::vector<std::string>*>> filters;
+
+  bool matches(const RecentEvent& event) const {
+    return std::ranges::all_of(filters, [&event](const auto& filter) {
+      const std::vector<std::string>& wanted = *filter.second;
+      return std::find(wanted.begin(), wanted.end(), filter.first(event)) != wanted.end();
+    });
+  }
+};
+
+Result<TailQuery> tail_query_of(const ControlArguments& arguments) {
+  static const std::map<std::string_view, TailQuery::Field> fields = {
+      {"pipeline", [](const RecentEvent& event) { return event.pipeline; }},
+      {"id", [](const RecentEvent& event) { return event.id; }},
+      {"type", [](const RecentEvent& event) { return event.type; }},
+      {"table", [](const RecentEvent& event) { return event.table; }},
+      {"topic", [](const RecentEvent& event) { return event.topic; }},
+      {"state", [](const RecentEvent& event) { return std::string_view(state_of(event)); }},
+  };
+  TailQuery query;
+  for (const auto& [name, values] : arguments) {
+    if (const auto field = fields.find(name); field != fields.end()) {
+      query.filters.emplace_back(field->second, &values);
+      continue;
+    }
+    if (name != "after" && name != "last") {
+      return fail(ErrorKind::configuration, fmt::format("argument \"{}\" is unknown", name),
+                  "see outrider tail --help");
+    }
+    std::optional<std::uint64_t>& number = name == "after" ? query.after : query.last;
+    if (values.size() == 1) number = parse_number<std::uint64_t>(values.front());
+    if (!number) {
+      return fail(ErrorKind::configuration,
+                  fmt::format("argument \"{}\" needs one whole number", name),
+                  "see outrider tail --help");
+    }
+  }
+  return query;
+}
+
+/// A cursor is valid for one process, and in a container each one has the same pid.
+std::uint64_t process_mark() {
+  static const std::uint64_t mark = std::random_device{}();
+  return mark;
+}
+
+}  // namespace
+
+void append_pipeline_trace(JsonWriter& json, const SupervisedPipeline& supervised,
+                           std::string_view id) {
+  const Pipeline& pipeline = supervised.current();
+  const EventJournal* journal = pipeline.journal();
+  if (journal == nullptr) return;
+  const Pipeline::Readiness readiness = supervised.readiness();
+  const bool standby = std::string_view(pipeline.role()) == "standby";
+  const std::string cause = readiness.ready ? std::string() : readiness.reason;
+  const std::optional<RecentEvent> front = standby ? std::nullopt : journal->oldest_unsettled();
+  const SnapshotSource* snapshot = pipeline.snapshot();
+  json.open_object().name("name").text(pipeline.name()).name("standby").boolean(standby);
+  json.name("cause").text(cause).name("behind").text(front ? front->id : "");
+  json.name("broker_works").boolean(pipeline.broker_trouble().empty());
+  json.name("in_snapshot")
+      .boolean(snapshot != nullptr && snapshot->status().state == SnapshotStatus::State::reading);
+  json.name("complete_since").text(time_text(journal->complete_since()));
+  json.name("letter_topic").text(pipeline.config().dead_letters.topic);
+  json.name("events").open_array();
+  std::vector<RecentEvent> found = journal->find(id);
+  found.resize(std::min(found.size(), kAnswerEventsMax));
+  for (const RecentEvent& event : found) {
+    // Whatever this process left unfinished, the active relay may have delivered since.
+    if (standby && event.stage != EventStage::delivered) continue;
+    EventAnswer answer = answer_of(event);
+    answer.source = "relay";
+    explain_stage(event, pipeline.sink_words().name, answer);
+    if (event.number == 0) {
+      answer.cause = cause;
+      if (answer.state == event_state::kWaiting && front && front->id != id) {
+        answer.behind = front->id;
+      }
+    }
+    answer.append_to(json);
+  }
+  json.close_array().close_object();
+}
+
+Result<std::string> trace_json(const std::vector<const ControlTarget*>& targets,
+                               const ControlArguments& arguments) {
+  const auto id = arguments.find("id");
+  if (id == arguments.end() || id->second.size() != 1 || id->second.front().empty() ||
+      arguments.size() != 1 + arguments.count("pipeline")) {
+    return fail(ErrorKind::configuration, "trace needs one event id and nothing else",
+                "see outrider trace --help");
+  }
+  const auto only = arguments.find("pipeline");
+  JsonWriter json;
+  json.open_object().name("pipelines").open_array();
+  for (const ControlTarget* target : targets) {
+    if (only == arguments.end() || std::ranges::count(only->second, target->name()) > 0) {
+      target->append_trace(json, id->second.front());
+    }
+  }
+  return json.close_array().close_object().json();
+}
+
+Result<std::string> tail_json(const RecentEvents& events, const ControlArguments& arguments) {
+  OUTRIDER_TRY(const TailQuery query, tail_query_of(arguments));
+  std::uint64_t cursor = events.last_number();
+  std::uint64_t after = std::min(query.after.value_or(0), cursor);
+  // The first pass collects only numbers, so that a question copies no more than it returns.
+  std::vector<std::uint64_t> numbers;
+  events.each_settled(after, [&](const RecentEvent& event) {
+    if (query.matches(event)) numbers.push_back(event.number);
+  });
+  const auto nth = [&numbers](std::size_t index) {
+    std::ranges::nth_element(numbers, numbers.begin() + static_cast<std::ptrdiff_t>(index));
+    return numbers[index];
+  };
+  const std::uint64_t last = query.after ? numbers.size() : query.last.value_or(kTailEventsDefault);
+  const std::size_t skipped = numbers.size() - std::min<std::uint64_t>(last, numbers.size());
+  if (skipped > 0) after = nth(skipped - 1);
+  if (numbers.size() - skipped > kAnswerEventsMax) cursor = nth(skipped + kAnswerEventsMax - 1);
+
+  std::vector<RecentEvent> shown;
+  std::uint64_t missed = cursor - after;
+  events.each_settled(after, [&](const RecentEvent& event) {
+    if (event.number > cursor) return;
+    --missed;
+    if (query.matches(event)) shown.push_back(event);
+  });
+  std::ranges::sort(shown, {}, &RecentEvent::number);
+  JsonWriter json;
+  json.open_object().name("process").number(process_mark()).name("cursor").number(cursor);
+  json.name("missed").number(query.after ? missed : 0).name("events").open_array();
+  for (const RecentEvent& event : shown) answer_of(event).append_to(json);
+  return json.close_array().close_object().json();
+}
+
+}  // namespace outrider

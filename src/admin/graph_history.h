@@ -1,0 +1,49 @@
+// GraphHistory: the last minutes of a pipeline's rate, latency and lag, for the status page.
+//
+// The relay keeps them so that the graphs are already drawn when somebody opens the page. Samples
+// come about once a second, but never wake the loop, so each point carries its own time.
+// Thread: loop. Limits: kSpan, and the number of points that the caller allows.
+#pragma once
+
+#include <chrono>
+#include <cstddef>
+#include <cstdint>
+#include <deque>
+
+#include "outrider/base/json.h"
+#include "outrider/base/latency_counts.h"
+
+namespace outrider {
+
+class GraphHistory {
+ public:
+  static constexpr std::chrono::minutes kSpan{5};
+
+  struct Sample {
+    std::chrono::milliseconds uptime{};
+    std::uint64_t published = 0;
+    LatencyCounts::Counts latencies{};
+    double lag_seconds = 0;
+  };
+
+  /// The pipeline's counters are zero at this time, because it has started or restarted.
+  void count_from(std::chrono::milliseconds uptime) { last_ = {.uptime = uptime}; }
+  void add(const Sample& sample, std::size_t points_max);
+  /// An array of [uptime in ms, events a minute, median in µs, p99 in µs, lag in ms].
+  void append_to(JsonWriter& json, std::chrono::milliseconds after) const;
+
+ private:
+  struct Point {
+    std::chrono::milliseconds uptime;
+    float events_per_second;
+    float median_seconds;  ///< Negative if there was no event lately.
+    float p99_seconds;
+    float lag_seconds;
+  };
+
+  std::deque<Point> points_;
+  Sample last_;
+  std::chrono::milliseconds last_event_{};
+};
+
+}  // namespace outrider

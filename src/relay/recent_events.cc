@@ -1,0 +1,263 @@
+#include "outrider/relay/recent_events.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "outrider/relay/dead_letter_retry.h"
+
+namespace outrider {
+namespace {
+
+/// A block's key has the run above these bits, so that the blocks of earlier runs sort first.
+constexpr unsigned kRunShift = 40;
+constexpr std::uint64_t kBlockMask = (std::uint64_t{1} << kRunShift) - 1;
+/// Few distinct sizes let the allocator reuse the memory of a dropped block.
+constexpr std::size_t kTextStepBytes = 1024;
+
+}  // namespace
+
+EventJournal::EventJournal(RecentEvents& owner, std::string pipeline, WallTime now)
+    : owner_(owner), pipeline_(std::move(pipeline)), complete_since_(now) {}
+
+EventJournal::Series& EventJournal::series_of(std::uint64_t sequence) {
+  return (sequence & DeadLetterRetry::kSequenceBit) != 0 ? retries_ : rows_;
+}
+
+std::uint64_t EventJournal::key_of(std::uint64_t sequence) const {
+  return run_ << kRunShift | (sequence / kBlockEvents & kBlockMask);
+}
+
+EventJournal::Block* EventJournal::find_block(std::uint64_t sequence) {
+  Series& series = series_of(sequence);
+  const std::uint64_t key = key_of(sequence);
+  if (series.cached == nullptr || series.cached_key != key) {
+    const auto found = series.blocks.find(key);
+    series.cached = found == series.blocks.end() ? nullptr : &found->second;
+    series.cached_key = key;
+  }
+  return series.cached;
+}
+
+EventJournal::Texts EventJournal::texts_of(const Block& block, const Entry& entry) {
+  Texts texts;
+  const char* at = block.text.data() + entry.text_at;
+  for (std::size_t i = 0; i < texts.size(); ++i) {
+    texts[i] = {at, entry.sizes[i]};
+    at += entry.sizes[i];
+  }
+  return texts;
+}
+
+void EventJournal::charge(Series& series, std::size_t bytes) {
+  series.bytes += bytes;
+  owner_.bytes_ += bytes;
+}
+
+void EventJournal::store_texts(Series& series, Block& block, Entry& entry, const Texts& texts) {
+  std::size_t size = 0;
+  for (const std::string_view text : texts) size += text.size();
+  const std::size_t capacity = block.text.capacity();
+  if (block.text.size() + size > capacity) {
+    // The rest of the block's events probably have texts of the same length.
+    const auto left = static_cast<std::size_t>(block.entries.data() + kBlockEvents - &entry);
+    block.text.reserve(((block.text.size() + left * size) / kTextStepBytes + 1) * kTextStepBytes);
+    charge(series, block.text.capacity() - capacity);
+  }
+  entry.text_at = static_cast<std::uint32_t>(block.text.size());
+  for (std::size_t i = 0; i < texts.size(); ++i) {
+    entry.sizes[i] = static_cast<std::uint8_t>(texts[i].size());
+    block.text.insert(block.text.end(), texts[i].begin(), texts[i].end());
+  }
+}
+
+void EventJournal::note(std::uint64_t sequence, EventStage stage, const OutboxEvent& event,
+                        std::string_view topic, WallTime now, DeadLetterReason reason) {
+  Series& series = series_of(sequence);
+  Block* block = find_block(sequence);
+  if (block == nullptr) {
+    block = series.cached = &series.blocks[key_of(sequence)];
+    charge(series, sizeof(Block));
+  }
+  Entry& entry = block->entries[sequence % kBlockEvents];
+  Texts texts = {event.event_id, event.event_type, event.table, topic};
+  for (std::string_view& text : texts) text = text.substr(0, kTextBytesMax);
+  if (texts_of(*block, entry) != texts) {
+    store_texts(series, *block, entry, texts);
+  } else if (stage == entry.stage) {
+    return;  // A held row is offered in every turn, and keeps the time of the first offer.
+  }
+  entry = {
+      .at = now, .text_at = entry.text_at, .sizes = entry.sizes, .stage = stage, .reason = reason};
+  block->last_noted = now;
+  owner_.trim();
+}
+
+void EventJournal::accepted(std::uint64_t sequence, BrokerPlace place) {
+  Block* block = find_block(sequence);
+  if (block == nullptr) return;
+  Entry& entry = block->entries[sequence % kBlockEvents];
+  if (entry.stage != EventStage::sent) return;
+  entry.stage = EventStage::uncommitted;
+  entry.partition = place.partition;
+  entry.offset = place.offset;
+}
+
+void EventJournal::settled(std::uint64_t sequence, BrokerPlace place, WallTime now) {
+  const std::uint64_t number = ++owner_.last_number_;
+  Block* block = find_block(sequence);
+  if (block == nullptr) return;
+  Entry& entry = block->entries[sequence % kBlockEvents];
+  if (!entry.unsettled()) return;
+  if (entry.stage == EventStage::sent) {
+    entry.partition = place.partition;
+    entry.offset = place.offset;
+  }
+  entry.stage =
+      entry.stage == EventStage::refused ? EventStage::dead_letter : EventStage::delivered;
+  entry.at = now;
+  entry.number = block->last_number = number;
+}
+
+void EventJournal::each_unsettled(Series& series,
+                                  const std::function<void(std::uint64_t, Entry&)>& visit) {
+  for (auto& [key, block] : series.blocks) {
+    std::uint64_t sequence = (key & kBlockMask) * kBlockEvents;
+    for (Entry& entry : block.entries) {
+      if (entry.unsettled()) visit(sequence, entry);
+      ++sequence;
+    }
+  }
+}
+
+void EventJournal::begin_run() {
+  for (Series* series : {&rows_, &retries_}) {
+    each_unsettled(*series, [this](std::uint64_t, Entry& entry) {
+      complete_since_ = std::max(complete_since_, entry.at);
+      entry.stage = EventStage::none;
+    });
+  }
+  ++run_;
+}
+
+void EventJournal::producer_lost() {
+  each_unsettled(rows_, [](std::uint64_t, Entry& entry) {
+    if (entry.stage == EventStage::sent || entry.stage == EventStage::uncommitted) {
+      entry.stage = EventStage::lost;
+    }
+  });
+  // The event of an interrupted retry is still a dead letter.
+  each_unsettled(retries_, [](std::uint64_t, Entry& entry) { entry.stage = EventStage::none; });
+}
+
+void EventJournal::rejoined(const std::function<bool(std::uint64_t)>& awaits, bool committed,
+                            WallTime now) {
+  each_unsettled(rows_, [&](std::uint64_t sequence, Entry& entry) {
+    if (awaits(sequence)) return;
+    if (entry.stage == EventStage::held) {
+      entry.stage = EventStage::none;
+    } else if (committed) {
+      settled(sequence, {}, now);
+    } else {
+      complete_since_ = std::max(complete_since_, entry.at);
+      entry.stage = EventStage::none;
+    }
+  });
+}
+
+void EventJournal::drop_oldest(Series& series) {
+  const Block& block = series.blocks.begin()->second;
+  const std::size_t bytes = sizeof(Block) + block.text.capacity();
+  complete_since_ = std::max(complete_since_, block.last_noted);
+  series.bytes -= bytes;
+  owner_.bytes_ -= bytes;
+  series.cached = nullptr;
+  series.blocks.erase(series.blocks.begin());
+}
+
+RecentEvent EventJournal::view(const Series& series, const Block& block, const Entry& entry) const {
+  const Texts texts = texts_of(block, entry);
+  return {.pipeline = pipeline_,
+          .id = texts[0],
+          .type = texts[1],
+          .table = texts[2],
+          .topic = texts[3],
+          .stage = entry.stage,
+          .reason = entry.reason,
+          .retried = &series == &retries_,
+          .place = {entry.partition, entry.offset},
+          .at = entry.at,
+          .number = entry.number};
+}
+
+std::vector<RecentEvent> EventJournal::find(std::string_view id) const {
+  std::vector<RecentEvent> attempts;
+  if (id.size() >= kTextBytesMax) return attempts;
+  for (const Series* series : {&rows_, &retries_}) {
+    for (const auto& [key, block] : series->blocks) {
+      for (const Entry& entry : block.entries) {
+        if (entry.stage != EventStage::none && entry.sizes[0] == id.size() &&
+            texts_of(block, entry)[0] == id) {
+          attempts.push_back(view(*series, block, entry));
+        }
+      }
+    }
+  }
+  // Number 0 wraps around, which puts the unsettled attempts last.
+  std::ranges::sort(attempts, {}, [](const RecentEvent& each) { return each.number - 1; });
+  std::map<std::string_view, std::uint64_t> latest;
+  for (const RecentEvent& each : attempts) latest[each.table] = each.number;
+  std::erase_if(attempts, [&latest](const RecentEvent& each) {
+    return each.stage != EventStage::delivered && each.number != latest[each.table];
+  });
+  return attempts;
+}
+
+std::optional<RecentEvent> EventJournal::oldest_unsettled() const {
+  for (const auto& [key, block] : rows_.blocks) {
+    for (const Entry& entry : block.entries) {
+      if (entry.unsettled()) return view(rows_, block, entry);
+    }
+  }
+  return std::nullopt;
+}
+
+EventJournal& RecentEvents::open(const std::string& pipeline, WallTime now) {
+  return journals_.try_emplace(pipeline, *this, pipeline, now).first->second;
+}
+
+void RecentEvents::close(const std::string& pipeline) {
+  if (const auto node = journals_.extract(pipeline)) {
+    bytes_ -= node.mapped().rows_.bytes + node.mapped().retries_.bytes;
+  }
+}
+
+void RecentEvents::trim() {
+  while (bytes_ > bytes_max_) {
+    EventJournal* owner = &journals_.begin()->second;
+    EventJournal::Series* largest = &owner->rows_;
+    for (auto& [name, journal] : journals_) {
+      for (EventJournal::Series* series : {&journal.rows_, &journal.retries_}) {
+        if (series->bytes <= largest->bytes) continue;
+        owner = &journal;
+        largest = series;
+      }
+    }
+    owner->drop_oldest(*largest);
+  }
+}
+
+void RecentEvents::each_settled(std::uint64_t after,
+                                const std::function<void(const RecentEvent&)>& visit) const {
+  for (const auto& [name, journal] : journals_) {
+    for (const EventJournal::Series* series : {&journal.rows_, &journal.retries_}) {
+      for (const auto& [key, block] : series->blocks) {
+        if (block.last_number <= after) continue;
+        for (const EventJournal::Entry& entry : block.entries) {
+          if (entry.number > after) visit(journal.view(*series, block, entry));
+        }
+      }
+    }
+  }
+}
+
+}  // namespace outrider

@@ -1,0 +1,69 @@
+#include "trace/tail_command.h"
+
+#include <fmt/format.h>
+#include <poll.h>
+#include <unistd.h>
+
+#include <cstdio>
+#include <utility>
+
+#include "commands/check_config.h"
+#include "outrider/base/exit_code.h"
+#include "trace/answer_text.h"
+
+namespace outrider::trace {
+namespace {
+
+/// With the limit on one answer, this bounds the work that a tail can cause in the relay.
+constexpr int kTailPauseMs = 100;
+
+/// False if nobody reads standard output any more.
+bool pause_while_read() {
+  pollfd output{STDOUT_FILENO, 0, 0};
+  return std::fflush(stdout) == 0 && poll(&output, 1, kTailPauseMs) <= 0;
+}
+
+void print_events(const JsonDom& page, bool json) {
+  std::string text;
+  if (const std::uint64_t missed = page["missed"].as_uint64().value_or(0); missed > 0) {
+    text = json ? fmt::format("{{\"missed\":{}}}\n", missed)
+                : fmt::format("({} events passed too quickly to be shown or filtered)\n", missed);
+  }
+  for (const JsonDom& event : page["events"].elements()) {
+    text += (json ? answer_json : answer_line)(EventAnswer::from(event));
+  }
+  std::fputs(text.c_str(), stdout);
+}
+
+}  // namespace
+
+int run_tail(const LoadRequest& request, const CommandFlags& control, const TailFlags& flags) {
+  const Result<std::string> socket = control_socket_path(request, control);
+  if (!socket) return report_error(socket.error());
+  ControlArguments arguments = flags.filters;
+  std::erase_if(arguments, [](const auto& filter) { return filter.second.empty(); });
+  if (!control.pipeline.empty()) arguments["pipeline"] = {control.pipeline};
+  arguments["last"] = {std::to_string(flags.last)};
+  std::string process;
+  bool away = false;
+  do {
+    const Result<RelayReply> reply = query_relay(*socket, "tail", arguments);
+    if (!reply && process.empty()) return report_error(reply.error());
+    if (!std::exchange(away, !reply) && !reply) {
+      std::fprintf(stderr, "outrider: %s; trying again until interrupted\n",
+                   reply.error().message.c_str());
+    }
+    if (!reply) continue;
+    const std::string before = std::exchange(process, reply->result["process"].text());
+    if (!before.empty() && before != process) {
+      std::fputs("outrider: the relay has restarted; its last events may not be shown\n", stderr);
+      arguments["after"] = {"0"};
+      continue;
+    }
+    print_events(reply->result, control.json);
+    arguments["after"] = {reply->result["cursor"].text()};
+  } while (!flags.no_follow && pause_while_read());
+  return kExitOk;
+}
+
+}  // namespace outrider::trace

@@ -1,0 +1,176 @@
+#include "trace/trace_command.h"
+
+#include <fmt/format.h>
+#include <unistd.h>
+
+#include <algorithm>
+#include <cstdio>
+#include <utility>
+
+#include "commands/check_config.h"
+#include "commands/forget_command.h"
+#include "outrider/base/exit_code.h"
+#include "outrider/base/text.h"
+#include "trace/answer_text.h"
+#include "trace/stored_search.h"
+
+namespace outrider::trace {
+namespace {
+
+using Answers = std::vector<EventAnswer>;
+
+class Trace {
+ public:
+  Trace(const LoadRequest& request, const CommandFlags& control, const TraceFlags& flags)
+      : request_(request),
+        control_(control),
+        flags_(flags),
+        socket_(control_socket_path(request, control)) {}
+
+  Result<Answers> run() {
+    Answers answers = ask_relay_about(flags_.id);
+    if (answers.empty()) {
+      OUTRIDER_TRY(answers, search_pipelines());
+      // The relay may have come to the event meanwhile, or know its id in the table's spelling.
+      if (views_ && std::ranges::count(answers, "kafka", &EventAnswer::source) == 0) {
+        Answers newer = ask_relay_about(answers.empty() ? flags_.id : answers.front().id);
+        if (!newer.empty()) answers = std::move(newer);
+      }
+    }
+    if (answers.empty()) answers.push_back(not_found());
+    for (EventAnswer& answer : answers) answer.command = next_command(answer);
+    return answers;
+  }
+
+ private:
+  Answers ask_relay_about(const std::string& id) {
+    views_ = socket_ ? ask_about_event(*socket_, control_.pipeline, id) : fail(socket_.error());
+    Answers answers;
+    if (!views_) return answers;
+    several_ = several_ || views_->size() > 1;
+    for (const RelayView& view : *views_) {
+      answers.insert(answers.end(), view.events.begin(), view.events.end());
+    }
+    return answers;
+  }
+
+  const RelayView* active_view(const std::string& pipeline) const {
+    if (!views_) return nullptr;
+    const auto found = std::ranges::find(*views_, pipeline, &RelayView::pipeline);
+    return found == views_->end() || found->standby ? nullptr : &*found;
+  }
+
+  Result<Answers> search_pipelines() {
+    const Result<LoadedConfig> loaded = load_config(request_);
+    if (!loaded && !views_) return fail(request_.path ? loaded.error() : views_.error());
+    Answers answers;
+    if (!loaded) {
+      failures_.push_back(request_.path ? describe(loaded.error())
+                                        : "no configuration file was given with -c");
+      return answers;
+    }
+    if (!control_.pipeline.empty()) OUTRIDER_TRY(pipeline_named(loaded->config, control_.pipeline));
+    several_ = several_ || loaded->config.pipelines.size() > 1;
+    OUTRIDER_TRY(const auto loop, EventLoop::create());
+    for (const PipelineConfig& config : loaded->config.pipelines) {
+      if (!control_.pipeline.empty() && config.name != control_.pipeline) continue;
+      has_kafka_ = has_kafka_ || config.sink() == SinkKind::kafka;
+      verify::Activity activity(*loop, config.name, control_.json || isatty(STDERR_FILENO) != 1);
+      const auto found = search_stores(config, flags_, active_view(config.name), activity);
+      if (found) {
+        answers.insert(answers.end(), found->begin(), found->end());
+      } else if (found.error().code == verify::kInterruptedCode) {
+        return fail(found.error());
+      } else {
+        failures_.push_back(fmt::format("pipeline {}: {}", config.name, describe(found.error())));
+      }
+    }
+    return answers;
+  }
+
+  EventAnswer not_found() const {
+    std::vector<std::string> causes = failures_;
+    std::string since;
+    bool behind = false;
+    for (const RelayView& view : views_.value_or(std::vector<RelayView>())) {
+      if (view.standby) continue;
+      since = std::max(since, view.complete_since);
+      behind = behind || !view.cause.empty() || !view.behind.empty();
+      if (!view.cause.empty()) causes.push_back(view.cause);
+    }
+    if (!views_) causes.push_back(views_.error().message);
+    std::string text = since.empty()
+                           ? "No active relay answered."
+                           : fmt::format("The relay has read no such event since {}.", since);
+    if (!failures_.empty()) {
+      text += " The search for an older or unread event failed.";
+    } else {
+      text += fmt::format(
+          " No outbox row{} or dead letter has this id. Either its transaction has not committed, "
+          "or its row was deleted{}.",
+          has_kafka_ && !flags_.topics.empty() ? ", record in the given topics" : "",
+          behind || since.empty() ? ", and then the event may still be waiting in the WAL" : "");
+      if (has_kafka_ && flags_.topics.empty()) text += " To search Kafka, add --topic NAME.";
+    }
+    EventAnswer answer;
+    answer.id = flags_.id;
+    answer.set(event_state::kUnknown, failures_.empty() ? "not_found" : "search_failed", text);
+    answer.cause = join(causes, "; ");
+    return answer;
+  }
+
+  std::string next_command(const EventAnswer& answer) const {
+    std::vector<std::string> words;
+    if (answer.state == event_state::kDeadLetter && answer.number) {
+      words = {"dead-letters", "retry", "--number", std::to_string(*answer.number)};
+    } else if (answer.reason == "missing") {
+      words = {"republish", "--ids=" + answer.id, "--table", answer.table};
+    } else if (!answer.behind.empty()) {
+      words = {"trace", "--id=" + answer.behind};
+    } else {
+      return {};
+    }
+    if (request_.path) {
+      words.insert(words.end(), {request_.translate ? "--debezium" : "-c", *request_.path});
+    }
+    // A value of --set may be a secret, so the socket that it may have named is given instead.
+    if (socket_ && (!control_.socket.empty() || !request_.sets.empty())) {
+      words.insert(words.end(), {"--socket", *socket_});
+    }
+    if (several_ || !control_.pipeline.empty()) words.push_back("--pipeline=" + answer.pipeline);
+    return "outrider " + join(words, " ", shell_word);
+  }
+
+  const LoadRequest& request_;
+  const CommandFlags& control_;
+  const TraceFlags& flags_;
+  const Result<std::string> socket_;
+  Result<std::vector<RelayView>> views_;
+  std::vector<std::string> failures_;
+  bool several_ = false;
+  bool has_kafka_ = false;
+};
+
+}  // namespace
+
+int run_trace(const LoadRequest& request, const CommandFlags& control, const TraceFlags& flags) {
+  if (flags.id.empty()) {
+    report_error({ErrorKind::configuration, "the event id is empty",
+                  "give the value of the outbox row's id column", ""});
+    return kExitUsage;
+  }
+  const Result<Answers> answers = Trace(request, control, flags).run();
+  if (!answers) {
+    return answers.error().code == verify::kInterruptedCode ? int{kExitInterrupted}
+                                                            : report_error(answers.error());
+  }
+  const std::string text =
+      control.json ? join(*answers, "", answer_json) : join(*answers, "\n", answer_paragraph);
+  std::fputs(text.c_str(), stdout);
+  const auto is_unknown = [](const EventAnswer& each) {
+    return each.state == event_state::kUnknown;
+  };
+  return std::ranges::all_of(*answers, is_unknown) ? kExitIncomplete : kExitOk;
+}
+
+}  // namespace outrider::trace

@@ -1,0 +1,25 @@
+// `outrider trace ID` says what became of one event.
+//
+// It asks the running relay first. For an event that the relay does not remember, it reads the
+// dead letters, the outbox tables and Kafka. A place that cannot be read is named in the answer,
+// and does not end the search. The command changes nothing, and may block.
+#pragma once
+
+#include <cstdint>
+#include <string>
+#include <vector>
+
+#include "commands/control_client.h"
+
+namespace outrider::trace {
+
+struct TraceFlags {
+  std::string id;
+  std::vector<std::string> topics;  ///< Kafka topics to search if the row is gone.
+  std::int64_t timeout_seconds = 10;
+};
+
+/// Returns the exit code.
+int run_trace(const LoadRequest& request, const CommandFlags& control, const TraceFlags& flags);
+
+}  // namespace outrider::trace
