@@ -12,12 +12,11 @@ bool Holdup::hold(std::uint64_t sequence, const MappedRow& row, const std::strin
   row_waits_ = true;
   why_ = why;
   const OutboxEvent& event = row.event;
-  event_ =
-      event.event_id.empty()
-          ? std::string()
-          : fmt::format("; the first event that waits is {} (type {}, key {})",
-                        quote_escaping(event.event_id, '"'), quote_escaping(event.event_type, '"'),
-                        quote_escaping(event.aggregate_id, '"'));
+  // The status page shows this text, so it must not have the event's key.
+  event_ = event.event_id.empty() ? std::string()
+                                  : fmt::format("; the first event that waits is {} (type {})",
+                                                quote_escaping(event.event_id, '"'),
+                                                quote_escaping(event.event_type, '"'));
   return is_new;
 }
 
