@@ -170,7 +170,7 @@ def test_a_row_that_never_reached_kafka_gets_the_command_that_sends_it(traced):
 
 def test_a_dead_letter_in_a_topic_is_not_called_delivered(traced):
     topic = f"letters-{uuid.uuid4()}"
-    s = traced({"dead_letters": {"topic": topic}})
+    s = traced({"dead_letters": {"topic": topic, "max_attempts": None}})
     event = s.emit(ILLEGAL_TOPIC, deleted=True)
     remembered = s.trace(event, state="dead_letter", reason="unroutable")
     s.relay.stop()
