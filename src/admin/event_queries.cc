@@ -9,6 +9,7 @@
 
 #include "admin/event_answer.h"
 #include "admin/letter_jobs.h"
+#include "admin/status_fault.h"
 #include "outrider/base/parse_number.h"
 #include "outrider/relay/recent_events.h"
 #include "pipeline/supervised_pipeline.h"
@@ -137,9 +138,8 @@ void append_pipeline_trace(JsonWriter& json, const SupervisedPipeline& supervise
   const Pipeline& pipeline = supervised.current();
   const EventJournal* journal = pipeline.journal();
   if (journal == nullptr) return;
-  const Pipeline::Readiness readiness = supervised.readiness();
   const bool standby = std::string_view(pipeline.role()) == "standby";
-  const std::string cause = readiness.ready ? std::string() : readiness.reason;
+  const std::string cause = unready_cause(supervised);
   const std::optional<RecentEvent> front = standby ? std::nullopt : journal->oldest_unsettled();
   const SnapshotSource* snapshot = pipeline.snapshot();
   json.open_object().name("name").text(pipeline.name()).name("standby").boolean(standby);

@@ -86,6 +86,12 @@ FaultFacts fault_facts(const SupervisedPipeline& supervised, Now now) {
 
 }  // namespace
 
+std::string unready_cause(const SupervisedPipeline& supervised) {
+  const FaultFacts facts = fault_facts(supervised, Now{});  // Neither text has a time.
+  const std::optional<PipelineFault> fault = facts.ready ? std::nullopt : explain_fault(facts);
+  return fault ? fault->cause + ". To do: " + fault->remedy : std::string();
+}
+
 void append_fault(JsonWriter& json, const SupervisedPipeline& supervised, Now now, bool exiting) {
   FaultFacts facts = fault_facts(supervised, now);
   if (exiting) facts.after_stop = FaultFacts::AfterStop::exits;

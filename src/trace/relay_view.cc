@@ -91,7 +91,7 @@ void set_dead_letter(EventAnswer& answer, const std::string& reason, const std::
   if (reason == to_string(DeadLetterReason::key_parked)) {
     answer.set(event_state::kWaiting, reason,
                fmt::format("An earlier event of its key was refused. This one is kept {}, and "
-                           "follows when that one is retried or discarded.",
+                           "is sent when the key is released.",
                            kept));
     return;
   }

@@ -70,7 +70,7 @@ def test_trouble_is_shown_in_words_and_old_figures_are_marked(rig, browser, vict
     browser.wait_text(field("state"), "✓ ready")
     victim_postgres.stop("immediate")
     browser.wait_text("#overall", "not ready")
-    browser.wait_text(field("reason"), "database")
+    browser.wait_text(field("reason"), "PostgreSQL is unreachable")
     browser.wait_text(field("errors"), "database")
     browser.wait_text(field("verdicts"), "not known")
     browser.wait_text(field("catch-up"), "not known")

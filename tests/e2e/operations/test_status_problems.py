@@ -142,7 +142,9 @@ def test_the_errors_of_kafkas_client_are_labelled_kafka(rig, browser):
     r.start(wait_ready=False)
     show(browser, r.relay)
     browser.wait_text('[data-field="errors"]', "Connection refused")
-    browser.wait_text("#problems", "Connection refused")
+    lead = browser.wait_text("#problems", lambda text: "connection refused" in text.lower())
+    assert "Kafka is unreachable" in lead and "To do: start Kafka" in lead
+    assert "brokers are down" not in lead, "the client's own text is folded"
     keep(browser, "no-kafka")
     labels = browser.script(
         "[...document.querySelectorAll('.entry, .problem')]"

@@ -23,8 +23,14 @@ def now():
     return datetime.datetime.now(datetime.UTC).isoformat(timespec="milliseconds")[:23] + "Z"
 
 
-@each_sink
-@each_mode
+@pytest.mark.parametrize(
+    ("sink", "source"),
+    [
+        ("kafka", "polling"),
+        *((sink, "pgoutput") for sink in ("kafka", "rabbitmq", "sqs")),
+        *(pytest.param(sink, "polling", marks=pytest.mark.full) for sink in ("rabbitmq", "sqs")),
+    ],
+)
 def test_delivered_waiting_dead_and_retried(traced, sink, source):
     s = traced(sink=sink, source=source)
     before = now()
@@ -176,6 +182,30 @@ def test_a_dead_letter_in_a_topic_is_not_called_delivered(traced):
     s.relay.stop()
     assert topic in remembered["message"] and "command" not in remembered
     s.trace(event, state="dead_letter", message=remembered["message"])
+
+
+def test_an_older_event_of_a_debezium_connector(traced):
+    s = traced()
+    s.relay.stop()
+    router = {
+        "table.field.event.key": "aggregate_id",
+        "route.by.field": "event_type",
+        "route.topic.replacement": s.topic,
+        "type": "io.debezium.transforms.outbox.EventRouter",
+    }
+    properties = {
+        "topic.prefix": "shop",
+        "value.converter": "org.apache.kafka.connect.storage.StringConverter",
+        "transforms": "outbox",
+        **{f"transforms.outbox.{name}": value for name, value in router.items()},
+    }
+    route = {"router": "debezium", "replacement": None}
+    s.configure({"route": route, "debezium": {"properties": properties}})
+    s.start()
+    event = s.emit()
+    s.expect_delivered(event, source="relay")
+    s.relay.stop()
+    s.expect_delivered(event, source="kafka")
 
 
 def test_unknown_says_why(traced):
