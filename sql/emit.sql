@@ -5,6 +5,7 @@
 --        is what the application connects as: it may then call the function and insert rows
 --        Columns with other names: -v id_column=NAME, and likewise event_type_column,
 --        aggregate_id_column, aggregate_type_column and payload_column.
+--        -v headers_column=NAME names the JSON column that the relay has as outbox.columns.headers.
 -- Again: replaces the function. Do so after the table got another default for its id. With
 --        -v redirect=off a function that writes to another table is an error.
 -- Cost:  some microseconds more than the INSERT that it runs; the event is a row like any other.
@@ -13,8 +14,9 @@
 -- It returns the event's id. An event type that cannot be part of a topic's name, and a missing key,
 -- are refused here, where the mistake is, and not as a dead letter later. aggregate_type matters only
 -- to a relay with route.by: aggregate_type. Each header goes into the table's column of that name,
--- which the relay has to know from outbox.headers. All three shipped layouts are understood. The
--- function has the rights of its caller.
+-- which the relay has to know from outbox.headers, or else into headers_column. The key is a text,
+-- an integer or a UUID. All three shipped layouts are understood. The function has
+-- the rights of its caller.
 \set ON_ERROR_STOP on
 \if :{?schema} \else \set schema public \endif
 \if :{?table} \else \set table outbox \endif
@@ -23,6 +25,7 @@
 \if :{?aggregate_id_column} \else \set aggregate_id_column \endif
 \if :{?aggregate_type_column} \else \set aggregate_type_column \endif
 \if :{?payload_column} \else \set payload_column \endif
+\if :{?headers_column} \else \set headers_column \endif
 \if :{?redirect} \else \set redirect on \endif
 
 SELECT 'CREATE SCHEMA outrider'
@@ -58,17 +61,27 @@ DO $$ BEGIN
 END $$;
 \endif
 
-SELECT NOT :'redirect'::boolean AND EXISTS (
-  SELECT FROM pg_catalog.pg_proc WHERE pronamespace = 'outrider'::regnamespace AND proname = 'emit'
-    AND strpos(prosrc, format('INSERT INTO %I.%I (', :'schema', :'table')) = 0) AS refused \gset
+SELECT coalesce(max(prosrc), '') AS installed FROM pg_catalog.pg_proc
+WHERE oid = to_regprocedure('outrider.emit(text, text, jsonb, jsonb, text, uuid)') \gset
+
+SELECT NOT :'redirect'::boolean AND :'installed' <> ''
+  AND strpos(:'installed', format('INSERT INTO %I.%I (', :'schema', :'table')) = 0 AS refused \gset
 
 \if :refused
 DO $$ BEGIN
   RAISE EXCEPTION 'outrider.emit() exists and writes to another table'
     USING ERRCODE = 'duplicate_function',
-          HINT = 'to send its events to this table, run DROP FUNCTION outrider.emit first';
+          HINT = 'to send its events to this table, first run '
+                 'DROP FUNCTION outrider.emit(text, text, jsonb, jsonb, text, uuid)';
 END $$;
 \endif
+
+-- The headers' column is never guessed, because a relay that does not map it would drop them. A
+-- function that already has one keeps it.
+SELECT quote_nullable(max(attname::text)) AS json_column FROM pg_catalog.pg_attribute
+WHERE attrelid = format('%I.%I', :'schema', :'table')::regclass AND attnum > 0
+  AND (attname = :'headers_column' OR (:'headers_column' = '' AND
+       strpos(:'installed', format('json_column CONSTANT text := %L;', attname)) > 0)) \gset
 
 -- The body is quoted as a literal, since a name in it may contain any dollar quote.
 SELECT format($create$
@@ -83,6 +96,9 @@ CREATE OR REPLACE FUNCTION outrider.emit(
 LANGUAGE plpgsql AS %L
 $create$, :'new_id', format($function$
 DECLARE
+  json_column CONSTANT text := %9$s;
+  in_columns jsonb;
+  in_json jsonb;
   columns text;
   lacking text;
 BEGIN
@@ -101,25 +117,54 @@ BEGIN
     RETURN id;
   END IF;
 
-  SELECT string_agg(quote_ident(header), ', '), min(header) FILTER (WHERE attname IS NULL)
-  INTO columns, lacking
-  FROM jsonb_object_keys(headers) AS header
+  SELECT coalesce(jsonb_object_agg(header, value) FILTER (WHERE attname IS NOT NULL), '{}'),
+         jsonb_object_agg(header, value) FILTER (WHERE attname IS NULL),
+         min(header) FILTER (WHERE attname IS NULL)
+  INTO in_columns, in_json, lacking
+  FROM jsonb_each(headers) AS given(header, value)
   LEFT JOIN pg_catalog.pg_attribute ON attrelid = %4$L::regclass AND attname = header
     AND attnum > 0 AND attname <> ALL (%5$L::name[]);
-  IF lacking IS NOT NULL THEN
+  IF lacking IS NOT NULL AND json_column IS NULL THEN
     RAISE EXCEPTION 'the outbox table has no column for header "%%"', lacking
       USING ERRCODE = 'invalid_parameter_value',
-            HINT = 'add a column of that name, and name it in outbox.headers of the relay';
+            HINT = 'name a jsonb column of the table in outbox.columns.headers, reload the relay, '
+                   'and run outrider init -c FILE --dsn DSN --only emit --apply';
+  ELSIF lacking IS NOT NULL THEN
+    -- A header with the name of the JSON column has filled it, and must not be overwritten.
+    IF jsonb_typeof(headers -> json_column) = 'object' THEN
+      in_json := (headers -> json_column) || in_json;
+    ELSIF headers ? json_column THEN
+      in_json := jsonb_build_object(json_column, headers -> json_column) || in_json;
+    END IF;
+    in_columns := in_columns || jsonb_build_object(json_column, in_json);
   END IF;
-  EXECUTE %6$L || columns || %7$L || columns || %8$L USING headers, %3$s;
+  SELECT string_agg(quote_ident(key), ', ') INTO columns FROM jsonb_object_keys(in_columns) AS key;
+  EXECUTE %6$L || columns || %7$L || columns || %8$L USING in_columns, %3$s;
   RETURN id;
 END
 $function$,
   outbox, :'columns', :'arguments', outbox,
   :'taken'::name[] || '{created_at,attempts,processed_at,number,retry_after,last_error}'::name[],
   'INSERT INTO ' || outbox || ' (' || :'columns' || ', ', ') SELECT ' || :'places' || ', ',
-  ' FROM jsonb_populate_record(NULL::' || outbox || ', $1)'))
+  ' FROM jsonb_populate_record(NULL::' || outbox || ', $1)', :'json_column'))
 FROM format('%I.%I', :'schema', :'table') AS outbox \gexec
+
+-- Integer and UUID keys. An untyped argument still goes to the text version, which PostgreSQL
+-- prefers. Each integer type has its own version, so that no implicit cast makes a call ambiguous.
+DO $overloads$
+DECLARE
+  key_type text;
+BEGIN
+  FOREACH key_type IN ARRAY ARRAY['smallint', 'integer', 'bigint', 'uuid'] LOOP
+    EXECUTE format(
+      'CREATE OR REPLACE FUNCTION outrider.emit(%s) RETURNS uuid LANGUAGE sql AS %L',
+      regexp_replace(pg_get_function_arguments(
+                       'outrider.emit(text, text, jsonb, jsonb, text, uuid)'::regprocedure),
+                     ',[^,]*', ', aggregate_id ' || key_type),
+      'SELECT outrider.emit($1, $2::text, $3, $4, $5, $6)');
+  END LOOP;
+END
+$overloads$;
 
 \if :{?app}
 GRANT USAGE ON SCHEMA outrider TO :"app";

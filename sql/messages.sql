@@ -39,6 +39,23 @@ BEGIN
 END
 $function$;
 
+-- Integer and UUID keys. An untyped argument still goes to the text version, which PostgreSQL
+-- prefers. Each integer type has its own version, so that no implicit cast makes a call ambiguous.
+DO $overloads$
+DECLARE
+  key_type text;
+BEGIN
+  FOREACH key_type IN ARRAY ARRAY['smallint', 'integer', 'bigint', 'uuid'] LOOP
+    EXECUTE format(
+      'CREATE OR REPLACE FUNCTION outrider.emit_message(%s) RETURNS uuid LANGUAGE sql AS %L',
+      regexp_replace(pg_get_function_arguments(
+                       'outrider.emit_message(text, text, jsonb, jsonb, text, uuid)'::regprocedure),
+                     ',[^,]*', ', aggregate_id ' || key_type),
+      'SELECT outrider.emit_message($1, $2::text, $3, $4, $5, $6)');
+  END LOOP;
+END
+$overloads$;
+
 CREATE OR REPLACE FUNCTION outrider.annotate(headers jsonb) RETURNS void
 LANGUAGE plpgsql AS $function$
 BEGIN

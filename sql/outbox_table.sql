@@ -9,6 +9,7 @@
 --        and a partial index of the rows not yet processed, a second entry a row.
 -- A row is published when its transaction commits; it may be deleted at once, even in the same
 -- transaction. A NULL payload becomes a record with a null value (a tombstone).
+-- With outbox.columns.headers: headers, each member of that JSON object becomes a record header.
 \set ON_ERROR_STOP on
 \if :{?schema} \else \set schema public \endif
 \if :{?table} \else \set table outbox \endif
@@ -36,6 +37,7 @@ CREATE TABLE IF NOT EXISTS :"schema".:"table" (
   , retry_after  timestamptz
   , last_error   text
 \endif
+  , headers      jsonb
 );
 
 \if :polling

@@ -34,6 +34,7 @@ CREATE TABLE IF NOT EXISTS :"schema".:"table" (
   :"time_column" timestamptz NOT NULL DEFAULT now(),
   attempts       integer     NOT NULL DEFAULT 0,
   processed_at   timestamptz,
+  headers        jsonb,
   PRIMARY KEY (id, :"time_column")
 ) PARTITION BY RANGE (:"time_column");
 

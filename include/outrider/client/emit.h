@@ -71,7 +71,7 @@ struct NewEvent {
   std::string event_type;           ///< "OrderPlaced"; becomes part of the topic's name.
   std::string aggregate_id;         ///< The record's key: events of one key stay in order.
   SqlValue payload;                 ///< JSON; nothing for a tombstone.
-  SqlValue headers = std::nullopt;  ///< A JSON object; each name is a column of the table.
+  SqlValue headers = std::nullopt;  ///< A JSON object; each member becomes a header.
   SqlValue aggregate_type = std::nullopt;
 };
 

@@ -14,11 +14,15 @@ std::string message_functions_sql() {
 std::string message_functions_present_sql() {
   return "SELECT 1 FROM pg_catalog.pg_proc p JOIN pg_catalog.pg_namespace n ON n.oid = "
          "p.pronamespace WHERE n.nspname = 'outrider' AND p.proname IN ('emit_message', "
-         "'annotate') HAVING pg_catalog.count(*) = 2";
+         "'annotate') HAVING pg_catalog.count(DISTINCT p.proname) = 2";
 }
 
 std::string drop_message_functions_sql() {
-  return "DROP FUNCTION IF EXISTS outrider.emit_message; DROP FUNCTION IF EXISTS outrider.annotate";
+  std::string sql = "DROP FUNCTION IF EXISTS outrider.annotate";
+  for (const std::string key : {"text", "smallint", "integer", "bigint", "uuid"}) {
+    sql += ", outrider.emit_message(text, " + key + ", jsonb, jsonb, text, uuid)";
+  }
+  return sql;
 }
 
 }  // namespace outrider

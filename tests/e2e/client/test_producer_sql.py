@@ -59,8 +59,8 @@ def test_an_application_emits_into_each_layout(postgres, database, run, sql, fil
 
 def test_emit_takes_the_arguments_of_emit_message(run, sql):
     run("outbox_table.sql", "emit.sql", "messages.sql")
-    (one,), (other,) = sql("SELECT pg_get_function_arguments(p.oid) FROM pg_proc p WHERE proname IN"
-                           " ('emit', 'emit_message')")
+    (one,), (other,) = sql("SELECT array_agg(DISTINCT pg_get_function_arguments(oid)) FROM pg_proc"
+                           " WHERE proname IN ('emit', 'emit_message') GROUP BY proname")
     assert one == other
 
 
