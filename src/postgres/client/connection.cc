@@ -405,6 +405,10 @@ Result<> Connection::drive_query(Now now) {
         return fail(std::move(error));
       }
       pooled_ = pinned && pinned->rows.rows.empty();
+      if (pooled_ && options_.replication) {
+        close();
+        return fail(pooler_in_stream_error());
+      }
     }
   }
   return {};

@@ -79,6 +79,10 @@ std::string pin_settings_sql(const ConnectionOptions& options, std::optional<int
   if (only_pid) {
     sql += fmt::format(" AND pg_catalog.pg_backend_pid() = {}", *only_pid);
   }
+  if (options.replication) {
+    // A pooler may ignore the request for replication, and hand out a session that others share.
+    sql += " AND pg_catalog.pg_backend_pid() IN (SELECT pid FROM pg_catalog.pg_stat_replication)";
+  }
   return sql;
 }
 

@@ -11,6 +11,7 @@ namespace {
 constexpr auto kTransient = ErrorKind::transient;
 constexpr auto kConfiguration = ErrorKind::configuration;
 constexpr auto kFatal = ErrorKind::fatal;
+constexpr char kPasswordHint[] = "give a password in source.dsn or in a password file";
 
 // Manual, "PostgreSQL Error Codes".
 constexpr std::array kTable = {
@@ -169,6 +170,16 @@ Error classify_server_error(std::string_view what, const ServerError& error) {
   return out;
 }
 
+bool lacks_password(const Error& error) { return error.hint == kPasswordHint; }
+
+Error pooler_in_stream_error() {
+  return {ErrorKind::configuration,
+          "cannot read the WAL: a replication connection was answered by an ordinary session",
+          "source.dsn leads to a connection pooler, which cannot carry the WAL: for source.mode: "
+          "wal and for change-over, give it the host and port of PostgreSQL itself",
+          {}};
+}
+
 Error classify_connect_failure(std::string_view text, bool needs_password) {
   std::string last(last_attempt(text));
   ServerError error;
@@ -184,14 +195,12 @@ Error classify_connect_failure(std::string_view text, bool needs_password) {
   }
   if (last.find("unsupported startup parameter: replication") != std::string::npos) {
     out.kind = ErrorKind::configuration;
-    out.hint =
-        "source.dsn leads to a connection pooler, which cannot carry the WAL: for source.mode: wal "
-        "and for change-over, let it name the server itself";
+    out.hint = pooler_in_stream_error().hint;
   }
   if (error.sqlstate.empty() && (needs_password || is_lasting(last))) {
     out.kind = ErrorKind::configuration;
-    out.hint = needs_password ? "give a password in source.dsn or in a password file"
-                              : "check the TLS and authentication settings in source.dsn";
+    out.hint =
+        needs_password ? kPasswordHint : "check the TLS and authentication settings in source.dsn";
   }
   return out;
 }

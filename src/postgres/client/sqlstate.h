@@ -36,4 +36,10 @@ Error classify_server_error(std::string_view what, const ServerError& error);
 /// a server's refusal); where several hosts were tried, the last one's answer decides.
 Error classify_connect_failure(std::string_view text, bool needs_password);
 
+/// Whether a connect failed because the server wants a password and libpq has none.
+bool lacks_password(const Error& error);
+
+/// For a replication connection that turns out to lead to a connection pooler.
+Error pooler_in_stream_error();
+
 }  // namespace outrider

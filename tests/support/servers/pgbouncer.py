@@ -10,6 +10,7 @@ from support import cleanup
 from support.servers.postgres_cluster import unprivileged_user
 
 POOL_SIZE = 3
+_PROGRAM = shutil.which("pgbouncer") or "/usr/sbin/pgbouncer"
 _CONFIG = """
 [databases]
 * = host=127.0.0.1 port={server}
@@ -31,7 +32,7 @@ class PgBouncer:
     Every client becomes the superuser, unless `roles` are named: then each keeps its own role.
     """
 
-    def __init__(self, cluster, roles=()):
+    def __init__(self, cluster, roles=(), settings=""):
         self.port = cleanup.free_port()
         self._directory = cleanup.temporary_directory("outrider-pgbouncer-")
         path = os.path.join(self._directory, "pgbouncer.ini")
@@ -44,16 +45,22 @@ class PgBouncer:
             config = _CONFIG.format(server=cluster.port, port=self.port, size=POOL_SIZE,
                                     auth_type="trust" if roles else "any", auth_file=auth_file)
             out.write(config if roles else config.replace("* = ", f"* = user={cluster.superuser} "))
+            out.write(f"{settings}\n")
             if user:
                 out.write(f"user = {user.pw_name}\n")
         os.chmod(self._directory, 0o755)
         os.chmod(path, 0o644)
         self._process = subprocess.Popen(
-            [shutil.which("pgbouncer") or "/usr/sbin/pgbouncer", "-q", path],
+            [_PROGRAM, "-q", path],
             stdin=subprocess.DEVNULL, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL,
             start_new_session=True, preexec_fn=cleanup.child_setup())
         self._cancel = cleanup.at_exit(self._destroy)
         cleanup.wait_until(lambda: self._answers(cluster), 10, "PgBouncer to answer")
+
+    @staticmethod
+    def version():
+        number = subprocess.check_output([_PROGRAM, "--version"], text=True).split()[1]
+        return tuple(int(part) for part in number.split(".")[:2])
 
     def _answers(self, cluster):
         try:
