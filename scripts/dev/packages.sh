@@ -13,7 +13,8 @@ readonly PACKAGES_DEMO="$PACKAGES_BUILD postgresql-MAJOR postgresql-MAJOR-wal2js
 readonly PACKAGES_TEST="$PACKAGES_DEMO $PACKAGES_BUILD_TESTS postgresql-MAJOR-repack \
 libpqxx-dev default-jre-headless maven python3 python3-psycopg2 python3-pytest \
 dpkg-dev file rpm shellcheck systemd strace time pgbouncer python3-yaml python3-jsonschema \
-python3-pytest-xdist python3-pika postgresql-MAJOR-decoderbufs"
+python3-pytest-xdist python3-pika postgresql-MAJOR-decoderbufs python3-confluent-kafka \
+python3-sqlalchemy"
 readonly PACKAGES_BROWSER="chromium-headless-shell"  # About 105 MB; the status page only.
 readonly PACKAGES_MICRO="libbenchmark-dev"
 readonly PACKAGES_PACKAGE="git ca-certificates cmake dpkg-dev file python3 rpm"

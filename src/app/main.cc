@@ -19,6 +19,7 @@
 #include "cli/library_versions.h"
 #include "cli/likely_mistake.h"
 #include "cli/man_page.h"
+#include "commands/admin_session.h"
 #include "commands/change_over.h"
 #include "commands/check_config.h"
 #include "commands/cleanup_command.h"
@@ -234,6 +235,9 @@ void add_init(CLI::App& app, CommandLine& line) {
   init->add_option("--app-role", flags.app_role,
                    "the application's role, which may then write the outbox and use the helpers")
       ->excludes("--upgrade");
+  init->add_flag("--minimal-grants", flags.minimal_grants,
+                 "grant SELECT on the outbox only if the running relay needs it; INSERT ... "
+                 "RETURNING, verify and republish fail without it");
   init->add_option("--write-config", flags.write_config,
                    "write a starter configuration to this new file (see --bootstrap-servers)")
       ->check([](const std::string& path) { return path.empty() ? "it is empty" : ""; })
@@ -665,7 +669,11 @@ void add_commands(CLI::App& app, CommandLine& line) {
   demo->add_flag("--keep", line.demo.keep, "leave everything running at the end");
   demo->add_option("--kafka", line.demo.kafka, "use this broker (HOST:PORT) instead");
   demo->add_option("--dsn", line.demo.dsn, "use this database instead, in a schema of its own");
-  demo->callback([&line] { line.code = run_demo(line.demo); });
+  demo->callback([&line] {
+    const Result<std::string> dsn = with_prompted_password(line.demo.dsn);
+    if (dsn) line.demo.dsn = *dsn;
+    line.code = dsn ? run_demo(line.demo) : report_error(dsn.error());
+  });
 #endif
   add_page(app, "options", "every configuration option, with type and default", options_help);
   add_page(app, "config-docs", "print docs/reference/configuration.md", configuration_markdown);

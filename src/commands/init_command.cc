@@ -10,6 +10,7 @@
 #include <utility>
 #include <vector>
 
+#include "commands/admin_session.h"
 #include "commands/doctor/doctor_reader.h"
 #include "commands/init_notice.h"
 #include "commands/init_targets.h"
@@ -36,6 +37,13 @@ namespace {
 constexpr char kName[] = "outrider_init";
 /// Just below kStatementTimeout, so that the server's refusal is heard.
 constexpr char kSlotPatience[] = "SET LOCAL lock_timeout = '55s'; ";
+constexpr char kPollingOffer[] =
+    "poll the table, which needs no restart: add --set pipelines.0.source.mode=polling";
+
+void warn_from_init(const std::string& message, const std::string& hint) {
+  std::fflush(stdout);
+  std::fprintf(stderr, "outrider: warning: %s\n  hint: %s\n", message.c_str(), hint.c_str());
+}
 
 /// Who may not do it is mostly the relay's own role, out of the configuration.
 Error with_administrator_hint(Error error, const InitFlags& flags) {
@@ -223,6 +231,10 @@ void print_needed_settings(const PipelineConfig& pipeline, const InitFlags& flag
   if (pipeline.source.publication != defaults.publication) {
     settings += ", source.publication: " + pipeline.source.publication;
   }
+  if (pipeline.outbox.tables != OutboxConfig().tables) {
+    const auto as_yaml = [](const std::string& table) { return quote_doubling(table, '\''); };
+    settings += ", outbox.tables: [" + join(pipeline.outbox.tables, ", ", as_yaml) + "]";
+  }
   std::printf("  - in the configuration: source.dsn with %s%s\n",
               flags.role.empty() ? "the relay's role" : ("user " + flags.role).c_str(),
               settings.c_str());
@@ -260,7 +272,8 @@ void print_next_steps(const std::vector<InitTarget>& targets, const InitFlags& f
   if (flags.app_role.empty()) {
     if (any([](const PipelineConfig& each) { return !each.outbox.tables.empty(); })) {
       std::printf(
-          "  - let the application write the outbox: run init again with --app-role ROLE\n");
+          "  - let the application write the outbox: run init again with --app-role ROLE "
+          "added\n");
     }
     if (options.wants("messages", any(needs_message_functions)) || options.wants("emit", false)) {
       std::printf("  - let the application send events: GRANT USAGE ON SCHEMA outrider TO app\n");
@@ -299,6 +312,34 @@ Result<Neighbours> announce(SqlSession& session, const ServerFacts& facts,
   return neighbours;
 }
 
+Result<> check_wal_level_or_offer_polling(const ServerFacts& facts) {
+  Result<> checked = check_wal_level(facts);
+  if (!checked) checked.error().hint += fmt::format("; or {}", kPollingOffer);
+  return checked;
+}
+
+/// A slot for a table that the relay cannot read would only retain WAL.
+Result<> check_existing_tables(PipelineConfig pipeline, const ServerFacts& facts,
+                               const InitFlags& flags) {
+  // A file that is yet to be written by hand may send to one topic, which needs no event type.
+  if (pipeline.source.dsn.empty() && flags.write_config.empty()) pipeline.route.topic = "any";
+  const Case known{facts, pipeline.source, pipeline.outbox, pipeline.route};
+  for (const QualifiedName& name : facts.rule.names()) {
+    if (facts.find_table(name) == nullptr) continue;
+    Result<OutboxTable> table = check_table(known, name);
+    if (table) continue;
+    Error& error = table.error();
+    if (error.message.find("(outbox.columns.") != std::string::npos) {
+      error.hint +=
+          "; init takes options by -c FILE, or as in "
+          "--set pipelines.0.outbox.columns.payload=COLUMN";
+    }
+    if (flags.apply && !facts.slot) return fail(std::move(error));
+    warn_from_init(error.message, error.hint);
+  }
+  return {};
+}
+
 /// Returns advice to print after all the rest.
 Result<std::string> apply(SqlSession& session, const PipelineConfig& pipeline, InitOptions options,
                      const ServerFacts& facts, const SlotChoice& choice, const InitFlags& flags) {
@@ -309,7 +350,7 @@ Result<std::string> apply(SqlSession& session, const PipelineConfig& pipeline, I
   for (const Step& step : steps) {
     const InitPart part = step.statement.part;
     if (!step.is_there && (part == InitPart::publication || part == InitPart::slot)) {
-      OUTRIDER_TRY(check_wal_level(facts));
+      OUTRIDER_TRY(check_wal_level_or_offer_polling(facts));
     }
     if (step.is_there || part != InitPart::slot) continue;
     if (facts.slot) {
@@ -444,7 +485,8 @@ Result<std::unique_ptr<SqlSession>> open_session(const InitTarget& target, const
     return fail(ErrorKind::configuration, flag + " needs a database to connect to",
                 "give --dsn, or -c with a file whose pipeline has source.dsn");
   }
-  auto opened = SqlSession::open(target.conninfo, {.application_name = kName});
+  auto opened =
+      open_admin_session(target.conninfo, kName, flags.dsn.empty() ? "source.dsn" : "--dsn");
   if (!opened && flags.dsn.empty()) {
     return fail(with_administrator_hint(std::move(opened).error(), flags));
   }
@@ -477,10 +519,12 @@ Result<std::string> prepare(const InitTarget& target, InitOptions options, const
   }
   if (pipeline.source.mode == SourceMode::wal) {
     OUTRIDER_TRY(check_no_take_over(facts, pipeline.source));
+    OUTRIDER_TRY(check_existing_tables(pipeline, facts, flags));
   }
   if (facts.slot && facts.slot->database == facts.database && has_foreign_plugin(*facts.slot)) {
-    std::fprintf(stderr, "outrider: warning: the relay cannot read slot \"%s\" (%s)\n  hint: %s\n",
-                 pipeline.source.slot.c_str(), facts.slot->plugin.c_str(), kTakeOverHint);
+    warn_from_init(fmt::format("the relay cannot read slot \"{}\" ({})", pipeline.source.slot,
+                               facts.slot->plugin),
+                   kTakeOverHint);
   }
   OUTRIDER_TRY(choice.check_failover());
   OUTRIDER_TRY(check_cleanup_suits_tables(*session, pipeline));
@@ -494,6 +538,7 @@ Result<std::string> prepare(const InitTarget& target, InitOptions options, const
   if (facts.wal_level != "logical" && pipeline.source.mode != SourceMode::polling) {
     std::printf("-- wal_level is '%s' on this server. First %s.\n", facts.wal_level.c_str(),
                 setting_hint(facts, {"wal_level", "logical"}).c_str());
+    std::printf("-- Or %s\n", kPollingOffer);
   }
   options.plugin = choice.for_script();
   OUTRIDER_TRY(print_script(pipeline, options, session.get(), facts));
@@ -539,7 +584,7 @@ Result<> check_targets(const std::vector<InitTarget>& targets, const InitOptions
 }
 
 Result<> prepare_all(const std::vector<InitTarget>& targets, const InitOptions& options,
-                     const InitFlags& flags) {
+                     const InitFlags& flags, bool file_is_new) {
   std::string advice;
   for (const InitTarget& target : targets) {
     if (targets.size() > 1) {
@@ -552,6 +597,11 @@ Result<> prepare_all(const std::vector<InitTarget>& targets, const InitOptions& 
     Result<std::string> done = prepare(target, options, flags);
     if (!done) return fail(naming_pipeline(std::move(done).error(), target, targets.size()));
     advice += *done;
+  }
+  if (!flags.write_config.empty()) {
+    std::printf("%sconfiguration %s ... %s\n", flags.apply ? "" : "-- ",
+                as_comment_text(flags.write_config).c_str(),
+                file_is_new ? "written" : "already there");
   }
   if (flags.apply && !flags.upgrade && !options.helpers_only) {
     print_next_steps(targets, flags, options);
@@ -568,8 +618,8 @@ Result<> prepare_all(const std::vector<InitTarget>& targets, const InitOptions& 
   return {};
 }
 
-/// Returns whether the file is new.
-Result<bool> write_starter(const LoadedConfig& loaded, const InitTarget& target,
+/// Returns whether the file is new. The target gets the column mapping that the file has.
+Result<bool> write_starter(LoadedConfig loaded, InitTarget& target, const InitOptions& options,
                            const InitFlags& flags) {
   if (flags.write_config == "-" || loaded.config.pipelines.size() > 1) {
     return fail(ErrorKind::configuration, "--write-config writes one pipeline to a file",
@@ -579,11 +629,24 @@ Result<bool> write_starter(const LoadedConfig& loaded, const InitTarget& target,
   OUTRIDER_TRY(const QueryResult who,
                session->query("SELECT pg_catalog.current_database() AS name, session_user AS who"));
   const AdminLogin admin{target.conninfo, who.text(0, "name"), who.text(0, "who")};
-  OUTRIDER_TRY(const std::string text, starter_config_text(loaded, flags, admin));
-  OUTRIDER_TRY(const bool created, create_config_file(flags.write_config, text));
-  std::printf("%sconfiguration %s ... %s\n", flags.apply ? "" : "-- ",
-              as_comment_text(flags.write_config).c_str(), created ? "written" : "already there");
-  return created;
+  OUTRIDER_TRY(std::string text, starter_config_text(loaded, flags, admin));
+  // An earlier release may have written this file, without the mapping below.
+  if (file_has_text(flags.write_config, text)) return false;
+  PipelineConfig& pipeline = target.pipeline;
+  ServerFacts facts;
+  OUTRIDER_TRY(read_catalogue(*session, pipeline, facts));
+  if (can_map_headers(pipeline, facts, options.helpers) &&
+      loaded.origins.try_emplace("pipelines[0].outbox.columns.headers").second) {
+    loaded.config.pipelines.resize(1);
+    loaded.config.pipelines.front().outbox.columns.headers = kHeadersColumn;
+    pipeline.outbox.columns.headers = kHeadersColumn;
+    OUTRIDER_TRY(text, starter_config_text(loaded, flags, admin));
+  }
+  if (session->pooled() && pipeline.source.mode == SourceMode::wal && pipeline.source.dsn.empty()) {
+    warn_from_init("--dsn seems to lead to a connection pooler, and most cannot carry the WAL",
+                   "in the new file, give source.dsn the host and port of PostgreSQL itself");
+  }
+  return create_config_file(flags.write_config, text);
 }
 
 }  // namespace
@@ -593,6 +656,7 @@ Result<> init_command(LoadRequest request, InitFlags flags) {
   options.role = flags.role;
   options.event_trigger = !flags.no_event_trigger;
   options.app_role = flags.app_role;
+  options.minimal_grants = flags.minimal_grants;
   options.helpers_only = !flags.only.empty();
   OUTRIDER_TRY(options.helpers, parse_helper_names(options.helpers_only ? flags.only : flags.with));
   if (!flags.write_config.empty()) {
@@ -608,17 +672,17 @@ Result<> init_command(LoadRequest request, InitFlags flags) {
   }
   OUTRIDER_TRY(const LoadedConfig loaded, load_for_init(std::move(request), flags));
   OUTRIDER_TRY(check_polled_tables_apart(loaded.config));
-  OUTRIDER_TRY(const std::vector<InitTarget> targets, init_targets(loaded.config, flags));
+  OUTRIDER_TRY(std::vector<InitTarget> targets, init_targets(loaded.config, flags));
   OUTRIDER_TRY(check_targets(targets, options, flags));
   // First, so that a file which cannot be written leaves no slot behind.
   bool created = false;
   if (!flags.write_config.empty()) {
-    OUTRIDER_TRY(created, write_starter(loaded, targets.front(), flags));
+    OUTRIDER_TRY(created, write_starter(loaded, targets.front(), options, flags));
   }
-  Result<> done = prepare_all(targets, options, flags);
+  Result<> done = prepare_all(targets, options, flags, created);
   // The next attempt may have other flags, and would not overwrite it.
   if (!done && created && std::remove(flags.write_config.c_str()) == 0) {
-    done.error().message += "; the configuration was not kept";
+    done.error().message += "; no configuration was written";
   }
   return done;
 }

@@ -28,6 +28,7 @@ struct InitFlags {
   std::vector<std::string> with;  ///< Files of sql/ to install too.
   std::vector<std::string> only;  ///< Files of sql/ to install, instead of all the rest.
   std::string app_role;
+  bool minimal_grants = false;
   std::string write_config;       ///< Path of a starter configuration; empty: none.
   std::string bootstrap_servers;  ///< For that file.
 };

@@ -19,6 +19,7 @@
 #include "outrider/base/utf8.h"
 #include "outrider/config/secrets.h"
 #include "outrider/control/control_server.h"
+#include "outrider/route/outbox_layout.h"
 
 namespace outrider {
 namespace {
@@ -30,6 +31,7 @@ constexpr char kStarterHeader[] =
 std::string_view starter_comment(std::string_view path) {
   if (path == "on_pipeline_failure") return "A pipeline that fails leaves the others running.";
   if (path == "control.socket") return "For outrider status, dead-letters, pause and resume.";
+  if (path == "pipelines[].outbox.columns.headers") return "Each JSON member becomes a header.";
   if (path == "pipelines[].kafka.topics.create") return "Create the topics that are missing.";
   return {};
 }
@@ -149,14 +151,42 @@ Result<std::string> given_options_yaml(LoadedConfig& loaded, PipelineConfig* pip
   return text;
 }
 
+bool uses_headers_column(const PipelineConfig& pipeline) {
+  const OutboxConfig& outbox = pipeline.outbox;
+  const ColumnMapping& mapped = outbox.columns;
+  std::vector<std::string> used = {mapped.id,           mapped.event_type,    mapped.aggregate_type,
+                                   mapped.aggregate_id, mapped.payload,       mapped.timestamp,
+                                   mapped.partition,    mapped.trace_context, pipeline.route.by};
+  for (const HeaderColumn& each : outbox.headers) used.push_back(each.column);
+  for (const HeaderColumn& each : outbox.envelope) used.push_back(each.column);
+  return std::ranges::any_of(used, [](const std::string& name) {
+    const std::optional<ColumnPath> path = parse_column_path(name);
+    return (path ? path->column : name) == kHeadersColumn;
+  });
+}
+
+}  // namespace
+
+bool can_map_headers(const PipelineConfig& pipeline, const ServerFacts& facts,
+                     const HelperNames& helpers) {
+  if (pipeline.route.router != RouterKind::native || uses_headers_column(pipeline)) return false;
+  const bool fixed_layout =
+      helpers.contains("outbox_table_simple") || helpers.contains("outbox_table_debezium");
+  const auto has_column = [&](const QualifiedName& name) {
+    const OutboxFacts* table = facts.find_table(name);
+    if (table == nullptr) return !fixed_layout;
+    const std::optional<std::size_t> index = find_column(table->columns, kHeadersColumn);
+    return index && table->columns[*index].type_oid == kJsonbOid;
+  };
+  return !facts.wanted.empty() && std::ranges::all_of(facts.wanted, has_column);
+}
+
 bool file_has_text(const std::string& path, const std::string& text) {
   const UniqueFd file(::open(path.c_str(), O_RDONLY | O_CLOEXEC | O_NONBLOCK));
   std::string found(text.size() + 1, '\0');
   const ssize_t size = file.get() < 0 ? -1 : ::read(file.get(), found.data(), found.size());
   return size >= 0 && found.substr(0, static_cast<std::size_t>(size)) == text;
 }
-
-}  // namespace
 
 Result<std::string> starter_config_text(LoadedConfig loaded, const InitFlags& flags,
                                         const AdminLogin& admin) {

@@ -8,6 +8,8 @@
 #include <string>
 
 #include "commands/init_command.h"
+#include "postgres/preflight/server_facts.h"
+#include "postgres/schema/init_sql.h"
 
 namespace outrider {
 
@@ -24,6 +26,13 @@ struct AdminLogin {
 /// `loaded`: of flags and environment, with one pipeline at most. The text is known to load.
 Result<std::string> starter_config_text(LoadedConfig loaded, const InitFlags& flags,
                                         const AdminLogin& admin);
+
+/// Whether the file should map the column `headers`: every outbox table has it as jsonb or is about
+/// to be created with it, and no other option uses it.
+bool can_map_headers(const PipelineConfig& pipeline, const ServerFacts& facts,
+                     const HelperNames& helpers);
+
+bool file_has_text(const std::string& path, const std::string& text);
 
 /// False: the file is there with this very text. Any other file of that name is an error.
 Result<bool> create_config_file(const std::string& path, const std::string& text);

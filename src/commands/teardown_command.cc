@@ -8,6 +8,7 @@
 
 #include <unistd.h>
 
+#include "commands/admin_session.h"
 #include "commands/doctor/doctor_input.h"
 #include "commands/init_targets.h"
 #include "outrider/config/secrets.h"
@@ -279,7 +280,8 @@ Result<> teardown_command(const LoadRequest& request, const TeardownFlags& flags
     return fail(ErrorKind::configuration, "teardown needs a database to connect to",
                 "give --dsn, or -c with a file whose pipeline has source.dsn");
   }
-  OUTRIDER_TRY(const auto session, SqlSession::open(conninfo, {.application_name = kName}));
+  OUTRIDER_TRY(const auto session,
+               open_admin_session(conninfo, kName, flags.dsn.empty() ? "source.dsn" : "--dsn"));
   OUTRIDER_TRY(const Found found, look(*session, pipeline, flags.tables));
   OUTRIDER_TRY(check_slot(found, pipeline));
   OUTRIDER_TRY(check_owner(*session, found, pipeline));

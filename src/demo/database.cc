@@ -49,7 +49,10 @@ Result<Database> Database::connect(const std::string& conninfo) {
   pg_conn* connection = database.connection_.get();
   if (connection == nullptr || PQstatus(connection) != CONNECTION_OK) {
     return fail(ErrorKind::configuration,
-                "cannot connect to the database: " + first_line(PQerrorMessage(connection)));
+                "cannot connect to the database: " + first_line(PQerrorMessage(connection)),
+                PQconnectionNeedsPassword(connection) != 0
+                    ? "set PGPASSWORD, or list the password in ~/.pgpass"
+                    : "");
   }
   PQsetNoticeProcessor(
       connection, [](void*, const char*) {}, nullptr);

@@ -36,9 +36,7 @@ std::optional<Error> missing_grant(const DoctorInput& in, const TableUse& table,
   return Error{
       ErrorKind::configuration,
       fmt::format("role \"{}\" needs {} on {} and USAGE on its schema", in.server.role, list, name),
-      fmt::format("run GRANT USAGE ON SCHEMA {0} TO {1}; GRANT {2} ON {3} TO {1}",
-                  quote_identifier(table.name.schema), quote_identifier(in.server.role), list,
-                  name),
+      grant_hint(list, table.name, in.server.role),
       {}};
 }
 

@@ -266,9 +266,32 @@ Outcome ddl_recorded(const DoctorInput& in) {
            "same"}};
 }
 
+/// The first column that evidently holds headers, and that the pipeline does not send. Every new
+/// table has a column "headers", so that one counts only if it has values.
+std::optional<Error> unsent_header_column(const DoctorInput& in) {
+  if (in.pipeline.route.router != RouterKind::native) return std::nullopt;
+  for (const TableUse& use : in.more.tables) {
+    const Result<OutboxTable> table = check_table(in.known(), use.name);
+    if (!table) continue;
+    for (const std::string name : {"traceparent", "tracestate", "headers"}) {
+      if (name == "headers" && !use.fills_headers) continue;
+      if (!find_column(table->facts->columns, name)) continue;
+      if (find_column(table->used_columns, name)) continue;
+      return Error{ErrorKind::configuration,
+                   "column \"" + name + "\" of " + quote_table_name(use.name) +
+                       " is not sent, so consumers do not get it as a header",
+                   name == "headers" ? "set outbox.columns.headers: headers"
+                                     : "add " + name + " to outbox.headers",
+                   {}};
+    }
+  }
+  return std::nullopt;
+}
+
 Outcome events_arrive(const DoctorInput& in) {
   if (!in.has_server()) return skipped(kNoServer);
-  const std::vector<Error> warnings = event_warnings(in.known());
+  std::vector<Error> warnings = event_warnings(in.known());
+  if (std::optional<Error> unsent = unsent_header_column(in)) warnings.push_back(*unsent);
   if (warnings.empty()) {
     return passed("no message of outrider.emit_message() is skipped, no payload is a large object");
   }

@@ -5,6 +5,7 @@
 #include <cstdio>
 #include <utility>
 
+#include "commands/admin_session.h"
 #include "commands/doctor/doctor_reader.h"
 #include "commands/forget_command.h"
 #include "outrider/config/secrets.h"
@@ -60,8 +61,7 @@ Result<> TakeOverSession::open_admin(TakeOverFacts& facts) {
     return {};
   }
   OUTRIDER_TRY(const std::string conninfo, resolve_conninfo(SecretText{flags_.dsn}));
-  OUTRIDER_TRY(admin_,
-               SqlSession::open(conninfo, {.application_name = kName, .dsn_name = "--dsn"}));
+  OUTRIDER_TRY(admin_, open_admin_session(conninfo, kName, "--dsn"));
   OUTRIDER_TRY(read_catalogue(*admin_, pipeline_, facts.admin));
   // Positions of another server would say nothing about this slot.
   const std::string ours = system_identifier_of(*slots_);

@@ -11,6 +11,7 @@
 #include "postgres/catalog/catalog_facts.h"
 #include "postgres/client/sql_text.h"
 #include "postgres/preflight/outbox_tables.h"
+#include "postgres/schema/outbox_access.h"
 #include "postgres/snapshot/table_parts.h"
 
 namespace outrider {
@@ -197,15 +198,12 @@ Result<> CleanupSql::check_table(const CleanupTable& table, const QueryResult& r
   const bool whole_days = cleanup_.method != CleanupMethod::rows;
   const std::string name = quote_table_name(table.name);
   if (table.is_match && (rows.text(row, "may_use") != "t" || rows.text(row, "may_delete") != "t")) {
-    return fail(
-        ErrorKind::configuration, "the relay's role may not read and delete its rows",
-        fmt::format("run GRANT USAGE ON SCHEMA {0} TO {1}; GRANT SELECT, DELETE ON {2} TO {1}",
-                    quote_identifier(table.name.schema), quote_identifier(rows.text(row, "role")),
-                    name));
+    return fail(ErrorKind::configuration, "the relay's role may not read and delete its rows",
+                grant_hint("SELECT, DELETE", table.name, rows.text(row, "role")));
   }
   if (rows.text(row, "may_delete") != "t") {
     return fail(ErrorKind::configuration, "the relay's role may not delete rows of " + name,
-                "run GRANT SELECT, DELETE ON " + name + " TO the role of source.dsn");
+                grant_hint("SELECT, DELETE", table.name, rows.text(row, "role")));
   }
   if (whole_days && rows.text(row, "may_own") != "t") {
     return fail(ErrorKind::configuration,

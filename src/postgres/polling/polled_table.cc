@@ -7,6 +7,7 @@
 
 #include "outrider/route/outbox_layout.h"
 #include "postgres/client/sql_text.h"
+#include "postgres/schema/outbox_access.h"
 #include "postgres/schema/message_schema.h"
 
 namespace outrider {
@@ -236,7 +237,7 @@ FROM (SELECT c.oid, pg_catalog.pg_backend_pid() AS pid, pg_catalog.pg_is_in_reco
   pg_catalog.has_function_privilege('pg_catalog.pg_control_system()', 'EXECUTE') AS may_identify,
   pg_catalog.has_any_column_privilege(c.oid, 'UPDATE') AND {may_mark} AS may_mark,
   EXISTS ({index}) AS has_index, EXISTS ({refused}) AS has_refused,
-  pg_catalog.row_security_active(c.oid) AS hides_rows,
+  pg_catalog.row_security_active(c.oid) AS hides_rows, current_user AS role,
   EXISTS (SELECT FROM pg_catalog.pg_class r JOIN pg_catalog.pg_namespace n ON n.oid = r.relnamespace
     WHERE n.nspname = 'outrider' AND r.relname = 'polling_refusals'
     AND pg_catalog.has_schema_privilege(n.oid, 'USAGE')
@@ -275,6 +276,7 @@ PollingFacts take_polling_facts(const QueryResult& rows) {
   facts.in_recovery = rows.text(0, "recovery") == "t";
   facts.may_identify = rows.text(0, "may_identify") == "t";
   facts.may_mark = rows.text(0, "may_mark") == "t";
+  if (!facts.may_mark) facts.role = rows.text(0, "role");
   facts.has_index = rows.text(0, "has_index") == "t";
   facts.has_refused = rows.text(0, "has_refused") == "t";
   facts.hides_rows = rows.text(0, "hides_rows") == "t";
@@ -316,8 +318,8 @@ Result<> judge_polling(const PolledTable& table, const PollingFacts& facts,
     return fail(
         ErrorKind::configuration,
         "the relay's role may not " + std::string(mark ? "mark" : "delete") + " rows of " + name,
-        "run GRANT SELECT, UPDATE" + std::string(mark ? "" : ", DELETE") + " ON " + name +
-            " TO the role of source.dsn");
+        grant_hint(mark ? "SELECT, UPDATE" : "SELECT, UPDATE, DELETE", table.table.name,
+                   facts.role));
   }
   if (facts.hides_rows) {
     return fail(ErrorKind::configuration,

@@ -79,6 +79,7 @@ struct PollingFacts {
   bool may_identify = false;  ///< The role may read the system identifier.
   bool is_utf8 = true;        ///< The database can store any character.
   std::string database;       ///< Tells the database from others, however the dsn spells it.
+  std::string role;           ///< Set if it lacks a grant.
   /// The table itself, and its ancestors and descendants, which share rows with it.
   std::vector<QualifiedName> relatives;
 };

@@ -86,7 +86,10 @@ SELECT o.schema_name AS nspname, c.relname, c.relkind = 'p' AS partitioned, u.*,
   CASE WHEN pg_catalog.has_schema_privilege(c.relnamespace, 'USAGE') IS NOT FALSE THEN ARRAY(
     SELECT p FROM pg_catalog.unnest(ARRAY['SELECT', 'UPDATE', 'DELETE']) p
     WHERE CASE p WHEN 'UPDATE' THEN pg_catalog.has_any_column_privilege(c.oid, p)
-      ELSE pg_catalog.has_table_privilege(c.oid, p) END IS NOT FALSE) END AS privileges
+      ELSE pg_catalog.has_table_privilege(c.oid, p) END IS NOT FALSE) END AS privileges,
+  EXISTS (SELECT FROM pg_catalog.pg_stats s WHERE s.schemaname = o.schema_name::name
+    AND s.tablename = c.relname AND s.attname = 'headers' AND s.null_frac < 1 OFFSET 0)
+    AS fills_headers
 FROM ({}) o, {} c, LATERAL (
   SELECT pg_catalog.sum(pg_catalog.pg_stat_get_live_tuples(l.oid))::bigint AS rows,
     pg_catalog.sum(l.relpages::bigint * 8192)::bigint AS bytes,
@@ -106,6 +109,7 @@ void take_doctor_tables(const QueryResult& rows, DoctorFacts& facts) {
     use.bytes = rows.number(row, "bytes").value_or(0);
     use.deleted = rows.number(row, "deleted").value_or(0);
     use.privileges = rows.text(row, "privileges");
+    use.fills_headers = rows.text(row, "fills_headers") == "t";
     facts.tables.push_back(std::move(use));
   }
 }

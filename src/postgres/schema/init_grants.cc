@@ -58,6 +58,7 @@ InitStatement grant_on_table(InitPart part, const QualifiedName& table, const st
 void add_table_grants(InitPart part, const TableRule& rule, const std::string& role,
                       const std::vector<std::string>& privileges,
                       std::vector<InitStatement>& statements) {
+  if (privileges.empty()) return;
   for (const QualifiedName& table : rule.names()) {
     statements.push_back(grant_on_table(part, table, role, privileges));
   }
@@ -121,12 +122,14 @@ InitStatement share_ownership(const PipelineConfig& pipeline, const TableRule& r
 }
 
 /// A serial column's default calls nextval(), and a child is written by its own name.
-InitStatement grant_on_dependents(const TableRule& rule, const std::string& role) {
+InitStatement grant_on_dependents(const TableRule& rule, const std::string& role,
+                                  const std::vector<std::string>& privileges) {
   const std::string missing = fmt::format(
       R"(WITH member AS (SELECT pg_catalog.unnest({tree}) AS oid, c.oid AS root {outboxes})
-SELECT 'GRANT INSERT ON ' || l.oid::pg_catalog.regclass AS statement
-FROM member m JOIN pg_catalog.pg_class l USING (oid) WHERE m.oid <> m.root AND NOT l.relispartition
-  AND NOT pg_catalog.has_table_privilege({role}, m.oid, 'INSERT')
+SELECT 'GRANT ' || p || ' ON ' || l.oid::pg_catalog.regclass AS statement
+FROM member m JOIN pg_catalog.pg_class l USING (oid), pg_catalog.unnest(ARRAY[{privileges}]) p
+WHERE m.oid <> m.root AND NOT l.relispartition
+  AND NOT pg_catalog.has_table_privilege({role}, m.oid, p)
 UNION SELECT 'GRANT USAGE ON SEQUENCE ' || s.seqrelid::pg_catalog.regclass
 FROM member m JOIN pg_catalog.pg_attrdef a ON a.adrelid = m.oid
   JOIN pg_catalog.pg_depend d ON d.classid = a.tableoid AND d.objid = a.oid
@@ -134,7 +137,8 @@ FROM member m JOIN pg_catalog.pg_attrdef a ON a.adrelid = m.oid
 WHERE d.refclassid = 'pg_catalog.pg_class'::pg_catalog.regclass
   AND NOT pg_catalog.has_sequence_privilege({role}, s.seqrelid, 'USAGE'))",
       fmt::arg("tree", table_tree_sql("c.oid")), fmt::arg("outboxes", from_outbox_classes(rule)),
-      fmt::arg("role", quote_literal(role)));
+      fmt::arg("role", quote_literal(role)),
+      fmt::arg("privileges", join(privileges, ", ", quote_literal)));
   const std::string grants =
       fmt::format("SELECT pg_catalog.string_agg(statement || {}, '; ') FROM ({}) missing",
                   quote_literal(" TO " + quote_identifier(role)), missing);
@@ -147,9 +151,20 @@ WHERE d.refclassid = 'pg_catalog.pg_class'::pg_catalog.regclass
 
 }  // namespace
 
+std::vector<std::string> relay_privileges(const PipelineConfig& pipeline,
+                                          const InitOptions& options) {
+  return options.minimal_grants ? running_privileges(pipeline) : outbox_privileges(pipeline);
+}
+
+std::vector<std::string> app_privileges(const InitOptions& options) {
+  if (options.minimal_grants) return {"INSERT"};
+  return {"SELECT", "INSERT"};
+}
+
 void add_relay_grants(const PipelineConfig& pipeline, const TableRule& rule,
-                      const std::string& role, std::vector<InitStatement>& statements) {
-  add_table_grants(InitPart::grant, rule, role, outbox_privileges(pipeline), statements);
+                      const InitOptions& options, std::vector<InitStatement>& statements) {
+  const std::string& role = options.role;
+  add_table_grants(InitPart::grant, rule, role, relay_privileges(pipeline, options), statements);
   if (ends_partitions(pipeline)) statements.push_back(share_ownership(pipeline, rule, role));
 }
 
@@ -161,11 +176,12 @@ InitStatement grant_temporary_tables(const std::string& database, const std::str
                                            quote_literal(role), quote_literal(database)))};
 }
 
-void add_insert_grants(const TableRule& rule, const std::string& role,
+void add_insert_grants(const TableRule& rule, const InitOptions& options,
                        std::vector<InitStatement>& statements) {
   if (rule.empty()) return;
-  add_table_grants(InitPart::app_grant, rule, role, {"INSERT"}, statements);
-  statements.push_back(grant_on_dependents(rule, role));
+  const std::vector<std::string> privileges = app_privileges(options);
+  add_table_grants(InitPart::app_grant, rule, options.app_role, privileges, statements);
+  statements.push_back(grant_on_dependents(rule, options.app_role, privileges));
 }
 
 }  // namespace outrider

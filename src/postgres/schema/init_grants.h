@@ -13,15 +13,21 @@
 
 namespace outrider {
 
+/// The privileges on each outbox table. Both roles get SELECT: the relay for `verify` and
+/// `republish`, the application for INSERT … RETURNING. `minimal_grants` leaves those uses out.
+std::vector<std::string> relay_privileges(const PipelineConfig& pipeline,
+                                          const InitOptions& options);
+std::vector<std::string> app_privileges(const InitOptions& options);
+
 /// All that the relay's role needs on the listed tables, the present matches and their schemas.
 void add_relay_grants(const PipelineConfig& pipeline, const TableRule& rule,
-                      const std::string& role, std::vector<InitStatement>& statements);
+                      const InitOptions& options, std::vector<InitStatement>& statements);
 
 /// `change-over --to polling` keeps the ids of the rows to mark in a temporary table.
 InitStatement grant_temporary_tables(const std::string& database, const std::string& role);
 
 /// All that an INSERT needs: the schema, the table, its inheritance children and its sequences.
-void add_insert_grants(const TableRule& rule, const std::string& role,
+void add_insert_grants(const TableRule& rule, const InitOptions& options,
                        std::vector<InitStatement>& statements);
 
 }  // namespace outrider

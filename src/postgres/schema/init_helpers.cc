@@ -67,6 +67,7 @@ Result<InitStatement> emit_statement(const PipelineConfig& pipeline, const Table
                     {"aggregate_id_column", columns.aggregate_id},
                     {"aggregate_type_column", columns.aggregate_type},
                     {"payload_column", columns.payload},
+                    {"headers_column", columns.headers},
                     {"redirect", "off"}});
   return script_statement(
       "emit", "function outrider.emit(), which writes to " + quote_table_name(tables.front()),
@@ -92,7 +93,7 @@ void add_app_grants(const PipelineConfig& pipeline, const TableRule& rule,
                     const InitOptions& options, std::vector<InitStatement>& statements) {
   const bool emits = options.helpers.contains("emit");
   if (!options.helpers_only || emits || wants_table_helper(options)) {
-    add_insert_grants(rule, options.app_role, statements);
+    add_insert_grants(rule, options, statements);
   }
   if (emits || options.wants("messages", needs_message_functions(pipeline))) {
     statements.push_back({InitPart::app_grant,

@@ -8,6 +8,7 @@
 #include "postgres/client/sql_text.h"
 #include "postgres/preflight/outbox_tables.h"
 #include "postgres/preflight/publish_matches.h"
+#include "postgres/schema/init_grants.h"
 #include "postgres/schema/init_polling.h"
 #include "postgres/schema/outbox_access.h"
 
@@ -81,8 +82,9 @@ std::string tenant_migration_text(std::string_view prefix, const PipelineConfig&
     always += fmt::format("CREATE TABLE {}.:\"default_partition\" PARTITION OF {} DEFAULT;\n",
                           schema, name);
   }
-  std::string relay = migration_grant(schema, table, outbox_privileges(pipeline), options.role);
-  always += migration_grant(schema, table, {"INSERT"}, options.app_role);
+  std::string relay =
+      migration_grant(schema, table, relay_privileges(pipeline, options), options.role);
+  always += migration_grant(schema, table, app_privileges(options), options.app_role);
   if (polls) always += polling_indexes_sql(name, pipeline) + relay;
   std::string text;
   const auto add = [&](std::string_view heading, std::string_view statements) {

@@ -189,6 +189,10 @@ std::string outbox_definition(const PipelineConfig& pipeline, bool partitioned) 
     list.add("retry_after", "timestamptz");
     list.add("last_error", "text");
   }
+  // The column comes last, so that an INSERT without a column list still fits.
+  if (pipeline.route.router == RouterKind::native && pipeline.outbox.columns.headers.empty()) {
+    list.add(kHeadersColumn, "jsonb");
+  }
   if (!partitioned) return list.sql();
   return fmt::format("{0},\n  PRIMARY KEY ({1}, {2})", list.sql(), quote_identifier(id),
                      quote_identifier(time));
@@ -398,7 +402,7 @@ Result<std::vector<InitStatement>> init_statements(const PipelineConfig& pipelin
   const bool streams = !polling && !options.helpers_only;
   const bool prepares_tables = !options.helpers_only || (polling && wants_table_helper(options));
   if (prepares_tables && !options.role.empty()) {
-    add_relay_grants(pipeline, rule, options.role, statements);
+    add_relay_grants(pipeline, rule, options, statements);
     if (polling && options.has_slot) {
       statements.push_back(grant_temporary_tables(options.database, options.role));
     }
@@ -425,7 +429,7 @@ Result<std::vector<InitStatement>> init_statements(const PipelineConfig& pipelin
     statements.push_back(create_publication(pipeline.source, rule));
   }
   if (options.wants("event_trigger", streams && options.event_trigger) && !rule.empty()) {
-    const MatchGrant grant{options.role, join(outbox_privileges(pipeline), ", ")};
+    const MatchGrant grant{options.role, join(relay_privileges(pipeline, options), ", ")};
     statements.push_back({InitPart::event_trigger,
                           "event trigger that records DDL on the outbox (optional)",
                           do_block(install_event_trigger_body(pipeline.source, rule, grant)),

@@ -24,6 +24,9 @@ namespace outrider {
 
 using HelperNames = std::set<std::string, std::less<>>;
 
+/// The JSON column of a new outbox table whose members become record headers.
+inline constexpr char kHeadersColumn[] = "headers";
+
 struct InitOptions {
   std::string database = {};            ///< For GRANT CONNECT; empty: leave the grant out.
   std::string role = "outrider_relay";  ///< Empty: no role.
@@ -38,6 +41,7 @@ struct InitOptions {
   std::vector<QualifiedName> polled_matches = {};  ///< Present now (init_polling.h).
   std::vector<QualifiedName> existing = {};        ///< The outbox tables that are known to exist.
   bool has_slot = false;                           ///< With polling, a change-over is to come.
+  bool minimal_grants = false;                     ///< See init_grants.h.
 
   /// Whether to install what that file of sql/ has.
   bool wants(std::string_view helper, bool by_default) const {

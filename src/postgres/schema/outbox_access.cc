@@ -39,6 +39,13 @@ std::vector<std::string> outbox_privileges(const PipelineConfig& pipeline) {
   return privileges;
 }
 
+std::string grant_hint(const std::string& privileges, const QualifiedName& table,
+                       const std::string& role) {
+  return fmt::format("run GRANT USAGE ON SCHEMA {0} TO {1}; GRANT {2} ON {3} TO {1}",
+                     quote_identifier(table.schema), quote_identifier(role), privileges,
+                     quote_table_name(table));
+}
+
 bool ends_partitions(const PipelineConfig& pipeline) {
   return pipeline.cleanup.retention_ms > 0 && pipeline.cleanup.method != CleanupMethod::rows;
 }

@@ -23,6 +23,10 @@ std::vector<std::string> running_privileges(const PipelineConfig& pipeline);
 /// Those, and always SELECT, which `verify` and `republish` need.
 std::vector<std::string> outbox_privileges(const PipelineConfig& pipeline);
 
+/// A hint with statements that can be pasted into psql. `privileges` is a list in SQL's syntax.
+std::string grant_hint(const std::string& privileges, const QualifiedName& table,
+                       const std::string& role);
+
 /// Whether the clean-up drops or detaches partitions, which only their owner may.
 bool ends_partitions(const PipelineConfig& pipeline);
 

@@ -7,6 +7,7 @@
 
 #include "outrider/route/outbox_layout.h"
 #include "postgres/client/sql_text.h"
+#include "postgres/schema/outbox_access.h"
 #include "postgres/preflight/outbox_tables.h"
 #include "postgres/snapshot/row_identity.h"
 
@@ -42,9 +43,9 @@ tl::unexpected<Error> no_table(const QualifiedName& name) {
 Result<> check_readable(const QueryResult& rows, std::size_t row, const QualifiedName& name) {
   const std::string table = quote_table_name(name);
   if (rows.text(row, "readable") != "t") {
-    return fail(ErrorKind::configuration, "the relay's role may not read " + table,
-                "run GRANT SELECT ON " + table + " TO the role of source.dsn; what is older than " +
-                    "the slot is read from the table");
+    const std::string role = quote_identifier(rows.text(row, "role"));
+    return fail(ErrorKind::configuration, fmt::format("role {} may not read {}", role, table),
+                grant_hint("SELECT", name, rows.text(row, "role")));
   }
   return {};
 }
@@ -55,8 +56,7 @@ Result<> check_readable_match(const QueryResult& rows, std::size_t row, const Qu
   const std::string role = quote_identifier(rows.text(row, "role"));
   if (rows.text(row, "readable") != "t" || rows.text(row, "may_use") != "t") {
     return fail(ErrorKind::configuration, fmt::format("role {} may not read {}", role, table),
-                fmt::format("run GRANT USAGE ON SCHEMA {0} TO {1}; GRANT SELECT ON {2} TO {1}",
-                            quote_identifier(name.schema), role, table));
+                grant_hint("SELECT", name, rows.text(row, "role")));
   }
   if (rows.text(row, "has_policies") == "t") {
     return fail(ErrorKind::configuration,

@@ -125,7 +125,21 @@ def test_the_printed_way_to_let_the_application_write_works_for_a_pattern(site):
     assert "write the outbox: run init again with --app-role" in s.init().stdout
     s.init("--app-role", s.app)
     s.write(4)
+    for table in (s.tables[0], s.tables[0].member("child")):
+        assert held(s, s.app, table) == {"SELECT", "INSERT"}
+
+
+@pytest.mark.parametrize("feature", ["stream", "cleanup"])
+def test_minimal_grants_are_enough_to_relay(site, feature):
+    values, needed = FEATURES[feature]
+    s = site(Setup.having(listing="pattern", key="serial", shape="inheritance", **values))
+    s.init("--app-role", s.app, "--minimal-grants")
     assert held(s, s.app, s.tables[0]) == held(s, s.app, s.tables[0].member("child")) == {"INSERT"}
+    assert held(s, s.role, s.tables[0]) == (set() if feature == "stream" else needed)
+    s.write(4)
+    s.start()
+    s.expect_arrival()
+    assert s.denials() == []
 
 
 def test_init_leaves_the_slot_of_polled_tenants_to_change_over(site):

@@ -133,7 +133,7 @@ def test_init_tries_and_a_refusal_leaves_nothing_behind(server, name):
     assert refused.returncode == EXIT_CONFIGURATION
     assert "must be superuser" in refused.stderr and "--role ''" in refused.stderr
     server.query(f"CREATE ROLE {name} LOGIN REPLICATION")
-    server.query("CREATE TABLE theirs (LIKE pg_am)", dbname=name)
+    server.query("CREATE TABLE theirs (id uuid, aggregate_id text, payload jsonb)", dbname=name)
     late = outrider(*flags, "--table", "public.outbox", "--table", "public.theirs")
     assert late.returncode == EXIT_CONFIGURATION and "table theirs" in late.stderr
     assert server.scalar("SELECT to_regclass('outbox')", dbname=name) is None

@@ -113,6 +113,9 @@ def test_nothing_is_done_without_logical_decoding():
         assert done.stdout == ""
         assert cluster.query("SELECT 1 FROM pg_roles WHERE rolname = 'outrider_relay'") == []
         assert "wal_level is 'replica'" in init("--dsn", cluster.dsn()).stdout
+        offered = done.stderr.split()[-2:]
+        assert offered == ["--set", "pipelines.0.source.mode=polling"]
+        assert init("--dsn", cluster.dsn(), "--apply", *offered).returncode == 0
 
 
 def test_init_needs_no_kafka_in_the_configuration(tmp_path):

@@ -96,12 +96,13 @@ def test_a_file_is_never_overwritten(postgres, make_database, run_init, tmp_path
         (["--set", "pipelines.0.dead_letters.dsn=dbname=a password=hunter2"], "${env:NAME}"),
         (["--set", "http.token=hunter2"], "${env:NAME}"),
         (["--bootstrap-servers", "a b"], "--bootstrap-servers: "),
-        (["--app-role", "nobody_yet"], "the configuration was not kept"),
+        (["--app-role", "nobody_yet"], "no configuration was written"),
     ],
 )
 def test_a_refusal_leaves_no_file(postgres, database, run_init, tmp_path, flags, told):
     refused = run_init("--dsn", postgres.dsn(database), "--apply", *WRITE, *flags, code=78)
     assert told in refused.stderr and "hunter2" not in refused.stderr
+    assert "written" not in refused.stdout
     assert not list(tmp_path.iterdir())
 
 

@@ -53,6 +53,7 @@ Result<CleanupFacts> facts_of(const PipelineConfig& config, const Values& values
 
 std::string hint_without(const std::string& name, const std::string& value) {
   Values values = healthy();
+  values["role"] = "relay";
   values[name] = value;
   const auto facts = facts_of(config_of(CleanupMethod::drop_partitions), values);
   return facts ? "nothing is wrong" : facts.error().hint;
@@ -61,7 +62,7 @@ std::string hint_without(const std::string& name, const std::string& value) {
 TEST(CleanupSql, SaysWhatIsInTheWay) {
   EXPECT_THAT(hint_without("recovery", "t"), HasSubstr("at the primary"));
   EXPECT_THAT(hint_without("may_delete", "f"),
-              HasSubstr("GRANT SELECT, DELETE ON public.outbox TO"));
+              HasSubstr("GRANT SELECT, DELETE ON public.outbox TO relay"));
   EXPECT_THAT(hint_without("may_own", "f"), HasSubstr("run outrider init --apply"));
   EXPECT_THAT(hint_without("time_type", "0"), HasSubstr("cleanup.time_column"));
   EXPECT_THAT(hint_without("partition_key", "HASH (id)"), HasSubstr("method: rows"));

@@ -88,10 +88,11 @@ TEST(TablePages, SaysWhatATableLacks) {
   const auto missing = take_paged_tables(columns({}), names);
   ASSERT_FALSE(missing);
   EXPECT_THAT(missing.error().message, HasSubstr("does not exist"));
-  const auto hidden =
-      take_paged_tables(columns({{"0", "", "f", "f", "id", "20", "-1", "1"}}), names);
+  QueryResult unreadable = columns({{"0", "", "f", "f", "id", "20", "-1", "1", "The relay"}});
+  unreadable.columns.emplace_back("role");
+  const auto hidden = take_paged_tables(unreadable, names);
   ASSERT_FALSE(hidden);
-  EXPECT_THAT(hidden.error().hint, HasSubstr("GRANT SELECT ON public.outbox"));
+  EXPECT_THAT(hidden.error().hint, HasSubstr("GRANT SELECT ON public.outbox TO \"The relay\""));
   const auto no_key =
       take_paged_tables(columns({{"0", "", "f", "t", "id", "20", "-1", std::nullopt}}), names);
   ASSERT_FALSE(no_key);

@@ -1,0 +1,117 @@
+#include "commands/admin_session.h"
+
+#include <fcntl.h>
+#include <fmt/core.h>
+#include <termios.h>
+#include <unistd.h>
+
+#include <array>
+#include <csignal>
+#include <cstdio>
+#include <map>
+#include <optional>
+#include <utility>
+
+#include "commands/init_targets.h"
+#include "outrider/base/text.h"
+#include "outrider/base/unique_fd.h"
+#include "postgres/client/sql_session.h"
+
+namespace outrider {
+namespace {
+
+constexpr std::size_t kTerminalLineBytesMax = 4096;
+
+/// Returns nothing after Ctrl-C or Ctrl-D. Signals arrive through the loop, so that the caller can
+/// restore the terminal.
+std::optional<std::string> read_terminal_line(EventLoop& loop, int terminal) {
+  const std::unique_ptr<FdWatch> watch = loop.watch(terminal, true, false);
+  while (!watch->readable()) {
+    loop.wait(std::nullopt);
+    if (loop.take_signals().stop > 0) return std::nullopt;
+  }
+  std::array<char, kTerminalLineBytesMax> buffer{};
+  const ssize_t size = ::read(terminal, buffer.data(), buffer.size());
+  if (size <= 0) return std::nullopt;
+  std::string line(buffer.data(), static_cast<std::size_t>(size));
+  if (line.ends_with('\n')) line.pop_back();
+  return line;
+}
+
+Result<std::string> ask_for_password(const std::string& login, const std::string& dsn_name) {
+  const std::string problem = "cannot connect to PostgreSQL: it wants a password for " + login;
+  const std::string hint = fmt::format(
+      "set PGPASSWORD, list the password in ~/.pgpass, or add password=${{env:NAME}} to {}",
+      dsn_name);
+  const UniqueFd terminal(::isatty(STDIN_FILENO) != 0 ? ::open("/dev/tty", O_RDWR | O_CLOEXEC)
+                                                      : -1);
+  termios before{};
+  if (terminal.get() < 0 || ::tcgetattr(terminal.get(), &before) != 0) {
+    return fail(ErrorKind::configuration, problem + ", and there is no terminal to ask on", hint);
+  }
+  OUTRIDER_TRY(const std::unique_ptr<EventLoop> loop, EventLoop::create());
+  termios hidden = before;
+  hidden.c_lflag = (hidden.c_lflag | ICANON) & ~static_cast<tcflag_t>(ECHO);
+  // After Ctrl-Z the shell would turn the echo back on, and after a quit it could stay off.
+  hidden.c_cc[VSUSP] = hidden.c_cc[VQUIT] = _POSIX_VDISABLE;
+  std::fflush(stdout);
+  ::tcsetattr(terminal.get(), TCSAFLUSH, &hidden);
+  ::dprintf(terminal.get(), "Password for %s: ", login.c_str());
+  std::optional<std::string> password = read_terminal_line(*loop, terminal.get());
+  ::tcsetattr(terminal.get(), TCSANOW, &before);
+  ::dprintf(terminal.get(), "\n");
+  if (!password || password->empty()) {
+    return fail(ErrorKind::configuration, problem + ", and none was entered", hint);
+  }
+  return std::move(*password);
+}
+
+Result<std::string> add_typed_password(const std::string& conninfo, const std::string& dsn_name) {
+  // The key names the server, so that one server never receives the password of another.
+  static std::map<std::string, std::string> typed;
+  OUTRIDER_TRY(ConninfoParameters parameters, parse_conninfo(conninfo, dsn_name));
+  ConninfoParameters who;
+  for (const char* key : {"host", "hostaddr", "port", "service", "user"}) {
+    if (const auto found = parameters.find(key); found != parameters.end()) who.insert(*found);
+  }
+  const std::string login = who.empty() ? "the default user" : conninfo_text(who);
+  std::string& password = typed[login];
+  if (password.empty()) {
+    OUTRIDER_TRY(password, ask_for_password(login, dsn_name));
+  }
+  parameters["password"] = password;
+  return conninfo_text(parameters);
+}
+
+}  // namespace
+
+Result<std::unique_ptr<SqlSession>> open_admin_session(const std::string& conninfo,
+                                                       const std::string& application_name,
+                                                       const std::string& dsn_name) {
+  const SqlSession::Options options{.application_name = application_name, .dsn_name = dsn_name};
+  auto opened = SqlSession::open(conninfo, options);
+  if (!opened && lacks_password(opened.error())) {
+    OUTRIDER_TRY(const std::string completed, add_typed_password(conninfo, dsn_name));
+    opened = SqlSession::open(completed, options);
+  }
+  if (!opened) {
+    Error& error = opened.error();
+    error.hint = error.code == "28P01" ? "check the password, and the user in " + dsn_name
+                                       : replace_all(error.hint, "source.dsn", dsn_name);
+  }
+  return opened;
+}
+
+Result<std::string> with_prompted_password(const std::string& dsn) {
+  if (dsn.empty() || ::isatty(STDIN_FILENO) == 0) return dsn;
+  // An event loop leaves the stop signals blocked, and the caller has handlers of its own.
+  sigset_t signals;
+  ::sigprocmask(SIG_SETMASK, nullptr, &signals);
+  const auto opened = SqlSession::open(dsn, {.application_name = "outrider"});
+  Result<std::string> completed = dsn;
+  if (!opened && lacks_password(opened.error())) completed = add_typed_password(dsn, "--dsn");
+  ::sigprocmask(SIG_SETMASK, &signals, nullptr);
+  return completed;
+}
+
+}  // namespace outrider

@@ -1,0 +1,26 @@
+// An administrator's connection, for the commands that take --dsn.
+//
+// If the server wants a password and libpq has none, it is asked for on the terminal, once for each
+// server and user. Without a terminal the error says how to supply it. The password stays in
+// memory. Blocks; for the main thread only.
+#pragma once
+
+#include <memory>
+#include <string>
+
+#include "outrider/base/result.h"
+
+namespace outrider {
+
+class SqlSession;
+
+/// `dsn_name` is the flag or option that `conninfo` came from, which hints refer to.
+Result<std::unique_ptr<SqlSession>> open_admin_session(const std::string& conninfo,
+                                                       const std::string& application_name,
+                                                       const std::string& dsn_name);
+
+/// For a command that connects by itself: returns `dsn`, with a password added if one had to be
+/// asked for. Any other failure to connect is left for that command to report.
+Result<std::string> with_prompted_password(const std::string& dsn);
+
+}  // namespace outrider
