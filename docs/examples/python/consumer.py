@@ -1,0 +1,44 @@
+"""Writes one invoice for each order, however often its event arrives: consumer.py TOPIC GROUP."""
+# mypy: disable-error-code="import-untyped, import-not-found"
+
+import json
+import os
+import sys
+
+import psycopg2
+from confluent_kafka import Consumer
+
+topic, group = sys.argv[1:]
+database = psycopg2.connect(os.environ["DATABASE_URL"])
+kafka = Consumer(
+    {
+        "bootstrap.servers": os.environ["KAFKA_BROKERS"],
+        "group.id": group,
+        "auto.offset.reset": "earliest",
+        "enable.auto.offset.store": False,
+        "isolation.level": "read_committed",
+    }
+)
+kafka.subscribe([topic])
+while True:
+    record = kafka.poll(1)
+    if record is None:
+        continue
+    if record.error():
+        print(record.error(), file=sys.stderr)
+        continue
+    headers = {name: value.decode() for name, value in record.headers() if value is not None}
+    with database, database.cursor() as sql:
+        sql.execute(
+            "INSERT INTO outrider.processed_events (event_id, consumer) VALUES (%s, %s)"
+            " ON CONFLICT DO NOTHING",
+            (headers["id"], group),
+        )
+        if sql.rowcount == 1:
+            total = json.loads(record.value())["total"]
+            sql.execute(
+                "INSERT INTO invoices VALUES (%s, %s, %s)",
+                (int(record.key()), total, headers.get("traceparent")),
+            )
+    # The offset follows the database's commit, so a crash repeats an event and never loses one.
+    kafka.store_offsets(record)
