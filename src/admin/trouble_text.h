@@ -14,7 +14,7 @@ struct TroubleParts {
   std::string message;  ///< Without librdkafka's labels.
   std::string hint;
   std::string event;   ///< The id of the first event that waits, in quotes.
-  std::string detail;  ///< The whole text up to that event, whose key must not be shown.
+  std::string detail;  ///< The whole text up to that event.
 };
 
 TroubleParts split_trouble(std::string_view text);
