@@ -41,7 +41,7 @@ def prove(short):
         stop_cleanly(relay)
         # Only the log tells whether a duplicate follows an unknown outcome.
         for line in relay.log_text().splitlines():
-            if " info " not in line and "creating it" not in line:
+            if " info " not in line:
                 say(line)
 
         topics = [f"outbox.event.{name}" for name in event_types]

@@ -115,7 +115,7 @@ def _say_complaints(relay):
     lines = [
         re.sub(r"\d+", "N", line.partition(" ")[2])
         for line in relay.log_text().splitlines()
-        if " info " not in line and "creating it" not in line
+        if " info " not in line
     ]
     for line, times in collections.Counter(lines).most_common(10):
         say(f"{times} x {line[:300]}")

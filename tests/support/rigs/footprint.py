@@ -16,7 +16,6 @@ COLUMNS = """(id uuid DEFAULT gen_random_uuid(), aggregate_type text DEFAULT 'or
 _USUAL = (
     "max_slot_wal_keep_size",
     "wal2json sends the inserts",
-    "does not exist; creating it",
     "librdkafka: GETPID",  # The coordinator loads, or ends a killed relay's transaction.
 )
 
