@@ -72,7 +72,7 @@ void add_stored_letters(const std::string& socket, const std::string& id, RelayV
     if (each.state != event_state::kDeadLetter) continue;
     each.set(event_state::kUnknown, "letter_gone",
              fmt::format("It was refused ({}), and is not among the dead letters now. It was "
-                         "discarded, or is about to be sent again.",
+                         "discarded, sent by another relay, or is about to be sent again.",
                          each.reason));
   }
   for (const JsonDom& letter : letters->rows) {

@@ -19,6 +19,8 @@ namespace {
 
 using Answers = std::vector<EventAnswer>;
 
+bool is_unknown(const EventAnswer& answer) { return answer.state == event_state::kUnknown; }
+
 class Trace {
  public:
   Trace(const LoadRequest& request, const CommandFlags& control, const TraceFlags& flags)
@@ -29,7 +31,7 @@ class Trace {
 
   Result<Answers> run() {
     Answers answers = ask_relay_about(flags_.id);
-    if (answers.empty()) {
+    if (std::ranges::all_of(answers, is_unknown)) {
       OUTRIDER_TRY(answers, search_pipelines());
       // The relay may have come to the event meanwhile, or know its id in the table's spelling.
       if (views_ && std::ranges::count(answers, "kafka", &EventAnswer::source) == 0) {
@@ -167,9 +169,6 @@ int run_trace(const LoadRequest& request, const CommandFlags& control, const Tra
   const std::string text =
       control.json ? join(*answers, "", answer_json) : join(*answers, "\n", answer_paragraph);
   std::fputs(text.c_str(), stdout);
-  const auto is_unknown = [](const EventAnswer& each) {
-    return each.state == event_state::kUnknown;
-  };
   return std::ranges::all_of(*answers, is_unknown) ? kExitIncomplete : kExitOk;
 }
 

@@ -151,7 +151,7 @@ def test_older_events_are_found_through_the_table_and_kafka(traced, source):
     assert s.denials() == []
 
 
-@pytest.mark.parametrize("sink", ["rabbitmq", "sqs"])
+@pytest.mark.parametrize("sink", ["rabbitmq", pytest.param("sqs", marks=pytest.mark.full)])
 def test_a_broker_that_keeps_nothing_cannot_confirm_an_older_event(traced, sink):
     s = traced(sink=sink)
     event = s.emit()
@@ -171,6 +171,16 @@ def test_a_row_that_never_reached_kafka_gets_the_command_that_sends_it(traced):
     s.trace(event, state="unknown", reason="unmappable")
     s.route_all_to_the_topic()
     s.run_line(s.trace(event, state="unknown", reason="missing")["command"])
+    s.expect_delivered(event, source="kafka")
+
+
+def test_a_discarded_dead_letter_that_was_republished_is_delivered(traced):
+    s = traced()
+    event = s.emit(ILLEGAL_TOPIC)
+    s.trace(event, source="dead_letters")
+    s.run("dead-letters discard", "--id", event)
+    s.route_all_to_the_topic()
+    s.run("republish", "--ids", event)
     s.expect_delivered(event, source="kafka")
 
 
