@@ -25,7 +25,7 @@ const std::vector<Option> kOptions = {
      "Address to listen on, as `host:port` or `[ipv6]:port`. Empty: no HTTP.",
      {.may_be_empty = true}},
     {PROCESS_OPTION(http.token),
-     "Bearer token that /status and /metrics then ask for (`Authorization: Bearer "
+     "Bearer token that status, metrics and recent events need (`Authorization: Bearer "
      "…`); /livez, /readyz and the page itself, which holds no figure, stay open. "
      "Read again at each request. Write it as `${env:NAME}` or `${file:/path}`. "
      "Empty: no token.",
