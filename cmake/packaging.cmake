@@ -28,7 +28,8 @@ install(DIRECTORY ${OUTRIDER_ROOT}/monitoring/ DESTINATION ${CMAKE_INSTALL_DATAD
         COMPONENT program FILES_MATCHING PATTERN "outrider*.yaml" PATTERN "outrider.json")
 # The manual is laid out as in the repository, so that its links and the paths in messages work.
 install(DIRECTORY ${OUTRIDER_ROOT}/docs DESTINATION ${doc} COMPONENT program
-        REGEX "/images/.*[.]py$|/__pycache__$|/node_modules$" EXCLUDE)
+        REGEX "/images/.*[.]py$|/__pycache__$|/examples/[^/]+/(node_modules|bin|build|target)$"
+        EXCLUDE)
 # The unit and the example file of earlier packages name these two pages.
 foreach(page CONFIGURATION.md OPERATIONS.md)
   file(WRITE ${CMAKE_BINARY_DIR}/moved/${page} "Moved: see [docs/${page}](docs/${page}).\n")
@@ -45,7 +46,8 @@ install(CODE "set(OUTRIDER_CHANGELOG \"${OUTRIDER_ROOT}/docs/CHANGELOG.md\")" CO
 install(SCRIPT ${OUTRIDER_ROOT}/packaging/install-generated.cmake COMPONENT program)
 
 include(${OUTRIDER_ROOT}/packaging/client/install.cmake)
-install(DIRECTORY ${OUTRIDER_ROOT}/docs/examples DESTINATION ${doc}-dev COMPONENT dev)
+install(DIRECTORY ${OUTRIDER_ROOT}/docs/examples/email-service DESTINATION ${doc}-dev/examples
+        COMPONENT dev)
 install(FILES ${OUTRIDER_ROOT}/packaging/debian/copyright DESTINATION ${doc}-dev COMPONENT dev)
 
 if(NOT OUTRIDER_PACKAGE)
