@@ -2,6 +2,20 @@
 
 import os
 import signal
+import subprocess
+
+from support import cleanup
+
+
+def start_server(command, log_path=os.devnull, death_signal=signal.SIGKILL, **options):
+    """Starts a process that appends its output to a log, and gets `death_signal` if Python dies.
+
+    It has a session of its own, so that Ctrl-C reaches the test, which stops its servers in order.
+    """
+    with open(log_path, "ab") as log:
+        return subprocess.Popen(command, stdin=subprocess.DEVNULL, stdout=log, stderr=log,
+                                start_new_session=True,
+                                preexec_fn=cleanup.child_setup(death_signal), **options)
 
 
 def cpu_seconds(pid):

@@ -11,7 +11,7 @@ import sys
 import pytest
 
 from support import cleanup
-from support.downloads.maven import MAVEN
+from support.downloads.fetch import MAVEN
 from support.rigs.relay import ROOT
 from support.rigs.starter import TRACEPARENT
 

@@ -18,6 +18,7 @@ import pytest
 from audit.cluster_load import SteeredLoad
 from support.audit import by_event_type, load_oracle
 from support.downloads import shipped_librdkafka
+from support.downloads.fetch import conda_installer
 from support.proofs import Progress, audit_topics, say, stop_cleanly, wait_caught_up
 from support.rigs.relay import Relay, pipeline
 from support.rigs.rig import OUTBOX
@@ -35,7 +36,7 @@ TOPICS = {"create": True, "partitions": 2, "replication_factor": 3}
 
 def prove(short):
     libraries = {"system": {}}
-    if shipped_librdkafka.available():
+    if conda_installer():
         libraries["shipped"] = {"LD_LIBRARY_PATH": shipped_librdkafka.fetch()}
     else:
         say("without micromamba or conda only the system's librdkafka is tried")

@@ -18,7 +18,8 @@ import pytest
 
 from support import audit, cleanup
 from support.clients.workload import Workload
-from support.downloads import released, shipped_librdkafka
+from support.downloads import released
+from support.downloads.fetch import conda_installer
 from support.packaging import clean_root, packaged_sinks
 from support.proofs import audit_topics, say, stop_cleanly, wait_caught_up
 from support.rigs.relay import EXIT_CONFIGURATION, ROOT, Relay, environment, pipeline
@@ -64,7 +65,7 @@ def _one(folder, pattern):
 def _release():
     if folder := os.environ.get("OUTRIDER_RELEASE"):
         return Path(folder).resolve()
-    assert shipped_librdkafka.available(), "the portable build needs micromamba or conda"
+    assert conda_installer(), "the portable build needs micromamba or conda"
     folder = cleanup.temporary_directory("outrider-release-")
     subprocess.run([Path(ROOT, "dev"), "package", folder], env=environment(), check=True)
     return Path(folder)

@@ -12,7 +12,7 @@ import time
 import pytest
 
 from support.cleanup import wait_until
-from support.downloads.rabbitmq_package import can_fetch_4
+from support.downloads.fetch import conda_installer
 from support.rigs.rabbit_rig import PATIENT, TIMEOUT_S, doctor, letters, reconfigure, started
 from support.rigs.relay import EXIT_CONFIGURATION
 from support.servers.certificates import Authority
@@ -26,7 +26,7 @@ DEAD_LETTERS = {"dead_letters": {"on_topic_error": "dead_letter"}}
 
 @pytest.fixture(scope="module")
 def rabbit_4():
-    if not can_fetch_4():
+    if not conda_installer():
         pytest.skip("RabbitMQ 4 needs micromamba or conda on the PATH")
     plugins = [
         "rabbitmq_auth_backend_oauth2",

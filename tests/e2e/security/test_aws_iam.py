@@ -13,6 +13,7 @@ import pytest
 from support.cleanup import wait_until
 from support.clients.consumer import Consumer
 from support.downloads import aws_tools
+from support.downloads.fetch import conda_installer
 from support.proofs import stop_cleanly
 from support.proxies.iam_gates import REGION, MskGate, RdsGate
 from support.rigs.relay import (
@@ -73,7 +74,7 @@ def gates(_victim_postgres):
     _victim_postgres.start()
     with contextlib.ExitStack() as stack:
         if not has_library():
-            if not aws_tools.installer():
+            if not conda_installer():
                 pytest.skip("the portable build needs micromamba or conda on the PATH")
             plain = {k: v for k, v in environment().items() if k != "LD_LIBRARY_PATH"}
             subprocess.run(["./dev", "build", "conda", "outrider"], cwd=ROOT, env=plain, check=True)

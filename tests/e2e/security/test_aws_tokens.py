@@ -12,11 +12,12 @@ import pytest
 from support.cleanup import wait_until
 from support.downloads import aws_tools
 from support.downloads.aws_tools import access_key_of, signed_parts
+from support.downloads.fetch import conda_installer
 from support.servers.certificates import Authority
 from support.servers.login_endpoints import AwsEndpoint, loopback_only, server_tls
 
 pytestmark = pytest.mark.skipif(
-    not aws_tools.installer(), reason="aws-c-auth needs micromamba or conda on the PATH"
+    not conda_installer(), reason="aws-c-auth needs micromamba or conda on the PATH"
 )
 
 REGION = "eu-west-1"

@@ -5,7 +5,7 @@ import signal
 import subprocess
 
 from support import cleanup
-from support.process import OwnedProcess
+from support.process import OwnedProcess, start_server
 from support.paths import CHECKOUT
 
 ROOT = str(CHECKOUT)
@@ -56,9 +56,7 @@ class InboxConsumer(OwnedProcess):
         self.kill()
 
     def start(self):
-        with open(self.log_path, "ab") as log:
-            self._process = subprocess.Popen(self._command, stdin=subprocess.DEVNULL, stdout=log,
-                                             stderr=log, preexec_fn=cleanup.child_setup())
+        self._process = start_server(self._command, self.log_path)
         return self
 
     def stop(self):

@@ -16,13 +16,11 @@ import urllib.error
 import urllib.request
 
 from support import cleanup
-from support.downloads.maven import fetch_jars
-from support.process import cpu_seconds, memory_kb
+from support.downloads.fetch import jars
+from support.process import cpu_seconds, memory_kb, start_server
 from support.paths import CHECKOUT
 
 ROOT = str(CHECKOUT)
-_POM = os.path.join(ROOT, "tests", "support", "downloads", "debezium_pom.xml")
-_LIBS = os.path.join(ROOT, "build", "debezium", "libs")
 START_TIMEOUT_S = 120
 
 STRING = "org.apache.kafka.connect.storage.StringConverter"
@@ -55,7 +53,7 @@ logger.connector.level = info
 
 def fetch_libs():
     """Bring Connect's and Debezium's jars (41 MB) unless they are there; returns the folder."""
-    return fetch_jars(_POM, _LIBS, "Debezium")
+    return str(jars("debezium/libs", "debezium_pom.xml"))
 
 
 def connector(cluster, *, dbname="postgres", slot="debezium", publication="outbox",
@@ -145,10 +143,7 @@ class DebeziumConnect:
             raise RuntimeError("Debezium runs already")
         command = self._prepare()
         log_mark = len(self.log_text())
-        with open(self.log_path, "ab") as log:
-            self._process = subprocess.Popen(
-                command, stdin=subprocess.DEVNULL, stdout=log, stderr=log, cwd=self.directory,
-                start_new_session=True, preexec_fn=cleanup.child_setup())
+        self._process = start_server(command, self.log_path, cwd=self.directory)
         if wait_ready:
             self.wait_streaming(timeout_s, log_mark)
         return self

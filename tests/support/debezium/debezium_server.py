@@ -4,21 +4,16 @@ Both go into build/debezium-server. The archive has about 780 MB, so only proofs
 it; `python -m support.debezium.debezium_server` fetches it.
 """
 
-import fcntl
-import shutil
-import subprocess
 from pathlib import Path
 
 from support import cleanup
 from support.downloads import aws_tools
-from support.downloads.maven import MAVEN
-from support.paths import BUILD
-from support.process import OwnedProcess
+from support.downloads.fetch import fetched, from_conda, from_maven, run
+from support.process import OwnedProcess, start_server
 from support.rigs.relay import environment
 
 VERSION = "3.6.1.Final"
 _JAVA = "openjdk=25"
-_FOLDER = BUILD / "debezium-server"
 
 
 def settings(cluster, *, dbname="postgres", slot, publication, table="public.outbox"):
@@ -67,35 +62,16 @@ def properties(keys):
 
 def fetch():
     """The start of the command that runs it."""
-    _FOLDER.mkdir(parents=True, exist_ok=True)
-    with open(_FOLDER / "complete", "a+", encoding="ascii") as stamp:
-        fcntl.flock(stamp, fcntl.LOCK_EX)
-        stamp.seek(0)
-        if stamp.read() != f"{VERSION} {_JAVA}":
-            stamp.truncate(0)
-            _install()
-            stamp.write(f"{VERSION} {_JAVA}")
-    home = _FOLDER / "debezium-server"
+    folder = fetched("debezium-server", f"{VERSION} {_JAVA}", _install)
+    home = folder / "debezium-server"
     (runner,) = home.glob("debezium-server-*runner.jar")
-    return [_FOLDER / "java/lib/jvm/bin/java", "-cp", f"{runner}:{home}/lib/*"]
+    return [folder / "java/lib/jvm/bin/java", "-cp", f"{runner}:{home}/lib/*"]
 
 
-def _install():
-    if aws_tools.installer() is None:
-        raise RuntimeError("the Java of Debezium Server needs micromamba or conda on the PATH")
-    for name in ("java", "debezium-server"):
-        shutil.rmtree(_FOLDER / name, ignore_errors=True)
-    archive = _FOLDER / f"debezium-server-dist-{VERSION}.tar.gz"
-    channel = ["--override-channels", "-c", "conda-forge"]
-    artifact = f"-Dartifact=io.debezium:debezium-server-dist:{VERSION}:tar.gz"
-    for command in (
-        [aws_tools.installer(), "create", "-y", "-q", *channel, "-p", _FOLDER / "java", _JAVA],
-        [*MAVEN, "dependency:copy", artifact, f"-DoutputDirectory={_FOLDER}"],
-        ["tar", "-xzf", archive, "--exclude=debezium-server/connectors"],
-    ):
-        done = subprocess.run(command, cwd=_FOLDER, capture_output=True, text=True, check=False)
-        if done.returncode != 0:
-            raise RuntimeError(f"{command[0]} failed:\n{done.stdout}{done.stderr}")
+def _install(folder):
+    archive = from_maven(folder, f"io.debezium:debezium-server-dist:{VERSION}:tar.gz")
+    run("tar", "-xzf", archive, "--exclude=debezium-server/connectors", cwd=folder)
+    from_conda(folder / "java", _JAVA)
     archive.unlink()
 
 
@@ -114,17 +90,12 @@ class DebeziumServer(OwnedProcess):
         (directory / "config/application.properties").write_text(properties({**keys, **own}))
         self.log_path = directory / "server.log"
         plain = {name: value for name, value in environment().items() if name[:4] != "AWS_"}
-        with open(self.log_path, "ab") as log:
-            self._process = subprocess.Popen(
-                [*fetch(), f"-Xmx{heap}", "-Duser.timezone=UTC", "io.debezium.server.Main"],
-                cwd=directory,
-                env={**plain, **aws_tools.no_identity(), **(env or {})},
-                stdin=subprocess.DEVNULL,
-                stdout=log,
-                stderr=log,
-                start_new_session=True,
-                preexec_fn=cleanup.child_setup(),
-            )
+        self._process = start_server(
+            [*fetch(), f"-Xmx{heap}", "-Duser.timezone=UTC", "io.debezium.server.Main"],
+            self.log_path,
+            cwd=directory,
+            env={**plain, **aws_tools.no_identity(), **(env or {})},
+        )
         self.pid = self._process.pid
         cleanup.at_exit(self.kill)
 

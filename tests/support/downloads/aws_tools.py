@@ -1,26 +1,17 @@
-"""What the tests of IAM logins need, in build/aws: aws-c-auth (conda-forge), AWS's signers (PyPI).
-
-`python -m support.downloads.aws_tools` fetches both.
-"""
+"""For the tests of IAM logins: aws-c-auth (conda-forge), AWS's signers (PyPI)."""
 
 import base64
-import contextlib
-import fcntl
 import hashlib
 import json
 import os
 import re
-import shutil
 import subprocess
-import sys
 import threading
 import urllib.parse
 
-from support.paths import BUILD, CHECKOUT, SUPPORT
+from support.downloads.fetch import conda_installer, fetched, from_conda, python_with, run
+from support.paths import CHECKOUT, SUPPORT
 
-_FOLDER = BUILD / "aws"
-_LIBRARY = _FOLDER / "library"
-_SIGNERS = _FOLDER / "signers"
 _DRIVER_SOURCES = (
     "src/aws/*.cc",
     "src/loop/detached.cc",
@@ -32,74 +23,46 @@ _DRIVER_SOURCES = (
 )
 
 
-def installer():
-    return shutil.which("micromamba") or shutil.which("conda")
-
-
-def _run(*words):
-    plain = {name: value for name, value in os.environ.items() if name != "LD_LIBRARY_PATH"}
-    done = subprocess.run(words, capture_output=True, text=True, env=plain, check=False)
-    if done.returncode != 0:
-        raise RuntimeError(f"{words[0]} failed:\n{done.stdout}{done.stderr}")
-
-
-@contextlib.contextmanager
-def _outdated(name, version):
-    """Whether that part has to be made; a block that ends well has made it."""
-    _FOLDER.mkdir(parents=True, exist_ok=True)
-    with open(_FOLDER / f"{name}.version", "a+", encoding="utf-8") as stamp:
-        fcntl.flock(stamp, fcntl.LOCK_EX)
-        stamp.seek(0)
-        outdated = stamp.read() != version
-        stamp.truncate(0)
-        yield outdated
-        stamp.write(version)
-
-
-def fetch_signers():
-    requirements = SUPPORT / "downloads/aws-requirements.txt"
-    with _outdated("signers", requirements.read_text()) as outdated:
-        if outdated:
-            _run(sys.executable, "-m", "venv", "--clear", _SIGNERS)
-            _run(_SIGNERS / "bin" / "pip", "install", "-q", "--no-compile", "-r", requirements)
+def fetch():
+    signers_python()
+    if conda_installer():
+        _library()
 
 
 def signers_python():
     """An interpreter that has boto3."""
-    fetch_signers()
-    return _SIGNERS / "bin" / "python"
+    return python_with("aws/signers", (SUPPORT / "downloads/aws-requirements.txt").read_text())
 
 
-def fetch_library():
-    """Installs the version that the release is built with, and returns its name."""
-    wanted = re.search(r"- (aws-c-auth\S*)", (CHECKOUT / "environment.yml").read_text()).group(1)
-    with _outdated("library", wanted) as outdated:
-        if outdated:
-            shutil.rmtree(_LIBRARY, ignore_errors=True)
-            options = ["-y", "-q", "--override-channels", "-c", "conda-forge", "-p", _LIBRARY]
-            _run(installer(), "create", *options, wanted)
-    return wanted
+def _library_version():
+    """The version that the release is built with."""
+    return re.search(r"- (aws-c-auth\S*)", (CHECKOUT / "environment.yml").read_text()).group(1)
+
+
+def _library():
+    return fetched("aws/library", _library_version(), lambda to: from_conda(to, _library_version()))
 
 
 def build_driver():
     """The aws module with its library as a program, whatever the relay was built with."""
     sources = [path for pattern in _DRIVER_SOURCES for path in sorted(CHECKOUT.glob(pattern))]
     headers = [*CHECKOUT.glob("src/aws/*.h"), *CHECKOUT.glob("include/outrider/*/*.h")]
-    digest = hashlib.sha256(fetch_library().encode())
+    digest = hashlib.sha256(_library_version().encode())
     for path in sources + sorted(headers):
         digest.update(path.read_bytes())
-    program, unit = _FOLDER / "driver", _FOLDER / "driver.cc"
-    with _outdated("driver", digest.hexdigest()) as outdated:
-        if outdated:
-            unit.write_text("".join(f'#include "{path}"\n' for path in sources))
-            _run(
-                os.environ.get("CXX", "c++"),
-                *("-std=c++20", "-pthread", '-DOUTRIDER_AWS_VERSION="test"', unit, "-o", program),
-                *(f"-I{CHECKOUT}/include", f"-I{CHECKOUT}/src", "-isystem", _LIBRARY / "include"),
-                *(f"-L{_LIBRARY}/lib", f"-Wl,-rpath,{_LIBRARY}/lib"),
-                *(f"-laws-c-{part}" for part in ("auth", "http", "io", "sdkutils", "common")),
-            )
-    return program
+
+    def compile_in(folder):
+        library, program, unit = _library(), folder / "driver", folder / "driver.cc"
+        unit.write_text("".join(f'#include "{path}"\n' for path in sources))
+        run(
+            os.environ.get("CXX", "c++"),
+            *("-std=c++20", "-pthread", '-DOUTRIDER_AWS_VERSION="test"', unit, "-o", program),
+            *(f"-I{CHECKOUT}/include", f"-I{CHECKOUT}/src", "-isystem", library / "include"),
+            *(f"-L{library}/lib", f"-Wl,-rpath,{library}/lib"),
+            *(f"-laws-c-{part}" for part in ("auth", "http", "io", "sdkutils", "common")),
+        )
+
+    return fetched("aws/token-driver", digest.hexdigest(), compile_in) / "driver"
 
 
 class Conversation:
@@ -157,9 +120,3 @@ def signed_parts(service, token):
 
 def access_key_of(parts):
     return urllib.parse.unquote(parts["X-Amz-Credential"]).split("/")[0]
-
-
-if __name__ == "__main__":
-    fetch_signers()
-    if installer():
-        fetch_library()

@@ -4,18 +4,16 @@ They run with an empty environment and a home of their own, so they never see th
 kubeconfig or Docker engine.
 """
 
-import fcntl
 import functools
 import os
-import shutil
 import subprocess
 from pathlib import Path
 
 from support import cleanup
+from support.downloads.fetch import conda_installer, fetched, from_conda
 from support.paths import CHECKOUT
 
 ROOT = CHECKOUT
-_FOLDER = ROOT / "build" / "deploy-tools"
 _GROUPS = {
     "client": ["kubernetes-helm>=3.19", "kubernetes-client>=1.30", "docker-compose>=2.30"],
     "server": ["kubernetes-server>=1.30", "etcd"],
@@ -25,19 +23,10 @@ _SERVERS = ("etcd", "kube-apiserver", "kube-controller-manager")
 
 def fetch(group="client"):
     """The folder with the group's programs, or None without micromamba and conda."""
-    prefix = _FOLDER / group
-    complete = prefix / "complete"
-    installer = shutil.which("micromamba") or shutil.which("conda")
-    _FOLDER.mkdir(parents=True, exist_ok=True)
-    with open(_FOLDER / "lock", "w", encoding="ascii") as lock:
-        fcntl.flock(lock, fcntl.LOCK_EX)
-        if not complete.exists():
-            if installer is None:
-                return None
-            shutil.rmtree(prefix, ignore_errors=True)
-            options = ["-y", "-q", "--override-channels", "-c", "conda-forge", "-p", prefix]
-            _output([installer, "create", *options, *_GROUPS[group]])
-            complete.touch()
+    if not conda_installer():
+        return None
+    packages = _GROUPS[group]
+    prefix = fetched(f"deploy-tools/{group}", str(packages), lambda to: from_conda(to, *packages))
     return prefix / "bin"
 
 

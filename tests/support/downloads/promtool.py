@@ -4,57 +4,27 @@ The one on PATH, or Debian's, unpacked into build/promtool and not installed: wh
 `prometheus`, that would start a server. A machine that cannot fetch it fails the test.
 """
 
-import glob
-import os
 import shutil
 import subprocess
 
-from support.paths import CHECKOUT
-
-ROOT = str(CHECKOUT)
-_FOLDER = os.path.join(ROOT, "build", "promtool")
+from support.downloads.fetch import fetched, from_debian
 
 
 def fetch():
     """Path of promtool; brings it when it is not there."""
-    own = os.path.join(_FOLDER, "usr", "bin", "promtool")
-    if shutil.which("promtool"):
-        return shutil.which("promtool")
-    if not os.path.exists(own):
-        fresh = f"{_FOLDER}.{os.getpid()}"
-        os.makedirs(fresh)
-        try:
-            _download(fresh)
-            shutil.rmtree(_FOLDER, ignore_errors=True)
-            os.replace(fresh, _FOLDER)
-        finally:
-            shutil.rmtree(fresh, ignore_errors=True)
-    return own
+    return shutil.which("promtool") or str(fetched("promtool", "1", _download) / "usr/bin/promtool")
 
 
 def _download(folder):
-    got = _apt_download(folder)
-    if got.returncode != 0 and os.geteuid() == 0:
-        subprocess.run(["apt-get", "update", "-q"], capture_output=True, check=False)
-        got = _apt_download(folder)
-    packages = glob.glob(os.path.join(folder, "*.deb"))
-    if got.returncode != 0 or not packages:
-        raise RuntimeError("promtool is missing and its Debian package could not be "
-                           "fetched; run: sudo apt-get update\n" + got.stderr)
-    subprocess.run(["dpkg-deb", "-x", packages[0], folder], check=True)
-    os.remove(packages[0])
+    from_debian(folder, _package)
     # The rest of the package is 100 MB that nobody needs.
-    for server in glob.glob(os.path.join(folder, "usr", "bin", "prometheus")):
-        os.remove(server)
+    (folder / "usr/bin/prometheus").unlink(missing_ok=True)
 
 
-def _apt_download(folder):
-    for package in ("promtool", "prometheus"):  # A package of its own since Debian 13.
-        got = subprocess.run(["apt-get", "download", "-q", package], cwd=folder,
-                             capture_output=True, text=True, check=False)
-        if got.returncode == 0:
-            break
-    return got
+def _package():
+    """promtool has a package of its own since Debian 13."""
+    shown = subprocess.run(["apt-cache", "show", "promtool"], capture_output=True, check=False)
+    return ["promtool" if b"Filename:" in shown.stdout else "prometheus"]
 
 
 def run(*arguments):

@@ -7,7 +7,6 @@ import contextlib
 import json
 import secrets
 import ssl
-import subprocess
 import urllib.error
 import urllib.request
 from datetime import UTC, datetime
@@ -16,6 +15,7 @@ from pathlib import Path
 from support import cleanup
 from support.downloads import deploy_tools
 from support.packaging import rendered
+from support.process import start_server
 
 _TIMEOUT_S = 600
 
@@ -120,15 +120,11 @@ class ControlPlane(contextlib.ExitStack):
         )
 
     def _start(self, name, *flags):
-        with open(self._folder / f"{name}.log", "wb") as log:
-            process = self._servers[name] = subprocess.Popen(
-                [deploy_tools.program(name), *flags],
-                stdin=subprocess.DEVNULL,
-                stdout=log,
-                stderr=log,
-                env=deploy_tools.environment(),
-                preexec_fn=cleanup.child_setup(),
-            )
+        process = self._servers[name] = start_server(
+            [deploy_tools.program(name), *flags],
+            self._folder / f"{name}.log",
+            env=deploy_tools.environment(),
+        )
         self.callback(process.wait)
         self.callback(process.kill)
 
@@ -152,15 +148,11 @@ class Node:
     def run(self, tool, *arguments, expect=0):
         """Output of a command that waits for pods."""
         log = Path(cleanup.temporary_directory("outrider-command-"), "log")
-        with open(log, "wb") as out:
-            process = subprocess.Popen(
-                [deploy_tools.program(tool), *arguments],
-                stdin=subprocess.DEVNULL,
-                stdout=out,
-                stderr=out,
-                env=deploy_tools.environment(KUBECONFIG=self._plane.kubeconfig),
-                preexec_fn=cleanup.child_setup(),
-            )
+        process = start_server(
+            [deploy_tools.program(tool), *arguments],
+            log,
+            env=deploy_tools.environment(KUBECONFIG=self._plane.kubeconfig),
+        )
         try:
             self.wait_until(lambda: process.poll() is not None, tool)
         finally:

@@ -15,7 +15,7 @@ import urllib.error
 import urllib.request
 
 from support import cleanup
-from support.process import OwnedProcess
+from support.process import OwnedProcess, start_server
 from support.paths import CHECKOUT
 
 ROOT = str(CHECKOUT)
@@ -116,12 +116,9 @@ class Relay(OwnedProcess):
         """program: another binary than the one under test, such as the released one."""
         if self.running():
             raise RuntimeError("the relay runs already")
-        with open(self.log_path, "ab") as log:
-            self._process = subprocess.Popen(
-                [program or binary(), "run", self._config_flag, self.config_path, *self._arguments],
-                stdin=subprocess.DEVNULL, stdout=log, stderr=log, cwd=self.directory,
-                start_new_session=True, env={**environment(), **self._env},
-                preexec_fn=cleanup.child_setup())
+        self._process = start_server(
+            [program or binary(), "run", self._config_flag, self.config_path, *self._arguments],
+            self.log_path, cwd=self.directory, env={**environment(), **self._env})
         if wait_ready:
             self.wait_ready(timeout_s)
         return self

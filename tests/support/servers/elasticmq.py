@@ -6,23 +6,20 @@ Its jars come from Maven Central into build/elasticmq. Queues live in memory onl
 import base64
 import collections
 import contextlib
-import fcntl
 import functools
 import http.client
 import itertools
 import json
 import os
-import subprocess
 import threading
 from pathlib import Path
 
 from support import cleanup
 from support.downloads import aws_tools
-from support.downloads.maven import fetch_jars
-from support.paths import BUILD, SUPPORT
-from support.process import OwnedProcess
+from support.downloads.fetch import jars
+from support.paths import SUPPORT
+from support.process import OwnedProcess, start_server
 
-_FOLDER = BUILD / "elasticmq"
 _numbers = itertools.count(1)
 # The optimising compiler would cost a short-lived server more than it saves.
 _SHORT_LIVED = ("-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-XX:-UsePerfData")
@@ -60,12 +57,7 @@ class SqsError(RuntimeError):
 
 
 def fetch_libs():
-    _FOLDER.mkdir(parents=True, exist_ok=True)
-    with open(_FOLDER / "lock", "w", encoding="ascii") as lock:
-        fcntl.flock(lock, fcntl.LOCK_EX)
-        return fetch_jars(
-            str(SUPPORT / "downloads/elasticmq_pom.xml"), str(_FOLDER / "libs"), "ElasticMQ"
-        )
+    return str(jars("elasticmq/libs", "elasticmq_pom.xml"))
 
 
 def sqs_section(queue, endpoint=None, **more):
@@ -193,15 +185,7 @@ class ElasticMq(OwnedProcess):
     def start(self):
         if self.running():
             return
-        with open(self.log_path, "ab") as log:
-            self._process = subprocess.Popen(
-                self._command,
-                stdin=subprocess.DEVNULL,
-                stdout=log,
-                stderr=log,
-                start_new_session=True,
-                preexec_fn=cleanup.child_setup(),
-            )
+        self._process = start_server(self._command, self.log_path)
         cleanup.wait_until(self._answers, TIMEOUT_S, "ElasticMQ to start")
 
     def call(self, action, **parameters):
@@ -281,7 +265,3 @@ class SqsDestination:
 def process_elasticmq():
     """A server that lives as long as this process."""
     return ElasticMq()
-
-
-if __name__ == "__main__":
-    fetch_libs()

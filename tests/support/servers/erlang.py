@@ -9,12 +9,11 @@ import os
 import secrets
 import socket
 import struct
-import subprocess
 import threading
 from pathlib import Path
 
 from support import cleanup
-from support.process import OwnedProcess
+from support.process import OwnedProcess, start_server
 
 TIMEOUT_S = 120
 
@@ -75,15 +74,7 @@ class Network:
             "ERL_AFLAGS": _EVERY_NODE,
             "ERL_CRASH_DUMP_SECONDS": "0",
         }
-        self._epmd = subprocess.Popen(
-            [self.bin / "epmd"],
-            env=self.environment,
-            stdin=subprocess.DEVNULL,
-            stdout=subprocess.DEVNULL,
-            stderr=subprocess.DEVNULL,
-            start_new_session=True,
-            preexec_fn=cleanup.child_setup(),
-        )
+        self._epmd = start_server([self.bin / "epmd"], env=self.environment)
         cleanup.at_exit(self.close)
         cleanup.wait_until(lambda: _listens(port), TIMEOUT_S, "epmd to listen")
 
@@ -140,15 +131,11 @@ class ErlangNode(OwnedProcess):
         self._control, theirs = socket.socketpair()
         self._control.settimeout(TIMEOUT_S)
         serve = _SERVE.replace("FD", str(theirs.fileno()))
-        with theirs, open(self.log_path, "ab") as log:
-            self._process = subprocess.Popen(
+        with theirs:
+            self._process = start_server(
                 [self._network.bin / "erlexec", "-noinput", "-eval", serve, *arguments],
+                self.log_path,
                 env={**self._network.environment, **environment},
-                stdin=subprocess.DEVNULL,
-                stdout=log,
-                stderr=log,
                 pass_fds=[theirs.fileno()],
                 cwd=self.directory,
-                start_new_session=True,
-                preexec_fn=cleanup.child_setup(),
             )

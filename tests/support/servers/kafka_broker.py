@@ -14,13 +14,13 @@ import subprocess
 import time
 
 from support import cleanup
+from support.process import start_server
+from support.downloads.fetch import jars
 from support.servers import kafka_warm_start
 from support.clients.kafka_admin import KafkaAdmin, KafkaError
-from support.downloads.maven import fetch_jars
 from support.paths import CHECKOUT
 
 ROOT = str(CHECKOUT)
-_POM = os.path.join(ROOT, "tests", "support", "downloads", "pom.xml")
 _LIBS = os.path.join(ROOT, "build", "kafka", "libs")
 START_TIMEOUT_S = 90
 
@@ -53,7 +53,7 @@ logger.started.level = info
 
 def fetch_libs():
     """Bring the broker's jars into build/kafka/libs unless they are there; returns the folder."""
-    return fetch_jars(_POM, _LIBS, "the test broker")
+    return str(jars("kafka/libs", "pom.xml"))
 
 
 #: What the nodes of one cluster share; controller_ports is {node id: port}.
@@ -106,11 +106,9 @@ class KafkaBroker:
     def launch(self):
         """Start without waiting: a node of a cluster comes up only together with others."""
         self._log_mark = os.path.getsize(self.log_path) if os.path.exists(self.log_path) else 0
-        with open(self.log_path, "ab") as log:
-            self._process = subprocess.Popen(
-                self._java("kafka.Kafka", self._path("server.properties"), heap=self._heap),
-                stdin=subprocess.DEVNULL, stdout=log, stderr=log, cwd=self.directory,
-                start_new_session=True, preexec_fn=cleanup.child_setup())
+        self._process = start_server(
+            self._java("kafka.Kafka", self._path("server.properties"), heap=self._heap),
+            self.log_path, cwd=self.directory)
 
     def wait_started(self, timeout_s):
         deadline = time.monotonic() + timeout_s

@@ -6,13 +6,11 @@ unpacked and not installed because it would start a service. Both live in build/
 
 import base64
 import contextlib
-import fcntl
 import json
 import os
 import shutil
 import signal
 import subprocess
-import sys
 import urllib.error
 import urllib.request
 from pathlib import Path
@@ -21,7 +19,9 @@ import psycopg2
 
 from support import cleanup
 from support.cleanup import wait_until
+from support.downloads.fetch import fetched, from_debian, python_with, run
 from support.paths import BUILD, SUPPORT
+from support.process import start_server
 from support.servers.postgres_cluster import find_binaries, unprivileged_user
 
 SCOPE = "shop"
@@ -36,39 +36,8 @@ _NO_PROXY = urllib.request.build_opener(urllib.request.ProxyHandler({}))
 
 def fetch():
     """Bring Patroni and etcd into build/patroni unless they are there."""
-    _FOLDER.mkdir(parents=True, exist_ok=True)
-    installed = _VENV / _REQUIREMENTS.name
-    with open(_FOLDER / "lock", "w") as lock:
-        fcntl.flock(lock, fcntl.LOCK_EX)
-        if not installed.exists() or installed.read_text() != _REQUIREMENTS.read_text():
-            print("   fetching Patroni (PyPI)", flush=True)
-            _run(sys.executable, "-m", "venv", "--clear", _VENV)
-            _run(_VENV / "bin" / "pip", "install", "--quiet", "--requirement", _REQUIREMENTS)
-            shutil.copy(_REQUIREMENTS, installed)
-        if not _ETCD.exists():
-            print("   fetching etcd (Debian)", flush=True)
-            _fetch_etcd()
-
-
-def _fetch_etcd():
-    fresh = _FOLDER / "download"
-    shutil.rmtree(fresh, ignore_errors=True)
-    fresh.mkdir()
-    try:
-        _run("apt-get", "download", "-q", "etcd-server", cwd=fresh)
-    except RuntimeError:
-        _run("apt-get", "update", "-q")
-        _run("apt-get", "download", "-q", "etcd-server", cwd=fresh)
-    (package,) = fresh.glob("*.deb")
-    _run("dpkg-deb", "-x", package, fresh)
-    package.unlink()
-    fresh.rename(_FOLDER / "etcd")
-
-
-def _run(*command, **options):
-    done = subprocess.run(command, capture_output=True, text=True, **options)
-    if done.returncode != 0:
-        raise RuntimeError(f"{command} failed:\n{done.stdout}{done.stderr}")
+    python_with("patroni/venv", _REQUIREMENTS.read_text())
+    fetched("patroni/etcd", "1", lambda folder: from_debian(folder, lambda: ["etcd-server"]))
 
 
 def _request(port, path, body=None, timeout_s=5):
@@ -103,19 +72,15 @@ class Node:
         self._process = None
 
     def start(self):
-        with open(self._log_path, "ab") as log:
-            self._process = subprocess.Popen(
-                [self._cluster.python, "-m", "patroni", self.config_path],
-                stdin=subprocess.DEVNULL,
-                stdout=log,
-                stderr=log,
-                cwd=self.directory,
-                start_new_session=True,
-                # On SIGTERM Patroni stops its server, which would outlive a SIGKILL.
-                preexec_fn=cleanup.child_setup(signal.SIGTERM),
-                env={**_clean_environment(), "HOME": str(self.directory)},
-                **self._cluster.identity,
-            )
+        # On SIGTERM Patroni stops its server, which would outlive a SIGKILL.
+        self._process = start_server(
+            [self._cluster.python, "-m", "patroni", self.config_path],
+            self._log_path,
+            cwd=self.directory,
+            death_signal=signal.SIGTERM,
+            env={**_clean_environment(), "HOME": str(self.directory)},
+            **self._cluster.identity,
+        )
 
     def kill(self, number=signal.SIGKILL):
         """Power cut: SIGKILL for Patroni, and that signal for the postmaster and its children."""
@@ -280,7 +245,7 @@ class PatroniCluster:
         environment = _clean_environment()
         environment["PATH"] = f"{_VENV / 'bin'}:{environment['PATH']}"
         environment["PATRONICTL_CONFIG_FILE"] = str(self.nodes[0].config_path)
-        _run(command, shell=True, env=environment)
+        run(command, shell=True, env=environment)
 
     def restart(self, node):
         status, text = node.request("/restart", {}, 120)
@@ -353,15 +318,11 @@ class PatroniCluster:
             "initial-advertise-peer-urls": peer,
             "initial-cluster": f"default={peer}",
         }
-        with open(self._etcd_dir / "etcd.log", "wb") as log:
-            self._etcd = subprocess.Popen(
-                [_ETCD, *(f"--{name}={value}" for name, value in options.items())],
-                stdin=subprocess.DEVNULL,
-                stdout=log,
-                stderr=log,
-                env=_clean_environment(),
-                preexec_fn=cleanup.child_setup(),
-            )
+        self._etcd = start_server(
+            [_ETCD, *(f"--{name}={value}" for name, value in options.items())],
+            self._etcd_dir / "etcd.log",
+            env=_clean_environment(),
+        )
         wait_until(lambda: _request(self.etcd_port, "/health")[0] == 200, 60, "etcd")
         for node in self.nodes:
             node.start()
@@ -380,7 +341,7 @@ class PatroniCluster:
     def _reachable_venv(self):
         """The environment, or a copy of it where the path is closed to the server's user."""
         with contextlib.suppress(OSError, RuntimeError):
-            _run(_VENV / "bin" / "python", "-c", "import patroni", cwd="/", **self.identity)
+            run(_VENV / "bin" / "python", "-c", "import patroni", cwd="/", **self.identity)
             return _VENV
         copy = Path(cleanup.temporary_directory("outrider-patroni-venv-", self.owner)) / "venv"
         shutil.copytree(_VENV, copy, symlinks=True)

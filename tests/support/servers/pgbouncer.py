@@ -7,6 +7,7 @@ import subprocess
 import psycopg2
 
 from support import cleanup
+from support.process import start_server
 from support.servers.postgres_cluster import unprivileged_user
 
 POOL_SIZE = 3
@@ -50,10 +51,7 @@ class PgBouncer:
                 out.write(f"user = {user.pw_name}\n")
         os.chmod(self._directory, 0o755)
         os.chmod(path, 0o644)
-        self._process = subprocess.Popen(
-            [_PROGRAM, "-q", path],
-            stdin=subprocess.DEVNULL, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL,
-            start_new_session=True, preexec_fn=cleanup.child_setup())
+        self._process = start_server([_PROGRAM, "-q", path])
         self._cancel = cleanup.at_exit(self._destroy)
         cleanup.wait_until(lambda: self._answers(cluster), 10, "PgBouncer to answer")
 

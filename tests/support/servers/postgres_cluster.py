@@ -19,6 +19,7 @@ import unittest
 import psycopg2
 
 from support import cleanup
+from support.process import start_server
 from support.servers.postgres_template import renew_system_identifier
 from support.paths import CHECKOUT
 
@@ -104,11 +105,9 @@ class PostgresCluster:
         """Start the postmaster and return when it accepts connections."""
         if self.running():
             return self
-        with open(self.log_path, "ab") as log:
-            self._process = subprocess.Popen(
-                [self._tool("postgres"), "-D", self.data_dir], stdin=subprocess.DEVNULL,
-                stdout=log, stderr=log, cwd=self.directory, start_new_session=True,
-                preexec_fn=cleanup.child_setup(signal.SIGQUIT), **self._identity())
+        self._process = start_server(
+            [self._tool("postgres"), "-D", self.data_dir],
+            self.log_path, cwd=self.directory, death_signal=signal.SIGQUIT, **self._identity())
         deadline = time.monotonic() + timeout_s
         while True:
             try:

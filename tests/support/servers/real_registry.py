@@ -9,7 +9,6 @@ import json
 import os
 import shutil
 import subprocess
-import sys
 import tarfile
 import urllib.parse
 import urllib.request
@@ -17,10 +16,10 @@ import zipfile
 from pathlib import Path
 
 from support import cleanup
-from support.downloads.maven import MAVEN
-from support.paths import BUILD, SUPPORT
+from support.downloads.fetch import MAVEN, fetched, from_maven, python_with, run
+from support.paths import SUPPORT
+from support.process import start_server
 
-_FOLDER = BUILD / "avro"
 _REGISTRY_APP = "io.apicurio:apicurio-registry-app:2.1.5.Final"
 _SERVER_ARCHIVE = "io.debezium:debezium-server-dist:3.6.1.Final:tar.gz"
 _CONVERTER_JARS = (
@@ -35,33 +34,8 @@ _CONSUMER = "confluent-kafka[avro]==2.16.2"
 CONVERTER = "io.confluent.connect.avro.AvroConverter"
 
 
-def _run(*words):
-    done = subprocess.run(words, capture_output=True, text=True, check=False)
-    if done.returncode != 0:
-        raise RuntimeError(f"{words[0]} failed:\n{done.stdout[-3000:]}{done.stderr[-3000:]}")
-
-
-def _made(name, make):
-    """The folder of that name, which make(folder) fills once."""
-    folder = _FOLDER / name
-    if not folder.exists():
-        fresh = _FOLDER / f"{name}.{os.getpid()}"
-        fresh.mkdir(parents=True)
-        try:
-            make(fresh)
-            fresh.rename(folder)
-        finally:
-            shutil.rmtree(fresh, ignore_errors=True)
-    return folder
-
-
-def _download(artifact, folder, pattern):
-    _run(*MAVEN, "dependency:copy", f"-Dartifact={artifact}", f"-DoutputDirectory={folder}")
-    return next(folder.glob(pattern))
-
-
 def _assemble_registry(folder):
-    with zipfile.ZipFile(_download(_REGISTRY_APP, folder, "*.jar")) as jar:
+    with zipfile.ZipFile(from_maven(folder, _REGISTRY_APP)) as jar:
         properties = jar.read("application.properties").decode()
     resources = folder / "src" / "main" / "resources"
     resources.mkdir(parents=True)
@@ -70,11 +44,11 @@ def _assemble_registry(folder):
         "quarkus.index-dependency.app.artifact-id=apicurio-registry-app\n"
     )
     shutil.copy(SUPPORT / "downloads/registry_pom.xml", folder / "pom.xml")
-    _run(*MAVEN, "-f", folder / "pom.xml", "package", "-DskipTests")
+    run(*MAVEN, "-f", folder / "pom.xml", "package", "-DskipTests")
 
 
 def _extract_converter(folder):
-    archive = _download(_SERVER_ARCHIVE, folder, "*.tar.gz")
+    archive = from_maven(folder, _SERVER_ARCHIVE)
     with tarfile.open(archive, "r|gz") as files:
         for file in files:
             name = Path(file.name).name
@@ -89,7 +63,7 @@ def _extract_converter(folder):
 
 
 def converter_class_path():
-    folder = _made("converter", _extract_converter)
+    folder = fetched("avro/converter", _SERVER_ARCHIVE, _extract_converter)
     return f"{folder}/*:{folder}"
 
 
@@ -98,12 +72,7 @@ def stock_consume(bootstrap_servers, url, places):
 
     `places` is a list of [topic, offset, "key" or "value"].
     """
-
-    def install(folder):
-        _run(sys.executable, "-m", "venv", folder)
-        _run(folder / "bin" / "python", "-m", "pip", "install", "-q", _CONSUMER)
-
-    python = _made("consumer", install) / "bin" / "python"
+    python = python_with("avro/consumer", _CONSUMER)
     done = subprocess.run(
         [python, "-I", SUPPORT / "clients/stock_avro_consumer.py", bootstrap_servers, url],
         input=json.dumps(places),
@@ -120,16 +89,14 @@ class RealRegistry:
     """Apicurio Registry on loopback, through its Confluent interface; it keeps all in memory."""
 
     def __init__(self):
-        jar = _made("registry", _assemble_registry) / "target" / "test-registry-1-runner.jar"
+        folder = fetched("avro/registry", _REGISTRY_APP, _assemble_registry)
+        jar = folder / "target/test-registry-1-runner.jar"
         port = cleanup.free_port()
         self.url = f"http://127.0.0.1:{port}/apis/ccompat/v6"
-        self._process = subprocess.Popen(
+        self._process = start_server(
             ["java", "-XX:TieredStopAtLevel=1", "-Xmx512m", "-Dquarkus.http.host=127.0.0.1"]
             + [f"-Dquarkus.http.port={port}", "-jar", jar],
-            stdin=subprocess.DEVNULL,
-            stdout=subprocess.DEVNULL,
             cwd=jar.parent,
-            preexec_fn=cleanup.child_setup(),
         )
 
     def __enter__(self):

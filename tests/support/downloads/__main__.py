@@ -1,0 +1,20 @@
+"""`python -m support.downloads NAME...` downloads ahead of time what tests would wait for."""
+
+import pkgutil
+import sys
+
+# The modules are imported on demand, because some need packages that only their tests install.
+_DOWNLOADS = {
+    "aws": "downloads.aws_tools:fetch",
+    "deploy-tools": "downloads.deploy_tools:fetch",
+    "elasticmq": "servers.elasticmq:fetch_libs",
+    "kafka": "servers.kafka_broker:fetch_libs",
+    "librdkafka": "downloads.shipped_librdkafka:fetch",
+    "patroni": "servers.patroni:fetch",
+    "postgres": "servers.postgres_majors:fetch",
+    "promtool": "downloads.promtool:fetch",
+    "rabbitmq": "downloads.rabbitmq_package:fetch",
+}
+
+for name in sys.argv[1:]:
+    pkgutil.resolve_name(f"support.{_DOWNLOADS[name]}")()
