@@ -61,7 +61,7 @@ install(FILES ${OUTRIDER_ROOT}/packaging/example.yaml DESTINATION /etc/outrider 
 # Two packages: outrider with the first two components, and outrider-dev.
 set(CPACK_GENERATOR DEB)
 set(CPACK_PACKAGE_NAME outrider)
-set(CPACK_PACKAGE_VERSION ${OUTRIDER_DEB_VERSION})
+set(CPACK_PACKAGE_VERSION ${OUTRIDER_VERSION})
 set(CPACK_PACKAGE_CONTACT "The Outrider maintainers <maintainers@outrider.invalid>")
 set(CPACK_PACKAGING_INSTALL_PREFIX /usr)
 set(CPACK_SET_DESTDIR ON)

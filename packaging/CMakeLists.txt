@@ -13,7 +13,7 @@ endif()
 include(${OUTRIDER_ROOT}/cmake/packaging.cmake)
 
 # For release-files.sh: the version of the source archive, and the .rpm's specification.
-file(WRITE ${CMAKE_BINARY_DIR}/VERSION "${OUTRIDER_VERSION}\n${OUTRIDER_DEB_VERSION}\n")
+file(WRITE ${CMAKE_BINARY_DIR}/VERSION "${OUTRIDER_VERSION}\n")
 set(private_libraries none)
 if(OUTRIDER_BUNDLE AND EXISTS ${OUTRIDER_BUNDLE}/lib/outrider)
   set(private_directory /usr/lib/outrider)

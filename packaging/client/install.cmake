@@ -3,7 +3,7 @@
 string(REGEX MATCH "^[0-9.]+" numbers "${OUTRIDER_VERSION}")
 include(CMakePackageConfigHelpers)
 write_basic_package_version_file(${CMAKE_CURRENT_BINARY_DIR}/OutriderConfigVersion.cmake
-                                 VERSION ${numbers} COMPATIBILITY SameMinorVersion ARCH_INDEPENDENT)
+                                 VERSION ${numbers} COMPATIBILITY SameMajorVersion ARCH_INDEPENDENT)
 foreach(module outrider-emit outrider-inbox)
   configure_file(${CMAKE_CURRENT_LIST_DIR}/${module}.pc.in ${module}.pc @ONLY)
   install(FILES ${CMAKE_CURRENT_BINARY_DIR}/${module}.pc

@@ -2,6 +2,7 @@ apiVersion: v2
 name: outrider
 description: Relays committed rows of a PostgreSQL outbox table to Kafka
 type: application
-version: 0.1.0
-appVersion: "0.1.0"
+# The release number of the whole project: cmake/version.cmake reads it here.
+version: 0.2.0
+appVersion: "0.2.0"
 keywords: [outbox, postgresql, kafka, cdc]

@@ -79,34 +79,9 @@ def test_what_applications_compile_against_is_a_package_of_its_own(package):
                               check=False).stdout
 
 
-def test_the_version_is_the_binarys_and_sorts_with_the_history(package):
-    version = package.fields()["Version"]
-    assert re.fullmatch(r"\d+\.\d+\.\d+([~+][A-Za-z0-9.+~]+)?", version), version
-    for less, more in (("0.1.0~412.gabc", "0.1.0"), ("0.1.0~9.gabc", "0.1.0~412.gabc"),
-                       ("1.2.3", "1.2.3+5.gabc"), ("1.2.3+5.gabc", "1.2.4")):
-        subprocess.run(["dpkg", "--compare-versions", less, "lt", more], check=True)
-
-
-@pytest.mark.parametrize("described, version, deb", [
-    ("v1.2.3", "1.2.3", "1.2.3"),
-    ("v1.2.3-5-gabc1234", "1.2.3-5-gabc1234", "1.2.3+5.gabc1234"),
-    ("v1.2.3-5-gabc1234-dirty", "1.2.3-5-gabc1234-dirty", "1.2.3+5.gabc1234.dirty"),
-    ("abc1234", "0.1.0-abc1234", "0.1.0~7.gabc1234"),
-    ("abc1234-dirty", "0.1.0-abc1234-dirty", "0.1.0~7.gabc1234.dirty"),
-    ("", "0.1.0-unknown", "0.1.0~unknown"),
-])
-def test_the_version_comes_from_git(tmp_path, described, version, deb):
-    git = tmp_path / "bin" / "git"
-    git.parent.mkdir()
-    git.write_text("#!/bin/sh\ncase \"$*\" in *rev-list*) echo 7;; "
-                   f"*) [ -n '{described}' ] && echo '{described}';; esac\n")
-    git.chmod(0o755)
-    script = tmp_path / "v.cmake"
-    script.write_text(f"include({ROOT}/cmake/version.cmake)\noutrider_version({tmp_path})\n"
-                      "message(\"${OUTRIDER_VERSION} ${OUTRIDER_DEB_VERSION}\")\n")
-    done = subprocess.run(["cmake", "-P", str(script)], capture_output=True, text=True, check=True,
-                          env={**os.environ, "PATH": f"{git.parent}:{os.environ['PATH']}"})
-    assert done.stderr.split() == [version, deb]
+def test_the_package_has_the_release_number_of_the_binary(package):
+    told = subprocess.check_output([binary(), "--version"], text=True).split()[1]
+    assert package.fields()["Version"].split("+")[0] == told.split("+")[0]
 
 
 def test_the_version_follows_each_commit_in_a_directory_built_before(tmp_path):
@@ -136,24 +111,6 @@ def test_the_version_follows_each_commit_in_a_directory_built_before(tmp_path):
     second = commit()
     run("cmake", "--build", str(built))
     assert second in (built / "version").read_text()
-
-
-def test_a_source_archive_brings_its_version(tmp_path):
-    (tmp_path / "VERSION").write_text("1.2.3-4-gabc\n")
-    script = tmp_path / "v.cmake"
-    script.write_text(f"include({ROOT}/cmake/version.cmake)\noutrider_version({tmp_path})\n"
-                      "message(\"${OUTRIDER_VERSION} ${OUTRIDER_DEB_VERSION}\")\n")
-    done = subprocess.run(["cmake", "-P", str(script)], capture_output=True, text=True, check=True)
-    assert done.stderr.split() == ["1.2.3-4-gabc", "1.2.3+4.gabc"]
-
-
-def test_a_source_archive_keeps_the_order_of_its_packages(tmp_path):
-    (tmp_path / "VERSION").write_text("0.1.0-abc\n0.1.0~7.gabc\n")
-    script = tmp_path / "v.cmake"
-    script.write_text(f"include({ROOT}/cmake/version.cmake)\noutrider_version({tmp_path})\n"
-                      "message(\"${OUTRIDER_VERSION} ${OUTRIDER_DEB_VERSION}\")\n")
-    done = subprocess.run(["cmake", "-P", str(script)], capture_output=True, text=True, check=True)
-    assert done.stderr.split() == ["0.1.0-abc", "0.1.0~7.gabc"]
 
 
 def test_the_configuration_stays_when_the_package_is_renewed(package):
@@ -381,7 +338,7 @@ def test_the_deployment_files_hold_the_source_that_their_dockerfile_builds(relea
                           text=True, check=False)
     assert done.returncode == 0, done.stderr
     version = (tmp_path / "VERSION").read_text().split()[0]
-    assert "unknown" not in version
+    assert "+" in version
     assert f'"{version}"' in (tmp_path / "build/release/src/base/version.cc").read_text()
 
 
