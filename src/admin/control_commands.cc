@@ -43,7 +43,7 @@ Result<std::int64_t> whole_number(const std::string& name, const std::string& te
                                   std::int64_t max) {
   const std::int64_t number = parse_number(text).value_or(0);
   if (number < 1 || number > max) {
-    return refused("\"" + text + "\" is no " + name + ": a whole number from 1");
+    return refused("\"" + text + "\" is not a valid " + name);
   }
   return number;
 }
@@ -83,7 +83,7 @@ class OrderReader {
     if (name == "number") {
       for (const std::string& text : values) {
         OUTRIDER_TRY(filter.numbers.emplace_back(),
-                     whole_number("number of a letter", text, INT64_MAX));
+                     whole_number("dead-letter number", text, INT64_MAX));
       }
       return {};
     }
@@ -97,10 +97,15 @@ class OrderReader {
       filter.older_than = std::chrono::seconds(seconds);
       return {};
     }
+    if (name == "since_ms" || name == "until_ms") {
+      OUTRIDER_TRY(const std::int64_t ms, whole_number("time", values.front(), kFilterTimeMsMax));
+      (name == "since_ms" ? filter.since_ms : filter.until_ms) = ms;
+      return {};
+    }
     if (name == "reason") {
       filter.reason = parse_dead_letter_reason(values.front());
       return filter.reason ? Result<>()
-                           : Result<>(refused("\"" + values.front() + "\" is no reason"));
+                           : Result<>(refused("\"" + values.front() + "\" is not a reason"));
     }
     return text_filter(name, values);
   }
@@ -169,15 +174,16 @@ Result<LetterOrder> letter_order_of(LetterCommand command, const ControlArgument
   OUTRIDER_TRY(reader.read());
   const bool changes = command == LetterCommand::retry || command == LetterCommand::discard;
   if (changes && !reader.filtered() && !reader.all()) {
-    return fail(ErrorKind::configuration, "no letter is named",
-                "give a filter, --number or --id, or --all for every letter of the pipeline");
+    return fail(ErrorKind::configuration, "no dead letters are selected",
+                "give their numbers, a filter such as --id or --reason, or --all");
   }
   if (changes && reader.filtered() && reader.all()) {
     return fail(ErrorKind::configuration, "--all and a filter contradict each other",
                 "give one of the two");
   }
-  if (command == LetterCommand::show && order.filter.numbers.size() != 1) {
-    return refused("show needs the number of one letter");
+  if (command == LetterCommand::show && order.filter.numbers.empty() &&
+      order.filter.event_ids.empty()) {
+    return refused("show needs a dead letter's number, or an event's --id");
   }
   if (command == LetterCommand::release && order.filter.parked_key.empty()) {
     return refused("release needs a key");
@@ -425,8 +431,7 @@ Result<> ControlCommands::begin_republish(const ControlRequest& request, Now now
   const bool running = std::any_of(running_.begin(), running_.end(),
                                    [](const Running& each) { return each.republishes; });
   if (running) {
-    return fail(ErrorKind::transient, "rows are being sent again already",
-                "wait until that is done");
+    return fail(ErrorKind::transient, "another republish is running", "wait until that is done");
   }
   OUTRIDER_TRY(auto republish, target->republish(order));
   running_.push_back(

@@ -22,6 +22,9 @@
 
 namespace outrider {
 
+/// The latest time that a filter takes, in milliseconds since 1970: the end of the year 9999.
+inline constexpr std::int64_t kFilterTimeMsMax = 253'402'300'799'000;
+
 class ControlCommands {
  public:
   ControlCommands(ControlServer& server, Log& log, std::vector<ControlTarget*> targets,

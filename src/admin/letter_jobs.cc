@@ -21,6 +21,8 @@ constexpr std::uint64_t kCountMax = 10'000;
 constexpr std::chrono::seconds kProgressInterval{1};
 /// How long a retry waits for another one to end before it is refused.
 constexpr std::chrono::seconds kStartPatience{3};
+constexpr char kRetryRunningHint[] =
+    "try again when it has finished; outrider status shows whether it waits for the broker";
 
 /// The letters of a filter, one after the other, read in batches.
 class LetterCursor {
@@ -96,10 +98,10 @@ class BaseJob : public LetterJob {
       JsonWriter json;
       json.open_object().name("progress").open_object();
       progress(json);
-      if (!at_place) {
-        json.name("waiting").text("another command reads the dead letters");
-      } else if (!target_.letters()->trouble().empty()) {
-        json.name("waiting").text(target_.letters()->trouble());
+      const std::string reason =
+          at_place ? wait_reason() : "another command is reading the dead letters";
+      if (!reason.empty()) {
+        json.name("waiting").text(reason);
       }
       server_.write_line(session_, json.close_object().close_object().json());
     }
@@ -112,6 +114,7 @@ class BaseJob : public LetterJob {
  protected:
   virtual void advance(Now now) = 0;
   virtual void progress(JsonWriter& json) const = 0;
+  virtual std::string wait_reason() { return target_.letters()->trouble(); }
 
   void fail_with(const Error& error) { server_.finish(session_, control_error_line(error)); }
 
@@ -180,7 +183,7 @@ class DiscardJob final : public BaseJob {
   void advance(Now now) override {
     // The core's retry and a removal of the same letter must not cross.
     if (discarded_ == 0 && target_.retry_progress().running) {
-      fail_with({ErrorKind::transient, "a retry is running", "wait until it is done", {}});
+      fail_with({ErrorKind::transient, "a retry is running", kRetryRunningHint, {}});
       return;
     }
     DeadLetterReader& place = *target_.letters();
@@ -236,6 +239,17 @@ class RetryJob final : public BaseJob {
     }
   }
 
+  std::string wait_reason() override {
+    std::string trouble = BaseJob::wait_reason();
+    const RetryProgress progress = target_.retry_progress();
+    const std::uint64_t done = progress.delivered + progress.refused + progress.queued;
+    if (!trouble.empty() || !started_ || std::exchange(reported_, done) != done) {
+      return trouble;
+    }
+    const ControlTarget::Health health = target_.health();
+    return health.ready ? "the retry has not been acknowledged yet" : health.reason;
+  }
+
   void count(Now now) {
     while (matched_ < kCountMax) {
       const LetterCursor::State state = cursor_.look(now);
@@ -261,7 +275,7 @@ class RetryJob final : public BaseJob {
     started_ = target_.start_retry({order_.filter, order_.topic, releases()});
     // One letter that an automatic retry has on its way is soon done; a whole run is not.
     if (!started_ && now.mono >= *give_up_at_) {
-      fail_with({ErrorKind::transient, "another retry is running", "wait until it is done", {}});
+      fail_with({ErrorKind::transient, "another retry is running", kRetryRunningHint, {}});
     }
   }
 
@@ -271,13 +285,32 @@ class RetryJob final : public BaseJob {
       return;
     }
     if (now_at.error) {
-      fail_with(*now_at.error);
+      Error error = *now_at.error;
+      if (now_at.delivered + now_at.refused > 0) {
+        error.message += "; of the other dead letters " + std::to_string(now_at.delivered) +
+                         " were delivered and " + std::to_string(now_at.refused) + " refused again";
+      }
+      fail_with(error);
       return;
     }
     finish_with([&](JsonWriter& json) {
       matched(json);
       counts(json, now_at);
+      refusals(json, now_at);
     });
+  }
+
+  static void refusals(JsonWriter& json, const RetryProgress& progress) {
+    if (progress.refusals.empty()) {
+      return;
+    }
+    json.name("refusals").open_array();
+    for (const auto& [number, event_id, error] : progress.refusals) {
+      json.open_object().name("number").number(number).name("event_id").text(event_id);
+      json.name("code").text(error.code).name("message").text(error.message);
+      json.name("hint").text(error.hint).close_object();
+    }
+    json.close_array();
   }
 
   void matched(JsonWriter& json) const {
@@ -302,6 +335,7 @@ class RetryJob final : public BaseJob {
   }
 
   std::uint64_t matched_ = 0;
+  std::uint64_t reported_ = 0;  ///< Dead letters that were done at the last progress line.
   bool exact_ = false;  ///< Counted to the end.
   bool counted_ = false;
   bool started_ = false;

@@ -64,7 +64,8 @@ class RepublishJob final : public LetterJob {
     if (progress.error) {
       Error error = *progress.error;
       if (progress.sent > 0) {
-        error.message += "; " + std::to_string(progress.delivered) + " rows were sent before";
+        error.message +=
+            "; " + std::to_string(progress.delivered) + " rows had been delivered by then";
       }
       server_.finish(session_, control_error_line(error));
       return;
@@ -108,6 +109,10 @@ Result<RepublishOrder> republish_order_of(const ControlArguments& arguments) {
       order.where = values.front();
     } else if (name == "since") {
       order.since = values.front();
+    } else if (name == "until") {
+      order.until = values.front();
+    } else if (name == "time_column") {
+      order.time_column = values.front();
     } else if (name == "table") {
       order.table = values.front();
     } else if (name == "dry_run") {
@@ -116,8 +121,9 @@ Result<RepublishOrder> republish_order_of(const ControlArguments& arguments) {
       return refused("argument \"" + name + "\" is unknown");
     }
   }
-  if (order.where.empty() && order.ids.empty() && order.since.empty()) {
-    return refused("no row is named: give --where, --ids or --since (--where true: all rows)");
+  if (order.where.empty() && order.ids.empty() && order.since.empty() && order.until.empty()) {
+    return fail(ErrorKind::configuration, "no rows are selected",
+                "give --id, --since, --until or --where; --where true selects all rows");
   }
   return order;
 }

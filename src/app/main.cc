@@ -109,7 +109,7 @@ std::string exit_codes_text() {
         "  " + code + std::string(code.size() < 5 ? 5 - code.size() : 1, ' ') + each.meaning + "\n";
   }
 #ifdef OUTRIDER_DEMO
-  text += "outrider demo also: 1 when something was not as it should be, 130 when interrupted\n";
+  text += "outrider demo exits with 1 if one of its checks fails, and with 130 if interrupted.\n";
 #endif
   return text;
 }
@@ -140,7 +140,7 @@ struct CommandLine {
 };
 
 void add_run(CLI::App& app, CommandLine& line) {
-  CLI::App* run = app.add_subcommand("run", "relay until stopped (SIGTERM: drain and confirm)");
+  CLI::App* run = app.add_subcommand("run", "relay events until stopped; SIGTERM stops it cleanly");
   add_config_flags(*run, line.flags);
   add_connector_flags(*run, line.flags);
   add_connector_tables(*run, line.flags.connector);
@@ -148,33 +148,33 @@ void add_run(CLI::App& app, CommandLine& line) {
                 "print records as JSON lines until interrupted; reads a temporary copy of the "
                 "slot, and does not touch the broker");
   run->add_option("--until-lsn", line.until.lsn,
-                  "end when all that was committed before this position is published; nothing "
-                  "behind it is");
-  run->add_option("--until-time", line.until.time,
-                  "the same with a time of the server's clock, such as 2026-02-03T04:05:06Z");
-  run->add_option("--until-idle", line.until.idle_seconds,
-                  "end when no event came for so many seconds (10) and all is published")
+                  "publish what was committed before this WAL position, then stop");
+  run->add_option(
+      "--until,--until-time", line.until.time,
+      "publish what was committed before this time, such as 2026-02-03T04:05:06Z, then stop");
+  as_duration(run->add_option("--until-idle", line.until.idle_seconds))
+      ->description("stop when everything is published and no event has come for this long")
       ->expected(0, 1)
       ->default_str("10")
       ->check(CLI::Range(std::int64_t{1}, std::int64_t{86'400}));
   run->footer([] {
-    return exit_codes_text() + "\nEvery option of the file and of --set: outrider options\n";
+    return exit_codes_text() + "\nTo list the options of the file and of --set: outrider options\n";
   });
   run->callback([&line] { line.code = run_command(line.flags, line.request, line.until); });
 }
 
 void add_check_config(CLI::App& app, CommandLine& line) {
   CLI::App* check = app.add_subcommand(
-      "check-config", "check the configuration; only --connect and --debezium ask the database");
+      "check-config",
+      "check the configuration; connects to the database only with --connect or --debezium");
   add_config_flags(*check, line.flags);
   add_connector_flags(*check, line.flags);
   add_connector_tables(*check, line.flags.connector);
   check->add_flag("--print", line.print, "show the effective values and where each came from");
-  check->add_flag("--connect", line.connect,
-                  "also ask the database whether it suits the configuration, as source.dsn's role");
+  check->add_flag("--connect", line.connect, "also check the database, logging in with source.dsn");
   check->footer(
-      "A variable or file that a secret refers to and that is not there is a warning here, since\n"
-      "the machine that checks need not be the one that runs; run stops at it.\n");
+      "A secret whose variable or file is missing is only a warning here, so that you can check\n"
+      "on another machine. It is an error for outrider run.\n");
   check->callback([&line] {
     LoadRequest request = request_of(line.flags);  // Makes the source.
     if (line.flags.source && !line.print) line.flags.source->do_without_dead_letter_table(request);
@@ -187,21 +187,19 @@ void add_check_config(CLI::App& app, CommandLine& line) {
 }
 
 void add_import(CLI::App& app, CommandLine& line) {
-  CLI::App* import = app.add_subcommand(
-      "import-debezium", "print the configuration that does what a Debezium connector does");
+  CLI::App* command = app.add_subcommand(
+      "import-debezium", "convert a Debezium connector file to an Outrider configuration");
   ConnectorFlags& flags = line.flags.connector;
-  import->add_option("FILE", flags.path, "the connector's file: JSON, properties or YAML")
+  command->add_option("FILE", flags.path, "the connector's file: JSON, properties or YAML")
       ->required()
       ->expected(1);
-  add_connector_details(*import, flags);
-  add_connector_tables(*import, flags);
-  import->footer(
-      "Passwords that the file holds itself are not printed: set the variables that stand for "
-      "them.\nWhat becomes of each key: docs/reference/debezium.md, or outrider check-config "
-      "--debezium FILE.\n");
-  import->callback([&line] { line.code = import_command(line.flags.connector);
-});
-}  // namespace
+  add_connector_details(*command, flags);
+  add_connector_tables(*command, flags);
+  command->footer(
+      "Prints YAML. Passwords are replaced by environment variables, which you must set.\n"
+      "To see how each key is handled: outrider check-config --debezium FILE\n");
+  command->callback([&line] { line.code = import_command(line.flags.connector); });
+}
 
 void add_init(CLI::App& app, CommandLine& line) {
   CLI::App* init =
@@ -210,22 +208,21 @@ void add_init(CLI::App& app, CommandLine& line) {
   add_config_flags(*init, line.flags);
   add_connector_flags(*init, line.flags);
   init->add_option("--dsn", flags.dsn,
-                   "an administrator's connection (default: the pipeline's source.dsn)");
-  init->add_option("--pipeline", flags.pipeline, "this one only, if the file has several");
-  init->add_option("--role", flags.role, "the relay's role; empty: make none")
+                   "an administrator's connection string (default: source.dsn)");
+  init->add_option("--pipeline", flags.pipeline, "only this pipeline (default: all)");
+  init->add_option("--role", flags.role, "role to create for the relay; '' creates none")
       ->capture_default_str();
-  init->add_option("--slot", flags.slot, "name of the slot, in place of source.slot");
-  init->add_option("--publication", flags.publication, "in place of source.publication");
+  init->add_option("--slot", flags.slot, "slot name (default: source.slot)");
+  init->add_option("--publication", flags.publication,
+                   "publication name (default: source.publication)");
   init->add_option("--table", flags.tables,
-                   "an outbox table or a pattern, in place of outbox.tables (may be repeated)");
+                   "outbox table or pattern, overriding outbox.tables (may be repeated)");
   init->add_flag("--apply", flags.apply, "run the statements instead of printing them");
   init->add_flag("--failover", flags.failover,
                  "create a failover slot (PostgreSQL 17 and later), as source.failover_slot does");
   init->add_flag("--no-event-trigger", flags.no_event_trigger,
                  "leave out the event trigger that records DDL on the outbox");
-  init->add_flag(
-      "--upgrade", flags.upgrade,
-      "only bring Outrider's own schema to this release's version (prints; --apply runs)");
+  init->add_flag("--upgrade", flags.upgrade, "only upgrade Outrider's own schema to this release");
   init->add_option("--with", flags.with, "also install these SQL helpers, such as emit,uuidv7")
       ->delimiter(',')
       ->excludes("--upgrade");
@@ -243,11 +240,10 @@ void add_init(CLI::App& app, CommandLine& line) {
       ->check([](const std::string& path) { return path.empty() ? "it is empty" : ""; })
       ->excludes("--config", "--debezium", "--only", "--upgrade");
   init->footer(
-      "A configuration is not needed, or may be incomplete: init looks at source and "
-      "outbox only.\n"
-      "Each pipeline of a file is prepared in the database that its source.dsn names.\n"
+      "The configuration file is optional, and may be incomplete. Each of its pipelines is\n"
+      "prepared in the database of its source.dsn.\n"
       "outrider sql lists the helpers, such as emit (a function that writes events) and inbox\n"
-      "(what consumers have processed). See docs/guides/applications.md.\n");
+      "(a table with which consumers skip duplicates). See docs/guides/applications.md.\n");
   init->callback([&line] {
     line.flags.connector.tables = line.init.tables;
     line.flags.connector.needs_kafka = false;
@@ -260,7 +256,7 @@ void add_init(CLI::App& app, CommandLine& line) {
 
 void add_sql(CLI::App& app, CommandLine& line) {
   CLI::App* sql = app.add_subcommand("sql", "list the SQL helpers, or print one as a psql script");
-  sql->add_option("NAME", line.sql_file, "such as emit or uninstall");
+  sql->add_option("NAME", line.sql_file, "the helper to print, such as emit or uninstall");
   sql->footer("outrider init installs them, with --with NAME or --only NAME.\n");
   sql->callback([&line] {
     auto done = sql_command(line.sql_file);
@@ -270,17 +266,16 @@ void add_sql(CLI::App& app, CommandLine& line) {
 
 void add_doctor(CLI::App& app, CommandLine& line) {
   CLI::App* doctor = app.add_subcommand(
-      "doctor", "check server, slot, tables, brokers and topics, and say what repairs them");
+      "doctor", "check server, slot, tables, brokers and topics, and suggest fixes");
   DoctorFlags& flags = line.doctor;
   add_config_flags(*doctor, line.flags);
   add_connector_flags(*doctor, line.flags);
   add_connector_tables(*doctor, line.flags.connector);
-  doctor->add_option("--pipeline", flags.pipeline, "this one only, if the file has several");
-  doctor->add_option("--topic", flags.topics,
-                     "a topic that rows go to, to be looked at as well (may be repeated)");
-  doctor->add_flag("--json", flags.json, "one JSON object a pipeline in place of text for people");
+  doctor->add_option("--pipeline", flags.pipeline, "only this pipeline (default: all)");
+  doctor->add_option("--topic", flags.topics, "also check this topic (may be repeated)");
+  doctor->add_flag("--json", flags.json, "print one JSON object per pipeline");
+  doctor->add_flag("--list", flags.list, "list the checks without running them");
   doctor->add_flag("--all", flags.all, "also print the checks that found nothing wrong");
-  doctor->add_flag("--list", flags.list, "only name the checks; asks nobody");
   doctor->footer(
       "Changes nothing on any server. Exit code 0: nothing failed (there may be warnings). 1: a\n"
       "check failed; each says what to run. 78: the configuration cannot be read at all.\n");
@@ -294,24 +289,18 @@ void add_verify(CLI::App& app, CommandLine& line) {
   add_config_flags(*check, line.flags);
   add_connector_flags(*check, line.flags);
   add_connector_tables(*check, line.flags.connector);
-  check->add_option("--pipeline", flags.pipeline, "this one only, if the file has several");
-  // An unset shell variable must not widen a repair to all rows.
-  const auto not_empty = [](const std::string& time) -> std::string {
-    return time.empty() ? "it is empty; give a time, or leave the flag out to check all rows" : "";
-  };
-  check->add_option("--since", flags.since, "rows from this time on, such as 2026-02-03T04:05:06Z")
-      ->check(not_empty);
-  check->add_option("--until", flags.until, "rows before this time")->check(not_empty);
+  check->add_option("--pipeline", flags.pipeline, "only this pipeline (default: all)");
+  add_time_range(*check, "only rows inserted", flags.since, flags.until);
   check->add_option("--time-column", flags.time_column,
-                    "the column with a row's time of insertion (default: cleanup.time_column)");
-  check->add_flag("--json", flags.json, "JSON lines for programs in place of text for people");
-  check->add_flag("--quiet", flags.quiet, "no progress on standard error");
-  check->add_option("--wait", flags.wait_seconds)
-      ->description("seconds for a running relay to catch up, and for open Kafka transactions")
+                    "column with the time of insertion (default: cleanup.time_column)");
+  check->add_flag("--json", flags.json, "print JSON lines instead of text");
+  check->add_flag("--quiet", flags.quiet, "do not show progress");
+  as_duration(check->add_option("--wait", flags.wait_seconds))
+      ->description("how long to wait for the relay to catch up, and for open Kafka transactions")
       ->capture_default_str()
       ->check(CLI::Range(0, 86'400));
-  check->add_option("--timeout", flags.timeout_seconds)
-      ->description("give up after so many seconds without progress from Kafka")
+  as_duration(check->add_option("--timeout", flags.timeout_seconds))
+      ->description("give up after this long without progress from Kafka")
       ->capture_default_str()
       ->check(CLI::Range(1, 86'400));
   check->add_option("--spill-dir", flags.spill_directory)
@@ -320,7 +309,7 @@ void add_verify(CLI::App& app, CommandLine& line) {
   check->add_flag("--republish-missing", flags.republish_missing,
                   "send the missing events again; this breaks key order");
   check->add_flag("--include-undecidable", flags.include_undecidable)
-      ->description("also send undecidable events, which consumers may have seen already");
+      ->description("also send events that Kafka may have had and deleted (undecidable)");
   check->add_flag("--allow-compacted", flags.allow_compacted)
       ->description("also send to compacted topics, where an old event replaces a newer value");
   check->footer(
@@ -332,40 +321,45 @@ void add_verify(CLI::App& app, CommandLine& line) {
 
 void add_teardown(CLI::App& app, CommandLine& line) {
   CLI::App* teardown = app.add_subcommand(
-      "teardown", "drop the slot and the publication, after asking; the relay has to be stopped");
+      "teardown", "drop the slot and the publication of a stopped relay, after confirmation");
   TeardownFlags& flags = line.teardown;
   add_config_flags(*teardown, line.flags);
+  add_connector_flags(*teardown, line.flags);
+  add_connector_tables(*teardown, line.flags.connector);
+  teardown->get_option("--table")->needs("--debezium");
   teardown->add_option("--dsn", flags.dsn,
-                       "an administrator's connection (default: the pipeline's source.dsn)");
-  teardown->add_option("--pipeline", flags.pipeline, "which one, if the file has several");
-  teardown->add_option("--slot", flags.slot, "name of the slot, in place of source.slot");
-  teardown->add_option("--publication", flags.publication, "in place of source.publication");
+                       "an administrator's connection string (default: source.dsn)");
+  teardown->add_option("--pipeline", flags.pipeline, "the pipeline, if the file has several");
+  teardown->add_option("--slot", flags.slot, "slot name (default: source.slot)");
+  teardown->add_option("--publication", flags.publication,
+                       "publication name (default: source.publication)");
   teardown->add_flag("--tables", flags.tables,
                      "also drop the outbox tables, and the dead-letter table if it is empty");
-  teardown->add_flag("--yes", flags.yes, "do not ask");
+  teardown->add_flag("--yes", flags.yes, "do not ask for confirmation");
   teardown->footer(
-      "A slot that is left behind keeps WAL until the disk is full: removing the program does not\n"
-      "remove it. Events that were not relayed yet are never relayed once the slot is gone.\n");
+      "Run this when you stop using Outrider: an unused slot retains WAL until the disk is full.\n"
+      "Events that have not been published when the slot is dropped will not be published.\n");
   teardown->callback([&line] {
+    line.flags.connector.needs_kafka = false;
     auto done = teardown_command(request_of(line.flags), line.teardown);
     line.code = done ? kExitOk : report_error(done.error());
   });
 }
 
 void add_forget(CLI::App& app, CommandLine& line) {
-  CLI::App* forget = app.add_subcommand("forget-position",
-                                        "after a planned move (pg_upgrade, another cluster): the "
-                                        "next start adopts the slot as it is");
+  CLI::App* forget = app.add_subcommand(
+      "forget-position", "delete the stored checkpoint after a planned move, such as pg_upgrade");
   add_config_flags(*forget, line.flags);
-  forget->add_option("--pipeline", line.forget.pipeline, "which one, if the file has several");
+  add_connector_flags(*forget, line.flags);
+  add_connector_tables(*forget, line.flags.connector);
+  forget->add_option("--pipeline", line.forget.pipeline, "the pipeline, if the file has several");
   forget->add_option("--database", line.forget.database,
-                     "the database's name (default: as source.dsn says)");
+                     "database name (default: from source.dsn)");
   forget->add_flag("--force", line.forget.force,
-                   "also if another server's relay may still use the position");
+                   "delete it even if a relay of another server may still use it");
   forget->footer(
-      "Removes the slot's checkpoint from its store. Stop the relay first; do it only when\n"
-      "you know why slot and position disagree: the relay cannot tell a gap from a move "
-      "afterwards.\n");
+      "Stop the relay first. Its next start accepts the slot's position unchecked, and cannot\n"
+      "detect missed events, so do this only if you know why slot and checkpoint differ.\n");
   forget->callback([&line] {
     auto done = forget_command(request_of(line.flags), line.forget);
     line.code = done ? kExitOk : report_error(done.error());
@@ -374,11 +368,13 @@ void add_forget(CLI::App& app, CommandLine& line) {
 
 void add_cleanup(CLI::App& app, CommandLine& line) {
   CLI::App* cleanup = app.add_subcommand(
-      "cleanup", "tell which rows and partitions a relay with cleanup.retention_ms would remove");
+      "cleanup", "show which rows and partitions cleanup.retention_ms would remove");
   add_config_flags(*cleanup, line.flags);
-  cleanup->add_option("--pipeline", line.cleanup.pipeline, "which one, if the file has several");
+  add_connector_flags(*cleanup, line.flags);
+  add_connector_tables(*cleanup, line.flags.connector);
+  cleanup->add_option("--pipeline", line.cleanup.pipeline, "the pipeline, if the file has several");
   cleanup->add_flag("--dry-run")
-      ->description("changes nothing; what removes them is the running relay")
+      ->description("only report; rows are removed by the running relay")
       ->required();
   cleanup->callback([&line] {
     auto done = cleanup_command(request_of(line.flags), line.cleanup);
@@ -388,20 +384,22 @@ void add_cleanup(CLI::App& app, CommandLine& line) {
 
 void add_change_over(CLI::App& app, CommandLine& line) {
   CLI::App* change = app.add_subcommand(
-      "change-over", "go from polling the outbox table to reading the log, or back");
+      "change-over", "switch from polling the outbox table to reading the WAL, or back");
   add_config_flags(*change, line.flags);
   change->add_option("--to", line.change_over.to, "wal or polling")
       ->required()
       ->check(CLI::IsMember({"wal", "polling"}));
-  change->add_option("--pipeline", line.change_over.pipeline, "which one, if the file has several");
-  change->add_flag("--gap-is-filled", line.change_over.gap_is_filled,
-                   "--to polling: also mark the rows that are not known to be published");
+  change->add_option("--pipeline", line.change_over.pipeline,
+                     "the pipeline, if the file has several");
+  change->add_flag(
+      "--gap-is-filled", line.change_over.gap_is_filled,
+      "with --to polling: mark rows as processed even if they are not known to be published");
   change
       ->add_flag("--poll-unknown", line.change_over.poll_unknown,
-                 "--to polling: leave those rows to the relays that poll, however many")
+                 "with --to polling: publish all such rows by polling, which may repeat events")
       ->excludes("--gap-is-filled");
   change->footer(
-      "Relays that poll may run on; stop those that read the log before --to polling.\n");
+      "Polling relays may keep running. Stop relays that read the WAL before --to polling.\n");
   change->callback([&line] {
     const auto code = change_over_command(request_of(line.flags), line.change_over);
     line.code = code ? *code : report_error(code.error());
@@ -411,31 +409,35 @@ void add_change_over(CLI::App& app, CommandLine& line) {
 
 void add_take_over(CLI::App& app, CommandLine& line) {
   CLI::App* take = app.add_subcommand(
-      "take-over", "report what will differ from a connector, and take over its slot without loss");
+      "take-over", "take over a Debezium connector's slot without losing events");
   TakeOverFlags& flags = line.take_over;
   add_config_flags(*take, line.flags);
   add_connector_flags(*take, line.flags);
   add_connector_tables(*take, line.flags.connector);
-  take->add_option("--pipeline", flags.pipeline, "which one, if the file has several");
-  take->add_flag("--apply", flags.apply, "do the steps; it says when to stop the connector");
-  take->add_flag("--prepare", flags.prepare, "do them only until the connector may be stopped")
+  take->add_option("--pipeline", flags.pipeline, "the pipeline, if the file has several");
+  take->add_flag("--apply", flags.apply,
+                 "carry out the steps; you are told when to stop the connector");
+  take->add_flag("--prepare", flags.prepare,
+                 "carry out only the steps before stopping the connector")
       ->excludes("--apply");
-  take->add_option("--dsn", flags.dsn,
-                   "a connection that may create the publication (default: the relay's)");
+  take->add_option(
+      "--dsn", flags.dsn,
+      "connection string of a role that may create the publication (default: source.dsn)");
   take->add_option("--new-slot", flags.new_slot,
                    "copy the slot to this name, and keep the old one");
   take->add_option("--ignore-check", flags.ignored_checks,
-                   "go on although this check of doctor fails (may be repeated)");
-  take->add_option("--lock-timeout", flags.lock_timeout_ms)
-      ->description("milliseconds that an attempt to lock the outbox may hold up its writers")
+                   "continue even if the doctor check with this number fails (may be repeated)");
+  as_duration(take->add_option("--lock-timeout", flags.lock_timeout_ms),
+              std::chrono::milliseconds(1))
+      ->description("how long locking the outbox may block its writers (a bare number is in ms)")
       ->capture_default_str()
       ->check(CLI::Range(std::int64_t{1}, std::int64_t{30'000}));
-  take->add_option("--settle", flags.settle_seconds)
-      ->description("seconds that the slot must be free for the connector to count as stopped")
+  as_duration(take->add_option("--settle", flags.settle_seconds))
+      ->description("how long the slot must be unused for the connector to count as stopped")
       ->capture_default_str()
       ->check(CLI::Range(std::int64_t{0}, std::int64_t{86'400}));
-  take->add_option("--timeout", flags.timeout_seconds)
-      ->description("give up waiting after so many seconds, with exit code 69 (0: never)")
+  as_duration(take->add_option("--timeout", flags.timeout_seconds))
+      ->description("exit with 69 after waiting this long (0: no limit)")
       ->capture_default_str()
       ->check(CLI::Range(std::int64_t{0}, std::int64_t{604'800}));
   take->footer(
@@ -450,17 +452,18 @@ void add_take_over(CLI::App& app, CommandLine& line) {
   });
 }
 
-constexpr char kRunning[] = "A running relay";
+constexpr char kRunning[] = "Commands for a running relay";
 
 CLI::App* add_control(CLI::App& parent, CommandLine& line, const char* name, const char* help,
                       const std::string& command) {
   CLI::App* added = parent.add_subcommand(name, help);
   add_config_flags(*added, line.flags);
+  add_connector_flags(*added, line.flags);
   CommandFlags& flags = line.control;
   added->add_option("--socket", flags.socket,
                     "the relay's control socket (default: control.socket of the configuration)");
-  added->add_option("--pipeline", flags.pipeline, "which one, if the relay has several");
-  added->add_flag("--json", flags.json, "JSON lines for programs in place of text for people");
+  added->add_option("--pipeline", flags.pipeline, "the pipeline, if the relay has several");
+  added->add_flag("--json", flags.json, "print JSON lines instead of text");
   added->callback([&line, command] {
     line.control.command = command;
     line.code = control_command(request_of(line.flags), line.control);
@@ -468,71 +471,91 @@ CLI::App* add_control(CLI::App& parent, CommandLine& line, const char* name, con
   return added;
 }
 
-void add_filters(CLI::App& command, LetterFlags& flags) {
-  command.add_option("--number", flags.numbers, "a letter by its number (may be repeated)");
-  command.add_option("--id", flags.ids, "letters of this event id (may be repeated)");
-  command.add_option("--reason", flags.reason, "one of " + letter_reasons());
-  command.add_option("--type", flags.type, "letters of this event type");
-  command.add_option("--aggregate-id", flags.aggregate_id, "letters of this aggregate");
-  command.add_option("--key", flags.key, "letters that wait behind this parked key");
-  command.add_option("--older-than", flags.older_than,
-                     "last failed at least so long ago: 90s, 10m, 2h, 7d");
+void add_timeout(CLI::App& command, CommandFlags& flags) {
+  as_duration(command.add_option("--timeout", flags.timeout_seconds))
+      ->description("exit with 69 after waiting this long without progress (0: no limit)")
+      ->capture_default_str()
+      ->check(CLI::Range(0, 604'800));
 }
 
-void add_dry_run(CLI::App& command, LetterFlags& flags) {
-  command.add_flag("--dry-run", flags.dry_run, "list the letters meant and change nothing");
+void add_numbers_and_ids(CLI::App& command, LetterFlags& flags) {
+  command.add_option("NUMBER,--number", flags.numbers, "dead-letter numbers, as list shows them");
+  command.add_option("--id,--ids", flags.ids, "only these event ids");
+}
+
+void add_filters(CLI::App& command, CommandFlags& all) {
+  LetterFlags& flags = all.letters;
+  add_numbers_and_ids(command, flags);
+  command.add_option("--reason", flags.reason, "only this reason: " + letter_reasons());
+  command.add_option("--type", flags.type, "only this event type");
+  command.add_option("--aggregate-id", flags.aggregate_id, "only this aggregate");
+  command.add_option("--key", flags.key, "only this parked key");
+  add_time_range(command, "only those that last failed", all.since, all.until);
+  command.add_option("--older-than", flags.older_than, "like --until with an age, such as 7d")
+      ->type_name("DURATION");
 }
 
 void add_dead_letters(CLI::App& app, CommandLine& line) {
   CLI::App* group = app.add_subcommand(
-      "dead-letters", "list, send again or remove the rows that could not be sent");
+      "dead-letters", "list, retry or discard the events that could not be published");
   group->group(kRunning);
   group->require_subcommand(1);
   LetterFlags& flags = line.control.letters;
-  CLI::App* list =
-      add_control(*group, line, "list", "one line a letter, without payload", "dead-letters.list");
-  add_filters(*list, flags);
-  CLI::App* show =
-      add_control(*group, line, "show", "one letter with headers and payload", "dead-letters.show");
-  show->add_option("NUMBER", flags.numbers, "the letter's number")->required()->expected(1);
-  CLI::App* retry = add_control(*group, line, "retry", "send letters again, in the order they came",
-                                "dead-letters.retry");
-  add_filters(*retry, flags);
-  add_dry_run(*retry, flags);
-  retry->add_flag("--all", flags.all, "every letter of the pipeline");
+  const auto add = [&](const char* name, const char* help) {
+    CLI::App* added = add_control(*group, line, name, help, std::string("dead-letters.") + name);
+    add_timeout(*added, line.control);
+    return added;
+  };
+  add_filters(*add("list", "list dead letters, without their payloads"), line.control);
+  CLI::App* show = add("show", "show a dead letter with its headers and payload");
+  add_numbers_and_ids(*show, flags);
+  show->add_flag("--full", flags.full, "do not shorten long values (--json never does)");
+  // --set takes all the words after it, so in "show --set a=b 2" it has taken the number.
+  show->parse_complete_callback([&flags, &sets = line.flags.sets] {
+    if (sets.size() > 1 && sets.back().find('=') == std::string::npos) {
+      flags.numbers.push_back(sets.back());
+      sets.pop_back();
+    }
+  });
+  CLI::App* retry = add("retry", "send dead letters again, oldest first");
+  CLI::App* discard = add("discard", "delete dead letters permanently, without sending them");
+  for (CLI::App* command : {retry, discard}) {
+    add_filters(*command, line.control);
+    command->add_flag("--all", flags.all, "all dead letters of the pipeline");
+  }
   retry->add_option("--topic", flags.topic,
-                    "send to this topic in place of their own (not for reason unroutable)");
-  CLI::App* discard =
-      add_control(*group, line, "discard", "remove letters for good", "dead-letters.discard");
-  add_filters(*discard, flags);
-  add_dry_run(*discard, flags);
-  discard->add_flag("--all", flags.all, "every letter of the pipeline");
-  CLI::App* release = add_control(*group, line, "release",
-                                  "send all letters of a parked key, then let its rows go on",
-                                  "dead-letters.release");
-  release->add_option("KEY", flags.key, "the parked key")->required()->expected(1);
-  add_dry_run(*release, flags);
-  for (CLI::App* changing : {retry, release}) {
-    changing->footer("Exit code 65 when a letter was refused again; it stays a dead letter.\n");
+                    "send them to this topic instead (not possible for reason unroutable)");
+  CLI::App* release = add("release", "retry all dead letters of a parked key, and unblock the key");
+  release->add_option("KEY,--key", flags.key, "the parked key")->required()->expected(1);
+  for (CLI::App* command : {retry, discard, release}) {
+    command->add_flag("--dry-run", flags.dry_run, "only list the selected dead letters");
+  }
+  for (CLI::App* command : {retry, release}) {
+    command->footer(
+        "Exit code 65: an event failed again, and remains a dead letter. After a timeout or\n"
+        "Ctrl-C the relay continues the retry in the background.\n");
   }
 }
 
 void add_republish(CLI::App& app, CommandLine& line) {
-  CLI::App* republish =
-      add_control(app, line, "republish", "send rows that are still in the outbox tables once more",
-                  "republish");
+  CLI::App* republish = add_control(app, line, "republish",
+                                    "publish rows that are still in the outbox again", "republish");
   republish->group(kRunning);
   RepublishFlags& flags = line.control.republish;
-  republish->add_option("--where", flags.where, "rows for which this SQL condition holds");
-  republish->add_option("--ids", flags.ids, "rows of these event ids");
-  republish->add_option("--since", flags.since,
-                        "rows from this time on (UTC), by created_at or else cleanup.time_column");
+  republish->add_option("--where", flags.where, "only rows that satisfy this SQL condition");
+  republish->add_option("--id,--ids", flags.ids, "only these event ids");
+  add_time_range(*republish, "only rows inserted", line.control.since, line.control.until);
+  // Earlier releases took an empty value here as no bound.
+  republish->get_option("--since")->get_validator(kNotEmptyCheck)->active(false);
+  republish->add_option("--time-column", flags.time_column)
+      ->description("column with the time of insertion (default: created_at, cleanup.time_column)");
   republish->add_option("--table", flags.table, "only rows of this outbox table");
-  republish->add_flag("--dry-run", line.control.letters.dry_run, "only count the rows meant");
+  republish->add_flag("--dry-run", line.control.letters.dry_run, "only count the selected rows");
+  add_timeout(*republish, line.control);
   republish->footer(
-      "Several conditions are joined by \"and\". The rows come in the order of their primary key, "
-      "behind\nwhatever was sent meanwhile, with the same ids. Exit code 65 when one could not be "
-      "sent.\n");
+      "A row must match all filters. The events keep their ids, and are sent in primary key\n"
+      "order, so they can arrive after newer events with the same key.\n"
+      "Exit code 64: an id is not in the outbox. 65: a row could not be sent.\n");
 }
 
 void add_reload(CLI::App& app, CommandLine& line) {
@@ -549,25 +572,24 @@ void add_reload(CLI::App& app, CommandLine& line) {
       "Exit code 0: all is applied. 2: a pipeline is not ready after 15 s, or a setting needs a\n"
       "restart of the process. 75: a pipeline stopped before everything was confirmed. 78: the\n"
       "file was refused and nothing has changed. A pipeline that fails to start gives its own\n"
-      "code (65, 69 or 78), and the others go on.\n");
+      "code (65, 69 or 78), and the others keep running.\n");
 }
 
 void add_running(CLI::App& app, CommandLine& line) {
-  CLI::App* status =
-      add_control(app, line, "status", "what a running relay does, by pipeline", "status");
+  CLI::App* status = add_control(app, line, "status", "show the state of each pipeline", "status");
   status->group(kRunning);
-  status->add_flag("--watch", line.control.watch, "again each second, until interrupted");
-  add_control(app, line, "pause",
-              "take no more rows; acknowledgements and retries go on, WAL is kept", "pause")
+  status->add_flag("--watch", line.control.watch, "refresh every second until interrupted");
+  add_control(app, line, "pause", "stop reading events; they wait in PostgreSQL, which retains WAL",
+              "pause")
       ->group(kRunning);
-  add_control(app, line, "resume", "go on after pause", "resume")->group(kRunning);
+  add_control(app, line, "resume", "continue after a pause", "resume")->group(kRunning);
   CLI::App* restart =
       add_control(app, line, "restart",
                   "start failed pipelines again (on_pipeline_failure: isolate)", "restart");
   restart->group(kRunning);
   restart->footer(
-      "Without --pipeline, all that have failed. The relay reads their settings again. The exit\n"
-      "code is that of a pipeline which fails again within 15 s, or else 0.\n");
+      "Without --pipeline, restarts all failed pipelines. Their settings are read again.\n"
+      "Exits with 0, or with the exit code of a pipeline that fails again within 15 s.\n");
   add_reload(app, line);
   CLI::App* level =
       add_control(app, line, "log-level",
@@ -583,13 +605,15 @@ void add_running(CLI::App& app, CommandLine& line) {
 void add_trace(CLI::App& app, CommandLine& line) {
   CLI::App* command = add_control(app, line, "trace", "show what became of one event", "trace");
   command->group(kRunning);
+  add_connector_tables(*command, line.flags.connector);
+  command->get_option("--table")->needs("--debezium");
   trace::TraceFlags& flags = line.trace;
   command->add_option("ID,--id", flags.id, "the event's id")->required();
   command->add_option("--topic", flags.topics)
       ->description("also search this Kafka topic, for a row that is gone (may be repeated)")
       ->allow_extra_args(false);
-  command->add_option("--timeout", flags.timeout_seconds)
-      ->description("give up on Kafka after this many seconds without progress")
+  as_duration(command->add_option("--timeout", flags.timeout_seconds))
+      ->description("give up on Kafka after this long without progress")
       ->capture_default_str()
       ->check(CLI::Range(1, 86'400));
   command->footer(
@@ -665,9 +689,11 @@ void add_commands(CLI::App& app, CommandLine& line) {
   add_trace(app, line);
   add_tail(app, line);
 #ifdef OUTRIDER_DEMO
-  CLI::App* demo = app.add_subcommand("demo", "show it all on a throw-away database and Kafka");
+  CLI::App* demo =
+      app.add_subcommand("demo", "run a demonstration on a temporary database and Kafka");
   demo->add_flag("--keep", line.demo.keep, "leave everything running at the end");
-  demo->add_option("--kafka", line.demo.kafka, "use this broker (HOST:PORT) instead");
+  demo->add_option("--bootstrap-servers,--kafka", line.demo.kafka,
+                   "use this broker (HOST:PORT) instead");
   demo->add_option("--dsn", line.demo.dsn, "use this database instead, in a schema of its own");
   demo->callback([&line] {
     const Result<std::string> dsn = with_prompted_password(line.demo.dsn);
@@ -675,7 +701,7 @@ void add_commands(CLI::App& app, CommandLine& line) {
     line.code = dsn ? run_demo(line.demo) : report_error(dsn.error());
   });
 #endif
-  add_page(app, "options", "every configuration option, with type and default", options_help);
+  add_page(app, "options", "list all configuration options, with type and default", options_help);
   add_page(app, "config-docs", "print docs/reference/configuration.md", configuration_markdown);
   add_page(app, "metrics-docs", "print docs/reference/metrics.md", metrics_markdown);
   add_page(app, "debezium-docs", "print docs/reference/debezium.md", debezium_markdown);
@@ -721,7 +747,7 @@ int command_line(int argc, char** argv) {
   return line.code;
 }
 
-}  // namespace outrider
+}  // namespace
 }  // namespace outrider
 
 int main(int argc, char** argv) {

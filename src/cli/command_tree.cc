@@ -14,7 +14,8 @@ CommandOption option_of(const CLI::Option& option) {
   for (const std::string& name : option.get_lnames()) out.names.push_back("--" + name);
   if (out.names.empty()) out.argument = option.get_name();
   out.takes_value = option.get_items_expected_max() > 0;
-  constexpr std::array<const char*, 3> kPaths = {"--config", "--socket", "--spill-dir"};
+  constexpr std::array<const char*, 5> kPaths = {"--config", "--debezium", "--socket",
+                                                 "--spill-dir", "--write-config"};
   out.is_path = std::any_of(kPaths.begin(), kPaths.end(), [&](const char* path) {
     return std::find(out.names.begin(), out.names.end(), path) != out.names.end();
   });

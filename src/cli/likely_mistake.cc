@@ -26,6 +26,19 @@ std::optional<std::string> unknown_word(CLI::App& app, const std::string& word,
          (near.empty() ? "see " + help + " --help" : "did you mean \"" + near + "\"?");
 }
 
+std::string unknown_flag(const CLI::App& command, const std::string& path,
+                         const std::string& word) {
+  // What follows the name may be a password.
+  const std::string flag = word.substr(0, word.starts_with("--") ? word.find('=') : 2);
+  std::vector<std::string> names;
+  for (const CLI::Option* option : command.get_options({})) {
+    for (const std::string& name : option->get_lnames()) names.push_back("--" + name);
+  }
+  const std::string near = nearest(flag, names);
+  return path + " has no flag " + flag + "; " +
+         (near.empty() ? "see outrider " + path + " --help" : "did you mean " + near + "?");
+}
+
 }  // namespace
 
 std::optional<std::string> likely_mistake(CLI::App& app, int argc, char** argv) {
@@ -42,26 +55,32 @@ std::optional<std::string> likely_mistake(CLI::App& app, int argc, char** argv) 
       return unknown;
     }
   }
+  CLI::App* command = app.get_subcommand(first);
+  std::string path = first;
+  if (command->get_subcommands().size() == 1) {
+    command = command->get_subcommands().front();
+    path += " " + command->get_name();
+  }
   for (const std::string& rest : app.remaining(true)) {
-    CLI::App* command = app.get_subcommand(first);
-    if (rest.empty() || rest.front() == '-') {
+    if (rest.empty() || rest == "--") {
       continue;
+    }
+    if (rest.front() == '-') {
+      return unknown_flag(*command, path, rest);
     }
     // It may be a password, of a connection string that lost its quotes.
     if (rest.find_first_of("=@") != std::string::npos) {
       return "a word with \"=\" or \"@\" follows no flag of " + first +
              "; put a connection string in quotes, after its flag";
     }
-    if (first == "dead-letters" && command->get_subcommands().size() == 1 &&
-        command->get_subcommands().front()->get_option_no_throw("--number") != nullptr) {
-      const char* flag = std::all_of(rest.begin(), rest.end(), is_digit) ? "--number" : "--id";
-      return "\"" + rest + "\" is no flag; did you mean: outrider dead-letters " +
-             command->get_subcommands().front()->get_name() + " " + flag + " " + rest;
+    const std::string unexpected = "unexpected argument \"" + rest + "\"; ";
+    const bool is_connector = rest.ends_with(".json") || rest.ends_with(".properties");
+    const char* flag = is_connector ? "--debezium" : "-c";
+    if (rest.find_first_of("./") == std::string::npos) flag = "--id";
+    if (const CLI::Option* option = command->get_option_no_throw(flag); option && option->empty()) {
+      return unexpected + "did you mean: outrider " + path + " " + flag + " " + shell_word(rest);
     }
-    if (command->get_option_no_throw("--config")) {
-      return "\"" + rest + "\" is no flag of " + first + "; for a configuration write: outrider " +
-             first + " -c " + rest;
-    }
+    return unexpected + "see outrider " + path + " --help";
   }
   return std::nullopt;
 }

@@ -4,30 +4,61 @@
 
 #include <CLI/CLI.hpp>
 
+#include "config/time_argument.h"
+#include "outrider/base/text.h"
+
 namespace outrider {
 
 void add_config_flags(CLI::App& command, ConfigFlags& flags) {
   command.add_option("-c,--config", flags.path, "configuration file (YAML)");
   command.add_option("--set", flags.sets,
-                     "one option, e.g. --set pipelines.0.source.slot=orders (may be repeated)");
+                     "override an option, as in --set log.level=debug (may be repeated)");
 }
 
 void add_connector_details(CLI::App& command, ConnectorFlags& flags) {
   command.add_option("--bootstrap-servers", flags.bootstrap_servers,
-                     "the brokers, HOST:PORT, for a connector's file or a starter configuration");
+                     "Kafka brokers (HOST:PORT), for a Debezium file or a starter configuration");
 }
 
 void add_connector_flags(CLI::App& command, ConfigFlags& flags) {
   command
       .add_option("--debezium", flags.connector.path,
-                  "a Debezium connector's file in place of a configuration")
+                  "use this Debezium connector file as the configuration")
       ->excludes("--config");
   add_connector_details(command, flags.connector);
 }
 
 void add_connector_tables(CLI::App& command, ConnectorFlags& flags) {
   command.add_option("--table", flags.tables,
-                     "an outbox table or pattern, in place of the file's lists (may be repeated)");
+                     "outbox table or pattern, overriding the Debezium file (may be repeated)");
+}
+
+CLI::Option* as_duration(CLI::Option* option, std::chrono::milliseconds unit) {
+  const auto to_number = [unit](std::string& text) -> std::string {
+    if (text.empty() || !is_letter(text.back())) return {};
+    const std::optional<std::chrono::milliseconds> duration = parse_duration(text);
+    if (!duration) return "write a duration such as 30s, 5m or 1h";
+    // Rounding down could give 0, which for some flags means no limit.
+    text = std::to_string((duration->count() + unit.count() - 1) / unit.count());
+    return {};
+  };
+  return option->transform(CLI::Validator(to_number, ""))->type_name("DURATION");
+}
+
+void add_time_range(CLI::App& command, const std::string& subject, std::string& since,
+                    std::string& until) {
+  // An unset shell variable must not widen a repair to all rows.
+  const auto not_empty = [](const std::string& time) -> std::string {
+    return time.empty() ? "it is empty; give a time, or leave the flag out" : "";
+  };
+  command.add_option("--since", since)
+      ->description(subject + " at or after this time: 1h (ago), '2026-02-03 04:05' (UTC), " +
+                    "2026-02-03T04:05:06+01:00 or @SECONDS")
+      ->type_name("TIME")
+      ->check(not_empty, "", kNotEmptyCheck);
+  command.add_option("--until", until, subject + " before this time")
+      ->type_name("TIME")
+      ->check(not_empty);
 }
 
 LoadRequest request_of(ConfigFlags& flags) {

@@ -2,6 +2,7 @@
 // environment is read.
 #pragma once
 
+#include <chrono>
 #include <optional>
 #include <string>
 #include <vector>
@@ -11,6 +12,7 @@
 
 namespace CLI {
 class App;
+class Option;
 }
 
 namespace outrider {
@@ -27,6 +29,14 @@ void add_connector_details(CLI::App& command, ConnectorFlags& flags);
 /// For commands that also take a connector's file.
 void add_connector_flags(CLI::App& command, ConfigFlags& flags);
 void add_connector_tables(CLI::App& command, ConnectorFlags& flags);
+
+/// Lets a numeric flag take a duration such as "2m" too. A bare number counts in `unit`.
+CLI::Option* as_duration(CLI::Option* option,
+                         std::chrono::milliseconds unit = std::chrono::seconds(1));
+inline constexpr char kNotEmptyCheck[] = "not empty";
+/// Adds --since and --until. `subject` begins their help: "only rows inserted".
+void add_time_range(CLI::App& command, const std::string& subject, std::string& since,
+                    std::string& until);
 
 LoadRequest request_of(ConfigFlags& flags);
 

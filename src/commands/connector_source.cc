@@ -189,8 +189,8 @@ void ConnectorSource::log_keys(Log& log) const {
              {"mapped", count(KeyBin::mapped)},
              {"ignored", count(KeyBin::ignored)}});
   if (!missed.empty()) {
-    log.write(LogLevel::warn, "look at these keys of the connector",
-              {{"keys", missed}, {"hint", "outrider check-config --debezium tells of every key"}});
+    log.write(LogLevel::warn, "these keys of the connector have a different effect here",
+              {{"keys", missed}, {"hint", "outrider check-config --debezium explains every key"}});
   }
   for (const std::string& notice : last_.notices) {
     log.write(LogLevel::warn, notice, {});

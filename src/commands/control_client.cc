@@ -6,9 +6,9 @@
 #include <sys/un.h>
 #include <unistd.h>
 
+#include <algorithm>
 #include <array>
 #include <cerrno>
-#include <charconv>
 #include <csignal>
 #include <cstdio>
 #include <cstring>
@@ -19,11 +19,14 @@
 #include "commands/check_config.h"
 #include "commands/control_text.h"
 #include "commands/status_text.h"
+#include "config/time_argument.h"
 #include "daemon/exit_note.h"
 #include "outrider/base/exit_code.h"
 #include "outrider/base/text.h"
 #include "outrider/base/unique_fd.h"
+#include "outrider/control/automatic_socket.h"
 #include "outrider/control/control_server.h"
+#include "outrider/debezium/connector_import.h"
 #include "outrider/model/dead_letter.h"
 
 namespace outrider {
@@ -38,12 +41,12 @@ tl::unexpected<Error> no_relay(const std::string& path, int error) {
     case ENOENT:
     case ECONNREFUSED:
       return fail(ErrorKind::fatal, message,
-                  "see that the relay runs with control.socket set to this path");
+                  "check that the relay runs with control.socket set to this path");
     case EACCES:
     case EPERM:
       return fail(ErrorKind::configuration, message, "run the command as the relay's user or root");
     default:
-      return fail(ErrorKind::fatal, message, "see that the path is the relay's control.socket");
+      return fail(ErrorKind::fatal, message, "check that the path is the relay's control.socket");
   }
 }
 
@@ -105,7 +108,7 @@ class Line {
     } while (ready < 0 && errno == EINTR);
     if (ready == 0) {
       return fail(ErrorKind::fatal,
-                  "the relay has said nothing for " + std::to_string(kSilenceMax.count()) + " s",
+                  "the relay has not answered for " + std::to_string(kSilenceMax.count()) + " s",
                   "see its log and /livez; the command may still have been carried out");
     }
     std::array<char, 65536> bytes;
@@ -126,18 +129,27 @@ Result<std::string> socket_path(const LoadRequest& request, const CommandFlags& 
   }
   LoadRequest lenient = request;
   lenient.complete = false;
+  // A connector's keys say nothing about the socket, and importing them would need the database.
+  if (lenient.translate) {
+    lenient.translate = [](const std::string&) { return Result<std::string>(kImportedHead); };
+  }
   OUTRIDER_TRY(const ConfigReport report, report_config(lenient));
   const LoadedConfig& loaded = report.loaded;
   // For these two the relay judges the file, with its own flags and environment.
-  const bool relay_judges = flags.command == "status" || flags.command == "reload";
-  const bool names_socket = loaded.config.control.socket.starts_with('/');
+  const bool relay_judges =
+      flags.command == "status" || flags.command == "reload" || lenient.translate;
+  const bool automatic = loaded.config.control.socket == kAutomaticSocket;
+  const bool names_socket = automatic || loaded.config.control.socket.starts_with('/');
   if (report.problem_count > 0 && !(relay_judges && names_socket)) {
     return fail(problems_error(report.problems, report.problem_count));
   }
   if (loaded.config.control.socket.empty()) {
     return fail(ErrorKind::configuration, "no control socket is configured",
-                "set control.socket in the relay's configuration (a path in a folder that its "
-                "user may write to) and give it with -c, or give the path with --socket");
+                "name the relay's file with -c or --debezium, or its socket with --socket; if the "
+                "file has no control.socket, set it to auto and restart the relay");
+  }
+  if (automatic) {
+    return find_automatic_socket(config_file_of(request).value_or(""), has_exit_note);
   }
   return loaded.config.control.socket;
 }
@@ -158,11 +170,10 @@ Result<int> converse(const LoadRequest& request, const CommandFlags& flags) {
   OUTRIDER_TRY(const std::string path, socket_path(request, flags));
   OUTRIDER_TRY(Line line, connect_or_explain(path, flags));
   line.send_all(control_request_line(flags.command, arguments) + "\n");
-  ControlText text(flags.command, flags.json, flags.letters.dry_run);
+  ControlText text(flags);
   while (true) {
     OUTRIDER_TRY(const std::optional<std::string> answer, line.next());
     if (!answer) {
-      text.end_progress();
       return fail(ErrorKind::fatal, "the relay ended the connection before the command was done",
                   "see the relay's log, and try again");
     }
@@ -177,6 +188,31 @@ void put(ControlArguments& arguments, const char* name, const std::string& value
   if (!value.empty()) {
     arguments[name] = {value};
   }
+}
+
+Result<> put_time_range(ControlArguments& arguments, const CommandFlags& flags) {
+  const WallTime now = SystemClock().now().wall;
+  std::optional<WallTime> start;
+  for (const auto& [name, text] :
+       {std::pair("since", flags.since), std::pair("until", flags.until)}) {
+    if (text.empty()) continue;
+    const Result<WallTime> time = parse_time(text, now);
+    if (time && std::exchange(start, *time) >= *time) {
+      return fail(ErrorKind::configuration, "--since is not before --until",
+                  "give the start of the range in --since and its end in --until");
+    }
+    if (flags.command == "republish") {
+      // PostgreSQL reads the other forms itself, as values of the column's type.
+      const bool is_own_form = time && (text.starts_with('@') || parse_duration(text));
+      put(arguments, name, is_own_form ? sql_time_text(*time) : text);
+      continue;
+    }
+    if (!time) return fail(time.error());
+    const auto ms = std::chrono::floor<std::chrono::milliseconds>(time->time_since_epoch());
+    arguments[std::string(name) + "_ms"] = {
+        std::to_string(std::clamp<std::int64_t>(ms.count(), 1, kFilterTimeMsMax))};
+  }
+  return {};
 }
 
 /// What the relay would refuse as well, but as a fault of the command line.
@@ -204,24 +240,8 @@ constexpr std::array<DeadLetterReason, 8> kReasons = {
 }  // namespace
 
 std::optional<std::int64_t> parse_age(std::string_view text) {
-  std::int64_t number = 0;
-  const auto [unit, failed] = std::from_chars(text.data(), text.data() + text.size(), number);
-  if (failed != std::errc{} || number < 1 || number > 1'000'000'000 ||
-      unit + 1 != text.data() + text.size()) {
-    return std::nullopt;
-  }
-  switch (*unit) {
-    case 's':
-      return number;
-    case 'm':
-      return number * 60;
-    case 'h':
-      return number * 3'600;
-    case 'd':
-      return number * 86'400;
-    default:
-      return std::nullopt;
-  }
+  const std::int64_t ms = parse_duration(text).value_or(std::chrono::milliseconds(0)).count();
+  return ms > 0 && ms % 1'000 == 0 ? std::optional(ms / 1'000) : std::nullopt;
 }
 
 Result<std::string> control_socket_path(const LoadRequest& request, const CommandFlags& flags) {
@@ -264,7 +284,8 @@ Result<ControlArguments> control_arguments(const CommandFlags& flags) {
     arguments["restart"] = flags.restart;
   }
   put(arguments, "where", flags.republish.where);
-  put(arguments, "since", flags.republish.since);
+  OUTRIDER_TRY(put_time_range(arguments, flags));
+  put(arguments, "time_column", flags.republish.time_column);
   put(arguments, "table", flags.republish.table);
   if (!flags.republish.ids.empty()) {
     arguments["id"] = flags.republish.ids;
@@ -276,17 +297,26 @@ Result<ControlArguments> control_arguments(const CommandFlags& flags) {
   put(arguments, "all", letters.all ? "true" : "");
   put(arguments, "dry_run", letters.dry_run ? "true" : "");
   if (!letters.reason.empty() && !parse_dead_letter_reason(letters.reason)) {
-    return fail(ErrorKind::configuration, "\"" + letters.reason + "\" is no reason",
+    return fail(ErrorKind::configuration, "\"" + letters.reason + "\" is not a reason",
                 "--reason takes one of: " + letter_reasons());
   }
   put(arguments, "reason", letters.reason);
   if (!letters.older_than.empty()) {
     const std::optional<std::int64_t> age = parse_age(letters.older_than);
     if (!age) {
-      return fail(ErrorKind::configuration, "\"" + letters.older_than + "\" is no age",
+      return fail(ErrorKind::configuration, "\"" + letters.older_than + "\" is not a duration",
                   "write a whole number and s, m, h or d, for example --older-than 10m");
     }
     arguments["older_than_s"] = {std::to_string(*age)};
+  }
+  for (const std::string& number : letters.numbers) {
+    if (!std::ranges::all_of(number, is_digit)) {
+      // The word is repeated only if it cannot be part of a connection string.
+      const std::string id = is_alnum_or(number, "-_") ? number : "ID";
+      return fail(ErrorKind::configuration, "a dead letter's number has digits only",
+                  "for an event id write: outrider " + replace_all(flags.command, ".", " ") +
+                      " --id " + id);
+    }
   }
   if (!letters.numbers.empty()) {
     arguments["number"] = letters.numbers;

@@ -35,13 +35,14 @@ struct LetterFlags {
   std::string topic;
   bool all = false;
   bool dry_run = false;
+  bool full = false;  ///< Of `show`: long values are not shortened.
 };
 
 /// What `republish` takes, as it is typed.
 struct RepublishFlags {
   std::string where;
   std::vector<std::string> ids;
-  std::string since;
+  std::string time_column;
   std::string table;
 };
 
@@ -53,6 +54,9 @@ struct CommandFlags {
   std::vector<std::string> restart;  ///< Of `reload`.
   bool json = false;
   bool watch = false;  ///< Of status: again each second until interrupted.
+  std::string since;
+  std::string until;
+  std::int64_t timeout_seconds = 60;  ///< For a wait without progress; 0 is no limit.
   LetterFlags letters;
   RepublishFlags republish;
 };

@@ -1,10 +1,11 @@
 #include "commands/control_text.h"
 
-#include <unistd.h>
+#include <fmt/format.h>
 
 #include <algorithm>
 #include <array>
 #include <cstdio>
+#include <set>
 #include <utility>
 
 #include "commands/reload_text.h"
@@ -65,19 +66,25 @@ std::string shown_lines(const std::string& text) {
 }
 
 /// {"text": …} and {"hex": …} as people read them; a text keeps its line breaks.
-std::string bytes_text(const JsonDom& bytes) {
-  if (bytes.has("hex")) {
-    return "hex " + bytes["hex"].text();
-  }
-  return bytes.has("text") ? shown_lines(bytes["text"].text()) : "null";
+std::string bytes_text(const JsonDom& bytes, bool full) {
+  constexpr std::size_t kShownMax = 2'048;
+  const bool hex = bytes.has("hex");
+  if (!hex && !bytes.has("text")) return "null";
+  const std::string text = bytes[hex ? "hex" : "text"].text();
+  std::size_t size = full ? text.size() : kShownMax;
+  while (size < text.size() && is_continuation(text[size])) ++size;
+  const std::string shown = (hex ? "hex " : "") + shown_lines(text.substr(0, size));
+  return size >= text.size() ? shown
+                             : fmt::format("{}... ({} bytes in all; --full shows them)", shown,
+                                           hex ? text.size() / 2 : text.size());
 }
 
 /// One line for each [name, bytes].
-std::string pairs_text(const char* label, const JsonDom& pairs) {
+std::string pairs_text(const char* label, const JsonDom& pairs, bool full) {
   std::string out;
   for (const JsonDom& each : pairs.elements()) {
     if (const std::vector<JsonDom> pair = each.elements(); pair.size() == 2) {
-      out += line_of(label, shown_text(pair[0].text()) + ": " + bytes_text(pair[1]));
+      out += line_of(label, shown_text(pair[0].text()) + ": " + bytes_text(pair[1], full));
     }
   }
   return out;
@@ -89,6 +96,44 @@ std::string counted(const JsonDom& number, const char* one, const char* many) {
 
 std::string letters_counted(const JsonDom& number) {
   return counted(number, "dead letter", "dead letters");
+}
+
+std::string counts_text(const std::string& command, const JsonDom& progress) {
+  if (command == "reload") return "reloading";
+  if (command == "restart") return "restarting";
+  const std::string matched = progress["matched"].text();
+  if (progress.has("discarded")) return "discarded " + progress["discarded"].text();
+  if (!progress.has("sent")) return matched.empty() ? "counting rows" : "found " + matched;
+  std::string text = "delivered " + progress["delivered"].text();
+  if (!matched.empty()) {
+    const bool exact = progress["matched_exactly"].is_true() || command == "republish";
+    text += (exact ? " of " : " of at least ") + matched;
+  }
+  const std::string refused = progress["refused"].text();
+  return refused == "0" ? text : text + ", " + refused + " refused";
+}
+
+std::string retry_text(const JsonDom& result) {
+  std::string out = "delivered " + letters_counted(result["delivered"]) + "\n";
+  const std::string refused = result["refused"].text();
+  if (refused == "0") return out;
+  out += letters_counted(result["refused"]) + " failed again and will be kept:\n";
+  const std::vector<JsonDom> refusals = result["refusals"].elements();
+  std::set<std::string> hints = {""};
+  for (const JsonDom& each : refusals) {
+    out += fmt::format("  number {} (event {}): {}\n", each["number"].text(),
+                       shown_text(each["event_id"].text()), shown_text(each["message"].text()));
+    const std::string hint = shown_text(each["hint"].text());
+    if (hints.insert(hint).second) out += "    hint: " + hint + "\n";
+  }
+  if (refused != std::to_string(refusals.size())) {
+    out += "  outrider dead-letters list shows all of them\n";
+  }
+  if (result["skipped"].text() != "0") {
+    out += letters_counted(result["skipped"]) +
+           " not tried, because an earlier event with the same key failed\n";
+  }
+  return out + "If a setting is the cause, change it, run outrider reload, and retry.\n";
 }
 
 ErrorKind kind_of(const std::string& word) {
@@ -114,7 +159,7 @@ std::string shown_text(const std::string& text) {
   return quoted.substr(1, quoted.size() - 2);
 }
 
-std::string letter_text(const JsonDom& letter) {
+std::string letter_text(const JsonDom& letter, bool full) {
   static constexpr std::array<std::pair<const char*, const char*>, 14> kLines = {{
       {"number", "number"},
       {"reason", "reason"},
@@ -137,37 +182,33 @@ std::string letter_text(const JsonDom& letter) {
   }
   out += line_if("parked key", letter["parked_key"]) + line_if("topic", letter["topic"]);
   if (letter["columns"].kind() == JsonKind::array) {
-    return out + pairs_text("header", letter["headers"]) + pairs_text("column", letter["columns"]);
+    return out + pairs_text("header", letter["headers"], full) +
+           pairs_text("column", letter["columns"], full);
   }
   if (!letter["mapped"].is_true()) {
-    return out + "row as received:\n" + bytes_text(letter["raw_row"]) + "\n";
+    return out + "row as received:\n" + bytes_text(letter["raw_row"], full) + "\n";
   }
   out += line_if("partition", letter["partition"]) + line_if("timestamp", letter["timestamp_ms"]);
-  out += line_of("key", bytes_text(letter["key"]));
-  out += pairs_text("header", letter["headers"]);
-  return out + "payload:\n" + bytes_text(letter["value"]) + "\n";
+  out += line_of("key", bytes_text(letter["key"], full));
+  out += pairs_text("header", letter["headers"], full);
+  return out + "payload:\n" + bytes_text(letter["value"], full) + "\n";
 }
 
-ControlText::ControlText(std::string command, bool json, bool dry_run)
-    : command_(std::move(command)),
-      json_(json),
-      dry_run_(dry_run),
-      terminal_(isatty(STDERR_FILENO) == 1) {}
+ControlText::ControlText(const CommandFlags& flags)
+    : flags_(flags), command_(flags.command), json_(flags.json), dry_run_(flags.letters.dry_run) {}
 
 Result<std::optional<int>> ControlText::show(const std::string& line) {
   const auto members = JsonDom::parse(line).value_or(JsonDom()).members();
   if (members.size() != 1) {
-    return fail(ErrorKind::fatal, "the relay's answer makes no sense",
+    return fail(ErrorKind::fatal, "cannot read the relay's answer",
                 "use the outrider of the same version as the running relay");
   }
   const auto& [kind, content] = members.front();
   if (kind == "progress") {
-    if (!json_) {
-      progress(content);
-    }
+    OUTRIDER_TRY(progress(content));
     return std::optional<int>();
   }
-  end_progress();
+  progress_.clear();
   if (kind == "error") {
     // A refused configuration has a line for each problem.
     const auto shown = command_ == "reload" ? shown_lines : shown_text;
@@ -190,38 +231,33 @@ Result<std::optional<int>> ControlText::show(const std::string& line) {
   return std::optional<int>(code);
 }
 
-void ControlText::progress(const JsonDom& tree) {
-  std::string text;
-  if (command_ == "reload") {
-    text = "reloading";
-  } else if (tree.has("sent")) {
-    const bool known = !tree["matched"].text().empty();
-    const bool exactly = tree["matched_exactly"].is_true() || command_ == "republish";
-    text = "sent " + tree["sent"].text() +
-           (known ? (exactly ? " of about " : " of more than ") + tree["matched"].text() : "");
-  } else if (tree.has("discarded")) {
-    text = "discarded " + tree["discarded"].text();
-  } else {
-    text = "read " + tree["matched"].text();
+Result<> ControlText::progress(const JsonDom& tree) {
+  const std::string counts = counts_text(command_, tree);
+  const std::string reason = shown_text(tree["waiting"].text());
+  const auto now = std::chrono::steady_clock::now();
+  if (std::exchange(counts_, counts) != counts) waiting_since_.reset();
+  if (!json_) {
+    progress_.show(reason.empty() ? counts : counts + ", waiting: " + reason,
+                   !reason.empty() && !std::exchange(reason_shown_, true));
   }
-  if (tree.has("waiting")) {
-    text += ", waiting: " + shown_text(tree["waiting"].text());
-  }
-  // A longer line before this one is wiped to its end.
-  std::fprintf(stderr, terminal_ ? "\r%s\x1b[K" : "%s\n", text.c_str());
-  std::fflush(stderr);
-  progress_open_ = terminal_;
-}
-
-void ControlText::end_progress() {
-  if (std::exchange(progress_open_, false)) {
-    std::fputc('\n', stderr);
-  }
+  if (reason.empty() || command_ == "reload") return {};  // The relay limits a reload itself.
+  waiting_since_ = waiting_since_.value_or(now);
+  const std::chrono::seconds limit(flags_.timeout_seconds);
+  if (limit.count() == 0 || now - *waiting_since_ < limit) return {};
+  // A record that the producer has taken cannot be called back, so a retry outlives its command.
+  const bool continues = command_.starts_with("dead-letters.") && tree.has("sent");
+  return fail(ErrorKind::transient,
+              fmt::format("no progress for {} s ({}): {}", limit.count(), counts, reason),
+              continues ? "nothing is lost: the running relay finishes this retry when it can, and "
+                          "outrider dead-letters list shows what is left"
+                        : "nothing is lost: run the command again when that is resolved, or wait "
+                          "longer with --timeout",
+              "COMMAND_TIMEOUT");
 }
 
 void ControlText::row(const JsonDom& tree) {
   if (command_ == "dead-letters.show") {
-    std::fputs(letter_text(tree).c_str(), stdout);
+    std::fputs(letter_text(tree, flags_.letters.full).c_str(), stdout);
     return;
   }
   std::string out;
@@ -265,7 +301,9 @@ int ControlText::result(const JsonDom& tree) {
   }
   for (const JsonDom& pipeline : tree["pipelines"].elements()) {
     std::printf("pipeline %s %s\n", shown_text(pipeline["name"].text()).c_str(),
-                pipeline["paused_by_operator"].is_true() ? "is paused" : "goes on");
+                pipeline["paused_by_operator"].is_true()
+                    ? "is paused: new events wait in PostgreSQL until you run outrider resume"
+                    : "is resumed");
   }
   return kExitOk;
 }
@@ -292,12 +330,30 @@ int ControlText::republish_result(const JsonDom& tree) const {
   if (!json_ && dry_run_) {
     std::printf("%s\n", known ? (rows + " would be sent (--dry-run)").c_str()
                               : "too many rows to be counted in a few seconds (--dry-run)");
-  } else if (!json_) {
-    std::printf("sent %s: %s delivered, %s could not be sent and stay in their table\n",
-                counted(tree["sent"], "row", "rows").c_str(), tree["delivered"].text().c_str(),
-                tree["refused"].text().c_str());
   }
-  return tree.has("refused") && tree["refused"].text() != "0" ? kExitPoison : kExitOk;
+  if (dry_run_) return kExitOk;
+  const std::string refused = tree["refused"].text();
+  if (!json_) {
+    std::printf("republished %s\n", counted(tree["delivered"], "event", "events").c_str());
+  }
+  if (!json_ && refused != "0") {
+    std::printf("%s could not be sent; the relay's log has their ids and the reasons\n",
+                refused.c_str());
+  }
+  const RepublishFlags& asked = flags_.republish;
+  const std::size_t ids = std::set(asked.ids.begin(), asked.ids.end()).size();
+  const auto found = parse_number<std::size_t>(tree[known ? "matched" : "sent"].text()).value_or(0);
+  // Another filter may be meant to leave out some of the ids.
+  const bool narrowed = !(asked.where + asked.table + flags_.since + flags_.until).empty();
+  const bool lacks_ids = found < ids && (found == 0 || !narrowed);
+  if (lacks_ids) {
+    std::fprintf(stderr,
+                 "outrider: no matching outbox row for %zu of %zu ids; a row that was deleted "
+                 "cannot be republished\n",
+                 ids - found, ids);
+  }
+  if (refused != "0") return kExitPoison;
+  return lacks_ids ? kExitUsage : kExitOk;
 }
 
 int ControlText::letters_result(const JsonDom& tree) const {
@@ -305,7 +361,8 @@ int ControlText::letters_result(const JsonDom& tree) const {
   const int code = tree.has("refused") && tree["refused"].text() != "0" ? kExitPoison : kExitOk;
   if (command_ == "dead-letters.show") {
     if (none) {
-      std::fputs("outrider: there is no dead letter of this number\n", stderr);
+      std::fputs("outrider: there is no such dead letter; see outrider dead-letters list\n",
+                 stderr);
     }
     return none ? kExitUsage : kExitOk;
   }
@@ -313,23 +370,17 @@ int ControlText::letters_result(const JsonDom& tree) const {
     return code;
   }
   if (none && !tree.has("sent")) {
-    std::fputs("nothing matches\n", stdout);
+    std::fputs("no dead letters found\n", stdout);
   } else if (dry_run_ || command_ == "dead-letters.list") {
     std::printf("%s%s\n", letters_counted(tree["matched"]).c_str(),
                 dry_run_ ? ", nothing was changed (--dry-run)" : "");
   } else if (tree.has("queued")) {
-    std::printf("%s back at the first attempt, to be sent by polling\n",
+    std::printf("%s queued for the next poll, with the attempts reset\n",
                 letters_counted(tree["queued"]).c_str());
   } else if (tree.has("discarded")) {
     std::printf("discarded %s\n", letters_counted(tree["discarded"]).c_str());
   } else {
-    std::printf("sent %s: %s delivered, %s refused, %s left behind a refused one\n",
-                letters_counted(tree["sent"]).c_str(), tree["delivered"].text().c_str(),
-                tree["refused"].text().c_str(), tree["skipped"].text().c_str());
-    if (code == kExitPoison) {
-      std::fputs("outrider dead-letters show NUMBER says why\n", stdout);
-      std::fputs("If a setting is the cause, change it, run outrider reload, and retry.\n", stdout);
-    }
+    std::fputs(retry_text(tree).c_str(), stdout);
   }
   return code;
 }

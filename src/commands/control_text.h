@@ -9,6 +9,8 @@
 #include <optional>
 #include <string>
 
+#include "commands/control_client.h"
+#include "commands/progress_line.h"
 #include "outrider/base/json.h"
 #include "outrider/base/result.h"
 
@@ -16,35 +18,36 @@ namespace outrider {
 
 class ControlText {
  public:
-  ControlText(std::string command, bool json, bool dry_run);
+  explicit ControlText(const CommandFlags& flags);
 
   /// Show one line of the answer; after the last one the exit code. Error: what the relay said, or
   /// that the line makes no sense.
   Result<std::optional<int>> show(const std::string& line);
 
-  /// A progress line that stands alone on a terminal gets its line break.
-  void end_progress();
-
  private:
-  void progress(const JsonDom& tree);
+  /// Error: the command has waited for longer than --timeout.
+  Result<> progress(const JsonDom& tree);
   void row(const JsonDom& tree);
   int result(const JsonDom& tree);
   int restart_result(const JsonDom& tree) const;
   int republish_result(const JsonDom& tree) const;
   int letters_result(const JsonDom& tree) const;
 
+  const CommandFlags flags_;
   std::string command_;
   bool json_;
   bool dry_run_;
-  bool terminal_;
   bool head_shown_ = false;
-  bool progress_open_ = false;
+  bool reason_shown_ = false;
+  ProgressLine progress_;
+  std::string counts_;  ///< Of the last progress line.
+  std::optional<std::chrono::steady_clock::time_point> waiting_since_;
 };
 
 /// For one line of a terminal: control characters and bytes that are no UTF-8 as escapes.
 std::string shown_text(const std::string& text);
 
 /// The whole of `outrider dead-letters show`.
-std::string letter_text(const JsonDom& letter);
+std::string letter_text(const JsonDom& letter, bool full = false);
 
 }  // namespace outrider

@@ -11,6 +11,7 @@
 #include "commands/admin_session.h"
 #include "commands/doctor/doctor_input.h"
 #include "commands/init_targets.h"
+#include "outrider/base/text.h"
 #include "outrider/config/secrets.h"
 #include "outrider/route/outbox_layout.h"
 #include "postgres/checkpoints/checkpoint_sql.h"
@@ -37,6 +38,7 @@ struct Found {
   ServerFacts server;
   DoctorFacts more;
   bool has_publication = false;
+  bool shares_publication = false;  ///< It exists, but another connector may read it.
   bool has_trigger = false;  ///< The event trigger watches tables for the slot.
   bool may_remove_trigger = false;
   std::vector<QualifiedName> tables;
@@ -98,6 +100,25 @@ Result<Found> look(SqlSession& session, const PipelineConfig& pipeline, bool tab
   return found;
 }
 
+/// Debezium's connectors share one publication by default, and the catalog does not say which slot
+/// reads which.
+Result<> spare_shared_publication(SqlSession& session, const PipelineConfig& pipeline,
+                                  Found& found) {
+  OUTRIDER_TRY(const QueryResult others,
+               session.query("SELECT 1 FROM pg_catalog.pg_replication_slots WHERE plugin = "
+                             "'pgoutput' AND database = pg_catalog.current_database() AND "
+                             "slot_name <> " +
+                             quote_literal(pipeline.source.slot)));
+  found.shares_publication = found.has_publication && !others.rows.empty();
+  if (!found.shares_publication) return {};
+  found.has_publication = false;
+  std::printf(
+      "The publication stays, because the connector of another slot may read it. To drop it "
+      "too, add --publication %s\n",
+      shell_word(pipeline.source.publication).c_str());
+  return {};
+}
+
 Result<> check_slot(const Found& found, const PipelineConfig& pipeline) {
   if (!found.server.slot) return {};
   const SlotFacts& slot = *found.server.slot;
@@ -125,6 +146,7 @@ std::string foreign_statement(const Found& found, const PipelineConfig& pipeline
       "SELECT 'publication ' || pg_catalog.quote_ident(pubname) AS what "
       "FROM pg_catalog.pg_publication WHERE pubname = " +
       quote_literal(pipeline.source.publication) + kOwned + "pubowner, 'USAGE')";
+  if (found.shares_publication) sql += " AND false";
   std::vector<QualifiedName> tables = found.tables;
   if (found.has_letters && !found.letters_wait) {
     tables.push_back({"outrider", "dead_letters"});
@@ -282,10 +304,14 @@ Result<> teardown_command(const LoadRequest& request, const TeardownFlags& flags
   }
   OUTRIDER_TRY(const auto session,
                open_admin_session(conninfo, kName, flags.dsn.empty() ? "source.dsn" : "--dsn"));
-  OUTRIDER_TRY(const Found found, look(*session, pipeline, flags.tables));
+  OUTRIDER_TRY(Found found, look(*session, pipeline, flags.tables));
   OUTRIDER_TRY(check_slot(found, pipeline));
+  if (pipeline.route.router == RouterKind::debezium && flags.publication.empty()) {
+    OUTRIDER_TRY(spare_shared_publication(*session, pipeline, found));
+  }
   OUTRIDER_TRY(check_owner(*session, found, pipeline));
   const std::vector<Step> steps = plan(found, pipeline);
+  if (steps.empty() && found.shares_publication) return {};
   if (steps.empty()) {
     std::printf("nothing to drop: database \"%s\" has no slot \"%s\" and no publication \"%s\"\n",
                 found.server.database.c_str(), pipeline.source.slot.c_str(),

@@ -35,7 +35,8 @@ const std::vector<Option> kOptions = {
      "`resume`, `restart`, `reload`, `log-level`, `republish` and `dead-letters` reach this "
      "process, for example `/run/outrider-shop/control.sock`. Only the relay's user and root may "
      "use it; its folder has to exist. `${config_name}` stands for the file's name without "
-     "its extension. Empty: no such commands.",
+     "its extension. `auto`: the relay chooses a path, and runs without a socket if it finds none. "
+     "Empty: no such commands.",
      {.may_be_empty = true}},
     {PIPELINE_OPTION(name),
      "Name of the pipeline in logs, metrics and overrides: a-z, 0-9, _ and -. Must be "

@@ -272,10 +272,11 @@ class Validator {
   }
 
   void control_socket(const std::string& path) {
-    if (!path.empty() && (path.front() != '/' || path.size() > kSocketPathBytesMax)) {
+    if (!path.empty() && path != "auto" &&
+        (path.front() != '/' || path.size() > kSocketPathBytesMax)) {
       problem("control.socket", "found \"" + path + "\"; allowed: an absolute path of at most " +
                                     std::to_string(kSocketPathBytesMax) +
-                                    " bytes, or an empty text for no socket");
+                                    " bytes, auto, or an empty text for no socket");
     }
   }
 

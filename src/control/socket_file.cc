@@ -62,6 +62,19 @@ sockaddr_un address_of(const std::string& path) {
 
 int unix_socket() { return socket(AF_UNIX, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0); }
 
+/// Zero if a process listens at the path, or else the errno of the attempt to connect.
+int probe(const std::string& path) {
+  const UniqueFd socket(unix_socket());
+  if (socket.get() < 0) {
+    return errno;
+  }
+  const sockaddr_un address = address_of(path);
+  const int result =
+      connect(socket.get(), reinterpret_cast<const sockaddr*>(&address), sizeof(address));
+  // A full queue of connections (EAGAIN) is a living process too.
+  return result == 0 || errno == EAGAIN ? 0 : errno;
+}
+
 /// Nothing is there any more, or an error.
 Result<> clear_the_way(const std::string& path) {
   struct stat found {};
@@ -72,20 +85,14 @@ Result<> clear_the_way(const std::string& path) {
     return refused(path, "a file that is not a socket has this name",
                    "move it away, or set control.socket to another path");
   }
-  const UniqueFd probe(unix_socket());
-  if (probe.get() < 0) {
-    return refused(path, errno);
-  }
-  const sockaddr_un address = address_of(path);
-  // A full queue of connections (EAGAIN) is a living process too.
-  if (connect(probe.get(), reinterpret_cast<const sockaddr*>(&address), sizeof(address)) == 0 ||
-      errno == EAGAIN) {
+  const int error = probe(path);
+  if (error == 0) {
     return refused(path, "a running process answers there",
                    "stop that relay, or give each relay on this machine a control.socket of its "
                    "own");
   }
-  if (errno != ECONNREFUSED && errno != ENOENT) {
-    return refused(path, errno);
+  if (error != ECONNREFUSED && error != ENOENT) {
+    return refused(path, error);
   }
   return unlink(path.c_str()) == 0 || errno == ENOENT ? Result<>() : Result<>(refused(path, errno));
 }
@@ -110,6 +117,10 @@ SocketFile::~SocketFile() {
   if (fd() >= 0 && is_in_place()) {
     (void)unlink(path_.c_str());
   }
+}
+
+bool SocketFile::is_answered(const std::string& path) {
+  return path.size() <= kControlPathBytesMax && probe(path) == 0;
 }
 
 bool SocketFile::is_in_place() const {

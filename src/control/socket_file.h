@@ -22,6 +22,8 @@ class SocketFile {
   ~SocketFile();
 
   static Result<SocketFile> open(const std::string& path);
+  /// Whether a process listens at this path.
+  static bool is_answered(const std::string& path);
 
   int fd() const { return fd_.get(); }
   const std::string& path() const { return path_; }

@@ -12,6 +12,7 @@
 #include "outrider/base/text.h"
 #include "outrider/base/version.h"
 #include "outrider/config/load.h"
+#include "outrider/control/automatic_socket.h"
 #include "pipeline/polled_overlap.h"
 
 namespace outrider {
@@ -72,7 +73,10 @@ Result<std::unique_ptr<Application>> Application::create(const Config& config,
   raise_open_files_limit();
   OUTRIDER_TRY(auto loop, EventLoop::create());
   std::unique_ptr<Application> app(new Application(config, request, log, clock, std::move(loop)));
-  const CommandAccess access = command_access(config, request.load);
+  CommandAccess access = command_access(config, request.load);
+  if (access.control_socket == kAutomaticSocket && !request.dry_run) {
+    access.control_socket = app->open_automatic_control(request.load);
+  }
   // HTTP first: /readyz gives its reason before the first connection is made.
   // A dry run has no port: it is run by hand, often beside the relay that has it.
   if (!config.http.listen.empty() && !request.dry_run) {
@@ -85,7 +89,7 @@ Result<std::unique_ptr<Application>> Application::create(const Config& config,
   for (const PipelineConfig& pipeline : config.pipelines) {
     OUTRIDER_TRY(app->pipelines_.add(pipeline, false));
   }
-  if (!config.control.socket.empty() && !request.dry_run) {
+  if (!access.control_socket.empty() && !request.dry_run) {
     OUTRIDER_TRY(app->open_control(access));
   }
   if (!request.dry_run) {
@@ -96,15 +100,29 @@ Result<std::unique_ptr<Application>> Application::create(const Config& config,
       {{"version", kVersion},
        {"pipelines", config.pipelines.size()},
        {"http_port", app->http_ ? std::to_string(app->http_->port()) : "off"},
-       {"control_socket", app->control_ ? config.control.socket : "off"},
+       {"control_socket", app->control_ ? access.control_socket : "off"},
        {"delivery", request.dry_run ? "dry run, nothing is confirmed" : guarantees_of(config)}});
   return app;
 }
 
 Application::~Application() = default;
 
+std::string Application::open_automatic_control(const LoadRequest& load) {
+  auto opened = open_automatic_socket(*loop_, config_file_of(load).value_or(""));
+  if (!opened) {
+    log_.write(LogLevel::warn,
+               "events are relayed, but commands such as outrider status cannot reach this relay",
+               {{"reason", opened.error().message}, {"hint", opened.error().hint}});
+    return {};
+  }
+  control_ = std::move(opened->server);
+  return opened->path;
+}
+
 Result<> Application::open_control(const CommandAccess& access) {
-  OUTRIDER_TRY(control_, ControlServer::create(*loop_, access.control_socket));
+  if (!control_) {
+    OUTRIDER_TRY(control_, ControlServer::create(*loop_, access.control_socket));
+  }
   control_socket_ = access.control_socket;
   remove_exit_note(control_socket_);
   commands_ = std::make_unique<ControlCommands>(*control_, log_, std::vector<ControlTarget*>{},

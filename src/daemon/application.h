@@ -55,6 +55,8 @@ class Application {
   Application(const Config& config, const RunRequest& request, Log& log, const Clock& clock,
               std::unique_ptr<EventLoop> loop);
 
+  /// Returns the socket's path, or nothing after a warning: the relay starts either way.
+  std::string open_automatic_control(const LoadRequest& load);
   Result<> open_control(const CommandAccess& access);
   ExitCode turn_until_stopped();
   void find_service_manager();

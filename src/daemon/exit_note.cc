@@ -31,6 +31,10 @@ void remove_exit_note(const std::string& socket_path) {
   (void)::unlink(exit_note_path(socket_path).c_str());
 }
 
+bool has_exit_note(const std::string& socket_path) {
+  return ::access(exit_note_path(socket_path).c_str(), F_OK) == 0;
+}
+
 std::optional<JsonDom> read_exit_note(const std::string& socket_path) {
   const UniqueFd file(
       ::open(exit_note_path(socket_path).c_str(), O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC));

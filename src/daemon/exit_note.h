@@ -14,6 +14,7 @@ namespace outrider {
 
 void write_exit_note(const std::string& socket_path, const std::string& json);
 void remove_exit_note(const std::string& socket_path);
+bool has_exit_note(const std::string& socket_path);
 std::optional<JsonDom> read_exit_note(const std::string& socket_path);
 
 }  // namespace outrider

@@ -1,10 +1,8 @@
 #include "daemon/run_end.h"
 
 #include <algorithm>
-#include <cctype>
-#include <ctime>
 
-#include "outrider/base/parse_number.h"
+#include "config/time_argument.h"
 
 namespace outrider {
 namespace {
@@ -14,60 +12,8 @@ using std::chrono::seconds;
 constexpr seconds kLook{1};
 /// A commit's time is taken a moment before it is in the WAL.
 constexpr seconds kCommitDelay{1};
-/// The end of the year 9999, and as far back: sums with it do not run over.
-constexpr std::int64_t kSecondsMax = 253'402'300'799;
-
-tl::unexpected<Error> no_time(const std::string& text) {
-  return fail(
-      ErrorKind::configuration, "\"" + text + "\" is no time",
-      "write it as 2026-02-03T04:05:06Z, with an offset such as +01:00 in place of Z, or as "
-      "@SECONDS since 1970");
-}
-
-/// "Z", "+01:00", "+0100", "+01" or nothing.
-std::optional<seconds> offset_of(std::string_view text) {
-  if (text.empty() || text == "Z") {
-    return seconds(0);
-  }
-  std::string digits;
-  for (const char c : text.substr(1)) {
-    if (std::isdigit(static_cast<unsigned char>(c)) != 0) {
-      digits += c;
-    } else if (c != ':') {
-      return std::nullopt;
-    }
-  }
-  if ((text.front() != '+' && text.front() != '-') || (digits.size() != 2 && digits.size() != 4)) {
-    return std::nullopt;
-  }
-  const int hours = std::stoi(digits.substr(0, 2));
-  const int minutes = digits.size() == 4 ? std::stoi(digits.substr(2)) : 0;
-  const seconds offset(hours * 3'600 + minutes * 60);
-  return text.front() == '-' ? -offset : offset;
-}
 
 }  // namespace
-
-Result<WallTime> parse_time(const std::string& text) {
-  if (text.starts_with('@')) {
-    const std::optional<std::int64_t> since_1970 = parse_number(text.substr(1));
-    if (!since_1970) {
-      return no_time(text);
-    }
-    return WallTime(seconds(std::clamp(*since_1970, -kSecondsMax, kSecondsMax)));
-  }
-  std::tm parts{};
-  const char* rest = strptime(text.c_str(), "%Y-%m-%dT%H:%M:%S", &parts);
-  if (rest == nullptr) {
-    parts = std::tm{};
-    rest = strptime(text.c_str(), "%Y-%m-%d %H:%M:%S", &parts);
-  }
-  const std::optional<seconds> offset = rest == nullptr ? std::nullopt : offset_of(rest);
-  if (!offset) {
-    return no_time(text);
-  }
-  return WallTime(seconds(timegm(&parts)) - *offset);
-}
 
 Result<RunUntil> parse_until(const UntilFlags& flags) {
   RunUntil until;
@@ -80,7 +26,7 @@ Result<RunUntil> parse_until(const UntilFlags& flags) {
     }
   }
   if (!flags.time.empty()) {
-    OUTRIDER_TRY(until.bound.time, parse_time(flags.time));
+    OUTRIDER_TRY(until.bound.time, parse_time(flags.time, SystemClock().now().wall));
   }
   if (flags.idle_seconds) {
     until.idle = seconds(*flags.idle_seconds);

@@ -29,11 +29,8 @@ struct RunUntil {
   std::optional<std::chrono::seconds> idle;
 };
 
-/// Errors: `configuration` for a text that is no position or no time. The time is UTC where it
-/// names no other zone: 2026-02-03T04:05:06Z, 2026-02-03 04:05:06+01:00, or @SECONDS since 1970.
+/// Errors: `configuration` for a text that is no position or no time.
 Result<RunUntil> parse_until(const UntilFlags& flags);
-/// A time on the command line: ISO 8601, UTC unless it has an offset, or @SECONDS.
-Result<WallTime> parse_time(const std::string& text);
 
 class RunEnd {
  public:

@@ -459,8 +459,9 @@ Result<std::unique_ptr<RecordMapper>> make_debezium_mapper(const OutboxConfig& o
   OUTRIDER_TRY(check_hidden(tables.names(), columns, transforms.options()));
   auto context = std::make_unique<ContextHeaders>(properties, std::move(run_id), has_context);
   constexpr std::size_t kOthers = 5;  // The old key, the id, and three of a trace's context.
-  const std::size_t headers =
-      context->all().size() + kOthers + transforms.options().placements.size();
+  const std::size_t headers = context->all().size() + kOthers +
+                              transforms.options().placements.size() +
+                              transforms.inserted_headers();
   OUTRIDER_TRY(Converters converters, Converters::create(properties, headers, ids));
   OUTRIDER_TRY(MessageFilter messages, MessageFilter::create(properties));
   DebeziumMapper::Parts parts{std::move(tables),     std::move(messages),

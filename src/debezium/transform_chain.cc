@@ -13,6 +13,7 @@ constexpr std::string_view kRouter = "io.debezium.transforms.outbox.EventRouter"
 constexpr std::string_view kDecoder =
     "io.debezium.connector.postgresql.transforms.DecodeLogicalDecodingMessageContent";
 constexpr std::string_view kRegexRouter = "org.apache.kafka.connect.transforms.RegexRouter";
+constexpr std::string_view kInsertHeader = "org.apache.kafka.connect.transforms.InsertHeader";
 
 struct Transform {
   std::string name;
@@ -56,11 +57,28 @@ Result<TopicPattern> make_rename(const Transform& transform) {
   return fail(in_words_of(std::move(rename).error(), prefix + "regex", prefix + "replacement"));
 }
 
+Result<HeaderLiteral> make_literal(const Transform& transform) {
+  const std::string subject = "Debezium property transforms." + transform.name;
+  if (!transform.options.contains("header") || !transform.options.contains("value.literal")) {
+    return fail(ErrorKind::configuration, subject + " needs header and value.literal",
+                "set both, as Kafka's InsertHeader requires");
+  }
+  std::optional<HeaderLiteral> literal =
+      parse_header_literal(transform.options.at("value.literal"));
+  if (literal) return std::move(*literal);
+  return fail(ErrorKind::configuration,
+              subject +
+                  ".value.literal looks like a date, time, list, map or unusual number, which "
+                  "Kafka would reformat",
+              "use a plain number, or a text that begins with a letter");
+}
+
 }  // namespace
 
 Result<TransformChain> TransformChain::create(const DebeziumProperties& properties) {
   std::optional<TransformChain> chain;
   std::optional<bool> decodes;
+  std::vector<InsertedHeader> inserted;
   for (const Transform& transform : list_transforms(properties)) {
     if (transform.options.count("predicate") > 0) {
       return fail(ErrorKind::configuration,
@@ -75,6 +93,9 @@ Result<TransformChain> TransformChain::create(const DebeziumProperties& properti
       chain = TransformChain(std::move(router));
     } else if (transform.type == kDecoder && !chain) {
       OUTRIDER_TRY(decodes, read_switch(transform.options, "fields.null.include", false));
+    } else if (transform.type == kInsertHeader) {
+      OUTRIDER_TRY(HeaderLiteral literal, make_literal(transform));
+      inserted.push_back({transform.options.at("header"), std::move(literal), !chain});
     } else if (transform.type == kRegexRouter) {
       OUTRIDER_TRY(TopicPattern rename, make_rename(transform));
       // Before the router it names a topic that the router replaces.
@@ -92,12 +113,18 @@ Result<TransformChain> TransformChain::create(const DebeziumProperties& properti
                 "set transforms to outbox and transforms.outbox.type to " + std::string(kRouter));
   }
   chain->decodes_messages_ = decodes;
+  chain->inserted_ = std::move(inserted);
   return std::move(*chain);
 }
 
 Result<bool> TransformChain::apply(const OutboxChange& change, RoutedRecord& record) {
   OUTRIDER_TRY(const bool routed, router_.route(change, record));
   if (!routed) return false;
+  auto early = std::ssize(change.headers);
+  for (const auto& [name, literal, before_router] : inserted_) {
+    record.headers.insert(before_router ? record.headers.begin() + early++ : record.headers.end(),
+                          ConnectHeader{name, {literal.schema, &literal.value}});
+  }
   for (TopicPattern& rename : renames_) {
     OUTRIDER_TRY(record.topic, rename.apply(record.topic));
   }

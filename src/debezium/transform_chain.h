@@ -1,9 +1,9 @@
 // TransformChain: the single message transforms of a connector, as far as an outbox needs them.
 //
 // One outbox event router; before it perhaps DecodeLogicalDecodingMessageContent, for events
-// without a table; after it Kafka's RegexRouter, any number. Owns the compiled patterns. Thread:
-// loop. Errors: create() `configuration`: no router in the chain, or a transform that is not known
-// here.
+// without a table; after it Kafka's RegexRouter, and anywhere its InsertHeader, any number. Owns
+// the compiled patterns. Thread: loop. Errors: create() `configuration`: no router in the chain, or
+// a transform that is not known here.
 #pragma once
 
 #include <optional>
@@ -11,6 +11,7 @@
 #include <vector>
 
 #include "debezium/connect/converter.h"
+#include "debezium/connect/header_literal.h"
 #include "debezium/outbox_router.h"
 #include "outrider/base/result.h"
 #include "outrider/route/topic_pattern.h"
@@ -34,11 +35,20 @@ class TransformChain {
   /// Whether logical messages are events, and if so whether their null members count.
   const std::optional<bool>& decodes_messages() const { return decodes_messages_; }
 
+  std::size_t inserted_headers() const { return inserted_.size(); }
+
  private:
+  struct InsertedHeader {
+    std::string name;
+    HeaderLiteral literal;
+    bool before_router = false;
+  };
+
   explicit TransformChain(OutboxRouter router) : router_(std::move(router)) {}
 
   OutboxRouter router_;
   std::vector<TopicPattern> renames_;
+  std::vector<InsertedHeader> inserted_;
   std::optional<bool> decodes_messages_;
 };
 

@@ -62,15 +62,19 @@ Result<std::vector<std::string>> conditions_of(const PagedTable& table,
     conditions.push_back(quote_always(table.columns[layout.id].name) + " IN (" +
                          join(order.ids, ", ", quote_literal) + ")");
   }
-  if (!order.since.empty()) {
-    const std::string time =
-        find_column(table.columns, "created_at") ? "created_at" : config.cleanup.time_column;
+  std::string time = order.time_column;
+  if (time.empty()) {
+    time = find_column(table.columns, "created_at") ? "created_at" : config.cleanup.time_column;
+  }
+  for (const auto& [comparison, bound] :
+       {std::pair(" >= ", order.since), std::pair(" < ", order.until)}) {
+    if (bound.empty()) continue;
     if (!find_column(table.columns, time)) {
       return fail(ErrorKind::configuration,
                   "table " + quote_table_name(table.name) + " has no column " + time,
-                  "name the column that holds the time: --where \"my_column >= '…'\"");
+                  "name the column that holds the time of insertion with --time-column");
     }
-    conditions.push_back(quote_identifier(time) + " >= " + quote_literal(order.since));
+    conditions.push_back(quote_identifier(time) + comparison + quote_literal(bound));
   }
   if (!order.where.empty()) {
     conditions.push_back(order.where);
@@ -133,6 +137,16 @@ struct Republish::Parts {
     config.delivery.witness = false;
   }
 
+  /// Grows whenever a read of the tables has returned.
+  std::uint64_t reads() const {
+    return (source->ready() ? 1 : 0) +
+           (relay ? relay->counters().events + relay->counters().dead_letters : 0);
+  }
+
+  std::string database_wait() const {
+    return !lock_wait.empty() && reads() == reads_at_lock ? lock_wait : observer.source_trouble();
+  }
+
   PipelineConfig config;
   const Relay* const live;
   const bool only_count;
@@ -147,6 +161,8 @@ struct Republish::Parts {
   std::optional<Error> count_error;
   bool counting = false;
   std::map<std::string, Error> unread;  ///< By the name of a match.
+  std::string lock_wait;
+  std::uint64_t reads_at_lock = 0;
 };
 
 Republish::Republish(std::unique_ptr<Parts> parts) : parts_(std::move(parts)) {}
@@ -162,12 +178,18 @@ Result<std::unique_ptr<Republish>> Republish::create(EventLoop& loop, Log& log, 
     if (table.fault) unread.insert_or_assign(table.name, *table.fault);
   };
   RelayLog& observer = parts->observer;
+  const auto note = [&self = *parts, write = observer.source_notes()](const SourceNote& each) {
+    write(each);
+    if (!each.message.starts_with(kLockWaitNote)) return;
+    self.lock_wait = each.message;
+    self.reads_at_lock = self.reads();
+  };
   parts->source = std::make_unique<TableSource>(
       make_snapshot_reader(
           loop, config.source, config.route,
           [dsn = config.source.dsn] { return resolve_conninfo(dsn); }, std::move(tables),
           [config, order](const PagedTable& table) { return conditions_of(table, config, order); },
-          observer.source_notes(), note_unread),
+          note, note_unread),
       observer.source_notes(), config.sink());
   if (!order.dry_run) {
     parts->registry = make_schema_registry(given, false);
@@ -211,6 +233,7 @@ RepublishProgress Republish::progress() const {
     progress.matched = parts.source->total();
   }
   if (parts.only_count) {
+    progress.waiting = parts.database_wait();
     progress.error = parts.count_error;
     progress.done = parts.source->ready() || parts.count_error;
     if (progress.done && !progress.error) progress.error = unread_tables(parts.unread);
@@ -220,7 +243,7 @@ RepublishProgress Republish::progress() const {
   progress.sent = counters.events + counters.dead_letters;
   progress.delivered = counters.acknowledged;
   progress.refused = counters.dead_letters;
-  progress.waiting = parts.observer.source_trouble();
+  progress.waiting = parts.database_wait();
   if (progress.waiting.empty()) {
     progress.waiting = parts.sink->broker_trouble();
   }

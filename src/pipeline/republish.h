@@ -30,6 +30,8 @@ struct RepublishOrder {
   std::string since;     ///< Of created_at.
   bool dry_run = false;  ///< Only count.
   std::string table = {};  ///< One outbox table; empty: all.
+  std::string until = {};
+  std::string time_column = {};  ///< Empty: created_at, or else cleanup.time_column.
 };
 
 struct RepublishProgress {

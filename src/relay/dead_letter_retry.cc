@@ -272,6 +272,9 @@ void DeadLetterRetry::finish_letter(DeadLetterReader& place, const Error* error,
   outcome.delivered = error == nullptr;
   if (error != nullptr) {
     ++progress_.refused;
+    if (progress_.running && progress_.refusals.size() < RetryProgress::kRefusalsMax) {
+      progress_.refusals.push_back({letter.number, letter.event_id, *error});
+    }
     outcome.code = error->code;
     outcome.message = error->message;
     outcome.retry_after = retry_delay(config_, letter.attempts + 1);

@@ -1,7 +1,6 @@
 #include "verify/activity.h"
 
 #include <algorithm>
-#include <cstdio>
 #include <utility>
 
 namespace outrider::verify {
@@ -20,7 +19,7 @@ void Activity::begin(std::string step, std::uint64_t total) {
   step_ = std::move(step);
   total_ = total;
   done_ = 0;
-  print(step_);
+  print(step_, true);
 }
 
 Result<> Activity::advance(std::uint64_t items) {
@@ -40,14 +39,14 @@ Result<> Activity::check() {
   }
   if (now().mono - printed_at_ >= kProgressInterval) {
     const std::string of = total_ < done_ ? "" : " of " + std::to_string(total_);
-    print(done_ == 0 ? step_ : step_ + ": " + std::to_string(done_) + of);
+    print(done_ == 0 ? step_ : step_ + ": " + std::to_string(done_) + of, false);
   }
   return {};
 }
 
-void Activity::print(const std::string& text) {
+void Activity::print(const std::string& text, bool is_new_step) {
   printed_at_ = now().mono;
-  if (!quiet_) std::fprintf(stderr, "%s: %s\n", pipeline_.c_str(), text.c_str());
+  if (!quiet_) line_.show(pipeline_ + ": " + text, is_new_step);
 }
 
 }  // namespace outrider::verify

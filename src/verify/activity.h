@@ -8,6 +8,7 @@
 #include <optional>
 #include <string>
 
+#include "commands/progress_line.h"
 #include "outrider/base/clock.h"
 #include "outrider/base/result.h"
 #include "outrider/loop/event_loop.h"
@@ -27,13 +28,16 @@ class Activity {
   /// Returns when a descriptor is ready, at the deadline, or after a tenth of a second.
   Result<> wait(std::optional<MonoTime> deadline = std::nullopt);
 
+  /// Call it before printing a result.
+  void clear_progress() { line_.clear(); }
+
   EventLoop& loop() const { return loop_; }
   const Clock& clock() const { return clock_; }
   Now now() const { return clock_.now(); }
 
  private:
   Result<> check();
-  void print(const std::string& text);
+  void print(const std::string& text, bool is_new_step);
 
   EventLoop& loop_;
   const SystemClock clock_{};
@@ -44,6 +48,7 @@ class Activity {
   std::uint64_t done_ = 0;
   std::uint64_t calls_ = 0;
   MonoTime printed_at_;
+  ProgressLine line_;
 };
 
 }  // namespace outrider::verify

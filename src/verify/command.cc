@@ -9,9 +9,8 @@
 
 #include "commands/check_config.h"
 #include "commands/forget_command.h"
-#include "daemon/run_end.h"
+#include "config/time_argument.h"
 #include "outrider/base/spill_directory.h"
-#include "outrider/base/timestamp_text.h"
 #include "outrider/route/outbox_layout.h"
 #include "pipeline/pipeline.h"
 #include "verify/relay_state.h"
@@ -90,6 +89,7 @@ Result<ExitCode> verify_pipeline(const PipelineConfig& config, const Options& op
   Comparison comparison(options.spill_directory,
                         [&activity](std::uint64_t done) { return activity.advance(done); });
   OUTRIDER_TRY(Evidence found, gather(config, options, activity, comparison));
+  activity.clear_progress();
   for (const auto& [table, why] : found.scanned.unchecked) report.add_unchecked(table, why);
   Repair repair(config, options, activity, log);
   const auto take = [&](const Row& row, const Mismatch& mismatch, bool dead_lettered) -> Result<> {
@@ -108,6 +108,7 @@ Result<ExitCode> verify_pipeline(const PipelineConfig& config, const Options& op
       activity.begin("comparing");
       verdict = judge(row.facts, mismatch.kind, known);
     }
+    activity.clear_progress();
     report.add({verdict, row.event_id, quote_table_name(found.scanned.tables[row.facts.table].name),
                 topic != nullptr ? topic->name : std::string_view(), mismatch,
                 is_known_published(row.facts, found.progress)});
@@ -115,8 +116,10 @@ Result<ExitCode> verify_pipeline(const PipelineConfig& config, const Options& op
   };
   activity.begin("comparing", comparison.size());
   OUTRIDER_TRY(comparison.finish(take));
+  activity.clear_progress();
   std::fflush(stdout);
   const Result<> repaired = repair.run(found.scanned.tables, found.scanned.listed);
+  activity.clear_progress();
   report.print_summary({found.scanned.rows, found.scanned.skipped, comparison.delivered(),
                         comparison.spilled_bytes(), repair.counts()});
   if (!repaired) return fail(repaired.error());
@@ -127,14 +130,13 @@ Result<ExitCode> verify_pipeline(const PipelineConfig& config, const Options& op
 Result<> complete_options(Options& options) {
   if ((options.include_undecidable || options.allow_compacted) && !options.republish_missing) {
     return fail(ErrorKind::configuration,
-                "--include-undecidable and --allow-compacted only widen a repair",
+                "--include-undecidable and --allow-compacted have no effect without a repair",
                 "add --republish-missing, or leave them out");
   }
   for (std::string* text : {&options.since, &options.until}) {
     if (text->empty()) continue;
-    OUTRIDER_TRY(const WallTime time, parse_time(*text));
-    const auto ms = std::chrono::floor<std::chrono::milliseconds>(time).time_since_epoch().count();
-    *text = rfc3339_text(ms).value_or(ms < 0 ? "-infinity" : "infinity");
+    OUTRIDER_TRY(const WallTime time, parse_time(*text, SystemClock().now().wall));
+    *text = sql_time_text(time);
   }
   if (!options.until.empty() && options.since >= options.until) {
     return fail(ErrorKind::configuration, "--since is not before --until",

@@ -26,7 +26,8 @@ ReasonText text_of(Reason reason) {
     case Reason::none:
       break;
     case Reason::no_topic:
-      return {"no_topic", "the topic does not exist; check that the route is the relay's"};
+      return {"no_topic",
+              "the topic does not exist; check that the relay uses the same route settings"};
     case Reason::before_first_event:
       return {"before_first_event",
               "older than every event found; if they predate the slot and are not wanted, "
@@ -42,18 +43,18 @@ ReasonText text_of(Reason reason) {
     case Reason::snapshot:
       return {"snapshot", "the snapshot is not finished; check again when it is"};
     case Reason::retention:
-      return {"retention", "retention may have removed them"};
+      return {"retention", "not in Kafka, but the topic's retention may have removed them"};
     case Reason::compaction:
-      return {"compaction", "compaction may have removed them"};
+      return {"compaction", "not in Kafka, but compaction may have removed them"};
     case Reason::unknown_policy:
       return {"unknown_policy", "the topic may be compacted; grant DESCRIBE_CONFIGS on it to know"};
     case Reason::open_transaction:
       return {"open_transaction", "an open Kafka transaction hides the topic's end; raise --wait"};
     case Reason::no_slot:
-      return {"no_slot", "this server has no usable slot that tells how far the relay has come"};
+      return {"no_slot", "this server has no usable slot to show what the relay has published"};
     case Reason::unmappable:
       return {"unmappable",
-              "this configuration makes no record of them, and no dead letter is left"};
+              "these rows cannot be routed with this configuration, and have no dead letter"};
   }
   return {"", ""};
 }

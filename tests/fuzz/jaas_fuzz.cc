@@ -5,7 +5,7 @@
 #include <string>
 
 #include "debezium/import/import_login.h"
-#include "debezium/import/jaas_line.h"
+#include "debezium/import/syntax/jaas_line.h"
 #include "outrider/base/check.h"
 #include "outrider/base/text.h"
 

@@ -28,20 +28,20 @@ struct ExitCodeHelp {
 };
 
 inline constexpr std::array<ExitCodeHelp, 11> kExitCodes = {{
-    {kExitOk, "done; after a stop: every record is acknowledged and its position confirmed"},
+    {kExitOk, "success; for run: all records sent were acknowledged and confirmed"},
     {kExitChecksFailed, "doctor and verify only: a check failed"},
     {kExitIncomplete,
-     "verify: some events are not yet relayed, dead-lettered or undecidable; reload: not all of "
-     "the file is in force yet"},
-    {kExitUsage, "the command line is wrong"},
+     "verify: some events are not yet relayed, dead-lettered or undecidable; reload: some changes "
+     "are not applied yet"},
+    {kExitUsage, "the command line is wrong, or names an event that does not exist"},
     {kExitPoison, "a row cannot be decoded, routed or sent; nothing after it was confirmed"},
-    {kExitFatal, "slot, catalogue or server state is wrong; an operator has to decide"},
+    {kExitFatal, "a slot, table or server needs an operator's attention, or a command timed out"},
     {kExitUnconfirmed,
-     "stopped before everything was confirmed (limit reached, or a second signal): nothing is "
+     "stopped before everything was confirmed (shutdown timeout, or a second signal): nothing is "
      "lost, duplicates are possible after the next start"},
     {kExitFenced,
      "exactly once: another relay took over the slot's transactions; restart it as a standby"},
-    {kExitConfiguration, "a setting, a grant or an object has to be changed first"},
+    {kExitConfiguration, "a setting, a grant or a database object must be corrected"},
     {kExitInterrupted, "verify was interrupted"},
     {134, "a bug was caught (SIGABRT); a restart continues from the confirmed position"},
 }};

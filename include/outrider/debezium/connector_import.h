@@ -23,6 +23,9 @@
 
 namespace outrider {
 
+/// How every imported configuration begins.
+inline constexpr char kImportedHead[] = "version: 1\ncontrol:\n  socket: auto\n";
+
 enum class KeyBin : std::uint8_t {
   honoured,  ///< Means the same here.
   mapped,    ///< Has an equivalent under another name.

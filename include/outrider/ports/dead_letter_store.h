@@ -35,6 +35,8 @@ struct DeadLetterFilter {
   std::vector<std::int64_t> numbers;
   std::vector<std::string> event_ids;
   std::optional<std::chrono::seconds> older_than;  ///< Since the last failure.
+  std::optional<std::int64_t> since_ms;  ///< The last failure is at or after this Unix time.
+  std::optional<std::int64_t> until_ms;  ///< The last failure is before this Unix time.
   bool due_only = false;  ///< Automatic retry: retry_after has passed, max_attempts not reached.
   /// Letters of rows from here on, given in the order of the rows instead of the letters'.
   std::optional<RowPlace> rows_from;

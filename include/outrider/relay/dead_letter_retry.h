@@ -31,13 +31,22 @@ struct RetryRequest {
   bool release_key = false;  ///< All letters of filter.parked_key, then the key is free.
 };
 
+struct RetryRefusal {
+  std::int64_t number = 0;
+  std::string event_id;
+  Error error;
+};
+
 struct RetryProgress {
+  static constexpr std::size_t kRefusalsMax = 20;
+
   bool running = false;
   std::uint64_t delivered = 0;
   std::uint64_t refused = 0;
   std::uint64_t queued = 0;    ///< Polling: not sent here, the source gives them again.
   std::uint64_t skipped = 0;   ///< Behind a refused letter of the same key.
   std::optional<Error> error;  ///< Why letters were not tried.
+  std::vector<RetryRefusal> refusals;  ///< The first kRefusalsMax.
 };
 
 class DeadLetterRetry {

@@ -64,7 +64,7 @@ int doctor_command(const LoadRequest& request, const DoctorFlags& flags) {
     }
     DoctorInput input = read_input(report->loaded.config, with_native_columns(pipeline), flags,
                                    problems_of(*report, pipeline));
-    read_relay(input);
+    read_relay(input, config_file_of(request).value_or(""));
     input.config_name = report->loaded.config_name;
     input.numbered_before = numbered;
     numbered.insert(numbered.end(), input.numbered.begin(), input.numbered.end());

@@ -94,7 +94,7 @@ struct DoctorInput {
 void read_rabbitmq(DoctorInput& input, const std::vector<std::string>& topics);
 
 /// Asks the relay at control_socket, if one is running.
-void read_relay(DoctorInput& input);
+void read_relay(DoctorInput& input, const std::string& config_file);
 
 /// After the server was read.
 void read_checkpoint_table(DoctorInput& input);

@@ -11,6 +11,7 @@
 #include "commands/match_faults.h"
 #include "outrider/base/text.h"
 #include "outrider/config/secrets.h"
+#include "outrider/control/automatic_socket.h"
 #include "outrider/debezium/outbox_columns.h"
 #include "outrider/route/outbox_layout.h"
 #include "pipeline/pipeline.h"
@@ -374,7 +375,8 @@ DoctorInput read_input(const Config& config, const PipelineConfig& pipeline,
   DoctorInput input;
   input.pipeline = pipeline;
   input.control_socket = config.control.socket;
-  input.control_folder_exists = has_folder(config.control.socket);
+  input.control_folder_exists =
+      config.control.socket == kAutomaticSocket || has_folder(config.control.socket);
   input.http_listen = config.http.listen;
   input.config_problems = std::move(problems);
   Reader reader(input, flags);

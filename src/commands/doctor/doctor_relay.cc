@@ -9,6 +9,7 @@
 #include "commands/doctor/doctor_input.h"
 #include "commands/status_text.h"
 #include "daemon/exit_note.h"
+#include "outrider/control/automatic_socket.h"
 
 namespace outrider {
 namespace {
@@ -68,11 +69,21 @@ constexpr std::array kRelayRows = {CheckRow{kRelayCheck, "Relay", "running relay
 
 }  // namespace
 
-void read_relay(DoctorInput& input) {
+void read_relay(DoctorInput& input, const std::string& config_file) {
   if (input.control_socket.empty()) return;
+  const Result<std::string> socket = input.control_socket == kAutomaticSocket
+                                         ? find_automatic_socket(config_file, has_exit_note)
+                                         : input.control_socket;
+  if (!socket) {
+    if (socket.error().kind == ErrorKind::configuration) {
+      input.relay.error = socket.error();
+      input.relay.error->hint.insert(0, "run outrider status, and ");
+    }
+    return;
+  }
   const auto end = std::chrono::steady_clock::now() + kRelaySettleTime;
   while (true) {
-    input.relay = ask_relay_once(input.control_socket, input.pipeline.name);
+    input.relay = ask_relay_once(*socket, input.pipeline.name);
     if (!may_settle(input.relay) || std::chrono::steady_clock::now() >= end) return;
     (void)poll(nullptr, 0, kRelayAskAgainMs);
   }

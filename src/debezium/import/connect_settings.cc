@@ -36,6 +36,7 @@ constexpr std::string_view kPluginClasses[] = {
     "io.debezium.transforms.outbox.EventRouter",
     "io.debezium.connector.postgresql.transforms.DecodeLogicalDecodingMessageContent",
     "org.apache.kafka.connect.transforms.RegexRouter",
+    "org.apache.kafka.connect.transforms.InsertHeader",
     "org.apache.kafka.connect.storage.StringConverter",
     "org.apache.kafka.connect.json.JsonConverter",
     "org.apache.kafka.connect.converters.ByteArrayConverter",

@@ -29,8 +29,8 @@ outrider import-debezium connector.json --bootstrap-servers kafka:9092 > outride
 `check-config` reports how each key is handled, and warns of those whose effect differs. If the
 database answers, it also fails for whatever there would stop `run`; Kafka is not asked.
 `import-debezium` prints an equivalent configuration to keep, with passwords replaced by variables
-such as `${env:DATABASE_PASSWORD}`. `doctor` and `init` also take `--debezium`, and `--set` and
-environment variables work as usual.
+such as `${env:DATABASE_PASSWORD}`. `status`, `dead-letters`, `doctor`, `teardown` and the other
+operator commands also take `--debezium`. `--set` and environment variables work as usual.
 
 - Brokers and default converters are in the Connect worker's settings. Pass `--bootstrap-servers`,
   and copy the worker's `key.converter` and `value.converter` into the file.
@@ -82,7 +82,8 @@ security protocol. Its certificates and login are Kubernetes secrets: add them a
 - `driver.X` counts as `database.X`, which wins if the file has both, unless it is empty.
 - `${env:NAME}`, `${file:/path:key}` and `${dir:/path:key}` work as in Kafka, also under names such
   as `directory`, `fileProvider` and `strimzienv`, or any whose `config.providers.NAME.class` is in
-  the file. Other providers are refused: mount the secret as a file.
+  the file. Any other provider, such as Strimzi's `${secrets:…}`, becomes an environment variable
+  named after the key: `DATABASE_PASSWORD`, and `…_2` for a second reference in one value.
 - The `whitelist` and `blacklist` keys and `ByteBufferConverter` count as their successors. In a
   file of Debezium 1.x (`database.server.name` and no `topic.prefix`) so do `sanitize.field.names`,
   `table.field.event.payload.id` and `debezium.op.invalid.behavior`. Records are those of 3.6.
@@ -140,6 +141,8 @@ constexpr std::string_view kTransformsText =
     "which the router then takes as events; refused behind it |\n"
     "| `RegexRouter` | after the router | renames its topics; before it, without effect; refused "
     "with a predicate |\n"
+    "| `InsertHeader` | anywhere | adds its text, boolean or plain number; refused with a "
+    "predicate |\n"
     "| any whose predicate is false for every event, such as a `Filter` for heartbeats | "
     "anywhere | ignored; behind the router the pattern's literal start has to show it |\n"
     "| any other | | refused, with the reason: it would change the router's records |\n\n"

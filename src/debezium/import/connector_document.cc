@@ -80,7 +80,7 @@ class DocumentReader final : private JsonHandler {
 
 Result<> add_member(ConnectorSettings& settings, const DocumentNode& member) {
   if (member.is_nested()) {
-    return fail(not_a_connector("\"" + member.key + "\" is no text, number or boolean"));
+    return fail(not_a_connector("\"" + member.key + "\" is not a text, number or boolean"));
   }
   ConnectorSetting setting{member.key, member.text, member.key};
   if (member.kind == JsonKind::null) setting.leave_out("is null, which counts as not set", true);

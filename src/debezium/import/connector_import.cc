@@ -11,6 +11,7 @@
 #include "debezium/import/import_tables.h"
 #include "debezium/import/import_transforms.h"
 #include "debezium/import/keys_avro.h"
+#include "debezium/import/syntax/snapshot_override.h"
 #include "debezium/property_word.h"
 #include "outrider/route/outbox_layout.h"
 
@@ -18,6 +19,7 @@ namespace outrider {
 namespace {
 
 constexpr char kRouterPrefix[] = "transforms.outbox.";
+constexpr std::string_view kOverridePrefix = "snapshot.select.statement.overrides.";
 constexpr std::size_t kResolvedBytesMax = std::size_t{1} << 20U;
 
 /// Keys and table names may have line breaks.
@@ -37,6 +39,23 @@ std::string_view advice_for(std::string_view key) {
            "read what it makes, or stay with Debezium";
   }
   return {};
+}
+
+KeyVerdict judge_snapshot_override(const ImportDraft& draft, std::string_view key,
+                                   const std::string& statement) {
+  const std::string mode = draft.value_of("snapshot.mode");
+  if (is_word(mode, "no_data") || is_word(mode, "schema_only") || is_word(mode, "never")) {
+    return {kIgnored, "snapshot.mode takes no snapshot"};
+  }
+  if (!selects_whole_table(statement, key.substr(kOverridePrefix.size()))) {
+    return {kRejected,
+            "may filter or change rows, but a snapshot here has all rows of the outbox; delete "
+            "those that must not be published, or set snapshot.mode to no_data"};
+  }
+  return {kIgnored,
+          "a snapshot sends the same rows, but in primary key order; if that is the wrong order, "
+          "let Debezium finish its snapshot and take over its slot",
+          true};
 }
 
 /// A rule with the name that its key has in debezium.properties.
@@ -88,6 +107,14 @@ class Importer {
     OUTRIDER_TRY(sink());
     routing();
     return finish();
+  }
+
+  /// Says where a missing variable comes from, if its name is not in the file.
+  Error explained(Error error) const {
+    for (const auto& [name, notice] : variable_notices_) {
+      if (error.message.find('"' + name + '"') != std::string::npos) error.hint = notice;
+    }
+    return error;
   }
 
  private:
@@ -145,7 +172,7 @@ class Importer {
     } else if (found.rule == nullptr) {
       key.note = is_unread_converter_key(setting.key)
                      ? "is read by no converter of this relay"
-                     : "is no key that Debezium's connector or this relay knows";
+                     : "is unknown to Debezium's connector and to Outrider";
       key.matters = true;
     } else {
       KeyVerdict verdict = find_avro_rule(draft_, setting.key) != nullptr
@@ -174,9 +201,22 @@ class Importer {
     }
   }
 
+  void name_variables(ConnectorSetting& setting) {
+    const std::vector<std::string> names = replace_foreign_references(setting.key, setting.value);
+    if (names.empty()) return;
+    const std::string notice =
+        setting.key +
+        " comes from a provider that only Kafka Connect can call: set the environment " +
+        (names.size() == 1
+             ? "variable " + names.front() + " to its value"
+             : "variables " + join(names, ", ") + " to its references' values, in order");
+    draft_.notices.push_back(notice);
+    for (const std::string& name : names) variable_notices_[name] = notice;
+  }
+
   // Options that hold secrets resolve references at each use, and those of keys that are not used
   // may lead nowhere; for all others it is done now.
-  Result<std::string> resolved(const ConnectorSetting& setting) const {
+  Result<std::string> resolved(ConnectorSetting& setting) {
     const KeyRule* rule = find(setting.key).rule;
     const bool is_used =
         rule == nullptr ? is_transform_key(setting.key)
@@ -184,6 +224,7 @@ class Importer {
     const bool is_secret =
         rule != nullptr && (rule->form == KeyForm::secret || rule->form == KeyForm::client ||
                             (rule->take == nullptr && setting.key.starts_with("database.")));
+    if (is_used && (rule == nullptr || rule->bin != kIgnored)) name_variables(setting);
     // A reference may stand for a whole JAAS line, whose options have to be seen.
     const bool is_whole_login = setting.key.ends_with(".sasl.jaas.config") &&
                                 setting.value.find("LoginModule") == std::string::npos;
@@ -198,6 +239,7 @@ class Importer {
   }
 
   KeyVerdict apply(const KeyRule& rule, const std::string& key, const std::string& value) {
+    if (key.starts_with(kOverridePrefix)) return judge_snapshot_override(draft_, key, value);
     const KeyVerdict verdict{rule.bin, {}};
     const std::vector<std::string> words = list_items(rule.words, ' ');
     const std::string word = to_lower(trimmed(value));
@@ -296,9 +338,10 @@ class Importer {
                            "--bootstrap-servers");
     }
     if (request_.needs_kafka && !draft_.yaml.has("kafka.bootstrap_servers")) {
-      return fail(ErrorKind::configuration,
-                  "the file does not say where Kafka is: that stands in the Connect worker's",
-                  "add --bootstrap-servers HOST:PORT");
+      return fail(
+          ErrorKind::configuration,
+          "the file does not name the Kafka brokers, which are a setting of the Connect worker",
+          "add --bootstrap-servers HOST:PORT");
     }
     draft_.yaml.set_plain("kafka.topics.create", "true", "as Kafka Connect or the broker did");
     if (!draft_.yaml.has("kafka.topics.partitions")) {
@@ -324,10 +367,11 @@ class Importer {
 
   Result<ConnectorImport> finish() {
     result_.notices = std::move(draft_.notices);
-    result_.yaml = "version: 1\n" + draft_.yaml.text(false);
+    result_.yaml = kImportedHead + draft_.yaml.text(false);
     std::string& shown = result_.shown_yaml;
     shown =
-        "# Made by `outrider import-debezium`. What stands behind a # is the key it comes from.\n";
+        "# Made by `outrider import-debezium`. Comments name the connector key behind each "
+        "option.\n";
     for (const std::string& notice : result_.notices) {
       shown += comment_line(" Note: " + notice + ".");
     }
@@ -336,7 +380,7 @@ class Importer {
       if (is_taken && key.matters)
         shown += comment_line(" Note: " + key.key + ": " + key.note + ".");
     }
-    shown += "version: 1\n" + draft_.yaml.text(true);
+    shown += kImportedHead + draft_.yaml.text(true);
     for (KeyBin bin : {KeyBin::ignored, KeyBin::rejected}) {
       bool first = true;
       for (const ImportedKey& key : result_.keys) {
@@ -355,6 +399,7 @@ class Importer {
   const ImportRequest& request_;
   ImportDraft draft_;
   ConnectorImport result_;
+  KeyValues variable_notices_;
 };
 
 }  // namespace
@@ -397,13 +442,16 @@ Result<> ConnectorImport::check() const {
   } else if (has_others) {
     hint += "; remove the other keys if consumers can do without them";
   }
-  return fail(ErrorKind::configuration, "the connector asks for what is not done here:" + list,
-              hint);
+  return fail(ErrorKind::configuration,
+              "the connector uses settings that Outrider does not support:" + list, hint);
 }
 
 Result<ConnectorImport> import_connector(const std::string& text, const ImportRequest& request) {
   OUTRIDER_TRY(ConnectorFile file, read_connector_file(text, request));
-  return Importer(std::move(file), request).run();
+  Importer importer(std::move(file), request);
+  Result<ConnectorImport> made = importer.run();
+  if (!made) return fail(importer.explained(std::move(made).error()));
+  return made;
 }
 
 }  // namespace outrider

@@ -54,7 +54,7 @@ void keep_highest_ranks(ConnectorSettings& settings) {
 
 Error not_a_connector(const std::string& why) {
   return {ErrorKind::configuration,
-          "this is no connector's configuration: " + why,
+          "this is not a connector configuration: " + why,
           "give Kafka Connect's JSON or properties, a KafkaConnector resource, or Debezium "
           "Server's properties, YAML or DEBEZIUM_ variables",
           {}};

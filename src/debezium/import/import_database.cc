@@ -75,12 +75,12 @@ Result<> check_part(const Part& part, const std::string& value) {
     return parse_number<std::uint16_t>(text).value_or(0) != 0;
   };
   if (part.keyword == "port" && !std::ranges::all_of(list_items(value), is_port)) {
-    return refuse("no port", "write a number from 1 to 65535");
+    return refuse("not a port", "write a number from 1 to 65535");
   }
   const std::vector<std::string> modes = {"disable", "allow",     "prefer",
                                           "require", "verify-ca", "verify-full"};
   if (part.keyword == "sslmode" && std::ranges::find(modes, value) == modes.end()) {
-    return refuse("no mode of TLS",
+    return refuse("not a TLS mode",
                   "write disable, allow, prefer, require, verify-ca or verify-full");
   }
   return {};

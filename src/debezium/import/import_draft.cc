@@ -11,6 +11,7 @@ namespace outrider {
 namespace {
 
 constexpr std::string_view kBlanks = " \t\r\n\f";
+constexpr std::size_t kVariablesPerKeyMax = 16;
 
 /// "${provider:key}" or "${provider:path:key}", as Kafka's ConfigTransformer finds it.
 struct Reference {
@@ -70,7 +71,7 @@ KeyVerdict ImportDraft::set_number(std::string_view path, std::string_view value
   const std::optional<std::int64_t> number = parse_number(value);
   if (!number) {
     const bool is_whole = !digits.empty() && std::ranges::all_of(digits, is_digit);
-    return {KeyBin::rejected, is_whole ? "is too large for 64 bits" : "is no whole number"};
+    return {KeyBin::rejected, is_whole ? "is too large for 64 bits" : "is not a whole number"};
   }
   // Limits and intervals only tune; a number of partitions or replicas is not ours to change.
   std::int64_t taken = *number;
@@ -102,6 +103,26 @@ Result<NativeYaml::Secret> import_secret(std::string_view key, const std::string
   }
   secret.shown = has_text ? "${env:" + variable_of(key) + "}" : secret.raw;
   return secret;
+}
+
+// The names come from the key, because what looks like a reference may be part of a password.
+std::vector<std::string> replace_foreign_references(std::string_view key, std::string& value) {
+  std::vector<std::string> variables;
+  std::string replaced;
+  for (std::string_view rest = value; !rest.empty();) {
+    const std::optional<Reference> reference = reference_at(rest);
+    const std::size_t size = reference ? reference->size : 1;
+    if (reference && !native_reference(key, *reference) && variables.size() < kVariablesPerKeyMax) {
+      const std::string number =
+          variables.empty() ? "" : "_" + std::to_string(variables.size() + 1);
+      replaced += "${env:" + variables.emplace_back(variable_of(key) + number) + "}";
+    } else {
+      replaced += rest.substr(0, size);
+    }
+    rest.remove_prefix(size);
+  }
+  value = std::move(replaced);
+  return variables;
 }
 
 bool has_reference(std::string_view value) {

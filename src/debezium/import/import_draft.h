@@ -48,6 +48,10 @@ struct ImportDraft {
 /// Errors: `configuration` for a provider that only a Kubernetes cluster has.
 Result<NativeYaml::Secret> import_secret(std::string_view key, const std::string& value);
 
+/// Replaces the references to providers that only a Connect worker can call, such as Strimzi's
+/// ${secrets:…}, by environment variables. Returns their names, in the order of the references.
+std::vector<std::string> replace_foreign_references(std::string_view key, std::string& value);
+
 /// Whether the value has a reference to a configuration provider.
 bool has_reference(std::string_view value);
 

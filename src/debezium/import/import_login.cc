@@ -5,7 +5,7 @@
 #include <string_view>
 
 #include "debezium/import/connector_keys.h"
-#include "debezium/import/jaas_line.h"
+#include "debezium/import/syntax/jaas_line.h"
 #include "outrider/base/text.h"
 
 namespace outrider {

@@ -133,7 +133,7 @@ QualifiedName in_lower_case(const QualifiedName& name) {
 void tell_of_other_tables(ImportDraft& draft, const std::vector<QualifiedName>& others) {
   if (others.empty()) return;
   draft.notices.push_back(
-      "changes of these captured tables are no longer published, since they are no outbox: " +
+      "changes of these captured tables are no longer published, since they are not outboxes: " +
       join(others, ", ", quote_table_name) +
       "; if anybody reads them, keep Debezium running for them on a slot of its own");
 }
@@ -321,7 +321,7 @@ Result<TableEntries> with_patterns(ImportDraft& draft, const OpenItems& open,
       exclusions(found, rule, {after.outboxes.begin(), after.outboxes.end()});
   if (others.size() > kExcludedNamesMax) {
     return fail(ErrorKind::configuration,
-                fmt::format("the lists capture {} tables that are no outbox", others.size()));
+                fmt::format("the lists capture {} tables that are not outboxes", others.size()));
   }
   entries.exclude_tables.insert(entries.exclude_tables.end(), others.begin(), others.end());
   if (!others.empty() && open.has_patterns) {
@@ -330,13 +330,13 @@ Result<TableEntries> with_patterns(ImportDraft& draft, const OpenItems& open,
   OUTRIDER_TRY(rule_of(entries));
   if (!others.empty() && open.has_patterns) {
     draft.notices.emplace_back(
-        "the table lists also capture tables that are no outbox, so a table that is created later "
-        "is relayed only if its name contains \"outbox\" or is that of a present outbox; for any "
-        "other, run outrider init and outrider reload before its first event");
+        "the table lists also capture tables that are not outboxes, so a table that is created "
+        "later is relayed only if its name contains \"outbox\" or is that of a present outbox; for "
+        "any other, run outrider init and outrider reload before its first event");
   }
   if (!damaged.empty()) {
     draft.notices.push_back(
-        fmt::format("{}{} lacks a column that the router needs ({}): until that is mended, "
+        fmt::format("{}{} lacks a column that the router needs ({}): until that is fixed, "
                     "dead_letters.on_poison applies to its rows",
                     quote_table_name(damaged.front()),
                     damaged.size() > 1 ? fmt::format(", like {} more,", damaged.size() - 1) : "",
@@ -387,7 +387,7 @@ Result<ImportedTables> import_tables(ImportDraft& draft, const ImportRequest& re
   const char* hint = "name the outbox tables with --table SCHEMA.TABLE";
   Result<std::vector<FoundTable>> all = fail(
       ErrorKind::configuration,
-      "which tables the connector captures is said by patterns, and no database was asked", hint);
+      "the connector selects tables by patterns, which need the database to be resolved", hint);
   const NameAdjustment names =
       read_name_adjustment(draft.values, kFieldNamesKey).value_or(NameAdjustment::none);
   if (request.find_tables) {

@@ -29,6 +29,9 @@ constexpr KnownTransform kDecoder = {
     kDecoderKeys};
 constexpr KnownTransform kRegexRouter = {"org.apache.kafka.connect.transforms.RegexRouter",
                                          kRegexKeys};
+constexpr std::string_view kHeaderKeys[] = {"type", "header", "value.literal"};
+constexpr KnownTransform kHeaderInserter = {"org.apache.kafka.connect.transforms.InsertHeader",
+                                            kHeaderKeys};
 
 /// What a topic becomes that a pattern matches: no topic has such a byte.
 constexpr char kMatched[] = "\x01";
@@ -121,7 +124,7 @@ KeyVerdict take_predicate_key(const ImportDraft& draft, const std::string& key) 
   }
   const std::string part = key.substr(kPredicates.size() + alias.size());
   if (part != ".type" && part != ".pattern" && part != ".name") {
-    return {KeyBin::ignored, "is no key that Debezium's connector or this relay knows", true};
+    return {KeyBin::ignored, "is unknown to Debezium's connector and to Outrider", true};
   }
   return {KeyBin::mapped, "see transforms." + *user + ".predicate"};
 }
@@ -162,7 +165,7 @@ void find_idle_transforms(ImportDraft& draft, const std::vector<QualifiedName>& 
       continue;
     } else if (!is_renamed && sees_no_event(draft, alias, is_routed ? nullptr : &topics)) {
       draft.idle_transforms.insert(alias);
-    } else {
+    } else if (type_of(draft, alias) != kHeaderInserter.type) {
       is_renamed = true;
     }
   }
@@ -193,7 +196,9 @@ Result<> find_router(ImportDraft& draft) {
     return fail(ErrorKind::configuration,
                 "no transform of the connector is the Outbox Event Router (" +
                     std::string(kRouterClass) + ")",
-                "a connector without it sends changes of tables, not events: leave it to Debezium");
+                "if the table is an outbox, relay it with a native configuration: run outrider "
+                "init --table SCHEMA.TABLE --write-config outrider.yaml, and map its columns as in "
+                "docs/guides/frameworks.md; other change data capture needs Debezium");
   }
   if (aliases.size() > 1) {
     return fail(ErrorKind::configuration,
@@ -224,8 +229,8 @@ KeyVerdict take_predicate(const ImportDraft& draft, const std::string& alias) {
   const bool is_router = alias == draft.router;
   if (!is_router && type_of(draft, alias) != kDecoder.type) {
     return {KeyBin::rejected,
-            "only the Outbox Event Router's own predicate is followed; without this one, "
-            "RegexRouter renames every topic that its regex matches"};
+            "only the Outbox Event Router's own predicate is followed; without this one, the "
+            "transform would apply to every event"};
   }
   if (is_class(type, "TopicNameMatches")) {
     return take_topics(draft, alias);
@@ -248,7 +253,7 @@ KeyVerdict take_negate(const ImportDraft& draft, const std::string& alias) {
     return {KeyBin::ignored, "is off"};
   }
   if (predicate_of(draft, alias).empty()) {
-    return {KeyBin::rejected, "there is no predicate that it could turn round"};
+    return {KeyBin::rejected, "there is no predicate to negate"};
   }
   return {KeyBin::mapped, "see transforms." + alias + ".predicate"};
 }
@@ -266,10 +271,10 @@ KeyVerdict take_transform_key(ImportDraft& draft, const std::string& key,
                 "names \"" + alias + "\", and there is no transforms." + alias + ".type"};
       }
     }
-    return {KeyBin::honoured, "each of them is judged by its type"};
+    return {KeyBin::honoured, "see each transform's type"};
   }
   if (key == "predicates") {
-    return {KeyBin::mapped, "each of them is judged where a transform uses it"};
+    return {KeyBin::mapped, "see the transforms that use them"};
   }
   if (key.starts_with(kPredicates)) {
     return take_predicate_key(draft, key);
@@ -283,7 +288,7 @@ KeyVerdict take_transform_key(ImportDraft& draft, const std::string& key,
     return {KeyBin::ignored, "its predicate keeps every event of the outbox from this transform"};
   }
   const std::string type = type_of(draft, alias);
-  for (const KnownTransform& known : {kDecoder, kRegexRouter}) {
+  for (const KnownTransform& known : {kDecoder, kRegexRouter, kHeaderInserter}) {
     if (type != known.type) {
       continue;
     }
@@ -291,18 +296,17 @@ KeyVerdict take_transform_key(ImportDraft& draft, const std::string& key,
       return part == "negate" ? take_negate(draft, alias) : take_predicate(draft, alias);
     }
     if (std::find(known.keys.begin(), known.keys.end(), part) == known.keys.end()) {
-      return {KeyBin::ignored, "is no key that this transform knows", true};
+      return {KeyBin::ignored, "is not a key that this transform knows", true};
     }
     draft.properties[key] = value;
     return {KeyBin::honoured, "debezium.properties"};
   }
   if (part != "type") {
-    return {KeyBin::ignored, "belongs to a transform that is judged by its type"};
+    return {KeyBin::ignored, "see this transform's type"};
   }
-  return {
-      KeyBin::rejected,
-      "is a transform that is not done here and would change the router's records; remove it if "
-      "it does not concern the outbox"};
+  return {KeyBin::rejected,
+          "is an unsupported transform that would change the router's records; remove it if it "
+          "does not concern the outbox"};
 }
 
 }  // namespace outrider

@@ -1,10 +1,10 @@
 // The transform chain of a connector: which of it is the Outbox Event Router, and what about the
 // rest.
 //
-// The router is found by its class; its keys are taken by the table's rows (router_keys). Two other
-// transforms are known to the mapper; any further one would change what the router makes, so it is
-// refused by name unless it sees no event. A predicate is worked out here: it chooses tables, or
-// changes nothing, or is refused. Pure.
+// The router is found by its class; its keys are taken by the table's rows (router_keys). Three
+// more transforms are known to the mapper; any further one would change what the router makes, so
+// it is refused by name unless it sees no event. A predicate is worked out here: it chooses tables,
+// or changes nothing, or is refused. Pure.
 #pragma once
 
 #include <optional>

@@ -12,7 +12,7 @@ KeyVerdict take_class(ImportDraft& /*draft*/, const std::string& value) {
   if (value == "io.debezium.connector.postgresql.PostgresConnector") {
     return {};
   }
-  return {kRejected, "is no PostgreSQL connector of Debezium's, and only that is taken over"};
+  return {kRejected, "is not Debezium's PostgreSQL connector, the only one supported"};
 }
 
 KeyVerdict take_name(ImportDraft& draft, const std::string& value) {
@@ -119,7 +119,7 @@ KeyVerdict take_snapshot(ImportDraft& draft, const std::string& value) {
   } else if (is_word(value, "custom") || is_word(value, "configuration_based")) {
     return {kRejected, "is a mode that runs code or conditions of its own; use initial or no_data"};
   } else if (!is_word(value, "initial") && !is_word(value, "exported")) {
-    return {kRejected, "is no mode that the relay has; use initial or no_data"};
+    return {kRejected, "is not a supported mode; use initial or no_data"};
   }
   draft.yaml.set_text("source.snapshot", mode, "snapshot.mode");
   return verdict;
@@ -170,8 +170,7 @@ constexpr KeyRule kConnectionKeys[] = {
     {.key = "database.currentSchema", .bin = kHonoured, .note = "search_path in source.dsn"},
     custom_key("database.initial.statements", kIgnored, "no record depends on a session's settings",
                take_initial_statements),
-    ignored_key("database.query.timeout.ms",
-                "the few questions to the catalogue have limits of their own"),
+    ignored_key("database.query.timeout.ms", "catalog queries have their own timeouts"),
     rejected_key("database.connection.factory.class", "is Java code"),
     ignored_key("connection.validation.timeout.ms", "use source.connect_timeout_ms"),
 };
@@ -228,16 +227,17 @@ constexpr KeyRule kSlotKeys[] = {
     custom_key("flush.lsn.source", kHonoured, "positions are always confirmed; false is refused",
                take_flush_source),
     ignored_key("lsn.flush.timeout.*", "confirming does not wait"),
-    ignored_key("offset.mismatch.strategy",
-                "the slot says where to go on, and the witness in Kafka whether that is right "
-                "(delivery.witness)"),
+    ignored_key(
+        "offset.mismatch.strategy",
+        "the slot holds the position, and the checkpoint in Kafka verifies it (delivery.witness)"),
     {.key = "snapshot.mode",
      .bin = kHonoured,
      .note = "source.snapshot; always and when_needed become initial, custom modes are refused",
      .standard = "initial",
      .take = take_snapshot},
-    rejected_key("snapshot.select.statement.overrides*",
-                 "a snapshot has all rows of the outbox; delete what must not be published"),
+    ignored_key("snapshot.select.statement.overrides*",
+                "a snapshot has all rows, in primary key order; a statement that does more than "
+                "ORDER BY is refused"),
     ignored_key("snapshot.query.mode", "a snapshot has all columns"),
     custom_key("snapshot.include.collection.list", kIgnored, "a snapshot has all outbox tables",
                warn_of_key),

@@ -14,8 +14,8 @@ constexpr KeyForm kSecret = KeyForm::secret;
 constexpr KeyForm kClient = KeyForm::client;
 
 constexpr std::string_view kConfirmed = "positions are confirmed within milliseconds";
-constexpr std::string_view kSlotKnows = "the slot knows where to go on";
-constexpr std::string_view kByLog = "the log, /status and /metrics tell it";
+constexpr std::string_view kSlotKnows = "the slot holds the position";
+constexpr std::string_view kByLog = "see the log, /status and /metrics";
 constexpr std::string_view kBuiltIn = "is how the relay always produces";
 constexpr std::string_view kLimits =
     "limits.in_flight_bytes_max and in_flight_records_max bound it";
@@ -136,7 +136,7 @@ constexpr KeyRule kOperationKeys[] = {
      .bin = kHonoured,
      .form = kSecret,
      .to = "kafka.bootstrap_servers"},
-    ignored_key("tasks.max", "a slot has one reader, there as here"),
+    ignored_key("tasks.max", "a slot has only one reader"),
     {.key = "errors.tolerance",
      .bin = kMapped,
      .note = "dead_letters.on_poison: none becomes stop, all becomes dead_letter, or stop with a "
@@ -147,7 +147,7 @@ constexpr KeyRule kOperationKeys[] = {
      .bin = kHonoured,
      .form = KeyForm::text,
      .to = "dead_letters.topic"},
-    ignored_key("errors.deadletterqueue.*", "a dead letter says what went wrong by itself"),
+    ignored_key("errors.deadletterqueue.*", "each dead letter records its error"),
     ignored_key("errors.log.*", "a refused row is always logged, its payload never"),
     ignored_key("event.processing.failure.handling.mode", "errors.tolerance decides"),
     ignored_key("event.converting.failure.handling.mode", "errors.tolerance decides"),
@@ -191,7 +191,7 @@ constexpr KeyRule kOperationKeys[] = {
     ignored_key("topic.heartbeat.*",
                 "nothing is written there; positions are confirmed without it"),
     ignored_key("heartbeat.topics.prefix", "nothing is written there"),
-    ignored_key("signal.*", "no row of a signal table is looked at"),
+    ignored_key("signal.*", "signal tables are not read"),
     ignored_key("incremental.snapshot.*", "no signal asks for one"),
     ignored_key("notification.*", kByLog),
     ignored_key("statistics.metrics.enabled", kByLog),
@@ -204,7 +204,7 @@ constexpr KeyRule kOperationKeys[] = {
     ignored_key("config.*", "is for Kafka Connect; providers are recognised by their class"),
     ignored_key("schema.history.*", "PostgreSQL's connector keeps none"),
     ignored_key("database.history*", "PostgreSQL's connector keeps none"),
-    custom_key("driver.ssl*", kIgnored, "is no TLS setting that libpq has", warn_of_key),
+    custom_key("driver.ssl*", kIgnored, "is not a TLS setting that libpq has", warn_of_key),
     ignored_key("driver.*", "is for Java's driver, unless database.* has a row of that name"),
     custom_key("debezium.sink.type", kHonoured,
                "kafka, rabbitmq or sqs; with another sink, or with --bootstrap-servers, events go "
@@ -217,8 +217,9 @@ constexpr KeyRule kOperationKeys[] = {
 constexpr KeyRule kProducerKeys[] = {
     ignored_key("acks", kBuiltIn),
     ignored_key("enable.idempotence", kBuiltIn),
-    ignored_key("retries", "a record is sent again until the broker decides"),
-    ignored_key("delivery.timeout.ms", "a record is sent again until the broker decides"),
+    ignored_key("retries", "a record is retried until the broker accepts or rejects it"),
+    ignored_key("delivery.timeout.ms",
+                "a record is retried until the broker accepts or rejects it"),
     ignored_key("max.block.ms", "a full queue pauses the reading"),
     ignored_key("buffer.memory", kLimits),
     ignored_key("transactional.id", "it is made from the slot's name"),

@@ -2,7 +2,7 @@
 // "connection." to the Java client's ConnectionFactoryConfigurator.
 #include <cstdint>
 
-#include "debezium/import/amqp_uri.h"
+#include "debezium/import/syntax/amqp_uri.h"
 #include "debezium/import/import_sink.h"
 #include "debezium/property_word.h"
 #include "outrider/base/parse_number.h"
@@ -77,7 +77,7 @@ KeyVerdict take_connect_timeout(ImportDraft& draft, const std::string& value) {
 
 KeyVerdict take_amqp_heartbeat(ImportDraft& draft, const std::string& value) {
   const std::optional<std::uint16_t> seconds = parse_number<std::uint16_t>(value);
-  if (!seconds) return {kRejected, "is no number of seconds from 0 to 65535"};
+  if (!seconds) return {kRejected, "is not a number of seconds from 0 to 65535"};
   return draft.set_number("rabbitmq.heartbeat_ms", std::to_string(*seconds * 1000),
                           "connection.heartbeat", kMapped);
 }
@@ -90,8 +90,8 @@ KeyVerdict take_amqp_port(ImportDraft& /*draft*/, const std::string& value) {
 KeyVerdict take_amqp_uri(ImportDraft& draft, const std::string& value) {
   if (!read_amqp_uri(value)) {
     return {kRejected,
-            "is no URI like amqp://user:password@host:port/vhost; write other "
-            "characters than letters and digits in its parts as %XX"};
+            "is not a URI like amqp://user:password@host:port/vhost; write other characters than "
+            "letters and digits in its parts as %XX"};
   }
   for (const auto& [name, take] :
        {std::pair{"port", &take_amqp_port}, std::pair{"connection.heartbeat", &take_amqp_heartbeat},
@@ -217,7 +217,7 @@ constexpr KeyRule kRabbitMqKeys[] = {
     ignored_key("connection.ssl.key.store.algorithm", kJavaClient),
     custom_key("connection.ssl.algorithm", kIgnored, "is for Java's TLS; OpenSSL's defaults apply",
                warn_of_key),
-    custom_key("*", kIgnored, "is no key that Debezium Server's sink reads", warn_of_key),
+    custom_key("*", kIgnored, "is not a key that Debezium Server's sink reads", warn_of_key),
 };
 
 void finish_rabbit_login(ImportDraft& draft) {

@@ -38,7 +38,7 @@ constexpr KeyRule kSqsKeys[] = {
     custom_key("fifo.message.group.id", kHonoured,
                "sqs.message_group_id, by default cdc-group; empty makes each key a group",
                take_message_group),
-    custom_key("*", kIgnored, "is no key that Debezium Server's sink reads", warn_of_key),
+    custom_key("*", kIgnored, "is not a key that Debezium Server's sink reads", warn_of_key),
 };
 
 }  // namespace

@@ -55,6 +55,12 @@ std::string conditions(Statement& statement, const DeadLetterFilter& filter) {
         statement.own(kInt8Oid, binary_int8(static_cast<std::int64_t>(filter.rows_from->index))) +
         ") AND d.commit_lsn < " + lsn(filter.rows_before);
   }
+  for (const auto& [comparison, ms] :
+       {std::pair(">=", filter.since_ms), std::pair("<", filter.until_ms)}) {
+    if (!ms) continue;
+    sql += std::string(" AND d.last_failure ") + comparison + " pg_catalog.to_timestamp(" +
+           statement.own(kInt8Oid, binary_int8(*ms)) + " / 1000.0)";
+  }
   if (filter.older_than) {
     sql += " AND d.last_failure <= statement_timestamp() - " +
            statement.own(kTextOid, std::to_string(filter.older_than->count()) + " seconds") +

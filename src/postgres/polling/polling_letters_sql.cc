@@ -68,7 +68,17 @@ std::string PollingSql::meant(const DeadLetterFilter& filter) const {
   if (!filter.event_ids.empty()) {
     sql += " AND " + column(table_.id) + " IN " + list_of(filter.event_ids);
   }
-  if (filter.older_than && table_.created_at) {
+  // A row of unknown age matches no time, or a discard of the old rows would take all of them.
+  if (!table_.created_at && (filter.older_than || filter.since_ms || filter.until_ms)) {
+    return sql + " AND false";
+  }
+  for (const auto& [comparison, ms] :
+       {std::pair(">=", filter.since_ms), std::pair("<", filter.until_ms)}) {
+    if (!ms) continue;
+    sql += std::string(" AND o.created_at ") + comparison + " pg_catalog.to_timestamp(" +
+           std::to_string(*ms) + " / 1000.0)";
+  }
+  if (filter.older_than) {
     sql += " AND o.created_at <= pg_catalog.now() - interval '" +
            std::to_string(filter.older_than->count()) + " seconds'";
   }

@@ -63,7 +63,7 @@ ConnectionOptions reader_options(const SourceConfig& source, const DsnProvider& 
   options.dead_after = std::chrono::milliseconds(2 * source.silence_probe_ms);
   options.lock_timeout = std::chrono::milliseconds(source.lock_timeout_ms);
   options.on_lock_wait = [note = std::move(note)](const LockWait& wait) {
-    note({LogLevel::warn, "reading the outbox waits for a lock of " + wait.holders, {}});
+    note({LogLevel::warn, kLockWaitNote + wait.holders, {}});
   };
   return options;
 }
@@ -191,7 +191,7 @@ Error SnapshotReader::judged(const ServerError& error, bool conditional) const {
           (!looked() || checking_) && error.sqlstate == kSyntaxError
               ? "--where has to be one whole SQL condition, with all its brackets, quotes and "
                 "comments closed, such as \"event_type = 'OrderPaid'\""
-              : "correct what --where, --ids or --since says";
+              : "check the values of --where, --id, --since and --until";
     }
   }
   return out;

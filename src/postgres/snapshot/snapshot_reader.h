@@ -24,6 +24,9 @@
 
 namespace outrider {
 
+/// How the note about a blocked read begins.
+inline constexpr char kLockWaitNote[] = "reading the outbox waits for a lock of ";
+
 /// Which rows of a table are wanted, in SQL: those for which all of these hold.
 using ConditionsOf = std::function<Result<std::vector<std::string>>(const PagedTable&)>;
 

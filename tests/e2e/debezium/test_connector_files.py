@@ -273,7 +273,7 @@ VALUES = [
         | {"table.include.list": "public.events,public.invoices"},
         "outbox/tables",
         ["public.events"],
-        "no longer published, since they are no outbox: public.invoices",
+        "no longer published, since they are not outboxes: public.invoices",
     ),
 ]
 
@@ -320,13 +320,14 @@ def test_the_drivers_settings_reach_the_dsn(imported, settings, part):
     [
         ({"publication.autocreate.mode": "off"}, "publication.autocreate.mode: is none of"),
         ({"exactly.once.support": "true"}, "exactly.once.support: is none of"),
-        ({"database.port": 70000}, '"database.port" is no port'),
-        ({"database.sslmode": "on"}, '"database.sslmode" is no mode'),
+        ({"database.port": 70000}, '"database.port" is not a port'),
+        ({"database.sslmode": "on"}, '"database.sslmode" is not a TLS mode'),
         ({"max.queue.size": 10**30}, "max.queue.size: is too large"),
         ({"driver.sslfactory": "org.example.Trust"}, "driver.sslfactory: is Java code"),
         ({"database.socketFactory": "org.example.Tunnel"}, "database.socketFactory: is Java"),
-        ({"database.password": "${secrets:shop/db:pw}"}, '"database.password" refers to a'),
-        ({"snapshot.mode": "sometimes"}, "snapshot.mode: is no mode"),
+        ({"slot.name": "${configmaps:shop/db:slot}"}, "set the environment variable SLOT_NAME"),
+        ({"transforms": None}, "relay it with a native configuration"),
+        ({"snapshot.mode": "sometimes"}, "snapshot.mode: is not a supported mode"),
         (filtered("drop,route", ".*events"), "transforms.drop.type"),
         (filtered("route,drop", ".*heartbeat.*"), "transforms.drop.type"),
         (filtered("route,drop", "x|outbox.event.Test"), "transforms.drop.type"),
@@ -425,3 +426,49 @@ def test_what_the_servers_sink_does_is_followed_or_named(imported):
     checked = imported(properties(of_server(more)), ("check-config", "--debezium"))
     assert checked.code == 0
     assert 'warning   debezium.sink.type: the sink "pubsub" is not written to' in checked.text
+
+
+def test_providers_of_the_worker_become_named_variables(imported):
+    login = 'a.PlainLoginModule required username="${vault:k:u}" password="${vault:k:p}";'
+    settings = {
+        "database.password": "${secrets:shop/db:pw}",
+        "slot.name": "${configmaps:db:slot}",
+        "producer.override.sasl.jaas.config": login,
+    }
+    made = imported(settings, SLOT_NAME="from_the_map")
+    jaas = "PRODUCER_OVERRIDE_SASL_JAAS_CONFIG"
+    assert "password='${env:DATABASE_PASSWORD}'" in made["source/dsn"]
+    assert made["source/slot"] == "from_the_map"
+    assert made["kafka/properties/sasl.username"] == f"${{env:{jaas}}}"
+    assert made["kafka/properties/sasl.password"] == f"${{env:{jaas}_2}}"
+    assert "variable DATABASE_PASSWORD" in made.told and f"{jaas}, {jaas}_2" in made.told
+
+
+def overridden(statement):
+    key = "snapshot.select.statement.overrides"
+    return {key: "public.events", key + ".public.events": statement}
+
+
+@pytest.mark.parametrize(
+    "rest", ["public.events ORDER BY id", '"events"\norder by at DESC NULLS LAST, events."Id";']
+)
+def test_a_snapshot_override_that_only_orders_gets_a_warning(imported, rest):
+    made = imported(overridden("SELECT * FROM " + rest))
+    assert made["source/snapshot"] == "initial" and "in primary key order" in made.told
+
+
+@pytest.mark.parametrize(
+    "rest",
+    [
+        "* FROM events WHERE NOT sent ORDER BY id",
+        "* FROM events ORDER BY id LIMIT 5",
+        "* FROM events ORDER BY id OFFSET 5",
+        "* FROM unsent_events ORDER BY id",
+        "* FROM old.events",
+        "id FROM events",
+    ],
+)
+def test_any_other_override_is_refused_if_there_is_a_snapshot(imported, rest):
+    made = imported(overridden("SELECT " + rest))
+    assert made.code == EXIT_CONFIGURATION and "overrides.public.events: may filter" in made.told
+    assert imported(overridden("SELECT " + rest) | {"snapshot.mode": "no_data"}).code == 0

@@ -81,6 +81,8 @@ def test_readers_name_who_has_locked_the_outbox(rig):
     with blocked(r, "LOCK TABLE outbox", "verify"):
         pass
     # The relay does the reading for this command.
-    with blocked(r, "LOCK TABLE outbox", "republish", "--where", "true", told_in=r.relay.log_text):
-        pass
+    with blocked(
+        r, "LOCK TABLE outbox", "republish", "--where", "true", told_in=r.relay.log_text
+    ) as output:
+        wait_until(lambda: "waits for a lock of process" in output(), 50, "the command's reason")
     r.expect(["one", "one"])

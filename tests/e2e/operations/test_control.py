@@ -72,7 +72,7 @@ def test_pause_holds_rows_back_and_resume_sends_them(controlled, plugin):
     r.insert("one")
     r.expect(["one"])
     done = command(r.relay, "pause")
-    assert (done.returncode, done.stdout) == (EXIT_OK, "pipeline test is paused\n")
+    assert done.returncode == EXIT_OK and done.stdout.startswith("pipeline test is paused: ")
     r.insert("two", "three")
     # Every row up to the pause is in; the position of the next ones stays where it is.
     r.relay.wait_for_log("paused by an operator")
@@ -82,7 +82,7 @@ def test_pause_holds_rows_back_and_resume_sends_them(controlled, plugin):
         wait_until(lambda: r.relay.metric("outbox_events_published_total") > before, 2, "a row")
     assert "paused" in command(r.relay, "status").stdout
     done = command(r.relay, "resume")
-    assert (done.returncode, done.stdout) == (EXIT_OK, "pipeline test goes on\n")
+    assert (done.returncode, done.stdout) == (EXIT_OK, "pipeline test is resumed\n")
     r.expect(["one", "two", "three"])
     assert not status(r.relay)["paused_by_operator"]
 

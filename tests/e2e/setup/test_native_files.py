@@ -101,7 +101,6 @@ def test_check_config_and_run_refuse_the_same_logins(config, properties, wanted)
         assert code == EXIT_CONFIGURATION and wanted in output, output
 
 
-@pytest.mark.parametrize(("word", "flag"), [("2", "--number"), ("4f-a2", "--id")])
-def test_a_letter_without_its_flag_is_told_the_flag(word, flag):
-    code, output = outrider("dead-letters", "retry", word)
-    assert code == EXIT_USAGE and f"outrider dead-letters retry {flag} {word}" in output
+def test_an_event_id_in_place_of_a_number_is_told_its_flag():
+    code, output = outrider("dead-letters", "retry", "4f-a2")
+    assert code == EXIT_USAGE and "outrider dead-letters retry --id 4f-a2" in output

@@ -512,7 +512,7 @@ def test_a_full_spill_disk_is_an_error_and_leaves_no_file(outbox, tmp_path):
 @pytest.mark.parametrize(
     ("flags", "message"),
     [
-        (["--since", "'; DROP TABLE outbox"], "is no time"),
+        (["--since", "'; DROP TABLE outbox"], "is not a time"),
         (["--since", ""], "it is empty"),
         (["--since", "@2", "--until", "@1"], "is not before"),
         (["--allow-compacted"], REPAIR),

@@ -305,11 +305,11 @@ TEST_F(ControlCommandsTest, ShowsTheContentOfOne) {
 
 TEST_F(ControlCommandsTest, NeedsAFilterOrAllToChangeAnything) {
   for (const char* command : {"dead-letters.retry", "dead-letters.discard"}) {
-    EXPECT_THAT(answer(command)[0], HasSubstr("no letter is named")) << command;
-    EXPECT_THAT(answer(command, {{"dry_run", {"true"}}})[0], HasSubstr("no letter is named"));
+    EXPECT_THAT(answer(command)[0], HasSubstr("are selected")) << command;
+    EXPECT_THAT(answer(command, {{"dry_run", {"true"}}})[0], HasSubstr("are selected"));
     EXPECT_THAT(answer(command, {{"all", {"true"}}, {"type", {"a"}}})[0],
                 HasSubstr("contradict each other"));
-    EXPECT_THAT(answer(command, {{"all", {"false"}}})[0], HasSubstr("no letter is named"));
+    EXPECT_THAT(answer(command, {{"all", {"false"}}})[0], HasSubstr("are selected"));
   }
   EXPECT_THAT(answer("dead-letters.release")[0], HasSubstr("release needs a key"));
   EXPECT_THAT(answer("dead-letters.show")[0], HasSubstr("needs the number of one letter"));

@@ -21,8 +21,9 @@ TEST(ControlClient, ReadsAges) {
   EXPECT_EQ(parse_age("10m"), 600);
   EXPECT_EQ(parse_age("2h"), 7'200);
   EXPECT_EQ(parse_age("7d"), 604'800);
+  EXPECT_EQ(parse_age("1.5h"), 5'400);
   for (const char* bad :
-       {"", "m", "10", "10x", "0m", "-1m", "1.5h", "10 m", "10mm", "99999999999999999999s"}) {
+       {"", "m", "10", "10x", "0m", "-1m", "1.5s", "10 q", "10mm", "99999999999999999999s"}) {
     EXPECT_FALSE(parse_age(bad)) << bad;
   }
 }
@@ -65,7 +66,10 @@ TEST(ControlText, KeepsPayloadsFromDrivingTheTerminal) {
 }
 
 TEST(ControlText, ErrorsBecomeErrorsAndTheLastLineACode) {
-  ControlText text("dead-letters.retry", true, false);
+  CommandFlags flags;
+  flags.command = "dead-letters.retry";
+  flags.json = true;
+  ControlText text(flags);
   const auto error = text.show(R"({"error":{"kind":"transient","message":"m","hint":"h"}})");
   ASSERT_FALSE(error);
   EXPECT_EQ(error.error().kind, ErrorKind::transient);

@@ -151,7 +151,7 @@ TEST(Validate, ControlSocketIsAnAbsolutePathThatASocketCanHave) {
   EXPECT_THAT(problem_of(file("/" + std::string(107, 'a'))), HasSubstr("of at most 107 bytes"));
   EXPECT_EQ(problem_of(file("orders.sock")),
             "o.yaml:1:19: control.socket: found \"orders.sock\"; allowed: an absolute path of at "
-            "most 107 bytes, or an empty text for no socket");
+            "most 107 bytes, auto, or an empty text for no socket");
 }
 
 TEST(Validate, ExactlyOnceNeedsTheWitness) {

@@ -22,7 +22,7 @@ TEST(RunEnd, ReadsATimeWithItsZone) {
   EXPECT_GT(seconds_of("9999-12-31T23:59:59-0100"), 253'402'300'799);
   EXPECT_EQ(seconds_of("@99999999999999"), 253'402'300'799);
   EXPECT_EQ(seconds_of("@9223372036854775807"), 253'402'300'799);
-  for (const char* wrong : {"today", "1970-01-02", "@", "@1x", "1970-01-02T00:00:01 CET",
+  for (const char* wrong : {"today", "1970-01", "@", "@1x", "1970-01-02T00:00:01 CET",
                             "1970-01-02T00:00:01+1", "1970-01-02T00:00:01*01"}) {
     EXPECT_EQ(seconds_of(wrong), -1) << wrong;
   }

@@ -91,12 +91,12 @@ TEST(ConnectorImport, RefusesWhatIsNoConnectorWithTheRouter) {
   EXPECT_THAT(refused("[]"), HasSubstr("no \"connector.class\""));
   EXPECT_THAT(refused("{\"a\": "), HasSubstr("no connector's configuration"));
   EXPECT_THAT(refused("{\n \"é\\n\": 1,\n  \"é\": x}"), HasSubstr("at line 3, column 8"));
-  EXPECT_THAT(refused(connector("\"a\": {},")), HasSubstr("\"a\" is no text"));
+  EXPECT_THAT(refused(connector("\"a\": {},")), HasSubstr("\"a\" is not a text"));
   EXPECT_THAT(refused("{\"connector.class\": \"x\"}"), HasSubstr("no transform"));
   std::string mysql = connector();
   mysql.replace(mysql.find("postgresql.P"), 12, "mysql.P");
-  EXPECT_THAT(refused(mysql), HasSubstr("connector.class: is no PostgreSQL connector"));
-  EXPECT_THAT(refused(connector(), {}), HasSubstr("where Kafka is"));
+  EXPECT_THAT(refused(mysql), HasSubstr("connector.class: the only one supported"));
+  EXPECT_THAT(refused(connector(), {}), HasSubstr("name the Kafka brokers"));
 }
 
 TEST(ConnectorImport, ShowsNoSecretAndLoadsEachOne) {
@@ -129,8 +129,9 @@ TEST(ConnectorImport, BringsReferencesIntoOurForm) {
   EXPECT_THAT(import.yaml, HasSubstr("slot: \"<${env:SLOT}>\""));
   EXPECT_THAT(import.shown_yaml, HasSubstr("password='${file:/run/s:pw}${file:/run/p}'"));
   text.replace(text.find("${dir:"), 6, "${secrets:");
-  EXPECT_THAT(refused(text, how), AllOf(HasSubstr("\"database.password\" refers to a provider"),
-                                        Not(HasSubstr("secrets"))));
+  EXPECT_THAT(imported(text, how).shown_yaml,
+              AllOf(HasSubstr("password='${file:/run/s:pw}${env:DATABASE_PASSWORD}'"),
+                    Not(HasSubstr("secrets"))));
 }
 
 TEST(ConnectorImport, FindsTheRouterByItsClassAndRefusesOtherTransforms) {
@@ -150,7 +151,7 @@ TEST(ConnectorImport, NamesMisspeltKeysOfTheRouter) {
   for (const char* name : {"route.by.feild", "table.expand.json.paylod", "tracing.span.field"}) {
     const std::string key = std::string("transforms.route.") + name;
     const ConnectorImport import = imported(connector("\"" + key + "\": \"x\", "));
-    EXPECT_THAT(bin_of(import, key), HasSubstr("ignored: is no key")) << key;
+    EXPECT_THAT(bin_of(import, key), HasSubstr("ignored: is unknown")) << key;
     EXPECT_THAT(import.yaml, Not(HasSubstr(name)));
   }
   const std::string known = "transforms.route.table.expand.json.payload";
@@ -219,7 +220,7 @@ TEST(ConnectorImport, FollowsAPredicateOrRefusesIt) {
            {"route,rr", "x.TopicNameMatches", regex + "\"transforms.rr.predicate\": \"p\",",
             "transforms.rr.predicate", "rejected: only the"},
            {"route,rr", "", regex + "\"transforms.rr.regexp\": \"p\",", "transforms.rr.regexp",
-            "ignored: is no key that this transform knows"},
+            "ignored: is not a key that this transform knows"},
            {"route,no", "", "", "transforms", "rejected: names \"no\""},
            {"route", "", "\"transforms.x.type\": \"Mask\",", "transforms.x.type",
             "ignored: `transforms` does not list it"},
@@ -285,7 +286,7 @@ TEST(ConnectorImport, FindsTheTablesThatDebeziumsPatternsMatch) {
   EXPECT_EQ(tables("\"table.include.list\": \".*\""), "[\"x.y\"]");
   std::string text = connector();
   text.replace(text.find(old), old.size(), "\"table.include.list\": \".*\"");
-  EXPECT_THAT(refused(text), HasSubstr("said by patterns"));
+  EXPECT_THAT(refused(text), HasSubstr("selects tables by patterns"));
 }
 
 TEST(ConnectorImport, PutsEachValueInItsBin) {
@@ -312,7 +313,7 @@ TEST(ConnectorImport, PutsEachValueInItsBin) {
            Row{"value.converter", "io.confluent.connect.protobuf.ProtobufConverter", "rejected"},
            Row{"value.converter", "StringConverter", "honoured"},
            Row{"exactly.once.support", "required", "mapped"},
-           Row{"status.update.interval.ms", "x", "rejected: is no whole number"},
+           Row{"status.update.interval.ms", "x", "rejected: is not a whole number"},
            Row{"producer.override.acks", "1", "ignored"},
            Row{"producer.override.max.in.flight.requests.per.connection", "9", "mapped: 5"},
            Row{"producer.override.ssl.truststore.type", "JKS", "rejected: only PEM"},
@@ -322,7 +323,7 @@ TEST(ConnectorImport, PutsEachValueInItsBin) {
            Row{"heartbeat.interval.ms", "0", "ignored: is off"},
            Row{"heartbeat.action.query", "SELECT 1", "ignored: heartbeat.interval.ms is 0"},
            Row{"otel.java.global-autoconfigure.enabled", "true", "honoured"},
-           Row{"slot.nmae", "x", "ignored: is no key"},
+           Row{"slot.nmae", "x", "ignored: is unknown"},
        }) {
     const std::string setting = std::string("\"") + row.key + "\": \"" + row.value + "\", ";
     EXPECT_THAT(bin_of(imported(connector(setting)), row.key), HasSubstr(row.expected)) << row.key;

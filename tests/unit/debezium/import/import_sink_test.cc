@@ -4,7 +4,7 @@
 #include <algorithm>
 #include <string>
 
-#include "debezium/import/amqp_uri.h"
+#include "debezium/import/syntax/amqp_uri.h"
 #include "outrider/base/text.h"
 #include "outrider/debezium/connector_import.h"
 

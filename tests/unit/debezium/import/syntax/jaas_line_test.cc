@@ -1,4 +1,4 @@
-#include "debezium/import/jaas_line.h"
+#include "debezium/import/syntax/jaas_line.h"
 
 #include <gtest/gtest.h>
 

@@ -1,4 +1,4 @@
-#include "debezium/import/amqp_uri.h"
+#include "debezium/import/syntax/amqp_uri.h"
 
 #include <algorithm>
 #include <cstddef>

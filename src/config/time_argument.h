@@ -1,0 +1,27 @@
+// Points in time and durations on the command line, in one grammar for all commands.
+//
+// Durations are those of the configuration file (quantities.h). The functions are pure, and their
+// errors are of kind `configuration`.
+#pragma once
+
+#include <chrono>
+#include <optional>
+#include <string>
+#include <string_view>
+
+#include "outrider/base/clock.h"
+#include "outrider/base/result.h"
+
+namespace outrider {
+
+/// Reads "90s" or "1h30m". A number without a unit is refused.
+std::optional<std::chrono::milliseconds> parse_duration(std::string_view text);
+
+/// Reads an ISO 8601 date with an optional time and offset (default UTC), "@SECONDS" since 1970,
+/// "now", or an age such as "1h", which counts back from `now`.
+Result<WallTime> parse_time(const std::string& text, WallTime now);
+
+/// The time as PostgreSQL reads it, in UTC.
+std::string sql_time_text(WallTime time);
+
+}  // namespace outrider
