@@ -15,8 +15,10 @@
 #include <vector>
 
 #include "debezium/connect/converter.h"
+#include "debezium/connect/converter_factory.h"
 #include "debezium/message_content.h"
 #include "debezium/message_filter.h"
+#include "debezium/property_word.h"
 #include "debezium/transform_chain.h"
 #include "outrider/base/check.h"
 #include "outrider/base/large_buffers.h"
@@ -81,13 +83,12 @@ struct Converters {
   static Result<Converters> create(const DebeziumProperties& properties, std::size_t headers,
                                    SchemaIds& ids) {
     Converters made;
-    OUTRIDER_TRY(made.key,
-                 Converter::create(properties, "key.converter", Converter::Role::key, ids));
+    OUTRIDER_TRY(made.key, make_converter(properties, "key.converter", Converter::Role::key, ids));
     OUTRIDER_TRY(made.value,
-                 Converter::create(properties, "value.converter", Converter::Role::value, ids));
+                 make_converter(properties, "value.converter", Converter::Role::value, ids));
     for (std::size_t i = 0; i < headers; ++i) {
       OUTRIDER_TRY(auto header,
-                   Converter::create(properties, "header.converter", Converter::Role::header));
+                   make_converter(properties, "header.converter", Converter::Role::header));
       made.headers.push_back(std::move(header));
     }
     return made;

@@ -56,4 +56,16 @@ Result<> read_word(const std::map<std::string, std::string>& properties, const c
               "set it to one of " + known);
 }
 
+/// "true" or "false" in any case, blanks round them allowed; `spare` if the key is not there.
+inline Result<bool> read_switch(const std::map<std::string, std::string>& properties,
+                                const std::string& key, bool spare) {
+  const auto found = properties.find(key);
+  if (found == properties.end()) return spare;
+  const std::string word = to_lower(trimmed(found->second));
+  if (word == "true" || word == "false") return word == "true";
+  return fail(ErrorKind::configuration,
+              "Debezium property " + key + " is \"" + found->second + "\"",
+              "set it to true or false");
+}
+
 }  // namespace outrider

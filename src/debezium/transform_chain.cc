@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "debezium/pattern_list.h"
+#include "debezium/property_word.h"
 #include "outrider/base/text.h"
 
 namespace outrider {

@@ -1,9 +1,8 @@
 // Converter: a key, value or header of Kafka Connect becomes the bytes that Kafka gets.
 //
 // Made from the connector's own keys (`value.converter`, `value.converter.schemas.enable`). Owns
-// the memory of the last bytes and of schemas already written. Thread: loop. Errors: create()
-// `configuration`: no such converter, or an option's word; convert() `poison`, where Debezium's
-// task would end. Limit: kSchemasMax schemas are remembered as text.
+// the memory of the last bytes and of schemas already written. Thread: loop. Errors: convert()
+// `poison`, where Debezium's task would end. Limit: kSchemasMax schemas are remembered as text.
 #pragma once
 
 #include <cstddef>
@@ -27,12 +26,6 @@ class Converter {
 
   enum class Role : std::uint8_t { key, value, header };
 
-  /// `prefix` is the key that names the converter: "key.converter" and the like. Without that key
-  /// it is what a worker of Kafka Connect has in its files: JsonConverter, SimpleHeaderConverter.
-  static Result<std::unique_ptr<Converter>> create(const DebeziumProperties& properties,
-                                                   const std::string& prefix, Role role,
-                                                   SchemaIds& ids = no_schema_ids());
-
   virtual ~Converter() = default;
 
   /// Of the record that is converted next; the view has to last until then.
@@ -52,11 +45,5 @@ class Converter {
   /// The last bytes are no longer needed: frees them if they are large.
   virtual void release() {}
 };
-
-/// Whether the converter that `prefix` names, or its delegate, is AvroConverter.
-bool converts_to_avro(const DebeziumProperties& properties, const std::string& prefix);
-
-/// "true" or "false" in any case, blanks round them allowed; `spare` if the key is not there.
-Result<bool> read_switch(const DebeziumProperties& properties, const std::string& key, bool spare);
 
 }  // namespace outrider

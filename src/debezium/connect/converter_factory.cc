@@ -1,4 +1,4 @@
-#include "debezium/connect/converter.h"
+#include "debezium/connect/converter_factory.h"
 
 #include <array>
 #include <unordered_map>
@@ -228,19 +228,10 @@ bool converts_to_avro(const DebeziumProperties& properties, const std::string& p
           converts_to_avro(properties, prefix + ".delegate.converter.type"));
 }
 
-Result<bool> read_switch(const DebeziumProperties& properties, const std::string& key, bool spare) {
-  const auto found = properties.find(key);
-  if (found == properties.end()) return spare;
-  const std::string word = to_lower(trimmed(found->second));
-  if (word == "true" || word == "false") return word == "true";
-  return fail(ErrorKind::configuration,
-              "Debezium property " + key + " is \"" + found->second + "\"",
-              "set it to true or false");
-}
-
-Result<std::unique_ptr<Converter>> Converter::create(const DebeziumProperties& properties,
-                                                     const std::string& prefix, Role role,
-                                                     SchemaIds& ids) {
+Result<std::unique_ptr<Converter>> make_converter(const DebeziumProperties& properties,
+                                                  const std::string& prefix, Converter::Role role,
+                                                  SchemaIds& ids) {
+  using Role = Converter::Role;
   const auto found = properties.find(prefix);
   const ConverterKind spare = role == Role::header ? ConverterKind::simple : ConverterKind::json;
   const ConverterKind kind = found == properties.end() ? spare : kind_of_converter(found->second);
@@ -260,7 +251,7 @@ Result<std::unique_ptr<Converter>> Converter::create(const DebeziumProperties& p
     std::unique_ptr<Converter> delegate;
     // A header's converter is never told its delegate.
     if (role != Role::header && properties.count(delegate_key) != 0) {
-      OUTRIDER_TRY(delegate, create(properties, delegate_key, role, ids));
+      OUTRIDER_TRY(delegate, make_converter(properties, delegate_key, role, ids));
     }
     made = std::make_unique<BinaryDataConverter>(std::move(delegate));
   } else {

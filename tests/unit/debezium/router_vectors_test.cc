@@ -7,6 +7,7 @@
 
 #include "debezium/connect/connect_json.h"
 #include "debezium/connect/converter.h"
+#include "debezium/connect/converter_factory.h"
 #include "debezium/message_content.h"
 #include "debezium/outbox_router.h"
 #include "unit/debezium/router_vectors.h"
@@ -102,7 +103,7 @@ class Comparison {
   }
   void compare_one(const std::string& what, const std::string& converter, Converter::Role role,
                    const JsonNode& expected, const ConnectDatum& datum) {
-    auto made = Converter::create(converter_properties(converter), "c", role);
+    auto made = make_converter(converter_properties(converter), "c", role);
     ASSERT_TRUE(made) << made.error().message;
     const auto bytes = (*made)->convert(datum.schema, *datum.value);
     const bool fails = expected.kind == JsonNode::Kind::boolean;

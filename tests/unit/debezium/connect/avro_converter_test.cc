@@ -6,6 +6,7 @@
 #include <gtest/gtest.h>
 
 #include "../../registry/fake_ids.h"
+#include "debezium/connect/converter_factory.h"
 
 namespace outrider::avro_converter_test {
 namespace {
@@ -22,7 +23,7 @@ class AvroConverterTest : public ::testing::Test {
                       Converter::Role role = Converter::Role::value) {
     DebeziumProperties properties = {{"c", std::string(kAvroConverter)}};
     for (const auto& [name, value] : options) properties["c." + name] = value;
-    auto converter = Converter::create(properties, "c", role, ids_);
+    auto converter = make_converter(properties, "c", role, ids_);
     if (!converter) return describe(converter.error());
     ConnectSchema number;
     number.type = ConnectType::int32;

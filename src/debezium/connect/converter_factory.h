@@ -1,0 +1,23 @@
+// Makes the Converter that a connector's properties name.
+//
+// Errors are `configuration`: an unknown converter, or an invalid value of one of its options.
+#pragma once
+
+#include <memory>
+#include <string>
+
+#include "debezium/connect/converter.h"
+#include "outrider/route/schema_ids.h"
+
+namespace outrider {
+
+/// `prefix` is the key that names the converter: "key.converter" and the like. Without that key
+/// it is what a worker of Kafka Connect has in its files: JsonConverter, SimpleHeaderConverter.
+Result<std::unique_ptr<Converter>> make_converter(const DebeziumProperties& properties,
+                                                  const std::string& prefix, Converter::Role role,
+                                                  SchemaIds& ids = no_schema_ids());
+
+/// Whether the converter that `prefix` names, or its delegate, is AvroConverter.
+bool converts_to_avro(const DebeziumProperties& properties, const std::string& prefix);
+
+}  // namespace outrider
