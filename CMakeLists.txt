@@ -64,8 +64,8 @@ else()
 endif()
 
 include(cmake/modules.cmake)
-foreach(folder base decode route debezium relay loop aws registry config control observe checkpoint
-               postgres ${sinks} pipeline metrics admin daemon commands cli verify trace demo app)
+foreach(folder base decode route debezium relay loop net aws registry config control observe
+               checkpoint postgres ${sinks} pipeline metrics admin daemon commands cli verify trace demo app)
   add_subdirectory(src/${folder})
 endforeach()
 

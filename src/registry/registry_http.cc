@@ -9,8 +9,8 @@
 
 #include <curl/curl.h>
 
-#include "outrider/base/ca_certificates.h"
 #include "outrider/base/text.h"
+#include "outrider/net/curl_setup.h"
 
 namespace outrider {
 namespace {
@@ -57,19 +57,10 @@ Result<std::vector<std::string>> header_lines(const RegistryAccess& access) {
   return lines;
 }
 
-std::size_t take_bytes(char* bytes, std::size_t /*one*/, std::size_t size, void* to) {
-  auto& body = *static_cast<std::string*>(to);
-  if (body.size() + size > kRegistryReplyBytesMax) return 0;
-  body.append(bytes, size);
-  return size;
-}
-
 bool is_tls_failure(CURLcode code) {
   return code == CURLE_SSL_CONNECT_ERROR || code == CURLE_PEER_FAILED_VERIFICATION ||
          code == CURLE_SSL_CERTPROBLEM || code == CURLE_SSL_CACERT_BADFILE;
 }
-
-const char* or_null(const std::string& text) { return text.empty() ? nullptr : text.c_str(); }
 
 struct CurlTransport {
   RegistryAccess access;
@@ -91,14 +82,9 @@ struct CurlTransport {
   }
 
   void set_security(CURL* curl) const {
-    curl_easy_setopt(curl, CURLOPT_PROTOCOLS_STR, "http,https");
-    curl_easy_setopt(curl, CURLOPT_PROXY, "");
-    curl_easy_setopt(curl, CURLOPT_CAINFO, or_null(authorities.file));
-    curl_easy_setopt(curl, CURLOPT_CAPATH, or_null(authorities.directory));
-    curl_easy_setopt(curl, CURLOPT_SSLCERT, or_null(access.certificate_file));
-    curl_easy_setopt(curl, CURLOPT_SSLKEY, or_null(access.key_file));
-    // Also an empty one: OpenSSL would ask at the terminal.
-    curl_easy_setopt(curl, CURLOPT_KEYPASSWD, access.key_password.c_str());
+    set_curl_authorities(curl, authorities);
+    set_curl_client_certificate(curl, access.certificate_file, access.key_file,
+                                access.key_password);
     if (!access.user_info.empty()) {
       curl_easy_setopt(curl, CURLOPT_USERPWD, access.user_info.c_str());
     }
@@ -116,13 +102,11 @@ struct CurlTransport {
     CURL* const curl = handle.get();
     if (curl == nullptr) return {.body = curl_easy_strerror(CURLE_FAILED_INIT)};
     set_security(curl);
-    curl_easy_setopt(curl, CURLOPT_URL, url.c_str());
+    set_curl_url(curl, url, ProxyUse::never);
     curl_easy_setopt(curl, CURLOPT_HTTPHEADER, lines.get());
-    curl_easy_setopt(curl, CURLOPT_USERAGENT, "outrider");
-    curl_easy_setopt(curl, CURLOPT_NOSIGNAL, 1L);
     curl_easy_setopt(curl, CURLOPT_TIMEOUT_MS, static_cast<long>(access.timeout_ms));
     curl_easy_setopt(curl, CURLOPT_ERRORBUFFER, details.data());
-    curl_easy_setopt(curl, CURLOPT_WRITEFUNCTION, take_bytes);
+    curl_easy_setopt(curl, CURLOPT_WRITEFUNCTION, &append_curl_reply<kRegistryReplyBytesMax>);
     curl_easy_setopt(curl, CURLOPT_WRITEDATA, &reply.body);
     if (!body.empty()) curl_easy_setopt(curl, CURLOPT_POSTFIELDS, body.c_str());
     const CURLcode code = curl_easy_perform(curl);
@@ -141,18 +125,11 @@ struct CurlTransport {
 }  // namespace
 
 Result<RegistryTransport> make_registry_transport(RegistryAccess access) {
-  static const CURLcode started = curl_global_init(CURL_GLOBAL_DEFAULT);
-  if (started != CURLE_OK) {
-    return fail(ErrorKind::configuration,
-                std::string("libcurl does not start: ") + curl_easy_strerror(started),
-                "check the installation and OpenSSL's configuration");
-  }
+  OUTRIDER_TRY(start_curl());
   CurlTransport transport;
   OUTRIDER_TRY(transport.urls, server_urls(access.urls));
   OUTRIDER_TRY(transport.headers, header_lines(access));
-  // The packages' libcurl knows no place for them.
-  transport.authorities =
-      access.ca_file.empty() ? default_ca_certificates() : CaCertificates{access.ca_file, {}};
+  transport.authorities = trusted_authorities(access.ca_file);
   transport.access = std::move(access);
   return RegistryTransport(std::move(transport));
 }

@@ -7,7 +7,7 @@
 
 #include <curl/curl.h>
 
-#include "outrider/base/ca_certificates.h"
+#include "outrider/net/curl_setup.h"
 
 namespace outrider {
 namespace {
@@ -16,23 +16,14 @@ constexpr std::size_t kTransferBytes = std::size_t{64} * 1024;
 /// A larger buffer, as one large message leaves it, is given back.
 constexpr std::size_t kKeptBufferBytes = std::size_t{2} * 1024 * 1024;
 
-const char* text_or_null(const std::string& text) { return text.empty() ? nullptr : text.c_str(); }
-
 void set_tls(CURL* curl, const RabbitAccess& access) {
   const RabbitMqConfig& config = access.config;
-  // The packages' libcurl knows no place for the host's.
-  const CaCertificates authorities =
-      config.ca_file.empty() ? default_ca_certificates() : CaCertificates{config.ca_file, {}};
-  curl_easy_setopt(curl, CURLOPT_CAINFO, text_or_null(authorities.file));
-  curl_easy_setopt(curl, CURLOPT_CAPATH, text_or_null(authorities.directory));
+  set_curl_authorities(curl, trusted_authorities(config.ca_file));
+  set_curl_client_certificate(curl, config.certificate_file, config.key_file, access.key_password);
   curl_easy_setopt(curl, CURLOPT_SSL_VERIFYPEER, config.tls_verify ? 1L : 0L);
   curl_easy_setopt(curl, CURLOPT_SSL_VERIFYHOST, config.tls_verify ? 2L : 0L);
   curl_easy_setopt(curl, CURLOPT_SSLVERSION, static_cast<long>(CURL_SSLVERSION_TLSv1_2));
   curl_easy_setopt(curl, CURLOPT_SSL_ENABLE_ALPN, 0L);
-  curl_easy_setopt(curl, CURLOPT_SSLCERT, text_or_null(config.certificate_file));
-  curl_easy_setopt(curl, CURLOPT_SSLKEY, text_or_null(config.key_file));
-  // Also an empty one: OpenSSL would ask at the terminal.
-  curl_easy_setopt(curl, CURLOPT_KEYPASSWD, access.key_password.c_str());
 }
 
 /// The alerts by which a server refuses a client's certificate, or the lack of one, in OpenSSL's
@@ -59,16 +50,14 @@ RabbitSocket::~RabbitSocket() { curl_easy_cleanup(curl_); }
 
 Result<std::unique_ptr<RabbitSocket>> RabbitSocket::connect(const std::string& address,
                                                             const RabbitAccess& access) {
-  static const CURLcode started = curl_global_init(CURL_GLOBAL_DEFAULT);
+  const Result<> started = start_curl();
   std::unique_ptr<RabbitSocket> made(new RabbitSocket());
   CURL* const curl = made->curl_;
-  if (started != CURLE_OK || curl == nullptr) return fail(made->failure(CURLE_FAILED_INIT));
+  if (!started || curl == nullptr) return fail(made->failure(CURLE_FAILED_INIT));
   // With CONNECT_ONLY the scheme only chooses TLS: no HTTP is spoken.
   const std::string url = (access.config.tls ? "https://" : "http://") + address;
-  curl_easy_setopt(curl, CURLOPT_URL, url.c_str());
+  set_curl_url(curl, url, ProxyUse::never);
   curl_easy_setopt(curl, CURLOPT_CONNECT_ONLY, 1L);
-  curl_easy_setopt(curl, CURLOPT_PROXY, "");
-  curl_easy_setopt(curl, CURLOPT_NOSIGNAL, 1L);
   curl_easy_setopt(curl, CURLOPT_TCP_KEEPALIVE, 1L);
   curl_easy_setopt(curl, CURLOPT_CONNECTTIMEOUT_MS,
                    static_cast<long>(access.config.connect_timeout_ms));

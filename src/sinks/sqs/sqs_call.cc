@@ -8,30 +8,21 @@
 
 #include "outrider/base/check.h"
 #include "outrider/base/json.h"
+#include "outrider/net/curl_setup.h"
 
 namespace outrider {
 namespace {
 
 constexpr long kConnectTimeoutMs = 10'000;
 
-std::size_t take_answer(char* bytes, std::size_t /*one*/, std::size_t size, void* to) {
-  auto& answer = *static_cast<std::string*>(to);
-  if (answer.size() + size > kSqsReplyBytesMax) return 0;
-  answer.append(bytes, size);
-  return size;
-}
-
 void set_connection(CURL* curl, const SqsTarget& target, const CaCertificates& authorities) {
-  curl_easy_setopt(curl, CURLOPT_URL, (target.endpoint + "/").c_str());
-  curl_easy_setopt(curl, CURLOPT_PROTOCOLS_STR, "http,https");
+  set_curl_url(
+      curl, target.endpoint + "/",
+      target.endpoint.starts_with("https:") ? ProxyUse::from_environment : ProxyUse::never);
   curl_easy_setopt(curl, CURLOPT_HTTP_VERSION, static_cast<long>(CURL_HTTP_VERSION_1_1));
-  if (!target.endpoint.starts_with("https:")) curl_easy_setopt(curl, CURLOPT_PROXY, "");
   // With a directory beside the file, libcurl would parse the file anew for each connection.
-  const bool has_file = !authorities.file.empty();
-  const bool has_directory = !has_file && !authorities.directory.empty();
-  curl_easy_setopt(curl, CURLOPT_CAINFO, has_file ? authorities.file.c_str() : nullptr);
-  curl_easy_setopt(curl, CURLOPT_CAPATH, has_directory ? authorities.directory.c_str() : nullptr);
-  curl_easy_setopt(curl, CURLOPT_NOSIGNAL, 1L);
+  set_curl_authorities(
+      curl, authorities.file.empty() ? authorities : CaCertificates{authorities.file, {}});
   // A request that ends during its DNS look-up does not wait for the resolver's thread.
   curl_easy_setopt(curl, CURLOPT_QUICK_EXIT, 1L);
   curl_easy_setopt(curl, CURLOPT_TCP_KEEPALIVE, 1L);
@@ -42,15 +33,9 @@ void set_connection(CURL* curl, const SqsTarget& target, const CaCertificates& a
 }  // namespace
 
 Result<CaCertificates> prepare_sqs_calls() {
-  static const CURLcode started = curl_global_init(CURL_GLOBAL_DEFAULT);
-  if (started != CURLE_OK) {
-    return fail(ErrorKind::configuration,
-                std::string("libcurl does not start: ") + curl_easy_strerror(started),
-                "check the installation and OpenSSL's configuration");
-  }
+  OUTRIDER_TRY(start_curl());
   const char* const bundle = std::getenv("AWS_CA_BUNDLE");
-  if (bundle != nullptr && *bundle != '\0') return CaCertificates{bundle, {}};
-  return default_ca_certificates();
+  return trusted_authorities(bundle == nullptr ? "" : bundle);
 }
 
 Result<std::optional<AwsCredentials>> poll_sqs_credentials(const SqsTarget& target) {
@@ -83,13 +68,12 @@ SqsCall::SqsCall(const SqsTarget& target, const CaCertificates& authorities,
     add_header("X-Amz-Security-Token: " + credentials.session_token);
   }
   curl_easy_setopt(handle_, CURLOPT_HTTPHEADER, headers_);
-  curl_easy_setopt(handle_, CURLOPT_USERAGENT, "outrider");
   curl_easy_setopt(handle_, CURLOPT_AWS_SIGV4, ("aws:amz:" + target.region + ":sqs").c_str());
   curl_easy_setopt(handle_, CURLOPT_USERNAME, credentials.access_key_id.c_str());
   curl_easy_setopt(handle_, CURLOPT_PASSWORD, credentials.secret_access_key.c_str());
   curl_easy_setopt(handle_, CURLOPT_POSTFIELDSIZE_LARGE, static_cast<curl_off_t>(body_.size()));
   curl_easy_setopt(handle_, CURLOPT_POSTFIELDS, body_.c_str());
-  curl_easy_setopt(handle_, CURLOPT_WRITEFUNCTION, take_answer);
+  curl_easy_setopt(handle_, CURLOPT_WRITEFUNCTION, &append_curl_reply<kSqsReplyBytesMax>);
   curl_easy_setopt(handle_, CURLOPT_WRITEDATA, &answer_);
 }
 
