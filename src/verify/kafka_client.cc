@@ -1,10 +1,9 @@
 #include "verify/kafka_client.h"
 
 #include <algorithm>
-#include <array>
 #include <utility>
 
-#include "outrider/base/parse_number.h"
+#include "sinks/kafka/client/admin_requests.h"
 #include "sinks/kafka/client/client_conf.h"
 #include "sinks/kafka/client/errors.h"
 
@@ -34,25 +33,13 @@ Error read_error(rd_kafka_resp_err_t code, const std::string& what) {
   return error;
 }
 
-std::optional<TopicPolicy> policy_of(const rd_kafka_ConfigResource_t* resource, WallTime now) {
-  std::string_view cleanup;
-  std::int64_t retention_ms = -1;
-  std::int64_t retention_bytes = -1;
-  std::size_t count = 0;
-  const rd_kafka_ConfigEntry_t** entries = rd_kafka_ConfigResource_configs(resource, &count);
-  for (std::size_t i = 0; i < count; ++i) {
-    const std::string_view name = rd_kafka_ConfigEntry_name(entries[i]);
-    const char* value = rd_kafka_ConfigEntry_value(entries[i]);
-    if (name == "cleanup.policy" && value != nullptr) cleanup = value;
-    if (name == "retention.ms") retention_ms = parse_number(value).value_or(-1);
-    if (name == "retention.bytes") retention_bytes = parse_number(value).value_or(-1);
-  }
-  if (cleanup.empty()) return std::nullopt;
-  const bool deletes = cleanup.find("delete") != std::string_view::npos;
+std::optional<TopicPolicy> policy_of(const TopicLimits& limits, WallTime now) {
+  if (!limits.compacts || (!*limits.compacts && !limits.deletes)) return std::nullopt;
+  const std::int64_t retention_ms = limits.retention_ms.value_or(-1);
   TopicPolicy policy;
-  policy.compacts = cleanup.find("compact") != std::string_view::npos;
-  policy.limits_size = deletes && retention_bytes >= 0;
-  if (deletes && retention_ms >= 0) {
+  policy.compacts = *limits.compacts;
+  policy.limits_size = limits.deletes && limits.retention_bytes.value_or(-1) >= 0;
+  if (limits.deletes && retention_ms >= 0) {
     policy.expired_before_ms =
         std::chrono::floor<std::chrono::milliseconds>(now).time_since_epoch().count() -
         retention_ms;
@@ -136,20 +123,12 @@ Result<std::optional<TopicPolicy>> KafkaClient::policy(const std::string& topic)
   const Request describe_configs = [&](int timeout_ms) {
     rd_kafka_t* client = instance_->client();
     const QueueHandle queue(rd_kafka_queue_new(client));
-    const AdminOptionsHandle how(rd_kafka_AdminOptions_new(client, RD_KAFKA_ADMIN_OP_ANY));
-    std::array<char, 256> text{};
-    rd_kafka_AdminOptions_set_request_timeout(how.get(), timeout_ms, text.data(), text.size());
-    const ConfigResourceHandle resource(
-        rd_kafka_ConfigResource_new(RD_KAFKA_RESOURCE_TOPIC, topic.c_str()));
-    rd_kafka_ConfigResource_t* asked = resource.get();
-    rd_kafka_DescribeConfigs(client, &asked, 1, how.get(), queue.get());
+    request_topic_settings({client, queue.get(), std::chrono::milliseconds(timeout_ms)}, {topic});
     const EventHandle event(rd_kafka_queue_poll(queue.get(), 2 * timeout_ms));
     const auto code = event ? rd_kafka_event_error(event.get()) : RD_KAFKA_RESP_ERR__TIMED_OUT;
     if (code != kNoError) return code == RD_KAFKA_RESP_ERR__UNSUPPORTED_FEATURE ? kNoError : code;
-    std::size_t count = 0;
-    const rd_kafka_ConfigResource_t** answers = rd_kafka_DescribeConfigs_result_resources(
-        rd_kafka_event_DescribeConfigs_result(event.get()), &count);
-    if (count == 1) found = policy_of(answers[0], activity_.now().wall);
+    const std::vector<DescribedTopic> answers = described_topics(event.get());
+    if (answers.size() == 1) found = policy_of(answers[0].limits, activity_.now().wall);
     return kNoError;
   };
   OUTRIDER_TRY(retry("cannot read the settings of topic \"" + topic + "\"", describe_configs));

@@ -9,9 +9,9 @@
 
 #include <poll.h>
 
-#include "outrider/base/parse_number.h"
 #include "sinks/kafka/checkpoints/position_reader.h"
 #include "sinks/kafka/checkpoints/position_topic.h"
+#include "sinks/kafka/client/admin_requests.h"
 #include "sinks/kafka/client/client_conf.h"
 #include "sinks/kafka/client/errors.h"
 #include "sinks/kafka/client/instance.h"
@@ -64,8 +64,8 @@ class Probe {
   EventHandle answer(rd_kafka_event_type_t type);
   void note_error(rd_kafka_event_t* event);
   bool list(int timeout_ms);
-  AdminOptionsHandle options(rd_kafka_admin_op_t operation) const;
-  void take_settings(const rd_kafka_ConfigResource_t* resource);
+  AdminRequest request() const { return {client_->client(), client_->queue(), kAnswerPatience}; }
+  void take_settings(const DescribedTopic& described);
 
   const KafkaQuestion& question_;
   KafkaFacts& facts_;
@@ -213,15 +213,6 @@ void Probe::look_up(TopicFacts& topic) {
   }
 }
 
-AdminOptionsHandle Probe::options(rd_kafka_admin_op_t operation) const {
-  AdminOptionsHandle made(rd_kafka_AdminOptions_new(client_->client(), operation));
-  std::array<char, 256> text{};
-  // The constant is within the documented range, so this cannot be refused.
-  static_cast<void>(rd_kafka_AdminOptions_set_request_timeout(
-      made.get(), static_cast<int>(kAnswerPatience.count()), text.data(), text.size()));
-  return made;
-}
-
 EventHandle Probe::answer(rd_kafka_event_type_t type) {
   const SteadyClock::time_point until = SteadyClock::now() + 2 * kAnswerPatience;
   while (SteadyClock::now() < until) {
@@ -231,43 +222,30 @@ EventHandle Probe::answer(rd_kafka_event_type_t type) {
   return nullptr;
 }
 
-void Probe::take_settings(const rd_kafka_ConfigResource_t* resource) {
-  const std::string_view name = rd_kafka_ConfigResource_name(resource);
+void Probe::take_settings(const DescribedTopic& described) {
+  const std::string_view name = described.name;
   const auto topic = std::find_if(facts_.topics.begin(), facts_.topics.end(),
                                   [&](const TopicFacts& each) { return each.name == name; });
   if (topic == facts_.topics.end()) return;
-  const rd_kafka_resp_err_t code = rd_kafka_ConfigResource_error(resource);
+  const rd_kafka_resp_err_t code = described.code;
   if (code != RD_KAFKA_RESP_ERR_NO_ERROR) {
     topic->settings_fault =
         kafka_error(code, "cannot read the settings of " + quoted_topic(topic->name));
     return;
   }
   topic->settings_known = true;
-  std::size_t count = 0;
-  const rd_kafka_ConfigEntry_t** entries = rd_kafka_ConfigResource_configs(resource, &count);
-  for (std::size_t i = 0; i < count; ++i) {
-    const std::string_view setting = rd_kafka_ConfigEntry_name(entries[i]);
-    const char* value = rd_kafka_ConfigEntry_value(entries[i]);
-    if (setting == "max.message.bytes") topic->message_bytes_max = parse_number(value);
-    if (setting == "min.insync.replicas") topic->in_sync_min = parse_number(value);
-    if (setting == "cleanup.policy" && value != nullptr) {
-      topic->compacts = std::string_view(value).find("compact") != std::string_view::npos;
-    }
-  }
+  topic->message_bytes_max = described.limits.message_bytes_max;
+  topic->in_sync_min = described.limits.in_sync_min;
+  topic->compacts = described.limits.compacts.value_or(false);
 }
 
 void Probe::ask_settings() {
-  std::vector<ConfigResourceHandle> owned;
-  std::vector<rd_kafka_ConfigResource_t*> resources;
+  std::vector<std::string> names;
   for (const TopicFacts& topic : facts_.topics) {
-    if (!topic.exists) continue;
-    owned.emplace_back(rd_kafka_ConfigResource_new(RD_KAFKA_RESOURCE_TOPIC, topic.name.c_str()));
-    resources.push_back(owned.back().get());
+    if (topic.exists) names.push_back(topic.name);
   }
-  if (resources.empty()) return;
-  const AdminOptionsHandle how = options(RD_KAFKA_ADMIN_OP_DESCRIBECONFIGS);
-  rd_kafka_DescribeConfigs(client_->client(), resources.data(), resources.size(), how.get(),
-                           client_->queue());
+  if (names.empty()) return;
+  request_topic_settings(request(), names);
   const EventHandle event = answer(RD_KAFKA_EVENT_DESCRIBECONFIGS_RESULT);
   if (event == nullptr || rd_kafka_event_error(event.get()) != RD_KAFKA_RESP_ERR_NO_ERROR) {
     const rd_kafka_resp_err_t code =
@@ -280,77 +258,44 @@ void Probe::ask_settings() {
     }
     return;
   }
-  std::size_t count = 0;
-  const rd_kafka_ConfigResource_t** answers = rd_kafka_DescribeConfigs_result_resources(
-      rd_kafka_event_DescribeConfigs_result(event.get()), &count);
-  for (std::size_t i = 0; i < count; ++i) take_settings(answers[i]);
-}
-
-NewTopicHandle wish_for(const TopicFacts& topic, const TopicConfig& config,
-                        std::optional<Error>& refused) {
-  std::array<char, 256> text{};
-  NewTopicHandle wish(rd_kafka_NewTopic_new(topic.name.c_str(), static_cast<int>(config.partitions),
-                                            static_cast<int>(config.replication_factor),
-                                            text.data(), text.size()));
-  if (wish == nullptr) {
-    refused = Error{ErrorKind::configuration,
-                    quoted_topic(topic.name) + " cannot be created: " + text.data(),
-                    "correct kafka.topics, or create the topic by hand",
-                    {}};
-    return wish;
-  }
-  for (const auto& [key, value] : config.config) {
-    static_cast<void>(rd_kafka_NewTopic_set_config(wish.get(), key.c_str(), value.c_str()));
-  }
-  return wish;
+  for (const DescribedTopic& described : described_topics(event.get())) take_settings(described);
 }
 
 // As the relay does, a later attempt asks for the position topic with fewer settings.
 void Probe::ask_creations(std::size_t attempt) {
   const std::vector<TopicConfig> configs = position_topic_configs(question_.settings, true);
-  std::vector<NewTopicHandle> owned;
-  std::vector<rd_kafka_NewTopic_t*> wishes;
+  std::vector<NewTopicHandle> wishes;
   for (TopicFacts& topic : facts_.topics) {
     const bool made_by_relay = topic.use == TopicUse::positions || question_.settings.topics.create;
     if (topic.exists || topic.fault || !made_by_relay) continue;
     const bool positions = topic.use == TopicUse::positions;
     if (attempt > 0 && !positions) continue;
     topic.creation_asked = true;
-    NewTopicHandle wish = wish_for(
-        topic, positions ? configs.at(attempt) : question_.settings.topics, topic.creation);
-    if (wish == nullptr) continue;
-    wishes.push_back(wish.get());
-    owned.push_back(std::move(wish));
+    Result<NewTopicHandle> wish =
+        make_new_topic(topic.name, positions ? configs.at(attempt) : question_.settings.topics);
+    if (!wish) {
+      topic.creation = wish.error();
+      topic.creation->message.insert(0, quoted_topic(topic.name) + " cannot be created: ");
+      continue;
+    }
+    wishes.push_back(std::move(*wish));
     topic.creation =
         kafka_error(RD_KAFKA_RESP_ERR__TIMED_OUT,
                     "cannot ask whether " + quoted_topic(topic.name) + " could be created");
   }
   if (wishes.empty()) return;
-  const AdminOptionsHandle how = options(RD_KAFKA_ADMIN_OP_CREATETOPICS);
-  std::array<char, 256> text{};
-  if (rd_kafka_AdminOptions_set_validate_only(how.get(), 1, text.data(), text.size()) !=
-      RD_KAFKA_RESP_ERR_NO_ERROR) {
-    return;  // Without it the topics would be made.
-  }
-  rd_kafka_CreateTopics(client_->client(), wishes.data(), wishes.size(), how.get(),
-                        client_->queue());
+  request_topic_creation(request(), wishes, TopicCreation::validate_only);
   const EventHandle event = answer(RD_KAFKA_EVENT_CREATETOPICS_RESULT);
-  if (event == nullptr || rd_kafka_event_error(event.get()) != RD_KAFKA_RESP_ERR_NO_ERROR) return;
-  std::size_t count = 0;
-  const rd_kafka_topic_result_t** results =
-      rd_kafka_CreateTopics_result_topics(rd_kafka_event_CreateTopics_result(event.get()), &count);
-  for (std::size_t i = 0; i < count; ++i) {
-    const std::string_view name = rd_kafka_topic_result_name(results[i]);
+  if (event == nullptr) return;
+  for (const auto& [name, code, reason] : created_topics(event.get())) {
     for (TopicFacts& topic : facts_.topics) {
       if (topic.name != name || !topic.creation_asked) continue;
-      const rd_kafka_resp_err_t code = rd_kafka_topic_result_error(results[i]);
       topic.creation.reset();
       if (code == RD_KAFKA_RESP_ERR_NO_ERROR || code == RD_KAFKA_RESP_ERR_TOPIC_ALREADY_EXISTS) {
         continue;
       }
       topic.creation = kafka_error(code, quoted_topic(topic.name) + " cannot be created");
-      const char* reason = rd_kafka_topic_result_error_string(results[i]);
-      if (reason != nullptr && !topic.creation->message.ends_with(reason)) {
+      if (!topic.creation->message.ends_with(reason)) {
         topic.creation->message += std::string(": ") + reason;
       }
       if (topic.use == TopicUse::positions && refuses_topic_settings(code) &&

@@ -54,6 +54,7 @@ struct TopicLimits {
   TopicPartitions partitions = {};
   std::optional<std::int64_t> in_sync_min = {};
   bool settings_denied = false;  ///< No DESCRIBE_CONFIGS.
+  std::optional<std::int64_t> retention_bytes = {};
 };
 
 class KafkaProducerSink : public EventSink {

@@ -3,12 +3,10 @@
 #include <fmt/core.h>
 
 #include <algorithm>
-#include <array>
 #include <charconv>
 #include <span>
 #include <utility>
 
-#include "outrider/base/parse_number.h"
 #include "sinks/kafka/client/client_conf.h"
 #include "sinks/kafka/client/errors.h"
 
@@ -44,50 +42,10 @@ TopicPartitions read_partitions(const rd_kafka_metadata_topic_t& topic) {
   return partitions;
 }
 
-TopicLimits read_limits(const rd_kafka_ConfigResource_t* resource, TopicPartitions partitions) {
-  TopicLimits limits;
-  limits.partitions = std::move(partitions);
-  std::size_t count = 0;
-  const rd_kafka_ConfigEntry_t** entries = rd_kafka_ConfigResource_configs(resource, &count);
-  for (std::size_t i = 0; i < count; ++i) {
-    const std::string_view name = rd_kafka_ConfigEntry_name(entries[i]);
-    const char* value = rd_kafka_ConfigEntry_value(entries[i]);
-    if (name == "max.message.bytes") limits.message_bytes_max = parse_number(value);
-    if (name == "message.timestamp.after.max.ms") {
-      limits.timestamp_after_max_ms = parse_number(value);
-    }
-    if (name == "message.timestamp.before.max.ms") {
-      limits.timestamp_before_max_ms = parse_number(value);
-    }
-    if (name == "min.insync.replicas") limits.in_sync_min = parse_number(value);
-    if (name == "retention.ms") limits.retention_ms = parse_number(value);
-    if (name == "cleanup.policy" && value != nullptr) {
-      const std::string_view policy(value);
-      limits.compacts = policy.find("compact") != std::string_view::npos;
-      limits.deletes = policy.find("delete") != std::string_view::npos;
-    }
-    if (name == "message.timestamp.type") {
-      limits.log_append_time = value != nullptr && std::string_view(value) == "LogAppendTime";
-    }
-  }
-  return limits;
-}
-
-/// Empty if the request failed as a whole.
-std::vector<const rd_kafka_ConfigResource_t*> described_topics(rd_kafka_event_t* event) {
-  if (rd_kafka_event_error(event) != RD_KAFKA_RESP_ERR_NO_ERROR) return {};
-  std::size_t count = 0;
-  const rd_kafka_ConfigResource_t** first = rd_kafka_DescribeConfigs_result_resources(
-      rd_kafka_event_DescribeConfigs_result(event), &count);
-  std::vector<const rd_kafka_ConfigResource_t*> resources(first, first + count);
-  std::erase(resources, nullptr);
-  return resources;
-}
-
 rd_kafka_resp_err_t description_code(rd_kafka_event_t* event, std::string_view topic) {
-  for (const rd_kafka_ConfigResource_t* resource : described_topics(event)) {
-    if (topic == rd_kafka_ConfigResource_name(resource)) {
-      return rd_kafka_ConfigResource_error(resource);
+  for (const DescribedTopic& described : described_topics(event)) {
+    if (topic == described.name) {
+      return described.code;
     }
   }
   const rd_kafka_resp_err_t code = rd_kafka_event_error(event);
@@ -252,17 +210,10 @@ void TopicCatalog::probe(const std::string& name, Topic& topic, Now now) {
                             now.mono);
 }
 
-AdminOptionsHandle TopicCatalog::ask(const std::string& name, rd_kafka_admin_op_t operation,
-                                     Now now) {
+AdminRequest TopicCatalog::ask(const std::string& name, Now now) {
   asked_ = Question{++questions_, name, now.mono + kDescribePatience};
-  AdminOptionsHandle options(rd_kafka_AdminOptions_new(client_, operation));
-  std::array<char, 256> text{};
-  // The constant is within the documented range, so this cannot be refused.
-  static_cast<void>(rd_kafka_AdminOptions_set_request_timeout(options.get(), kRequestTimeoutMs,
-                                                              text.data(), text.size()));
   // A number, so that an answer to an older question is told from this one's.
-  rd_kafka_AdminOptions_set_opaque(options.get(), reinterpret_cast<void*>(asked_->number));
-  return options;
+  return {client_, queue_, milliseconds(kRequestTimeoutMs), asked_->number};
 }
 
 // The topic, and listed ones that rows will probably name too: those that follow it in the alphabet
@@ -285,38 +236,22 @@ std::vector<std::string> TopicCatalog::described_with(const std::string& name) {
 }
 
 void TopicCatalog::describe(const std::string& name, Now now) {
-  const AdminOptionsHandle options = ask(name, RD_KAFKA_ADMIN_OP_DESCRIBECONFIGS, now);
-  std::vector<ConfigResourceHandle> owned;
-  std::vector<rd_kafka_ConfigResource_t*> resources;
-  for (const std::string& each : described_with(name)) {
-    owned.emplace_back(rd_kafka_ConfigResource_new(RD_KAFKA_RESOURCE_TOPIC, each.c_str()));
-    resources.push_back(owned.back().get());
-  }
+  const AdminRequest request = ask(name, now);
+  const std::vector<std::string> names = described_with(name);
   // A long answer takes its time, and all its topics would go without their limits meanwhile.
-  if (resources.size() > 1) asked_->patient_until = now.mono + milliseconds(kRequestTimeoutMs);
-  rd_kafka_DescribeConfigs(client_, resources.data(), resources.size(), options.get(), queue_);
+  if (names.size() > 1) asked_->patient_until = now.mono + milliseconds(kRequestTimeoutMs);
+  request_topic_settings(request, names);
 }
 
 void TopicCatalog::create(const std::string& name, Topic& topic, Now now) {
-  const TopicConfig& config = configs_.at(topic.config);
-  std::array<char, 256> text{};
-  const NewTopicHandle wish(rd_kafka_NewTopic_new(name.c_str(), static_cast<int>(config.partitions),
-                                                  static_cast<int>(config.replication_factor),
-                                                  text.data(), text.size()));
-  if (wish == nullptr) {
-    topic.fault = Error{ErrorKind::configuration,
-                        "cannot create " + topic_label(name) + ": " + text.data(),
-                        "correct kafka.topics, or create the topic by hand",
-                        {}};
+  const Result<NewTopicHandle> wish = make_new_topic(name, configs_.at(topic.config));
+  if (!wish) {
+    topic.fault = wish.error();
+    topic.fault->message.insert(0, "cannot create " + topic_label(name) + ": ");
     ask_again(topic, kFirstDelay, now);
     return;
   }
-  for (const auto& [key, value] : config.config) {
-    static_cast<void>(rd_kafka_NewTopic_set_config(wish.get(), key.c_str(), value.c_str()));
-  }
-  const AdminOptionsHandle options = ask(name, RD_KAFKA_ADMIN_OP_CREATETOPICS, now);
-  rd_kafka_NewTopic_t* wishes[] = {wish.get()};
-  rd_kafka_CreateTopics(client_, wishes, 1, options.get(), queue_);
+  request_topic_creation(ask(name, now), {&*wish, 1}, TopicCreation::create);
   topic.state = State::creating;
 }
 
@@ -358,13 +293,15 @@ bool TopicCatalog::take_description(rd_kafka_event_t* event, Now now) {
 
 // Also of topics that were found by other means meanwhile, or that no row has named yet.
 void TopicCatalog::take_settings(rd_kafka_event_t* event) {
-  for (const rd_kafka_ConfigResource_t* resource : described_topics(event)) {
-    const auto place = topics_.find(rd_kafka_ConfigResource_name(resource));
+  for (const DescribedTopic& described : described_topics(event)) {
+    const auto place = topics_.find(described.name);
     if (place == topics_.end()) continue;
     Topic& topic = place->second;
-    const rd_kafka_resp_err_t code = rd_kafka_ConfigResource_error(resource);
+    const rd_kafka_resp_err_t code = described.code;
     if (code == RD_KAFKA_RESP_ERR_NO_ERROR) {
-      topic.limits = read_limits(resource, std::move(topic.limits.partitions));
+      TopicPartitions partitions = std::move(topic.limits.partitions);
+      topic.limits = described.limits;
+      topic.limits.partitions = std::move(partitions);
       topic.described = topic.settings_known = true;
     } else if (kafka_error(code, {}).kind == ErrorKind::configuration) {
       topic.limits.settings_denied = code == RD_KAFKA_RESP_ERR_TOPIC_AUTHORIZATION_FAILED;
@@ -380,15 +317,9 @@ void TopicCatalog::take_creation(rd_kafka_event_t* event, Now now) {
   rd_kafka_resp_err_t code = rd_kafka_event_error(event);
   const bool whole = code != RD_KAFKA_RESP_ERR_NO_ERROR;
   std::string text = whole ? rd_kafka_event_error_string(event) : "";
-  if (!whole) {
-    std::size_t count = 0;
-    const rd_kafka_topic_result_t** results =
-        rd_kafka_CreateTopics_result_topics(rd_kafka_event_CreateTopics_result(event), &count);
-    if (count == 1) {
-      code = rd_kafka_topic_result_error(results[0]);
-      const char* reason = rd_kafka_topic_result_error_string(results[0]);
-      text = reason == nullptr ? "" : reason;
-    }
+  if (const std::vector<CreatedTopic> results = created_topics(event); results.size() == 1) {
+    code = results[0].code;
+    text = results[0].reason;
   }
   if (code == RD_KAFKA_RESP_ERR_NO_ERROR || code == RD_KAFKA_RESP_ERR_TOPIC_ALREADY_EXISTS) {
     topic.created = true;

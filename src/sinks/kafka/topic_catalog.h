@@ -25,6 +25,7 @@
 
 #include "outrider/base/clock.h"
 #include "outrider/config/config.h"
+#include "sinks/kafka/client/admin_requests.h"
 #include "sinks/kafka/client/handles.h"
 #include "sinks/kafka/client/metadata_request.h"
 #include "sinks/kafka/client/topic_listing.h"
@@ -150,7 +151,7 @@ class TopicCatalog {
     MonoTime patient_until{};
   };
 
-  AdminOptionsHandle ask(const std::string& name, rd_kafka_admin_op_t operation, Now now);
+  AdminRequest ask(const std::string& name, Now now);
   void look_up(const std::string& name, Topic& topic, Now now);
   std::vector<std::string> described_with(const std::string& name);
   void describe(const std::string& name, Now now);
