@@ -19,7 +19,7 @@ namespace outrider {
 /// What the parts of a pipeline report. A text is empty if its part has no complaint.
 struct FaultFacts {
   std::string pipeline;
-  SinkKind sink = SinkKind::kafka;
+  SinkKind sink = kDefaultSink;
   std::string slot;  ///< Empty with polling.
   std::optional<SlotHealth> slot_health;
   bool has_streamed = false;  ///< The slot or table has passed the checks of a start.

@@ -88,7 +88,7 @@ class CheckpointTablePlace final : public CheckpointPlace {
 }  // namespace
 
 Result<std::unique_ptr<CheckpointPlace>> CheckpointPlace::of(const PipelineConfig& config) {
-  if (config.sink() != SinkKind::kafka) {
+  if (!capabilities_of(config.sink()).position_topic) {
     return std::unique_ptr<CheckpointPlace>(std::make_unique<CheckpointTablePlace>(config));
   }
   OUTRIDER_TRY(ProducerSettings settings, producer_settings(config));

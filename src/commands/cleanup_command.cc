@@ -112,7 +112,7 @@ class DryRun {
     if (!server.slot || stored.empty()) {
       return std::string();
     }
-    CatalogWatch watch(config_.source, config_.outbox);
+    CatalogWatch watch(config_.source, config_.outbox, config_.sink());
     watch.begin({server.slot->plugin == "wal2json" ? Plugin::wal2json : Plugin::pgoutput,
                  server.version_num, server.slot->confirmed_flush_lsn});
     watch.remember(stored, false, {});
@@ -215,7 +215,7 @@ class DryRun {
     }
     std::printf("\n");
     if (some_stay && !polls(config_)) {
-      const bool verifiable = config_.sink() == SinkKind::kafka;
+      const bool verifiable = capabilities_of(config_.sink()).verifiable;
       std::printf("    For those that stay, %s.\n",
                   kept_rows_remedy(facts_.tables[table], verifiable).c_str());
     }

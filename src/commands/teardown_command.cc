@@ -238,8 +238,8 @@ void tell(const Found& found, const std::vector<Step>& steps, SinkKind sink, boo
   for (const Step& step : steps) std::printf("  - %s\n", step.purpose.c_str());
   std::printf(
       "What stays: the relay's role, outrider.emit(), inboxes, the %s of %s%s%s%s\n",
-      sink == SinkKind::kafka ? "topics" : "queues", words_of(sink).name,
-      found.drops_checkpoints && sink != SinkKind::kafka
+      words_of(sink).destinations, words_of(sink).name,
+      found.drops_checkpoints && !capabilities_of(sink).position_topic
           ? ""
           : " (before a slot of this name is made again, run outrider forget-position)",
       tables ? "" : ", all tables (--tables drops them)",

@@ -211,7 +211,7 @@ const std::vector<Option> kOptions = {
     {PIPELINE_OPTION(outbox.columns.partition),
      "Kafka only: column with the number of the record's partition: smallint, integer or bigint. "
      "Empty, or NULL in a row: the key decides.",
-     {.may_be_empty = true, .native_router = true, .kafka_only = true}},
+     {.may_be_empty = true, .native_router = true, .needs = &SinkCapabilities::partitions}},
     {PIPELINE_OPTION(outbox.columns.trace_context),
      "Column with a W3C trace context, sent as headers `traceparent` and "
      "`tracestate`: a traceparent, or properties text with entries of these names, "
@@ -473,11 +473,11 @@ const std::vector<Option> kOptions = {
      {}},
     {PIPELINE_OPTION(delivery.position_topic),
      "Kafka only: compacted topic for checkpoints. Pipelines may share it.",
-     {.kafka_only = true}},
+     {.needs = &SinkCapabilities::position_topic}},
     {PIPELINE_OPTION(delivery.checkpoint_dsn),
      "RabbitMQ and SQS only: database with the table `outrider.checkpoints`, needed when the "
      "source is a standby, which takes no writes. Empty: source.dsn.",
-     {.may_be_empty = true, .not_for_kafka = true, .conninfo = true}},
+     {.may_be_empty = true, .checkpoint_table = true, .conninfo = true}},
     {PIPELINE_OPTION(delivery.on_slot_lost),
      "The slot is missing or does not fit its checkpoint. stop: end and say "
      "which rows may be missing. recreate: make a new slot, log that gap and go on; also while "
@@ -487,29 +487,29 @@ const std::vector<Option> kOptions = {
      "Kafka only: an event older than its topic's retention, which may be deleted at once. warn: "
      "send it as it is. stamp_now: with the present time, its own in a header. stop: "
      "end.",
-     {.words = {"warn", "stamp_now", "stop"}, .kafka_only = true}},
+     {.words = {"warn", "stamp_now", "stop"}, .needs = &SinkCapabilities::retention}},
     {PIPELINE_OPTION(delivery.on_large_transaction),
      "Exactly once only: a PostgreSQL transaction exceeds the limits below. split: use several "
      "Kafka transactions. stop: exit before any of it is visible.",
-     {.words = {"split", "stop"}, .kafka_only = true}},
+     {.words = {"split", "stop"}, .needs = &SinkCapabilities::transactions}},
     {PIPELINE_OPTION(delivery.transaction_records_max),
      "Exactly once only: records in one Kafka transaction.",
-     {.min = 1, .max = 10'000'000, .kafka_only = true}},
+     {.min = 1, .max = 10'000'000, .needs = &SinkCapabilities::transactions}},
     {PIPELINE_OPTION(delivery.transaction_bytes_max),
      "Exactly once only: bytes in one Kafka transaction.",
-     {.min = 1'024, .max = 16 * kGiB, .kafka_only = true}},
+     {.min = 1'024, .max = 16 * kGiB, .needs = &SinkCapabilities::transactions}},
     {PIPELINE_OPTION(delivery.transaction_ms),
      "Exactly once only: how long a Kafka transaction gathers records while consumers wait. "
      "auto: adapt to the load.",
-     {.min = 1, .max = kHourMs, .kafka_only = true, .automatic = true}},
+     {.min = 1, .max = kHourMs, .needs = &SinkCapabilities::transactions, .automatic = true}},
     {PIPELINE_OPTION(delivery.transaction_max_ms),
      "Exactly once only: longest time for one PostgreSQL transaction, then "
      "on_large_transaction. At least transaction_ms.",
-     {.min = 1, .max = kHourMs, .kafka_only = true}},
+     {.min = 1, .max = kHourMs, .needs = &SinkCapabilities::transactions}},
     {PIPELINE_OPTION(delivery.transaction_timeout_ms),
      "Exactly once only: when the broker aborts a dead relay's transaction. More than "
      "transaction_max_ms, at most the broker's `transaction.max.timeout.ms`.",
-     {.min = 1'000, .max = kHourMs, .kafka_only = true}},
+     {.min = 1'000, .max = kHourMs, .needs = &SinkCapabilities::transactions}},
     {PIPELINE_OPTION(dead_letters.on_poison),
      "A row cannot be sent. dead_letter: store it and go on. park_key: also store later rows "
      "of its key. stop: exit with 65. Under polling, `source.polling.ordering` decides unless "

@@ -24,7 +24,9 @@ std::optional<SinkKind> Option::sink() const {
 }
 
 bool Option::applies_to(SinkKind kind) const {
-  const bool excluded = kind == SinkKind::kafka ? rule.not_for_kafka : rule.kafka_only;
+  const SinkCapabilities can = capabilities_of(kind);
+  const bool excluded = (rule.needs != nullptr && !(can.*rule.needs)) ||
+                        (rule.checkpoint_table && can.position_topic);
   return !excluded && sink().value_or(kind) == kind;
 }
 

@@ -62,8 +62,9 @@ struct OptionRule {
   /// Text option that, when set, leaves this one without effect; both written is an error.
   std::string_view excluded_by = {};
   bool native_router = false;  ///< Read by route.router: native only.
-  bool kafka_only = false;     ///< Stands outside the section kafka, and no other sink reads it.
-  bool not_for_kafka = false;  ///< Read by all other sinks.
+  /// The option is outside the sinks' sections, but only sinks with this capability read it.
+  bool SinkCapabilities::*needs = nullptr;
+  bool checkpoint_table = false;  ///< Read only by sinks that use the checkpoint table.
   bool reloads = false;        ///< Read again at SIGHUP; all others count from the next start.
   bool automatic = false;      ///< An integer that may be "auto", which is kAutomatic.
   bool conninfo = false;       ///< Holds a libpq conninfo, whose passwords are masked in print.

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "config/options.h"
+#include "outrider/base/text.h"
 
 namespace outrider {
 namespace {
@@ -15,6 +16,15 @@ struct NamedSink {
 
 std::string sink_section(std::size_t pipeline, SinkKind sink) {
   return "pipelines[" + std::to_string(pipeline) + "]." + words_of(sink).section;
+}
+
+std::string sinks_that_read(const Option& option) {
+  if (option.rule.checkpoint_table) return "sinks with a checkpoint table";
+  std::vector<std::string> names;
+  for (const SinkKind sink : kSinkKinds) {
+    if (option.applies_to(sink)) names.emplace_back(words_of(sink).name);
+  }
+  return join(names, " and ");
 }
 
 std::vector<NamedSink> named_sinks(const LoadedConfig& loaded, std::size_t pipeline,
@@ -46,7 +56,7 @@ std::vector<NamedSink> named_sinks(const LoadedConfig& loaded, std::size_t pipel
 /// Silence would promise what will not happen.
 void refuse_what_sink_lacks(const LoadedConfig& loaded, std::size_t pipeline, SinkChoice& choice) {
   const std::string name = words_of(choice.sink).name;
-  if (choice.sink != SinkKind::kafka &&
+  if (!capabilities_of(choice.sink).transactions &&
       loaded.config.pipelines[pipeline].delivery.guarantee == Delivery::exactly_once) {
     choice.faults.push_back(
         {find_option("pipelines[].delivery.guarantee")->concrete_path(pipeline),
@@ -57,9 +67,8 @@ void refuse_what_sink_lacks(const LoadedConfig& loaded, std::size_t pipeline, Si
   for (const Option& option : options()) {
     std::string path = option.concrete_path(pipeline);
     if (!option.sink() && !option.applies_to(choice.sink) && loaded.origins.contains(path)) {
-      const char* reader = option.rule.kafka_only ? "Kafka" : "sinks with a checkpoint table";
       choice.faults.push_back({std::move(path), "has no effect with " + name + ", it is for " +
-                                                    reader + "; remove it"});
+                                                    sinks_that_read(option) + "; remove it"});
     }
   }
 }

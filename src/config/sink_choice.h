@@ -19,7 +19,7 @@ struct SinkChoice {
     std::string what;
   };
 
-  SinkKind sink = SinkKind::kafka;
+  SinkKind sink = kDefaultSink;
   bool named = false;  ///< Else Kafka is assumed.
   std::vector<Fault> faults;
 };

@@ -76,8 +76,8 @@ bool is_message_prefix(std::string_view prefix) {
 }
 
 std::string checkpoint_place(const PipelineConfig& config) {
-  return config.sink() == SinkKind::kafka ? "delivery.position_topic"
-                                          : words_of(config.sink()).checkpoints;
+  return capabilities_of(config.sink()).position_topic ? "delivery.position_topic"
+                                                       : words_of(config.sink()).checkpoints;
 }
 
 class Validator {
@@ -313,7 +313,7 @@ class Validator {
 
   void dead_letters(const PipelineConfig& config) {
     const DeadLetterConfig& letters = config.dead_letters;
-    if (config.sink() == SinkKind::kafka) {
+    if (capabilities_of(config.sink()).position_topic) {
       kafka_topics(config);
     }
     if (!letters.topic.empty() && letters.on_poison == OnPoison::park_key) {

@@ -14,7 +14,7 @@ void RelayLog::remember(std::string_view side, const Error& error) {
 }
 
 const char* RelayLog::side_of(std::string_view code) const {
-  if (sink_ == SinkKind::kafka) {
+  if (capabilities_of(sink_).known_error_codes) {
     return side_of_code(code);
   }
   if (sink_counts_ != nullptr && !code.empty() && sink_counts_->errors().contains(code)) {

@@ -363,10 +363,11 @@ Result<bool> Publisher::send_letter(const OutgoingRow& row, const DeadLetter& le
 }
 
 Error Publisher::letter_topic_failed(Error error) const {
+  const char* setting = words_of(sink_kind_).size_setting;
   error.kind = ErrorKind::fatal;
   error.message = "a dead letter cannot be kept, and nothing is dropped: " + error.message;
   error.hint = "make room in topic \"" + letter_topic_ + "\"" +
-               (sink_kind_ == SinkKind::kafka ? " (max.message.bytes)" : "") +
+               (setting != nullptr ? std::string(" (") + setting + ")" : "") +
                ", or keep dead letters in the table (empty dead_letters.topic)";
   return error;
 }

@@ -76,7 +76,7 @@ std::string topic_name_fault(std::string_view topic, SinkKind sink) {
   if (topic.empty()) {
     return "it is empty";
   }
-  if (sink != SinkKind::kafka) {
+  if (!capabilities_of(sink).strict_topic_names) {
     return plain_name_fault(topic);
   }
   if (topic == "." || topic == "..") {

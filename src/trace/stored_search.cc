@@ -125,7 +125,7 @@ class StoredSearch {
   }
 
   bool kafka_can_tell() const {
-    if (config_.sink() != SinkKind::kafka) return false;
+    if (!capabilities_of(config_.sink()).verifiable) return false;
     if (rows_.empty()) {
       return answers_.empty() && !(flags_.topics.empty() && config_.dead_letters.topic.empty());
     }

@@ -76,7 +76,7 @@ class Trace {
     OUTRIDER_TRY(const auto loop, EventLoop::create());
     for (const PipelineConfig& config : loaded->config.pipelines) {
       if (!control_.pipeline.empty() && config.name != control_.pipeline) continue;
-      has_kafka_ = has_kafka_ || config.sink() == SinkKind::kafka;
+      has_kafka_ = has_kafka_ || capabilities_of(config.sink()).verifiable;
       verify::Activity activity(*loop, config.name, control_.json || isatty(STDERR_FILENO) != 1);
       const auto found = search_stores(config, flags_, active_view(config.name), activity);
       if (found) {

@@ -77,7 +77,7 @@ Result<Evidence> gather(const PipelineConfig& config, const Options& options, Ac
 
 Result<ExitCode> verify_pipeline(const PipelineConfig& config, const Options& options,
                                  EventLoop& loop, Log& log, Report& report) {
-  if (config.sink() != SinkKind::kafka) {
+  if (!capabilities_of(config.sink()).verifiable) {
     return fail(ErrorKind::configuration,
                 std::string("verify reads the published records back, and ") +
                     words_of(config.sink()).name +

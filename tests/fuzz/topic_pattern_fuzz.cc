@@ -30,7 +30,7 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
   if (auto router = outrider::TopicRouter::create(route); router && !router->needs_value()) {
     (void)router->route({"shop", input}).has_value();
   }
-  outrider::TopicSet topics(2);
+  outrider::TopicSet topics(2, outrider::SinkKind::kafka);
   for (std::string_view value : {input, std::string_view("User"), std::string_view()}) {
     if (auto topic = made->apply(value, {"shop", input})) {
       (void)topics.add(*topic).has_value();

@@ -64,9 +64,11 @@ const std::map<std::string, Room, std::less<>>& room_table() {
   return table;
 }
 
-/// The module of a path below src or include/outrider; each sink is a module.
+/// The module of a path below src or include/outrider; each sink is a module, except for its
+/// config folder.
 std::string module_at(std::string_view path) {
   constexpr std::string_view kSinks = "sinks/";
+  if (path.starts_with(kSinks) && path.find("/config/") != path.npos) return "config";
   return std::string(path.substr(0, path.find('/', path.starts_with(kSinks) ? kSinks.size() : 0)));
 }
 

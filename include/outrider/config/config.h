@@ -12,19 +12,13 @@
 #include <string>
 #include <vector>
 
+#include "outrider/config/secret_text.h"
+#include "outrider/config/sink_list.h"
+
 namespace outrider {
 
 /// The value of a number that is written "auto".
 inline constexpr std::int64_t kAutomatic = 0;
-
-/// Text with ${env:NAME} or ${file:path} in it, kept unresolved and resolved at each use
-/// (config/secrets.h), so that a rotated secret is picked up and nothing secret is ever printed.
-struct SecretText {
-  std::string raw;
-
-  bool empty() const { return raw.empty(); }
-  bool operator==(const SecretText&) const = default;
-};
 
 enum class PluginChoice : std::uint8_t { automatic, wal2json, pgoutput };
 
@@ -157,23 +151,6 @@ struct OutboxConfig {
   std::vector<RouterColumn> router_columns;
 };
 
-/// Where records go. A pipeline names one sink, by writing its section.
-enum class SinkKind : std::uint8_t { kafka, rabbitmq, sqs };
-inline constexpr SinkKind kSinkKinds[] = {SinkKind::kafka, SinkKind::rabbitmq, SinkKind::sqs};
-
-struct SinkWords {
-  const char* section;      ///< In the configuration; also the side of its errors.
-  const char* name;         ///< In a message.
-  const char* checkpoints;  ///< Where they are stored, after "in".
-};
-
-constexpr SinkWords words_of(SinkKind sink) {
-  constexpr SinkWords kWords[] = {{"kafka", "Kafka", "Kafka"},
-                                  {"rabbitmq", "RabbitMQ", "the checkpoint table"},
-                                  {"sqs", "SQS", "the checkpoint table"}};
-  return kWords[static_cast<std::uint8_t>(sink)];
-}
-
 /// native: as OutboxConfig and RouteConfig say. debezium: as Debezium does it (DebeziumConfig).
 enum class RouterKind : std::uint8_t { native, debezium };
 
@@ -185,7 +162,7 @@ struct RouteConfig {
   std::string replacement = "outbox.event.${routedByValue}";
   std::int64_t topics_max = 1'000;  ///< Distinct topics in a process's life; one more is poison.
   /// No option: the loading sets it from the section that is written. Topics follow its rules.
-  SinkKind sink = SinkKind::kafka;
+  SinkKind sink = kDefaultSink;
 };
 
 /// For RouterKind::debezium.
@@ -213,64 +190,6 @@ struct SchemaRegistryConfig {
   std::string version = "latest";
   std::string message_indexes = "0";  ///< Protobuf: the path to the message within its schema.
   std::int64_t latest_ttl_ms = 60'000;
-};
-
-struct TopicConfig {
-  bool create = false;
-  std::int64_t partitions = 6;
-  std::int64_t replication_factor = -1;  ///< -1: the broker's default.
-  std::map<std::string, std::string> config;
-};
-
-/// Login by SASL/OAUTHBEARER with a token that somebody else fetches and keeps fresh.
-struct OauthConfig {
-  std::string token_file;  ///< Empty: no such login.
-  std::map<std::string, std::string> extensions;
-};
-
-struct KafkaConfig {
-  SecretText bootstrap_servers;
-  std::map<std::string, SecretText>
-      properties;  ///< Any librdkafka property that keeps the contract.
-  OauthConfig oauth;
-  bool aws_iam = false;
-  std::string aws_region;   ///< Empty: from the brokers' names or the environment.
-  std::string aws_profile;  ///< Empty: the usual sources of credentials.
-  TopicConfig topics;
-  std::int64_t producers_max = 16;
-  std::int64_t fatal_errors_max = 5;  ///< Producer losses within a minute before backoff.
-};
-
-struct RabbitMqConfig {
-  SecretText hosts;  ///< host[:port], several with commas.
-  std::string vhost = "/";
-  SecretText username{"guest"};
-  SecretText password{"guest"};
-  // These two may name ${topic}, ${key} and ${header:NAME}.
-  std::string exchange = "${topic}";  ///< Empty: the default exchange.
-  std::string routing_key = "${topic}";
-  std::string key_header = "key";  ///< Empty: the key is not sent.
-  std::string null_body;           ///< Of a record without a value.
-  std::string content_type;        ///< Empty: none.
-  bool tls = false;
-  bool tls_verify = true;
-  std::string ca_file;  ///< Empty: the host's authorities.
-  std::string certificate_file;
-  std::string key_file;
-  SecretText key_password;
-  std::int64_t heartbeat_ms = 10'000;  ///< 0: none.
-  std::int64_t connect_timeout_ms = 10'000;
-  std::int64_t confirm_timeout_ms = 30'000;
-};
-
-struct SqsConfig {
-  std::string queue_url;         ///< Its last segment may name ${topic}.
-  std::string endpoint;          ///< Empty: scheme and host of queue_url.
-  std::string aws_region;        ///< Empty: from the host or the environment.
-  std::string aws_profile;       ///< Empty: the usual sources of credentials.
-  std::string message_group_id;  ///< Empty: the record's key.
-  std::int64_t requests_max = 32;
-  std::int64_t timeout_ms = 30'000;
 };
 
 enum class OnPoison : std::uint8_t { dead_letter, park_key, stop };
@@ -344,7 +263,7 @@ struct CleanupConfig {
 };
 
 struct PipelineConfig {
-  /// Of the sections kafka, rabbitmq and sqs only this one counts.
+  /// Of the sinks' sections only this one counts.
   SinkKind sink() const { return route.sink; }
 
   std::string name;
@@ -353,9 +272,9 @@ struct PipelineConfig {
   RouteConfig route;
   DebeziumConfig debezium;
   SchemaRegistryConfig schema_registry;
-  KafkaConfig kafka;
-  RabbitMqConfig rabbitmq;
-  SqsConfig sqs;
+#define OUTRIDER_SINK(name, Settings) Settings name;
+  OUTRIDER_SINKS(OUTRIDER_SINK)
+#undef OUTRIDER_SINK
   DeliveryConfig delivery;
   DeadLetterConfig dead_letters;
   CleanupConfig cleanup;

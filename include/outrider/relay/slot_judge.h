@@ -20,7 +20,7 @@ struct SlotPolicy {
   bool witness = true;  ///< Checkpoints are kept at all.
   OnSlotLost on_slot_lost = OnSlotLost::stop;
   bool create = true;  ///< A slot that never was may be made (source.create_slot).
-  SinkKind sink = SinkKind::kafka;  ///< Only for the words of a message.
+  SinkKind sink = kDefaultSink;  ///< Only for the words of a message.
 };
 
 /// What to tell people about a slot that may be used.

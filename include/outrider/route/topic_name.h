@@ -23,7 +23,7 @@ inline constexpr std::size_t kTopicBytesMax = 249;
 /// Why the sink has no such topic; empty if it may have. Kafka's rules are those of
 /// org.apache.kafka.common.internals.Topic. For the others a topic is only a part of an exchange,
 /// routing key or queue, and the sink judges the whole.
-std::string topic_name_fault(std::string_view topic, SinkKind sink = SinkKind::kafka);
+std::string topic_name_fault(std::string_view topic, SinkKind sink);
 
 /// Printable ASCII as it is, everything else as \xNN; cut, so that a value cannot flood a log.
 std::string shown(std::string_view text);
@@ -37,8 +37,7 @@ struct TextHash {
 
 class TopicSet {
  public:
-  explicit TopicSet(std::size_t topics_max, SinkKind sink = SinkKind::kafka)
-      : topics_max_(topics_max), sink_(sink) {}
+  TopicSet(std::size_t topics_max, SinkKind sink) : topics_max_(topics_max), sink_(sink) {}
 
   /// The one view of this name; errors if the name is new and may not be added.
   Result<std::string_view> add(std::string_view topic);

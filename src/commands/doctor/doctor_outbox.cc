@@ -255,7 +255,7 @@ Outcome ddl_recorded(const DoctorInput& in) {
             "a standby cannot read the event trigger's log" + without,
             {FixKind::none,
              {},
-             in.pipeline.sink() == SinkKind::kafka
+             capabilities_of(in.pipeline.sink()).verifiable
                  ? "run outrider verify after DDL on the outbox"
                  : "compare the outbox with what the consumers have after DDL on it"}};
   }
@@ -385,8 +385,9 @@ Outcome dead_letter_place(const DoctorInput& in) {
   if (!in.pipeline.dead_letters.topic.empty()) {
     const SinkKind sink = in.pipeline.sink();
     return passed("topic \"" + in.pipeline.dead_letters.topic + "\", see " +
-                  (sink == SinkKind::kafka ? "62 and 63"
-                                           : std::string("the checks of ") + words_of(sink).name));
+                  (words_of(sink).topic_checks != nullptr
+                       ? words_of(sink).topic_checks
+                       : std::string("the checks of ") + words_of(sink).name));
   }
   if (!needs_dead_letter_table(in.pipeline)) {
     return skipped("dead_letters.on_poison is stop");

@@ -50,7 +50,7 @@ std::string republish_sql(const Findings& findings, const std::vector<QualifiedN
 
 CatalogWatch::CatalogWatch(const SourceConfig& source, const OutboxConfig& outbox, SinkKind sink)
     : slot_(source.slot),
-      verifiable_(sink == SinkKind::kafka),
+      verifiable_(capabilities_of(sink).verifiable),
       snapshots_(source.snapshot != SnapshotMode::never),
       rule_(TableRule::create(outbox).value_or(TableRule())),
       rule_trace_(trace_of(

@@ -30,8 +30,7 @@ struct CatalogReport {
 class CatalogWatch {
  public:
   /// The rule of `outbox` must be valid.
-  CatalogWatch(const SourceConfig& source, const OutboxConfig& outbox,
-               SinkKind sink = SinkKind::kafka);
+  CatalogWatch(const SourceConfig& source, const OutboxConfig& outbox, SinkKind sink);
 
   struct Stream {
     Plugin plugin = Plugin::pgoutput;

@@ -47,7 +47,7 @@ Result<std::optional<StoredPosition>> decode_checkpoint(const std::optional<std:
 }  // namespace
 
 bool uses_checkpoint_table(const PipelineConfig& config) {
-  return config.sink() != SinkKind::kafka && config.source.mode == SourceMode::wal &&
+  return !capabilities_of(config.sink()).position_topic && config.source.mode == SourceMode::wal &&
          config.delivery.witness;
 }
 

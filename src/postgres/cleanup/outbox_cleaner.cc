@@ -91,7 +91,7 @@ OutboxCleaner::OutboxCleaner(EventLoop& loop, const PipelineConfig& config, Clea
                              const DsnProvider& dsn, NoteSink note,
                              std::optional<SlotCoverage> slot, const Connector& connector)
     : config_(config.cleanup),
-      verifiable_(config.sink() == SinkKind::kafka),
+      verifiable_(capabilities_of(config.sink()).verifiable),
       sql_(std::move(sql)),
       note_(std::move(note)),
       slot_(std::move(slot)),

@@ -371,8 +371,7 @@ Result<> PollingSource::on_facts(QueryResult& rows, Now now) {
   if (!facts.is_utf8) {
     sql.use_ascii();
   }
-  // Only SQS asks what names a row.
-  if (facts.may_identify && route_.sink == SinkKind::sqs) {
+  if (facts.may_identify && capabilities_of(route_.sink).deduplicates) {
     sql.use_system_identifier();
   }
   if (tables_.several()) {

@@ -21,7 +21,7 @@ namespace outrider {
 
 class TableSource final : public ChangeSource {
  public:
-  TableSource(std::unique_ptr<RowReader> reader, NoteSink note, SinkKind sink = SinkKind::kafka)
+  TableSource(std::unique_ptr<RowReader> reader, NoteSink note, SinkKind sink)
       : rows_(std::move(reader), std::move(note), sink) {}
 
   void open(std::optional<Lsn> resume_from, Now now) override;

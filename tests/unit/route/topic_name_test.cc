@@ -12,7 +12,7 @@ TEST(TopicName, AllowsWhatKafkaAllows) {
   const std::vector<std::string> topics = {"a", "outbox.event.User",  "A-B_c.9", "...",
                                            "_", std::string(249, 'x')};
   for (const std::string& topic : topics) {
-    EXPECT_EQ(topic_name_fault(topic), "") << topic;
+    EXPECT_EQ(topic_name_fault(topic, SinkKind::kafka), "") << topic;
   }
 }
 
@@ -38,8 +38,8 @@ TEST(TopicName, NamesTheReasonAndTheCharacterAsCode) {
       {"a\xe2\x80", "byte 0xE2"},
   };
   for (const Case& item : cases) {
-    EXPECT_NE(topic_name_fault(item.topic).find(item.reason), std::string::npos)
-        << item.reason << ": " << topic_name_fault(item.topic);
+    EXPECT_NE(topic_name_fault(item.topic, SinkKind::kafka).find(item.reason), std::string::npos)
+        << item.reason << ": " << topic_name_fault(item.topic, SinkKind::kafka);
   }
 }
 
@@ -49,7 +49,7 @@ TEST(TopicName, ShowsTextEscapedAndCut) {
 }
 
 TEST(TopicSet, KeepsOneAddressForEachName) {
-  TopicSet topics(1000);
+  TopicSet topics(1000, SinkKind::kafka);
   std::vector<const char*> addresses;
   for (int i = 0; i < 1000; ++i) {
     addresses.push_back(topics.add("t" + std::to_string(i))->data());
@@ -62,7 +62,7 @@ TEST(TopicSet, KeepsOneAddressForEachName) {
 }
 
 TEST(TopicSet, RefusesOneTopicMoreThanTheLimit) {
-  TopicSet topics(2);
+  TopicSet topics(2, SinkKind::kafka);
   ASSERT_TRUE(topics.add("a"));
   ASSERT_TRUE(topics.add("b"));
   auto third = topics.add("c");
@@ -73,7 +73,7 @@ TEST(TopicSet, RefusesOneTopicMoreThanTheLimit) {
 }
 
 TEST(TopicSet, AMisspeltNameDoesNotDisplaceTheRightOne) {
-  TopicSet topics(9);
+  TopicSet topics(9, SinkKind::kafka);
   ASSERT_TRUE(topics.add("user_created"));
   EXPECT_EQ(topics.add("user.created"), "user.created");
 }
@@ -96,7 +96,7 @@ TEST(TopicSet, OtherSinksTakeAnyPrintableName) {
 }
 
 TEST(TopicSet, ForgetsRefusedNames) {
-  TopicSet topics(1);
+  TopicSet topics(1, SinkKind::kafka);
   EXPECT_FALSE(topics.add("a b"));
   EXPECT_FALSE(topics.add(""));
   EXPECT_TRUE(topics.add("a"));

@@ -106,7 +106,7 @@ TEST_F(CatalogWatchTest, StopsForARowFilterAndPrintsTheTransactionThatTakesItAwa
 TEST(CatalogWatchOfAFilteredTable, AcceptsTheFilterAndStopsWhenItIsReplaced) {
   SourceConfig source = source_config();
   source.allow_row_filter = true;
-  CatalogWatch watch(source, outbox_config());
+  CatalogWatch watch(source, outbox_config(), SinkKind::kafka);
   watch.begin({Plugin::pgoutput, 150020, Lsn::from_wire(0x500), false});
   Row row = healthy();
   row["has_filter"] = "t";
@@ -426,7 +426,7 @@ TEST_F(CatalogWatchTest, TellsTheInitialSetupFromALaterChangeWhenTheSlotsXminMay
 
 TEST_F(CatalogWatchTest, TakesOverWhatAnotherRelayHasSeenSince) {
   look(healthy());
-  CatalogWatch other(source_config(), outbox_config());
+  CatalogWatch other(source_config(), outbox_config(), SinkKind::kafka);
   other.begin({Plugin::pgoutput, 150020, Lsn::from_wire(0x2000), false});
   Row row = healthy();
   row["lsn"] = "0/3000";

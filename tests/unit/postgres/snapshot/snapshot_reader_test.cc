@@ -207,9 +207,10 @@ TEST(SnapshotReaderCutConnection, ASnapshotThatResumesYieldsEveryRowOnceAndInOrd
     FakeTables tables(server);
     std::unique_ptr<SnapshotReader> owned = tables.reader();
     SnapshotReader& reader = *owned;
-    TableSource source(std::move(owned), [](const SourceNote& note) {
-      EXPECT_NE(note.level, LogLevel::warn) << note.message;
-    });
+    TableSource source(
+        std::move(owned),
+        [](const SourceNote& note) { EXPECT_NE(note.level, LogLevel::warn) << note.message; },
+        SinkKind::kafka);
     PageConsumer consumer;
     const Result<> read = with_retry(server, reader, [&] { return consumer.read_to_end(source); });
     ASSERT_TRUE(read) << read.error().message;

@@ -1,0 +1,55 @@
+// The settings and capabilities of the Kafka sink.
+//
+// The initialisers are the options' defaults. Other code gets this header through config.h.
+#pragma once
+
+#include <cstdint>
+#include <map>
+#include <string>
+
+#include "outrider/config/secret_text.h"
+#include "outrider/config/sink_info.h"
+
+namespace outrider {
+
+struct TopicConfig {
+  bool create = false;
+  std::int64_t partitions = 6;
+  std::int64_t replication_factor = -1;  ///< -1: the broker's default.
+  std::map<std::string, std::string> config;
+};
+
+/// A SASL/OAUTHBEARER login with a token file that another process keeps up to date.
+struct OauthConfig {
+  std::string token_file;  ///< Empty: no such login.
+  std::map<std::string, std::string> extensions;
+};
+
+struct KafkaConfig {
+  static constexpr SinkWords kWords{.section = "kafka",
+                                    .name = "Kafka",
+                                    .checkpoints = "Kafka",
+                                    .destinations = "topics",
+                                    .size_setting = "max.message.bytes",
+                                    .topic_checks = "62 and 63"};
+  static constexpr SinkCapabilities kCapabilities{.transactions = true,
+                                                  .position_topic = true,
+                                                  .partitions = true,
+                                                  .retention = true,
+                                                  .verifiable = true,
+                                                  .strict_topic_names = true,
+                                                  .known_error_codes = true};
+
+  SecretText bootstrap_servers;
+  std::map<std::string, SecretText>
+      properties;  ///< Any librdkafka property that keeps the contract.
+  OauthConfig oauth;
+  bool aws_iam = false;
+  std::string aws_region;   ///< Empty: from the brokers' names or the environment.
+  std::string aws_profile;  ///< Empty: the usual sources of credentials.
+  TopicConfig topics;
+  std::int64_t producers_max = 16;
+  std::int64_t fatal_errors_max = 5;  ///< Producer losses within a minute before backoff.
+};
+
+}  // namespace outrider
