@@ -63,8 +63,15 @@ function(outrider_file_local target)
 endfunction()
 
 # outrider_module(<name> <dependency>...): every .cc below this folder, as outrider_<name>.
+# A sink's config/ folder is part of the config module instead.
 function(outrider_module name)
   file(GLOB_RECURSE sources CONFIGURE_DEPENDS *.cc)
+  file(GLOB sink_options CONFIGURE_DEPENDS ${PROJECT_SOURCE_DIR}/src/sinks/*/config/*.cc)
+  if(name STREQUAL "config")
+    list(APPEND sources ${sink_options})
+  else()
+    list(REMOVE_ITEM sources ${sink_options})
+  endif()
   add_library(outrider_${name} STATIC ${sources})
   target_include_directories(outrider_${name} PUBLIC ${PROJECT_SOURCE_DIR}/include
                                                      ${PROJECT_SOURCE_DIR}/src)

@@ -1,5 +1,6 @@
-// Every option, in the order of the documentation.
+// Every option outside the sinks' sections, in the order of the documentation.
 #include "config/options.h"
+#include "config/sink_options.h"
 
 namespace outrider {
 namespace {
@@ -340,129 +341,6 @@ const std::vector<Option> kOptions = {
     {PIPELINE_OPTION(schema_registry.latest_ttl_ms),
      "How long the id of `latest` is cached. It stays in use until the registry answers.",
      {.min = 100, .max = 24 * kHourMs, .native_router = true}},
-    {PIPELINE_OPTION(kafka.bootstrap_servers),
-     "Brokers to ask first: `host:port`, several with commas or as a list.",
-     {.required = true, .commas = true}},
-    {PIPELINE_OPTION(kafka.properties),
-     "Any producer property of librdkafka by its own name. Those that would break the "
-     "delivery guarantees are refused with the reason.",
-     {.may_be_empty = true}},
-    {PIPELINE_OPTION(kafka.aws_iam),
-     "Log in to Amazon MSK by IAM. It implies `security.protocol: sasl_ssl` and "
-     "`sasl.mechanism: OAUTHBEARER`.",
-     {}},
-    {PIPELINE_OPTION(kafka.aws_region),
-     "Region of the MSK cluster. Empty: the one in the first broker's name, else `AWS_REGION`.",
-     {.may_be_empty = true}},
-    {PIPELINE_OPTION(kafka.aws_profile),
-     "AWS profile with the credentials. Empty: the first of environment, web identity, default "
-     "profile, container and instance that is configured.",
-     {.may_be_empty = true}},
-    {PIPELINE_OPTION(kafka.oauth.token_file),
-     "File with the token for `sasl.mechanism: OAUTHBEARER`, kept fresh by somebody "
-     "else and replaced by a rename. It is read when four fifths of the last token's "
-     "time are over (`exp` of a JWT; any other token: every four minutes).",
-     {.may_be_empty = true}},
-    {PIPELINE_OPTION(kafka.oauth.extensions),
-     "SASL extensions sent with the token, such as `logicalCluster`.",
-     {.may_be_empty = true}},
-    {PIPELINE_OPTION(kafka.topics.create), "Create a missing topic instead of waiting for it.", {}},
-    {PIPELINE_OPTION(kafka.topics.partitions),
-     "Partitions of a created topic; -1 takes the broker's default.",
-     {.min = -1, .max = 100'000}},
-    {PIPELINE_OPTION(kafka.topics.replication_factor),
-     "Replicas of a created topic; -1 takes the broker's default.",
-     {.min = -1, .max = 1'000}},
-    {PIPELINE_OPTION(kafka.topics.config),
-     "Settings of a created topic by Kafka's own names, such as `retention.ms`.",
-     {.may_be_empty = true}},
-    {PIPELINE_OPTION(kafka.producers_max),
-     "Most producers that are started under load, each with its own connections. Exactly once "
-     "uses one.",
-     {.min = 1, .max = 64}},
-    {PIPELINE_OPTION(kafka.fatal_errors_max),
-     "Producers that may fail within a minute before the relay backs off.",
-     {.min = 1, .max = 1'000}},
-    {PIPELINE_OPTION(rabbitmq.hosts),
-     "Nodes, tried in turn: `host` or `host:port`, several with commas or as a list. The port is "
-     "5672, with tls 5671.",
-     {.required = true, .commas = true}},
-    {PIPELINE_OPTION(rabbitmq.vhost), "Virtual host of the exchanges and queues.", {}},
-    {PIPELINE_OPTION(rabbitmq.username), "User that the relay logs in as.", {}},
-    {PIPELINE_OPTION(rabbitmq.password),
-     "Password or token of that user. Write it as `${env:NAME}` or `${file:/path}`. Empty, with "
-     "certificate_file: [log in by the certificate](../sinks/rabbitmq.md#logins).",
-     {.may_be_empty = true, .hidden = true}},
-    {PIPELINE_OPTION(rabbitmq.exchange),
-     "Exchange of a message. `${topic}`, `${key}` and `${header:NAME}` stand for parts of the "
-     "record, here and in routing_key. Empty: the default exchange, where the routing key names a "
-     "queue.",
-     {.may_be_empty = true}},
-    {PIPELINE_OPTION(rabbitmq.routing_key),
-     "Routing key of a message; it may be empty.",
-     {.may_be_empty = true}},
-    {PIPELINE_OPTION(rabbitmq.key_header),
-     "Header that carries the record's key. Empty: the key is not sent.",
-     {.may_be_empty = true}},
-    {PIPELINE_OPTION(rabbitmq.null_body),
-     "Body of a message whose record has no value.",
-     {.may_be_empty = true}},
-    {PIPELINE_OPTION(rabbitmq.content_type),
-     "The `content_type` property of each message. Empty: none.",
-     {.may_be_empty = true}},
-    {PIPELINE_OPTION(rabbitmq.tls), "Encrypt the connection with TLS.", {}},
-    {PIPELINE_OPTION(rabbitmq.tls_verify),
-     "Check the node's certificate and host name. Without it anybody on the way can pose as the "
-     "node.",
-     {}},
-    {PIPELINE_OPTION(rabbitmq.ca_file),
-     "PEM file of the authorities to trust. Empty: the host's.",
-     {.may_be_empty = true}},
-    {PIPELINE_OPTION(rabbitmq.certificate_file),
-     "PEM file of the client certificate. Empty: none.",
-     {.may_be_empty = true}},
-    {PIPELINE_OPTION(rabbitmq.key_file),
-     "PEM file of its private key. Empty: the key is in certificate_file.",
-     {.may_be_empty = true}},
-    {PIPELINE_OPTION(rabbitmq.key_password),
-     "Password of that key, if it has one.",
-     {.may_be_empty = true, .hidden = true}},
-    {PIPELINE_OPTION(rabbitmq.heartbeat_ms),
-     "Time between two heartbeats, rounded up to seconds. A node that is silent for twice as long "
-     "counts as lost. 0: none.",
-     {.min = 0, .max = kHourMs}},
-    {PIPELINE_OPTION(rabbitmq.connect_timeout_ms),
-     "Longest time to connect to one node, with TLS and login.",
-     {.min = 100, .max = 300'000}},
-    {PIPELINE_OPTION(rabbitmq.confirm_timeout_ms),
-     "Longest wait for a confirm, outside an alarm, before the next node is tried. It then "
-     "doubles, up to 16 times this value.",
-     {.min = 100, .max = kHourMs}},
-    {PIPELINE_OPTION(sqs.queue_url),
-     "URL of the queue; a name that ends in `.fifo` is a FIFO queue. With `${topic}` in the name "
-     "each topic has its own queue, and other characters of the topic than letters, digits, `-` "
-     "and `_` become `-`.",
-     {.required = true}},
-    {PIPELINE_OPTION(sqs.endpoint),
-     "Where requests go, `https://host:port`. Empty: to the host of queue_url.",
-     {.may_be_empty = true}},
-    {PIPELINE_OPTION(sqs.aws_region),
-     "Region of the queues. Empty: the one in the host's name, else `AWS_REGION`.",
-     {.may_be_empty = true}},
-    {PIPELINE_OPTION(sqs.aws_profile),
-     "AWS profile with the credentials. Empty: the usual sources, the environment first.",
-     {.may_be_empty = true}},
-    {PIPELINE_OPTION(sqs.message_group_id),
-     "One FIFO group for all messages, which then go one at a time. Empty: the record's key is "
-     "its group.",
-     {.may_be_empty = true}},
-    {PIPELINE_OPTION(sqs.requests_max),
-     "Requests under way at once, each with up to ten messages.",
-     {.min = 1, .max = 256}},
-    {PIPELINE_OPTION(sqs.timeout_ms),
-     "Longest time for one request. For those of 64 KiB or more it doubles after each timeout, up "
-     "to 16 times this.",
-     {.min = 100, .max = 120'000}},
     {PIPELINE_OPTION(delivery.guarantee),
      "at_least_once: a crash may repeat records. exactly_once: Kafka consumers with "
      "`read_committed` see no repeats.",
@@ -590,6 +468,9 @@ const std::vector<Option> kOptions = {
 
 }  // namespace
 
-const std::vector<Option>& options() { return kOptions; }
+const std::vector<Option>& options() {
+  static const std::vector<Option> all = with_sink_options(kOptions);
+  return all;
+}
 
 }  // namespace outrider

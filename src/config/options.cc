@@ -2,6 +2,8 @@
 
 #include <algorithm>
 
+#include "config/sink_options.h"
+
 namespace outrider {
 
 std::string_view Option::section() const {
@@ -44,15 +46,17 @@ const Option* find_option(std::string_view path) {
 }
 
 const std::vector<Section>& sections() {
-  static const std::vector<Section> rows = {
+  static const std::string pipelines =
+      "A list, at least one. A pipeline is one database, one slot, one set of outbox tables and "
+      "one sink: it has exactly one of the sections " +
+      sink_section_names() +
+      ". Pipelines share nothing but the process; see `on_pipeline_failure`.";
+  static const std::vector<Section> rows = with_sink_sections({
       {"", "The file begins with its version."},
       {"log", "Log lines go to standard error. They never hold payloads, headers or secrets."},
       {"http", "One small endpoint for the whole process."},
       {"control", "How the commands that talk to a running relay find it."},
-      {"pipelines[]",
-       "A list, at least one. A pipeline is one database, one slot, one set of outbox tables and "
-       "one sink: it has exactly one of the sections `kafka`, `rabbitmq` and `sqs`. Pipelines "
-       "share nothing but the process; see `on_pipeline_failure`."},
+      {"pipelines[]", pipelines},
       {"pipelines[].source", "The PostgreSQL side: connection, slot, plugin and timing."},
       {"pipelines[].source.polling", "Only for [polling](../guides/polling.md)."},
       {"pipelines[].outbox", "Which tables are the outbox, and what else goes into a record."},
@@ -64,19 +68,12 @@ const std::vector<Section>& sections() {
       {"pipelines[].route", "How an event gets its [topic](../sinks/overview.md#topics)."},
       {"pipelines[].debezium", "See [Debezium compatibility](debezium.md)."},
       {"pipelines[].schema_registry", "See [Schema registry](../guides/schema-registry.md)."},
-      {"pipelines[].kafka", "See [Kafka](../sinks/kafka.md)."},
-      {"pipelines[].kafka.oauth",
-       "Login with a token that a sidecar or a timer writes to a file (`sasl.mechanism: "
-       "OAUTHBEARER` in properties). OIDC and `aws_iam` need no file."},
-      {"pipelines[].kafka.topics", "What happens when a topic does not exist."},
-      {"pipelines[].rabbitmq", "See [RabbitMQ](../sinks/rabbitmq.md)."},
-      {"pipelines[].sqs", "See [Amazon SQS](../sinks/sqs.md)."},
       {"pipelines[].delivery", "See [Delivery guarantees](../concepts/delivery.md)."},
       {"pipelines[].dead_letters",
        "What happens to a [row that cannot be sent](../concepts/dead-letters.md)."},
       {"pipelines[].cleanup", "See [Removing old rows](../operations/cleanup.md)."},
       {"pipelines[].limits", "Bounds on memory and time. SIGHUP applies changes to them."},
-  };
+  });
   return rows;
 }
 

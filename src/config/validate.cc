@@ -6,9 +6,9 @@
 #include <variant>
 
 #include "config/layers.h"
-#include "config/references.h"
 #include "config/related_options.h"
 #include "config/sink_choice.h"
+#include "config/sink_options.h"
 #include "outrider/base/parse_number.h"
 #include "outrider/base/text.h"
 #include "outrider/config/secrets.h"
@@ -95,8 +95,8 @@ class Validator {
     control_socket(loaded_.config.control.socket);
     if (complete_ && loaded_.config.pipelines.empty() && !problems_.has("pipelines")) {
       problems_.add(source_, "pipelines",
-                    "no pipeline is defined; write at least one, with name, source.dsn and "
-                    "kafka.bootstrap_servers, rabbitmq.hosts or sqs.queue_url");
+                    "no pipeline is defined; write at least one, with name, source.dsn and " +
+                        required_sink_options(kSinkKinds));
     }
     for (std::size_t i = 0; i < loaded_.config.pipelines.size(); ++i) {
       at_ = "pipelines[" + std::to_string(i) + "]";
@@ -138,11 +138,7 @@ class Validator {
     for (const OrderFault& fault : fit_related_options(loaded_, index)) {
       problem(fault.path, fault.what);
     }
-    brokers(config.kafka.bootstrap_servers);
-    aws_login(config.kafka);
-    not_zero(".kafka.topics.partitions", config.kafka.topics.partitions);
-    not_zero(".kafka.topics.replication_factor", config.kafka.topics.replication_factor);
-    rabbitmq_tls(config.rabbitmq);
+    sink_sections(config);
     delivery(config);
     dead_letters(config);
     polling(config);
@@ -243,31 +239,13 @@ class Validator {
     }
   }
 
-  void aws_login(const KafkaConfig& kafka) {
-    if (kafka.aws_iam && !kafka.oauth.token_file.empty()) {
-      problem(at_ + ".kafka.oauth.token_file",
-              "has no effect with kafka.aws_iam, which signs its own tokens; remove one of them");
-    }
-    if (!kafka.aws_iam && !(kafka.aws_region.empty() && kafka.aws_profile.empty())) {
-      problem(at_ + (kafka.aws_region.empty() ? ".kafka.aws_profile" : ".kafka.aws_region"),
-              "has no effect without kafka.aws_iam; set aws_iam: true, or remove it");
-    }
-  }
-
-  // Whoever names a certificate believes that the connection is encrypted.
-  void rabbitmq_tls(const RabbitMqConfig& rabbitmq) {
-    for (const auto& [key, file] : {std::pair{".rabbitmq.ca_file", &rabbitmq.ca_file},
-                                    {".rabbitmq.certificate_file", &rabbitmq.certificate_file},
-                                    {".rabbitmq.key_file", &rabbitmq.key_file}}) {
-      if (!rabbitmq.tls && !file->empty()) {
-        problem(at_ + key, "has no effect without rabbitmq.tls; set tls: true, or remove it");
+  void sink_sections(const PipelineConfig& config) {
+    for (const SinkKind sink : kSinkKinds) {
+      const SinkOptions section = options_of(sink);
+      if (section.validate == nullptr) continue;
+      for (const OptionFault& fault : section.validate(config)) {
+        problem(at_ + "." + fault.option, fault.what);
       }
-    }
-  }
-
-  void not_zero(const char* key, std::int64_t value) {
-    if (value == 0) {
-      problem(at_ + key, "found \"0\"; allowed: -1 for the broker's default, or at least 1");
     }
   }
 
@@ -351,21 +329,6 @@ class Validator {
     }
   }
 
-  // What a reference stands for is known to the environment of the run only.
-  void brokers(const SecretText& servers) {
-    Result<Glyphs> glyphs = split_references(servers.raw);
-    const bool written_out =
-        glyphs && std::all_of(glyphs->begin(), glyphs->end(),
-                              [](const Glyph& glyph) { return glyph.kind == ReferenceKind::none; });
-    if (!written_out || servers.empty()) {
-      return;
-    }
-    if (auto checked = check_bootstrap_servers(servers.raw); !checked) {
-      problem(at_ + ".kafka.bootstrap_servers",
-              checked.error().message + "; " + checked.error().hint);
-    }
-  }
-
   void required_values(std::size_t index, PipelineConfig& config, bool names_sink) {
     for (const Option& option : options()) {
       if (!option.rule.required || !option.in_pipeline() || !option.applies_to(config.sink())) {
@@ -375,12 +338,12 @@ class Validator {
       auto* text = std::get_if<std::string*>(&field);
       auto* secret = std::get_if<SecretText*>(&field);
       if ((text != nullptr && (*text)->empty()) || (secret != nullptr && (*secret)->empty())) {
-        problem(
-            option.concrete_path(index),
-            std::string("is required and has no default") +
-                (option.sink() && !names_sink
-                     ? "; the pipeline names no sink: write this, rabbitmq.hosts or sqs.queue_url"
-                     : ""));
+        problem(option.concrete_path(index),
+                std::string("is required and has no default") +
+                    (option.sink() && !names_sink
+                         ? "; the pipeline names no sink: write this, " +
+                               required_sink_options(std::span(kSinkKinds).subspan(1))
+                         : ""));
       }
     }
   }

@@ -27,7 +27,7 @@ inline constexpr SinkKind kSinkKinds[] = {OUTRIDER_SINKS(OUTRIDER_SINK)};
 #undef OUTRIDER_SINK
 
 /// A pipeline that has no sink's section is assumed to use this sink.
-inline constexpr SinkKind kDefaultSink = SinkKind::kafka;
+inline constexpr SinkKind kDefaultSink = kSinkKinds[0];
 
 constexpr SinkWords words_of(SinkKind sink) {
 #define OUTRIDER_SINK(name, Settings) Settings::kWords,

@@ -9,6 +9,7 @@
 #include <sstream>
 #include <string>
 
+#include "config/sink_options.h"
 #include "config/values.h"
 #include "config_samples.h"
 #include "outrider/config/docs.h"
@@ -68,8 +69,14 @@ std::string file_for(const Option& option) {
   if (option.applies_to(SinkKind::kafka)) {
     return minimal_file();
   }
-  return sinkless_file(option.applies_to(SinkKind::sqs) ? "    sqs: {queue_url: q}\n"
-                                                        : "    rabbitmq: {hosts: h, tls: true}\n");
+  if (option.applies_to(SinkKind::rabbitmq)) {
+    return sinkless_file("    rabbitmq: {hosts: h, tls: true}\n");
+  }
+  std::string section = std::string("    ") + words_of(*option.sink()).section + ":\n";
+  for (const Option& row : options_of(*option.sink()).rows) {
+    if (row.rule.required) section += "      " + std::string(row.key()) + ": q\n";
+  }
+  return sinkless_file(section);
 }
 
 TEST(Options, HavePathHelpAndSection) {

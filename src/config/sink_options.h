@@ -1,0 +1,43 @@
+// The part of the option table that a sink contributes.
+//
+// Each sink defines NAME_options() in src/sinks/NAME/config/options.cc. That file is compiled into
+// the config module, so a build without the sink's library still knows its options. Pure.
+#pragma once
+
+#include <span>
+#include <string>
+#include <vector>
+
+#include "config/options.h"
+
+namespace outrider {
+
+struct OptionFault {
+  std::string option;  ///< The path within a pipeline, such as "rabbitmq.ca_file".
+  std::string what;
+};
+
+struct SinkOptions {
+  std::span<const Section> sections;
+  std::span<const Option> rows;
+  /// Checks what a row's rule cannot express, without resolving secrets. May be null.
+  std::vector<OptionFault> (*validate)(const PipelineConfig&) = nullptr;
+};
+
+#define OUTRIDER_SINK(name, Settings) SinkOptions name##_options();
+OUTRIDER_SINKS(OUTRIDER_SINK)
+#undef OUTRIDER_SINK
+
+SinkOptions options_of(SinkKind sink);
+
+/// Inserts every sink's entries before those of the section `delivery`.
+std::vector<Option> with_sink_options(std::vector<Option> rows);
+std::vector<Section> with_sink_sections(std::vector<Section> rows);
+
+/// Returns "`kafka`, `rabbitmq` and `sqs`".
+std::string sink_section_names();
+
+/// Returns the required options of the given sinks, as in "rabbitmq.hosts or sqs.queue_url".
+std::string required_sink_options(std::span<const SinkKind> sinks);
+
+}  // namespace outrider
