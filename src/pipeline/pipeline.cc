@@ -9,10 +9,10 @@
 #include "outrider/debezium/debezium_mapper.h"
 #include "outrider/debezium/outbox_columns.h"
 #include "outrider/route/source_headers.h"
-#include "pipeline/kafka_login.h"
 #include "pipeline/recent_timestamps.h"
-#include "pipeline/login_check.h"
 #include "registry/framing_mapper.h"
+#include "sinks/kafka/client/kafka_login.h"
+#include "sinks/kafka/client/login_check.h"
 
 namespace outrider {
 

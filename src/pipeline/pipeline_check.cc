@@ -8,10 +8,10 @@
 
 #include "outrider/config/secrets.h"
 #include "outrider/route/record_mapper.h"
-#include "pipeline/kafka_login.h"
-#include "pipeline/login_check.h"
 #include "pipeline/pipeline.h"
 #include "postgres/client/conninfo.h"
+#include "sinks/kafka/client/kafka_login.h"
+#include "sinks/kafka/client/login_check.h"
 #include "sinks/kafka/client/producer_config.h"
 
 namespace outrider {

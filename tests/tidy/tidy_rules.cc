@@ -36,7 +36,7 @@ const std::map<std::string, Room, std::less<>>& room_table() {
        {{"model", "ports", "checkpoint", "loop", "aws"},
         {"decode/decoder.h", "decode/streamed_transactions.h", "route/outbox_layout.h",
          "route/table_rule.h"}}},
-      {"sinks/kafka", {{"model", "ports", "checkpoint", "loop"}, {}}},
+      {"sinks/kafka", {{"model", "ports", "checkpoint", "loop", "aws", "config"}, {}}},
       {"sinks/keyed", {{"model", "ports"}, {}}},
       {"sinks/rabbitmq", {{"model", "ports", "loop", "net"}, {"sinks/keyed/transport.h"}}},
       {"sinks/sqs", {{"model", "ports", "loop", "aws", "net"}, {"sinks/keyed/transport.h"}}},

@@ -1,12 +1,12 @@
-#include "pipeline/login_check.h"
+#include "sinks/kafka/client/login_check.h"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
 #include <cstdlib>
 
-#include "pipeline/kafka_login.h"
 #include "pipeline/pipeline_check.h"
+#include "sinks/kafka/client/kafka_login.h"
 
 namespace outrider {
 namespace {

@@ -1,4 +1,4 @@
-#include "pipeline/kafka_login.h"
+#include "sinks/kafka/client/kafka_login.h"
 
 #include <chrono>
 #include <cstdint>

@@ -1,4 +1,4 @@
-#include "pipeline/login_check.h"
+#include "sinks/kafka/client/login_check.h"
 
 #include <algorithm>
 #include <initializer_list>
