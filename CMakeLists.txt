@@ -49,23 +49,13 @@ find_package(tl-expected REQUIRED)
 find_package(fmt REQUIRED)
 find_package(CLI11 REQUIRED)
 
-set(OUTRIDER_RABBITMQ AUTO CACHE STRING "The RabbitMQ sink, through rabbitmq-c: ON, OFF or AUTO")
-if(OUTRIDER_RABBITMQ STREQUAL "AUTO")
-  pkg_check_modules(RABBITMQ QUIET IMPORTED_TARGET librabbitmq>=0.11)
-elseif(OUTRIDER_RABBITMQ)
-  pkg_check_modules(RABBITMQ REQUIRED IMPORTED_TARGET librabbitmq>=0.11)
-endif()
-set(sinks sinks/kafka sinks/keyed sinks/sqs sinks/stdout)
-if(TARGET PkgConfig::RABBITMQ)
-  list(APPEND sinks sinks/rabbitmq)
-  message(STATUS "RabbitMQ sink: rabbitmq-c ${RABBITMQ_VERSION}")
-else()
-  message(STATUS "RabbitMQ sink: left out, since it needs rabbitmq-c")
-endif()
+file(GLOB sinks CONFIGURE_DEPENDS RELATIVE ${PROJECT_SOURCE_DIR}/src src/sinks/*/CMakeLists.txt)
+list(TRANSFORM sinks REPLACE "/CMakeLists.txt$" "")
 
 include(cmake/modules.cmake)
 foreach(folder base decode route debezium relay loop net aws registry config control observe
-               checkpoint postgres ${sinks} pipeline metrics admin daemon commands cli verify trace demo app)
+               checkpoint postgres driver ${sinks} pipeline metrics admin daemon commands cli verify
+               trace demo app)
   add_subdirectory(src/${folder})
 endforeach()
 

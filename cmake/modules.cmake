@@ -80,3 +80,10 @@ function(outrider_module name)
   file(RELATIVE_PATH folder ${PROJECT_SOURCE_DIR}/src ${CMAKE_CURRENT_SOURCE_DIR})
   set_property(GLOBAL APPEND PROPERTY OUTRIDER_MODULES ${folder})
 endfunction()
+
+# outrider_sink(<name> <dependency>...): a module with a SinkDriver. outrider_sinks links them all.
+add_library(outrider_sinks INTERFACE)
+function(outrider_sink name)
+  outrider_module(${name} outrider_driver ${ARGN})
+  target_link_libraries(outrider_sinks INTERFACE outrider_${name})
+endfunction()

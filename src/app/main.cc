@@ -715,9 +715,10 @@ int print_version(const char* version) {
   const std::string aws(aws_library_version());
   std::fprintf(stderr, "%saws-c-auth %s\n", library_versions().c_str(),
                aws.empty() ? "not built in (no IAM logins)" : aws.c_str());
-  const std::string rabbitmq = rabbitmq_library_version();
-  std::fprintf(stderr, "rabbitmq-c %s\n",
-               rabbitmq.empty() ? "not built in (no RabbitMQ sink)" : rabbitmq.c_str());
+  for (const SinkKind sink : kSinkKinds) {
+    const std::string library = driver_of(sink).library_version();
+    if (!library.empty()) std::fprintf(stderr, "%s\n", library.c_str());
+  }
   return kExitOk;
 }
 

@@ -5,25 +5,15 @@
 #pragma once
 
 #include <memory>
-#include <optional>
 
 #include "outrider/base/result.h"
 #include "outrider/config/config.h"
-#include "outrider/ports/position.h"
+#include "outrider/driver/checkpoint_place.h"
 
 namespace outrider {
 
-class CheckpointPlace {
- public:
-  /// Resolves the secrets, and connects to nothing yet.
-  static Result<std::unique_ptr<CheckpointPlace>> of(const PipelineConfig& config);
-  virtual ~CheckpointPlace() = default;
-
-  /// As a start would load it.
-  virtual Result<std::optional<StoredPosition>> read(const SlotIdentity& identity) = 0;
-  /// Unless `force`, fails where a relay may still depend on it.
-  virtual Result<> forget(const SlotIdentity& identity, bool force) = 0;
-};
+/// Resolves the secrets, but does not connect yet.
+Result<std::unique_ptr<CheckpointPlace>> checkpoint_place_of(const PipelineConfig& config);
 
 /// What a start would find wrong with the checkpoint table; nothing where the pipeline has none.
 Result<> check_checkpoint_table_of(const PipelineConfig& config);

@@ -41,7 +41,7 @@ std::string duration_text(std::int64_t ms) {
 
 /// CatalogWatch::seen(), as the relay last stored it.
 Result<std::string> stored_catalog(const PipelineConfig& config, SqlSession& session) {
-  OUTRIDER_TRY(const auto place, CheckpointPlace::of(config));
+  OUTRIDER_TRY(const auto place, checkpoint_place_of(config));
   OUTRIDER_TRY(const QueryResult rows, session.query(server_statement(kName)));
   ServerFacts facts;
   take_server(rows, facts);

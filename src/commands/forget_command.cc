@@ -89,7 +89,7 @@ Result<std::string> check_slot_is_free(const PipelineConfig& pipeline) {
 Result<> forget_command(const LoadRequest& request, const ForgetFlags& flags) {
   OUTRIDER_TRY(const LoadedConfig loaded, load_config(request));
   OUTRIDER_TRY(const PipelineConfig* pipeline, pipeline_named(loaded.config, flags.pipeline));
-  OUTRIDER_TRY(const auto place, CheckpointPlace::of(*pipeline));
+  OUTRIDER_TRY(const auto place, checkpoint_place_of(*pipeline));
   SlotIdentity identity;
   OUTRIDER_TRY(identity.database, database_of(*pipeline, flags));
   identity.slot = pipeline->source.slot;

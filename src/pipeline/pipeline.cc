@@ -11,29 +11,8 @@
 #include "outrider/route/source_headers.h"
 #include "pipeline/recent_timestamps.h"
 #include "registry/framing_mapper.h"
-#include "sinks/kafka/client/kafka_login.h"
-#include "sinks/kafka/client/login_check.h"
 
 namespace outrider {
-
-Result<ProducerSettings> producer_settings(const PipelineConfig& config) {
-  ProducerSettings settings;
-  OUTRIDER_TRY(settings.bootstrap_servers, resolve_secret(config.kafka.bootstrap_servers));
-  OUTRIDER_TRY(check_bootstrap_servers(settings.bootstrap_servers));
-  for (const auto& [name, value] : config.kafka.properties) {
-    OUTRIDER_TRY(settings.properties[name], resolve_secret(value));
-  }
-  OUTRIDER_TRY(add_kafka_login(config.kafka, settings));
-  OUTRIDER_TRY(check_kafka_login(settings.properties));
-  settings.topics = config.kafka.topics;
-  settings.producers_max = config.kafka.producers_max;
-  settings.delivery = config.delivery;
-  settings.source_name = config.source.name;
-  settings.in_flight_records_max = config.limits.records_cap();
-  settings.in_flight_bytes_max = config.limits.bytes_cap();
-  return settings;
-}
-
 namespace {
 
 using std::chrono::milliseconds;

@@ -42,9 +42,6 @@ namespace outrider {
 Result<std::unique_ptr<RecordMapper>> make_mapper(const PipelineConfig& config, WallTime now,
                                                   SchemaIds& ids = no_schema_ids());
 
-/// What the Kafka side needs of a pipeline's configuration, secrets resolved.
-Result<ProducerSettings> producer_settings(const PipelineConfig& config);
-
 /// Whether the policy keeps dead letters in a table of their own; else in a topic, or in the outbox
 /// table itself (polling), or there are none.
 bool needs_dead_letter_table(const PipelineConfig& config);

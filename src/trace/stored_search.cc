@@ -9,6 +9,7 @@
 #include "outrider/base/timestamp_text.h"
 #include "outrider/route/outbox_layout.h"
 #include "pipeline/pipeline.h"
+#include "sinks/kafka/pipeline_settings.h"
 #include "verify/relay_state.h"
 #include "verify/verdict.h"
 

@@ -13,6 +13,7 @@
 #include "outrider/base/spill_directory.h"
 #include "outrider/route/outbox_layout.h"
 #include "pipeline/pipeline.h"
+#include "sinks/kafka/pipeline_settings.h"
 #include "verify/relay_state.h"
 #include "verify/repair.h"
 #include "verify/report.h"

@@ -15,10 +15,9 @@ if(TARGET outrider_kafka)
 
   add_executable(sink_contract sink_contract.cc ../support/cpp/mock_broker.cc ../sim/fake_sink.cc
                                ../sim/invariants.cc)
-  target_link_libraries(sink_contract PRIVATE outrider_kafka outrider_sqs outrider_stdout outrider_relay
+  target_link_libraries(sink_contract PRIVATE outrider_sinks outrider_stdout outrider_relay
                                               outrider_postgres outrider_keyed)
   if(TARGET outrider_rabbitmq)
-    target_link_libraries(sink_contract PRIVATE outrider_rabbitmq)
     target_compile_definitions(sink_contract PRIVATE OUTRIDER_TESTS_RABBITMQ)
   endif()
   outrider_gtest(sink_contract)

@@ -36,10 +36,15 @@ const std::map<std::string, Room, std::less<>>& room_table() {
        {{"model", "ports", "checkpoint", "loop", "aws"},
         {"decode/decoder.h", "decode/streamed_transactions.h", "route/outbox_layout.h",
          "route/table_rule.h"}}},
-      {"sinks/kafka", {{"model", "ports", "checkpoint", "loop", "aws", "config"}, {}}},
-      {"sinks/keyed", {{"model", "ports"}, {}}},
-      {"sinks/rabbitmq", {{"model", "ports", "loop", "net"}, {"sinks/keyed/transport.h"}}},
-      {"sinks/sqs", {{"model", "ports", "loop", "aws", "net"}, {"sinks/keyed/transport.h"}}},
+      {"driver", {{"ports", "loop", "config"}, {}}},
+      {"sinks/kafka", {{"model", "ports", "checkpoint", "loop", "aws", "config", "driver"}, {}}},
+      {"sinks/keyed", {{"model", "ports", "config", "driver"}, {"route/topic_name.h"}}},
+      {"sinks/rabbitmq",
+       {{"model", "ports", "loop", "net", "config", "driver"},
+        {"sinks/keyed/transport.h", "sinks/keyed/keyed_driver.h"}}},
+      {"sinks/sqs",
+       {{"model", "ports", "loop", "aws", "net", "driver"},
+        {"sinks/keyed/transport.h", "sinks/keyed/keyed_driver.h"}}},
       {"sinks/stdout", {{"model", "ports", "loop"}, {}}},
       {"loop", {}},
       {"net", {}},
@@ -437,7 +442,8 @@ Findings check_dead_tests(const std::vector<SourceFile>& files) {
     if (folder.starts_with("tests/unit/")) {
       // tests/CMakeLists.txt globs them for each module that is a library.
       const std::string room = module_at(folder.substr(std::string("tests/unit/").size()));
-      if (!has_word(lists["src/" + room + "/CMakeLists.txt"], "outrider_module(")) {
+      const auto& cmake = lists["src/" + room + "/CMakeLists.txt"];
+      if (!has_word(cmake, "outrider_module(") && !has_word(cmake, "outrider_sink(")) {
         findings.push_back(at(file, 1, "no CMake list builds it: \"" + room + "\" is no target"));
       }
       continue;

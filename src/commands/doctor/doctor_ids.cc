@@ -9,24 +9,12 @@
 #include "commands/doctor/doctor_input.h"
 #include "outrider/base/text.h"
 #include "outrider/route/outbox_layout.h"
+#include "pipeline/pipeline_sink.h"
 #include "route/column_plan.h"
 #include "route/topic_router.h"
 
 namespace outrider {
 namespace {
-
-std::string broker_address(const PipelineConfig& pipeline) {
-  switch (pipeline.sink()) {
-    case SinkKind::rabbitmq:
-      return fmt::format("{}\n{}\n{}", pipeline.rabbitmq.hosts.raw, pipeline.rabbitmq.vhost,
-                         pipeline.rabbitmq.exchange);
-    case SinkKind::sqs:
-      return pipeline.sqs.queue_url;
-    case SinkKind::kafka:
-      break;
-  }
-  return pipeline.kafka.bootstrap_servers.raw;
-}
 
 Fix fix_for_equal_ids(const DoctorInput& in, const NumberedOutbox& own,
                       const NumberedOutbox& other) {
@@ -63,6 +51,7 @@ std::vector<NumberedOutbox> numbered_outboxes(const DoctorInput& in, const Query
         columns.text(row, "sequence");
   }
   const OutboxConfig& outbox = in.pipeline.outbox;
+  const std::string destination = driver_of(in.pipeline.sink()).destination(in.pipeline);
   std::vector<NumberedOutbox> found;
   for (const OutboxFacts& table : in.server.tables) {
     const std::optional<std::size_t> id = find_named_columns(table.columns, outbox.columns).id;
@@ -75,8 +64,8 @@ std::vector<NumberedOutbox> numbered_outboxes(const DoctorInput& in, const Query
     one.counter = fmt::format("{}\n{}\n{}", in.system_id, in.server.database,
                               sequence->second.empty() ? table.oid : sequence->second);
     one.topic = router->topics_of(EventSource::of(table.name));
-    one.audience = fmt::format("{}\n{}\n{}\n{}", broker_address(in.pipeline), one.topic,
-                               outbox.cloudevents.source, outbox.source_headers ? one.table : "");
+    one.audience = fmt::format("{}\n{}\n{}\n{}", destination, one.topic, outbox.cloudevents.source,
+                               outbox.source_headers ? one.table : "");
   }
   return found;
 }

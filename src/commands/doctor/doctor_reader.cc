@@ -22,6 +22,7 @@
 #include "postgres/schema/event_trigger.h"
 #include "postgres/snapshot/table_pages.h"
 #include "route/topic_router.h"
+#include "sinks/kafka/pipeline_settings.h"
 
 namespace outrider {
 namespace {

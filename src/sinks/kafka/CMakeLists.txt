@@ -1,5 +1,5 @@
 pkg_check_modules(rdkafka REQUIRED IMPORTED_TARGET GLOBAL rdkafka>=2.0.2)
-outrider_module(kafka outrider_aws outrider_base outrider_checkpoint outrider_config outrider_loop
-                PkgConfig::rdkafka)
+outrider_sink(kafka outrider_aws outrider_checkpoint PkgConfig::rdkafka)
 target_link_libraries(outrider_kafka PRIVATE fmt::fmt)
-outrider_cold(outrider_kafka "/doctor_probe\\.cc$")
+outrider_cold(outrider_kafka
+              "/(doctor|doctor_probe|driver|pipeline_settings|position_topic_place)\\.cc$")

@@ -2,5 +2,5 @@
 find_package(CURL 7.87 REQUIRED)
 find_package(OpenSSL REQUIRED COMPONENTS Crypto)
 
-outrider_module(sqs outrider_base outrider_loop outrider_aws outrider_keyed)
+outrider_sink(sqs outrider_aws outrider_keyed)
 target_link_libraries(outrider_sqs PRIVATE outrider_net CURL::libcurl OpenSSL::Crypto)

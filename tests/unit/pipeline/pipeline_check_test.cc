@@ -41,7 +41,7 @@ TEST(CheckPipeline, JudgesRabbitMqWithoutItsSecretsOrSaysThatTheBuildLacksIt) {
   config.rabbitmq.password = {"${file:/nowhere/at/all}"};
   const PipelineCheck check = check_pipeline(config);
   EXPECT_EQ(check.missing_secrets.size(), 3U);
-  const bool built_in = *rabbitmq_library_version() != '\0';
+  const bool built_in = rabbitmq_driver().library_version().find("not built") == std::string::npos;
   EXPECT_EQ(check.problems.size(), built_in ? 0U : 1U);
   EXPECT_EQ(tells(check, "rabbitmq-c, which this build lacks"), !built_in);
 }

@@ -5,8 +5,8 @@
 
 #include <cstdlib>
 
-#include "pipeline/pipeline_check.h"
 #include "sinks/kafka/client/kafka_login.h"
+#include "sinks/kafka/pipeline_settings.h"
 
 namespace outrider {
 namespace {
@@ -47,7 +47,8 @@ TEST(LoginCheck, APasswordThatIsNotOnThisMachineIsSet) {
                              {"sasl.mechanism", {"plain"}},
                              {"sasl.username", {"u"}},
                              {"sasl.password", {"${env:LOGIN_NOT_SET}"}}};
-  const PipelineCheck check = check_pipeline(config);
+  PipelineCheck check;
+  check_kafka_settings(config, check);
   EXPECT_TRUE(check.problems.empty()) << describe(check.problems.front());
   EXPECT_EQ(check.missing_secrets.size(), 1U);
 }
@@ -58,7 +59,8 @@ TEST(LoginCheck, IamWithoutARegionStopsTheStart) {
   PipelineConfig config;
   config.kafka.aws_iam = true;
   config.kafka.bootstrap_servers = {"127.0.0.1:1"};
-  const PipelineCheck check = check_pipeline(config);
+  PipelineCheck check;
+  check_kafka_settings(config, check);
   ASSERT_EQ(check.missing_secrets.size(), 1U);
   EXPECT_THAT(check.missing_secrets.front().hint, HasSubstr("kafka.aws_region"));
 

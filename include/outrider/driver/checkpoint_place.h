@@ -1,0 +1,24 @@
+// CheckpointPlace: lets a command read or delete a pipeline's checkpoint.
+//
+// Each call connects and blocks, so the relay must not use it. Errors are `transient` if the store
+// does not answer, and otherwise `configuration` or `fatal`.
+#pragma once
+
+#include <optional>
+
+#include "outrider/base/result.h"
+#include "outrider/ports/position.h"
+
+namespace outrider {
+
+class CheckpointPlace {
+ public:
+  virtual ~CheckpointPlace() = default;
+
+  /// As a start would load it.
+  virtual Result<std::optional<StoredPosition>> read(const SlotIdentity& identity) = 0;
+  /// Unless `force`, fails where a relay may still depend on it.
+  virtual Result<> forget(const SlotIdentity& identity, bool force) = 0;
+};
+
+}  // namespace outrider

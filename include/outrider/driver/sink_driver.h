@@ -1,0 +1,55 @@
+// SinkDriver: everything that the rest of the program does with a sink, apart from publishing.
+//
+// Each sink defines NAME_driver() in src/sinks/NAME/driver.cc. A driver has no state and lives as
+// long as the process. A sink that implements Transport derives its driver from KeyedDriver.
+#pragma once
+
+#include <functional>
+#include <memory>
+#include <string>
+#include <string_view>
+
+#include "outrider/config/config.h"
+#include "outrider/driver/checkpoint_place.h"
+#include "outrider/driver/pipeline_check.h"
+#include "outrider/driver/pipeline_sink.h"
+#include "outrider/loop/event_loop.h"
+
+namespace outrider {
+
+/// The loop and the configuration outlive the sink.
+struct SinkContext {
+  EventLoop& loop;
+  const PipelineConfig& config;
+  std::function<void(LogLevel, std::string_view)> log;
+  /// Null unless the pipeline keeps its checkpoints in the checkpoint table.
+  std::unique_ptr<DrivenCheckpointStore> checkpoint_table;
+};
+
+class SinkDriver {
+ public:
+  virtual ~SinkDriver() = default;
+
+  /// Validates the sink's settings and secrets without connecting.
+  virtual void check(const PipelineConfig& config, PipelineCheck& found) const = 0;
+
+  /// Must not connect or block; the sink connects in its first drive().
+  virtual Result<std::unique_ptr<PipelineSink>> open(SinkContext context) const = 0;
+
+  /// Called only if the sink has SinkCapabilities::position_topic.
+  virtual Result<std::unique_ptr<CheckpointPlace>> position_topic(
+      const PipelineConfig& config) const = 0;
+
+  /// Returns equal texts for two pipelines whose topics of the same name reach the same consumers.
+  /// The text is only compared, never shown.
+  virtual std::string destination(const PipelineConfig& config) const = 0;
+
+  /// Returns a line for `outrider --version` if the sink needs an optional library.
+  virtual std::string library_version() const { return {}; }
+};
+
+#define OUTRIDER_SINK(name, Settings) const SinkDriver& name##_driver();
+OUTRIDER_SINKS(OUTRIDER_SINK)
+#undef OUTRIDER_SINK
+
+}  // namespace outrider

@@ -1,0 +1,2 @@
+outrider_module(driver outrider_base outrider_config outrider_loop)
+outrider_cold(outrider_driver)

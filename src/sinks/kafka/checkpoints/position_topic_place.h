@@ -1,0 +1,15 @@
+// Gives commands access to the checkpoints in Kafka's position topic.
+//
+// See CheckpointPlace for blocking and errors.
+#pragma once
+
+#include <memory>
+
+#include "outrider/driver/checkpoint_place.h"
+#include "sinks/kafka/client/producer_config.h"
+
+namespace outrider {
+
+std::unique_ptr<CheckpointPlace> make_position_topic_place(ProducerSettings settings);
+
+}  // namespace outrider

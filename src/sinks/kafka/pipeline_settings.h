@@ -1,0 +1,17 @@
+// Derives the Kafka client's settings from a pipeline's configuration.
+//
+// Secrets are read on every call, and nothing connects. Errors are `configuration`.
+#pragma once
+
+#include "outrider/config/config.h"
+#include "outrider/driver/pipeline_check.h"
+#include "sinks/kafka/client/producer_config.h"
+
+namespace outrider {
+
+Result<ProducerSettings> producer_settings(const PipelineConfig& config);
+
+/// Reports all problems instead of the first, and works without the secrets.
+void check_kafka_settings(const PipelineConfig& config, PipelineCheck& check);
+
+}  // namespace outrider

@@ -1,0 +1,70 @@
+#include "sinks/keyed/keyed_driver.h"
+
+#include <chrono>
+#include <utility>
+
+#include "outrider/config/secrets.h"
+#include "outrider/config/sink_section.h"
+#include "outrider/route/topic_name.h"
+#include "sinks/keyed/keyed_sink.h"
+
+namespace outrider {
+namespace {
+
+class KeyedPipelineSink final : public PipelineSink {
+ public:
+  KeyedPipelineSink(std::unique_ptr<Transport> transport,
+                    std::unique_ptr<DrivenCheckpointStore> store,
+                    std::chrono::milliseconds shutdown_timeout)
+      : sink_(std::move(transport), std::move(store), shutdown_timeout) {}
+
+  EventSink& events() override { return sink_; }
+  CheckpointStore& checkpoints() override { return sink_.checkpoints(); }
+  std::optional<MonoTime> checkpoint_pending_since() const override {
+    return sink_.checkpoint_pending_since();
+  }
+  std::string broker_trouble() const override { return sink_.broker_trouble(); }
+  std::string checkpoint_trouble() const override { return sink_.checkpoint_trouble(); }
+  const DeliveryCounts* counts() const override { return &sink_.counts(); }
+  const KeyedSink* keyed() const override { return &sink_; }
+
+ private:
+  KeyedSink sink_;
+};
+
+}  // namespace
+
+void KeyedDriver::check(const PipelineConfig& config, PipelineCheck& found) const {
+  const SinkSection section = sink_section_of(config);
+  for (const SecretText& secret : section.secrets) found.resolved(secret, resolve_secret(secret));
+  // A missing required option is reported when the configuration is loaded.
+  if (section.complete) found.add(check_settings(config));
+}
+
+Result<std::unique_ptr<PipelineSink>> KeyedDriver::open(SinkContext context) const {
+  OUTRIDER_TRY(check_settings(context.config));
+  OUTRIDER_TRY(auto transport, make_transport(context));
+  return std::unique_ptr<PipelineSink>(std::make_unique<KeyedPipelineSink>(
+      std::move(transport), std::move(context.checkpoint_table),
+      std::chrono::milliseconds(context.config.limits.shutdown_timeout_ms)));
+}
+
+Result<std::unique_ptr<CheckpointPlace>> KeyedDriver::position_topic(
+    const PipelineConfig& config) const {
+  return fail(ErrorKind::configuration,
+              std::string(words_of(config.sink()).name) + " has no position topic",
+              "look for the checkpoint in the table outrider.checkpoints");
+}
+
+Result<> KeyedDriver::check_settings(const PipelineConfig& config) const {
+  const std::string& letters = config.dead_letters.topic;
+  if (const std::string fault = topic_name_fault(letters, config.sink());
+      !letters.empty() && !fault.empty()) {
+    return fail(ErrorKind::configuration,
+                "dead_letters.topic \"" + shown(letters) + "\" is not a valid topic name: " + fault,
+                "name another topic, or remove it to keep dead letters in the table");
+  }
+  return check_transport(config);
+}
+
+}  // namespace outrider

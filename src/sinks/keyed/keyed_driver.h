@@ -1,0 +1,29 @@
+// KeyedDriver: the common part of the drivers whose sink is a Transport behind KeyedSink.
+//
+// It checks the section's secrets and the dead-letter topic, and connects the transport to the
+// checkpoint table. Errors are `configuration`.
+#pragma once
+
+#include <memory>
+
+#include "outrider/driver/sink_driver.h"
+#include "sinks/keyed/transport.h"
+
+namespace outrider {
+
+class KeyedDriver : public SinkDriver {
+ public:
+  void check(const PipelineConfig& config, PipelineCheck& found) const final;
+  Result<std::unique_ptr<PipelineSink>> open(SinkContext context) const final;
+  Result<std::unique_ptr<CheckpointPlace>> position_topic(const PipelineConfig& config) const final;
+
+ private:
+  /// Must not connect, and must tolerate a secret that cannot be resolved.
+  virtual Result<> check_transport(const PipelineConfig& config) const = 0;
+  /// Called only after check_transport() has succeeded.
+  virtual Result<std::unique_ptr<Transport>> make_transport(const SinkContext& context) const = 0;
+
+  Result<> check_settings(const PipelineConfig& config) const;
+};
+
+}  // namespace outrider

@@ -1,0 +1,42 @@
+// The SinkDriver of Amazon SQS.
+#include "sinks/keyed/keyed_driver.h"
+#include "sinks/sqs/sqs_target.h"
+#include "sinks/sqs/sqs_transport.h"
+
+namespace outrider {
+namespace {
+
+class SqsDriver final : public KeyedDriver {
+ public:
+  std::string destination(const PipelineConfig& config) const override {
+    return config.sqs.queue_url;
+  }
+
+ private:
+  Result<> check_transport(const PipelineConfig& config) const override {
+    OUTRIDER_TRY(check_sqs_config(config.sqs));
+    if (!config.dead_letters.topic.empty() &&
+        config.sqs.queue_url.find("${topic}") == std::string::npos) {
+      return fail(
+          ErrorKind::configuration,
+          "dead_letters.topic is set, and sqs.queue_url is one queue for all topics: dead "
+          "letters would arrive among the events",
+          "put ${topic} into the queue's name, or remove dead_letters.topic to keep them in "
+          "the table");
+    }
+    return {};
+  }
+
+  Result<std::unique_ptr<Transport>> make_transport(const SinkContext& context) const override {
+    return make_sqs_transport(context.loop, context.config.sqs);
+  }
+};
+
+}  // namespace
+
+const SinkDriver& sqs_driver() {
+  static const SqsDriver driver;
+  return driver;
+}
+
+}  // namespace outrider
