@@ -8,11 +8,13 @@
 #include <memory>
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include "outrider/config/config.h"
 #include "outrider/driver/checkpoint_place.h"
 #include "outrider/driver/pipeline_check.h"
 #include "outrider/driver/pipeline_sink.h"
+#include "outrider/driver/sink_doctor.h"
 #include "outrider/loop/event_loop.h"
 
 namespace outrider {
@@ -43,6 +45,12 @@ class SinkDriver {
   /// Returns equal texts for two pipelines whose topics of the same name reach the same consumers.
   /// The text is only compared, never shown.
   virtual std::string destination(const PipelineConfig& config) const = 0;
+
+  /// Lists the sink's checks for `outrider doctor --list`.
+  virtual std::vector<Check> doctor_checks() const = 0;
+
+  /// Queries the broker and evaluates those checks. It may block, but must not publish anything.
+  virtual std::vector<Check> run_doctor(const SinkQuestion& question) const = 0;
 
   /// Returns a line for `outrider --version` if the sink needs an optional library.
   virtual std::string library_version() const { return {}; }

@@ -20,9 +20,6 @@
 #include "postgres/preflight/server_facts.h"
 #include "postgres/schema/neighbours.h"
 #include "postgres/schema/outbox_access.h"
-#include "sinks/kafka/doctor_probe.h"
-#include "sinks/rabbitmq/rabbit_probe.h"
-#include "sinks/sqs/sqs_probe.h"
 
 namespace outrider {
 
@@ -78,20 +75,11 @@ struct DoctorInput {
   /// Of the source's database, then of those that hold dead letters or checkpoints.
   std::vector<Neighbours> neighbours;
 
-  std::string bootstrap_servers;
-  std::string kafka_user;  ///< "User:…", empty if it cannot be known.
-  bool kafka_login = false;
-  KafkaFacts kafka;
-  RabbitFacts rabbitmq;
-  SqsFacts sqs;
+  std::vector<Check> sink_checks;  ///< Already evaluated by the sink's driver.
 
   bool has_server() const { return !server_fault; }
-  bool has_kafka() const { return !kafka.unreachable; }
   Case known() const { return {server, pipeline.source, pipeline.outbox, pipeline.route}; }
 };
-
-/// Asks the broker, and fills its facts. `topics`: those that are known, the dead letters' too.
-void read_rabbitmq(DoctorInput& input, const std::vector<std::string>& topics);
 
 /// Asks the relay at control_socket, if one is running.
 void read_relay(DoctorInput& input, const std::string& config_file);
@@ -126,10 +114,5 @@ std::string slot_plugin(const DoctorInput& in);
 
 /// The statement within a hint, empty if there is none.
 std::string sql_of_hint(const std::string& hint);
-
-bool stores_positions(const PipelineConfig& pipeline);
-
-/// "13 kB", "4.2 GB".
-std::string size_text(std::int64_t bytes);
 
 }  // namespace outrider

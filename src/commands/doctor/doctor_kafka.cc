@@ -3,27 +3,35 @@
 #include <array>
 #include <utility>
 
-#include "commands/doctor/doctor_check.h"
-#include "commands/doctor/doctor_input.h"
-#include "postgres/client/sql_text.h"
+#include "outrider/base/text.h"
+#include "outrider/config/secrets.h"
 #include "sinks/kafka/checkpoints/position_topic.h"
+#include "sinks/kafka/doctor.h"
+#include "sinks/kafka/pipeline_settings.h"
 
 namespace outrider {
 namespace {
 
+constexpr char kNoKafka[] = "not checked: no broker was reached (check 60)";
+
+bool stores_positions(const PipelineConfig& pipeline) {
+  return (pipeline.delivery.witness && pipeline.source.mode == SourceMode::wal) ||
+         pipeline.delivery.guarantee == Delivery::exactly_once;
+}
+
 std::string topic_label(const std::string& topic) { return "topic \"" + topic + "\""; }
 
 /// The head of a command of Kafka's own tools; a cluster with logins wants an administrator's.
-std::string tool(const DoctorInput& in, const char* name) {
+std::string tool(const KafkaDoctorInput& in, const char* name) {
   return std::string(name) + " --bootstrap-server " + shell_word(in.bootstrap_servers) +
          (in.kafka_login ? " --command-config admin.properties" : "");
 }
 
-std::string admin_note(const DoctorInput& in) {
+std::string admin_note(const KafkaDoctorInput& in) {
   return in.kafka_login ? "admin.properties holds the login of an administrator of Kafka" : "";
 }
 
-std::string grant(const DoctorInput& in, const std::vector<std::string>& operations,
+std::string grant(const KafkaDoctorInput& in, const std::vector<std::string>& operations,
                   const std::string& resource) {
   if (in.pipeline.kafka.aws_iam) return {};  // MSK then ignores ACLs.
   std::string command = tool(in, "kafka-acls.sh") + " --add --allow-principal " +
@@ -32,7 +40,7 @@ std::string grant(const DoctorInput& in, const std::vector<std::string>& operati
   return command + " " + resource;
 }
 
-Fix grant_fix(const DoctorInput& in, const std::vector<std::string>& operations,
+Fix grant_fix(const KafkaDoctorInput& in, const std::vector<std::string>& operations,
               const std::string& resource) {
   if (in.pipeline.kafka.aws_iam) {
     return {FixKind::none, {}, "allow the AWS identity what docs/guides/managed-services.md lists"};
@@ -53,7 +61,7 @@ std::vector<std::string> writing(const TopicFacts& topic) {
   return {"Write", "Describe", "DescribeConfigs"};
 }
 
-std::string create_command(const DoctorInput& in, const TopicFacts& topic) {
+std::string create_command(const KafkaDoctorInput& in, const TopicFacts& topic) {
   ProducerSettings settings;
   settings.topics = in.pipeline.kafka.topics;
   // The fewest settings: providers refuse the others.
@@ -71,7 +79,8 @@ std::string create_command(const DoctorInput& in, const TopicFacts& topic) {
   return command;
 }
 
-std::string set_command(const DoctorInput& in, const TopicFacts& topic, const std::string& what) {
+std::string set_command(const KafkaDoctorInput& in, const TopicFacts& topic,
+                        const std::string& what) {
   return tool(in, "kafka-configs.sh") + " --alter --entity-type topics --entity-name " +
          shell_word(topic.name) + " --add-config " + what;
 }
@@ -109,7 +118,7 @@ bool is_refused(const Error& error) { return error.code.find("AUTHORIZATION") !=
 
 // Brokers --------------------------------------------------------------------------------------
 
-std::string login_of(const DoctorInput& in) {
+std::string login_of(const KafkaDoctorInput& in) {
   const KafkaConfig& kafka = in.pipeline.kafka;
   if (!in.kafka_login) return "without login";
   if (kafka.aws_iam) return "by AWS IAM";
@@ -119,7 +128,7 @@ std::string login_of(const DoctorInput& in) {
   return "as " + (in.kafka_user.empty() ? "named by certificate" : in.kafka_user);
 }
 
-Outcome reachable(const DoctorInput& in) {
+Outcome reachable(const KafkaDoctorInput& in) {
   if (in.kafka.unreachable) {
     Outcome outcome{Verdict::fail, in.kafka.unreachable->message};
     outcome.fix.note = in.kafka.unreachable->hint;
@@ -138,7 +147,7 @@ Outcome reachable(const DoctorInput& in) {
                 ", " + login_of(in));
 }
 
-Outcome producer_id(const DoctorInput& in) {
+Outcome producer_id(const KafkaDoctorInput& in) {
   if (!in.kafka.producer_id_fault) return passed("the brokers gave a producer id");
   Outcome outcome{Verdict::fail, in.kafka.producer_id_fault->message};
   outcome.fix.note = in.kafka.producer_id_fault->hint;
@@ -152,7 +161,7 @@ Outcome producer_id(const DoctorInput& in) {
 
 // Topics ---------------------------------------------------------------------------------------
 
-std::string names_of(const DoctorInput& in) {
+std::string names_of(const KafkaDoctorInput& in) {
   std::vector<std::string> names;
   for (const TopicFacts& topic : in.kafka.topics) {
     if (topic.exists) names.push_back(topic.name);
@@ -166,7 +175,7 @@ std::string names_of(const DoctorInput& in) {
 }
 
 /// The grants of a topic that is refused or cannot be made, whether it is there or not.
-std::string grant_all(const DoctorInput& in, const TopicFacts& topic) {
+std::string grant_all(const KafkaDoctorInput& in, const TopicFacts& topic) {
   std::vector<std::string> operations = writing(topic);
   if (topic.use == TopicUse::positions || in.pipeline.kafka.topics.create) {
     operations.emplace_back("Create");
@@ -174,7 +183,7 @@ std::string grant_all(const DoctorInput& in, const TopicFacts& topic) {
   return grant(in, operations, on_topic(topic));
 }
 
-void judge_missing(const DoctorInput& in, const TopicFacts& topic, Gathered& gathered) {
+void judge_missing(const KafkaDoctorInput& in, const TopicFacts& topic, Gathered& gathered) {
   const std::optional<Error>& fault = topic.fault ? topic.fault : topic.creation;
   if (fault && !topic.exists && is_refused(*fault)) {
     gathered.add(Verdict::fail, fault->message, grant_all(in, topic));
@@ -194,7 +203,7 @@ void judge_missing(const DoctorInput& in, const TopicFacts& topic, Gathered& gat
   }
 }
 
-Outcome topics(const DoctorInput& in) {
+Outcome topics(const KafkaDoctorInput& in) {
   Gathered gathered(admin_note(in));
   for (const TopicFacts& topic : in.kafka.topics) {
     if (topic.use != TopicUse::positions) judge_missing(in, topic, gathered);
@@ -210,7 +219,7 @@ Outcome topics(const DoctorInput& in) {
 constexpr char kWriteUnknown[] =
     "whether the relay may write is unknown: Redpanda tells that only to a client that writes";
 
-Outcome write_grants(const DoctorInput& in) {
+Outcome write_grants(const KafkaDoctorInput& in) {
   if (in.kafka.mock) return skipped("a mock cluster has no grants");
   if (in.kafka.redpanda) return skipped(kWriteUnknown);
   Gathered gathered(admin_note(in));
@@ -229,7 +238,7 @@ Outcome write_grants(const DoctorInput& in) {
                             " topic(s); nothing was written");
 }
 
-Outcome size_limits(const DoctorInput& in) {
+Outcome size_limits(const KafkaDoctorInput& in) {
   Gathered gathered(admin_note(in));
   std::size_t known = 0;
   const std::int64_t own = in.kafka.client_message_bytes_max;
@@ -257,7 +266,7 @@ Outcome size_limits(const DoctorInput& in) {
                             " bytes (message.max.bytes) fit every topic");
 }
 
-void judge_replicas(const DoctorInput& in, const TopicFacts& topic, Gathered& gathered) {
+void judge_replicas(const KafkaDoctorInput& in, const TopicFacts& topic, Gathered& gathered) {
   const std::int64_t least = topic.in_sync_min.value_or(1);
   const std::string of = topic_label(topic.name) + " has " + std::to_string(topic.replicas) +
                          " replica(s), " + std::to_string(topic.in_sync) + " in sync, and " +
@@ -284,7 +293,7 @@ void judge_replicas(const DoctorInput& in, const TopicFacts& topic, Gathered& ga
   }
 }
 
-Outcome in_sync(const DoctorInput& in) {
+Outcome in_sync(const KafkaDoctorInput& in) {
   Gathered gathered(admin_note(in));
   std::size_t known = 0;
   for (const TopicFacts& topic : in.kafka.topics) {
@@ -298,14 +307,14 @@ Outcome in_sync(const DoctorInput& in) {
 
 // Positions ------------------------------------------------------------------------------------
 
-const TopicFacts* positions(const DoctorInput& in) {
+const TopicFacts* positions(const KafkaDoctorInput& in) {
   for (const TopicFacts& topic : in.kafka.topics) {
     if (topic.use == TopicUse::positions) return &topic;
   }
   return nullptr;
 }
 
-void judge_checkpoint(const DoctorInput& in, Gathered& gathered) {
+void judge_checkpoint(const KafkaDoctorInput& in, Gathered& gathered) {
   if (const std::optional<Error>& fault = in.kafka.checkpoint_fault) {
     gathered.add(fault->kind == ErrorKind::transient ? Verdict::warn : Verdict::fail,
                  fault->message, "", fault->hint);
@@ -322,7 +331,7 @@ void judge_checkpoint(const DoctorInput& in, Gathered& gathered) {
       "run outrider forget-position");
 }
 
-Outcome position_topic(const DoctorInput& in) {
+Outcome position_topic(const KafkaDoctorInput& in) {
   if (!stores_positions(in.pipeline)) return skipped("delivery.witness is false");
   if (!in.has_kafka()) return skipped(kNoKafka);
   const TopicFacts* topic = positions(in);
@@ -354,7 +363,7 @@ Outcome position_topic(const DoctorInput& in) {
                                                             : " is created when the relay starts"));
 }
 
-Outcome position_grants(const DoctorInput& in) {
+Outcome position_grants(const KafkaDoctorInput& in) {
   if (!stores_positions(in.pipeline)) return skipped("delivery.witness is false");
   if (!in.has_kafka()) return skipped(kNoKafka);
   if (in.kafka.mock) return skipped("a mock cluster has no grants");
@@ -376,7 +385,7 @@ Outcome position_grants(const DoctorInput& in) {
   return gathered.or_passed("may write and read " + topic_label(topic->name));
 }
 
-Outcome transactions(const DoctorInput& in) {
+Outcome transactions(const KafkaDoctorInput& in) {
   if (in.pipeline.delivery.guarantee != Delivery::exactly_once) {
     return skipped("delivery.guarantee is at_least_once");
   }
@@ -389,22 +398,77 @@ Outcome transactions(const DoctorInput& in) {
   return outcome;
 }
 
+template <auto kCheck>
+Outcome if_reached(const KafkaDoctorInput& in) {
+  return in.has_kafka() ? kCheck(in) : skipped(kNoKafka);
+}
+
+template <auto kCheck>
+Outcome unless_polling(const KafkaDoctorInput& in) {
+  const bool polling = in.pipeline.source.mode == SourceMode::polling;
+  return polling ? skipped("source.mode is polling") : kCheck(in);
+}
+
 constexpr char kKafka[] = "Kafka";
 
 constexpr std::array kKafkaRows = {
-    CheckRow{60, kKafka, "brokers reachable", reachable},
-    CheckRow{61, kKafka, "producer id", producer_id, Needs::kafka},
-    CheckRow{62, kKafka, "topics", topics, Needs::kafka},
-    CheckRow{63, kKafka, "right to write", write_grants, Needs::kafka},
-    CheckRow{64, kKafka, "size limits", size_limits, Needs::kafka},
-    CheckRow{65, kKafka, "replicas and acks", in_sync, Needs::kafka},
-    CheckRow{66, kKafka, "position topic", position_topic},
-    CheckRow{67, kKafka, "rights on positions", position_grants},
-    CheckRow{68, kKafka, "transactional id", transactions},
+    KafkaCheck{60, kKafka, "brokers reachable", reachable},
+    KafkaCheck{61, kKafka, "producer id", if_reached<producer_id>},
+    KafkaCheck{62, kKafka, "topics", if_reached<topics>},
+    KafkaCheck{63, kKafka, "right to write", if_reached<write_grants>},
+    KafkaCheck{64, kKafka, "size limits", if_reached<size_limits>},
+    KafkaCheck{65, kKafka, "replicas and acks", if_reached<in_sync>},
+    KafkaCheck{66, kKafka, "position topic", unless_polling<position_topic>},
+    KafkaCheck{67, kKafka, "rights on positions", unless_polling<position_grants>},
+    KafkaCheck{68, kKafka, "transactional id", unless_polling<transactions>},
 };
+
+constexpr char kSomeType[] = "outrider-doctor";
+
+/// The literal text that every routed topic begins with.
+std::string topic_prefix(const RouteConfig& route) {
+  return route.replacement.substr(0, route.replacement.find_first_of("$\\"));
+}
+
+KafkaQuestion kafka_question(const SinkQuestion& asked, ProducerSettings settings) {
+  KafkaQuestion question;
+  question.settings = std::move(settings);
+  question.topics = asked.event_topics;
+  const RouteConfig& route = asked.pipeline.route;
+  if (const std::string prefix = topic_prefix(route); route.topic.empty() && !prefix.empty()) {
+    question.prefix = prefix;
+    question.sample = prefix + kSomeType;
+  }
+  question.dead_letter_topic = asked.pipeline.dead_letters.topic;
+  question.positions = stores_positions(asked.pipeline);
+  question.slot = asked.slot;
+  return question;
+}
 
 }  // namespace
 
-std::span<const CheckRow> kafka_checks() { return kKafkaRows; }
+std::span<const KafkaCheck> kafka_checks() { return kKafkaRows; }
+
+KafkaDoctorInput read_kafka(const SinkQuestion& question) {
+  KafkaDoctorInput in;
+  in.pipeline = question.pipeline;
+  in.system_id = question.slot.system_id;
+  const auto& properties = in.pipeline.kafka.properties;
+  if (const auto user = properties.find("sasl.username"); user != properties.end()) {
+    if (auto name = resolve_secret(user->second)) in.kafka_user = "User:" + *name;
+  }
+  const auto protocol = properties.find("security.protocol");
+  in.kafka_login = protocol != properties.end() && protocol->second.raw != "plaintext" &&
+                   protocol->second.raw != "PLAINTEXT";
+  in.kafka_login = in.kafka_login || in.pipeline.kafka.aws_iam;
+  Result<ProducerSettings> settings = producer_settings(in.pipeline);
+  if (!settings) {
+    in.kafka.unreachable = std::move(settings).error();
+    return in;
+  }
+  in.bootstrap_servers = settings->bootstrap_servers;
+  in.kafka = probe_kafka(kafka_question(question, std::move(*settings)));
+  return in;
+}
 
 }  // namespace outrider

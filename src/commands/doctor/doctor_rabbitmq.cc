@@ -2,10 +2,9 @@
 #include <algorithm>
 #include <array>
 
-#include "commands/doctor/doctor_check.h"
-#include "commands/doctor/doctor_input.h"
 #include "outrider/base/text.h"
 #include "outrider/config/secrets.h"
+#include "sinks/rabbitmq/doctor.h"
 
 namespace outrider {
 namespace {
@@ -13,7 +12,7 @@ namespace {
 constexpr char kNoRabbit[] = "not checked: no broker was reached (check 70)";
 constexpr char kNoExchange[] = "no exchange is known: name the topics with --topic";
 
-bool rabbit_reached(const DoctorInput& in) {
+bool rabbit_reached(const RabbitDoctorInput& in) {
   return std::ranges::any_of(in.rabbitmq.hosts, [](const auto& host) { return !host.fault; });
 }
 
@@ -24,8 +23,8 @@ void add_rabbit_fault(Outcome& outcome, Verdict verdict, const Error& fault) {
   if (outcome.fix.note.empty()) outcome.fix.note = fault.hint;
 }
 
-Outcome rabbit_hosts(const DoctorInput& in) {
-  if (in.rabbitmq.settings_fault) return failed(*in.rabbitmq.settings_fault);
+Outcome rabbit_hosts(const RabbitDoctorInput& in) {
+  if (in.rabbitmq.settings_fault) return failed_with_hint(*in.rabbitmq.settings_fault);
   Outcome outcome;
   for (const RabbitFacts::Host& host : in.rabbitmq.hosts) {
     if (!host.fault) continue;
@@ -47,7 +46,7 @@ Outcome rabbit_hosts(const DoctorInput& in) {
 }
 
 /// A refused permission hides whether the exchange exists.
-Outcome judge_exchanges(const DoctorInput& in, bool permissions) {
+Outcome judge_exchanges(const RabbitDoctorInput& in, bool permissions) {
   if (!rabbit_reached(in)) return skipped(kNoRabbit);
   if (in.rabbitmq.alarm) return skipped("not checked: the broker has an alarm (check 73)");
   if (in.rabbitmq.exchanges.empty()) return skipped(kNoExchange);
@@ -67,10 +66,10 @@ Outcome judge_exchanges(const DoctorInput& in, bool permissions) {
                             : "there: " + join(sound, ", "));
 }
 
-Outcome rabbit_exchanges(const DoctorInput& in) { return judge_exchanges(in, false); }
-Outcome rabbit_permissions(const DoctorInput& in) { return judge_exchanges(in, true); }
+Outcome rabbit_exchanges(const RabbitDoctorInput& in) { return judge_exchanges(in, false); }
+Outcome rabbit_permissions(const RabbitDoctorInput& in) { return judge_exchanges(in, true); }
 
-Outcome rabbit_alarms(const DoctorInput& in) {
+Outcome rabbit_alarms(const RabbitDoctorInput& in) {
   if (!rabbit_reached(in)) return skipped(kNoRabbit);
   if (in.rabbitmq.alarm) {
     return {Verdict::fail,
@@ -81,7 +80,7 @@ Outcome rabbit_alarms(const DoctorInput& in) {
   return passed("the broker does not block publishers");
 }
 
-Outcome rabbit_queues(const DoctorInput& in) {
+Outcome rabbit_queues(const RabbitDoctorInput& in) {
   Outcome outcome = skipped(
       "not asked: AMQP shows a publisher no queues. Each has to be a quorum queue and, if its "
       "length is limited, have overflow reject-publish");
@@ -95,19 +94,20 @@ Outcome rabbit_queues(const DoctorInput& in) {
 constexpr char kRabbitGroup[] = "RabbitMQ";
 
 constexpr std::array kRabbitRows = {
-    CheckRow{70, kRabbitGroup, "brokers reachable", rabbit_hosts},
-    CheckRow{71, kRabbitGroup, "exchanges", rabbit_exchanges},
-    CheckRow{72, kRabbitGroup, "right to write", rabbit_permissions},
-    CheckRow{73, kRabbitGroup, "alarms", rabbit_alarms},
-    CheckRow{74, kRabbitGroup, "queues", rabbit_queues},
+    RabbitCheck{70, kRabbitGroup, "brokers reachable", rabbit_hosts},
+    RabbitCheck{71, kRabbitGroup, "exchanges", rabbit_exchanges},
+    RabbitCheck{72, kRabbitGroup, "right to write", rabbit_permissions},
+    RabbitCheck{73, kRabbitGroup, "alarms", rabbit_alarms},
+    RabbitCheck{74, kRabbitGroup, "queues", rabbit_queues},
 };
 
 }  // namespace
 
-std::span<const CheckRow> rabbitmq_checks() { return kRabbitRows; }
+std::span<const RabbitCheck> rabbitmq_checks() { return kRabbitRows; }
 
-void read_rabbitmq(DoctorInput& in, const std::vector<std::string>& topics) {
-  in.rabbitmq = probe_rabbitmq(in.pipeline, resolve_secret, topics);
+RabbitDoctorInput read_rabbitmq(const SinkQuestion& question) {
+  return {question.pipeline,
+          probe_rabbitmq(question.pipeline, resolve_secret, question.all_topics())};
 }
 
 }  // namespace outrider

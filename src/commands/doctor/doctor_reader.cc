@@ -22,13 +22,11 @@
 #include "postgres/schema/event_trigger.h"
 #include "postgres/snapshot/table_pages.h"
 #include "route/topic_router.h"
-#include "sinks/kafka/pipeline_settings.h"
 
 namespace outrider {
 namespace {
 
 constexpr char kName[] = "outrider_doctor";
-constexpr char kSomeType[] = "outrider-doctor";
 
 /// The sessions' loops keep the signals to themselves; what follows should end by them.
 void unblock_signals() {
@@ -64,7 +62,6 @@ class Reader {
   using Take = void (*)(const QueryResult&, DoctorFacts&);
 
   std::vector<std::string> event_topics() const;
-  void kafka();
   Result<> clock(SqlSession& session);
   Result<> ids(SqlSession& session);
   Result<> access(SqlSession& session);
@@ -76,7 +73,6 @@ class Reader {
   void neighbours_elsewhere(const SecretText& dsn, const char* helper);
   void letters(SqlSession* of_source);
   Result<> read_letters(SqlSession& session, LetterFacts& facts) const;
-  KafkaQuestion question(ProducerSettings settings) const;
 
   DoctorInput& in_;
   const DoctorFlags& flags_;
@@ -302,53 +298,8 @@ std::vector<std::string> Reader::event_topics() const {
 }
 
 void Reader::sink() {
-  std::vector<std::string> topics = event_topics();
-  const std::string& letters = in_.pipeline.dead_letters.topic;
-  if (!letters.empty() && std::ranges::count(topics, letters) == 0) topics.push_back(letters);
-  switch (in_.pipeline.sink()) {
-    case SinkKind::kafka:
-      kafka();
-      break;
-    case SinkKind::rabbitmq:
-      read_rabbitmq(in_, topics);
-      break;
-    case SinkKind::sqs:
-      in_.sqs = probe_sqs(in_.pipeline.sqs, topics);
-      break;
-  }
-}
-
-KafkaQuestion Reader::question(ProducerSettings settings) const {
-  KafkaQuestion question;
-  question.settings = std::move(settings);
-  question.topics = event_topics();
-  const RouteConfig& route = in_.pipeline.route;
-  if (const std::string prefix = topic_prefix(route); route.topic.empty() && !prefix.empty()) {
-    question.prefix = prefix;
-    question.sample = prefix + kSomeType;
-  }
-  question.dead_letter_topic = in_.pipeline.dead_letters.topic;
-  question.positions = stores_positions(in_.pipeline);
-  question.slot = {in_.system_id, in_.server.database, in_.pipeline.source.slot, 0};
-  return question;
-}
-
-void Reader::kafka() {
-  const auto& properties = in_.pipeline.kafka.properties;
-  if (const auto user = properties.find("sasl.username"); user != properties.end()) {
-    if (auto name = resolve_secret(user->second)) in_.kafka_user = "User:" + *name;
-  }
-  const auto protocol = properties.find("security.protocol");
-  in_.kafka_login = protocol != properties.end() && protocol->second.raw != "plaintext" &&
-                    protocol->second.raw != "PLAINTEXT";
-  in_.kafka_login = in_.kafka_login || in_.pipeline.kafka.aws_iam;
-  Result<ProducerSettings> settings = producer_settings(in_.pipeline);
-  if (!settings) {
-    in_.kafka.unreachable = std::move(settings).error();
-    return;
-  }
-  in_.bootstrap_servers = settings->bootstrap_servers;
-  in_.kafka = probe_kafka(question(std::move(*settings)));
+  const SlotIdentity slot{in_.system_id, in_.server.database, in_.pipeline.source.slot, 0};
+  in_.sink_checks = driver_of(in_.pipeline.sink()).run_doctor({in_.pipeline, event_topics(), slot});
 }
 
 }  // namespace
@@ -365,10 +316,6 @@ Result<> read_catalogue(SqlSession& session, const PipelineConfig& pipeline, Ser
   }
   facts = preflight.facts();
   return {};
-}
-
-std::string topic_prefix(const RouteConfig& route) {
-  return route.replacement.substr(0, route.replacement.find_first_of("$\\"));
 }
 
 DoctorInput read_input(const Config& config, const PipelineConfig& pipeline,

@@ -26,7 +26,4 @@ DoctorInput read_input(const Config& config, const PipelineConfig& pipeline,
 /// What preflight asks, for a pipeline with its native columns; `facts` has what was read so far.
 Result<> read_catalogue(SqlSession& session, const PipelineConfig& pipeline, ServerFacts& facts);
 
-/// The literal text that every routed topic begins with.
-std::string topic_prefix(const RouteConfig& route);
-
 }  // namespace outrider

@@ -169,7 +169,7 @@ std::string doctor_json(const std::string& pipeline, const std::vector<Check>& c
 
 std::string doctor_list() {
   std::string text;
-  for (const CheckRow& row : all_checks()) {
+  for (const Check& row : all_checks()) {
     const std::string number = std::to_string(row.number);
     text += (number.size() < 2 ? " " : "") + number + "  " + padded(row.group, 20) + "  " +
             row.name + "\n";

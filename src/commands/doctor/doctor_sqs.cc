@@ -1,30 +1,28 @@
 // Checks 80 to 82: the login to SQS, the queues, and what they promise.
 #include <array>
 
-#include "commands/doctor/doctor_check.h"
-#include "commands/doctor/doctor_input.h"
 #include "outrider/base/text.h"
-#include "sinks/sqs/sqs_probe.h"
+#include "sinks/sqs/doctor.h"
 
 namespace outrider {
 namespace {
 
-Outcome sqs_login(const DoctorInput& in) {
+Outcome sqs_login(const SqsDoctorInput& in) {
   if (const std::optional<Error>& error = in.sqs.unreachable) {
-    Outcome outcome = failed(*error);
+    Outcome outcome = failed_with_hint(*error);
     if (!error->code.empty()) outcome.found += " (" + error->code + ")";
     return outcome;
   }
   return passed(in.sqs.endpoint + " takes requests signed for " + in.sqs.region);
 }
 
-std::string create_queue_command(const DoctorInput& in, const SqsQueueFacts& queue) {
+std::string create_queue_command(const SqsDoctorInput& in, const SqsQueueFacts& queue) {
   return "aws sqs create-queue --endpoint-url " + shell_word(in.sqs.endpoint) + " --region " +
          in.sqs.region + " --queue-name " + queue.name +
          (in.sqs.fifo ? " --attributes FifoQueue=true" : "");
 }
 
-Outcome sqs_queues(const DoctorInput& in) {
+Outcome sqs_queues(const SqsDoctorInput& in) {
   if (in.sqs.unreachable) return skipped("not checked: SQS was not reached (check 80)");
   if (in.sqs.queues.empty()) return skipped("no topic is known yet; name some with --topic");
   std::vector<std::string> found;
@@ -48,7 +46,7 @@ Outcome sqs_queues(const DoctorInput& in) {
   return {Verdict::fail, join(faults, "; "), fix};
 }
 
-Outcome sqs_order(const DoctorInput& in) {
+Outcome sqs_order(const SqsDoctorInput& in) {
   if (in.sqs.endpoint.empty()) return skipped("not checked: the settings are wrong (check 80)");
   if (!in.sqs.fifo) {
     return {Verdict::warn,
@@ -61,13 +59,17 @@ Outcome sqs_order(const DoctorInput& in) {
 }
 
 constexpr std::array kSqsRows = {
-    CheckRow{80, "SQS", "login", sqs_login},
-    CheckRow{81, "SQS", "queues", sqs_queues},
-    CheckRow{82, "SQS", "order", sqs_order},
+    SqsCheck{80, "SQS", "login", sqs_login},
+    SqsCheck{81, "SQS", "queues", sqs_queues},
+    SqsCheck{82, "SQS", "order", sqs_order},
 };
 
 }  // namespace
 
-std::span<const CheckRow> sqs_checks() { return kSqsRows; }
+std::span<const SqsCheck> sqs_checks() { return kSqsRows; }
+
+SqsDoctorInput read_sqs(const SinkQuestion& question) {
+  return {question.pipeline, probe_sqs(question.pipeline.sqs, question.all_topics())};
+}
 
 }  // namespace outrider

@@ -3,6 +3,7 @@
 
 #include "outrider/driver/sink_driver.h"
 #include "sinks/kafka/checkpoints/position_topic_place.h"
+#include "sinks/kafka/doctor.h"
 #include "sinks/kafka/pipeline_settings.h"
 #include "sinks/kafka/producer.h"
 
@@ -49,6 +50,12 @@ class KafkaDriver final : public SinkDriver {
       const PipelineConfig& config) const override {
     OUTRIDER_TRY(ProducerSettings settings, producer_settings(config));
     return make_position_topic_place(std::move(settings));
+  }
+
+  std::vector<Check> doctor_checks() const override { return list_checks(kafka_checks()); }
+
+  std::vector<Check> run_doctor(const SinkQuestion& question) const override {
+    return evaluate_checks(kafka_checks(), read_kafka(question));
   }
 
   std::string destination(const PipelineConfig& config) const override {

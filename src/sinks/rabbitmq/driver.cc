@@ -3,6 +3,7 @@
 #include "sinks/keyed/keyed_driver.h"
 
 #ifdef OUTRIDER_RABBITMQ_VERSION
+#include "sinks/rabbitmq/doctor.h"
 #include "sinks/rabbitmq/rabbit_transport.h"
 #endif
 
@@ -17,6 +18,12 @@ class RabbitDriver final : public KeyedDriver {
   }
 
 #ifdef OUTRIDER_RABBITMQ_VERSION
+  std::vector<Check> doctor_checks() const override { return list_checks(rabbitmq_checks()); }
+
+  std::vector<Check> run_doctor(const SinkQuestion& question) const override {
+    return evaluate_checks(rabbitmq_checks(), read_rabbitmq(question));
+  }
+
   std::string library_version() const override { return "rabbitmq-c " OUTRIDER_RABBITMQ_VERSION; }
 
  private:
@@ -28,6 +35,10 @@ class RabbitDriver final : public KeyedDriver {
     return make_rabbitmq_transport(context.loop, context.config, resolve_secret, context.log);
   }
 #else
+  // Doctor's check of the configuration reports the missing library.
+  std::vector<Check> doctor_checks() const override { return {}; }
+  std::vector<Check> run_doctor(const SinkQuestion& /*question*/) const override { return {}; }
+
   std::string library_version() const override {
     return "rabbitmq-c not built in (no RabbitMQ sink)";
   }

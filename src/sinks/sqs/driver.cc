@@ -1,5 +1,6 @@
 // The SinkDriver of Amazon SQS.
 #include "sinks/keyed/keyed_driver.h"
+#include "sinks/sqs/doctor.h"
 #include "sinks/sqs/sqs_target.h"
 #include "sinks/sqs/sqs_transport.h"
 
@@ -8,6 +9,12 @@ namespace {
 
 class SqsDriver final : public KeyedDriver {
  public:
+  std::vector<Check> doctor_checks() const override { return list_checks(sqs_checks()); }
+
+  std::vector<Check> run_doctor(const SinkQuestion& question) const override {
+    return evaluate_checks(sqs_checks(), read_sqs(question));
+  }
+
   std::string destination(const PipelineConfig& config) const override {
     return config.sqs.queue_url;
   }

@@ -21,7 +21,6 @@ DoctorInput good() {
   catalog.have_slot("pgoutput");
   catalog.have_publication();
   in.pipeline.name = "shop";
-  in.pipeline.kafka.topics.create = true;
   in.control_socket = "/run/outrider/shop.sock";
   in.http_listen = "127.0.0.1:9640";
   in.connection = {{"host", "db"}, {"port", "5433"}, {"sslrootcert", "/etc/ca.crt"}};
@@ -53,22 +52,6 @@ DoctorInput good() {
   letters.version = rows_of({{{"version", "1"}}});
   letters.columns.has_view = true;
   in.letters = letters;
-  in.bootstrap_servers = "k:9092";
-  in.kafka.brokers = 3;
-  in.kafka.producer_id = true;
-  in.kafka.client_message_bytes_max = 1'000'000;
-  for (const TopicUse use : {TopicUse::events, TopicUse::positions}) {
-    TopicFacts topic;
-    topic.name = use == TopicUse::events ? "orders" : "outrider.positions";
-    topic.use = use;
-    topic.exists = topic.write_asked = topic.read_asked = topic.settings_known = true;
-    topic.partitions = 1;
-    topic.replicas = topic.in_sync = 3;
-    topic.in_sync_min = 2;
-    topic.message_bytes_max = 1'048'588;
-    topic.compacts = use == TopicUse::positions;
-    in.kafka.topics.push_back(topic);
-  }
   return in;
 }
 
@@ -96,7 +79,7 @@ TEST(Doctor, FindsNothingWrongWithAGoodSetUp) {
 
 TEST(Doctor, NumbersAreUniqueAndRise) {
   int last = 0;
-  for (const CheckRow& row : all_checks()) {
+  for (const Check& row : all_checks()) {
     EXPECT_GT(row.number, last);
     last = row.number;
   }
@@ -230,47 +213,6 @@ const Fault kFaults[] = {
      [](DoctorInput& in) { in.letters->columns.missing = {"raw_row"}; }},
     {51, Verdict::warn, FixKind::shell, "psql",
      [](DoctorInput& in) { in.letters->columns.has_view = false; }},
-    {60, Verdict::fail, FixKind::none, "",
-     [](DoctorInput& in) { in.kafka.unreachable = error_of(""); }},
-    {61, Verdict::fail, FixKind::shell, "--operation IdempotentWrite --cluster",
-     [](DoctorInput& in) {
-       in.kafka.producer_id_fault = error_of("CLUSTER_AUTHORIZATION_FAILED");
-     }},
-    {62, Verdict::fail, FixKind::shell, "kafka-topics.sh --bootstrap-server k:9092 --create",
-     [](DoctorInput& in) { in.kafka.topics[0].exists = false; }},
-    {62, Verdict::fail, FixKind::shell, "--operation Create --topic orders",
-     [](DoctorInput& in) {
-       in.kafka.topics[0].exists = false;
-       in.kafka.topics[0].creation_asked = true;
-       in.kafka.topics[0].creation = error_of("TOPIC_AUTHORIZATION_FAILED");
-     }},
-    {63, Verdict::fail, FixKind::shell,
-     "kafka-acls.sh --bootstrap-server k:9092 --command-config admin.properties --add "
-     "--allow-principal User:relay --operation Write --operation Describe --operation "
-     "DescribeConfigs --topic orders",
-     [](DoctorInput& in) {
-       in.kafka_login = true;
-       in.kafka_user = "User:relay";
-       in.kafka.topics[0].write = error_of("TOPIC_AUTHORIZATION_FAILED");
-     }},
-    {64, Verdict::warn, FixKind::shell, "max.message.bytes=1000000",
-     [](DoctorInput& in) { in.kafka.topics[0].message_bytes_max = 2000; }},
-    {64, Verdict::warn, FixKind::shell, "--operation DescribeConfigs",
-     [](DoctorInput& in) {
-       in.kafka.topics[0].settings_fault = error_of("TOPIC_AUTHORIZATION_FAILED");
-     }},
-    {65, Verdict::fail, FixKind::none, "", [](DoctorInput& in) { in.kafka.topics[0].in_sync = 1; }},
-    {65, Verdict::warn, FixKind::shell, "min.insync.replicas=2",
-     [](DoctorInput& in) { in.kafka.topics[0].in_sync_min = 1; }},
-    {66, Verdict::warn, FixKind::shell, "cleanup.policy=compact",
-     [](DoctorInput& in) { in.kafka.topics[1].compacts = false; }},
-    {60, Verdict::warn, FixKind::none, "",
-     [](DoctorInput& in) {
-       in.bootstrap_servers = "shop.servicebus.windows.net:9093";
-       in.kafka.compression = "lz4";
-     }},
-    {67, Verdict::fail, FixKind::shell, "--operation Read --operation Write",
-     [](DoctorInput& in) { in.kafka.topics[1].read = error_of("TOPIC_AUTHORIZATION_FAILED"); }},
 };
 
 TEST(Doctor, EachFaultIsNamedByItsCheckWithAFix) {
@@ -288,7 +230,7 @@ TEST(Doctor, EachFaultIsNamedByItsCheckWithAFix) {
 TEST(Doctor, AFailureDoesNotHideWhatDoesNotDependOnIt) {
   DoctorInput in = good();
   in.server_fault = error_of("");
-  in.kafka.topics[0].write = error_of("TOPIC_AUTHORIZATION_FAILED");
+  in.sink_checks = {{63, "Kafka", "right to write", failed(error_of(""))}};
   EXPECT_EQ(verdict_of(in, 10), Verdict::fail);
   EXPECT_EQ(verdict_of(in, 12), Verdict::not_applicable);
   EXPECT_EQ(verdict_of(in, 63), Verdict::fail);
@@ -345,14 +287,6 @@ TEST(Doctor, UnderPatroniEveryStandbyNeedsACopyAndTheTwoKindsAreNotMixed) {
   in.standbys = {{"b"}};
   EXPECT_THAT(outcome_of(in, 34).fix.text, HasSubstr("--pg sync_replication_slots=on"));
   EXPECT_EQ(outcome_of(in, 36).fix.text, "");
-}
-
-TEST(Doctor, ATopicThatCanBeMadeIsNotMissed) {
-  DoctorInput in = good();
-  in.kafka.topics[0].exists = false;
-  in.kafka.topics[0].creation_asked = true;
-  EXPECT_EQ(verdict_of(in, 62), Verdict::pass);
-  EXPECT_EQ(verdict_of(in, 65), Verdict::pass);
 }
 
 TEST(Doctor, TakesTheStatementOutOfAHint) {

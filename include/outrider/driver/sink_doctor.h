@@ -1,0 +1,55 @@
+// How a sink takes part in `outrider doctor`.
+//
+// A sink first collects facts from its broker, and then evaluates a table of pure checks on them. A
+// check's number is unique across all sinks and never changes its meaning.
+#pragma once
+
+#include <algorithm>
+#include <span>
+#include <string>
+#include <vector>
+
+#include "outrider/config/config.h"
+#include "outrider/driver/doctor_outcome.h"
+#include "outrider/ports/position.h"
+
+namespace outrider {
+
+struct SinkQuestion {
+  /// Returns the event topics and the dead-letter topic.
+  std::vector<std::string> all_topics() const {
+    std::vector<std::string> topics = event_topics;
+    const std::string& letters = pipeline.dead_letters.topic;
+    if (!letters.empty() && std::ranges::count(topics, letters) == 0) topics.push_back(letters);
+    return topics;
+  }
+
+  const PipelineConfig& pipeline;
+  std::vector<std::string> event_topics;  ///< The topics that are known without reading a row.
+  SlotIdentity slot;  ///< The system identifier is empty if the database was not reached.
+};
+
+template <typename Facts>
+struct SinkCheck {
+  int number;
+  const char* group;
+  const char* name;
+  Outcome (*evaluate)(const Facts&);
+};
+
+/// Returns the checks without outcomes.
+template <typename Facts>
+std::vector<Check> list_checks(std::span<const SinkCheck<Facts>> rows) {
+  std::vector<Check> checks;
+  for (const auto& row : rows) checks.push_back({row.number, row.group, row.name, {}});
+  return checks;
+}
+
+template <typename Facts>
+std::vector<Check> evaluate_checks(std::span<const SinkCheck<Facts>> rows, const Facts& facts) {
+  std::vector<Check> checks = list_checks(rows);
+  for (std::size_t i = 0; i < rows.size(); ++i) checks[i].outcome = rows[i].evaluate(facts);
+  return checks;
+}
+
+}  // namespace outrider

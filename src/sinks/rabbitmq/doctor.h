@@ -1,0 +1,24 @@
+// The checks of `outrider doctor` for RabbitMQ.
+//
+// read_rabbitmq() blocks while it queries the broker, and records errors as facts. The checks are
+// pure.
+#pragma once
+
+#include <span>
+
+#include "outrider/driver/sink_doctor.h"
+#include "sinks/rabbitmq/rabbit_probe.h"
+
+namespace outrider {
+
+struct RabbitDoctorInput {
+  PipelineConfig pipeline;
+  RabbitFacts rabbitmq;
+};
+
+using RabbitCheck = SinkCheck<RabbitDoctorInput>;
+
+RabbitDoctorInput read_rabbitmq(const SinkQuestion& question);
+std::span<const RabbitCheck> rabbitmq_checks();
+
+}  // namespace outrider

@@ -1,0 +1,23 @@
+// The checks of `outrider doctor` for SQS.
+//
+// read_sqs() blocks while it queries the broker, and records errors as facts. The checks are pure.
+#pragma once
+
+#include <span>
+
+#include "outrider/driver/sink_doctor.h"
+#include "sinks/sqs/sqs_probe.h"
+
+namespace outrider {
+
+struct SqsDoctorInput {
+  PipelineConfig pipeline;
+  SqsFacts sqs;
+};
+
+using SqsCheck = SinkCheck<SqsDoctorInput>;
+
+SqsDoctorInput read_sqs(const SinkQuestion& question);
+std::span<const SqsCheck> sqs_checks();
+
+}  // namespace outrider
