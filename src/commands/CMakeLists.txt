@@ -1,8 +1,5 @@
 outrider_module(commands outrider_daemon)
 outrider_cold(outrider_commands)
-# The sinks compile these files.
-set_source_files_properties(doctor/doctor_kafka.cc doctor/doctor_rabbitmq.cc doctor/doctor_sqs.cc
-                            PROPERTIES HEADER_FILE_ONLY ON)
 target_link_libraries(outrider_commands PRIVATE CLI11::CLI11 fmt::fmt)
 outrider_unity_group(outrider_commands doctor
                      "/((doctor|take_over)/[a-z_]+|teardown_command|change_over)\\.cc$")

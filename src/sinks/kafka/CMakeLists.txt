@@ -3,4 +3,3 @@ outrider_sink(kafka outrider_aws outrider_checkpoint PkgConfig::rdkafka)
 target_link_libraries(outrider_kafka PRIVATE fmt::fmt)
 outrider_cold(outrider_kafka
               "/(doctor|doctor_probe|driver|pipeline_settings|position_topic_place)\\.cc$")
-target_sources(outrider_kafka PRIVATE ../../commands/doctor/doctor_kafka.cc)

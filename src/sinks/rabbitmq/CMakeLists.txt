@@ -22,4 +22,3 @@ if(RABBITMQ_VERSION VERSION_GREATER_EQUAL 0.12) # Its headers moved into a folde
   target_compile_definitions(outrider_rabbitmq PUBLIC OUTRIDER_RABBITMQ_FOLDER)
 endif()
 outrider_cold(outrider_rabbitmq "/(doctor|driver|rabbit_access|rabbit_probe)\\.cc$")
-target_sources(outrider_rabbitmq PRIVATE ../../commands/doctor/doctor_rabbitmq.cc)

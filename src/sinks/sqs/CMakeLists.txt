@@ -4,4 +4,3 @@ find_package(OpenSSL REQUIRED COMPONENTS Crypto)
 
 outrider_sink(sqs outrider_aws outrider_keyed)
 target_link_libraries(outrider_sqs PRIVATE outrider_net CURL::libcurl OpenSSL::Crypto)
-target_sources(outrider_sqs PRIVATE ../../commands/doctor/doctor_sqs.cc)

@@ -1,10 +1,11 @@
 // Checks 70 to 74: RabbitMQ's hosts, exchanges, permissions and alarms.
+#include "sinks/rabbitmq/doctor.h"
+
 #include <algorithm>
 #include <array>
 
 #include "outrider/base/text.h"
 #include "outrider/config/secrets.h"
-#include "sinks/rabbitmq/doctor.h"
 
 namespace outrider {
 namespace {

@@ -1,4 +1,6 @@
 // Checks 60 to 68: brokers, grants, topics and their settings, the position topic.
+#include "sinks/kafka/doctor.h"
+
 #include <algorithm>
 #include <array>
 #include <utility>
@@ -6,7 +8,6 @@
 #include "outrider/base/text.h"
 #include "outrider/config/secrets.h"
 #include "sinks/kafka/checkpoints/position_topic.h"
-#include "sinks/kafka/doctor.h"
 #include "sinks/kafka/pipeline_settings.h"
 
 namespace outrider {

@@ -1,8 +1,9 @@
 // Checks 80 to 82: the login to SQS, the queues, and what they promise.
+#include "sinks/sqs/doctor.h"
+
 #include <array>
 
 #include "outrider/base/text.h"
-#include "sinks/sqs/doctor.h"
 
 namespace outrider {
 namespace {
