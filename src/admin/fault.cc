@@ -12,6 +12,7 @@
 #include "outrider/base/text.h"
 #include "outrider/base/timestamp_text.h"
 #include "pipeline/error_origin.h"
+#include "pipeline/pipeline_sink.h"
 
 namespace outrider {
 namespace {
@@ -154,27 +155,16 @@ PipelineFault database_fault(const FaultFacts& facts) {
 }
 
 std::optional<PipelineFault> broker_outage(const FaultFacts& facts) {
-  const bool sqs_down = facts.sink == SinkKind::sqs && mentions(facts.broker, " is not available");
-  if (!facts.broker.starts_with("no connection to ") && !sqs_down) return std::nullopt;
+  const SinkDriver& driver = driver_of(facts.sink);
+  if (!driver.is_outage(facts.broker)) return std::nullopt;
   PipelineFault fault = fault_from(facts.broker);
   const std::string network = network_failure_in(fault.cause);
   const std::string unreachable = fmt::format("{} is unreachable ({})", words_of(facts.sink).name,
                                               network.empty() ? "no broker answers" : network);
-  if (facts.sink != SinkKind::kafka) {
-    if (!network.empty()) fault.cause = unreachable;
-  } else if (mentions(fault.cause, " token")) {
-    fault.remedy = "check the source of the login token and its settings";
-  } else if (network.empty() && mentions(fault.cause, "SASL")) {
-    fault.cause = "Kafka refuses the relay's login";
-    fault.remedy = "check security.protocol and the sasl.* settings in kafka.properties";
-  } else if (network.empty() && mentions(fault.cause, "SSL")) {
-    fault.cause = "the TLS handshake with Kafka fails";
-    fault.remedy = "check security.protocol and the ssl.* settings in kafka.properties";
-  } else if (!network.empty() || mentions(fault.cause, "brokers are down")) {
-    fault.cause = unreachable;
-    fault.remedy =
-        fmt::format("start Kafka, or check kafka.bootstrap_servers and the network{}", kReconnects);
-  }
+  SinkOutage outage{fault.cause, fault.remedy, !network.empty(), unreachable};
+  driver.explain(outage);
+  fault.cause = std::move(outage.cause);
+  fault.remedy = std::move(outage.remedy);
   return fault;
 }
 

@@ -28,6 +28,14 @@ struct SinkContext {
   std::unique_ptr<DrivenCheckpointStore> checkpoint_table;
 };
 
+/// An outage of the broker, as `outrider status` explains it.
+struct SinkOutage {
+  std::string cause;
+  std::string remedy;
+  bool network_failed = false;  ///< The cause names a network error, such as a refused connection.
+  std::string unreachable;      ///< A shorter cause, to use if the broker cannot be reached.
+};
+
 class SinkDriver {
  public:
   virtual ~SinkDriver() = default;
@@ -51,6 +59,16 @@ class SinkDriver {
 
   /// Queries the broker and evaluates those checks. It may block, but must not publish anything.
   virtual std::vector<Check> run_doctor(const SinkQuestion& question) const = 0;
+
+  /// Returns whether a PipelineSink::broker_trouble() concerns the whole broker.
+  virtual bool is_outage(std::string_view trouble) const {
+    return trouble.starts_with("no connection to ");
+  }
+
+  /// Replaces the client library's wording with a cause and a remedy for an operator.
+  virtual void explain(SinkOutage& outage) const {
+    if (outage.network_failed) outage.cause = outage.unreachable;
+  }
 
   /// Returns a line for `outrider --version` if the sink needs an optional library.
   virtual std::string library_version() const { return {}; }

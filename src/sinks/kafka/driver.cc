@@ -58,6 +58,26 @@ class KafkaDriver final : public SinkDriver {
     return evaluate_checks(kafka_checks(), read_kafka(question));
   }
 
+  void explain(SinkOutage& outage) const override {
+    const auto mentions = [&outage](std::string_view text) {
+      return outage.cause.find(text) != std::string::npos;
+    };
+    if (mentions(" token")) {
+      outage.remedy = "check the source of the login token and its settings";
+    } else if (!outage.network_failed && mentions("SASL")) {
+      outage.cause = "Kafka refuses the relay's login";
+      outage.remedy = "check security.protocol and the sasl.* settings in kafka.properties";
+    } else if (!outage.network_failed && mentions("SSL")) {
+      outage.cause = "the TLS handshake with Kafka fails";
+      outage.remedy = "check security.protocol and the ssl.* settings in kafka.properties";
+    } else if (outage.network_failed || mentions("brokers are down")) {
+      outage.cause = outage.unreachable;
+      outage.remedy =
+          "start Kafka, or check kafka.bootstrap_servers and the network; the relay reconnects by "
+          "itself";
+    }
+  }
+
   std::string destination(const PipelineConfig& config) const override {
     return config.kafka.bootstrap_servers.raw;
   }
