@@ -1,6 +1,6 @@
-// The port that keeps a slot's position outside PostgreSQL (docs/CHECKPOINTS.md).
+// The port that stores a slot's position outside PostgreSQL (docs/concepts/checkpoints.md).
 //
-// Whoever owns a store drives it and reports its errors; a store in the broker is driven with its
+// The owner of a store drives it and reports its errors; a store in the broker is driven with its
 // sink. Thread: loop; nothing blocks.
 #pragma once
 
@@ -27,45 +27,45 @@ class CheckpointStore {
  public:
   virtual ~CheckpointStore() = default;
 
-  /// The relay holds the slot now: load its checkpoint and, with transactions, fence whoever
-  /// produced for it before. Also after a restart of the sink has closed the store.
+  /// Loads the slot's checkpoint and, with transactions, fences earlier producers. Called once the
+  /// relay holds the slot, and again after a sink restart has closed the store.
   virtual void open(const SlotIdentity& identity, Now now) = 0;
 
-  /// loaded() is valid and records may be produced.
+  /// Whether loaded() is valid and records may be produced.
   virtual bool is_open() const = 0;
 
-  /// What open() found; nothing if no checkpoint of this slot name and database was ever stored.
+  /// The checkpoint that open() loaded, or nullopt if this slot name and database never had one.
   virtual std::optional<StoredPosition> loaded() const = 0;
 
-  /// Stored with every checkpoint from now on: ResumePoint::snapshot, StoredPosition::catalog.
+  /// These set ResumePoint::snapshot and StoredPosition::catalog for all later checkpoints.
   virtual void note_snapshot(const std::string& snapshot, Now now) = 0;
   virtual void note_catalog(std::string_view catalog, Now now) = 0;
 
-  /// The relay has flushed `lsn` and wants to confirm it. Cheap.
+  /// Requests a checkpoint at `lsn`, which the relay has flushed. The call is cheap.
   virtual void save(Lsn lsn, SaveMode mode, Now now) = 0;
 
-  /// The slot may be confirmed up to here.
+  /// The highest position that may be confirmed to the slot.
   virtual Lsn durable() const = 0;
 
-  /// A stop at this position has nothing more to save.
+  /// Whether a shutdown at `lsn` needs no further checkpoint.
   virtual bool settled_at(Lsn lsn) const { return durable() == Lsn::max() || durable() == lsn; }
 
   /// The name with which this process signs its checkpoints.
   virtual std::string_view writer() const = 0;
 };
 
-/// A store outside the broker. After an error from drive() it is closed, and the slot has to be
-/// acquired anew.
+/// A store outside the broker. An error from drive() closes the store, and the relay must acquire
+/// the slot again.
 class DrivenCheckpointStore : public CheckpointStore, public Pollable {
  public:
-  /// Why it cannot load or write now, for people; empty when it can, or need not.
+  /// Tells the operator why a checkpoint cannot be loaded or written; empty if nothing is failing.
   virtual std::string trouble() const = 0;
 
-  /// Since when a checkpoint waits to be durable.
+  /// The time since which a checkpoint has been waiting to become durable.
   virtual std::optional<MonoTime> pending_since() const = 0;
 };
 
-/// For a pipeline that keeps no checkpoint, such as a dry run.
+/// The store of a pipeline that keeps no checkpoint, such as a dry run.
 class NoCheckpoints final : public CheckpointStore {
  public:
   void open(const SlotIdentity& /*identity*/, Now /*now*/) override {}

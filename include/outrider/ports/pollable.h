@@ -18,7 +18,7 @@ class Pollable {
   /// Makes progress with whatever is in flight. Each port says what an error means.
   virtual Result<> drive(Now now) = 0;
 
-  /// When the next turn is due at the latest, even if no descriptor is ready.
+  /// The latest time for the next drive(), even if no file descriptor becomes ready.
   virtual std::optional<MonoTime> deadline() const = 0;
 };
 

@@ -1,4 +1,4 @@
-// The port through which records leave. tests/support/sink_contract.h is its contract as tests.
+// The port through which records are published. The tests in sink_contract.h define its contract.
 #pragma once
 
 #include <chrono>
@@ -27,18 +27,19 @@ enum class RejectReason : std::uint8_t {
   too_large,
   bad_timestamp,
   not_authorised,
-  no_route,  ///< The broker has returned this very record, so it need not be sent alone to know.
+  /// The broker returned this specific record, so no isolation is needed to identify it.
+  no_route,
 };
 
-/// Which records share a fault of kind configuration.
+/// The records that a configuration error applies to.
 enum class FaultScope : std::uint8_t {
   topic,
-  route,  ///< Those of the topic that also have the same key and headers.
+  route,  ///< Records with the same topic, key and headers.
 };
 
-/// Why a record was not taken. `kind` says whose fault it is: poison (the record's, and it can
-/// never be sent), configuration (its topic or route is missing or forbidden), or transient and
-/// fatal (the sink's).
+/// The reason why a record was rejected. `kind` locates the cause: poison (the record can never be
+/// sent), configuration (its topic or route is missing or forbidden), or transient and fatal (the
+/// sink has failed).
 struct Rejection : Error {
   RejectReason reason = RejectReason::other;
   FaultScope scope = FaultScope::topic;
@@ -46,15 +47,15 @@ struct Rejection : Error {
 
 using ProduceResult = Expected<ProduceStatus, Rejection>;
 
-/// Where a record comes from, for a broker that removes duplicates. Costs nothing unless asked.
+/// Identifies a record's source row, for brokers that deduplicate. It is evaluated only on demand.
 class RecordOrigin {
  public:
   using Part = std::function<void(std::string_view)>;
 
   virtual ~RecordOrigin() = default;
 
-  /// Calls `part` with a list of texts that is the same when the row is replayed, also by another
-  /// process, and differs from that of any other row, republish or dead-letter retry.
+  /// Calls `part` for each component of the identity. The components are the same when any process
+  /// replays the row, and differ for every other row, republish or dead-letter retry.
   virtual void describe(const Part& part) const = 0;
 };
 
@@ -62,10 +63,10 @@ struct ProduceOptions {
   /// A record that is older than its topic's retention gets the present time, unless the policy is
   /// to stop.
   bool stamp_expired = false;
-  /// Valid during the call. Null: the record is like no other.
+  /// Valid during the call. If null, the record gets a unique deduplication id.
   const RecordOrigin* origin = nullptr;
-  /// A sink may send a value that is too large in several messages. The caller produces nothing
-  /// else until this record has its report.
+  /// Lets the sink split an oversized value into several messages. The caller must produce nothing
+  /// else until this record is reported.
   bool divisible = false;
 };
 
@@ -80,8 +81,8 @@ struct Delivered {
   BrokerPlace place = {};  ///< A transactional sink gives it with Accepted instead.
 };
 
-/// Only from a transactional sink, before Delivered: the broker took the record into the open
-/// transaction. Tells a record sent alone from a rejected one before the commit.
+/// The broker has added the record to the open transaction. Only a transactional sink reports this,
+/// before Delivered, so that the outcome of an isolated record is known before the commit.
 struct Accepted {
   std::uint64_t sequence = 0;
   BrokerPlace place = {};
@@ -91,7 +92,7 @@ struct Accepted {
 struct Refused {
   std::uint64_t sequence = 0;
   Rejection error;
-  /// From the record's header. A batch is rejected whole, so the record at fault may be another.
+  /// The id from the record's header. A batch is rejected whole, so another record may be at fault.
   std::string event_id;
   std::string topic = {};
 };
@@ -109,28 +110,28 @@ class Transactional {
  public:
   virtual ~Transactional() = default;
 
-  /// All records up to this point were handed over. `whole`: at the end of a source transaction.
-  /// The sink may commit here. It reports records as delivered only once they are committed with a
-  /// point that covers them.
+  /// Offers `point` as a commit point: all records up to it have been produced. `whole` means that
+  /// a source transaction ends there. The sink reports records as delivered only after committing
+  /// them with a point that covers them.
   virtual void mark(const ResumePoint& point, bool whole, Now now) = 0;
 
-  /// Stored with every checkpoint that is saved without records from now on.
+  /// Sets the history mark for later checkpoints that are saved without records.
   virtual void note_history(const HistoryMark& mark) = 0;
 };
 
-/// What the way to the broker takes to be kept full.
+/// Measurements of the network path to the broker, from which the flow window is sized.
 struct SinkPath {
-  std::chrono::microseconds round_trip{};  ///< Without queueing; zero: unknown.
-  std::uint64_t batch_bytes = 0;           ///< Room in which the sink's batches get large enough.
-  /// After a timeout, the most that the path carries in time; zero: no such limit.
+  std::chrono::microseconds round_trip{};  ///< Excludes queueing; zero if unknown.
+  std::uint64_t batch_bytes = 0;           ///< The window space needed to fill batches.
+  /// After a timeout, the most bytes that the path can deliver in time; zero means no limit.
   std::uint64_t window_bytes_max = 0;
 };
 
 /// An error from drive() ends the pipeline.
 class EventSink : public Pollable {
  public:
-  /// Hands over one record, whose bytes are copied before the call returns. On an error nothing
-  /// was taken; after a topic's fault a later call may succeed.
+  /// Queues a copy of the record. On an error nothing is queued; after a topic error a later call
+  /// may succeed.
   virtual ProduceResult produce(const Record& record, std::uint64_t sequence,
                                 ProduceOptions options, Now now) = 0;
 
@@ -140,24 +141,24 @@ class EventSink : public Pollable {
   /// Drops everything in flight. No report of an earlier sequence follows.
   virtual void restart(Now now) = 0;
 
-  /// Why records cannot be delivered now, for people; empty when they can.
+  /// Tells the operator why records cannot be delivered; empty while the sink is healthy.
   virtual std::string trouble() const = 0;
   bool healthy() const { return trouble().empty(); }
 
-  /// What the broker's state says about records or checkpoints that are overdue, for people; empty
-  /// if none is. It may be set during a short delay, so the caller decides when that is an outage.
+  /// Explains overdue records or checkpoints from the broker's state; empty if none is overdue. A
+  /// short delay can set it too, so the caller decides what counts as an outage.
   virtual std::string stall_reason() const { return {}; }
 
-  /// Null for at-least-once delivery. The same for the sink's whole life.
+  /// Returns null under at-least-once delivery. The result never changes.
   virtual Transactional* transactional() { return nullptr; }
 
-  /// A hint. While off, a report need wake nobody: the caller has a turn soon anyway.
+  /// While this hint is off, reports need not wake the loop, because a turn is due soon anyway.
   virtual void set_waking(bool /*on*/) {}
 
-  /// A hint. While off, no record comes before a report, so waiting for more is of no use.
+  /// While this hint is off, no record comes before the next report, so batches need not linger.
   virtual void set_reading(bool /*on*/) {}
 
-  /// An operator says that the broker was repaired, so what it refused earlier is asked anew.
+  /// Clears cached rejections, because an operator says that the broker was repaired.
   virtual void forget_faults() {}
 
   virtual SinkPath path() const { return {}; }

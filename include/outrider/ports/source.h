@@ -18,8 +18,8 @@ namespace outrider {
 
 enum class SourceState : std::uint8_t {
   closed,
-  opening,    ///< Connecting, checking, creating.
-  asking,     ///< The slot is missing: allow_creation() or close().
+  opening,    ///< Connecting, running checks or creating the slot.
+  asking,     ///< The slot is missing; the caller must call allow_creation() or close().
   waiting,    ///< Healthy standby: the slot is held by another relay.
   streaming,  ///< StreamStart has been or can be pulled.
   finishing,  ///< CopyDone sent, the server's not yet seen.
@@ -30,41 +30,40 @@ struct StandbyStatus {
   Lsn flushed_lsn;
 };
 
-/// Only for sources that read a replication slot: what it takes to compare the slot with a
-/// checkpoint, and to create it.
+/// The operations for validating a replication slot against a checkpoint, and for creating it.
 class SlotRecovery {
  public:
   virtual ~SlotRecovery() = default;
 
-  /// Before open(): where the slot still allows it, stream from `lsn` although `resume_from` lies
-  /// behind it, so that the relay can check that the WAL is the one it knows.
+  /// Makes the next open() stream from `lsn` instead of the later `resume_from`, if the slot
+  /// allows, so that the relay can verify the WAL history.
   virtual void replay_from(Lsn lsn) { static_cast<void>(lsn); }
-  /// From StreamStart on: how far the server's clock is ahead of ours.
+  /// How far the server's clock is ahead of the relay's. Valid after StreamStart.
   virtual std::chrono::microseconds clock_ahead() const { return {}; }
 
-  /// As a position of ours is written down and told to the slot: the rows of a snapshot have
-  /// positions of their own below the slot's, which mean nothing to anybody else.
+  /// Converts an internal position to the one that is stored and confirmed. They differ during a
+  /// snapshot, whose rows have synthetic positions below the slot's.
   virtual ResumePoint written(const ResumePoint& point) const { return point; }
 
-  /// What the catalogue was like when it was last good, in the source's own words. It is kept with
-  /// the stored position, and join() gives it to the next process.
+  /// The last valid catalog state, in a format private to the source. It is stored with the
+  /// checkpoint and reaches the next process through join().
   virtual std::string_view catalog() const { return {}; }
 
-  /// Where that timeline ended in the server's history; nothing if it is no ancestor.
+  /// The position at which `timeline` ended, or nullopt if it is not an ancestor of the server's.
   virtual std::optional<Lsn> fork_of(std::uint32_t timeline) const = 0;
-  /// In state asking: where the server's WAL ends.
+  /// The end of the server's WAL. Valid in state `asking`.
   virtual Lsn wal_end() const = 0;
-  /// In state asking: make the slot.
+  /// Lets the source create the slot. Valid in state `asking`.
   virtual void allow_creation() = 0;
 };
 
 struct SourceTraits {
-  /// The changes come from a WAL, which gives a transaction again exactly as it was.
+  /// The source reads the WAL, so a replayed transaction is identical to the original.
   bool replays = false;
-  /// From StreamStart on: what was given before and is still in flight cannot be given again as it
-  /// was, so it is forgotten and comes anew.
+  /// The source cannot replay in-flight rows identically, so the relay drops them and reads them as
+  /// new rows. Valid after StreamStart.
   bool begins_anew = false;
-  /// What is given now are rows of a table, some of them old, and not the WAL.
+  /// The source is currently reading a table instead of the WAL, so rows may be old.
   bool gives_older_rows = false;
 };
 
@@ -72,13 +71,13 @@ struct SourceTraits {
 /// drive() means that the source is closed now; its kind says what to do.
 class ChangeSource : public Pollable {
  public:
-  /// Begin to connect, at once returning. `resume_from`: stream from this position (the relay's own
-  /// flushed position); nothing: from the slot's confirmed position. Only in state closed.
+  /// Starts connecting, without blocking. The stream starts at `resume_from`, the relay's flushed
+  /// position, or else at the slot's confirmed position. Valid in state `closed`.
   virtual void open(std::optional<Lsn> resume_from, Now now) = 0;
 
-  /// After StreamStart, when what is stored about the slot is known and judged: from where the
-  /// changes really come. May correct both; an error closes the source. `flushed`: the relay's own
-  /// position, if it has one.
+  /// Decides where the changes start, once the checkpoint is loaded and validated after
+  /// StreamStart. May adjust `stored` and `start`; an error closes the source. `flushed` is the
+  /// relay's own position, if it has one.
   virtual Result<> join(std::optional<StoredPosition>& stored, StreamStart& start, Lsn flushed) {
     static_cast<void>(stored);
     static_cast<void>(start);
@@ -86,34 +85,36 @@ class ChangeSource : public Pollable {
     return {};
   }
 
-  /// Pull the next change; false when there is none now. Views stay valid until the next call.
-  /// An error of kind poison leaves the source open (the row is at fault), and so may one of kind
-  /// fatal (its table is at fault), so that what came before can be confirmed; others close it.
+  /// Reads the next change, or returns false if none is available. Its views stay valid until the
+  /// next call. An error closes the source, except for a poison row and some fatal errors about a
+  /// table, after which earlier changes can still be confirmed.
   virtual Result<bool> next(Change& change, Now now) = 0;
 
   /// The bytes of the change that next() just refused with kind poison; valid until the next call.
   virtual std::string_view refused_bytes() const { return {}; }
 
-  /// If the last row was read from a table, its position is made up. Then this tells it from a row
-  /// with the same values, and is the same when it is given again. Empty for a change in the WAL.
+  /// Identifies the last row if it was read from a table and so has a synthetic position. The
+  /// result is stable across reads and distinguishes rows with equal values. Empty for a WAL
+  /// change.
   virtual std::string table_row() const { return {}; }
 
-  /// Differs after each start of the server, and so in each copy of it.
+  /// An id that changes with each server start, and so differs between copies of a server.
   virtual std::string_view server_run() const { return {}; }
 
-  /// The views of the last change are no longer needed. Lets a huge row go while reading pauses.
+  /// Invalidates the views of the last change, so that a huge row can be freed during a pause.
   virtual void release_change() {}
 
   /// True if next() may have a change without waiting for the socket.
   virtual bool has_buffered() const = 0;
 
-  /// While reading is off the source takes nothing from the socket, but still drives.
+  /// While reading is off, the source does not read its socket but must still be driven.
   virtual void set_reading(bool on) = 0;
 
   /// Queue a status update to the server. Only in state streaming; never blocks.
   virtual Result<> send_status(const StandbyStatus& status, Now now) = 0;
 
-  /// Orderly end: CopyDone after all queued statuses; StreamEnd follows through next().
+  /// Ends the stream cleanly: sends CopyDone after the queued statuses; next() then gives
+  /// StreamEnd.
   virtual void finish() = 0;
 
   /// Drop the connection at once.
@@ -121,9 +122,9 @@ class ChangeSource : public Pollable {
 
   virtual SourceState state() const = 0;
   virtual SourceTraits traits() const = 0;
-  /// In state asking, and from StreamStart on: whose slot this is.
+  /// Identifies the slot and its server. Valid in state `asking` and after StreamStart.
   virtual const SlotIdentity& identity() const = 0;
-  /// Null for a source without a slot. The same for the source's whole life.
+  /// Returns null if the source has no slot. The result never changes.
   virtual SlotRecovery* recovery() { return nullptr; }
 };
 
