@@ -9,11 +9,11 @@ namespace {
 
 constexpr std::chrono::milliseconds kTopicFirst{1'000};
 constexpr std::chrono::milliseconds kTopicMax{30'000};
-/// So long the rows of a failed topic or route become dead letters without being tried.
+/// How long rows of a failed topic or route become dead letters without a send attempt.
 constexpr std::chrono::milliseconds kTopicMemory{10'000};
-/// A fault that is forgotten only costs one more attempt.
+/// Evicting a cached error only costs one more attempt.
 constexpr std::size_t kDestinationFaultsMax = 4'096;
-/// No descriptor signals that a key was released.
+/// The release of a key does not wake the loop, so it is polled.
 constexpr std::chrono::milliseconds kParkedPoll{100};
 
 }  // namespace
@@ -62,7 +62,7 @@ FailurePolicy::Decision FailurePolicy::on_destination_fault(DestinationFault& fa
       break;
   }
   if (!breaker_.allows(now)) {
-    // The row is tried again first: the topic may be back by then.
+    // Retry the row when the rate limit ends, because the topic may have recovered by then.
     fault.retry_at = std::min(fault.retry_at, breaker_.next(now));
   }
   return to_dead_letters(key, fault.error, can_release, now);

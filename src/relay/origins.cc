@@ -8,7 +8,7 @@ namespace {
 
 using OriginPart = RecordOrigin::Part;
 
-/// Without the timeline: a promoted standby replays the same rows.
+/// The timeline is omitted, because a promoted standby replays the same rows.
 void describe_slot(const SlotIdentity& slot, const OriginPart& part) {
   part(slot.system_id);
   part(slot.database);
@@ -24,7 +24,7 @@ void describe_time(WallTime time, const OriginPart& part) {
   part(std::to_string(time.time_since_epoch().count()));
 }
 
-/// Rows are counted anew when the outbox tables change, so a place alone may be another row's.
+/// Rows are renumbered when the set of outbox tables changes, so a position alone is ambiguous.
 void describe_content(const PendingChange& row, const OriginPart& part) {
   if (row.undecodable) {
     part("undecodable");
@@ -59,7 +59,7 @@ void RowOrigin::describe(const Part& part) const {
     part("transaction");
     describe_place(place_, part);
     describe_time(transaction_.context.commit_time, part);
-  } else {  // Such a message has no time in the WAL.
+  } else {  // A non-transactional message has no time in the WAL.
     part("lone");
     describe_place(place_, part);
     part(source_.server_run());

@@ -16,8 +16,9 @@ namespace {
 using Sent = PoisonIsolator::Sent;
 
 constexpr std::chrono::milliseconds kLetterTopicPause{1'000};
-/// Rows are counted anew when the outbox tables change, so another row's dead letter may have this
-/// row's position. With the same time as well, this one would pass for a repeat and not be stored.
+/// Rows are renumbered when the set of outbox tables changes, so two dead letters can share
+/// position and commit time. Shifting the time keeps the store from dropping the second as a
+/// duplicate.
 constexpr std::chrono::microseconds kLetterShift{1};
 
 bool is_retry(std::uint64_t sequence) { return (sequence & DeadLetterRetry::kSequenceBit) != 0; }
@@ -28,7 +29,7 @@ DeadLetterReason reason_of(const Rejection& error, DeadLetterReason otherwise) {
   return otherwise;
 }
 
-/// The row as it came.
+/// Encodes the row as it was before mapping.
 std::string raw_row_of(const OutgoingRow& row) {
   if (row.source.undecodable) {
     return row.source.undecodable->bytes;
@@ -97,7 +98,7 @@ Result<bool> Publisher::offer(const OutgoingRow& row, Now now) {
     return true;
   }
   if (row.fault != nullptr && row.fault->kind == ErrorKind::transient) {
-    // The mapper waits for an answer, whose arrival brings a turn.
+    // The mapper is waiting for a look-up, whose result wakes the loop.
     return row.fault->message.empty() ? false : hold(row, now.mono, describe(*row.fault));
   }
   if (policy_.follows_parked(row.mapped.event.aggregate_id, row.place)) {
@@ -159,7 +160,7 @@ ProduceResult Publisher::produce(const Record& record, const OutgoingRow& row, b
   return ports_.sink.produce(record, row.sequence, options, now);
 }
 
-/// `topic`: the record's, in the view whose address lasts.
+/// `topic` equals the record's topic, but must have a stable address.
 AckTracker::HandOver Publisher::hand_over(const Record& record, std::string_view topic, Now now) {
   AckTracker::HandOver with{traffic_.topic_number(topic), now.mono};
   if (record.partition) {
@@ -172,7 +173,7 @@ AckTracker::HandOver Publisher::hand_over(const Record& record, std::string_view
   return with;
 }
 
-/// Positions only grow; what is replayed after a lost link was marked before.
+/// Commit points only advance; those replayed after a reconnect were already offered.
 void Publisher::mark(const ResumePoint& point, bool whole, Now now) {
   if (transactions_ == nullptr || point.lsn < producer_.marked.lsn ||
       (point.lsn == producer_.marked.lsn && point.partial_rows <= producer_.marked.partial_rows)) {
@@ -181,13 +182,13 @@ void Publisher::mark(const ResumePoint& point, bool whole, Now now) {
   producer_.marked = point;
   ResumePoint written = recovery_.written(point);
   written.history = recovery_.mark_of(written);
-  // The rows of a snapshot belong to no transaction: it may be cut at each of them.
+  // Snapshot rows belong to no transaction, so the sink may commit after any of them.
   transactions_->mark(written, whole || !written.snapshot.empty(), now);
 }
 
 bool Publisher::hold(const OutgoingRow& row, MonoTime until, const std::string& why) {
   held_until_ = until;
-  // The rows behind this one are tried again, since their routes may be repaired during the wait.
+  // Later rows get another attempt, since their routes may be repaired during the wait.
   refusals_.forget_destination_verdicts();
   if (holdup_.hold(row.sequence, row.mapped, why)) {
     ports_.observer.on_rows_held(holdup_.describe());
@@ -211,13 +212,13 @@ std::string Publisher::trouble() const {
   if (holdup_.active()) {
     return holdup_.describe();
   }
-  // A single parked key holds up no other, however many rows it has.
+  // A single parked key blocks no other key, however many rows it has.
   return parked_keys() > 1 ? streak_.describe(counters_.acknowledged) : std::string();
 }
 
 // ---- rows that cannot be published -------------------------------------------------------------
 
-/// No dead letter is retried while the row of one is still to come.
+/// Retries are blocked until the stream has passed the rows of all stored dead letters.
 bool Publisher::can_release_keys() const { return known_letters_.passed(tracker_.flushed_lsn()); }
 
 Result<bool> Publisher::poisoned(const OutgoingRow& row, DeadLetterReason reason,
@@ -227,7 +228,7 @@ Result<bool> Publisher::poisoned(const OutgoingRow& row, DeadLetterReason reason
                 now);
 }
 
-/// A fault of a topic or route is noted only here, where the row's record is at hand again.
+/// Topic and route errors are cached here, during the replay, because that needs the row's record.
 Result<bool> Publisher::condemned(const OutgoingRow& row, const RefusalBook::Verdict& verdict,
                                   Now now) {
   const Rejection& error = verdict.error;
@@ -288,7 +289,7 @@ Result<bool> Publisher::dead_letter(const OutgoingRow& row, DeadLetterReason rea
   const bool topic_fault =
       reason == DeadLetterReason::topic_missing || reason == DeadLetterReason::not_authorised;
   letter.attempts = follower || topic_fault ? 0 : 1;
-  // A follower is one of its key's dead letters, whatever the policy is by now.
+  // A row behind a parked key is parked too, even if the policy has changed since.
   if ((policy_.parks_keys() || follower) && !event.aggregate_id.empty()) {
     // An earlier row of the key may still be rejected, and has to be its first dead letter then.
     if (!follower && !producer_.isolator.quiet()) {
@@ -333,7 +334,7 @@ Result<bool> Publisher::store_letter(std::uint64_t sequence, const DeadLetter& l
   return true;
 }
 
-/// To the dead-letter topic: alone, so that a rejection is its own.
+/// Sends to the dead-letter topic. The record goes alone, so that a rejection is unambiguous.
 Result<bool> Publisher::send_letter(const OutgoingRow& row, const DeadLetter& letter, Now now) {
   if (!producer_.isolator.quiet()) {
     return false;
@@ -426,7 +427,7 @@ Result<> Publisher::refused(Refused refused, Now now) {
     return {};
   }
   if (how == Sent::as_dead_letter && refused.error.kind == ErrorKind::configuration) {
-    letter_topic_refusal_ = std::move(refused.error);  // The row comes again, and waits.
+    letter_topic_refusal_ = std::move(refused.error);  // The row is replayed and then held.
     return {};
   }
   if (how == Sent::as_dead_letter) {
@@ -461,7 +462,7 @@ void Publisher::stream_joined(const Recovery::Joined& joined, Now now) {
   const StreamStart& start = recovery_.start();
   const Lsn end = start.server_wal_end;
   const bool reloads = joined.first || joined.taken_over;
-  // Whenever the tracker does not know, or has forgotten, which rows are settled.
+  // Stored dead letters are needed whenever the tracker does not know which rows are settled.
   if (ports_.letter_reader != nullptr && ports_.letter_reader->names_rows() &&
       (reloads || ports_.source.traits().begins_anew)) {
     known_letters_.read(start.slot_confirmed_lsn, end.is_valid() ? end : Lsn::max());
@@ -473,7 +474,7 @@ void Publisher::stream_joined(const Recovery::Joined& joined, Now now) {
     policy_.release_all();
   }
   for (const ParkedKey& parked : ports_.letter_writer->parked_keys()) {
-    // A position beyond the WAL is of another history, and all rows of this one come after it.
+    // A position beyond the WAL's end is from another history, and so precedes all current rows.
     const bool ahead = end.is_valid() && parked.first.commit_lsn >= end;
     policy_.restore_parked(parked.key, ahead ? RowPlace{} : parked.first);
   }
@@ -500,8 +501,8 @@ void Publisher::read_known_letters(Now now) {
   }
 }
 
-/// It was stored before a crash, and the checkpoint was not. If the outbox tables were changed in
-/// between, another row may have its position by now: that one is not left out.
+/// Whether the row's dead letter was stored before a crash that lost the checkpoint. The content is
+/// compared too, because a change of the outbox tables can give the position to another row.
 bool Publisher::has_letter(const OutgoingRow& row) const {
   const bool timed = row.transaction.lone == OpenTransaction::Lone::no;
   for (WallTime time = row.transaction.context.commit_time;; time += kLetterShift) {
@@ -520,17 +521,17 @@ bool Publisher::has_letter(const OutgoingRow& row) const {
 
 // ---- retries -----------------------------------------------------------------------------------
 
-/// Not before the rows of all dead letters have come: a row whose dead letter is gone would be
-/// sent. Nor while lost rows are replayed, which it would overtake, unless one may be waiting for
-/// it.
+/// Retries wait until the stream has passed the rows of all dead letters, or a row would be resent
+/// after its dead letter is removed. They also must not overtake lost rows that are being replayed,
+/// unless a held row may be waiting for the retry.
 bool Publisher::retry_may_begin() const {
   const bool rewound = tracker_.lost_records() > 0 && !holdup_.row_waits();
   return recovery_.ready() && !rewound && recovery_.vouches_for_flushed() &&
          known_letters_.passed(tracker_.flushed_lsn());
 }
 
-/// Exactly once, a retry is sent only between two transactions, so an open one is read to its end.
-/// That includes one whose link was lost half-way: its rows keep a Kafka transaction open.
+/// Under exactly once, a retry is sent only between source transactions. One that was interrupted
+/// by a reconnect counts as open, because its rows keep a Kafka transaction open.
 bool Publisher::retry_awaits_commit() const {
   return transactions_ != nullptr && (tracker_.in_transaction() || tracker_.has_partial());
 }
@@ -553,7 +554,7 @@ bool Publisher::serve_retry(bool stopping, bool row_is_held, Now now) {
   }
   const bool may_begin = !stopping && retry_may_begin();
   retry_.drive(*ports_.letter_reader, may_begin, now);
-  while (auto key = retry_.take_released_key()) {  // Before another row of it is parked.
+  while (auto key = retry_.take_released_key()) {  // Release before another row is parked.
     policy_.release(*key);
   }
   if (retry_unresolved()) {
@@ -569,8 +570,8 @@ bool Publisher::serve_retry(bool stopping, bool row_is_held, Now now) {
                    now);
     return false;
   }
-  // In a Kafka transaction of its own, so that rows and a retry never share an outcome. A row that
-  // is held because too many keys are parked may be waiting for this very retry.
+  // A retry gets its own Kafka transaction, so that it never shares an outcome with rows. A row
+  // that is held because too many keys are parked may be waiting for this retry.
   const bool idle = tracker_.in_flight_records() == 0;
   retry_has_turn_ = !retry_awaits_commit() || (row_is_held && idle);
   const bool alone =
@@ -580,7 +581,7 @@ bool Publisher::serve_retry(bool stopping, bool row_is_held, Now now) {
 
 bool Publisher::send_retry(Now now) {
   const LetterOrigin origin(ports_.source.identity(), retry_.letter());
-  // Its only other copy is removed when it is acknowledged, so it must not expire on arrival.
+  // The dead letter is removed on acknowledgement, so the record must not expire on arrival.
   auto produced = ports_.sink.produce(retry_.record(), retry_.sequence(),
                                       {.stamp_expired = true, .origin = &origin}, now);
   if (!produced) {
@@ -626,7 +627,7 @@ std::optional<MonoTime> Publisher::retry_deadline(Now now) const {
   if (ports_.letter_reader == nullptr || !retry_may_begin()) {
     return std::nullopt;
   }
-  // A retry that is due waits for an answer or a commit, and that wakes us.
+  // A due retry that waits for a report or a commit needs no timer: both wake the loop.
   const bool waits = retry_.wants_turn(now) &&
                      (retry_has_turn_ || producer_.isolator.isolating() || retry_awaits_commit());
   return waits ? std::nullopt : retry_.deadline();

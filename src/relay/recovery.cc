@@ -39,7 +39,7 @@ Result<> Recovery::create_slot(Now now) {
       stored ? judge_missing_slot(ports_.source.identity(), slot_->wal_end(), *stored, policy_)
              : Result<SlotVerdict>(fail(std::move(stored).error()));
   if (!verdict) {
-    // Another relay may have created the slot since, and the checkpoint may be of that one.
+    // Another relay may have just created the slot and written this checkpoint, so retry once.
     if (!std::exchange(slot_missed_before_, true) && verdict.error().kind == ErrorKind::fatal) {
       return fail(
           ErrorKind::transient,
@@ -47,22 +47,22 @@ Result<> Recovery::create_slot(Now now) {
     }
     return fail(std::move(verdict).error());
   }
-  // Stored before the slot exists: after a crash in between, it would else pass for somebody
-  // else's slot, whose older rows are not wanted.
+  // Checkpoint the pending snapshot before creating the slot. Otherwise a crash in between would
+  // leave a slot that looks externally created, and the snapshot would be skipped.
   const ResumePoint before = written(ResumePoint{slot_->wal_end(), {}, 0, 0});
   if (!before.snapshot.empty() && checkpoints.durable() < before.lsn) {
     checkpoints.note_snapshot(before.snapshot, now);
     checkpoints.save(before.lsn, SaveMode::lazy, now);
     return {};
   }
-  // If the link is lost before we hear that the slot exists, only that checkpoint tells.
+  // If the connection drops while the slot is created, only the checkpoint records the snapshot.
   stale_ = stale_ || !before.snapshot.empty();
   report(*verdict);
   slot_->allow_creation();
-  return ports_.source.drive(now);  // Nothing else would wake it.
+  return ports_.source.drive(now);  // Nothing else would wake the source.
 }
 
-/// Then another relay held it, and its checkpoint is not loaded yet.
+/// A slot ahead of our position suggests that another relay held it and wrote a newer checkpoint.
 bool Recovery::slot_moved(const StreamStart& start) const {
   return ever_streamed_ && start.slot_confirmed_lsn > position();
 }
@@ -125,7 +125,7 @@ Result<Lsn> Recovery::fork_of(std::uint32_t timeline) const {
   return *fork;
 }
 
-/// The warning, if the policy gives up the checkpoint of another server.
+/// Returns a warning if the checkpoint is from another server and the policy is to discard it.
 std::optional<std::string> Recovery::replaced_server() const {
   const std::optional<StoredPosition> stored = ports_.checkpoints.loaded();
   const SlotIdentity& identity = ports_.source.identity();
@@ -148,7 +148,7 @@ Result<std::optional<StoredPosition>> Recovery::checkpoint_in_this_history() con
   const SlotIdentity& identity = ports_.source.identity();
   if (ever_streamed_ && identity.timeline != joined_timeline_) {
     OUTRIDER_TRY(const Lsn fork, fork_of(joined_timeline_));
-    // What is in flight from before the fork comes again as it was.
+    // In-flight rows from before the fork are replayed unchanged.
     if (tracker_.furthest_lsn() > fork) {
       return fail(ErrorKind::fatal,
                   "the server was promoted: timeline " + std::to_string(joined_timeline_) +
@@ -163,7 +163,7 @@ Result<std::optional<StoredPosition>> Recovery::checkpoint_in_this_history() con
     stored.reset();
   }
   if (stored && ever_streamed_) {
-    // Two servers that started together on one key have both found it empty.
+    // Relays of two servers that share a checkpoint key may both have started without a checkpoint.
     OUTRIDER_TRY(check_same_cluster(identity, *stored, policy_.sink));
   }
   if (stored && stored->identity.system_id == identity.system_id &&
@@ -193,12 +193,13 @@ Result<Recovery::Joined> Recovery::join(Now now) {
     if (auto warning = replaced_server()) {
       verdict = {false, {std::move(*warning)}};
     }
-    if ((first && !start_.created) || !verdict.warnings.empty()) {  // Else create_slot() has.
+    // create_slot() has already reported the verdict on a slot that it created.
+    if ((first && !start_.created) || !verdict.warnings.empty()) {
       report(verdict);
     }
   }
-  // Whoever holds a slot signs a checkpoint before confirming. Without another's signature it was
-  // no relay that moved the slot, and the tracker says so.
+  // A relay signs a checkpoint before it confirms. Without another relay's signature the slot was
+  // moved externally, which the tracker reports as an error.
   const bool moved_by_relay =
       moved && (start_.after_standby || (stored && stored->writer != ports_.checkpoints.writer()));
   const StreamStart in_wal = start_;
@@ -208,7 +209,7 @@ Result<Recovery::Joined> Recovery::join(Now now) {
     history_.reset(in_wal.slot_confirmed_lsn, now.wall + clock_ahead());
   }
   if (forgets) {
-    // What was in flight, the other relay has published, or it comes anew.
+    // Drop in-flight records: the other relay published them, or they will be read again.
     tracker_.hand_over(start_.slot_confirmed_lsn);
     if (ports_.letter_writer != nullptr) {
       ports_.letter_writer->forget_stores();
@@ -226,8 +227,8 @@ Result<Recovery::Joined> Recovery::join(Now now) {
   joined_ = ever_streamed_ = true;
   joined_at_ = now.mono;
   joined_timeline_ = source.identity().timeline;
-  // For every checkpoint from here on, also at a stop before the first row: else the rest of a
-  // snapshot would count as published. And never with a position from before the slot existed.
+  // Every later checkpoint needs the snapshot state, even on a stop before the first row, or the
+  // rest of the snapshot would count as published. Its position must not predate the slot.
   const Lsn own = note_position(now);
   if (!flushed_point().snapshot.empty() || (stored && !stored->point.snapshot.empty())) {
     ports_.checkpoints.save(own, SaveMode::lazy, now);
@@ -237,7 +238,7 @@ Result<Recovery::Joined> Recovery::join(Now now) {
 
 Result<> Recovery::start_tracker() {
   OUTRIDER_TRY(tracker_.stream_started(start_.confirmed_flush_lsn, words_of(policy_.sink).name));
-  // Ahead of the server's WAL a stream would be silent for ever.
+  // A stream that starts beyond the server's WAL would silently deliver nothing.
   if (start_.server_wal_end.is_valid() && tracker_.flushed_lsn() > start_.server_wal_end) {
     return fail(ErrorKind::fatal,
                 "the server's WAL ends at " + start_.server_wal_end.to_string() +
@@ -254,7 +255,8 @@ Result<> Recovery::start_tracker() {
 
 Result<> Recovery::apply(const StoredPosition& stored, Joined& joined) {
   ResumePoint point = stored.point;
-  if (!ports_.source.traits().gives_older_rows) {  // Else the source has put its own page there.
+  // A source that is reading a table has put a synthetic position into the point.
+  if (!ports_.source.traits().gives_older_rows) {
     OUTRIDER_TRY(point, history_.adopt(stored, clock_ahead()));
   }
   joined.settled = tracker_.apply_stored(point);
@@ -273,7 +275,7 @@ Result<> Recovery::checked(Result<> result, Now now) {
   return {};
 }
 
-/// The dead letter that the checkpoint names was sent, if that checkpoint is of this history.
+/// Removes the dead letter that the checkpoint records as retried, once the checkpoint is verified.
 void Recovery::remove_retried(Now now) {
   if (!resumed_.retried_row.commit_lsn.is_valid() || ports_.letter_reader == nullptr ||
       !history_.vouches_for(resumed_.lsn)) {
@@ -290,7 +292,7 @@ void Recovery::save(SaveMode mode, Now now) {
   ports_.checkpoints.save(note_position(now), mode, now);
 }
 
-/// Says what is stored with the flushed position, and returns that position.
+/// Sets the snapshot state and history mark of the next checkpoint, and returns its position.
 Lsn Recovery::note_position(Now now) {
   const ResumePoint own = flushed_point();
   ports_.checkpoints.note_snapshot(own.snapshot, now);
@@ -328,8 +330,8 @@ Lsn Recovery::confirmable(Lsn confirmed) const {
   return std::max(confirmed, std::min(durable, history_.verified()));
 }
 
-/// An idle server says how far it has read only to a client that has received less, and a check of
-/// the history may be waiting for just that.
+/// An idle server reports its position only to a client that has received less, and the history
+/// check may be waiting for that report.
 StandbyStatus Recovery::status(Lsn confirmed) const {
   const Lsn flushed = confirmable(confirmed);
   const bool unchecked = ports_.source.traits().replays && (!joined_ || history_.checking());

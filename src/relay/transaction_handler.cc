@@ -34,14 +34,15 @@ std::uint64_t bytes_of(const Insert& insert) {
   return bytes;
 }
 
-/// Stored in checkpoints, so it must never change. The factor is FNV's prime.
+/// The digest is stored in checkpoints, so the formula must never change. The factor is FNV's
+/// prime.
 std::uint64_t digest_with(std::uint64_t digest, const OutboxEvent& event) {
   return digest * 0x100000001b3U +
          (std::uint64_t{murmur2(event.table)} << 32U | murmur2(event.event_id));
 }
 
-/// The position that names a message's own transaction. Its `lsn` is the end of its record, where
-/// the commit record of another transaction may begin; the byte before belongs to nobody else.
+/// The commit position given to a non-transactional message. Its `lsn` is the end of its WAL
+/// record, where another transaction's commit record may begin, so the preceding byte is used.
 Lsn name_of(const LogicalMessage& message) {
   return message.lsn.is_valid() ? Lsn::from_wire(message.lsn.to_wire() - 1) : message.lsn;
 }
@@ -80,7 +81,7 @@ Outcome TransactionHandler::handle(const PendingChange& pending, Now now) {
   return Handled::taken;
 }
 
-/// `in_wal`: by what the transaction is recognised when it is replayed.
+/// `in_wal` identifies the transaction in the WAL history, and must be the same in a replay.
 Outcome TransactionHandler::on_begin(const Begin& begin, const Begin& in_wal, Now now) {
   if (auto checked = recovery_.check_begin(in_wal, now); !checked) {
     return bad_stream(std::move(checked).error());
@@ -128,7 +129,7 @@ Outcome TransactionHandler::on_undecodable(const PendingChange& pending, Now now
   return on_row(pending, &pending.undecodable->error, now);
 }
 
-/// A transactional message stands where it was sent between the rows of its transaction.
+/// A transactional message keeps its order among the rows of its transaction.
 Outcome TransactionHandler::on_message(const PendingChange& pending, const LogicalMessage& message,
                                        Now now) {
   if (!tracker_.in_transaction() || open_.lone != Lone::no) {
@@ -142,9 +143,9 @@ Outcome TransactionHandler::on_message(const PendingChange& pending, const Logic
   return on_mapped_message(pending, map_message(message), now);
 }
 
-/// A non-transactional one comes as soon as it is in the log, before the transaction that sent it
-/// and also when that one rolls back. If it is an event it is a transaction of its own: it is
-/// confirmed like one, and its position passes no row that is not acknowledged.
+/// A non-transactional message arrives as soon as it is in the WAL, even if its sender rolls back.
+/// If it is an event, it is tracked as a transaction of its own, so confirming it never passes an
+/// unacknowledged row.
 Outcome TransactionHandler::on_lone_message(const PendingChange& pending,
                                             const LogicalMessage& message, Now now) {
   std::optional<Result<MapOutcome>> mapped;
@@ -166,7 +167,7 @@ Outcome TransactionHandler::on_lone_message(const PendingChange& pending,
     open_.lone = open_.settled_before ? Lone::settled : Lone::begun;
   }
   if (open_.lone == Lone::begun) {
-    // One that was held is mapped again: a retry may have used the mapper meanwhile.
+    // A held message is mapped again, because a retry may have used the mapper meanwhile.
     Outcome handled =
         on_mapped_message(pending, mapped ? std::move(*mapped) : map_message(message), now);
     if (!handled || *handled == Handled::held) {
@@ -177,7 +178,6 @@ Outcome TransactionHandler::on_lone_message(const PendingChange& pending,
   return on_commit(Commit{name_of(message), message.lsn}, now);
 }
 
-/// Into `row_`.
 Result<MapOutcome> TransactionHandler::map_message(const LogicalMessage& message) {
   row_.event = OutboxEvent{};
   row_bytes_ = message.content.size();
@@ -207,7 +207,7 @@ Outcome TransactionHandler::skip_settled(bool is_event, Now now) {
   return Handled::taken;
 }
 
-/// `fault`: why the row has no record in `row_`.
+/// `fault` is the decoding or mapping error, or null if `row_` has a record.
 Outcome TransactionHandler::on_row(const PendingChange& pending, const Error* fault, Now now) {
   if (open_.rows == 0) {
     if (auto checked = recovery_.check_event(now); !checked) {
@@ -229,7 +229,7 @@ Outcome TransactionHandler::on_row(const PendingChange& pending, const Error* fa
     if (!*taken) {
       return Handled::held;
     }
-    if (row->sequence > received_sequence_) {  // Once a row, also when it is replayed.
+    if (row->sequence > received_sequence_) {  // A replayed row is not counted again.
       received_sequence_ = row->sequence;
       traffic_.received(row_.event.table, row_bytes_);
     }
@@ -290,7 +290,7 @@ void TransactionHandler::mark_rows(Now now) {
   publisher_.mark(point, false, now);
 }
 
-/// The first rows of the open transaction are skipped, because they are in Kafka already.
+/// Whether the open transaction's first rows are already in Kafka and so are skipped.
 bool TransactionHandler::resumes_split() const {
   const ResumePoint& resumed = recovery_.resumed();
   return resumed.partial_digest != 0 && open_.context.commit_lsn == resumed.partial_commit_lsn;

@@ -15,7 +15,7 @@ bool names_commit(const HistoryMark& mark) {
   return mark.kind == MarkKind::commit || mark.kind == MarkKind::split_before;
 }
 
-/// The first position about which the mark says "no events".
+/// The first position after the events that the mark covers.
 Lsn end_of(const HistoryMark& mark) {
   return names_commit(mark) ? Lsn::from_wire(mark.lsn.to_wire() + 1) : mark.lsn;
 }
@@ -26,8 +26,8 @@ bool matches(const HistoryMark& mark, const HistoryMark& commit) {
   return mark.time == commit.time && (mark.xid == commit.xid || mark.xid == 0 || commit.xid == 0);
 }
 
-/// Without a mark this much is known: whatever a position covers was committed before it was
-/// written.
+/// A checkpoint without a mark still gives a time limit: everything that it covers was committed
+/// before it was written.
 HistoryMark stored_mark(const StoredPosition& stored, std::chrono::microseconds clock_ahead) {
   const ResumePoint& point = stored.point;
   if (point.history.kind != MarkKind::none) return point.history;
@@ -106,7 +106,7 @@ Result<> WalHistory::event() {
     checking_ = false;
     return {};
   }
-  // The pages of a snapshot lie below the slot.
+  // The synthetic positions of a snapshot are below the slot's.
   if (!checking_ || open_.lsn < verified_) return {};
   if (expected_ > 0) {
     if (open_.lsn < end_of(marks_[expected_ - 1])) return {};
@@ -171,8 +171,8 @@ std::optional<std::string> WalHistory::take_warning() {
          "has used the position topic: then run \"outrider verify\"";
 }
 
-/// Another relay may have moved the slot between our look at it and the start of the stream, which
-/// then lacks a transaction for a harmless reason: so only the second stream counts.
+/// The first mismatch is only retried. Another relay may have advanced the slot between our query
+/// and the start of the stream, which then lacks a transaction for a harmless reason.
 tl::unexpected<Error> WalHistory::diverged(const std::string& how) {
   const std::string message = "the server's WAL is not the one that was relayed: " + how;
   if (!std::exchange(diverged_before_, true)) {

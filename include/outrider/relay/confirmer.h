@@ -1,6 +1,6 @@
-// Confirmer: when a status is sent to the server, and what the server was last told.
+// Confirmer schedules status updates to the server and remembers the last confirmed position.
 //
-// The caller says what may be confirmed. Thread: loop. Pure.
+// The caller decides what may be confirmed. Thread: loop. Pure.
 #pragma once
 
 #include <algorithm>
@@ -18,21 +18,21 @@ class Confirmer {
         interval_max_(options.status_interval),
         interval_(options.status_interval) {}
 
-  /// `replays`: as in SourceTraits.
+  /// `replays` is SourceTraits::replays.
   void stream_started(const StreamStart& start, bool replays, MonoTime now) {
     interval_ = interval_max_;
     if (start.wal_sender_timeout.count() > 0) {
       interval_ = std::min(interval_, start.wal_sender_timeout / kStatusesPerServerTimeout);
     }
     if (replays) {
-      // A slot that went back may be that of a restored copy, with other rows up to our position.
+      // A slot that moved back may be on a restored copy, which has other rows up to our position.
       confirmed_ = std::min(confirmed_, start.slot_confirmed_lsn);
     }
     sent_at_ = now;
     reply_wanted_ = true;
   }
 
-  /// The slot agrees with the checkpoint. `first`: for the first time in this process.
+  /// Called once the slot is validated. `first` is true for the first stream of this process.
   void stream_joined(const StreamStart& start, bool first) {
     if (first) {
       first_lsn_ = start.confirmed_flush_lsn;

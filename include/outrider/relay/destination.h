@@ -1,7 +1,7 @@
-// destination_of: names the topic or the route of a record, so that a fault is remembered for
-// exactly the records that share it.
+// destination_of identifies a record's topic or route, so that an error is cached for exactly the
+// records that it affects.
 //
-// The names are hashes, because keys and headers may be large. They are never stored. Pure.
+// Destinations are hashes, because keys and headers may be large. They are never persisted. Pure.
 #pragma once
 
 #include <cstdint>

@@ -2,7 +2,7 @@
 // relay.
 //
 // Owns the dead-letter rate limit, the recent faults of topics and routes, and the parked keys.
-// Thread: loop. Pure. Rules: docs/DEAD_LETTERS.md.
+// Thread: loop. Pure. Rules: docs/concepts/dead-letters.md.
 #pragma once
 
 #include <cstddef>
@@ -25,11 +25,11 @@ class FailurePolicy {
   struct Decision {
     enum class Action : std::uint8_t { dead_letter, wait, stop };
     Action action = Action::dead_letter;
-    MonoTime until{};  ///< Of a wait.
+    MonoTime until{};  ///< When an Action::wait ends.
     std::string why = {};
   };
 
-  /// Of a topic or a route. A reference is valid until the next fault is added or removed.
+  /// A cached error of a topic or route. References are valid until an entry is added or removed.
   struct DestinationFault {
     Rejection error;
     MonoTime retry_at{};
@@ -37,38 +37,40 @@ class FailurePolicy {
 
   FailurePolicy(const DeadLetterConfig& config, std::uint64_t random_seed);
 
-  /// The fault is the row's own. `can_release`: an operator could release a parked key now.
+  /// Handles an error in the row itself. `can_release` says whether parked keys can be released
+  /// now.
   Decision on_poison(std::string_view key, const Error& error, bool can_release, MonoTime now);
-  /// The fault is that of the row's topic or route.
+  /// Handles an error of the row's topic or route.
   Decision on_destination_fault(DestinationFault& fault, std::string_view key, bool can_release,
                                 MonoTime now);
-  /// Counts against the rate limit.
+  /// Counts a dead letter against the rate limit.
   void dead_lettered() { breaker_.take(); }
 
-  /// A refusal that is old by `now`, as after a long replay, makes no other row a dead letter.
+  /// Caches the error. A rejection that is already old, as after a long replay, does not turn other
+  /// rows into dead letters.
   DestinationFault& destination_failed(const Record& record, Rejection error, MonoTime refused_at,
                                        MonoTime now);
-  /// The record's topic or route failed so recently that it is not tried now; else null.
+  /// Returns the cached error of the record's topic or route, or null if the record may be tried.
   DestinationFault* fault_of(const Record& record, MonoTime now) {
     DestinationFault* const of_topic =
         now < topic_faults_end_ ? find_fault(record, FaultScope::topic, now) : nullptr;
     if (of_topic != nullptr || now >= route_faults_end_) return of_topic;
     return find_fault(record, FaultScope::route, now);
   }
-  /// This record was delivered, so its topic and route work.
+  /// Clears the cached errors of a delivered record's topic and route.
   void destination_works(const Record& record);
-  /// A record that was sent alone got through.
+  /// Called when the broker accepts an isolated record.
   void reset_backoff() { backoff_.reset(); }
 
   bool parks_keys() const { return config_.on_poison == OnPoison::park_key; }
   void park(std::string_view key, const RowPlace& row);
-  /// As the store has it; a key that is parked already stays as it is.
+  /// Restores a parked key from the dead-letter store, unless it is already parked.
   void restore_parked(const std::string& key, const RowPlace& first) {
     parked_.emplace(key, first);
   }
   void release(const std::string& key) { parked_.erase(key); }
   void release_all() { parked_.clear(); }
-  /// An earlier row of the key is parked.
+  /// Whether an earlier row of the key is parked.
   bool follows_parked(std::string_view key, const RowPlace& row) const;
   std::size_t parked_keys() const { return parked_.size(); }
 
@@ -80,12 +82,12 @@ class FailurePolicy {
 
   const DeadLetterConfig config_;
   Breaker breaker_;
-  std::unordered_map<Destination, DestinationFault> faults_;  ///< Bounded, see the .cc.
-  MonoTime topic_faults_end_{};  ///< No fault of a topic lasts longer, so none is looked up then.
+  std::unordered_map<Destination, DestinationFault> faults_;  ///< Bounded by kDestinationFaultsMax.
+  MonoTime topic_faults_end_{};  ///< When the last topic error expires; saves look-ups afterwards.
   MonoTime route_faults_end_{};
   Destination last_failed_ = 0;
-  Backoff backoff_;                                      ///< Of `last_failed_`.
-  std::map<std::string, RowPlace, std::less<>> parked_;  ///< With the first parked row.
+  Backoff backoff_;                                      ///< Applies to `last_failed_`.
+  std::map<std::string, RowPlace, std::less<>> parked_;  ///< Maps a key to its first parked row.
 };
 
 }  // namespace outrider

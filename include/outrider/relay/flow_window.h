@@ -26,15 +26,15 @@ class FlowWindow {
     bytes_max_ = bytes_max;
   }
 
-  /// The gate has opened again, or nearly closed. `sent_bytes`: all that ever went through it.
+  /// Resizes the window after the gate has reopened or nearly closed. `sent_bytes` is cumulative.
   void reopened(std::uint64_t sent_bytes, const SinkPath& path, MonoTime now);
   /// Takes the limit that the sink asks for, if any.
   void fit(const SinkPath& path) { path_bytes_max_ = path.window_bytes_max; }
-  /// Over half of the window was in use, and most of that is acknowledged now.
+  /// Whether usage exceeded half of the window and most of it has since been acknowledged.
   bool was_nearly_full(std::uint64_t in_flight_bytes) const {
     return peak_bytes_ > bytes_max() / 2 && in_flight_bytes < peak_bytes_ / 2;
   }
-  /// Once a turn.
+  /// Shrinks a mostly unused window. Called once per turn.
   void observe(std::uint64_t in_flight_bytes, MonoTime now);
 
   std::uint64_t records_max() const;
@@ -46,10 +46,10 @@ class FlowWindow {
   std::uint64_t records_max_;
   std::uint64_t bytes_max_;
   std::uint64_t path_bytes_max_ = 0;
-  std::uint64_t growth_bytes_ = 0;  ///< Beyond the smallest window.
+  std::uint64_t growth_bytes_ = 0;  ///< The window size minus its minimum.
   std::uint64_t sent_bytes_ = 0;
   MonoTime reopened_at_{};
-  std::uint64_t peak_bytes_ = 0;  ///< In flight, since `resized_at_`.
+  std::uint64_t peak_bytes_ = 0;  ///< The most bytes in flight since `resized_at_`.
   MonoTime resized_at_{};
 };
 

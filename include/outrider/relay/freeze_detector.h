@@ -1,7 +1,7 @@
-// FreezeDetector: notices that the process stood still (SIGSTOP, a frozen machine).
+// FreezeDetector detects that the process was suspended (SIGSTOP, a paused machine).
 //
-// Time spent working is no freeze, or a row whose mapping takes long would begin anew for ever.
-// Thread: loop. Pure.
+// CPU time does not count as a freeze; otherwise a row that is slow to map would be restarted
+// forever. Thread: loop. Pure.
 #pragma once
 
 #include <algorithm>
@@ -16,15 +16,15 @@ class FreezeDetector {
  public:
   explicit FreezeDetector(std::chrono::milliseconds threshold) : threshold_(threshold) {}
 
-  /// The CPU time of this thread so far.
+  /// Records the cumulative CPU time of this thread.
   void note_work(std::chrono::nanoseconds worked) { worked_ = worked; }
 
-  /// At the end of a turn.
+  /// Records when the next turn is due. Called at the end of a turn.
   void expect_turn(std::optional<MonoTime> deadline, MonoTime now) {
     due_ = deadline ? std::optional(std::max(*deadline, now)) : std::nullopt;
   }
 
-  /// At the start of a turn: how late it is, if only a freeze explains that.
+  /// Returns the delay of the turn that is starting, if only a freeze can explain it.
   std::optional<std::chrono::seconds> frozen_for(MonoTime now) {
     const auto allowed = threshold_ + kSlowdownMax * (worked_ - worked_before_);
     worked_before_ = worked_;

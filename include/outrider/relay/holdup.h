@@ -1,6 +1,6 @@
-// Holdup and LetterStreak: why no rows arrive although database and broker are connected.
+// Holdup and LetterStreak explain why no rows are delivered while both connections are up.
 //
-// Both only produce text for readiness and the log. Thread: loop. Pure.
+// They only produce text for readiness and the log. Thread: loop. Pure.
 #pragma once
 
 #include <cstdint>
@@ -12,13 +12,13 @@
 
 namespace outrider {
 
-/// A row that had to wait, and why. It lasts while the row is tried again, because an attempt says
-/// nothing until the broker has answered it.
+/// A held row and the reason for the hold. The holdup stays active during a retry, whose outcome is
+/// unknown until the broker answers.
 class Holdup {
  public:
   /// Returns true if the reason is new.
   bool hold(std::uint64_t sequence, const MappedRow& row, const std::string& why);
-  /// The row was handed over, or will be read again.
+  /// Called when the row has been sent, or will be read again.
   void release() { row_waits_ = false; }
   void end() { *this = {}; }
 
@@ -35,15 +35,15 @@ class Holdup {
   std::string event_;
 };
 
-/// The dead letters since the last acknowledged record. Rows behind parked keys pass the circuit
-/// breaker, so without this count a missing topic could take every row from a relay that is ready.
-/// `acknowledged` is RelayCounters::acknowledged, whose growth ends the streak.
+/// Counts dead letters since the last acknowledged record. Rows of parked keys bypass the circuit
+/// breaker, so a missing topic could otherwise dead-letter every row while the relay reports ready.
+/// The streak ends when `acknowledged` (RelayCounters::acknowledged) grows.
 class LetterStreak {
  public:
   static constexpr std::uint64_t kLettersToReport = 100;
 
   void add_letter(std::uint64_t acknowledged);
-  /// A topic or route has refused this event.
+  /// Records a topic or route error as the cause of the streak.
   void blame(const Error& fault, std::string_view event_id, std::uint64_t acknowledged);
   void end() { *this = {}; }
 

@@ -1,4 +1,4 @@
-// The change at hand and the transaction that it belongs to. Plain data.
+// The current change and the transaction that it belongs to. Plain data.
 #pragma once
 
 #include <cstdint>
@@ -14,7 +14,7 @@
 
 namespace outrider {
 
-/// The change that was pulled last.
+/// The change that was last read from the source.
 struct PendingChange {
   struct Undecodable {
     Error error;
@@ -22,8 +22,8 @@ struct PendingChange {
   };
 
   Change change;
-  std::optional<Undecodable> undecodable;  ///< In place of `change`.
-  bool held = false;                       ///< It could not be taken and is offered again.
+  std::optional<Undecodable> undecodable;  ///< If set, it replaces `change`.
+  bool held = false;                       ///< The change must be offered again.
 
   bool is_row() const {
     return undecodable || std::holds_alternative<Insert>(change) ||
@@ -31,16 +31,16 @@ struct PendingChange {
   }
 };
 
-/// Replaced whole when a transaction begins.
+/// The state of the transaction being read, which is reset at each Begin.
 struct OpenTransaction {
   /// A non-transactional message is a transaction of its own.
   enum class Lone : std::uint8_t { no, begun, settled };
 
   RowContext context;
   ProduceOptions produce_options;
-  bool settled_before = false;  ///< It is replayed, and left out.
+  bool settled_before = false;  ///< The transaction is a replay and is skipped.
   std::uint64_t rows = 0;
-  std::uint64_t digest = 0;  ///< Of those rows, as in ResumePoint::partial_digest.
+  std::uint64_t digest = 0;  ///< Covers the rows so far; see ResumePoint::partial_digest.
   Lone lone = Lone::no;
   Annotations annotations;
 };

@@ -1,9 +1,9 @@
-// RowOrigin and LetterOrigin: what names a record for a broker that removes duplicates.
+// RowOrigin and LetterOrigin identify a record for brokers that deduplicate.
 //
-// Two records with one name are a lost event, and one record with two names only a duplicate, so a
-// name holds whatever may differ. It is made of the row as it came: a record may carry the time or
-// the process that mapped it. Views, for one call of EventSink::produce(). Pure.
-// Rules: docs/DELIVERY.md, "Deduplication ids".
+// Two records with one id lose an event, while one record with two ids is only a duplicate, so an
+// id includes everything that may differ. It is built from the source row, because a mapped record
+// may depend on the time or the process. Both classes are views for one EventSink::produce() call.
+// Pure. Rules: docs/concepts/delivery.md, "Deduplication ids".
 #pragma once
 
 #include "outrider/model/dead_letter.h"
@@ -13,7 +13,7 @@
 
 namespace outrider {
 
-/// Of the row that `source` gave last.
+/// Identifies the row that `source` returned last.
 class RowOrigin final : public RecordOrigin {
  public:
   RowOrigin(const ChangeSource& source, const OpenTransaction& transaction,
@@ -29,7 +29,7 @@ class RowOrigin final : public RecordOrigin {
   const RowPlace& place_;
 };
 
-/// Of one attempt to send a dead letter again.
+/// Identifies one retry attempt of a dead letter.
 class LetterOrigin final : public RecordOrigin {
  public:
   LetterOrigin(const SlotIdentity& slot, const StoredLetter& letter)

@@ -1,9 +1,8 @@
-// PoisonIsolator: what is in flight with the current producer, as far as it decides who is to blame
-// for a refusal.
+// PoisonIsolator tracks how in-flight records were sent, to find the one that caused a rejection.
 //
-// A broker refuses a batch, so only a record that was sent alone can be blamed. All of this ends
-// with its producer, and the relay replaces the value whole; what has to outlive a producer belongs
-// in RefusalBook. Thread: loop. Pure. Rules: docs/adr/0018-refused-records-and-dead-letters.md.
+// A broker rejects a whole batch, so only a record that was sent alone can be blamed. This state is
+// reset with the producer; state that must outlive a producer belongs in RefusalBook. Thread: loop.
+// Pure. Rules: docs/adr/0018-refused-records-and-dead-letters.md.
 #pragma once
 
 #include <cstdint>
@@ -37,7 +36,7 @@ class PoisonIsolator {
     return how;
   }
 
-  /// The loss of the producer follows. Returns how the record was sent.
+  /// Records a rejection, which SinkLost will follow. Returns how the record was sent.
   Sent refused(std::uint64_t sequence) {
     isolating_ = true;
     return how_sent(sequence);
@@ -47,9 +46,9 @@ class PoisonIsolator {
   bool delivered(std::uint64_t sequence) { return std::erase(dead_letters_, sequence) > 0; }
 
   std::uint64_t unaccepted() const { return unaccepted_; }
-  /// A record that is sent now is alone.
+  /// Whether the broker has accepted every record, so that the next one would be sent alone.
   bool quiet() const { return unaccepted_ == 0; }
-  /// Nothing may be sent until that record has its answer.
+  /// Whether an isolated record is in flight. Nothing else may be sent until it is answered.
   bool one_alone() const { return alone_.has_value(); }
   bool isolating() const { return isolating_; }
 

@@ -1,9 +1,9 @@
-// Publisher: everything that goes to the sink or the dead-letter store, and what comes back.
+// Publisher sends rows to the sink or the dead-letter store, and handles their reports.
 //
 // A row becomes a record or a dead letter, or is held; stored dead letters are retried between
-// rows. Owns what is known about rejections and what is in flight with the current producer. An
-// error from any call means that the relay has to stop. Thread: loop. Pure.
-// Rules: docs/DELIVERY.md, docs/DEAD_LETTERS.md.
+// rows. Owns the known rejections and the in-flight state of the current producer. An error from
+// any call means that the relay has to stop. Thread: loop. Pure. Rules: docs/concepts/delivery.md,
+// docs/concepts/dead-letters.md.
 #pragma once
 
 #include <cstddef>
@@ -27,9 +27,10 @@
 
 namespace outrider {
 
-/// librdkafka's message, header list and queue entry beside the content (measured, ADR 0004).
+/// librdkafka's memory per record for its message, header list and queue entry (measured, ADR
+/// 0004).
 inline constexpr std::uint64_t kRecordOverheadBytes = 400;
-/// Bytes a record counts for in the flow gate: its content plus what the client keeps beside it.
+/// A record's size in the flow gate: its content plus the client's overhead.
 std::uint32_t in_flight_size(const Record& record);
 
 /// A row that the tracker wants published.
@@ -37,7 +38,7 @@ struct OutgoingRow : AckTracker::Row {
   const PendingChange& source;
   const OpenTransaction& transaction;
   const MappedRow& mapped;
-  const Error* fault;  ///< Why it has no record; then `mapped` has only a part of the event.
+  const Error* fault;  ///< The decoding or mapping error, if any; `mapped` is then incomplete.
 };
 
 class Publisher {
@@ -47,24 +48,24 @@ class Publisher {
 
   // Rows.
 
-  /// False: the row is held, and has to be offered again.
+  /// Returns false if the row is held and must be offered again.
   Result<bool> publish(const OutgoingRow& row, Now now);
   /// A transactional sink may commit at this point.
   void mark(const ResumePoint& point, bool whole, Now now);
-  /// Before this time a held row need not be offered.
+  /// The earliest time at which a held row is worth offering again.
   MonoTime held_until() const { return held_until_; }
-  /// Why no rows arrive, if people should know; else empty.
+  /// Tells the operator why no rows are delivered; empty if nothing is wrong.
   std::string trouble() const;
-  /// After each turn that leaves no row held.
+  /// Ends the holdup if its row is settled. Called after each turn that leaves no row held.
   void review_holdup();
 
   // The sink's reports.
 
   void accepted(const Accepted& report);
   void delivered(const Delivered& report, Now now);
-  /// By a fault of the record, its route or its topic. The loss of the producer follows.
+  /// Handles a rejection caused by the record, its route or its topic. SinkLost follows.
   Result<> refused(Refused refused, Now now);
-  /// Restarts the sink; what was in flight there is wanted again.
+  /// Restarts the sink and marks its in-flight rows for resending.
   void restart_sink(Now now);
   void forget_flushed() { refusals_.forget_before(tracker_.flushed_lsn()); }
   const PoisonIsolator& isolator() const { return producer_.isolator; }
@@ -72,9 +73,9 @@ class Publisher {
 
   // The dead-letter store.
 
-  /// Loads what is parked, and which of the rows to come have a dead letter already.
+  /// Loads the parked keys, and the dead letters of rows that will be replayed.
   void stream_joined(const Recovery::Joined& joined, Now now);
-  /// Each turn, after the store was driven.
+  /// Collects the store's acknowledgements. Called each turn, after the store is driven.
   void poll_store(Now now);
   std::size_t parked_keys() const { return policy_.parked_keys(); }
 
@@ -82,14 +83,15 @@ class Publisher {
 
   DeadLetterRetry& retry() { return retry_; }
   const DeadLetterRetry& retry() const { return retry_; }
-  /// Each turn. True: a dead letter went to a transactional sink, and mark_retry() has to follow.
+  /// Advances dead-letter retries, once per turn. Returns true if a dead letter went to a
+  /// transactional sink; the caller must then call mark_retry().
   bool serve_retry(bool stopping, bool row_is_held, Now now);
   void mark_retry(Now now);
   bool rows_wait_for_retry() const;
   std::optional<MonoTime> retry_deadline(Now now) const;
 
  private:
-  /// All that ends with a producer; restart_sink() replaces it whole.
+  /// The state that restart_sink() resets.
   struct PerProducer {
     PoisonIsolator isolator;
     ResumePoint marked;
@@ -136,7 +138,7 @@ class Publisher {
   RefusalBook refusals_;
   FailurePolicy policy_;
   DeadLetterRecord letter_record_;
-  std::optional<Error> letter_topic_refusal_;  ///< Until the next dead letter has paused for it.
+  std::optional<Error> letter_topic_refusal_;  ///< Makes the next dead letter pause once.
   KnownLetters known_letters_;
   DeadLetterRetry retry_;
   bool retry_has_turn_ = false;

@@ -1,4 +1,4 @@
-// What a Relay is given, and what it counts; shared by the classes that it consists of.
+// The ports, options and counters that Relay shares with its components.
 #pragma once
 
 #include <chrono>
@@ -17,16 +17,16 @@ namespace outrider {
 
 class EventJournal;
 
-/// All of them must outlive the relay.
+/// All ports must outlive the relay.
 struct RelayPorts {
   ChangeSource& source;
   EventSink& sink;
   CheckpointStore& checkpoints;
   RecordMapper& mapper;
   RelayObserver& observer;
-  /// Null where the policy needs no store: it stops, or uses a dead-letter topic.
+  /// Null if the policy is to stop or to use a dead-letter topic.
   DeadLetterWriter* letter_writer = nullptr;
-  /// Null where nothing can be read back, and so nothing is retried.
+  /// Null if dead letters cannot be read back, which disables retries.
   DeadLetterReader* letter_reader = nullptr;
   /// Null where nobody can ask what became of an event.
   EventJournal* journal = nullptr;
@@ -40,41 +40,40 @@ struct RelayOptions {
   std::chrono::milliseconds reconnect_first{100};
   std::chrono::milliseconds reconnect_max{10'000};
   std::chrono::milliseconds shutdown_timeout{30'000};
-  /// After so many producer losses within a minute, each further one backs off.
+  /// The number of producer losses per minute after which restarts back off.
   std::uint32_t sink_losses_max = 5;
   /// False for a command that a person waits for, such as a dry run. See StopRule.
   bool retry_configuration_errors = false;
   /// An earlier pipeline of this process has run with these settings.
   bool proven = false;
   std::uint64_t random_seed = 0;
-  /// False for a dry run: positions are tracked but never told to the server.
+  /// False for a dry run, which tracks positions but never confirms them.
   bool confirm = true;
-  /// A turn so much later than it was asked for, while this thread did not work: the process stood
-  /// still.
+  /// A turn that is this late, not counting CPU time, means that the process was frozen.
   std::chrono::milliseconds frozen_after{5'000};
   SlotPolicy slot;
   DeadLetterConfig dead_letters;
 };
 
-/// What happened so far; each only grows.
+/// Monotonic counters of the relay's activity.
 struct RelayCounters {
   std::uint64_t events = 0;                ///< Outbox rows handed to the sink.
   std::uint64_t acknowledged = 0;          ///< Events whose record the broker acknowledged.
-  std::uint64_t letters_acknowledged = 0;  ///< The same for dead letters in a topic.
+  std::uint64_t letters_acknowledged = 0;  ///< Acknowledged records of the dead-letter topic.
   std::uint64_t refused = 0;               ///< Rows that could not be decoded, routed or sent.
-  std::uint64_t dead_letters = 0;          ///< Rows that left their place, followers included.
-  std::uint64_t followers = 0;             ///< Of these, rows behind a parked key.
+  std::uint64_t dead_letters = 0;  ///< Rows that became dead letters, including `followers`.
+  std::uint64_t followers = 0;     ///< Rows dead-lettered because their key is parked.
   std::uint64_t isolations = 0;    ///< Refused batches whose rows were sent again one by one.
   std::uint64_t topic_faults = 0;  ///< Attempts that failed because of the topic.
   std::uint64_t bytes = 0;         ///< Key, value and header bytes handed to the sink.
   std::uint64_t transactions = 0;  ///< Transactions with at least one event.
   std::uint64_t empty_transactions = 0;
-  std::uint64_t other_tables = 0;  ///< Inserts into tables that are no outbox.
+  std::uint64_t other_tables = 0;  ///< Inserts into tables that are not outboxes.
   std::uint64_t updates = 0;
   std::uint64_t deletes = 0;
   std::uint64_t truncates = 0;
-  std::uint64_t messages = 0;    ///< Logical messages that are no events.
-  std::uint64_t known_rows = 0;  ///< Rows sent again by the server and left out.
+  std::uint64_t messages = 0;    ///< Logical messages that are not events.
+  std::uint64_t known_rows = 0;  ///< Replayed rows that were skipped.
   std::uint64_t statuses = 0;
   std::uint64_t pauses = 0;
   std::uint64_t source_losses = 0;

@@ -25,14 +25,14 @@ class Shutdown {
       deadline_ = now + timeout_;
     }
   }
-  /// The first error is the one that counts.
+  /// Begins the shutdown. Only the first error is kept.
   void fail(Error error, MonoTime now) {
     if (!error_) {
       error_ = std::move(error);
     }
     begin(now);
   }
-  /// No acknowledgement can come any more, so none is waited for.
+  /// Skips the wait for acknowledgements, when none can arrive any more.
   void skip_drain() { drains_ = false; }
   void set_confirmed_all(bool confirmed) { confirmed_all_ = confirmed; }
 
@@ -43,9 +43,9 @@ class Shutdown {
   std::optional<MonoTime> deadline() const { return deadline_; }
 
   bool timed_out(MonoTime now) const { return deadline_ && now >= *deadline_; }
-  /// The complete transactions have had their time to be committed to the broker.
+  /// Whether the wait for complete transactions to be committed to the broker has timed out.
   bool commits_timed_out(MonoTime now) const { return now >= began_ + kCommitTimeout; }
-  /// The last checkpoint has had its time, which runs from the first call.
+  /// Whether the wait for the final checkpoint has timed out. The first call starts the timer.
   bool checkpoint_timed_out(MonoTime now) {
     checkpoint_deadline_ = checkpoint_deadline_.value_or(now + kCheckpointTimeout);
     return now >= *checkpoint_deadline_;

@@ -2,7 +2,7 @@
 //
 // A pipeline stops only when going on could lose or corrupt events, when its own configuration is
 // wrong, or when a policy says so. Settings that have worked once are not wrong: a later refusal is
-// a state of the server, and may pass. Thread: loop. Pure. Rules: docs/DELIVERY.md.
+// a state of the server, and may pass. Thread: loop. Pure. Rules: docs/concepts/delivery.md.
 #pragma once
 
 #include <array>
@@ -23,12 +23,12 @@ class StopRule {
 
   explicit StopRule(const RelayOptions& options);
 
-  /// The settings of that side have worked.
+  /// Records that the settings of `side` have worked.
   void prove(Side side) { proven_.at(static_cast<std::size_t>(side)) = true; }
   void note_streamed() { streamed_ = true; }
-  /// A new pipeline would find a checkpoint to compare the slot with.
+  /// Records that a checkpoint exists, against which a new pipeline could validate the slot.
   void note_checkpoint() { checkpointed_ = true; }
-  /// There is nothing more to learn from the three calls above.
+  /// Whether further calls to the three functions above would change nothing.
   bool settled() const;
 
   Action decide(const Error& error, Side side) const;
@@ -43,15 +43,15 @@ class StopRule {
   bool checkpointed_ = false;
 };
 
-/// A backoff for errors that return right after each successful reconnect, which would reset an
-/// ordinary one. It starts anew after a minute without any.
+/// A backoff for errors that recur after each successful reconnect, which would reset an ordinary
+/// backoff. It resets after a minute without errors.
 class Relapses {
  public:
   explicit Relapses(const RelayOptions& options)
       : backoff_(options.reconnect_first, options.reconnect_max, options.random_seed) {}
 
   void add(MonoTime now);
-  /// How many there were within the last minute.
+  /// The number of errors in the last minute.
   std::size_t recent(MonoTime now);
   std::chrono::milliseconds next_delay() { return backoff_.next(); }
 

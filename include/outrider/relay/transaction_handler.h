@@ -19,11 +19,11 @@ class TransactionHandler {
   enum class Handled : std::uint8_t {
     taken,
     held,       ///< The same change has to be offered again.
-    committed,  ///< Taken, and the end of its transaction.
+    committed,  ///< The change was taken and ended its transaction.
   };
   struct Failure : Error {
-    /// The stream cannot be trusted and is to be closed. Else the relay stops, and what came
-    /// before can still be confirmed.
+    /// If true, the stream is invalid and must be closed. Otherwise the relay stops, and earlier
+    /// changes can still be confirmed.
     bool of_stream = false;
   };
   using Outcome = Expected<Handled, Failure>;
@@ -31,13 +31,13 @@ class TransactionHandler {
   TransactionHandler(const RelayPorts& ports, AckTracker& tracker, Recovery& recovery,
                      Publisher& publisher, RelayCounters& counters, Traffic& traffic);
 
-  /// A row, Begin, Commit or Skipped.
+  /// Handles a row, Begin, Commit or Skipped.
   Outcome handle(const PendingChange& pending, Now now);
 
-  /// No change is held: the mapper may free a huge row.
+  /// Lets the mapper free a huge row. No change may be held.
   void release_row() { mapper_.release_row(); }
 
-  /// A transactional sink may commit behind the rows that the open transaction has brought so far.
+  /// Offers a transactional sink a commit point after the open transaction's rows so far.
   void mark_rows(Now now);
 
  private:
@@ -67,7 +67,7 @@ class TransactionHandler {
 
   OpenTransaction open_;
   MappedRow row_;
-  std::uint64_t row_bytes_ = 0;          ///< Of the change that `row_` was mapped from.
+  std::uint64_t row_bytes_ = 0;          ///< The size of the change that `row_` was mapped from.
   std::uint64_t received_sequence_ = 0;  ///< Rows up to here are counted in `traffic_`.
 };
 

@@ -1,10 +1,10 @@
-// WalHistory: checks that a stream is of the WAL that the relay's positions were taken from.
+// WalHistory verifies that a stream comes from the same WAL as the relay's positions.
 //
-// Remembers the transactions with events, from the last flushed one on. A new stream has to bring
-// each of them again with the same xid and commit time, and no event between them; it is confirmed
-// only as far as it has done so. A transaction that matches vouches for all WAL before it.
-// Thread: loop. Pure. Limits: one mark for each transaction in flight. Errors: another history
-// (`fatal`, SERVER_RESTORED). Rules: docs/adr/0013-witness-and-stored-position.md.
+// It keeps a mark for each transaction with events, from the last flushed one on. A new stream must
+// replay each with the same xid and commit time, and no other events in between; only the verified
+// part is confirmed. A matching transaction verifies all WAL before it. Thread: loop. Pure. Limits:
+// one mark per transaction in flight. Errors: a diverged history (`fatal`, SERVER_RESTORED). Rules:
+// docs/adr/0013-witness-and-stored-position.md.
 #pragma once
 
 #include <chrono>
@@ -21,45 +21,44 @@ namespace outrider {
 
 class WalHistory {
  public:
-  /// Forget everything: what lies before `slot` is not this process's work. Until the first call
-  /// nothing is remembered or checked.
+  /// Restarts the history at `slot`, since this process published nothing before it. Nothing is
+  /// recorded or checked before the first call.
   void reset(Lsn slot, WallTime server_now);
 
-  /// Take in a position that was committed with its records. Returns the point before which rows
-  /// may be skipped: the idle WAL behind its mark is read again, since nothing vouches for it.
+  /// Adopts a checkpoint that was committed with its records, and returns the point before which
+  /// rows may be skipped. The idle WAL after its mark cannot be verified, so it is read again.
   Result<ResumePoint> adopt(const StoredPosition& stored, std::chrono::microseconds clock_ahead);
 
-  /// From where the next stream is wanted.
+  /// The position at which the next stream should start in order to be verified.
   Lsn replay_from() const;
   void stream_started(const StreamStart& start);
 
-  /// A transaction begins.
   Result<> begin(const Begin& begin) {
     open_ = {HistoryMark::Kind::commit, begin.commit_lsn, begin.xid, begin.commit_time};
     return checking_ ? check_begin() : Result<>();
   }
-  /// The open transaction has an event.
+  /// Records or verifies that the open transaction has an event.
   Result<> event();
-  /// Everything committed before `lsn` was sent.
+  /// Records that the server has sent everything committed before `lsn`.
   Result<> passed(Lsn lsn);
   void forget_before(Lsn flushed);
 
-  /// The stream is within what is known of it.
+  /// Whether the stream is still replaying the known part of the history.
   bool checking() const { return checking_; }
-  /// The slot may be confirmed up to here.
+  /// The highest position that may be confirmed to the slot.
   Lsn verified() const { return checking_ ? verified_ : Lsn::max(); }
-  /// The stream has borne out the stored position and the relay's own.
+  /// Whether the stream is verified up to both the checkpoint and `flushed`.
   bool vouches_for(Lsn flushed) const;
-  /// What is stored with that point.
+  /// The mark to store in a checkpoint at `point`.
   HistoryMark mark_of(const ResumePoint& point) const;
-  /// Once, when events were skipped by a position that named no transaction.
+  /// Returns a warning, once, if events were skipped by a checkpoint that names no transaction.
   std::optional<std::string> take_warning();
 
  private:
   Result<> check_begin();
   tl::unexpected<Error> diverged(const std::string& how);
 
-  /// Ascending; only the first may be of another kind than `commit`.
+  /// Marks are in ascending order, and only the first may have a kind other than `commit`.
   std::deque<HistoryMark> marks_;
   HistoryMark open_;
   Lsn known_until_;
@@ -67,7 +66,7 @@ class WalHistory {
   bool checking_ = false;
   std::size_t expected_ = 0;  ///< While checking: the first mark that the stream has not reached.
   Lsn verified_;
-  Lsn skipped_by_time_;  ///< The first such transaction.
+  Lsn skipped_by_time_;  ///< The first transaction that was skipped on its commit time alone.
   bool diverged_before_ = false;
 };
 
