@@ -20,7 +20,7 @@ class DeliveryReports {
  public:
   explicit DeliveryReports(EventHandle event) : event_(std::move(event)) {}
 
-  /// Null after the last one.
+  /// Returns null after the last report.
   const rd_kafka_message_t* next() {
     const rd_kafka_message_t* message = rd_kafka_event_message_next(event_.get());
     if (message != nullptr && message->err == RD_KAFKA_RESP_ERR_NO_ERROR && message->offset < 0) {
@@ -29,7 +29,7 @@ class DeliveryReports {
     return message;
   }
 
-  /// The last report claims success without proving it.
+  /// Whether a report so far has claimed success without an offset.
   bool outcome_unknown() const { return outcome_unknown_; }
 
  private:

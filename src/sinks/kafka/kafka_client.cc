@@ -19,15 +19,16 @@ namespace {
 using std::chrono::milliseconds;
 
 constexpr milliseconds kCredentialInterval{2'000};
-/// For the abort of a transaction that is left behind; without one its readers wait for the
-/// broker's timeout, or for the next producer.
+/// The time allowed for aborting an abandoned transaction. Without an abort, consumers wait for the
+/// broker's timeout or the next producer.
 constexpr milliseconds kAbortTimeout{300};
 constexpr milliseconds kRecentMetadata{7'000};
-/// After an additional producer was stranded.
+/// How long the pool stays at one producer after an additional one failed to reach a leader.
 constexpr std::chrono::minutes kOneProducerFor{10};
-/// Fewer bytes in flight do not time out for their size, so a new producer would not help.
+/// Below this many bytes in flight, size does not explain a timeout, so smaller batches do not
+/// help.
 constexpr std::int64_t kSlowBytesLeast = std::int64_t{8} * 1024;
-/// A transaction is to be acknowledged within about this part of its timeout.
+/// A transaction's records should be acknowledged within its timeout divided by this.
 constexpr int kDrainsInTransaction = 4;
 constexpr int kAbortPollMs = 2;
 
@@ -140,8 +141,9 @@ void KafkaClient::reload_settings() {
        "the kafka settings cannot be read again, the old ones stay in force: " + error.message);
 }
 
-// Within a PostgreSQL transaction, a wait could make delivery.transaction_max_ms split it.
-// So records wait before one, and early enough to leave it room in a window that has shrunk.
+// Backpressure applies only between PostgreSQL transactions, because a wait inside one could make
+// delivery.transaction_max_ms split it. After a timeout it starts earlier, to leave the next
+// transaction room in the smaller window.
 bool KafkaClient::transaction_takes_records() const {
   if (!transactions_.takes_records(now_.mono)) return false;
   const BatchPace& pace = queues().pace();
@@ -219,7 +221,7 @@ void KafkaClient::send_batches() {
   queues().pace().set_transaction_filling(transactions_.filling());
   const ErrorHandle failure = queues().send_batches(now_.mono);
   if (failure == nullptr) return;
-  // The rows come again, and the next producer meets a lasting fault with the row at hand.
+  // The rows are replayed, so a permanent error recurs in produce(), where its row is known.
   Error error = kafka_error(rd_kafka_error_code(failure.get()), "cannot send queued records");
   error.kind = ErrorKind::transient;
   if (!note_aborted_transaction()) lose_unless_fatal(std::move(error));
@@ -242,13 +244,13 @@ void KafkaClient::shrink_if_timing_out() {
         rd_kafka_err2name(RD_KAFKA_RESP_ERR_REQUEST_TIMED_OUT)});
 }
 
-// Takes up a rotated password or certificate while there is no connection. A new password is set on
-// the running producer, which loses nothing by it.
+// Picks up a rotated password or certificate while disconnected. A new password is set on the
+// running producer, which keeps its records.
 void KafkaClient::poll_credentials() {
   if (!usable() || now_.mono < poll_credentials_at_ || link_.trouble(now_.mono).empty()) return;
   poll_credentials_at_ = now_.mono + kCredentialInterval;
   Result<ProducerSettings> fresh = provider_();
-  if (!fresh || !check_producer_settings(*fresh)) return;  // Half of a change: poll again.
+  if (!fresh || !check_producer_settings(*fresh)) return;  // A rotation may be incomplete.
   const Credentials::Change change = producer_->credentials.compare(*fresh);
   if (change == Credentials::Change::none) {
     // The source may have a newer token than the one that is refused.
@@ -280,8 +282,8 @@ void KafkaClient::poll_credentials() {
         "the Kafka settings or certificates have changed: a new producer uses them", "", ""});
 }
 
-// Two files are never replaced at once, so a certificate and a key that do not fit are half of a
-// change: better no connection for a while longer than a relay that has ended.
+// A certificate and its key are not replaced atomically, so a mismatch may be a rotation in
+// progress. Trying the settings first keeps that from stopping the relay.
 bool KafkaClient::can_start(const ProducerSettings& fresh) {
   Result<ConfHandle> conf = make_producer_conf(fresh);
   if (!conf) return false;
@@ -328,8 +330,8 @@ void KafkaClient::take_log_line(rd_kafka_event_t* event, std::size_t producer) {
   name_forbidden_topic();
 }
 
-// The first producer tells whether brokers answer. Of the others only a refused login counts, and
-// only when a batch waits for it.
+// Only the first producer decides whether the brokers are reachable. From the others, only a
+// refused login counts, and only if it blocks a batch.
 void KafkaClient::take_error(rd_kafka_event_t* event, std::size_t producer) {
   const rd_kafka_resp_err_t code = rd_kafka_event_error(event);
   stats_.failed(rd_kafka_err2name(code));
@@ -369,8 +371,8 @@ void KafkaClient::release_reports() {
   queues().room_freed();
 }
 
-// What was handed over and not sent stays unsent, so that nothing passes what failed; what was sent
-// already still gets its real outcome.
+// Unsent records are purged, so that none overtakes the failed one. Records already sent still get
+// their delivery reports.
 void KafkaClient::lose(Error error) {
   if (producer_->loss) return;
   const milliseconds transaction_timeout(settings_.delivery.transaction_timeout_ms);
@@ -409,7 +411,7 @@ void KafkaClient::lose_unless_fatal(Error error) {
   if (usable() && !note_fatal_error()) lose(std::move(error));
 }
 
-// The broker refuses the topics of a transaction, not its records.
+// A transaction error can be caused by a topic, but never by a single record.
 void KafkaClient::lose_transaction(Error error) {
   if (note_fatal_error() || !usable()) return;
   const bool of_topic =
@@ -448,7 +450,7 @@ void KafkaClient::lose_unknown_outcome(const rd_kafka_message_t& message) {
   lose(std::move(error));
 }
 
-// Brokers fence the producer of a transaction that was open for too long as well.
+// Brokers also fence a producer whose transaction has timed out.
 Error KafkaClient::explain_fencing(Error error) const {
   if (error.code != rd_kafka_err2name(RD_KAFKA_RESP_ERR__FENCED)) return error;
   const auto open_for =

@@ -1,10 +1,9 @@
-// KafkaClient: the librdkafka producer that the sink and the checkpoint store share.
+// KafkaClient is the librdkafka producer that the sink and the checkpoint store share.
 //
-// Exactly once needs records and checkpoints in one transaction, and so on one producer. At least
-// once, further producers may carry batches; all are lost together, and stay lost until
-// replace_producer(). Its queue's descriptor is written only when the
-// queue goes from empty to non-empty, so events count as pending until it has said null once.
-// Thread: loop.
+// Exactly once needs records and checkpoints in one transaction, and so on one producer. Under at
+// least once, additional producers may send batches; all are lost together, until
+// replace_producer(). The event queue signals only when it becomes non-empty, so events count as
+// pending until a poll returns null. Thread: loop.
 #pragma once
 
 #include <cstdint>
@@ -32,7 +31,7 @@ class KafkaClient {
     Error error;
     MonoTime since;
     std::uint64_t unsent = 0;  ///< Records that librdkafka was never given; they get no report.
-    bool of_topic = false;     ///< A topic was not let into the transaction.
+    bool of_topic = false;     ///< The broker refused to add a topic to the transaction.
     std::string topic = {};    ///< That topic, if the client has named it.
   };
 
@@ -41,7 +40,7 @@ class KafkaClient {
   ~KafkaClient() { stop(); }
 
   Result<> start();
-  /// Reads the settings again. Topic handles that others hold must be given up first.
+  /// Creates a new producer from reloaded settings. Callers must release their topic handles first.
   void replace_producer();
   /// Why there is no producer.
   const std::optional<Error>& start_failure() const { return start_failure_; }
@@ -65,10 +64,11 @@ class KafkaClient {
   SinkStats& stats() { return stats_; }
   const SinkStats& stats() const { return stats_; }
 
-  /// A turn is due at once.
+  /// Whether the next turn is due immediately.
   bool has_work() const;
   std::optional<MonoTime> deadline(bool records_in_flight) const;
-  /// Empty once a broker has answered, while the producer, its connection and its topics are well.
+  /// Describes a failure of the producer, its connection or a topic. It is also not empty before
+  /// any broker has answered.
   std::string trouble() const;
   std::string stall_reason() const;
 
@@ -79,11 +79,11 @@ class KafkaClient {
   PartitionQueues& queues() { return producer_->queues; }
   const PartitionQueues& queues() const { return producer_->queues; }
   const ProducerPool& pool() const { return *producer_->pool; }
-  /// Exactly once: the open transaction, or a new one, takes a record now.
+  /// Whether the open Kafka transaction, or a new one, can take a record now.
   bool transaction_takes_records() const;
   /// The broker has acknowledged a record.
   void acknowledged(const rd_kafka_message_t& message);
-  /// The checkpoint store's record, which passes no partition queue.
+  /// Tracks the checkpoint record, which bypasses the partition queues.
   void set_checkpoint_in_flight(bool on) {
     producer_->checkpoint_sent_at = on ? std::optional(now_.mono) : std::nullopt;
   }
@@ -91,33 +91,33 @@ class KafkaClient {
   bool compresses() const { return producer_->compresses; }
   bool partitions_by_murmur2() const { return producer_->murmur2; }
 
-  /// Sends the batches that are due and looks after the connection, the login and the topics.
+  /// Maintains the producer pool, the connection, the credentials and the topic metadata.
   Result<> drive();
   void send_batches();
 
   void take_wake() { producer_->events_pending |= producer_->instance->take_wake(); }
-  /// False while reports() has to be used up first.
+  /// Returns false until the current reports() are consumed.
   bool has_events() const { return producer_->events_pending && !producer_->reports; }
-  /// Takes one event. Returns it if it answers a question about the position topic.
+  /// Handles one event. Returns it instead if it is a response about the position topic.
   EventHandle serve_event();
   /// The delivery event whose messages are being taken, or null.
   DeliveryReports* reports() { return producer_->reports ? &*producer_->reports : nullptr; }
   void release_reports();
 
-  /// Gives the producer up; the first cause stays.
+  /// Marks the producer as lost. Only the first cause is kept.
   void lose(Error error);
-  /// Gives the producer up if librdkafka has a fatal error, and says whether it has.
+  /// If librdkafka has a fatal error, marks the producer as lost and returns true.
   bool note_fatal_error();
-  /// As lose(), but librdkafka's fatal error, if there is one, is the better cause.
+  /// Like lose(), but prefers librdkafka's fatal error as the cause.
   void lose_unless_fatal(Error error);
   void lose_transaction(Error error);
-  /// Gives the producer up if its transaction can only be aborted, and says whether it is lost.
-  /// The client purges all records then, so this cause explains what becomes of any of them.
+  /// Marks the producer as lost if its transaction must be aborted, and returns whether it is lost.
+  /// librdkafka then purges all records, so the abort is the real cause of their errors.
   bool note_aborted_transaction();
   void lose_unknown_outcome(const rd_kafka_message_t& message);
 
  private:
-  /// What ends with the first librdkafka producer.
+  /// The state that is destroyed with the first librdkafka producer.
   struct Producer {
     std::unique_ptr<ClientInstance> instance;
     std::unique_ptr<ProducerPool> pool;
@@ -131,7 +131,7 @@ class KafkaClient {
     std::optional<DeliveryReports> reports = {};
     std::optional<Loss> loss = {};
     std::optional<MonoTime> checkpoint_sent_at = {};
-    std::string forbidden_topic = {};  ///< The first that was not let into a transaction.
+    std::string forbidden_topic = {};  ///< The first topic that a transaction could not add.
   };
 
   void stop();
@@ -163,7 +163,7 @@ class KafkaClient {
   MonoTime poll_credentials_at_{};
   MonoTime one_producer_until_{};
   std::string transactional_id_;  ///< Known once the slot is held.
-  BatchPace last_pace_;           ///< As the last producer left it.
+  BatchPace last_pace_;           ///< Carried over from the previous producer.
   LinkWatch link_;
   TopicCatalog topics_;
   Transactions transactions_;

@@ -1,7 +1,7 @@
-// IdentityMaker: a record's origin as 64 hexadecimal digits, for a broker that removes duplicates.
+// IdentityMaker hashes a record's origin into a deduplication id of 64 hexadecimal digits.
 //
-// SHA-256, because rows are written by others and a collision is a lost event. A change of the
-// encoding repeats what is replayed across the upgrade, and loses nothing. Thread: loop.
+// It uses SHA-256, because row contents are untrusted and a collision loses an event. Changing the
+// encoding duplicates rows that are replayed across the upgrade, but loses none. Thread: loop.
 #pragma once
 
 #include <memory>
@@ -17,7 +17,8 @@ class IdentityMaker {
   IdentityMaker();
   ~IdentityMaker();
 
-  /// With the topic, since a row and its dead letter may share a queue. No origin: a new one.
+  /// The id covers the topic, since a row and its dead letter may share a queue. A null `origin`
+  /// gives a random id.
   std::string make(std::string_view topic, const RecordOrigin* origin);
 
  private:

@@ -7,7 +7,7 @@ namespace outrider {
 namespace {
 
 constexpr std::size_t kTopicHandlesMax = 4'096;
-/// A code may be the broker's own text, and each is a series of a metric.
+/// Error codes may be free text from the broker, and each one creates a metric series.
 constexpr std::size_t kErrorCodesMax = 64;
 /// A very short shutdown timeout must not take away the parallelism of ordinary traffic.
 constexpr std::chrono::milliseconds kLaneTimeMin{2'000};
@@ -28,7 +28,7 @@ KeyedSink::KeyedSink(std::unique_ptr<Transport> transport,
   if (transport_->deduplicates()) identities_.emplace();
 }
 
-// Nothing is sent from here: the next drive() has the records of a whole turn for one write.
+// Records are only queued here, so that the next drive() can send a whole turn's in one write.
 ProduceResult KeyedSink::produce(const Record& record, std::uint64_t sequence,
                                  ProduceOptions options, Now now) {
   if (run_.halted || run_.parts || lane_is_full(record)) return ProduceStatus::busy;
@@ -40,8 +40,8 @@ ProduceResult KeyedSink::produce(const Record& record, std::uint64_t sequence,
   });
 }
 
-// A clean stop has to send all that was taken, because rows of other keys that lie behind it in the
-// WAL are delivered already. While a message is stuck no stop is clean, and the others may go on.
+// Limits a lane to what a clean shutdown can drain, which it must, because later rows of other keys
+// are already delivered. A stuck message rules out a clean shutdown anyway, so the limit is lifted.
 bool KeyedSink::lane_is_full(const Record& record) {
   const MonoTime::duration step = round_trip_.value_or(kRoundTripAssumed);
   const auto too_long = [&](std::size_t messages) {
@@ -89,7 +89,7 @@ Result<> KeyedSink::drive(Now now) {
   } else if (driven) {
     send_ready(now);
   }
-  // A store says its error once, so it goes first.
+  // The store reports an error only once, so its error takes precedence.
   if (store_) {
     OUTRIDER_TRY(store_->drive(now));
   }
@@ -98,7 +98,7 @@ Result<> KeyedSink::drive(Now now) {
 
 void KeyedSink::take(SendOutcome& outcome, Now now) {
   auto sent = run_.in_flight.extract(outcome.ticket);
-  if (sent.empty()) return;  // From before a restart.
+  if (sent.empty()) return;  // The ticket predates a restart.
   QueuedMessage& queued = sent.mapped();
   if (outcome.kind == SendOutcome::Kind::delivered) {
     count_delivery(queued, now);
@@ -195,7 +195,7 @@ std::string KeyedSink::trouble() const {
 
 std::string KeyedSink::stall_reason() const {
   if (std::string own = transport_->stall_reason(); !own.empty()) return own;
-  // What has put a message off may be long over, and the outage is the news.
+  // During an outage, omit the retry reason, which may be outdated.
   return transport_->trouble().empty() ? run_.retries.reason() : std::string();
 }
 

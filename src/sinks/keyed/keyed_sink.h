@@ -1,12 +1,12 @@
-// KeyedSink: the sink for brokers that can refuse one message and take the next (RabbitMQ, SQS).
+// KeyedSink is the sink for brokers that can reject one message and take the next (RabbitMQ, SQS).
 //
-// Keeps the order of each key by having one of its messages in flight, and many keys at once. A
-// message that is put off is sent again while its key waits. After one that is refused for good
-// nothing more is sent; what is in flight gets its outcome, so that it is not repeated, and then
-// come Refused and SinkLost. Owns the transport and the checkpoint store, and drives both; their
-// errors are those of drive(). Thread: loop. Limits: one copy of each record, so the core's flow
-// gate bounds the memory; a key's queue holds only what can be sent in a quarter of the time that a
-// stop may take. Reasons: docs/adr/0032-one-message-per-key.md.
+// It preserves order by keeping one message per key in flight, for many keys at once. After a
+// transient failure a message is retried while its key waits. After a permanent rejection the sink
+// stops sending, awaits the messages in flight to avoid duplicates, and reports Refused and
+// SinkLost. Owns and drives the transport and the checkpoint store; drive() returns their errors.
+// Thread: loop. Limits: one copy of each record, so the core's flow gate bounds the memory; a key's
+// queue holds only what can be sent in a quarter of the shutdown timeout. Reasons:
+// docs/adr/0032-one-message-per-key.md.
 #pragma once
 
 #include <chrono>
@@ -33,7 +33,7 @@ namespace outrider {
 
 class KeyedSink final : public EventSink {
  public:
-  /// No store: no checkpoints are kept.
+  /// With a null `store`, no checkpoints are kept.
   explicit KeyedSink(std::unique_ptr<Transport> transport,
                      std::unique_ptr<DrivenCheckpointStore> store = nullptr,
                      std::chrono::milliseconds shutdown_timeout = std::chrono::seconds(30));
@@ -57,23 +57,23 @@ class KeyedSink final : public EventSink {
   const DeliveryCounts& counts() const { return counts_; }
   /// Messages that were sent again.
   std::uint64_t retries() const { return retries_; }
-  /// Messages at the broker, and those that wait for their key, for room or for a retry.
+  /// The numbers of messages in flight, and waiting for their key, for capacity or for a retry.
   std::size_t in_flight() const { return run_.in_flight.size(); }
   std::size_t waiting() const { return run_.lanes.size() - in_flight(); }
 
  private:
-  /// All that restart() drops.
+  /// The state that restart() resets.
   struct Run {
     explicit Run(Lanes kind) : lanes(kind) {}
 
     LaneQueues lanes;
     RetrySchedule retries;
-    std::unordered_map<std::uint64_t, QueuedMessage> in_flight;  ///< By ticket.
-    std::deque<std::uint64_t> delivered;                         ///< To be reported.
-    std::vector<Refused> refused;                                ///< Until nothing is in flight.
+    std::unordered_map<std::uint64_t, QueuedMessage> in_flight;  ///< Keyed by ticket.
+    std::deque<std::uint64_t> delivered;                         ///< Sequences not yet reported.
+    std::vector<Refused> refused;  ///< Held until nothing is in flight.
     std::deque<SinkReport> last_words;
-    std::optional<MessageParts> parts;  ///< Of a divisible record, which is alone in the sink.
-    bool halted = false;                ///< By a refusal.
+    std::optional<MessageParts> parts;  ///< Set while a divisible record has the sink to itself.
+    bool halted = false;                ///< A rejection has stopped all sending.
   };
 
   ProduceResult take_whole(const Record& record, std::uint64_t sequence, const RecordOrigin* origin,

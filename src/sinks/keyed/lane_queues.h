@@ -1,8 +1,9 @@
-// LaneQueues: which messages may be sent now, so that no lane has two under way.
+// LaneQueues picks the next message to send, so that each lane has at most one in flight.
 //
-// A lane exists while it has a message. Its first one is ready, or taken; the next is ready only
-// after finish(). Of those that are ready the oldest goes first, since it holds the position back.
-// Thread: loop. Pure. Limits: none of its own; the core's flow gate bounds what is added.
+// A lane is a queue of messages that must stay in order, usually those of one key. Its next message
+// becomes ready after finish(). The oldest ready message goes first, since it holds back the
+// flushed position. Thread: loop. Pure. Limits: none of its own; the core's flow gate bounds the
+// input.
 #pragma once
 
 #include <cstddef>
@@ -21,7 +22,7 @@ struct QueuedMessage {
   std::uint64_t sequence = 0;
   MessagePtr message;
   MonoTime taken_at{};
-  MonoTime sent_at{};  ///< The last time.
+  MonoTime sent_at{};  ///< The time of the latest attempt.
   std::uint32_t times_put_off = 0;
 };
 
@@ -31,23 +32,24 @@ class LaneQueues {
 
   void add(QueuedMessage queued);
   bool has_ready() const { return !ready_.empty(); }
-  /// Only if has_ready(). Its lane waits for finish(); put_back() makes it ready again.
+  /// Requires has_ready(). The lane is blocked until finish(), or until put_back() for a retry.
   QueuedMessage take();
   void put_back(QueuedMessage queued);
   void finish(const QueuedMessage& queued);
 
   /// How many messages this record would have to wait for.
   std::size_t length_before(const Record& record);
-  /// Added and not finished.
+  /// The number of messages that were added and not yet finished.
   std::size_t size() const { return size_; }
 
  private:
-  /// Into `name_`. False: the record waits for no other.
+  /// Writes the record's lane to `name_`. Returns false if the record needs no ordering.
   bool name_lane(const Record& record);
 
   Lanes kind_;
-  std::unordered_map<std::string, std::list<QueuedMessage>> behind_;  ///< All but the first.
-  std::vector<QueuedMessage> ready_;                                  ///< A heap.
+  /// Each lane without its head.
+  std::unordered_map<std::string, std::list<QueuedMessage>> behind_;
+  std::vector<QueuedMessage> ready_;  ///< A heap with the oldest message on top.
   std::string name_;
   std::size_t size_ = 0;
 };

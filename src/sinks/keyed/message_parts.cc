@@ -7,7 +7,7 @@
 namespace outrider {
 namespace {
 
-/// A replay may cut the value elsewhere, so the size of a piece belongs to its name.
+/// A replay may split the value differently, so the deduplication id includes the part's size.
 class PartOrigin final : public RecordOrigin {
  public:
   PartOrigin(std::string_view whole, std::size_t offset, std::size_t size)

@@ -2,7 +2,7 @@
 //
 // The first part to try is the whole message, and halve() follows each refusal for size. A real
 // part has the record's key and headers, a piece of its value, and the header kPartHeader, by which
-// a consumer joins the pieces (docs/RECORDS.md). Thread: loop. Pure.
+// a consumer joins the pieces (docs/reference/records.md). Thread: loop. Pure.
 #pragma once
 
 #include <cstddef>
@@ -24,18 +24,18 @@ class MessageParts {
 
   explicit MessageParts(MessagePtr whole);
 
-  /// The part to send now. `identities` is null unless the broker removes duplicates.
+  /// Returns the part to send now. `identities` is null unless the broker deduplicates.
   MessagePtr current(IdentityMaker* identities) const;
-  /// The current part was too large. False: no smaller one is worth trying.
+  /// Halves the part size after a rejection. Returns false if it is already at the minimum.
   bool halve();
-  /// The current part was delivered. False: it was the last.
+  /// Moves on after a delivery. Returns false if that was the last part.
   bool advance();
 
  private:
   std::string_view piece() const;
 
   MessagePtr whole_;
-  std::string_view value_;  ///< Of `whole_`.
+  std::string_view value_;  ///< Points into `whole_`.
   std::size_t offset_ = 0;
   std::size_t part_bytes_;
 };

@@ -1,10 +1,10 @@
-// RetrySchedule: when a message that the broker has put off is sent again.
+// RetrySchedule decides when a message is resent after a transient failure.
 //
-// Each message has a pause of its own, which doubles up to kPauseMax. Messages of one topic that
-// were put off with the same error also share an allowance, because a retry is not free: RabbitMQ
-// gives a copy to every other queue of the exchange. A delivered retry allows a few more. Without
-// one, only kProbes are sent at a time, at intervals that grow with the length of the failure. No
-// message is given up. Thread: loop. Pure. Limits: one entry for each undelivered message.
+// Each message has its own backoff, which doubles up to kPauseMax. Messages with the same topic and
+// error also share a retry allowance, because RabbitMQ copies each retry to every other queue of
+// the exchange. A delivered retry allows a few more. Otherwise only kProbes are sent at a time, at
+// intervals that grow with the length of the failure. No message is dropped. Thread: loop. Pure.
+// Limits: one entry for each undelivered message.
 #pragma once
 
 #include <chrono>
@@ -26,20 +26,20 @@ class RetrySchedule {
   static constexpr std::chrono::milliseconds kPauseMax{1'000};
   static constexpr std::size_t kProbes = 4;
   static constexpr std::size_t kRetriesPerDelivery = 3;
-  /// Between these limits, probes are a quarter of the time since the last delivery apart.
+  /// The probe interval is a quarter of the time since the last delivery, within these limits.
   static constexpr std::chrono::milliseconds kProbeIntervalMin{100};
   static constexpr std::chrono::milliseconds kProbeIntervalMax{30'000};
-  /// A message that is put off for so long is trouble; a single failed entry is not.
+  /// A message that keeps failing for this long makes the sink unhealthy.
   static constexpr std::chrono::seconds kOverdue{2};
 
   void put_off(QueuedMessage queued, const Error& why, MonoTime now);
-  /// For each message, put off or not.
+  /// Called for every delivered message, whether or not it was retried.
   void delivered(const QueuedMessage& queued, MonoTime now);
-  /// Gives the messages whose turn has come back to their lanes.
+  /// Returns the messages whose retry is due to their lanes.
   void release_due(LaneQueues& lanes, MonoTime now);
   std::optional<MonoTime> deadline() const;
 
-  /// For people; empty unless a message that was put off is still not delivered.
+  /// Tells the operator why messages are being retried; empty if none is.
   std::string reason() const;
   bool overdue() const { return overdue_ > 0; }
 
@@ -47,7 +47,7 @@ class RetrySchedule {
   struct Cause {
     Error error;
     std::multimap<MonoTime, QueuedMessage> paused;
-    std::size_t messages = 0;  ///< Paused, or being sent again.
+    std::size_t messages = 0;  ///< Counts both paused messages and those being resent.
     std::size_t allowance = kProbes;
     MonoTime failing_since;
     MonoTime next_probes_at;

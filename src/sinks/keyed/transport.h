@@ -1,9 +1,8 @@
-// Transport: what KeyedSink needs of a broker that can refuse one message and take the next.
+// Transport is KeyedSink's interface to a broker that can reject one message and take the next.
 //
-// A transport carries messages and says what became of each. It keeps no order and repeats nothing:
-// it never has two messages of one lane, and KeyedSink sends again what has to be. It reconnects by
-// itself, with backoff. Thread: loop; no call blocks, and whatever happens on another thread wakes
-// the loop through a descriptor.
+// A transport sends messages and reports the outcome of each. Ordering and retries are left to
+// KeyedSink, which never gives it two messages of one lane. It reconnects by itself, with backoff.
+// Thread: loop; no call blocks, and other threads wake the loop through a file descriptor.
 #pragma once
 
 #include <cstdint>
@@ -18,8 +17,8 @@ namespace outrider {
 /// A record that owns its bytes. It never changes, so any thread may read and release it.
 struct Message {
   Record record;  ///< Its views point into `bytes`.
-  /// 64 hexadecimal digits if Transport::deduplicates(), else empty. The same for each try and each
-  /// replay of a row, and for nothing else (docs/DELIVERY.md).
+  /// The deduplication id: 64 hexadecimal digits if Transport::deduplicates(), else empty. It is
+  /// unique to a row, and stable across retries and replays (docs/concepts/delivery.md).
   std::string identity;
   std::unique_ptr<char[]> bytes;
 };
@@ -31,16 +30,16 @@ MessagePtr make_message(const Record& record, std::string identity = {});
 /// The value of the header `id`, or empty.
 std::string_view event_id_in(const Record& record);
 
-/// What became of one send().
+/// The result of one send().
 struct SendOutcome {
   enum class Kind : std::uint8_t {
-    delivered,  ///< The broker has it durably.
-    /// Not now (nack, full queue, throttling, a failed entry), or unknown (timeout, connection
-    /// lost). It is sent again after a pause, for ever; `error` tells people why.
+    delivered,  ///< The broker has stored the message durably.
+    /// The failure is transient (nack, full queue, throttling) or the outcome unknown (timeout,
+    /// lost connection). The message is retried indefinitely; `error` tells the operator why.
     again,
-    /// `error.kind` is poison (the message's fault) or configuration (its destination is missing,
-    /// forbidden or routes nowhere). Where the culprit is unknown, as when a channel is closed,
-    /// blame all that may be it: only a message that is then refused alone is held to be at fault.
+    /// `error.kind` is poison (the message is invalid) or configuration (its destination is
+    /// missing, forbidden or routes nowhere). If the culprit is unknown, as when a channel closes,
+    /// reject all candidates: the core blames a message only after it is rejected alone.
     refused,
   };
   std::uint64_t ticket = 0;
@@ -48,51 +47,51 @@ struct SendOutcome {
   Rejection error = {};
 };
 
-/// Messages of one lane go one after the other.
+/// How messages are grouped into lanes. The messages of a lane are sent one at a time, in order.
 enum class Lanes : std::uint8_t {
-  by_topic_and_key,  ///< A message without a key waits for no other.
-  by_key,            ///< The same, where topics may share a queue.
-  single,            ///< One order for all.
+  by_topic_and_key,  ///< Messages without a key are unordered.
+  by_key,            ///< As above, but across topics, which may share a queue.
+  single,            ///< All messages are in one lane.
 };
 
-/// An error from drive() is the whole sink's, such as a refused login (configuration): it stops a
-/// first start, and later leads to restart() after a pause. An outage is no error, but trouble().
+/// An error from drive() affects the whole sink, such as a refused login. It stops a first start,
+/// and later causes restart() after a pause. An outage is reported through trouble() instead.
 class Transport : public Pollable {
  public:
-  /// Before a record is queued. An error: it can never be carried (poison), or its destination is
-  /// known to be at fault (configuration). Busy: ask again; the transport then owes a turn.
+  /// Checks a record before it is queued. Fails if it can never be sent (poison) or its destination
+  /// is known to be bad (configuration). After `busy`, the transport must wake the loop when ready.
   virtual ProduceResult admit(const Record& record, Now now) = 0;
 
-  /// False while it is not connected, is blocked, or has enough in flight. It owes a turn when that
-  /// changes.
+  /// Returns false while the transport is disconnected, blocked or at its in-flight limit. It must
+  /// wake the loop when that changes.
   virtual bool has_room() const = 0;
 
-  /// Only if has_room(). Exactly one outcome follows, unless restart() comes first; no ticket is
+  /// Requires has_room(). Exactly one outcome follows, unless restart() comes first; no ticket is
   /// used twice. The transport may wait for flush() before it writes.
   virtual void send(std::uint64_t ticket, MessagePtr message, Now now) = 0;
 
-  /// No more send() in this turn. Called only after at least one.
+  /// Called after the last send() of a turn, if there was any.
   virtual void flush(Now now) = 0;
 
-  /// Takes one outcome, in any order; false when there is none. All are taken after each drive().
-  /// One that arises in send() or flush() needs a deadline() that is due.
+  /// Takes one outcome, in any order, or returns false. The sink takes all after each drive(), so
+  /// an outcome that arises in send() or flush() must make deadline() due.
   virtual bool next_outcome(SendOutcome& outcome) = 0;
 
-  /// Forgets all messages, and writes none of them from now on. Outcomes of earlier tickets are
-  /// ignored. Also follows each refusal, with nothing in flight: keep a sound connection then.
+  /// Drops all messages, including unwritten ones; outcomes of earlier tickets are ignored. It is
+  /// also called after each rejection, with nothing in flight; keep a healthy connection then.
   virtual void restart(Now now) = 0;
 
-  /// Why nothing can be delivered now, for people; empty when it can. Not empty before the broker
-  /// has accepted the login once, or a wrong password would not stop a first start.
+  /// Tells the operator why nothing can be delivered; empty while healthy. It must not be empty
+  /// before the first successful login, or a wrong password would not stop a first start.
   virtual std::string trouble() const = 0;
 
-  /// As EventSink::stall_reason() and EventSink::path().
+  /// See EventSink::stall_reason() and EventSink::path().
   virtual std::string stall_reason() const { return {}; }
   virtual SinkPath path() const { return {}; }
 
-  /// The two below are the same for the transport's whole life.
+  /// The results of lanes() and deduplicates() never change.
   virtual Lanes lanes() const { return Lanes::by_topic_and_key; }
-  /// The broker removes duplicates by Message::identity.
+  /// Whether the broker deduplicates by Message::identity.
   virtual bool deduplicates() const { return false; }
 };
 

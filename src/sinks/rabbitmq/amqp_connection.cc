@@ -58,7 +58,7 @@ Result<> AmqpConnection::log_in(const amqp_connection_start_t& start) {
                 "rabbitmq.tls and certificate_file, and have the broker offer EXTERNAL",
                 "ACCESS_REFUSED");
   }
-  // Without the last two, a refused login is a cut connection and an alarm is silence.
+  // Without the last two, the broker reports neither a refused login nor an alarm.
   std::array capabilities = {amqp_true_entry("publisher_confirms"), amqp_true_entry("basic.nack"),
                              amqp_true_entry("authentication_failure_close"),
                              amqp_true_entry("connection.blocked")};
@@ -103,7 +103,7 @@ Error AmqpConnection::closed(const amqp_connection_close_t& close) {
     return {ErrorKind::configuration, "it refuses the login: " + why, login_hint(),
             "ACCESS_REFUSED"};
   }
-  // A limit on connections has the same code, and passes.
+  // A connection limit has the same reply code, but is transient.
   if (!is_open() && close.reply_code == AMQP_NOT_ALLOWED &&
       why.find("connection limit") == why.npos) {
     return {ErrorKind::configuration, "it refuses virtual host \"" + login_.vhost + "\": " + why,

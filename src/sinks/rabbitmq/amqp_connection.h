@@ -26,14 +26,14 @@ class AmqpConnection {
   /// Frames of other channels go to `on_frame`.
   Result<> receive(std::string_view bytes, MonoTime now, const AmqpFrameReader::OnFrame& on_frame);
 
-  /// Sends heartbeats, and misses them. Call it after what has come was received.
+  /// Sends heartbeats and fails if the broker's are overdue. Call it after receive().
   Result<> keep_alive(MonoTime now);
   std::optional<MonoTime> deadline() const;
 
-  /// Replaces the output by a close, whose answer nobody waits for.
+  /// Replaces the pending output with connection.close, without awaiting the reply.
   void say_goodbye();
 
-  /// Whole messages. The writer takes all of it or nothing.
+  /// The buffer holds whole messages, and the writer takes all of it or nothing.
   std::string& output() { return output_; }
 
   bool is_open() const { return awaited_ == 0; }

@@ -9,7 +9,7 @@ namespace outrider {
 namespace {
 
 constexpr std::size_t kFrameHeadBytes = 7;
-/// What any method of ours takes beside its texts.
+/// An upper bound on the size of the methods that we send, without their strings.
 constexpr std::size_t kMethodFieldBytes = 256;
 constexpr std::size_t kPoolPageBytes = 4096;
 
@@ -93,7 +93,7 @@ void append_amqp_content(std::string& out, std::uint16_t channel, AmqpContent& c
 
   const std::size_t step = frame_bytes_max - kFrameHeadBytes - 1;
   const std::size_t size = content.body.size();
-  // Growing by doubling would need three times a large body.
+  // Reserve up front, since growth by doubling would need three times the body's size.
   if (size > step) out.reserve(out.size() + size + (size / step + 1) * (kFrameHeadBytes + 1));
   for (std::size_t at = 0; at < size; at += step) {
     const std::size_t payload = begin_frame(out, AMQP_FRAME_BODY, channel);

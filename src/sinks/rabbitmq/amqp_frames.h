@@ -25,12 +25,12 @@ namespace outrider {
 
 /// The largest frame that the relay agrees to, and RabbitMQ's default.
 inline constexpr std::size_t kAmqpFrameBytesMax = std::size_t{128} * 1024;
-/// Of names and most properties. The library encodes a longer one wrongly, without an error.
+/// The limit for names and most properties. rabbitmq-c silently misencodes longer ones.
 inline constexpr std::size_t kAmqpNameBytesMax = 255;
-/// What a header frame has beside its properties.
+/// The size of a header frame without its properties.
 inline constexpr std::size_t kAmqpHeaderFrameBytes = 20;
 
-/// The library's encoders only read through it.
+/// The cast is safe, because rabbitmq-c's encoders only read.
 inline amqp_bytes_t amqp_view(std::string_view text) {
   return {text.size(), const_cast<char*>(text.data())};
 }
@@ -55,22 +55,22 @@ void append_amqp_heartbeat(std::string& out);
 
 struct AmqpContent {
   amqp_basic_properties_t properties = {};
-  std::size_t property_bytes = 2;  ///< Encoded; the flags alone take two.
+  std::size_t property_bytes = 2;  ///< The encoded size, starting with two bytes of flags.
   std::string_view body;
 };
 
-/// The frames behind a publish or a return. The properties must fit one frame.
+/// Appends the header and body frames of a message. The properties must fit in one frame.
 void append_amqp_content(std::string& out, std::uint16_t channel, AmqpContent& content,
                          std::size_t frame_bytes_max);
 
-/// Valid during the call that gets it.
+/// A decoded frame, valid only during the callback.
 struct AmqpFrame {
   std::uint16_t channel = 0;
-  amqp_method_number_t method = 0;  ///< 0 for content.
+  amqp_method_number_t method = 0;  ///< Zero in header and body frames.
   const void* fields = nullptr;
-  const amqp_basic_properties_t* properties = nullptr;  ///< Of a header frame.
-  std::uint64_t body_bytes = 0;                         ///< As a header frame announces.
-  std::string_view body;                                ///< Of a body frame.
+  const amqp_basic_properties_t* properties = nullptr;  ///< Set in a header frame.
+  std::uint64_t body_bytes = 0;  ///< The body size announced by a header frame.
+  std::string_view body;         ///< Set in a body frame.
 
   template <typename Fields>
   const Fields& as() const {

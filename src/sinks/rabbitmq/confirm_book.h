@@ -1,8 +1,8 @@
-// ConfirmBook: the messages of one channel that have no confirm yet, by delivery tag.
+// ConfirmBook tracks the unconfirmed messages of one channel by delivery tag.
 //
-// Confirms come grouped and out of order. A returned message is confirmed too, and its return names
-// no tag: so a message whose id another in flight has carries its tag in a header, and every other
-// is found by its id. Pure. Errors: `transient`, for an answer that fits no message.
+// Confirms arrive grouped and out of order. A returned message is confirmed too, but its return has
+// no tag, so it is matched by message id. If two messages in flight share an id, the later one
+// carries its tag in a header. Pure. Errors: `transient`, for a reply that matches no message.
 #pragma once
 
 #include <cstddef>
@@ -20,20 +20,20 @@ class ConfirmBook {
  public:
   using Outcomes = std::deque<SendOutcome>;
 
-  /// For the channel's next message. Returns the tag that it has to carry, or 0.
+  /// Registers the channel's next message. Returns the tag to put in its header, or 0 for none.
   std::uint64_t add(std::uint64_t ticket, std::string_view message_id);
 
-  /// `tag` is the text of the message's header, if it has one. Its confirm will be a refusal.
+  /// Records a return, which turns the message's confirm into a rejection. `tag` is its tag header.
   Result<> returned(std::string_view message_id, std::string_view tag, Rejection why);
 
-  /// An ack or a nack, as `outcome` says.
+  /// Applies an ack or a nack, according to `outcome`.
   Result<> settle(std::uint64_t tag, bool multiple, const SendOutcome& outcome, Outcomes& out);
 
-  /// The channel is gone: that is the outcome of all, and tags begin anew.
+  /// Settles all messages with `outcome` after the channel has closed, and restarts the tags.
   void abandon(const SendOutcome& outcome, Outcomes& out);
 
   bool empty() const { return entries_.empty(); }
-  /// From the oldest unconfirmed message to the newest.
+  /// The number of tags from the oldest unconfirmed message to the newest.
   std::size_t span() const { return entries_.size(); }
   std::uint64_t oldest_tag() const { return oldest_tag_; }
 
@@ -49,7 +49,7 @@ class ConfirmBook {
 
   std::deque<Entry> entries_;
   std::uint64_t oldest_tag_ = 1;
-  /// By the hash of the id. Two ids of one hash are treated as one id, which is still exact.
+  /// Maps the hash of a message id to its tag. A collision only causes an unnecessary tag header.
   std::unordered_map<std::size_t, std::uint64_t> untagged_;
 };
 

@@ -101,7 +101,7 @@ void ConfirmChannel::publish(std::uint64_t ticket, MonoTime now) {
   form_.append_publish(connection_->output(), kPublishChannel, tag);
 }
 
-/// With what waits for an empty channel.
+/// Once nothing is in flight, renews the channel or sends the held message.
 void ConfirmChannel::go_on(MonoTime now) {
   if (!is_open() || !book_.empty() || retiring_) return;
   if (renewing_) {
@@ -157,7 +157,7 @@ Rejection ConfirmChannel::unroutable(const amqp_basic_return_t& returned) const 
   const std::string exchange(amqp_text(returned.exchange));
   std::string message = exchange.empty() ? "the default exchange" : "exchange \"" + exchange + "\"";
   message += " routes the message to no queue";
-  // A header's value is not for the log.
+  // Header values must not be logged.
   if (!form_.routing_key_template().names_header()) {
     message += " (routing key \"" + std::string(amqp_text(returned.routing_key)) + "\")";
   }
@@ -187,7 +187,7 @@ Result<> ConfirmChannel::confirmed(std::uint64_t tag, bool multiple, const SendO
   const std::uint64_t oldest = book_.oldest_tag();
   OUTRIDER_TRY(book_.settle(tag, multiple, outcome, outcomes_));
   if (book_.oldest_tag() != oldest) waits_since_ = now;
-  if (trial_ && book_.empty()) {  // Whatever the answer is, the channel has survived it.
+  if (trial_ && book_.empty()) {  // Even a nack shows that the channel stayed open.
     exchanges_.learn(std::move(trial_->exchange));
     known_body_bytes_ = std::max(known_body_bytes_, trial_->body_bytes);
     trial_.reset();
@@ -199,8 +199,8 @@ void ConfirmChannel::closed(const amqp_channel_close_t& close, MonoTime now) {
   SendOutcome outcome{0, SendOutcome::Kind::refused, scoped(rejection_of(close))};
   if (outcome.error.kind == ErrorKind::configuration) exchanges_.forget_all();
   if (outcome.error.reason == RejectReason::too_large) known_body_bytes_ = kAmqpFrameBytesMax;
-  // The next trials find a deleted exchange. Otherwise all are blamed, and the core sends each
-  // alone.
+  // Retries find a deleted exchange, because the first message to each exchange now goes alone.
+  // Other permanent errors reject all messages, and the core isolates the culprit.
   if (close.reply_code == AMQP_NOT_FOUND && book_.span() > 1) {
     outcome.error.kind = ErrorKind::transient;
   }

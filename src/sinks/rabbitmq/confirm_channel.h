@@ -1,9 +1,9 @@
-// ConfirmChannel: the channel on which a pipeline publishes, across connections.
+// ConfirmChannel is the channel on which a pipeline publishes, across connections.
 //
-// A missing exchange or an oversized body closes a channel, and leaves the fate of its other
-// messages unknown. So an exchange is checked before its first record is admitted. A message goes
-// alone if its exchange is in doubt since, or if it is large and the largest yet: a fault is then
-// its own, and nothing else is repeated. Pure; thread: loop. An error ends the connection.
+// A missing exchange or an oversized body closes a channel, and leaves the outcome of its other
+// messages unknown. So an exchange is checked before its first record is admitted. A message is
+// sent alone if its exchange is no longer known to work, or if it is large and the largest so far,
+// so that a failure duplicates no other message. Pure; thread: loop. An error ends the connection.
 // Limit: kUnconfirmedMax.
 #pragma once
 
@@ -24,25 +24,26 @@ namespace outrider {
 class ConfirmChannel {
  public:
   static constexpr std::size_t kUnconfirmedMax = 8'192;
-  /// A quorum queue rejects by channel, and may never take that back if its limit is removed.
+  /// A quorum queue may keep rejecting on a channel after its limit is removed, so reopen the
+  /// channel.
   static constexpr std::chrono::seconds kRenewAfterRejection{2};
 
   explicit ConfirmChannel(MessageForm form) : form_(std::move(form)) {}
 
-  /// Opens the channel on a connection, which has to stay until detach().
+  /// Opens the channel. `connection` must stay valid until detach().
   void attach(AmqpConnection& connection, MonoTime now);
-  /// Every message is to be sent again.
+  /// Leaves the connection and reports every unconfirmed message for a retry.
   void detach(const Error& why);
   bool is_attached() const { return connection_ != nullptr; }
 
-  /// The connection is to be replaced. Until detach() no message is taken, and a refused permission
-  /// is nobody's fault. Those in flight still get their confirms; then it is_retired().
+  /// Drains the channel before its connection is replaced. Until detach() it takes no messages and
+  /// treats a permission error as transient. is_retired() is true once all confirms have arrived.
   void retire() { retiring_ = true; }
   bool is_retiring() const { return retiring_; }
   bool is_retired() const { return retiring_ && book_.empty(); }
-  /// Whether the close of that channel would leave its culprit unknown.
+  /// Whether several messages are in flight on `channel`, so that a close would not identify one.
   bool has_several_on(std::uint16_t channel) const;
-  /// Another user may have other permissions.
+  /// Called when the login changes, because another user may have other permissions.
   void forget_exchanges() { exchanges_.forget_all(); }
 
   ProduceResult admit(const Record& record, MonoTime now);
@@ -54,7 +55,7 @@ class ConfirmChannel {
 
   bool is_open() const { return is_attached() && awaited_ == 0; }
   bool has_messages() const { return !book_.empty() || held_; }
-  /// Since when the oldest question to the broker has been the oldest.
+  /// The start of the current wait for the broker's reply to the oldest request.
   std::optional<MonoTime> waits_since() const;
 
  private:
@@ -86,13 +87,13 @@ class ConfirmChannel {
   MonoTime waits_since_;
   ConfirmBook book_;
   ConfirmBook::Outcomes outcomes_;
-  std::optional<Rejection> returning_;  ///< Between a return and its properties.
+  std::optional<Rejection> returning_;  ///< Set between a return and its header frame.
   std::optional<MonoTime> rejected_at_;
   bool renewing_ = false;
   bool retiring_ = false;
 
-  std::optional<Held> held_;    ///< Waits for the channel to be empty.
-  std::optional<Trial> trial_;  ///< Is alone in flight.
+  std::optional<Held> held_;    ///< A message that waits to be sent alone.
+  std::optional<Trial> trial_;  ///< The message that is alone in flight.
   ExchangeCatalog exchanges_;
   std::size_t known_body_bytes_ = kAmqpFrameBytesMax;
 };

@@ -6,9 +6,9 @@
 namespace outrider {
 namespace {
 
-/// Their names may come from rows.
+/// The set is bounded, because exchange names may come from rows.
 constexpr std::size_t kKnownExchangesMax = 10'000;
-/// A fault that nobody has fetched by then may be over.
+/// A probe's error expires after this time, because it may be outdated.
 constexpr std::chrono::seconds kFaultLife{10};
 constexpr std::size_t kTestPropertyBytes = 64;
 
@@ -120,7 +120,7 @@ void ExchangeCatalog::closed(const amqp_channel_close_t& close, MonoTime now) {
   if (error.kind == ErrorKind::configuration) {
     faults_[asked_] = {std::move(error), now};
   } else {
-    learn(asked_.first);  // That says nothing about the exchange, and a real message will.
+    learn(asked_.first);  // The probe was inconclusive, so let a real message try.
   }
 }
 

@@ -1,9 +1,9 @@
-// ExchangeCatalog: the exchanges that exist and that the relay may write to.
+// ExchangeCatalog tracks the exchanges that exist and that the relay may write to.
 //
-// It asks on a channel of its own, by an empty message in a transaction that it rolls back: the
-// broker checks exchange and permission at the publish, and would fill queues at the commit. A
-// passive declare would not test the permission. One question at a time. Pure. An error of take()
-// ends the connection.
+// It probes on its own channel, by publishing an empty message in a transaction that it rolls back:
+// the broker checks exchange and permission at the publish, but enqueues only at the commit. A
+// passive declare would not test the permission. One probe runs at a time. Pure. An error from
+// take() ends the connection.
 #pragma once
 
 #include <cstdint>
@@ -22,11 +22,11 @@ class ExchangeCatalog {
  public:
   static constexpr std::uint16_t kChannel = 2;
 
-  /// Null while there is no open connection. Known exchanges stay, and faults are asked anew.
+  /// Sets the open connection, or null. Known exchanges are kept, and cached errors are cleared.
   void use(AmqpConnection* connection);
 
-  /// Busy until the broker has answered. A fault (`configuration`) is told once, and then asked
-  /// anew.
+  /// Returns `busy` until the broker answers. An error is returned once; the next call probes
+  /// again.
   ProduceResult check(const std::string& exchange, const std::string& routing_key, MonoTime now);
   Result<> take(const AmqpFrame& frame, MonoTime now);
   std::optional<MonoTime> waits_since() const;
@@ -36,7 +36,7 @@ class ExchangeCatalog {
   void forget_all() { known_.clear(); }
 
  private:
-  /// Exchange and routing key, which a topic permission judges too.
+  /// An exchange and a routing key, since topic permissions depend on both.
   using Route = std::pair<std::string, std::string>;
   struct Fault {
     Rejection error;
@@ -55,7 +55,7 @@ class ExchangeCatalog {
   std::map<Route, Fault> faults_;
 };
 
-/// What the broker's close of a channel means for the message that caused it.
+/// Converts a channel.close into the rejection of the message that caused it.
 Rejection rejection_of(const amqp_channel_close_t& close);
 
 }  // namespace outrider

@@ -8,7 +8,7 @@
 namespace outrider {
 namespace {
 
-/// Always kept free, so that whether a record fits does not depend on what else is in flight.
+/// This space is always reserved, so that whether a record fits does not depend on other messages.
 constexpr std::size_t kTagHeaderBytes = 1 + kRabbitTagHeader.size() + 1 + 4 + 20;
 
 const RecordHeader* last_header(const Record& record, std::string_view name) {
@@ -109,7 +109,7 @@ Result<MessageForm> MessageForm::make(const PipelineConfig& pipeline) {
 }
 
 void MessageForm::add_header(std::string_view name, std::optional<std::string_view> value) {
-  // RabbitMQ takes these two for further routing keys, and closes the channel over a text.
+  // RabbitMQ reads these headers as extra routing keys, and closes the channel if they are strings.
   if (name == "CC") name = "outrider.CC";
   if (name == "BCC") name = "outrider.BCC";
   amqp_table_entry_t entry = amqp_text_entry(name, value.value_or(std::string_view()));

@@ -1,7 +1,7 @@
-// MessageForm: a record as an AMQP message: exchange, routing key, properties and body.
+// MessageForm converts a record to an AMQP message: exchange, routing key, properties and body.
 //
-// Pure. Nothing is ever cut: what AMQP cannot carry is `poison`. make() fails with `configuration`.
-// The form is in docs/RABBITMQ.md.
+// Pure. Nothing is truncated: a record that AMQP cannot carry is `poison`. make() fails with
+// `configuration`. The format is in docs/sinks/rabbitmq.md.
 #pragma once
 
 #include <cstddef>
@@ -17,7 +17,7 @@
 
 namespace outrider {
 
-/// Tells a returned message from others in flight that have its id.
+/// This header distinguishes a returned message from others in flight with the same id.
 inline constexpr std::string_view kRabbitTagHeader = "outrider.tag";
 
 /// An option's text in which ${topic}, ${key} and ${header:NAME} stand for parts of a record.
@@ -29,7 +29,7 @@ class NameTemplate {
   void fill(const Record& record, std::string& name) const;
   bool names_topic() const;
   bool names_header() const;
-  /// It names the key or a header.
+  /// Whether the template uses the key or a header.
   bool varies_by_row() const;
 
  private:
@@ -45,7 +45,7 @@ class MessageForm {
  public:
   static Result<MessageForm> make(const PipelineConfig& pipeline);
 
-  /// The calls below are about this record, which has to outlive them.
+  /// Prepares `record` for the calls below, which it must outlive.
   Expected<void, Rejection> take(const Record& record, std::size_t frame_bytes_max);
 
   const std::string& exchange() const { return exchange_; }
@@ -53,7 +53,7 @@ class MessageForm {
   std::string_view message_id() const { return amqp_text(content_.properties.message_id); }
   std::size_t body_bytes() const { return content_.body.size(); }
 
-  /// Once after take(): the frames of a mandatory publish. `tag` is for kRabbitTagHeader; 0: none.
+  /// Appends a mandatory publish, once per take(). A nonzero `tag` goes into kRabbitTagHeader.
   void append_publish(std::string& out, std::uint16_t channel, std::uint64_t tag);
 
   const NameTemplate& exchange_template() const { return exchange_template_; }

@@ -21,8 +21,8 @@ struct AmqpLogin {
   std::string vhost;
   std::string username;
   std::string password;
-  std::string connection_name;     ///< As the broker lists it.
-  std::chrono::seconds heartbeat;  ///< Zero: none.
+  std::string connection_name;     ///< Shown in the broker's connection list.
+  std::chrono::seconds heartbeat;  ///< Zero disables heartbeats.
   bool has_certificate = false;    ///< The TLS connection presents a client certificate.
 };
 
@@ -35,12 +35,12 @@ struct RabbitAccess {
   std::string version;
 };
 
-/// Of rabbitmq.hosts, each with its port.
+/// Parses rabbitmq.hosts into host:port addresses.
 Result<std::vector<std::string>> rabbit_addresses(std::string_view hosts, bool tls);
 
 Result<RabbitAccess> rabbit_access(const PipelineConfig& pipeline, const RabbitSecrets& resolve);
 
-/// An error of a socket or a connection, with the broker's address before it.
+/// Prefixes a socket or connection error with the broker's address.
 Error at_rabbit_address(const std::string& address, Error error);
 
 }  // namespace outrider

@@ -38,7 +38,7 @@ class ProbeSession {
     return {};
   }
 
-  /// Nothing is known after an alarm has begun.
+  /// The result is meaningless if an alarm has begun.
   Result<> try_exchange(const std::string& exchange, const std::string& routing_key) {
     exchanges_.forget_all();
     ProduceResult answer;
@@ -86,7 +86,7 @@ void probe_exchanges(ProbeSession& session, MessageForm& form, std::vector<std::
     Result<> tried = session.try_exchange(form.exchange(), form.routing_key());
     facts.alarm = session.connection().alarm();
     if (facts.alarm) return;
-    // A topic permission judges the routing key, and a made-up one says nothing.
+    // Topic permissions depend on the routing key, so ignore a refusal of a made-up key.
     const bool made_up = topic.empty() || form.routing_key_template().varies_by_row();
     if (!tried && made_up && tried.error().message.find("access to topic") != std::string::npos) {
       tried = {};

@@ -32,7 +32,7 @@ struct RabbitFacts {
   std::optional<Error> settings_fault;
   std::vector<Host> hosts;
   std::string username;
-  std::vector<Exchange> exchanges;  ///< Those that the settings and the known topics name.
+  std::vector<Exchange> exchanges;  ///< The exchanges named by the settings and known topics.
   std::optional<std::string> alarm;
 };
 

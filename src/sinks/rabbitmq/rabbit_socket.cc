@@ -13,7 +13,7 @@ namespace outrider {
 namespace {
 
 constexpr std::size_t kTransferBytes = std::size_t{64} * 1024;
-/// A larger buffer, as one large message leaves it, is given back.
+/// A buffer that a large message has grown beyond this is freed.
 constexpr std::size_t kKeptBufferBytes = std::size_t{2} * 1024 * 1024;
 
 void set_tls(CURL* curl, const RabbitAccess& access) {
@@ -26,8 +26,8 @@ void set_tls(CURL* curl, const RabbitAccess& access) {
   curl_easy_setopt(curl, CURLOPT_SSL_ENABLE_ALPN, 0L);
 }
 
-/// The alerts by which a server refuses a client's certificate, or the lack of one, in OpenSSL's
-/// words. Before TLS 1.3 the lack has no alert of its own.
+/// OpenSSL's texts for the alerts by which a server rejects a bad or missing client certificate.
+/// Before TLS 1.3 a missing one has no alert of its own.
 constexpr std::string_view kCertificateAlerts[] = {
     "alert certificate required", "alert handshake failure",      "alert unknown ca",
     "alert bad certificate",      "alert certificate expired",    "alert certificate revoked",
@@ -73,7 +73,7 @@ Result<std::unique_ptr<RabbitSocket>> RabbitSocket::connect(const std::string& a
 }
 
 Error RabbitSocket::failure(int code) const {
-  // Other details hold timings, and the log could not tell that a message repeats.
+  // The details of these errors contain timings, which would defeat the log's deduplication.
   const bool timed = code == CURLE_COULDNT_CONNECT || code == CURLE_OPERATION_TIMEDOUT;
   std::string why = timed ? "" : details_.substr(0, details_.find('\0'));
   if (why.empty()) why = curl_easy_strerror(static_cast<CURLcode>(code));
@@ -84,7 +84,7 @@ Error RabbitSocket::failure(int code) const {
     return {ErrorKind::configuration, "its certificate is not trusted: " + why,
             "name its authority in rabbitmq.ca_file, and the host as the certificate does", "TLS"};
   }
-  // Newer versions of libcurl give the second for a key that they cannot read.
+  // Newer libcurl versions report an unreadable key as CURLE_BAD_FUNCTION_ARGUMENT.
   if (code == CURLE_SSL_CERTPROBLEM || (code == CURLE_BAD_FUNCTION_ARGUMENT && fd_ < 0)) {
     return {ErrorKind::configuration, "the relay's certificate is unusable: " + why,
             "check rabbitmq.certificate_file, key_file and key_password", "TLS"};
@@ -103,9 +103,8 @@ Error RabbitSocket::failure(int code) const {
           "NETWORK"};
 }
 
-/// Of a connection that was made; CURLE_OK stands for its orderly end. Under TLS 1.3 the broker
-/// judges the client's certificate after the client's handshake has ended, and its alert may be
-/// lost.
+/// Explains the loss of an established connection; CURLE_OK means a clean close. Under TLS 1.3 the
+/// broker checks the client certificate after the client's handshake, and its alert may be lost.
 Error RabbitSocket::broken(int code) const {
   Error error =
       code != CURLE_OK
@@ -141,7 +140,7 @@ Result<> RabbitSocket::write(std::string& output) {
                                          std::min(unwritten(), kTransferBytes), &size);
     if (code == CURLE_AGAIN) return {};
     if (code != CURLE_OK) {
-      if (awaits_tls_verdict_) OUTRIDER_TRY(read());  // The alert says why.
+      if (awaits_tls_verdict_) OUTRIDER_TRY(read());  // A TLS alert may give the cause.
       return fail(broken(code));
     }
     written_ += size;

@@ -24,8 +24,8 @@ class RabbitSocket {
 
   int fd() const { return fd_; }
 
-  /// Empty if nothing has come; until then TLS may hold bytes that the descriptor does not show.
-  /// Valid until the next call.
+  /// Returns the bytes received, valid until the next call. Read until the result is empty, because
+  /// TLS may buffer bytes that the file descriptor does not signal.
   Result<std::string_view> read();
 
   /// Writes as much as the kernel takes. It takes all of `output` or, while earlier bytes are
@@ -33,7 +33,7 @@ class RabbitSocket {
   Result<> write(std::string& output);
   std::size_t unwritten() const { return writing_.size() - written_; }
 
-  /// At the close the kernel drops what it has not sent.
+  /// Makes the kernel drop unsent bytes when the socket is closed.
   void discard_unsent() const;
 
  private:

@@ -26,14 +26,14 @@ constexpr int kReadsPerTurnMax = 16;
 constexpr std::size_t kLoggedErrorsMax = 100;
 constexpr milliseconds kRoundPauseFirst{100};
 constexpr milliseconds kRoundPauseMax{2'000};
-/// After a connection that lasted so long, the pauses begin anew.
+/// A connection that lasts this long resets the reconnect backoff.
 constexpr milliseconds kSoundAfter{3'000};
 constexpr milliseconds kRefusalPauseFirst{1'000};
 constexpr milliseconds kRefusedLoginPauseMax{16'000};
-/// Longer, because each new login interrupts the messages that are allowed.
+/// This limit is higher, because each new login interrupts the messages that are permitted.
 constexpr milliseconds kRefusedPermissionPauseMax{60'000};
 
-/// When credentials that were refused may be tried again, if they have not changed.
+/// The backoff before refused credentials are tried again unchanged.
 class RefusalPause {
  public:
   explicit RefusalPause(milliseconds most)
@@ -41,7 +41,7 @@ class RefusalPause {
 
   bool is_over(MonoTime now) const { return now >= end_; }
 
-  /// Each is longer than the last, unless that one is long past.
+  /// Starts a pause, which is longer than the previous one unless that ended long ago.
   void begin(MonoTime now) {
     if (now > end_ + 2 * most_) pauses_.reset();
     end_ = now + pauses_.next();
@@ -123,7 +123,7 @@ class RabbitTransport final : public Transport {
     return true;
   }
 
-  // A forgotten message could close the channel, and the next one would be blamed.
+  // Reconnect if messages are in flight: one could close the channel and get a later one blamed.
   void restart(Now now) override {
     if (channel_.has_messages()) {
       hang_up();
@@ -159,7 +159,7 @@ class RabbitTransport final : public Transport {
     std::unique_ptr<RabbitSocket> socket;
     std::unique_ptr<FdWatch> watch;
     AmqpConnection connection;
-    bool unread = false;               ///< The last turn ended at its limit.
+    bool unread = false;               ///< The last turn stopped reading at kReadsPerTurnMax.
     std::optional<MonoTime> ready_at;  ///< When its channel first took messages.
     MonoTime alarm_seen_at;
   };
@@ -177,7 +177,7 @@ class RabbitTransport final : public Transport {
       channel_.forget_exchanges();
     }
     if (!login_pause_.is_over(now)) {
-      dial_at_ = now + pauses_.next();  // To look for other credentials.
+      dial_at_ = now + pauses_.next();  // Check for new credentials then.
       return;
     }
     hosts_ = access->addresses.size();
@@ -202,7 +202,8 @@ class RabbitTransport final : public Transport {
     AmqpConnection& connection = link_->connection;
     const bool had_alarm = connection.alarm().has_value();
     const std::optional<MonoTime> due = earliest(connection.deadline(), answer_due_at());
-    // Before a timeout too: this turn may have come late, and without a look at the descriptor.
+    // Also read before a timeout: this turn may be late, and the descriptor may not have been
+    // polled.
     if (link_->watch->readable() || link_->unread || (due && now >= *due)) OUTRIDER_TRY(read(now));
     if (channel_.is_retired()) {
       hang_up({ErrorKind::transient, "the relay logs in to RabbitMQ again", {}, "ACCESS_REFUSED"});
@@ -239,9 +240,9 @@ class RabbitTransport final : public Transport {
     return {};
   }
 
-  /// A permission may have ended with the login's token, and then no row is to blame. With the same
-  /// credentials the culprit among several messages is found first: it would only close the next
-  /// channel too, and have the others repeated once more.
+  /// Logs in again after a permission error, which may only mean that the login's token has
+  /// expired. With unchanged credentials, a culprit among several messages is isolated first, or it
+  /// would close the next channel too and duplicate the others again.
   void doubt_login(std::uint16_t closed_channel, MonoTime now) {
     if (channel_.is_retiring()) return;
     const Result<RabbitAccess> access = rabbit_access(pipeline_, resolve_);
@@ -277,7 +278,8 @@ class RabbitTransport final : public Transport {
     logged_.clear();
   }
 
-  /// An alarm has no limit: another connection would be blocked too, and repeat the messages.
+  /// No timeout runs during an alarm: a new connection would be blocked too, and duplicate
+  /// messages.
   std::optional<MonoTime> answer_due_at() const {
     if (!link_->ready_at) return attempt_ends_at_;
     const std::optional<MonoTime> since = channel_.waits_since();
@@ -303,7 +305,7 @@ class RabbitTransport final : public Transport {
     const bool was_ready = link_ && link_->ready_at;
     const bool was_sound = was_ready && now - *link_->ready_at >= kSoundAfter;
     const Error error = at_rabbit_address(address_, std::move(cause));
-    if (link_) static_cast<void>(write());  // The answer to the broker's close.
+    if (link_) static_cast<void>(write());  // Flush the reply to the broker's close.
     drop_link(error);
     trouble_ = describe(error);
     if (logged_.size() >= kLoggedErrorsMax) logged_.clear();
@@ -317,7 +319,7 @@ class RabbitTransport final : public Transport {
     const bool round_over = !was_ready && ++failures_ >= hosts_;
     dial_at_ = round_over || (was_ready && !was_sound) ? now + pauses_.next() : now;
     if (!round_over) return;
-    // A host that was only down may be back at any moment.
+    // Back off only if all hosts refused, since a host that is down may return at any moment.
     if (refusals_ >= hosts_) login_pause_.begin(now);
     failures_ = refusals_ = 0;
     verdict_ = std::exchange(refusal_, std::nullopt);
@@ -325,7 +327,7 @@ class RabbitTransport final : public Transport {
 
   void hang_up(const Error& why = {}) {
     if (link_ && link_->socket->unwritten() == 0) {
-      link_->connection.say_goodbye();  // Spares the broker's log a warning.
+      link_->connection.say_goodbye();  // Avoids a warning in the broker's log.
       static_cast<void>(write());
     }
     drop_link(why);
@@ -353,18 +355,18 @@ class RabbitTransport final : public Transport {
   std::size_t hosts_ = 1;
   std::string address_;
   AmqpLogin login_ = {};
-  std::string access_version_;  ///< Of the latest login.
+  std::string access_version_;  ///< RabbitAccess::version at the latest login.
   RefusalPause login_pause_{kRefusedLoginPauseMax};
   RefusalPause permission_pause_{kRefusedPermissionPauseMax};
   MonoTime dial_at_;
   MonoTime attempt_ends_at_;
   Backoff pauses_{kRoundPauseFirst, kRoundPauseMax, std::random_device()()};
-  std::size_t failures_ = 0;      ///< In this round over the hosts.
-  std::size_t refusals_ = 0;      ///< How many of them refused the settings.
-  std::optional<Error> refusal_;  ///< The last of these.
-  std::optional<Error> verdict_;  ///< For drive() to return.
+  std::size_t failures_ = 0;      ///< Hosts that have failed in this round.
+  std::size_t refusals_ = 0;      ///< Hosts that have refused the settings in this round.
+  std::optional<Error> refusal_;  ///< The latest such refusal.
+  std::optional<Error> verdict_;  ///< The error that drive() returns next.
   std::string trouble_ = "not yet connected to RabbitMQ";
-  std::set<std::string> logged_;  ///< In this outage.
+  std::set<std::string> logged_;  ///< Messages already logged during this outage.
 };
 
 }  // namespace

@@ -1,9 +1,9 @@
-// The Transport to RabbitMQ: one connection at a time, to the first of the hosts that answers.
+// The Transport to RabbitMQ, with one connection at a time to the first host that answers.
 //
-// Nothing blocks the loop: a connection is made on a thread that nobody waits for, and then never
-// waited on. drive() fails, with `configuration`, when no host was reached and one of them refused
-// the settings. A refused permission counts only once a recent login, with the present credentials,
-// has met it. Thread: loop. Limit: 1 MiB of unwritten messages, and one more message.
+// It connects on a detached thread and never blocks the loop. drive() fails with `configuration`
+// when no host was reached and one of them refused the settings. A permission error counts only if
+// it occurs after a recent login with the current credentials. Thread: loop. Limit: 1 MiB of
+// unwritten messages, plus one message.
 #pragma once
 
 #include <functional>
@@ -22,7 +22,7 @@ Result<std::unique_ptr<Transport>> make_rabbitmq_transport(
     EventLoop& loop, const PipelineConfig& pipeline, RabbitSecrets resolve,
     std::function<void(LogLevel, std::string_view)> log);
 
-/// Without a connection. A secret that cannot be resolved is the caller's to report.
+/// Validates the settings without connecting. The caller reports secrets that cannot be resolved.
 Result<> check_rabbitmq_settings(const PipelineConfig& pipeline, const RabbitSecrets& resolve);
 
 }  // namespace outrider

@@ -18,8 +18,8 @@ struct CodeMeaning {
   FaultKind kind;
 };
 
-// Codes come in several spellings (AccessDenied, AccessDeniedException, KMS.AccessDeniedException),
-// so a part in lower case stands for all. The first match counts.
+// Codes have several spellings (AccessDenied, AccessDeniedException, KMS.AccessDeniedException), so
+// they are matched by a lower-case substring. The first match wins.
 constexpr CodeMeaning kCodeMeanings[] = {
     {"throttl", FaultKind::throttled},
     {"requestlimitexceeded", FaultKind::throttled},
@@ -47,7 +47,7 @@ constexpr CodeMeaning kCodeMeanings[] = {
     {"invalidmessagecontents", FaultKind::bad_message},
 };
 
-/// "com.amazonaws.sqs#QueueDoesNotExist" without its namespace; empty for what is no code.
+/// Strips the namespace from "com.amazonaws.sqs#QueueDoesNotExist". Empty if the code is invalid.
 std::string plain_code(const std::string& type) {
   constexpr std::size_t kCodeMax = 80;
   std::string code = type.substr(type.rfind('#') + 1);
@@ -59,7 +59,7 @@ FaultKind meaning_of(const std::string& code, const JsonDom& error, FaultKind ot
   for (const auto& [part, kind] : kCodeMeanings) {
     if (lower.find(part) != lower.npos) return kind;
   }
-  // A queue's own limit has no code of its own.
+  // Exceeding a queue's own size limit has no distinct error code.
   const std::string text = error[error.has("message") ? "message" : "Message"].text();
   const bool too_large = text.find("must be shorter than") != text.npos || text == "MessageTooLong";
   return too_large ? FaultKind::too_large : otherwise;
@@ -94,7 +94,7 @@ SqsFault entry_fault(const JsonDom& failure) {
 
 }  // namespace
 
-// SQS says EmptyBatchRequest. Other servers with its interface call the list a bad parameter.
+// SQS answers EmptyBatchRequest, while compatible servers report an invalid parameter.
 bool SqsFault::only_misses_entries() const {
   const std::string lower = to_lower(code);
   return std::ranges::any_of(std::array{"empty", "parameter", "validation"},

@@ -1,7 +1,8 @@
-// What an answer of SQS means, for a whole request and for each entry of a batch.
+// Interprets an SQS response, for the whole request and for each entry of a batch.
 //
-// Any bytes are valid input. An entry is stored only if the answer says so of it, once. Of an error
-// only the code is kept: SQS's texts may quote a session token or a part of the message. Pure.
+// Any bytes are valid input. An entry counts as stored only if the response lists it exactly once,
+// as successful. Only error codes are kept, because SQS's error texts may quote a session token or
+// part of the message. Pure.
 #pragma once
 
 #include <cstddef>
@@ -17,18 +18,18 @@
 namespace outrider {
 
 struct SqsReply {
-  long status = 0;         ///< 0: there was no answer.
-  std::string body;        ///< Without an answer, why.
+  long status = 0;         ///< The HTTP status, or 0 without a response.
+  std::string body;        ///< Holds the error text if there was no response.
   bool untrusted = false;  ///< The server's certificate was not accepted.
   bool timed_out = false;
 };
 
 struct SqsFault {
   enum class Kind : std::uint8_t {
-    entry_failed,  ///< On SQS's side, or the answer leaves the entry out.
+    entry_failed,  ///< SQS failed internally, or the response omits the entry.
     unavailable,
     throttled,
-    expired,  ///< The credentials.
+    expired,  ///< The credentials have expired.
     login,
     not_subscribed,  ///< The account may not use SQS, or not in this region.
     untrusted,
@@ -41,7 +42,7 @@ struct SqsFault {
     too_large,
   };
 
-  /// It is neither a queue's nor a message's.
+  /// Whether the error affects the whole sink rather than one queue or message.
   bool concerns_all() const {
     return kind == Kind::unavailable || kind == Kind::throttled || refuses_login() ||
            kind == Kind::untrusted || kind == Kind::not_sqs;
@@ -49,8 +50,7 @@ struct SqsFault {
   bool refuses_login() const {
     return kind == Kind::expired || kind == Kind::login || kind == Kind::not_subscribed;
   }
-  /// These two are for a batch without entries. Of an answer that is neither, only a real message
-  /// can tell what it means.
+  /// These two classify the response to an empty probe batch. If neither holds, it is inconclusive.
   bool bars_queue() const { return kind == Kind::missing_queue || kind == Kind::forbidden; }
   bool only_misses_entries() const;
 
@@ -58,18 +58,18 @@ struct SqsFault {
   std::string code;
 };
 
-/// Nothing: the request was carried out, which says nothing of its entries yet.
+/// Returns nullopt if the request succeeded, although its entries may still have failed.
 std::optional<SqsFault> sqs_request_fault(const SqsReply& reply);
 
 struct SqsBatchAnswer {
-  std::optional<SqsFault> fault;  ///< Of the whole request; then it is also each entry's.
-  std::vector<std::optional<SqsFault>> entries;  ///< Nothing: stored.
+  std::optional<SqsFault> fault;  ///< An error of the whole request, which every entry repeats.
+  std::vector<std::optional<SqsFault>> entries;  ///< An entry without an error was stored.
 };
 
-/// For a batch whose entries have the ids 0 to `entries` - 1.
+/// Parses the response to a batch whose entries have the ids 0 to `entries` - 1.
 SqsBatchAnswer read_sqs_batch_answer(const SqsReply& reply, std::size_t entries);
 
-/// For people and for the core.
+/// Converts the error to a Rejection with a message and a hint.
 Rejection explain_sqs_fault(const SqsFault& fault, const SqsTarget& target,
                             std::string_view queue_url);
 

@@ -61,7 +61,7 @@ SqsCall::SqsCall(const SqsTarget& target, const CaCertificates& authorities,
     : handle_(curl_easy_init()), body_(std::move(body)) {
   OUTRIDER_CHECK(handle_ != nullptr, "libcurl is started and has memory");
   set_connection(handle_, target, authorities);
-  // No "Expect:" to turn that header off: libcurl 7 would sign the line that it does not send.
+  // Do not disable the Expect header with "Expect:": libcurl 7 would sign it without sending it.
   add_header("Content-Type: application/x-amz-json-1.0");
   add_header("X-Amz-Target: AmazonSQS." + std::string(action));
   if (!credentials.session_token.empty()) {

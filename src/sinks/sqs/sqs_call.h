@@ -22,13 +22,13 @@ namespace outrider {
 
 inline constexpr std::size_t kSqsReplyBytesMax = std::size_t{256} << 10U;
 
-/// Starts libcurl, and finds the authorities to trust: AWS_CA_BUNDLE, or else the host's.
+/// Initialises libcurl and finds the CA certificates: AWS_CA_BUNDLE, or else the host's.
 Result<CaCertificates> prepare_sqs_calls();
 
 /// As poll_aws_credentials(), and fails for keys that would break an HTTP header.
 Result<std::optional<AwsCredentials>> poll_sqs_credentials(const SqsTarget& target);
 
-/// The body of a SendMessageBatch. One without entries tries login and queue, and stores nothing.
+/// Builds a SendMessageBatch body. An empty batch probes the login and queue, and stores nothing.
 std::string sqs_batch_body(std::string_view queue_url, std::string_view entries = {});
 
 class SqsCall {
@@ -40,13 +40,13 @@ class SqsCall {
   SqsCall& operator=(const SqsCall&) = delete;
 
   void* handle() const { return handle_; }
-  /// Replaces sqs.timeout_ms.
+  /// Overrides sqs.timeout_ms.
   void set_timeout(std::chrono::milliseconds timeout);
 
-  /// Once libcurl has ended the transfer with this CURLcode.
+  /// Returns the reply after libcurl has ended the transfer with CURLcode `code`.
   SqsReply finish(int code);
 
-  /// Blocks.
+  /// Runs the request, blocking until it ends.
   SqsReply perform();
 
  private:

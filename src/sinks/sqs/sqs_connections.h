@@ -1,6 +1,6 @@
-// SqsConnections: many calls at once over kept connections, by libcurl's multi interface.
+// SqsConnections runs concurrent calls on persistent connections, with libcurl's multi interface.
 //
-// Owns the calls under way and the watches of their sockets. Each call ends with one reply, at the
+// Owns the calls in flight and the watches of their sockets. Each call ends with one reply, at the
 // latest by its timeout, unless it is dropped. Thread: loop; nothing blocks.
 #pragma once
 
@@ -21,19 +21,19 @@ class SqsConnections {
  public:
   using Replies = std::vector<std::pair<std::uint64_t, SqsReply>>;
 
-  /// After prepare_sqs_calls().
+  /// Requires an earlier prepare_sqs_calls().
   SqsConnections(EventLoop& loop, std::size_t connections_kept);
   ~SqsConnections();
   SqsConnections(const SqsConnections&) = delete;
   SqsConnections& operator=(const SqsConnections&) = delete;
 
-  /// It begins with the next drive(), which deadline() asks for.
+  /// The call begins in the next drive(), which deadline() requests.
   void start(std::uint64_t number, std::unique_ptr<SqsCall> call);
 
-  /// The calls that have ended, by their numbers.
+  /// Returns the replies of finished calls, with their numbers.
   Replies drive();
 
-  /// Closes the connections of the calls under way, and keeps the idle ones.
+  /// Closes the connections of the calls in flight, and keeps the idle ones.
   void drop_all();
 
   std::optional<MonoTime> deadline() const { return timer_; }
@@ -49,7 +49,7 @@ class SqsConnections {
 
   EventLoop& loop_;
   void* multi_;
-  std::map<void*, Running> running_;  ///< By their handles.
+  std::map<void*, Running> running_;  ///< Keyed by libcurl handle.
   std::map<int, std::unique_ptr<FdWatch>> watches_;
   std::optional<MonoTime> timer_;
 };

@@ -25,7 +25,7 @@ constexpr std::array kOwnAttributes = {kBodyAttribute, kKeyAttribute, kTopicAttr
                                        kHeadersAttribute};
 constexpr JsonEscapes kSqsEscapes{.short_forms = "\"\\\n\r\t", .sanitize = false};
 
-/// The characters of XML 1.0.
+/// SQS accepts only the characters of XML 1.0.
 bool is_sqs_text(std::string_view text) {
   const auto is_control = [](char c) {
     return static_cast<unsigned char>(c) < ' ' && c != '\t' && c != '\n' && c != '\r';
@@ -92,7 +92,7 @@ void add_headers(const std::vector<RecordHeader>& headers, AttributeWriter& attr
   std::vector<const RecordHeader*> plain;
   for (auto header = headers.begin(); header != headers.end(); ++header) {
     if (plain.size() == attributes.room()) break;
-    // Only the first of a name may stand alone, or the order of its values would be lost.
+    // Only the first header of a name may become an attribute, to preserve the order of values.
     if (!header->value.value_or("").empty() && is_attribute_name(header->name) &&
         std::ranges::find(headers.begin(), header, header->name, &RecordHeader::name) == header) {
       plain.push_back(&*header);

@@ -1,7 +1,7 @@
-// A record as an entry of SendMessageBatch, by the rules in docs/SQS.md.
+// Converts a record to a SendMessageBatch entry, by the rules in docs/sinks/sqs.md.
 //
-// What SQS cannot carry as it is gets encoded so that a consumer can restore it; nothing is cut.
-// Only its size can make a record unfit. Pure.
+// Content that SQS cannot carry is encoded reversibly; nothing is truncated. A record can be
+// rejected only for its size. Pure.
 #pragma once
 
 #include <cstddef>
@@ -17,7 +17,7 @@ inline constexpr std::size_t kSqsMessageBytesMax = std::size_t{1} << 20U;
 inline constexpr std::size_t kSqsAttributesMax = 10;
 
 struct SqsEntry {
-  std::string members;   ///< Of the entry's JSON object, all but Id.
+  std::string members;   ///< The members of the entry's JSON object, except Id.
   std::size_t size = 0;  ///< As SQS counts: the body, and each attribute's name, type and value.
 };
 

@@ -1,7 +1,7 @@
-// SqsPace: how many requests may be under way, and when, after throttling and failures.
+// SqsPace limits the requests in flight after throttling and failures.
 //
-// A setback halves the window and pauses; each success widens it by one. Requests that were under
-// way together count as one setback. Pure.
+// A failure halves the window and starts a pause; each success widens it by one. Requests that were
+// in flight together count as one failure. Pure.
 #pragma once
 
 #include <algorithm>
@@ -22,19 +22,19 @@ class SqsPace {
         window_(requests_max),
         backoff_(std::chrono::milliseconds(25), std::chrono::seconds(2), seed) {}
 
-  /// Zero during a pause.
+  /// The number of requests allowed in flight, which is zero during a pause.
   std::size_t window() const { return pause_end_ ? 0 : window_; }
   std::optional<MonoTime> pause_end() const { return pause_end_; }
-  /// Setbacks since the last success.
+  /// The number of failures since the last success.
   std::uint32_t setbacks() const { return backoff_.failures(); }
-  /// To be noted when a request starts, and given back with its result.
+  /// The caller saves this when a request starts, and passes it to set_back() or succeed().
   std::uint64_t round() const { return round_; }
 
   void advance(MonoTime now) {
     if (pause_end_ && now >= *pause_end_) pause_end_.reset();
   }
 
-  /// A refused login seldom mends itself, and each try asks the source of the credentials too.
+  /// A refused login pauses longer: it seldom recovers, and each attempt refetches the credentials.
   static constexpr int kRefusedLoginFactor = 8;
 
   void set_back(std::uint64_t round, MonoTime now, bool refused_login = false) {

@@ -33,7 +33,7 @@ struct SqsProbe {
     return SqsCall(target, authorities, credentials, action, std::move(body)).perform();
   }
 
-  /// Fails for what is not known to be the queue's fault.
+  /// Probes one queue. Errors of the queue go into the result; any other error fails the call.
   Result<SqsQueueFacts> look_at(const std::string& url) const {
     SqsQueueFacts facts{std::string(sqs_queue_name(url))};
     const auto fault = sqs_request_fault(call("SendMessageBatch", sqs_batch_body(url)));

@@ -1,7 +1,7 @@
-// probe_sqs(): what `outrider doctor` wants to know about the login and the queues.
+// probe_sqs() checks the login and the queues for `outrider doctor`.
 //
-// Nothing is stored: the right to send is tried with a batch without entries. A command, not part
-// of the relay: it blocks, and stops with the first question that gets no answer. Errors are facts.
+// It stores nothing: the permission to send is tested with an empty batch. It blocks, and stops at
+// the first request without a response. Errors are returned in SqsFacts.
 #pragma once
 
 #include <cstdint>
@@ -18,18 +18,18 @@ struct SqsQueueFacts {
   std::string name;
   std::optional<Error> fault = {};
   bool missing = false;
-  std::optional<std::int64_t> message_bytes_max = {};  ///< Nothing: its settings may not be read.
+  std::optional<std::int64_t> message_bytes_max = {};  ///< Unset if the attributes cannot be read.
 };
 
 struct SqsFacts {
-  std::optional<Error> unreachable = {};  ///< Also for wrong settings and a refused login.
+  std::optional<Error> unreachable = {};  ///< Also set for invalid settings or a refused login.
   std::string endpoint;
   std::string region;
   bool fifo = false;
   std::vector<SqsQueueFacts> queues;
 };
 
-/// `topics` matter where each has its own queue.
+/// `topics` is needed only if each topic has its own queue.
 SqsFacts probe_sqs(const SqsConfig& config, const std::vector<std::string>& topics);
 
 }  // namespace outrider

@@ -19,9 +19,9 @@ inline constexpr std::size_t kSqsQueueNameMax = 80;
 struct SqsTarget {
   static Result<SqsTarget> of(const SqsConfig& config);
 
-  /// Nothing if the topic makes the queue's name too long.
+  /// Returns nullopt if the topic makes the queue's name too long.
   std::optional<std::string> queue_url(std::string_view topic) const;
-  /// Where the login is tried. With a queue for each topic, it is one that need not exist.
+  /// The queue used to probe the login. With one queue per topic, it need not exist.
   std::string login_queue_url() const { return queue_url("t").value_or(""); }
 
   SqsConfig config;
@@ -31,7 +31,7 @@ struct SqsTarget {
   bool fifo = false;
 };
 
-/// Poison, for a topic that has no queue_url().
+/// The poison error for a topic that has no queue_url().
 Error sqs_name_too_long(std::string_view topic);
 
 /// The last segment of a queue's URL.
@@ -42,7 +42,7 @@ bool is_sqs_group_id(std::string_view text);
 
 Result<> check_sqs_config(const SqsConfig& config);
 
-/// For people; empty if the section is wrong.
+/// The endpoint for display, or empty if the configuration is invalid.
 std::string sqs_endpoint_text(const SqsConfig& config);
 
 }  // namespace outrider

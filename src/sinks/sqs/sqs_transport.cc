@@ -19,17 +19,17 @@
 namespace outrider {
 namespace {
 
-/// A queue's fault is the answer for so long; then the queue is tried again.
+/// How long a queue's error is cached before the queue is probed again.
 constexpr std::chrono::seconds kQueueFaultLifetime{1};
 constexpr std::size_t kLargeRequestBytes = std::size_t{64} * 1024;
 constexpr std::chrono::seconds kCredentialsRecheck{1};
-/// One failed request is no outage.
+/// This many consecutive failures count as an outage.
 constexpr std::uint32_t kSetbacksOfAnOutage = 3;
 
 struct SqsQueue {
   std::string url;
   bool usable = false;
-  bool asked = false;  ///< A batch without entries is waiting or under way.
+  bool asked = false;  ///< An empty probe batch is waiting or in flight.
   std::optional<Rejection> fault = {};
   MonoTime fault_until = {};
   std::size_t batch_bytes_max = kSqsBatchBytesMax;
@@ -37,10 +37,10 @@ struct SqsQueue {
 
 struct SqsBatch {
   SqsQueue* queue = nullptr;
-  std::vector<std::uint64_t> tickets = {};  ///< By the entries' ids.
+  std::vector<std::uint64_t> tickets = {};  ///< Indexed by entry id.
   std::string entries = {};
-  std::size_t size = 0;  ///< As SQS counts.
-  std::size_t held = 0;  ///< As it is sent.
+  std::size_t size = 0;  ///< The size that counts against SQS's limit.
+  std::size_t held = 0;  ///< The size of the encoded entries.
   std::uint64_t round = 0;
   MonoTime sent_at{};
 
@@ -181,7 +181,7 @@ class SqsTransport final : public Transport {
     }
   }
 
-  /// Those at hand serve while newer ones are fetched, unless they have expired.
+  /// The current credentials are used while new ones are fetched, unless they have expired.
   bool has_credentials(Now now) {
     if (now.mono < credentials_at_) return credentials_.has_value();
     Result<std::optional<AwsCredentials>> polled = poll_sqs_credentials(target_);
@@ -283,7 +283,8 @@ class SqsTransport final : public Transport {
   SqsPace pace_;
   GrowingTimeout timeout_;
 
-  SqsQueue login_;  ///< Also the queue of all topics, where they share one.
+  /// The login probe's queue, which is also the only one if topics share a queue.
+  SqsQueue login_;
   std::map<std::string, SqsQueue, std::less<>> queues_;  ///< By topic; at most route.topics_max.
   std::deque<SqsBatch> waiting_;
   std::size_t waiting_entries_ = 0;
@@ -293,8 +294,8 @@ class SqsTransport final : public Transport {
   std::deque<SendOutcome> outcomes_;
 
   std::optional<AwsCredentials> credentials_;
-  MonoTime credentials_at_{};  ///< When to ask for them again.
-  std::string trouble_;        ///< While there is some, no message is taken.
+  MonoTime credentials_at_{};  ///< When to poll the credentials again.
+  std::string trouble_;        ///< No message is taken while this is set.
   std::string setback_;
   std::optional<Error> failure_;
 };

@@ -1,8 +1,8 @@
-// The Transport to Amazon SQS: SendMessageBatch, many requests at once.
+// The Transport to Amazon SQS, which runs concurrent SendMessageBatch requests.
 //
-// A batch without entries tries the login and each queue first, which needs no right beyond
-// sending. Making and destroying it neither connects nor waits. Thread: loop. Limits: below, and
-// sqs.requests_max.
+// An empty batch first probes the login and each queue, which needs only the permission to send.
+// Construction and destruction neither connect nor block. Thread: loop. Limits: the constants
+// below, and sqs.requests_max.
 #pragma once
 
 #include <cstddef>
@@ -15,9 +15,9 @@
 namespace outrider {
 
 inline constexpr std::size_t kSqsBatchEntriesMax = 10;
-/// Of a batch with several entries. SQS takes 1 MiB, but some servers with its interface only this.
+/// The size limit of a multi-entry batch. SQS allows 1 MiB, but some compatible servers only this.
 inline constexpr std::size_t kSqsBatchBytesMax = std::size_t{256} << 10U;
-/// With so much in its requests the transport takes no further message.
+/// The transport takes no more messages while its requests hold this many bytes.
 inline constexpr std::size_t kSqsHeldBytesMax = std::size_t{4} << 20U;
 
 Result<std::unique_ptr<Transport>> make_sqs_transport(EventLoop& loop, const SqsConfig& config);

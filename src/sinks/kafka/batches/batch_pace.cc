@@ -7,28 +7,28 @@ namespace {
 
 using std::chrono::milliseconds;
 
-/// The stream's rate is counted over so many records.
+/// The number of records in one sample of the stream's rate.
 constexpr std::int64_t kDenseRecords = 500;
 constexpr milliseconds kDenseWithin{1'000 * kDenseRecords / stream_rate::kDenseEventsPerSecond};
 constexpr milliseconds kLiveSilence{3};
-/// For up to kFewPartitions; more need longer to fill their batches.
+/// How long a backlog fills its batches. The time scales up beyond kFewPartitions.
 constexpr milliseconds kBacklogGather{50};
 constexpr milliseconds kBacklogGatherMax{1'500};
 constexpr std::int64_t kFewPartitions = 16;
-/// Or each acknowledgement would be followed by a hand-over of its own, which blocks the loop.
+/// Without this pause each acknowledgement would trigger its own hand-over, which blocks the loop.
 constexpr milliseconds kManyPartitionsPause{40};
-/// The source rests now and then while it reads a backlog.
+/// The source pauses briefly now and then while it reads a backlog.
 constexpr milliseconds kBacklogSilence{40};
 
-/// The allowance aims at what the path carries in this part of the timeout.
+/// The allowance targets the bytes that can be delivered in the timeout divided by this.
 constexpr int kAllowancesInTimeout = 3;
 constexpr std::int64_t kSmallestAllowance = 1'024;
 constexpr std::int64_t kLargestAllowance = std::int64_t{1} << 30;
-/// With this allowance no window is too large for the path any more.
+/// From this allowance on, the flow window needs no limit.
 constexpr std::int64_t kAmpleAllowance = std::int64_t{4} * 1024 * 1024;
 constexpr std::chrono::minutes kTimeoutRemembered{5};
 
-/// A batch that is too large costs a producer, so a topic's limit is probed ever more rarely.
+/// An oversized batch forces a producer restart, so probes of a topic's limit back off.
 constexpr std::chrono::seconds kTopicHoldFirst{30};
 constexpr std::chrono::seconds kTopicHoldMax{3'600};
 
@@ -51,8 +51,8 @@ MonoTime BatchPace::due(const Queued& queued) const {
   if (!reading_ || queued.batch_full) return MonoTime::min();
   const bool many = partitions > 2 * kFewPartitions;
   const std::int64_t large = partitions * kBatchBytes;
-  // A transaction has one connection, where each further round over many partitions would make the
-  // next one late. The time only bounds a stream that stalls.
+  // A transaction has one connection, where each extra round of requests delays the next, so wait
+  // for large batches. The deadline only matters if the stream stalls.
   if (transaction_filling_ && (many || !backlog()) && queued.bytes < 2 * large) {
     return added_at_ + stream_rate::kDenseCommitInterval;
   }
@@ -120,7 +120,7 @@ void BatchPace::raise_topic_limit(std::string_view topic, const Batch& batch, Mo
   if (found == topic_limits_.end()) return;
   TopicLimit& limit = found->second;
   if (2 * batch.bytes <= limit.bytes || batch.sent_at < limit.changed_at) return;
-  // Once a raised limit has held, the topic's own limit has probably been raised.
+  // If a raised limit has worked, the topic's setting was probably increased, so probe sooner.
   if (now - limit.changed_at < (limit.raised ? kTopicHoldFirst : limit.hold)) return;
   limit.bytes = std::min(2 * limit.bytes, kLargestAllowance);
   limit.changed_at = now;

@@ -1,11 +1,10 @@
-// BatchPace: when the batches of queued records go, and how large they may be.
+// BatchPace decides when batches are sent and how large they may be.
 //
-// A request costs the broker nearly the same however small it is, and librdkafka needs one for each
-// partition. So a thin stream is sent at once, a dense one every few milliseconds, and a backlog,
-// whose latency does not matter, when its batches are large. But a request must be answered within
-// its timeout, so the batches in flight share an allowance of bytes that follows the path's
-// measured rate (docs/adr/0031). What was learned is handed on to the next producer. Thread: loop.
-// Pure.
+// A request costs the broker nearly the same at any size, and librdkafka needs one per partition.
+// So a thin stream is sent at once, a dense one every few milliseconds, and a backlog when its
+// batches are large. To stay within the request timeout, the batches in flight share an allowance
+// of bytes that follows the measured throughput (docs/adr/0031). The measurements survive a
+// producer restart. Thread: loop. Pure.
 #pragma once
 
 #include <chrono>
@@ -24,15 +23,15 @@ namespace outrider {
 
 class BatchPace {
  public:
-  /// What is worth a request.
+  /// The batch size that justifies the cost of a request.
   static constexpr std::int64_t kBatchBytes = std::int64_t{32} * 1024;
-  /// The allowance of a path about which nothing is known.
+  /// The allowance before any throughput has been measured.
   static constexpr std::int64_t kFirstAllowance = std::int64_t{192} * 1024;
-  /// Each timeout after the first, up to so many, halves the time that the allowance aims at.
+  /// Each timeout after the first, up to this count, halves the allowance's target time.
   static constexpr int kTimeoutsCounted = 4;
 
   struct Settings {
-    /// How long a dense live stream may gather; without a value, a default that suits the path.
+    /// How long a dense live stream waits to fill batches; if unset, a default is used.
     std::optional<std::chrono::microseconds> linger = {};
     /// A request must be answered within this time.
     std::chrono::milliseconds timeout{15'000};
@@ -42,29 +41,29 @@ class BatchPace {
     std::int64_t bytes = 0;
     std::int64_t busy_partitions = 0;
     std::chrono::microseconds round_trip{};
-    bool batch_full = false;  ///< Of some partition that has none in flight.
+    bool batch_full = false;  ///< Some partition has a full batch and none in flight.
   };
 
   /// One batch in flight. Bytes are counted before compression.
   struct Batch {
     std::int64_t bytes = 0;
-    bool full = false;  ///< Its limit left records behind.
+    bool full = false;  ///< The batch hit its limit, and records stayed queued.
     MonoTime sent_at{};
     std::int64_t acknowledged_before = 0;  ///< acknowledged_bytes() when it was sent.
   };
 
   void configure(const Settings& settings) { settings_ = settings; }
 
-  /// `old`: the event was written long ago.
+  /// Counts a queued record. `old` means that its event is part of a backlog.
   void added(bool old, MonoTime now);
-  /// Before due() is asked in a turn. The time that the last turn took is no silence.
+  /// Called each turn before due(), so that the last turn's duration does not count as idle time.
   void turn(MonoTime now) {
     if (std::exchange(added_in_turn_, false)) added_at_ = now;
   }
-  /// Off: no record comes until some are acknowledged.
+  /// While reading is off, no record arrives until some are acknowledged.
   void set_reading(bool on) { reading_ = on; }
   void sent(MonoTime now) { sent_at_ = now; }
-  /// While a Kafka transaction takes records, no reader waits for them.
+  /// Consumers cannot see an open Kafka transaction, so its batches can wait at no cost in latency.
   void set_transaction_filling(bool on) { transaction_filling_ = on; }
 
   StreamRate rate() const {
@@ -74,31 +73,32 @@ class BatchPace {
   bool backlog() const { return rate() == StreamRate::backlog; }
   MonoTime due(const Queued& queued) const;
 
-  /// The limit of a batch when so many are under way at once. One record may always go.
+  /// The size limit of a batch when `under_way` batches are in flight. One record is always
+  /// allowed.
   std::int64_t batch_bytes(std::string_view topic, std::int64_t under_way) const;
-  /// The unacknowledged bytes that the path carries away within about one timeout.
+  /// The bytes that can be delivered within about one timeout.
   std::int64_t open_bytes_max() const;
-  /// The same as a limit for the relay's window, or zero unless there has been a timeout.
+  /// The limit for the flow window: open_bytes_max() after a timeout, otherwise zero.
   std::uint64_t window_bytes_max() const {
     return timeouts_ > 0 ? static_cast<std::uint64_t>(open_bytes_max()) : 0;
   }
   std::int64_t acknowledged_bytes() const { return acknowledged_bytes_; }
-  /// The timeouts that have not been made up for by success.
+  /// The number of recent timeouts, which decays while batches succeed.
   int timeouts() const { return timeouts_; }
 
   void acknowledged(std::string_view topic, const Batch& batch, MonoTime now);
-  /// A request or a transaction has timed out while so many bytes were unacknowledged.
+  /// Shrinks the allowance after a request or transaction timed out with `bytes` unacknowledged.
   void timed_out(std::int64_t bytes, MonoTime now);
   /// The broker has refused a batch of several records for its size.
   void too_large(std::string_view topic, std::int64_t bytes, MonoTime now);
 
  private:
-  /// Of a topic that has refused a batch.
+  /// The batch size limit of a topic that has rejected a batch as too large.
   struct TopicLimit {
     std::int64_t bytes = 0;
-    std::chrono::seconds hold{};  ///< Between two steps up.
+    std::chrono::seconds hold{};  ///< The wait before the limit is raised.
     MonoTime changed_at{};
-    bool raised = false;  ///< Since the last refusal.
+    bool raised = false;  ///< The limit was raised since the last rejection.
   };
 
   void raise_topic_limit(std::string_view topic, const Batch& batch, MonoTime now);
@@ -108,9 +108,9 @@ class BatchPace {
   bool transaction_filling_ = false;
   bool old_ = false;
   bool dense_ = false;
-  bool was_slow_ = false;  ///< The last count; one alone may have been held up by the broker.
+  bool was_slow_ = false;  ///< The last sample was slow; one alone may be the broker's fault.
   bool added_in_turn_ = false;
-  std::int64_t records_ = 0;  ///< Since `counted_from_`.
+  std::int64_t records_ = 0;  ///< Counted since `counted_from_`.
   MonoTime counted_from_{};
   MonoTime added_at_{};
   MonoTime sent_at_{};

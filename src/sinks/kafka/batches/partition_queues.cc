@@ -13,21 +13,21 @@
 namespace outrider {
 namespace {
 
-/// For so long after an acknowledgement, a partition's records are collected until the next turn.
+/// For this long after an acknowledgement, a partition's records are batched until the next turn.
 constexpr std::chrono::seconds kActiveFor{1};
-/// A batch that takes so long is probably being retried, and does not occupy its connection.
+/// A batch that takes this long is probably being retried, and does not occupy its connection.
 constexpr std::chrono::milliseconds kStuckAfter{250};
-/// For one connection. Batches that have gathered go together, which wakes its threads only once.
+/// Batches per connection for a dense stream. Sending them together wakes its threads only once.
 constexpr std::int64_t kGatheredBatches = 32;
-/// Sent as they come, before the turn ends.
+/// Batches per connection that are sent immediately, without waiting for the end of the turn.
 constexpr std::int64_t kDirectBatches = 5;
-/// A batch that fills and one in flight, as the flow gate counts them, in half of its window.
+/// Half of the window must hold one filling and one in-flight batch, with the flow gate's overhead.
 constexpr std::int64_t kBatchesInWindow = 8;
 constexpr std::int64_t kPartitionsInWindowMax = 128;
 /// The fixed fields of a Produce request and its batch, which the client counts against batch.size.
 constexpr std::int64_t kRequestFieldsBytes = 160;
 constexpr std::int64_t kCopyBytesMax = 1 << 20;
-/// Further batches wait inside the client, where no timeout runs.
+/// Batches beyond this number per connection wait inside the client, where no timeout runs.
 constexpr std::int64_t kRequestsOfConnection = 6;
 
 std::int64_t property_bytes(const rd_kafka_conf_t* conf, const char* name) {
@@ -112,8 +112,8 @@ tl::expected<bool, ErrorHandle> PartitionQueues::add(rd_kafka_topic_t* topic,
   return true;
 }
 
-// Added partitions move keys. A record that is still open on a key's old partition might be sent
-// again on the new one, behind its successor, so the topic drains first.
+// Adding partitions remaps keys. An unacknowledged record on a key's old partition could be resent
+// on the new one after its successor, so the topic drains first.
 bool PartitionQueues::resize(Partitions& partitions, rd_kafka_topic_t* topic, std::int32_t count) {
   if (!std::ranges::all_of(partitions, &Partition::idle)) return false;
   partitions.clear();
@@ -130,8 +130,8 @@ PartitionQueues::Broker& PartitionQueues::broker_of(const Partition& partition) 
   return broker;
 }
 
-// Brokers remember each pair of producer and partition for a day, so a partition has its own
-// producer. The first one stands in while that is not ready.
+// Brokers remember each pair of producer and partition for a day, so a partition sticks to one
+// producer. Producer 0 substitutes while that one is not ready.
 PartitionQueues::Route PartitionQueues::route(Partition& partition) {
   if (!partition.slot) partition.slot = broker_of(partition).slots++;
   const std::size_t own = *partition.slot % pool_.size();
@@ -140,7 +140,7 @@ PartitionQueues::Route PartitionQueues::route(Partition& partition) {
   return handle != nullptr ? Route{&partition, own, handle} : Route{&partition, 0, partition.topic};
 }
 
-// For a record that need not wait for the end of the turn.
+// Returns a route if a connection can take a record now, before the end of the turn.
 std::optional<PartitionQueues::Route> PartitionQueues::free_route(Partition& partition) {
   const Broker& broker = broker_of(partition);
   if (!broker.waiting.empty()) return std::nullopt;
@@ -188,7 +188,7 @@ MonoTime PartitionQueues::ready_due() const {
   return pace_.due({queued_.bytes, busy_partitions_, round_trip(), batch_full_});
 }
 
-// Of the farthest broker that has batches.
+// The longest round trip among the brokers in use.
 std::chrono::microseconds PartitionQueues::round_trip() const {
   std::chrono::microseconds longest{};
   for (const auto& [id, broker] : brokers_) longest = std::max(longest, broker.meter.round_trip());
@@ -248,8 +248,9 @@ ErrorHandle PartitionQueues::send_batches(MonoTime now) {
   return client_full_ ? nullptr : std::move(error);
 }
 
-// Behind stuck batches there may be more of their kind, and a sound one must not wait for them all.
-// A broker that is only slow keeps the order of this queue, which is fair; the library's is not.
+// A silent broker gets all waiting batches at once, so that a healthy partition does not wait for
+// each stuck one. A merely slow broker is served from this queue, which is fair, unlike
+// librdkafka's.
 void PartitionQueues::route_waiting(Broker& broker, std::vector<Route>& routes, MonoTime now) {
   const bool regardless = std::exchange(broker.silent, false) || transactional_;
   broker.meter.note_load(broker.batches_total + std::ssize(broker.waiting));
@@ -321,7 +322,7 @@ ErrorHandle PartitionQueues::send_batch(const Route& route) {
   return nullptr;
 }
 
-// A broker does not split a batch, so one over the topic's limit would take sound rows with it.
+// A broker rejects an oversized batch whole, including its valid records.
 std::int64_t PartitionQueues::batch_bytes(const Partition& partition) const {
   const std::string_view topic = rd_kafka_topic_name(partition.topic);
   const auto connections = static_cast<std::int64_t>(pool_.numbers() * brokers_.size());

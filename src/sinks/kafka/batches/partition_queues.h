@@ -1,11 +1,10 @@
-// PartitionQueues: keeps at most one batch in flight per partition, and queues what follows it.
+// PartitionQueues keeps at most one batch in flight per partition, and queues the other records.
 //
 // A broker without state for a producer accepts any sequence number, so a second batch can overtake
-// a first one that failed, and a client cannot know when the broker has dropped that state
-// (docs/adr/0029). A partition keeps to one producer of the pool; while that is busy its batch
-// waits here, and grows. A partition that is stuck does not hold up the
-// others. Must go before the pool. Bounded by the first producer's queue.buffering.max.* settings.
-// Thread: loop.
+// a failed first one, and a client cannot know when the broker has dropped that state
+// (docs/adr/0029). Each partition uses one producer of the pool, and its next batch grows here
+// while that is busy. A stuck partition does not block the others. The pool must outlive this
+// object. Bounded by the first producer's queue.buffering.max.* settings. Thread: loop.
 #pragma once
 
 #include <chrono>
@@ -35,17 +34,17 @@ class PartitionQueues {
  public:
   PartitionQueues(ProducerPool& pool, Partitioner partitioner, BatchPace pace);
 
-  /// Send or queue a record; a partition that it names must exist. `topic` is the first producer's.
-  /// `opaque` comes back with its report. False: nothing was taken, try again after a report.
+  /// Sends or queues a record; an explicit partition must exist. `topic` is the first producer's
+  /// handle, and `opaque` returns in the delivery report. On false, try again after a report.
   tl::expected<bool, ErrorHandle> add(rd_kafka_topic_t* topic, const TopicLimits& limits,
                                       const KafkaRecord& record, std::uintptr_t opaque,
                                       MonoTime now);
 
-  /// Send the batches that are due, as far as connections take them. Null on success.
+  /// Sends as many due batches as the connections allow. Returns null on success.
   ErrorHandle send_batches(MonoTime now);
-  /// When send_batches() has something to do though no report comes.
+  /// When send_batches() is next due if no report arrives.
   std::optional<MonoTime> deadline() const;
-  /// Batches wait for a connection, so every report is worth a turn.
+  /// Whether batches are waiting for a connection, so that every report should wake the loop.
   bool congested() const { return waiting_ > 0; }
   /// The client has freed the records of a delivery event.
   void room_freed() { client_full_ = false; }
@@ -55,20 +54,19 @@ class PartitionQueues {
   /// The broker has acknowledged a record. After any other outcome its partition stays blocked.
   void acknowledged(const rd_kafka_message_t& message, MonoTime now);
 
-  /// The broker has refused a record's batch for its size. True for its largest record, the only
-  /// one that may be too large by itself; the topic's next batches are then half as large.
+  /// Handles a batch that was rejected as too large. Returns true for its largest record, the only
+  /// suspect, and halves the topic's batch size.
   bool refused_for_size(const rd_kafka_message_t& message, MonoTime now);
 
-  /// The records that are queued or in flight, as batches count them.
+  /// The size of all queued and in-flight records, including their overhead in a batch.
   std::int64_t open_bytes() const { return queued_.bytes + in_flight_bytes_; }
   std::int64_t in_flight_bytes() const { return in_flight_bytes_; }
-  /// Some batch in flight has more than one record, or there is more than one.
+  /// Whether more than one record is in flight.
   bool divisible() const { return open_.records - queued_.records > 1; }
-  /// No record was added yet.
   bool unused() const { return topics_.empty(); }
-  /// Walks all partitions.
+  /// Takes time linear in the number of partitions.
   std::optional<BatchInFlight> oldest_in_flight() const;
-  /// Records are open for partitions that a topic of `count` partitions does not have.
+  /// Whether partition `count` or a higher one has records queued or in flight.
   bool open_beyond(const rd_kafka_topic_t* topic, std::int32_t count) const;
 
   /// Records that no producer has been given yet.
@@ -80,7 +78,7 @@ class PartitionQueues {
   struct Queued {
     RecordCopy record;
     std::uintptr_t opaque;
-    std::int64_t batch_bytes;  ///< At least what it adds to a batch.
+    std::int64_t batch_bytes;  ///< An upper bound on the record's size in a batch.
   };
 
   struct Broker;
@@ -89,18 +87,19 @@ class PartitionQueues {
     rd_kafka_topic_t* topic = nullptr;
     std::int32_t number = 0;
     std::int32_t topic_size = 0;
-    std::int32_t leader = -1;              ///< When last seen; an old one only upsets the balance.
-    std::optional<std::size_t> slot = {};  ///< Its number among its leader's; picks the producer.
+    std::int32_t leader = -1;  ///< May be stale, which only affects load balancing.
+    /// The index among its leader's partitions; picks the producer.
+    std::optional<std::size_t> slot = {};
     std::int64_t in_flight = 0;
-    std::size_t producer = 0;      ///< Of the batch in flight.
-    Broker* counted_at = nullptr;  ///< Whose connection that batch occupies.
+    std::size_t producer = 0;      ///< The producer of the batch in flight.
+    Broker* counted_at = nullptr;  ///< The broker whose connection that batch occupies.
     MonoTime due_at{};
-    BatchPace::Batch batch = {};  ///< The one in flight.
+    BatchPace::Batch batch = {};  ///< The batch in flight.
     std::uintptr_t largest = 0;   ///< The opaque of that batch's largest record.
     std::int64_t topic_batch_bytes = INT64_MAX;
     std::int64_t queued_bytes = 0;
     std::int64_t full_at_bytes = INT64_MAX;  ///< The limit of its last batch.
-    MonoTime active_until{};                 ///< A moment after its last acknowledgement.
+    MonoTime active_until{};                 ///< The last acknowledgement plus kActiveFor.
     std::deque<Queued> queue = {};
 
     bool idle() const { return in_flight == 0 && queue.empty(); }
@@ -108,11 +107,11 @@ class PartitionQueues {
   using Partitions = std::deque<Partition>;
 
   struct Broker {
-    std::vector<std::int64_t> batches;      ///< In flight, by producer.
-    std::vector<MonoTime> connected_until;  ///< By producer: a moment after its last answer.
+    std::vector<std::int64_t> batches;      ///< Batches in flight, per producer.
+    std::vector<MonoTime> connected_until;  ///< Each producer's last answer plus kActiveFor.
     std::int64_t batches_total = 0;
     std::size_t slots = 0;
-    std::deque<Partition*> waiting;  ///< Due, and without a connection.
+    std::deque<Partition*> waiting;  ///< Due partitions that wait for a connection.
     RequestMeter meter;
     MonoTime acknowledged_at{};
     bool silent = false;  ///< Its batches are stuck, and it has answered none lately.
@@ -147,22 +146,22 @@ class PartitionQueues {
   ProducerPool& pool_;
   Partitioner partitioner_;
   BatchPace pace_;
-  /// A transaction admits only partitions that have records, so all batches go at once.
+  /// A transaction registers only partitions that have records, so all batches are sent at once.
   const bool transactional_;
   Amount batch_max_;
   Amount open_max_;
   std::int64_t record_bytes_max_;
   std::unordered_map<const rd_kafka_topic_t*, Partitions> topics_;
   std::map<std::int32_t, Broker> brokers_;
-  std::vector<Partition*> ready_;  ///< With records, and neither in flight nor due.
-  std::size_t waiting_ = 0;        ///< At all brokers.
+  std::vector<Partition*> ready_;  ///< Partitions with queued records, neither in flight nor due.
+  std::size_t waiting_ = 0;        ///< The total size of all Broker::waiting.
   bool vacated_ = false;           ///< A connection has become free since the last send.
   std::int64_t busy_partitions_ = 0;
   MonoTime sweep_at_{};
-  Amount open_;  ///< Queued or in flight; bytes of values, as the client counts.
+  Amount open_;  ///< Records queued or in flight. Like librdkafka, it counts only value bytes.
   Amount queued_;
   std::int64_t in_flight_bytes_ = 0;
-  bool batch_full_ = false;  ///< Of a partition in `ready_`.
+  bool batch_full_ = false;  ///< A partition in `ready_` has a full batch.
   bool client_full_ = false;
 };
 

@@ -27,7 +27,7 @@ class PausedPartitions {
     if (!partitions_.empty()) static_cast<void>(rd_kafka_pause_partitions(client_, list_.get()));
   }
 
-  /// `connected`: the producer has just had answers from the leaders of all these partitions.
+  /// `connected` means that the leaders of all these partitions have just answered the producer.
   void resume(bool connected) {
     if (partitions_.empty()) return;
     static_cast<void>(rd_kafka_resume_partitions(client_, list_.get()));

@@ -16,9 +16,9 @@ namespace outrider {
 namespace {
 
 constexpr std::chrono::milliseconds kLookupTimeout{2'000};
-/// After an answer that lacked a topic or some of its partitions.
+/// The pause after a metadata response that lacked a topic or some of its partitions.
 constexpr std::chrono::milliseconds kLookupPause{1'000};
-/// A topic that is newer than a producer's listing goes through the first one for at most so long.
+/// A topic that is missing from a producer's listing uses producer 0 for at most this long.
 constexpr std::chrono::seconds kListingPause{60};
 /// Every producer keeps some kilobytes for each partition of its topics, and walks them all.
 constexpr std::size_t kProducerPartitionsMax = 6'000;
@@ -27,7 +27,7 @@ constexpr std::chrono::seconds kPauseAfterFailure{10};
 constexpr std::chrono::milliseconds kPoolEndWait{100};
 
 std::string cluster_of(rd_kafka_t* client) {
-  char* const id = rd_kafka_clusterid(client, 0);  // Cached; never waits at 0.
+  char* const id = rd_kafka_clusterid(client, 0);  // Reads the cache without blocking.
   if (id == nullptr) return {};
   std::string text = id;
   rd_kafka_mem_free(client, id);
@@ -39,14 +39,14 @@ std::string cluster_of(rd_kafka_t* client) {
 struct ProducerPool::Member {
   struct Topic {
     TopicHandle handle;
-    std::int32_t partitions = 0;  ///< That this producer knows of.
+    std::int32_t partitions = 0;  ///< The count known to this producer.
     std::int32_t wanted = 0;
-    bool asked = false;  ///< The lookup in flight is about it too.
+    bool asked = false;  ///< The look-up in flight includes this topic.
   };
 
   std::optional<BlockingCall<Result<std::unique_ptr<ClientInstance>>>> making;
   std::unique_ptr<ClientInstance> instance;
-  std::unordered_map<const rd_kafka_topic_t*, Topic> topics;  ///< By the first producer's handle.
+  std::unordered_map<const rd_kafka_topic_t*, Topic> topics;  ///< Keyed by producer 0's handle.
   std::optional<MetadataRequest> lookup;
   bool lookup_wanted = false;
   MonoTime lookup_at{};
@@ -65,7 +65,7 @@ ProducerPool::ProducerPool(ClientInstance& first, std::size_t most) : first_(fir
 ProducerPool::~ProducerPool() {
   if (members_.empty()) return;
   for (const auto& member : members_) {
-    // Here and now: nothing of these producers may be sent after their successor's records.
+    // Purge synchronously, so that these producers send nothing after their successor's records.
     if (member != nullptr && member->instance != nullptr) member->instance->purge_all();
   }
   run_detached(
@@ -143,7 +143,7 @@ Result<> ProducerPool::drive_member(Member& member, MonoTime now) {
   return {};
 }
 
-// The name of the bootstrap server may lead elsewhere by now.
+// The bootstrap server's name may resolve to another cluster by now.
 Result<> ProducerPool::check_cluster(const Member& member) const {
   if (cluster_of(member.instance->client()) == cluster_of(first_.client())) return {};
   return fail(ErrorKind::transient, "kafka.bootstrap_servers leads to another cluster now");
@@ -243,7 +243,7 @@ void ProducerPool::purge_unsent() const {
   }
 }
 
-// In turns, so that a busy producer does not starve the others.
+// Producers are polled round-robin, so that a busy one does not starve the others.
 EventHandle ProducerPool::poll(std::size_t& number) {
   for (std::size_t tried = 0; tried < numbers(); ++tried) {
     number = next_polled_++ % numbers();
@@ -259,7 +259,8 @@ ProducerPool::Failure ProducerPool::note_failure(std::size_t number, rd_kafka_re
                                                  MonoTime now) {
   Member& member = *members_.at(number - 1);
   if (code == RD_KAFKA_RESP_ERR__ALL_BROKERS_DOWN && member.served && member.batches == 0) {
-    // Brokers close idle connections. A lookup shows that it can connect again before a batch goes.
+    // Brokers close idle connections. Force a look-up, which proves that the producer can reconnect
+    // before it is given a batch.
     for (auto& [first, topic] : member.topics) topic.partitions = 0;
   } else {
     member.leaving = true;

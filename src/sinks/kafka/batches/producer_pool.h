@@ -1,10 +1,9 @@
-// ProducerPool: the producers that batches may go through; number 0 is the sink's first one.
+// ProducerPool holds the producers that send batches; number 0 is the sink's first producer.
 //
-// The others exist for their connections alone (docs/adr/0031). They are made and destroyed off the
-// loop, and take a topic's batches only when they have seen the same cluster and partitions as the
-// first. They stay while idle, because brokers remember each producer for a day. One that cannot
-// connect takes no more, and goes when it is empty. The first producer and its topic handles must
-// outlive the pool. Thread: loop.
+// The others only add connections (docs/adr/0031). They are created and destroyed off the loop, and
+// serve a topic only after seeing the same cluster and partitions as the first. Idle producers are
+// kept, because brokers remember each one for a day. A producer that cannot connect is drained and
+// removed. The first producer and its topic handles must outlive the pool. Thread: loop.
 #pragma once
 
 #include <cstddef>
@@ -31,8 +30,8 @@ class ProducerPool {
 
   struct Demand {
     std::size_t producers;
-    std::size_t topics;      ///< In use.
-    std::size_t partitions;  ///< Of those topics.
+    std::size_t topics;      ///< Topics in use.
+    std::size_t partitions;  ///< The total over those topics.
   };
 
   struct Failure {
@@ -46,22 +45,22 @@ class ProducerPool {
   ProducerPool(const ProducerPool&) = delete;
   ProducerPool& operator=(const ProducerPool&) = delete;
 
-  /// Makes and ends producers until there are as many as `demand` calls for. An error says why one
-  /// could not be made; the next is tried after a pause. No event of a producer may be held.
+  /// Creates and destroys producers to match `demand`. A failed creation returns its error and is
+  /// retried after a pause. The caller must not hold any producer's event.
   Result<> drive(Demand demand, const std::function<Result<Recipe>()>& recipe, MonoTime now);
   std::optional<MonoTime> deadline() const;
 
-  /// Numbers are below this; some may have no producer at the moment.
+  /// The exclusive upper bound of producer numbers, some of which may be vacant.
   std::size_t numbers() const { return members_.size() + 1; }
   std::size_t most() const { return most_; }
-  /// The producers that there should be. Unlike numbers(), it stays when one of them fails.
+  /// The target number of producers, which does not drop when one fails.
   std::size_t size() const { return size_; }
-  /// The producers that take batches.
+  /// The number of producers that accept batches.
   std::size_t in_use() const;
-  /// Null if there is none with this number.
+  /// Returns null if no producer has this number.
   rd_kafka_t* client(std::size_t number) const;
 
-  /// That producer's handle of a topic with so many partitions; null if it cannot take a batch now.
+  /// Returns producer `number`'s handle for the topic, or null if it cannot take a batch now.
   rd_kafka_topic_t* topic(std::size_t number, rd_kafka_topic_t* first_handle,
                           std::int32_t partitions);
   const rd_kafka_topic_t* first_handle(const rd_kafka_topic_t* handle) const;
@@ -71,9 +70,9 @@ class ProducerPool {
   /// Fails the records that no request carries at the moment.
   void purge_unsent() const;
 
-  /// The next event of any producer, and whose it is; null when all queues are empty.
+  /// Returns the next event of any producer and sets `number`; null when all queues are empty.
   EventHandle poll(std::size_t& number);
-  /// A producer other than the first has lost a connection for this reason.
+  /// Records that an additional producer has lost a connection.
   Failure note_failure(std::size_t number, rd_kafka_resp_err_t code, MonoTime now);
 
   void take_statistics(std::size_t number, ClientStatistics statistics);
@@ -91,10 +90,11 @@ class ProducerPool {
 
   ClientInstance& first_;
   const std::size_t most_;
-  std::vector<std::unique_ptr<Member>> members_;  ///< From number 1 on.
+  std::vector<std::unique_ptr<Member>> members_;  ///< Index 0 is producer 1.
   std::unordered_map<const rd_kafka_topic_t*, const rd_kafka_topic_t*> first_handles_;
   std::size_t size_ = 1;
-  bool lists_ = false;  ///< There are too many topics for a request each.
+  /// Metadata is listed for all topics, because there are too many to query singly.
+  bool lists_ = false;
   std::size_t next_polled_ = 0;
   MonoTime grow_at_{};
   ClientStatistics retired_;

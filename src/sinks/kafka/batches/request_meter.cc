@@ -11,14 +11,14 @@ using std::chrono::microseconds;
 constexpr std::chrono::milliseconds kMoment{50};
 constexpr std::chrono::seconds kPeriod{15};
 constexpr std::int64_t kConnectionRequests = 5;
-/// Fewer than a connection carries, since they are answered in turn.
+/// This is below a connection's limit, because its requests are answered one after another.
 constexpr std::int64_t kBatchesPerProducer = 2;
-/// So long the loop may take to hand over the next batch; also the least wait that is queueing.
+/// The time that the loop may take to hand over the next batch. Longer waits count as queueing.
 constexpr microseconds kTurnTime{2'000};
-/// A broker that answers faster than this is held up by its processors, not by waiting.
+/// A broker that answers faster than this is limited by CPU, not by latency.
 constexpr microseconds kNearRoundTrip{500};
 constexpr std::int64_t kConnectionBatchesMax = 256;
-/// Room to find out that the broker can do more.
+/// Headroom for discovering that the broker can handle more.
 constexpr double kProbeGain = 1.5;
 constexpr double kKeptEachMoment = 0.9;
 
@@ -66,8 +66,7 @@ std::int64_t RequestMeter::connection_batches() const {
   return std::min(kConnectionRequests + 1 + next, kConnectionBatchesMax);
 }
 
-// The spare ones bridge delays on the way. The more partitions take turns, the less they add to a
-// record's wait.
+// Spare batches absorb network jitter. The more partitions there are, the less latency they add.
 std::int64_t RequestMeter::broker_batches() const {
   const double spare = std::sqrt(static_cast<double>(std::max(load_, moment_.load)));
   return std::max<std::int64_t>(std::llround(kProbeGain * per_round_trip_ + spare),

@@ -15,7 +15,7 @@
 namespace outrider {
 namespace {
 
-/// For the tombstone of the session marker. Without it, forget-position may ask for --force.
+/// The wait for the session marker's tombstone, without which forget-position may need --force.
 constexpr std::chrono::milliseconds kUnmarkTimeout{500};
 
 std::string random_name() {
@@ -133,7 +133,7 @@ bool KafkaCheckpointStore::settled_at(Lsn lsn) const {
 Result<> KafkaCheckpointStore::drive(bool records_in_flight) {
   if (failure_) return fail(*failure_);
   if (const KafkaClient::Loss* loss = client_.loss()) {
-    // What the client called fatal while the store was being opened is for people to mend.
+    // A configuration error that ends the producer while the store opens needs an operator.
     const bool opening = client_.exactly_once() && use_.opened && !session_.open();
     if (!opening || loss->error.kind != ErrorKind::configuration) return {};
     return fail(session_.explained(loss->error));
@@ -156,7 +156,7 @@ Result<> KafkaCheckpointStore::drive(bool records_in_flight) {
 }
 
 Result<> KafkaCheckpointStore::write_ahead() {
-  // One at a time, also across open(): a report must not be taken for that of a later checkpoint.
+  // Only one write is in flight, even across open(), so that a report matches its checkpoint.
   if (!config().witness || use_.writes_in_flight > 0) return {};
   const std::optional<Lsn> lsn = schedule_.due(client_.now().mono);
   if (!lsn) return {};
@@ -191,7 +191,7 @@ Result<> KafkaCheckpointStore::drive_transactions(bool records_in_flight) {
   return {};
 }
 
-// False: the queue is full, or the producer is lost.
+// Returns false if the queue is full or the producer is lost.
 Result<bool> KafkaCheckpointStore::write(const ResumePoint& point, Lsn flushed) {
   const StoredPosition position{session_.identity(),    point,   flushed,
                                 client_.exactly_once(), writer_, catalog_};

@@ -1,7 +1,7 @@
-// KafkaCheckpointStore: a slot's checkpoints in the position topic (docs/adr/0013 and 0015).
+// KafkaCheckpointStore keeps a slot's checkpoints in the position topic (docs/adr/0013 and 0015).
 //
-// At least once, a checkpoint is a record of its own, written ahead of the slot. Exactly once, it
-// is the last record of each Kafka transaction, so the store also commits those. Thread: loop.
+// Under at least once, a checkpoint is written separately, ahead of the slot. Under exactly once,
+// it is the last record of each Kafka transaction, so the store also commits those. Thread: loop.
 #pragma once
 
 #include <cstdint>
@@ -17,7 +17,7 @@
 
 namespace outrider {
 
-/// The opaque of a checkpoint's record; no sequence looks like it.
+/// The opaque value of a checkpoint record, which differs from every sequence number.
 constexpr std::uintptr_t kCheckpointOpaque = ~std::uintptr_t{0};
 
 class KafkaCheckpointStore final : public CheckpointStore, public Transactional {
@@ -45,14 +45,14 @@ class KafkaCheckpointStore final : public CheckpointStore, public Transactional 
   void take_answer(rd_kafka_event_t* event);
   void take_report(const rd_kafka_message_t& message);
   void leave_loop();
-  /// It will not be driven until the producer is replaced, so its clients must not wake the loop.
+  /// Keeps the store's clients from waking the loop until the producer is replaced.
   void suspend() { session_.leave_loop(); }
   std::optional<MonoTime> pending_since() const { return pending_since_; }
   std::string trouble() const;
   std::optional<MonoTime> deadline(bool records_in_flight) const;
 
  private:
-  /// What ends with one producer.
+  /// The state that is reset with the producer.
   struct ProducerUse {
     bool opened = false;
     std::uint64_t writes_in_flight = 0;
@@ -68,7 +68,7 @@ class KafkaCheckpointStore final : public CheckpointStore, public Transactional 
   KafkaClient& client_;
   const std::string writer_;
   Session session_;
-  WitnessBook schedule_;  ///< At least once only.
+  WitnessBook schedule_;  ///< Used only under at least once.
   std::string snapshot_;
   std::string catalog_;
   ProducerUse use_;

@@ -26,21 +26,21 @@ class PositionSearch {
   /// Without a system identifier, no unnamed checkpoint is taken over.
   PositionSearch(SlotIdentity identity, std::string source_name);
 
-  /// No value is a tombstone. Fails if another version of Outrider may have written for this slot.
+  /// A missing `value` is a tombstone. Fails if another Outrider version may have used this slot.
   Result<> take(std::string_view key, std::optional<std::string_view> value, std::int64_t offset);
   void clear();
 
-  /// A record or a tombstone of the source's own key was taken, so older records do not matter.
+  /// Whether a record or tombstone with the source's own key was seen, which supersedes older ones.
   bool has_own() const { return newest_.contains(source_name_); }
   bool own_is_tombstone() const { return has_own() && !newest_.at(source_name_).value; }
 
-  /// The answer, once every record that is newer than the source's own was taken.
+  /// The result, valid once every record newer than the source's own has been taken.
   Result<std::optional<StoredPosition>> checkpoint() const;
-  /// The offset after every record that the answer depends on.
+  /// The offset after the last record that checkpoint() depends on.
   std::int64_t end_offset() const;
-  /// Another name under which this server has a checkpoint for the slot; it may be the empty one.
+  /// Another source name, possibly empty, under which this server has a checkpoint for the slot.
   std::optional<std::string> other_name() const;
-  /// Records that no Outrider wrote.
+  /// The number of records that were not written by Outrider.
   std::uint64_t foreign_records() const { return foreign_; }
 
  private:

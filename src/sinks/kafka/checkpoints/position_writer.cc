@@ -33,7 +33,7 @@ Result<std::unique_ptr<PositionWriter>> PositionWriter::create(
   KafkaRecord record;
   record.key = key;
   record.value = value;
-  record.timestamp_ms = 0;  // The client stamps it.
+  record.timestamp_ms = 0;  // librdkafka then sets the current time.
   const ErrorHandle failure =
       hand_over(writer->client_->client(), writer->handle_.get(), kPositionPartition, record, 0);
   if (failure != nullptr) {

@@ -20,7 +20,7 @@ namespace outrider {
 
 class PositionWriter {
  public:
-  /// No value writes a tombstone. Without a loop, use wait().
+  /// A missing `value` writes a tombstone. If `loop` is null, use wait().
   static Result<std::unique_ptr<PositionWriter>> create(EventLoop* loop,
                                                         const ProducerSettings& settings,
                                                         std::string_view key,
@@ -47,7 +47,7 @@ class PositionWriter {
   std::optional<Error> connection_error_;
 };
 
-/// A refused write to the position topic, with what to do about it. No row is ever at fault.
+/// Builds the error and hint for a rejected write to the position topic. It is never `poison`.
 Error position_write_error(rd_kafka_resp_err_t code, const std::string& topic);
 
 }  // namespace outrider

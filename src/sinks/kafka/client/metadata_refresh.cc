@@ -10,9 +10,9 @@
 namespace outrider {
 namespace {
 
-/// Also the request's timeout.
+/// This is also the timeout of the request.
 constexpr std::chrono::milliseconds kRefreshCheckInterval{1'000};
-/// Batches that only queue are overdue too, and an answer about many topics makes them later.
+/// Refreshes back off during a stall, because large responses further delay merely queued batches.
 constexpr std::chrono::milliseconds kStallPauseFirst{500};
 constexpr std::chrono::milliseconds kStallPauseMax{4'500};
 

@@ -20,7 +20,8 @@ class MetadataRefresh {
  public:
   explicit MetadataRefresh(rd_kafka_t* client);
 
-  /// Fails, as transient, when open records have lost their partition: the producer must go.
+  /// Fails with a transient error if unacknowledged records have lost their partition; the producer
+  /// must then be replaced.
   Result<> drive(TopicCatalog& catalog, const PartitionQueues& queues, bool connected, bool stalled,
                  MonoTime now);
   /// The last answer if it came after that time, else null.

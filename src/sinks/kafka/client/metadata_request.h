@@ -1,7 +1,7 @@
 // Asks a broker for topic metadata without blocking the loop.
 //
-// librdkafka 2.0 has only a blocking call for this. A request must go before its client does, which
-// takes at most its timeout. Thread: loop.
+// librdkafka 2.0 has only a blocking call for this. A request must be destroyed before its client,
+// which blocks for at most the request's timeout. Thread: loop.
 #pragma once
 
 #include <chrono>
@@ -22,7 +22,7 @@ struct MetadataAnswer {
 
 using MetadataRequest = BlockingCall<MetadataAnswer>;
 
-/// What a request is about. Without either: all topics that the client has handles of.
+/// The topics of a metadata request. The default is all topics for which the client has handles.
 struct MetadataScope {
   rd_kafka_topic_t* topic = nullptr;
   bool whole_cluster = false;

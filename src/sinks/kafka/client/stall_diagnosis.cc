@@ -12,9 +12,9 @@ namespace {
 constexpr int kSyslogDebug = 7;
 constexpr std::chrono::seconds kStallCheckInterval{1};
 constexpr std::chrono::seconds kRefusalHolds{20};
-/// Longer than a request's timeout, after which a sound producer connects again.
+/// This exceeds the request timeout, after which a healthy producer reconnects.
 constexpr std::chrono::seconds kStrandedAfter{20};
-/// A batch that is given up may be repeated, so it gets more tries while others get through.
+/// Abandoning a batch may duplicate it, so it gets more attempts while other batches succeed.
 constexpr int kTimeoutsMax = 2;
 constexpr int kTimeoutsWithProgressMax = 4;
 /// The client repeats a connection error only every 30 s.
@@ -73,7 +73,7 @@ bool StallDiagnosis::check_due(MonoTime now) {
 }
 
 void StallDiagnosis::watch(std::optional<BatchInFlight> oldest, MonoTime now) {
-  // Early, so that the broker's error is known by the time the batch counts as overdue.
+  // Start watching early, so that the broker's error is known when the batch becomes overdue.
   if (oldest && now - oldest->since < kStallCheckInterval) oldest.reset();
   if (oldest == batch_) return;
   batch_ = std::move(oldest);

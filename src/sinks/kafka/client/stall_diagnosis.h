@@ -23,7 +23,7 @@ struct BatchInFlight {
   std::string topic;
   std::int32_t partition = 0;
   MonoTime since{};
-  std::size_t producer = 0;  ///< Its number in the pool.
+  std::size_t producer = 0;  ///< The producer's number in the pool.
 
   bool operator==(const BatchInFlight&) const = default;
 };
@@ -32,11 +32,11 @@ class StallDiagnosis {
  public:
   static constexpr std::chrono::seconds kOverdue{2};
 
-  /// Call before the client is made. Returns the log level to keep; nothing if the operator has a
-  /// debug log of their own, which is then left alone.
+  /// Call before creating the client. Returns the normal log level, or nullopt if the operator has
+  /// enabled a debug log, which is then left alone.
   static std::optional<int> configure(rd_kafka_conf_t* conf);
   explicit StallDiagnosis(std::optional<int> log_level) : log_level_(log_level) {}
-  /// For every producer: when it is made, and after watch().
+  /// Call for every producer, on creation and after watch().
   void set_log_level(rd_kafka_t* client) const;
 
   /// True once a second; the caller then passes the oldest batch to watch().
@@ -44,20 +44,19 @@ class StallDiagnosis {
   void watch(std::optional<BatchInFlight> oldest, MonoTime now);
   bool stalled() const { return batch_.has_value(); }
 
-  /// True if the line was asked for by this class only, and is not for the relay's log.
+  /// Returns true if only this class requested the line, so that it must not be logged.
   bool take_log_line(rd_kafka_event_t* event, MonoTime now);
   void take_statistics(const ClientStatistics& statistics, MonoTime now);
 
-  /// `metadata` may be null. The text has an error's name in parentheses.
+  /// Explains the stall, with the error name in parentheses. `metadata` may be null.
   std::string reason(const BatchInFlight& batch, const rd_kafka_metadata_t* metadata,
                      std::optional<std::int64_t> in_sync_min, MonoTime now) const;
-  /// The batch has waited for long at a producer other than the first, and the first one sees
-  /// nothing wrong with the partition: that producer's own connection is at fault. Once a second,
-  /// after watch(); `metadata` is recent or null.
+  /// Whether an additional producer's own connection has failed: its batch is long overdue, but
+  /// producer 0 sees a healthy partition. Called after watch(); `metadata` is recent or null.
   bool stranded(const rd_kafka_metadata_t* metadata, std::optional<std::int64_t> in_sync_min,
                 MonoTime now);
-  /// The batch's request has timed out again and again, on connections that the broker had
-  /// accepted. A frozen broker accepts none, so this is a path that is too slow for the batch.
+  /// Whether the batch's request keeps timing out on connections that the broker accepted. A frozen
+  /// broker accepts none, so the network is too slow for the batch.
   bool keeps_timing_out() const;
   /// Some batch was acknowledged.
   void note_progress() { progressed_ = timeouts_ > 0; }
@@ -78,9 +77,9 @@ class StallDiagnosis {
   MonoTime check_at_{};
   std::optional<BatchInFlight> batch_;
   MonoTime explained_at_{};  ///< When `batch_` last had a reason to wait.
-  Note refusal_;             ///< Of `batch_`.
-  int timeouts_ = 0;         ///< Of `batch_`.
-  bool progressed_ = false;  ///< Since the first of them.
+  Note refusal_;             ///< The broker's last error for `batch_`.
+  int timeouts_ = 0;         ///< Request timeouts of `batch_`.
+  bool progressed_ = false;  ///< Some batch was acknowledged after the first timeout.
   Note throttling_;
   Note connection_;
 };

@@ -13,7 +13,7 @@ namespace outrider {
 namespace {
 
 constexpr std::string_view kPackedMark = "outrider-token-failure\t";
-// librdkafka's words (rdkafka_sasl_oauthbearer.c and rdkafka_sasl_oauthbearer_oidc.c).
+// librdkafka's messages (rdkafka_sasl_oauthbearer.c and rdkafka_sasl_oauthbearer_oidc.c).
 constexpr std::string_view kNoTokenEvent = "Failed to acquire SASL OAUTHBEARER token: ";
 constexpr std::string_view kNoTokenLine = "Failed to retrieve OIDC token from \"";
 constexpr std::size_t kAnswerBytesMax = 300;
@@ -37,14 +37,14 @@ std::optional<Error> unpack_token_failure(std::string_view text) {
   const std::size_t mark = text.find(kPackedMark);
   if (mark == text.npos) return std::nullopt;
   std::vector<std::string_view> parts = split_at(text.substr(mark + kPackedMark.size()), '\t');
-  parts.resize(3);  // The library cuts a long text.
+  parts.resize(3);  // librdkafka truncates long texts.
   const bool passes = parts[0] == to_string(ErrorKind::transient);
   return Error{passes ? ErrorKind::transient : ErrorKind::configuration, std::string(parts[1]),
                std::string(parts[2]), kNoTokenCode};
 }
 
 void report_token_failure(rd_kafka_t* client, const Error& error) {
-  // Refused only by a client that does not log in by token.
+  // This fails only for a client that does not log in by token.
   static_cast<void>(
       rd_kafka_oauthbearer_set_token_failure(client, pack_token_failure(error).c_str()));
 }
@@ -94,7 +94,7 @@ bool OidcFailures::take(rd_kafka_t* client, rd_kafka_event_t* event) {
          take_log_line(client, line);
 }
 
-// … token from "URL": ANSWER (STATUS), where a long answer has pushed the status off the line.
+// Parses `… token from "URL": ANSWER (STATUS)`. A long answer truncates the status away.
 bool OidcFailures::take_log_line(rd_kafka_t* client, std::string_view line) {
   const std::size_t begin = line.find(kNoTokenLine);
   const std::size_t url_end = line.find("\": ", begin);

@@ -22,19 +22,20 @@ inline constexpr char kNoTokenCode[] = "NO_TOKEN";
 void report_token_failure(rd_kafka_t* client, const Error& error);
 
 std::string pack_token_failure(const Error& error);
-/// Nothing if the text of an error event is about something else.
+/// Returns nullopt if the error text is not a packed token failure.
 std::optional<Error> unpack_token_failure(std::string_view text);
 
 /// Classifies the failures of librdkafka's own OIDC client. It tells of one twice, by a log line
 /// with the HTTP status and by an error event without, and quotes the endpoint's answer in both.
 class OidcFailures {
  public:
-  /// Nothing unless the configuration logs in by OIDC.
+  /// Returns nullopt unless the configuration logs in by OIDC.
   static std::optional<OidcFailures> of(const rd_kafka_conf_t* conf);
   /// The secrets are masked in case an endpoint repeats them.
   explicit OidcFailures(std::vector<std::string> secrets);
 
-  /// True if the event was such a failure. It has then been reported anew, and must not be shown.
+  /// Returns true if the event was an OIDC failure, which is then re-reported and must not be
+  /// logged.
   bool take(rd_kafka_t* client, rd_kafka_event_t* event);
 
   /// `status` is not above 0 if there was no HTTP answer.

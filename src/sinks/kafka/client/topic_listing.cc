@@ -7,7 +7,7 @@
 namespace outrider {
 namespace {
 
-/// Well within the time for which the client keeps the same answer.
+/// This is well below the time for which librdkafka caches the same response.
 constexpr std::chrono::minutes kListingKept{5};
 
 }  // namespace

@@ -1,8 +1,8 @@
-// TopicListing: all topics of the cluster that one client may see, from a single metadata request.
+// TopicListing holds all topics that one client may see, from a single metadata request.
 //
-// librdkafka sends a request for each new topic handle, unless its cache has the topic, and a
-// listing fills that cache. The answer is dropped after five minutes. Must go before its client,
-// which takes at most kListingTimeout. Thread: loop.
+// librdkafka sends a request for each new topic handle unless the topic is cached, and a listing
+// fills that cache. The listing expires after five minutes. It must be destroyed before its client,
+// which blocks for at most kListingTimeout. Thread: loop.
 #pragma once
 
 #include <chrono>
@@ -15,13 +15,13 @@
 
 namespace outrider {
 
-/// Fewer topics are looked up one by one, since the listing of a large cluster is long.
+/// Below this count, topics are looked up one by one, since listing a large cluster is expensive.
 constexpr std::size_t kListFromTopics = 16;
 constexpr std::chrono::milliseconds kListingTimeout{4'000};
 
 class TopicListing {
  public:
-  /// Those with partitions and without an error.
+  /// The listed topics that have partitions and no error.
   using Topics = std::map<std::string_view, const rd_kafka_metadata_topic_t*>;
 
   /// False for librdkafka 2.3 to 2.9, which cache only topics that they were asked for by name.

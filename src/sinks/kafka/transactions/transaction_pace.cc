@@ -10,10 +10,10 @@ using std::chrono::milliseconds;
 using stream_rate::kDenseCommitInterval;
 
 constexpr microseconds kShortestPause{100};
-/// The events that queued up while the last transaction ended get this part of that time to arrive.
+/// Events that queued up while the last transaction ended get that time divided by this to arrive.
 constexpr int kCatchUpsInEnding = 16;
 constexpr int kBacklogEndings = 6;
-/// A backlog that has neither sent a record nor had one acknowledged for so long is over.
+/// A backlog is over after this long without a record being sent or acknowledged.
 constexpr milliseconds kBacklogOver{150};
 
 }  // namespace

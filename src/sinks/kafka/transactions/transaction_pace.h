@@ -1,10 +1,10 @@
-// TransactionPace: when the open Kafka transaction has been open for long enough.
+// TransactionPace decides when the open Kafka transaction is committed.
 //
-// A delivery.transaction_ms that the user has set is the answer. Otherwise a thin stream is
-// committed as soon as it pauses, because readers wait for that, and a dense one at its first pause
-// 100 ms after the last transaction began to end. Nothing is sent while a transaction ends, so in a
-// backlog it stays open for several times as long as the last one took to end (docs/adr/0031).
-// Thread: loop. Pure.
+// An explicit delivery.transaction_ms takes precedence. Otherwise a thin stream is committed as
+// soon as it pauses, because consumers wait for the commit, and a dense one at its first pause 100
+// ms after the last transaction began to end. While a transaction ends, its batches are still sent
+// but new records wait, so in a backlog it stays open several times as long as the last one took to
+// end (docs/adr/0031). Thread: loop. Pure.
 #pragma once
 
 #include <chrono>
@@ -26,18 +26,18 @@ class TransactionPace {
     active_at_ = produced_at_ = now;
     produced_in_turn_ = true;
   }
-  /// At the start of a turn. Only a whole turn without a record shows that the stream has paused.
+  /// Called at the start of a turn. Only a whole turn without a record counts as a pause.
   void turn(MonoTime now) {
     if (std::exchange(produced_in_turn_, false)) produced_at_ = now;
   }
   void acknowledged(MonoTime now) { active_at_ = now; }
-  /// A transaction that took no more records from `ending_at` on is committed.
+  /// Records the commit of a transaction that stopped taking records at `ending_at`.
   void committed(MonoTime ending_at, MonoTime now);
 
   /// After a lost transaction the next one is short.
   void lost() { ending_took_ = {}; }
 
-  /// For the transaction that got its first record at `begun`.
+  /// Whether the transaction that got its first record at `begun` should end now.
   bool over(MonoTime begun, MonoTime now) const;
   /// When to ask over() again.
   MonoTime due(MonoTime begun) const;
@@ -51,7 +51,7 @@ class TransactionPace {
   bool produced_in_turn_ = false;
   MonoTime produced_at_{};
   MonoTime active_at_{};
-  MonoTime ending_at_{};  ///< Of the last transaction.
+  MonoTime ending_at_{};  ///< When the last transaction stopped taking records.
   MonoTime::duration ending_took_{};
 };
 
