@@ -1,9 +1,9 @@
-// CatalogGate: holds a transaction back until the catalog has been checked past its commit.
+// CatalogGate holds a transaction back until the catalog has been checked past its commit.
 //
-// Any transaction may hold DDL that makes wal2json's table filter too narrow, or makes another
-// table part of the outbox. A prepared probe returns a snapshot and a digest; only a digest that
-// differs from the last look's calls for a full look. Every transaction that the snapshot sees may
-// then pass, so one probe serves a whole backlog. Pure: StreamWatch sends the statements.
+// Any transaction may contain DDL that makes wal2json's table filter too narrow, or adds a table to
+// the outbox. A cheap prepared probe returns a snapshot and a digest, and only a changed digest
+// needs a full catalog check. Every transaction visible in the snapshot may then pass, so one probe
+// serves a whole backlog. Pure: StreamWatch sends the statements.
 #pragma once
 
 #include <chrono>
@@ -32,30 +32,30 @@ class CatalogGate {
   CatalogGate(std::chrono::microseconds pause, std::chrono::microseconds long_pause)
       : pause_(pause), long_pause_(long_pause) {}
 
-  /// Nothing passes before another full look.
+  /// Blocks all transactions until the next full catalog check.
   void reset() { check_ = {}; }
-  /// The prepared statement went with the connection.
+  /// Forgets the prepared statement, which was lost with the connection.
   void connection_lost() { prepared_.clear(); }
 
-  /// False: the transaction waits, and probes are due until it may pass.
+  /// Returns false if the transaction must wait, and schedules probes until it may pass.
   bool admits(std::uint32_t xid, MonoTime now);
-  /// The same for a transaction without an event, which shares a probe with many others.
+  /// Like admits(), but with `long_pause`, for a transaction without events.
   bool admits_later(std::uint32_t xid);
   bool sees(std::uint32_t xid) const { return check_.seen && check_.seen->sees(xid); }
   bool has_looked() const { return check_.seen.has_value(); }
-  /// Nothing: no transaction waits.
+  /// Returns nullopt if no transaction is waiting.
   std::optional<MonoTime> waiting_since() const;
 
   /// When the next probe is due.
   std::optional<MonoTime> deadline() const;
-  /// A full look takes the place of a probe.
+  /// Records the start of a full catalog check, which counts as a probe.
   void looking(MonoTime now) { asked_ = now; }
-  /// `probe`: catalog_probe(). Only after a look.
+  /// Returns the SQL that runs `probe`, from catalog_probe(). Requires an earlier full check.
   std::string ask(const std::string& probe, MonoTime now);
   bool is_unchanged(const std::string& digest) const {
     return has_looked() && digest == check_.digest;
   }
-  /// A look, or a probe that found no change, has checked all that this snapshot sees.
+  /// Admits all transactions visible in `snapshot`, after a full check or an unchanged probe.
   void checked(const std::string& snapshot, const std::string& digest);
 
  private:

@@ -1,8 +1,8 @@
-// CatalogState: what the last good look at the catalog leaves for the next one to compare with.
+// CatalogState is the result of the last successful catalog check, which the next one compares
+// with.
 //
-// It is stored with the position, so that a change made while no relay ran is judged like any
-// other. Pure. Text that cannot be read gives no checkpoint, which the caller treats with
-// suspicion.
+// It is stored in the checkpoint, so that changes made while no relay ran are detected too. Pure.
+// Unreadable text yields no CatalogCheckpoint, which the caller treats as unverified.
 #pragma once
 
 #include <cstdint>
@@ -16,18 +16,18 @@
 
 namespace outrider {
 
-/// The first letter of a trace; a number follows.
+/// A trace is a fact seen in the catalog, encoded as one of these letters and a number.
 enum class TraceKind : char {
   table = 't',          ///< The OID of an outbox table.
-  unrelayed = 'u',      ///< The same, for a pattern's match whose rows bypass the stream.
-  children = 'i',       ///< The same, if it has inheritance children.
-  children_gone = 'e',  ///< The same, if it had some and has none now. ANALYZE erases this.
+  unrelayed = 'u',      ///< The OID of a pattern's match whose rows bypass the stream.
+  children = 'i',       ///< The OID of an outbox table with inheritance children.
+  children_gone = 'e',  ///< The OID of one that has lost all children. ANALYZE erases this.
   rewrite = 'r',        ///< A transaction that rewrote a table, as SET LOGGED does.
   file = 'f',           ///< The new file of a table without TOAST, where TRUNCATE looks the same.
   schema = 's',         ///< The transaction that last altered a schema (wal2json).
   late_child = 'c',     ///< A transaction that published a child after its creation (pgoutput).
   attached = 'a',       ///< A recent transaction that made an existing table a partition or child.
-  loaded = 'l',         ///< The same, at first sight, unless that table is still empty.
+  loaded = 'l',         ///< Like `attached`, when first seen, unless that table is empty.
   trigger = 'g',        ///< The transaction that last altered the event trigger.
   rule = 'n',           ///< A digest of the names and patterns of the outbox tables.
 };
@@ -37,17 +37,17 @@ using Traces = std::set<std::string>;
 inline std::string trace_of(TraceKind kind, const std::string& number) {
   return static_cast<char>(kind) + number;
 }
-/// From a comma-separated list; no item is empty.
+/// Parses a comma-separated list. The result has no empty items.
 Traces parse_traces(std::string_view text);
 /// Whether `traces` has one of this kind that `other` lacks.
 bool has_trace(const Traces& traces, TraceKind kind, const Traces& other = {});
 
 struct CatalogCheckpoint {
   Traces traces;
-  Lsn recorded_since;    ///< The event trigger has missed no DDL since; invalid: not so.
-  std::string bookmark;  ///< How far its log was read. Only the server interprets it.
-  /// Where all this was seen, and the oldest running transaction then: the lower bound of a gap
-  /// found after a restart, when the slot may already have passed it.
+  Lsn recorded_since;    ///< The event trigger's log is complete from here on, if this is valid.
+  std::string bookmark;  ///< How far that log was read. Only the server interprets it.
+  /// The WAL position and the oldest running transaction at the check. They are the lower bound of
+  /// a gap that is found after a restart, when the slot may already have passed it.
   Lsn lsn;
   std::uint32_t xid = 0;
 
@@ -55,16 +55,16 @@ struct CatalogCheckpoint {
 };
 
 struct CatalogState {
-  std::string identity;  ///< identity_of() the last good look; empty: there was none.
+  std::string identity;  ///< identity_of() at the last successful check; empty if there was none.
   std::optional<CatalogCheckpoint> checkpoint;
   Coverage coverage;
 
-  /// Empty without an identity.
+  /// Returns an empty string if there is no identity.
   std::string encode() const;
   static CatalogState decode(std::string_view text);
-  /// Whether the two differ at most in where the catalog was looked at.
+  /// Whether the two states differ at most in the position of the check.
   bool renews(CatalogState before) const;
-  /// Whether the rows of the table with this OID reached the stream at that look.
+  /// Whether the rows of the table with this OID reached the stream at the last check.
   bool relays(const std::string& oid) const;
 
   bool operator==(const CatalogState&) const = default;

@@ -60,7 +60,7 @@ Result<> check_checkpoint_unused(SqlSession& session, const SlotIdentity& slot,
   const std::string load = load_checkpoint_sql(slot, source_name);
   OUTRIDER_TRY(const QueryResult before, session.query(load));
   const Result<LoadedCheckpoint> loaded = take_loaded_checkpoint(before, slot, source_name);
-  // An unnamed checkpoint stays where it is, and no relay can use an unreadable one.
+  // A fallback to the unnamed checkpoint is not deleted, and no relay can use an unreadable one.
   if (!loaded || !loaded->stored || loaded->revision.writer.empty()) return {};
   const StoredPosition& stored = *loaded->stored;
   const std::string& system = stored.identity.system_id;

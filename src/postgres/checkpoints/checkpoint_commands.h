@@ -1,7 +1,7 @@
-// What commands do with outrider.checkpoints: look at it, and forget a checkpoint.
+// Lets commands read outrider.checkpoints and forget a checkpoint.
 //
-// They block. The session leads to checkpoint_dsn(). Only database and slot of an identity name a
-// checkpoint; its system identifier is empty if it is not known. A missing table holds none.
+// All calls block, and need a session on checkpoint_dsn(). Of a SlotIdentity, only database and
+// slot select the checkpoint; the system identifier may be empty. A missing table counts as empty.
 #pragma once
 
 #include <optional>
@@ -14,10 +14,10 @@ namespace outrider {
 
 Result<CheckpointTableFacts> read_checkpoint_facts(SqlSession& session);
 
-/// Whether a relay that logs in like this could keep its checkpoints here.
+/// Checks that a relay with this session's role could store its checkpoints here.
 Result<> check_checkpoint_table(SqlSession& session);
 
-/// As a start would load it.
+/// Reads the checkpoint that a starting relay would load.
 Result<std::optional<StoredPosition>> read_checkpoint(SqlSession& session, const SlotIdentity& slot,
                                                       std::string_view source_name);
 

@@ -112,7 +112,7 @@ std::string checkpoint_table_sql() {
   return without_last_semicolon(sql_file_objects("checkpoints"));
 }
 
-// IF NOT EXISTS asks for the right on the database even where the schema is there.
+// CREATE SCHEMA IF NOT EXISTS needs the CREATE privilege even if the schema exists.
 std::string create_checkpoint_table_sql(const CheckpointTableFacts& facts) {
   return (facts.has_schema ? "" : "CREATE SCHEMA IF NOT EXISTS outrider;\n") +
          checkpoint_table_sql();
@@ -156,7 +156,7 @@ Result<LoadedCheckpoint> take_loaded_checkpoint(const QueryResult& rows, const S
   return loaded;
 }
 
-// An earlier revision than the one that was loaded is what a failover may leave.
+// A failover may roll the row back to an earlier revision than the loaded one, hence the `<=`.
 std::string write_checkpoint_sql(const SlotIdentity& slot, std::string_view source_name,
                                  std::string_view record, const CheckpointRevision& own,
                                  const CheckpointRevision& loaded) {
@@ -171,10 +171,10 @@ std::string forget_checkpoint_sql(const SlotIdentity& slot, std::string_view sou
   return upsert_checkpoint(slot, source_name, {"forgotten", 1}, "NULL") + "c.revision + 1";
 }
 
-// The usual hints speak of the source and its tables.
+// Replaces the default hints, which refer to the source and its tables.
 Error checkpoint_refusal(const ServerError& refusal) {
   Error error = classify_server_error("cannot use the checkpoint table", refusal);
-  // Another relay is creating it at this moment.
+  // These codes mean that another relay is creating the table concurrently.
   const bool raced =
       refusal.sqlstate == "23505" || refusal.sqlstate == "42P06" || refusal.sqlstate == "42P07";
   if (raced) {

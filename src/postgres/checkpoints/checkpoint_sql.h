@@ -2,7 +2,7 @@
 //
 // One row a database, slot and source.name; its checkpoint is the position record that Kafka's
 // topic would hold, with its version, or NULL if it was forgotten. Pure. Errors: `configuration`.
-// Rules: docs/CHECKPOINTS.md.
+// Rules: docs/concepts/checkpoints.md.
 #pragma once
 
 #include <cstdint>
@@ -18,7 +18,7 @@
 namespace outrider {
 
 bool uses_checkpoint_table(const PipelineConfig& config);
-/// Of the database with the table.
+/// The connection string of the database that holds the checkpoint table.
 const SecretText& checkpoint_dsn(const PipelineConfig& config);
 const char* checkpoint_dsn_name(const PipelineConfig& config);
 
@@ -29,25 +29,25 @@ struct CheckpointTableFacts {
   bool read_only = false;
   bool has_schema = false;
   bool has_table = false;
-  bool may_create = false;  ///< What is missing.
+  bool may_create = false;  ///< The role may create the missing schema or table.
   bool may_use = false;
   bool logged = true;
 };
 
 std::string checkpoint_facts_sql();
 CheckpointTableFacts take_checkpoint_facts(const QueryResult& rows);
-/// Passes a table that is missing and may be created, and one on a primary that is read-only now.
+/// Validates the table. A missing one that may be created passes, and so does a read-only primary.
 Result<> judge_checkpoint_facts(const CheckpointTableFacts& facts);
 
 std::string checkpoint_table_sql();
-/// With the schema, if that is missing too.
+/// Also creates the schema if it is missing.
 std::string create_checkpoint_table_sql(const CheckpointTableFacts& facts);
-/// Each *_present_sql() has a row where there is nothing to do.
+/// Each *_present_sql() query returns a row if its object or grant already exists.
 std::string checkpoint_table_present_sql();
 std::string checkpoint_grants_sql(const std::string& role);
 std::string checkpoint_grants_present_sql(const std::string& role);
 
-/// One write of one process.
+/// Identifies one write by one process.
 struct CheckpointRevision {
   std::string writer;
   std::int64_t number = 0;
@@ -57,17 +57,17 @@ struct CheckpointRevision {
 
 struct LoadedCheckpoint {
   std::optional<StoredPosition> stored;
-  CheckpointRevision revision;  ///< Of the row with this very source.name; no writer: no row.
+  CheckpointRevision revision;  ///< Has no writer if this source.name has no row of its own.
 };
 
 std::string load_checkpoint_sql(const SlotIdentity& slot, std::string_view source_name);
-/// A named pipeline without a row goes on from the unnamed checkpoint, if its own server wrote
-/// that. An empty system identifier is any server's.
+/// A named pipeline without a row falls back to the unnamed checkpoint, if its own server wrote
+/// that. An empty system identifier matches any server.
 Result<LoadedCheckpoint> take_loaded_checkpoint(const QueryResult& rows, const SlotIdentity& slot,
                                                 std::string_view source_name);
 
-/// Gives a row if it wrote. It does not if anybody else has written since `loaded`, nor if it comes
-/// late, behind a later one of `own.writer`: so it may be repeated after an unknown outcome.
+/// The statement returns a row if it wrote. It writes nothing after another writer has replaced
+/// `loaded`, or after a later revision of `own.writer`, so it is safe to retry.
 std::string write_checkpoint_sql(const SlotIdentity& slot, std::string_view source_name,
                                  std::string_view record, const CheckpointRevision& own,
                                  const CheckpointRevision& loaded);

@@ -14,7 +14,7 @@ namespace outrider {
 namespace {
 
 constexpr std::chrono::seconds kCheckpointTimeout{30};
-/// Far more than the writes of checkpoints cause, with their page images.
+/// This much WAL cannot come from checkpoint writes alone, even with full-page images.
 constexpr std::uint64_t kForeignWalBytes = std::uint64_t{1} << 20U;
 
 ConnectionOptions checkpoint_connection(const PipelineConfig& config, DsnProvider dsn) {
@@ -54,7 +54,7 @@ class CheckpointTable final : public DrivenCheckpointStore {
 
  private:
   enum class State : std::uint8_t { closed, loading, open, superseded };
-  /// All that ends with the next open(): nothing of an earlier time with the slot is written.
+  /// The state that open() resets, so that nothing from an earlier hold of the slot is written.
   struct Use {
     State state = State::closed;
     SlotIdentity identity;
@@ -81,7 +81,7 @@ class CheckpointTable final : public DrivenCheckpointStore {
   const std::string source_name_;
   const NoteSink note_;
   SqlRunner runner_;
-  bool table_checked_ = false;  ///< On this connection.
+  bool table_checked_ = false;  ///< Reset for each connection.
   CheckpointRevision revision_{random_hex(8), 0};
   std::string snapshot_;
   std::string catalog_;
@@ -103,7 +103,7 @@ void CheckpointTable::note_snapshot(const std::string& snapshot, Now /*now*/) {
   use_.book.changed();
 }
 
-// A renewal names the server's newest transaction, which on an idle one is our last write.
+// On an idle server our own write advances the catalog state, which must not trigger another write.
 void CheckpointTable::note_catalog(std::string_view catalog, Now /*now*/) {
   if (catalog == catalog_) return;
   const bool busy = bytes_between(use_.flushed_written, use_.book.wanted()) >= kForeignWalBytes;
@@ -123,7 +123,7 @@ void CheckpointTable::save(Lsn lsn, SaveMode mode, Now /*now*/) {
   }
 }
 
-// During a snapshot the position is the same, however far its rows are.
+// The position does not change during a snapshot, so also check that no write is pending.
 bool CheckpointTable::settled_at(Lsn lsn) const {
   return use_.exact == lsn && durable() == lsn && !use_.pending_since && !use_.book.deadline();
 }
@@ -167,7 +167,7 @@ Result<> CheckpointTable::send(const std::string& sql, OnRows on_rows, Now now) 
 
 Result<> CheckpointTable::write(Lsn lsn, Now now) {
   const Lsn flushed = use_.book.wanted();
-  // The slot stays put until the snapshot is known to be over: its position names the rows.
+  // The slot must not advance during a snapshot, because its position identifies the rows.
   if (!snapshot_.empty()) lsn = std::min(lsn, flushed);
   const StoredPosition position{
       use_.identity, {lsn, Lsn{}, 0, 0, snapshot_}, flushed, false, revision_.writer, catalog_};
@@ -224,7 +224,7 @@ Result<> CheckpointTable::on_failure(Error error, Now now) {
     use_ = Use{};
     return fail(std::move(error));
   }
-  if (!loading && !use_.pending_since) return {};  // An idle connection.
+  if (!loading && !use_.pending_since) return {};  // Only an idle connection was lost.
   use_.book.lost();
   use_.book.changed();
   runner_.back_off(now);

@@ -1,10 +1,10 @@
-// The CheckpointStore of sinks that cannot keep one: a row of outrider.checkpoints.
+// The CheckpointStore for sinks that cannot store checkpoints: a row of outrider.checkpoints.
 //
-// Writes by the same WitnessBook as Kafka's store, on a session of its own with
-// synchronous_commit=on, and creates the table if it may. The lead of a checkpoint covers the WAL
-// that writing it causes, so an idle pipeline comes to rest. Thread: loop; nothing blocks but name
-// look-up in libpq. Errors of drive(): `configuration` while it is being opened, and `transient` if
-// another relay has written since. All else is retried with backoff and named by trouble().
+// It schedules writes with WitnessBook, like Kafka's store, uses its own session with
+// synchronous_commit=on, and creates the table if permitted. A checkpoint is written far enough
+// ahead to cover its own WAL, so an idle pipeline stops writing. Thread: loop; only libpq's DNS
+// look-up blocks. Errors from drive(): `configuration` while opening, and `transient` if another
+// relay has written since. Other errors are retried with backoff and reported by trouble().
 // Reasons: docs/adr/0033-checkpoints-in-a-table.md.
 #pragma once
 

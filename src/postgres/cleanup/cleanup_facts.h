@@ -21,36 +21,39 @@ struct CleanupMember {
   std::string oid;
   /// The transactions that attached it and its ancestors; empty: it is the outbox table itself.
   std::string attached_by;
-  /// The last of these, unless it is so old that its number says nothing any more.
+  /// The latest of those transactions, or empty if its xid is too old to compare.
   std::string since_xid = {};
 };
 
 /// A part of an outbox table, as table_parts.h describes it.
 struct CleanupLeaf {
-  std::size_t table = 0;  ///< Index into the tables of the same facts.
-  std::string name;       ///< Of the first member, as SQL names it, with its schema.
+  std::size_t table = 0;  ///< An index into CleanupFacts::tables.
+  std::string name;       ///< The first member's schema-qualified SQL name.
   std::string oid;
   std::vector<CleanupMember> members;
-  std::string version;     ///< Changes when its rows may have moved, or are judged differently.
-  std::int64_t pages = 0;  ///< Of the largest member.
+  /// Changes when rows may have moved, or their eligibility may have changed.
+  std::string version;
+  std::int64_t pages = 0;  ///< The size of the largest member.
   std::int64_t writes = 0;
   std::int64_t deletes = 0;
-  std::string ends_at;        ///< Its rows are older than this; empty: it has no end in time.
-  bool is_default = false;    ///< The partition for rows of days that nobody made.
-  bool is_day = false;        ///< Has an end in time, so that it can go as a whole.
-  bool is_over = false;       ///< That end is older than the retention.
-  bool is_young = false;      ///< By its bounds it cannot have a row that is old enough.
-  bool has_triggers = false;  ///< One of them may keep a row that is deleted.
-  bool through_root = false;  ///< Our role has its rights on the outbox table only.
-  std::string bounds;         ///< The answer to part_bounds_sql(), once it was asked.
+  std::string ends_at;        ///< The partition's upper time bound; empty if it has none.
+  bool is_default = false;    ///< This is the default partition.
+  bool is_day = false;        ///< It has an upper time bound, so it can be dropped whole.
+  bool is_over = false;       ///< That bound is older than the retention.
+  bool is_young = false;      ///< Its bounds exclude rows older than the retention.
+  bool has_triggers = false;  ///< A trigger may suppress a DELETE.
+  bool through_root = false;  ///< Our role has privileges only on the outbox table.
+  std::string bounds;         ///< The result of part_bounds_sql(), once it has run.
 
   bool lacks_bounds() const { return through_root && bounds.empty(); }
 };
 
-/// How a match joined the publication. Rows that the same transaction wrote before are not relayed.
+/// How a table that matches a pattern joined the publication. Rows that the same transaction wrote
+/// earlier are not relayed.
 struct CleanupMembership {
-  std::string xid;  ///< Empty: the table has no entry of its own.
-  /// The commands of that transaction between the table's creation and the entry, if it made both.
+  std::string xid;  ///< Empty if the table has no publication entry of its own.
+  /// The range of command ids between creating and publishing the table, if one transaction did
+  /// both.
   std::int64_t first_command = 0;
   std::int64_t end_command = 0;
 };
@@ -58,14 +61,14 @@ struct CleanupMembership {
 /// The column of cleanup.time_column, as the catalog has it now.
 struct TimeColumn {
   std::string name;
-  std::int64_t type = 0;  ///< 0: the table has no such column.
+  std::int64_t type = 0;  ///< Zero if the table has no such column.
   std::int64_t number = 0;
   std::uint32_t altered_by = 0;  ///< The last transaction that wrote its row of pg_attribute.
-  /// It was altered and the table was rewritten, so ALTER TYPE may have given it other values.
+  /// The column was altered and the table rewritten, so ALTER TYPE may have changed its values.
   bool may_be_converted = false;
 
   bool is_time() const { return type == kTimestamptzOid || type == kTimestampOid; }
-  bool lacks_zone() const { return type == kTimestampOid; }  ///< It is then read as UTC.
+  bool lacks_zone() const { return type == kTimestampOid; }  ///< Such values are read as UTC.
   /// "number.type.altered_by"
   std::string stamp() const;
 };
@@ -78,8 +81,8 @@ struct CleanupTable {
   bool by_time = false;  ///< Partitioned by ranges of the time column.
   bool has_processed_at = false;
   bool has_refusals = false;  ///< outrider.polling_refusals may name rows of it.
-  bool is_match = false;      ///< Of a pattern: whatever is wrong with it holds up no other table.
-  bool skipped = false;       ///< A match that is locked, gone or at fault is left out of a round.
+  bool is_match = false;      ///< The table matches a pattern, so its errors block no other table.
+  bool skipped = false;  ///< A match that is locked, dropped or failing is skipped for a round.
   std::optional<Error> fault;
   CleanupMembership membership;
 };
@@ -92,10 +95,10 @@ struct TimeRange {
 
 struct CleanupFacts {
   std::vector<CleanupTable> tables;
-  std::vector<CleanupLeaf> leaves;  ///< Of each table in turn; partitions by time, oldest first.
+  std::vector<CleanupLeaf> leaves;  ///< Grouped by table, with the oldest time partition first.
   std::optional<Error> missing;     ///< Names a listed table that does not exist.
   std::int64_t now_ms = 0;
-  std::int64_t next_xid = 0;  ///< With its epoch.
+  std::int64_t next_xid = 0;  ///< Includes the epoch.
 };
 
 }  // namespace outrider

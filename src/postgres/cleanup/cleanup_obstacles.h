@@ -1,7 +1,7 @@
-// CleanupObstacle: why the clean-up leaves old rows in an outbox table, for status and metrics.
+// CleanupObstacle says why the clean-up leaves old rows in an outbox table, for status and metrics.
 //
-// None of these endangers an event: the rows only stay. Pure: OutboxCleaner finds the causes, and
-// these functions put them into words.
+// No obstacle endangers an event. Pure: OutboxCleaner finds the causes, and these functions build
+// the messages.
 #pragma once
 
 #include <array>
@@ -29,7 +29,7 @@ struct CleanupObstacle {
   Reason reason = Reason::error;
   std::string message;
   std::string hint;
-  std::int64_t rows = 0;  ///< That stay for good for this reason, as far as they were counted.
+  std::int64_t rows = 0;  ///< The rows counted so far that are kept permanently for this reason.
 };
 
 /// In the order of CleanupObstacle::Reason.
@@ -51,10 +51,10 @@ struct TableLeftovers {
   bool behind_mark = false;
   bool is_polled = false;
   bool of_snapshot = false;    ///< The rows that are kept were there when a snapshot was published.
-  std::string partition = {};  ///< One that is over and has a row that must stay.
+  std::string partition = {};  ///< An expired partition with a row that must stay.
 };
 
-/// `verifiable`: `outrider verify` can read the sink.
+/// `verifiable` means that `outrider verify` can read the sink.
 std::vector<CleanupObstacle> table_obstacles(const CleanupTable& table, const TableLeftovers& left,
                                              const CoveredRows& covered, bool verifiable);
 /// How to send the rows that are not known to be published, and what to do then.

@@ -11,7 +11,7 @@ namespace {
 
 struct RowFilters {
   std::uint32_t digest = 0;
-  bool recorded = false;  ///< The event trigger has seen one since the last look.
+  bool recorded = false;  ///< The event trigger has logged a row filter since the last check.
 };
 
 /// A filter that is not allowed is a gap, which the catalog watch reports itself. PostgreSQL gives
@@ -30,8 +30,9 @@ RowFilters allowed_row_filters(const CatalogFacts& seen, const CatalogRules& rul
   return filters;
 }
 
-/// Another table may bring rows of its own. A rewrite renews each row's xmin, by which rows older
-/// than their ATTACH are known. Relays that kept no checkpoint ignored children.
+/// A new table may already have rows. A rewrite renews each row's xmin, which is how rows older
+/// than an ATTACH are recognised. Releases without a CatalogCheckpoint ignored inheritance
+/// children.
 bool tables_have_changed(const CatalogState& before, const CatalogFacts& seen) {
   const Traces old = before.checkpoint ? before.checkpoint->traces : Traces();
   const auto is_new = [&before](const CatalogTable& each) { return !before.relays(each.oid); };
@@ -58,14 +59,13 @@ Coverage coverage_after_look(const CatalogState& before, const CatalogFacts& see
   if (look.missed) {
     coverage.restart(seen.lsn, true);
   } else if (first) {
-    // A run that ended before its first look has noted nothing, which says nothing against older
-    // rows.
+    // An earlier run may have ended before its first check, which is no evidence of a gap.
     if (!look.fresh) coverage.restart(seen.lsn, coverage.gap);
   } else if (!look.fresh && (filters_changed || tables_have_changed(before, seen) ||
                              (!look.recorded && before.identity != identity_of(seen)))) {
     coverage.restart(seen.lsn, true);
   } else if (!has_origin) {
-    coverage.gap = true;  // Rows from before this look may be older than the slot or newer.
+    coverage.gap = true;  // Existing rows may be older or newer than the slot.
   }
   if (coverage.since.is_valid() && coverage.origin.next_xid == 0) coverage.origin = seen.moment;
   coverage.row_filters = filters.digest;

@@ -9,14 +9,14 @@ namespace outrider {
 namespace {
 
 constexpr std::int64_t kLookPagesMax = 512;
-/// The search for reused pages reads so many in a round without finding a row.
+/// The search for reused pages ends for the round after this many pages without a new row.
 constexpr std::int64_t kRoomPagesInVain = 64;
 constexpr std::int64_t kRoomCreditMax = 4'096;
-/// A survey for rows that no look has found waits until they are so many for each page...
+/// A survey for unlocated rows waits until there are this many per page.
 constexpr std::int64_t kWritesPerSurveyedPage = 16;
-/// ...or until it costs a round this share of the table on average, or kSmallPages.
+/// With fewer such rows, the survey waits one round per kSmallPages, but at most this many rounds.
 constexpr std::int64_t kRoundsPerSurveyMax = 200;
-/// Allowed between the clock that dates the rows and the server's.
+/// The tolerated skew between the clock that dates the rows and the server's.
 constexpr std::int64_t kAheadMs = 60'000;
 
 }  // namespace

@@ -1,10 +1,10 @@
-// DueMap: knows when each range of a table's pages has a row to remove, and chooses what to read.
+// DueMap tracks when each page range of a table has a row to remove, and chooses what to read.
 //
-// A survey of the whole table fills the map. After that it reads only ranges that are due, and
-// the places where new rows land: the end of the table, and ranges that had room. The server's
-// count of written rows shows whether that has found them all; if not, another survey follows. The
-// map only chooses pages. The DELETE decides which rows go, so a wrong map can delay a removal but
-// never cause one. Pure. Limits: 24 bytes a range, and at most twice `ranges_max` ranges.
+// A survey, which scans the whole table, fills the map. After that only due ranges are read, and
+// those where new rows land: the end of the table, and ranges with free space. If the server's
+// write count shows that rows were missed, another survey follows. The DELETE decides which rows
+// go, so a wrong map can delay a removal but never cause one. Pure. Limits: 24 bytes per range, and
+// at most twice `ranges_max` ranges.
 #pragma once
 
 #include <cstddef>
@@ -17,11 +17,12 @@ namespace outrider {
 
 class DueMap {
  public:
-  /// Half a megabyte: some milliseconds of the server's time.
+  /// One DELETE covers at most half a megabyte, which takes the server a few milliseconds.
   static constexpr std::int64_t kRemovePagesMax = 64;
   /// A table of this size is surveyed whenever it may have changed.
   static constexpr std::int64_t kSmallPages = 16;
-  /// Even a table whose counters show no writes is surveyed so often, unless rows are kept longer.
+  /// A table without counted writes is still surveyed at this interval, or once per longer
+  /// retention.
   static constexpr std::int64_t kSurveyAnywayMs = 86'400'000;
 
   /// What is known about the table at the start of a round.
@@ -31,8 +32,8 @@ class DueMap {
     std::int64_t pages = 0;
     std::int64_t writes = 0;  ///< The server's count of inserted and updated rows.
     std::int64_t ranges_max = 1;
-    bool spot_check = false;   ///< Look for new rows although the count, which lags, shows none.
-    std::string horizon;       ///< The mark's transaction; empty in polling mode.
+    bool spot_check = false;   ///< Search for new rows even if the lagging write count shows none.
+    std::string horizon;       ///< The xid that the slot has passed; empty in polling mode.
     std::int64_t deletes = 0;  ///< The server's count of deleted rows.
   };
 
@@ -47,27 +48,27 @@ class DueMap {
   /// A range that is not empty.
   struct Found {
     std::int64_t range = 0;
-    std::int64_t rows = 0;       ///< Those that can be removed one day.
-    std::int64_t oldest_ms = 0;  ///< Of these, if there are any.
-    std::int64_t unknown = 0;    ///< Others, which are not known to be published.
-    std::int64_t undated = 0;    ///< Others, which have no time by which they could get old.
+    std::int64_t rows = 0;       ///< Rows that can eventually be removed.
+    std::int64_t oldest_ms = 0;  ///< The time of the oldest such row.
+    std::int64_t unknown = 0;    ///< Rows that are not known to be published.
+    std::int64_t undated = 0;    ///< Rows without a usable time, which never expire.
   };
 
-  /// What stays, as far as it has been seen.
+  /// The remaining rows that the map knows of.
   struct Leftovers {
     std::int64_t unknown = 0;
     std::int64_t undated = 0;
-    bool overdue = false;  ///< Rows that can be removed one day are older than the retention.
-    bool ahead = false;    ///< Such rows are dated in the future.
+    bool overdue = false;  ///< Removable rows are older than the retention.
+    bool ahead = false;    ///< Removable rows are dated in the future.
   };
 
-  /// Forgets the steps of a round that was broken off; what was due is still due.
+  /// Discards the steps of an interrupted round; due ranges stay due.
   void begin_round(Round round);
-  /// Nothing: the round is over. Otherwise call found() or removed() before asking again.
+  /// Returns nullopt when the round is over. After a step, call found() or removed().
   std::optional<Step> next();
-  /// The result of a survey or a look.
+  /// Records the result of a `survey` or `look` step.
   void found(const Step& step, const std::vector<Found>& ranges);
-  /// The result of a removal; nothing if a lock was in its way.
+  /// Records the result of a `remove` step. `rows` is nullopt if a lock blocked it.
   void removed(const Step& step, std::optional<std::int64_t> rows);
   Leftovers leftovers() const;
 
@@ -78,7 +79,7 @@ class DueMap {
     std::int64_t oldest_ms = 0;
     std::uint32_t rows = 0;
     bool has_room = true;
-    bool held = false;  ///< It has old rows that the present horizon does not cover.
+    bool held = false;  ///< The range has expired rows that the current horizon does not cover.
     std::uint32_t unknown = 0;
     std::uint32_t undated = 0;
   };
@@ -102,20 +103,20 @@ class DueMap {
 
   std::optional<std::int64_t> surveyed_ms_;
   std::int64_t rounds_since_survey_ = 0;
-  /// Rows written since the survey that no look has found. Negative while the count lags.
+  /// Rows written since the survey that no step has found. Negative while the write count lags.
   std::int64_t unexplained_ = 0;
-  std::int64_t removed_ = 0;  ///< By the steps of this map.
-  /// The rows that others have deleted, and how many these were at the last survey.
+  std::int64_t removed_ = 0;  ///< Rows removed by this map's steps.
+  /// The number of rows deleted by other sessions, now and at the last survey.
   std::int64_t deleted_by_others_ = 0;
   std::int64_t deleted_at_survey_ = 0;
-  std::int64_t seen_pages_ = 0;    ///< Later pages have not been looked at.
+  std::int64_t seen_pages_ = 0;    ///< Later pages have not been read.
   std::size_t room_at_ = 0;        ///< Where the search for reused pages goes on.
   std::int64_t room_credit_ = 0;   ///< Pages that this search may still read, earned by writes.
-  std::int64_t room_allowed_ = 0;  ///< Of these, in this round.
+  std::int64_t room_allowed_ = 0;  ///< The part of that credit that this round may use.
 
   Phase phase_ = Phase::survey;
   std::size_t at_ = 0;       ///< The next range of the tail or of the sweep.
-  std::size_t run_end_ = 0;  ///< The due ranges at hand are those from `at_` to before this one.
+  std::size_t run_end_ = 0;  ///< The current run of due ranges is [at_, run_end_).
   std::int64_t run_page_ = 0;
   std::int64_t run_removed_ = 0;
   bool run_locked_ = false;

@@ -1,8 +1,8 @@
-// NotedTime: the times of the rows that were there when the clean-up began, which it has to keep.
+// NotedTime holds the times of the rows that predate the clean-up, which must keep them.
 //
-// They come from its first survey, and are stored in the coverage. A pattern's match that could not
-// be read then may hold newer unpublished rows, so it gets times of its own once it can be read.
-// Pure. Limits: one entry for each such table, and one for each table that had rows.
+// The times come from the first survey and are stored in the coverage. A pattern's match that was
+// unreadable then may hold newer unpublished rows, so it gets its own times later. Pure. Limits:
+// one entry for each such table, and one for each table that had rows.
 #pragma once
 
 #include <map>
@@ -12,28 +12,27 @@
 
 namespace outrider {
 
-/// Rows that were dated in the future have a span of their own, or a single one of them would keep
-/// every new row until its time has come.
+/// Future-dated rows get a separate span, or one of them would block the clean-up until its date.
 struct KeptTimes {
   std::string until;  ///< The newest time that was not in the future.
   std::string ahead_from = {};
   std::string ahead_to = {};
 
-  /// From "until" or "until~from~to". Any other text keeps all rows.
+  /// Parses "until" or "until~from~to". Any other text keeps all rows.
   static KeptTimes decode(std::string_view text);
 };
 
 struct NotedTime {
   std::string column;
-  std::string time;  ///< As KeptTimes reads it; empty: nothing was noted.
-  /// By OID, the tables that the first survey left out. The time is empty until they are surveyed.
+  std::string time;  ///< An encoded KeptTimes, or empty before the first survey.
+  /// The times of tables that the first survey skipped, by OID; empty until they are surveyed.
   std::map<std::string, std::string> own_times = {};
-  /// By OID of the tables that had rows, TimeColumn::stamp(). Earlier releases noted none.
+  /// The TimeColumn::stamp() of each table that had rows, by OID. Earlier releases stored none.
   std::optional<std::map<std::string, std::string>> stamps = {};
 
   /// The times that hold for the table with this OID; up to "infinity" if they are not known.
   KeptTimes times_for(const std::string& oid) const;
-  /// For Coverage::rows_after and Coverage::time_columns.
+  /// These encode the values for Coverage::rows_after and Coverage::time_columns.
   std::string encode() const;
   std::string encode_stamps() const;
 

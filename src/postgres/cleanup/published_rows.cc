@@ -14,7 +14,7 @@
 namespace outrider {
 namespace {
 
-/// How far the id of a subtransaction is taken to lie behind that of its transaction, at most.
+/// The assumed maximum distance from a transaction's xid to those of its subtransactions.
 constexpr int kSubtransactionDistanceMax = 1'000;
 /// Transaction ids can be compared only if they are closer than this.
 constexpr std::int64_t kComparableXids = std::int64_t{1} << 31U;
@@ -23,8 +23,8 @@ std::string xid_literal(const std::string& xid) {
   return fmt::format("{}::pg_catalog.xid", quote_literal(xid));
 }
 
-/// The row was written by this recent transaction or by a later one. A frozen row keeps its xmin
-/// while the counter goes round, so one that seems to come from the future is in fact very old.
+/// The condition that a row was written by this recent transaction or a later one. A frozen row
+/// keeps its xmin across wraparound, so an xmin that seems to be in the future is very old.
 std::string written_since(const std::string& xid_sql) {
   return fmt::format(
       "(pg_catalog.age(o.xmin) <= pg_catalog.age({}) AND pg_catalog.age(o.xmin) > (SELECT "
@@ -33,8 +33,8 @@ std::string written_since(const std::string& xid_sql) {
       xid_sql);
 }
 
-/// The row was neither loaded before its table was attached, nor by the transaction that attached
-/// it. With `recheck`, nor while it was detached again since the facts were read.
+/// The condition that a row was written after the transaction that attached its table. With
+/// `recheck`, the table must also not have been reattached since the facts were read.
 std::string written_as_member(std::span<const CleanupMember> members, bool recheck) {
   std::string settled = "0";
   std::string recent;
@@ -72,8 +72,8 @@ std::string marked_by_polling(const CleanupTable& table, std::span<const Cleanup
       starts_as_null_sql("a"), join(oids, ", "));
 }
 
-/// The row was not written by the transaction that published its table. SQL cannot tell whose
-/// subtransaction wrote a row, but those share their numbers of commands with their transaction.
+/// The condition that a row was not written by the transaction that published its table. SQL cannot
+/// find a subtransaction's parent, but the two share one sequence of command ids.
 std::string written_once_published(const CleanupMembership& membership) {
   std::string sql = fmt::format("o.xmin <> {}", xid_literal(membership.xid));
   if (membership.first_command < membership.end_command) {
@@ -115,7 +115,7 @@ std::string later_than_origin(const CleanupTable& table, const ServerMoment& ori
       written_since(xid_literal(std::to_string(static_cast<std::uint32_t>(origin.next_xid)))));
 }
 
-/// Whether the noted times still mean what they meant. If so, the stamps are brought up to date.
+/// Returns whether the noted times are still valid, and if so updates the stamps.
 bool renew_stamps(NotedTime& noted, const CleanupFacts& facts) {
   std::map<std::string, std::string> stamps;
   for (const CleanupTable& table : facts.tables) {
@@ -130,7 +130,7 @@ bool renew_stamps(NotedTime& noted, const CleanupFacts& facts) {
     const std::string now = table.time.stamp();
     const bool same_column = known->second.starts_with(now.substr(0, now.rfind('.') + 1));
     const bool holds = known->second == now || (same_column && !table.time.may_be_converted);
-    // A match that is at fault is judged when it is mended, so that it holds up no other.
+    // A skipped match is checked once it works again, so that it blocks no other table.
     if (!holds && !table.skipped) return false;
     stamps[table.oid] = holds ? now : known->second;
   }
@@ -181,7 +181,7 @@ std::string published_sql(const CleanupTable& table, std::span<const CleanupMemb
   if (!covered.all) {
     tests.push_back(covered.is_surveyed() ? later_than_noted(table, covered.noted, recheck)
                                           : later_than_origin(table, covered.origin));
-    // A row that polling was refused is older than the slot, whatever its time says.
+    // A row that was rejected during polling predates the slot, whatever its time says.
     if (table.has_processed_at) tests.emplace_back("coalesce(o.attempts, 0) = 0");
     if (table.has_refusals) {
       tests.emplace_back(
@@ -235,8 +235,8 @@ std::string attached_by_sql(const std::string& oid) {
       oid);
 }
 
-// By the time an attachment is frozen the catalog watch has long judged it. If it brought rows, the
-// coverage began anew, and their times keep them.
+// Frozen attachments are ignored, because the catalog watch checked them long ago. If one brought
+// rows, the coverage restarted, and their times protect them.
 std::string last_attachment(std::string_view attached_by, std::uint32_t frozen_before,
                             std::uint32_t next_xid) {
   std::optional<std::uint32_t> last;

@@ -20,23 +20,23 @@ namespace outrider {
 /// Which rows the coverage includes. The first member that is set decides; without any, none.
 struct CoveredRows {
   bool all = false;
-  NotedTime noted = {};      ///< Those with other times than the clean-up's first survey found.
-  ServerMoment origin = {};  ///< Those that are newer by both measures.
+  NotedTime noted = {};      ///< Covers rows outside the times that the first survey found.
+  ServerMoment origin = {};  ///< Covers rows that are newer by both xid and time.
 
   bool is_surveyed() const { return all || !noted.time.empty(); }
 };
 
-/// Leaves out what was noted about another time column than the tables have now, or about one that
-/// may have been converted since. The stamps of the result are the present ones.
+/// Ignores noted times if the time column has since been replaced or possibly converted. The result
+/// carries the current stamps.
 CoveredRows covered_rows(const Coverage& coverage, const CleanupFacts& facts,
                          const std::string& time_column);
 
-/// Of these, the ones that the clean-up may remove. Since that cannot be undone, it relies neither
-/// on the server's clock nor on a snapshot, but keeps what its first survey finds.
+/// The covered rows that the clean-up may remove. Deletion is irreversible, so this trusts neither
+/// the server's clock nor a snapshot, and keeps the rows that the first survey found.
 CoveredRows removable_rows(const Coverage& coverage, const CleanupFacts& facts,
                            const std::string& time_column);
 
-/// Whether the rows of this table can be told apart at all.
+/// Whether any row of this table can be recognised as covered.
 bool covers_some(const CoveredRows& covered, const CleanupTable& table);
 
 /// The condition for the rows of these members of `table`. A statement that removes rows passes a
@@ -44,9 +44,9 @@ bool covers_some(const CoveredRows& covered, const CleanupTable& table);
 /// transactions before the mark; polling has no slot and passes an empty one.
 std::string published_sql(const CleanupTable& table, std::span<const CleanupMember> members,
                           const CoveredRows& covered, const std::optional<std::string>& mark = {});
-/// The same without a mark, for all members of a table.
+/// The condition for all members of a table, without a mark.
 std::string published_sql(const CleanupFacts& facts, std::size_t table, const CoveredRows& covered);
-/// The same as a value, for a statement that reads the table under no name or another one.
+/// The condition as a boolean value, for a statement that does not alias the table as `o`.
 std::string published_value_sql(const CleanupFacts& facts, std::size_t table,
                                 const CoveredRows& covered);
 
@@ -56,7 +56,7 @@ std::string starts_as_null_sql(std::string_view attribute);
 std::string row_time_sql(const CleanupTable& table);
 /// The expression for CleanupMember::attached_by.
 std::string attached_by_sql(const std::string& oid);
-/// CleanupMember::since_xid. pg_inherits has no unfrozen row older than `frozen_before`.
+/// Computes CleanupMember::since_xid. pg_inherits has no unfrozen row older than `frozen_before`.
 std::string last_attachment(std::string_view attached_by, std::uint32_t frozen_before,
                             std::uint32_t next_xid);
 

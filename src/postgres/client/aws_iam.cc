@@ -49,7 +49,7 @@ std::optional<std::string> take_conninfo_value(std::string_view& text) {
   return value;
 }
 
-// What cannot be read stays, for libpq to refuse.
+// Unparsable text is kept, so that libpq reports it.
 std::string split_aws_from_pairs(std::string_view text, ConninfoValues& values) {
   std::string rest;
   for (std::size_t equals = text.find('='); equals != text.npos; equals = text.find('=')) {
@@ -105,7 +105,7 @@ Result<> check_aws_parameters(ConninfoValues& values, const std::string& dsn_nam
   if (!parameter_of(values, "password").empty()) {
     return refuse("has both a password and aws_iam=on", "remove one of them");
   }
-  // The token is sent as it is, and whoever reads it can log in.
+  // The token is sent as a cleartext password, so it needs TLS.
   const char* const inherited = std::getenv("PGSSLMODE");
   const std::string& mode =
       values.try_emplace("sslmode", inherited == nullptr ? "require" : inherited).first->second;

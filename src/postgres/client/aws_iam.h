@@ -19,7 +19,7 @@ using ConninfoValues = std::map<std::string, std::string>;
 /// Moves the relay's own parameters to `values` and returns the rest, in key=value or URI form.
 std::string split_aws_parameters(std::string_view dsn, ConninfoValues& values);
 
-/// Checks them against the other parameters, and makes TLS the default of an IAM login.
+/// Validates the aws_* parameters against the others, and makes TLS the default for an IAM login.
 Result<> check_aws_parameters(ConninfoValues& values, const std::string& dsn_name);
 
 struct RdsIam {
@@ -27,11 +27,11 @@ struct RdsIam {
   std::string profile;
 };
 
-/// Removes them from checked `values`. Nothing if they ask for no IAM login.
+/// Removes the aws_* parameters from validated `values`. Returns nullopt unless IAM is on.
 Result<std::optional<RdsIam>> take_aws_parameters(ConninfoValues& values,
                                                   const std::string& dsn_name);
 
-/// A token signed now; nothing while credentials are being fetched.
+/// Returns a newly signed token, or nullopt while credentials are being fetched.
 Result<std::optional<std::string>> poll_rds_password(const RdsIam& iam, WallTime now);
 
 }  // namespace outrider

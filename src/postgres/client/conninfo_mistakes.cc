@@ -90,7 +90,8 @@ bool has_stray_at_sign(std::string_view uri) {
   if (at == kNowhere) {
     return false;
   }
-  // With user and port before it, or no colon at all, it is a database's name.
+  // After a complete user@host:port, or an authority without a colon, "@" may be in a database
+  // name.
   const bool complete = authority.find(':', authority.find('@')) != kNowhere;
   return path.find_first_of("/:", at) != kNowhere || (!complete && authority.find(':') != kNowhere);
 }

@@ -1,8 +1,8 @@
-// Mistakes in a connection string: the forms of other drivers, and passwords that slip their place.
+// Detects mistakes in a connection string: other drivers' formats, and misplaced passwords.
 //
-// libpq takes `host=a;password=b` for a host, and the rest of a password with a "/" for a database;
-// every error and log line would then show it. A mistake is told by its form. Of the string only
-// the names of a scheme or of a parameter before any password are repeated. Pure.
+// libpq reads `host=a;password=b` as a host, and the rest of a password with a "/" as a database,
+// which errors and logs would then show. Messages quote only a scheme, or the name of a parameter
+// that precedes any password. Pure.
 #pragma once
 
 #include <map>
@@ -14,14 +14,14 @@
 namespace outrider {
 
 struct ConninfoMistake {
-  std::string what;  ///< Empty: nothing more is known.
+  std::string what;  ///< Empty if the mistake was not identified.
   std::string hint;
 };
 
 /// Why libpq, which knows `keywords`, could not parse `dsn`.
 ConninfoMistake unreadable_conninfo(std::string_view dsn, const std::set<std::string>& keywords);
 
-/// Whether `values`, which libpq made of `dsn`, cannot be what was meant.
+/// Returns the mistake if `values`, which libpq parsed from `dsn`, cannot be what the user meant.
 std::optional<ConninfoMistake> misread_conninfo(std::string_view dsn,
                                                 const std::map<std::string, std::string>& values);
 

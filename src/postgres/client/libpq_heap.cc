@@ -6,7 +6,7 @@
 
 #include "outrider/base/large_buffers.h"
 
-// Null in the programs that are not linked with mimalloc.
+// These symbols are null in programs that are not linked with mimalloc.
 #pragma weak mi_heap_new
 #pragma weak mi_heap_delete
 #pragma weak mi_heap_visit_blocks

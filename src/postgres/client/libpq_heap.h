@@ -1,9 +1,9 @@
-// LibpqHeap: gives back the pages of one connection's buffers, which libpq enlarges to the largest
+// LibpqHeap releases the pages of one connection's buffers, which libpq grows to the largest
 // message and never shrinks.
 //
-// libpq does not tell where its buffers are. So the calls that enlarge them allocate from a heap of
-// their own, whose large blocks can only be libpq's (docs/adr/0028). Without mimalloc, as under
-// sanitizers, nothing is given back. Thread: the one that created it. No errors.
+// libpq does not expose its buffers, so the calls that grow them allocate from a separate heap,
+// whose large blocks can only be libpq's (docs/adr/0028). Without mimalloc, as under sanitizers,
+// nothing is released. Thread: the one that created it. No errors.
 #pragma once
 
 #include <string_view>
@@ -20,7 +20,7 @@ class LibpqHeap {
   LibpqHeap(const LibpqHeap&) = delete;
   LibpqHeap& operator=(const LibpqHeap&) = delete;
 
-  /// `call` is one libpq call, and keeps no large allocation of ours.
+  /// Runs one libpq call on this heap. `call` must not retain a large allocation of its own.
   template <typename Call>
   int run(const Call& call) {
     void* const before = make_default(thread_heap_);
@@ -32,8 +32,8 @@ class LibpqHeap {
   /// `message` has just come from PQgetCopyData: discards its original in the input buffer.
   void discard_original(std::string_view message);
 
-  /// For a connection without a statement or a result, right after PQconsumeInput, which moves
-  /// what is unread to the front. That front is kept.
+  /// Discards all but the front of each large buffer. Call it on a connection without a statement
+  /// or result, right after PQconsumeInput has moved unread bytes to the front.
   void discard_idle_buffers();
 
  private:

@@ -1,9 +1,8 @@
-// LockWatch: finds out whom a statement that does not return is waiting for.
+// LockWatch finds the sessions that block a slow statement.
 //
-// The waiting connection cannot be asked, so the watch opens a second one the first time that a
-// statement is slow. It names processes and the age of their transactions, never their statements.
-// Owned and driven by a Connection. Thread: loop. It has no errors: if the server cannot be asked,
-// the wait goes unexplained.
+// The blocked connection cannot run queries, so the watch opens a second one when first needed. It
+// reports processes and the age of their transactions, never their statements. Owned and driven by
+// a Connection. Thread: loop. It has no errors: if its query fails, the wait goes unexplained.
 #pragma once
 
 #include <chrono>
@@ -19,9 +18,9 @@ class LockWatch {
   /// `watched`: the options of the connection that may wait.
   LockWatch(EventLoop& loop, const ConnectionOptions& watched);
 
-  /// A statement was sent. Without a `pid`, as behind a pooler, its process is found by its name.
+  /// Starts watching a statement. Without a `pid`, as behind a pooler, it matches application_name.
   void begin(std::optional<int> pid, MonoTime first_look);
-  /// The statement is over. Returns whom it was last seen waiting for, if anybody.
+  /// Stops watching. Returns the last known blockers of the statement, if any.
   std::string end();
   void close();
 
@@ -35,7 +34,7 @@ class LockWatch {
   const OnLockWait tell_;
   SqlRunner runner_;
   std::optional<int> pid_;
-  std::optional<MonoTime> next_look_;  ///< Nothing while no statement runs.
+  std::optional<MonoTime> next_look_;  ///< Unset while no statement runs.
   std::string holders_;
   std::string told_;  ///< The transactions that were reported last, so that each is named once.
 };

@@ -27,7 +27,7 @@ std::unique_ptr<SqlConnection> libpq_connector(EventLoop& loop, ConnectionOption
 
 class SqlRunner {
  public:
-  using Timeout = std::chrono::milliseconds;  ///< Zero: none. Expiry closes the connection.
+  using Timeout = std::chrono::milliseconds;  ///< Zero disables it; expiry disconnects.
   using OnAnswer = std::function<Result<>(Answer, Now)>;
   using OnIdle = std::function<Result<>(Now)>;
 
@@ -36,7 +36,7 @@ class SqlRunner {
   /// Borrows a connection that goes on to COPY. Its owner outlives the runner, and may close it.
   explicit SqlRunner(SqlConnection& connection) : connection_(connection) {}
 
-  /// Only when closed(). Starts to connect, whether or not a retry is due.
+  /// Starts connecting, even if no retry is due. Requires closed().
   Result<> open(Now now, OnIdle on_connected = {});
   /// Sends and receives. When closed() and a retry is due, it first does open(on_connected).
   Result<> poll(Now now, OnIdle on_connected = {});
@@ -45,20 +45,21 @@ class SqlRunner {
   /// poll() and dispatch(), for an owner that treats their errors alike.
   Result<> drive(Now now, OnIdle on_connected = {});
 
-  /// Only when idle(). `then` gets the rows or the server's error, and may be empty. An error
-  /// returned here is the connection's.
+  /// Sends a statement; requires idle(). `then`, which may be empty, gets the rows or the server's
+  /// error. Only connection errors are returned here.
   Result<> submit(const std::string& sql, Now now, Timeout timeout, OnAnswer then);
-  /// With binary parameters and results; the parameters need not outlive the call.
+  /// Sends a statement with binary parameters and results. The parameters need not outlive the
+  /// call.
   Result<> submit(const std::string& sql, const std::vector<SqlParameter>& parameters, Now now,
                   Timeout timeout, OnAnswer then);
-  /// For SQL that holds a user's text: the server refuses more than one statement.
+  /// Sends SQL that contains user text, so that the server rejects more than one statement.
   Result<> submit_single(const std::string& sql, Now now, Timeout timeout, OnAnswer then);
   /// Runs `then` from dispatch() as soon as idle(), in place of any earlier one.
   void when_idle(OnIdle then) { on_idle_ = std::move(then); }
 
   /// Drops the continuations. A statement in flight still runs, and its answer is discarded.
   void cancel();
-  /// cancel(), and disconnect.
+  /// Drops the continuations and disconnects.
   void close();
 
   /// Delays the next retry by the backoff given at construction.
@@ -68,10 +69,10 @@ class SqlRunner {
   MonoTime retry_at() const { return retry_at_; }
 
   bool closed() const { return connection_.state() == SqlConnection::State::closed; }
-  /// Connected, and every answer has been dispatched.
+  /// Whether the runner is connected and has dispatched every result.
   bool idle() const { return connection_.state() == SqlConnection::State::idle && !in_flight_; }
   bool in_flight() const { return in_flight_ && !closed(); }
-  /// When closed(), that of the retry; when idle(), none.
+  /// Returns the retry time while closed(), and nullopt while nothing is pending.
   std::optional<MonoTime> deadline() const;
 
   /// For notifications, pausing and facts about the session. Statements go through submit().

@@ -28,8 +28,8 @@ class BatchLimit {
     }
   }
 
-  /// If a row is overdue by itself, or the broker is at fault, a small batch would only keep the
-  /// sound rows behind it waiting.
+  /// Shrinks the batch after a timeout. If a single row or the broker is the cause, the size is
+  /// reset instead, because a small batch would only delay the other rows.
   void overdue(std::int64_t rows, bool broker_at_fault) {
     rows_ = rows <= 1 || broker_at_fault ? rows_max_ : std::max<std::int64_t>(rows / 8, 1);
   }

@@ -24,7 +24,7 @@ bool holds_count(const ColumnTraits& column) {
          column.type == kFloat8Oid;
 }
 
-/// Such a column says "not processed" by false or 0 as well as by NULL.
+/// In a flag column, false or 0 means "not processed", as NULL does.
 bool is_flag(const ColumnTraits& column) {
   return column.type == kBoolOid ||
          (column.is_integer() && (column.not_null || column.has_default));

@@ -1,8 +1,7 @@
-// Bookkeeping: the columns in which polling notes what became of a row, and the SQL for their
-// values.
+// Bookkeeping describes the columns in which polling records a row's outcome, and builds their SQL.
 //
-// The columns are recognised by name and may be missing. Each is written as its type and length
-// allow, because a note that the table refuses would undo the marks of a whole batch. Pure.
+// The columns are recognised by name and may be missing. Values are fitted to each column's type
+// and length, because one rejected value would roll back the marks of a whole batch. Pure.
 #pragma once
 
 #include <cstdint>
@@ -32,7 +31,7 @@ struct ColumnTraits {
   bool is_text() const { return type == kTextOid || type == kVarcharOid || type == kBpcharOid; }
 };
 
-/// The SQL text of what a new row gets in the column of this pg_attribute row. It locks no table.
+/// The SQL expression for the default of the column with this pg_attribute row. It locks no table.
 std::string column_default_sql(std::string_view attribute);
 
 const ColumnTraits* find_traits(std::span<const ColumnTraits> columns, std::string_view name);
@@ -47,24 +46,24 @@ struct Bookkeeping {
 
   static Bookkeeping of(std::span<const ColumnTraits> columns);
 
-  /// Refusals are noted in the row itself; otherwise in outrider.polling_refusals.
+  /// Whether rejections are recorded in the row itself, rather than in outrider.polling_refusals.
   bool notes_refusals() const { return attempts && retry_after; }
   /// Whether `processed` can tell a new row from a published one, and can take a mark.
   bool can_mark() const;
   /// Whether the default of `processed` leaves a new row unmarked.
   bool new_rows_wait() const;
-  /// The default with which it does.
+  /// The value of `processed` that leaves a row unmarked.
   const char* waiting_value() const;
   /// Whether the mark is a time in `processed_at`, which the clean-up needs.
   bool marks_with_time() const;
 
   /// The condition that a row is not processed. `row` is empty, or an alias with its dot.
   std::string waits(std::string_view row = {}) const;
-  /// The same for a value of `processed` that was read.
+  /// Whether this value of `processed` means that the row is not processed.
   bool waits_with(const ColumnValue& value) const;
   /// The assignment that marks a row as processed.
   std::string mark() const;
-  /// A timestamptz expression as the type in which refusals have their time.
+  /// Converts a timestamptz expression to the type in which the retry time is stored.
   std::string as_retry_time(const std::string& time) const;
   /// The highest count that `attempts` can hold.
   std::int64_t attempts_limit() const;

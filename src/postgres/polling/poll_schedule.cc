@@ -10,7 +10,7 @@ using std::chrono::milliseconds;
 /// How long a relay waits before it asks for free lanes again.
 constexpr milliseconds kContentionFirst{4};
 constexpr milliseconds kContentionMax{500};
-/// So many queues are skipped at most, each for about kLongPause.
+/// At most this many queues are skipped, each for about kLongPause.
 constexpr std::size_t kBlockedMax = 20'000;
 /// The figures about refused rows are not older than this.
 constexpr std::chrono::seconds kCheckEvery{10};
@@ -30,7 +30,7 @@ void PollSchedule::pause(Now now, milliseconds delay) {
   if (next_retry_ && *next_retry_ > now.mono) {
     wake_at_ = std::min(wake_at_, *next_retry_);
   } else if (next_retry_) {
-    next_retry_.reset();  // It became due meanwhile: check again.
+    next_retry_.reset();  // The retry is already due, so check now.
     wake_at_ = now.mono;
   }
 }
@@ -75,18 +75,18 @@ void PollSchedule::on_taken(const Taken& taken, Now now) {
     }
   }
   if (taken.gate.changed) {
-    expects_rows_ = true;  // Once the table has been examined again.
+    expects_rows_ = true;  // Poll again after the table is reinspected.
   } else if (taken.held) {
     contention_.reset();
-    expects_rows_ = true;  // There may be more behind them.
+    expects_rows_ = true;  // More rows may follow this batch.
   } else if (taken.gate.paused || taken.gate.by_log) {
     pause(now, kLongPause);
-    checked_at_ = MonoTime{};  // So that a check finds out why.
+    checked_at_ = MonoTime{};  // Force a check, which finds the reason.
   } else if (taken.found && blocked_.size() < kBlockedMax) {
-    expects_rows_ = true;  // Without the blocked queues.
+    expects_rows_ = true;  // Poll again without the blocked queues.
   } else if (taken.gate.missed > 0 || !blocked_.empty()) {
     blocked_.clear();
-    pause(now, contention_.next());  // Others hold what there is.
+    pause(now, contention_.next());  // Other sessions hold all waiting rows.
   } else {
     const bool notified = expects_rows_;
     empty_at_ = sent_at_;

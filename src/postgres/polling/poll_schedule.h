@@ -17,12 +17,12 @@ namespace outrider {
 
 class PollSchedule {
  public:
-  /// After rows were given back, or while somebody changes over to the log.
+  /// The pause after rows were released unpublished, or during a change-over to WAL mode.
   static constexpr std::chrono::milliseconds kLongPause{1'000};
 
   struct Taken {
     PollingGate gate;
-    bool found = false;  ///< Any row, even one that another session has locked.
+    bool found = false;  ///< Some row was found, possibly locked by another session.
     bool full = false;
     std::size_t rows = 0;
     bool held = false;  ///< There are rows to publish.
@@ -52,7 +52,7 @@ class PollSchedule {
   bool has_rows_left() const { return rows_left_ || has_refused(); }
 
   MonoTime due_at() const { return expects_rows_ ? MonoTime{} : wake_at_; }
-  /// Rows are expected, and the last check is recent enough to skip the next.
+  /// Whether rows are expected and the last check is recent enough to skip the next.
   bool may_take(Now now) const;
   std::uint32_t lanes_max() const { return backlog_ ? kLanesOfOne : kLanes; }
   /// Queues that a take skips, since another session has locked a row of each.
@@ -65,14 +65,14 @@ class PollSchedule {
 
  private:
   std::chrono::milliseconds interval_;
-  Backoff contention_;  ///< Other relays hold the lanes that have work.
+  Backoff contention_;  ///< Applies while other relays hold the lanes that have rows.
   bool expects_rows_ = false;
   bool rows_left_ = false;
   bool backlog_ = false;  ///< The last batch was full.
   std::vector<std::string> blocked_;
-  MonoTime blocked_at_{};  ///< When the last of them was found.
+  MonoTime blocked_at_{};  ///< When `blocked_` last grew.
   MonoTime wake_at_{};
-  std::optional<MonoTime> next_retry_;  ///< Of the refused row that is due first.
+  std::optional<MonoTime> next_retry_;  ///< When the next rejected row is due.
   std::optional<PollingLook> check_;
   MonoTime checked_at_{};
   MonoTime sent_at_{};

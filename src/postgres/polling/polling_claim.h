@@ -17,7 +17,7 @@ namespace outrider {
 
 /// What a conninfo says of the database, without role and options.
 std::string database_address(const std::string& conninfo);
-/// The refusal of two pipelines that both poll `what`.
+/// The error for two pipelines that both poll `what`.
 Error polled_twice(const std::string& one, const std::string& other, const std::string& what);
 
 class PollingClaim {
@@ -29,12 +29,12 @@ class PollingClaim {
 
   /// From now on other pipelines are checked against this one.
   void announce();
-  /// After a failure the claim still holds against pipelines that have not started polling, so that
-  /// of two that start together neither wins.
+  /// Withdraws the claim. After a failure it still blocks pipelines that have not started polling,
+  /// so that two conflicting pipelines that start together both fail.
   void retire(bool failed);
 
-  /// Fails if another pipeline polls the table or one of its relatives. `running`: this pipeline
-  /// has been polling already.
+  /// Fails if another pipeline polls the table, or an ancestor or descendant. `running` means that
+  /// this pipeline is already polling.
   Result<> check(const QualifiedName& table, const PollingFacts& facts, bool running);
 
  private:

@@ -1,7 +1,7 @@
-// PollingSql: the statements that write down what became of a batch's rows.
+// The statements of PollingSql that record the outcome of a batch's rows.
 //
-// Rows are reached through the outbox table, whose grants thus suffice for its partitions and
-// children. They are named by OID and place, so no other table's row is hit if the name has moved.
+// Rows are updated through the outbox table, so its grants cover partitions and children. They are
+// addressed by OID and ctid, so a table that has taken over the name is never affected.
 #include <fmt/core.h>
 
 #include <algorithm>
@@ -51,14 +51,14 @@ bool has_check(const std::optional<ColumnTraits>& column) { return column && col
 
 }  // namespace
 
-// Unlike LOCK TABLE, EXPLAIN is content with a grant on columns; and it fires no trigger.
+// Unlike LOCK TABLE, EXPLAIN takes the lock with only column privileges, and it fires no trigger.
 std::string PollingSql::reserve_marks() const {
   return polling_.on_success == OnPublished::mark
              ? fmt::format("EXPLAIN UPDATE {} SET {} WHERE false", name_, table_.book.mark())
              : fmt::format("EXPLAIN DELETE FROM {} WHERE false", name_);
 }
 
-// A note is found by the event's id, since its row may have been moved after it was written.
+// A row of polling_refusals is matched by event id, since the outbox row's ctid may have changed.
 std::string PollingSql::finish_rows(std::string_view step, const std::string& target,
                                     const std::string& rows) const {
   const std::string change = polling_.on_success == OnPublished::mark
@@ -83,7 +83,7 @@ std::string PollingSql::publish(const std::string& target, const PolledOutcomes&
         fmt::format("o.tableoid = '{}'{}", relation,
                     outcomes.published.size() > 1 ? " AND " + at_places(places) : ""));
   }
-  // A row that stays as it was would be published again and again: then the division fails.
+  // An unmarked row would be republished forever, so a wrong count forces a division by zero.
   return fmt::format(
       "{} SELECT 1 / (pg_catalog.count(*) = {})::integer AS marked FROM marked",
       finish_rows("marked", target,
@@ -91,7 +91,8 @@ std::string PollingSql::publish(const std::string& target, const PolledOutcomes&
       tids.size());
 }
 
-// Where a CHECK refuses the note, less is noted. A row whose attempts cannot be counted on is dead.
+// If a CHECK rejects the update, fewer columns are written. A row whose attempt count cannot be
+// increased is not retried.
 std::string PollingSql::refuse(const std::string& target,
                                const PolledOutcomes::Refusal& refusal) const {
   const Bookkeeping& book = table_.book;
@@ -131,7 +132,7 @@ std::string PollingSql::refuse(const std::string& target,
   const std::string identity = "o.tableoid, o.ctid, " + id_of("o");
   std::string alone = note(fmt::format("SELECT {} FROM {} o {}", identity, target, row));
   if (!book.attempts && !book.last_error) return alone;
-  // The columns that the table does have are kept up as well, which moves the row.
+  // The table's own bookkeeping columns are updated too, which changes the row's ctid.
   const std::string count =
       book.attempts ? fmt::format("attempts = least(greatest(attempts, 0)::bigint + 1, {})", limit)
                     : "";

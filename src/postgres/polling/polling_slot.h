@@ -18,19 +18,19 @@ namespace outrider {
 
 enum class PollingSlot : std::uint8_t {
   none,
-  foreign,  ///< It cannot bring any of the tables, so they are polled.
-  relayed,  ///< It is being read, and the pipeline's publication has the tables.
+  foreign,  ///< The slot cannot deliver any of the tables, so they are polled.
+  relayed,  ///< The slot is active, and the pipeline's publication has the tables.
   unread,
-  unclear,  ///< It is being read, perhaps for other tables.
+  unclear,  ///< The slot is active, but perhaps for other tables.
 };
 
 /// Reads catalogs only, and locks no table.
 std::string polling_slot_sql(const TableRule& rule, const SourceConfig& source);
 PollingSlot take_polling_slot(const QueryResult& rows);
 
-/// Why rows may not arrive; nothing if they do.
+/// Returns an error if rows may not be delivered in this state.
 std::optional<Error> polling_slot_trouble(PollingSlot slot, const SourceConfig& source);
-/// The log line for a state without trouble.
+/// The log line for a state that is not an error.
 std::string polling_slot_news(PollingSlot slot, const SourceConfig& source);
 
 }  // namespace outrider

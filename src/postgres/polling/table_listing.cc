@@ -26,7 +26,7 @@ std::optional<Error> judge_listed(const QueryResult& rows, std::size_t row,
     return listing_fault(fmt::format("outbox table {} does not exist", name),
                          "create it with outrider init, or remove it from outbox.tables");
   }
-  // Its rows would be taken under two sets of lane locks, which do not exclude each other.
+  // A child of another outbox table would be polled under two independent sets of lane locks.
   const std::string ancestors = rows.text(row, "ancestors");
   for (const std::string_view oid : split_at(ancestors, ',')) {
     if (const auto ancestor = by_oid.find(oid); ancestor != by_oid.end()) {
@@ -49,7 +49,7 @@ std::optional<Error> judge_listed(const QueryResult& rows, std::size_t row,
 
 }  // namespace
 
-// There is a row even without any table. OFFSET 0 keeps each look-up on its index.
+// The query returns a row even if no table matches. OFFSET 0 keeps each look-up on its index.
 std::string table_listing_sql(const TableRule& rule, const PollingConfig& polling) {
   return fmt::format(
       R"(SET LOCAL jit = off; SELECT pg_catalog.pg_backend_pid() AS pid,

@@ -1,7 +1,7 @@
-// The tables that a pipeline polls at present, where outbox.tables has several or a pattern.
+// Lists the tables that a pipeline polls, when outbox.tables has several or a pattern.
 //
-// One statement finds them, and judges what the catalogs alone can tell; it locks no table. The
-// relay and doctor both use it. Pure. Thread: any.
+// One statement finds them and checks them against the catalogs; it locks no table. The relay and
+// doctor both use it. Pure. Thread: any.
 #pragma once
 
 #include <optional>
@@ -15,7 +15,7 @@
 
 namespace outrider {
 
-/// Whether the rule can select more than one table, so that each has to fail alone.
+/// Whether the rule can select several tables, which must then fail independently.
 inline bool selects_several(const TableRule& rule) {
   return rule.has_patterns() || rule.names().size() != 1;
 }
@@ -25,7 +25,7 @@ struct ListedTable {
   std::string oid;
   /// Changes when the table is replaced, gets a column, or its grants change.
   std::string version;
-  std::optional<Error> fault;  ///< Why it cannot be polled.
+  std::optional<Error> fault;  ///< Why the table cannot be polled.
 };
 
 struct TableListing {
@@ -34,7 +34,7 @@ struct TableListing {
 };
 
 std::string table_listing_sql(const TableRule& rule, const PollingConfig& polling);
-/// Errors: the server is a standby.
+/// Fails if the server is a standby.
 Result<TableListing> take_table_listing(const QueryResult& rows, const PollingConfig& polling);
 
 }  // namespace outrider

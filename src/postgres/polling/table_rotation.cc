@@ -121,7 +121,7 @@ void TableRotation::on_notification(const std::string& payload, bool only_oids) 
 
 // ---- answers -----------------------------------------------------------------------------------
 
-// Only a listing turns a failure into a problem, so a table that failed by being dropped is none.
+// Only a listing turns a failure into a problem, so that a dropped table is never reported as one.
 void TableRotation::on_listed(const std::vector<ListedTable>& listed, Now now) {
   current_ = nullptr;
   by_oid_.clear();
@@ -139,7 +139,7 @@ void TableRotation::on_listed(const std::vector<ListedTable>& listed, Now now) {
       table.version = each.version;
       table.stage = TableStage::unchecked;
       table.inspect_at = MonoTime{};
-      continue;  // What was wrong may have been mended.
+      continue;  // The change may have fixed the failure.
     }
     if (table.failure && table.failure->lasts && !std::exchange(table.failure->reported, true)) {
       warn(table, table.failure->error, problem_notes_, now);
@@ -159,7 +159,7 @@ void TableRotation::on_listed(const std::vector<ListedTable>& listed, Now now) {
   count_dead_rows();
 }
 
-// A notification may have woken a table meanwhile, and then knows better.
+// A notification that woke a table meanwhile is newer than the survey, and takes precedence.
 void TableRotation::on_surveyed(const PollingSurvey& survey, Now now) {
   for (std::size_t i = 0; i < surveyed_.size(); ++i) {
     Table& table = tables_.at(surveyed_[i]);

@@ -1,10 +1,10 @@
-// TableRotation: the tables that a pipeline polls, and whose turn it is.
+// TableRotation schedules the tables that a pipeline polls.
 //
 // Tables take turns, one statement or batch each. A table with unprocessed rows follows its own
-// PollSchedule; the others are only surveyed, many in one statement. A table that fails is set
-// aside and examined again later, and becomes a problem if it keeps failing and still matches. A
+// PollSchedule; idle ones are surveyed, that is, checked together in one statement. A failing table
+// is inspected again later, and is reported as a problem if it keeps failing and still matches. A
 // single listed table always has the turn, and is never surveyed or set aside. No I/O:
-// PollingSource sends what next() asks for and reports the answer. Thread: loop.
+// PollingSource sends what next() asks for and reports the result. Thread: loop.
 #pragma once
 
 #include <chrono>
@@ -29,13 +29,14 @@ class TableRotation {
   static constexpr std::chrono::milliseconds kListEvery{2'000};
   /// A survey locks its tables and their indexes, and the server's lock table is shared by all.
   static constexpr std::size_t kSurveyedMax = 32;
-  /// Two surveys of all tables are at least this far apart for each table, which bounds their cost.
+  /// The minimum time between surveys of all tables is this times the table count, to bound the
+  /// cost.
   static constexpr std::chrono::milliseconds kSweepPerTable{2};
   /// A migration may create a table and grant it in separate transactions.
   static constexpr std::chrono::milliseconds kGrace{1'000};
   static constexpr std::chrono::milliseconds kRetryFirst{250};
   static constexpr std::chrono::milliseconds kRetryMax{30'000};
-  /// Warnings about single tables in a minute: so many of problems, and as many of advice.
+  /// The limit of per-table warnings in a minute, counted separately for problems and advice.
   static constexpr int kNotesMax = 20;
 
   enum class Step : std::uint8_t { none, list, inspect, survey, poll };
@@ -46,20 +47,20 @@ class TableRotation {
       Error error;
       MonoTime since{};
       std::chrono::milliseconds pause = kRetryFirst;
-      bool lasts = false;     ///< Beyond its grace.
-      bool reported = false;  ///< A listing has found the table since.
+      bool lasts = false;     ///< The failure has outlasted its grace period.
+      bool reported = false;  ///< A later listing still found the table, so it is a problem.
     };
 
     bool has_problem() const { return failure && failure->reported; }
 
     QualifiedName name;
     PollSchedule schedule;
-    std::optional<PollingSql> sql = {};  ///< From the last inspection that it passed.
+    std::optional<PollingSql> sql = {};  ///< Built by the last successful inspection.
     Relation relation = {};
     Stage stage = Stage::unchecked;
     std::string version = {};
-    MonoTime inspect_at{};  ///< While unchecked; zero: it is new, or has changed.
-    MonoTime absent_at{};   ///< The last listing that did not have it.
+    MonoTime inspect_at{};  ///< When an unchecked table is due; zero if it is new or has changed.
+    MonoTime absent_at{};   ///< The time of the last listing without this table.
     bool survey_due = false;
     std::optional<Failure> failure = {};
   };
@@ -71,45 +72,45 @@ class TableRotation {
   const std::map<QualifiedName, Table>& all() const { return tables_; }
   const Table* find(const QualifiedName& name) const;
 
-  /// What to send now. For `inspect` and `poll` it is current()'s turn.
+  /// Returns the statement to send now. `inspect` and `poll` apply to current().
   Step next(Now now);
   /// Gives the turn to a table that was not inspected yet; false if there is none.
   bool turn_to_new();
-  /// When next() has something, at the latest.
+  /// The latest time at which next() has a step.
   MonoTime due_at() const;
   /// Valid until the next listing.
   Table& current() { return *current_; }
   const Table& current() const { return *current_; }
   const std::vector<QualifiedName>& surveyed() const { return surveyed_; }
 
-  /// An OID wakes its table alone, and any other payload all of them. `only_oids`: no other number
-  /// can be a payload.
+  /// An OID as payload wakes that table, and any other payload wakes all. With `only_oids`, an
+  /// unknown number is ignored.
   void on_notification(const std::string& payload, bool only_oids = true);
   /// A count has found rows in the table.
   void note_rows_left(const QualifiedName& name);
-  /// Of a listing or a survey.
+  /// Records when a listing or survey was sent.
   void on_sent(Now now) { sent_ = now; }
   void on_listed(const std::vector<ListedTable>& listed, Now now);
   void on_surveyed(const PollingSurvey& survey, Now now);
-  /// Each of its tables is then asked alone, which shows the one at fault.
+  /// Checks each surveyed table separately, to find the one that fails.
   void on_survey_failed();
 
-  // These are about current().
+  // The following calls apply to current().
   void on_inspected(PollingSql sql, Relation relation, const std::vector<Error>& warnings, Now now);
   void on_looked(const PollingLook& look, Now now);
-  /// Its columns have changed.
+  /// Called when the table's columns have changed.
   void inspect_again();
-  /// All that there was to do has worked.
+  /// Clears the table's failure.
   void on_success();
-  /// It is retried, and is a problem once it has failed for `grace`.
+  /// Retries the table later, and reports a problem once it has failed for `grace`.
   void set_aside(Error error, Now now, std::chrono::milliseconds grace = kGrace);
-  /// It is a problem, and is retried only when its version changes.
+  /// Reports a problem, and retries the table only when its version changes.
   void give_up(Error error, Now now);
 
   const std::vector<Error>& problems() const { return problems_; }
-  /// Rows that are refused for good; nothing before the first count.
+  /// The number of permanently rejected rows, or nullopt before the first count.
   std::optional<std::uint64_t> dead_rows() const { return dead_rows_; }
-  // As PollSchedule's, over all tables but those with a problem.
+  // These combine the PollSchedule values of all tables that have no problem.
   MonoTime checked_at() const;
   MonoTime empty_at() const;
   bool caught_up() const;

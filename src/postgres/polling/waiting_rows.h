@@ -21,7 +21,7 @@ class WaitingRows {
  public:
   static constexpr std::uint64_t kCap = 100'000;
   static constexpr std::chrono::milliseconds kEvery{2'000};
-  /// The pause after a count is at least so many times its duration.
+  /// The pause after a count is at least this multiple of its duration.
   static constexpr int kRestFactor = 20;
 
   WaitingRows(EventLoop& loop, PollingSource& source, const Connector& connector = libpq_connector);
@@ -37,7 +37,7 @@ class WaitingRows {
   PollingSource& source_;
   SqlRunner runner_;
   std::uint64_t count_ = 0;
-  std::optional<MonoTime> due_at_;  ///< Nothing while no row waits.
+  std::optional<MonoTime> due_at_;  ///< Unset while no row is waiting.
   bool counting_ = false;
   std::vector<QualifiedName> left_;  ///< The tables that this round has yet to count.
   std::uint64_t sum_ = 0;

@@ -1,6 +1,7 @@
-// Event warnings: set-ups that run, and yet do not send what the application means to send.
+// Warnings for set-ups that run but do not publish what the application intends.
 //
-// Judged alike by the stream's preflight, polling and doctor. Each has a hint. Pure. Thread: any.
+// The stream's preflight, polling and doctor share these checks. Each has a hint. Pure. Thread:
+// any.
 #pragma once
 
 #include <optional>
@@ -11,11 +12,11 @@
 
 namespace outrider {
 
-/// outrider.emit_message() is installed, and this pipeline passes over its messages.
+/// Warns if outrider.emit_message() is installed but this pipeline skips its messages.
 std::optional<Error> skipped_messages_warning(bool installed, const SourceConfig& source,
                                               const OutboxConfig& outbox, const RouteConfig& route);
 
-/// The payload is of type oid, which is what Hibernate makes of a @Lob.
+/// Warns if the payload has type oid, which is how Hibernate maps a @Lob.
 std::optional<Error> large_object_warning(const QualifiedName& table,
                                           std::span<const Column> columns,
                                           const OutboxConfig& outbox, const RouteConfig& route);

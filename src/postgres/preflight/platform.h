@@ -16,7 +16,7 @@ struct ServerSetting {
   bool needs_restart = true;
 };
 
-/// SQL, or under Patroni a shell command; empty on a managed service.
+/// Returns SQL, a shell command under Patroni, or an empty string on a managed service.
 std::string setting_command(const ServerFacts& facts, const ServerSetting& change);
 
 /// A sentence for a hint, on every platform.

@@ -37,9 +37,9 @@ WHERE c.oid = ANY (ARRAY({})) AND c.relkind IN ('r', 'p') AND c.relpersistence =
                      lacks_table_sql(publication));
 }
 
-// One statement for all, because an event trigger fires for each statement. A duplicate object is
-// a table that its own migration has published meanwhile. A table that is dropped between the scan
-// and the cast to regclass is spelled as a number, which is a syntax error.
+// All tables go in one statement, because an event trigger fires for each statement.
+// duplicate_object means that a migration has published a table meanwhile. syntax_error means that
+// a table was dropped before the cast to regclass, which then prints a number.
 std::string run_on_present_plpgsql(const std::string& before, const std::string& list,
                                    const std::string& after) {
   return fmt::format(R"(  DECLARE

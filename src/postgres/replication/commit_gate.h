@@ -1,8 +1,8 @@
-// CommitGate: lets only committed transactions pass on a connection that streams open ones.
+// CommitGate lets only committed transactions pass on a connection that streams open ones.
 //
-// It holds their messages in StreamedTransactions, and at a commit asks the server whether any of
-// their savepoints was rolled back unannounced. Where it cannot vouch for a transaction it gives
-// up, and the caller reads that again without streaming (docs/adr/0034). Thread: loop. Limits:
+// It buffers their messages in StreamedTransactions, and at a commit asks the server whether a
+// savepoint was rolled back without notice. If it cannot verify a transaction it gives up, and the
+// caller rereads it without streaming (docs/adr/0034). Thread: loop. Limits:
 // source.streaming_bytes_max, and kCheckTimeout for the server's answer.
 #pragma once
 
@@ -22,7 +22,7 @@ class CommitGate {
 
   CommitGate(std::size_t bytes_max, StreamWatch& watch) : streamed_(bytes_max), watch_(watch) {}
 
-  /// False: the message belongs to a streamed transaction, and has been taken.
+  /// Returns false if the message belongs to a streamed transaction and was consumed.
   bool passes(const XLogData& data, MonoTime now);
   /// Call after the watch has been driven.
   void drive(MonoTime now);
@@ -33,7 +33,7 @@ class CommitGate {
   /// The payload stays valid until the next call.
   XLogData next();
 
-  /// The reason, for the log; null unless it has given up.
+  /// The reason why the gate gave up, for the log, or null.
   const char* gave_up() const { return gave_up_; }
   const StreamedTransactions& streamed() const { return streamed_; }
   std::optional<MonoTime> deadline() const { return check_until_; }

@@ -7,8 +7,8 @@
 
 #include "outrider/base/utf8.h"
 
-// The C library's. Where GNU libiconv is installed, as in the conda-forge environment, <iconv.h>
-// leads to that one instead, which does not know all the names below.
+// These declare the C library's iconv. Where GNU libiconv is installed, as under conda-forge,
+// <iconv.h> selects that one instead, which lacks some of the encodings below.
 extern "C" {
 void* iconv_open(const char* to, const char* from);
 std::size_t iconv(void* converter, char** in, std::size_t* in_left, char** out, std::size_t* room);
@@ -18,12 +18,12 @@ int iconv_close(void* converter);
 namespace outrider {
 namespace {
 
-/// No server encoding has a byte that takes more in UTF-8.
+/// One byte of any server encoding becomes at most this many bytes of UTF-8.
 constexpr std::size_t kUtf8GrowthMax = 3;
 
 std::string iconv_name(std::string_view encoding) {
   if (encoding.starts_with("WIN")) return "CP" + std::string(encoding.substr(3));
-  if (encoding == "EUC_JP") return "EUC-JP-MS";  // PostgreSQL's has the vendors' characters.
+  if (encoding == "EUC_JP") return "EUC-JP-MS";  // PostgreSQL includes vendor extensions.
   if (encoding == "EUC_JIS_2004") return "EUC-JISX0213";
   std::string name(encoding);
   std::replace(name.begin(), name.end(), '_', '-');
@@ -55,7 +55,7 @@ void MessageEncoding::to_utf8(LogicalMessage& message) {
   char* from = const_cast<char*>(message.content.data());  // iconv() does not write there.
   char* to = output.get();
   iconv(converter_.get(), &from, &left, &to, &room);
-  iconv(converter_.get(), nullptr, nullptr, &to, &room);  // Some hold back the last character.
+  iconv(converter_.get(), nullptr, nullptr, &to, &room);  // Flush a buffered last character.
   if (left > 0) return;
   discard_if_large(message.content);
   converted_ = move_to_string({output.get(), to});

@@ -19,14 +19,14 @@ namespace outrider {
 class MessageEncoding {
  public:
   MessageEncoding() = default;
-  /// `encoding`: PostgreSQL's name for it.
+  /// `encoding` is PostgreSQL's name of the database encoding.
   MessageEncoding(std::string_view encoding, const OutboxConfig& outbox, const RouteConfig& route);
 
-  /// Messages may need conversion, and the C library has no converter for the encoding.
+  /// Whether messages may need a conversion that the C library does not support.
   bool unsupported() const { return !prefixes_.empty() && converter_ == nullptr; }
 
-  /// The new content is valid until the next call, and the old one is spent. Bytes that are no text
-  /// in the database's encoding either are left alone.
+  /// Replaces the content with a copy that is valid until the next call, and invalidates the
+  /// original. Content that is also invalid in the database's encoding is left alone.
   void to_utf8(LogicalMessage& message);
   void release() { release_if_large(converted_); }
 

@@ -1,9 +1,9 @@
-// PlannedReconnect: ends a healthy replication connection, so that the next can have other options.
+// PlannedReconnect ends a healthy replication connection, so that the next can have other options.
 //
-// A standby relay may take the slot in between, and would repeat whatever is not confirmed. So the
-// connection first waits for the confirmation of all that it has given, and then for the server to
-// end the copy, which proves that the status has arrived. Thread: loop. Limits: some positions are
-// never confirmed, as in a snapshot's look-ahead, so both waits have a timeout.
+// A standby relay may take the slot in between, and would duplicate unconfirmed rows. So it first
+// waits until all delivered changes are confirmed, and then for the server to end the COPY, which
+// proves that the status has arrived. Thread: loop. Limits: some positions are never confirmed, as
+// in a snapshot's look-ahead, so both waits have a timeout.
 #pragma once
 
 #include <chrono>
@@ -24,8 +24,7 @@ class PlannedReconnect {
   PlannedReconnect(ReplicationStream& connection, Lsn given_end, MonoTime now)
       : connection_(connection), given_end_(given_end), until_(now + kConfirmTimeout) {}
 
-  /// `confirmed` is the position in the last status that was sent.
-  /// While the relay is `busy` or paused, it keeps the slot for as long as that takes.
+  /// `confirmed` is the position in the last status sent. The reconnect is postponed while `busy`.
   void drive(Lsn confirmed, bool busy, Now now) {
     postponed_ = busy && step_ == Step::confirming;
     if (postponed_) {

@@ -48,7 +48,7 @@ Result<bool> RelationResolver::refuse(Error error, Change& change, Now now) {
   return resolve(change, change_lsn_, now);
 }
 
-// wal2json also sends transactions of which its filter leaves nothing, so none slips by.
+// wal2json also sends transactions whose rows are all filtered out, so each one can be checked.
 bool RelationResolver::resolve_begin(const Begin& begin, Now now) {
   CatalogGate& gate = watch_.gate();
   transaction_ = begin;

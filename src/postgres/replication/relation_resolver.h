@@ -28,15 +28,15 @@ class RelationResolver {
                    const NoteSink& note)
       : plugin_(plugin), router_(router), partitions_(partitions), watch_(watch), note_(note) {}
 
-  /// Sets the outbox table of a row that was written at `lsn`. False: the change is held.
+  /// Sets the outbox table of a row that was written at `lsn`. Returns false if the change is held.
   Result<bool> resolve(Change& change, Lsn lsn, Now now);
-  /// Resolves the held change again if the catalog has answered. False: it is still held.
+  /// Retries the held change if the catalog has answered. Returns false if it is still held.
   Result<bool> resume(Change& change, Now now);
-  /// For a row that cannot be decoded, which counts as an event. The error comes back after Begin.
+  /// Handles an undecodable row as an event: a withheld Begin is delivered first, then the error.
   Result<bool> refuse(Error error, Change& change, Now now);
   void drop_held();
 
-  /// How much of a keepalive's position may be passed on; invalid: nothing yet.
+  /// Returns a keepalive's position if it may be passed on now, or else an invalid Lsn.
   Lsn hold_back(Lsn wal_end) { return begin_owed_ ? Lsn() : unchecked_.hold_back(wal_end); }
   /// Whether release() has a position that was held back.
   bool can_release() const {
@@ -45,12 +45,12 @@ class RelationResolver {
   Lsn release();
 
   bool holding() const { return held_.has_value(); }
-  /// While holding: resume() would get further.
+  /// Whether resume() would make progress. Requires holding().
   bool can_resume() const { return !needs_facts_ && !watch_.gate().waiting_since(); }
   bool in_transaction() const { return in_transaction_; }
-  /// After an error: it is about a table, and the connection is still good.
+  /// Whether the last error concerns only a table, so that the connection is still usable.
   bool take_table_fault() { return std::exchange(table_fault_, false); }
-  /// Errors: `transient` once a transaction has waited too long for the catalog.
+  /// Fails with a transient error once a transaction has waited too long for the catalog.
   Result<> check_timeout(Now now) const;
 
  private:
@@ -68,10 +68,10 @@ class RelationResolver {
   StreamWatch& watch_;
   const NoteSink& note_;
 
-  Begin transaction_;  ///< The one being received.
+  Begin transaction_;  ///< The transaction being received.
   bool in_transaction_ = false;
-  bool begin_owed_ = false;   ///< The core has not been given its Begin.
-  bool needs_check_ = false;  ///< Rows of it may have been left out wrongly.
+  bool begin_owed_ = false;   ///< Its Begin is still withheld from the core.
+  bool needs_check_ = false;  ///< Some of its rows may have been filtered out wrongly.
   UncheckedCommits unchecked_;
   Lsn change_lsn_;
   std::optional<Change> held_;

@@ -114,7 +114,7 @@ Result<> SlotOpener::continue_preflight(Now now) {
     return control_.submit(*sql, now, kQueryTimeout,
                            expect_rows("cannot read the catalogue", take));
   }
-  // Before any verdict on the slot: a standby has none, or a copy that leaves the real one unread.
+  // Check this before the slot: a standby has no slot, or a copy that leaves the real one unread.
   if (history_.was_primary && preflight_->facts().in_recovery) {
     return fail(ErrorKind::transient, "source.dsn led to a primary before, and now to a standby",
                 "wait for the switchover to end, and list all hosts in source.dsn with "
@@ -201,7 +201,7 @@ Result<> SlotOpener::prepare(Now now) {
   return run_statement(0, now);
 }
 
-/// The plan's statements from `index` on, then the replication connection.
+/// Runs the plan's statements from `index` on, then opens the replication connection.
 Result<> SlotOpener::run_statement(std::size_t index, Now now) {
   if (index == slot_.plan.statements.size()) {
     phase_ = Phase::connecting;
@@ -217,7 +217,7 @@ Result<> SlotOpener::run_statement(std::size_t index, Now now) {
                          expect_rows("cannot run \"" + sql + "\"", done));
 }
 
-// Every role that may replicate may ask this, and it is asked where the stream will run.
+// IDENTIFY_SYSTEM needs no extra privilege, and runs on the connection that will stream.
 Result<> SlotOpener::identify(Now now) {
   slot_.walsender_pid = walsender_.connection().backend_pid();
   phase_ = Phase::preparing;
@@ -249,8 +249,8 @@ Result<> SlotOpener::on_identified(const QueryResult& rows, Now now) {
                            take);
 }
 
-// On another server, or after the fork, our positions name other rows. Checked before anything is
-// sent to the slot, which would take such a position for its own.
+// On another server, or beyond a timeline fork, our positions refer to other rows. This is checked
+// before any position is sent, because the slot would accept it.
 Result<> SlotOpener::check_same_server() const {
   const std::uint32_t streamed = history_.streamed_timeline;
   if (!resume_from_ || streamed == 0) {
@@ -287,8 +287,8 @@ Result<> SlotOpener::check_same_server() const {
               "the next start continues from the new primary's slot", "SERVER_PROMOTED");
 }
 
-// A slot that was there and is gone took events with it: a new one begins after them, and after the
-// next start nobody would know.
+// A slot that disappears in mid-run is fatal: a new one would start after the lost events and hide
+// the gap.
 Result<> SlotOpener::require_slot(Now now) {
   OUTRIDER_TRY(check_same_server());
   if (!slot_.plan.create_slot) {
@@ -317,7 +317,7 @@ std::string SlotOpener::streamed_slot() const {
                            : source_.slot;
 }
 
-// On the replication connection, since a temporary slot belongs to the session that made it.
+// This uses the replication connection, since a temporary slot belongs to the creating session.
 Result<> SlotOpener::copy_slot(Now now) {
   const std::string sql = "SELECT pg_catalog.pg_copy_logical_replication_slot(" +
                           quote_literal(source_.slot) + ", " + quote_literal(streamed_slot()) +
@@ -367,7 +367,7 @@ Result<> SlotOpener::poll_blockers(Now now) {
 }
 
 Result<> SlotOpener::on_slot_created(const QueryResult& rows, Now now) {
-  control_.cancel();  // Who blocked it no longer matters.
+  control_.cancel();  // Stop the query for blockers.
   slot_.created = true;
   StartPlan& plan = slot_.plan;
   const std::string consistent_point = rows.rows.empty() ? "" : rows.text(0, "consistent_point");

@@ -21,25 +21,25 @@ namespace outrider {
 
 class SlotOpener {
  public:
-  /// What one attempt has to know of the earlier ones.
+  /// The state that carries over between attempts.
   struct History {
     MonoTime next_standby_note{};
     std::optional<Plugin> plugin;         ///< Cannot change: there is one decoder for all streams.
-    std::uint32_t streamed_timeline = 0;  ///< Of the last stream.
+    std::uint32_t streamed_timeline = 0;  ///< The timeline of the last stream.
     std::string streamed_system_id;
-    bool was_primary = false;  ///< The server, when the slot was last streamed or waited for.
+    bool was_primary = false;  ///< The server's role when the slot was last streamed or awaited.
     StreamingSwitch streaming;
   };
 
-  /// As far as it matters to the caller, or to the meaning of an error.
+  /// Only the phases that matter to the caller, or to the meaning of an error, are distinguished.
   enum class Phase : std::uint8_t {
     connecting,
     preflight,
-    waiting,    ///< For another process to release the slot.
+    waiting,    ///< Another process holds the slot.
     preparing,  ///< Any statement that has no phase of its own.
-    asking,     ///< For allow_creation().
+    asking,     ///< Waiting for allow_creation().
     creating,
-    exporting,  ///< Until snapshot_taken().
+    exporting,  ///< Waiting for snapshot_taken().
     starting,
     started,
   };
@@ -108,7 +108,7 @@ class SlotOpener {
   Phase phase_ = Phase::connecting;
   std::optional<Preflight> preflight_;
   OpenedSlot slot_;
-  MonoTime next_poll_{};  ///< For the slot's holder, or for who blocks its creation.
+  MonoTime next_poll_{};  ///< When to query the slot's holder, or the blockers of its creation.
   bool creation_allowed_ = false;
   std::string exported_snapshot_;
 };

@@ -20,13 +20,13 @@ class StreamingSwitch {
  public:
   static constexpr std::chrono::minutes kPauseFirst{1};
   static constexpr std::chrono::minutes kPauseMax{60};
-  /// A suspension that comes so soon after streaming has resumed is a relapse.
+  /// A suspension within this time after resuming increases the pause.
   static constexpr std::chrono::minutes kRelapseWithin{10};
 
   bool suspended() const { return suspended_; }
   std::uint64_t suspensions() const { return suspensions_; }
 
-  /// `lsn` lies within the transaction at fault.
+  /// `lsn` is a position inside the transaction that could not be buffered.
   void suspend(Lsn lsn, MonoTime now) {
     const bool relapse = resumed_at_ && now - *resumed_at_ < kRelapseWithin;
     pause_ = relapse ? std::clamp(2 * pause_, kPauseFirst, kPauseMax) : std::chrono::minutes(0);

@@ -1,8 +1,8 @@
-// UncheckedCommits: transactions without events whose position the relay must not confirm yet.
+// UncheckedCommits holds transactions without events whose position must not be confirmed yet.
 //
-// Such a transaction may have had rows that an outdated table filter hid. It is kept from the core
-// until the catalog has been checked past it, and then stands for no more than its position. Pure.
-// Thread: loop. Limits: kMax transactions; the caller waits for the catalog beyond that.
+// An outdated table filter may have hidden their rows. Each is withheld from the core until the
+// catalog has been checked past it, and then only its position is passed on. Pure. Thread: loop.
+// Limits: kMax transactions; beyond that the caller waits for the catalog.
 #pragma once
 
 #include <algorithm>

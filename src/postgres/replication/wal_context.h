@@ -26,13 +26,13 @@ struct OpenedSlot {
   StartPlan plan;
   SlotIdentity identity;
   std::map<std::uint32_t, Lsn> forks;  ///< Where each ancestor of the server's timeline ended.
-  Lsn server_wal_end;                  ///< When the replication connection was made.
-  std::string server_started;          ///< When, in the server's words.
+  Lsn server_wal_end;                  ///< Read when the replication connection was made.
+  std::string server_started;          ///< The text of pg_postmaster_start_time().
   Lsn restart_lsn;
   Lsn start_lsn;  ///< As given to START_REPLICATION.
   int walsender_pid = 0;
-  bool waited = false;   ///< As a standby, in this attempt.
-  bool created = false;  ///< In this attempt.
+  bool waited = false;   ///< This attempt waited as a standby.
+  bool created = false;  ///< This attempt created the slot.
   bool decoded = true;   ///< Some transaction was read from the slot before.
   bool streams_open_transactions = false;
 

@@ -163,7 +163,7 @@ Result<bool> WalStream::on_message(std::span<char> message, Change& change, Now 
   if (!gate_ || gate_->passes(data, now.mono)) [[likely]] {
     return on_data(data, change, now);
   }
-  change = Skipped{};  // The core counts it, so that a long block does not make a long turn.
+  change = Skipped{};  // Counts against the core's per-turn limit, which keeps turns short.
   return true;
 }
 
@@ -194,7 +194,7 @@ Result<bool> WalStream::on_data(const XLogData& data, Change& change, Now now) {
   return resolver_.resolve(change, data.wal_start, now);
 }
 
-/// A request for a reply inside the gap is kept for later, never forgotten.
+/// A reply that is requested within kReplyGap is deferred, never dropped.
 bool WalStream::on_keepalive(const PrimaryKeepalive& keepalive, Change& change, Now now) {
   const bool reply = keepalive.reply_requested;
   const Lsn wal_end = resolver_.hold_back(keepalive.wal_end);
@@ -230,7 +230,7 @@ bool WalStream::reconnect_due() const {
   return reconnect_wanted_ && !finishing_ && !resolver_.in_transaction();
 }
 
-/// While a change waits, those after it must not wake the loop, and silence means nothing.
+/// While a change is held, later ones must not wake the loop, and the silence timeout is suspended.
 bool WalStream::listens() const {
   return reading_ && !paused_ && !resolver_.holding() && !reconnect_ && !(gate_ && gate_->blocks());
 }

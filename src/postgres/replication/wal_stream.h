@@ -33,20 +33,21 @@ struct StreamBound {
     if (const auto* begin = std::get_if<Begin>(&change)) {
       return (lsn && begin->commit_lsn >= *lsn) || (time && begin->commit_time >= *time);
     }
-    const auto* message = std::get_if<LogicalMessage>(&change);  // Alone it has no time.
+    // A lone message has no commit time.
+    const auto* message = std::get_if<LogicalMessage>(&change);
     return message != nullptr && !message->transactional && lsn && message->lsn > *lsn;
   }
 };
 
 class WalStream {
  public:
-  /// Kept up by each stream, and still read after it has ended.
+  /// Each stream updates this state, which outlives it.
   struct Progress {
     StreamBound bound;
     bool bound_reached = false;
     /// Whether another relay would repeat records if it took the slot now.
     std::function<bool()> would_repeat = [] { return false; };
-    Lsn furthest;  ///< Of all messages.
+    Lsn furthest;  ///< The highest position of any data message.
     StageTimer receive_time;
     StageTimer decode_time;
   };
@@ -55,7 +56,7 @@ class WalStream {
             Decoder& decoder, StreamWatch& watch, const RelationResolver& resolver,
             Progress& progress, Now now);
 
-  // As in ChangeSource.
+  // See ChangeSource for these functions.
   Result<> drive(Now now);
   Result<bool> next(Change& change, Now now);
   std::string_view refused_bytes() const { return refused_bytes_; }
@@ -67,7 +68,7 @@ class WalStream {
   std::optional<MonoTime> deadline() const;
 
   bool finishing() const { return finishing_; }
-  /// After an error of next(): it is about a table, and the connection is still good.
+  /// Whether the last error from next() concerns only a table, so that the connection is usable.
   bool take_table_fault() { return resolver_.take_table_fault(); }
   /// Has a value if the server streams open transactions on this connection.
   const std::optional<CommitGate>& commit_gate() const { return gate_; }
@@ -95,12 +96,12 @@ class WalStream {
   MessageEncoding message_encoding_;
   SilenceJudge silence_;
   std::optional<CommitGate> gate_;
-  Lsn given_end_;  ///< Where the last transaction that was given ends.
+  Lsn given_end_;  ///< The end of the last transaction passed to the core.
   bool reconnect_wanted_ = false;
   std::optional<PlannedReconnect> reconnect_;
   bool start_pending_ = true;
   bool reading_ = true;
-  bool paused_ = false;  ///< For the first look at the catalog.
+  bool paused_ = false;  ///< Reading waits for the first catalog check.
   bool finishing_ = false;
   std::string_view refused_bytes_;
   std::optional<Keepalive> deferred_reply_;

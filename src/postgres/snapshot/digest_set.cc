@@ -79,7 +79,7 @@ Result<> DigestSet::write(std::uint64_t slot, const Digest& digest) {
     return {};
   }
   const auto offset = static_cast<off_t>((slot - memory_slots_) * sizeof(digest));
-  errno = ENOSPC;  // For a write that ends early.
+  errno = ENOSPC;  // A short write sets no errno.
   if (pwrite(file_.get(), digest.data(), sizeof(digest), offset) != sizeof(digest)) {
     return file_error("write");
   }

@@ -21,7 +21,7 @@ namespace outrider {
 
 class DigestSet {
  public:
-  /// Half of them are used: 4 MiB for 131,072 texts.
+  /// The table is filled to half, so 4 MiB hold 131,072 texts.
   static constexpr std::uint64_t kMemorySlots = std::uint64_t{256} * 1024;
 
   explicit DigestSet(std::string directory, std::uint64_t memory_slots = kMemorySlots)
@@ -31,7 +31,7 @@ class DigestSet {
   Result<bool> contains(std::string_view text) const;
 
  private:
-  using Digest = std::array<std::uint64_t, 2>;  ///< All zero: a free slot.
+  using Digest = std::array<std::uint64_t, 2>;  ///< All zeros mark a free slot.
   /// Slots are numbered through all tables, those in memory first.
   struct Table {
     std::uint64_t first = 0;
@@ -40,7 +40,7 @@ class DigestSet {
   };
   struct Found {
     std::uint64_t slot = 0;
-    bool present = false;  ///< Else the slot is free.
+    bool present = false;  ///< If false, `slot` is free.
   };
 
   static Digest digest_of(std::string_view text);

@@ -8,7 +8,7 @@ namespace outrider {
 Result<bool> LookAhead::next(SlotSource& stream, Change& change, Now now) {
   Result<bool> given = stream.next(change, now);
   if (!given && given.error().kind == ErrorKind::poison) {
-    change = Skipped{};  // It becomes a dead letter when the stream is read again.
+    change = Skipped{};  // The row becomes a dead letter when the stream is read again.
     return true;
   }
   if (!given || !*given || std::holds_alternative<StreamEnd>(change)) return given;

@@ -15,16 +15,15 @@ namespace outrider {
 
 class LookAhead {
  public:
-  /// The stream begins at `from`. The snapshot was taken before `now`, and sees no commit behind
-  /// `until`.
+  /// The stream starts at `from`. The snapshot predates `now` and sees no commit after `until`.
   LookAhead(StreamedRows rows, Lsn from, Lsn until, MonoTime now)
       : rows_(std::move(rows)), passed_(from), until_(until), since_(now) {}
 
-  /// The stream begins again. What was found is kept.
+  /// Called when the stream restarts. Rows found so far are kept.
   void restart() { in_transaction_ = false; }
   /// As ChangeSource::next(), but each change except StreamEnd becomes Skipped.
   Result<bool> next(SlotSource& stream, Change& change, Now now);
-  /// Every transaction that the snapshot sees was read.
+  /// Whether every transaction that the snapshot sees has been read.
   bool done(const SlotSource& stream) const;
 
   Lsn passed() const { return passed_; }

@@ -10,12 +10,12 @@
 namespace outrider {
 namespace {
 
-// What a page has behind the table's own columns if the table has `shared_keys`.
+// The extra columns that follow the table's own in a page, if the table has `shared_keys`.
 constexpr std::size_t kMemberOffset = 0;
 constexpr std::size_t kPlaceOffset = 1;
 constexpr std::size_t kMemberNameOffset = 2;
 
-/// The names have their table's before them, since ORDER BY takes a bare one for a result's name.
+/// The names are table-qualified, since ORDER BY resolves a bare name to an output column.
 std::vector<std::string> first_columns(const PagedTable& table, std::size_t count) {
   std::vector<std::string> names;
   for (const std::size_t column : table.key) {

@@ -1,9 +1,9 @@
-// RowIdentity: what names one row of an outbox table, for the snapshot, `republish` and `verify`.
+// RowIdentity identifies one row of an outbox table, for the snapshot, `republish` and `verify`.
 //
-// Where one unique index covers the whole table, its key does. No index covers inheritance
-// children, or partitions that each have their own: then the identity is the key and the OID of the
-// member that holds the row. A member without an index may even hold twins, rows of one identity.
-// Their place orders them, but only within one snapshot. Pure functions.
+// If one unique index covers the whole table, the identity is its key. For inheritance children, or
+// partitions with separate indexes, it is the key plus the OID of the member that holds the row. A
+// member without an index may hold twins: rows with the same identity. Their ctid orders them, but
+// only within one snapshot. Pure functions.
 #pragma once
 
 #include <cstddef>
@@ -21,23 +21,23 @@ std::string row_key_sql();
 /// The columns of the identity, in SQL.
 std::vector<std::string> identity_columns(const PagedTable& table);
 
-// Of one row of a page. A cursor is the row's identity, followed by its place if a twin comes next.
+// These read one row of a page. A cursor is the row's identity, plus its ctid if a twin follows.
 
 SnapshotKey key_of(const PagedTable& table, const QueryResult& page, std::size_t row);
 SnapshotKey identity_of(const PagedTable& table, const QueryResult& page, std::size_t row);
 SnapshotKey cursor_of(const PagedTable& table, const QueryResult& page, std::size_t row);
-/// The name of the row's member in SQL syntax. Only where the table has `shared_keys`.
+/// The SQL name of the member that holds the row. Requires a table with `shared_keys`.
 std::string member_name_of(const PagedTable& table, const QueryResult& page, std::size_t row);
 
-/// The columns that order the rows, in SQL. A cursor has values for the first of them.
+/// The SQL columns that order the rows. A cursor has values for a prefix of them.
 std::vector<std::string> order_columns(const PagedTable& table);
 
-/// The conditions for the rows behind a cursor, and for those whose identity is not behind it.
+/// The conditions for the rows after a cursor, and for those up to and including its identity.
 std::string behind_sql(const PagedTable& table, const SnapshotKey& cursor);
 std::string up_to_identity_sql(const PagedTable& table, const SnapshotKey& cursor);
 
 bool is_among_twins(const PagedTable& table, const SnapshotKey& cursor);
-/// The cursor for another snapshot, in which twins may have moved: it stands before all of them.
+/// Moves a cursor back before all its twins, whose ctids may differ in a new snapshot.
 SnapshotKey cursor_for_new_snapshot(const PagedTable& table, SnapshotKey cursor);
 
 }  // namespace outrider

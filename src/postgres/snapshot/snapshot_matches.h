@@ -1,8 +1,8 @@
-// Which of a pattern's matches a snapshot reads, and how little of that is stored.
+// Decides which of a pattern's matches a snapshot reads, and stores that progress compactly.
 //
-// Matches are read after the listed tables, in the order of their OIDs, so a stored progress can
-// name most of them by a range. That also tells them from tenants created since, whose rows come by
-// the stream, and finds them again under another name. Pure. Limits: kStoredMatchesMax.
+// Matches are read after the listed tables, in OID order, so most can be stored as one range. OIDs
+// also survive a rename, and exclude tenants created since, whose rows come through the stream.
+// Pure. Limits: kStoredMatchesMax.
 #pragma once
 
 #include <cstddef>
@@ -16,7 +16,8 @@
 
 namespace outrider {
 
-/// The last key is stored for so many matches with rows. Later ones lose theirs with the snapshot.
+/// The last key is stored for this many non-empty matches. For later ones it is kept only in
+/// memory.
 inline constexpr std::size_t kStoredMatchesMax = 16;
 
 struct TableMatch {
@@ -24,13 +25,13 @@ struct TableMatch {
   std::uint64_t oid = 0;
 };
 
-/// The matches that are not listed too, by OID.
+/// The query for the matches that are not also listed by name, in OID order.
 std::string table_matches_sql(const TableRule& rule);
 std::vector<TableMatch> take_table_matches(const QueryResult& rows);
 
-/// What a progress stood for and the server no longer has.
+/// The tables of a stored progress that no longer exist.
 struct VanishedMatches {
-  std::vector<std::string> names;  ///< Of those that had rows still to come.
+  std::vector<std::string> names;  ///< Those that still had unread rows.
   std::uint64_t unnamed = 0;
 };
 

@@ -76,7 +76,7 @@ Result<> StreamedRows::add(const Insert& insert) {
   return digests_.add(row_text(found->first, member, likeness->columns, value_of));
 }
 
-/// No page will have the row. This spares the usual growing keys all memory and disk.
+/// Whether the key is past the snapshot's last one. Increasing keys thus need no memory or disk.
 bool StreamedRows::is_beyond(const Table& table, const Insert& insert) {
   const Column& first = table.paged.columns[table.paged.key.front()];
   const std::string_view value =
@@ -98,7 +98,7 @@ std::optional<StreamedRows::Likeness> StreamedRows::likeness_of(const Table& tab
   };
   // A publication may send the rows of all partitions under their root's name.
   Likeness likeness{{}, paged.shared_keys && !(paged.partitioned && relation.name == paged.name)};
-  if (!std::ranges::all_of(paged.key, streamed)) {  // It is generated, or not published.
+  if (!std::ranges::all_of(paged.key, streamed)) {  // A key column is generated or unpublished.
     if (!std::ranges::all_of(table.content, streamed)) return std::nullopt;
     likeness.columns = table.content;
     return likeness;
@@ -124,7 +124,7 @@ Result<std::uint64_t> StreamedRows::remove_from(const PagedTable& table, QueryRe
   std::size_t kept = 0;
   for (std::size_t row = 0; row < page.rows.size(); ++row) {
     std::string member;
-    if (table.shared_keys) {  // The server quotes other names than we do.
+    if (table.shared_keys) {  // Normalise the server's quoting to ours.
       const Result<QualifiedName> name = parse_table_name(member_name_of(table, page, row));
       member = name ? quote_table_name(*name) : "";
     }

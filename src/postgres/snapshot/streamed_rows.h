@@ -1,9 +1,9 @@
-// StreamedRows: the rows that the stream will bring, which a resumed snapshot therefore leaves out.
+// StreamedRows holds the rows that the stream will deliver, which a resumed snapshot must skip.
 //
-// SQL cannot tell a row that was inserted since the slot from an older one that was updated, but
-// the WAL can. It is told each insert that the snapshot may see, and then takes those rows out of
-// the pages. A row that it fails to recognise is only sent twice, whereas one that it mistakes
-// would be lost, so in doubt a row stays. Thread: loop. Errors and limits: those of DigestSet.
+// SQL cannot tell a row inserted after the slot's creation from an older one that was updated, but
+// the WAL can. This class records each insert that the snapshot may see, and removes those rows
+// from the pages. A missed row is only sent twice, while a wrongly removed one is lost, so
+// uncertain rows stay. Thread: loop. Errors and limits: those of DigestSet.
 #pragma once
 
 #include <cstddef>
@@ -33,14 +33,14 @@ class StreamedRows {
   const std::set<QualifiedName>& unrecognised() const { return unrecognised_; }
 
  private:
-  /// What the stream and a page have in common of a row. It changes with the stream's layout.
+  /// The columns by which a streamed row is matched to a page's row. They vary with the layout.
   struct Likeness {
     std::vector<std::size_t> columns;
     bool with_member = false;
 
     bool operator==(const Likeness&) const = default;
   };
-  /// One that has rows still to be read.
+  /// A table with unread rows.
   struct Table {
     PagedTable paged;
     SnapshotKey until;

@@ -16,8 +16,8 @@ namespace outrider {
 /// outbox table, pg_class row `c`. Tables that get the same one cannot be read separately.
 std::string part_oid_sql();
 
-/// `bounds`: the condition that selects that part. It locks the part, so it is asked for one part
-/// at a time: thousands of locks would fill the server's lock table.
+/// The query for `bounds`, the condition that selects the part. It locks the part, so run it for
+/// one at a time: thousands of locks would fill the server's lock table.
 std::string part_bounds_sql(std::string_view part_oid);
 
 /// The expression for the number of pages that a table has.
@@ -29,7 +29,7 @@ std::string page_range_sql(std::int64_t range_pages);
 /// The condition for the rows in the pages from `first` to before `end`.
 std::string in_pages_sql(std::int64_t first, std::int64_t end);
 
-/// The smallest power of two that divides so many pages into at most `ranges_max` ranges.
+/// The smallest power-of-two range size that splits `pages` into at most `ranges_max` ranges.
 std::int64_t range_pages_for(std::int64_t pages, std::int64_t ranges_max);
 
 /// Settings for a statement that groups all rows of a part by their pages. The planner expects as

@@ -13,12 +13,12 @@
 
 namespace outrider {
 
-/// Errors: what the router lacks in these columns.
+/// Fails if the router needs a column that is missing.
 Result<> check_event_columns(std::span<const Column> columns, const WalSettings& settings);
 
 class TableProblems {
  public:
-  /// After a good look.
+  /// Called after each successful catalog check.
   void update(const CatalogWatch& catalog, const WalSettings& settings);
   const std::vector<Error>& all() const { return problems_; }
 
