@@ -12,7 +12,7 @@ namespace {
 
 using Outcome = StreamedTransactions::Outcome;
 
-/// The containers and the allocator add about this much to each.
+/// The approximate overhead of the containers and the allocator.
 constexpr std::size_t kHeldMessageBytes = 80;
 constexpr std::size_t kHeldTransactionBytes = 1'024;
 
@@ -135,8 +135,8 @@ StreamedTransactions::Messages StreamedTransactions::remove(std::uint32_t xid) {
   return held;
 }
 
-// A table may have been described anew while this transaction was open. The server does not repeat
-// that description, so the decoder gets it again after the transaction's older one.
+// A newer Relation message may have arrived while this transaction was open. The server does not
+// repeat it, so it is replayed to the decoder after the transaction's older one.
 void StreamedTransactions::keep_newest_relations() {
   std::map<std::uint32_t, const Message*> described;
   for (const Message& message : committed_) {

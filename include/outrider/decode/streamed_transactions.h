@@ -1,9 +1,9 @@
-// StreamedTransactions: holds what pgoutput streams of open transactions until they commit.
+// StreamedTransactions buffers the open transactions that pgoutput streams, until they commit.
 //
-// It turns protocol version 2 into version 1, so a decoder behind it sees only whole, committed
-// transactions, in commit order (docs/adr/0034). One serves one connection. Thread: loop. Pure.
-// Limits: `bytes_max` for all open transactions together. Errors: whatever it cannot hold or vouch
-// for makes it give up, and the caller then reads the stream again without streaming.
+// It converts protocol version 2 to version 1, so the decoder sees only whole, committed
+// transactions, in commit order (docs/adr/0034). An instance serves one connection. Thread: loop.
+// Pure. Limits: `bytes_max` for all open transactions together. Errors: it gives up on input that
+// it cannot buffer or verify, and the caller then rereads the stream with streaming off.
 #pragma once
 
 #include <cstddef>
@@ -25,7 +25,7 @@ class StreamedTransactions {
     passes,     ///< The message is no part of a streamed transaction, and is decoded as it is.
     taken,      ///< There is nothing to decode yet.
     committed,  ///< next() gives the transaction, which must be read before the next take().
-    // The rest mean that it has given up.
+    // The remaining outcomes are failures.
     too_large,
     has_message,  ///< A streamed logical message does not name its savepoint.
     malformed,
@@ -36,15 +36,15 @@ class StreamedTransactions {
     Lsn wal_start;
     std::string bytes;
     std::uint32_t xid = 0;      ///< The transaction or subtransaction that wrote it.
-    std::uint64_t arrival = 0;  ///< Orders the descriptions of one table.
+    std::uint64_t arrival = 0;  ///< Orders the Relation messages of one table.
   };
 
   explicit StreamedTransactions(std::size_t bytes_max) : bytes_max_(bytes_max) {}
 
   Outcome take(Lsn wal_start, std::string_view payload);
 
-  /// After `committed`: the subtransactions that it has changes of. The server does not report
-  /// every rollback, so the caller must ask about these before it uses the transaction.
+  /// The subtransactions with changes in the committed transaction. The server does not report
+  /// every rollback, so the caller must query their status before it uses the transaction.
   std::vector<std::uint32_t> subtransactions() const;
   bool has_next() const { return !committed_.empty(); }
   /// The result stays valid until the next call.
