@@ -7,7 +7,7 @@ namespace {
 
 constexpr std::string_view kArrow = "->";
 
-/// Consumes a name in quotes, where a doubled quote is one. Nothing if it is not closed.
+/// Consumes a quoted name, in which quotes are doubled. Returns nullopt if it is not closed.
 std::optional<std::string> take_quoted_step(std::string_view& text) {
   const char quote = text.front();
   std::string name;

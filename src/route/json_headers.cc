@@ -7,7 +7,7 @@ Result<> JsonHeaders::add(const Field& field, std::vector<RecordHeader>& headers
   OUTRIDER_TRY(scratch_.read(field, *this));
   const RecordHeader id = headers.front();
   for (const RecordHeader& member : members_) {
-    if (member.name.find('\0') != std::string_view::npos) {  // Clients in C would cut it there.
+    if (member.name.find('\0') != std::string_view::npos) {  // C clients would truncate the name.
       return refuse_field(field, "has a key with a zero byte in its name",
                           "give the header another name");
     }

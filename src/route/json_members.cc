@@ -62,7 +62,7 @@ Result<> JsonMembers::read(const OutboxLayout& layout, const Insert& insert,
 
 Result<> JsonMembers::read_source(const std::string& table) {
   const Field field{relation_.columns[source_], values_[source_], table};
-  // As in PostgreSQL, a member that is no object has no members.
+  // As in PostgreSQL, a value that is not an object has no members.
   if (source_ >= layout_->column_count &&
       (field.column.type_oid != kJsonOid || !field.value.text.starts_with('{'))) {
     return {};

@@ -21,11 +21,11 @@ namespace outrider {
 
 /// The text of a JSON column and what is parsed from it.
 struct JsonScratch {
-  std::string decoded;  ///< Of bytea.
+  std::string decoded;  ///< The decoded bytes of a bytea column.
   std::string parsed;
 
-  /// Gives the object's members to `handler`, and returns its text. Nothing for NULL, a blank text
-  /// or JSON's null.
+  /// Passes the object's members to `handler` and returns its text. Returns nullopt for NULL, a
+  /// blank text or JSON's null.
   Result<std::optional<std::string_view>> read(const Field& field, JsonHandler& handler);
   void release();
 };
@@ -48,8 +48,8 @@ class JsonMembers final : private JsonHandler {
   std::vector<ColumnValue> values_;
   std::vector<std::size_t> sources_;      ///< Ascending, so an object comes before those inside it.
   std::vector<JsonScratch> scratch_;      ///< By column.
-  const OutboxLayout* layout_ = nullptr;  ///< During read().
-  std::size_t source_ = 0;                ///< The same.
+  const OutboxLayout* layout_ = nullptr;  ///< Valid during read().
+  std::size_t source_ = 0;                ///< The column that read() is parsing.
 };
 
 }  // namespace outrider

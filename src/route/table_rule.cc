@@ -143,7 +143,7 @@ Result<TableRule> TableRule::create(const OutboxConfig& outbox) {
   return rule;
 }
 
-// A name on which the expression gives up counts as a match, because skipping it could lose events.
+// If the regex engine fails, the table counts as a match, because skipping it could lose events.
 bool TableRule::matches(const QualifiedName& table) const {
   if (lists(table) || compiled_ == nullptr) return lists(table);
   const std::string name = table.schema + "." + table.table;

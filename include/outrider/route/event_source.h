@@ -23,7 +23,7 @@ struct EventSource {
   }
   static EventSource of(const LogicalMessage& message) { return {"message", message.prefix}; }
 
-  /// What ${name} stands for in a topic; null if it is none of ours.
+  /// The member for the topic placeholder ${name}, or null for any other placeholder.
   static Part part_named(std::string_view name) {
     if (name == "schema") return &EventSource::schema;
     return name == "table" ? &EventSource::table : nullptr;

@@ -1,9 +1,9 @@
-// SchemaIds: how a mapper learns the id that a schema registry has for a schema.
+// SchemaIds gives a mapper the id that a schema registry has for a schema.
 //
-// The answer comes from memory and never blocks; a mapper passes an error on as its own. `poison`:
-// the registry refuses the schema. `transient`: the row has to wait and be mapped again. Such an
-// error has a code only if a request has failed, and a message only if people should know.
-// Thread: loop.
+// It answers from memory and never blocks; a mapper passes its errors on. `poison` means that the
+// registry rejects the schema, and `transient` that the row must be mapped again later. A transient
+// error has a code only if a request failed, and a message only if it is worth logging. Thread:
+// loop.
 #pragma once
 
 #include <cstddef>
@@ -22,7 +22,7 @@ struct SchemaQuestion {
   std::string_view subject;
   std::string_view text;       ///< An Avro schema; for Kind::version a number or "latest".
   bool normalize = false;      ///< The registry is to normalise the schema first.
-  std::string_view type = {};  ///< Kind::version: AVRO, PROTOBUF or JSON, as it has to be.
+  std::string_view type = {};  ///< For Kind::version, the required type: AVRO, PROTOBUF or JSON.
 };
 
 class SchemaIds {
@@ -32,7 +32,7 @@ class SchemaIds {
   virtual Result<std::uint32_t> id_of(const SchemaQuestion& question) = 0;
 };
 
-/// For a mapper that is only checked, or has no use for a registry.
+/// A placeholder for a mapper that is only validated, or needs no registry.
 inline SchemaIds& no_schema_ids() {
   struct None final : SchemaIds {
     Result<std::uint32_t> id_of(const SchemaQuestion& /*question*/) override {
