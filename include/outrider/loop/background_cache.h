@@ -37,7 +37,7 @@ class BackgroundCache {
     Fetch fetch;
     std::chrono::milliseconds timeout{};
     Error timeout_error;
-    /// A failure is the answer for so long; then the next fetch starts.
+    /// How long an error is cached before the next fetch starts.
     std::chrono::milliseconds retry_after{};
   };
 
@@ -45,7 +45,7 @@ class BackgroundCache {
     shared_->options = std::move(options);
   }
 
-  /// Nothing while a fetch is under way and there is no value.
+  /// Returns nullopt while there is no value and a fetch is in flight.
   Result<std::optional<T>> poll(const std::string& key) const {
     const MonoTime now = std::chrono::steady_clock::now();
     std::unique_lock lock(shared_->mutex);
@@ -55,7 +55,7 @@ class BackgroundCache {
     }
     if (now >= entry.expire_at) entry.value.reset();
     const bool due = !entry.deadline && now >= entry.fetch_at;
-    // A fetch that hangs in its thread gets no company, and its timeout stays the answer.
+    // Start no second fetch while one hangs; callers keep getting its timeout error.
     const bool starts = due && !entry.in_thread;
     if (starts) {
       entry.error.reset();
@@ -70,7 +70,7 @@ class BackgroundCache {
     return seen.value;
   }
 
-  /// The value is due for renewal now.
+  /// Makes the next poll() refetch the value, unless an error is cached.
   void renew(const std::string& key) const {
     const std::lock_guard lock(shared_->mutex);
     if (Entry& entry = shared_->entries[key]; !entry.error) entry.fetch_at = {};
@@ -82,7 +82,7 @@ class BackgroundCache {
     std::optional<Error> error;
     MonoTime expire_at{};
     MonoTime fetch_at{};
-    std::optional<MonoTime> deadline;  ///< Of the fetch under way.
+    std::optional<MonoTime> deadline;  ///< Set while a fetch is in flight.
     std::uint64_t attempt = 0;
     bool in_thread = false;
   };

@@ -23,7 +23,7 @@ class BlockingCall {
         poll_at_(now),
         result_(std::async(std::launch::async | std::launch::deferred, std::move(call))) {}
 
-  /// The result, once; nothing while it is pending.
+  /// Returns nullopt while the call is running. The result can be taken only once.
   std::optional<T> poll(MonoTime now) {
     if (result_.wait_for(std::chrono::seconds(0)) != std::future_status::timeout) {
       return result_.get();

@@ -12,7 +12,8 @@ namespace outrider {
 /// Returns when the work is done, or after `wait` while it goes on.
 void run_detached(std::function<void()> work, std::chrono::milliseconds wait = {});
 
-/// If so, the process must end by _Exit: exit handlers would take libraries from under the work.
+/// While this is true the process must end by _Exit, because exit handlers would tear down
+/// libraries that the work uses.
 bool detached_work_running();
 
 }  // namespace outrider

@@ -26,7 +26,7 @@ class DetachedCall {
     run_detached([task] { (*task)(); });
   }
 
-  /// The result, once; nothing while it is pending.
+  /// Returns nullopt while the call is running. The result can be taken only once.
   std::optional<T> poll(MonoTime now) {
     if (result_.wait_for(std::chrono::seconds(0)) == std::future_status::ready) {
       return result_.get();
