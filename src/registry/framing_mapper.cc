@@ -18,7 +18,8 @@ Result<> check_version(std::string_view version) {
               "give a number from 1", "SCHEMA_INVALID");
 }
 
-/// Their number and then each; the usual path, to the first message, is a single 0.
+/// Writes the count and then each index. The path to the first message is abbreviated to a single
+/// 0.
 Result<> put_message_indexes(std::string_view path, std::string& out) {
   if (path != "0") put_zigzag(std::ranges::count(path, '.') + 1, out);
   for (const std::string_view part : split_at(path, '.')) {
@@ -90,7 +91,7 @@ class FramingMapper final : public RecordMapper {
   std::string value_;
 };
 
-/// What no row can change is judged at the start.
+/// Templates without placeholders are validated at startup.
 Result<> check_constants(const FramingMapper::Names& names, const SchemaRegistryConfig& config) {
   std::string unused;
   if (names.version.is_constant()) OUTRIDER_TRY(check_version(config.version));

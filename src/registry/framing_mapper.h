@@ -1,8 +1,8 @@
-// Framing: puts a registered schema's id before payloads that are Avro, Protobuf or JSON already.
+// Framing prefixes a schema id to payloads that are already Avro, Protobuf or JSON.
 //
-// A RecordMapper around another, which it owns; `ids` outlives it. The payload is not compared with
-// the schema, and a tombstone stays one. Thread: loop. Errors: make: `configuration`; map: those of
-// route/schema_ids.h.
+// The mapper wraps and owns another; `ids` must outlive it. Payloads are not validated against the
+// schema, and tombstones are unchanged. Thread: loop. Errors: `configuration` on creation, and
+// those of route/schema_ids.h when mapping.
 #pragma once
 
 #include <memory>

@@ -77,7 +77,7 @@ struct CurlTransport {
       reply.url = without_credentials(urls[server]);
       if (reply.status != 0 && reply.status < 500) return reply;
     }
-    reply.server = request.server;  // The same order next time, and so the same message.
+    reply.server = request.server;  // Keep the order, so that the error text is stable.
     return reply;
   }
 
@@ -114,7 +114,8 @@ struct CurlTransport {
       curl_easy_getinfo(curl, CURLINFO_RESPONSE_CODE, &reply.status);
       return reply;
     }
-    // Other details hold timings, and the log could not tell that a message repeats.
+    // Only TLS details are kept. Others contain timings, which would defeat the log's
+    // deduplication.
     reply.tls_failed = is_tls_failure(code);
     reply.body = reply.tls_failed ? details.data() : curl_easy_strerror(code);
     if (code == CURLE_WRITE_ERROR) reply.body = "its reply is too large";

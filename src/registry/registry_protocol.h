@@ -1,7 +1,7 @@
-// Confluent's REST interface, as far as ids go: the request for a question, and what a reply means.
+// Builds the requests and parses the replies of Confluent's REST API for schema ids.
 //
-// Pure. Errors are as in route/schema_ids.h and always have a code. Of a reply's text only the
-// reason for an incompatibility is passed on: other replies may repeat a schema or a credential.
+// Pure. Errors are as in route/schema_ids.h and always have a code. Only the reason for an
+// incompatibility is quoted, because other replies may echo a schema or a credential.
 #pragma once
 
 #include <cstddef>
@@ -18,13 +18,13 @@ inline constexpr char kSchemaNotRegistered[] = "SCHEMA_NOT_REGISTERED";
 
 struct RegistryRequest {
   std::string path;
-  std::string body;        ///< Empty: GET.
+  std::string body;        ///< An empty body makes it a GET request.
   std::size_t server = 0;  ///< Which of the registry's URLs to try first.
 };
 
 struct RegistryReply {
-  long status = 0;   ///< 0: there was no reply.
-  std::string body;  ///< Or why there was none.
+  long status = 0;   ///< The HTTP status, or 0 without a reply.
+  std::string body;  ///< Holds the error text if there was no reply.
   bool tls_failed = false;
   std::size_t server = 0;
   std::string url = {};  ///< Without credentials.
@@ -32,7 +32,7 @@ struct RegistryReply {
 
 RegistryRequest registry_request(const SchemaQuestion& question);
 
-/// `type`: as in SchemaQuestion.
+/// `type` is SchemaQuestion::type.
 Result<std::uint32_t> read_registry_reply(const RegistryReply& reply, std::string_view subject,
                                           std::string_view type);
 

@@ -16,7 +16,7 @@ namespace outrider {
 
 class RowTemplate {
  public:
-  /// `option` names it in errors.
+  /// `option` is the name to use in error messages.
   static Result<RowTemplate> parse(std::string option, std::string_view text);
 
   bool is_constant() const { return parts_.size() == 1; }

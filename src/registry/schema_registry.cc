@@ -8,8 +8,8 @@ namespace {
 
 constexpr std::chrono::milliseconds kRetryFirst{100};
 constexpr unsigned kRetryDoublingsMax = 5;
-/// Spares the registry a request for each row of a refused schema, and is over by the time that
-/// somebody has mended the subject and retries the dead letters.
+/// A rejection is cached long enough to avoid a request per row, and expires before an operator can
+/// fix the subject and retry the dead letters.
 constexpr std::chrono::seconds kRefusalMemory{1};
 constexpr std::chrono::seconds kSlowReply{2};
 
@@ -75,7 +75,7 @@ void SchemaRegistry::ask(SchemaQuestion question) {
 }
 
 Error SchemaRegistry::pending(const Entry& entry) const {
-  // The reason of the last failure says more, and stands until there is another.
+  // An empty error leaves the last failure's message in place, which is more informative.
   if (entry.failures > 0 || now_ - call_->begun_at() < kSlowReply) return {};
   return {ErrorKind::transient, "the schema registry has not answered yet", {}, {}};
 }

@@ -1,9 +1,9 @@
-// SchemaRegistry: the ids that a registry has given, and the one request that is under way.
+// SchemaRegistry caches schema ids and runs at most one request at a time.
 //
-// A question that it cannot answer starts a request on another thread. One that failed is repeated
-// only while somebody keeps asking, and an id that is known outlasts any outage. Drive it before
-// the mapper in each turn. Thread: loop. Errors: route/schema_ids.h. Limits: a schema has at most
-// kSchemaBytesMax; past kEntriesMax or kCacheBytesMax all answers are forgotten.
+// A cache miss starts a request on another thread. A failed request is retried only while the id is
+// still asked for, and cached ids survive an outage. Drive it before the mapper in each turn.
+// Thread: loop. Errors: route/schema_ids.h. Limits: a schema has at most kSchemaBytesMax; beyond
+// kEntriesMax or kCacheBytesMax the cache is cleared.
 #pragma once
 
 #include <chrono>
@@ -33,7 +33,7 @@ class SchemaRegistry final : public SchemaIds {
     std::function<Result<RegistryTransport>()> connect;
     /// Nothing is registered: a schema is looked up instead, and has id 0 if it is new.
     bool read_only = false;
-    /// A schema that is not registered is waited for; else it is the row's fault.
+    /// If true, a row waits for its schema to be registered; otherwise the row is poison.
     bool waits_for_schemas = true;
     std::chrono::milliseconds latest_ttl{60'000};
   };
@@ -53,7 +53,7 @@ class SchemaRegistry final : public SchemaIds {
     unsigned failures = 0;
     MonoTime ask_at{};
   };
-  /// What is needed of a question when its reply comes.
+  /// The context for handling the reply to the request in flight.
   struct Asked {
     std::string key;
     std::string subject;
@@ -70,12 +70,12 @@ class SchemaRegistry final : public SchemaIds {
   Options options_;
   std::unordered_map<std::string, Entry> entries_;
   std::size_t bytes_ = 0;
-  std::string key_;  ///< Of the last question.
+  std::string key_;  ///< The cache key of the last id_of() call.
   Asked asked_;
   std::optional<DetachedCall<RegistryReply>> call_;
   std::size_t server_ = 0;
   MonoTime now_{};
-  std::optional<MonoTime> wake_at_;  ///< A row waits for a request that may be repeated then.
+  std::optional<MonoTime> wake_at_;  ///< When the request of a waiting row may be retried.
 };
 
 }  // namespace outrider
