@@ -21,8 +21,8 @@ constexpr std::chrono::seconds kExpiryMargin{5};
 CredentialCache::Lease lease_of(AwsCredentials credentials) {
   using std::chrono::milliseconds;
   const WallTime now = SystemClock().now().wall;
-  // While an instance's service cannot renew credentials, it hands out expired ones that AWS still
-  // accepts. So the server decides.
+  // When the instance metadata service cannot renew credentials, it returns expired ones that AWS
+  // still accepts, so the expiry is ignored.
   if (credentials.expires_at && *credentials.expires_at - now < 2 * kExpiryMargin) {
     credentials.expires_at.reset();
   }

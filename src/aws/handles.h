@@ -22,7 +22,7 @@ struct AwsRelease {
 template <typename T, auto kRelease>
 using AwsHandle = std::unique_ptr<T, AwsRelease<kRelease>>;
 
-/// The first call initialises the library, for the rest of the process.
+/// The first call initialises aws-c-auth for the lifetime of the process.
 inline aws_allocator* aws_library_allocator() {
   static aws_allocator* const allocator = [] {
     aws_auth_library_init(aws_default_allocator());

@@ -12,7 +12,7 @@
 
 namespace outrider {
 
-/// Chooses the source and asks it. May block, and `done` may come later from another thread.
+/// Chooses a credential source and queries it. May block, and may call `done` from another thread.
 void fetch_aws_credentials(const std::string& profile,
                            const std::function<void(Result<AwsCredentials>)>& done);
 
@@ -24,7 +24,7 @@ struct PresignRequest {
   std::chrono::seconds lifetime{};
 };
 
-/// The target with the parameters of its signature.
+/// Returns the request's target with the signature parameters appended.
 Result<std::string> presign(const PresignRequest& request, const AwsCredentials& credentials,
                             WallTime now);
 

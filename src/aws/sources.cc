@@ -45,10 +45,10 @@ struct CredentialSource {
             aws_error_name(code)};
   }
 
-  int creation_error;  ///< If there is no provider.
+  int creation_error;  ///< Meaningful only if `provider` is null.
   std::shared_ptr<aws_credentials_provider> provider;
   std::string name;
-  ErrorKind kind;  ///< Of a failure to fetch.
+  ErrorKind kind;  ///< The kind of error that a failed fetch has.
   std::string hint;
 };
 
@@ -170,7 +170,7 @@ Result<CredentialSource> profile_source(aws_profile_collection* profiles,
 Result<CredentialSource> container_source() {
   aws_credentials_provider_ecs_environment_options options{};
   options.bootstrap = shared_bootstrap();
-  OUTRIDER_TRY(const AwsTls tls, make_tls());  // The library wants it for plain HTTP too.
+  OUTRIDER_TRY(const AwsTls tls, make_tls());  // aws-c-auth requires TLS settings even for HTTP.
   options.tls_ctx = tls.get();
   return CredentialSource(
       aws_credentials_provider_new_ecs_from_environment(aws_library_allocator(), &options),
@@ -250,7 +250,7 @@ void take_credentials(aws_credentials* found, int error, void* context) {
 
 }  // namespace
 
-// A provider serves one fetch, so that changed files count from the next one on.
+// Each fetch creates a new provider, so that it sees changed files.
 void fetch_aws_credentials(const std::string& profile,
                            const std::function<void(Result<AwsCredentials>)>& done) {
   const Result<CredentialSource> source = choose_source(profile);
@@ -262,7 +262,7 @@ void fetch_aws_credentials(const std::string& profile,
   auto* const context = new SharedRequest(request);
   const int started =
       aws_credentials_provider_get_credentials(source->provider.get(), take_credentials, context);
-  // Some providers that cannot start have called back, and others have not.
+  // A provider that fails to start may or may not have run the callback.
   if (started != AWS_OP_SUCCESS && !request->answered) {
     take_credentials(nullptr, aws_last_error(), context);
   }

@@ -25,18 +25,18 @@ struct AwsCredentials {
   std::optional<WallTime> expires_at = {};
 };
 
-/// Of aws-c-auth; empty in a build without it.
+/// The version of aws-c-auth, or empty in a build without it.
 std::string_view aws_library_version();
 
-/// Fails in a build without the library. `setting` is what asks for it.
+/// Fails in a build without aws-c-auth. `setting` names the option that needs it.
 Result<> require_aws_library(const std::string& setting);
 
-/// Nothing while they are being fetched. Without a profile the order is: keys in the environment,
-/// web identity, the profile of AWS_PROFILE or the default one, container, instance. A build
-/// without the library knows only the first.
+/// Returns nullopt while the credentials are being fetched. Without a profile the order is: keys in
+/// the environment, web identity, AWS_PROFILE or the default profile, container, instance. A build
+/// without aws-c-auth supports only the first.
 Result<std::optional<AwsCredentials>> poll_aws_credentials(const std::string& profile);
 
-/// AWS has refused them: the next poll asks their source again.
+/// Makes the next poll refetch the credentials, after AWS has refused them.
 void renew_aws_credentials(const std::string& profile);
 
 }  // namespace outrider

@@ -12,7 +12,7 @@ namespace outrider {
 
 struct AwsToken {
   std::string value;
-  WallTime expires_at{};  ///< After 15 minutes, or with its credentials.
+  WallTime expires_at{};  ///< After 15 minutes, or earlier if the credentials expire.
 };
 
 /// `configured` if it is not empty, else the region in the name of an AWS `host`, else AWS_REGION
@@ -20,7 +20,7 @@ struct AwsToken {
 Result<std::string> find_aws_region(const std::string& configured, std::string_view host,
                                     const std::string& setting);
 
-/// For SASL/OAUTHBEARER.
+/// Creates a token for SASL/OAUTHBEARER.
 Result<AwsToken> sign_msk_token(const AwsCredentials& credentials, const std::string& region,
                                 WallTime now);
 
@@ -31,7 +31,7 @@ struct RdsLogin {
   std::string region;
 };
 
-/// In place of the password.
+/// Creates a token that is used as the database password.
 Result<AwsToken> sign_rds_token(const AwsCredentials& credentials, const RdsLogin& login,
                                 WallTime now);
 
