@@ -20,7 +20,7 @@ Result<Config> read_again(LoadRequest request) {
   return std::move(loaded.config);
 }
 
-/// The first secret that is missing, if any. Errors: the first problem.
+/// Fails on the pipeline's first problem; otherwise returns its first missing secret, if any.
 Result<std::optional<Error>> checked_pipeline(const PipelineConfig& pipeline) {
   PipelineCheck check = check_pipeline(pipeline);
   if (!check.problems.empty()) {
@@ -91,7 +91,7 @@ void ConfigFile::adopt(const ConfigReading& reading) {
   remember(reading.config);
 }
 
-/// A look that is under way may have seen an older file, so it is made again.
+/// A check in flight may have read an older file, so it is restarted.
 void ConfigFile::remember(const Config& config) {
   seen_ = config;
   stamp_.reset();
@@ -129,7 +129,7 @@ void ConfigFile::turn(MonoTime now) {
     regular_ = done->regular;
     if (done->config) {
       seen_ = std::move(*done->config);
-      // What mends an invalid file may lie outside it, such as a file that it refers to.
+      // An invalid file is always reread, because the fix may be in another file that it refers to.
       stamp_ = seen_ ? done->stamp : std::nullopt;
     }
   }

@@ -1,8 +1,8 @@
-// ConfigFile: reads a running process's configuration again, with its flags and environment.
+// ConfigFile rereads a running process's configuration, with its flags and environment.
 //
-// A reload and the status read on a thread of their own, so that a large file, a slow disk or the
-// database behind a connector's file holds up no pipeline. The status parses the file only when it
-// has been written since the last look. Thread: loop. Errors: those of loading, without secrets.
+// Reloads and status requests read on a separate thread, so that a large file, a slow disk or a
+// connector's database blocks no pipeline. A status request parses the file only if it has changed
+// since the last check. Thread: loop. Errors: those of loading, without secrets.
 #pragma once
 
 #include <array>
@@ -28,7 +28,8 @@ using RenewLoad = std::function<RenewedLoad()>;
 struct ConfigReading {
   RenewedLoad source;
   Config config;
-  std::map<std::string, Error> missing_secrets = {};  ///< The first of each pipeline, by its name.
+  /// The first missing secret of each pipeline, by pipeline name.
+  std::map<std::string, Error> missing_secrets = {};
 };
 
 /// The error, with the pipeline's name before its message.
@@ -39,23 +40,23 @@ class ConfigFile {
   /// `load` must be safe to use on several threads at once.
   ConfigFile(LoadRequest load, RenewLoad renew, Config first, MonoTime now);
 
-  /// Absolute; empty if flags and environment are all there is.
+  /// The absolute path, or empty if there is no configuration file.
   const std::string& path() const { return path_; }
   bool can_reload() const { return renew_ != nullptr; }
 
-  /// These two block for the time of the reading. The first checks every pipeline.
+  /// These two block while they read. read_all() validates every pipeline.
   Result<Config> read_all();
   Result<PipelineConfig> read_pipeline(const std::string& name);
 
   DetachedCall<Result<ConfigReading>> read_for_reload(MonoTime now) const;
-  /// Later readings use the tables that this one has found for a connector's file.
+  /// Makes later reads use the tables that `reading` found for a connector's file.
   void adopt(const ConfigReading& reading);
 
   void look(MonoTime now);
   void turn(MonoTime now);
   std::optional<MonoTime> deadline() const;
   MonoTime seen_at() const { return seen_at_; }
-  /// Null if it is no regular file, such as a pipe, which can be read only once.
+  /// The file as last read. Null unless it is a regular file, since a pipe can be read only once.
   const Result<Config>* seen() const { return regular_ ? &seen_ : nullptr; }
 
  private:
@@ -63,7 +64,7 @@ class ConfigFile {
   struct Look {
     bool regular = true;
     std::optional<Stamp> stamp;
-    std::optional<Result<Config>> config;  ///< Nothing: it was not read.
+    std::optional<Result<Config>> config;  ///< Unset if the file was not read.
   };
 
   static Look take_look(const LoadRequest& load, const std::string& path,

@@ -9,7 +9,7 @@
 namespace outrider {
 namespace {
 
-/// A Kafka client that closes has a last small write to make; with no broker it is not waited for.
+/// A closing Kafka client makes one last write, which must not delay the exit if brokers are down.
 constexpr std::chrono::milliseconds kCloseTimeout{600};
 
 Result<> check_until(const PipelineConfig& pipeline, const RunUntil& until) {
@@ -94,7 +94,7 @@ PipelineSet::Member* PipelineSet::find(const std::string& name) {
   return found == members_.end() ? nullptr : &*found;
 }
 
-/// What mends a failure is often a setting, so a restart on command reads the file again.
+/// `outrider restart` rereads the file, because the fix for a failure is often a changed setting.
 Result<PipelineConfig> PipelineSet::load_for_restart(const std::string& name) {
   Member& member = *find(name);
   if (member.in_reload) {
@@ -125,7 +125,7 @@ void PipelineSet::turn(Now now) {
   }
 }
 
-/// A pipeline has stopped and the process goes on.
+/// Releases a stopped pipeline while the process keeps running.
 void PipelineSet::release(Member& member, Now now) {
   if (commands_ != nullptr) {
     commands_->end_jobs_of(member.target);
@@ -165,7 +165,7 @@ void PipelineSet::follow_successor(Member& member) {
              {{"pipeline", member.pipeline.name()}, {"restarts", member.pipeline.restarts()}});
 }
 
-/// Each pipeline ends for itself; the process ends with the last one.
+/// Pipelines end independently, and the process ends with the last one.
 void PipelineSet::end_if_over(Member& member, Now now) {
   const Relay& relay = member.pipeline.current().relay();
   if (!member.end || relay.stopping() || relay.phase() == Phase::stopped) {
@@ -181,7 +181,7 @@ std::optional<MonoTime> PipelineSet::deadline(Now now) const {
   std::optional<MonoTime> due;
   for (const Member& member : members_) {
     due = earliest(due, member.pipeline.deadline(now));
-    // A run that is stopping is no longer asked, and its deadline would stay in the past.
+    // The end condition is not polled during a stop, so its deadline would stay in the past.
     if (member.end && !member.pipeline.current().relay().stopping()) {
       due = earliest(due, member.end->deadline());
     }
@@ -203,7 +203,7 @@ bool PipelineSet::over() const {
   });
 }
 
-/// All at once, so that their waits overlap.
+/// All pipelines are released first, so that their waits overlap.
 void PipelineSet::close() {
   const MonoTime end = clock_.now().mono + kCloseTimeout;
   for (Member& member : members_) {

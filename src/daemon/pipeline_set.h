@@ -30,11 +30,11 @@ class PipelineSet {
           pipeline(std::move(first), policy),
           target(pipeline, std::move(load)) {}
 
-    PipelineConfig config;  ///< As the file had it; a Pipeline adapts its own copy.
+    PipelineConfig config;  ///< The settings from the file; a Pipeline adapts its own copy.
     SupervisedPipeline pipeline;
     PipelineTarget target;
-    std::optional<RunEnd> end;  ///< Of the current pipeline.
-    bool in_reload = false;     ///< Its trial does not end before the reload has reported on it.
+    std::optional<RunEnd> end;  ///< The end condition of the current pipeline.
+    bool in_reload = false;  ///< Keeps the pipeline on trial until the reload has reported on it.
   };
 
   struct Options {
@@ -48,19 +48,19 @@ class PipelineSet {
               Options options)
       : loop_(loop), log_(log), clock_(clock), metrics_(metrics), options_(std::move(options)) {}
 
-  /// Before the first pipeline is added.
+  /// Call before the first pipeline is added.
   void show_in(HttpRoutes& routes) {
     routes_ = &routes;
     routes.show_events(events_);
   }
-  /// Null: there are no commands any more.
+  /// Registers the pipelines with `commands`. Null detaches them.
   void take_commands(ControlCommands* commands);
 
-  /// Whether a pipeline could be made of these settings; connects to nothing.
+  /// Checks that a pipeline can be created from these settings, without connecting.
   Result<> check(const PipelineConfig& config) const;
   /// `on_trial`: see SupervisedPipeline::begin_trial().
   Result<Member*> add(const PipelineConfig& config, bool on_trial);
-  /// These two are for a member whose pipeline is closed.
+  /// These two require that the member's pipeline is closed.
   void replace(Member& member, const PipelineConfig& config, Now now);
   void remove(const Member& member);
   static void set_limits(Member& member, const LimitConfig& limits);
@@ -73,7 +73,7 @@ class PipelineSet {
 
   void stop_all(Now now);
   bool stopping() const { return stopping_; }
-  /// Every pipeline has ended, and none that a reload started waits to be mended.
+  /// Whether all pipelines have ended, and none that failed in a reload is waiting for a fix.
   bool over() const;
   /// Waits a moment for the sinks of a process that is about to exit.
   void close();

@@ -114,7 +114,7 @@ void ReloadRun::finish_stop(Step& step) {
     step.stage = Stage::waiting;
     return;
   }
-  // A pipeline that is only renamed must not publish what an operator has held back.
+  // A renamed pipeline stays paused if an operator had paused it.
   for (Step& heir : steps_) {
     if (heir.wanted != nullptr && heir.wanted->source.slot == member.config.source.slot) {
       heir.inherits_pause = relay.paused_by_operator();

@@ -1,9 +1,9 @@
-// ReloadRun: takes the pipelines from what runs to what a checked file says, a piece a turn.
+// ReloadRun moves the running pipelines to a validated new configuration, one step per turn.
 //
-// A pipeline that has changed or is gone stops as at SIGTERM. Its successor, or a new pipeline,
-// starts once no pipeline with that slot is still stopping, so that a slow stop holds up nothing
-// else and slots may change hands. One pipeline is made a turn. The outcome goes into the report
-// and the log. Thread: loop; nothing blocks. Set, log and report outlive it.
+// A changed or removed pipeline stops as on SIGTERM. Its successor, or a new pipeline, starts once
+// no pipeline with that slot is still stopping, so a slow stop delays nothing else and a slot can
+// move between pipelines. At most one pipeline is created per turn. The outcome goes into the
+// report and the log. Thread: loop; nothing blocks. The set, log and report must outlive it.
 #pragma once
 
 #include <chrono>
@@ -17,7 +17,7 @@
 
 namespace outrider {
 
-/// A pipeline that is neither ready nor failed so long after its start is reported as not ready.
+/// A pipeline that is neither ready nor failed this long after its start is reported as not ready.
 inline constexpr std::chrono::seconds kReloadStartWait{15};
 
 class ReloadRun {
@@ -33,7 +33,7 @@ class ReloadRun {
   enum class Stage : std::uint8_t { stopping, waiting, starting, done };
   struct Step {
     ReloadedPipeline* outcome = nullptr;
-    const PipelineConfig* wanted = nullptr;  ///< Null if it is removed.
+    const PipelineConfig* wanted = nullptr;  ///< Null if the pipeline is being removed.
     PipelineSet::Member* member = nullptr;   ///< Null before it is added and after it is removed.
     Stage stage = Stage::done;
     bool was_running = false;

@@ -45,7 +45,7 @@ void Reloader::on_sighup() {
   const std::vector<SettingChange> changes = changed_settings(running(), *fresh);
   const std::string applied = join(paths_of(changes, true), ", ");
   const std::string waiting = join(paths_of(changes, false), ", ");
-  // Told in the more talkative of the two levels.
+  // Log the changes at the more verbose of the old and new levels.
   log_.set_level(std::min(log_.level(), fresh->log.level));
   log_.write(LogLevel::info, "SIGHUP: the configuration was read again",
              {{"applied", applied.empty() ? "nothing has changed" : applied}});

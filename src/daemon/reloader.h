@@ -20,7 +20,7 @@
 
 namespace outrider {
 
-/// A reading that takes longer is given up, so that later reloads get their turn.
+/// A read of the configuration times out after this long, so that later reloads can run.
 inline constexpr std::chrono::seconds kReloadReadMax{60};
 
 class Reloader final : public ConfigControl {
@@ -35,10 +35,10 @@ class Reloader final : public ConfigControl {
   MonoTime file_seen_at() const override { return file_.seen_at(); }
   std::optional<FileStatus> file_status() const override;
 
-  /// After the pipelines' turn.
+  /// Called after the pipelines' turn.
   void turn(Now now);
   std::optional<MonoTime> deadline(Now now) const;
-  /// The process must not end now, even if no pipeline runs.
+  /// Whether a reload is running. The process must not exit then, even if no pipeline runs.
   bool busy() const { return report_ != nullptr; }
 
  private:
@@ -56,7 +56,7 @@ class Reloader final : public ConfigControl {
   Log& log_;
   Config process_;  ///< The process-wide settings in force; the set has those of the pipelines.
   std::deque<std::weak_ptr<ReloadReport>> queued_;  ///< At most one for each control client.
-  std::shared_ptr<ReloadReport> report_;            ///< Of the reload under way.
+  std::shared_ptr<ReloadReport> report_;            ///< The report of the running reload.
   std::optional<DetachedCall<Result<ConfigReading>>> reading_;
   std::optional<ReloadRun> run_;
 };
