@@ -1,7 +1,7 @@
-// Which references of a connection string say where to connect, or as whom.
+// Finds the references in a connection string that supply its host, user or database.
 //
-// libpq replaces an empty host, user or database by a default of its own, so an empty secret there
-// would lead to another database without a word. Pure; any thread.
+// libpq replaces an empty host, user or database by a default, so an empty secret there would
+// silently connect to another database. Pure; any thread.
 #pragma once
 
 #include <cstddef>
@@ -15,7 +15,7 @@ namespace outrider {
 bool is_connection_target(const Glyphs& glyphs, const std::vector<ConninfoValue>& values,
                           std::size_t index);
 
-/// The error for a reference that is such a part and stands for nothing.
+/// The error for a host, user or database reference that resolves to an empty string.
 Error empty_target_error(const Glyph& reference);
 
 /// The error for a connection string that is blank once its references are resolved.

@@ -1,7 +1,7 @@
-// Expansion: ${env:NAME} and ${file:/path} in an option that is no secret, resolved at loading.
+// Expands ${env:NAME} and ${file:/path} in options that are not secrets, at load time.
 //
-// Any other "${" is text, since topics and SQL have their own uses for it; but ${NAME} in capitals
-// is somebody's variable and is refused, unless the option has placeholders. "$${" before any of
+// Any other "${" is plain text, since topics and SQL use it too. But ${NAME} in capitals looks like
+// an unexpanded variable and is refused, unless the option has placeholders. "$${" before any of
 // these is a literal "${". Errors are `configuration`. Limit: kExpandedBytesMax for one option.
 #pragma once
 

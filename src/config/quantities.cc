@@ -11,11 +11,11 @@ namespace outrider {
 namespace {
 
 struct UnitRow {
-  std::string_view names;  ///< Between blanks.
+  std::string_view names;  ///< Separated by spaces.
   std::int64_t factor;
 };
 
-/// In microseconds.
+/// The factors are in microseconds.
 constexpr UnitRow kTimeUnits[] = {
     {"us µs microsecond microseconds", 1},    {"ms msec millis millisecond milliseconds", 1'000},
     {"s sec secs second seconds", 1'000'000}, {"m min mins minute minutes", 60'000'000},
@@ -23,7 +23,7 @@ constexpr UnitRow kTimeUnits[] = {
     {"w week weeks", 604'800'000'000},
 };
 
-/// As Kubernetes has them.
+/// As in Kubernetes, "k" is decimal and "ki" is binary.
 constexpr UnitRow kSizeUnits[] = {
     {"b byte bytes", 1},   {"k kb", 1'000},         {"ki kib", 1LL << 10}, {"m mb", 1'000'000},
     {"mi mib", 1LL << 20}, {"g gb", 1'000'000'000}, {"gi gib", 1LL << 30},
@@ -65,7 +65,7 @@ std::optional<std::int64_t> scaled(std::string_view number, std::int64_t factor)
   return value;
 }
 
-/// Helm writes a million as 1e+06. Without that a point is refused: 1.000 may be a thousand.
+/// Helm writes a million as 1e+06. Without an exponent a point is refused: 1.000 may mean 1000.
 std::optional<std::int64_t> bare_number(std::string_view text) {
   const bool negative = text.starts_with('-');
   text.remove_prefix(negative ? 1 : 0);
@@ -104,7 +104,8 @@ std::optional<std::int64_t> with_units(std::string_view text, std::span<const Un
   return sum;
 }
 
-/// ISO 8601's "p1dt12h" is "1d12h". Before its "t" an "m" is a month, which has no length.
+/// Turns ISO 8601's "p1dt12h" into "1d12h". An "m" before the "t" is a month, which is not
+/// accepted.
 std::string without_iso_marks(std::string text) {
   const std::size_t time = text.find('t');
   if (!text.starts_with('p') || text.find('m') < time) {

@@ -13,10 +13,10 @@
 namespace outrider {
 namespace {
 
-/// How the lower option of a pair stands to the higher one.
+/// The required relation of a pair's lower option to its higher one.
 enum class Order : std::uint8_t {
   at_most,
-  below,         ///< A default that gives way leaves room, since one is a deadline for the other.
+  below,         ///< An adjusted default leaves a margin, since one is a deadline for the other.
   at_most_half,  ///< Unless the higher one is 0, which turns it off.
 };
 
@@ -39,7 +39,7 @@ constexpr std::array kOrderedPairs = {
     OrderedPair{"dead_letters.retry_first_ms", Order::at_most, "dead_letters.retry_max_ms"},
 };
 
-/// What the defaults leave between a transaction's longest time and its timeout.
+/// The default margin between transaction_max_ms and transaction_timeout_ms.
 constexpr std::int64_t kDeadlineRoomMs = 50'000;
 
 /// One numeric option of one pipeline.
@@ -88,7 +88,7 @@ OrderFault order_fault(const OrderedPair& pair, const PairedNumber& low, const P
 }  // namespace
 
 std::vector<OrderFault> fit_related_options(LoadedConfig& loaded, std::size_t pipeline) {
-  // Downwards and then upwards, so that a default between two written values ends up between them.
+  // Adjust downwards and then upwards, so that a default between two explicit values stays between.
   for (auto pair = kOrderedPairs.rbegin(); pair != kOrderedPairs.rend(); ++pair) {
     PairedNumber low(loaded, pipeline, pair->low);
     const std::int64_t high = PairedNumber(loaded, pipeline, pair->high).value();

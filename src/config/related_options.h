@@ -1,8 +1,8 @@
-// Related options: numbers that bound each other, such as the first and the longest pause.
+// Related options are numbers that bound each other, such as the first and the longest backoff.
 //
-// A default gives way to a value that the user has set, so an option that is set alone is never at
-// odds with one that nobody wrote, and a release may change a default. Only values that the user
-// has set against each other are a fault. Pure; no state.
+// A default is adjusted to fit a value that the user has set, so an option set alone never
+// conflicts with a default, and a release may change defaults. Only a conflict between explicit
+// values is an error. Pure; no state.
 #pragma once
 
 #include <cstddef>
@@ -14,11 +14,11 @@
 namespace outrider {
 
 struct OrderFault {
-  std::string path;  ///< Of the option to blame: "pipelines[0].source.reconnect_first_ms".
+  std::string path;  ///< The offending option, such as "pipelines[0].source.reconnect_first_ms".
   std::string what;
 };
 
-/// Moves the defaults of that pipeline out of the way; returns what is still out of order.
+/// Adjusts the pipeline's defaults to its explicit values, and returns the remaining conflicts.
 std::vector<OrderFault> fit_related_options(LoadedConfig& loaded, std::size_t pipeline);
 
 }  // namespace outrider

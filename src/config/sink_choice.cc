@@ -11,7 +11,7 @@ namespace {
 
 struct NamedSink {
   SinkKind sink;
-  std::string path;  ///< Of its first option that is written.
+  std::string path;  ///< The first option of this sink that is set.
 };
 
 std::string sink_section(std::size_t pipeline, SinkKind sink) {
@@ -53,7 +53,7 @@ std::vector<NamedSink> named_sinks(const LoadedConfig& loaded, std::size_t pipel
   return named;
 }
 
-/// Silence would promise what will not happen.
+/// Ignoring an unsupported option would let the user believe that it has an effect.
 void refuse_what_sink_lacks(const LoadedConfig& loaded, std::size_t pipeline, SinkChoice& choice) {
   const std::string name = words_of(choice.sink).name;
   if (!capabilities_of(choice.sink).transactions &&

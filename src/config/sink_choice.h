@@ -1,7 +1,7 @@
-// Which sink a pipeline names, and what it writes that this sink cannot give.
+// Determines a pipeline's sink, and finds the options that this sink does not support.
 //
-// A sink is named by any option of its section, in the file, a variable or a flag. The loading
-// stores the choice in RouteConfig::sink; the other modules never look at what was written. Pure.
+// Any option of a sink's section selects it, whether from the file, a variable or a flag. Loading
+// stores the choice in RouteConfig::sink, which is all that other modules consult. Pure.
 #pragma once
 
 #include <cstddef>
@@ -15,16 +15,16 @@ namespace outrider {
 
 struct SinkChoice {
   struct Fault {
-    std::string path;  ///< Of an option.
+    std::string path;  ///< The path of the offending option.
     std::string what;
   };
 
   SinkKind sink = kDefaultSink;
-  bool named = false;  ///< Else Kafka is assumed.
+  bool named = false;  ///< If false, Kafka is assumed.
   std::vector<Fault> faults;
 };
 
-/// `problems` are those of the layers: an option with a wrong value names its sink all the same.
+/// `problems` lists options with invalid values, which still select their sink.
 SinkChoice choose_sink(const LoadedConfig& loaded, std::size_t pipeline, const Problems& problems);
 
 }  // namespace outrider

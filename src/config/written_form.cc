@@ -23,7 +23,7 @@ void join_with_commas(Node& node) {
   }
 }
 
-/// A text of more items than a file may have values stays a text, and so is refused.
+/// A text with more than kYamlNodesMax commas is not split, and so is refused later.
 void split_at_commas(Node& node) {
   if (node.kind != Node::Kind::scalar ||
       static_cast<std::size_t>(std::ranges::count(node.text, ',')) > kYamlNodesMax) {
@@ -81,7 +81,7 @@ std::optional<ValueFault> to_usual_form(const Option& option, const Field& field
     join_with_commas(node);
   }
   if (option.rule.commas || option.rule.conninfo) {
-    node.text = std::string(trim(node.text, "\r\n"));  // What a block scalar ends with.
+    node.text = std::string(trim(node.text, "\r\n"));  // A block scalar ends in a newline.
   }
   if (auto fault = is_secret ? std::nullopt : expand_node(option, node, {}, bytes_read)) {
     return fault;
@@ -89,7 +89,7 @@ std::optional<ValueFault> to_usual_form(const Option& option, const Field& field
   const bool is_entry = node.kind == Node::Kind::map;
   for (std::size_t i = 0; i < node.items.size(); ++i) {
     const std::string key = is_entry ? node.keys[i].text : std::string();
-    // A password in brackets would lose them, and one behind a reference would be printed.
+    // Skip secrets: a password in brackets would lose them, and an expanded one would be printed.
     if (is_secret_property(key)) {
       continue;
     }

@@ -1,7 +1,7 @@
-// Written forms: the other ways in which people write a name or a value, brought to the usual one.
+// Normalises the alternative ways in which users write a name or a value.
 //
-// A list may be one text with commas, and a text with commas a list; references in what is no
-// secret are resolved (expansion.h). What fits no form is left as it is, for values.h to refuse.
+// Lists and comma-separated texts are interchangeable, and references outside secrets are expanded
+// (expansion.h). Anything else is left unchanged, for values.h to refuse.
 #pragma once
 
 #include <cstddef>
@@ -13,7 +13,7 @@
 
 namespace outrider {
 
-/// What "bootstrap_servers", "bootstrapServers" and "BOOTSTRAP-SERVERS" have in common.
+/// Maps "bootstrap_servers", "bootstrapServers" and "BOOTSTRAP-SERVERS" to the same string.
 std::string folded_name(std::string_view name);
 
 /// The first `wanted` outside of quotes, which count from `quotes_from` on.

@@ -10,7 +10,7 @@
 
 namespace outrider {
 
-/// An array with an element for each document.
+/// Returns a JSON array with one element per YAML document.
 Result<std::string> yaml_as_json(const std::string& text);
 
 }  // namespace outrider
