@@ -215,12 +215,13 @@ const char* syntax_error(const rapidjson::ParseResult& result, std::size_t at, b
   if (result.Code() == rapidjson::kParseErrorTermination) return JsonError{handler.refusal(), at};
   if (in.lone_surrogate) result.Set(rapidjson::kParseErrorStringUnicodeSurrogateInvalid);
   if (result.Code() == rapidjson::kParseErrorValueInvalid) {
-    while (at > 0 && text[at - 1] >= 'a' && text[at - 1] <= 'z') --at;  // To the start of "tru".
+    // Rewind to the word's start.
+    while (at > 0 && text[at - 1] >= 'a' && text[at - 1] <= 'z') --at;
   }
   return JsonError{syntax_error(result, at, at == text.size()), at};
 }
 
-/// Fills a document through read_json(), so that it has the same checks.
+/// Fills a document through read_json(), so that the DOM gets the same checks.
 class DomBuilder final : public JsonHandler {
  public:
   explicit DomBuilder(rapidjson::Document& document) : document_(document) {}
@@ -245,7 +246,7 @@ class DomBuilder final : public JsonHandler {
 
  private:
   void add_key(std::string_view key) {
-    if (key.data() != nullptr) add_string(key);  // The key "" has an address; an element has none.
+    if (key.data() != nullptr) add_string(key);  // Only array elements have a null key.
   }
   bool add_string(std::string_view text) {
     return document_.String(text.data(), static_cast<unsigned>(text.size()), true);

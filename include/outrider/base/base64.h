@@ -10,10 +10,11 @@ namespace outrider {
 
 enum class Base64 : std::uint8_t { standard, url_safe };
 
-/// With padding.
+/// Encodes with padding.
 std::string base64(std::string_view bytes, Base64 alphabet);
 
-/// Padding is optional, and the standard alphabet may have line breaks. Nothing: it is no base64.
+/// Returns nullopt for invalid input. Padding is optional; the standard alphabet allows line
+/// breaks.
 std::optional<std::string> decode_base64(std::string_view text, Base64 alphabet);
 std::optional<std::string> decode_base64url(std::string_view text);
 

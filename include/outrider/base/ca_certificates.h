@@ -5,13 +5,13 @@
 
 namespace outrider {
 
-/// Either is empty if there is none.
+/// A path is empty if it was not found.
 struct CaCertificates {
   std::string file;
   std::string directory;
 };
 
-/// Where the usual distributions keep them, below `root`.
+/// Searches the certificate paths of common distributions, below `root`.
 CaCertificates host_ca_certificates(const std::string& root = "");
 
 /// SSL_CERT_FILE and SSL_CERT_DIR if either is set, or else the host's.

@@ -9,7 +9,7 @@ namespace outrider {
 
 struct CivilDate {
   std::int64_t year;
-  std::int64_t month;  ///< From 1.
+  std::int64_t month;  ///< January is 1.
   std::int64_t day;
 };
 

@@ -17,12 +17,12 @@ class GrowingTimeout {
   static constexpr int kFactorMax = 16;
   static constexpr std::chrono::minutes kRemembered{10};
 
-  /// For a request that begins at `begun`.
+  /// The timeout for a request that starts at `begun`.
   std::chrono::milliseconds at(MonoTime begun, std::chrono::milliseconds configured) const {
     return configured * factor_at(begun);
   }
 
-  /// Requests that were in flight together count once.
+  /// Doubles the timeout. Requests that were in flight together count once.
   void expired(MonoTime begun, MonoTime now) {
     if (begun < expired_at_) return;
     factor_ = std::min(2 * factor_at(begun), kFactorMax);

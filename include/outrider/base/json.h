@@ -16,14 +16,14 @@
 
 namespace outrider {
 
-/// Levels of arrays and objects in a DOM, and in each value that a JsonHandler does not enter.
+/// The nesting limit of a DOM, and of each value that a JsonHandler does not enter.
 inline constexpr int kJsonDepthMax = 32;
 
 enum class JsonKind : std::uint8_t { null, boolean, number, string, array, object };
 
 struct JsonValue {
   JsonKind kind = JsonKind::null;
-  /// A string unescaped, null empty, anything else exactly as it stands in the input.
+  /// Strings are unescaped, null is empty, and other values are verbatim from the input.
   std::string_view text;
 
   bool is_nested() const { return kind == JsonKind::array || kind == JsonKind::object; }
@@ -34,8 +34,8 @@ class JsonHandler {
  public:
   virtual ~JsonHandler() = default;
 
-  /// An array or object begins. True: its contents follow, then leave(). False: it is validated
-  /// and passed to value() whole.
+  /// Called when an array or object begins. Return true to receive its contents and then leave(),
+  /// or false to receive it validated and whole in value().
   virtual bool enter(std::string_view /*key*/, JsonKind /*kind*/) { return false; }
   /// Both return false to end the parse with an error.
   virtual bool value(std::string_view key, const JsonValue& value) = 0;
@@ -72,13 +72,14 @@ class JsonDom {
 
   JsonKind kind() const;
   bool is_true() const;
-  /// Of a string, a boolean or a number. Only integers of up to 64 bits keep their exact text.
+  /// The text of a string, boolean or number. Of numbers, only 64-bit integers keep their exact
+  /// text.
   std::string text() const;
   std::optional<std::uint64_t> as_uint64() const;
 
   bool has(std::string_view key) const { return (*this)[key].value_ != nullptr; }
   JsonDom operator[](std::string_view key) const;
-  /// In the order of the input, duplicates included.
+  /// Returns the members in input order, including duplicates.
   std::vector<std::pair<std::string, JsonDom>> members() const;
   std::vector<JsonDom> elements() const;
 
@@ -90,7 +91,7 @@ class JsonDom {
 
 /// How strings are escaped. Characters below U+0020 always are.
 struct JsonEscapes {
-  /// Written as a backslash and one character; the other escapes take the form \u00xx.
+  /// These characters are escaped with a backslash and one character, and others as \u00xx.
   std::string_view short_forms = "\"\\\n\t";
   /// For terminals: escape DEL and C1, and write U+FFFD for each byte that is not UTF-8.
   bool sanitize = true;
@@ -119,7 +120,7 @@ class JsonWriter {
   JsonWriter& number(std::uint64_t value);
   JsonWriter& boolean(bool value) { return raw(value ? "true" : "false"); }
   JsonWriter& null() { return raw("null"); }
-  /// A value that is JSON already.
+  /// Writes a value that is already JSON.
   JsonWriter& raw(std::string_view json);
 
   const std::string& json() const;

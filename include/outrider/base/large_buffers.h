@@ -16,8 +16,8 @@ inline constexpr std::size_t kLargeBytes = std::size_t{2} << 20U;
 
 inline bool is_large(std::string_view bytes) { return bytes.size() >= kLargeBytes; }
 
-/// `dead` is writable memory that nobody will read again. It stays allocated, and its content is
-/// unspecified afterwards.
+/// Returns a large buffer's pages to the kernel. `dead` must be writable; it stays allocated, with
+/// unspecified content.
 void discard_if_large(std::string_view dead);
 
 /// Copies `from`, and discards it piece by piece meanwhile, so that the bytes are resident once.

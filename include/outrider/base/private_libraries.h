@@ -5,7 +5,7 @@
 
 namespace outrider {
 
-/// The directory of the loaded library that defines `symbol`, if that is one of them; else empty.
+/// The directory of the library that defines `symbol`, or empty unless it is a bundled library.
 std::string private_library_directory(const char* symbol);
 
 }  // namespace outrider

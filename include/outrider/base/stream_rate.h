@@ -1,9 +1,8 @@
 // The thresholds by which reads, batches and Kafka transactions are paced.
 //
-// A thin stream is relayed at once, because its events would wait for nothing. A dense one is
-// gathered briefly, because each wake-up and request costs nearly the same however little it
-// carries. A backlog is a dense stream of old events, where only throughput matters
-// (docs/adr/0031).
+// A thin (low-rate) stream is relayed at once, because waiting would not fill a batch. A dense one
+// is batched briefly, because a wake-up or request costs nearly the same at any size. A backlog is
+// a dense stream of old events, where only throughput matters (docs/adr/0031).
 #pragma once
 
 #include <chrono>
@@ -16,7 +15,7 @@ enum class StreamRate : std::uint8_t { thin, dense, backlog };
 namespace stream_rate {
 
 inline constexpr std::int64_t kDenseEventsPerSecond = 2'500;
-/// Converts that rate where only bytes are known: a small event with its Begin and Commit.
+/// The size of a small event with its Begin and Commit, for estimating the event rate from bytes.
 inline constexpr std::int64_t kEventWireBytes = 480;
 inline constexpr std::chrono::milliseconds kBacklogAge{1'000};
 

@@ -29,7 +29,7 @@ std::string_view trim(std::string_view text, std::string_view blanks);
 /// The parts between separators, empty ones included.
 std::vector<std::string_view> split_at(std::string_view text, char separator);
 
-/// "a, b, c", of `text_of(item)` for each item. Empty texts at the front get no separator.
+/// Joins `text_of(item)` of all items. Leading empty texts get no separator.
 template <typename Items = std::vector<std::string>, typename TextOf = std::identity>
 std::string join(const Items& items, std::string_view separator, TextOf text_of = {}) {
   std::string text;
@@ -43,11 +43,11 @@ std::string join(const Items& items, std::string_view separator, TextOf text_of 
 /// `from` must not be empty.
 std::string replace_all(std::string_view text, std::string_view from, std::string_view to);
 
-/// In quotes, with those inside doubled, as SQL and YAML have it: 'it''s'.
+/// Quotes `text` as SQL and YAML do, by doubling inner quotes: 'it''s'.
 std::string quote_doubling(std::string_view text, char quote);
-/// In quotes, with a backslash before each quote or backslash inside, as libpq has it: 'it\'s'.
+/// Quotes `text` as libpq does, with a backslash before inner quotes and backslashes: 'it\'s'.
 std::string quote_escaping(std::string_view text, char quote);
-/// One word for a shell, in quotes unless it is plain.
+/// Quotes `word` for a shell, if necessary.
 std::string shell_word(std::string_view word);
 
 }  // namespace outrider

@@ -1,4 +1,4 @@
-// UniqueFd: a file descriptor that is closed with its owner. Negative: there is none.
+// UniqueFd owns a file descriptor and closes it on destruction. A negative value means none.
 #pragma once
 
 #include <unistd.h>

@@ -10,7 +10,7 @@
 
 namespace outrider {
 
-/// Windows editors put one at the start of a file.
+/// Windows editors put a byte order mark at the start of a file.
 inline std::string_view without_byte_order_mark(std::string_view text) {
   constexpr std::string_view kMark = "\xEF\xBB\xBF";
   return text.substr(text.starts_with(kMark) ? kMark.size() : 0);
@@ -22,16 +22,16 @@ constexpr bool is_continuation(char byte) {
   return (static_cast<unsigned char>(byte) & 0xC0U) == 0x80U;
 }
 
-/// The bytes that are no continuation bytes.
+/// Counts the bytes that are not continuation bytes.
 std::size_t count_characters(std::string_view text);
 
 struct Utf8Character {
   std::uint32_t code;
   std::string_view bytes;  ///< The encoding of `code`.
-  std::size_t size;        ///< Bytes of the input that it stands for.
+  std::size_t size;        ///< The number of input bytes consumed.
 };
 
-/// Of a text that is not empty. A byte that begins no valid sequence reads as U+FFFD.
+/// Decodes the first character of a non-empty text. An invalid byte reads as U+FFFD.
 Utf8Character front_character(std::string_view text);
 
 /// Also encodes half of a surrogate pair, in three bytes.
