@@ -1,6 +1,6 @@
 // Names as Debezium adjusts them for Avro: schema.name.adjustment.mode, field.name.adjustment.mode.
 //
-// Pure. Errors are `configuration`, for a word that is no mode.
+// Pure. An unknown mode is a `configuration` error.
 #pragma once
 
 #include <cstdint>
@@ -22,7 +22,7 @@ Result<NameAdjustment> read_name_adjustment(const std::map<std::string, std::str
 
 std::string adjusted_field_name(std::string_view name, NameAdjustment rule);
 
-/// Keeps dots, and judges only the first character of the whole name as a first one.
+/// Keeps dots, and applies the first-character rule only to the start of the whole name.
 std::string adjusted_schema_name(std::string_view name, NameAdjustment rule);
 
 }  // namespace outrider

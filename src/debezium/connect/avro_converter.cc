@@ -36,7 +36,7 @@ class AvroConverter final : public Converter {
       OUTRIDER_TRY(avro_, to_avro_schema(schema.get(), settings_.format));
       schema_ = schema;
     }
-    // The value first: no schema is registered for a row that cannot be sent.
+    // Encode the value first, so that no schema is registered for a row that cannot be sent.
     bytes_.assign(kFrameBytes, '\0');
     OUTRIDER_TRY(put_avro_datum(schema.get(), value, bytes_));
     OUTRIDER_TRY(make_subject());
@@ -68,7 +68,7 @@ class AvroConverter final : public Converter {
   AvroSettings settings_;
   SchemaIds& ids_;
   std::string_view topic_;
-  ConnectSchemaPtr schema_;  ///< That `avro_` was made from.
+  ConnectSchemaPtr schema_;  ///< The schema that `avro_` was built from.
   std::optional<AvroSchema> avro_;
   std::string subject_;
   std::string bytes_;
@@ -89,8 +89,8 @@ Result<SubjectStrategy> read_strategy(const DebeziumProperties& properties,
       "use " + package + "TopicNameStrategy, RecordNameStrategy or TopicRecordNameStrategy");
 }
 
-/// With these the converter writes by a schema of the registry's, field by field as they stand.
-/// It heeds them only where it does not register.
+/// These properties make Confluent's converter encode with a schema from the registry, which is not
+/// supported. They take effect only when auto-registration is off.
 Result<> refuse_foreign_schemas(const DebeziumProperties& properties, const std::string& prefix) {
   const std::string latest = prefix + ".use.latest.version";
   const std::string id = prefix + ".use.schema.id";

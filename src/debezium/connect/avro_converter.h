@@ -1,8 +1,8 @@
-// Confluent's AvroConverter: Avro behind a zero byte and the id that a registry gives its schema.
+// Confluent's AvroConverter writes a zero byte, the schema's registry id, and the Avro value.
 //
-// Reads the converter's own keys; where the registry is stands in SchemaRegistryConfig. `ids`
-// outlives it. Thread: loop. Errors: make: `configuration`; convert: `poison`, and those of
-// route/schema_ids.h. Limit: only the last schema is remembered as text.
+// It reads the converter's own properties; the registry's address is in SchemaRegistryConfig. `ids`
+// must outlive it. Thread: loop. Errors: `configuration` on creation; `poison` and those of
+// route/schema_ids.h on conversion. Limit: only the last schema's text is cached.
 #pragma once
 
 #include <memory>

@@ -52,7 +52,8 @@ tl::unexpected<Error> no_avro_schema(const std::string& reason, const std::strin
               "SCHEMA_INVALID");
 }
 
-/// As the converter does it: URL-encoded, and then "_" for what is still no letter or digit.
+/// Like Confluent's converter, this URL-encodes the name and replaces what is not alphanumeric by
+/// "_".
 std::string scrubbed_name(std::string_view name) {
   std::string out = !name.empty() && is_digit(name.front()) ? "x" : "";
   for (const char c : name) {
@@ -67,7 +68,7 @@ std::string scrubbed_name(std::string_view name) {
   return out;
 }
 
-/// Java takes the letters of all scripts; which those are is left to the registry.
+/// Java accepts letters of any script, so non-ASCII characters are left to the registry to check.
 bool is_avro_name(std::string_view name) {
   return !name.empty() && !is_digit(name.front()) && std::ranges::all_of(name, [](char c) {
     return is_alnum(c) || c == '_' || static_cast<unsigned char>(c) >= 0x80U;
@@ -92,7 +93,7 @@ std::string_view logical_type_of(const ConnectSchema& schema) {
 /// A default as JSON. Bytes are the characters U+0000 to U+00FF.
 class AvroDefaultWriter {
  public:
-  /// `widens`: a field's default has been a double on its way.
+  /// With `widens`, floats are printed as doubles, as Java does for a field's default.
   AvroDefaultWriter(std::string& out, bool widens) : out_(out), widens_(widens) {}
 
   void put(const ConnectSchema& schema, const ConnectValue& value) {
@@ -179,7 +180,7 @@ class AvroSchemaWriter {
     std::string full() const { return space.empty() ? name : space + "." + name; }
   };
 
-  /// `space`: the namespace of the record that it stands in.
+  /// `space` is the namespace of the enclosing record.
   Result<> put(const ConnectSchema& schema, const std::string& space) {
     if (schema.optional) out_ += null_comes_first(schema) ? "[\"null\"," : "[";
     OUTRIDER_TRY(schema.type == ConnectType::structure ? put_record(schema, space)

@@ -19,10 +19,10 @@ struct AvroFormat {
 
 struct AvroSchema {
   std::string text;
-  std::string record_name;  ///< In full; empty for other types, a union with null among them.
+  std::string record_name;  ///< The full name; empty for other types, including a nullable record.
 };
 
-/// Without a schema it is the converter's record for any value.
+/// A null `schema` gives the converter's generic record, "Anything".
 Result<AvroSchema> to_avro_schema(const ConnectSchema* schema, const AvroFormat& format);
 
 /// An optional schema is a union with null. A default has to be of the union's first type.
@@ -30,7 +30,7 @@ inline bool null_comes_first(const ConnectSchema& schema) {
   return schema.default_value == nullptr;
 }
 
-/// Avro's maps have text as keys; any other is an array of entries.
+/// Avro maps have only string keys.
 inline bool is_avro_map(const ConnectSchema& schema) {
   return schema.key_schema->type == ConnectType::string && !schema.key_schema->optional;
 }

@@ -14,14 +14,14 @@
 
 namespace outrider {
 
-/// A whole key or value. Bytes that are not optional have no length before them here, as with
-/// Confluent's serializer.
+/// Appends a whole key or value. As in Confluent's serializer, top-level bytes that are not
+/// optional get no length prefix.
 Result<> put_avro_datum(const ConnectSchema* schema, const ConnectValue& value, std::string& out);
 
-/// What a value is to Avro, if that is an int or a long: dates and times count too.
+/// Returns the value if its Avro type is int or long, which includes dates and times.
 std::optional<std::int64_t> avro_integer(const ConnectSchema& schema, const ConnectValue& value);
 
-/// The same for bytes, decimals among them; `scratch` may hold the result.
+/// Returns the value if its Avro type is bytes, which includes decimals. It may point to `scratch`.
 const std::string* avro_bytes(const ConnectSchema& schema, const ConnectValue& value,
                               std::string& scratch);
 
