@@ -198,8 +198,8 @@ void PipelineSet::stop_all(Now now) {
 
 bool PipelineSet::over() const {
   return std::ranges::all_of(members_, [this](const Member& member) {
-    const bool to_be_mended = member.pipeline.on_trial() && member.pipeline.failed();
-    return member.pipeline.ended() && (stopping_ || !to_be_mended);
+    const bool awaits_fix = member.pipeline.on_trial() && member.pipeline.failed();
+    return member.pipeline.ended() && (stopping_ || !awaits_fix);
   });
 }
 

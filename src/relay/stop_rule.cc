@@ -23,7 +23,7 @@ StopRule::Action StopRule::decide(const Error& error, Side side) const {
       return unattended_ && worked && !error.stops ? Action::retry : Action::stop;
     }
     case ErrorKind::fatal:
-      return side == Side::source && new_start_mends(error) ? Action::restart : Action::stop;
+      return side == Side::source && restart_recovers(error) ? Action::restart : Action::stop;
     case ErrorKind::poison:
       break;
   }
@@ -33,7 +33,7 @@ StopRule::Action StopRule::decide(const Error& error, Side side) const {
 // Whether only the in-memory state is outdated. A new pipeline validates the slot against the
 // checkpoint alone, and stops if rows are missing. It has not streamed by then, so it cannot
 // restart in a loop.
-bool StopRule::new_start_mends(const Error& error) const {
+bool StopRule::restart_recovers(const Error& error) const {
   if (!unattended_ || !streamed_ || !slot_.witness) {
     return false;
   }

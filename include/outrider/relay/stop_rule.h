@@ -34,7 +34,7 @@ class StopRule {
   Action decide(const Error& error, Side side) const;
 
  private:
-  bool new_start_mends(const Error& error) const;
+  bool restart_recovers(const Error& error) const;
 
   const bool unattended_;
   const SlotPolicy slot_;

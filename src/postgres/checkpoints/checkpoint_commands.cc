@@ -13,7 +13,7 @@ constexpr std::chrono::seconds kCheckpointWatch{3};
 Result<bool> has_checkpoint_table(SqlSession& session) {
   OUTRIDER_TRY(const CheckpointTableFacts facts, read_checkpoint_facts(session));
   if (facts.has_table && !facts.may_use) {
-    OUTRIDER_TRY(judge_checkpoint_facts(facts));
+    OUTRIDER_TRY(validate_checkpoint_facts(facts));
   }
   return facts.has_table;
 }
@@ -36,7 +36,7 @@ Result<CheckpointTableFacts> read_checkpoint_facts(SqlSession& session) {
 
 Result<> check_checkpoint_table(SqlSession& session) {
   OUTRIDER_TRY(const CheckpointTableFacts facts, read_checkpoint_facts(session));
-  OUTRIDER_TRY(judge_checkpoint_facts(facts));
+  OUTRIDER_TRY(validate_checkpoint_facts(facts));
   if (!facts.read_only) return {};
   return fail(ErrorKind::configuration,
               "the checkpoint table in database \"" + facts.database +

@@ -80,7 +80,7 @@ CheckpointTableFacts take_checkpoint_facts(const QueryResult& rows) {
           is("may_create"),         is("may_use"),        !is("unlogged")};
 }
 
-Result<> judge_checkpoint_facts(const CheckpointTableFacts& facts) {
+Result<> validate_checkpoint_facts(const CheckpointTableFacts& facts) {
   const std::string table = "the checkpoint table in database \"" + facts.database + "\"";
   const std::string install = "as an administrator run: outrider sql checkpoints | psql -d " +
                               shell_word(facts.database) + " -v role=" + shell_word(facts.role);

@@ -37,7 +37,7 @@ struct CheckpointTableFacts {
 std::string checkpoint_facts_sql();
 CheckpointTableFacts take_checkpoint_facts(const QueryResult& rows);
 /// Validates the table. A missing one that may be created passes, and so does a read-only primary.
-Result<> judge_checkpoint_facts(const CheckpointTableFacts& facts);
+Result<> validate_checkpoint_facts(const CheckpointTableFacts& facts);
 
 std::string checkpoint_table_sql();
 /// Also creates the schema if it is missing.

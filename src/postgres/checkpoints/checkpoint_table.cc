@@ -182,7 +182,7 @@ Result<> CheckpointTable::write(Lsn lsn, Now now) {
 
 Result<> CheckpointTable::on_facts(const QueryResult& rows, Now now) {
   const CheckpointTableFacts facts = take_checkpoint_facts(rows);
-  OUTRIDER_TRY(judge_checkpoint_facts(facts));
+  OUTRIDER_TRY(validate_checkpoint_facts(facts));
   table_checked_ = facts.has_table;
   if (facts.has_table) return {};
   return send(create_checkpoint_table_sql(facts), &CheckpointTable::on_created, now);

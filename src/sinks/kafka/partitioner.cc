@@ -10,7 +10,7 @@ Partitioner::Partitioner(std::string_view name, std::chrono::milliseconds sticky
       spreads_empty_keys_(name == "consistent_random"),
       sticky_for_(sticky_for) {}
 
-std::int32_t Partitioner::choose(const KafkaRecord& record, const TopicPartitions& partitions,
+std::int32_t Partitioner::choose(const Record& record, const TopicPartitions& partitions,
                                  MonoTime now) {
   if (record.partition) return *record.partition;
   const std::string_view key = record.key.value_or("");

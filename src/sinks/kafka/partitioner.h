@@ -22,7 +22,7 @@ class Partitioner {
   Partitioner(std::string_view name, std::chrono::milliseconds sticky_for);
 
   /// The partition that the record names or its key maps to, or else one that has a leader.
-  std::int32_t choose(const KafkaRecord& record, const TopicPartitions& partitions, MonoTime now);
+  std::int32_t choose(const Record& record, const TopicPartitions& partitions, MonoTime now);
 
  private:
   decltype(&rd_kafka_msg_partitioner_murmur2) hash_;

@@ -152,9 +152,9 @@ void KeyedSink::report_refusals() {
   std::ranges::sort(run_.refused, {}, &Refused::sequence);
   Error loss = run_.refused.front().error;
   loss.kind = ErrorKind::transient;
-  for (Refused& each : run_.refused) run_.last_words.emplace_back(std::move(each));
+  for (Refused& each : run_.refused) run_.final_reports.emplace_back(std::move(each));
   run_.refused.clear();
-  run_.last_words.emplace_back(SinkLost{std::move(loss)});
+  run_.final_reports.emplace_back(SinkLost{std::move(loss)});
 }
 
 bool KeyedSink::next_report(SinkReport& report) {
@@ -163,9 +163,9 @@ bool KeyedSink::next_report(SinkReport& report) {
     run_.delivered.pop_front();
     return true;
   }
-  if (run_.last_words.empty()) return false;
-  report = std::move(run_.last_words.front());
-  run_.last_words.pop_front();
+  if (run_.final_reports.empty()) return false;
+  report = std::move(run_.final_reports.front());
+  run_.final_reports.pop_front();
   return true;
 }
 
@@ -176,7 +176,7 @@ void KeyedSink::restart(Now now) {
 
 std::optional<MonoTime> KeyedSink::deadline() const {
   const bool may_send = !run_.halted && run_.lanes.has_ready() && transport_->has_room();
-  if (may_send || !run_.delivered.empty() || !run_.last_words.empty()) return MonoTime{};
+  if (may_send || !run_.delivered.empty() || !run_.final_reports.empty()) return MonoTime{};
   const std::optional<MonoTime> due =
       earliest(transport_->deadline(), store_ ? store_->deadline() : std::nullopt);
   return run_.halted ? due : earliest(due, run_.retries.deadline());

@@ -71,7 +71,7 @@ class KeyedSink final : public EventSink {
     std::unordered_map<std::uint64_t, QueuedMessage> in_flight;  ///< Keyed by ticket.
     std::deque<std::uint64_t> delivered;                         ///< Sequences not yet reported.
     std::vector<Refused> refused;  ///< Held until nothing is in flight.
-    std::deque<SinkReport> last_words;
+    std::deque<SinkReport> final_reports;
     std::optional<MessageParts> parts;  ///< Set while a divisible record has the sink to itself.
     bool halted = false;                ///< A rejection has stopped all sending.
   };

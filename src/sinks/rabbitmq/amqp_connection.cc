@@ -152,7 +152,7 @@ std::optional<MonoTime> AmqpConnection::deadline() const {
   return beat_at_ ? earliest(beat_at_, heard_at_ + 2 * login_.heartbeat) : std::nullopt;
 }
 
-void AmqpConnection::say_goodbye() {
+void AmqpConnection::queue_close() {
   amqp_connection_close_t close = {AMQP_REPLY_SUCCESS, {}, 0, 0};
   output_.clear();
   if (is_open()) append_amqp_method(output_, 0, AMQP_CONNECTION_CLOSE_METHOD, close);

@@ -31,7 +31,7 @@ class AmqpConnection {
   std::optional<MonoTime> deadline() const;
 
   /// Replaces the pending output with connection.close, without awaiting the reply.
-  void say_goodbye();
+  void queue_close();
 
   /// The buffer holds whole messages, and the writer takes all of it or nothing.
   std::string& output() { return output_; }

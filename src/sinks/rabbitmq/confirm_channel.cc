@@ -31,7 +31,7 @@ void ConfirmChannel::attach(AmqpConnection& connection, MonoTime now) {
 }
 
 void ConfirmChannel::open(MonoTime now) {
-  book_ = {};
+  pending_ = {};
   returning_.reset();
   rejected_at_.reset();
   renewing_ = false;
@@ -40,7 +40,7 @@ void ConfirmChannel::open(MonoTime now) {
 }
 
 void ConfirmChannel::detach(const Error& why) {
-  book_.abandon({0, SendOutcome::Kind::again, {why}}, outcomes_);
+  pending_.abandon({0, SendOutcome::Kind::again, {why}}, outcomes_);
   if (held_) outcomes_.push_back({held_->ticket, SendOutcome::Kind::again, {why}});
   held_.reset();
   retiring_ = false;
@@ -49,7 +49,7 @@ void ConfirmChannel::detach(const Error& why) {
 }
 
 bool ConfirmChannel::has_several_on(std::uint16_t channel) const {
-  return channel == kPublishChannel && book_.span() > 1;
+  return channel == kPublishChannel && pending_.span() > 1;
 }
 
 Expected<void, Rejection> ConfirmChannel::take_form(const Record& record) {
@@ -71,11 +71,11 @@ Rejection ConfirmChannel::scoped(Rejection error) const {
 
 bool ConfirmChannel::has_room() const {
   return is_open() && !renewing_ && !retiring_ && !held_ && !trial_ &&
-         book_.span() < kUnconfirmedMax;
+         pending_.span() < kUnconfirmedMax;
 }
 
 std::optional<MonoTime> ConfirmChannel::waits_since() const {
-  const bool waits = is_attached() && (!is_open() || !book_.empty());
+  const bool waits = is_attached() && (!is_open() || !pending_.empty());
   return earliest(waits ? std::optional(waits_since_) : std::nullopt, exchanges_.waits_since());
 }
 
@@ -86,7 +86,7 @@ void ConfirmChannel::send(std::uint64_t ticket, MessagePtr message, MonoTime now
     return;
   }
   if (form_.body_bytes() > known_body_bytes_ || !exchanges_.knows(form_.exchange())) {
-    if (!book_.empty()) {
+    if (!pending_.empty()) {
       held_ = {ticket, std::move(message)};
       return;
     }
@@ -96,14 +96,14 @@ void ConfirmChannel::send(std::uint64_t ticket, MessagePtr message, MonoTime now
 }
 
 void ConfirmChannel::publish(std::uint64_t ticket, MonoTime now) {
-  if (book_.empty()) waits_since_ = now;
-  const std::uint64_t tag = book_.add(ticket, form_.message_id());
+  if (pending_.empty()) waits_since_ = now;
+  const std::uint64_t tag = pending_.add(ticket, form_.message_id());
   form_.append_publish(connection_->output(), kPublishChannel, tag);
 }
 
 /// Once nothing is in flight, renews the channel or sends the held message.
 void ConfirmChannel::go_on(MonoTime now) {
-  if (!is_open() || !book_.empty() || retiring_) return;
+  if (!is_open() || !pending_.empty() || retiring_) return;
   if (renewing_) {
     ask(AMQP_CHANNEL_CLOSE_METHOD, amqp_channel_close_t{AMQP_REPLY_SUCCESS, {}, 0, 0},
         AMQP_CHANNEL_CLOSE_OK_METHOD, now);
@@ -177,17 +177,17 @@ Result<> ConfirmChannel::take_returned(const amqp_basic_properties_t& properties
   if (form_.routing_key_template().names_header()) {
     returning_->message.append(" (by the routing key of event \"").append(id).append("\")");
   }
-  return book_.returned(
+  return pending_.returned(
       id, has(AMQP_BASIC_HEADERS_FLAG) ? amqp_text_in(properties.headers, kRabbitTagHeader) : "",
       *std::exchange(returning_, std::nullopt));
 }
 
 Result<> ConfirmChannel::confirmed(std::uint64_t tag, bool multiple, const SendOutcome& outcome,
                                    MonoTime now) {
-  const std::uint64_t oldest = book_.oldest_tag();
-  OUTRIDER_TRY(book_.settle(tag, multiple, outcome, outcomes_));
-  if (book_.oldest_tag() != oldest) waits_since_ = now;
-  if (trial_ && book_.empty()) {  // Even a nack shows that the channel stayed open.
+  const std::uint64_t oldest = pending_.oldest_tag();
+  OUTRIDER_TRY(pending_.settle(tag, multiple, outcome, outcomes_));
+  if (pending_.oldest_tag() != oldest) waits_since_ = now;
+  if (trial_ && pending_.empty()) {  // Even a nack shows that the channel stayed open.
     exchanges_.learn(std::move(trial_->exchange));
     known_body_bytes_ = std::max(known_body_bytes_, trial_->body_bytes);
     trial_.reset();
@@ -201,14 +201,14 @@ void ConfirmChannel::closed(const amqp_channel_close_t& close, MonoTime now) {
   if (outcome.error.reason == RejectReason::too_large) known_body_bytes_ = kAmqpFrameBytesMax;
   // Retries find a deleted exchange, because the first message to each exchange now goes alone.
   // Other permanent errors reject all messages, and the core isolates the culprit.
-  if (close.reply_code == AMQP_NOT_FOUND && book_.span() > 1) {
+  if (close.reply_code == AMQP_NOT_FOUND && pending_.span() > 1) {
     outcome.error.kind = ErrorKind::transient;
   }
   if (close.reply_code == AMQP_ACCESS_REFUSED && retiring_) {
     outcome.error.kind = ErrorKind::transient;
   }
   if (outcome.error.kind == ErrorKind::transient) outcome.kind = SendOutcome::Kind::again;
-  book_.abandon(outcome, outcomes_);
+  pending_.abandon(outcome, outcomes_);
   append_amqp_method(connection_->output(), kPublishChannel, AMQP_CHANNEL_CLOSE_OK_METHOD,
                      amqp_channel_close_ok_t{});
   if (awaited_ != AMQP_CHANNEL_CLOSE_OK_METHOD) open(now);

@@ -15,9 +15,9 @@
 #include <utility>
 
 #include "sinks/rabbitmq/amqp_connection.h"
-#include "sinks/rabbitmq/confirm_book.h"
 #include "sinks/rabbitmq/exchange_catalog.h"
 #include "sinks/rabbitmq/message_form.h"
+#include "sinks/rabbitmq/pending_confirms.h"
 
 namespace outrider {
 
@@ -40,7 +40,7 @@ class ConfirmChannel {
   /// treats a permission error as transient. is_retired() is true once all confirms have arrived.
   void retire() { retiring_ = true; }
   bool is_retiring() const { return retiring_; }
-  bool is_retired() const { return retiring_ && book_.empty(); }
+  bool is_retired() const { return retiring_ && pending_.empty(); }
   /// Whether several messages are in flight on `channel`, so that a close would not identify one.
   bool has_several_on(std::uint16_t channel) const;
   /// Called when the login changes, because another user may have other permissions.
@@ -50,11 +50,11 @@ class ConfirmChannel {
   bool has_room() const;
   void send(std::uint64_t ticket, MessagePtr message, MonoTime now);
   Result<> take(const AmqpFrame& frame, MonoTime now);
-  ConfirmBook::Outcomes& outcomes() { return outcomes_; }
-  const ConfirmBook::Outcomes& outcomes() const { return outcomes_; }
+  PendingConfirms::Outcomes& outcomes() { return outcomes_; }
+  const PendingConfirms::Outcomes& outcomes() const { return outcomes_; }
 
   bool is_open() const { return is_attached() && awaited_ == 0; }
-  bool has_messages() const { return !book_.empty() || held_; }
+  bool has_messages() const { return !pending_.empty() || held_; }
   /// The start of the current wait for the broker's reply to the oldest request.
   std::optional<MonoTime> waits_since() const;
 
@@ -85,8 +85,8 @@ class ConfirmChannel {
   AmqpConnection* connection_ = nullptr;
   amqp_method_number_t awaited_ = 0;
   MonoTime waits_since_;
-  ConfirmBook book_;
-  ConfirmBook::Outcomes outcomes_;
+  PendingConfirms pending_;
+  PendingConfirms::Outcomes outcomes_;
   std::optional<Rejection> returning_;  ///< Set between a return and its header frame.
   std::optional<MonoTime> rejected_at_;
   bool renewing_ = false;

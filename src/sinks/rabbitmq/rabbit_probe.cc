@@ -24,7 +24,7 @@ class ProbeSession {
         timeout_(access.config.connect_timeout_ms) {}
 
   ~ProbeSession() {
-    connection_.say_goodbye();
+    connection_.queue_close();
     static_cast<void>(socket_->write(connection_.output()));
   }
   ProbeSession(const ProbeSession&) = delete;

@@ -78,7 +78,7 @@ class RabbitTransport final : public Transport {
   RabbitTransport& operator=(const RabbitTransport&) = delete;
 
   Result<> drive(Now now) override {
-    owes_turn_ = false;
+    turn_due_ = false;
     if (!dial_ && !link_ && now.mono >= dial_at_) dial(now.mono);
     if (dial_ || link_) {
       if (auto done = dial_ ? pick_up(now.mono) : converse(now.mono); !done) {
@@ -90,7 +90,7 @@ class RabbitTransport final : public Transport {
   }
 
   std::optional<MonoTime> deadline() const override {
-    if (owes_turn_ || verdict_ || !channel_.outcomes().empty()) return MonoTime{};
+    if (turn_due_ || verdict_ || !channel_.outcomes().empty()) return MonoTime{};
     if (dial_) return std::min(dial_->deadline(), attempt_ends_at_);
     if (!link_) return dial_at_;
     if (link_->socket->unwritten() == 0 && !link_->connection.output().empty()) return MonoTime{};
@@ -113,7 +113,7 @@ class RabbitTransport final : public Transport {
   void flush(Now now) override {
     const bool had_room = has_room();
     if (auto written = write(); !written) lose(std::move(written).error(), now.mono);
-    owes_turn_ = owes_turn_ || (!had_room && has_room());
+    turn_due_ = turn_due_ || (!had_room && has_room());
   }
 
   bool next_outcome(SendOutcome& outcome) override {
@@ -232,18 +232,18 @@ class RabbitTransport final : public Transport {
       OUTRIDER_TRY(const std::string_view bytes, link_->socket->read());
       if (bytes.empty()) return {};
       OUTRIDER_TRY(link_->connection.receive(bytes, now, [&](const AmqpFrame& frame) {
-        if (refuses_permission(frame)) doubt_login(frame.channel, now);
+        if (refuses_permission(frame)) retry_login(frame.channel, now);
         return channel_.take(frame, now);
       }));
     }
-    link_->unread = owes_turn_ = true;
+    link_->unread = turn_due_ = true;
     return {};
   }
 
   /// Logs in again after a permission error, which may only mean that the login's token has
   /// expired. With unchanged credentials, a culprit among several messages is isolated first, or it
   /// would close the next channel too and duplicate the others again.
-  void doubt_login(std::uint16_t closed_channel, MonoTime now) {
+  void retry_login(std::uint16_t closed_channel, MonoTime now) {
     if (channel_.is_retiring()) return;
     const Result<RabbitAccess> access = rabbit_access(pipeline_, resolve_);
     const bool changed = !access || access->version != access_version_;
@@ -327,7 +327,7 @@ class RabbitTransport final : public Transport {
 
   void hang_up(const Error& why = {}) {
     if (link_ && link_->socket->unwritten() == 0) {
-      link_->connection.say_goodbye();  // Avoids a warning in the broker's log.
+      link_->connection.queue_close();  // Avoids a warning in the broker's log.
       static_cast<void>(write());
     }
     drop_link(why);
@@ -349,7 +349,7 @@ class RabbitTransport final : public Transport {
   std::unique_ptr<Link> link_;
   ConfirmChannel channel_;
   GrowingTimeout confirm_timeout_;
-  bool owes_turn_ = false;
+  bool turn_due_ = false;
 
   std::size_t host_ = 0;
   std::size_t hosts_ = 1;

@@ -219,7 +219,7 @@ class SqsTransport final : public Transport {
       trouble_.clear();
       setback_.clear();
       if (is_question) {
-        judge_queue(*batch.queue, fault, now);
+        apply_probe(*batch.queue, fault, now);
       } else {
         pace_.succeed(batch.round);
       }
@@ -244,7 +244,7 @@ class SqsTransport final : public Transport {
     if (outage || !trouble_.empty() || error.kind == ErrorKind::configuration) note_outage(error);
   }
 
-  void judge_queue(SqsQueue& queue, const std::optional<SqsFault>& fault, Now now) const {
+  void apply_probe(SqsQueue& queue, const std::optional<SqsFault>& fault, Now now) const {
     if (fault && fault->bars_queue()) {
       blame(queue, explain_sqs_fault(*fault, target_, queue.url), now);
     } else {

@@ -56,8 +56,8 @@ PartitionQueues::PartitionQueues(ProducerPool& pool, Partitioner partitioner, Ba
 
 tl::expected<bool, ErrorHandle> PartitionQueues::add(rd_kafka_topic_t* topic,
                                                      const TopicLimits& limits,
-                                                     const KafkaRecord& record,
-                                                     std::uintptr_t opaque, MonoTime now) {
+                                                     const Record& record, std::uintptr_t opaque,
+                                                     MonoTime now) {
   const TopicPartitions& partitions = limits.partitions;
   const std::int64_t value_bytes = std::ssize(record.value.value_or(""));
   if (value_bytes >= record_bytes_max_) {
@@ -176,8 +176,8 @@ void PartitionQueues::sweep(MonoTime now) {
     for (Partition& partition : topic.second) {
       if (!partition.idle() || now < partition.active_until) ++busy_partitions_;
       if (partition.counted_at == nullptr) continue;
-      const auto patience = kStuckAfter + 2 * partition.counted_at->meter.round_trip();
-      if (now - partition.batch.sent_at < patience) continue;
+      const auto stuck_after = kStuckAfter + 2 * partition.counted_at->meter.round_trip();
+      if (now - partition.batch.sent_at < stuck_after) continue;
       partition.counted_at->silent = now - partition.counted_at->acknowledged_at >= kStuckAfter;
       vacate(partition);
     }

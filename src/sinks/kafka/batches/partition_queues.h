@@ -37,8 +37,7 @@ class PartitionQueues {
   /// Sends or queues a record; an explicit partition must exist. `topic` is the first producer's
   /// handle, and `opaque` returns in the delivery report. On false, try again after a report.
   tl::expected<bool, ErrorHandle> add(rd_kafka_topic_t* topic, const TopicLimits& limits,
-                                      const KafkaRecord& record, std::uintptr_t opaque,
-                                      MonoTime now);
+                                      const Record& record, std::uintptr_t opaque, MonoTime now);
 
   /// Sends as many due batches as the connections allow. Returns null on success.
   ErrorHandle send_batches(MonoTime now);

@@ -197,7 +197,7 @@ Result<bool> KafkaCheckpointStore::write(const ResumePoint& point, Lsn flushed) 
                                 client_.exactly_once(), writer_, catalog_};
   const std::string key = encode_position_key(position.identity, client_.settings().source_name);
   const std::string value = encode_position(position, client_.now().wall);
-  KafkaRecord record;
+  Record record;
   record.topic = config().position_topic;
   record.key = key;
   record.value = value;

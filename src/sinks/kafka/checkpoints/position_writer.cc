@@ -30,7 +30,7 @@ Result<std::unique_ptr<PositionWriter>> PositionWriter::create(
   OUTRIDER_TRY(auto client, ClientInstance::create(loop, std::move(conf), settings.oauth));
   std::unique_ptr<PositionWriter> writer(
       new PositionWriter(std::move(client), settings.delivery.position_topic));
-  KafkaRecord record;
+  Record record;
   record.key = key;
   record.value = value;
   record.timestamp_ms = 0;  // librdkafka then sets the current time.

@@ -1,4 +1,4 @@
-// ConfirmBook tracks the unconfirmed messages of one channel by delivery tag.
+// PendingConfirms tracks the unconfirmed messages of one channel by delivery tag.
 //
 // Confirms arrive grouped and out of order. A returned message is confirmed too, but its return has
 // no tag, so it is matched by message id. If two messages in flight share an id, the later one
@@ -16,7 +16,7 @@
 
 namespace outrider {
 
-class ConfirmBook {
+class PendingConfirms {
  public:
   using Outcomes = std::deque<SendOutcome>;
 

@@ -1,4 +1,4 @@
-#include "sinks/rabbitmq/confirm_book.h"
+#include "sinks/rabbitmq/pending_confirms.h"
 
 #include <functional>
 #include <utility>
@@ -8,7 +8,7 @@
 
 namespace outrider {
 
-std::uint64_t ConfirmBook::add(std::uint64_t ticket, std::string_view message_id) {
+std::uint64_t PendingConfirms::add(std::uint64_t ticket, std::string_view message_id) {
   const std::uint64_t tag = oldest_tag_ + entries_.size();
   const std::size_t hash = std::hash<std::string_view>()(message_id);
   const bool tagged = !untagged_.try_emplace(hash, tag).second;
@@ -16,7 +16,8 @@ std::uint64_t ConfirmBook::add(std::uint64_t ticket, std::string_view message_id
   return tagged ? tag : 0;
 }
 
-Result<> ConfirmBook::returned(std::string_view message_id, std::string_view tag, Rejection why) {
+Result<> PendingConfirms::returned(std::string_view message_id, std::string_view tag,
+                                   Rejection why) {
   const std::size_t hash = std::hash<std::string_view>()(message_id);
   std::uint64_t number = parse_number<std::uint64_t>(tag).value_or(0);
   if (const auto found = untagged_.find(hash); tag.empty() && found != untagged_.end()) {
@@ -31,7 +32,7 @@ Result<> ConfirmBook::returned(std::string_view message_id, std::string_view tag
   return {};
 }
 
-void ConfirmBook::finish(Entry& entry, const SendOutcome& outcome, Outcomes& out) {
+void PendingConfirms::finish(Entry& entry, const SendOutcome& outcome, Outcomes& out) {
   if (std::exchange(entry.settled, true)) return;
   if (!entry.tagged) untagged_.erase(entry.id_hash);
   if (entry.returned) {
@@ -41,8 +42,8 @@ void ConfirmBook::finish(Entry& entry, const SendOutcome& outcome, Outcomes& out
   }
 }
 
-Result<> ConfirmBook::settle(std::uint64_t tag, bool multiple, const SendOutcome& outcome,
-                             Outcomes& out) {
+Result<> PendingConfirms::settle(std::uint64_t tag, bool multiple, const SendOutcome& outcome,
+                                 Outcomes& out) {
   if (tag < oldest_tag_) return {};
   const std::uint64_t last = tag - oldest_tag_;
   if (last >= entries_.size()) return amqp_violation("a confirm for a message that was not sent");
@@ -51,7 +52,7 @@ Result<> ConfirmBook::settle(std::uint64_t tag, bool multiple, const SendOutcome
   return {};
 }
 
-void ConfirmBook::abandon(const SendOutcome& outcome, Outcomes& out) {
+void PendingConfirms::abandon(const SendOutcome& outcome, Outcomes& out) {
   for (Entry& entry : entries_) finish(entry, outcome, out);
   entries_.clear();
   oldest_tag_ = 1;
