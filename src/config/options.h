@@ -1,4 +1,5 @@
-// The one table of options: parser, --help, printing and docs/CONFIGURATION.md all come from it.
+// The one table of options: parser, --help, printing and docs/reference/configuration.md all come
+// from it.
 //
 // A row knows its path in the file, its rule, its help and how to reach its field in a Config;
 // type and default follow from the field itself. Adding an option is one row here and one field in

@@ -1,11 +1,10 @@
 // Application: the process of `outrider run`. Builds the pipelines, turns the loop, ends with a
 // code.
 //
-// Reads top-down as the block diagram of docs/ARCHITECTURE.md. A turn's order is fixed: signals,
-// then each pipeline (Kafka's reports free space, then changes are pulled, then status), then a
-// reload, then the control socket, then HTTP.
-// Thread: it is the loop thread. A second SIGTERM or SIGINT ends at once; SIGHUP reads the
-// configuration again.
+// Reads top-down as the block diagram of docs/internals/architecture.md. A turn's order is fixed:
+// signals, then each pipeline (Kafka's reports free space, then changes are pulled, then status),
+// then a reload, then the control socket, then HTTP. Thread: it is the loop thread. A second
+// SIGTERM or SIGINT ends at once; SIGHUP reads the configuration again.
 #pragma once
 
 #include <memory>

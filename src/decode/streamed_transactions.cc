@@ -6,6 +6,7 @@
 
 #include "decode/pgoutput_protocol.h"
 #include "outrider/base/check.h"
+#include "outrider/base/xid.h"
 
 namespace outrider {
 namespace {
@@ -19,11 +20,6 @@ constexpr std::size_t kHeldTransactionBytes = 1'024;
 bool is_read_whole(const ByteReader& reader) { return reader.ok() && reader.left() == 0; }
 
 std::uint32_t relation_oid(std::string_view message) { return ByteReader(message.substr(1)).u32(); }
-
-/// Transaction ids wrap around.
-bool xid_precedes(std::uint32_t one, std::uint32_t other) {
-  return static_cast<std::int32_t>(one - other) < 0;
-}
 
 }  // namespace
 

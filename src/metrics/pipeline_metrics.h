@@ -3,7 +3,7 @@
 // Registers the families once a process; each pipeline is one label value. Values are copied from
 // the rooms' own counters when a scrape asks; a value whose source is lost disappears until it is
 // known again. Thread: loop. The registry and the pipelines outlive it. What each name means is
-// said where it is registered, and nowhere else: docs/METRICS.md is made from that.
+// said where it is registered, and nowhere else: docs/reference/metrics.md is made from that.
 #pragma once
 
 #include <vector>

@@ -2,8 +2,8 @@
 // position.
 //
 // Adds to the headers of a record whose topic, key and timestamp are known. Owns the texts, which
-// are valid until the next record. Names: docs/RECORDS.md. Sources: W3C Trace Context; CloudEvents
-// 1.0, Kafka protocol binding, 3.2 (binary content mode).
+// are valid until the next record. Names: docs/reference/records.md. Sources: W3C Trace Context;
+// CloudEvents 1.0, Kafka protocol binding, 3.2 (binary content mode).
 #pragma once
 
 #include <optional>

@@ -1,4 +1,5 @@
-// Field bytes: from a column's canonical text to the bytes that Kafka gets (docs/RECORDS.md).
+// Field bytes: from a column's canonical text to the bytes that Kafka gets
+// (docs/reference/records.md).
 //
 // bytea (type OID 17 itself) becomes its raw bytes, everything else is its text; NULL stays
 // nothing. Views are of the row or of the caller's scratch. Pure. Errors: `poison`, naming the

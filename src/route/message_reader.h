@@ -3,7 +3,7 @@
 // Members are known by the names that an outbox table's columns have. Owns the unescaped text; what
 // it hands out are views of that and of the message, valid until the next read(). Pure. Errors:
 // `poison` with the byte position and never any content. Limit: kJsonDepthMax.
-// What each member becomes: docs/RECORDS.md.
+// What each member becomes: docs/reference/records.md.
 #pragma once
 
 #include <optional>

@@ -1,7 +1,7 @@
 // Verdicts: what it means that a row and Kafka disagree.
 //
 // A row is missing only when every other explanation is ruled out. Pure. The rules are described
-// for operators in docs/VERIFY.md.
+// for operators in docs/operations/verify.md.
 #pragma once
 
 #include <compare>

@@ -10,7 +10,7 @@
 // dead letter.
 //
 // Thread: the one that calls work(); the handler runs in it. Errors: the constructor throws for bad
-// options, work() when going on makes no sense. Limits: docs/APPLICATIONS.md.
+// options, work() when going on makes no sense. Limits: docs/guides/applications.md.
 #pragma once
 
 #include <librdkafka/rdkafka.h>

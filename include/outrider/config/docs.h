@@ -7,7 +7,7 @@
 
 namespace outrider {
 
-/// The whole of docs/CONFIGURATION.md; `outrider config-docs` prints it.
+/// The whole of docs/reference/configuration.md; `outrider config-docs` prints it.
 std::string configuration_markdown();
 
 /// Every option with type, default and help for a terminal of 100 columns.

@@ -1,7 +1,7 @@
 // The import of a Debezium connector's configuration: the equivalent native configuration, as YAML.
 //
 // Each key of the file ends in one of four bins (honoured, mapped, ignored, rejected), and says to
-// what or why; the rules are one table (connector_keys.h), from which docs/DEBEZIUM.md
+// what or why; the rules are one table (connector_keys.h), from which docs/reference/debezium.md
 // is made too. The YAML is all there is to it: `outrider run --debezium` loads it like a file of
 // its own, so both ways behave alike. Pure but for the functions in the request. Errors are of
 // kind `configuration`: text that is no connector's configuration. Secrets are in `yaml` as they
@@ -89,10 +89,10 @@ struct ConnectorImport {
   Result<> check() const;
 };
 
-/// `text`: a connector's file in any form that docs/DEBEZIUM.md lists.
+/// `text`: a connector's file in any form that docs/reference/debezium.md lists.
 Result<ConnectorImport> import_connector(const std::string& text, const ImportRequest& request);
 
-/// The whole of docs/DEBEZIUM.md; `outrider debezium-docs` prints it.
+/// The whole of docs/reference/debezium.md; `outrider debezium-docs` prints it.
 std::string debezium_markdown();
 
 }  // namespace outrider

@@ -2,7 +2,7 @@
 //
 // Plain data, no behaviour. All views point into the source's receive buffer or the decoder's
 // scratch memory and stay valid until the next change is pulled from the same source.
-// Canonical text, the same from both plugins (docs/RECORDS.md):
+// Canonical text, the same from both plugins (docs/reference/records.md):
 //   boolean "t"/"f"; bytea as hex digits WITHOUT the leading \x (only for type OID 17, not for
 //   domains over it); every other type as its PostgreSQL output function prints it.
 #pragma once

@@ -28,7 +28,7 @@ inline constexpr std::size_t kHiddenLabelSetsMax = 4096;
 enum class MetricType : std::uint8_t { counter, gauge, histogram };
 const char* to_string(MetricType type);
 
-/// One family, as docs/METRICS.md lists it.
+/// One family, as docs/reference/metrics.md lists it.
 struct MetricInfo {
   std::string name;
   MetricType type = MetricType::counter;

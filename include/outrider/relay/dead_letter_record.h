@@ -1,8 +1,8 @@
 // DeadLetterRecord: a dead letter as a record, for a dead-letter topic.
 //
 // Key, value and headers are those of the row where it could be mapped; the reason and where the
-// row came from stand in headers that begin with "outrider.dead_letter." (docs/RECORDS.md). Owns
-// the text that the record's views point to. Thread: loop. Pure.
+// row came from stand in headers that begin with "outrider.dead_letter."
+// (docs/reference/records.md). Owns the text that the record's views point to. Thread: loop. Pure.
 #pragma once
 
 #include <deque>

@@ -1,4 +1,5 @@
-// The one table of a connector's keys: what becomes of each. Import and docs/DEBEZIUM.md follow it.
+// The one table of a connector's keys: what becomes of each. Import and docs/reference/debezium.md
+// follow it.
 //
 // A row says the bin, a note, and how the value is taken: into a native option, into
 // debezium.properties under its own name, or by a function where it is not that simple. Adding a

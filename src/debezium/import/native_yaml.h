@@ -26,8 +26,8 @@ class NativeYaml {
   /// Ends the comments that are written from now on.
   void set_remark(std::string remark) { remark_ = std::move(remark); }
 
-  /// Paths are as in docs/CONFIGURATION.md without "pipelines[].", e.g. "source.slot"; `comment`
-  /// may be empty. An option set again keeps its place and gets the new value.
+  /// Paths are as in docs/reference/configuration.md without "pipelines[].", e.g. "source.slot";
+  /// `comment` may be empty. An option set again keeps its place and gets the new value.
   void set_text(std::string_view path, std::string_view value, std::string_view comment);
   void set_secret(std::string_view path, const Secret& value, std::string_view comment);
   /// A number or a boolean.

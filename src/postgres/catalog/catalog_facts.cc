@@ -15,8 +15,6 @@
 namespace outrider {
 namespace {
 
-/// The first number that is no special transaction (server source: transam.h).
-constexpr std::uint32_t kFirstNormalXid = 3;
 
 constexpr char kPosition[] = R"(
 SELECT CASE WHEN pg_is_in_recovery() THEN pg_last_wal_replay_lsn()
@@ -221,13 +219,6 @@ CatalogTable take_table(const QueryResult& rows, std::size_t row) {
 }
 
 }  // namespace
-
-bool xid_precedes(std::uint32_t a, std::uint32_t b) {
-  if (a < kFirstNormalXid || b < kFirstNormalXid) {
-    return a < b;
-  }
-  return static_cast<std::int32_t>(a - b) < 0;
-}
 
 std::string catalog_statement(const CatalogQuestion& question) {
   using fmt::arg;

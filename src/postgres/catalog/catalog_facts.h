@@ -13,16 +13,13 @@
 #include <vector>
 
 #include "outrider/base/lsn.h"
+#include "outrider/base/xid.h"
 #include "outrider/model/change.h"
 #include "outrider/route/table_rule.h"
 #include "postgres/catalog/catalog_state.h"
 #include "postgres/client/query_result.h"
 
 namespace outrider {
-
-/// Did transaction `a` get its number before `b`? As the server compares them: modulo 2^32, with
-/// the frozen ones before all others.
-bool xid_precedes(std::uint32_t a, std::uint32_t b);
 
 struct CatalogPublication {
   std::string oid;  ///< Empty: there is none.

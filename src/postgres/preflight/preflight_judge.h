@@ -36,7 +36,7 @@ struct OutboxTable {
 /// What to do about a slot that has the wrong plugin, or two_phase.
 inline constexpr char kTakeOverHint[] =
     "keep the slot and its reader running, and run outrider take-over with the same file, which "
-    "converts the slot without losing its unsent events (docs/MIGRATING.md)";
+    "converts the slot without losing its unsent events (docs/guides/migrating.md)";
 
 bool sends_at_prepare(const SlotFacts& slot, int version_num);
 /// Made with a plugin that the relay cannot read, such as Debezium's decoderbufs.

@@ -4,14 +4,15 @@
 #include <string>
 #include <vector>
 
+#include "outrider/base/text.h"
+
 namespace outrider {
 namespace {
 
 // The stream's xids lack their epoch, so each becomes the 64-bit xid nearest to the present one. A
 // subtransaction may still be "in progress", since a commit is sent before it becomes visible.
 std::string none_aborted_sql(const std::vector<std::uint32_t>& xids) {
-  std::string list;
-  for (const std::uint32_t xid : xids) list += (list.empty() ? "" : ",") + std::to_string(xid);
+  const std::string list = join(xids, ",", [](std::uint32_t xid) { return std::to_string(xid); });
   return "SELECT pg_catalog.bool_and((pg_catalog.pg_xact_status((present + "
          "((x - present + 2147483648) & 4294967295) - 2147483648)::text::xid8) <> 'aborted') "
          "IS TRUE) AS none_aborted FROM pg_catalog.unnest('{" +
@@ -40,7 +41,7 @@ bool CommitGate::passes(const XLogData& data, MonoTime now) {
       gave_up_ = "open transactions have more published rows than source.streaming_bytes_max holds";
       break;
     case Outcome::has_message:
-      gave_up_ = "it has a logical message, which a savepoint could roll back unseen";
+      gave_up_ = "the transaction has a logical message, which a savepoint could roll back unseen";
       break;
     case Outcome::malformed:
       gave_up_ = "the server streamed a message that does not fit the protocol";

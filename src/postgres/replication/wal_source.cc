@@ -86,7 +86,7 @@ void WalSource::close() {
 tl::unexpected<Error> WalSource::close_with(Error error, Now now) {
   // The server may have failed at a row that will never be committed.
   if (open_transaction_failed(error)) {
-    suspend_streaming("the server reported error " + error.code + " while it was open", now);
+    suspend_streaming("server error " + error.code + " while the transaction was open", now);
     error = {ErrorKind::transient, "the server could not stream an open transaction",
              "nothing to do: it is read again after its commit", error.code};
   }

@@ -254,7 +254,7 @@ Result<ProduceStatus> ProducerSink::enqueue(const KafkaRecord& record, std::uint
   ++reporting_.open;
   if (client_.exactly_once()) {
     client_.transactions().produced(sequence, static_cast<std::uint64_t>(lone_batch_bytes(record)),
-client_.queues().pace().rate(), client_.now().mono);
+                                    client_.queues().pace().rate(), client_.now().mono);
   }
   return ProduceStatus::accepted;
 }
