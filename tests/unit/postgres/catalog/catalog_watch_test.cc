@@ -29,7 +29,9 @@ OutboxConfig outbox_config() {
 
 class CatalogWatchTest : public ::testing::Test {
  protected:
-  CatalogWatchTest() : watch_(source_config(), outbox_config()) { begin(Plugin::pgoutput); }
+  CatalogWatchTest() : watch_(source_config(), outbox_config(), SinkKind::kafka) {
+    begin(Plugin::pgoutput);
+  }
 
   void begin(Plugin plugin, bool new_slot = false) {
     watch_.begin({plugin, 150020, Lsn::from_wire(0x500), new_slot});
@@ -161,7 +163,7 @@ TEST_F(CatalogWatchTest, ASwapUnderAPublicationOfAllTablesMissesNothing) {
 
 TEST_F(CatalogWatchTest, RenamedAwayAndBackLeavesATrace) {
   for (Plugin plugin : {Plugin::pgoutput, Plugin::wal2json}) {
-    watch_ = CatalogWatch(source_config(), outbox_config());
+    watch_ = CatalogWatch(source_config(), outbox_config(), SinkKind::kafka);
     begin(plugin);
     Row row = healthy();
     row["type_xmin"] = "940";
@@ -203,7 +205,7 @@ TEST_F(CatalogWatchTest, Wal2jsonDoesNotCareForPublications) {
 TEST_F(CatalogWatchTest, AnotherOwnerMayCoverARenameOnlyUnderWal2json) {
   for (const auto& [plugin, kind] :
        {std::pair(Plugin::pgoutput, Kind::changed), std::pair(Plugin::wal2json, Kind::doubt)}) {
-    watch_ = CatalogWatch(source_config(), outbox_config());
+    watch_ = CatalogWatch(source_config(), outbox_config(), SinkKind::kafka);
     begin(plugin);
     Row row = healthy();
     row["owner"] = "11";
@@ -350,12 +352,12 @@ TEST_F(CatalogWatchTest, DoesNotWarnOfWhatTheProcessBeforeHasSeenGood) {
   const std::string seen(watch_.seen());
   EXPECT_FALSE(seen.empty());
 
-  watch_ = CatalogWatch(source_config(), outbox_config());
+  watch_ = CatalogWatch(source_config(), outbox_config(), SinkKind::kafka);
   begin(Plugin::pgoutput);
   watch_.remember(seen, false, {});
   EXPECT_EQ(look(row).kind, Kind::nothing);
 
-  watch_ = CatalogWatch(source_config(), outbox_config());
+  watch_ = CatalogWatch(source_config(), outbox_config(), SinkKind::kafka);
   begin(Plugin::pgoutput);
   watch_.remember(seen, false, {});
   row["member"] = "16502";  // Out and back, while no relay ran.
@@ -383,7 +385,7 @@ TEST_F(CatalogWatchTest, CoversRowsFromWhereTheSlotBeganUntilAGap) {
     EXPECT_EQ(watch_.seen(), seen);
     EXPECT_EQ(CatalogState::decode(watch_.seen()).coverage.rows_after, "2026-02-03 04:05:06+00");
   }
-  watch_ = CatalogWatch(source_config(), outbox_config());
+  watch_ = CatalogWatch(source_config(), outbox_config(), SinkKind::kafka);
   watch_.begin(known);
   watch_.remember(seen, false, {begin, begin});
   look(healthy());
@@ -398,7 +400,7 @@ TEST_F(CatalogWatchTest, CoversRowsFromWhereTheSlotBeganUntilAGap) {
   EXPECT_EQ(watch_.state().coverage.rows_after, "");
 
   // So is the beginning after a gap, whatever is still noted elsewhere.
-  watch_ = CatalogWatch(source_config(), outbox_config());
+  watch_ = CatalogWatch(source_config(), outbox_config(), SinkKind::kafka);
   watch_.begin(known);
   watch_.remember(seen, false, {begin, begin});
   Row row = healthy();
@@ -412,7 +414,7 @@ TEST_F(CatalogWatchTest, CoversRowsFromWhereTheSlotBeganUntilAGap) {
 TEST_F(CatalogWatchTest, TellsTheInitialSetupFromALaterChangeWhenTheSlotsXminMayBeInherited) {
   for (const bool unused : {true, false}) {
     for (const bool added_later : {false, true}) {
-      watch_ = CatalogWatch(source_config(), outbox_config());
+      watch_ = CatalogWatch(source_config(), outbox_config(), SinkKind::kafka);
       begin(Plugin::pgoutput);
       watch_.remember("", unused, {});
       Row row = healthy();
@@ -467,7 +469,7 @@ TEST_F(CatalogWatchTest, ComparesTransactionsAsTheServerDoes) {
   row["type_xmin"] = row["publication_xmin"] = "3000000000";
   row["member_xmin"] = "1";
   EXPECT_EQ(look(row).kind, Kind::nothing);
-  watch_ = CatalogWatch(source_config(), outbox_config());
+  watch_ = CatalogWatch(source_config(), outbox_config(), SinkKind::kafka);
   begin(Plugin::pgoutput);
   row["next_xid"] = "4294967310";
   row["member_xmin"] = "4";
@@ -502,7 +504,7 @@ TEST_F(CatalogWatchTest, AsksFourteenOnlyForWhatItHas) {
 TEST_F(CatalogWatchTest, AGapThatTheSlotHasPassedBeginsAtTheStoredCheckpoint) {
   look(healthy());
   const std::string seen(watch_.seen());
-  watch_ = CatalogWatch(source_config(), outbox_config());
+  watch_ = CatalogWatch(source_config(), outbox_config(), SinkKind::kafka);
   watch_.begin({Plugin::pgoutput, 150020, Lsn::from_wire(0x3000), false});
   watch_.remember(seen, false, {});
   Row row = healthy();
@@ -519,7 +521,7 @@ TEST_F(CatalogWatchTest, KeepsWhatWasStoredUntilItsFirstLook) {
   watch_.remember("", true, {});
   look(healthy());
   const std::string seen(watch_.seen());
-  watch_ = CatalogWatch(source_config(), outbox_config());
+  watch_ = CatalogWatch(source_config(), outbox_config(), SinkKind::kafka);
   begin(Plugin::pgoutput);
   watch_.remember(seen, false, {});
   EXPECT_EQ(watch_.seen(), seen);
@@ -528,7 +530,7 @@ TEST_F(CatalogWatchTest, KeepsWhatWasStoredUntilItsFirstLook) {
 TEST_F(CatalogWatchTest, KeepsACoverageStoredWithoutCheckpointUnlessThereAreChildren) {
   const std::string stored = identity_of(take_catalog(rows_of({healthy()}))) + "@0/100=@at=then";
   for (const bool children : {false, true}) {
-    watch_ = CatalogWatch(source_config(), outbox_config());
+    watch_ = CatalogWatch(source_config(), outbox_config(), SinkKind::kafka);
     begin(Plugin::pgoutput);
     watch_.remember(stored, false, {});
     Row row = healthy();
@@ -585,7 +587,7 @@ TEST(CatalogState, KeepsTheBytesOfEarlierReleases) {
 
 class CatalogPatternTest : public ::testing::Test {
  protected:
-  CatalogPatternTest() : watch_(source_config(), pattern_config()) {
+  CatalogPatternTest() : watch_(source_config(), pattern_config(), SinkKind::kafka) {
     watch_.begin({Plugin::pgoutput, 150020, Lsn::from_wire(0x500), true});
     watch_.remember("", true, {});
     EXPECT_EQ(look({}).kind, Kind::nothing);
