@@ -126,7 +126,7 @@ def test_a_column_that_is_missing_is_told_before_the_first_row(postgres, kafka, 
     settings["database.port"] = "1"
     settings["table.include.list"] = "public.outbox"
     told = outrider("check-config", "--debezium", written(tmp_path, settings), *servers)
-    assert told.returncode == 0 and "were not looked at" in told.stderr
+    assert told.returncode == 0 and "were not checked" in told.stderr
 
 
 def test_init_makes_a_table_for_the_router_and_an_altered_column_is_followed(
