@@ -93,7 +93,7 @@ def test_each_key_is_told_and_a_rejected_one_stops_the_start(postgres, database,
     for command in ("check-config", "run"):
         refused = outrider(command, "--debezium", path, "--bootstrap-servers", "k:9092")
         assert refused.returncode == relays.EXIT_CONFIGURATION
-        assert "transforms.mask.type: is a transform that is not done" in refused.stderr
+        assert "transforms.mask.type: is an unsupported transform" in refused.stderr
         assert "hunter2" not in refused.stderr + refused.stdout
 
 

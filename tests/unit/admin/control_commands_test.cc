@@ -312,7 +312,7 @@ TEST_F(ControlCommandsTest, NeedsAFilterOrAllToChangeAnything) {
     EXPECT_THAT(answer(command, {{"all", {"false"}}})[0], HasSubstr("are selected"));
   }
   EXPECT_THAT(answer("dead-letters.release")[0], HasSubstr("release needs a key"));
-  EXPECT_THAT(answer("dead-letters.show")[0], HasSubstr("needs the number of one letter"));
+  EXPECT_THAT(answer("dead-letters.show")[0], HasSubstr("needs a dead letter's number"));
   EXPECT_THAT(answer("dead-letters.discard", {{"all", {"true"}}, {"topic", {"t"}}})[0],
               HasSubstr("only retry takes a topic"));
   EXPECT_TRUE(orders_.place.filters.empty());
@@ -430,7 +430,7 @@ TEST_F(ControlCommandsTest, CommandsReadOneAfterTheOther) {
   turn();
   const auto waiting = lines(second);
   ASSERT_EQ(waiting.size(), 1U);
-  EXPECT_THAT(waiting[0], HasSubstr("another command reads the dead letters"));
+  EXPECT_THAT(waiting[0], HasSubstr("another command is reading the dead letters"));
   orders_.place.answers = true;
   turn(8);
   EXPECT_THAT(lines(first).back(), HasSubstr("\"matched\":1"));

@@ -89,13 +89,13 @@ TEST(ConnectorImport, ReadsBothJsonFormsAndServerProperties) {
 
 TEST(ConnectorImport, RefusesWhatIsNoConnectorWithTheRouter) {
   EXPECT_THAT(refused("[]"), HasSubstr("no \"connector.class\""));
-  EXPECT_THAT(refused("{\"a\": "), HasSubstr("no connector's configuration"));
+  EXPECT_THAT(refused("{\"a\": "), HasSubstr("not a connector configuration"));
   EXPECT_THAT(refused("{\n \"é\\n\": 1,\n  \"é\": x}"), HasSubstr("at line 3, column 8"));
   EXPECT_THAT(refused(connector("\"a\": {},")), HasSubstr("\"a\" is not a text"));
   EXPECT_THAT(refused("{\"connector.class\": \"x\"}"), HasSubstr("no transform"));
   std::string mysql = connector();
   mysql.replace(mysql.find("postgresql.P"), 12, "mysql.P");
-  EXPECT_THAT(refused(mysql), HasSubstr("connector.class: the only one supported"));
+  EXPECT_THAT(refused(mysql), HasSubstr("connector.class: is not Debezium's"));
   EXPECT_THAT(refused(connector(), {}), HasSubstr("name the Kafka brokers"));
 }
 
@@ -142,7 +142,7 @@ TEST(ConnectorImport, FindsTheRouterByItsClassAndRefusesOtherTransforms) {
   EXPECT_THAT(import.yaml, HasSubstr("\"${routedByValue}.events\""));
   std::string chain = connector("\"transforms.unwrap.type\": \"x.ExtractNewRecordState\",");
   chain.replace(chain.find("\"route\""), 7, "\"route,unwrap\"");
-  EXPECT_THAT(refused(chain), HasSubstr("transforms.unwrap.type: is a transform that is not done"));
+  EXPECT_THAT(refused(chain), HasSubstr("transforms.unwrap.type: is an unsupported transform"));
   chain.replace(chain.find("x.Extract"), 23, "org.apache.kafka.connect.transforms.RegexRouter");
   EXPECT_THAT(imported(chain).yaml, HasSubstr("transforms: \"route,unwrap\""));
 }
@@ -297,7 +297,7 @@ TEST(ConnectorImport, PutsEachValueInItsBin) {
   };
   for (const Row& row : {
            Row{"errors.tolerance", "all", "mapped: dead_letters.on_poison: dead_letter"},
-           Row{"tasks.max", "1", "ignored: a slot has one reader"},
+           Row{"tasks.max", "1", "ignored: a slot has only one reader"},
            Row{"plugin.name", "decoderbufs", "mapped: Debezium's slot is a decoderbufs slot"},
            Row{"plugin.name", "pgoutput", "honoured"},
            Row{"snapshot.mode", "custom", "rejected"},
