@@ -22,6 +22,8 @@ _PR_SET_PDEATHSIG = 1
 _PORTS = range(12_000, 32_000)
 _port_locks = []
 _callbacks = []
+#: Multiplies the time limits of the tests, for a slow machine or a sanitized build.
+TIME_SCALE = float(os.environ.get("TEST_TIME_SCALE", "1"))
 
 
 def at_exit(callback):
@@ -106,11 +108,12 @@ def free_port():
 
 def wait_until(condition, timeout_s, what, interval_s=0.05):
     """Call condition until it returns something true, and return that; TimeoutError after."""
+    timeout_s *= TIME_SCALE
     deadline = time.monotonic() + timeout_s
     while True:
         value = condition()
         if value:
             return value
         if time.monotonic() >= deadline:
-            raise TimeoutError(f"waited {timeout_s} s for {what}")
+            raise TimeoutError(f"waited {timeout_s:g} s for {what}")
         time.sleep(interval_s)

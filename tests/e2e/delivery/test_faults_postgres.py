@@ -135,7 +135,7 @@ def test_half_open_link_is_found_and_nothing_is_lost(rig, proxy):
     r.numbers(100, start=101)
     begin = time.monotonic()
     wait_until(lambda: not r.relay.ready(), 10, "readiness to go red")
-    assert time.monotonic() - begin < 5
+    assert time.monotonic() - begin < 5 * cleanup.TIME_SCALE
     r.numbers(100, start=201)
     proxy.restore()
     r.expect(range(1, 301))
@@ -209,7 +209,7 @@ def test_database_down_at_start_and_for_a_while_in_mid_run(rig, victim_postgres)
     wait_until(lambda: not r.relay.ready(), 5, "not ready")
     begin = time.monotonic()
     assert r.relay.stop() in (0, 75)
-    assert time.monotonic() - begin < 3
+    assert time.monotonic() - begin < 3 * cleanup.TIME_SCALE
 
 
 def test_quick_restart_waits_for_the_slot_of_a_frozen_relay(rig):
@@ -248,7 +248,7 @@ def test_standby_evicts_a_frozen_relay_when_told_to(rig):
         began = time.monotonic()
         r.insert("2")
         assert first_appearances(r.values(2, timeout_s=10)) == ["1", "2"]
-        assert time.monotonic() - began < 5
+        assert time.monotonic() - began < 5 * cleanup.TIME_SCALE
         assert standby.log_text().count("ended the server process") == 1
         assert str(holder) in standby.log_text()
         r.relay.thaw()
@@ -317,7 +317,7 @@ def test_shutting_down_primary_is_not_blocked_by_the_relay(rig, victim_postgres,
         wait_until(lambda: r.relay.metric("outbox_events_pending") > 0, 10, "rows in flight")
     begin = time.monotonic()
     victim_postgres.stop("fast", timeout_s=30)
-    assert time.monotonic() - begin < 15
+    assert time.monotonic() - begin < 15 * cleanup.TIME_SCALE
     victim_kafka.thaw()
     victim_postgres.start()
     r.relay.wait_ready()
@@ -339,7 +339,7 @@ def test_slot_creation_behind_an_open_transaction_leaves_no_orphan(rig):
         r.relay.wait_for_log("55P03", 10)
         begin = time.monotonic()
         assert r.relay.stop() == 0
-        assert time.monotonic() - begin < 2
+        assert time.monotonic() - begin < 2 * cleanup.TIME_SCALE
         r.relay.start(wait_ready=False)
         wait_until(r.slot_state, 10, "the half-made slot")
         r.relay.kill()

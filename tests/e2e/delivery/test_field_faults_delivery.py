@@ -255,7 +255,7 @@ def test_killed_relay_does_not_block_readers_until_its_transaction_times_out(rig
     began = time.monotonic()
     r.relay.start()
     arrive(r, range(50_001), timeout_s=40)
-    assert time.monotonic() - began < 30
+    assert time.monotonic() - began < 30 * cleanup.TIME_SCALE
     r.wait_confirmed()
 
 
@@ -304,7 +304,7 @@ def test_coordinator_down_at_the_start_does_not_swallow_sigterm(rig, victim_kafk
     assert r.relay.get("/readyz")[0] == 503
     began = time.monotonic()
     assert r.relay.stop() in (EXIT_OK, EXIT_DUPLICATES_POSSIBLE)
-    assert time.monotonic() - began < 5
+    assert time.monotonic() - began < 5 * cleanup.TIME_SCALE
     r.relay.start(wait_ready=False)
     victim_kafka.start()
     arrive(r, [1, 2], timeout_s=60)

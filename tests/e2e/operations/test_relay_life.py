@@ -106,7 +106,7 @@ def test_health_is_served_before_the_first_connect(victim_kafka):
         assert status == 503 and "test: not ready" in body and "database" in body
         begin = time.monotonic()
         assert relay.stop() == 0
-        assert time.monotonic() - begin < 2
+        assert time.monotonic() - begin < 2 * cleanup.TIME_SCALE
 
 
 def test_probes_are_not_green_while_nothing_is_relayed(rig, victim_kafka):
@@ -308,7 +308,7 @@ def test_second_signal_ends_at_once_with_its_own_code(rig, victim_kafka):
     r.relay.wait_for_log("stopping", 5)
     begin = time.monotonic()
     assert r.relay.stop() == 75
-    assert time.monotonic() - begin < 1
+    assert time.monotonic() - begin < 1 * cleanup.TIME_SCALE
     victim_kafka.thaw()
     r.relay.start()
     assert first_appearances(r.values(2)) == ["0", "1"]
@@ -324,7 +324,7 @@ def test_stop_with_the_broker_gone_ends_within_its_limit(rig, victim_kafka):
     cleanup.wait_until(lambda: r.relay.metric("outbox_events_pending") == 1, 10, "the row")
     begin = time.monotonic()
     assert r.relay.stop() == 75
-    assert 1 < time.monotonic() - begin < 3.5
+    assert 1 < time.monotonic() - begin < 3.5 * cleanup.TIME_SCALE
     assert "duplicates are possible" in r.relay.log_text()
     victim_kafka.start()
     r.relay.start()

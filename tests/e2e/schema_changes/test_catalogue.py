@@ -7,7 +7,7 @@ import time
 
 import pytest
 
-from support.cleanup import wait_until
+from support.cleanup import TIME_SCALE, wait_until
 from support.rigs.relay import EXIT_CONFIGURATION, EXIT_FATAL
 
 PLUGINS = pytest.mark.parametrize("plugin", ["pgoutput", "wal2json"])
@@ -149,7 +149,7 @@ def test_row_of_a_renamed_table_asks_for_a_look_at_once(rig):
     r.sql("INSERT INTO events (aggregate_id, payload) VALUES ('k', '2')")
     began = time.monotonic()
     stopped_for(r.relay, "-> public.events")
-    assert time.monotonic() - began < 10
+    assert time.monotonic() - began < 10 * TIME_SCALE
 
 
 # The links ------------------------------------------------------------------------------------

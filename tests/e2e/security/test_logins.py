@@ -9,7 +9,7 @@ import time
 import pytest
 
 from support import audit
-from support.cleanup import wait_until
+from support.cleanup import TIME_SCALE, wait_until
 from support.downloads import shipped_librdkafka
 from support.proofs import EVENT_TYPES, SteadyLoad, audit_topics, stop_cleanly, wait_caught_up
 from support.rigs.relay import EXIT_CONFIGURATION, EXIT_OK, binary, environment
@@ -240,4 +240,4 @@ def test_an_endpoint_that_is_busy_or_hangs_holds_up_no_stop(login_rig, broker, s
         wait_until(lambda: endpoint.requests > asked, 60, "the next attempt")
         began = time.monotonic()
         assert r.relay.stop() == EXIT_OK
-        assert time.monotonic() - began < 10
+        assert time.monotonic() - began < 10 * TIME_SCALE

@@ -117,7 +117,7 @@ def test_a_signal_at_any_moment_leaves_nothing_behind(moment, number):
     began = time.monotonic()
     code = demo.wait()
     assert code == 130, demo.text()
-    assert time.monotonic() - began < 10
+    assert time.monotonic() - began < 10 * cleanup.TIME_SCALE
     demo.assert_nothing_left()
 
 

@@ -115,7 +115,7 @@ class Browser:
         if self._session:
             message["sessionId"] = self._session
         os.write(self._out, json.dumps(message).encode() + b"\0")
-        deadline = time.monotonic() + timeout_s
+        deadline = time.monotonic() + timeout_s * cleanup.TIME_SCALE
         while True:
             answer = self._next(deadline, method)
             if answer.get("id") == self._number:

@@ -86,7 +86,7 @@ class Consumer:
     def wait_for(self, topics, count, timeout_s=60, progress=None):
         """Wait until the topics hold at least count records together; returns how many they do."""
         names = [topics] if isinstance(topics, str) else list(topics)
-        deadline = time.monotonic() + timeout_s
+        deadline = time.monotonic() + timeout_s * cleanup.TIME_SCALE
         with KafkaAdmin(self._bootstrap_servers) as admin:
             while True:
                 held = admin.count(names)

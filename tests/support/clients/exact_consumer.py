@@ -9,6 +9,7 @@ import dataclasses
 import time
 from ctypes import byref, c_char_p, c_int, c_int32, c_int64, c_size_t, c_void_p
 
+from support.cleanup import TIME_SCALE
 from support.clients.kafka_admin import KafkaAdmin
 
 _ERR_SIZE = 512
@@ -80,7 +81,7 @@ class ExactConsumer:
         self._lib.rd_kafka_assign(self._handle, c_void_p(wanted))
         self._lib.rd_kafka_topic_partition_list_destroy(c_void_p(wanted))
         records = []
-        deadline = time.monotonic() + timeout_s
+        deadline = time.monotonic() + timeout_s * TIME_SCALE
         while left:
             if time.monotonic() > deadline:
                 raise TimeoutError(f"records missing after {timeout_s} s: {left}")

@@ -29,14 +29,14 @@ class Keyboard:
 
     def expect(self, pattern, timeout_s=240):
         """Waits for the pattern, and returns its match in the text since the previous match."""
-        deadline = time.monotonic() + timeout_s
+        deadline = time.monotonic() + timeout_s * cleanup.TIME_SCALE
         while not (found := re.search(pattern, self.screen[self._seen :], flags=re.S)):
             assert self._read() and time.monotonic() < deadline, f"no {pattern}:\n{self.screen}"
         self._seen += found.end()
         return found
 
     def exit_code(self, timeout_s=240):
-        deadline = time.monotonic() + timeout_s
+        deadline = time.monotonic() + timeout_s * cleanup.TIME_SCALE
         while self._read():
             assert time.monotonic() < deadline, self.screen
         return self.process.returncode

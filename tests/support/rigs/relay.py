@@ -180,7 +180,7 @@ class Relay(OwnedProcess):
         return self.get("/readyz")[0] == 200
 
     def wait_ready(self, timeout_s=30):
-        deadline = time.monotonic() + timeout_s
+        deadline = time.monotonic() + timeout_s * cleanup.TIME_SCALE
         while not self.ready():
             if not self.running():
                 raise RuntimeError(f"the relay ended with {self.exit_code()}\n" + self._log_end())

@@ -111,7 +111,7 @@ class KafkaBroker:
             self.log_path, cwd=self.directory)
 
     def wait_started(self, timeout_s):
-        deadline = time.monotonic() + timeout_s
+        deadline = time.monotonic() + timeout_s * cleanup.TIME_SCALE
         while "Kafka Server started" not in self.log_text()[self._log_mark:]:
             if self._process.poll() is not None or time.monotonic() > deadline:
                 raise RuntimeError("Kafka did not start:\n" + self.log_text()[-3000:])

@@ -108,7 +108,7 @@ class PostgresCluster:
         self._process = start_server(
             [self._tool("postgres"), "-D", self.data_dir],
             self.log_path, cwd=self.directory, death_signal=signal.SIGQUIT, **self._identity())
-        deadline = time.monotonic() + timeout_s
+        deadline = time.monotonic() + timeout_s * cleanup.TIME_SCALE
         while True:
             try:
                 self.connect().close()
