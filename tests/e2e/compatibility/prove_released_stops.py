@@ -103,9 +103,6 @@ TESTS = {
     "write grants on Redpanda": [
         "test_provider_rules.py::test_doctor_does_not_vouch_for_write_grants_on_redpanda"
     ],
-    "no page on managed services": [
-        "test_managed_services.py::test_each_service_has_its_evidence_and_a_section"
-    ],
 }
 
 
