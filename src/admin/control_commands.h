@@ -1,9 +1,10 @@
 // ControlCommands: carries out what comes over the control socket, a piece a turn.
 //
 // Commands: status, pause, resume, restart, reload, log-level, republish, dead-letters.list|show|
-// retry|discard|release; the arguments and answers of each are in docs/adr/0016-control-socket.md.
-// Owns the jobs under way, bounded by the server's clients. Server, log and settings outlive it,
-// and so does a target until it is removed. Thread: loop. Errors: told to the client.
+// retry|discard|release; the arguments and answers of each are in
+// docs/reference/control-protocol.md. Owns the jobs under way, bounded by the server's clients.
+// Server, log and settings outlive it, and so does a target until it is removed. Thread: loop.
+// Errors: told to the client.
 #pragma once
 
 #include <list>

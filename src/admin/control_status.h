@@ -1,7 +1,7 @@
 // PipelineTarget: a running pipeline as the target of commands, and its status as JSON.
 //
 // The fields of a status are a contract with whoever parses them; they are written down in
-// docs/adr/0016-control-socket.md. Owns nothing. Outlived by the pipeline. Thread: loop.
+// docs/reference/control-protocol.md. Owns nothing. Outlived by the pipeline. Thread: loop.
 #pragma once
 
 #include <functional>

@@ -28,7 +28,7 @@ class ControlTarget {
   virtual ~ControlTarget() = default;
 
   virtual const std::string& name() const = 0;
-  /// One JSON object; its fields are documented in docs/adr/0016-control-socket.md.
+  /// One JSON object; its fields are documented in docs/reference/control-protocol.md.
   virtual void append_status(JsonWriter& json, Now now) const = 0;
   /// One JSON object (admin/event_queries.h), or nothing if the target remembers no events.
   virtual void append_trace(JsonWriter& /*json*/, const std::string& /*id*/) const {}

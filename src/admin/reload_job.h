@@ -1,7 +1,7 @@
 // The job of `outrider reload`, and the JSON of its result and of the file's status.
 //
 // The job only reports: it says once a second what the reload waits for, and answers when that is
-// done. The fields are documented in docs/adr/0016-control-socket.md. Thread: loop. The server
+// done. The fields are documented in docs/reference/control-protocol.md. Thread: loop. The server
 // outlives the job.
 #pragma once
 

@@ -1,7 +1,7 @@
 // The parts of a pipeline's status that tell how it fares: slot, catch-up, latency, troubles.
 //
 // Each writes one or more named members into the object that is open. Private to control_status.cc;
-// the fields are documented in docs/adr/0016-control-socket.md. A figure whose source is lost is
+// the fields are documented in docs/reference/control-protocol.md. A figure whose source is lost is
 // null, never the last one known. Thread: loop. Owns nothing.
 #pragma once
 

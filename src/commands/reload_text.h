@@ -1,6 +1,6 @@
 // The result of `outrider reload`, and what `outrider status` says of the file, as text for people.
 //
-// Pure functions of the relay's JSON (docs/adr/0016-control-socket.md).
+// Pure functions of the relay's JSON (docs/reference/control-protocol.md).
 #pragma once
 
 #include <string>

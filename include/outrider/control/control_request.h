@@ -6,7 +6,7 @@
 // as often as the command wants, then `result` or `error` {kind, message, hint}, which is the last.
 // A value of an argument is a text, a whole number, true, false, or a list of texts and numbers.
 // Pure functions. Errors: configuration, with the place in the line. See
-// docs/adr/0016-control-socket.md.
+// docs/reference/control-protocol.md.
 #pragma once
 
 #include <cstddef>
