@@ -133,7 +133,7 @@ def test_a_file_that_passes_the_check_starts(
     )
     assert (code, relay.stop()) == (0, 0), told
     for text in (told, relay.log_text()):
-        assert "no outbox: public.invoices, public.pulse" in text
+        assert "not outboxes: public.invoices, public.pulse" in text
         assert "errors.tolerance is all" in text and "outrider sql dead_letters" in text
 
 

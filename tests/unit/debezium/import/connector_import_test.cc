@@ -95,7 +95,7 @@ TEST(ConnectorImport, RefusesWhatIsNoConnectorWithTheRouter) {
   EXPECT_THAT(refused("{\"connector.class\": \"x\"}"), HasSubstr("no transform"));
   std::string mysql = connector();
   mysql.replace(mysql.find("postgresql.P"), 12, "mysql.P");
-  EXPECT_THAT(refused(mysql), HasSubstr("connector.class: is not Debezium's"));
+  EXPECT_THAT(refused(mysql), HasSubstr("connector.class: is not Debezium's PostgreSQL"));
   EXPECT_THAT(refused(connector(), {}), HasSubstr("name the Kafka brokers"));
 }
 

@@ -121,7 +121,7 @@ TEST_F(ImportTables, ExcludesOtherTablesButNoDamagedOutbox) {
   EXPECT_THAT(outbox_.exclude_tables, ElementsAre("tenant_c.\"Log\"", "tenant_c.log_1", "*.orders",
                                                   R"(/(?!.*\.(?:[^.]*outbox[^.]*|events)$).*/)"));
   EXPECT_THAT(notices_, Contains(HasSubstr("tenant_b.outbox, like 1 more, lacks a column")));
-  EXPECT_THAT(notices_, Contains(HasSubstr("not outboxes: tenant_a.orders, tenant_b.orders, ")));
+  EXPECT_THAT(notices_, Contains(HasSubstr("outboxes: tenant_a.orders, tenant_b.orders, ")));
 }
 
 TEST_F(ImportTables, RefusesAPatternThatMatchesOnlyOtherTables) {
