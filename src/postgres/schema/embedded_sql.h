@@ -13,19 +13,19 @@ struct SqlFile {
   std::string_view text;
 };
 
-/// Sorted by name.
+/// Returns all files, sorted by name.
 std::span<const SqlFile> sql_files();
 
-/// By a name as users write it: "dead_letters", "dead-letters" or "sql/dead_letters.sql"; or null.
+/// Finds a file by a name like "dead_letters", "dead-letters" or "sql/dead_letters.sql"; else null.
 const SqlFile* find_sql_file(std::string_view name);
 
-/// The text of a file that exists.
+/// Returns the text of the named file, which must exist.
 std::string_view sql_file_text(std::string_view name);
 
-/// What stands between its lines "-- begin of objects" and "-- end of objects".
+/// Returns the text between the file's lines "-- begin of objects" and "-- end of objects".
 std::string_view sql_file_objects(std::string_view name);
 
-/// For a script that adds the semicolon itself.
+/// Cuts the text at its last semicolon, for a script that adds its own.
 inline std::string without_last_semicolon(std::string_view objects) {
   return std::string(objects.substr(0, objects.rfind(';')));
 }

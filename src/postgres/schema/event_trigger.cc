@@ -55,8 +55,8 @@ std::string rule_json(const SourceConfig& source, const TableRule& rule, const M
       rule.has_patterns() ? patterns : "");
 }
 
-/// A query cannot name what may be missing, so a block tests the installed version's condition
-/// first.
+/// Selects `columns` if the condition for the installed trigger version holds. A DO block evaluates
+/// the condition, since a plain query cannot refer to objects that may be missing.
 std::string select_if_installed(const std::string& columns, const std::string& first_version,
                                 const std::string& current) {
   const std::string block = fmt::format(
@@ -71,7 +71,8 @@ std::string select_if_installed(const std::string& columns, const std::string& f
 
 }  // namespace
 
-// Managed services give this right to roles of their own, so it is tried rather than predicted.
+// The block attempts the installation without checking privileges first, because managed services
+// let special roles create event triggers.
 std::string install_event_trigger_body(const SourceConfig& source, const TableRule& rule,
                                        const MatchGrant& grant) {
   return fmt::format(

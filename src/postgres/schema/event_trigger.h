@@ -23,28 +23,28 @@ inline constexpr char kEventTriggerVersion[] =
     "CASE WHEN EXISTS (SELECT FROM pg_catalog.pg_event_trigger WHERE evtname = "
     "'outrider_ddl_drop') THEN 2 ELSE 1 END";
 
-/// What the trigger grants on each new match of a pattern. Without a role it goes on as before.
+/// What the trigger grants on each new matching table. An empty role keeps the installed grant.
 struct MatchGrant {
   std::string role;
   std::string privileges;  ///< As GRANT lists them; with SELECT, or empty for none.
 };
 
-/// PL/pgSQL that installs or upgrades the trigger and has it watch the rule for the slot, or does
-/// nothing if the role may not.
+/// Returns PL/pgSQL that installs or upgrades the trigger and registers `rule` for the slot. It
+/// only warns if the role lacks the privilege.
 std::string install_event_trigger_body(const SourceConfig& source, const TableRule& rule,
                                        const MatchGrant& grant);
 
-/// Has a row if that would change nothing.
+/// The query returns a row if install_event_trigger_body() would change nothing.
 std::string event_trigger_installed_sql(const SourceConfig& source, const TableRule& rule,
                                         const MatchGrant& grant);
 
-/// Has a row, with its `version`, if the trigger is enabled and watches all tables of the rule.
+/// The query returns `version` if the trigger is enabled and watches all tables of the rule.
 std::string event_trigger_watches_sql(const SourceConfig& source, const TableRule& rule);
 
-/// Has a row if the trigger watches anything for the slot: `may_remove`.
+/// The query returns a row, with `may_remove`, if the trigger watches anything for the slot.
 std::string event_trigger_serves_sql(const std::string& slot);
 
-/// Stops watching for the slot; the trigger is dropped with the last one.
+/// The statement unregisters the slot, and drops the trigger if no other slot uses it.
 std::string remove_event_trigger_sql(const std::string& slot);
 
 }  // namespace outrider

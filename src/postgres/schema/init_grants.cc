@@ -12,7 +12,8 @@
 namespace outrider {
 namespace {
 
-/// An InitStatement's `present`. The privilege functions fail for a role that does not exist yet.
+/// Builds a query for InitStatement::present. It first checks that the role exists, since the
+/// privilege functions fail otherwise.
 std::string holds_for_role(const std::string& role, const std::string& condition) {
   return fmt::format(
       "SET LOCAL jit = off; SELECT 1 WHERE CASE WHEN EXISTS (SELECT FROM pg_catalog.pg_roles WHERE "
@@ -34,7 +35,7 @@ InitStatement grant_on_table(InitPart part, const QualifiedName& table, const st
   std::string usage =
       fmt::format("GRANT USAGE ON SCHEMA {} TO {}", quote_identifier(table.schema), grantee);
   if (table.schema == "public") {
-    // Everyone may use it unless that was revoked, and the table's owner may be unable to grant it.
+    // Grant USAGE on `public` only if it is missing: the table's owner may be unable to grant it.
     usage =
         do_block(fmt::format("  IF NOT pg_catalog.has_schema_privilege({}, 'public', 'USAGE') "
                              "THEN\n    {};\n  END IF;\n",
@@ -121,7 +122,8 @@ InitStatement share_ownership(const PipelineConfig& pipeline, const TableRule& r
           holds_for_role(role, fmt::format("NOT EXISTS (SELECT {})", unmanaged))};
 }
 
-/// A serial column's default calls nextval(), and a child is written by its own name.
+/// Grants on sequences, which serial columns use, and on inheritance children, which the
+/// application writes to directly.
 InitStatement grant_on_dependents(const TableRule& rule, const std::string& role,
                                   const std::vector<std::string>& privileges) {
   const std::string missing = fmt::format(

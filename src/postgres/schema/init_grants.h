@@ -19,14 +19,14 @@ std::vector<std::string> relay_privileges(const PipelineConfig& pipeline,
                                           const InitOptions& options);
 std::vector<std::string> app_privileges(const InitOptions& options);
 
-/// All that the relay's role needs on the listed tables, the present matches and their schemas.
+/// Adds the relay role's grants on the listed tables, the matching tables and their schemas.
 void add_relay_grants(const PipelineConfig& pipeline, const TableRule& rule,
                       const InitOptions& options, std::vector<InitStatement>& statements);
 
-/// `change-over --to polling` keeps the ids of the rows to mark in a temporary table.
+/// Grants TEMPORARY, since `change-over --to polling` keeps row ids in a temporary table.
 InitStatement grant_temporary_tables(const std::string& database, const std::string& role);
 
-/// All that an INSERT needs: the schema, the table, its inheritance children and its sequences.
+/// Adds the grants for an INSERT: on the schema, table, inheritance children and sequences.
 void add_insert_grants(const TableRule& rule, const InitOptions& options,
                        std::vector<InitStatement>& statements);
 

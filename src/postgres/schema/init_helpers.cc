@@ -29,7 +29,7 @@ PsqlVariables table_variables(const QualifiedName& table) {
   return {{"schema", table.schema}, {"table", table.table}};
 }
 
-/// Of the CREATE TABLE in a file, which has one column a line.
+/// Returns the columns of the file's CREATE TABLE, which must have one column per line.
 std::vector<Column> columns_created_by(std::string_view file) {
   std::string_view text = sql_file_text(file);
   text.remove_prefix(text.find("\nCREATE TABLE"));
@@ -41,7 +41,7 @@ std::vector<Column> columns_created_by(std::string_view file) {
   return columns;
 }
 
-/// Empty where emit.sql recognises the column by its name.
+/// Returns the column names for emit.sql. A name is empty if the script finds that column itself.
 ColumnMapping emit_columns(const OutboxConfig& outbox) {
   ColumnMapping columns = outbox.columns;
   for (const RouterColumn& each : outbox.router_columns) {
@@ -174,7 +174,7 @@ InitStatement partitions_statement(const QualifiedName& table, const CleanupConf
 Result<> add_helper_statements(const PipelineConfig& pipeline, const TableRule& rule,
                                const InitOptions& options, std::vector<InitStatement>& statements) {
   const std::vector<QualifiedName>& tables = rule.names();
-  // Before emit, which copies the default of the id.
+  // Install uuidv7 before emit, which copies the id column's default.
   if (options.helpers.contains("uuidv7")) {
     statements.push_back(script_statement("uuidv7", "function outrider.uuidv7()", {}));
     const std::string& id = pipeline.outbox.columns.id;
@@ -192,7 +192,7 @@ Result<> add_helper_statements(const PipelineConfig& pipeline, const TableRule& 
     statements.push_back(
         script_statement("inbox", "inbox table outrider.processed_events", std::move(variables)));
   }
-  // Of a file's pipelines, those that read the WAL have no use for these two.
+  // Pipelines that read the WAL skip outbox_notify and polling_refusals, which serve only polling.
   const bool polls = pipeline.source.mode == SourceMode::polling || options.helpers_only;
   if (polls && options.helpers.contains("outbox_notify")) {
     std::vector<QualifiedName> polled = tables;

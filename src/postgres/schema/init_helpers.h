@@ -14,7 +14,7 @@
 
 namespace outrider {
 
-/// The names for InitOptions::helpers, of names as users write them.
+/// Converts helper names, as users write them, to InitOptions::helpers.
 Result<HelperNames> parse_helper_names(const std::vector<std::string>& names);
 
 /// Whether a helper asks for the outbox table, in any layout.
@@ -24,10 +24,10 @@ bool wants_table_helper(const InitOptions& options);
 Result<InitStatement> fixed_layout_statement(std::string_view file, const QualifiedName& table,
                                              const PipelineConfig& pipeline);
 
-/// The daily partitions of a partitioned `table`.
+/// Creates the daily partitions of a partitioned `table`.
 InitStatement partitions_statement(const QualifiedName& table, const CleanupConfig& cleanup);
 
-/// The requested functions, triggers and side tables, and the grants for InitOptions::app_role.
+/// Adds the requested functions, triggers and side tables, and grants for InitOptions::app_role.
 Result<> add_helper_statements(const PipelineConfig& pipeline, const TableRule& rule,
                                const InitOptions& options, std::vector<InitStatement>& statements);
 

@@ -15,7 +15,7 @@
 namespace outrider {
 namespace {
 
-/// A part of the name that all patterns fix, or else a psql variable.
+/// Returns the schema or table name that all patterns share, or else a psql variable.
 std::string migration_name(const TableRule& rule, std::string QualifiedName::*part,
                            const char* variable) {
   const std::string& first = rule.scopes().front().*part;
@@ -48,8 +48,8 @@ InitStatement grant_on_matches(InitPart part, const TableRule& rule, const std::
       fmt::format("{} AND NOT ({} AND {})", matches, uses_schema, join(privileges, " AND ", holds));
   const std::string list = join(privileges, ", ");
   const std::string to = " TO " + quote_identifier(role);
-  // GRANT locks nothing, so a tenant's DROP would fail at the changed catalog row, or deadlock with
-  // a later statement of init. The lock makes it wait instead, and holds up no writer.
+  // Lock the tables first. GRANT locks nothing, so a concurrent DROP would fail at the changed
+  // catalog row, or deadlock with init. The lock makes the DROP wait, and holds up no writer.
   const std::string statements = fmt::format(
       "SELECT pg_catalog.string_agg('ONLY ' || c.oid::pg_catalog.regclass, ', ') || ' IN ACCESS "
       "SHARE MODE; ' || coalesce('GRANT USAGE ON SCHEMA ' || pg_catalog.string_agg(DISTINCT "
@@ -60,7 +60,7 @@ InitStatement grant_on_matches(InitPart part, const TableRule& rule, const std::
           fmt::format("role {} has {} on the tables that match a pattern", quote_identifier(role),
                       list),
           do_block(run_on_present_plpgsql("LOCK TABLE ", statements, to)),
-          // The privilege functions fail for a role that does not exist yet.
+          // Check that the role exists first, since the privilege functions fail otherwise.
           fmt::format("SET LOCAL jit = off; SELECT 1 WHERE CASE WHEN EXISTS (SELECT FROM "
                       "pg_catalog.pg_roles WHERE rolname = {}) THEN NOT EXISTS (SELECT {}) END",
                       name, closed)};

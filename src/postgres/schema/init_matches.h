@@ -17,7 +17,7 @@ namespace outrider {
 InitStatement grant_on_matches(InitPart part, const TableRule& rule, const std::string& role,
                                const std::vector<std::string>& privileges);
 
-/// The statements for a new tenant, each line behind `prefix`. Empty without patterns.
+/// Returns the SQL for a new tenant, with `prefix` before each line; empty without patterns.
 std::string tenant_migration_text(std::string_view prefix, const PipelineConfig& pipeline,
                                   const InitOptions& options);
 

@@ -14,14 +14,14 @@
 
 namespace outrider {
 
-/// Fills in `options` for the tables that can be polled. Fails for a listed table that cannot;
-/// doctor and the relay name such a match. Blocks.
+/// Fills in `options` for the tables that can be polled. An unsuitable table is an error if it is
+/// listed; if it only matches a pattern, doctor and the relay report it. Blocks.
 Result<> examine_polled_tables(SqlSession& session, const ServerFacts& facts,
                                const PipelineConfig& pipeline, InitOptions& options);
 
 void add_indexes_of_matches(const InitOptions& options, std::vector<InitStatement>& statements);
 
-/// The same indexes for a tenant's migration. `table` is quoted already.
+/// Returns SQL that creates the polling indexes in a tenant's migration. `table` is already quoted.
 std::string polling_indexes_sql(const std::string& table, const PipelineConfig& pipeline);
 
 }  // namespace outrider

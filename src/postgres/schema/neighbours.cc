@@ -37,10 +37,10 @@ struct PublicationRule {
   bool takes_in(const std::string& other) const { return all_tables || schema == other; }
 };
 
-/// A table or sequence that is ours, an outbox or a member of one.
+/// A table or sequence that belongs to Outrider or to an outbox, including partitions and children.
 struct OwnRelation {
   QualifiedName name;
-  std::string root_schema;  ///< Of the table that it is a partition of; else its own.
+  std::string root_schema;  ///< The root table's schema for a partition; else the table's own.
   std::string columns;
   char kind = 'r';
   bool is_partition = false;
@@ -162,7 +162,7 @@ void note_publications(const OwnRelation& table, const std::vector<PublicationRu
 void note_unreadable(const NewTable& table, Neighbours& out) {
   out.unreadable_new.push_back(table.name);
   out.unreadable_partitions = out.unreadable_partitions || table.partitioned;
-  // The server shortens a longer name in its own way.
+  // Omit a sequence whose name is too long, since the server shortens it in its own way.
   std::string sequence = fmt::format("{}_{}_seq", table.name.table, table.identity_column);
   if (!table.identity_column.empty() && sequence.size() <= kIdentifierBytesMax) {
     out.unreadable_new.push_back({table.name.schema, std::move(sequence)});
@@ -203,7 +203,7 @@ Result<Neighbours> survey_neighbours(const RunStatement& query, int version_num,
   out.has_event_trigger = database.text(0, "trigger") == "t";
   OUTRIDER_TRY(QueryResult rows, query(publication_rules_sql(version_num, pipeline.source)));
   const std::vector<PublicationRule> rules = take_publication_rules(rows);
-  // The planner's estimate of a recursive query can be high enough to start the JIT compiler.
+  // Turn JIT off: the planner's estimate of a recursive query can be high enough to trigger it.
   OUTRIDER_TRY(rows, query("SET LOCAL jit = off; " + own_relations_sql(outboxes)));
   std::set<QualifiedName> seen;
   for (std::size_t row = 0; row < rows.rows.size(); ++row) {

@@ -14,7 +14,7 @@
 
 namespace outrider {
 
-/// An outbox table whose rows the relay changes, which PostgreSQL refuses.
+/// An outbox table without a replica identity, so PostgreSQL refuses the relay's changes to it.
 struct TableWithoutIdentity {
   QualifiedName name;
   std::string publication;  ///< It publishes the table's updates or deletes.
@@ -22,40 +22,40 @@ struct TableWithoutIdentity {
 
 struct Neighbours {
   std::string database;
-  std::string owner;  ///< Of the database.
+  std::string owner;  ///< The role that owns the database.
   bool has_event_trigger = false;
 
-  /// Those that publish our tables without listing them, and may have subscribers.
+  /// The publications that include our tables without listing them, and may have subscribers.
   std::vector<std::string> publications;
   std::vector<std::string> subscriber_sql;  ///< Statements that create these tables.
-  bool publishes_partitions = false;        ///< Of an outbox, each under its own name.
+  bool publishes_partitions = false;  ///< Outbox partitions are published under their own names.
   std::vector<TableWithoutIdentity> without_identity;
 
   std::vector<QualifiedName> unreadable;      ///< Tables and sequences that the owner may not read.
-  std::vector<QualifiedName> unreadable_new;  ///< The same, of those that are yet to be created.
+  std::vector<QualifiedName> unreadable_new;  ///< Like `unreadable`, but yet to be created.
   bool unreadable_partitions = false;
 };
 
-/// Of the pipeline's tables that are there, and of those that `planned` creates as this role.
+/// Examines the pipeline's existing tables, and those that `planned` would create as this role.
 Result<Neighbours> survey_neighbours(const RunStatement& query, int version_num,
                                      const PipelineConfig& pipeline,
                                      const std::vector<InitStatement>& planned);
 
-/// A fault that neighbours would meet, and its remedy.
+/// A problem with replication or backups, and its remedy.
 struct Advice {
   std::string problem;           ///< One clause, without a full stop; empty: there is none.
   std::vector<std::string> sql;  ///< Statements without semicolons.
   std::string note;              ///< The same form as `problem`.
 };
 
-/// Its statements are for each subscriber; those of the others for the database itself.
+/// These statements are to run on each subscriber; all other advice is for the source database.
 Advice subscriber_advice(const Neighbours& neighbours, const PipelineConfig& pipeline);
 Advice replica_identity_advice(const Neighbours& neighbours);
-/// `with_new`: also for the tables that are yet to be created.
+/// With `with_new`, the advice also covers the tables that are yet to be created.
 Advice backup_advice(const Neighbours& neighbours, bool with_new);
 
-/// PL/pgSQL that runs `statement`, a write to a small table of ours, without sending its rows to
-/// the subscribers of a publication of all tables. Where there is one, the table is rewritten.
+/// Returns PL/pgSQL that runs `statement`, a write to a small table of ours, hidden from the
+/// subscribers of a FOR ALL TABLES publication. If such a publication exists, `table` is rewritten.
 std::string unseen_by_subscribers(std::string_view table, std::string_view statement);
 
 /// How to restore a dump that holds the event trigger.

@@ -9,7 +9,7 @@
 namespace outrider {
 namespace {
 
-/// The name in a line that begins a table which is logged in the end; else empty.
+/// Returns the name of the table that `line` creates, if `sql` leaves it logged; else empty.
 std::string_view logged_table_in(std::string_view line, std::string_view sql) {
   if (!line.starts_with("CREATE ") || !line.ends_with(" (")) return {};
   line.remove_suffix(2);

@@ -14,8 +14,8 @@ namespace outrider {
 
 struct NewTable {
   QualifiedName name;
-  std::string columns;               ///< With the constraints, on one line.
-  std::string identity_column = {};  ///< Has a sequence; empty: none does.
+  std::string columns;               ///< The columns and constraints, on one line.
+  std::string identity_column = {};  ///< The column with a sequence; empty if there is none.
   bool partitioned = false;
 };
 

@@ -16,11 +16,10 @@
 
 namespace outrider {
 
-/// The privileges on each outbox table without which the running relay fails. Streaming alone needs
-/// none.
+/// Returns the privileges that the running relay needs on each outbox table. Streaming needs none.
 std::vector<std::string> running_privileges(const PipelineConfig& pipeline);
 
-/// Those, and always SELECT, which `verify` and `republish` need.
+/// Returns running_privileges() plus SELECT, which `verify` and `republish` need.
 std::vector<std::string> outbox_privileges(const PipelineConfig& pipeline);
 
 /// A hint with statements that can be pasted into psql. `privileges` is a list in SQL's syntax.
@@ -33,8 +32,8 @@ bool ends_partitions(const PipelineConfig& pipeline);
 /// A condition on the pg_class row `c`: it is partitioned by ranges of cleanup.time_column.
 std::string partitioned_by_time_sql(const CleanupConfig& cleanup);
 
-/// A condition on the pg_class row `c`: the role that this expression names can act as its owner,
-/// and as such drop each partition and create new ones.
+/// Returns a condition on the pg_class row `c`: `role`, an SQL expression, can act as the table's
+/// owner, and so drop each partition and create new ones.
 std::string manages_partitions_sql(const std::string& role);
 
 /// An outbox table that exists, as the session's role finds it.
@@ -43,7 +42,7 @@ struct OutboxAccess {
   bool is_listed = true;
   bool hides_rows = false;         ///< Row security applies to the role.
   bool has_time = true;            ///< cleanup.time_column is there, and is a timestamp.
-  bool has_processed_time = true;  ///< So is processed_at, by which polled rows age.
+  bool has_processed_time = true;  ///< processed_at, by which polled rows age, is a timestamp.
   bool by_time = false;
   bool manages_partitions = false;
 };

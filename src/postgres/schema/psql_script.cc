@@ -38,7 +38,7 @@ class PsqlScript {
     return taken;
   }
 
-  /// Where the name that may begin at `from` ends.
+  /// Returns the end of the name that begins at `from`, or `from` if there is none.
   std::size_t name_end(std::size_t from) const {
     while (from < rest_.size() && (is_alnum(rest_[from]) || rest_[from] == '_')) ++from;
     return from;
