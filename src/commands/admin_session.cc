@@ -52,7 +52,7 @@ Result<std::string> ask_for_password(const std::string& login, const std::string
   OUTRIDER_TRY(const std::unique_ptr<EventLoop> loop, EventLoop::create());
   termios hidden = before;
   hidden.c_lflag = (hidden.c_lflag | ICANON) & ~static_cast<tcflag_t>(ECHO);
-  // After Ctrl-Z the shell would turn the echo back on, and after a quit it could stay off.
+  // Disable suspend and quit: Ctrl-Z would turn the echo back on, and a quit could leave it off.
   hidden.c_cc[VSUSP] = hidden.c_cc[VQUIT] = _POSIX_VDISABLE;
   std::fflush(stdout);
   ::tcsetattr(terminal.get(), TCSAFLUSH, &hidden);
@@ -104,7 +104,7 @@ Result<std::unique_ptr<SqlSession>> open_admin_session(const std::string& connin
 
 Result<std::string> with_prompted_password(const std::string& dsn) {
   if (dsn.empty() || ::isatty(STDIN_FILENO) == 0) return dsn;
-  // An event loop leaves the stop signals blocked, and the caller has handlers of its own.
+  // Save the signal mask: an event loop leaves stop signals blocked, and the caller handles them.
   sigset_t signals;
   ::sigprocmask(SIG_SETMASK, nullptr, &signals);
   const auto opened = SqlSession::open(dsn, {.application_name = "outrider"});

@@ -1,7 +1,7 @@
-// A pipeline's checkpoint as the commands reach it: in Kafka's position topic, or in the table.
+// Gives commands access to a pipeline's checkpoint, in Kafka's position topic or in the table.
 //
-// Each call connects and blocks, so it is not for the relay. Errors: `transient` where the place
-// does not answer, else `configuration` or `fatal`, with a hint.
+// Each call connects and blocks, so it is not for the relay. Errors: `transient` if the store does
+// not answer, else `configuration` or `fatal`, with a hint.
 #pragma once
 
 #include <memory>
@@ -15,7 +15,7 @@ namespace outrider {
 /// Resolves the secrets, but does not connect yet.
 Result<std::unique_ptr<CheckpointPlace>> checkpoint_place_of(const PipelineConfig& config);
 
-/// What a start would find wrong with the checkpoint table; nothing where the pipeline has none.
+/// Checks the checkpoint table as a start would. Succeeds if the pipeline uses no such table.
 Result<> check_checkpoint_table_of(const PipelineConfig& config);
 
 }  // namespace outrider

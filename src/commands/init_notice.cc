@@ -15,7 +15,7 @@ class Notice {
  public:
   explicit Notice(std::string_view prefix) : prefix_(prefix) {}
 
-  /// A paragraph that begins with its topic.
+  /// Adds a paragraph that begins with `topic`.
   void say(std::string_view topic, std::string_view words) {
     text_ += '\n';
     wrap(fmt::format("{}: {}", topic, words));
@@ -48,7 +48,7 @@ class Notice {
   std::string text_;
 };
 
-/// An index on a table that is created in the same run holds nobody up.
+/// Warns that building indexes blocks writers, unless the same run creates the table.
 void tell_of_indexes(const std::vector<InitStatement>& adding, Notice& notice) {
   const auto builds_index = [](const InitStatement& each) { return each.part == InitPart::index; };
   const auto first = std::ranges::find_if(adding, builds_index);
@@ -91,7 +91,7 @@ std::string init_reminder(const Neighbours& before, const Neighbours& after,
                           const PipelineConfig& pipeline) {
   Notice notice("");
   Advice subscribers = subscriber_advice(after, pipeline);
-  // The partitions that init has made could not be named beforehand.
+  // Print the advice again if init made partitions, which the first notice could not name.
   if (after.publishes_partitions && after.subscriber_sql.size() > before.subscriber_sql.size()) {
     notice.advise("Subscribers", subscribers, "With the new partitions, run on each subscriber");
   } else if (!subscribers.problem.empty()) {

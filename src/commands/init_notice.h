@@ -16,7 +16,7 @@ namespace outrider {
 std::string init_notice(std::string_view prefix, const Neighbours* neighbours,
                         const PipelineConfig& pipeline, const std::vector<InitStatement>& adding);
 
-/// What is still to do for the neighbours once the objects are there; empty if nothing is.
+/// Returns what is left to do for subscribers and backups after init; empty if nothing is.
 std::string init_reminder(const Neighbours& before, const Neighbours& after,
                           const PipelineConfig& pipeline);
 

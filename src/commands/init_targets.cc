@@ -15,7 +15,7 @@ namespace {
 
 std::string quoted_yaml(const std::string& text) { return quote_doubling(text, '\''); }
 
-/// --slot, --publication and --table are --set in short, so that they are judged like it.
+/// Converts --slot, --publication and --table to --set overrides, so they are validated alike.
 std::vector<std::string> sets_of(const InitFlags& flags) {
   const std::string pipeline = "pipelines." + (flags.pipeline.empty() ? "0" : flags.pipeline);
   std::vector<std::string> sets;
@@ -52,7 +52,7 @@ Result<PipelineConfig> one_pipeline(const Config& config, const InitFlags& flags
       names.empty() ? "give a configuration with -c" : "name one with --pipeline: " + names);
 }
 
-/// Of source.dsn. The relay's passwords are not read: an administrator need not have them.
+/// Parses source.dsn without resolving its passwords, which an administrator need not have.
 Result<ConninfoParameters> source_parameters(const PipelineConfig& pipeline) {
   const std::string& raw = pipeline.source.dsn.raw;
   const Glyphs glyphs = split_leniently(raw);
@@ -114,7 +114,7 @@ Result<std::vector<InitTarget>> all_pipelines(const Config& config, const InitFl
   OUTRIDER_TRY(const SourceDatabases sources, source_databases(config));
   OUTRIDER_TRY(const std::string admin_conninfo, resolve_conninfo({flags.dsn}));
   OUTRIDER_TRY(const ConninfoParameters admin, parse_conninfo(admin_conninfo, "--dsn"));
-  // These two are also for a consumer's database, or that of dead_letters.dsn.
+  // --upgrade and --only may also target a consumer's database, or that of dead_letters.dsn.
   const bool elsewhere = (flags.upgrade || !flags.only.empty()) && admin.contains("dbname") &&
                          !sources.names.contains(only_keys(admin, {"dbname"}));
   const bool one_server = sources.servers.size() == 1;
@@ -141,7 +141,7 @@ Result<std::vector<InitTarget>> all_pipelines(const Config& config, const InitFl
     }
     own.insert(admin.begin(), admin.end());
     if (!one_server) {
-      // The administrator's password gets the protection that the relay's has.
+      // Copy the relay's TLS settings, so that they protect the administrator's password too.
       own.merge(only_keys(sources.parameters[i], {"sslmode", "sslrootcert", "sslcrl", "sslcrldir",
                                                   "channel_binding", "target_session_attrs"}));
     }

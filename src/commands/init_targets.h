@@ -16,21 +16,21 @@ namespace outrider {
 struct InitTarget {
   PipelineConfig pipeline;
   std::string conninfo;  ///< Resolved; empty: there is nothing to connect to.
-  /// What tells its database from those of the other targets, as a conninfo without credentials.
-  /// Empty if all have the same.
+  /// Identifies the target's database, as a conninfo without credentials. It is empty if all
+  /// targets share one database.
   std::string database = {};
 };
 
-/// The configuration, which may be incomplete, with the names of the flags in place of its own.
+/// Loads the configuration, which may be incomplete. Names given in `flags` override it.
 Result<LoadedConfig> load_for_init(LoadRequest request, const InitFlags& flags);
 
-/// The pipeline that is meant, with the names of the flags in place of its own.
+/// Returns the pipeline that `flags` selects. Names given in `flags` override its settings.
 Result<PipelineConfig> choose_pipeline(LoadRequest request, const InitFlags& flags);
 
-/// At least one.
+/// Returns at least one target.
 Result<std::vector<InitTarget>> init_targets(const Config& config, const InitFlags& flags);
 
-/// As key=value pairs, quoted where libpq needs it.
+/// Formats the parameters as key=value pairs, quoted where libpq needs it.
 std::string conninfo_text(const ConninfoParameters& parameters);
 
 }  // namespace outrider

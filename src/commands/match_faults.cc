@@ -11,7 +11,8 @@
 namespace outrider {
 namespace {
 
-/// The mapper checks the connector's column lists only for the tables that are listed by name.
+/// Checks a matching table against the connector's column lists. The mapper does that only for
+/// listed tables, so this builds a mapper that lists the table.
 std::optional<Error> hidden_column(const PipelineConfig& pipeline, const QualifiedName& table) {
   const auto& properties = pipeline.debezium.properties;
   if (pipeline.route.router != RouterKind::debezium ||

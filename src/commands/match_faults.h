@@ -13,14 +13,14 @@
 
 namespace outrider {
 
-/// At most one for each table, with its remedy. Polling has rules of its own, and gets none.
+/// Returns at most one fault per table, with its remedy; none with polling, which has other rules.
 std::vector<Error> match_faults(const PipelineConfig& pipeline, const ServerFacts& facts,
                                 Plugin plugin);
 
-/// The first few as lines for a person, and then how many more there are.
+/// Formats the first kMatchFaultsShown faults as lines, followed by a count of the rest.
 std::vector<std::string> match_fault_lines(const std::vector<Error>& faults);
 
-/// How many faults are spelled out, however many tenants have one.
+/// At most this many faults are printed in full.
 inline constexpr std::size_t kMatchFaultsShown = 5;
 
 }  // namespace outrider

@@ -12,7 +12,7 @@ namespace outrider {
 
 void ProgressLine::show(const std::string& text, bool is_new_step) {
   if (winsize window{}; ioctl(STDERR_FILENO, TIOCGWINSZ, &window) == 0) {
-    // A line that wraps cannot be rewritten.
+    // Truncate the text to the terminal's width, since a line that wraps cannot be rewritten.
     std::size_t size = window.ws_col > 0 ? window.ws_col - 1U : text.size();
     while (size > 0 && size < text.size() && is_continuation(text[size])) --size;
     std::fprintf(stderr, "\r%s\x1b[K", text.substr(0, size).c_str());

@@ -11,7 +11,7 @@ namespace outrider {
 
 std::string reload_text(const JsonDom& result);
 
-/// Empty while the file is what runs, and for a relay that does not say.
+/// Returns an empty text if the file matches the running configuration or its state is unknown.
 std::string config_file_text(const JsonDom& file);
 
 }  // namespace outrider

@@ -29,7 +29,7 @@ std::string has_remembered_id(const RowsToMark::Table& table) {
       table.id);
 }
 
-/// Ids need not be unique, and a later row with the same one is still to be published.
+/// Compares xmin too: ids need not be unique, and a later row with the same id must be published.
 constexpr char kIsRememberedRow[] = "o.xmin = p.outrider_xid";
 
 }  // namespace
@@ -57,7 +57,7 @@ Result<> RowsToMark::remember(const std::string& snapshot) {
   return {};
 }
 
-// The dead-letter table may be in another database.
+// Copies the dead letters' ids to a temporary table, since they may be in another database.
 Result<std::int64_t> RowsToMark::copy_letters() {
   OUTRIDER_TRY(
       session_.query("CREATE TEMPORARY TABLE outrider_letters (name bytea, id bytea, xid bigint)"));
@@ -88,7 +88,7 @@ Result<std::int64_t> RowsToMark::copy_letters() {
   }
 }
 
-// A letter of a row that could not be decoded has no id, so its whole transaction is left.
+// An undecodable row's dead letter has no id, so all rows of its transaction stay unmarked.
 Result<RowsToMark::Letters> RowsToMark::leave_dead_letters() {
   Letters letters;
   OUTRIDER_TRY(letters.stored, copy_letters());

@@ -24,24 +24,24 @@ class RowsToMark {
   };
 
   struct Letters {
-    std::int64_t stored = 0;  ///< In the dead-letter table.
-    std::int64_t rows = 0;    ///< Of the outbox tables that belong to them.
+    std::int64_t stored = 0;  ///< The number of letters in the dead-letter table.
+    std::int64_t rows = 0;    ///< The number of outbox rows that belong to those letters.
   };
 
   struct Unknown {
     std::int64_t rows = 0;
-    /// They may be most of a table, and not only the rows from before the first relay.
+    /// The unknown rows may be most of a table, not just those from before the first relay.
     bool need_a_decision = false;
   };
 
   RowsToMark(const PipelineConfig& config, SqlSession& session, std::vector<Table> tables);
 
-  /// Begins with the rows that are not processed in this exported snapshot.
+  /// Records as candidates the rows that are unprocessed in this exported snapshot.
   Result<> remember(const std::string& snapshot);
-  /// These two come after the log was published up to that snapshot.
+  /// Both functions exclude candidates. Call them once the WAL is published up to the snapshot.
   Result<Letters> leave_dead_letters();
   Result<Unknown> leave_unknown(const Coverage& coverage);
-  /// Returns how many it marked.
+  /// Marks the remaining candidates as processed and returns their number.
   Result<std::int64_t> mark();
 
  private:

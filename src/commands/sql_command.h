@@ -9,7 +9,7 @@
 
 namespace outrider {
 
-/// An empty name lists them.
+/// Prints the named file, or lists all files if `name` is empty.
 Result<> sql_command(const std::string& name);
 
 }  // namespace outrider

@@ -30,7 +30,8 @@ Result<std::unique_ptr<SqlSession>> open_for_check(const SecretText& dsn, bool r
       {.application_name = "outrider_check", .replication = replication, .dsn_name = name});
 }
 
-/// The start would make it, and end at the first row that any table got before.
+/// Fails if the slot has a backlog but the publication is missing. The relay would create the
+/// publication and then stop at the first older row of any table.
 Result<> check_publication_in_time(const ServerFacts& facts, const SourceConfig& source) {
   if (facts.publication || !facts.slot || facts.slot->plugin != "pgoutput" ||
       facts.slot->confirmed_flush_lsn >= facts.slot->server_wal_end) {
@@ -74,7 +75,7 @@ Result<std::vector<std::string>> check_start(const PipelineConfig& config) {
   ServerFacts facts;
   OUTRIDER_TRY(read_catalogue(*session, pipeline, facts));
   const Case known{facts, pipeline.source, pipeline.outbox, pipeline.route};
-  // Before the rest, which a cause for waiting ends early.
+  // Check the tables first: the later checks return early on transient errors.
   OUTRIDER_TRY(check_tables(known));
   OUTRIDER_TRY(check_dead_letter_table(pipeline));
   OUTRIDER_TRY(check_checkpoint_table_of(pipeline));

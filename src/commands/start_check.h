@@ -13,15 +13,15 @@
 
 namespace outrider {
 
-/// Server, role, slot, publication, tables, the snapshot's rights, the replication login and the
-/// dead-letter table; with polling, the tables. Also the clean-up.
-/// Returns warnings about the tables that match a pattern.
+/// Checks the server, role, slot, publication, tables, snapshot privileges, replication login,
+/// dead-letter table and clean-up; with polling, only the tables and the clean-up. Returns warnings
+/// about the tables that match a pattern.
 Result<std::vector<std::string>> check_start(const PipelineConfig& config);
 
 /// Whether the tables that exist have the time column and the partitions that the clean-up needs.
 Result<> check_cleanup_suits_tables(SqlSession& session, const PipelineConfig& config);
 
-/// Of the table in dead_letters.dsn or source.dsn; nothing is asked if none is needed.
+/// Checks the table in dead_letters.dsn or source.dsn, if the pipeline needs one.
 Result<> check_dead_letter_table(const PipelineConfig& config);
 
 }  // namespace outrider

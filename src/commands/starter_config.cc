@@ -38,7 +38,7 @@ std::string_view starter_comment(std::string_view path) {
 
 std::string relay_dsn(const ConninfoParameters& admin, const AdminLogin& login,
                       const std::string& role) {
-  // Only what says where the server is and how it is verified; the rest is the administrator's own.
+  // Keep only the server's address and verification settings, not the administrator's credentials.
   ConninfoParameters kept;
   for (const char* key :
        {"host", "hostaddr", "port", "service", "sslmode", "sslrootcert", "sslcrl", "sslcrldir",
@@ -64,7 +64,7 @@ std::string pipeline_name_for(const std::string& database) {
   return std::ranges::any_of(name, is_letter) ? name : "outbox";
 }
 
-/// Beside the file, where its writer may create one too, unless no socket can have that path.
+/// Chooses the socket's path: usually beside the file, else in $HOME or /tmp if that is invalid.
 std::string control_socket_for(const std::string& config_path) {
   namespace fs = std::filesystem;
   std::error_code ignored;
@@ -202,7 +202,7 @@ Result<std::string> starter_config_text(LoadedConfig loaded, const InitFlags& fl
   fill("pipelines[0].name", pipeline.name, pipeline_name_for(admin.database));
   fill("pipelines[0].source.dsn", pipeline.source.dsn.raw,
        relay_dsn(parameters, admin, flags.role.empty() ? admin.user : flags.role));
-  // Beside another sink the flag names a second one, which the loading below refuses.
+  // With another sink, --bootstrap-servers adds a second sink, which load_config_text() refuses.
   if (pipeline.sink() == SinkKind::kafka || !flags.bootstrap_servers.empty()) {
     fill("pipelines[0].kafka.bootstrap_servers", pipeline.kafka.bootstrap_servers.raw,
          flags.bootstrap_servers.empty() ? "localhost:9092" : flags.bootstrap_servers);
@@ -234,7 +234,7 @@ Result<bool> create_config_file(const std::string& path, const std::string& text
     return fail(ErrorKind::configuration, "\"" + path + "\" exists, and is not overwritten",
                 "give it with -c in place of --write-config, or choose another name");
   }
-  errno = ENOSPC;  // What a short write means.
+  errno = ENOSPC;  // A short write sets no errno and means that the disk is full.
   if (::write(file.get(), text.data(), text.size()) != static_cast<ssize_t>(text.size()) ||
       ::fsync(file.get()) != 0) {
     const int error = errno;

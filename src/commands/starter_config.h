@@ -23,7 +23,8 @@ struct AdminLogin {
   std::string user;
 };
 
-/// `loaded`: of flags and environment, with one pipeline at most. The text is known to load.
+/// Returns a text that is known to load. `loaded` comes from flags and the environment, and has at
+/// most one pipeline.
 Result<std::string> starter_config_text(LoadedConfig loaded, const InitFlags& flags,
                                         const AdminLogin& admin);
 
@@ -34,7 +35,7 @@ bool can_map_headers(const PipelineConfig& pipeline, const ServerFacts& facts,
 
 bool file_has_text(const std::string& path, const std::string& text);
 
-/// False: the file is there with this very text. Any other file of that name is an error.
+/// Returns false if the file already has exactly this text, and an error if it has another.
 Result<bool> create_config_file(const std::string& path, const std::string& text);
 
 }  // namespace outrider

@@ -16,7 +16,7 @@ namespace {
 
 constexpr std::size_t kTroubleBytesShown = 160;
 
-/// Nothing for an empty value.
+/// Formats one labelled row, or returns an empty text if `value` is empty.
 std::string status_row(std::string_view label, const std::string& value) {
   return value.empty() ? "" : fmt::format("  {:<18}  {}\n", label, shown_text(value));
 }
@@ -135,7 +135,7 @@ std::string pipeline_rows(const JsonDom& pipeline) {
                       " causes in all; see outrider cleanup --dry-run");
 }
 
-/// Lower is more urgent.
+/// Ranks a pipeline; a lower number is more urgent.
 int urgency_rank(const JsonDom& pipeline) {
   const std::string events = pipeline["fault"]["events"].text();
   if (events == "may_be_missing" || events == "at_risk") return 0;

@@ -12,7 +12,7 @@ namespace outrider {
 
 std::string status_text(const JsonDom& status);
 
-/// What is shown in its place after the relay has exited on an error (daemon/exit_note.h).
+/// Returns the text that replaces the status after an exit on an error (daemon/exit_note.h).
 std::string exit_note_text(const JsonDom& note);
 
 /// The state of one pipeline of a status, on one line.

@@ -46,7 +46,8 @@ Outcome check_grants(const DoctorInput& in) {
   const bool relay_needs_them = !running_privileges(in.pipeline).empty();
   std::vector<Error> faults;
   for (const TableUse& table : in.more.tables) {
-    if (relay_needs_them && !in.server.rule.lists(table.name)) continue;  // Check 47 has those.
+    // Check 47 covers the tables that match a pattern.
+    if (relay_needs_them && !in.server.rule.lists(table.name)) continue;
     if (std::optional<Error> fault = missing_grant(in, table, needed)) faults.push_back(*fault);
   }
   if (faults.empty()) faults = hidden_rows(in);
@@ -54,7 +55,7 @@ Outcome check_grants(const DoctorInput& in) {
   if (faults.empty()) return passed(fmt::format("the role has {}", join(needed, ", ")));
   Outcome outcome = failed(faults, "outrider init --apply grants on all tables at once");
   if (!relay_needs_them) {
-    // Releases granted no SELECT for a plain stream, and their set-ups must go on passing.
+    // Only warn: earlier releases granted no SELECT for streaming, and those set-ups must pass.
     outcome.verdict = Verdict::warn;
     outcome.found += ": events are relayed, but verify and republish fail";
   }

@@ -23,7 +23,8 @@ Result<std::optional<StoredPosition>> ask_checkpoint_table(const DoctorInput& in
   return read_checkpoint(*session, doctors_slot(in), in.pipeline.source.name);
 }
 
-/// The slot was read first, and no relay confirms past its checkpoint.
+/// A slot ahead of its checkpoint counts as lost, because the slot was read first and no relay
+/// confirms past its checkpoint.
 Outcome compare_with_slot(const DoctorInput& in, const StoredPosition& stored) {
   const bool recreates = in.pipeline.delivery.on_slot_lost == OnSlotLost::recreate;
   const auto lost = [&](std::string found, std::string note) {

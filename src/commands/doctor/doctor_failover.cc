@@ -28,7 +28,7 @@ bool is_invalidated(const SlotFacts& slot) {
   return slot.wal_status == "lost" || !slot.invalidation_reason.empty();
 }
 
-/// The first failure, or else the first warning, or else what was found on each standby.
+/// Checks each standby. Returns the first failure, else the first warning, else all findings.
 Outcome check_copies(const DoctorInput& in, CopyCheck check) {
   std::vector<Outcome> outcomes;
   for (const StandbyFacts& standby : in.standbys) {

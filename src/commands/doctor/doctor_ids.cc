@@ -18,7 +18,8 @@ namespace {
 
 Fix fix_for_equal_ids(const DoctorInput& in, const NumberedOutbox& own,
                       const NumberedOutbox& other) {
-  if (own.table == other.table) {  // Of two databases, which the headers do not tell apart.
+  // Source headers cannot distinguish tables of the same name in two databases.
+  if (own.table == other.table) {
     return {FixKind::none, {}, "give each pipeline its own topics, or use UUIDs as ids"};
   }
   const bool native = in.pipeline.route.router == RouterKind::native;
@@ -44,7 +45,7 @@ std::string numeric_columns_statement(const DoctorInput& in) {
 
 std::vector<NumberedOutbox> numbered_outboxes(const DoctorInput& in, const QueryResult& columns) {
   const Result<TopicRouter> router = TopicRouter::create(in.pipeline.route);
-  if (!router) return {};  // The check of the configuration says why.
+  if (!router) return {};  // The configuration check reports the error.
   std::map<std::pair<std::string, std::string>, std::string> sequences;
   for (std::size_t row = 0; row < columns.rows.size(); ++row) {
     sequences[{columns.text(row, "attrelid"), columns.text(row, "attname")}] =

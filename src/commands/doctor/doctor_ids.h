@@ -18,8 +18,8 @@ struct NumberedOutbox {
   std::string pipeline;
   std::string table;     ///< In SQL syntax.
   std::string counter;   ///< The same for tables that draw their ids from one sequence.
-  std::string audience;  ///< The same for tables whose records can meet and look alike.
-  std::string topic;     ///< With a star for what the row decides.
+  std::string audience;  ///< Equal for tables whose records share a topic and cannot be told apart.
+  std::string topic;     ///< A star stands for each part that depends on the row.
 };
 
 /// Asks for the numeric columns of the tables in `in.server`, each with its sequence. No locks.

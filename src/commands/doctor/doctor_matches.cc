@@ -45,7 +45,7 @@ std::vector<std::string> patterns_without_match(const DoctorInput& in) {
 
 Outcome check_matches(const DoctorInput& in) {
   if (!in.server.rule.has_patterns()) return skipped("outbox.tables has no pattern");
-  // A slot of a foreign plugin has no publication until it is taken over.
+  // Ignore the publication if the slot has a foreign plugin, which uses none until the take-over.
   ServerFacts facts = in.server;
   if (facts.slot && has_foreign_plugin(*facts.slot)) facts.publication.reset();
   const Plugin plugin = slot_plugin(in) == "wal2json" ? Plugin::wal2json : Plugin::pgoutput;

@@ -28,7 +28,7 @@ Outcome first_advice(const DoctorInput& in, Verdict verdict, FixKind kind, std::
   return outcome;
 }
 
-// Whether a subscriber has the tables cannot be seen from here, so the warning stays.
+// Warns even if the subscribers have the tables, because the publisher cannot see that.
 Outcome other_subscribers(const DoctorInput& in) {
   return first_advice(in, Verdict::warn, FixKind::subscriber_sql,
                       "no publication of all tables, or of a schema, sends these tables to others",

@@ -36,7 +36,7 @@ Result<> examine_polled_table(SqlSession& session, const PipelineConfig& config,
   return check_polled_cleanup(table, config.cleanup);
 }
 
-/// A check has one fix, which is that of the first fault; the others bring theirs in the text.
+/// Merges the faults into one error. The first supplies the hint; other hints go in the message.
 Error joined_polling_faults(const std::vector<Error>& faults) {
   Error joined = faults.front();
   for (std::size_t i = 1; i < faults.size() && i < kPollingFaultsShown; ++i) {
@@ -53,7 +53,7 @@ Error joined_polling_faults(const std::vector<Error>& faults) {
 Result<> read_polled_tables(SqlSession& session, DoctorInput& in) {
   const PipelineConfig config = with_native_columns(in.pipeline);
   const Result<TableRule> rule = TableRule::create(config.outbox);
-  if (!rule) return {};  // The check of the configuration says why.
+  if (!rule) return {};  // The configuration check reports the error.
   OUTRIDER_TRY(const QueryResult rows,
                session.query(table_listing_sql(*rule, config.source.polling)));
   const Result<TableListing> listing = take_table_listing(rows, config.source.polling);

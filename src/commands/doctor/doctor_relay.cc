@@ -14,7 +14,7 @@
 namespace outrider {
 namespace {
 
-/// A relay that starts, reconnects or creates a topic gets so long to become ready.
+/// How long doctor waits for a relay that is starting, reconnecting or creating a topic.
 constexpr std::chrono::seconds kRelaySettleTime{5};
 constexpr int kRelayAskAgainMs = 200;
 
@@ -48,7 +48,7 @@ Outcome running_relay(const DoctorInput& in) {
   const RelayFacts& relay = in.relay;
   if (in.control_socket.empty()) return skipped("not asked: control.socket is not set (check 2)");
   if (relay.error) {
-    // A relay that turns this user or one more client away may be healthy; a silent one is not.
+    // A relay that refuses this client may be healthy, so only warn. A silent relay is a failure.
     return {relay.error->kind == ErrorKind::fatal ? Verdict::fail : Verdict::warn,
             relay.error->message,
             {FixKind::none, "", relay.error->hint}};
@@ -59,7 +59,7 @@ Outcome running_relay(const DoctorInput& in) {
   }
   const JsonDom& pipeline = *relay.pipeline;
   const std::string message = pipeline_message(pipeline);
-  // The cause may have been removed since, which the other checks tell.
+  // Only warn about an exited relay: the other checks show whether the cause still exists.
   if (!relay.running) return {Verdict::warn, "no relay is running; the last one said: " + message};
   if (!pipeline["ready"].is_true()) return {Verdict::fail, message};
   return {pipeline["fault"].has("state") ? Verdict::warn : Verdict::pass, message};

@@ -20,7 +20,7 @@ namespace {
 
 using ReportLines = std::vector<std::string>;
 
-// Checks of doctor.
+// These are the numbers of doctor's checks.
 constexpr int kFailoverCheck = 34;
 constexpr int kPatroniCheck = 36;
 constexpr int kPublicationCheck = 41;
@@ -40,7 +40,7 @@ ReportLines differences_of_file(const ConnectorSource& connector) {
       lines.push_back(key.key + ": " + key.note);
   }
   for (const std::string& notice : connector.last().notices) {
-    // Advice to run this very command is no news here.
+    // Omit notices that advise running this command.
     if (notice.find("take-over") == std::string::npos) lines.push_back(notice);
   }
   lines.emplace_back(
@@ -48,7 +48,7 @@ ReportLines differences_of_file(const ConnectorSource& connector) {
   return lines;
 }
 
-/// Debezium's router reads all messages, and drops them unless a transform decodes them.
+/// Whether logical messages become records. Debezium's router needs a transform to decode them.
 bool relays_messages(const PipelineConfig& pipeline) {
   return pipeline.route.router == RouterKind::debezium
              ? decodes_messages(pipeline.debezium.properties)
@@ -99,8 +99,8 @@ ReportLines steps_of(const TakeOverPlan& plan) {
   return lines;
 }
 
-/// Doctor's checks of the state after the take-over: the connector should not be stopped for a
-/// relay that cannot start.
+/// Runs doctor's checks on the state after the take-over, so that the connector is not stopped for
+/// a relay that cannot start.
 Result<> check_relay_will_start(DoctorInput input, const TakeOverPlan& plan,
                                 const TakeOverFlags& flags) {
   input.server = plan.afterwards;
@@ -180,7 +180,7 @@ Result<> take_over_command(const LoadRequest& request, const ConnectorSource* co
   OUTRIDER_TRY(check_relay_will_start(std::move(input), plan, flags));
   print_part("Steps", steps_of(plan));
   if (!flags.apply && !flags.prepare) {
-    // One that was stopped for a change of its publication must not read on.
+    // A connector that was stopped for a change of its publication must stay stopped.
     const bool is_stopped = !plan.needs_point && facts.server.slot && !facts.server.slot->active;
     std::printf("nothing was changed: leave the connector %s, and add --apply\n",
                 is_stopped ? "stopped" : "running");

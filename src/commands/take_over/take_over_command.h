@@ -22,13 +22,13 @@ struct TakeOverFlags {
   std::string new_slot;  ///< Empty: the slot keeps its name.
   bool prepare = false;  ///< End when the connector may be stopped.
   bool apply = false;
-  std::vector<int> ignored_checks;  ///< Of doctor.
+  std::vector<int> ignored_checks;  ///< The numbers of doctor's checks to ignore.
   std::int64_t lock_timeout_ms = 500;
   std::int64_t settle_seconds = 15;  ///< Debezium restarts 10 s after an error.
   std::int64_t timeout_seconds = 0;  ///< 0: none.
 };
 
-/// `connector`: what the request reads through; null for a native configuration.
+/// `connector` is the source that `request` loads from, or null for a native configuration.
 Result<> take_over_command(const LoadRequest& request, const ConnectorSource* connector,
                            const TakeOverFlags& flags);
 

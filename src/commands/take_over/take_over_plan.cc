@@ -22,7 +22,7 @@ Plugin plugin_after(const SourceConfig& source, const SlotFacts& slot) {
   return wal2json ? Plugin::wal2json : Plugin::pgoutput;
 }
 
-/// The slot under the old name will be replaced by the spare one, which must hold all that it does.
+/// Checks that the spare slot of an earlier run can replace the original slot without loss.
 Result<> check_spare(const SourceConfig& source, const TakeOverFacts& facts, const SlotFacts& spare,
                      Plugin plugin) {
   const std::string title = slot_called(spare_slot_name(source.slot));
@@ -83,7 +83,7 @@ Result<> check_room_for_copy(const SourceConfig& source, const TakeOverFacts& fa
   return {};
 }
 
-/// Nothing that the slot holds depends on the publication yet, so it may still be made or mended.
+/// Plans to create or repair the publication, which is safe while the slot does not depend on it.
 Result<> plan_new_publication(const Case& known, const std::vector<OutboxTable>& tables,
                               TakeOverPlan& plan) {
   if (known.facts.in_recovery) {
@@ -92,7 +92,7 @@ Result<> plan_new_publication(const Case& known, const std::vector<OutboxTable>&
   }
   StartPlan start;
   Result<> judged = check_publication(known, tables, start);
-  // The old plugin sent the rows of every match, so the publication must not lack one.
+  // The old plugin sent the rows of every matching table, so the publication must include them all.
   for (const OutboxTable& table : tables) {
     if (judged && known.facts.publication) judged = check_match_published(known, table);
   }

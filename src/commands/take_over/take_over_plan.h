@@ -31,14 +31,14 @@ struct TakeOverPlan {
   /// The slot may hold changes that are older than the publication, which pgoutput cannot read.
   bool needs_point = false;
   bool failover = false;
-  bool wal2json_would_do = false;  ///< It needs no publication, and so no point.
-  std::string publication_sql;     ///< Empty: it is there, or not needed.
+  bool wal2json_would_do = false;  ///< wal2json needs no publication, and so no SafePoint.
+  std::string publication_sql;     ///< Empty if the publication exists or is not needed.
   std::vector<OutboxFacts> tables;
   ServerFacts afterwards;  ///< With the slot as the relay will find it.
   std::vector<std::string> warnings;
 };
 
-/// `pipeline` has its native columns.
+/// `pipeline` must be a result of with_native_columns().
 Result<TakeOverPlan> plan_take_over(const PipelineConfig& pipeline, const TakeOverFacts& facts);
 
 /// Whether a relay that wants this plugin reads the slot as it is.

@@ -17,7 +17,7 @@ namespace {
 constexpr std::string_view kPointNote = "outrider take-over: ";
 constexpr int kPublishesSchemas = 150000;
 
-/// From pg_stat_activity `a`, of which every role sees all but the time.
+/// Describes the process in pg_stat_activity row `a`. Only its xact_start needs privileges.
 constexpr char kProcessSql[] =
     "'process ' || a.pid || ' (' || concat_ws(', ', a.usename, nullif(a.application_name, '')) "
     "|| ')' || coalesce(' since ' || date_trunc('second', a.xact_start), '')";
@@ -26,7 +26,7 @@ struct PublicationState {
   std::string version;
   std::string comment;
   bool may_comment = false;
-  bool passed = false;  ///< The slot needs no catalogue from before its last change.
+  bool passed = false;  ///< The slot's catalog_xmin is past the publication's last change.
 };
 
 Result<PublicationState> publication_state(TakeOverSession& session) {
@@ -60,7 +60,7 @@ Result<PublicationState> publication_state(TakeOverSession& session) {
                           rows.text(0, "may_comment") == "t", rows.text(0, "passed") == "t"};
 }
 
-/// Who holds a lock that a share lock would wait for, by virtual transaction.
+/// Returns the sessions whose locks would block a share lock, keyed by virtual transaction id.
 Result<std::map<std::string, std::string>> outbox_writers(TakeOverSession& session,
                                                           const TakeOverPlan& plan) {
   const std::string tables = "ARRAY(SELECT unnest(" + table_tree_sql("root") + ") FROM unnest('{" +
@@ -81,8 +81,8 @@ Result<std::map<std::string, std::string>> outbox_writers(TakeOverSession& sessi
   return writers;
 }
 
-// All writers queue behind a share lock that waits, so it is not asked for while a long
-// transaction is known to be in the way.
+// Waits for long transactions on the outbox to end before the share lock is requested, because all
+// writers would queue behind a blocked request.
 Result<> wait_for_long_writers(TakeOverSession& session, const TakeOverPlan& plan) {
   const std::chrono::milliseconds patience(session.flags().lock_timeout_ms);
   OUTRIDER_TRY(auto before, outbox_writers(session, plan));
@@ -102,7 +102,7 @@ Result<> create_publication(TakeOverSession& session, const TakeOverPlan& plan) 
   // Statements that are sent together are one transaction.
   std::string sql = "SET LOCAL lock_timeout = " + std::to_string(patience) + "; ";
   if (!plan.tables.empty()) {
-    // A tenant may have left since the plan was made.
+    // Lock only the tables that still exist: one may have been dropped since the plan was made.
     const std::string present =
         "SELECT string_agg(oid::regclass::text, ', ') FROM pg_class WHERE oid IN (" +
         join(plan.tables, ", ", &OutboxFacts::oid) + ")";
@@ -122,7 +122,7 @@ Result<> create_publication(TakeOverSession& session, const TakeOverPlan& plan) 
   return {};
 }
 
-// By the snapshot, which unlike the views misses no transaction that is just being prepared.
+// Finds open transactions in the snapshot, since the views can miss one that is being prepared.
 Result<> wait_for_open_transactions(TakeOverSession& session) {
   OUTRIDER_TRY(const QueryResult own, session.admin().query("SELECT pg_current_xact_id() AS xid"));
   const std::string sql =
@@ -160,7 +160,7 @@ Result<SafePoint> find_safe_point(TakeOverSession& session, const TakeOverPlan& 
   if (!point) {
     return fail(ErrorKind::fatal, "the server named no position", "report this as a bug");
   }
-  // This commit also gives the heartbeats of an idle connector a position behind the point.
+  // This commit also gives the heartbeats of an idle connector a position past the point.
   if (state.may_comment && (state.comment.empty() || state.comment.starts_with(kPointNote))) {
     OUTRIDER_TRY(session.admin().query("COMMENT ON PUBLICATION " +
                                        quote_always(session.source().publication) + " IS " +

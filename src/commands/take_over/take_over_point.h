@@ -14,14 +14,14 @@
 namespace outrider {
 
 struct SafePoint {
-  Lsn lsn;              ///< Not valid: any position of the slot is safe.
-  std::string version;  ///< Of the publication; the point holds for no other.
+  Lsn lsn;              ///< Invalid if every position of the slot is safe.
+  std::string version;  ///< The only version of the publication for which the point holds.
 };
 
 /// Creates the publication first, if the plan says so.
 Result<SafePoint> find_safe_point(TakeOverSession& session, const TakeOverPlan& plan);
 
-/// An error if the publication has changed since.
+/// Fails if the publication has changed since `point` was found.
 Result<> check_safe_point(TakeOverSession& session, const SafePoint& point);
 
 }  // namespace outrider

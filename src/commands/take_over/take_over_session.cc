@@ -37,14 +37,14 @@ Result<TakeOverFacts> TakeOverSession::open() {
   return facts;
 }
 
-// A session's lock would outlive the command in a pooled session. There an open transaction holds
-// it, which has neither an id nor a snapshot and so holds nothing back.
+// Takes an advisory lock. Behind a pooler a session lock would outlive the command, so an open
+// transaction holds the lock. That transaction has no id or snapshot, so it does not delay vacuum.
 Result<> TakeOverSession::exclude_others(const std::string& key) {
   if (slots_->pooled()) {
     OUTRIDER_TRY(lock_, SqlSession::open(conninfo_, {.application_name = kName}));
     OUTRIDER_TRY(lock_->query("BEGIN ISOLATION LEVEL READ COMMITTED"));
   }
-  // The server needs a moment to notice that a killed run is gone.
+  // Wait up to 5 s for the lock, since the server is slow to notice that a killed run is gone.
   const std::string sql =
       fmt::format("SET LOCAL lock_timeout = 5000; SELECT {}(hashtextextended({}, 0))",
                   lock_ ? "pg_advisory_xact_lock" : "pg_advisory_lock", quote_literal(key));
@@ -63,7 +63,7 @@ Result<> TakeOverSession::open_admin(TakeOverFacts& facts) {
   OUTRIDER_TRY(const std::string conninfo, resolve_conninfo(SecretText{flags_.dsn}));
   OUTRIDER_TRY(admin_, open_admin_session(conninfo, kName, "--dsn"));
   OUTRIDER_TRY(read_catalogue(*admin_, pipeline_, facts.admin));
-  // Positions of another server would say nothing about this slot.
+  // Both connections must reach the same cluster, or their WAL positions cannot be compared.
   const std::string ours = system_identifier_of(*slots_);
   const std::string theirs = system_identifier_of(*admin_);
   const bool other_cluster = !ours.empty() && !theirs.empty() && ours != theirs;
@@ -83,7 +83,7 @@ Result<std::optional<SlotFacts>> TakeOverSession::slot(const std::string& name) 
   return std::move(facts.slot);
 }
 
-// Whether a copy inherits it depends on the minor release.
+// Sets the failover flag if it is missing; only some minor releases copy it with the slot.
 Result<> TakeOverSession::enable_failover(const std::string& slot) {
   OUTRIDER_TRY(const std::optional<SlotFacts> facts, this->slot(slot));
   if (facts && facts->failover) return {};

@@ -18,7 +18,7 @@ namespace outrider {
 
 class TakeOverSession {
  public:
-  /// Both have to outlive it. `pipeline` has its native columns.
+  /// Both arguments must outlive the session. `pipeline` is a result of with_native_columns().
   TakeOverSession(const PipelineConfig& pipeline, const TakeOverFlags& flags)
       : pipeline_(pipeline), flags_(flags) {}
 
@@ -34,9 +34,9 @@ class TakeOverSession {
   Result<std::optional<SlotFacts>> slot(const std::string& name);
   Result<> enable_failover(const std::string& slot);
 
-  /// Prints a line at once, unless it is the last one again.
+  /// Prints and flushes a line, unless it repeats the previous one.
   void say(const std::string& text);
-  /// Says why and pauses, unless --timeout is over.
+  /// Prints `why` and pauses. Fails once --timeout has passed.
   Result<> wait(const std::string& why,
                 std::chrono::milliseconds pause = std::chrono::milliseconds(100));
 
@@ -51,7 +51,7 @@ class TakeOverSession {
   std::string conninfo_;
   std::unique_ptr<SqlSession> slots_;
   std::unique_ptr<SqlSession> admin_;
-  std::unique_ptr<SqlSession> lock_;  ///< Only behind a pooler.
+  std::unique_ptr<SqlSession> lock_;  ///< Holds the advisory lock; used only behind a pooler.
   int version_num_ = 0;
   std::string said_;
 };

@@ -57,7 +57,7 @@ class TakeOverSteps {
     return plan_.failover ? session_.enable_failover(slot) : Result<>();
   }
 
-  /// What the server would refuse should show while the connector still runs.
+  /// Makes a temporary copy with the new plugin, so that errors show while the connector runs.
   Result<> try_plugin() {
     const std::string name = "('outrider_trial_' || pg_backend_pid())::name";
     auto tried = session_.slots().query(copy_sql(slot_, name, true) + "; " + drop_sql(name));
@@ -84,7 +84,7 @@ class TakeOverSteps {
                 : "");
   }
 
-  /// Until the slot has passed the point, and with `to_stop` has been free for --settle.
+  /// Waits until the slot is past the safe point and, with `to_stop`, inactive for --settle.
   Result<> wait_for_connector(bool to_stop) {
     const std::chrono::seconds settle(session_.flags().settle_seconds);
     MonoTime free_since = MonoTime::max();
@@ -112,8 +112,8 @@ class TakeOverSteps {
     return "STOP THE CONNECTOR NOW (do not pause it): waiting for " + title() + " to be free";
   }
 
-  // A slot can fall back, when a connector restarts from an older offset. So the statement itself
-  // has the conditions: a copy that exists is past the point, which the next run relies on.
+  // The copy statement rechecks the slot, which can move back if a connector restarts from an older
+  // offset. Any copy is therefore past the safe point, which the next run relies on.
   Result<> make_copy() {
     const std::string sql =
         copy_sql(slot_, quote_literal(copy_), false) +
@@ -129,8 +129,8 @@ class TakeOverSteps {
     return {};
   }
 
-  // Whatever has the old name by now, also a slot that a restarted connector has created, holds
-  // no event that the copy lacks: replacing it can only repeat some.
+  // Replaces the slot with its copy. The copy holds every event of the slot, even if a restarted
+  // connector has recreated the slot, so events may repeat but none is lost.
   Result<> replace_slot() {
     while (true) {
       OUTRIDER_TRY(const std::optional<SlotFacts> copy, session_.slot(copy_));
@@ -148,7 +148,7 @@ class TakeOverSteps {
         OUTRIDER_TRY(session_.wait(stop_it()));
         continue;
       }
-      // In one message, so that the name is free only for an instant.
+      // Drop and copy in one query, so that the name is free only for an instant.
       const auto replaced =
           session_.slots().query((slot ? drop_sql(quote_literal(slot_)) + "; " : std::string()) +
                                  copy_sql(copy_, quote_literal(slot_), false));

@@ -8,7 +8,7 @@
 
 namespace outrider {
 
-/// With --prepare, only as far as the connector has to run.
+/// Runs the steps. With --prepare, it returns as soon as the connector may be stopped.
 Result<> run_take_over(TakeOverSession& session, const TakeOverPlan& plan);
 
 }  // namespace outrider
