@@ -24,16 +24,17 @@ struct ReloadedPipeline {
   State state = State::not_ready;
   std::string reason = {};
   std::optional<Error> failure = {};
-  /// Whether everything was confirmed; nothing if the reload did not stop a running pipeline.
+  /// Whether the pipeline confirmed all it sent; unset if the reload stopped no running pipeline.
   std::optional<bool> clean_stop = {};
 };
 
 /// One reload, filled in while it runs.
 struct ReloadReport {
   std::vector<std::string> restart;  ///< Pipelines to restart even if they have not changed.
-  std::string waiting;               ///< What it waits for, until it is done.
+  std::string waiting;               ///< What the reload is waiting for.
   bool done = false;
-  std::optional<Error> error;  ///< It was refused or interrupted; the rest does not count.
+  /// If set, the reload was refused or interrupted, and the fields below do not apply.
+  std::optional<Error> error;
   std::string file;
   std::vector<ReloadedPipeline> pipelines;
   std::vector<SettingChange> process;
@@ -54,15 +55,15 @@ class ConfigControl {
  public:
   virtual ~ConfigControl() = default;
 
-  /// Reloads run one after the other. One that has begun goes on without the caller; one that still
-  /// waits is dropped with its report. Errors: this process cannot reload.
+  /// Queues a reload; reloads run one at a time. If the caller releases the report, a queued reload
+  /// is dropped, but a running one continues. Errors: this process cannot reload.
   virtual Result<std::shared_ptr<const ReloadReport>> request_reload(
       std::vector<std::string> restart) = 0;
 
   /// Looks at the file in the background; file_seen_at() reaches `now` when that is done.
   virtual void look_at_file(Now now) = 0;
   virtual MonoTime file_seen_at() const = 0;
-  /// As of the last look. Nothing: there is no file that could be read again.
+  /// Returns the result of the last check, or nothing if there is no file to read again.
   virtual std::optional<FileStatus> file_status() const = 0;
 };
 

@@ -20,7 +20,7 @@ inline constexpr char kDeadLetter[] = "dead_letter";
 inline constexpr char kUnknown[] = "unknown";
 }  // namespace event_state
 
-/// What is empty does not apply or is not known, and is left out of the JSON.
+/// An empty field does not apply or is unknown, and is left out of the JSON.
 struct EventAnswer {
   std::string id;
   std::string state;
@@ -37,7 +37,7 @@ struct EventAnswer {
   std::string source;   ///< "relay", "dead_letters", "table" or "kafka".
   std::optional<std::int64_t> partition;
   std::optional<std::int64_t> offset;
-  std::optional<std::int64_t> number;  ///< Of its dead letter.
+  std::optional<std::int64_t> number;  ///< The number of the event's dead letter.
 
   void set(std::string new_state, std::string new_reason, std::string new_message);
   void append_to(JsonWriter& json) const;

@@ -125,7 +125,7 @@ Result<TailQuery> tail_query_of(const ControlArguments& arguments) {
   return query;
 }
 
-/// A cursor is valid for one process, and in a container each one has the same pid.
+/// Identifies the process that a cursor belongs to. It is random because pids repeat in containers.
 std::uint64_t process_mark() {
   static const std::uint64_t mark = std::random_device{}();
   return mark;
@@ -153,7 +153,7 @@ void append_pipeline_trace(JsonWriter& json, const SupervisedPipeline& supervise
   std::vector<RecentEvent> found = journal->find(id);
   found.resize(std::min(found.size(), kAnswerEventsMax));
   for (const RecentEvent& event : found) {
-    // Whatever this process left unfinished, the active relay may have delivered since.
+    // A standby reports only deliveries: the active relay may have delivered the rest since.
     if (standby && event.stage != EventStage::delivered) continue;
     EventAnswer answer = answer_of(event);
     answer.source = "relay";

@@ -21,7 +21,7 @@ class SupervisedPipeline;
 /// The most events in one answer, which bounds the time that it takes from the loop.
 inline constexpr std::size_t kAnswerEventsMax = 1'000;
 
-/// One object: what the pipeline remembers of the id, and what unread events are waiting for.
+/// Writes one object: what the pipeline remembers of `id`, and what holds up unread events.
 void append_pipeline_trace(JsonWriter& json, const SupervisedPipeline& supervised,
                            std::string_view id);
 

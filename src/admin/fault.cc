@@ -21,7 +21,7 @@ using FaultState = PipelineFault::State;
 
 constexpr char kReconnects[] = "; the relay reconnects by itself";
 
-/// A stall has a code but no hint.
+/// A stall has an error code but no hint, so this table supplies the remedy.
 constexpr std::pair<std::string_view, const char*> kStallRemedies[] = {
     {"NOT_ENOUGH_REPLICAS", "bring the partition's replicas back"},
     {"LEADER_NOT_AVAILABLE", "start the brokers that hold this partition"},
@@ -51,7 +51,7 @@ void set_unknown(PipelineFault& fault) {
   fault.safety = "The relay cannot tell now whether events are missing";
 }
 
-/// The relay has skipped nothing, but does not see the database.
+/// Marks safety as unknown when the relay has skipped nothing but cannot check the database.
 void set_unchecked(PipelineFault& fault, const FaultFacts& facts) {
   if (!facts.has_streamed) return set_unknown(fault);
   fault.events = EventSafety::unknown;
@@ -81,7 +81,7 @@ void judge_waiting_events(PipelineFault& fault, const FaultFacts& facts) {
         "max_slot_wal_keep_size now";
   } else {
     fault.safety = "Waiting events are safe in PostgreSQL";
-    // The last measurement may be older than the event that waits.
+    // A backlog of zero is not shown, since the measurement may predate the waiting event.
     if (slot->backlog_bytes() > 0) {
       fault.safety += fmt::format(" ({} of WAL)", bytes_words(slot->backlog_bytes()));
     }
@@ -125,7 +125,7 @@ PipelineFault stop_fault(const Error& error, const FaultFacts& facts) {
   const bool invalidated = error.code == "55000" && mentions(error.message, "was invalidated");
   if (fault.events == EventSafety::may_be_missing &&
       (invalidated || error.code.starts_with("SLOT_"))) {
-    // The WAL positions that follow are of no use at first sight.
+    // Cut the WAL positions from the cause; they remain in the detail.
     fault.cause = fault.cause.substr(0, fault.cause.find("; "));
     fault.remedy = fmt::format(
         "{}set delivery.on_slot_lost: recreate for one start, {}, then resend the missed rows with "
@@ -168,7 +168,7 @@ std::optional<PipelineFault> broker_outage(const FaultFacts& facts) {
   return fault;
 }
 
-/// Why events wait although the database has no complaint.
+/// Explains why events wait when the database reports no error.
 PipelineFault waiting_fault(const FaultFacts& facts) {
   if (facts.stopping || facts.paused) {
     PipelineFault fault;

@@ -16,7 +16,7 @@
 
 namespace outrider {
 
-/// What the parts of a pipeline report. A text is empty if its part has no complaint.
+/// The state that a pipeline's components report. A healthy component's error text is empty.
 struct FaultFacts {
   std::string pipeline;
   SinkKind sink = kDefaultSink;
@@ -64,14 +64,14 @@ struct PipelineFault {
   std::string safety;  ///< `events` as a sentence.
   std::string remedy;
   std::string code;
-  std::string detail;  ///< The original text, with the words of the client library.
+  std::string detail;  ///< The original error text, which may quote the client library.
 };
 const char* to_string(PipelineFault::State state);
 
-/// Nothing for a pipeline that is ready and has no dead letters.
+/// Returns nothing for a pipeline that is ready and has no dead letters.
 std::optional<PipelineFault> explain_fault(const FaultFacts& facts);
 
-/// All of it but code and detail, for one line.
+/// Formats the fault as one line, without its code and detail.
 std::string fault_message(const PipelineFault& fault, WallTime now);
 
 }  // namespace outrider

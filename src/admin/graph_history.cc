@@ -7,7 +7,7 @@
 namespace outrider {
 namespace {
 
-/// A latency stays on the graph for so long, or rare events would be invisible dots.
+/// How long the last latency stays on the graph, so that rare events remain visible.
 constexpr std::chrono::seconds kLatencyShown{10};
 
 /// Interpolates within a bucket. The result is negative if nothing was counted.

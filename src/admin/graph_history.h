@@ -26,7 +26,7 @@ class GraphHistory {
     double lag_seconds = 0;
   };
 
-  /// The pipeline's counters are zero at this time, because it has started or restarted.
+  /// Records the time at which a start or restart reset the pipeline's counters to zero.
   void count_from(std::chrono::milliseconds uptime) { last_ = {.uptime = uptime}; }
   void add(const Sample& sample, std::size_t points_max);
   /// An array of [uptime in ms, events a minute, median in µs, p99 in µs, lag in ms].

@@ -10,7 +10,7 @@ namespace {
 
 constexpr std::chrono::seconds kReloadProgressInterval{1};
 
-// In the order of the enumerators.
+// These names are in the order of their enumerators.
 constexpr std::array kChangeWords = {"unchanged", "adjusted", "restarted", "added", "removed"};
 constexpr std::array kReloadedWords = {"removed", "ready",     "standby", "paused",
                                        "ended",   "not_ready", "failed"};

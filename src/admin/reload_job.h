@@ -18,8 +18,8 @@ namespace outrider {
 std::unique_ptr<LetterJob> make_reload_job(ControlServer& server, std::uint64_t session,
                                            std::shared_ptr<const ReloadReport> report, Now now);
 
-/// The gravest of: a pipeline that failed to start, a stop that was not clean, and something that
-/// is not in force yet. Pipelines that the reload left running do not count.
+/// Returns the exit code of the worst outcome: a failed start, then an unclean stop, then a change
+/// that is not in effect yet. Pipelines that the reload left running do not count.
 ExitCode reload_exit_code(const ReloadReport& report);
 
 void append_file_status(JsonWriter& json, const std::optional<FileStatus>& file, Now now);

@@ -11,7 +11,7 @@
 namespace outrider {
 namespace {
 
-/// The relay cannot see whether a dead letter in a topic was dealt with, so it is news for so long.
+/// How long a dead letter in a topic is reported. The relay cannot see whether it was resolved.
 constexpr std::chrono::hours kUncountedLetterAge{1};
 
 std::optional<FaultFacts::DeadLetters> dead_letter_facts(const Pipeline& pipeline, Now now) {
@@ -33,7 +33,7 @@ std::optional<FaultFacts::DeadLetters> dead_letter_facts(const Pipeline& pipelin
   return letters;
 }
 
-/// The last error of the source outlasts its cause until rows flow again.
+/// Returns the source's last error only while disconnected, since it stays set until rows flow.
 std::string database_complaint(const Pipeline& pipeline) {
   const std::string& trouble = pipeline.observer().source_trouble();
   const bool brokers_fault = error_name_in(trouble) == "HELD_TOO_LONG";
@@ -41,7 +41,7 @@ std::string database_complaint(const Pipeline& pipeline) {
 }
 
 void add_complaints(FaultFacts& facts, const Pipeline& pipeline) {
-  // A slot that is ahead of this relay may have been replaced, so its health proves nothing.
+  // Ignore the health of a slot that is ahead of this relay: it may have been replaced.
   const std::optional<SlotHealth>& slot = pipeline.slot_health();
   const Lsn flushed = pipeline.at_server(pipeline.relay().tracker().flushed_lsn());
   if (slot && slot->confirmed_lsn <= flushed) facts.slot_health = slot;
@@ -87,7 +87,8 @@ FaultFacts fault_facts(const SupervisedPipeline& supervised, Now now) {
 }  // namespace
 
 std::string unready_cause(const SupervisedPipeline& supervised) {
-  const FaultFacts facts = fault_facts(supervised, Now{});  // Neither text has a time.
+  // The cause and the remedy contain no time, so a zero `Now` will do.
+  const FaultFacts facts = fault_facts(supervised, Now{});
   const std::optional<PipelineFault> fault = facts.ready ? std::nullopt : explain_fault(facts);
   return fault ? fault->cause + ". To do: " + fault->remedy : std::string();
 }

@@ -44,7 +44,7 @@ std::string table_problem_words(const std::vector<Error>& problems) {
   for (const Error& problem : shown_problems(problems)) {
     words += fmt::format(" [{}] {}", ++number, describe(problem));
   }
-  // A table's name may hold a line break, and /readyz has one line for each pipeline.
+  // Replace line breaks, which a table name may contain: /readyz has one line per pipeline.
   std::ranges::replace_if(
       words, [](char c) { return static_cast<unsigned char>(c) < ' '; }, ' ');
   return words;

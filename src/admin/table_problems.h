@@ -18,10 +18,10 @@ inline constexpr std::size_t kTableProblemsShown = 5;
 
 /// Writes the member `table_problems` into the object that is open.
 void append_table_problems(JsonWriter& json, const std::vector<Error>& problems);
-/// Likewise `cleanup_blocked`.
+/// Writes the member `cleanup_blocked` into the object that is open.
 void append_cleanup_obstacles(JsonWriter& json, const std::vector<CleanupObstacle>& obstacles);
 
-/// What follows a pipeline's reason on its line of /readyz; empty without problems.
+/// Returns the suffix for the pipeline's line in /readyz; empty if there are no problems.
 std::string table_problem_words(const std::vector<Error>& problems);
 
 }  // namespace outrider

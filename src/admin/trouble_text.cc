@@ -8,7 +8,7 @@
 namespace outrider {
 namespace {
 
-/// The libraries' words in lower case, and ours. The first match wins.
+/// Maps phrases of the libraries' errors, in lower case, to our wording. The first match wins.
 constexpr std::pair<std::string_view, std::string_view> kNetworkFailures[] = {
     {"connection refused", "connection refused"},
     {"failed to resolve", "unknown host name"},

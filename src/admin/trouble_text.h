@@ -1,8 +1,8 @@
-// Picks out of a component's trouble text the parts that a person needs.
+// Extracts the parts that an operator needs from a component's error text.
 //
-// Sinks and sources report a trouble as one text, which may quote librdkafka, libpq or libcurl.
-// Only wording depends on what is found here: a text that is not recognised is shown as it is.
-// Pure; any thread.
+// Sinks and sources report an error as one text, which may quote librdkafka, libpq or libcurl. Only
+// wording depends on what is found here: a text that is not recognised is shown as it is. Pure; any
+// thread.
 #pragma once
 
 #include <string>
@@ -19,7 +19,7 @@ struct TroubleParts {
 
 TroubleParts split_trouble(std::string_view text);
 
-/// "127.0.0.1:9092: connection refused"; empty if the text names no failure of the network.
+/// Returns a summary like "127.0.0.1:9092: connection refused"; empty if it is no network error.
 std::string network_failure_in(std::string_view text);
 
 inline bool mentions(std::string_view text, std::string_view words) {
