@@ -32,7 +32,7 @@ class PipelineChecker {
     return {};
   }
 
-  // Each half with the other's defaults, so that one fault does not hide the other.
+  // Checks `outbox` and `route` separately first, so that one fault does not hide another.
   void rows() {
     if (config_.route.router == RouterKind::debezium) {
       if (auto made = make_mapper(config_, WallTime{}); !made) {

@@ -6,8 +6,8 @@
 
 namespace outrider {
 
-/// What can be checked of a pipeline without a connection: patterns, table names, connection
-/// string, brokers, client properties, secrets. Empty values are left to the loading.
+/// Checks patterns, table names, connection strings, brokers, client properties and secrets without
+/// connecting. The configuration loader reports empty values.
 PipelineCheck check_pipeline(const PipelineConfig& config);
 
 }  // namespace outrider

@@ -11,9 +11,9 @@ namespace outrider {
 namespace {
 
 constexpr std::chrono::minutes kStallLogInterval{1};
-/// Readiness builds texts, which is too slow for every turn.
+/// Readiness is sampled at this interval, since building its texts on every turn is too slow.
 constexpr std::chrono::milliseconds kReadinessInterval{100};
-/// Exactly once, records are acknowledged by a commit, which may be transaction_max_ms away.
+/// Extra time before a stall under exactly_once, where only the commit acknowledges records.
 constexpr std::chrono::milliseconds kCommitAllowance{2'000};
 
 std::chrono::milliseconds stall_timeout(const PipelineConfig& config) {
@@ -25,7 +25,7 @@ std::chrono::milliseconds stall_timeout(const PipelineConfig& config) {
                   std::chrono::milliseconds(config.delivery.transaction_max_ms) + kCommitAllowance);
 }
 
-/// Several parts may report the same error.
+/// Appends `cause` unless it is there already, since several components may report the same error.
 void add_cause(std::string& causes, std::string_view label, const std::string& cause) {
   if (causes.find(cause) == std::string::npos) {
     causes.append(causes.empty() ? "" : "; ").append(label).append(cause);
@@ -35,13 +35,13 @@ void add_cause(std::string& causes, std::string_view label, const std::string& c
 }  // namespace
 
 StallWatch::Sample Pipeline::progress_sample() const {
-  // Rows wait for an operator or for the database too, and readiness says that by itself.
+  // Waiting for an operator or the database is not a stall; readiness() reports it separately.
   const bool excused = relay_->paused_by_operator() || !observer_->source_trouble().empty() ||
                        relay_->source_state() == SourceState::waiting;
   const bool given_back = polling_ && polling_->rows_overdue() && !relay_->paused_by_operator();
   const bool pending = given_back || (relay_->pending_records() > 0 &&
                                       (!excused || !sink_->events().stall_reason().empty()));
-  // A polled batch that is given back begins again, so only whole ones count.
+  // With polling only whole batches count as progress, since an abandoned batch starts over.
   const std::optional<AckTracker::Front> front = relay_->tracker().front();
   return {pending, meter_->transactions_acked(), front && !polling_ ? front->row.index : 0};
 }
@@ -111,7 +111,7 @@ std::optional<Stall> Pipeline::stall() const {
     return Stall{std::chrono::duration_cast<std::chrono::seconds>(waited), side, reason,
                  error_name_in(reason)};
   };
-  // The oldest write is a checkpoint, and its table is not the broker.
+  // If the oldest pending write is a checkpoint, blame the checkpoint table and not the broker.
   if (keyed() != nullptr && waiting_since() != stall_watch_.waiting_since()) {
     const std::string store = checkpoint_trouble();
     return because("checkpoints", store.empty() ? "the table has not answered a write" : store);
@@ -120,7 +120,7 @@ std::optional<Stall> Pipeline::stall() const {
   if (const std::string overdue = sink_->events().stall_reason(); !overdue.empty()) {
     return because(sink, overdue);
   }
-  // Before the sink's trouble: exactly once, a dead letter that is not stored holds up the commit.
+  // Check dead letters before sink errors: under exactly_once, an unstored one blocks the commit.
   const std::string table = letters_ ? letters_->trouble() : std::string();
   if (relay_->tracker().in_flight(AckTracker::Place::dead_letters) > 0 || !table.empty()) {
     return because("dead_letters", table.empty() ? "the table has not answered a write" : table);
@@ -139,7 +139,7 @@ std::optional<Stall> Pipeline::stall() const {
 
 std::string Pipeline::sink_trouble() const {
   std::string causes;
-  // The checkpoint table is driven with the sink, so its errors come the same way.
+  // Omit errors of the checkpoint table, which is driven with the sink and shares sink_error().
   const std::optional<Error>& error = relay_->sink_error();
   if (error && checkpoint_trouble().find(error->message) == std::string::npos) {
     causes = describe(*error);
@@ -159,7 +159,7 @@ std::string Pipeline::broker_trouble() const {
   return causes;
 }
 
-/// Why a pipeline that is no standby does not stream.
+/// Explains why the pipeline is not streaming. Standbys do not call this.
 std::string Pipeline::connection_trouble() const {
   if (relay_->source_state() == SourceState::streaming) {
     const std::string store = keyed() != nullptr ? "checkpoints" : sink_words().section;
@@ -196,7 +196,7 @@ Pipeline::Readiness Pipeline::readiness() const {
     return {false, "stalled: nothing acknowledged for " + std::to_string(found->duration.count()) +
                        " s: " + causes};
   }
-  // The phase `paused` is backpressure as well, and to people the word means an operator's pause.
+  // Phase::paused includes backpressure, but "paused" is shown only for an operator's pause.
   const bool backpressure = phase == Phase::paused && !relay_->paused_by_operator();
   if (!causes.empty()) {
     return {false, std::string(backpressure ? "waiting" : to_string(phase)) + ": " + causes};

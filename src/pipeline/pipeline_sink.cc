@@ -25,7 +25,7 @@ class FailedSink final : public EventSink {
   explicit FailedSink(Error error) : error_(std::move(error)) {
     error_.stops = true;
     if (error_.kind == ErrorKind::transient) {
-      error_.kind = ErrorKind::fatal;  // restart() would not make a client.
+      error_.kind = ErrorKind::fatal;  // Retrying is useless, since restart() creates no client.
     }
   }
 

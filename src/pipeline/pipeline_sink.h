@@ -16,14 +16,14 @@ namespace outrider {
 
 const SinkDriver& driver_of(SinkKind sink);
 
-/// The sink that the configuration names. `config` and `observer` outlive it.
+/// Opens the configured sink. `config` and `observer` must outlive it.
 Result<std::unique_ptr<PipelineSink>> open_sink(EventLoop& loop, const PipelineConfig& config,
                                                 RelayLog& observer);
 
-/// Prints the records.
+/// Returns a sink that prints the records to `out`.
 std::unique_ptr<PipelineSink> open_dry_run_sink(std::FILE* out);
 
-/// In place of a sink that could not be opened: stops the pipeline at its first turn.
+/// Returns a stand-in for a sink that failed to open. It stops the pipeline on the first turn.
 std::unique_ptr<PipelineSink> make_failed_sink(Error error);
 
 }  // namespace outrider

@@ -28,12 +28,13 @@ class CommonMatch {
   std::optional<std::string> from(std::size_t i, std::size_t j) {
     if (i == one_.size() && j == other_.size()) return std::string();
     if (!seen_.emplace(i, j).second) return std::nullopt;
-    const char a = one_[i];  // Zero at the end.
+    const char a = one_[i];  // This is '\0' at the end of the pattern.
     const char b = other_[j];
     std::optional<std::string> rest;
     const bool both_wild = is_wild(a) && is_wild(b);
     const char next = both_wild ? filler_ : is_wild(a) ? b : a;
-    if (a == '*' && b == '*') {  // Each gets a character, since a name is never empty.
+    // Two stars consume one filler character, since a name is never empty.
+    if (a == '*' && b == '*') {
       rest = from(i + 1, j);
       if (!rest) rest = from(i, j + 1);
     } else if (takes(a, next) && takes(b, next)) {
@@ -73,7 +74,7 @@ std::vector<std::string> wildcard_entries(const OutboxConfig& outbox) {
   return entries;
 }
 
-/// Names that both might select. They are only guesses, which the two rules then judge.
+/// Guesses table names that both outboxes might select. The caller tests them against both rules.
 std::vector<QualifiedName> overlap_candidates(const OutboxConfig& one, const OutboxConfig& other) {
   std::vector<std::string> entries = wildcard_entries(one);
   for (std::string& entry : wildcard_entries(other)) entries.push_back(std::move(entry));
@@ -91,11 +92,11 @@ std::vector<QualifiedName> overlap_candidates(const OutboxConfig& one, const Out
   return names;
 }
 
-/// What both select, in words; nothing if that cannot be told without the server.
+/// Describes tables that both outboxes select; returns nothing if the file alone shows no overlap.
 std::optional<std::string> shared_tables(const OutboxConfig& one, const OutboxConfig& other) {
   const Result<TableRule> first = TableRule::create(one);
   const Result<TableRule> second = TableRule::create(other);
-  if (!first || !second) return std::nullopt;  // The check of each pipeline says why.
+  if (!first || !second) return std::nullopt;  // check_pipeline() reports the error.
   const auto in_both = [&](const QualifiedName& name) {
     return first->matches(name) && second->matches(name);
   };

@@ -15,7 +15,7 @@ namespace outrider {
 
 Result<> check_polled_tables_apart(const Config& config);
 
-/// Announces all polling pipelines of a file, for a command that examines their tables.
+/// Registers the claims of all polling pipelines, for a command that examines their tables.
 std::list<PollingClaim> claim_polled_tables(const Config& config);
 
 }  // namespace outrider

@@ -12,13 +12,13 @@
 
 namespace outrider {
 
-/// Never null; one that no mapper asks does nothing. `read_only`: see SchemaRegistry::Options.
+/// Never returns null; the registry is idle until used. See SchemaRegistry::Options::read_only.
 std::unique_ptr<SchemaRegistry> make_schema_registry(const PipelineConfig& config, bool read_only);
 
-/// Whether the section fits the rest of the pipeline: a registry exactly where one is used.
+/// Checks that a schema registry is configured if and only if the pipeline uses one.
 Result<> check_registry_use(const PipelineConfig& config);
 
-/// The secrets are those that `resolve` gives.
+/// Makes the registry's transport, calling `resolve` for its secrets.
 Result<RegistryTransport> connect_registry(
     const SchemaRegistryConfig& config,
     const std::function<Result<std::string>(const SecretText&)>& resolve);

@@ -20,13 +20,13 @@ class StallWatch {
   struct Sample {
     bool pending = false;
     std::uint64_t transactions = 0;  ///< Acknowledged so far, in commit order.
-    std::uint64_t rows = 0;          ///< Acknowledged at the start of the next transaction.
+    std::uint64_t rows = 0;          ///< The acknowledged leading rows of the next transaction.
   };
 
-  /// After each turn.
+  /// Call this after each turn of the loop.
   void note(const Sample& sample, MonoTime now);
 
-  /// Nothing while no record waits.
+  /// Returns nothing while no record waits.
   std::optional<MonoTime> waiting_since() const { return since_; }
   /// When note() is due even if nothing happens.
   std::optional<MonoTime> deadline() const { return gap_ends_; }

@@ -11,7 +11,7 @@ namespace {
 
 constexpr std::chrono::milliseconds kRestartDelayFirst{200};
 constexpr std::chrono::milliseconds kRestartDelayMax{30'000};
-/// A pipeline that ran for so long restarts at once. Two that fence each other slow down.
+/// A pipeline that ran this long restarts at once. Two that keep fencing each other back off.
 constexpr std::chrono::minutes kStableRun{1};
 
 }  // namespace
@@ -73,7 +73,7 @@ bool SupervisedPipeline::restart_due(Now now) const {
 }
 
 Result<> SupervisedPipeline::restart(Now now) {
-  // On command it is a first start, whose errors the operator waits to see.
+  // A requested restart counts as a first start, because the operator is waiting to see its errors.
   const std::optional<PipelineConfig> requested = std::exchange(requested_, std::nullopt);
   auto next = requested ? current_->successor(*requested, {.defer_sink_error = true})
                         : current_->successor(current_->config(), {.proven = true});

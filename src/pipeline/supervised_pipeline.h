@@ -1,9 +1,9 @@
 // SupervisedPipeline: one configured pipeline through its failures and restarts.
 //
-// Owns the current Pipeline and decides what follows when that stops: a restart of its own accord
-// (the core asks for one, or it was fenced under `isolate`), one on command, or none. A successor
-// is made only when the old Kafka client is gone. Nobody may keep current() across restart() or
-// start_over(). Thread: loop; nothing blocks.
+// Owns the current Pipeline and decides what follows when that stops: an automatic restart (the
+// core asks for one, or it was fenced under `isolate`), one on command, or none. A successor is
+// made only when the old Kafka client is gone. restart() and start_over() invalidate references
+// from current(). Thread: loop; nothing blocks.
 #pragma once
 
 #include <cstdint>
@@ -24,10 +24,10 @@ class SupervisedPipeline {
   Pipeline& current() { return *current_; }
   const Pipeline& current() const { return *current_; }
 
-  /// It has stopped on an error, or is about to, and no restart is on its way.
+  /// Whether the pipeline has stopped on an error, or is about to, with no restart pending.
   bool failed() const { return error() && !restarting(); }
   bool restarting() const;
-  /// Stopped, for whatever reason, and no restart is on its way.
+  /// Whether the pipeline has stopped, for any reason, with no restart pending.
   bool ended() const { return stopped() && !restarting(); }
   const std::optional<Error>& error() const {
     return start_error_ ? start_error_ : current_->relay().stop_error();
@@ -35,28 +35,28 @@ class SupervisedPipeline {
   std::uint64_t restarts() const { return restarts_; }
   Pipeline::Readiness readiness() const;
 
-  /// Its failure does not end the process.
+  /// Whether the process keeps running if this pipeline fails.
   bool isolated() const { return isolated_ || on_trial_; }
-  /// Settings that a reload brought are isolated, whatever the policy, until they have delivered a
-  /// record: a mistake in them must not stop the other pipelines.
+  /// Isolates a reloaded pipeline, whatever the policy, until it has delivered a record: a mistake
+  /// in its new settings must not stop the other pipelines.
   void begin_trial() { on_trial_ = true; }
   void end_trial_if_passed();
   bool on_trial() const { return on_trial_; }
 
-  /// Drain and stop, until start_over().
+  /// Drains the pipeline and keeps it stopped until start_over().
   void request_stop(Now now);
-  /// Of a failed pipeline: start again with these settings. Errors: it was asked to stop.
+  /// Schedules the restart of a failed pipeline with `config`. Errors: it was asked to stop.
   Result<> request_restart(PipelineConfig config);
 
-  /// The owner ends whatever uses the pipeline's connections, then calls release().
+  /// If this is true, the owner ends all use of the pipeline's connections and calls release().
   bool release_due() const { return stopped() && !current_->released(); }
   void release(Now now);
 
   bool restart_due(Now now) const;
-  /// Errors: no successor can be made. A restart of its own accord is then tried again later.
+  /// Fails if the new Pipeline cannot be created. An automatic restart is then retried later.
   Result<> restart(Now now);
-  /// Of a closed pipeline: a successor with these settings. False: none can be made, and it has
-  /// failed with that error.
+  /// Replaces a closed pipeline with one that uses `config`. Returns false and sets error() if the
+  /// new one cannot be created.
   bool start_over(const PipelineConfig& config, Now now);
 
   std::optional<MonoTime> deadline(Now now) const;
@@ -70,7 +70,7 @@ class SupervisedPipeline {
   bool on_trial_ = false;
   std::optional<Error> start_error_;
   bool stop_requested_ = false;
-  std::optional<PipelineConfig> requested_;  ///< By a command.
+  std::optional<PipelineConfig> requested_;  ///< The settings of a requested restart.
   Backoff backoff_;
   MonoTime restarted_at_{};
   MonoTime restart_at_{};
