@@ -40,9 +40,9 @@ Result<> add_dead_letters(RelayState& relay, const ScannedTables& scanned, Compa
   });
 }
 
-// The order is what makes this safe beside a live relay. An event moves from the backlog to Kafka,
-// perhaps through the dead-letter queue, and is durable in each place before it leaves the one
-// before. Looking at the places in that same order cannot miss it.
+// Reads the slot, the dead letters and Kafka in that order, which is safe beside a live relay. An
+// event moves from the backlog to Kafka, perhaps through the dead-letter queue, and is durable in
+// each place before it leaves the one before, so it cannot be missed.
 Result<Evidence> gather(const PipelineConfig& config, const Options& options, Activity& activity,
                         Comparison& comparison) {
   Evidence found;
@@ -56,8 +56,8 @@ Result<Evidence> gather(const PipelineConfig& config, const Options& options, Ac
       const Coverage coverage,
       RelayState(config, options, found.scanned, *database, kafka.get(), activity).coverage());
   OUTRIDER_TRY(const KnownRows known, find_known_rows(config, coverage, *database));
-  kafka.reset();  // A login may expire during a long scan.
-  // What was the latest version when a row was sent is not known.
+  kafka.reset();  // Reconnect after the table scan, during which a login may expire.
+  // Ignore schema ids under "latest", since the version in use when a row was sent is unknown.
   const SchemaRegistryConfig& schemas = config.schema_registry;
   if (schemas.framing != Framing::none && schemas.version == "latest") {
     comparison.ignore_schema_ids();

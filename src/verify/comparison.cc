@@ -10,10 +10,10 @@ namespace {
 /// Records and dead letters sort before the rows that they account for.
 enum class Side : std::uint8_t { evidence, row };
 
-/// Of one event id, so many unmatched rows and records are held to be paired as differing.
+/// Per event id, at most this many unmatched rows, and records, are kept to be paired as differing.
 constexpr std::size_t kUnpairedMax = 1'000;
 
-// Older rows first: of two equal rows with one record, it is the newer that is still on its way.
+// Older rows sort first: if two equal rows have one record, the newer row is the pending one.
 Packer& pack_row(Packer& packer, const Row& row) {
   packer.value(Side::row).ordered(row.facts.write_order).value(row.facts);
   return packer.text(row.event_id).text(row.identity);
@@ -57,7 +57,7 @@ class Comparison::IdGroup {
   Result<> close() {
     close_content();
     for (const auto& [print, row] : unmatched_) OUTRIDER_TRY(pair_up(print, row));
-    // Under another key it is more likely another table's event that happens to have this id.
+    // Only records with the same key count as duplicates; others probably come from another table.
     for (const Records& records : strays_) {
       if (matched_print_ && records.print.key == matched_print_->key) count_surplus(records);
     }
@@ -111,7 +111,7 @@ class Comparison::IdGroup {
 
   Result<> pair_up(const Fingerprint& print, const Row& row) {
     if (strays_.empty()) return owner_.add_mismatch(row, {});
-    // One of the same key, or else the last.
+    // Pair the row with a record of the same key, or else with the last record.
     const auto other = std::find_if(strays_.begin(), strays_.end() - 1, [&](const Records& each) {
       return each.print.key == print.key;
     });
@@ -167,7 +167,7 @@ Result<> Comparison::join_records() {
 Result<> Comparison::finish(const Visitor& visit) {
   OUTRIDER_TRY(join_records());
   Row row;
-  std::uint64_t letters = 0;  // Unclaimed ones of the table and event id in `row`.
+  std::uint64_t letters = 0;  // Counts the unclaimed dead letters with the table and id in `row`.
   return rest_.drain([&](std::string_view bytes) -> Result<> {
     OUTRIDER_TRY(progress_(0));
     Unpacker entry(bytes);

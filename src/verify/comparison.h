@@ -21,12 +21,12 @@ namespace outrider::verify {
 class Comparison {
  public:
   using Visitor = std::function<Result<>(const Row&, const Mismatch&, bool dead_lettered)>;
-  /// Told how many more of size() entries are done; its error ends the comparison.
+  /// Receives the number of newly finished entries, out of size(). An error ends the comparison.
   using Progress = std::function<Result<>(std::uint64_t)>;
 
   Comparison(const std::string& spill_directory, Progress progress);
 
-  /// Before the first row.
+  /// Call this before the first add_row().
   void ignore_schema_ids() { fingerprinter_.ignore_schema_ids(); }
 
   /// `expected` is null for a row that the mapper refuses. All rows go before the first record.
@@ -39,7 +39,8 @@ class Comparison {
 
   std::uint64_t size() const { return events_.size(); }
   std::uint64_t spilled_bytes() const { return events_.spilled_bytes() + rest_.spilled_bytes(); }
-  /// Known from the first visit on: how many rows have their record, and the oldest one's order.
+  /// These return the number of rows found in Kafka and the write order of the oldest. Both are
+  /// valid once finish() makes its first visit.
   std::uint64_t delivered() const { return delivered_; }
   std::optional<std::uint32_t> first_delivered() const { return first_delivered_; }
 

@@ -9,7 +9,7 @@
 namespace outrider::verify {
 namespace {
 
-/// One statement counts the rows of a whole table.
+/// The timeout is long because one statement counts the rows of a whole table.
 constexpr std::chrono::minutes kQueryTimeout{30};
 
 ConnectionOptions connection_options(const SourceConfig& source, const SecretText& dsn,
@@ -41,7 +41,7 @@ Result<> Database::send(const std::string& sql) {
     OUTRIDER_TRY(wait_until_idle());
   }
   const std::string settings =
-      // An older snapshot would find a table empty that was rewritten while the statement waited.
+      // Use READ COMMITTED: an older snapshot would see a table as empty after a rewrite.
       "SET TRANSACTION ISOLATION LEVEL READ COMMITTED READ ONLY; SET LOCAL row_security = off; "
       "SET LOCAL jit = off; " +
       local_settings_sql(options_, connection_.server_version(), {});

@@ -20,10 +20,10 @@ class Database {
            const char* dsn_name);
 
   Result<QueryResult> query(const std::string& sql);
-  /// The two halves of query(), for a caller who works while the server does.
+  /// send() and receive() split query(), so that the caller can work while the server does.
   Result<> send(const std::string& sql);
   Result<QueryResult> receive();
-  /// Whether the last error was the server's answer to a statement, after which others can follow.
+  /// Whether the last error was a rejected statement, which leaves the connection usable.
   bool refused() const { return refused_; }
 
  private:

@@ -37,7 +37,7 @@ class ExternalSort::RunReader {
       const std::size_t wanted =
           std::min<std::uint64_t>(std::max(bytes, kBlockBytes) - kept, unread_.end - unread_.begin);
       block_.resize(kept + wanted);
-      errno = EIO;  // For a file that ends early.
+      errno = EIO;  // pread() sets no errno if the file ends early.
       const ssize_t got =
           pread(sort_.file_.get(), block_.data() + kept, wanted, static_cast<off_t>(unread_.begin));
       if (got <= 0) return sort_.file_error("read");

@@ -21,7 +21,7 @@ namespace outrider::verify {
 class ExternalSort {
  public:
   static constexpr std::size_t kBufferBytes = 8 * 1024 * 1024;
-  /// Read from each run at a time; the buffer's size over this is the fan-in of a merge.
+  /// A merge reads this much of a run at a time, so its fan-in is the buffer size divided by this.
   static constexpr std::size_t kBlockBytes = 16 * 1024;
 
   using Visitor = std::function<Result<>(std::string_view)>;
@@ -57,7 +57,8 @@ class ExternalSort {
   const Heartbeat heartbeat_;
   const std::size_t buffer_bytes_;
   std::string buffer_;
-  std::vector<std::string_view> entries_;  ///< Into buffer_, which never grows while they live.
+  /// These views point into buffer_, which is never reallocated while they exist.
+  std::vector<std::string_view> entries_;
   std::vector<Run> runs_;
   UniqueFd file_;
   std::uint64_t file_bytes_ = 0;

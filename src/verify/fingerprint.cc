@@ -12,7 +12,8 @@ namespace {
 constexpr std::uint64_t kFnvBasis = 0xcbf29ce484222325;
 constexpr std::uint64_t kFnvPrime = 0x100000001b3;
 
-/// Trace headers are among them because a transaction's annotation adds them to rows without any.
+/// Whether a header cannot be derived from the row alone. That includes trace headers, which a
+/// transaction's annotation can add.
 bool depends_on_stream(std::string_view header) {
   constexpr std::array<std::string_view, 7> kNames = {
       "outrider.xid", "outrider.commit_lsn", "outrider.index", "ce_time",
@@ -53,7 +54,7 @@ Fingerprint Fingerprinter::of_record(const KafkaRecord& record) const {
   print.value = hash_of(skips_id ? record.value->substr(kFrameBytes) : record.value);
   std::optional<std::string_view> id;
   for (const RecordHeader& header : record.headers) {
-    // A JSON converter spells a null id out.
+    // The text "null" counts as no id, since a JSON converter writes a null id that way.
     if (!id && header.name == "id" && header.value != "null") id = header.value;
     if (compared_headers_.contains(header.name)) {
       print.headers = combine(combine(print.headers, hash_of(header.name)), hash_of(header.value));

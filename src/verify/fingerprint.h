@@ -15,7 +15,8 @@
 namespace outrider::verify {
 
 struct Fingerprint {
-  /// Of the topic and the `id` header; of topic, key and value where that header is null or absent.
+  /// Hashes the topic and `id` header, or the topic, key and value if that header is null or
+  /// absent.
   std::array<std::uint64_t, 2> identity{};
   std::uint64_t key = 0;
   std::uint64_t value = 0;
@@ -30,7 +31,7 @@ class Fingerprinter {
   Fingerprint of_row(const KafkaRecord& expected);
   Fingerprint of_record(const KafkaRecord& record) const;
 
-  /// Framed values are compared from behind their schema's id.
+  /// Leaves the schema id of framed values out of the comparison.
   void ignore_schema_ids() { ignores_ids_ = true; }
 
  private:

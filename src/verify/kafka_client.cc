@@ -11,7 +11,7 @@ namespace outrider::verify {
 namespace {
 
 constexpr rd_kafka_resp_err_t kNoError = RD_KAFKA_RESP_ERR_NO_ERROR;
-/// An attempt cannot be interrupted, so they start short.
+/// A request cannot be interrupted, so the first attempt has a short timeout.
 constexpr int kFirstAttemptMs = 1'000;
 constexpr int kLongestAttemptMs = 4'000;
 
@@ -22,7 +22,7 @@ constexpr std::pair<const char*, const char*> kConsumerSettings[] = {
     {"max.partition.fetch.bytes", "262144"},
     {"queued.min.messages", "10000"},
     {"queued.max.messages.kbytes", "4096"},
-    {"client.rack", ""},  // A follower may not yet show what its leader has acknowledged.
+    {"client.rack", ""},  // Read from leaders, since a follower may lack acknowledged records.
 };
 
 Error read_error(rd_kafka_resp_err_t code, const std::string& what) {
@@ -52,7 +52,8 @@ std::optional<TopicPolicy> policy_of(const TopicLimits& limits, WallTime now) {
 KafkaClient::KafkaClient(std::unique_ptr<ClientInstance> instance, const Options& options,
                          Activity& activity)
     : instance_(std::move(instance)), timeout_(options.timeout_seconds), activity_(activity) {
-  instance_->set_waking(false);  // Nobody serves its events while the database is read.
+  // The client must not wake the loop: its events are not polled while the database is read.
+  instance_->set_waking(false);
 }
 
 Result<std::unique_ptr<KafkaClient>> KafkaClient::connect(const ProducerSettings& settings,
@@ -154,7 +155,7 @@ Result<> KafkaClient::take_error(rd_kafka_event_t* event) {
   const PartitionHandle where(rd_kafka_event_topic_partition(event));
   const std::string what = where ? "topic \"" + std::string(where->topic) + "\"" : "from Kafka";
   Error error = code == RD_KAFKA_RESP_ERR__AUTHENTICATION ? cause : read_error(code, what);
-  // The client skips a batch that it cannot decode, whose events would then look missing.
+  // An undecodable batch is fatal: the client would skip it, and its events would look missing.
   if (code == RD_KAFKA_RESP_ERR__BAD_MSG || code == RD_KAFKA_RESP_ERR__NOT_IMPLEMENTED) {
     error.kind = ErrorKind::fatal;
     error.hint = "see whether another consumer can read the topic, then run the command again";

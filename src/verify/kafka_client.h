@@ -30,12 +30,12 @@ class KafkaClient {
                                                       const Options& options, Activity& activity,
                                                       Reads reads = Reads::committed);
 
-  /// 0 if the topic does not exist.
+  /// Returns 0 if the topic does not exist.
   Result<std::int32_t> partition_count(rd_kafka_topic_t* topic);
-  /// Of each partition; `which` is RD_KAFKA_OFFSET_BEGINNING or RD_KAFKA_OFFSET_END.
+  /// Returns one offset per partition; `which` is RD_KAFKA_OFFSET_BEGINNING or RD_KAFKA_OFFSET_END.
   Result<std::vector<std::int64_t>> offsets(const std::string& topic, std::int32_t partitions,
                                             std::int64_t which);
-  /// Nothing if the broker refuses to tell.
+  /// Returns nothing if the broker does not report the topic's settings.
   Result<std::optional<TopicPolicy>> policy(const std::string& topic);
 
   /// Makes the client fetch again from the leader of this partition.

@@ -14,7 +14,7 @@
 
 namespace outrider::verify {
 
-/// For each table, a boolean expression over its columns. Of other tables no row is known.
+/// Maps a table to an SQL condition for its published rows. Absent tables have no known rows.
 using KnownRows = std::map<QualifiedName, std::string>;
 
 Result<KnownRows> find_known_rows(const PipelineConfig& config, const Coverage& coverage,

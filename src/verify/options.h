@@ -13,8 +13,8 @@ struct Options {
   std::string time_column;  ///< Empty: cleanup.time_column.
   std::string event_id;     ///< For `outrider trace`: read only the rows with this id.
   std::string spill_directory;
-  std::int64_t wait_seconds = 30;     ///< For the relay to catch up, and for open transactions.
-  std::int64_t timeout_seconds = 30;  ///< Without progress from Kafka.
+  std::int64_t wait_seconds = 30;     ///< How long to wait for the relay and for open transactions.
+  std::int64_t timeout_seconds = 30;  ///< How long Kafka may make no progress.
   bool json = false;
   bool quiet = false;
   bool republish_missing = false;

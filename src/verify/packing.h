@@ -24,7 +24,7 @@ class Packer {
     bytes_.append(reinterpret_cast<const char*>(&item), sizeof(item));
     return *this;
   }
-  /// Big-endian, so that byte order is numeric order.
+  /// Appends the number in big-endian, so that byte order is numeric order.
   Packer& ordered(std::uint32_t number) { return value(htobe32(number)); }
   /// Sorts by length first, which puts decimal ids in numeric order.
   Packer& text(std::string_view item) {

@@ -17,9 +17,9 @@ namespace {
 
 constexpr std::uint32_t kLettersPerPage = 1'000;
 
-// The insert position, because an asynchronous commit is visible before it is written. On a fresh
-// page that position lies behind the page header (40 bytes in a segment's first page, else 24),
-// where no record ends, so an idle slot would never reach it.
+// Finds the end of the last WAL record from the insert position, because an asynchronous commit is
+// visible before it is written. On a fresh page the header (40 bytes in a segment's first page,
+// else 24) is subtracted: no record ends there, so an idle slot would never reach it.
 constexpr char kLastRecordEndSql[] =
     "SELECT at - CASE WHEN at % pg_size_bytes(current_setting('wal_segment_size')) = 40 THEN 40 "
     "WHEN at % current_setting('wal_block_size')::int = 24 THEN 24 ELSE 0 END AS bytes "
@@ -46,7 +46,7 @@ Result<RelayProgress> RelayState::await_progress() {
   if (polls(config_)) return RelayProgress{State::polling, kUnprocessed};
   OUTRIDER_TRY(const RelayProgress slot, await_slot());
   if (kafka_ == nullptr) return slot;
-  // After the slot: a relay announces its snapshot before it creates the slot.
+  // Check the snapshot after the slot, since a relay records it before creating the slot.
   OUTRIDER_TRY(const bool snapshot, snapshot_is_due(slot.state != State::no_slot));
   return snapshot ? RelayProgress{State::snapshot, 0} : slot;
 }
@@ -114,7 +114,7 @@ Result<bool> RelayState::snapshot_is_due(bool has_slot) {
 }
 
 Result<> RelayState::read_whole_topic(const std::string& topic, const RecordVisitor& visit) {
-  // No verdict is safe without these records, so a short --wait does not apply.
+  // Every verdict needs these records, so wait for at least --timeout even if --wait is short.
   Options patient = options_;
   patient.wait_seconds = std::max(options_.wait_seconds, options_.timeout_seconds);
   OUTRIDER_TRY(const auto states, scan_topics({topic}, patient, *kafka_, activity_, visit));
@@ -131,7 +131,7 @@ Result<> RelayState::read_whole_topic(const std::string& topic, const RecordVisi
 Result<> RelayState::read_dead_letters(const LetterVisitor& visit) {
   activity_.begin("reading dead letters");
   for (std::uint32_t i = 0; polls(config_) && i < scanned_.tables.size(); ++i) {
-    // If a match is gone or cannot be polled, its unprocessed rows count as not yet relayed.
+    // If a matching table is gone or cannot be polled, its unprocessed rows count as pending.
     const Result<> read = read_polled_letters(i, visit);
     const bool of_table =
         database_.refused() || (!read && read.error().kind == ErrorKind::configuration);
@@ -144,7 +144,7 @@ Result<> RelayState::read_dead_letters(const LetterVisitor& visit) {
   return read_letter_topic(visit);
 }
 
-// Also when the policy no longer uses the table: it may hold letters from before.
+// Reads the table even if the policy no longer uses it, since it may hold older dead letters.
 Result<> RelayState::read_letter_table(Database& database, const LetterVisitor& visit) {
   OUTRIDER_TRY(const QueryResult table, database.query(kLetterTableSql));
   if (table.rows.empty()) return {};

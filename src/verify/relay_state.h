@@ -27,7 +27,7 @@ using LetterVisitor = std::function<Result<>(const Letter&)>;
 
 class RelayState {
  public:
-  /// Without `kafka` it knows only what the database tells.
+  /// If `kafka` is null, only the database is read.
   RelayState(const PipelineConfig& config, const Options& options, const ScannedTables& scanned,
              Database& database, KafkaClient* kafka, Activity& activity)
       : config_(config),
@@ -37,7 +37,7 @@ class RelayState {
         kafka_(kafka),
         activity_(activity) {}
 
-  /// As the relay has stored it; it needs no scanned table.
+  /// Returns the coverage stored in the relay's checkpoint. It may be called before the table scan.
   Result<Coverage> coverage();
   /// Gives a running relay Options::wait_seconds to pass all scanned rows.
   Result<RelayProgress> await_progress();

@@ -21,10 +21,10 @@ namespace outrider::verify {
 
 struct RepairCounts {
   std::uint64_t selected = 0;
-  std::uint64_t selected_missing = 0;  ///< Of `selected`; the others are undecidable.
+  std::uint64_t selected_missing = 0;  ///< The selected rows that are missing, not undecidable.
   std::uint64_t republished = 0;       ///< Acknowledged by Kafka.
   std::uint64_t refused = 0;
-  std::uint64_t held_back = 0;  ///< For want of --allow-compacted.
+  std::uint64_t held_back = 0;  ///< Rows that would need --allow-compacted.
 };
 
 class Repair {
@@ -35,7 +35,8 @@ class Repair {
 
   /// Selects the row if its verdict and the options allow it.
   Result<> consider(const Row& row, Verdict verdict, const TopicState& topic);
-  /// A table after the first `listed` is a pattern's match, and its fault ends only its own repair.
+  /// Sends the selected rows. Tables after the first `listed` come from patterns, and a
+  /// configuration error in one of them is only a warning.
   Result<> run(const std::vector<PagedTable>& tables, std::size_t listed);
 
   const RepairCounts& counts() const { return counts_; }

@@ -12,7 +12,7 @@
 namespace outrider::verify {
 namespace {
 
-/// By Status.
+/// These names are indexed by Status.
 constexpr std::array<const char*, 6> kStatusNames = {
     "missing", "differing", "duplicate", "not_yet_relayed", "dead_lettered", "undecidable"};
 

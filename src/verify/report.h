@@ -34,7 +34,7 @@ struct Totals {
 
 class Report {
  public:
-  /// Text lists so many events of each verdict; JSON lists all.
+  /// Text output lists at most this many events per verdict; JSON lists all.
   static constexpr std::uint64_t kListedMax = 50;
 
   Report(const PipelineConfig& config, const Options& options)
@@ -43,7 +43,7 @@ class Report {
   void add(const Finding& finding);
   void add_unchecked(const std::string& table, const Error& why);
   void print_summary(const Totals& totals) const;
-  /// To standard error, and as a line of the JSON output.
+  /// Prints the error to standard error, and also as a line of the JSON output.
   ExitCode print_error(Error error) const;
   ExitCode exit_code(const RepairCounts& repair) const;
 

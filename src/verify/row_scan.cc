@@ -16,19 +16,19 @@ namespace outrider::verify {
 namespace {
 
 constexpr std::int64_t kSurveyRangesMax = 16'384;
-/// In the answer to one scan.
+/// One scan returns at most this many keys.
 constexpr std::size_t kListedKeysMax = 50'000;
 constexpr std::size_t kKeysAtOnce = 500;
-/// The last byte of an entry in the sort. A row that was seen comes before the wish for it.
+/// Each sort entry ends in a mark. A row's "seen" entry sorts before any request to fetch it.
 constexpr char kSeenMark = '0';
-/// The survey found the row unsettled, so a row of its identity that was seen is its twin.
+/// survey() found the row recent or about to change, so a seen row with its key is another row.
 constexpr char kUnsettledMark = '1';
 constexpr char kChangedMark = '2';
 
-/// `part` and `members`, the OIDs of its tables.
+/// The query returns each `part` of the table with `members`, the OIDs of the part's tables.
 std::string scanned_parts_sql(const PagedTable& table) {
   return fmt::format(
-      "SET LOCAL enable_seqscan = off; "  // Or the catalog is read once for each partition.
+      "SET LOCAL enable_seqscan = off; "  // This avoids one catalog scan per partition.
       "SELECT ({})::text AS part, pg_catalog.string_agg(l.oid::text, ',') AS members FROM "
       "pg_catalog.pg_class c JOIN pg_catalog.pg_class l ON l.relkind = 'r' AND l.oid = ANY ({}) "
       "AND l.oid <> ALL ('{{{}}}') WHERE c.oid = {}::pg_catalog.regclass GROUP BY 1 ORDER BY 1",
@@ -136,7 +136,8 @@ class PartScan {
                        wanted_);
   }
 
-  /// If too many rows are about to change, they are not changing: nobody works them off.
+  /// Counts the rows per page range, and lists by key those that are recent or about to change. If
+  /// that list overflows, no relay is draining the table, so only recent rows are listed.
   Result<> survey() {
     QueryResult rows;
     if (!request_.about_to_change.empty()) {
@@ -159,7 +160,7 @@ class PartScan {
     return {};
   }
 
-  /// A row for each range, in their order; then one for each unsettled row, as want() takes it.
+  /// The query returns a row per range, in order, then a row for want() per unsettled table row.
   std::string survey_sql() const {
     std::string columns = fmt::format("CASE WHEN {} THEN tableoid END", unsettled_);
     std::string groups = "1, 2";
@@ -179,7 +180,7 @@ class PartScan {
         fmt::format("{} {}{}{}", table_oid, join(key, ",", quote_literal), '\0', mark));
   }
 
-  /// The row begins with the table's OID and the columns of the key.
+  /// Queues a row to be fetched by key. The result row begins with the table's OID and the key.
   Result<> want(const QueryResult& rows, std::size_t row, char mark) {
     SnapshotKey key;
     for (std::size_t i = 1; i <= key_names_.size(); ++i)
@@ -204,7 +205,7 @@ class PartScan {
     return {};
   }
 
-  /// The count tells when all rows have come, which saves reading the last page again.
+  /// Stops once the expected `rows` have arrived, which saves reading the last page again.
   Result<> read_pages(std::int64_t page, std::int64_t end, std::int64_t rows) {
     // IS TRUE hides the conditions from an index, which would give the rows of all pages each time.
     const std::string settled = fmt::format("(NOT {}{}) IS TRUE", unsettled_, wanted_);
@@ -228,8 +229,8 @@ class PartScan {
     return {};
   }
 
-  /// In the order of a text that no index has. The first answer sets the end, or the list might
-  /// never catch up with the writers.
+  /// Lists changed rows in batches, ordered by an unindexed text form of their key. The first batch
+  /// fixes the last key, or the listing might never catch up with the writers.
   Result<> list_changed_rows() {
     std::string columns = "tableoid AS member";
     for (std::size_t i = 0; i < key_names_.size(); ++i) {
@@ -253,7 +254,7 @@ class PartScan {
     }
   }
 
-  /// Keys of one member that are fetched together.
+  /// Keys of one physical table that are fetched together.
   struct Batch {
     std::string condition;
     std::string table_oid = {};
@@ -262,7 +263,7 @@ class PartScan {
 
   Result<> read_wanted() {
     std::string previous;
-    bool seen = false;  // The first entry of `previous` said so, and no other has followed.
+    bool seen = false;  // Whether the previous entry had kSeenMark.
     Batch unseen{"true"};
     Batch twins{unsettled_};
     const auto collect = [&](std::string_view entry) -> Result<> {
@@ -309,9 +310,9 @@ class PartScan {
   Database& database_;
   PageFetcher& fetcher_;
   const std::string members_;
-  PagedTable by_place_;  ///< The table with its rows' places as their key.
+  PagedTable by_place_;  ///< The same table, keyed by ctid and tableoid.
   std::vector<std::string> key_names_;
-  // Conditions in SQL. `wanted_` has AND before each of its own.
+  // These are SQL conditions. Each condition in `wanted_` is preceded by AND.
   std::string wanted_;
   std::string in_part_;
   std::string recent_;
@@ -320,9 +321,9 @@ class PartScan {
 
   std::int64_t range_pages_ = 1;
   std::vector<Counted> ranges_;
-  ExternalSort keys_;  ///< Of the rows that were seen, and of those that are wanted.
+  ExternalSort keys_;  ///< The keys of the rows already seen or still to fetch.
   bool any_wanted_ = false;
-  bool complete_ = true;  ///< Each row of the survey was seen or is wanted.
+  bool complete_ = true;  ///< Every surveyed row was seen or is queued for fetching.
 };
 
 }  // namespace

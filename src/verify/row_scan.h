@@ -20,11 +20,11 @@ namespace outrider::verify {
 struct RowScanRequest {
   PagedTable table;
   std::vector<std::string> conditions;  ///< In SQL, each one whole expression.
-  std::string about_to_change;          ///< In SQL: rows that are better fetched by key; optional.
+  std::string about_to_change;          ///< An optional SQL condition for rows to fetch by key.
   std::string spill_directory;
 };
 
-/// Gets pages that identity_of() can read. The next statement runs meanwhile.
+/// Receives pages that identity_of() can read, while the next statement runs.
 using PageVisitor = std::function<Result<>(const QueryResult&)>;
 
 Result<> scan_rows(const RowScanRequest& request, Database& database, Activity& activity,

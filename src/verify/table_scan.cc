@@ -23,7 +23,7 @@
 namespace outrider::verify {
 namespace {
 
-/// route.topics_max holds for one process, and a table has the rows of many.
+/// The scan raises route.topics_max to this, since a table holds rows from many runs of the relay.
 constexpr std::int64_t kScannedTopicsMax = 100'000;
 /// A `timestamp` may be local time, which is at most this far ahead of UTC.
 constexpr std::chrono::hours kZoneOffsetMax{14};
@@ -57,7 +57,7 @@ class TableScan {
     OUTRIDER_TRY(const QueryResult rows,
                  database_.query("SELECT txid_snapshot_xmax(txid_current_snapshot()) AS xid"));
     result_.xid_base = static_cast<std::uint32_t>(rows.number(0, "xid").value_or(0));
-    std::vector<Plan> plans;  // All first, so that the last table's fault does not show late.
+    std::vector<Plan> plans;  // Plan all tables before reading any, so that errors show early.
     for (std::uint32_t table = 0; table < result_.tables.size(); ++table) {
       Result<Plan> plan = plan_for(table);
       if (plan) {
@@ -79,7 +79,7 @@ class TableScan {
     std::uint32_t table = 0;
     Relation relation;
     PagedTable selected;  ///< With two more columns: known to be published, and write order.
-    Bookkeeping book;     ///< Only of a polled table.
+    Bookkeeping book;     ///< Set only for a polled table.
     std::optional<std::size_t> time_column;
     std::vector<std::string> conditions;
   };
@@ -106,7 +106,8 @@ class TableScan {
     return {};
   }
 
-  /// Returns the error, unless it is of one match alone. Nothing is said of a match that is gone.
+  /// Returns the error, unless it concerns only one table found by a pattern. That table is
+  /// reported as unchecked, or ignored if it was dropped.
   Result<> leave_out(std::uint32_t index, const Error& error, bool is_of_table) {
     if (index < result_.listed || !is_of_table) return fail(error);
     const QualifiedName& name = result_.tables[index].name;
@@ -147,7 +148,8 @@ class TableScan {
     return plan;
   }
 
-  /// Rows that the publication hides on purpose are not missing. Before 15 the view has no filter.
+  /// Reads the publication's row filters (PostgreSQL 15+), so filtered rows do not count as
+  /// missing.
   Result<> read_row_filters() {
     const SourceConfig& source = config_.source;
     if (!source.allow_row_filter || polls(config_) || result_.tables.empty()) return {};
@@ -183,7 +185,7 @@ class TableScan {
     }
     const auto bound = [&](const char* comparison, const std::string& time) {
       if (time.empty()) return;
-      // A row without a time may belong to any range.
+      // Include rows without a time, since they may belong to any range.
       plan.conditions.push_back(quote_always(name) + comparison + quote_literal(time) + " OR " +
                                 quote_always(name) + " IS NULL");
     };
@@ -196,7 +198,7 @@ class TableScan {
                 "name the column with the time of insertion in --time-column, or check all rows");
   }
 
-  /// One statement, so that an index on the id can serve it.
+  /// Fetches the event's rows in one statement, which can use an index on the id.
   Result<> read_by_id(const Plan& plan) {
     const PipelineConfig native = with_native_columns(config_);
     const std::vector<Column>& columns = plan.relation.columns;

@@ -2,8 +2,8 @@
 //
 // A row that exists from the start of the scan to its end is seen once; rows inserted or cleaned up
 // meanwhile may be seen or not. Holds two pages. Errors: `configuration` for a table that cannot be
-// read in pages or lacks the time column that a range needs; those of the database. Such an error
-// of a pattern's match is only noted, and a match that is dropped meanwhile is none.
+// read in pages or lacks the time column that a range needs; those of the database. A table found
+// by a pattern is reported as unchecked instead, or ignored if it was dropped.
 #pragma once
 
 #include <cstdint>
@@ -25,13 +25,14 @@ struct UncheckedTable {
 };
 
 struct ScannedTables {
-  std::vector<PagedTable> tables;   ///< By RowFacts::table.
-  std::vector<std::string> topics;  ///< By RowFacts::topic.
-  std::size_t listed = 0;           ///< So many of `tables` are; the others are matches.
+  std::vector<PagedTable> tables;   ///< Indexed by RowFacts::table.
+  std::vector<std::string> topics;  ///< Indexed by RowFacts::topic.
+  /// The first `listed` tables are configured by name; the others match a pattern.
+  std::size_t listed = 0;
   std::vector<UncheckedTable> unchecked;
   std::uint32_t xid_base = 0;  ///< For write_order_of().
   std::uint64_t rows = 0;
-  std::uint64_t skipped = 0;  ///< Of `rows`: the mapper makes no event of them.
+  std::uint64_t skipped = 0;  ///< How many of `rows` the mapper makes no event of.
 };
 
 /// The record is null for a row that the mapper refuses. Both are valid during the call.

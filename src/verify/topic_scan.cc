@@ -9,7 +9,7 @@
 namespace outrider::verify {
 namespace {
 
-/// No record for so long after a stream of them: the client may have paused fetching.
+/// If records stop arriving for this long, the client may have paused fetching and is woken.
 constexpr std::chrono::milliseconds kFetchLull{2};
 
 std::optional<std::string_view> nullable_bytes(const void* bytes, std::size_t size) {
@@ -146,7 +146,7 @@ class TopicScan {
     return {};
   }
 
-  /// A partition that has more to give now.
+  /// Returns a partition that still has readable records, or null.
   const Place* unfinished() const {
     for (const auto& [place, cursor] : cursors_) {
       if (cursor.reading && !cursor.at_stable_end) return &place;
@@ -184,8 +184,8 @@ class TopicScan {
     return moved;
   }
 
-  /// The client shows no marker of a transaction's end, but its position moves past each. This has
-  /// to be called before the event's record is taken, which moves the position again.
+  /// Returns the client's position, which reveals the transaction markers that it has skipped. Call
+  /// this before taking the event's record, which moves the position again.
   std::int64_t position_before(rd_kafka_event_t* event) {
     const PartitionHandle at(finds_markers_ ? rd_kafka_event_topic_partition(event) : nullptr);
     if (!at) return RD_KAFKA_OFFSET_INVALID;
@@ -206,8 +206,8 @@ class TopicScan {
     const auto found = cursors_.find(place);
     if (found == cursors_.end() || !found->second.reading) return nullptr;
     Cursor& cursor = found->second;
-    // Asked for the end, a broker tells this consumer the last stable offset. The high watermark
-    // comes with the first fetch.
+    // Raise the end to the high watermark, which comes with the first fetch. The earlier offset
+    // query gave only the last stable offset.
     if (!std::exchange(cursor.end_is_final, true)) {
       std::int64_t low = 0;
       std::int64_t high = 0;
@@ -257,7 +257,7 @@ class TopicScan {
     while (cursors_.contains({name, count})) ++count;
     if (count == 0) return state;
     OUTRIDER_TRY(state.policy, client_.policy(name));
-    // Asked again, since retention may have overtaken the reader.
+    // Query the start offsets again, since retention may have overtaken the reader.
     OUTRIDER_TRY(const auto starts, client_.offsets(name, count, RD_KAFKA_OFFSET_BEGINNING));
     for (std::size_t i = 0; i < starts.size(); ++i) {
       const Cursor& cursor = cursors_.at({name, static_cast<std::int32_t>(i)});
@@ -276,7 +276,8 @@ class TopicScan {
   KafkaClient& client_;
   Activity& activity_;
   const RecordVisitor& visit_;
-  const bool finds_markers_;  ///< They are no gaps then. It costs time for each record.
+  /// If set, transaction markers do not count as gaps. Detecting them costs time for each record.
+  const bool finds_markers_;
   std::vector<TopicHandle> handles_;
   std::map<Place, Cursor> cursors_;  ///< The caller owns the names.
   std::size_t reading_ = 0;

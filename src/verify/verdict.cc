@@ -30,8 +30,8 @@ bool retention_may_explain(const RowFacts& row, const TopicState& topic) {
     if (expired || row.time_ms == kUnknownTime) return true;
     // A log is cut from its start, so what was written after its oldest record is still there.
     if (is_clearly_after(row, partition.first_time_ms)) continue;
-    // Today's policy is no proof for the key's partitions: it may have been another one, and
-    // records may have been deleted by hand. Only another partitioner reaches the rest.
+    // The current policy cannot rule out the key's partitions: it may have changed, or records may
+    // have been deleted by hand. The row reaches other partitions only with another partitioner.
     if (!policy_keeps_it || may_have_held(row, topic, i)) return true;
   }
   return false;
@@ -49,7 +49,7 @@ bool compaction_may_explain(const RowFacts& row, const TopicState& topic) {
   return false;
 }
 
-/// Why a record may have been written although it was not read.
+/// Returns why the scan may have missed a record that was written, or Reason::none.
 Reason doubt_about(RowFacts row, const TopicState& topic, std::int64_t now_ms) {
   if (std::ranges::any_of(topic.partitions, &PartitionState::blocked)) {
     return Reason::open_transaction;
@@ -87,7 +87,7 @@ Verdict judge(const RowFacts& row, Mismatch::Kind mismatch, const Circumstances&
   if (const Reason doubt = doubt_about(row, *known.topic, known.now_ms); doubt != Reason::none) {
     return {Status::undecidable, doubt};
   }
-  // Only now, since a record of another key may be another table's event with the same id.
+  // Check the key this late, since a record with another key may be another table's event.
   if (mismatch == Kind::key) return {Status::differing, Reason::key};
   if (progress.state == State::no_slot) return {Status::undecidable, Reason::no_slot};
   if (known.topic->partitions.empty()) return {Status::missing, Reason::no_topic};

@@ -13,7 +13,7 @@
 
 namespace outrider::verify {
 
-/// Allowed between the clock that stamps rows and the one that stamps records.
+/// The clocks that stamp rows and records may differ by this much.
 inline constexpr std::int64_t kClockSkewMs = 5'000;
 
 enum class Status : std::uint8_t {
@@ -57,7 +57,7 @@ struct Circumstances {
   std::int64_t now_ms = std::numeric_limits<std::int64_t>::max() - kClockSkewMs;
 };
 
-/// For a row that the relay has passed.
+/// The result is valid only for a row that the relay has already passed.
 bool is_known_published(const RowFacts& row, const RelayProgress& progress);
 
 Verdict judge(const RowFacts& row, Mismatch::Kind mismatch, const Circumstances& known);
