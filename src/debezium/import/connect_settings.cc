@@ -24,13 +24,13 @@ constexpr FormerName kFormerLists[] = {
     {"column.whitelist", "column.include.list"}, {"column.blacklist", "column.exclude.list"},
 };
 
-// Ends of keys. Debezium 2 and later run with these and make other records than 1.x did.
+// Key suffixes of Debezium 1.x. Later versions accept them but produce different records.
 constexpr FormerName kFormerRouterKeys[] = {
     {".table.field.event.payload.id", ".table.field.event.key"},
     {".debezium.op.invalid.behavior", ".table.op.invalid.behavior"},
 };
 
-// A worker knows a plugin by the last part of its name too, and without the word for its kind.
+// A worker also accepts these classes without the package or the "Converter"/"Connector" suffix.
 constexpr std::string_view kPluginClasses[] = {
     "io.debezium.connector.postgresql.PostgresConnector",
     "io.debezium.transforms.outbox.EventRouter",
@@ -65,8 +65,8 @@ bool names_class(std::string_view key) {
           !key.ends_with(".table.field.event.type"));
 }
 
-/// A worker names its providers as it likes: "directory", "fileProvider", "strimzienv". The class
-/// decides where the file has it. Empty: none of ours.
+/// Maps a config provider's alias, such as "strimzienv", to "env", "dir" or "file"; empty if it is
+/// unsupported. The provider's class decides if the file names one.
 std::string_view usual_provider(const std::string& alias, const ConnectorFile& file) {
   const std::string key = "config.providers." + alias + ".class";
   const ConnectorSetting* named = find_setting(file.settings, key);
@@ -136,7 +136,8 @@ void rename_former_key(ConnectorSetting& setting, bool is_version_1) {
   }
 }
 
-// Debezium puts the name into the driver's URL, where "shop?sslmode=require" works.
+// Splits parameters off database.dbname. Debezium puts that value into the driver's URL, so
+// "shop?sslmode=require" works there.
 void split_url_parameters(ConnectorSettings& settings) {
   const auto name = std::ranges::find_if(
       settings, [](const auto& each) { return each.is_read && each.key == "database.dbname"; });
@@ -152,7 +153,7 @@ void split_url_parameters(ConnectorSettings& settings) {
   }
 }
 
-/// An empty part of the connection is not set, and hides no other spelling. `ssl` alone means true.
+/// An empty connection key counts as unset, so another spelling wins. An empty `ssl` means true.
 bool is_empty_connection_key(const ConnectorSetting& setting) {
   return setting.value.empty() && setting.key.starts_with("database.") &&
          setting.key != "database.ssl" && is_connection_key(setting.key);
@@ -168,7 +169,7 @@ void warn_of_overridden_tls(ConnectorSettings& settings) {
   }
 }
 
-/// "${DB_HOST}": meant for envsubst or a deployment tool, since Connect leaves it as it is.
+/// Whether the value has a placeholder like "${DB_HOST}", which envsubst expands but Connect keeps.
 bool has_placeholder(const ConnectorSetting& setting) {
   const std::size_t at = setting.value.find("${");
   if (at == std::string::npos || setting.key.ends_with(".replacement")) return false;
@@ -236,7 +237,7 @@ void use_current_names(ConnectorFile& file) {
     setting.value = with_usual_providers(setting.value, file);
     if (names_class(setting.key)) setting.value = full_class_name(setting.value);
     if (setting.key == "bootstrap.servers") {
-      // Java's client takes a listener's name before each address, and does not look at it.
+      // Remove the listener name before each address, which Java's client accepts and ignores.
       setting.value = join(list_items(setting.value), ",", [](const std::string& server) {
         const std::size_t scheme = server.find("://");
         return scheme == std::string::npos || has_reference(server) ? server

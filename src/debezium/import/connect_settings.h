@@ -8,7 +8,7 @@
 
 namespace outrider {
 
-/// What the worker decides: converters that the connector does not name, brokers, the guarantee.
+/// Applies the Connect worker's settings: default converters, brokers and the delivery guarantee.
 void apply_worker_rules(ConnectorFile& file);
 
 void use_current_names(ConnectorFile& file);

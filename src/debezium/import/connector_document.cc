@@ -17,7 +17,7 @@ namespace {
 
 constexpr std::size_t kNestedKeyBytesMax = 1'000;
 
-/// Unlike JsonDom it keeps the digits of every number.
+/// A JSON node that, unlike JsonDom, keeps the original digits of every number.
 struct DocumentNode {
   std::string key;
   JsonKind kind = JsonKind::null;
@@ -34,7 +34,7 @@ struct DocumentNode {
   }
 };
 
-/// "line 3, column 7", counted from 1.
+/// Formats a byte offset as "line 3, column 7", counting from 1.
 std::string place_in(std::string_view text, std::size_t byte) {
   const std::string_view before = text.substr(0, byte);
   const std::string_view line = before.substr(before.rfind('\n') + 1);
@@ -108,7 +108,8 @@ Result<> add_nested(ConnectorSettings& settings, const DocumentNode& node, const
   return {};
 }
 
-/// A map or a list of "NAME=value". Compose has its own "$$" and "${NAME:-default}".
+/// Reads a Compose environment, a map or a list of "NAME=value", and converts Compose's "$$" and
+/// "${NAME:-default}".
 Result<> add_compose_variables(ConnectorSettings& settings, const DocumentNode& environment) {
   for (const DocumentNode& item : environment.children) {
     const bool is_listed = item.key.empty();
@@ -122,7 +123,7 @@ Result<> add_compose_variables(ConnectorSettings& settings, const DocumentNode& 
   return {};
 }
 
-/// A container's list of names and values; one from a Secret has to be in our own environment.
+/// Reads a container's `env` list. A `valueFrom` entry must be set in the relay's environment.
 Result<> add_container_variables(ConnectorSettings& settings, const DocumentNode& env) {
   for (const DocumentNode& item : env.children) {
     const std::string& name = item["name"].text;
@@ -133,7 +134,7 @@ Result<> add_container_variables(ConnectorSettings& settings, const DocumentNode
   return {};
 }
 
-/// A sink, format, transform or predicate of the operator: "config" beside type and predicate.
+/// Adds one part of an operator resource under `key`, with its "config" flattened into it.
 Result<> add_operator_part(ConnectorSettings& settings, const DocumentNode& part,
                            const std::string& key) {
   for (const DocumentNode& member : part.children) {
@@ -170,7 +171,7 @@ Result<> add_operator_resource(ConnectorSettings& settings, const DocumentNode& 
 struct Candidate {
   std::string name;
   ConnectorSettings settings = {};
-  Result<> read = {};        ///< An error matters only in the one that is taken.
+  Result<> read = {};        ///< An error is reported only if this candidate is chosen.
   std::string cluster = {};  ///< Strimzi's KafkaConnect that runs it.
 
   bool has_router() const {
@@ -227,7 +228,7 @@ class DocumentSearch {
     }
   }
 
-  // Beside "config" an answer has "tasks" and "type".
+  // Reads a connector, skipping the "tasks" and "type" that a REST response has beside "config".
   static Result<> read_connector(const DocumentNode& node, ConnectorSettings& settings) {
     if (node["config"].kind != JsonKind::object) return add_members(settings, node);
     for (const DocumentNode& member : node.children) {
@@ -240,7 +241,7 @@ class DocumentSearch {
     return {};
   }
 
-  // Strimzi's has "config", that of Confluent for Kubernetes "configs".
+  // Reads a connector resource. Strimzi uses "config", and Confluent for Kubernetes "configs".
   void take_resource(const DocumentNode& node) {
     const DocumentNode& spec = node["spec"];
     Candidate& made = found_.emplace_back(Candidate{node["metadata"]["name"].text});
@@ -255,7 +256,7 @@ class DocumentSearch {
     if (take_server(data)) return;
     for (const DocumentNode& entry : data.children) {
       if (trimmed(entry.text).starts_with('{')) {
-        // Only one level: such a text cannot hold another resource.
+        // Do not recurse: a ConfigMap's file cannot hold another resource.
         const Result<DocumentNode> inner = DocumentReader().read(entry.text);
         Candidate made{entry.key};
         if (inner) made.read = read_connector(*inner, made.settings);

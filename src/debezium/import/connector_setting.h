@@ -20,9 +20,9 @@ struct ConnectorSetting {
   std::string value;  ///< Numbers and booleans as their text.
   /// As in the file: "debezium.source.slot.name". Empty for a default that the form implies.
   std::string written;
-  int rank = 0;  ///< Of two spellings of one key the higher counts.
+  int rank = 0;  ///< If a key has two spellings, the higher rank wins.
   bool is_read = true;
-  std::string note = {};  ///< Why it is not read, or what to know although it is.
+  std::string note = {};  ///< Why the key is ignored, or a remark on a key that is read.
   bool matters = false;   ///< The note is a warning.
 
   void warn(std::string what);
@@ -31,7 +31,7 @@ struct ConnectorSetting {
 
 using ConnectorSettings = std::vector<ConnectorSetting>;
 
-/// The last one of this key that is read, or null.
+/// Returns the last setting with this key and `is_read`, or null.
 const ConnectorSetting* find_setting(const ConnectorSettings& settings, std::string_view key);
 
 /// A key written twice keeps its first place and its last value. Errors: too many keys.

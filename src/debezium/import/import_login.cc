@@ -16,7 +16,7 @@ constexpr char kJaasKey[] = "sasl.jaas.config";
 struct JaasMapping {
   const char* option;
   const char* property;
-  const char* secret = nullptr;  ///< Hidden, behind a variable that is named after this.
+  const char* secret = nullptr;  ///< If set, the value is shown as a variable named after this.
 };
 
 constexpr JaasMapping kPasswordOptions[] = {
@@ -24,7 +24,7 @@ constexpr JaasMapping kPasswordOptions[] = {
     {"password", "sasl.password", "kafka.password"},
 };
 
-// Of Apache Kafka's login handler, then of Strimzi's.
+// The options of Apache Kafka's login handler, followed by those of Strimzi's.
 constexpr JaasMapping kOidcOptions[] = {
     {"clientId", "sasl.oauthbearer.client.id"},
     {"clientSecret", "sasl.oauthbearer.client.secret", "kafka.client.secret"},
@@ -35,7 +35,7 @@ constexpr JaasMapping kOidcOptions[] = {
     {"oauth.token.endpoint.uri", "sasl.oauthbearer.token.endpoint.url"},
 };
 
-// Without these the relay would log in as somebody else, or not at all.
+// These options are rejected, since ignoring them would break the login or change its identity.
 constexpr const char* kUnsupportedOptions[] = {
     "unsecuredLogin",         "oauth.access.token",   "oauth.refresh.token",
     "oauth.client.assertion", "oauth.password.grant", "oauth.audience",

@@ -5,7 +5,7 @@
 namespace outrider {
 namespace {
 
-/// Empty for a key that serves every sink.
+/// Returns the sink that `key` belongs to; empty if the key applies to every sink.
 std::string_view sink_of_key(std::string_view key) {
   if (key.starts_with(kRabbitMqPrefix)) return "rabbitmq";
   if (key.starts_with(kSqsPrefix)) return "sqs";

@@ -19,16 +19,16 @@ inline constexpr std::string_view kSqsPrefix = "debezium.sink.sqs.";
 std::span<const KeyRule> rabbitmq_keys();
 std::span<const KeyRule> sqs_keys();
 
-/// "kafka", "rabbitmq" or "sqs". Leaves out the keys of the others.
+/// Returns "kafka", "rabbitmq" or "sqs", and leaves out the keys of the other sinks.
 std::string choose_sink(ConnectorSettings& settings, bool is_kafka_asked_for);
 
-/// "debezium.sink.rabbitmq.routingKey" for its spelling in lower case; other keys stay.
+/// Restores the capitals of a key like "debezium.sink.rabbitmq.routingKey"; other keys stay.
 std::string spelled_sink_key(const std::string& key);
 
-/// For a text that goes to an option with placeholders, where Debezium Server has none.
+/// Rejects a value with "${", which Debezium Server takes literally but the relay would expand.
 KeyVerdict refuse_placeholders(ImportDraft& draft, const std::string& value);
 
-/// What depends on several keys, or on the lack of one.
+/// These functions set the options that depend on several keys, or on a missing key.
 void finish_rabbitmq(ImportDraft& draft);
 void finish_sqs(ImportDraft& draft);
 

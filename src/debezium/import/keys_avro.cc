@@ -81,7 +81,7 @@ constexpr KeyRule kAvroKeys[] = {
     custom_key("*", kIgnored, "is not read here", warn_of_key),
 };
 
-/// The key whose value is AvroConverter for one side of the record, with a dot; or nothing.
+/// Returns the prefix of the AvroConverter's keys, or nothing if `converter` does not use Avro.
 std::optional<std::string> avro_prefix(const ImportDraft& draft, const std::string& converter) {
   if (draft.value_of(converter) == kAvroConverter) return converter + ".";
   const std::string delegate = converter + ".delegate.converter.type";
@@ -143,7 +143,7 @@ KeyVerdict take_registry_option(ImportDraft& draft, const AvroKey& key, const st
     return {kRejected, "differs from value.converter's, and a pipeline has one schema registry"};
   }
   if (rule.form == KeyForm::secret) return take_registry_secret(draft, key, value);
-  // A store without a type is JKS.
+  // The type must be set to PEM, since a store without a type is JKS.
   if (!is_word(draft.value_of(full.substr(0, full.rfind('.')) + ".type"), "pem")) {
     return {kRejected, std::string(kPemOnly)};
   }

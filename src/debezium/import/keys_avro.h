@@ -11,13 +11,13 @@
 
 namespace outrider {
 
-/// By their names behind the converter's prefix.
+/// Returns the rules, whose keys omit the converter's prefix.
 std::span<const KeyRule> avro_keys();
 
 /// Null unless `key` is a setting of a converter that the file names as AvroConverter.
 const KeyRule* find_avro_rule(const ImportDraft& draft, const std::string& key);
 
-/// For a key that has such a rule.
+/// Imports a key for which find_avro_rule() returns a rule.
 KeyVerdict take_avro_key(ImportDraft& draft, const std::string& key, const std::string& value);
 
 }  // namespace outrider

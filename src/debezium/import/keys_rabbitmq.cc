@@ -19,7 +19,7 @@ std::optional<std::string> uri_value(const ImportDraft& draft, const std::string
   return parts ? find_property(*parts, name) : std::nullopt;
 }
 
-/// A key of its own wins over the part of the URI. Empty where there is neither.
+/// Returns the key "connection.<name>", else that part of the URI, else an empty text.
 std::string connection_value(const ImportDraft& draft, const std::string& name) {
   return rabbit_value(draft, "connection." + name).value_or(uri_value(draft, name).value_or(""));
 }
@@ -28,7 +28,7 @@ bool uses_tls(const ImportDraft& draft) {
   return is_true(connection_value(draft, "ssl.enabled")) || uri_value(draft, "ssl.enabled");
 }
 
-/// For an option that resolves references, of a text in which they are resolved already.
+/// Escapes "${" in an expanded value, so that the option does not resolve references again.
 NativeYaml::Secret as_literal(const std::string& value) {
   const std::string text = replace_all(value, "${", "$${");
   return {text, text};

@@ -19,7 +19,7 @@ constexpr std::size_t kRestLengthMax = 1000;
 
 using Rests = std::set<std::string>;
 
-/// Of the character, escape, class or group that `regex` begins with.
+/// Returns the length of the character, escape, class or group that `regex` begins with.
 std::size_t atom_length(std::string_view regex) {
   int depth = 0;
   bool in_class = false;
@@ -46,7 +46,7 @@ std::optional<bool> atom_matches(std::string_view atom, std::string_view text) {
 
 bool add_rests(std::string_view regex, char c, Rests& rests);
 
-/// What is left of one atom after `c`.
+/// Adds what remains of `atom` after it matches `c`. Returns false for unsupported syntax.
 bool add_atom_rests(std::string_view atom, char c, Rests& rests) {
   if (!atom.starts_with('(')) {
     const bool is_one_character = !atom.starts_with('\\') || !is_alnum(atom.back()) ||
@@ -112,7 +112,7 @@ std::optional<std::vector<std::string>> regex_rest(std::string_view regex, std::
   Rests rests;
   for (std::string_view sequence : regex_alternatives(regex)) {
     sequence.remove_prefix(sequence.starts_with('^') ? 1 : 0);
-    // In a rest, an anchor would stand for the beginning of the text after `start`.
+    // Give up on an inner "^": in the result it would wrongly match right after `start`.
     if (replace_all(sequence, "[^", "").find('^') != std::string::npos) return std::nullopt;
     rests.emplace(sequence);
   }

@@ -14,8 +14,8 @@ namespace outrider {
 /// The alternatives of an expression, split at the bars outside groups and classes.
 std::vector<std::string_view> regex_alternatives(std::string_view regex);
 
-/// Expressions of which one matches a whole text exactly if `regex` matches `start` and that text.
-/// Nothing if `start` reaches a count in braces, a look-around or a flag.
+/// Returns expressions that together match exactly the texts T for which `regex` matches `start`
+/// followed by T. Returns nothing if `start` reaches a count in braces, a look-around or a flag.
 std::optional<std::vector<std::string>> regex_rest(std::string_view regex, std::string_view start);
 
 }  // namespace outrider

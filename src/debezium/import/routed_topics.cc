@@ -11,7 +11,7 @@ namespace {
 
 constexpr char kAnyCharacter = '\0';
 
-/// What every name begins with that a pattern without alternatives matches.
+/// Returns the prefix shared by all names that `pattern` matches. It must have no alternatives.
 std::string fixed_start(std::string_view pattern) {
   pattern.remove_prefix(pattern.starts_with('^') ? 1 : 0);
   std::string start;
@@ -30,7 +30,8 @@ std::string fixed_start(std::string_view pattern) {
   return start;
 }
 
-/// A value that route.topic.regex does not match is the topic itself, which may be anything.
+/// Returns the prefix of all routed topics. It is empty unless route.topic.regex matches every
+/// value, because an unmatched value becomes the topic itself.
 std::string routed_start(const ImportDraft& draft) {
   const std::string prefix = "transforms." + draft.router + ".route.topic.";
   const std::string regex = draft.value_of(prefix + "regex", "(.*)");
@@ -42,7 +43,7 @@ std::string routed_start(const ImportDraft& draft) {
 }
 
 bool may_begin_alike(std::string_view start, std::string_view routed) {
-  // Such names are Debezium's own, as that of its heartbeat topic.
+  // Topics that begin with "__debezium", such as the heartbeat topic, are Debezium's own.
   if (start.starts_with("__debezium") && !routed.starts_with('_')) return false;
   for (std::size_t i = 0; i < std::min(start.size(), routed.size()); ++i) {
     if (start[i] != kAnyCharacter && start[i] != routed[i]) return false;

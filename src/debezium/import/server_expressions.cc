@@ -86,7 +86,7 @@ bool ServerExpressions::append_expression(std::string_view inside, int depth, bo
   const std::optional<std::string> variable = variable_for(name);
   if (variable) {
     const std::string& value = environment_.at(*variable);
-    // As a reference it can be shown, and is read again at each use.
+    // A password stays a reference, which is safe to show and is resolved again at each use.
     const bool stays =
         is_password_ && value.find('$') == std::string::npos && is_alnum_or(*variable, "_");
     if (!stays) return append(value, depth, out);
@@ -95,8 +95,8 @@ bool ServerExpressions::append_expression(std::string_view inside, int depth, bo
   }
   if (const auto key = keys_.find(name); key != keys_.end()) return append(key->second, depth, out);
   if (has_default) return append(inside.substr(colon + 1), depth, out);
-  // A variable that is not set is an error only where its value is needed. That error names it,
-  // so what may be a piece of a secret stays text.
+  // An unset variable becomes a reference, which fails only when it is used. That error prints the
+  // name, so a name that may be part of a secret stays literal text.
   const bool is_variable =
       !is_replacement_ && !is_in_secret && !name.empty() && name == variable_of(name);
   has_unknown_name_ = has_unknown_name_ || !is_variable;
@@ -104,7 +104,7 @@ bool ServerExpressions::append_expression(std::string_view inside, int depth, bo
   return true;
 }
 
-// MicroProfile Config, "Environment Variables Mapping Rules".
+// Finds the variable for `name` by MicroProfile Config's "Environment Variables Mapping Rules".
 std::optional<std::string> ServerExpressions::variable_for(const std::string& name) const {
   std::string plain = name;
   for (char& c : plain) c = is_alnum(c) ? c : '_';

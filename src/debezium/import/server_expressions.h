@@ -39,7 +39,7 @@ class ServerExpressions {
   std::size_t work_ = 0;
   bool is_password_ = false;
   bool is_secret_ = false;
-  std::string_view separators_;  ///< Between the parts of a secret that has several.
+  std::string_view separators_;  ///< The characters between the parts of a compound secret.
   bool is_replacement_ = false;
   bool has_unknown_name_ = false;
 };

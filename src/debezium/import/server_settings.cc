@@ -23,7 +23,7 @@ struct ServerPrefix {
   int rank;
 };
 
-// The first that fits counts. A "*" stands for each of kRecordParts.
+// The first matching prefix wins. A "*" stands for each of kRecordParts.
 constexpr ServerPrefix kServerPrefixes[] = {
     {"debezium.sink.kafka.producer.bootstrap.servers", "bootstrap.servers", 3},
     {"debezium.sink.kafka.producer.", "producer.override.", 3},
@@ -42,7 +42,7 @@ struct ServerFormat {
   std::string_view converter;
 };
 
-// A word that is not here stays as it is and is refused by its name.
+// An unlisted format is left unchanged, so that the error which rejects it can name it.
 constexpr ServerFormat kServerFormats[] = {
     {"json", "org.apache.kafka.connect.json.JsonConverter"},
     {"jsonbytearray", "org.apache.kafka.connect.json.JsonConverter"},
@@ -51,7 +51,7 @@ constexpr ServerFormat kServerFormats[] = {
     {"avro", "io.confluent.connect.avro.AvroConverter"},
 };
 
-/// "debezium.source.slot.name" for DEBEZIUM_SOURCE_SLOT_NAME.
+/// Converts a name like DEBEZIUM_SOURCE_SLOT_NAME to "debezium.source.slot.name".
 std::string dotted_name(const std::string& name) {
   const std::string lower = to_lower(name);
   const bool is_variable = lower.starts_with("debezium_") || lower.starts_with("quarkus_");
@@ -83,7 +83,8 @@ void apply_profiles(ConnectorSettings& settings, const NamedTexts& environment) 
 }
 
 void apply_variables(ConnectorSettings& settings, const NamedTexts& environment) {
-  NamedTexts spellings;  // A variable cannot spell the dash or the capital of a key.
+  // Maps variable names to the file's keys, whose dashes and capitals a variable cannot express.
+  NamedTexts spellings;
   for (ConnectorSetting& setting : settings) {
     const std::string dotted = dotted_name(setting.key);
     if (dotted == setting.key) spellings[variable_of(dotted)] = dotted;
@@ -141,7 +142,7 @@ void add_without_prefix(ConnectorSetting setting, ConnectorSettings& out) {
   out.push_back(std::move(setting));
 }
 
-/// The format's word names the converter, unless the converter's option `class` does.
+/// Chooses the converter by the format's name, unless the converter's option `class` overrides it.
 void choose_converter(ConnectorSettings& settings, const std::string& key) {
   if (find_setting(settings, key) == nullptr) settings.push_back({key, "json", ""});
   const auto find = [&settings](const std::string& name) {
@@ -166,7 +167,7 @@ void choose_converter(ConnectorSettings& settings, const std::string& key) {
   }
 }
 
-// No sink of the Server passes on the partition or the timestamp of a record.
+// Drops the settings for a record's partition and timestamp, which Debezium Server's sinks ignore.
 void follow_server_sink(ConnectorSetting& setting) {
   if (!setting.is_read || !setting.key.starts_with("transforms.")) return;
   if (setting.key.ends_with(".table.field.event.timestamp")) {

@@ -11,7 +11,7 @@ namespace outrider {
 
 bool is_of_debezium_server(const ConnectorSettings& written);
 
-/// In Connect's form or in the Server's.
+/// Whether the settings name a connector class, in Kafka Connect's form or Debezium Server's.
 bool names_connector_class(const ConnectorSettings& written);
 
 ConnectorSettings from_debezium_server(ConnectorSettings written, const NamedTexts& environment);

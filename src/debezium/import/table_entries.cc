@@ -25,7 +25,7 @@ std::string as_entry(std::string_view regex) {
   return fmt::format("/{}/", without_case_flag(regex));
 }
 
-/// For "schema.table", from a list of schemas.
+/// Converts the schema list in `key` to expressions that match "schema.table".
 Result<Regexes> tables_in_schemas(const ImportDraft& draft, const char* key) {
   Regexes regexes;
   for (const std::string& item : pattern_list_items(draft.value_of(key))) {
@@ -54,7 +54,7 @@ Result<Regexes> tables_of_topics(const ImportDraft& draft, const TopicMatch& top
 }  // namespace
 
 Result<TableEntries> table_entries(const ImportDraft& draft, const Regexes& included) {
-  std::vector<Regexes> conditions;  // A table has to match one expression of each.
+  std::vector<Regexes> conditions;  // A table must match one expression in each list.
   if (!included.empty()) conditions.push_back(included);
   Regexes excluded = pattern_list_items(draft.value_of("table.exclude.list"));
   OUTRIDER_TRY(const std::optional<TopicMatch> topics, router_topics(draft));

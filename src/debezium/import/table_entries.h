@@ -16,7 +16,7 @@ struct TableEntries {
   std::vector<std::string> exclude_tables;
 };
 
-/// What the router sees of the tables that match `included`, or of all tables if that is empty.
+/// Returns entries for the tables that reach the router and match `included` (empty: all tables).
 Result<TableEntries> table_entries(const ImportDraft& draft,
                                    const std::vector<std::string>& included);
 

@@ -14,14 +14,14 @@ namespace {
 
 using UriParts = std::map<std::string, std::string>;
 
-/// What stands before and behind the first `mark`.
+/// Splits `text` at the first `mark`.
 std::pair<std::string_view, std::string_view> cut_uri(std::string_view text, char mark) {
   const std::size_t at = text.find(mark);
   if (at == std::string_view::npos) return {text, {}};
   return {text.substr(0, at), text.substr(at + 1)};
 }
 
-/// False for a % without its two digits. An empty part is not added.
+/// Percent-decodes a part and adds it unless it is empty. Returns false for a malformed escape.
 bool add_uri_part(UriParts& parts, const char* name, std::string_view text) {
   std::string plain;
   for (std::size_t i = 0; i < text.size(); ++i) {
@@ -51,7 +51,7 @@ bool add_uri_authority(UriParts& parts, std::string_view authority) {
       authority.find(':', authority.starts_with('[') ? authority.find(']') : 0);
   const std::string_view host = authority.substr(0, colon);
   const std::string_view port = authority.substr(std::min(host.size() + 1, authority.size()));
-  // Or a password with an unescaped character would be shown as the host.
+  // Validate the host and port, or a badly escaped password could be shown as the host.
   if (!is_alnum_or(host, "._-[]:") || !std::ranges::all_of(port, is_digit)) return false;
   return add_uri_part(parts, "host", host) && add_uri_part(parts, "port", port);
 }

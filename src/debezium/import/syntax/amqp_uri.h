@@ -8,9 +8,9 @@
 
 namespace outrider {
 
-/// The parts that it has, under the names of that client's properties: username, password, host,
-/// port, virtual.host, ssl.enabled, connection.heartbeat, connection.timeout. Nothing if it is no
-/// such URI.
+/// Returns the URI's parts under the Java client's property names: username, password, host, port,
+/// virtual.host, ssl.enabled, connection.heartbeat, connection.timeout. Returns nothing for an
+/// invalid URI.
 std::optional<std::map<std::string, std::string>> read_amqp_uri(std::string_view uri);
 
 }  // namespace outrider

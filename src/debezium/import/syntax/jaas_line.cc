@@ -14,7 +14,7 @@ class JaasReader {
  public:
   explicit JaasReader(std::string_view text) : rest_(text) {}
 
-  /// Whether more follows blanks and comments.
+  /// Skips whitespace and comments, and returns whether any text remains.
   bool has_more() {
     for (;;) {
       while (!rest_.empty() && is_space(rest_.front())) next();
@@ -50,7 +50,7 @@ class JaasReader {
     return !rest_.empty() && rest_.front() >= '0' && rest_.front() <= '7';
   }
 
-  // The escapes of java.io.StreamTokenizer.
+  // Reads a quoted string with the escapes of java.io.StreamTokenizer.
   std::string in_quotes(char quote) {
     constexpr std::string_view kLetters = "abfnrtv";
     constexpr std::string_view kMeant = "\a\b\f\n\r\t\v";

@@ -17,7 +17,7 @@ struct JaasLine {
 
   static JaasLine parse(std::string_view text);
 
-  /// The last of this name; empty if there is none.
+  /// Returns the value of the last option with this name; empty if there is none.
   std::string option(std::string_view name) const;
   bool has_option_like(std::string_view start) const;
 };
