@@ -1,5 +1,5 @@
-// Tells the libraries where this host keeps what they need: those in the packages were built
-// elsewhere and know no distribution's paths.
+// Tells the libraries where this host keeps certificates, plugins and configuration. The bundled
+// libraries were built elsewhere and do not know the distribution's paths.
 #pragma once
 
 namespace outrider {

@@ -4,8 +4,8 @@
 
 #include <dlfcn.h>
 
-// Functions are looked up by name: most of these libraries are another's dependency, and which of
-// them are there depends on how that one was built.
+// Looks a function up at run time, because most of these libraries are indirect dependencies that
+// may not be loaded.
 namespace outrider {
 namespace {
 

@@ -5,7 +5,7 @@
 
 namespace outrider {
 
-/// One line for each: its name, a blank, and the version that it reports itself.
+/// Returns one line per library: its name, a space, and the version that it reports.
 std::string library_versions();
 
 }  // namespace outrider
