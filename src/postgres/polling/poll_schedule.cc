@@ -10,7 +10,8 @@ using std::chrono::milliseconds;
 /// How long a relay waits before it asks for free lanes again.
 constexpr milliseconds kContentionFirst{4};
 constexpr milliseconds kContentionMax{500};
-/// At most this many queues are skipped, each for about kLongPause.
+/// A poll skips a queue (the rows of one key) if another session has locked one of its rows. This
+/// caps the skip list, which expires kLongPause after its last addition.
 constexpr std::size_t kBlockedMax = 20'000;
 /// The figures about refused rows are not older than this.
 constexpr std::chrono::seconds kCheckEvery{10};
