@@ -36,7 +36,7 @@ std::vector<NamedSink> named_sinks(const LoadedConfig& loaded, std::size_t pipel
       continue;
     }
     std::string path = option.concrete_path(pipeline);
-    // One entry of a map has a path of its own.
+    // An entry of a map option is recorded as "<path>.<key>", so search for that prefix too.
     const auto entry = loaded.origins.lower_bound(path + ".");
     if (loaded.origins.contains(path) || problems.has(path)) {
       named.push_back({*sink, std::move(path)});
