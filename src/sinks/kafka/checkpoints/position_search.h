@@ -23,7 +23,8 @@ class PositionSearch {
  public:
   static constexpr std::size_t kSourceNamesMax = 64;
 
-  /// Without a system identifier, no unnamed checkpoint is taken over.
+  /// The search falls back to the checkpoint stored without a source name only if
+  /// `identity.system_id` is set and matches the server that wrote that checkpoint.
   PositionSearch(SlotIdentity identity, std::string source_name);
 
   /// A missing `value` is a tombstone. Fails if another Outrider version may have used this slot.
