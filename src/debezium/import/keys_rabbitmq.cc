@@ -2,8 +2,8 @@
 // "connection." to the Java client's ConnectionFactoryConfigurator.
 #include <cstdint>
 
-#include "debezium/import/syntax/amqp_uri.h"
 #include "debezium/import/import_sink.h"
+#include "debezium/import/syntax/amqp_uri.h"
 #include "debezium/property_word.h"
 #include "outrider/base/parse_number.h"
 
