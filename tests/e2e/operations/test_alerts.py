@@ -166,6 +166,12 @@ def test_each_rule_has_a_page_for_the_night():
         assert anchor in headings, f"{rule['alert']}: no heading {anchor}"
 
 
+def test_the_runbook_lists_the_critical_rules_first():
+    introduction = read(os.path.join(ROOT, "docs/operations/alerts.md")).partition("\n## ")[0]
+    critical = {rule["alert"] for rule in rules() if rule["labels"]["severity"] == "critical"}
+    assert set(re.findall(r"Outrider\w+", introduction)) == critical
+
+
 # The dashboard ------------------------------------------------------------------------------------
 
 
