@@ -6,6 +6,7 @@ import time
 import pytest
 
 from support.cleanup import wait_until
+from support.plugins import wal2json_in_full
 from support.rigs.log_messages import GAP_FOUND
 from support.rigs.polled import POLLING, PolledRig
 from support.rigs.relay import EXIT_FATAL, binary, environment
@@ -64,7 +65,7 @@ def cleanup_command(r, *more):
                           env=environment())
 
 
-@pytest.mark.parametrize("plugin", ["pgoutput", pytest.param("wal2json", marks=pytest.mark.full)])
+@wal2json_in_full
 def test_published_rows_go_when_they_are_old(cleaned, plugin):
     r = cleaned(plugin=plugin, over={"cleanup": {"retention_ms": 60_000}})
     begin(r)

@@ -5,6 +5,7 @@ import time
 import pytest
 
 from support.cleanup import wait_until
+from support.plugins import wal2json_in_full
 from support.rigs.rig import first_appearances
 
 PLUGINS = pytest.mark.parametrize("plugin", ["pgoutput", "wal2json"])
@@ -125,7 +126,7 @@ def test_idle_connection_closed_by_the_broker_is_no_event(rig, victim_kafka):
     assert len(r.relay.log_text().splitlines()) - lines <= 1
 
 
-@pytest.mark.parametrize("plugin", ["pgoutput", pytest.param("wal2json", marks=pytest.mark.full)])
+@wal2json_in_full
 def test_order_within_one_transaction_survives_a_broker_restart(rig, victim_kafka, plugin):
     """5,000 rows of one key in one transaction, the broker killed in the middle of them."""
     r = rig(plugin=plugin, over={"limits": {"in_flight_records_max": 200},

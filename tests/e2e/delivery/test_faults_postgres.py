@@ -10,6 +10,7 @@ import pytest
 
 from support import cleanup
 from support.cleanup import wait_until
+from support.plugins import wal2json_in_full
 from support.rigs.log_messages import SLOT_HELD, STREAM_RESUMED
 from support.servers.postgres_cluster import PostgresCluster
 from support.rigs.relay import Relay
@@ -114,7 +115,7 @@ def test_long_silence_of_a_huge_foreign_transaction_is_not_called_dead(rig, plug
     assert numbers_of(r.relay) == 0
 
 
-@pytest.mark.parametrize("plugin", ["pgoutput", pytest.param("wal2json", marks=pytest.mark.full)])
+@wal2json_in_full
 def test_stall_watchdog_leaves_a_healthy_idle_stream_alone(rig, plugin):
     """No writes for five watchdog periods: a probe each, no reconnect."""
     r = rig(plugin=plugin, over={"source": {"silence_probe_ms": 400,
@@ -144,7 +145,7 @@ def test_half_open_link_is_found_and_nothing_is_lost(rig, proxy):
     r.wait_confirmed()
 
 
-@pytest.mark.parametrize("plugin", ["pgoutput", pytest.param("wal2json", marks=pytest.mark.full)])
+@wal2json_in_full
 def test_link_cut_in_the_middle_of_a_big_message_twenty_times(rig, proxy, plugin):
     """Nothing lost, nothing twice: a living process knows what it has sent."""
     r = rig(port=proxy.port, plugin=plugin, partitions=6).start()

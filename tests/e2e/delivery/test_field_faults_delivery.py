@@ -13,6 +13,7 @@ import pytest
 from support import cleanup
 from support.cleanup import wait_until
 from support.clients.consumer import Consumer
+from support.plugins import wal2json_in_full
 from support.rigs.field_faults import EXACTLY_ONCE, GUARANTEES, LETTERS, arrive, letters, relayed
 from support.servers.kafka_broker import KafkaBroker
 from support.rigs.relay import EXIT_CONFIGURATION, EXIT_DUPLICATES_POSSIBLE, EXIT_FATAL, EXIT_OK
@@ -26,7 +27,7 @@ RANDOM_TEXT = "(SELECT string_agg(md5(random()::text), '') FROM generate_series(
 
 
 @GUARANTEES
-@pytest.mark.parametrize("plugin", ["pgoutput", pytest.param("wal2json", marks=pytest.mark.full)])
+@wal2json_in_full
 def test_null_routing_column_does_not_stop_its_neighbours(rig, plugin, delivery):
     """The row between two good ones leaves with its reason, and no payload is logged."""
     r = rig(plugin=plugin, log_level="debug",
