@@ -1,10 +1,11 @@
 """The librdkafka that the packages carry, for a relay that was built against the system's.
 
 It comes from conda-forge into build/shipped-librdkafka, in the version that environment.yml names.
-`python -m support.downloads.shipped_librdkafka` prints the folder to put in LD_LIBRARY_PATH.
+`python -m support.downloads.shipped_librdkafka` prints the LD_LIBRARY_PATH for a whole test run.
 """
 
 import re
+import shutil
 from pathlib import Path
 
 from support.downloads.fetch import conda_installer, fetched, from_conda, run
@@ -25,6 +26,18 @@ def fetch():
     return str(fetched("shipped-librdkafka", _requirement(), _install) / "lib")
 
 
+def _for_every_program():
+    """A folder without OpenSSL and libcurl, because servers and tools must keep the system's."""
+    libraries = Path(fetch())
+
+    def link(folder):
+        for name in ("librdkafka", "libsasl2"):
+            for library in libraries.glob(f"{name}.so.*"):
+                shutil.copy(library, folder, follow_symlinks=False)
+
+    return fetched("shipped-librdkafka/alone", _requirement(), link)
+
+
 def _requirement():
     manifest = (CHECKOUT / "environment.yml").read_text(encoding="utf-8")
     return re.search(r"^\s*- (librdkafka\b[^#\n]*)", manifest, re.M).group(1).strip()
@@ -43,4 +56,4 @@ def _install(folder):
 
 
 if __name__ == "__main__":
-    print(fetch())
+    print(_for_every_program())
