@@ -16,9 +16,11 @@ namespace {
 /// How the lower of two related options must compare to the higher one.
 enum class Order : std::uint8_t {
   at_most,
-  /// Strictly less. An adjusted default leaves a margin, because the higher option is a timeout.
+  /// The lower option must be strictly less than the higher, which is a timeout. An adjusted
+  /// default leaves a margin between them.
   below,
-  at_most_half,  ///< At most half of the higher option, unless that is 0 (disabled).
+  /// The lower option must be at most half of the higher, unless the higher is 0 (disabled).
+  at_most_half,
 };
 
 struct OrderedPair {
@@ -28,7 +30,8 @@ struct OrderedPair {
   std::string_view otherwise = {};
 };
 
-/// The options that bound each other. Pairs that share an option must be listed lowest first.
+/// The pairs of options in which one is an upper bound for the other. Pairs that form a chain (a <=
+/// b, b <= c) must be listed in ascending order.
 constexpr std::array kOrderedPairs = {
     OrderedPair{"source.confirm_interval_ms", Order::at_most, "source.status_interval_ms"},
     OrderedPair{"source.status_interval_ms", Order::at_most_half, "source.evict_holder_after_ms",
@@ -43,7 +46,7 @@ constexpr std::array kOrderedPairs = {
 /// The default margin between transaction_max_ms and transaction_timeout_ms.
 constexpr std::int64_t kDeadlineRoomMs = 50'000;
 
-/// One numeric option of one pipeline.
+/// Reads a pipeline's numeric option, and adjusts it unless the user has set it.
 class PairedNumber {
  public:
   PairedNumber(LoadedConfig& loaded, std::size_t pipeline, std::string_view name)
@@ -89,8 +92,8 @@ OrderFault order_fault(const OrderedPair& pair, const PairedNumber& low, const P
 }  // namespace
 
 std::vector<OrderFault> fit_related_options(LoadedConfig& loaded, std::size_t pipeline) {
-  // Lower defaults first and then raise them, so that a default between two explicit values fits
-  // both.
+  // The first pass lowers defaults that are too high and the second raises those that are too low,
+  // so that a default bounded by two explicit values satisfies both.
   for (auto pair = kOrderedPairs.rbegin(); pair != kOrderedPairs.rend(); ++pair) {
     PairedNumber low(loaded, pipeline, pair->low);
     const std::int64_t high = PairedNumber(loaded, pipeline, pair->high).value();

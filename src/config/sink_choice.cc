@@ -11,7 +11,7 @@ namespace {
 
 struct NamedSink {
   SinkKind sink;
-  std::string path;  ///< The first option of this sink that is set.
+  std::string path;  ///< The path of the first configured option that belongs to this sink.
 };
 
 std::string sink_section(std::size_t pipeline, SinkKind sink) {

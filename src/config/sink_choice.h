@@ -1,7 +1,7 @@
 // Determines a pipeline's sink, and finds the options that this sink does not support.
 //
-// Any option of a sink's section selects it, whether from the file, a variable or a flag. Loading
-// stores the choice in RouteConfig::sink, which is all that other modules consult. Pure.
+// Setting any option in a sink's section, by file, environment variable or flag, selects that sink.
+// The loader stores the choice in RouteConfig::sink, which is all that other modules consult. Pure.
 #pragma once
 
 #include <cstddef>

@@ -13,7 +13,8 @@
 namespace outrider {
 
 struct OptionFault {
-  std::string option;  ///< The path within a pipeline, such as "rabbitmq.ca_file".
+  /// The invalid option's path within its pipeline, such as "rabbitmq.ca_file".
+  std::string option;
   std::string what;
 };
 
@@ -30,7 +31,7 @@ OUTRIDER_SINKS(OUTRIDER_SINK)
 
 SinkOptions options_of(SinkKind sink);
 
-/// These insert every sink's options, or sections, into the table before the `delivery` section.
+/// These two functions insert every sink's options or sections into `rows`, before `delivery`.
 std::vector<Option> with_sink_options(std::vector<Option> rows);
 std::vector<Section> with_sink_sections(std::vector<Section> rows);
 

@@ -82,7 +82,8 @@ std::optional<ValueFault> to_usual_form(const Option& option, const Field& field
     join_with_commas(node);
   }
   if (option.rule.commas || option.rule.conninfo) {
-    node.text = std::string(trim(node.text, "\r\n"));  // A block scalar ends in a newline.
+    // Remove the newline that ends a YAML block scalar.
+    node.text = std::string(trim(node.text, "\r\n"));
   }
   if (auto fault = is_secret ? std::nullopt : expand_node(option, node, {}, bytes_read)) {
     return fault;
@@ -90,8 +91,8 @@ std::optional<ValueFault> to_usual_form(const Option& option, const Field& field
   const bool is_entry = node.kind == Node::Kind::map;
   for (std::size_t i = 0; i < node.items.size(); ++i) {
     const std::string key = is_entry ? node.keys[i].text : std::string();
-    // Skip secrets: joining would strip a password's brackets, and an expanded secret would be
-    // printed.
+    // Leave secret properties unchanged. Joining a YAML list would strip the brackets from a
+    // password like [abc], and expanding ${...} here would let the secret be printed.
     if (is_secret_property(key)) {
       continue;
     }

@@ -1,7 +1,7 @@
 // Normalises the alternative ways in which users write a name or a value.
 //
-// Lists and comma-separated texts are interchangeable, and references outside secrets are expanded
-// (expansion.h). Anything else is left unchanged, for values.h to refuse.
+// Lists and comma-separated strings are interchangeable, and ${...} references are expanded except
+// in secrets (expansion.h). Anything else is left unchanged, for values.h to validate.
 #pragma once
 
 #include <cstddef>

@@ -20,7 +20,8 @@ Result<Config> read_again(LoadRequest request) {
   return std::move(loaded.config);
 }
 
-/// Fails on the pipeline's first problem; otherwise returns its first missing secret, if any.
+/// Validates a pipeline offline and fails on its first problem. A missing secret is not a failure:
+/// the error for the first one is returned as the value.
 Result<std::optional<Error>> checked_pipeline(const PipelineConfig& pipeline) {
   PipelineCheck check = check_pipeline(pipeline);
   if (!check.problems.empty()) {

@@ -29,7 +29,7 @@ using RenewLoad = std::function<RenewedLoad()>;
 struct ConfigReading {
   RenewedLoad source;
   Config config;
-  /// The first missing secret of each pipeline, by pipeline name.
+  /// Maps a pipeline's name to the error for its first missing secret.
   std::map<std::string, Error> missing_secrets = {};
 };
 
@@ -50,8 +50,8 @@ class ConfigFile {
   Result<PipelineConfig> read_pipeline(const std::string& name);
 
   DetachedCall<Result<ConfigReading>> read_for_reload(MonoTime now) const;
-  /// Adopts the result of a reload. For a Debezium connector's file, later reads reuse the outbox
-  /// tables that `reading` found.
+  /// Caches the configuration that a reload has read. If the file is a Debezium connector's, later
+  /// reads reuse the outbox tables that this reload discovered.
   void adopt(const ConfigReading& reading);
 
   void look(MonoTime now);

@@ -1,8 +1,8 @@
-// The file in which a relay that exits on an error leaves the reason, for status and doctor.
+// An exit note is a file that tells `outrider status` and `doctor` which error ended a relay.
 //
-// It lies beside the control socket, is readable by the relay's user alone, and is removed by the
-// next relay that opens that socket. It holds a status with the failed pipelines only. The log has
-// the same error, so a note that cannot be written or read is no error. Blocks on the file system.
+// It is stored beside the control socket, is readable only by the relay's user, and is removed by
+// the next relay that opens that socket. It holds the status of the failed pipelines. Failures to
+// write or read it are ignored, since the log has the same error. Calls block on the file system.
 #pragma once
 
 #include <optional>

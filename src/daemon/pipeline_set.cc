@@ -166,7 +166,7 @@ void PipelineSet::follow_successor(Member& member) {
              {{"pipeline", member.pipeline.name()}, {"restarts", member.pipeline.restarts()}});
 }
 
-/// Stops the pipeline once its --until-* condition is met. The process exits with the last one.
+/// Stops the pipeline once its --until-* condition is met. The process exits when all have stopped.
 void PipelineSet::end_if_over(Member& member, Now now) {
   const Relay& relay = member.pipeline.current().relay();
   if (!member.end || relay.stopping() || relay.phase() == Phase::stopped) {

@@ -1,8 +1,8 @@
-// PipelineSet: the pipelines of the process, as they start, fail, restart, come and go.
+// PipelineSet owns the pipelines of the process, and adds, restarts and removes them.
 //
-// Owns them, and keeps the metrics, the HTTP routes and the commands in step with the set. A
-// reference to a member is valid until that member is removed. Thread: loop; only close() blocks.
-// Loop, log, clock, metrics, routes and commands must outlive their use here.
+// It keeps the metrics, HTTP routes and control commands in sync with the pipelines. A reference to
+// a member is valid until that member is removed. Thread: loop; only close() blocks. The loop, log,
+// clock, metrics, routes and commands must stay alive while the set uses them.
 #pragma once
 
 #include <list>
@@ -30,12 +30,13 @@ class PipelineSet {
           pipeline(std::move(first), policy),
           target(pipeline, std::move(load)) {}
 
-    PipelineConfig config;  ///< The settings from the file; a Pipeline adapts its own copy.
+    /// The settings as loaded from the file. The running Pipeline has a copy, which it may modify.
+    PipelineConfig config;
     SupervisedPipeline pipeline;
     PipelineTarget target;
     std::optional<RunEnd> end;  ///< Tracks the pipeline's --until-* stop condition.
-    /// Set until a reload has reported this pipeline's outcome. Meanwhile a failure of the pipeline
-    /// does not stop the process.
+    /// True until a reload has reported this pipeline's outcome. Meanwhile a failure of the
+    /// pipeline does not stop the process.
     bool in_reload = false;
   };
 

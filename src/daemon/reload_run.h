@@ -1,8 +1,8 @@
-// ReloadRun moves the running pipelines to a validated new configuration, one step per turn.
+// ReloadRun applies a validated configuration to the pipelines, one step per event loop iteration.
 //
 // A changed or removed pipeline stops as on SIGTERM. Its successor, or a new pipeline, starts once
 // no pipeline with that slot is still stopping, so a slow stop delays nothing else and a slot can
-// move between pipelines. At most one pipeline is created per turn. The outcome goes into the
+// move between pipelines. At most one pipeline is created per iteration. The outcome goes into the
 // report and the log. Thread: loop; nothing blocks. The set, log and report must outlive it.
 #pragma once
 

@@ -41,7 +41,8 @@ void Reloader::on_sighup() {
                {{"hint", fresh.error().hint}});
     return;
   }
-  process_.log.level = log_.level();  // A control command may have changed the log level.
+  // Compare against the current log level, which a control command may have changed.
+  process_.log.level = log_.level();
   const std::vector<SettingChange> changes = changed_settings(running(), *fresh);
   const std::string applied = join(paths_of(changes, true), ", ");
   const std::string waiting = join(paths_of(changes, false), ", ");
@@ -171,7 +172,8 @@ Result<ConfigChanges> Reloader::plan(const ConfigReading& reading) {
     }
   }
   Config before = running();
-  before.log.level = log_.level();  // A control command may have changed the log level.
+  // Compare against the current log level, which a control command may have changed.
+  before.log.level = log_.level();
   ConfigChanges changes = compare_configs(std::move(before), reading.config);
   for (PipelineChange& change : changes.pipelines) {
     const auto config = std::ranges::find(wanted, change.name, &PipelineConfig::name);

@@ -134,8 +134,8 @@ StreamedTransactions::Messages StreamedTransactions::remove(std::uint32_t xid) {
   return held;
 }
 
-// A newer Relation message may have arrived while this transaction was open. The server does not
-// repeat it, so it is replayed to the decoder after the transaction's older one.
+// Appends a table's newest Relation message to a committed transaction that contains an older one.
+// The server does not resend the newer message, so the decoder would keep an outdated schema.
 void StreamedTransactions::keep_newest_relations() {
   std::map<std::uint32_t, const Message*> described;
   for (const Message& message : committed_) {

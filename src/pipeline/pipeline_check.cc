@@ -32,8 +32,8 @@ class PipelineChecker {
     return {};
   }
 
-  // Validates the `outbox` and `route` sections, separately at first so that no error hides
-  // another.
+  // Validates the `outbox` and `route` sections separately, so that an error in one does not hide
+  // an error in the other, and then together.
   void rows() {
     if (config_.route.router == RouterKind::debezium) {
       if (auto made = make_mapper(config_, WallTime{}); !made) {

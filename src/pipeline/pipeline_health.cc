@@ -1,4 +1,4 @@
-// The part of Pipeline that says how it is doing: readiness, stalls, role and liveness.
+// Pipeline's health reporting: readiness, stalls, role and liveness.
 #include <array>
 #include <bit>
 #include <numeric>
@@ -11,7 +11,7 @@ namespace outrider {
 namespace {
 
 constexpr std::chrono::minutes kStallLogInterval{1};
-/// Readiness is sampled at this interval, since building its texts on every turn is too slow.
+/// Readiness is sampled at this interval: formatting it in every loop iteration is too slow.
 constexpr std::chrono::milliseconds kReadinessInterval{100};
 /// Extends the stall timeout under exactly_once, where records are acknowledged only on commit.
 constexpr std::chrono::milliseconds kCommitAllowance{2'000};
@@ -140,7 +140,7 @@ std::optional<Stall> Pipeline::stall() const {
 
 std::string Pipeline::sink_trouble() const {
   std::string causes;
-  // Omit errors of the checkpoint table, which is driven with the sink and shares sink_error().
+  // sink_error() may hold an error of the checkpoint table. Omit that, as it is not the broker's.
   const std::optional<Error>& error = relay_->sink_error();
   if (error && checkpoint_trouble().find(error->message) == std::string::npos) {
     causes = describe(*error);
@@ -160,7 +160,7 @@ std::string Pipeline::broker_trouble() const {
   return causes;
 }
 
-/// Explains why the pipeline is not streaming. Standbys do not call this.
+/// Explains why the pipeline is not streaming. It is not called while the relay is a standby.
 std::string Pipeline::connection_trouble() const {
   if (relay_->source_state() == SourceState::streaming) {
     const std::string store = keyed() != nullptr ? "checkpoints" : sink_words().section;

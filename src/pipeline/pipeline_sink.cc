@@ -25,7 +25,7 @@ class FailedSink final : public EventSink {
   explicit FailedSink(Error error) : error_(std::move(error)) {
     error_.stops = true;
     if (error_.kind == ErrorKind::transient) {
-      // A retry cannot help, because this stand-in for a failed sink never creates a client.
+      // Make the error fatal: FailedSink never tries to open the sink again, so retries are futile.
       error_.kind = ErrorKind::fatal;
     }
   }

@@ -1,4 +1,4 @@
-// Finds a sink's driver, and opens the sink of a pipeline or a republish.
+// Finds a sink's driver, and opens the sink for a pipeline or the republish command.
 //
 // Thread: loop; nothing connects or blocks before the first drive(). Errors: `configuration` for
 // invalid settings, a missing secret, or a sink that this build lacks.
@@ -23,7 +23,7 @@ Result<std::unique_ptr<PipelineSink>> open_sink(EventLoop& loop, const PipelineC
 /// Returns a sink that prints the records to `out`.
 std::unique_ptr<PipelineSink> open_dry_run_sink(std::FILE* out);
 
-/// Returns a stand-in for a sink that failed to open. It stops the pipeline on the first turn.
+/// Returns a placeholder for a sink that failed to open. Its first drive() stops the pipeline.
 std::unique_ptr<PipelineSink> make_failed_sink(Error error);
 
 }  // namespace outrider

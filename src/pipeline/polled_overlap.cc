@@ -20,7 +20,7 @@ std::string polled_conninfo(const PipelineConfig& pipeline) {
   return resolve_conninfo(pipeline.source.dsn).value_or(pipeline.source.dsn.raw);
 }
 
-/// Finds a text that two wildcard patterns both match, with `filler` where any character would do.
+/// Finds a string that matches two wildcard patterns, using `filler` where both have a wildcard.
 class CommonMatch {
  public:
   CommonMatch(std::string one, std::string other, char filler)
@@ -29,7 +29,7 @@ class CommonMatch {
   std::optional<std::string> from(std::size_t i, std::size_t j) {
     if (i == one_.size() && j == other_.size()) return std::string();
     if (!seen_.emplace(i, j).second) return std::nullopt;
-    const char a = one_[i];  // This is '\0' at the end of the pattern.
+    const char a = one_[i];  // Indexing at the pattern's size() safely yields '\0'.
     const char b = other_[j];
     std::optional<std::string> rest;
     const bool both_wild = is_wild(a) && is_wild(b);
@@ -98,7 +98,8 @@ std::vector<QualifiedName> overlap_candidates(const OutboxConfig& one, const Out
 std::optional<std::string> shared_tables(const OutboxConfig& one, const OutboxConfig& other) {
   const Result<TableRule> first = TableRule::create(one);
   const Result<TableRule> second = TableRule::create(other);
-  if (!first || !second) return std::nullopt;  // check_pipeline() reports the error.
+  // Skip invalid table settings here, because check_pipeline() reports them.
+  if (!first || !second) return std::nullopt;
   const auto in_both = [&](const QualifiedName& name) {
     return first->matches(name) && second->matches(name);
   };

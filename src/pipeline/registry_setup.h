@@ -12,14 +12,14 @@
 
 namespace outrider {
 
-/// Creates a schema registry client, which is idle until used. Never returns null. See
-/// SchemaRegistry::Options::read_only.
+/// Creates a schema registry client, which is idle until used. Never returns null. With
+/// `read_only`, the client looks schemas up instead of registering them.
 std::unique_ptr<SchemaRegistry> make_schema_registry(const PipelineConfig& config, bool read_only);
 
 /// Checks that a schema registry is configured if and only if the pipeline uses one.
 Result<> check_registry_use(const PipelineConfig& config);
 
-/// Makes the registry's transport, calling `resolve` for its secrets.
+/// Creates the schema registry's HTTP transport, calling `resolve` to obtain its secrets.
 Result<RegistryTransport> connect_registry(
     const SchemaRegistryConfig& config,
     const std::function<Result<std::string>(const SecretText&)>& resolve);

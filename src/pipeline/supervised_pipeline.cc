@@ -11,8 +11,8 @@ namespace {
 
 constexpr std::chrono::milliseconds kRestartDelayFirst{200};
 constexpr std::chrono::milliseconds kRestartDelayMax{30'000};
-/// A run of this length resets the restart backoff, so relays that keep fencing each other back
-/// off.
+/// The restart backoff resets only once a pipeline has run this long, so that two relays that keep
+/// fencing each other restart less and less often.
 constexpr std::chrono::minutes kStableRun{1};
 
 }  // namespace
@@ -74,7 +74,7 @@ bool SupervisedPipeline::restart_due(Now now) const {
 }
 
 Result<> SupervisedPipeline::restart(Now now) {
-  // A requested restart counts as a first start, because the operator is waiting to see its errors.
+  // A manual restart handles errors like a first start, because the operator is waiting for them.
   const std::optional<PipelineConfig> requested = std::exchange(requested_, std::nullopt);
   auto next = requested ? current_->successor(*requested, {.defer_sink_error = true})
                         : current_->successor(current_->config(), {.proven = true});

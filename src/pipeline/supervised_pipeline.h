@@ -73,7 +73,8 @@ class SupervisedPipeline {
   bool on_trial_ = false;
   std::optional<Error> start_error_;
   bool stop_requested_ = false;
-  std::optional<PipelineConfig> requested_;  ///< The settings of a requested restart.
+  /// The settings for a pending `outrider restart`; unset if none is pending.
+  std::optional<PipelineConfig> requested_;
   Backoff backoff_;
   MonoTime restarted_at_{};
   MonoTime restart_at_{};

@@ -7,7 +7,7 @@
 
 namespace outrider {
 
-/// Text with ${env:NAME} or ${file:path} in it, kept unresolved and resolved at each use
+/// Text that may contain ${env:NAME} or ${file:path}. These references are resolved at each use
 /// (config/secrets.h), so that a rotated secret is picked up and nothing secret is ever printed.
 struct SecretText {
   std::string raw;

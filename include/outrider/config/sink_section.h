@@ -11,7 +11,7 @@ namespace outrider {
 
 struct SinkSection {
   std::vector<SecretText> secrets;  ///< The sink's unresolved secrets, in option order.
-  bool complete = true;             ///< Every required option has a value.
+  bool complete = true;             ///< True if every required option of the sink has a value.
 };
 
 SinkSection sink_section_of(PipelineConfig config);

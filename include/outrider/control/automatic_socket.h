@@ -1,8 +1,9 @@
 // Chooses the path of the control socket for `control.socket: auto`.
 //
-// Its name comes from the path of the configuration file, so a command finds it without reading the
-// file. Relays that share a file number their sockets. Only folders in which no other user can put
-// a socket are used: the systemd unit's, the image's, or a private one for temporary files.
+// The socket's name is a hash of the configuration file's path, so a command finds it without
+// reading the file. Relays that share a file get numbered sockets. Only directories in which no
+// other user can create a socket are used: the /run directory of the systemd unit or container
+// image, or a private temporary directory.
 #pragma once
 
 #include <memory>

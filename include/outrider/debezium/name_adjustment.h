@@ -1,4 +1,5 @@
-// Names as Debezium adjusts them for Avro: schema.name.adjustment.mode, field.name.adjustment.mode.
+// Makes names valid for Avro, like Debezium's schema.name.adjustment.mode and
+// field.name.adjustment.mode.
 //
 // Pure. An unknown mode is a `configuration` error.
 #pragma once

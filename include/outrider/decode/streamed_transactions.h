@@ -22,18 +22,19 @@ namespace outrider {
 class StreamedTransactions {
  public:
   enum class Outcome : std::uint8_t {
-    passes,  ///< The message is no part of a streamed transaction, and is decoded as it is.
-    taken,   ///< There is nothing to decode yet.
+    passes,  ///< The message is not part of a streamed transaction; decode it unchanged.
+    taken,   ///< The message was consumed, and there is nothing to decode until a commit.
     /// A transaction has committed. Read all its messages with next() before calling take() again.
     committed,
     // The remaining outcomes are failures.
     too_large,
-    /// The transaction has a logical message, whose subtransaction the stream does not identify.
+    /// The transaction contains a logical decoding message. The stream does not identify its
+    /// subtransaction, so there is no way to tell whether it was rolled back.
     has_message,
     malformed,
   };
 
-  /// One message of protocol version 1.
+  /// A buffered pgoutput message, converted to protocol version 1.
   struct Message {
     Lsn wal_start;
     std::string bytes;
@@ -70,7 +71,8 @@ class StreamedTransactions {
   std::size_t bytes_ = 0;
   std::uint64_t arrivals_ = 0;
   std::unordered_map<std::uint32_t, Messages> open_;
-  Messages* block_ = nullptr;  ///< The transaction between its Stream Start and Stream Stop.
+  /// The buffer of the transaction being streamed; null except between Stream Start and Stop.
+  Messages* block_ = nullptr;
   Messages committed_;
   Message given_;
   /// The newest committed Relation message of each table, by OID.

@@ -19,7 +19,7 @@ enum class FixKind : std::uint8_t {
   none,
   sql,             ///< SQL that an administrator runs in the pipeline's database.
   subscriber_sql,  ///< SQL to run on each logical replication subscriber of the database.
-  shell,           ///< A command line.
+  shell,           ///< The fix is a shell command.
   config,          ///< "option: value", to be set in the configuration.
 };
 const char* to_string(FixKind kind);

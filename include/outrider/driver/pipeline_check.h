@@ -13,14 +13,15 @@
 namespace outrider {
 
 struct PipelineCheck {
-  /// Records the error, if there is one.
+  /// Appends the error of a failed check to `problems`.
   void add(Result<> checked);
 
   /// Returns the resolved `value` of `secret`, or records why it could not be resolved.
   std::optional<std::string> resolved(const SecretText& secret, Result<std::string> value);
 
   std::vector<Error> problems;
-  std::vector<Error> missing_secrets;  ///< Environment variables and files that do not exist.
+  /// The errors for secrets whose environment variable or file does not exist.
+  std::vector<Error> missing_secrets;
 };
 
 }  // namespace outrider

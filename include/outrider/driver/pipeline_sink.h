@@ -1,6 +1,6 @@
 // PipelineSink: an open sink together with its checkpoint store and its statistics.
 //
-// A SinkDriver creates it, and a pipeline or a republish owns it. Thread: loop.
+// A SinkDriver creates it, and a pipeline or the republish command owns it. Thread: loop.
 #pragma once
 
 #include <optional>
@@ -20,7 +20,7 @@ class PipelineSink {
   virtual ~PipelineSink() = default;
 
   virtual EventSink& events() = 0;
-  /// Returns the sink's checkpoint store, which makes progress whenever the sink is driven.
+  /// Returns the sink's checkpoint store, whose I/O is advanced by the sink's drive().
   virtual CheckpointStore& checkpoints() { return no_checkpoints_; }
   virtual std::optional<MonoTime> checkpoint_pending_since() const { return std::nullopt; }
 
@@ -31,7 +31,7 @@ class PipelineSink {
 
   /// Returns the delivery statistics, or null if the sink has no broker.
   virtual const DeliveryCounts* counts() const { return nullptr; }
-  /// These return the concrete sink for its specific metrics, or null if it is of another type.
+  /// kafka() and keyed() expose the concrete sink for its metrics; null if it has another type.
   virtual const KafkaProducerSink* kafka() const { return nullptr; }
   virtual const KeyedSink* keyed() const { return nullptr; }
 

@@ -1,4 +1,4 @@
-// How a sink takes part in `outrider doctor`.
+// The types with which a sink defines its checks for `outrider doctor`.
 //
 // A sink first collects facts from its broker, and then evaluates a table of pure checks on them. A
 // check's number is unique across all sinks and never changes its meaning.
@@ -25,7 +25,8 @@ struct SinkQuestion {
   }
 
   const PipelineConfig& pipeline;
-  std::vector<std::string> event_topics;  ///< The topics that are known without reading a row.
+  /// The event topics whose names are known without reading any outbox row.
+  std::vector<std::string> event_topics;
   /// The pipeline's slot. Its system identifier is empty if the database was unreachable.
   SlotIdentity slot;
 };

@@ -33,8 +33,10 @@ struct SinkContext {
 struct SinkOutage {
   std::string cause;
   std::string remedy;
-  bool network_failed = false;  ///< The cause names a network error, such as a refused connection.
-  std::string unreachable;      ///< A shorter cause, to use if the broker cannot be reached.
+  /// True if `cause` names a network error, such as a refused connection.
+  bool network_failed = false;
+  /// A shorter message that explain() may substitute for `cause` if the broker is unreachable.
+  std::string unreachable;
 };
 
 class SinkDriver {

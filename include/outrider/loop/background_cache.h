@@ -1,8 +1,8 @@
-// BackgroundCache: values that expire, by key, fetched on a thread of their own so that no caller
-// waits.
+// BackgroundCache is a key-value cache with expiry. It fetches values on a background thread, so
+// that no caller blocks.
 //
-// A fetch starts when a value is asked for that is missing or due for renewal, and the old value
-// serves until it expires. Nothing is ever removed, so the keys must be few. Thread: any.
+// Requesting a value that is missing or due for renewal starts a fetch, and the old value is
+// returned until it expires. Entries are never evicted, so the keys must be few. Thread: any.
 #pragma once
 
 #include <chrono>
@@ -84,7 +84,8 @@ class BackgroundCache {
     std::optional<Error> error;
     MonoTime expire_at{};
     MonoTime fetch_at{};
-    std::optional<MonoTime> deadline;  ///< Set while a fetch is in flight.
+    /// When the running fetch times out; unset if no result is awaited.
+    std::optional<MonoTime> deadline;
     std::uint64_t attempt = 0;
     bool in_thread = false;
   };

@@ -1,4 +1,4 @@
-// Work on a thread that nobody joins, for library calls that may hang on a remote service.
+// Runs work on a detached thread, for library calls that may hang on a remote service.
 //
 // The work must own all that it touches. Where no thread can be started, it runs in the caller.
 // Thread: any.

@@ -1,4 +1,4 @@
-// DetachedCall: a blocking call on a thread that nobody joins; the loop polls it.
+// DetachedCall runs a blocking call on a detached thread; the event loop polls for the result.
 //
 // Unlike a BlockingCall it can be dropped at any time without a wait, so the call must own all that
 // it touches. Thread: loop.

@@ -68,7 +68,7 @@ class AvroConverter final : public Converter {
   AvroSettings settings_;
   SchemaIds& ids_;
   std::string_view topic_;
-  ConnectSchemaPtr schema_;  ///< The schema that `avro_` was built from.
+  ConnectSchemaPtr schema_;  ///< The Connect schema from which the cached Avro schema was built.
   std::optional<AvroSchema> avro_;
   std::string subject_;
   std::string bytes_;

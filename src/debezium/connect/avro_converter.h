@@ -1,4 +1,4 @@
-// Writes what Confluent's AvroConverter writes: a zero byte, the schema's registry id, the value.
+// Serialises values like Confluent's AvroConverter: a zero byte, the schema id, then the Avro data.
 //
 // The source of schema ids must outlive the converter, which caches only the last schema's text.
 // The registry's address is in SchemaRegistryConfig. Thread: loop. Errors: `configuration` on

@@ -52,8 +52,8 @@ tl::unexpected<Error> no_avro_schema(const std::string& reason, const std::strin
               "SCHEMA_INVALID");
 }
 
-/// Like Confluent's converter, this URL-encodes the name and replaces what is not alphanumeric by
-/// "_".
+/// Sanitises a name as Confluent's converter does: URL-encodes it, then replaces each
+/// non-alphanumeric character with "_".
 std::string scrubbed_name(std::string_view name) {
   std::string out = !name.empty() && is_digit(name.front()) ? "x" : "";
   for (const char c : name) {
@@ -223,7 +223,7 @@ class AvroSchemaWriter {
   Result<std::string> checked_name(std::string_view name) const {
     std::string checked = format_.scrub_names ? scrubbed_name(name) : std::string(name);
     if (is_avro_name(checked)) return checked;
-    // The name may be a part of the payload, so it is not shown.
+    // Omit the invalid name from the error, because it may come from an event's payload.
     return no_avro_schema("the name of a field or record is more than letters, digits and _",
                           "rename it, or set the converter's scrub.invalid.names to true");
   }

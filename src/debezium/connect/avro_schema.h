@@ -1,8 +1,8 @@
 // Converts a Kafka Connect schema to the Avro schema that Confluent's AvroConverter registers for
 // it.
 //
-// The text is that of Avro's Java library, so that a look-up finds what a connector has registered.
-// Pure. Errors: `poison`, for names that Avro does not take.
+// The JSON text matches that of Avro's Java library, so that a registry lookup finds the schema
+// that a connector has registered. Pure. Errors: `poison`, for names that are invalid in Avro.
 #pragma once
 
 #include <cstdint>

@@ -1,8 +1,8 @@
 // Writes Kafka Connect values in Avro's binary encoding, for the schemas of avro_schema.h.
 //
-// Written here because Avro's C library would need each value as an object of its own first, to
-// save these few lines. Pure; the functions append to `out`. Errors: `poison` where Debezium's task
-// would end: a value that is not of its schema's type, or a null where the schema allows none.
+// Avro's C library is not used, because each value would first have to be copied into one of its
+// objects. Pure; the functions append to `out`. Errors: `poison` where Debezium's task would fail:
+// a value that does not match its schema's type, or a null where the schema allows none.
 #pragma once
 
 #include <cstdint>

@@ -68,7 +68,7 @@ bool names_class(std::string_view key) {
 }
 
 /// Maps a config provider's alias, such as "strimzienv", to "env", "dir" or "file"; empty if it is
-/// unsupported. The provider's class decides if the file names one.
+/// unsupported. If config.providers.ALIAS.class is set, the class name is used, not the alias.
 std::string_view usual_provider(const std::string& alias, const ConnectorFile& file) {
   const std::string key = "config.providers." + alias + ".class";
   const ConnectorSetting* named = find_setting(file.settings, key);

@@ -109,8 +109,8 @@ Result<> add_nested(ConnectorSettings& settings, const DocumentNode& node, const
   return {};
 }
 
-/// Reads a Compose environment, a map or a list of "NAME=value", and converts Compose's "$$" and
-/// "${NAME:-default}".
+/// Reads a Docker Compose `environment` (a map, or a list of "NAME=value"). Converts "$$" to "$",
+/// and "${NAME:-default}" to "${NAME:default}".
 Result<> add_compose_variables(ConnectorSettings& settings, const DocumentNode& environment) {
   for (const DocumentNode& item : environment.children) {
     const bool is_listed = item.key.empty();
@@ -124,7 +124,8 @@ Result<> add_compose_variables(ConnectorSettings& settings, const DocumentNode& 
   return {};
 }
 
-/// Reads a container's `env` list. A `valueFrom` entry must be set in the relay's environment.
+/// Reads a Kubernetes container's `env` list. A `valueFrom` entry becomes ${env:NAME}, so that
+/// variable must be set in the relay's environment.
 Result<> add_container_variables(ConnectorSettings& settings, const DocumentNode& env) {
   for (const DocumentNode& item : env.children) {
     const std::string& name = item["name"].text;
@@ -259,7 +260,7 @@ class DocumentSearch {
     if (take_server(data)) return;
     for (const DocumentNode& entry : data.children) {
       if (trimmed(entry.text).starts_with('{')) {
-        // Do not recurse: a ConfigMap's file cannot hold another resource.
+        // Read a ConfigMap's JSON file only as a connector, never as a nested Kubernetes resource.
         const Result<DocumentNode> inner = DocumentReader().read(entry.text);
         Candidate made{entry.key};
         if (inner) made.read = read_connector(*inner, made.settings);

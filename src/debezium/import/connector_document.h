@@ -1,8 +1,8 @@
-// Finds the connector in a JSON document, or in YAML that was made into one.
+// Finds a Debezium connector's settings in a JSON document, or in YAML converted to JSON.
 //
-// It may be the document itself, an answer of Connect's REST interface, a Kubernetes resource among
-// others, a ConfigMap's file or a container's environment. Of several connectors the one with
-// the Outbox Event Router is taken. Pure. Errors: `configuration`. Limit: kJsonDepthMax.
+// They may be the whole document, or be in a Connect REST response, one of several Kubernetes
+// resources, a ConfigMap's file or a container's environment. If there are several connectors, the
+// one with the Outbox Event Router is chosen. Pure. Errors: `configuration`. Limit: kJsonDepthMax.
 #pragma once
 
 #include <string>

@@ -1,7 +1,7 @@
 // ConnectorSetting: one key of a connector's file, both as written and under Debezium's name.
 //
-// A key that Debezium would not read stays in the list with the reason, so that every key of the
-// file can be accounted for. Pure. Notes never hold a value.
+// A key that Debezium would ignore stays in the list with a note that says why, so that every key
+// of the file can be accounted for. Notes never include a setting's value. Pure.
 #pragma once
 
 #include <cstddef>
@@ -21,7 +21,8 @@ struct ConnectorSetting {
   /// The key as written in the file, such as "debezium.source.slot.name". Empty for a default that
   /// the file's format implies.
   std::string written;
-  int rank = 0;  ///< If a key has two spellings, the higher rank wins.
+  /// The setting's precedence: if a key is set under two spellings, the higher rank wins.
+  int rank = 0;
   bool is_read = true;
   std::string note = {};  ///< Why the key is ignored, or a remark on a key that is read.
   bool matters = false;   ///< Whether `note` is shown to the user as a warning.

@@ -16,8 +16,8 @@ constexpr char kJaasKey[] = "sasl.jaas.config";
 struct JaasMapping {
   const char* option;
   const char* property;
-  /// Set for a secret option. The printed configuration then shows a variable derived from this
-  /// name instead of the value.
+  /// Null unless the option is a secret. The printed configuration replaces the secret with an
+  /// environment variable whose name is derived from this string.
   const char* secret = nullptr;
 };
 

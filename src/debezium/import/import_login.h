@@ -1,4 +1,4 @@
-// The producer's SASL login in a connector's file: password, OIDC, or IAM for Amazon MSK.
+// Imports the Kafka producer's SASL login from a connector's file: password, OIDC or MSK IAM.
 //
 // Each function imports one key (connector_keys.h). Pure.
 #pragma once

@@ -24,7 +24,8 @@ std::span<const KeyRule> sqs_keys();
 /// sinks as ignored.
 std::string choose_sink(ConnectorSettings& settings, bool is_kafka_asked_for);
 
-/// Restores the capitals of a key like "debezium.sink.rabbitmq.routingKey"; other keys stay.
+/// Restores the camel case of a lower-cased sink key, such as "debezium.sink.rabbitmq.routingKey".
+/// Other keys are returned unchanged.
 std::string spelled_sink_key(const std::string& key);
 
 /// Rejects a value with "${", which Debezium Server takes literally but the relay would expand.

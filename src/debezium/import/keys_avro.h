@@ -1,7 +1,7 @@
-// The keys of Confluent's AvroConverter in a connector's file.
+// Imports the settings of Confluent's AvroConverter from a connector's file.
 //
-// Those about the schema go to debezium.properties. Those about the registry hold secrets and go to
-// the section schema_registry, which the key's and the value's converter share. Pure.
+// Schema settings go to debezium.properties. Registry settings hold secrets and go to the
+// schema_registry section, which the key converter and the value converter share. Pure.
 #pragma once
 
 #include <span>

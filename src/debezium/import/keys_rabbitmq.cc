@@ -19,7 +19,8 @@ std::optional<std::string> uri_value(const ImportDraft& draft, const std::string
   return parts ? find_property(*parts, name) : std::nullopt;
 }
 
-/// Returns the value of "connection.<name>", else that part of connection.uri, else "".
+/// Returns the setting "connection.<name>", falling back to the matching component of
+/// connection.uri, and then to an empty string.
 std::string connection_value(const ImportDraft& draft, const std::string& name) {
   return rabbit_value(draft, "connection." + name).value_or(uri_value(draft, name).value_or(""));
 }

@@ -46,8 +46,8 @@ std::optional<bool> atom_matches(std::string_view atom, std::string_view text) {
 
 bool add_rests(std::string_view regex, char c, Rests& rests);
 
-/// Adds to `rests` the expressions that remain of a regex atom after it consumes the character `c`.
-/// Returns false for unsupported syntax.
+/// Adds to `rests` the derivative of a regex atom by `c`: expressions for what the atom can still
+/// match after a leading `c`. Returns false for unsupported syntax.
 bool add_atom_rests(std::string_view atom, char c, Rests& rests) {
   if (!atom.starts_with('(')) {
     const bool is_one_character = !atom.starts_with('\\') || !is_alnum(atom.back()) ||

@@ -1,7 +1,7 @@
-// What is left of a regular expression once a text has been matched against its beginning.
+// Computes a regular expression's derivative: a regex for what may follow a given prefix.
 //
-// A router's predicate is written for "prefix.schema.table", and outbox.tables for "schema.table".
-// Pure. No errors: an expression that cannot be followed gives nothing.
+// The import needs this because a router's predicate matches "prefix.schema.table", while
+// outbox.tables matches "schema.table". Pure. Unsupported syntax gives nullopt, not an error.
 #pragma once
 
 #include <optional>

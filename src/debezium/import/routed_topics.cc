@@ -44,7 +44,7 @@ std::string routed_start(const ImportDraft& draft) {
 }
 
 bool may_begin_alike(std::string_view start, std::string_view routed) {
-  // Topics that begin with "__debezium", such as the heartbeat topic, are Debezium's own.
+  // Assume that events are not routed to Debezium's own "__debezium" topics, such as heartbeats.
   if (start.starts_with("__debezium") && !routed.starts_with('_')) return false;
   for (std::size_t i = 0; i < std::min(start.size(), routed.size()); ++i) {
     if (start[i] != kAnyCharacter && start[i] != routed[i]) return false;

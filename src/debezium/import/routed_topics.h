@@ -1,7 +1,7 @@
-// Whether a predicate behind the Outbox Event Router can be true of an event's topic.
+// Decides whether a topic predicate applied after the Outbox Event Router can match any event.
 //
-// Rows choose those topics, so only the literal start of route.topic.replacement is known. Pure. If
-// in doubt, the answer is yes.
+// Topic names depend on row data, so only the literal prefix of route.topic.replacement is known.
+// An undecidable case counts as a match. Pure.
 #pragma once
 
 #include <string_view>

@@ -58,7 +58,7 @@ std::string dotted_name(const std::string& name) {
   const std::string lower = to_lower(name);
   const bool is_variable = lower.starts_with("debezium_") || lower.starts_with("quarkus_");
   if (is_variable) return spelled_sink_key(replace_all(lower, "_", "."));
-  // RabbitMQ's client also takes Spring's names, such as ssl.key-store.
+  // Turn dashes into dots: RabbitMQ's client also accepts Spring's names, such as ssl.key-store.
   const bool is_of_tls = name.starts_with("debezium.sink.rabbitmq.connection.ssl.");
   return is_of_tls ? replace_all(name, "-", ".") : name;
 }
@@ -85,7 +85,8 @@ void apply_profiles(ConnectorSettings& settings, const NamedTexts& environment) 
 }
 
 void apply_variables(ConnectorSettings& settings, const NamedTexts& environment) {
-  // Maps variable names to the file's keys, whose dashes and capitals a variable cannot express.
+  // Maps environment variable names to the file's keys, since a variable's name cannot express a
+  // key's dashes and letter case.
   NamedTexts spellings;
   for (ConnectorSetting& setting : settings) {
     const std::string dotted = dotted_name(setting.key);

@@ -54,7 +54,8 @@ Result<Regexes> tables_of_topics(const ImportDraft& draft, const TopicMatch& top
 }  // namespace
 
 Result<TableEntries> table_entries(const ImportDraft& draft, const Regexes& included) {
-  std::vector<Regexes> conditions;  // A table must match one expression in each list.
+  // A table is included only if it matches a regex from each of these lists.
+  std::vector<Regexes> conditions;
   if (!included.empty()) conditions.push_back(included);
   Regexes excluded = pattern_list_items(draft.value_of("table.exclude.list"));
   OUTRIDER_TRY(const std::optional<TopicMatch> topics, router_topics(draft));

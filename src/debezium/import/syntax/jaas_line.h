@@ -1,7 +1,7 @@
 // JaasLine: the login module and options of a sasl.jaas.config.
 //
-// Read as Kafka's JaasConfig does: either kind of quotes, Java's escapes in them, blanks round "="
-// and comments. Where Kafka would refuse the line, what can be read is kept. Pure; no errors.
+// Parsing follows Kafka's JaasConfig: single or double quotes with Java escapes, spaces around "=",
+// and comments. If Kafka would reject the line, the parsable parts are kept. Pure; no errors.
 #pragma once
 
 #include <string>

@@ -1,7 +1,7 @@
-// Recognises a snapshot override of Debezium's that selects a whole table.
+// Recognises a Debezium snapshot override (a custom SELECT statement) that reads a whole table.
 //
-// Anything that is not understood counts as a filter, since a snapshot must not publish rows that
-// the connector held back. The function is pure and takes any text.
+// Any other statement is assumed to filter rows, since a snapshot must not publish rows that the
+// connector excluded. The function is pure and accepts any text.
 #pragma once
 
 #include <string_view>
