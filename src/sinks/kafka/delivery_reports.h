@@ -1,4 +1,5 @@
-// DeliveryReports iterates over one librdkafka delivery event, and detects unproven successes.
+// DeliveryReports iterates over the reports of one librdkafka delivery event, and detects records
+// that are reported as delivered although no broker acknowledged them.
 //
 // librdkafka also reports success for records that it only infers to be stored; these lack a broker
 // offset. It numbers a batch's records upwards from the base offset even when that is -1, so one
@@ -29,7 +30,8 @@ class DeliveryReports {
     return message;
   }
 
-  /// Whether a report so far has claimed success without an offset.
+  /// Returns true once a report has claimed success without an offset. That record and the later
+  /// ones of this event may not have been stored.
   bool outcome_unknown() const { return outcome_unknown_; }
 
  private:

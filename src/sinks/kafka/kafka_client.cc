@@ -25,10 +25,11 @@ constexpr milliseconds kAbortTimeout{300};
 constexpr milliseconds kRecentMetadata{7'000};
 /// How long the pool stays at one producer after an additional one failed to reach a leader.
 constexpr std::chrono::minutes kOneProducerFor{10};
-/// Below this many bytes in flight, size does not explain a timeout, so smaller batches do not
-/// help.
+/// Batches are not made smaller after a timeout if fewer bytes than this were in flight, because
+/// their size cannot have caused the timeout.
 constexpr std::int64_t kSlowBytesLeast = std::int64_t{8} * 1024;
-/// A transaction's records should be acknowledged within 1/N of the transaction timeout.
+/// The transaction timeout divided by this number is the time within which a transaction's records
+/// should be acknowledged.
 constexpr int kDrainsInTransaction = 4;
 constexpr int kAbortPollMs = 2;
 
@@ -60,8 +61,8 @@ Result<ConfHandle> KafkaClient::make_conf(const ProducerSettings& settings) cons
   return conf;
 }
 
-// Returns the batching delay and timeout. Exactly once adds no delay, because records already
-// accumulate until their transaction ends.
+// Returns the linger time and timeout for batches. With exactly-once delivery the linger time is
+// zero, because records already accumulate until their transaction ends.
 BatchPace::Settings KafkaClient::pace_settings() const {
   const milliseconds timeout = request_timeout(settings_);
   if (!exactly_once()) return {linger_of(settings_), timeout};
@@ -142,9 +143,10 @@ void KafkaClient::reload_settings() {
        "the kafka settings cannot be read again, the old ones stay in force: " + error.message);
 }
 
-// Backpressure applies only between PostgreSQL transactions, because a wait inside one could make
-// delivery.transaction_max_ms split it. After a timeout it starts earlier, to leave the next
-// transaction room in the smaller window.
+// The limit on unacknowledged bytes applies only between PostgreSQL transactions: waiting inside
+// one could exceed delivery.transaction_max_ms and split it across Kafka transactions. A recent
+// timeout shrinks the flow-control window, so the limit is then cut to a third, to leave room for
+// the next PostgreSQL transaction.
 bool KafkaClient::transaction_takes_records() const {
   if (!transactions_.takes_records(now_.mono)) return false;
   const BatchPace& pace = queues().pace();
@@ -223,7 +225,8 @@ void KafkaClient::send_batches() {
   queues().pace().set_transaction_filling(transactions_.filling());
   const ErrorHandle failure = queues().send_batches(now_.mono);
   if (failure == nullptr) return;
-  // The rows are replayed, so a permanent error recurs in produce(), where its row is known.
+  // Treat any send error as transient, because its row is unknown here. The rows are then replayed,
+  // and a permanent error recurs in produce(), which knows the row.
   Error error = kafka_error(rd_kafka_error_code(failure.get()), "cannot send queued records");
   error.kind = ErrorKind::transient;
   if (!note_aborted_transaction()) lose_unless_fatal(std::move(error));
@@ -334,8 +337,8 @@ void KafkaClient::take_log_line(rd_kafka_event_t* event, std::size_t producer) {
   name_forbidden_topic();
 }
 
-// Only the first producer decides whether the brokers are reachable. From the others, only a
-// refused login counts, and only if it blocks a batch.
+// Only errors of the pool's first producer affect the connection status. The exception is a refused
+// login of an additional producer that has batches in flight.
 void KafkaClient::take_error(rd_kafka_event_t* event, std::size_t producer) {
   const rd_kafka_resp_err_t code = rd_kafka_event_error(event);
   stats_.failed(rd_kafka_err2name(code));
@@ -417,8 +420,8 @@ void KafkaClient::lose_unless_fatal(Error error) {
   if (usable() && !note_fatal_error()) lose(std::move(error));
 }
 
-// Fails the producer after a transaction error, which may be a topic's fault but never one
-// record's.
+// Marks the producer as failed after a transaction error. Such an error may be caused by a topic's
+// ACL, but is never blamed on a single record.
 void KafkaClient::lose_transaction(Error error) {
   if (note_fatal_error() || !usable()) return;
   const bool of_topic =

@@ -1,9 +1,9 @@
 // KafkaClient is the librdkafka producer that the sink and the checkpoint store share.
 //
-// Exactly once needs records and checkpoints in one transaction, and so on one producer. Under at
-// least once, additional producers may send batches; all are lost together, until
-// replace_producer(). The event queue signals only when it becomes non-empty, so events count as
-// pending until a poll returns null. Thread: loop.
+// Exactly-once delivery needs records and checkpoints in one transaction, and so on one producer.
+// With at-least-once delivery, additional producers may send batches. A producer failure makes all
+// of them unusable until replace_producer(). librdkafka's event queue signals only when it becomes
+// non-empty, so events count as pending until a poll returns null. Thread: loop.
 #pragma once
 
 #include <cstdint>
@@ -49,7 +49,7 @@ class KafkaClient {
   /// Returns why and when the producer failed, or null if it has not failed.
   const Loss* loss() const { return producer_ && producer_->loss ? &*producer_->loss : nullptr; }
 
-  /// Returns the time passed to the latest call of the sink or the checkpoint store.
+  /// Returns the cached current time, which the sink and the checkpoint store set when called.
   Now now() const { return now_; }
   void set_time(Now now) { now_ = now; }
   const ProducerSettings& settings() const { return settings_; }
@@ -85,7 +85,8 @@ class KafkaClient {
   /// Releases an acknowledged record from its partition queue, and counts the connection as
   /// healthy.
   void acknowledged(const rd_kafka_message_t& message);
-  /// Tracks the checkpoint record, which bypasses the partition queues.
+  /// Records whether a checkpoint is in flight. Checkpoints bypass the partition queues, so stall
+  /// detection would otherwise miss them.
   void set_checkpoint_in_flight(bool on) {
     producer_->checkpoint_sent_at = on ? std::optional(now_.mono) : std::nullopt;
   }
@@ -114,13 +115,14 @@ class KafkaClient {
   /// `error`.
   void lose_unless_fatal(Error error);
   void lose_transaction(Error error);
-  /// Marks the producer as failed if its transaction must be aborted, and returns whether it has
-  /// failed. librdkafka then purges all records, so the abort is the real cause of their errors.
+  /// Marks the producer as failed if its transaction must be aborted. Returns true if the producer
+  /// has failed for any reason. librdkafka purges all records of such a transaction, so their own
+  /// errors hide the real cause.
   bool note_aborted_transaction();
   void lose_unknown_outcome(const rd_kafka_message_t& message);
 
  private:
-  /// The state that is destroyed with the first librdkafka producer.
+  /// The main librdkafka producer and all state that is discarded when it is replaced.
   struct Producer {
     std::unique_ptr<ClientInstance> instance;
     std::unique_ptr<ProducerPool> pool;
@@ -134,7 +136,8 @@ class KafkaClient {
     std::optional<DeliveryReports> reports = {};
     std::optional<Loss> loss = {};
     std::optional<MonoTime> checkpoint_sent_at = {};
-    std::string forbidden_topic = {};  ///< The first topic that a transaction could not add.
+    /// The first topic that the broker refused to add to a transaction for lack of authorisation.
+    std::string forbidden_topic = {};
   };
 
   void stop();
@@ -165,7 +168,8 @@ class KafkaClient {
   Now now_{};
   MonoTime poll_credentials_at_{};
   MonoTime one_producer_until_{};
-  std::string transactional_id_;  ///< The id is empty until the relay holds the replication slot.
+  /// The producer's transactional.id, which is empty until the relay holds the replication slot.
+  std::string transactional_id_;
   BatchPace last_pace_;  ///< The batching measurements carried over from the previous producer.
   LinkWatch link_;
   TopicCatalog topics_;

@@ -16,7 +16,7 @@ constexpr char kSomeBroker[] = "localhost:9092";
 std::string check_brokers(const PipelineConfig& config, PipelineCheck& check) {
   const SecretText& servers = config.kafka.bootstrap_servers;
   const std::optional<std::string> text = check.resolved(servers, resolve_secret(servers));
-  // A literal broker list was already validated when the configuration was loaded.
+  // A broker list without ${…} references was already validated when the configuration was loaded.
   if (text && *text != servers.raw) {
     if (auto checked = check_bootstrap_servers(*text); !checked) {
       Error error = std::move(checked).error();

@@ -1,7 +1,8 @@
-// IdentityMaker hashes a record's origin into a deduplication id of 64 hexadecimal digits.
+// IdentityMaker hashes a record's source row into a deduplication id of 64 hexadecimal digits.
 //
-// It uses SHA-256, because row contents are untrusted and a collision loses an event. Changing the
-// encoding duplicates rows that are replayed across the upgrade, but loses none. Thread: loop.
+// It uses SHA-256, because row contents are untrusted and a collision loses an event. If a release
+// changes the hash input, rows replayed across the upgrade are duplicated, but none is lost.
+// Thread: loop.
 #pragma once
 
 #include <memory>

@@ -1,7 +1,7 @@
 // KeyedDriver is the base class of the drivers for sinks built on KeyedSink (RabbitMQ, SQS).
 //
-// It checks the section's secrets and the dead-letter topic, and connects the transport to the
-// checkpoint table. Errors are `configuration`.
+// It checks the secrets in the broker's configuration section and the dead-letter topic, and builds
+// the sink from the broker's transport and the checkpoint table. Errors are `configuration`.
 #pragma once
 
 #include <memory>

@@ -9,8 +9,9 @@ namespace {
 constexpr std::size_t kTopicHandlesMax = 4'096;
 /// The cap on distinct error codes: they may be free text, and each one creates a metric series.
 constexpr std::size_t kErrorCodesMax = 64;
-/// A key's queue may always hold this much sending time, so that a very short shutdown timeout does
-/// not reduce the parallelism of ordinary traffic.
+/// A key's queue is limited by the estimated time to send its messages. This is the minimum of that
+/// limit, so that a very short shutdown timeout does not reduce the parallelism of ordinary
+/// traffic.
 constexpr std::chrono::milliseconds kLaneTimeMin{2'000};
 constexpr std::chrono::milliseconds kRoundTripAssumed{50};
 constexpr int kRoundTripSmoothing = 16;
@@ -41,9 +42,10 @@ ProduceResult KeyedSink::produce(const Record& record, std::uint64_t sequence,
   });
 }
 
-// Returns true if the queue of the record's key holds as much as a clean shutdown can drain.
-// Shutdown must drain it, because later rows of other keys are already delivered. A stuck message
-// rules out a clean shutdown anyway, so the limit is then lifted.
+// Returns true if the record's key already has as many messages queued as a clean shutdown has time
+// to send. Shutdown must send them all, or a restart would duplicate later rows of other keys that
+// are already delivered. The limit is lifted while a message keeps failing, because a clean
+// shutdown is then impossible anyway.
 bool KeyedSink::lane_is_full(const Record& record) {
   const MonoTime::duration step = round_trip_.value_or(kRoundTripAssumed);
   const auto too_long = [&](std::size_t messages) {
@@ -91,7 +93,8 @@ Result<> KeyedSink::drive(Now now) {
   } else if (driven) {
     send_ready(now);
   }
-  // The checkpoint store reports an error only once, so it takes precedence over the transport's.
+  // If both fail, return the checkpoint store's error rather than the transport's, because the
+  // store reports each error only once.
   if (store_) {
     OUTRIDER_TRY(store_->drive(now));
   }

@@ -50,21 +50,20 @@ class KeyedSink final : public EventSink {
 
   CheckpointStore& checkpoints();
   std::optional<MonoTime> checkpoint_pending_since() const;
-  /// These return the current error text of the broker and of the checkpoint store; empty if
-  /// healthy.
+  /// Return the current error text of the broker or the checkpoint store, or "" if it is healthy.
   std::string broker_trouble() const;
   std::string checkpoint_trouble() const;
 
   const DeliveryCounts& counts() const { return counts_; }
   /// Returns the total number of resends.
   std::uint64_t retries() const { return retries_; }
-  /// These count the messages in flight, and those waiting for their key, for capacity or for a
-  /// retry.
+  /// in_flight() counts the messages that await the broker's answer. waiting() counts those that
+  /// wait for an earlier message of their key, for transport capacity or for a retry.
   std::size_t in_flight() const { return run_.in_flight.size(); }
   std::size_t waiting() const { return run_.lanes.size() - in_flight(); }
 
  private:
-  /// The state that restart() resets.
+  /// All queued and in-flight messages and their pending reports, which restart() discards.
   struct Run {
     explicit Run(Lanes kind) : lanes(kind) {}
 
@@ -76,7 +75,8 @@ class KeyedSink final : public EventSink {
     std::deque<std::uint64_t> delivered;
     std::vector<Refused> refused;  ///< Rejections, which are reported once no message is in flight.
     std::deque<SinkReport> final_reports;
-    /// The parts of a record that may be split. No other record is accepted while this is set.
+    /// Set while sending a record that may be split into several messages if it is too large. No
+    /// other record is accepted meanwhile.
     std::optional<MessageParts> parts;
     bool halted = false;  ///< True once a permanent rejection has stopped all sending.
   };

@@ -1,9 +1,9 @@
 // LaneQueues picks the next message to send, so that each lane has at most one in flight.
 //
-// A lane is a queue of messages that must stay in order, usually those of one key. Its next message
-// becomes ready after finish(). The oldest ready message goes first, since it holds back the
-// flushed position. Thread: loop. Pure. Limits: none of its own; the relay's flow control bounds
-// the input.
+// A lane is a queue of messages that must stay in order, usually those of one key. A lane's next
+// message becomes ready when finish() is called for the previous one. The oldest ready message is
+// sent first, since it keeps the slot's confirmed LSN from advancing. Thread: loop. Pure. Limits:
+// none of its own; the relay's flow control bounds the input.
 #pragma once
 
 #include <cstddef>

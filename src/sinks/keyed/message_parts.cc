@@ -43,8 +43,8 @@ MessagePtr MessageParts::current(IdentityMaker* identities) const {
   const std::string place = fmt::format("{}/{}", offset_, value_.size());
   Record part = whole_->record;
   part.value = piece();
-  // Insert the part header near the front: SQS has few attributes, and later headers must share
-  // one.
+  // Insert the part header near the front, so that it gets its own SQS message attribute. SQS
+  // allows few attributes, and the headers beyond that limit are packed into a single one.
   part.headers.insert(part.headers.begin() + (part.headers.empty() ? 0 : 1), {kPartHeader, place});
   if (identities == nullptr) return make_message(part);
   const PartOrigin origin(whole_->identity, offset_, piece().size());

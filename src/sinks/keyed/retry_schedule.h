@@ -1,10 +1,10 @@
 // RetrySchedule decides when a message is resent after a transient failure.
 //
 // Each message has its own backoff, which doubles up to kPauseMax. Messages with the same topic and
-// error also share a retry allowance, because RabbitMQ copies each retry to every other queue of
-// the exchange. A delivered retry allows a few more. Otherwise only kProbes are sent at a time, at
-// intervals that grow with the length of the failure. No message is dropped. Thread: loop. Pure.
-// Limits: one entry for each undelivered message.
+// error also share a retry budget, because RabbitMQ copies each retry to every other queue of the
+// exchange. Each successful retry adds a few retries to the budget. Once it is spent, only kProbes
+// messages are resent at a time, at intervals that grow as the failure lasts. No message is
+// dropped. Thread: loop. Pure. Limits: one entry for each undelivered message.
 #pragma once
 
 #include <chrono>
@@ -26,8 +26,8 @@ class RetrySchedule {
   static constexpr std::chrono::milliseconds kPauseMax{1'000};
   static constexpr std::size_t kProbes = 4;
   static constexpr std::size_t kRetriesPerDelivery = 3;
-  /// While retries keep failing, a few are sent at intervals of a quarter of the time since the
-  /// last delivery, clamped to these limits.
+  /// While retries keep failing, only a few messages are resent per interval. The interval is a
+  /// quarter of the time for which they have been failing, clamped to these limits.
   static constexpr std::chrono::milliseconds kProbeIntervalMin{100};
   static constexpr std::chrono::milliseconds kProbeIntervalMax{30'000};
   /// A message that keeps failing for this long makes the sink unhealthy.

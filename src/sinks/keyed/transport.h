@@ -40,8 +40,8 @@ struct SendOutcome {
     again,
     /// The broker has rejected the message permanently. `error.kind` is poison (the message is
     /// invalid) or configuration (its destination is missing, forbidden or routes nowhere). If the
-    /// culprit is unknown, as when a channel closes, reject all candidates: the core blames a
-    /// message only after it is rejected alone.
+    /// faulty message is unknown, as when a channel closes, report all candidates as refused: the
+    /// relay blames a message only if it is rejected when sent alone.
     refused,
   };
   std::uint64_t ticket = 0;
@@ -62,7 +62,8 @@ enum class Lanes : std::uint8_t {
 class Transport : public Pollable {
  public:
   /// Checks a record before it is queued. Fails if it can never be sent (poison) or its destination
-  /// is known to be bad (configuration). After `busy`, the transport must wake the loop when ready.
+  /// is known to be bad (configuration). A transport that returns `busy` must wake the event loop
+  /// once the record can be offered again.
   virtual ProduceResult admit(const Record& record, Now now) = 0;
 
   /// Returns false while the transport is disconnected, blocked or at its in-flight limit. It must
@@ -80,21 +81,23 @@ class Transport : public Pollable {
   /// only after drive(), so an outcome that arises in send() or flush() must make deadline() due.
   virtual bool next_outcome(SendOutcome& outcome) = 0;
 
-  /// Drops all messages, including unwritten ones; outcomes of earlier tickets are ignored. It is
-  /// also called after each rejection, with nothing in flight; keep a healthy connection then.
+  /// Drops all messages, including unwritten ones; the sink ignores the outcomes of earlier sends.
+  /// The sink also calls this after each permanent rejection, with nothing in flight. In that case
+  /// the transport should keep its connection open if it is healthy.
   virtual void restart(Now now) = 0;
 
   /// Tells the operator why nothing can be delivered; empty while healthy. It must not be empty
   /// before the first successful login, or a wrong password would not fail the startup.
   virtual std::string trouble() const = 0;
 
-  /// These report why acknowledgements are late, and measurements for flow control; see EventSink.
+  /// stall_reason() explains why acknowledgements are late. path() returns measurements, such as
+  /// the round-trip time, that size the flow-control window.
   virtual std::string stall_reason() const { return {}; }
   virtual SinkPath path() const { return {}; }
 
   /// Returns which messages must stay in order. Neither this nor deduplicates() may ever change.
   virtual Lanes lanes() const { return Lanes::by_topic_and_key; }
-  /// Whether the broker deduplicates by Message::identity.
+  /// Returns true if the broker drops duplicates by a deduplication id (Message::identity).
   virtual bool deduplicates() const { return false; }
 };
 

@@ -104,7 +104,8 @@ Error AmqpConnection::closed(const amqp_connection_close_t& close) {
     return {ErrorKind::configuration, "it refuses the login: " + why, login_hint(),
             "ACCESS_REFUSED"};
   }
-  // NOT_ALLOWED means a refused virtual host, or else a connection limit, which is transient.
+  // RabbitMQ sends NOT_ALLOWED both for a refused virtual host, which is a configuration error, and
+  // for a connection limit, which is transient. Only the reply text tells them apart.
   if (!is_open() && close.reply_code == AMQP_NOT_ALLOWED &&
       why.find("connection limit") == why.npos) {
     return {ErrorKind::configuration, "it refuses virtual host \"" + login_.vhost + "\": " + why,

@@ -33,8 +33,8 @@ class AmqpConnection {
   /// Replaces the pending output with connection.close, without awaiting the reply.
   void queue_close();
 
-  /// Returns the outgoing buffer. It holds whole messages; the writer must take all of it or
-  /// nothing.
+  /// Returns the bytes to write to the socket. The buffer holds only whole messages, and the caller
+  /// must take all of it or nothing, because closing the connection discards what remains.
   std::string& output() { return output_; }
 
   bool is_open() const { return awaited_ == 0; }

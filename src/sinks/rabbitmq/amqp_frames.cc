@@ -9,7 +9,7 @@ namespace outrider {
 namespace {
 
 constexpr std::size_t kFrameHeadBytes = 7;
-/// An upper bound on the size of the methods that we send, without their strings.
+/// An upper bound on the encoded size of any AMQP method that we send, excluding its string fields.
 constexpr std::size_t kMethodFieldBytes = 256;
 constexpr std::size_t kPoolPageBytes = 4096;
 

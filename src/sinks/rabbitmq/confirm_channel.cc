@@ -63,7 +63,8 @@ ProduceResult ConfirmChannel::admit(const Record& record, MonoTime now) {
       .map_error([this](Rejection error) { return scoped(std::move(error)); });
 }
 
-/// Narrows a rejection from the whole topic to one route if the exchange name depends on the row.
+/// If the exchange name depends on the row, makes the rejection apply only to records with the same
+/// topic, key and headers, instead of to the whole topic.
 Rejection ConfirmChannel::scoped(Rejection error) const {
   if (form_.exchange_template().varies_by_row()) error.scope = FaultScope::route;
   return error;
@@ -102,8 +103,8 @@ void ConfirmChannel::publish(std::uint64_t ticket, MonoTime now) {
   form_.append_publish(connection_->output(), kPublishChannel, tag);
 }
 
-/// Once nothing is in flight, reopens the channel if needed or sends the message that must go
-/// alone.
+/// Once all messages are confirmed, reopens the channel if nacks have persisted. Otherwise sends
+/// any message that was held back to be sent alone because it might close the channel.
 void ConfirmChannel::go_on(MonoTime now) {
   if (!is_open() || !pending_.empty() || retiring_) return;
   if (renewing_) {
@@ -172,7 +173,7 @@ Rejection ConfirmChannel::unroutable(const amqp_basic_return_t& returned) const 
 }
 
 Result<> ConfirmChannel::take_returned(const amqp_basic_properties_t& properties) {
-  // rabbitmq-c leaves absent properties uninitialised.
+  // Check each property's flag first, because rabbitmq-c leaves absent properties uninitialised.
   const auto has = [&](amqp_flags_t flag) { return (properties._flags & flag) != 0; };
   const std::string_view id =
       has(AMQP_BASIC_MESSAGE_ID_FLAG) ? amqp_text(properties.message_id) : "";
@@ -189,7 +190,8 @@ Result<> ConfirmChannel::confirmed(std::uint64_t tag, bool multiple, const SendO
   const std::uint64_t oldest = pending_.oldest_tag();
   OUTRIDER_TRY(pending_.settle(tag, multiple, outcome, outcomes_));
   if (pending_.oldest_tag() != oldest) waits_since_ = now;
-  // Even a nack proves that the message's exchange and size do not close the channel.
+  // A message that was sent alone as a test did not close the channel, so its exchange and body
+  // size are safe from now on, even if the broker nacked it.
   if (trial_ && pending_.empty()) {
     exchanges_.learn(std::move(trial_->exchange));
     known_body_bytes_ = std::max(known_body_bytes_, trial_->body_bytes);
@@ -202,9 +204,9 @@ void ConfirmChannel::closed(const amqp_channel_close_t& close, MonoTime now) {
   SendOutcome outcome{0, SendOutcome::Kind::refused, scoped(rejection_of(close))};
   if (outcome.error.kind == ErrorKind::configuration) exchanges_.forget_all();
   if (outcome.error.reason == RejectReason::too_large) known_body_bytes_ = kAmqpFrameBytesMax;
-  // If an exchange was deleted, retry all messages: the first to each exchange is now sent alone,
-  // which identifies the missing exchange. Other permanent errors reject all messages, and the
-  // relay isolates the culprit.
+  // If an exchange was deleted, retry all unconfirmed messages. The first message to each exchange
+  // is then sent alone, which identifies the missing exchange. Other permanent errors reject all
+  // unconfirmed messages, and the relay finds the faulty one by resending them singly.
   if (close.reply_code == AMQP_NOT_FOUND && pending_.span() > 1) {
     outcome.error.kind = ErrorKind::transient;
   }

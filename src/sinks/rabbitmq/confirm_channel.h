@@ -1,4 +1,5 @@
-// ConfirmChannel is the channel on which a pipeline publishes, across connections.
+// ConfirmChannel publishes a pipeline's messages on an AMQP channel with publisher confirms, and
+// reopens that channel on each new connection.
 //
 // A missing exchange or an oversized body closes a channel, and leaves the outcome of its other
 // messages unknown. So an exchange is checked before its first record is admitted. A message is
@@ -32,7 +33,7 @@ class ConfirmChannel {
 
   /// Opens the channel. `connection` must stay valid until detach().
   void attach(AmqpConnection& connection, MonoTime now);
-  /// Leaves the connection and reports every unconfirmed message for a retry.
+  /// Stops using the connection, and reports every unconfirmed message as needing a retry.
   void detach(const Error& why);
   bool is_attached() const { return connection_ != nullptr; }
 
@@ -96,8 +97,10 @@ class ConfirmChannel {
   bool renewing_ = false;
   bool retiring_ = false;
 
-  std::optional<Held> held_;  ///< A message that waits to be sent alone.
-  /// Set while a message is sent alone to test its exchange or its size.
+  /// A message whose exchange or size might make the broker close the channel. It waits here until
+  /// all earlier messages are confirmed, and is then sent alone.
+  std::optional<Held> held_;
+  /// Set while a message is in flight alone, to test that the broker accepts its exchange and size.
   std::optional<Trial> trial_;
   ExchangeCatalog exchanges_;
   std::size_t known_body_bytes_ = kAmqpFrameBytesMax;

@@ -34,8 +34,9 @@ class PartitionQueues {
  public:
   PartitionQueues(ProducerPool& pool, Partitioner partitioner, BatchPace pace);
 
-  /// Sends or queues a record; an explicit partition must exist. `topic` is the first producer's
-  /// handle, and `opaque` returns in the delivery report. On false, try again after a report.
+  /// Sends or queues a record. If the record names a partition, that partition must exist. `topic`
+  /// is the topic handle of the pool's first producer, and `opaque` comes back in the delivery
+  /// report. Returns false if the caller must try again after a delivery report.
   tl::expected<bool, ErrorHandle> add(rd_kafka_topic_t* topic, const TopicLimits& limits,
                                       const Record& record, std::uintptr_t opaque, MonoTime now);
 
@@ -53,19 +54,21 @@ class PartitionQueues {
   /// Releases an acknowledged record. A failed record is never released, and blocks its partition.
   void acknowledged(const rd_kafka_message_t& message, MonoTime now);
 
-  /// Handles a batch that was rejected as too large. Returns true for its largest record, the only
-  /// suspect, and halves the topic's batch size.
+  /// Handles the delivery report of a record whose batch was rejected as too large. Returns true
+  /// only for the batch's largest record, the one that may be too large by itself. If the batch had
+  /// several records, the topic's batch size is halved.
   bool refused_for_size(const rd_kafka_message_t& message, MonoTime now);
 
   /// The size of all queued and in-flight records, including their overhead in a batch.
   std::int64_t open_bytes() const { return queued_.bytes + in_flight_bytes_; }
   std::int64_t in_flight_bytes() const { return in_flight_bytes_; }
-  /// Whether more than one record is in flight.
+  /// Returns true if several records are in flight, so that they could be sent in smaller requests.
   bool divisible() const { return open_.records - queued_.records > 1; }
   bool unused() const { return topics_.empty(); }
   /// Returns the oldest unacknowledged batch, in time linear in the number of partitions.
   std::optional<BatchInFlight> oldest_in_flight() const;
-  /// Whether partition `count` or a higher one has records queued or in flight.
+  /// Returns true if records are queued or in flight for a partition that would not exist if the
+  /// topic had only `count` partitions.
   bool open_beyond(const rd_kafka_topic_t* topic, std::int32_t count) const;
 
   /// Returns the number of records not yet passed to librdkafka.
@@ -88,18 +91,22 @@ class PartitionQueues {
     std::int32_t topic_size = 0;
     /// The leader's broker id. A stale value only affects load balancing.
     std::int32_t leader = -1;
-    /// The partition's index among those of its leader, which determines its producer.
+    /// The partition's index among the partitions with the same leader. This index modulo the pool
+    /// size selects the producer that sends the partition's batches.
     std::optional<std::size_t> slot = {};
     std::int64_t in_flight = 0;
     std::size_t producer = 0;      ///< The producer of the batch in flight.
     Broker* counted_at = nullptr;  ///< The broker whose connection the in-flight batch occupies.
     MonoTime due_at{};
-    BatchPace::Batch batch = {};  ///< The batch in flight.
-    std::uintptr_t largest = 0;   ///< The librdkafka opaque of the largest record in flight.
+    BatchPace::Batch batch = {};  ///< The size and send time of the partition's in-flight batch.
+    /// The librdkafka opaque of the in-flight batch's largest record, which is blamed if the broker
+    /// rejects the batch as too large.
+    std::uintptr_t largest = 0;
     std::int64_t topic_batch_bytes = INT64_MAX;
     std::int64_t queued_bytes = 0;
     std::int64_t full_at_bytes = INT64_MAX;  ///< The size limit of the partition's last batch.
-    /// Until this time, the partition counts as busy and its records are batched.
+    /// Until this time, shortly after its last acknowledgement, the partition counts as busy: new
+    /// records are collected into a batch instead of being sent singly.
     MonoTime active_until{};
     std::deque<Queued> queue = {};
 
@@ -116,7 +123,8 @@ class PartitionQueues {
     std::deque<Partition*> waiting;  ///< Partitions whose next batch waits for a free connection.
     RequestMeter meter;
     MonoTime acknowledged_at{};
-    /// True if batches are stuck and the broker has acknowledged none lately.
+    /// True if a batch is overdue and this broker has acknowledged nothing lately. Its waiting
+    /// batches are then all sent at once, so that none waits behind a stuck partition.
     bool silent = false;
   };
 
@@ -164,7 +172,9 @@ class PartitionQueues {
   bool vacated_ = false;  ///< True if a connection has become free since the last send.
   std::int64_t busy_partitions_ = 0;
   MonoTime sweep_at_{};
-  Amount open_;  ///< Records queued or in flight. Like librdkafka, it counts only value bytes.
+  /// The count and size of the records that are queued or in flight. As in librdkafka's queue
+  /// limit, the size includes only the records' values.
+  Amount open_;
   Amount queued_;
   std::int64_t in_flight_bytes_ = 0;
   /// True if a partition that is still collecting records has a full batch.

@@ -27,7 +27,8 @@ class PausedPartitions {
     if (!partitions_.empty()) static_cast<void>(rd_kafka_pause_partitions(client_, list_.get()));
   }
 
-  /// Resumes the partitions. Pass `connected` if all their leaders have just answered the producer.
+  /// Resumes the partitions. Set `connected` if the producer has just heard from all their leaders,
+  /// which allows a cheaper way to wake librdkafka's broker threads.
   void resume(bool connected) {
     if (partitions_.empty()) return;
     static_cast<void>(rd_kafka_resume_partitions(client_, list_.get()));
@@ -35,8 +36,8 @@ class PausedPartitions {
     // without queue flags wakes them all and removes nothing, but it walks every partition.
     static_cast<void>(connected ? rd_kafka_flush(client_, 0)
                                 : rd_kafka_purge(client_, RD_KAFKA_PURGE_F_NON_BLOCKING));
-    // Each pause and resume leaves a marker in the partition's fetch queue, which a producer never
-    // reads, and takes longer for every marker that is there. Reading the queue frees them.
+    // librdkafka adds an entry to the partition's fetch queue on every pause and resume. A producer
+    // never reads that queue, and each leftover entry slows later calls, so drain it.
     for (const auto& [topic, number] : partitions_) {
       static_cast<void>(rd_kafka_consume(topic, number, 0));
     }

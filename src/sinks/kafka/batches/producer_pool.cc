@@ -16,20 +16,21 @@ namespace outrider {
 namespace {
 
 constexpr std::chrono::milliseconds kLookupTimeout{2'000};
-/// The pause after a metadata response that lacked a topic or some of its partitions.
+/// The delay before metadata is requested again if a topic or some of its partitions were missing.
 constexpr std::chrono::milliseconds kLookupPause{1'000};
-/// The minimum time between a producer's requests to list all topics. A topic that was not listed
-/// is sent through the first producer meanwhile.
+/// The minimum time between an additional producer's metadata requests for all topics. Until that
+/// producer has seen a topic in a response, the pool's first producer sends the topic's batches.
 constexpr std::chrono::seconds kListingPause{60};
-/// The cap on producers times partitions. Every producer keeps some kilobytes for each partition of
-/// its topics, and iterates over them all.
+/// The limit on the number of producers multiplied by the number of partitions in use. Every
+/// producer keeps some kilobytes for each partition of its topics, and iterates over them all.
 constexpr std::size_t kProducerPartitionsMax = 6'000;
 /// No producer is added for this long after one fails, as brokers may limit connections or logins.
 constexpr std::chrono::seconds kPauseAfterFailure{10};
 constexpr std::chrono::milliseconds kPoolEndWait{100};
 
 std::string cluster_of(rd_kafka_t* client) {
-  char* const id = rd_kafka_clusterid(client, 0);  // A zero timeout reads the cached id.
+  // With a zero timeout, librdkafka returns the cached cluster id without blocking.
+  char* const id = rd_kafka_clusterid(client, 0);
   if (id == nullptr) return {};
   std::string text = id;
   rd_kafka_mem_free(client, id);
@@ -68,7 +69,7 @@ ProducerPool::ProducerPool(ClientInstance& first, std::size_t most) : first_(fir
 ProducerPool::~ProducerPool() {
   if (members_.empty()) return;
   for (const auto& member : members_) {
-    // Purge synchronously, so that these producers send nothing after their successor's records.
+    // Purge synchronously, so that no old record is sent after those of a replacement producer.
     if (member != nullptr && member->instance != nullptr) member->instance->purge_all();
   }
   run_detached(
@@ -197,8 +198,9 @@ rd_kafka_t* ProducerPool::client(std::size_t number) const {
   return member == nullptr || member->instance == nullptr ? nullptr : member->instance->client();
 }
 
-// A producer gets a topic only once its metadata has all the partitions: it cannot pause an unknown
-// partition, and might split that partition's batch in two.
+// A producer may send to a topic only once its metadata has all the topic's partitions. A partition
+// is paused while a batch is passed to librdkafka, to keep the batch whole, and an unknown
+// partition cannot be paused.
 rd_kafka_topic_t* ProducerPool::topic(std::size_t number, rd_kafka_topic_t* first_handle,
                                       std::int32_t partitions) {
   if (number == 0) return first_handle;

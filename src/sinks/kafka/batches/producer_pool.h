@@ -1,9 +1,10 @@
 // ProducerPool holds the producers that send batches; number 0 is the sink's first producer.
 //
-// The others only add connections (docs/adr/0031). They are created and destroyed off the loop, and
-// serve a topic only after seeing the same cluster and partitions as the first. Idle producers are
-// kept, because brokers remember each one for a day. A producer that cannot connect is drained and
-// removed. The first producer and its topic handles must outlive the pool. Thread: loop.
+// The additional producers exist only to provide more broker connections (docs/adr/0031). They are
+// created and destroyed off the event loop, and send to a topic only after seeing the same cluster
+// and partitions as producer 0. Idle producers are kept, because brokers store state for each
+// producer id for a day. A producer that cannot connect is drained and removed. Producer 0 and its
+// topic handles must outlive the pool. Thread: loop.
 #pragma once
 
 #include <cstddef>
@@ -46,11 +47,12 @@ class ProducerPool {
   ProducerPool& operator=(const ProducerPool&) = delete;
 
   /// Creates and destroys producers to match `demand`. A failed creation returns its error and is
-  /// retried after a pause. The caller must not hold any producer's event.
+  /// retried after a pause. The caller must first release all librdkafka events from poll(),
+  /// because their producer may be destroyed.
   Result<> drive(Demand demand, const std::function<Result<Recipe>()>& recipe, MonoTime now);
   std::optional<MonoTime> deadline() const;
 
-  /// The exclusive upper bound of producer numbers, some of which may be vacant.
+  /// Returns the highest producer index plus one. Some lower indexes may have no producer.
   std::size_t numbers() const { return members_.size() + 1; }
   std::size_t most() const { return most_; }
   /// The target number of producers, which does not drop when one fails.
@@ -70,7 +72,8 @@ class ProducerPool {
   /// Purges from every producer the records that are not part of an in-flight request.
   void purge_unsent() const;
 
-  /// Returns the next event of any producer and sets `number`; null when all queues are empty.
+  /// Returns the next librdkafka event of any producer and stores that producer's index in
+  /// `number`. Returns null if no producer has an event.
   EventHandle poll(std::size_t& number);
   /// Records that an additional producer has lost a connection.
   Failure note_failure(std::size_t number, rd_kafka_resp_err_t code, MonoTime now);

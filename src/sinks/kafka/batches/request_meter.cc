@@ -11,16 +11,18 @@ using std::chrono::microseconds;
 constexpr std::chrono::milliseconds kMoment{50};
 constexpr std::chrono::seconds kPeriod{15};
 constexpr std::int64_t kConnectionRequests = 5;
-/// One producer is wanted for this many concurrent batches. That is below a connection's in-flight
+/// The target number of concurrent batches per producer. It is below a connection's in-flight
 /// limit, because the broker handles a connection's requests serially.
 constexpr std::int64_t kBatchesPerProducer = 2;
-/// The time that the loop may take to hand over the next batch. Longer waits count as queueing.
+/// The time allowed for the event loop to pass the next batch to librdkafka. If batch latency
+/// exceeds the round trip by more than this, batches are assumed to be waiting for a connection.
 constexpr microseconds kTurnTime{2'000};
-/// A broker that answers faster than this is limited by CPU, not by latency.
+/// No producers are added for a broker with a shorter round trip than this, because throughput is
+/// then limited by CPU, not by latency.
 constexpr microseconds kNearRoundTrip{500};
 constexpr std::int64_t kConnectionBatchesMax = 256;
-/// The in-flight limit exceeds a broker's measured throughput by this factor, to find spare
-/// capacity.
+/// The in-flight limit is this multiple of the batches that the broker has recently acknowledged
+/// per round trip, so that throughput can grow if the broker has spare capacity.
 constexpr double kProbeGain = 1.5;
 constexpr double kKeptEachMoment = 0.9;
 
@@ -68,8 +70,8 @@ std::int64_t RequestMeter::connection_batches() const {
   return std::min(kConnectionRequests + 1 + next, kConnectionBatchesMax);
 }
 
-// Allow a few extra in-flight batches to absorb network jitter. The more partitions there are, the
-// less latency they add.
+// The limit includes a few spare batches to absorb network jitter. Their number grows with the
+// number of busy partitions, because each spare batch then adds less latency.
 std::int64_t RequestMeter::broker_batches() const {
   const double spare = std::sqrt(static_cast<double>(std::max(load_, moment_.load)));
   return std::max<std::int64_t>(std::llround(kProbeGain * per_round_trip_ + spare),

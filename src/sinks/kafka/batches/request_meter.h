@@ -1,9 +1,11 @@
-// RequestMeter measures one broker's response time to size its batch count and producer count.
+// RequestMeter measures one broker's response time, and decides from it how many batches to keep in
+// flight and how many producers to use.
 //
 // A connection carries five requests, which the broker answers in order, so more producers help
-// when batches queue for a connection. But a batch queued inside a busy broker cannot grow, while
-// one held back here can, so a broker gets little more than it has recently answered per round trip
-// (docs/adr/0031). Thread: loop. Pure.
+// when batches queue for a connection. But a batch that waits in the relay can still take more
+// records, unlike one that waits inside a busy broker. So the in-flight limit is only a little
+// above the number of batches recently acknowledged per round trip (docs/adr/0031). Thread: loop.
+// Pure.
 #pragma once
 
 #include <chrono>
@@ -25,7 +27,7 @@ class RequestMeter {
 
   /// The round trip of the fastest recent batch, or zero if there was none.
   std::chrono::microseconds round_trip() const { return round_trip_; }
-  /// The number of batches for one connection: its in-flight limit plus a few queued ones.
+  /// Returns how many batches to give one connection: its in-flight limit plus a few to queue.
   std::int64_t connection_batches() const;
   /// Returns how many in-flight batches it takes to keep the broker busy.
   std::int64_t broker_batches() const;
@@ -34,7 +36,7 @@ class RequestMeter {
   std::size_t producers_wanted() const { return producers_; }
 
  private:
-  /// The short sampling interval, after which producers may be added.
+  /// The measurements of one short sampling interval, at whose end the producer count may rise.
   struct Moment {
     MonoTime since{};
     std::int64_t load = 0;  ///< The peak number of batches in flight or waiting.
@@ -42,7 +44,8 @@ class RequestMeter {
     std::chrono::microseconds took{};  ///< The summed latency of the acknowledged batches.
   };
 
-  /// The long sampling interval, after which the minimum round trip is measured afresh.
+  /// The fastest round trip of one long sampling interval. It replaces the round-trip estimate when
+  /// the interval ends, so that the estimate can also rise.
   struct Period {
     MonoTime since{};
     std::chrono::microseconds fastest = std::chrono::microseconds::max();

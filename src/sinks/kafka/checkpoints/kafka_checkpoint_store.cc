@@ -42,7 +42,8 @@ void KafkaCheckpointStore::leave_loop() {
 }
 
 // Starts writing a tombstone for the session marker, the record that shows the checkpoint is in
-// use. A relay that lost its producer skips this: if it was fenced, the marker is its successor's.
+// use. This is skipped if the producer has failed, because another relay may have fenced it and now
+// own the marker.
 void KafkaCheckpointStore::begin_unmarking() {
   if (unmarking_ != nullptr || !session_.marked() || !client_.usable()) return;
   if (!client_.link().connected()) return;
@@ -58,14 +59,16 @@ void KafkaCheckpointStore::begin_unmarking() {
 void KafkaCheckpointStore::open(const SlotIdentity& identity, Now now) {
   client_.set_time(now);
   pending_since_.reset();
-  if (!client_.usable()) return;  // The sink must replace the failed producer first.
+  // The store cannot open until the sink has replaced the failed producer.
+  if (!client_.usable()) return;
   if (client_.exactly_once()) {
     if (client_.transactions().busy()) {
       client_.lose(
           {ErrorKind::transient, "the stream restarted within a Kafka transaction", "", ""});
       return;
     }
-    // A producer fences its predecessors only once, when it is initialised.
+    // Reopening needs a new producer, because a producer fences older ones with the same
+    // transactional.id only once, when it is initialised.
     const std::string id = make_transactional_id(identity.system_id, identity.database,
                                                  identity.slot, client_.settings().source_name);
     if (use_.opened || id != client_.transactional_id()) {
@@ -135,7 +138,8 @@ bool KafkaCheckpointStore::settled_at(Lsn lsn) const {
 Result<> KafkaCheckpointStore::drive(bool records_in_flight) {
   if (failure_) return fail(*failure_);
   if (const KafkaClient::Loss* loss = client_.loss()) {
-    // A configuration error that ends the producer while the store opens needs an operator.
+    // Return a producer failure only if it is a configuration error that occurred while the store
+    // was opening under exactly-once delivery, since an operator must then fix it.
     const bool opening = client_.exactly_once() && use_.opened && !session_.open();
     if (!opening || loss->error.kind != ErrorKind::configuration) return {};
     return fail(session_.explained(loss->error));

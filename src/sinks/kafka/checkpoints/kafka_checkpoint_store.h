@@ -1,7 +1,8 @@
 // KafkaCheckpointStore keeps a slot's checkpoints in the position topic (docs/adr/0013 and 0015).
 //
-// Under at least once, a checkpoint is written separately, ahead of the slot. Under exactly once,
-// it is the last record of each Kafka transaction, so the store also commits those. Thread: loop.
+// With at-least-once delivery, a checkpoint is written separately from the events, before the slot
+// may advance to its LSN. With exactly-once delivery, the checkpoint is the last record of each
+// Kafka transaction, so the store also commits the transactions. Thread: loop.
 #pragma once
 
 #include <cstdint>
@@ -17,7 +18,8 @@
 
 namespace outrider {
 
-/// The librdkafka opaque that identifies checkpoint records; no event has this sequence number.
+/// The librdkafka opaque that identifies a checkpoint in a delivery report. Other records use their
+/// sequence number as the opaque, which never reaches this value.
 constexpr std::uintptr_t kCheckpointOpaque = ~std::uintptr_t{0};
 
 class KafkaCheckpointStore final : public CheckpointStore, public Transactional {
@@ -46,14 +48,14 @@ class KafkaCheckpointStore final : public CheckpointStore, public Transactional 
   void take_answer(rd_kafka_event_t* event);
   void take_report(const rd_kafka_message_t& message);
   void leave_loop();
-  /// Keeps the store's clients from waking the loop until the producer is replaced.
+  /// Stops the store's own Kafka clients from waking the event loop until the producer is replaced.
   void suspend() { session_.leave_loop(); }
   std::optional<MonoTime> pending_since() const { return pending_since_; }
   std::string trouble() const;
   std::optional<MonoTime> deadline(bool records_in_flight) const;
 
  private:
-  /// The state that is reset with the producer.
+  /// Tracks the store's use of the current producer, and is reset when that producer is replaced.
   struct ProducerUse {
     bool opened = false;
     std::uint64_t writes_in_flight = 0;

@@ -1,9 +1,10 @@
 // PositionSearch finds one slot's checkpoint among the records of the position topic.
 //
-// Records may come in any order; for each key the highest offset wins. If no record has the
-// configured source name yet, the checkpoint without a name is used, provided that it is from the
-// same PostgreSQL server. Pure. Limits: kSourceNamesMax other source names, and a bounded cache of
-// other slots' keys.
+// Records may come in any order; for each key the highest offset wins. Keys include the option
+// source.name, which tells apart servers with the same database and slot names. If no record has
+// the configured name yet, the checkpoint without a name is used, provided that it is from the same
+// PostgreSQL server. Pure. Limits: kSourceNamesMax other source names, and a bounded cache of other
+// slots' keys.
 #pragma once
 
 #include <cstddef>
@@ -28,8 +29,8 @@ class PositionSearch {
   /// `identity.system_id` is set and matches the server that wrote that checkpoint.
   PositionSearch(SlotIdentity identity, std::string source_name);
 
-  /// Examines one record of the position topic. A missing `value` is a tombstone. Fails if another
-  /// Outrider version may have used this slot.
+  /// Examines one record of the position topic. A missing `value` is a tombstone. Fails if the key
+  /// may belong to this slot but has a format version that this build does not support.
   Result<> take(std::string_view key, std::optional<std::string_view> value, std::int64_t offset);
   void clear();
 
@@ -38,12 +39,13 @@ class PositionSearch {
   bool has_own() const { return newest_.contains(source_name_); }
   bool own_is_tombstone() const { return has_own() && !newest_.at(source_name_).value; }
 
-  /// Returns the slot's checkpoint, if any. The result is valid only after take() has seen every
-  /// record that follows this source's latest one.
+  /// Returns the slot's checkpoint, if any. The result is valid only after take() has seen the
+  /// topic from the latest record for this slot and source.name to its end.
   Result<std::optional<StoredPosition>> checkpoint() const;
   /// The offset after the last record that checkpoint() depends on.
   std::int64_t end_offset() const;
-  /// Returns another source name (possibly empty) that has a checkpoint for this server and slot.
+  /// Returns a source.name other than the configured one (possibly the empty name) under which this
+  /// server and slot have a checkpoint, or nullopt if there is none.
   std::optional<std::string> other_name() const;
   /// The number of records that were not written by Outrider.
   std::uint64_t foreign_records() const { return foreign_; }

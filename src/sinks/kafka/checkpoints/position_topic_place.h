@@ -1,6 +1,6 @@
 // Lets CLI commands read and delete the checkpoints in Kafka's position topic.
 //
-// See CheckpointPlace for blocking and errors.
+// Each call connects and blocks. Errors are described in outrider/driver/checkpoint_place.h.
 #pragma once
 
 #include <memory>

@@ -33,7 +33,7 @@ Result<std::unique_ptr<PositionWriter>> PositionWriter::create(
   Record record;
   record.key = key;
   record.value = value;
-  record.timestamp_ms = 0;  // Zero makes librdkafka use the current time.
+  record.timestamp_ms = 0;  // librdkafka replaces a zero timestamp with the current time.
   const ErrorHandle failure =
       hand_over(writer->client_->client(), writer->handle_.get(), kPositionPartition, record, 0);
   if (failure != nullptr) {

@@ -20,7 +20,8 @@ namespace outrider {
 
 class PositionWriter {
  public:
-  /// Starts writing the record, or a tombstone if `value` is unset. If `loop` is null, use wait().
+  /// Starts writing the record, or a tombstone if `value` is unset. If `loop` is null, the caller
+  /// must call wait() to complete the write.
   static Result<std::unique_ptr<PositionWriter>> create(EventLoop* loop,
                                                         const ProducerSettings& settings,
                                                         std::string_view key,
@@ -47,7 +48,8 @@ class PositionWriter {
   std::optional<Error> connection_error_;
 };
 
-/// Builds the error and hint for a rejected write to the position topic. It is never `poison`.
+/// Builds the error and hint for a rejected write to the position topic. The error's kind is never
+/// `poison`, because no outbox row is at fault.
 Error position_write_error(rd_kafka_resp_err_t code, const std::string& topic);
 
 }  // namespace outrider

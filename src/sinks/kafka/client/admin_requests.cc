@@ -14,7 +14,7 @@ using AdminErrorText = std::array<char, 256>;
 AdminOptionsHandle admin_options(const AdminRequest& request, rd_kafka_admin_op_t operation) {
   AdminOptionsHandle options(rd_kafka_AdminOptions_new(request.client, operation));
   AdminErrorText reason{};
-  // This cannot fail: our timeouts of a few seconds are within the range that librdkafka accepts.
+  // Setting the timeout cannot fail: a few seconds are within the range that librdkafka accepts.
   static_cast<void>(rd_kafka_AdminOptions_set_request_timeout(
       options.get(), static_cast<int>(request.timeout.count()), reason.data(), reason.size()));
   rd_kafka_AdminOptions_set_opaque(options.get(), reinterpret_cast<void*>(request.number));

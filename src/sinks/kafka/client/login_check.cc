@@ -47,7 +47,8 @@ Result<> check_oidc_login(const LoginProperties& properties) {
                              "sasl.oauthbearer.token.endpoint.url"});
 }
 
-// Requires a keytab, which librdkafka's default kinit command needs, unless kinit is reconfigured.
+// A Kerberos login needs a keytab for librdkafka's default kinit command, unless the operator has
+// changed that command or how often it runs.
 Result<> check_kerberos_login(const LoginProperties& properties) {
   if (properties.contains("sasl.kerberos.keytab") ||
       properties.contains("sasl.kerberos.kinit.cmd") ||

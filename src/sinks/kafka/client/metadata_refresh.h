@@ -1,9 +1,9 @@
 // MetadataRefresh keeps one client's partition metadata up to date for the topics in use.
 //
 // It refreshes every topic.metadata.refresh.interval.ms, every second while a partition has no
-// leader or is denied, and every 1 to 5 s while a batch is overdue. The overdue batch's topic may
-// have been deleted or lost its ACL, which librdkafka never reports for a partition that was once
-// paused. Thread: loop.
+// leader or access to it is denied, and every 1 to 5 s while a batch is overdue. The overdue
+// batch's topic may have been deleted or lost its ACL. librdkafka never reports that for a
+// partition that was once paused, and the sink pauses partitions to form batches. Thread: loop.
 #pragma once
 
 #include <chrono>
@@ -20,8 +20,8 @@ class MetadataRefresh {
  public:
   explicit MetadataRefresh(rd_kafka_t* client);
 
-  /// Refreshes the metadata when due. Fails with a transient error if unacknowledged records have
-  /// lost their partition; the producer must then be replaced.
+  /// Refreshes the metadata when due. Fails with a transient error if a partition with
+  /// unacknowledged records is gone or no longer authorised; the producer must then be replaced.
   Result<> drive(TopicCatalog& catalog, const PartitionQueues& queues, bool connected, bool stalled,
                  MonoTime now);
   /// Returns the latest metadata response if it arrived after `time`, else null.

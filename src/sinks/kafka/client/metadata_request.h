@@ -1,7 +1,7 @@
 // Asks a broker for topic metadata without blocking the loop.
 //
-// librdkafka 2.0 has only a blocking call for this. A request must be destroyed before its client,
-// which blocks for at most the request's timeout. Thread: loop.
+// librdkafka 2.0 has only a blocking call for this. A request must be destroyed before its client.
+// Destroying the request blocks for at most its timeout. Thread: loop.
 #pragma once
 
 #include <chrono>

@@ -76,7 +76,8 @@ bool StallDiagnosis::check_due(MonoTime now) {
 }
 
 void StallDiagnosis::watch(std::optional<BatchInFlight> oldest, MonoTime now) {
-  // Start watching early, so that the broker's error is known when the batch becomes overdue.
+  // A batch is watched after one second in flight, before it counts as overdue, so that the
+  // broker's error has been captured by the time the stall is reported.
   if (oldest && now - oldest->since < kStallCheckInterval) oldest.reset();
   if (oldest == batch_) return;
   batch_ = std::move(oldest);
@@ -120,7 +121,7 @@ void StallDiagnosis::take_produce_line(std::string_view text, MonoTime now) {
   const std::string partition =
       " " + batch_->topic + " [" + std::to_string(batch_->partition) + "]";
   if (text.find(partition) == text.npos) return;
-  // This also matches "Timed out in queue", the error of a request that was sent in part.
+  // The timeout text also matches "Timed out in queue", the error of a partly sent request.
   if (text.find(rd_kafka_err2str(RD_KAFKA_RESP_ERR__TIMED_OUT)) != text.npos) ++timeouts_;
   for (const KafkaErrorRow& row : kafka_error_table()) {
     const std::string error = std::string("error: ") + rd_kafka_err2str(row.code) + " (";

@@ -52,8 +52,9 @@ class StallDiagnosis {
   /// Explains the stall, with the error name in parentheses. `metadata` may be null.
   std::string reason(const BatchInFlight& batch, const rd_kafka_metadata_t* metadata,
                      std::optional<std::int64_t> in_sync_min, MonoTime now) const;
-  /// Whether an additional producer's own connection has failed: its batch is long overdue, but
-  /// producer 0 sees a healthy partition. Called after watch(); `metadata` is recent or null.
+  /// Returns true if the stalled batch's producer seems unable to reach the leader: the batch is
+  /// long overdue, yet the pool's first producer sees a healthy partition. Always false for the
+  /// first producer's own batches. Call it after watch(); `metadata` must be recent or null.
   bool stranded(const rd_kafka_metadata_t* metadata, std::optional<std::int64_t> in_sync_min,
                 MonoTime now);
   /// Returns true if the stalled batch keeps timing out on connections that the broker accepted. A

@@ -36,8 +36,8 @@ class OidcFailures {
   /// `secrets` are masked in error messages, in case the token endpoint echoes them.
   explicit OidcFailures(std::vector<std::string> secrets);
 
-  /// Returns true if the event was an OIDC failure, which is then re-reported and must not be
-  /// logged.
+  /// Returns true if the event is an OIDC failure. The caller must not log such an event, because
+  /// the failure is classified and raised again as a new librdkafka error event.
   bool take(rd_kafka_t* client, rd_kafka_event_t* event);
 
   /// Converts the token endpoint's response to an Error. `status` is <= 0 without an HTTP response.

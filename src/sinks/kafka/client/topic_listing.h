@@ -1,8 +1,8 @@
 // TopicListing holds all topics that one client may see, from a single metadata request.
 //
 // librdkafka sends a request for each new topic handle unless the topic is cached, and a listing
-// fills that cache. The listing expires after five minutes. It must be destroyed before its client,
-// which blocks for at most kListingTimeout. Thread: loop.
+// fills that cache. The listing expires after five minutes, and must be destroyed before its
+// client. Destroying the listing blocks for at most kListingTimeout. Thread: loop.
 #pragma once
 
 #include <chrono>

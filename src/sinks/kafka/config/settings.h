@@ -46,7 +46,7 @@ struct KafkaConfig {
       properties;
   OauthConfig oauth;
   bool aws_iam = false;
-  /// If empty, the region comes from the first broker's host name or the environment.
+  /// The AWS region for MSK IAM. If empty, the first broker's host name or the environment sets it.
   std::string aws_region;
   std::string aws_profile;  ///< If no profile is set, the standard AWS credential sources are used.
   TopicConfig topics;

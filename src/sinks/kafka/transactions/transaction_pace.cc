@@ -10,11 +10,12 @@ using std::chrono::milliseconds;
 using stream_rate::kDenseCommitInterval;
 
 constexpr microseconds kShortestPause{100};
-/// A transaction stays open for at least 1/N of the previous commit's duration, to take in the
-/// events that queued up during that commit.
+/// A transaction stays open for at least the previous commit's duration divided by this number, so
+/// that it includes the events that queued up during that commit.
 constexpr int kCatchUpsInEnding = 16;
 constexpr int kBacklogEndings = 6;
-/// A backlog is over after this long without a record being sent or acknowledged.
+/// After this long without a record being sent or acknowledged, the relay is assumed to have caught
+/// up with its backlog, and stops extending the open transaction.
 constexpr milliseconds kBacklogOver{150};
 
 }  // namespace

@@ -35,7 +35,8 @@ class TransactionPace {
   /// Records the commit of a transaction that stopped taking records at `ending_at`.
   void committed(MonoTime ending_at, MonoTime now);
 
-  /// Forgets the last commit's duration after a failed transaction, so that the next one is short.
+  /// Forgets the last commit's duration after a transaction fails. That duration extends how long a
+  /// transaction stays open, so the next transaction will be short.
   void lost() { ending_took_ = {}; }
 
   /// Whether the transaction that got its first record at `begun` should end now.
