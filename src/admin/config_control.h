@@ -1,8 +1,9 @@
-// ConfigControl: the process's configuration as the commands and the status see it.
+// ConfigControl: the interface through which admin commands reload and inspect the configuration.
 //
-// Through it `outrider reload` is requested and followed, and the status learns whether the file
-// differs from what runs. Settings are named and never shown, since a value may be a secret. The
-// daemon implements it (daemon/reloader.h). Thread: loop; nothing blocks.
+// `outrider reload` uses it to request a reload and follow its progress, and `outrider status` to
+// learn whether the file differs from the running settings. Reports name settings but omit their
+// values, which may be secrets. The daemon implements it (daemon/reloader.h). Thread: loop; nothing
+// blocks.
 #pragma once
 
 #include <cstdint>
@@ -24,7 +25,8 @@ struct ReloadedPipeline {
   State state = State::not_ready;
   std::string reason = {};
   std::optional<Error> failure = {};
-  /// Whether the pipeline confirmed all it sent; unset if the reload stopped no running pipeline.
+  /// True if the pipeline confirmed everything it had sent before the reload stopped it. Unset if
+  /// the reload did not stop a running pipeline.
   std::optional<bool> clean_stop = {};
 };
 
@@ -56,7 +58,7 @@ class ConfigControl {
   virtual ~ConfigControl() = default;
 
   /// Queues a reload; reloads run one at a time. If the caller releases the report, a queued reload
-  /// is dropped, but a running one continues. Errors: this process cannot reload.
+  /// is dropped, but a running one continues. Fails if this process cannot reload.
   virtual Result<std::shared_ptr<const ReloadReport>> request_reload(
       std::vector<std::string> restart) = 0;
 

@@ -1,7 +1,8 @@
-// EventAnswer: what became of one event, as `trace`, `tail` and the status page tell it.
+// EventAnswer: the delivery state of one event, as shown by `trace`, `tail` and the status page.
 //
-// The relay makes answers from its memory, and `outrider trace` makes more from the tables and from
-// Kafka. The JSON form is a contract with scripts. An answer never holds a key or a payload.
+// The relay builds answers from its in-memory list of recent events; `outrider trace` also builds
+// them from the database tables and from Kafka. Scripts rely on the JSON form, so it must stay
+// compatible. An answer never holds a key or a payload.
 #pragma once
 
 #include <cstdint>
@@ -20,7 +21,7 @@ inline constexpr char kDeadLetter[] = "dead_letter";
 inline constexpr char kUnknown[] = "unknown";
 }  // namespace event_state
 
-/// An empty field does not apply or is unknown, and is left out of the JSON.
+/// One event's delivery state. Unknown or inapplicable fields are empty and omitted from the JSON.
 struct EventAnswer {
   std::string id;
   std::string state;
@@ -32,7 +33,7 @@ struct EventAnswer {
   std::string topic;
   std::string time;
   std::string behind;   ///< The id of an earlier event that this event waits for.
-  std::string cause;    ///< What holds up the pipeline, or the error of a dead letter.
+  std::string cause;    ///< Why the pipeline is blocked, or why the event became a dead letter.
   std::string command;  ///< The command that the user should run next.
   std::string source;   ///< Where the event was found: "relay", "dead_letters", "table" or "kafka".
   std::optional<std::int64_t> partition;

@@ -154,7 +154,8 @@ void append_pipeline_trace(JsonWriter& json, const SupervisedPipeline& supervise
   std::vector<RecentEvent> found = journal->find(id);
   found.resize(std::min(found.size(), kAnswerEventsMax));
   for (const RecentEvent& event : found) {
-    // A standby reports only deliveries: the active relay may have delivered the rest since.
+    // A standby relay reports only the events that it delivered. Its other entries may be stale,
+    // because the active relay may have delivered those events since.
     if (standby && event.stage != EventStage::delivered) continue;
     EventAnswer answer = answer_of(event);
     answer.source = "relay";

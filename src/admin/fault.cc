@@ -21,7 +21,7 @@ using FaultState = PipelineFault::State;
 
 constexpr char kReconnects[] = "; the relay reconnects by itself";
 
-/// Remedies by Kafka error code. A report of stalled delivery has a code but no hint.
+/// Remedies by Kafka error code, for errors that carry no hint, such as a stalled delivery.
 constexpr std::pair<std::string_view, const char*> kStallRemedies[] = {
     {"NOT_ENOUGH_REPLICAS", "bring the partition's replicas back"},
     {"LEADER_NOT_AVAILABLE", "start the brokers that hold this partition"},
@@ -80,7 +80,7 @@ void judge_waiting_events(PipelineFault& fault, const FaultFacts& facts) {
         "max_slot_wal_keep_size now";
   } else {
     fault.safety = "Waiting events are safe in PostgreSQL";
-    // A backlog of zero is not shown, since the measurement may predate the waiting event.
+    // Omit a WAL backlog of zero: it may have been measured before the waiting event was written.
     if (slot->backlog_bytes() > 0) {
       fault.safety += fmt::format(" ({} of WAL)", bytes_words(slot->backlog_bytes()));
     }
@@ -122,7 +122,7 @@ PipelineFault stop_fault(const Error& error, const FaultFacts& facts) {
   const bool invalidated = error.code == "55000" && mentions(error.message, "was invalidated");
   if (fault.events == EventSafety::may_be_missing &&
       (invalidated || error.code.starts_with("SLOT_"))) {
-    // Cut the WAL positions from the cause; they remain in the detail.
+    // Keep the summary in `cause` short by removing the WAL positions; `detail` still has them.
     fault.cause = fault.cause.substr(0, fault.cause.find("; "));
     fault.remedy = fmt::format(
         "{}set delivery.on_slot_lost: recreate for one start, {}, then resend the missed rows with "
@@ -260,8 +260,8 @@ std::string fault_message(const PipelineFault& fault, WallTime now) {
   std::string when = stopped ? "STOPPED" : "NOT READY";
   if (fault.state == FaultState::dead_letters) when = "ready, but with dead letters";
   if (fault.since) {
-    // Give a stopped pipeline a time, not a duration: its message is also read after the process
-    // exits.
+    // Show when a pipeline stopped, not for how long: the message is also read after the process
+    // has exited, when a duration would be stale.
     when += stopped ? " since " + utc_words(*fault.since)
                     : " for " + duration_words(to_seconds(now - *fault.since));
   }

@@ -1,8 +1,9 @@
-// Tells what is wrong with a pipeline: the cause, since when, whether events are safe, what to do.
+// Diagnoses a pipeline's fault: its cause, start time and remedy, and whether events are safe.
 //
-// Several parts of a pipeline often complain of one outage, so the cause nearest to the root is
-// chosen. Events are called safe only while the relay can see what holds them. No text has an
-// event's key or payload, because the status page shows them all. Pure; any thread.
+// Several components often report the same outage, so the error closest to the root cause is
+// chosen. Events are reported as safe only while the relay can check the slot or table that holds
+// them. The texts appear on the status page, so none contains an event's key or payload.
+// Pure; any thread.
 #pragma once
 
 #include <cstdint>
@@ -22,7 +23,7 @@ struct FaultFacts {
   SinkKind sink = kDefaultSink;
   std::string slot;  ///< The replication slot's name; empty in polling mode.
   std::optional<SlotHealth> slot_health;
-  bool has_streamed = false;  ///< The slot or polled table has passed the start-up checks.
+  bool has_streamed = false;  ///< True once the slot or polled table passed the start-up checks.
 
   bool ready = false;
   bool paused = false;

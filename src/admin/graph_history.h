@@ -1,8 +1,9 @@
 // GraphHistory: the last minutes of a pipeline's rate, latency and lag, for the status page.
 //
-// The relay keeps them so that the graphs are already drawn when somebody opens the page. Samples
-// come about once a second, but never wake the loop, so each point carries its own time.
-// Thread: loop. Limits: kSpan, and the number of points that the caller allows.
+// The relay stores this history so that the graphs are already filled when the page opens. Samples
+// are taken about once a second, but the event loop is never woken just for that, so the intervals
+// vary and each point has a timestamp. Thread: loop. Limits: kSpan of history, and the number of
+// points that the caller allows.
 #pragma once
 
 #include <chrono>

@@ -1,8 +1,9 @@
-// The job of `outrider reload`, and the JSON of its result and of the file's status.
+// Reports a reload's progress and result to `outrider reload`, and writes the configuration file's
+// status as JSON.
 //
-// The job only reports: it says once a second what the reload waits for, and answers when that is
-// done. The fields are documented in docs/reference/control-protocol.md. Thread: loop. The server
-// outlives the job.
+// The job does not perform the reload. Once a second it tells the client what the reload is waiting
+// for, and at the end it sends the result. docs/reference/control-protocol.md documents the fields.
+// Thread: loop. The control server must outlive the job.
 #pragma once
 
 #include <cstdint>

@@ -1,8 +1,8 @@
 // The job of `outrider restart`: waits for the pipelines to start, and reports their states.
 //
 // The job replies when each pipeline is ready or has failed again, or after kRestartWait. The
-// restarts continue without the job. Thread: loop. The server must outlive the job, and so must
-// each target that the job has not been told to forget.
+// restarts continue even if the job ends. Thread: loop. The control server must outlive the job,
+// and so must each pipeline's ControlTarget, unless it is first removed from the job.
 #pragma once
 
 #include <chrono>

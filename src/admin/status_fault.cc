@@ -11,7 +11,8 @@
 namespace outrider {
 namespace {
 
-/// How long a dead letter in a topic is reported. The relay cannot see whether it was resolved.
+/// How long the status reports a dead letter that went to a topic. The report must expire because
+/// the relay cannot see whether such a dead letter was resolved.
 constexpr std::chrono::hours kUncountedLetterAge{1};
 
 std::optional<FaultFacts::DeadLetters> dead_letter_facts(const Pipeline& pipeline, Now now) {
@@ -26,7 +27,8 @@ std::optional<FaultFacts::DeadLetters> dead_letter_facts(const Pipeline& pipelin
   letters.topic = pipeline.config().dead_letters.topic;
   letters.since = counted ? summary->oldest : recent.front().when;
   if (!uncounted) letters.count = summary->letters;
-  // A discard names no event, so it shows only in the counts by reason.
+  // Find the newest dead letter that may still be stored. The relay is not told which events an
+  // operator discards, so skip those whose failure reason is no longer in the table's counts.
   const auto last = std::ranges::find_if(recent, [&](const RecentTroubles::Letter& each) {
     const auto same = [&each](const auto& count) { return count.first == to_string(each.reason); };
     return !each.delivered && (uncounted || summary->by_reason.empty() ||
@@ -48,7 +50,8 @@ std::string database_complaint(const Pipeline& pipeline) {
 }
 
 void add_complaints(FaultFacts& facts, const Pipeline& pipeline) {
-  // Ignore the health of a slot that is ahead of this relay: it may have been replaced.
+  // Ignore the slot's health if its confirmed LSN is beyond what this relay has flushed: the slot
+  // may have been recreated, and then says nothing about the waiting events.
   const std::optional<SlotHealth>& slot = pipeline.slot_health();
   const Lsn flushed = pipeline.at_server(pipeline.relay().tracker().flushed_lsn());
   if (slot && slot->confirmed_lsn <= flushed) facts.slot_health = slot;
@@ -94,7 +97,7 @@ FaultFacts fault_facts(const SupervisedPipeline& supervised, Now now) {
 }  // namespace
 
 std::string unready_cause(const SupervisedPipeline& supervised) {
-  // The cause and the remedy contain no time, so a zero `Now` will do.
+  // A dummy time suffices, because the fault's cause and remedy do not depend on the clock.
   const FaultFacts facts = fault_facts(supervised, Now{});
   const std::optional<PipelineFault> fault = facts.ready ? std::nullopt : explain_fault(facts);
   return fault ? fault->cause + ". To do: " + fault->remedy : std::string();

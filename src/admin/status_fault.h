@@ -1,6 +1,7 @@
 // Adds a running pipeline's current fault to its status JSON.
 //
-// Gathers the facts that admin/fault.h puts into words. Owns nothing. Thread: loop.
+// Collects the pipeline's state, from which admin/fault.h builds the diagnosis. Owns nothing.
+// Thread: loop.
 #pragma once
 
 #include "outrider/base/json.h"

@@ -1,7 +1,7 @@
-// The problems of single outbox tables, as the status and /readyz show them.
+// Formats the problems of individual outbox tables for the status JSON and for /readyz.
 //
-// A pipeline may have thousands of tables with the same fault, so both give the count and only the
-// first few. Pure. Thread: any.
+// A pipeline may have thousands of tables with the same fault, so both outputs give the total count
+// and list only the first few problems. Pure. Thread: any.
 #pragma once
 
 #include <cstddef>

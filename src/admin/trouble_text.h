@@ -1,8 +1,8 @@
 // Extracts the parts that an operator needs from a component's error text.
 //
-// Sinks and sources report an error as one text, which may quote librdkafka, libpq or libcurl. Only
-// wording depends on what is found here: a text that is not recognised is shown as it is. Pure; any
-// thread.
+// Sinks and sources report an error as one string, which may quote librdkafka, libpq or libcurl.
+// The parsing affects only how messages are worded, and an unrecognised error is shown unchanged.
+// Pure; any thread.
 #pragma once
 
 #include <string>
@@ -19,7 +19,7 @@ struct TroubleParts {
 
 TroubleParts split_trouble(std::string_view text);
 
-/// Returns a summary like "127.0.0.1:9092: connection refused"; empty if it is no network error.
+/// Summarises a network error, as in "127.0.0.1:9092: connection refused"; empty for other errors.
 std::string network_failure_in(std::string_view text);
 
 inline bool mentions(std::string_view text, std::string_view words) {

@@ -11,8 +11,9 @@
 
 namespace {
 
-// mimalloc 3 keeps freed pages for a second, so each buffer that libpq outgrows on the way to a
-// huge row would still be resident at its peak. MIMALLOC_PURGE_DELAY takes precedence.
+// Makes mimalloc release freed pages sooner. Version 3 keeps them for a second, so all the buffers
+// that libpq outgrows while reading a huge row would add to peak memory use. The environment
+// variable MIMALLOC_PURGE_DELAY overrides this default.
 [[gnu::constructor]] void shorten_purge_delay() {
   constexpr long kPurgeDelayMs = 10;
   mi_option_set_default(mi_option_purge_delay, kPurgeDelayMs);

@@ -202,8 +202,9 @@ Result<CredentialSource> choose_source(const std::string& configured) {
   if (has_any(profile, {"aws_access_key_id", "role_arn", "credential_process"})) {
     return profile_source(profiles.get(), profile, name);
   }
-  // A profile with only a region falls through to the next credential source. Fail instead if the
-  // configuration names it, or it is missing or uses SSO, to avoid using the wrong identity.
+  // A profile without credentials, such as one with only a region, normally falls through to the
+  // next source. That could pick the wrong identity, so fail if Outrider's configuration names the
+  // profile, if AWS_PROFILE names a missing profile, or if the profile uses SSO.
   if (!configured.empty() || (profile == nullptr && !named.empty()) ||
       has_any(profile, {"sso_session", "sso_start_url", "login_session"})) {
     return fail(
@@ -265,7 +266,7 @@ void fetch_aws_credentials(const std::string& profile,
   auto* const context = new SharedRequest(request);
   const int started =
       aws_credentials_provider_get_credentials(source->provider.get(), take_credentials, context);
-  // A provider that fails to start may or may not have run the callback.
+  // If the fetch failed to start, run the callback here, unless aws-c-auth has already done so.
   if (started != AWS_OP_SUCCESS && !request->answered) {
     take_credentials(nullptr, aws_last_error(), context);
   }

@@ -7,7 +7,7 @@
 // RAPIDJSON_SSE2 stays off: in 1.1.0 it accepts the raw bytes 0x1A to 0x1F in strings.
 #define RAPIDJSON_ASSERT(x) \
   OUTRIDER_CHECK(x, "JSON calls are out of order or brackets do not match")
-// RapidJSON's member iterator class has ambiguous comparisons in C++20.
+// Use plain pointers: RapidJSON's member iterator class has ambiguous comparisons in C++20.
 #define RAPIDJSON_NOMEMBERITERATORCLASS
 #include <fmt/core.h>
 #include <rapidjson/document.h>
@@ -99,7 +99,7 @@ class Events {
   bool hide_root_;
   std::string_view key_;
   int entered_ = 0;
-  /// The nesting depth inside an array or object that the handler receives whole.
+  /// The nesting depth inside an array or object that is passed to the handler as raw text.
   int skipped_ = 0;
   std::size_t skipped_from_ = 0;
 };
@@ -170,7 +170,7 @@ namespace {
 const char* syntax_error(const rapidjson::ParseResult& result, std::size_t at, bool at_end) {
   using namespace rapidjson;
   switch (result.Code()) {
-    case kParseErrorNone:  // RapidJSON takes a zero byte for the end of the input.
+    case kParseErrorNone:  // RapidJSON reports success if a NUL byte follows the object.
     case kParseErrorDocumentRootNotSingular:
       return "bytes follow the object";
     case kParseErrorObjectMissName:

@@ -20,8 +20,9 @@ Result<std::unique_ptr<SqlSession>> open_admin_session(const std::string& connin
                                                        const std::string& application_name,
                                                        const std::string& dsn_name);
 
-/// For a command that connects by itself: returns `dsn`, with a password added if one had to be
-/// asked for. Any other failure to connect is left for that command to report.
+/// Returns `dsn` for a command that opens its own connection. If a test connection needs a
+/// password, prompts for it and adds it. Other connection errors are left for the command to
+/// report.
 Result<std::string> with_prompted_password(const std::string& dsn);
 
 }  // namespace outrider

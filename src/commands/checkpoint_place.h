@@ -1,7 +1,8 @@
-// Gives commands access to a pipeline's checkpoint, in Kafka's position topic or in the table.
+// Gives CLI commands access to a pipeline's checkpoint, the relay's copy of the slot's position,
+// which is stored in a Kafka topic or in the checkpoint table.
 //
-// Each call connects and blocks, so it is not for the relay. Errors: `transient` if the store does
-// not answer, else `configuration` or `fatal`, with a hint.
+// Each access connects and blocks, so the relay must not use this. Errors: `transient` if the store
+// does not answer, else `configuration` or `fatal`, with a hint.
 #pragma once
 
 #include <memory>

@@ -15,7 +15,7 @@ class Notice {
  public:
   explicit Notice(std::string_view prefix) : prefix_(prefix) {}
 
-  /// Adds a paragraph that begins with `topic`.
+  /// Adds a paragraph of the form "topic: words".
   void say(std::string_view topic, std::string_view words) {
     text_ += '\n';
     wrap(fmt::format("{}: {}", topic, words));
@@ -92,7 +92,8 @@ std::string init_reminder(const Neighbours& before, const Neighbours& after,
                           const PipelineConfig& pipeline) {
   Notice notice("");
   Advice subscribers = subscriber_advice(after, pipeline);
-  // Print the advice again if init made partitions, which the first notice could not name.
+  // Repeat the SQL for subscribers if init created partitions, since the notice printed before the
+  // changes could not list them.
   if (after.publishes_partitions && after.subscriber_sql.size() > before.subscriber_sql.size()) {
     notice.advise("Subscribers", subscribers, "With the new partitions, run on each subscriber");
   } else if (!subscribers.problem.empty()) {

@@ -19,7 +19,7 @@ namespace {
 
 std::string quoted_yaml(const std::string& text) { return quote_doubling(text, '\''); }
 
-/// Converts --slot, --publication and --table to --set overrides, so they are validated alike.
+/// Converts --slot, --publication and --table to --set overrides, to reuse the validation of --set.
 std::vector<std::string> sets_of(const InitFlags& flags) {
   const std::string pipeline = "pipelines." + (flags.pipeline.empty() ? "0" : flags.pipeline);
   std::vector<std::string> sets;
@@ -87,7 +87,7 @@ ConninfoParameters server_of(const ConninfoParameters& all) {
   return server;
 }
 
-/// The databases that the pipelines' source.dsn name.
+/// The servers and databases that appear in the source.dsn of any pipeline.
 struct SourceDatabases {
   std::vector<ConninfoParameters> parameters;  ///< Each pipeline's parsed source.dsn.
   std::set<ConninfoParameters> servers;
@@ -119,7 +119,8 @@ Result<std::vector<InitTarget>> all_pipelines(const Config& config, const InitFl
   OUTRIDER_TRY(const SourceDatabases sources, source_databases(config));
   OUTRIDER_TRY(const std::string admin_conninfo, resolve_conninfo({flags.dsn}));
   OUTRIDER_TRY(const ConninfoParameters admin, parse_conninfo(admin_conninfo, "--dsn"));
-  // --upgrade and --only may also target a consumer's database, or that of dead_letters.dsn.
+  // With --upgrade or --only, --dsn may name a database that no pipeline reads, such as a
+  // consumer's or the dead-letter database. It is then used unchanged.
   const bool elsewhere = (flags.upgrade || !flags.only.empty()) && admin.contains("dbname") &&
                          !sources.names.contains(only_keys(admin, {"dbname"}));
   const bool one_server = sources.servers.size() == 1;
@@ -157,7 +158,8 @@ Result<std::vector<InitTarget>> all_pipelines(const Config& config, const InitFl
 
 Result<> check_same_database(SqlSession& session, const PipelineConfig& pipeline,
                              const std::string& connected) {
-  // Skip the check if source.dsn cannot be resolved: an administrator may lack its variables.
+  // Skip the database comparison if source.dsn cannot be resolved: the administrator may not have
+  // the environment variables that it refers to.
   const std::string wanted = source_parameters(pipeline).value_or(ConninfoParameters())["dbname"];
   if (wanted.empty() || wanted == connected) return {};
   // Accept a database name that the server does not know: it may be a pooler's alias.

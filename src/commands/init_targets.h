@@ -1,8 +1,8 @@
-// Which pipelines `outrider init` prepares, and in which database each.
+// Selects the pipelines that `outrider init` prepares, and the database to connect to for each.
 //
-// With one pipeline, --dsn is used as it is. With several it only says who logs in, and where: each
-// pipeline gets the database of its own source.dsn, so that no slot is created in another's.
-// Nothing here opens a connection. Errors are `configuration`.
+// With one pipeline, --dsn is used unchanged. With several, it supplies only the login and the
+// server: each pipeline's database comes from its own source.dsn, so that no slot is created in the
+// wrong database. Nothing here opens a connection. Errors are of kind `configuration`.
 #pragma once
 
 #include <string>
@@ -34,8 +34,8 @@ Result<PipelineConfig> choose_pipeline(LoadRequest request, const InitFlags& fla
 /// Returns the pipelines to prepare, at least one, each with its connection string.
 Result<std::vector<InitTarget>> init_targets(const Config& config, const InitFlags& flags);
 
-/// Fails if init would prepare another database than the relay's, or create a lower-case twin of a
-/// table whose name was typed without the quotes that it needs.
+/// Fails if init is connected to a different database than the relay uses, or if it would create a
+/// lower-case duplicate of an existing table because the name was typed without double quotes.
 Result<> check_intended_target(SqlSession& session, const PipelineConfig& pipeline,
                                const ServerFacts& facts);
 

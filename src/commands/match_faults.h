@@ -1,7 +1,7 @@
-// What is wrong with the tables that match a pattern of outbox.tables.
+// Finds faults in the tables that match a pattern in outbox.tables.
 //
-// Such a fault does not keep the relay from starting, so doctor, check-config and take-over name it
-// instead. Pure.
+// The relay starts despite such faults, so the commands doctor, check-config and take-over report
+// them. Pure.
 #pragma once
 
 #include <string>
@@ -13,7 +13,8 @@
 
 namespace outrider {
 
-/// Returns at most one fault per table, with its remedy; none with polling, which has other rules.
+/// Returns at most one fault per table, with its remedy. Returns none in polling mode, where tables
+/// have different requirements.
 std::vector<Error> match_faults(const PipelineConfig& pipeline, const ServerFacts& facts,
                                 Plugin plugin);
 

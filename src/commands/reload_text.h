@@ -1,4 +1,4 @@
-// The result of `outrider reload`, and what `outrider status` says of the file, as text for people.
+// Formats a reload's result, and the configuration file's state in `outrider status`, for display.
 //
 // Pure functions of the relay's JSON (docs/reference/control-protocol.md).
 #pragma once

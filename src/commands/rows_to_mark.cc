@@ -90,7 +90,8 @@ Result<std::int64_t> RowsToMark::copy_letters() {
   }
 }
 
-// An undecodable row's dead letter has no id, so all rows of its transaction stay unmarked.
+// The dead letter of an undecodable row has no event id to match, so no row of its transaction is
+// marked as processed.
 Result<RowsToMark::Letters> RowsToMark::leave_dead_letters() {
   Letters letters;
   OUTRIDER_TRY(letters.stored, copy_letters());

@@ -1,8 +1,9 @@
 // RowsToMark: the rows that `outrider change-over --to polling` may mark as processed.
 //
-// They were there at the point of the change-over, are known to be published (published_rows.h),
-// and are no dead letters. All others are left to the relays that poll. The rows are remembered in
-// temporary tables of the session, which outlives this object. Blocks. Errors: the server's.
+// A row qualifies if it existed at the change-over, is known to be published (published_rows.h),
+// and is not a dead letter. The polling relays handle all other rows. Candidates are stored in
+// temporary tables of the SQL session, which must outlive this object. Calls block, and pass on
+// PostgreSQL's errors.
 #pragma once
 
 #include <cstdint>
@@ -30,8 +31,8 @@ class RowsToMark {
 
   struct Unknown {
     std::int64_t rows = 0;
-    /// Whether the user must decide, because the rows not known to be published may be most of a
-    /// table, not just those written before the first relay ran.
+    /// True if the user must decide what happens to the rows not known to be published, because
+    /// they may be most of a table, not just the rows written before the first relay ran.
     bool need_a_decision = false;
   };
 
@@ -40,8 +41,8 @@ class RowsToMark {
   /// Records the rows that are unprocessed in this exported snapshot as candidates for being marked
   /// as processed.
   Result<> remember(const std::string& snapshot);
-  /// These keep rows from being marked as processed: dead letters, and rows not known to be
-  /// published. Call them once the WAL is published up to the snapshot.
+  /// The next two functions exclude dead letters, and rows not known to be published, from being
+  /// marked as processed. Call them once the WAL is published up to the snapshot.
   Result<Letters> leave_dead_letters();
   Result<Unknown> leave_unknown(const Coverage& coverage);
   /// Marks the recorded rows that were not excluded as processed, and returns their number.

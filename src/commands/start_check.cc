@@ -30,8 +30,8 @@ Result<std::unique_ptr<SqlSession>> open_for_check(const SecretText& dsn, bool r
       {.application_name = "outrider_check", .replication = replication, .dsn_name = name});
 }
 
-/// Fails if the slot has a backlog but the publication is missing. The relay would create the
-/// publication and then stop at the first older row of any table.
+/// Fails if the slot has a backlog but the publication is missing. The relay would create it and
+/// then stop, because pgoutput fails on a change to any table that predates the publication.
 Result<> check_publication_in_time(const ServerFacts& facts, const SourceConfig& source) {
   if (facts.publication || !facts.slot || facts.slot->plugin != "pgoutput" ||
       facts.slot->confirmed_flush_lsn >= facts.slot->server_wal_end) {

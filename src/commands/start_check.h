@@ -1,7 +1,8 @@
-// Whether a pipeline would start against its database, by the rules that `run` applies.
+// Checks whether a pipeline could start against its database, by the rules of `outrider run`.
 //
-// Only reads. Blocks; for commands. Errors: those that `run` would meet, where `transient` means
-// that it would wait, or that the database did not answer.
+// The checks are read-only and block, so they are for CLI commands only. They return the errors
+// that `run` would get; `transient` means that `run` would wait, or that the database did not
+// answer.
 #pragma once
 
 #include <string>
@@ -18,7 +19,7 @@ namespace outrider {
 /// about the tables that match a pattern.
 Result<std::vector<std::string>> check_start(const PipelineConfig& config);
 
-/// Whether the tables that exist have the time column and the partitions that the clean-up needs.
+/// Fails if an existing outbox table lacks the time column or partitions that the clean-up needs.
 Result<> check_cleanup_suits_tables(SqlSession& session, const PipelineConfig& config);
 
 /// Checks the dead-letter table in dead_letters.dsn or source.dsn, if the pipeline needs one.

@@ -204,7 +204,8 @@ Result<std::string> starter_config_text(LoadedConfig loaded, const InitFlags& fl
   fill("pipelines[0].name", pipeline.name, pipeline_name_for(admin.database));
   fill("pipelines[0].source.dsn", pipeline.source.dsn.raw,
        relay_dsn(parameters, admin, flags.role.empty() ? admin.user : flags.role));
-  // With another sink, --bootstrap-servers adds a second sink, which load_config_text() refuses.
+  // If --bootstrap-servers is given with a non-Kafka sink, add the Kafka settings anyway, so that
+  // load_config_text() reports the conflict.
   if (pipeline.sink() == SinkKind::kafka || !flags.bootstrap_servers.empty()) {
     fill("pipelines[0].kafka.bootstrap_servers", pipeline.kafka.bootstrap_servers.raw,
          flags.bootstrap_servers.empty() ? "localhost:9092" : flags.bootstrap_servers);

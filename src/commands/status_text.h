@@ -10,10 +10,12 @@
 
 namespace outrider {
 
-/// `file_flag`, such as "-c FILE", is shown beside each remedy that names a command.
+/// Formats the status JSON for display. `file_flag`, such as "-c FILE", is shown beside each remedy
+/// that names a command.
 std::string status_text(const JsonDom& status, const std::string& file_flag = {});
 
-/// Returns the text that replaces the status after an exit on an error (daemon/exit_note.h).
+/// Formats the report that a relay leaves when it exits with an error (daemon/exit_note.h).
+/// `outrider status` shows it in place of the live status.
 std::string exit_note_text(const JsonDom& note);
 
 /// Returns a one-line summary of a pipeline from the status JSON.

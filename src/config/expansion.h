@@ -1,8 +1,9 @@
 // Expands ${env:NAME} and ${file:/path} in options that are not secrets, at load time.
 //
-// Any other "${" is plain text, since topics and SQL use it too. But ${NAME} in capitals looks like
-// an unexpanded variable and is refused, unless the option has placeholders. "$${" before any of
-// these is a literal "${". Errors are `configuration`. Limit: kExpandedBytesMax for one option.
+// Any other "${" is plain text, since topic names and SQL use it too. But an upper-case ${NAME}
+// looks like an unexpanded variable and is refused, unless the option has placeholders of its own.
+// Doubling the "$" makes any of these three forms literal. Errors are of kind `configuration`. The
+// references of one option may expand to at most kExpandedBytesMax bytes.
 #pragma once
 
 #include <cstddef>

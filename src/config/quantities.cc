@@ -65,8 +65,8 @@ std::optional<std::int64_t> scaled(std::string_view number, std::int64_t factor)
   return value;
 }
 
-/// Parses a number without a unit, including Helm's 1e+06. A decimal point needs an exponent,
-/// because 1.000 may mean 1000.
+/// Parses a number without a unit, including the form 1e+06 that Helm writes. A decimal point is
+/// accepted only with an exponent, because "1.000" means 1000 in some locales.
 std::optional<std::int64_t> bare_number(std::string_view text) {
   const bool negative = text.starts_with('-');
   text.remove_prefix(negative ? 1 : 0);

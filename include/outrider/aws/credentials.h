@@ -1,9 +1,8 @@
 // AWS credentials from the usual sources, shared by the whole process.
 //
-// They are fetched and renewed in the background, so no call here waits. The first source that is
-// configured is the only one asked: a failure never leads to another identity. Errors name the
-// source and never a secret; they are transient if they come from a credentials service. Thread:
-// any.
+// They are fetched and renewed in the background, so no call here blocks. Only the first configured
+// source is queried, so a failure never falls back to another AWS identity. Errors name the source
+// but contain no secret; errors from a credentials service are transient. Thread: any.
 #pragma once
 
 #include <chrono>

@@ -1,6 +1,6 @@
-// The tokens of IAM logins to Amazon MSK and RDS: URLs presigned by Signature Version 4.
+// Creates IAM authentication tokens for Amazon MSK and RDS, which are URLs presigned with SigV4.
 //
-// Signing is local and does not wait. A token is a secret, and no error shows one. Thread: any.
+// Signing is local and does not block. Tokens are secrets and never appear in errors. Thread: any.
 #pragma once
 
 #include <string>

@@ -1,9 +1,8 @@
-// GrowingTimeout: a timeout that doubles each time it expires, for requests that cannot get
-// smaller.
+// GrowingTimeout: a timeout that doubles each time it expires, for requests that cannot be split.
 //
-// On a slow link a large message would otherwise be cut off at the same point for ever. Pure. The
-// timeout grows to at most kFactorMax times the configured value, and resets kRemembered after the
-// last expiry.
+// With a fixed timeout, a large message on a slow link would time out on every retry. The timeout
+// grows to at most kFactorMax times the configured value, and resets once it has not expired for
+// the duration kRemembered. Pure.
 #pragma once
 
 #include <algorithm>
@@ -23,7 +22,7 @@ class GrowingTimeout {
     return configured * factor_at(begun);
   }
 
-  /// Doubles the timeout. Requests that were in flight together count once.
+  /// Doubles the timeout after a request timed out. Concurrent requests double it only once.
   void expired(MonoTime begun, MonoTime now) {
     if (begun < expired_at_) return;
     factor_ = std::min(2 * factor_at(begun), kFactorMax);

@@ -1,8 +1,8 @@
-// JSON over RapidJSON: SAX for hot paths, a DOM for the rest, and a writer.
+// JSON support built on RapidJSON: a SAX parser for hot paths, a DOM for other uses, and a writer.
 //
-// Parsing is strict (RFC 8259), except that bytes which are not UTF-8 pass through: an SQL_ASCII
-// database may hold them. The input is never changed. Thread: any. Limit: kJsonDepthMax. What is
-// added to RapidJSON, and why: docs/adr/0008-rapidjson.md.
+// Parsing is strict (RFC 8259), except that invalid UTF-8 passes through, because an SQL_ASCII
+// database may hold it. The input is never changed. Nesting is limited to kJsonDepthMax.
+// docs/adr/0008-rapidjson.md explains the additions to RapidJSON. Thread: any.
 #pragma once
 
 #include <cstddef>
@@ -16,14 +16,15 @@
 
 namespace outrider {
 
-/// The nesting limit of a DOM, and of each array or object that a JsonHandler receives whole.
+/// The maximum nesting depth of a DOM, and of an array or object that is passed to a JsonHandler as
+/// raw text.
 inline constexpr int kJsonDepthMax = 32;
 
 enum class JsonKind : std::uint8_t { null, boolean, number, string, array, object };
 
 struct JsonValue {
   JsonKind kind = JsonKind::null;
-  /// Strings are unescaped, null is empty, and other values are verbatim from the input.
+  /// The value's text: unescaped for a string, empty for null, and otherwise as in the input.
   std::string_view text;
 
   bool is_nested() const { return kind == JsonKind::array || kind == JsonKind::object; }
@@ -34,8 +35,8 @@ class JsonHandler {
  public:
   virtual ~JsonHandler() = default;
 
-  /// Called when an array or object begins. Return true to receive its contents and then leave(),
-  /// or false to receive it validated and whole in value().
+  /// Called when an array or object begins. Return true to get a callback per item and then
+  /// leave(), or false to get its validated raw text in a single value() call.
   virtual bool enter(std::string_view /*key*/, JsonKind /*kind*/) { return false; }
   /// value() and leave() return false to end the parse with an error.
   virtual bool value(std::string_view key, const JsonValue& value) = 0;
@@ -56,7 +57,7 @@ class JsonHandler {
 
 struct JsonError {
   std::string why;
-  std::size_t at = 0;  ///< Offset in the input.
+  std::size_t at = 0;  ///< The byte offset of the error in the input.
 };
 
 /// Copies `text` into `scratch` and parses it there as one JSON object. The string views passed to
@@ -72,8 +73,8 @@ class JsonDom {
 
   JsonKind kind() const;
   bool is_true() const;
-  /// The text of a string, boolean or number. Of numbers, only 64-bit integers keep their exact
-  /// text.
+  /// Returns a string, boolean or number as text. A number that is not a 64-bit integer may differ
+  /// from its text in the input.
   std::string text() const;
   std::optional<std::uint64_t> as_uint64() const;
 
@@ -89,13 +90,14 @@ class JsonDom {
   std::shared_ptr<const void> value_;  ///< A rapidjson::Value; null for a missing member.
 };
 
-/// How strings are escaped. Characters below U+0020 always are.
+/// Options for escaping JSON strings. Characters below U+0020 are always escaped.
 struct JsonEscapes {
   /// The characters that get a short escape such as \n instead of \u00xx.
   std::string_view short_forms = "\"\\\n\t";
-  /// For terminals: escape DEL and C1, and write U+FFFD for each byte that is not UTF-8.
+  /// If true, makes text safe for terminals: DEL and the C1 control characters are escaped, and
+  /// each invalid UTF-8 byte becomes U+FFFD.
   bool sanitize = true;
-  bool line_separators = false;  ///< Escape U+2028 and U+2029.
+  bool line_separators = false;  ///< If true, U+2028 and U+2029 are escaped too.
 };
 
 void append_json_escaped(std::string& out, std::string_view text, const JsonEscapes& escapes = {});

@@ -1,8 +1,8 @@
-// Large buffers: keeps a huge row from being resident more than twice, and gives its memory back.
+// Helpers that keep at most two copies of a huge row in memory, and release that memory promptly.
 //
-// Pages are returned to the kernel directly, because an allocator keeps freed memory for a while
-// and a buffer that is still allocated keeps all of it. Nothing here acts on a buffer below
-// kLargeBytes, so ordinary rows pay one comparison. Thread: any. No errors.
+// Pages are returned directly to the kernel, because the allocator holds on to freed memory for a
+// while and cannot release any part of a buffer that is still allocated. Buffers below kLargeBytes
+// are left alone, so ordinary rows cost only a size comparison. Thread: any. No errors.
 #pragma once
 
 #include <cstddef>
@@ -27,8 +27,8 @@ std::string move_to_string(std::string_view from);
 /// Frees a scratch buffer that has grown large.
 void release_if_large(std::string& buffer);
 
-/// Makes room to append `text` with escapes. Growing later would copy the buffer, while pages that
-/// are never written cost nothing.
+/// If `text` is large, reserves enough of `buffer` to append it in escaped form. Growing later
+/// would copy the buffer, whereas reserved pages use no memory until they are written.
 void reserve_if_large(std::string& buffer, std::string_view text);
 
 }  // namespace outrider

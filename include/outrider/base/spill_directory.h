@@ -1,4 +1,4 @@
-// Where temporary files go that may be too large for memory.
+// Chooses the directory for temporary files that may be too large to fit in memory.
 #pragma once
 
 #include <cstdlib>

@@ -1,6 +1,7 @@
-// UTF-8 over utfcpp, as RFC 3629 has it: no overlong forms, no surrogates, nothing over U+10FFFF.
+// UTF-8 helpers built on utfcpp. As RFC 3629 requires, overlong forms, surrogates and code points
+// above U+10FFFF count as invalid.
 //
-// Pure. Any bytes are valid input.
+// The functions are pure and safe to call on arbitrary bytes.
 #pragma once
 
 #include <cstddef>

@@ -1,4 +1,4 @@
-// The version of this build, as cmake/version.cmake derives it. Link outrider_version.
+// The version of this build, from cmake/version.cmake. Users must link the target outrider_version.
 #pragma once
 
 namespace outrider {

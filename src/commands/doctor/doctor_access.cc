@@ -47,7 +47,7 @@ Outcome check_grants(const DoctorInput& in) {
   const bool relay_needs_them = !running_privileges(in.pipeline).empty();
   std::vector<Error> faults;
   for (const TableUse& table : in.more.tables) {
-    // Skip tables that only match a pattern: doctor's check 47 reports their missing grants.
+    // Skip tables found only by a pattern: doctor_matches.cc reports their missing grants.
     if (relay_needs_them && !in.server.rule.lists(table.name)) continue;
     if (std::optional<Error> fault = missing_grant(in, table, needed)) faults.push_back(*fault);
   }
@@ -56,7 +56,7 @@ Outcome check_grants(const DoctorInput& in) {
   if (faults.empty()) return passed(fmt::format("the role has {}", join(needed, ", ")));
   Outcome outcome = failed(faults, "outrider init --apply grants on all tables at once");
   if (!relay_needs_them) {
-    // Only warn: earlier releases granted no SELECT for streaming, and those set-ups must pass.
+    // Only warn: streaming works without SELECT, and set-ups from earlier releases lack that grant.
     outcome.verdict = Verdict::warn;
     outcome.found += ": events are relayed, but verify and republish fail";
   }

@@ -1,4 +1,4 @@
-// Check 69: the checkpoint table of a pipeline that does not send to Kafka.
+// Doctor's check 69: validates the checkpoint table, which pipelines with a non-Kafka sink use.
 #include <array>
 #include <utility>
 
@@ -23,8 +23,9 @@ Result<std::optional<StoredPosition>> ask_checkpoint_table(const DoctorInput& in
   return read_checkpoint(*session, doctors_slot(in), in.pipeline.source.name);
 }
 
-/// Compares the stored checkpoint with the slot. A slot ahead of its checkpoint counts as lost,
-/// because doctor read the slot first and no relay confirms past its checkpoint.
+/// Compares the slot with the checkpoint, the relay's stored copy of the slot's position. If the
+/// slot is ahead, events may be lost. A running relay cannot cause that result, because it never
+/// confirms past its checkpoint and doctor read the slot first.
 Outcome compare_with_slot(const DoctorInput& in, const StoredPosition& stored) {
   const bool recreates = in.pipeline.delivery.on_slot_lost == OnSlotLost::recreate;
   const auto lost = [&](std::string found, std::string note) {

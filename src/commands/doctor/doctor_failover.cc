@@ -1,7 +1,7 @@
 // Checks 34 and 36: whether the standbys hold a copy of the slot that a failover can use.
 //
-// PostgreSQL copies failover slots, and Patroni copies the ordinary slots that it is told of.
-// Patroni's configuration cannot be read through SQL, so the copies are the evidence.
+// PostgreSQL synchronises failover slots, and Patroni copies the ordinary slots listed in its
+// configuration. SQL cannot read that configuration, so the checks look for the copies themselves.
 #include <algorithm>
 #include <utility>
 

@@ -1,8 +1,8 @@
 // The check that no two outboxes can send the same id to one topic.
 //
-// A consumer that deduplicates by id would drop one of the two events. Only ids that are numbers
-// are suspect, and not if the tables draw them from one sequence. The tables are those that were
-// found in the database, and those of the pipelines that doctor has looked at before. Pure.
+// A consumer that deduplicates by id would drop one of the two events. Only numeric ids are assumed
+// to collide, unless the tables share a sequence. The check covers this pipeline's existing tables
+// and those of the pipelines that doctor has already checked. Pure.
 #pragma once
 
 #include <string>

@@ -1,4 +1,4 @@
-// Check 47: the tables that match a pattern of outbox.tables.
+// Doctor's check 47: whether the tables that match a pattern in outbox.tables can be relayed.
 #include <fmt/format.h>
 
 #include <algorithm>
@@ -45,7 +45,8 @@ std::vector<std::string> patterns_without_match(const DoctorInput& in) {
 
 Outcome check_matches(const DoctorInput& in) {
   if (!in.server.rule.has_patterns()) return skipped("outbox.tables has no pattern");
-  // Ignore the publication if the slot has a foreign plugin, which uses none until the take-over.
+  // Ignore the publication if the relay cannot read the slot's output plugin: such a slot uses no
+  // publication until `outrider take-over` converts it.
   ServerFacts facts = in.server;
   if (facts.slot && has_foreign_plugin(*facts.slot)) facts.publication.reset();
   const Plugin plugin = slot_plugin(in) == "wal2json" ? Plugin::wal2json : Plugin::pgoutput;

@@ -1,4 +1,5 @@
-// Checks 55 to 57: subscribers and backups of the databases that hold the pipeline's tables.
+// Doctor's checks 55 to 57: whether the pipeline's database objects could break logical replication
+// subscribers or backups, and whether published tables lack a replica identity.
 #include <fmt/core.h>
 
 #include <array>

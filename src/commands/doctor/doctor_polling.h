@@ -1,4 +1,4 @@
-// Reads whether the outbox tables can be polled, with the statements and rules of the relay.
+// Checks whether the outbox tables can be polled, using the same queries and rules as the relay.
 //
 // Blocks, and changes nothing. What is wrong with a table goes into DoctorInput::polling_fault and
 // polling_warnings; an error is returned only if the tables cannot be listed.

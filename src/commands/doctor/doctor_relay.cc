@@ -48,7 +48,8 @@ Outcome running_relay(const DoctorInput& in) {
   const RelayFacts& relay = in.relay;
   if (in.control_socket.empty()) return skipped("not asked: control.socket is not set (check 2)");
   if (relay.error) {
-    // A relay that refuses this client may be healthy, so only warn. A silent relay is a failure.
+    // Only warn if the relay refuses this client, since it may be healthy. Fail if it never
+    // replies.
     return {relay.error->kind == ErrorKind::fatal ? Verdict::fail : Verdict::warn,
             relay.error->message,
             {FixKind::none, "", relay.error->hint}};

@@ -1,4 +1,5 @@
-// Check 37: whether the server has decoded transactions on disk for this slot, and what helps.
+// Doctor's check 37: reports whether logical decoding for this slot has spilled transactions to
+// disk, and suggests a remedy.
 #include <fmt/format.h>
 
 #include <string>

@@ -40,7 +40,7 @@ ReportLines differences_of_file(const ConnectorSource& connector) {
       lines.push_back(key.key + ": " + key.note);
   }
   for (const std::string& notice : connector.last().notices) {
-    // Omit notices that advise running this command.
+    // Omit notices that recommend `outrider take-over`, since the user is already running it.
     if (notice.find("take-over") == std::string::npos) lines.push_back(notice);
   }
   lines.emplace_back(
@@ -48,7 +48,8 @@ ReportLines differences_of_file(const ConnectorSource& connector) {
   return lines;
 }
 
-/// Whether logical messages become records. Debezium's router needs a transform to decode them.
+/// Returns true if the pipeline relays messages from pg_logical_emit_message(). With Debezium's
+/// router, it does so only if a transform is configured to decode them.
 bool relays_messages(const PipelineConfig& pipeline) {
   return pipeline.route.router == RouterKind::debezium
              ? decodes_messages(pipeline.debezium.properties)
@@ -180,7 +181,8 @@ Result<> take_over_command(const LoadRequest& request, const ConnectorSource* co
   OUTRIDER_TRY(check_relay_will_start(std::move(input), plan, flags));
   print_part("Steps", steps_of(plan));
   if (!flags.apply && !flags.prepare) {
-    // A connector that was stopped for a change of its publication must stay stopped.
+    // Tell the user to leave an inactive connector stopped, unless it must still advance the slot:
+    // it may have been stopped so that its publication could be changed.
     const bool is_stopped = !plan.needs_point && facts.server.slot && !facts.server.slot->active;
     std::printf("nothing was changed: leave the connector %s, and add --apply\n",
                 is_stopped ? "stopped" : "running");

@@ -1,8 +1,8 @@
-// `outrider take-over`: makes a connector's slot one that the relay reads, without losing an event.
+// `outrider take-over`: hands a Debezium connector's slot over to the relay without losing events.
 //
-// First it reports what will differ, and refuses if the relay could not start afterwards. Only
-// --prepare and --apply change anything. It never starts or stops the connector: it says when to.
-// Blocks; it may be killed at any moment and run again.
+// The command first reports how the relay will differ from the connector, and refuses if the relay
+// could not start afterwards. Only --prepare and --apply change anything. It never starts or stops
+// the connector, but tells the user when to. It blocks, and may be killed at any moment and rerun.
 #pragma once
 
 #include <cstdint>
@@ -20,7 +20,7 @@ struct TakeOverFlags {
   std::string pipeline;  ///< The pipeline's name; required if there are several.
   std::string dsn;       ///< The connection for creating the publication; empty means source.dsn.
   std::string new_slot;  ///< A name for the converted slot; empty keeps the old name.
-  bool prepare = false;  ///< Exit as soon as it is safe to stop the connector.
+  bool prepare = false;  ///< If true, exit as soon as it is safe to stop the connector.
   bool apply = false;
   std::vector<int> ignored_checks;  ///< The numbers of doctor's checks to ignore.
   std::int64_t lock_timeout_ms = 500;

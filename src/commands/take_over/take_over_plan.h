@@ -1,8 +1,8 @@
-// What `outrider take-over` has to do with a slot, judged from the catalogue.
+// Plans the steps of `outrider take-over` for a slot, from the state of the system catalogues.
 //
-// A slot's plugin cannot be changed and a slot cannot be renamed, so it is copied to a spare slot
-// and from there back to its own name. Which of the two exist says how far an earlier run came.
-// Pure. Each error is a refusal before anything was changed.
+// PostgreSQL can neither change a slot's plugin nor rename a slot, so the slot is copied to a spare
+// name and then back to its own. The progress of an interrupted run is inferred from which of the
+// two slots exist. Planning is pure, so an error here means that nothing was changed.
 #pragma once
 
 #include <optional>

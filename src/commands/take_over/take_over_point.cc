@@ -27,7 +27,9 @@ struct PublicationState {
   std::string version;
   std::string comment;
   bool may_comment = false;
-  bool passed = false;  ///< The slot's catalog_xmin is past the publication's last change.
+  /// True if the slot's catalog_xmin is past the publication's last change, so that pgoutput can
+  /// already decode the slot.
+  bool passed = false;
 };
 
 Result<PublicationState> publication_state(TakeOverSession& session) {
@@ -101,7 +103,7 @@ Result<> wait_for_long_writers(TakeOverSession& session, const TakeOverPlan& pla
 
 Result<> create_publication(TakeOverSession& session, const TakeOverPlan& plan) {
   const std::int64_t patience = session.flags().lock_timeout_ms;
-  // Statements that are sent together are one transaction.
+  // One multi-statement query runs as one transaction, so SET LOCAL and LOCK need no BEGIN.
   std::string sql = "SET LOCAL lock_timeout = " + std::to_string(patience) + "; ";
   if (!plan.tables.empty()) {
     // Lock only the tables that still exist: one may have been dropped since the plan was made.
@@ -163,8 +165,8 @@ Result<SafePoint> find_safe_point(TakeOverSession& session, const TakeOverPlan& 
   if (!point) {
     return fail(ErrorKind::fatal, "the server named no position", "report this as a bug");
   }
-  // Store the safe LSN in the publication's comment. That commit also writes WAL, so an idle
-  // connector's heartbeats can confirm a later position.
+  // Store the LSN from which pgoutput can decode in the publication's comment, for later runs. That
+  // commit also writes WAL, so an idle connector's heartbeats can confirm a later position.
   if (state.may_comment && (state.comment.empty() || state.comment.starts_with(kPointNote))) {
     OUTRIDER_TRY(session.admin().query("COMMENT ON PUBLICATION " +
                                        quote_always(session.source().publication) + " IS " +

@@ -1,10 +1,10 @@
 // The safe point: the WAL position from which pgoutput can read a slot that was made with another
 // plugin.
 //
-// pgoutput reads each change with the publication as it was when the change was written. So a
-// transaction that wrote anything before the publication existed must be behind the slot, however
-// late it commits. The point is kept in the publication's comment, for a run that follows after the
-// connector was stopped. Blocks until those transactions have ended.
+// pgoutput decodes each change with the publication as it was when the change was written. So the
+// slot must advance past every transaction that wrote before the publication existed, however late
+// it commits. Finding the position blocks until those transactions have ended. It is stored in the
+// publication's comment, so that a later run can reuse it after the connector has stopped.
 #pragma once
 
 #include <string>
@@ -15,7 +15,7 @@
 namespace outrider {
 
 struct SafePoint {
-  Lsn lsn;  ///< The position from which pgoutput can decode; invalid if any will do.
+  Lsn lsn;  ///< The LSN from which pgoutput can decode; invalid if it can decode the whole slot.
   /// A hash of the publication's state. `lsn` holds only while the publication is unchanged.
   std::string version;
 };

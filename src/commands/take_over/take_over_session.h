@@ -1,7 +1,8 @@
-// TakeOverSession: the connections of `outrider take-over`, and its way of waiting.
+// TakeOverSession: the database connections, progress output and timeout of `outrider take-over`.
 //
-// Slots are handled through source.dsn, the publication through --dsn if there is one. While it
-// lives, no other take-over of the same slot runs. Blocks; thread: the command's own.
+// Slots are managed through source.dsn, and the publication through --dsn if given. An open session
+// holds an advisory lock that excludes other take-overs of the same slot. Calls block the command's
+// thread.
 #pragma once
 
 #include <chrono>

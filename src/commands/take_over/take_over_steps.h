@@ -1,7 +1,7 @@
-// The steps of `outrider take-over` that change something.
+// The steps of `outrider take-over` that modify the slot or the publication.
 //
-// At every moment some slot holds all that the connector has not confirmed, and each step can be
-// repeated, so the process may be killed anywhere. Blocks while it waits for the connector.
+// The process may be killed at any point: every step is idempotent, and the slot or its copy always
+// retains the WAL that the connector has not confirmed. Blocks while waiting for the connector.
 #pragma once
 
 #include "commands/take_over/take_over_session.h"
