@@ -91,7 +91,7 @@ class FramingMapper final : public RecordMapper {
   std::string value_;
 };
 
-/// Templates without placeholders are validated at startup.
+/// Validates the `version` and `message_indexes` options at startup, if they have no placeholders.
 Result<> check_constants(const FramingMapper::Names& names, const SchemaRegistryConfig& config) {
   std::string unused;
   if (names.version.is_constant()) OUTRIDER_TRY(check_version(config.version));

@@ -1,7 +1,7 @@
 // Builds the requests and parses the replies of Confluent's REST API for schema ids.
 //
-// Pure. Errors are as in route/schema_ids.h and always have a code. Only the reason for an
-// incompatibility is quoted, because other replies may echo a schema or a credential.
+// Pure. Errors are as in route/schema_ids.h and always have a code. An error quotes the registry's
+// message only for an incompatible schema, because other replies may echo a schema or a credential.
 #pragma once
 
 #include <cstddef>

@@ -17,7 +17,7 @@ namespace outrider {
 
 class RowTemplate {
  public:
-  /// `option` is the name to use in error messages.
+  /// Parses a template. `option` is the configuration option's name, for error messages.
   static Result<RowTemplate> parse(std::string option, std::string_view text);
 
   bool is_constant() const { return parts_.size() == 1; }

@@ -8,8 +8,8 @@ namespace {
 
 constexpr std::chrono::milliseconds kRetryFirst{100};
 constexpr unsigned kRetryDoublingsMax = 5;
-/// A rejection is cached long enough to avoid a request per row, and expires before an operator can
-/// fix the subject and retry the dead letters.
+/// How long the registry's rejection of a schema is cached: long enough to avoid a request per row,
+/// but short enough to expire before an operator fixes the subject and retries the dead letters.
 constexpr std::chrono::seconds kRefusalMemory{1};
 constexpr std::chrono::seconds kSlowReply{2};
 
@@ -75,7 +75,8 @@ void SchemaRegistry::ask(SchemaQuestion question) {
 }
 
 Error SchemaRegistry::pending(const Entry& entry) const {
-  // An empty error leaves the last failure's message in place, which is more informative.
+  // Return an error without a message, so that the last failed request, which is more informative,
+  // remains the reported reason for the wait.
   if (entry.failures > 0 || now_ - call_->begun_at() < kSlowReply) return {};
   return {ErrorKind::transient, "the schema registry has not answered yet", {}, {}};
 }

@@ -1,9 +1,9 @@
 // SchemaRegistry caches schema ids and runs at most one request at a time.
 //
 // A cache miss starts a request on another thread. A failed request is retried only while the id is
-// still asked for, and cached ids survive an outage. Drive it before the mapper in each turn.
-// Thread: loop. Errors: route/schema_ids.h. Limits: a schema has at most kSchemaBytesMax; beyond
-// kEntriesMax or kCacheBytesMax the cache is cleared.
+// still asked for, and cached ids survive an outage. Call drive() in each event loop iteration,
+// before mapping rows. Thread: loop. Errors: route/schema_ids.h. Limits: a schema has at most
+// kSchemaBytesMax; beyond kEntriesMax or kCacheBytesMax the cache is cleared.
 #pragma once
 
 #include <chrono>
@@ -33,7 +33,7 @@ class SchemaRegistry final : public SchemaIds {
     std::function<Result<RegistryTransport>()> connect;
     /// If true, schemas are looked up instead of registered, and an unknown schema gets id 0.
     bool read_only = false;
-    /// If true, a row waits for its schema to be registered; otherwise the row is poison.
+    /// If true, a row waits until its schema is registered; otherwise the row fails permanently.
     bool waits_for_schemas = true;
     std::chrono::milliseconds latest_ttl{60'000};
   };

@@ -9,11 +9,12 @@ namespace {
 
 constexpr std::chrono::milliseconds kTopicFirst{1'000};
 constexpr std::chrono::milliseconds kTopicMax{30'000};
-/// How long rows of a failed topic or route become dead letters without a send attempt.
+/// After a topic or route fails, its rows are dead-lettered for this long without a send attempt.
 constexpr std::chrono::milliseconds kTopicMemory{10'000};
 /// The most topic and route errors to cache. Evicting one only costs another send attempt.
 constexpr std::size_t kDestinationFaultsMax = 4'096;
-/// How often a row rechecks the limit on parked keys, since releasing a key does not wake the loop.
+/// How often a row that waits at the dead_letters.parked_keys_max limit is retried. It has to poll,
+/// because releasing a parked key does not wake the event loop.
 constexpr std::chrono::milliseconds kParkedPoll{100};
 
 }  // namespace
@@ -62,7 +63,8 @@ FailurePolicy::Decision FailurePolicy::on_destination_fault(DestinationFault& fa
       break;
   }
   if (!breaker_.allows(now)) {
-    // Retry the row when the rate limit ends, because the topic may have recovered by then.
+    // Resend the row once the dead-letter rate limit lets it proceed, because the topic may have
+    // recovered by then.
     fault.retry_at = std::min(fault.retry_at, breaker_.next(now));
   }
   return to_dead_letters(key, fault.error, can_release, now);
@@ -108,7 +110,8 @@ void FailurePolicy::destination_works(const Record& record) {
 }
 
 void FailurePolicy::park(std::string_view key, const RowPlace& row) {
-  // Keep the key's lowest position: a resumed snapshot may deliver the same row at a lower one.
+  // A key is parked (blocked) from the lowest position at which it failed, because a resumed
+  // snapshot may deliver the same row again at a lower position.
   RowPlace& first = parked_.try_emplace(std::string(key), row).first->second;
   first = std::min(first, row);
 }

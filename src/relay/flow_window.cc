@@ -9,8 +9,8 @@ namespace {
 
 constexpr auto kSmallestWindow = static_cast<std::uint64_t>(LimitConfig::kBytesFirst);
 constexpr auto kLargestWindow = static_cast<std::uint64_t>(LimitConfig::kBytesCap);
-/// The window holds four round trips of data: two because reading resumes only when it is half
-/// empty, doubled because one batch fills while the previous one is in flight.
+/// The in-flight window holds four round trips of data. It needs two because reading resumes only
+/// when it is half empty, and twice that because one batch fills while another is in flight.
 constexpr double kRoundTripsInWindow = 4;
 constexpr std::chrono::seconds kUnusedFor{5};
 

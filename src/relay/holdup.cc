@@ -12,7 +12,7 @@ bool Holdup::hold(std::uint64_t sequence, const MappedRow& row, const std::strin
   row_waits_ = true;
   why_ = why;
   const OutboxEvent& event = row.event;
-  // The status page shows this text, so it must not have the event's key.
+  // Leave out the event's key, which must not be exposed: this text appears on the status page.
   event_ = event.event_id.empty() ? std::string()
                                   : fmt::format("; the first event that waits is {} (type {})",
                                                 quote_escaping(event.event_id, '"'),

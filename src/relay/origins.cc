@@ -25,8 +25,8 @@ void describe_time(WallTime time, const OriginPart& part) {
   part(std::to_string(time.time_since_epoch().count()));
 }
 
-/// Adds the row's content to the deduplication id. Rows are renumbered when the set of outbox
-/// tables changes, so a position alone is ambiguous.
+/// Adds the row's content to the deduplication id. Commit LSN and row index alone are ambiguous,
+/// because the indexes within a transaction shift when the set of outbox tables changes.
 void describe_content(const PendingChange& row, const OriginPart& part) {
   if (row.undecodable) {
     part("undecodable");

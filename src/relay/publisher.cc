@@ -16,9 +16,9 @@ namespace {
 using Sent = PoisonIsolator::Sent;
 
 constexpr std::chrono::milliseconds kLetterTopicPause{1'000};
-/// Rows are renumbered when the set of outbox tables changes, so two dead letters can share
-/// position and commit time. Shifting the time keeps the store from dropping the second as a
-/// duplicate.
+/// The step added to a dead letter's commit time if another has the same position and time, so that
+/// the store does not drop it as a duplicate. Such collisions occur because row indexes within a
+/// transaction shift when the set of outbox tables changes.
 constexpr std::chrono::microseconds kLetterShift{1};
 
 bool is_retry(std::uint64_t sequence) { return (sequence & DeadLetterRetry::kSequenceBit) != 0; }
@@ -92,12 +92,12 @@ Result<bool> Publisher::offer(const OutgoingRow& row, Now now) {
     tracker_.take_row(0, AckTracker::Place::dead_letters, {0, now.mono});
     tracker_.acknowledge(row.sequence);
     ++counters_.known_rows;
-    // Clear the row's journal entry, which may still show it as waiting.
+    // Clear the row's entry in the recent-events journal, which may still show it as waiting.
     note_row(ports_.journal, row, EventStage::none, now);
     return true;
   }
   if (row.fault != nullptr && row.fault->kind == ErrorKind::transient) {
-    // The mapper is waiting for a look-up, whose result wakes the loop.
+    // The row waits for a schema registry look-up. No timer is needed: the result wakes the loop.
     return row.fault->message.empty() ? false : hold(row, now.mono, describe(*row.fault));
   }
   if (policy_.follows_parked(row.mapped.event.aggregate_id, row.place)) {
@@ -160,7 +160,7 @@ ProduceResult Publisher::produce(const Record& record, const OutgoingRow& row, b
 }
 
 /// Returns the topic, partitioning and send time to track for an in-flight record. `topic` equals
-/// the record's topic, but must have a stable address.
+/// the record's topic, but needs a stable address, because the metrics cache topics by address.
 AckTracker::HandOver Publisher::hand_over(const Record& record, std::string_view topic, Now now) {
   AckTracker::HandOver with{traffic_.topic_number(topic), now.mono};
   if (record.partition) {
@@ -173,7 +173,8 @@ AckTracker::HandOver Publisher::hand_over(const Record& record, std::string_view
   return with;
 }
 
-/// Ignores a commit point that the sink already got, as happens in a replay after a reconnect.
+/// Ignores a position that the sink was already told it may commit. Positions repeat when the WAL
+/// is replayed after a reconnect.
 void Publisher::mark(const ResumePoint& point, bool whole, Now now) {
   if (transactions_ == nullptr || point.lsn < producer_.marked.lsn ||
       (point.lsn == producer_.marked.lsn && point.partial_rows <= producer_.marked.partial_rows)) {
@@ -188,7 +189,8 @@ void Publisher::mark(const ResumePoint& point, bool whole, Now now) {
 
 bool Publisher::hold(const OutgoingRow& row, MonoTime until, const std::string& why) {
   held_until_ = until;
-  // Forget the topic and route rejections of later rows: the cause may be fixed during the wait.
+  // Forget that later rows were rejected for their topic or route, so that they are sent again: the
+  // cause may be fixed while this row waits.
   refusals_.forget_destination_verdicts();
   if (holdup_.hold(row.sequence, row.mapped, why)) {
     ports_.observer.on_rows_held(holdup_.describe());
@@ -212,12 +214,13 @@ std::string Publisher::trouble() const {
   if (holdup_.active()) {
     return holdup_.describe();
   }
-  // Warn only if several keys are parked: one key's dead letters, however many, block no other key.
+  // Report consecutive dead letters only if several keys are parked (blocked). The dead letters of
+  // a single key, however many, do not affect other keys.
   return parked_keys() > 1 ? streak_.describe(counters_.acknowledged) : std::string();
 }
 
-/// Releasing a parked key retries its dead letters, which must wait until the stream has passed the
-/// rows of all stored dead letters.
+/// True if an operator can unblock parked keys now. That resends their dead letters, which is
+/// allowed only once the flushed LSN is past the rows of all stored dead letters.
 bool Publisher::can_release_keys() const { return known_letters_.passed(tracker_.flushed_lsn()); }
 
 Result<bool> Publisher::poisoned(const OutgoingRow& row, DeadLetterReason reason,
@@ -289,9 +292,10 @@ Result<bool> Publisher::dead_letter(const OutgoingRow& row, DeadLetterReason rea
   const bool topic_fault =
       reason == DeadLetterReason::topic_missing || reason == DeadLetterReason::not_authorised;
   letter.attempts = follower || topic_fault ? 0 : 1;
-  // A row of an already parked key joins that key's dead letters, even if the policy has changed.
+  // A row of a parked (blocked) key is filed under that key even if the policy no longer parks.
   if ((policy_.parks_keys() || follower) && !event.aggregate_id.empty()) {
-    // Wait for in-flight rows: if one of this key is rejected, it must be the first dead letter.
+    // Before parking (blocking) the key, wait for the rows in flight. If the broker rejects an
+    // earlier row of this key, that row must become the key's first dead letter.
     if (!follower && !producer_.isolator.quiet()) {
       return false;
     }
@@ -425,7 +429,7 @@ Result<> Publisher::refused(Refused refused, Now now) {
     return {};
   }
   if (how == Sent::as_dead_letter && refused.error.kind == ErrorKind::configuration) {
-    // The row will be replayed, and then waits before its dead letter is sent again.
+    // Remember the error, so that the replayed row pauses before its dead letter is sent again.
     letter_topic_refusal_ = std::move(refused.error);
     return {};
   }
@@ -471,8 +475,8 @@ void Publisher::stream_joined(const Recovery::Joined& joined, Now now) {
     policy_.release_all();
   }
   for (const ParkedKey& parked : ports_.letter_writer->parked_keys()) {
-    // A position beyond the WAL's end is from another WAL history, as after a restore, so treat it
-    // as older than all current rows.
+    // A key parked at an LSN beyond the WAL's end comes from another WAL history, as after a
+    // restore. Treat its dead letter as older than all current rows, so that the key stays parked.
     const bool ahead = end.is_valid() && parked.first.commit_lsn >= end;
     policy_.restore_parked(parked.key, ahead ? RowPlace{} : parked.first);
   }
@@ -492,7 +496,8 @@ void Publisher::poll_store(Now now) {
   }
 }
 
-/// Continues loading stored dead letters, unless a retry is using the reader's one fetch at a time.
+/// Continues loading stored dead letters. The reader runs one fetch at a time, so loading pauses
+/// while a dead-letter retry is using it.
 void Publisher::read_known_letters(Now now) {
   if (ports_.letter_reader != nullptr && !retry_.reading()) {
     known_letters_.drive(*ports_.letter_reader, tracker_.flushed_lsn(), now);
@@ -517,24 +522,24 @@ bool Publisher::has_letter(const OutgoingRow& row) const {
   }
 }
 
-/// Dead-letter retries wait until the stream has passed the rows of all dead letters, or a row
-/// would be resent after its dead letter is removed. They also must not overtake rows that are
-/// replayed after a sink restart, unless a blocked row may be waiting for the retry.
+/// True if dead letters may be retried now. The flushed LSN must be past the rows of all dead
+/// letters, or a replay would resend a row after its dead letter is removed. Retries also must not
+/// overtake rows replayed after a sink restart, unless a blocked row may be waiting for the retry.
 bool Publisher::retry_may_begin() const {
   const bool rewound = tracker_.lost_records() > 0 && !holdup_.row_waits();
   return recovery_.ready() && !rewound && recovery_.vouches_for_flushed() &&
          known_letters_.passed(tracker_.flushed_lsn());
 }
 
-/// Under exactly once, a dead-letter retry is sent only between source transactions. A transaction
-/// that was interrupted by a reconnect counts as open, because its rows keep a Kafka transaction
-/// open.
+/// True if a dead-letter retry must wait for the open PostgreSQL transaction to end, as
+/// exactly-once mode requires. A transaction that was interrupted by a reconnect counts as open,
+/// because its rows keep a Kafka transaction open.
 bool Publisher::retry_awaits_commit() const {
   return transactions_ != nullptr && (tracker_.in_transaction() || tracker_.has_partial());
 }
 
-/// Whether a retried dead letter awaits removal under exactly once. Until then only the current
-/// checkpoint records that it was sent, so no other checkpoint may replace that one.
+/// True in exactly-once mode while a resent dead letter has yet to be removed from the store. Only
+/// the current checkpoint records the resend, so no new checkpoint may be written until then.
 bool Publisher::retry_unresolved() const {
   return transactions_ != nullptr && ports_.letter_reader != nullptr &&
          ports_.letter_reader->unresolved() > 0;
@@ -551,7 +556,7 @@ bool Publisher::serve_retry(bool stopping, bool row_is_held, Now now) {
   }
   const bool may_begin = !stopping && retry_may_begin();
   retry_.drive(*ports_.letter_reader, may_begin, now);
-  // Unpark keys now, before more of their rows become dead letters.
+  // Unblock the released keys now, before more of their rows become dead letters.
   while (auto key = retry_.take_released_key()) {
     policy_.release(*key);
   }
@@ -568,8 +573,9 @@ bool Publisher::serve_retry(bool stopping, bool row_is_held, Now now) {
                    now);
     return false;
   }
-  // A retry gets its own Kafka transaction, so that it never shares an outcome with rows. A row
-  // that is held because too many keys are parked may be waiting for this retry.
+  // A dead-letter retry gets its own Kafka transaction, so that it never commits or aborts with
+  // streamed rows. It may also run while a row is blocked and nothing is in flight, because a row
+  // at the limit on parked keys may be waiting for this retry to release one.
   const bool idle = tracker_.in_flight_records() == 0;
   retry_has_turn_ = !retry_awaits_commit() || (row_is_held && idle);
   const bool alone =
@@ -579,7 +585,8 @@ bool Publisher::serve_retry(bool stopping, bool row_is_held, Now now) {
 
 bool Publisher::send_retry(Now now) {
   const LetterOrigin origin(ports_.source.identity(), retry_.letter());
-  // The dead letter is removed on acknowledgement, so the record must not expire on arrival.
+  // Give the record a new timestamp if it is older than the topic's retention. Otherwise the broker
+  // could delete it on arrival, and its dead letter is removed on acknowledgement.
   auto produced = ports_.sink.produce(retry_.record(), retry_.sequence(),
                                       {.stamp_expired = true, .origin = &origin}, now);
   if (!produced) {

@@ -8,8 +8,8 @@
 namespace outrider {
 namespace {
 
-/// A block's key has the restart count above this bit, so that blocks from before a restart sort
-/// first.
+/// The bit offset of the relay's restart count in the map key of an event block. The count is in
+/// the high bits so that blocks from before a restart sort first and are evicted first.
 constexpr unsigned kRunShift = 40;
 constexpr std::uint64_t kBlockMask = (std::uint64_t{1} << kRunShift) - 1;
 /// Text buffers grow in steps of this size, so that the allocator can reuse freed ones.
@@ -147,7 +147,7 @@ void EventJournal::producer_lost() {
       entry.stage = EventStage::lost;
     }
   });
-  // Forget interrupted retries, so that their events still show as dead letters.
+  // Forget interrupted dead-letter retries, so that their events still show as dead letters.
   each_unsettled(retries_, [](std::uint64_t, Entry& entry) { entry.stage = EventStage::none; });
 }
 

@@ -39,7 +39,8 @@ Result<> Recovery::create_slot(Now now) {
       stored ? judge_missing_slot(ports_.source.identity(), slot_->wal_end(), *stored, policy_)
              : Result<SlotVerdict>(fail(std::move(stored).error()));
   if (!verdict) {
-    // Another relay may have just created the slot and written this checkpoint, so retry once.
+    // A checkpoint without a slot suggests that the slot was lost. But another relay may have just
+    // created both, so check once more before failing.
     if (!std::exchange(slot_missed_before_, true) && verdict.error().kind == ErrorKind::fatal) {
       return fail(
           ErrorKind::transient,
@@ -60,10 +61,12 @@ Result<> Recovery::create_slot(Now now) {
   stale_ = stale_ || !before.snapshot.empty();
   report(*verdict);
   slot_->allow_creation();
-  return ports_.source.drive(now);  // Drive the source now; nothing else would wake it.
+  // Let the source create the slot now, because no socket event or timer would wake it.
+  return ports_.source.drive(now);
 }
 
-/// A slot ahead of our position suggests that another relay held it and wrote a newer checkpoint.
+/// True if the slot is ahead of our position, which suggests that another relay held it and wrote a
+/// newer checkpoint.
 bool Recovery::slot_moved(const StreamStart& start) const {
   return ever_streamed_ && start.slot_confirmed_lsn > position();
 }
@@ -150,7 +153,8 @@ Result<std::optional<StoredPosition>> Recovery::checkpoint_in_this_history() con
   const SlotIdentity& identity = ports_.source.identity();
   if (ever_streamed_ && identity.timeline != joined_timeline_) {
     OUTRIDER_TRY(const Lsn fork, fork_of(joined_timeline_));
-    // Only reading past the timeline fork is fatal; earlier in-flight rows are replayed unchanged.
+    // A promotion is fatal only if we had read past the timeline fork. In-flight rows from before
+    // the fork are replayed unchanged by the new primary.
     if (tracker_.furthest_lsn() > fork) {
       return fail(ErrorKind::fatal,
                   "the server was promoted: timeline " + std::to_string(joined_timeline_) +
@@ -201,8 +205,9 @@ Result<Recovery::Joined> Recovery::join(Now now) {
       report(verdict);
     }
   }
-  // A relay writes a checkpoint with its own id before it advances the slot. Without another
-  // relay's id there, the slot was advanced externally, which AckTracker reports as an error.
+  // A relay writes a checkpoint with its own id before it advances the slot. If the slot has moved
+  // and the checkpoint names no other relay, something else advanced it, which AckTracker reports
+  // as an error.
   const bool moved_by_relay =
       moved && (start_.after_standby || (stored && stored->writer != ports_.checkpoints.writer()));
   const StreamStart in_wal = start_;
@@ -230,8 +235,9 @@ Result<Recovery::Joined> Recovery::join(Now now) {
   joined_ = ever_streamed_ = true;
   joined_at_ = now.mono;
   joined_timeline_ = source.identity().timeline;
-  // Every later checkpoint needs the snapshot state, even on a stop before the first row, or the
-  // rest of the snapshot would count as published. The saved LSN must not predate the slot.
+  // Give the checkpoint store the snapshot's progress now. A checkpoint without it, even one from a
+  // stop before the first row, would make the rest of the snapshot count as published. The saved
+  // LSN must not predate the slot.
   const Lsn own = note_position(now);
   if (!flushed_point().snapshot.empty() || (stored && !stored->point.snapshot.empty())) {
     ports_.checkpoints.save(own, SaveMode::lazy, now);
@@ -241,7 +247,7 @@ Result<Recovery::Joined> Recovery::join(Now now) {
 
 Result<> Recovery::start_tracker() {
   OUTRIDER_TRY(tracker_.stream_started(start_.confirmed_flush_lsn, words_of(policy_.sink).name));
-  // A stream that starts beyond the server's WAL would silently deliver nothing.
+  // Fail if our position is beyond the server's WAL: the stream would silently deliver nothing.
   if (start_.server_wal_end.is_valid() && tracker_.flushed_lsn() > start_.server_wal_end) {
     return fail(ErrorKind::fatal,
                 "the server's WAL ends at " + start_.server_wal_end.to_string() +
@@ -278,7 +284,8 @@ Result<> Recovery::checked(Result<> result, Now now) {
   return {};
 }
 
-/// Removes the dead letter that the checkpoint records as retried, once the checkpoint is verified.
+/// Removes a dead letter from the store if the checkpoint says that it was resent. This waits until
+/// the checkpoint has been verified against the server's WAL.
 void Recovery::remove_retried(Now now) {
   if (!resumed_.retried_row.commit_lsn.is_valid() || ports_.letter_reader == nullptr ||
       !history_.vouches_for(resumed_.lsn)) {

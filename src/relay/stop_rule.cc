@@ -30,9 +30,10 @@ StopRule::Action StopRule::decide(const Error& error, Side side) const {
   return Action::stop;
 }
 
-// Whether a pipeline restart can fix the error, because only the in-memory state is outdated. A new
-// pipeline validates the slot against the checkpoint alone, and stops if rows are missing. It has
-// not streamed by then, so it cannot restart in a loop.
+// True if a pipeline restart can fix the error, because only the in-memory state is outdated. The
+// new pipeline validates the slot against the checkpoint alone, and stops if rows are missing.
+// Restarts cannot loop: that validation precedes streaming, and only a pipeline that has streamed
+// is restarted.
 bool StopRule::restart_recovers(const Error& error) const {
   if (!unattended_ || !streamed_ || !slot_.witness) {
     return false;

@@ -81,8 +81,8 @@ Outcome TransactionHandler::handle(const PendingChange& pending, Now now) {
   return Handled::taken;
 }
 
-/// Opens a transaction. `in_wal` identifies it for WAL verification, and must be the same in a
-/// replay.
+/// Opens a transaction. `in_wal` holds the xid, LSN and time that are compared on a replay to
+/// detect a restored server, so they must be reproducible.
 Outcome TransactionHandler::on_begin(const Begin& begin, const Begin& in_wal, Now now) {
   if (auto checked = recovery_.check_begin(in_wal, now); !checked) {
     return bad_stream(std::move(checked).error());
@@ -130,7 +130,8 @@ Outcome TransactionHandler::on_undecodable(const PendingChange& pending, Now now
   return on_row(pending, &pending.undecodable->error, now);
 }
 
-/// A transactional message keeps its order among the rows of its transaction.
+/// Handles a logical message. A transactional one is published in order with the rows of its
+/// transaction.
 Outcome TransactionHandler::on_message(const PendingChange& pending, const LogicalMessage& message,
                                        Now now) {
   if (!tracker_.in_transaction() || open_.lone != Lone::no) {
@@ -144,9 +145,9 @@ Outcome TransactionHandler::on_message(const PendingChange& pending, const Logic
   return on_mapped_message(pending, map_message(message), now);
 }
 
-/// A non-transactional message arrives as soon as it is in the WAL, even if its sender rolls back.
-/// If it is an event, it is tracked as a transaction of its own, so confirming it never passes an
-/// unacknowledged row.
+/// Handles a non-transactional logical message, which arrives as soon as it is in the WAL, even if
+/// its sender rolls back. If it is an event, it is tracked as a transaction of its own, so its LSN
+/// is not confirmed while an earlier row is unacknowledged.
 Outcome TransactionHandler::on_lone_message(const PendingChange& pending,
                                             const LogicalMessage& message, Now now) {
   std::optional<Result<MapOutcome>> mapped;
@@ -168,7 +169,8 @@ Outcome TransactionHandler::on_lone_message(const PendingChange& pending,
     open_.lone = open_.settled_before ? Lone::settled : Lone::begun;
   }
   if (open_.lone == Lone::begun) {
-    // A message that had to wait is mapped again: a dead-letter retry may have reused the mapper.
+    // A message that had to wait is mapped again, because a dead-letter retry may have overwritten
+    // the mapper's buffers in the meantime.
     Outcome handled =
         on_mapped_message(pending, mapped ? std::move(*mapped) : map_message(message), now);
     if (!handled || *handled == Handled::held) {
@@ -258,7 +260,9 @@ Outcome TransactionHandler::on_commit(const Commit& commit, Now now) {
     return outside_transaction("a commit");
   }
   if (transactional_ && tracker_.in_flight(AckTracker::Place::dead_letters) > 0) {
-    return Handled::held;  // No checkpoint may cover a dead letter that is not durable.
+    // Delay the commit until the dead letters are durable, so that no checkpoint gets ahead of
+    // them.
+    return Handled::held;
   }
   if (resumes_split() && open_.rows > 0 && open_.rows < recovery_.resumed().partial_rows) {
     return must_stop(split_differs());
@@ -274,8 +278,8 @@ Outcome TransactionHandler::on_commit(const Commit& commit, Now now) {
     return bad_stream(std::move(committed).error());
   }
   if (open_.settled_before) {
-    // Advance past this skipped commit: resuming from a checkpoint only moves the position to the
-    // start of its last commit record.
+    // Advance to the end of this already published transaction. Resuming from a checkpoint only
+    // moves the position to the start of the last published commit record.
     tracker_.server_sent_all_before(commit.commit_end_lsn);
   }
   if (newest) {

@@ -28,8 +28,8 @@ bool matches(const HistoryMark& mark, const HistoryMark& commit) {
   return mark.time == commit.time && (mark.xid == commit.xid || mark.xid == 0 || commit.xid == 0);
 }
 
-/// Returns the checkpoint's WAL fingerprint. A checkpoint without one still gives a time limit:
-/// everything that it covers was committed before it was written.
+/// Returns the checkpoint's WAL fingerprint. If it has none, the result is an upper bound on commit
+/// times: every transaction that a checkpoint covers was committed before it was written.
 HistoryMark stored_mark(const StoredPosition& stored, std::chrono::microseconds clock_ahead) {
   const ResumePoint& point = stored.point;
   if (point.history.kind != MarkKind::none) return point.history;
@@ -121,7 +121,8 @@ Result<> WalHistory::event() {
     return diverged("the transaction at " + open_.lsn.to_string() +
                     " was committed after position " + first.lsn.to_string() + " had been passed");
   }
-  // A non-transactional message has no commit time to verify, so skipping it causes a warning too.
+  // Warn if the event is skipped as published on weak evidence: by its commit time alone, or, for a
+  // non-transactional message, without even a commit time.
   const bool unsure = first.kind == MarkKind::before || open_.time == WallTime{};
   if (unsure && !skipped_by_time_.is_valid()) skipped_by_time_ = open_.lsn;
   return {};

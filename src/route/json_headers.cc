@@ -7,7 +7,7 @@ Result<> JsonHeaders::add(const Field& field, std::vector<RecordHeader>& headers
   OUTRIDER_TRY(scratch_.read(field, *this));
   const RecordHeader id = headers.front();
   for (const RecordHeader& member : members_) {
-    // C clients would truncate a header name at a zero byte.
+    // Reject a header name with a zero byte, at which C clients would truncate it.
     if (member.name.find('\0') != std::string_view::npos) {
       return refuse_field(field, "has a key with a zero byte in its name",
                           "give the header another name");
@@ -15,7 +15,8 @@ Result<> JsonHeaders::add(const Field& field, std::vector<RecordHeader>& headers
     if (member.name != id.name) {
       headers.push_back(member);
     } else if (member.value != id.value) {
-      // Consumers read the last header of a name, so a second `id` would break their deduplication.
+      // Reject a second, different `id` header. Consumers read the last header with a given name,
+      // so they would deduplicate by the wrong id.
       return refuse_field(field, "has a member \"id\" that is not the event's id",
                           "give it another name, or list the wanted members in outbox.headers");
     }

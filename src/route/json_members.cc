@@ -62,7 +62,7 @@ Result<> JsonMembers::read(const OutboxLayout& layout, const Insert& insert,
 
 Result<> JsonMembers::read_source(const std::string& table) {
   const Field field{relation_.columns[source_], values_[source_], table};
-  // As in PostgreSQL, a value that is not an object has no members.
+  // As with PostgreSQL's `->`, looking up a member of a nested non-object gives NULL, not an error.
   if (source_ >= layout_->column_count &&
       (field.column.type_oid != kJsonOid || !field.value.text.starts_with('{'))) {
     return {};

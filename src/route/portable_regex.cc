@@ -12,14 +12,15 @@
 namespace outrider {
 namespace {
 
-/// PostgreSQL refuses a higher count in {m,n}.
+/// The largest repetition count that PostgreSQL accepts in {m,n}.
 constexpr int kRepeatsMax = 255;
 
 bool is_punctuation(char c) { return c >= ' ' && c <= '~' && !is_alnum(c); }
 
 char other_case(char c) { return is_lower(c) ? to_upper(c) : to_lower(c); }
 
-/// Returns the character ranges of \d or \w, spelled out because PostgreSQL's depend on the locale.
+/// Returns explicit character ranges for \d or \w, because in PostgreSQL these classes depend on
+/// the locale.
 std::string_view shorthand_members(char letter) {
   return letter == 'd' ? "0-9" : (letter == 'w' ? "0-9A-Za-z_" : "");
 }
@@ -148,7 +149,8 @@ class PortableRegex {
 
   std::string_view rest_;
   std::string out_;
-  std::vector<bool> groups_;  ///< Whether each open group may repeat; a lookahead may not.
+  /// One entry per unclosed group: true if a quantifier may follow it, false for a lookahead.
+  std::vector<bool> groups_;
   bool can_repeat_ = false;
 };
 

@@ -22,7 +22,8 @@ constexpr char kMatched[] = "";
 
 struct TableEntry {
   std::string regex;
-  QualifiedName scope;  ///< The schema and table name; each is empty unless it is literal.
+  /// The entry's schema and table name; a part that is a wildcard pattern or a regex is empty.
+  QualifiedName scope;
   std::string schema_regex = ".*";
 
   bool is_name() const { return !scope.schema.empty() && !scope.table.empty(); }
@@ -42,7 +43,7 @@ bool has_wildcard(std::string_view text) {
   return false;
 }
 
-/// Reads `schema.table` as psql reads a pattern: quoted and unquoted text may alternate in a part.
+/// Parses a `schema.table` pattern as psql does: each name may mix quoted and unquoted text.
 std::optional<TableEntry> parse_wildcards(std::string_view text) {
   struct Part {
     std::string regex;
@@ -75,7 +76,8 @@ std::optional<TableEntry> parse_wildcards(std::string_view text) {
   }
   const auto fixed = [](const Part& part) { return part.varies ? std::string() : part.literal; };
   TableEntry entry{parts[0].regex + "\\." + parts[1].regex, {fixed(parts[0]), fixed(parts[1])}};
-  // Narrow the schema regex only if no dot is quoted: such a dot could match the schema separator.
+  // Filter by schema only if neither name contains a quoted dot. Such a dot could match the
+  // separator in "schema.table", so the pattern might match tables of another schema.
   if ((parts[0].literal + parts[1].literal).find('.') == std::string::npos) {
     entry.schema_regex = parts[0].regex;
   }

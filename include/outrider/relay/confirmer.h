@@ -1,6 +1,6 @@
-// Confirmer schedules status updates to the server and remembers the last confirmed position.
+// Confirmer schedules standby status updates and remembers the last LSN confirmed to the slot.
 //
-// The caller decides what may be confirmed. Thread: loop. Pure.
+// The caller decides which LSN may be confirmed. Thread: loop. Pure.
 #pragma once
 
 #include <algorithm>
@@ -25,8 +25,8 @@ class Confirmer {
       interval_ = std::min(interval_, start.wal_sender_timeout / kStatusesPerServerTimeout);
     }
     if (replays) {
-      // Follow a slot that moved back: the server may be a restored copy, with different rows
-      // before the position that we had confirmed.
+      // If the slot's LSN has moved back, lower ours too: the server may be a restored copy, with
+      // different rows before the LSN that we had confirmed.
       confirmed_ = std::min(confirmed_, start.slot_confirmed_lsn);
     }
     sent_at_ = now;

@@ -1,5 +1,5 @@
-// destination_of identifies a record's topic or route, so that an error is cached for exactly the
-// records that it affects.
+// destination_of identifies a record's topic or route (topic, key and headers), so that a broker's
+// error is cached for exactly the records that it affects.
 //
 // Destinations are hashes, because keys and headers may be large. They are never persisted. Pure.
 #pragma once

@@ -1,9 +1,9 @@
 // FailurePolicy decides whether a row that cannot be published waits, becomes a dead letter or
 // stops the relay.
 //
-// Owns the dead-letter rate limit, the recent faults of topics and routes, and the parked keys,
-// whose rows all become dead letters to keep their order. Thread: loop. Pure. Rules:
-// docs/concepts/dead-letters.md.
+// Owns the dead-letter rate limit, the recent errors of topics and routes, and the parked keys. A
+// parked key has a dead letter, and its later rows are dead-lettered too, to keep their order.
+// Thread: loop. Pure. Rules: docs/concepts/dead-letters.md.
 #pragma once
 
 #include <cstddef>
@@ -38,8 +38,8 @@ class FailurePolicy {
 
   FailurePolicy(const DeadLetterConfig& config, std::uint64_t random_seed);
 
-  /// Decides what happens to a row that can never be published. `can_release` says whether an
-  /// operator can release parked keys now.
+  /// Decides what happens to a row that can never be published. `can_release` is true if an
+  /// operator can unblock parked keys now; it only affects the advice in the message.
   Decision on_poison(std::string_view key, const Error& error, bool can_release, MonoTime now);
   /// Decides what happens to a row whose topic or route has an error.
   Decision on_destination_fault(DestinationFault& fault, std::string_view key, bool can_release,
@@ -47,8 +47,8 @@ class FailurePolicy {
   /// Counts a dead letter against the rate limit.
   void dead_lettered() { breaker_.take(); }
 
-  /// Caches an error of the record's topic or route. A rejection that is already old, as after a
-  /// long replay, does not turn other rows into dead letters.
+  /// Caches an error of the record's topic or route. Under the dead-letter policy the expiry counts
+  /// from `refused_at`, so a rejection that is stale after a long replay affects no other rows.
   DestinationFault& destination_failed(const Record& record, Rejection error, MonoTime refused_at,
                                        MonoTime now);
   /// Returns the cached error of the record's topic or route, or null if the record may be tried.
@@ -66,7 +66,7 @@ class FailurePolicy {
 
   bool parks_keys() const { return config_.on_poison == OnPoison::park_key; }
   void park(std::string_view key, const RowPlace& row);
-  /// Restores a parked key from the dead-letter store, unless it is already parked.
+  /// Parks (blocks) a key that the dead-letter store lists as parked, unless it already is.
   void restore_parked(const std::string& key, const RowPlace& first) {
     parked_.emplace(key, first);
   }

@@ -1,9 +1,10 @@
 // FlowWindow sizes the limits on in-flight records and bytes that the user has not set.
 //
-// The window starts small. It doubles when it has held the stream back, up to what the path to the
-// broker needs and never beyond the cap, and halves when it is mostly unused. It grows only after
-// acknowledgements, so an outage costs no memory. A limit that the user has set is never exceeded.
-// After a timeout the sink may impose a lower byte limit (docs/adr/0031). Thread: loop. Pure.
+// The window starts small. It doubles after it has throttled reading, up to what throughput and the
+// broker's round-trip time require and never beyond a fixed cap, and halves when it is mostly
+// unused. It grows only after acknowledgements, so an outage costs no memory. A limit that the user
+// has set is never exceeded. After a timeout the sink may impose a lower byte limit
+// (docs/adr/0031). Thread: loop. Pure.
 #pragma once
 
 #include <chrono>
@@ -30,7 +31,7 @@ class FlowWindow {
   void reopened(std::uint64_t sent_bytes, const SinkPath& path, MonoTime now);
   /// Applies the sink's own cap on in-flight bytes, if it has one.
   void fit(const SinkPath& path) { path_bytes_max_ = path.window_bytes_max; }
-  /// Whether usage exceeded half of the window and most of it has since been acknowledged.
+  /// True if the bytes in flight peaked above half of the window and are now below half that peak.
   bool was_nearly_full(std::uint64_t in_flight_bytes) const {
     return peak_bytes_ > bytes_max() / 2 && in_flight_bytes < peak_bytes_ / 2;
   }

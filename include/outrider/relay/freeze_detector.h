@@ -1,7 +1,7 @@
 // FreezeDetector detects that the process was suspended (SIGSTOP, a paused machine).
 //
-// CPU time does not count as a freeze; otherwise a row that is slow to map would be restarted
-// forever. Thread: loop. Pure.
+// Time spent computing does not count as a freeze. A freeze makes the relay reconnect, so a row
+// that is slow to process would otherwise be replayed forever. Thread: loop. Pure.
 #pragma once
 
 #include <algorithm>
@@ -36,7 +36,8 @@ class FreezeDetector {
   }
 
  private:
-  /// On a busy machine or in a throttled container a thread may get a twentieth of a processor.
+  /// A delay of up to this many times the CPU time used is not a freeze: on a busy machine or in a
+  /// throttled container, a thread may get only a twentieth of a processor.
   static constexpr int kSlowdownMax = 20;
 
   const std::chrono::milliseconds threshold_;

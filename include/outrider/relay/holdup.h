@@ -1,6 +1,7 @@
-// Holdup and LetterStreak explain why no rows are delivered while both connections are up.
+// Explains why no rows are delivered although PostgreSQL and the broker are connected: either one
+// row blocks the stream (Holdup), or every row becomes a dead letter (LetterStreak).
 //
-// They only produce text for readiness and the log. Thread: loop. Pure.
+// Both classes only produce text for the readiness check and the log. Thread: loop. Pure.
 #pragma once
 
 #include <cstdint>

@@ -1,4 +1,4 @@
-// The current change and the transaction that it belongs to. Plain data.
+// The state of the replication stream's current change and of its transaction. Plain data.
 #pragma once
 
 #include <cstdint>
@@ -22,8 +22,9 @@ struct PendingChange {
   };
 
   Change change;
-  std::optional<Undecodable> undecodable;  ///< Set instead of `change` if decoding failed.
-  bool held = false;  ///< The change could not be handled yet and must be retried.
+  /// The error and the raw bytes of a change that could not be decoded; set instead of `change`.
+  std::optional<Undecodable> undecodable;
+  bool held = false;  ///< True if the change could not be handled yet and must be retried.
 
   bool is_row() const {
     return undecodable || std::holds_alternative<Insert>(change) ||
@@ -38,9 +39,11 @@ struct OpenTransaction {
 
   RowContext context;
   ProduceOptions produce_options;
-  bool settled_before = false;  ///< The transaction is a replay and is skipped.
+  /// True if the transaction was already published, so that this replay of it is skipped.
+  bool settled_before = false;
   std::uint64_t rows = 0;
-  /// A hash of the tables and event ids so far, for verifying a resume in mid-transaction.
+  /// A hash of the tables and event ids of the rows so far. A relay that resumes in mid-transaction
+  /// uses it to check that the rows it skips are those already published.
   std::uint64_t digest = 0;
   Lone lone = Lone::no;
   Annotations annotations;

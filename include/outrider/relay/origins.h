@@ -1,9 +1,9 @@
-// RowOrigin and LetterOrigin identify a record for brokers that deduplicate.
+// RowOrigin and LetterOrigin supply the deduplication id of a row or a retried dead letter.
 //
-// Two records with one id lose an event, while one record with two ids is only a duplicate, so an
-// id includes everything that may differ. It is built from the source row, because a mapped record
-// may depend on the time or the process. Both classes are views for one EventSink::produce() call.
-// Pure. Rules: docs/concepts/delivery.md, "Deduplication ids".
+// If two different records share an id, the broker drops one, whereas a resend under a new id is
+// only a duplicate. So an id includes everything that may differ. It is built from the source row,
+// because a mapped record may depend on the time or the process. Both classes are views for one
+// EventSink::produce() call. Pure. Rules: docs/concepts/delivery.md, "Deduplication ids".
 #pragma once
 
 #include "outrider/model/dead_letter.h"
@@ -13,7 +13,7 @@
 
 namespace outrider {
 
-/// Identifies the row that `source` returned last.
+/// Supplies the deduplication id of the row that was last read from `source`.
 class RowOrigin final : public RecordOrigin {
  public:
   RowOrigin(const ChangeSource& source, const OpenTransaction& transaction,
@@ -29,7 +29,7 @@ class RowOrigin final : public RecordOrigin {
   const RowPlace& place_;
 };
 
-/// Identifies one retry attempt of a dead letter.
+/// Supplies the deduplication id of one attempt to resend a dead letter.
 class LetterOrigin final : public RecordOrigin {
  public:
   LetterOrigin(const SlotIdentity& slot, const StoredLetter& letter)

@@ -1,9 +1,9 @@
-// Publisher sends rows to the sink or the dead-letter store, and handles their reports.
+// Publisher sends rows to the sink or the dead-letter store, and handles the delivery reports.
 //
-// A row becomes a record or a dead letter, or is held; stored dead letters are retried between
-// rows. Owns the known rejections and the in-flight state of the current producer. An error from
-// any call means that the relay has to stop. Thread: loop. Pure. Rules: docs/concepts/delivery.md,
-// docs/concepts/dead-letters.md.
+// A row is sent, becomes a dead letter or has to wait; stored dead letters are retried between
+// rows. Owns the list of rows that the broker has rejected, and the in-flight state of the current
+// producer. An error from any call means that the relay has to stop. Thread: loop. Pure. Rules:
+// docs/concepts/delivery.md, docs/concepts/dead-letters.md.
 #pragma once
 
 #include <cstddef>
@@ -69,7 +69,8 @@ class Publisher {
   const PoisonIsolator& isolator() const { return producer_.isolator; }
   std::size_t suspects() const { return refusals_.suspects(); }
 
-  /// Loads the parked keys, and the dead letters of rows that will be replayed.
+  /// Loads the parked (blocked) keys when a stream starts, and the stored dead letters of rows that
+  /// will be replayed, so that those rows can be skipped.
   void stream_joined(const Recovery::Joined& joined, Now now);
   /// Collects the dead-letter store's acknowledgements. Called after each drive() of the store.
   void poll_store(Now now);

@@ -1,11 +1,11 @@
 // RecentEvents remembers the ids and broker offsets of the latest events, for `trace`, `tail` and
 // the status page.
 //
-// The process has one, with an EventJournal for each pipeline. The core writes to its journal and
-// never reads it, so no decision depends on it. Nothing is indexed: recording copies four short
-// texts, never a key or a payload, and a search reads everything. All journals share one memory
-// limit, and the largest is trimmed first, so a busy pipeline cannot push out a quiet one. Thread:
-// loop.
+// The process has one instance, with an EventJournal for each pipeline. The publishing code only
+// writes to its journal, so delivery never depends on it. Nothing is indexed: recording copies the
+// id, type, table and topic, never a key or a payload, and a search scans everything. All journals
+// share one memory limit, and the largest is trimmed first, so a busy pipeline cannot evict a quiet
+// one's events. Thread: loop.
 #pragma once
 
 #include <array>
@@ -30,7 +30,7 @@ enum class EventStage : std::uint8_t {
   sent,         ///< The event was handed to the sink.
   uncommitted,  ///< The broker has the event in an open transaction.
   lost,         ///< The producer was replaced, so the event will be read and sent again.
-  refused,      ///< The event's dead letter is not durable yet.
+  refused,      ///< The event cannot be published, and its dead letter is not durable yet.
   dead_letter,
   delivered,
 };
@@ -45,17 +45,18 @@ struct RecentEvent {
   EventStage stage = EventStage::none;
   /// Why the event became a dead letter, if it did.
   DeadLetterReason reason = DeadLetterReason::refused;
-  bool retried = false;  ///< This attempt is a retry of a dead letter.
+  bool retried = false;  ///< True if this attempt is a retry of a dead letter.
   BrokerPlace place;
   WallTime at;  ///< When the event was blocked, sent, delivered or dead-lettered.
-  /// Numbers the process's delivered and dead-lettered events from 1; 0 while the event is pending.
+  /// The process-wide order, from 1, in which the event was delivered or dead-lettered; 0 while the
+  /// event is pending.
   std::uint64_t number = 0;
 };
 
 class RecentEvents;
 
-/// The recent events of one pipeline, keyed by the sequence numbers that the sink gets. A delivery
-/// report for an evicted event is only counted.
+/// The recent events of one pipeline, keyed by the sequence numbers passed to the sink. A delivery
+/// report for an event that was already evicted only advances the count of completed events.
 class EventJournal {
  public:
   /// Ids and names are truncated to this length, so find() never matches an id this long or longer.
@@ -77,8 +78,8 @@ class EventJournal {
   /// Marks the journal as incomplete before `now`, because another relay may have been publishing.
   void took_over(WallTime now) { complete_since_ = now; }
 
-  /// Returns every delivery of the event `id`, plus each table's latest attempt if it was not
-  /// delivered.
+  /// Returns all successful attempts to publish the event `id`. For each outbox table that has this
+  /// id, the latest attempt is included even if it is pending or failed.
   std::vector<RecentEvent> find(std::string_view id) const;
   std::optional<RecentEvent> oldest_unsettled() const;
   /// Returns the time since which the journal has every event that the pipeline has read.
@@ -115,7 +116,8 @@ class EventJournal {
 
     Blocks blocks;
     std::size_t bytes = 0;
-    /// Delivery reports arrive by partition and jump between blocks, so look-ups are cached by key.
+    /// Caches look-ups in `blocks`. It has many entries because delivery reports arrive grouped by
+    /// partition, not in sequence, and so alternate between blocks.
     std::array<Blocks::value_type*, kCachedBlocks> cache{};
   };
   using Texts = std::array<std::string_view, 4>;
@@ -151,8 +153,8 @@ class RecentEvents {
   EventJournal& open(const std::string& pipeline, WallTime now);
   void close(const std::string& pipeline);
 
-  /// Visits the delivered and dead-lettered events with a number above `after`, in no particular
-  /// order.
+  /// Visits, in no particular order, the delivered and dead-lettered events whose
+  /// RecentEvent::number is above `after`.
   void each_settled(std::uint64_t after,
                     const std::function<void(const RecentEvent&)>& visit) const;
   std::uint64_t last_number() const { return last_number_; }

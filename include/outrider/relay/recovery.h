@@ -18,7 +18,7 @@ class Recovery {
  public:
   Recovery(const SlotPolicy& policy, const RelayPorts& ports, AckTracker& tracker);
 
-  // The handshake calls the following functions in order.
+  // When a replication stream starts, the relay calls the following functions in order.
 
   /// Opens the source again, at the flushed position.
   void reconnect(Now now);
@@ -28,13 +28,13 @@ class Recovery {
   /// Whether in-flight rows may have been published by another relay, or cannot be replayed.
   bool supersedes_in_flight(const StreamStart& start) const;
   void stream_started(const StreamStart& start, Now now);
-  /// Returns true once the checkpoint and the parked keys are loaded. The caller then calls join(),
-  /// unless already joined(), and resume().
+  /// Returns true once the checkpoint and the parked (blocked) keys are loaded. The caller must
+  /// then call join() if joined() is false, and resume() in either case.
   bool poll_loaded(Now now);
 
   struct Joined {
-    bool first = false;       ///< This is the first stream of the process.
-    bool taken_over = false;  ///< Another relay may have held the slot before this stream.
+    bool first = false;       ///< True for the first stream of the process.
+    bool taken_over = false;  ///< True if another relay may have held the slot before this stream.
     /// The exactly-once checkpoint from which the stream resumes, if any. Earlier rows are skipped.
     std::optional<ResumePoint> resumed;
     /// The number of in-flight rows that the checkpoint proves delivered, after a commit whose
@@ -50,8 +50,8 @@ class Recovery {
   /// Makes the next stream reload the checkpoint.
   void distrust_checkpoint() { stale_ = true; }
 
-  // These fail if the stream differs from the WAL that was relayed before, as after a server
-  // restore.
+  // The check_*() functions fail if the stream differs from the WAL that was relayed before, as
+  // after a server restore.
 
   Result<> check_begin(const Begin& begin, Now now) { return checked(history_.begin(begin), now); }
   Result<> check_event(Now now) { return checked(history_.event(), now); }
@@ -65,8 +65,8 @@ class Recovery {
   void save(SaveMode mode, Now now);
   /// Copies the source's state of the PostgreSQL catalog into the next checkpoint.
   void note_catalog(Now now);
-  /// Converts an internal position, which is synthetic during a snapshot, to the one that is stored
-  /// and confirmed.
+  /// Converts an internal position to the form that is stored in checkpoints and confirmed to the
+  /// slot. The two differ during a snapshot, whose rows have synthetic LSNs.
   ResumePoint written(const ResumePoint& point) const;
   HistoryMark mark_of(const ResumePoint& point) const { return history_.mark_of(point); }
   /// Returns the flushed LSN as it is stored in checkpoints and confirmed to the slot.
@@ -75,7 +75,7 @@ class Recovery {
   Lsn confirmable(Lsn confirmed) const;
   StandbyStatus status(Lsn confirmed) const;
 
-  /// Whether StreamStart has arrived on the current connection.
+  /// True once the replication stream has started on the current connection.
   bool link_up() const { return state_ == State::loading || state_ == State::open; }
   bool joined() const { return joined_; }
   /// Whether rows may be published.
@@ -109,11 +109,13 @@ class Recovery {
   AckTracker& tracker_;
 
   State state_ = State::none;
-  bool slot_missed_before_ = false;  ///< The one retry for a missing slot is used up.
-  bool stale_ = true;                ///< The next stream must reload the checkpoint.
-  bool fresh_ = false;               ///< The checkpoint has been loaded but not applied yet.
+  /// True if the slot was already found missing once, so that the next miss is fatal.
+  bool slot_missed_before_ = false;
+  bool stale_ = true;                ///< True if the next stream must reload the checkpoint.
+  /// True if the checkpoint has been loaded but not applied yet.
+  bool fresh_ = false;
   StreamStart start_;
-  bool joined_ = true;  ///< The current stream has been validated against the checkpoint.
+  bool joined_ = true;  ///< True once the current stream is validated against the checkpoint.
   MonoTime joined_at_{};
   bool ever_streamed_ = false;
   std::uint32_t joined_timeline_ = 0;

@@ -1,4 +1,4 @@
-// The ports, options and counters that Relay shares with its components.
+// The interfaces (ports), options and counters that Relay shares with its components.
 #pragma once
 
 #include <chrono>
@@ -40,12 +40,13 @@ struct RelayOptions {
   std::chrono::milliseconds reconnect_first{100};
   std::chrono::milliseconds reconnect_max{10'000};
   std::chrono::milliseconds shutdown_timeout{30'000};
-  /// The number of producer losses per minute after which restarts back off.
+  /// After this many producer failures in a minute, further producer restarts are delayed.
   std::uint32_t sink_losses_max = 5;
   /// Whether to retry configuration errors once the settings have worked. False for interactive
   /// commands, such as a dry run. See StopRule.
   bool retry_configuration_errors = false;
-  /// An earlier pipeline of this process has run with these settings.
+  /// True if an earlier pipeline of this process has run with these settings, so that they are
+  /// known to work.
   bool proven = false;
   std::uint64_t random_seed = 0;
   /// Whether to confirm positions to the slot. A dry run only tracks them.
@@ -66,7 +67,7 @@ struct RelayCounters {
   std::uint64_t dead_letters = 0;          ///< All rows that became dead letters, for any reason.
   std::uint64_t followers = 0;             ///< Rows dead-lettered because their key is parked.
   std::uint64_t isolations = 0;    ///< Refused batches whose rows were sent again one by one.
-  std::uint64_t topic_faults = 0;  ///< Attempts that failed because of the topic.
+  std::uint64_t topic_faults = 0;  ///< Sends that failed with a topic or route error.
   std::uint64_t bytes = 0;         ///< Key, value and header bytes handed to the sink.
   std::uint64_t transactions = 0;  ///< Transactions with at least one event.
   std::uint64_t empty_transactions = 0;
@@ -75,7 +76,7 @@ struct RelayCounters {
   std::uint64_t deletes = 0;
   std::uint64_t truncates = 0;
   std::uint64_t messages = 0;    ///< Logical messages that are not events.
-  std::uint64_t known_rows = 0;  ///< Replayed rows that were skipped.
+  std::uint64_t known_rows = 0;  ///< Replayed rows that were skipped as already handled.
   std::uint64_t statuses = 0;
   std::uint64_t pauses = 0;
   std::uint64_t source_losses = 0;

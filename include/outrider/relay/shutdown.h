@@ -43,7 +43,8 @@ class Shutdown {
   std::optional<MonoTime> deadline() const { return deadline_; }
 
   bool timed_out(MonoTime now) const { return deadline_ && now >= *deadline_; }
-  /// Whether the wait for complete transactions to be committed to the broker has timed out.
+  /// True if the shutdown has waited too long for the broker to commit the records of fully read
+  /// PostgreSQL transactions.
   bool commits_timed_out(MonoTime now) const { return now >= began_ + kCommitTimeout; }
   /// Whether the wait for the final checkpoint has timed out. The first call starts the timer.
   bool checkpoint_timed_out(MonoTime now) {

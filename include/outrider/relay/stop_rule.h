@@ -28,7 +28,8 @@ class StopRule {
   void note_streamed() { streamed_ = true; }
   /// Records that a checkpoint exists, against which a new pipeline could validate the slot.
   void note_checkpoint() { checkpointed_ = true; }
-  /// Whether further calls to prove(), note_streamed() and note_checkpoint() would change nothing.
+  /// True once StopRule has every fact that it tracks (the settings work, streaming has begun, any
+  /// required checkpoint exists), so the caller can stop reporting them.
   bool settled() const;
 
   Action decide(const Error& error, Side side) const;

@@ -1,4 +1,4 @@
-// TransactionHandler: takes the changes of a transaction, maps its rows, and has them published.
+// TransactionHandler maps the rows of each decoded transaction to records for the Publisher.
 //
 // Owns the open transaction and the row being mapped. Thread: loop. Pure.
 #pragma once
@@ -31,10 +31,11 @@ class TransactionHandler {
   TransactionHandler(const RelayPorts& ports, AckTracker& tracker, Recovery& recovery,
                      Publisher& publisher, RelayCounters& counters, Traffic& traffic);
 
-  /// Handles a row, Begin, Commit or Skipped.
+  /// Handles one decoded change: a row, a logical message, a BEGIN, a COMMIT or an ignored change.
   Outcome handle(const PendingChange& pending, Now now);
 
-  /// Lets the mapper free a huge row. Must not be called while a change waits to be retried.
+  /// Lets the mapper free buffers that grew for a very large row. Must not be called while a change
+  /// waits to be retried.
   void release_row() { mapper_.release_row(); }
 
   /// Tells a transactional sink that it may commit the rows sent so far of the open transaction.

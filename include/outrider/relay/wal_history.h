@@ -1,4 +1,4 @@
-// WalHistory verifies that a stream comes from the same WAL as the relay's positions.
+// WalHistory detects that the server's WAL differs from what was relayed, as after a restore.
 //
 // It keeps a fingerprint, or mark (commit LSN, xid and time), of each transaction with events, from
 // the last flushed one on. A new stream must replay each with the same xid and commit time, and no
@@ -25,12 +25,13 @@ class WalHistory {
   /// Nothing is recorded or checked before the first call.
   void reset(Lsn slot, WallTime server_now);
 
-  /// Adopts a checkpoint that was committed with its records, and returns the point before which
-  /// rows may be skipped. The idle WAL after the checkpoint's last transaction cannot be verified,
-  /// so it is read again.
+  /// Adopts an exactly-once checkpoint, and returns the position before which rows may be skipped
+  /// as published. The WAL between the checkpoint's last transaction with events and its LSN has no
+  /// fingerprint to verify, so it is read again.
   Result<ResumePoint> adopt(const StoredPosition& stored, std::chrono::microseconds clock_ahead);
 
-  /// The position at which the next stream should start in order to be verified.
+  /// Returns the LSN at which the next stream should start, so that it replays the oldest
+  /// remembered transaction for comparison.
   Lsn replay_from() const;
   void stream_started(const StreamStart& start);
 
@@ -38,7 +39,8 @@ class WalHistory {
     open_ = {HistoryMark::Kind::commit, begin.commit_lsn, begin.xid, begin.commit_time};
     return checking_ ? check_begin() : Result<>();
   }
-  /// Records or verifies that the open transaction has an event.
+  /// Records that the open transaction has an event. In a replay, fails if there was no event at
+  /// this LSN the first time.
   Result<> event();
   /// Records that the server has sent everything committed before `lsn`.
   Result<> passed(Lsn lsn);
@@ -53,15 +55,16 @@ class WalHistory {
   /// Returns the WAL fingerprint for a checkpoint at `point`: normally its last transaction with
   /// events.
   HistoryMark mark_of(const ResumePoint& point) const;
-  /// Returns a warning, once, if events were skipped as published on the evidence of commit times
-  /// alone.
+  /// Returns a one-time warning if events were skipped as already published although only their
+  /// commit times could be checked against the checkpoint.
   std::optional<std::string> take_warning();
 
  private:
   Result<> check_begin();
   tl::unexpected<Error> diverged(const std::string& how);
 
-  /// The transaction fingerprints in LSN order. Only the first may have a kind other than `commit`.
+  /// The transaction fingerprints in LSN order. Only the first may be a mere bound on LSN and time
+  /// instead of a specific commit.
   std::deque<HistoryMark> marks_;
   HistoryMark open_;
   Lsn known_until_;
@@ -69,7 +72,8 @@ class WalHistory {
   bool checking_ = false;
   std::size_t expected_ = 0;  ///< The index of the next fingerprint that the replay must match.
   Lsn verified_;
-  Lsn skipped_by_time_;  ///< The first transaction that was skipped on its commit time alone.
+  /// The LSN of the first transaction skipped as published with only its commit time as evidence.
+  Lsn skipped_by_time_;
   bool diverged_before_ = false;
 };
 

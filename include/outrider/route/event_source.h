@@ -1,8 +1,8 @@
-// EventSource: the outbox that an event came from, as topics and headers name it.
+// EventSource holds the schema and table that an event came from, for topic names and headers.
 //
 // For a row it is the outbox table, never a partition or a child, and without SQL's quotes. A
 // logical message has no table: its schema is "message" and its table is its prefix. Plain data;
-// the views are into the change and are valid as long as it is.
+// the views point into the decoded change and share its lifetime.
 #pragma once
 
 #include <string_view>

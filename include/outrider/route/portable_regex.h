@@ -1,7 +1,7 @@
-// The part of Java's regular expressions that PCRE2 and PostgreSQL read alike.
+// Translates Java regular expressions into a subset that means the same in PCRE2 and PostgreSQL.
 //
 // Table patterns are matched in the relay and in the database, and the two must never disagree.
-// Pure. Errors: `configuration`, with the construct that has no common meaning.
+// Pure. Errors: `configuration`, quoting the unsupported construct.
 #pragma once
 
 #include <string>

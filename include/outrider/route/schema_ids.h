@@ -21,7 +21,7 @@ struct SchemaQuestion {
   Kind kind = Kind::look_up;
   std::string_view subject;
   std::string_view text;       ///< An Avro schema; for Kind::version a number or "latest".
-  bool normalize = false;      ///< The registry is to normalise the schema first.
+  bool normalize = false;      ///< True if the registry should normalise the schema first.
   std::string_view type = {};  ///< For Kind::version, the required type: AVRO, PROTOBUF or JSON.
 };
 

@@ -19,7 +19,8 @@ bool is_relayed(const CatalogCheckpoint& checkpoint, const CatalogTable& table) 
   return has(checkpoint, TraceKind::table, table) && !has(checkpoint, TraceKind::unrelayed, table);
 }
 
-/// Whether the table is newer than the checkpoint, and has always had its name and been replicated.
+/// True if the table was created after the checkpoint and has been replicated under its current
+/// name ever since, so that none of its rows can have been missed.
 bool is_born_outbox(const CatalogCheckpoint& before, const CatalogFacts& seen,
                     const CatalogTable& table, const CatalogRules& rules) {
   const std::uint32_t birth = table.created_xmin;

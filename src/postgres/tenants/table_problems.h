@@ -1,7 +1,7 @@
-// TableProblems: the pattern-matched tables whose rows do not become events, with the remedies.
+// TableProblems lists the pattern-matched tables whose rows cannot be published, with remedies.
 //
-// Such a table holds up no other, so health has to name it. Each problem is logged when it begins.
-// Pure. Thread: loop.
+// The other tables are still relayed, so the problem would go unnoticed unless the health report
+// named the table. Each problem is logged when it first appears. Pure. Thread: loop.
 #pragma once
 
 #include <span>
@@ -13,7 +13,7 @@
 
 namespace outrider {
 
-/// Fails if the router needs a column that is missing.
+/// Fails if the table lacks a column that is needed to turn its rows into records.
 Result<> check_event_columns(std::span<const Column> columns, const WalSettings& settings);
 
 class TableProblems {

@@ -11,21 +11,24 @@ using std::chrono::milliseconds;
 constexpr std::int64_t kDenseRecords = 500;
 constexpr milliseconds kDenseWithin{1'000 * kDenseRecords / stream_rate::kDenseEventsPerSecond};
 constexpr milliseconds kLiveSilence{3};
-/// How long batches may fill while a backlog is read. The time scales up beyond kFewPartitions.
+/// How long batches may fill while the relay catches up on a backlog. With more than kFewPartitions
+/// busy partitions, the time grows in proportion.
 constexpr milliseconds kBacklogGather{50};
 constexpr milliseconds kBacklogGatherMax{1'500};
 constexpr std::int64_t kFewPartitions = 16;
 /// The pause between sends when many partitions are busy. Without it, each acknowledgement would
 /// trigger its own hand-over to librdkafka, which blocks the event loop.
 constexpr milliseconds kManyPartitionsPause{40};
-/// In a backlog, batches are sent after this long without a new record; shorter pauses are normal.
+/// While catching up on a backlog, unfilled batches are sent if no record arrives for this long.
+/// Shorter gaps are normal and do not mean that the backlog has ended.
 constexpr milliseconds kBacklogSilence{40};
 
-/// The in-flight byte limit is sized so that it can be delivered this many times per timeout.
+/// The in-flight byte limit is the volume deliverable in one request timeout, divided by this.
 constexpr int kAllowancesInTimeout = 3;
 constexpr std::int64_t kSmallestAllowance = 1'024;
 constexpr std::int64_t kLargestAllowance = std::int64_t{1} << 30;
-/// Once the in-flight byte limit has recovered to this size, flow control needs no extra cap.
+/// The cap that a timeout puts on the flow-control window stays at least until the in-flight byte
+/// limit has grown back to this size.
 constexpr std::int64_t kAmpleAllowance = std::int64_t{4} * 1024 * 1024;
 constexpr std::chrono::minutes kTimeoutRemembered{5};
 
@@ -53,8 +56,8 @@ MonoTime BatchPace::due(const Queued& queued) const {
   if (!reading_ || queued.batch_full) return MonoTime::min();
   const bool many = partitions > 2 * kFewPartitions;
   const std::int64_t large = partitions * kBatchBytes;
-  // A transaction has one connection, where each extra round of requests delays the next, so wait
-  // for large batches. The deadline only matters if the stream stalls.
+  // A Kafka transaction has one connection per broker, where each round of requests delays the
+  // next, so wait for large batches. The returned deadline only matters if records stop arriving.
   if (transaction_filling_ && (many || !backlog()) && queued.bytes < 2 * large) {
     return added_at_ + stream_rate::kDenseCommitInterval;
   }

@@ -27,14 +27,14 @@ class BatchPace {
   static constexpr std::int64_t kBatchBytes = std::int64_t{32} * 1024;
   /// The limit on bytes in flight before any throughput has been measured.
   static constexpr std::int64_t kFirstAllowance = std::int64_t{192} * 1024;
-  /// Each timeout after the first, up to this count, halves the target time for delivering the
-  /// bytes in flight.
+  /// The cap on the count of recent timeouts. Each one after the first halves the time within which
+  /// the bytes in flight should be delivered, and so lowers their limit.
   static constexpr int kTimeoutsCounted = 4;
 
   struct Settings {
     /// The batching delay for live traffic at a high rate; if unset, a default is used.
     std::optional<std::chrono::microseconds> linger = {};
-    /// A request must be answered within this time.
+    /// The timeout of a Produce request.
     std::chrono::milliseconds timeout{15'000};
   };
 
@@ -42,7 +42,7 @@ class BatchPace {
     std::int64_t bytes = 0;
     std::int64_t busy_partitions = 0;
     std::chrono::microseconds round_trip{};
-    bool batch_full = false;  ///< Some partition has a full batch and none in flight.
+    bool batch_full = false;  ///< True if some partition has a full batch and none in flight.
   };
 
   /// One batch in flight. Bytes are counted before compression.
@@ -58,8 +58,8 @@ class BatchPace {
 
   /// Counts a queued record. `old` means that its event is part of a backlog.
   void added(bool old, MonoTime now);
-  /// Call in each event-loop iteration before due(), so that processing time is not counted as
-  /// idle.
+  /// Restarts the idle timer if records were added in this event loop iteration, so that processing
+  /// time does not count as a gap in the stream. Call it in each iteration, before due().
   void turn(MonoTime now) {
     if (std::exchange(added_in_turn_, false)) added_at_ = now;
   }
@@ -114,8 +114,8 @@ class BatchPace {
   bool transaction_filling_ = false;
   bool old_ = false;
   bool dense_ = false;
-  /// True if the last sample of the record rate was low. It takes two to end high-rate batching,
-  /// since one may be caused by the broker.
+  /// True if the last sample of the record rate was low. High-rate batching ends only after two low
+  /// samples in a row, since a single one may be caused by the broker.
   bool was_slow_ = false;
   bool added_in_turn_ = false;
   std::int64_t records_ = 0;  ///< The number of records in the current rate sample.

@@ -15,12 +15,14 @@ namespace {
 
 /// For this long after an acknowledgement, a partition's records are batched, not sent singly.
 constexpr std::chrono::seconds kActiveFor{1};
-/// A batch that takes this long is probably being retried, and does not occupy its connection.
+/// A batch unacknowledged for this long is probably being retried, so it stops counting against its
+/// connection's limit on batches in flight.
 constexpr std::chrono::milliseconds kStuckAfter{250};
 /// The batches allowed per connection at a high record rate. Sending them together wakes
 /// librdkafka's threads only once.
 constexpr std::int64_t kGatheredBatches = 32;
-/// This many batches per connection are sent at once, before the event-loop iteration ends.
+/// With a single producer, a record for an idle partition is sent immediately, without queueing, if
+/// its connection has fewer than this many batches in flight.
 constexpr std::int64_t kDirectBatches = 5;
 /// The flow-control window needs room for this many batches per partition: half of it must hold one
 /// filling and one in-flight batch, plus accounting overhead.
@@ -29,7 +31,8 @@ constexpr std::int64_t kPartitionsInWindowMax = 128;
 /// The fixed overhead of a Produce request and its batch, which counts against batch.size.
 constexpr std::int64_t kRequestFieldsBytes = 160;
 constexpr std::int64_t kCopyBytesMax = 1 << 20;
-/// Batches beyond this number per connection wait inside librdkafka, where no timeout runs.
+/// At most this many batches per connection share the in-flight byte limit. Further batches wait
+/// inside librdkafka, where the request timeout has not started yet.
 constexpr std::int64_t kRequestsOfConnection = 6;
 
 std::int64_t property_bytes(const rd_kafka_conf_t* conf, const char* name) {
@@ -114,8 +117,9 @@ tl::expected<bool, ErrorHandle> PartitionQueues::add(rd_kafka_topic_t* topic,
   return true;
 }
 
-// Adding partitions remaps keys. An unacknowledged record on a key's old partition could be resent
-// on the new one after its successor, so the topic drains first.
+// Applies a new partition count, but only once the topic has no unacknowledged records. Adding
+// partitions remaps keys, so such a record could be resent to its key's new partition after a later
+// record.
 bool PartitionQueues::resize(Partitions& partitions, rd_kafka_topic_t* topic, std::int32_t count) {
   if (!std::ranges::all_of(partitions, &Partition::idle)) return false;
   partitions.clear();
@@ -132,8 +136,8 @@ PartitionQueues::Broker& PartitionQueues::broker_of(const Partition& partition) 
   return broker;
 }
 
-// Chooses a partition's producer. Brokers remember each pair of producer and partition for a day,
-// so a partition sticks to one producer. Producer 0 substitutes while that one is not ready.
+// Chooses a partition's producer. Brokers keep state for each pair of producer and partition for a
+// day, so a partition sticks to one producer. Producer 0 is used while that producer is not ready.
 PartitionQueues::Route PartitionQueues::route(Partition& partition) {
   if (!partition.slot) partition.slot = broker_of(partition).slots++;
   const std::size_t own = *partition.slot % pool_.size();
@@ -170,7 +174,8 @@ void PartitionQueues::vacate(Partition& partition) {
   }
 }
 
-// Counts the partitions in use, and frees the connections of stuck batches.
+// Counts the partitions in use, and stops counting overdue batches against their connection's
+// limit.
 void PartitionQueues::sweep(MonoTime now) {
   sweep_at_ = now + kStuckAfter;
   busy_partitions_ = 0;
@@ -211,11 +216,12 @@ std::optional<MonoTime> PartitionQueues::deadline() const {
 }
 
 SinkPath PartitionQueues::path() const {
-  // Exactly once needs a window twice as large, since batches also queue inside the producer.
+  // Exactly-once mode needs twice the flow-control window: batches also queue inside the producer.
   const std::int64_t batches = kBatchesInWindow * (transactional_ ? 2 : 1);
   const std::int64_t bytes =
       std::min(busy_partitions_, kPartitionsInWindowMax) * batches * BatchPace::kBatchBytes;
-  // Under exactly once, double the cap: it should limit only oversized PostgreSQL transactions.
+  // In exactly-once mode, double the cap on unacknowledged bytes that follows a timeout, so that it
+  // limits only oversized PostgreSQL transactions.
   const std::uint64_t window = pace_.window_bytes_max() * (transactional_ ? 2 : 1);
   return {round_trip(), static_cast<std::uint64_t>(bytes), window};
 }
