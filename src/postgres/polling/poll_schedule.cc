@@ -10,8 +10,8 @@ using std::chrono::milliseconds;
 /// The backoff before a relay retries lanes (groups of keys) that other relays have locked.
 constexpr milliseconds kContentionFirst{4};
 constexpr milliseconds kContentionMax{500};
-/// A poll skips a queue (the rows of one key) if another session has locked one of its rows. This
-/// caps the skip list, which expires kLongPause after its last addition.
+/// The most keys that a poll skips because another session has locked one of their rows. The list
+/// of skipped keys is cleared kLongPause after its last addition.
 constexpr std::size_t kBlockedMax = 20'000;
 /// The statistics on rejected rows are refreshed at least this often.
 constexpr std::chrono::seconds kCheckEvery{10};
@@ -31,7 +31,7 @@ void PollSchedule::pause(Now now, milliseconds delay) {
   if (next_retry_ && *next_retry_ > now.mono) {
     wake_at_ = std::min(wake_at_, *next_retry_);
   } else if (next_retry_) {
-    next_retry_.reset();  // The retry is already due, so check now.
+    next_retry_.reset();  // A rejected row is already due for its retry, so do not pause.
     wake_at_ = now.mono;
   }
 }
@@ -76,18 +76,18 @@ void PollSchedule::on_taken(const Taken& taken, Now now) {
     }
   }
   if (taken.gate.changed) {
-    expects_rows_ = true;  // Poll again after the table is reinspected.
+    expects_rows_ = true;  // The table has changed: poll again once it is reinspected.
   } else if (taken.held) {
     contention_.reset();
     expects_rows_ = true;  // More rows may follow this batch.
   } else if (taken.gate.paused || taken.gate.by_log) {
     pause(now, kLongPause);
-    checked_at_ = MonoTime{};  // Force a check, to learn why polling is suspended.
+    checked_at_ = MonoTime{};  // Force the status query, to learn why polling is suspended.
   } else if (taken.found && blocked_.size() < kBlockedMax) {
     expects_rows_ = true;  // Poll again, skipping the keys that other sessions have locked.
   } else if (taken.gate.missed > 0 || !blocked_.empty()) {
     blocked_.clear();
-    pause(now, contention_.next());  // Other sessions hold all waiting rows.
+    pause(now, contention_.next());  // Back off, since other sessions have locked all pending rows.
   } else {
     const bool notified = expects_rows_;
     empty_at_ = sent_at_;

@@ -1,7 +1,8 @@
-// PollSchedule: when an outbox table is polled next, from what the last polls found.
+// PollSchedule decides when to poll an outbox table next, based on the results of earlier polls.
 //
-// A check (PollingSql::look) is the cheap statement of an idle relay; a take (PollingSql::take)
-// locks a batch. No I/O: PollingSource reports what it sent and what came back.
+// A "check" (PollingSql::look) is a cheap query for whether rows are pending; a "take"
+// (PollingSql::take) locks a batch of them. The class does no I/O: PollingSource reports each query
+// and its result.
 #pragma once
 
 #include <chrono>
@@ -17,15 +18,16 @@ namespace outrider {
 
 class PollSchedule {
  public:
-  /// The pause after rows were released unpublished, or during a change-over to WAL mode.
+  /// How long polling pauses after a batch is unlocked without being published, or while the
+  /// pipeline switches from polling to WAL mode.
   static constexpr std::chrono::milliseconds kLongPause{1'000};
 
   struct Taken {
     PollingGate gate;
-    bool found = false;  ///< The poll found a row, possibly locked by another session.
+    bool found = false;  ///< True if the poll found a row, even one locked by another session.
     bool full = false;
     std::size_t rows = 0;
-    bool held = false;  ///< The poll has locked rows to publish.
+    bool held = false;  ///< True if the poll has locked rows to publish.
     std::vector<std::string> blocked = {};
   };
 
@@ -70,11 +72,11 @@ class PollSchedule {
   Backoff contention_;
   bool expects_rows_ = false;
   bool rows_left_ = false;
-  bool backlog_ = false;  ///< The last batch was full.
+  bool backlog_ = false;  ///< True if the last batch was full, so more rows probably wait.
   std::vector<std::string> blocked_;
-  MonoTime blocked_at_{};  ///< When a locked key was last added to `blocked_`.
+  MonoTime blocked_at_{};  ///< When a key was last added to those that polls skip.
   MonoTime wake_at_{};
-  std::optional<MonoTime> next_retry_;  ///< When the next rejected row is due.
+  std::optional<MonoTime> next_retry_;  ///< When the next retry of a rejected row is due.
   std::optional<PollingLook> check_;
   MonoTime checked_at_{};
   MonoTime sent_at_{};

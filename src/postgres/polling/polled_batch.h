@@ -1,8 +1,8 @@
 // PolledBatch holds the rows that one polling transaction has locked, until they are marked as
 // processed.
 //
-// It presents each row as a transaction of its own, with synthetic positions that grow across
-// batches. A row is marked only after the core has settled it. No I/O.
+// It presents each row to the relay core as a separate transaction, with a synthetic LSN that grows
+// across batches. A row is updated in the table only after the core has finished with it. No I/O.
 #pragma once
 
 #include <algorithm>
@@ -26,9 +26,9 @@ class PolledBatch {
   /// is still in flight.
   using IsSettled = std::function<bool(Lsn)>;
 
-  /// Loads the result of PollingSql::take(). Returns the keys with a row that another session has
-  /// locked; with `in_order`, their later rows are skipped. Row times are clamped to [earliest,
-  /// now].
+  /// Loads the rows that PollingSql::take() selected, clamping their timestamps between `earliest`
+  /// and `now`. Returns each key of which another session has locked a row. With `in_order`, the
+  /// later rows of such a key are skipped.
   std::vector<std::string> load(QueryResult page, bool in_order, WallTime earliest, Now now);
   void clear();
 
@@ -38,18 +38,18 @@ class PolledBatch {
   Change next(const Relation& relation, const PagedTable& table);
   /// Identifies the row of the Insert that next() just returned, by its table, ctid and version.
   std::string table_row() const;
-  /// Makes next() repeat the rows that are not flushed.
+  /// Makes next() start again at the first row that flush() has not reported as finished.
   void rewind();
   /// Drops unfinished rows from the batch, so that only finished ones are updated in the table.
   void abandon_unsettled(const IsSettled& is_settled);
 
   void flush(Lsn position) { flushed_ = std::max(flushed_, position); }
   void refuse(Lsn position, std::string why, bool follows);
-  /// The row's attempt number, or 1 for a row that is not in the batch.
+  /// Returns which delivery attempt this is for the row, or 1 if the row is not in the batch.
   std::int64_t attempt_at(Lsn position) const;
-  /// Returns which flushed rows to record in the table as published, and which as rejected.
+  /// Splits the finished rows into published and rejected ones, to be recorded in the table.
   PolledOutcomes outcomes(const RetryDelay& retry_delay_after) const;
-  /// The OID of the outbox table. Requires held().
+  /// Returns the OID of the outbox table. A batch must be loaded.
   std::string root() const { return page_.text(0, kPolledRootOid); }
 
   /// Returns whether a batch is in progress, from a load() that found rows until clear().
@@ -63,7 +63,7 @@ class PolledBatch {
 
  private:
   struct Row {
-    std::size_t at = 0;  ///< The row's index in `page_`.
+    std::size_t at = 0;  ///< The row's index in the query result, `page_`.
     Lsn position;
     WallTime since{};
     bool refused = false;
@@ -80,7 +80,7 @@ class PolledBatch {
 
   QueryResult page_;
   std::deque<Row> rows_;
-  std::size_t next_ = 0;  ///< The index in `rows_` that next() returns.
+  std::size_t next_ = 0;  ///< The index in `rows_` of the row that next() reads.
   Part part_ = Part::begin;
   std::vector<ColumnValue> values_;
   Lsn position_ = kFirstPosition;  ///< The synthetic LSN for the next row that is loaded.

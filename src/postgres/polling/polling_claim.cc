@@ -13,7 +13,7 @@ namespace outrider {
 namespace {
 
 std::vector<const PollingClaim*>& announced_claims() {
-  // The list is never destroyed, since a claim may outlive static objects.
+  // The list is leaked on purpose, since a PollingClaim may outlive static objects.
   static auto* const claims = new std::vector<const PollingClaim*>();
   return *claims;
 }

@@ -1,10 +1,11 @@
 // Keeps two pipelines of one configuration file from polling the same rows, which would split the
 // events between their destinations.
 //
-// Only the server knows partitions and children, what a regular expression matches, and whether two
-// dsns lead to one database. So each polling pipeline of a process announces a PollingClaim, and
-// checks every table that it examines against the others'. Copies of a pipeline run in other
-// processes, and share its work. Thread: loop. Errors are `configuration`, and name both pipelines.
+// The configuration alone cannot show an overlap: only the server knows a table's partitions and
+// children, what a pattern matches, and whether two DSNs lead to one database. So each polling
+// pipeline registers a PollingClaim, and checks its tables against the other claims in the process.
+// Replicas of a pipeline run in other processes, so they can still share its work. Thread: loop.
+// Errors are of kind `configuration`, and name both pipelines.
 #pragma once
 
 #include <string>

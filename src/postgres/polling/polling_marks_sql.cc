@@ -1,7 +1,7 @@
 // The statements of PollingSql that record the outcome of a batch's rows.
 //
-// Rows are updated through the outbox table, so its grants cover partitions and children. They are
-// addressed by OID and ctid, so a table that has taken over the name is never affected.
+// Rows are updated through the parent outbox table, so partitions and children need no grants. Rows
+// are addressed by table OID and ctid, so a new table with the same name is never affected.
 #include <fmt/core.h>
 
 #include <algorithm>
@@ -18,8 +18,8 @@ std::string at_places(const std::vector<std::string>& tids) {
   return fmt::format("o.ctid = ANY ('{{\"{}\"}}'::tid[])", join(tids, "\",\""));
 }
 
-/// Replaces characters that the server would reject in text with "?": an error may quote raw row
-/// bytes.
+/// Replaces characters that PostgreSQL rejects in a text value with "?". An error message can
+/// contain them, since it may quote a row's raw bytes.
 std::string storable_text(std::string_view text, bool only_ascii) {
   std::string stored;
   while (!text.empty()) {
@@ -61,7 +61,8 @@ std::string PollingSql::reserve_marks() const {
              : fmt::format("EXPLAIN DELETE FROM {} WHERE false", name_);
 }
 
-// A row of polling_refusals is matched by event id, since the outbox row's ctid may have changed.
+// Marks published rows as processed, or deletes them. Their entries in outrider.polling_refusals
+// are found by event id, since an outbox row's ctid may have changed.
 std::string PollingSql::finish_rows(std::string_view step, const std::string& target,
                                     const std::string& rows) const {
   const std::string change = polling_.on_success == OnPublished::mark
@@ -86,7 +87,8 @@ std::string PollingSql::publish(const std::string& target, const PolledOutcomes&
         fmt::format("o.tableoid = '{}'{}", relation,
                     outcomes.published.size() > 1 ? " AND " + at_places(places) : ""));
   }
-  // An unmarked row would be republished forever, so a wrong count forces a division by zero.
+  // If the number of changed rows is wrong, fail the statement with a division by zero. A row that
+  // silently stayed unprocessed would be republished forever.
   return fmt::format(
       "{} SELECT 1 / (pg_catalog.count(*) = {})::integer AS marked FROM marked",
       finish_rows("marked", target,
@@ -94,8 +96,8 @@ std::string PollingSql::publish(const std::string& target, const PolledOutcomes&
       tids.size());
 }
 
-// If a CHECK rejects the update, fewer columns are written. A row whose attempt count cannot be
-// increased is not retried.
+// Records a failed delivery of a row. If a CHECK constraint rejects the update, fewer columns are
+// written. A row whose attempt count cannot be increased is not retried.
 std::string PollingSql::refuse(const std::string& target,
                                const PolledOutcomes::Refusal& refusal) const {
   const Bookkeeping& book = table_.book;
@@ -135,7 +137,8 @@ std::string PollingSql::refuse(const std::string& target,
   const std::string identity = "o.tableoid, o.ctid, " + id_of("o");
   std::string alone = note(fmt::format("SELECT {} FROM {} o {}", identity, target, row));
   if (!book.attempts && !book.last_error) return alone;
-  // The table's own bookkeeping columns are updated too, which changes the row's ctid.
+  // Also update the outbox row's `attempts` and `last_error`. This changes its ctid, so its entry
+  // in outrider.polling_refusals is replaced.
   const std::string count =
       book.attempts ? fmt::format("attempts = least(greatest(attempts, 0)::bigint + 1, {})", limit)
                     : "";
@@ -145,7 +148,7 @@ std::string PollingSql::refuse(const std::string& target,
       refusal.relation, refusal.tid, is_checked ? first_that_passes({both, alone}) : both);
 }
 
-// The default search path lets the table's own triggers find what they call.
+// The SQL restores the default search_path, since the table's triggers may use unqualified names.
 std::string PollingSql::marks(const PolledOutcomes& outcomes) const {
   const std::string& target = outcomes.name.empty() ? name_ : outcomes.name;
   std::string sql = fmt::format(

@@ -7,7 +7,8 @@
 
 namespace outrider {
 
-// Publications of whole schemas came with PostgreSQL 15, so their catalog is reached by pg_depend.
+// The query finds publications of whole schemas through pg_depend, because pg_publication_namespace
+// does not exist before PostgreSQL 15.
 std::string polling_slot_sql(const TableRule& rule, const SourceConfig& source) {
   return fmt::format(
       R"(SET LOCAL jit = off; SELECT s.active, s.plugin, t.* FROM pg_catalog.pg_replication_slots s,

@@ -1,8 +1,9 @@
 // Decides whether a polling pipeline must stand by because the slot named in source.slot exists.
 //
-// `outrider change-over` ends polling by creating that slot, so a poller stands by behind it. It is
-// ready only while it can see that somebody relays its tables from the slot. A slot does not know
-// its tables, so the publications are the evidence. The relay and doctor both use this. Pure.
+// `outrider change-over` switches from polling to WAL mode by creating that slot. A polling relay
+// then stops polling, and reports ready only while another relay evidently streams its tables from
+// the slot. A slot does not record its tables, so they are inferred from the publications. The
+// relay and `outrider doctor` both use this. Pure.
 #pragma once
 
 #include <cstdint>
@@ -21,14 +22,14 @@ enum class PollingSlot : std::uint8_t {
   foreign,  ///< The slot cannot deliver any of the tables, so they are polled.
   relayed,  ///< The slot is active, and the pipeline's publication has the tables.
   unread,
-  unclear,  ///< The slot is active, but perhaps for other tables.
+  unclear,  ///< The slot is active, but its consumer may not be reading the outbox tables.
 };
 
 /// Returns the query for the slot's state and the tables' publications. It locks no table.
 std::string polling_slot_sql(const TableRule& rule, const SourceConfig& source);
 PollingSlot take_polling_slot(const QueryResult& rows);
 
-/// Returns an error if, with the slot in this state, possibly no relay is delivering the rows.
+/// Returns an error if this slot state means that the outbox rows may be going undelivered.
 std::optional<Error> polling_slot_trouble(PollingSlot slot, const SourceConfig& source);
 /// Returns the log message for a slot state that is not an error.
 std::string polling_slot_news(PollingSlot slot, const SourceConfig& source);

@@ -26,7 +26,8 @@ std::optional<Error> judge_listed(const QueryResult& rows, std::size_t row,
     return listing_fault(fmt::format("outbox table {} does not exist", name),
                          "create it with outrider init, or remove it from outbox.tables");
   }
-  // A child of another outbox table would be polled under two independent sets of key locks.
+  // Reject a partition or child of another outbox table: its rows would be polled through both
+  // tables, under locks that do not exclude each other.
   const std::string ancestors = rows.text(row, "ancestors");
   for (const std::string_view oid : split_at(ancestors, ',')) {
     if (const auto ancestor = by_oid.find(oid); ancestor != by_oid.end()) {
@@ -49,7 +50,8 @@ std::optional<Error> judge_listed(const QueryResult& rows, std::size_t row,
 
 }  // namespace
 
-// The query returns a row even if no table matches. OFFSET 0 keeps each look-up on its index.
+// The query returns a row even if no table matches. OFFSET 0 stops the planner from flattening the
+// subqueries, so that each remains an index look-up.
 std::string table_listing_sql(const TableRule& rule, const PollingConfig& polling) {
   return fmt::format(
       R"(SET LOCAL jit = off; SELECT pg_catalog.pg_backend_pid() AS pid,

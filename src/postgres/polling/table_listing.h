@@ -1,4 +1,4 @@
-// Lists the tables that a pipeline polls, when outbox.tables has several or a pattern.
+// Lists the tables that a pipeline polls, when outbox.tables names several tables or a pattern.
 //
 // One statement finds them and checks them against the catalogs; it locks no table. The relay and
 // doctor both use it. Pure. Thread: any.
@@ -15,7 +15,7 @@
 
 namespace outrider {
 
-/// Whether the rule can select several tables, which must then fail independently.
+/// Returns whether `rule` can select several tables. If so, one failing table must not stop others.
 inline bool selects_several(const TableRule& rule) {
   return rule.has_patterns() || rule.names().size() != 1;
 }

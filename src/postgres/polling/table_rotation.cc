@@ -101,8 +101,8 @@ bool TableRotation::turn_to_new() {
   return false;
 }
 
-// On our own NOTIFY channel, an unknown OID belongs to another pipeline, or to a new table that the
-// next table listing will find.
+// On Outrider's default NOTIFY channel an unknown table OID is ignored. It belongs to another
+// pipeline, or to a new table that the next table listing will find.
 void TableRotation::on_notification(const std::string& payload, bool only_oids) {
   if (several_ && !payload.empty() && std::ranges::all_of(payload, is_digit)) {
     if (const auto found = by_oid_.find(payload); found != by_oid_.end()) {
@@ -156,7 +156,8 @@ void TableRotation::on_listed(const std::vector<ListedTable>& listed, Now now) {
   count_dead_rows();
 }
 
-// A NOTIFY that woke a table during this check of idle tables is newer, and takes precedence.
+// Applies the result of the query that checks idle tables for rows. A table that a NOTIFY woke
+// meanwhile is skipped, since the result may be stale for it.
 void TableRotation::on_surveyed(const PollingSurvey& survey, Now now) {
   for (std::size_t i = 0; i < surveyed_.size(); ++i) {
     Table& table = tables_.at(surveyed_[i]);
@@ -226,8 +227,8 @@ void TableRotation::on_success() {
 
 void TableRotation::fail_table(Table& table, Error error, Now now,
                                std::chrono::milliseconds grace) {
-  // The grace period restarts for another kind of failure, such as a table that is dropped after a
-  // lock.
+  // A different error restarts the grace period before a failure is reported, for example when a
+  // table is first locked and then dropped.
   if (!table.failure || (!table.failure->reported && table.failure->error.code != error.code)) {
     table.failure = Table::Failure{{}, now.mono};
   }
@@ -293,7 +294,8 @@ MonoTime TableRotation::checked_at() const {
   return oldest;
 }
 
-// The result is no later than the last table listing, since a table created after it may have rows.
+// Returns the oldest time at which a table was last seen empty. It is capped at the last table
+// listing, since a table created after that may have rows.
 MonoTime TableRotation::empty_at() const {
   MonoTime oldest = several_ ? listed_at_ : MonoTime::max();
   for (const auto& [name, table] : tables_) {

@@ -1,10 +1,10 @@
 // TableRotation schedules the tables that a pipeline polls.
 //
 // Tables take turns, one statement or batch each. A table with unprocessed rows follows its own
-// PollSchedule; idle ones are surveyed, that is, checked together in one statement. A failing table
-// is inspected again later, and is reported as a problem if it keeps failing and still matches. A
-// single listed table always has the turn, and is never surveyed or set aside. No I/O:
-// PollingSource sends what next() asks for and reports the result. Thread: loop.
+// PollSchedule; idle tables are checked together in one statement, a "survey". A failing table is
+// retried later, and is reported if it keeps failing and outbox.tables still selects it. If just
+// one table is configured, by name, it is always polled directly, even after a failure. No I/O:
+// PollingSource sends the statement that next() asks for and reports the result. Thread: loop.
 #pragma once
 
 #include <chrono>
@@ -27,18 +27,18 @@ namespace outrider {
 class TableRotation {
  public:
   static constexpr std::chrono::milliseconds kListEvery{2'000};
-  /// The most idle tables that one statement checks. It locks them and their indexes, and all
-  /// sessions share the server's lock table.
+  /// The most idle tables that one statement checks for rows. The limit protects the server's
+  /// shared lock table, since the statement locks each table and its indexes.
   static constexpr std::size_t kSurveyedMax = 32;
-  /// To bound the cost, checks of all idle tables are at least this far apart, times the table
-  /// count.
+  /// Each table adds this much to the minimum interval between checks of all idle tables, which
+  /// bounds the load on the server.
   static constexpr std::chrono::milliseconds kSweepPerTable{2};
   /// A table may fail this long unreported, since a migration may create it and grant access in
   /// separate transactions.
   static constexpr std::chrono::milliseconds kGrace{1'000};
   static constexpr std::chrono::milliseconds kRetryFirst{250};
   static constexpr std::chrono::milliseconds kRetryMax{30'000};
-  /// The limit of per-table warnings in a minute, counted separately for problems and advice.
+  /// The most table warnings logged per minute. Failures and advice are counted separately.
   static constexpr int kNotesMax = 20;
 
   enum class Step : std::uint8_t { none, list, inspect, survey, poll };
@@ -49,8 +49,8 @@ class TableRotation {
       Error error;
       MonoTime since{};
       std::chrono::milliseconds pause = kRetryFirst;
-      bool lasts = false;  ///< The failure has outlasted its grace period.
-      /// The failure was reported, because the table was still there when tables were next listed.
+      bool lasts = false;  ///< True if the table has failed for longer than its grace period.
+      /// True once the failure is reported, which waits until a listing shows the table exists.
       bool reported = false;
     };
 
@@ -78,9 +78,9 @@ class TableRotation {
   const std::map<QualifiedName, Table>& all() const { return tables_; }
   const Table* find(const QualifiedName& name) const;
 
-  /// Returns the statement to send now. `inspect` and `poll` apply to current().
+  /// Returns which statement to send now. Step::inspect and Step::poll are for the current() table.
   Step next(Now now);
-  /// Makes a table that was not inspected yet the current one. Returns false if there is none.
+  /// Gives the turn to a table whose columns have not been inspected. Returns false if none exists.
   bool turn_to_new();
   /// Returns the time by which next() will have a statement to send.
   MonoTime due_at() const;
@@ -118,8 +118,8 @@ class TableRotation {
   const std::vector<Error>& problems() const { return problems_; }
   /// The number of permanently rejected rows, or nullopt before the first count.
   std::optional<std::uint64_t> dead_rows() const { return dead_rows_; }
-  // These return the oldest check time, the oldest time seen empty, and whether all are drained,
-  // over the tables without a reported failure.
+  // Over all tables without a reported failure, these return the oldest time of a last check, the
+  // oldest time at which a table was last seen empty, and whether every table is drained.
   MonoTime checked_at() const;
   MonoTime empty_at() const;
   bool caught_up() const;
@@ -151,7 +151,8 @@ class TableRotation {
   MonoTime listed_at_{};  ///< When the query that lists the outbox tables was last sent.
   MonoTime list_at_{};
   MonoTime swept_at_{};
-  bool sweep_wanted_ = false;  ///< All tables need a check, because a NOTIFY named none of them.
+  /// True if all tables must be checked for rows, as after a NOTIFY that names no table.
+  bool sweep_wanted_ = false;
   std::vector<Error> problems_;
   std::optional<std::uint64_t> dead_rows_;
   NoteBudget problem_notes_;

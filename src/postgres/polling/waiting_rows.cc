@@ -22,7 +22,7 @@ void WaitingRows::drive(Now now) {
     counting_ = false;
     return;
   }
-  // Delay the first count, since most backlogs drain sooner.
+  // Delay the first count of pending rows, since most backlogs drain before it is due.
   if (!due_at_) due_at_ = now.mono + kEvery / 2;
   if (!counting_ && now.mono >= *due_at_) {
     counting_ = complete_ = true;

@@ -1,9 +1,9 @@
-// WaitingRows: how many rows wait in a pipeline's polled tables, counted up to kCap.
+// WaitingRows counts the pending rows in a pipeline's polled tables, up to kCap.
 //
-// A row waits until it is processed or permanently rejected. The count has a session of its own, so
-// it goes on while a batch is held, the broker is down or the pipeline is paused, and delays no
-// batch. That session is open only while rows may wait. Outlived by the source and the loop.
-// Thread: loop. After an error the last count stands; the source reports whatever is wrong.
+// A row is pending until it is processed or permanently rejected. Counting uses its own connection,
+// so it delays no batch, and continues during a batch, a broker outage or a pause. The connection
+// is open only while rows may be pending. The source and the loop must outlive this object.
+// Thread: loop. After an error the last count is kept; PollingSource reports the cause.
 #pragma once
 
 #include <chrono>
@@ -21,7 +21,7 @@ class WaitingRows {
  public:
   static constexpr std::uint64_t kCap = 100'000;
   static constexpr std::chrono::milliseconds kEvery{2'000};
-  /// The pause after a count is at least this multiple of its duration.
+  /// To limit load, the pause after counting rows is at least this many times as long as the count.
   static constexpr int kRestFactor = 20;
 
   WaitingRows(EventLoop& loop, PollingSource& source, const Connector& connector = libpq_connector);
@@ -42,7 +42,7 @@ class WaitingRows {
   bool counting_ = false;
   std::vector<QualifiedName> left_;  ///< The tables that this round has yet to count.
   std::uint64_t sum_ = 0;
-  bool complete_ = true;  ///< No table's count has failed in this round.
+  bool complete_ = true;  ///< True if no count query has failed in this pass over the tables.
   MonoTime sent_at_{};
   MonoTime::duration spent_{};
 };

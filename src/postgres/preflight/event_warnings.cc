@@ -55,7 +55,8 @@ std::vector<Error> event_warnings(const Case& known) {
   for (const OutboxTable& table : usable_tables(known)) {
     const OutboxFacts& facts = *table.facts;
     auto warning = large_object_warning(facts.name, facts.columns, known.outbox, known.route);
-    // Pattern-matched tables come last, and one warning is enough for all tenants.
+    // Stop at the first warning about a pattern-matched table, so that it is not repeated for every
+    // tenant. Tables configured by name come first, so none of them is missed.
     const bool is_last = warning && !known.facts.rule.lists(facts.name);
     add(std::move(warning));
     if (is_last) break;

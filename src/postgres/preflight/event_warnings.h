@@ -1,7 +1,7 @@
 // Warnings for set-ups that run but do not publish what the application intends.
 //
-// The stream's preflight, polling and doctor share these checks. Each has a hint. Pure. Thread:
-// any.
+// WAL mode, polling mode and `outrider doctor` share these checks. Each warning includes a hint on
+// how to fix it. Pure. Thread: any.
 #pragma once
 
 #include <optional>
@@ -16,7 +16,8 @@ namespace outrider {
 std::optional<Error> skipped_messages_warning(bool installed, const SourceConfig& source,
                                               const OutboxConfig& outbox, const RouteConfig& route);
 
-/// Warns if the payload has type oid, which is how Hibernate maps a @Lob.
+/// Warns if the payload column has type oid, as Hibernate maps a @Lob. Such a column holds only a
+/// reference to the large object, not its content.
 std::optional<Error> large_object_warning(const QualifiedName& table,
                                           std::span<const Column> columns,
                                           const OutboxConfig& outbox, const RouteConfig& route);

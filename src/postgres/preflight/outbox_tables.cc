@@ -32,7 +32,8 @@ std::string outbox_tables_sql(const TableRule& rule) {
   std::string sql = "SELECT schema_name, table_name, true AS listed, number FROM " + listed +
                     " WITH ORDINALITY l(schema_name, table_name, number)";
   if (!rule.has_patterns()) return sql;
-  // OFFSET 0 keeps each look-up on its index, so that the cost is linear in the tables.
+  // OFFSET 0 stops the planner from flattening the subqueries. Each remains an index look-up, so
+  // the cost is linear in the number of tables.
   return fmt::format(
       R"({sql} UNION ALL SELECT n.nspname, c.relname, false, {number} FROM pg_catalog.pg_class c,
   LATERAL (SELECT nspname FROM pg_catalog.pg_namespace WHERE oid = c.relnamespace OFFSET 0) n

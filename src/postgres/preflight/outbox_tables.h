@@ -1,8 +1,8 @@
-// The tables that a TableRule selects in a database, as SQL.
+// Builds the SQL that finds a database's outbox tables by their configured names and patterns.
 //
 // A pattern selects ordinary and partitioned tables. Partitions and inheritance children of an
-// outbox table are its members, not outboxes of their own, whatever their names. The statements
-// read catalogs only and lock no table. Pure. Works on PostgreSQL 12 and later.
+// outbox table count as part of that table, even if their own names match. The statements read
+// catalogs only and lock no table. Pure. Works on PostgreSQL 12 and later.
 #pragma once
 
 #include <string>
@@ -14,9 +14,9 @@
 
 namespace outrider {
 
-/// Returns a SELECT of the outbox tables: `schema_name` and `table_name` (type name), `listed` and
-/// `number`. Tables configured by name appear even if missing, numbered in order; pattern-matched
-/// tables all share the next number.
+/// Returns a SELECT with a row for each outbox table: `schema_name` and `table_name` (of SQL type
+/// `name`), `listed` (true if configured by name) and `number`. Listed tables appear even if they
+/// do not exist, numbered in order; all pattern-matched tables share the next number.
 std::string outbox_tables_sql(const TableRule& rule);
 
 /// A FROM item that finds, by index, the pg_class row for a row `o` of outbox_tables_sql().

@@ -14,7 +14,8 @@ std::string edit_config(const ServerFacts& facts) {
   return "patronictl edit-config" + scope + " --force";
 }
 
-/// Managed services derive wal_level from a switch of their own.
+/// Returns "<setting> to <value>" for a hint. RDS and Cloud SQL set wal_level through a parameter
+/// of their own.
 std::string service_setting(Platform platform, const ServerSetting& change) {
   if (change.name == "wal_level" && platform == Platform::rds) {
     return "rds.logical_replication to 1";
@@ -63,7 +64,7 @@ std::string grant_replication_sql(const ServerFacts& facts) {
                                  : "ALTER ROLE " + role + " REPLICATION";
 }
 
-// patronictl reads the value as YAML, where an unquoted database "on" or "1" is no string.
+// The database name is quoted, since patronictl parses YAML, where a bare on or 1 is not a string.
 std::string patroni_keep_slot_command(const ServerFacts& facts, const std::string& slot,
                                       const std::string& plugin) {
   return edit_config(facts) + " --set " +

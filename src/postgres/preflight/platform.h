@@ -1,7 +1,7 @@
 // Advice that depends on who runs the server: Patroni, a managed service, or its own administrator.
 //
-// ALTER SYSTEM is refused by managed services, and loses against Patroni's command line. run, init
-// and doctor all take their wording from here. Pure, and nothing fails.
+// Managed services reject ALTER SYSTEM, and Patroni overrides it with command-line options. The
+// `run`, `init` and `doctor` commands all take their hints from here. Pure; no function fails.
 #pragma once
 
 #include <string>

@@ -37,9 +37,9 @@ WHERE c.oid = ANY (ARRAY({})) AND c.relkind IN ('r', 'p') AND c.relpersistence =
                      lacks_table_sql(publication));
 }
 
-// All tables go in one statement, because an event trigger fires for each statement.
-// duplicate_object means that a migration has published a table meanwhile. syntax_error means that
-// a table was dropped before the cast to regclass, which then prints a number.
+// One statement covers all tables, because an event trigger fires for each statement. The block
+// retries on duplicate_object (a migration has published a table meanwhile) and on syntax_error (a
+// table was dropped, so its regclass printed as a number).
 std::string run_on_present_plpgsql(const std::string& before, const std::string& list,
                                    const std::string& after) {
   return fmt::format(R"(  DECLARE

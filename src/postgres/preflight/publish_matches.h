@@ -14,16 +14,17 @@ namespace outrider {
 /// table.
 std::string matching_members_sql(const TableRule& rule);
 
-/// Returns the SQL condition that the publication `p` of this name does not include the table `c`
-/// (a pg_class row).
+/// Returns an SQL condition that is true if `publication` does not include a table. The enclosing
+/// query must supply the pg_publication row as `p` and the table's pg_class row as `c`.
 std::string lacks_table_sql(const std::string& publication);
 
 /// Returns a SELECT of the `oid` of each pattern-matched table or child that the publication lacks.
 /// Unlogged tables are omitted, since they cannot be published.
 std::string unpublished_matches_sql(const TableRule& rule, const std::string& publication);
 
-/// Returns a PL/pgSQL block that runs `before || list || after`, unless the list is empty. `list`
-/// is a SELECT of one text. The block starts again if one of the objects is dropped meanwhile.
+/// Returns a PL/pgSQL block that runs the query `list`, which yields object names as one string,
+/// and executes `before || names || after` if there are any. The block retries if one of the
+/// objects is dropped meanwhile.
 std::string run_on_present_plpgsql(const std::string& before, const std::string& list,
                                    const std::string& after);
 

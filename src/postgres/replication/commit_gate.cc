@@ -9,8 +9,9 @@
 namespace outrider {
 namespace {
 
-// The stream's xids lack their epoch, so each becomes the 64-bit xid nearest to the present one. A
-// subtransaction may still be "in progress", since a commit is sent before it becomes visible.
+// Returns a query for whether none of the subtransactions `xids` was aborted. Streamed xids lack
+// the epoch, so each is widened to the 64-bit xid nearest the current one. The status "in progress"
+// is accepted, since the server sends a commit before it becomes visible.
 std::string none_aborted_sql(const std::vector<std::uint32_t>& xids) {
   const std::string list = join(xids, ",", [](std::uint32_t xid) { return std::to_string(xid); });
   return "SELECT pg_catalog.bool_and((pg_catalog.pg_xact_status((present + "

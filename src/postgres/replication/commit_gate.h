@@ -1,9 +1,9 @@
 // CommitGate holds back the in-progress transactions that pgoutput streams, until they commit.
 //
-// It buffers their messages in StreamedTransactions, and at a commit asks the server whether a
-// savepoint was rolled back without notice. If it cannot verify a transaction it gives up, and the
-// caller rereads it without streaming (docs/adr/0034). Thread: loop. Limits:
-// source.streaming_bytes_max, and kCheckTimeout for the server's answer.
+// It buffers their messages in StreamedTransactions. At a commit it asks the server whether any
+// subtransaction was rolled back without the stream saying so. If it cannot verify a transaction,
+// the caller rereads it without streaming (docs/adr/0034). Thread: loop. Limits:
+// source.streaming_bytes_max for the buffer, and kCheckTimeout for the server's answer.
 #pragma once
 
 #include <chrono>
@@ -25,8 +25,8 @@ class CommitGate {
   /// Returns true if the caller should decode the message now, or false if the gate consumed it as
   /// part of a streamed transaction.
   bool passes(const XLogData& data, MonoTime now);
-  /// Handles the result or timeout of the query for aborted subtransactions. Drive StreamWatch
-  /// first.
+  /// Handles the result or timeout of the query for aborted subtransactions. StreamWatch runs that
+  /// query, so call its drive() first.
   void drive(MonoTime now);
 
   /// Returns whether the caller must stop reading the connection, because a committed transaction
@@ -36,7 +36,7 @@ class CommitGate {
   /// Returns the next buffered message of the committed transaction, valid until the next call.
   XLogData next();
 
-  /// Returns why a transaction must be reread without streaming, for the log, or null.
+  /// Returns the reason to log if a transaction must be reread without streaming; otherwise null.
   const char* gave_up() const { return gave_up_; }
   const StreamedTransactions& streamed() const { return streamed_; }
   std::optional<MonoTime> deadline() const { return check_until_; }

@@ -7,8 +7,8 @@
 
 #include "outrider/base/utf8.h"
 
-// These declare the C library's iconv. Where GNU libiconv is installed, as under conda-forge,
-// <iconv.h> selects that one instead, which lacks some of the encodings below.
+// The C library's iconv is declared by hand. Where GNU libiconv is installed, as under conda-forge,
+// <iconv.h> would select libiconv, which lacks some of the encodings below.
 extern "C" {
 void* iconv_open(const char* to, const char* from);
 std::size_t iconv(void* converter, char** in, std::size_t* in_left, char** out, std::size_t* room);
@@ -23,7 +23,8 @@ constexpr std::size_t kUtf8GrowthMax = 3;
 
 std::string iconv_name(std::string_view encoding) {
   if (encoding.starts_with("WIN")) return "CP" + std::string(encoding.substr(3));
-  if (encoding == "EUC_JP") return "EUC-JP-MS";  // PostgreSQL includes vendor extensions.
+  // PostgreSQL's EUC_JP includes vendor extensions, which iconv has under the name EUC-JP-MS.
+  if (encoding == "EUC_JP") return "EUC-JP-MS";
   if (encoding == "EUC_JIS_2004") return "EUC-JISX0213";
   std::string name(encoding);
   std::replace(name.begin(), name.end(), '_', '-');

@@ -1,8 +1,8 @@
 // MessageEncoding: converts event messages from the database's encoding to UTF-8.
 //
-// pgoutput converts columns, but a logical message is bytes to it, so one that was emitted as text
-// arrives in the database's encoding. Content that is valid UTF-8 stays as it is: that is what
-// outrider.emit_message() writes. Owns the converted copy of one message. Thread: loop.
+// pgoutput converts column values, but treats a logical message as raw bytes, so a message emitted
+// as text arrives in the database's encoding. Valid UTF-8, which outrider.emit_message() writes, is
+// left unchanged. The object owns the converted copy of one message. Thread: loop.
 #pragma once
 
 #include <memory>
@@ -26,8 +26,7 @@ class MessageEncoding {
   bool unsupported() const { return !prefixes_.empty() && converter_ == nullptr; }
 
   /// Replaces the message's content with a UTF-8 copy that is valid until the next call, and
-  /// invalidates the original. Content that is also invalid in the database's encoding is left
-  /// alone.
+  /// invalidates the original. Content that cannot be converted is left unchanged.
   void to_utf8(LogicalMessage& message);
   void release() { release_if_large(converted_); }
 

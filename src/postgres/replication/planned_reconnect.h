@@ -1,9 +1,9 @@
-// PlannedReconnect ends a healthy replication connection, so that the next can have other options.
+// PlannedReconnect closes a healthy replication connection, to reconnect with other options.
 //
-// A standby relay may take the slot in between, and would duplicate unconfirmed rows. So it first
-// waits until all delivered changes are confirmed, and then for the server to end the COPY, which
-// proves that the status has arrived. Thread: loop. Limits: some positions are never confirmed, as
-// while a resumed snapshot scans the stream, so both waits have a timeout.
+// A standby relay may take the slot in between, and would publish unconfirmed rows again. So this
+// class waits until all delivered changes are confirmed, and then for the server to end the COPY,
+// which proves that it has received the confirmation. Thread: loop. Both waits have a timeout,
+// since some LSNs are never confirmed, for example while a resumed snapshot scans the stream.
 #pragma once
 
 #include <chrono>

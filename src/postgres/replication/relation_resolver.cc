@@ -48,7 +48,8 @@ Result<bool> RelationResolver::refuse(Error error, Change& change, Now now) {
   return resolve(change, change_lsn_, now);
 }
 
-// wal2json sends empty transactions too, so each can be checked for rows that a stale filter hid.
+// wal2json sends a transaction even if its table filter removed every row. The relay can therefore
+// check for each transaction whether an outdated filter hid outbox rows.
 bool RelationResolver::resolve_begin(const Begin& begin, Now now) {
   CatalogGate& gate = watch_.gate();
   transaction_ = begin;
@@ -101,7 +102,8 @@ void RelationResolver::drop_held() {
 
 Result<bool> RelationResolver::resume(Change& change, Now now) {
   if (needs_facts_) {
-    // The catalog may describe a newer table definition than the row's, as for any pgoutput client.
+    // The query returns the table's current definition, which may be newer than the row. Every
+    // pgoutput client has this limitation.
     const std::optional<QueryResult> rows = watch_.take_lookup();
     if (!rows) return false;
     needs_facts_ = false;
@@ -139,8 +141,8 @@ Result<RelationResolver::Row> RelationResolver::resolve_table(const Relation& re
   OUTRIDER_TRY(const PartitionMap::Place place,
                partitions_.place(relation, change_lsn_, transaction_.commit_lsn));
   insert.root = place.root;
-  // Under pgoutput a renamed table's rows come under the new name, and a swapped or re-added one
-  // brings a new layout: check the catalog before anything later can be confirmed.
+  // Under pgoutput, a new name or column layout can mean that the table was renamed, replaced or
+  // re-added to the publication. Check the catalog before any later LSN can be confirmed.
   if (place.changed && plugin_ == Plugin::pgoutput) [[unlikely]] {
     gate.reset();
     (void)gate.admits(transaction_.xid, now.mono);

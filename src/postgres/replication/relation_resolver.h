@@ -1,11 +1,12 @@
-// RelationResolver: decides which outbox table a change belongs to, and holds the change back while
-// the catalog has to be asked first.
+// RelationResolver decides which outbox table a change belongs to, and holds the change back if
+// that takes a catalog query.
 //
-// While the server's table filter or a skipped look-alike table could hide events, a Begin is held
-// back until the transaction's first event, so that other people's commits cause no query each.
-// One per replication connection. What it consults outlives it. Thread: loop. Limits: one held
-// change, for 30 s at most; the caller must not read on meanwhile, since the change points into the
-// connection's buffer.
+// Events can be missed if the server's table filter is outdated, or if a skipped table with outbox
+// columns becomes a partition or child of an outbox. While that is possible, a Begin is held back
+// until its transaction's first event, so that unrelated transactions do not cost a query each.
+// There is one resolver per replication connection; the objects it refers to must outlive it.
+// Thread: loop. Limits: one held change, for 30 s at most. The caller must not read further
+// meanwhile, since the change points into the connection's buffer.
 #pragma once
 
 #include <optional>
@@ -33,14 +34,15 @@ class RelationResolver {
   Result<bool> resolve(Change& change, Lsn lsn, Now now);
   /// Retries the held change if the catalog has answered. Returns false if it is still held.
   Result<bool> resume(Change& change, Now now);
-  /// Handles an undecodable row as an event: a withheld Begin is delivered first, then the error.
+  /// Reports a row that cannot be decoded. If its transaction's Begin was held back, the Begin is
+  /// delivered first, then the error.
   Result<bool> refuse(Error error, Change& change, Now now);
   void drop_held();
 
-  /// Returns a keepalive's position if it may be passed on now, or else an invalid Lsn.
+  /// Returns a keepalive's LSN, or an invalid Lsn while an earlier transaction is held back.
   Lsn hold_back(Lsn wal_end) { return begin_owed_ ? Lsn() : unchecked_.hold_back(wal_end); }
-  /// Returns whether the catalog has been checked past a withheld position, so release() can return
-  /// it.
+  /// Returns whether release() has an LSN to confirm, because a catalog check now covers the oldest
+  /// transaction that was held back.
   bool can_release() const {
     return !unchecked_.empty() && watch_.gate().sees(unchecked_.oldest_xid());
   }
@@ -72,14 +74,15 @@ class RelationResolver {
 
   Begin transaction_;  ///< The transaction being received.
   bool in_transaction_ = false;
-  bool begin_owed_ = false;  ///< The current transaction's Begin has not been passed on yet.
-  /// An outdated table filter may have hidden rows of this transaction.
+  bool begin_owed_ = false;  ///< True if the current transaction's Begin is still held back.
+  /// True if an outdated table filter may have hidden rows of the current transaction.
   bool needs_check_ = false;
   UncheckedCommits unchecked_;
   Lsn change_lsn_;
   std::optional<Change> held_;
   std::optional<Error> refusal_;  ///< The decoding error to return in place of the held change.
-  bool needs_facts_ = false;      ///< The held change waits for a catalog query about its table.
+  /// True if the held change awaits a catalog query about its table.
+  bool needs_facts_ = false;
   bool table_fault_ = false;
 };
 

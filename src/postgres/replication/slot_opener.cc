@@ -17,7 +17,7 @@ using std::chrono::milliseconds;
 
 constexpr milliseconds kQueryTimeout{30'000};
 constexpr milliseconds kStartTimeout{60'000};
-/// How long the creation of a slot may take before the log says what it waits for.
+/// If creating the slot takes longer than this, the transactions that block it are logged.
 constexpr milliseconds kBlockersDelay{2'000};
 constexpr milliseconds kNoteInterval{60'000};
 
@@ -88,7 +88,7 @@ Result<> SlotOpener::drive(Now now) {
 
 std::optional<MonoTime> SlotOpener::deadline() const {
   if (control_.closed()) {
-    return MonoTime{};  // drive() is due at once, to start connecting.
+    return MonoTime{};  // A deadline in the past makes drive() start connecting immediately.
   }
   if (control_.idle() && phase_ == Phase::waiting) {
     return std::min(next_poll_, slot_watch_.deadline());
@@ -161,7 +161,8 @@ Result<> SlotOpener::poll_holder(Now now) {
   return {};
 }
 
-// Once the slot is free or gone, the preflight runs again: a standby may have waited for days.
+// Once the slot is free or dropped, the preflight checks run again, since a standby relay may have
+// waited for days and their results may be stale.
 Result<> SlotOpener::on_holder(const QueryResult& rows, Now now) {
   if (rows.rows.empty() || rows.text(0, "active") != "t") {
     return begin_preflight(now);
@@ -237,8 +238,8 @@ Result<> SlotOpener::on_identified(const QueryResult& rows, Now now) {
     return require_slot(now);
   }
   const auto take = [this](const Answer& answer, Now at) -> Result<> {
-    // The history file may be gone (58P01). It is needed only for a position of an earlier
-    // timeline.
+    // Tolerate a missing timeline history file (SQLSTATE 58P01). It is needed only to validate an
+    // LSN from an earlier timeline.
     if (answer.error && answer.error->sqlstate != "58P01") {
       return fail(
           classify_server_error("cannot read the server's timeline history", *answer.error));
@@ -252,8 +253,8 @@ Result<> SlotOpener::on_identified(const QueryResult& rows, Now now) {
                            take);
 }
 
-// On another server, or beyond a timeline fork, our positions refer to other rows. This is checked
-// before any position is sent, because the slot would accept it.
+// Fails if the relay's LSNs do not apply to this server: it is another cluster, or its timeline
+// forked before them. This must run before any LSN is sent, because the slot would accept it.
 Result<> SlotOpener::check_same_server() const {
   const std::uint32_t streamed = history_.streamed_timeline;
   if (!resume_from_ || streamed == 0) {
@@ -331,9 +332,9 @@ Result<> SlotOpener::copy_slot(Now now) {
   });
 }
 
-// SELECT 1 runs first to start the server's timer for client_connection_check_interval, set
-// earlier. CREATE_REPLICATION_SLOT does not, but with the timer running it notices that its client
-// is gone and drops the unfinished slot.
+// SELECT 1 runs first to start the server's client_connection_check_interval timer, which
+// CREATE_REPLICATION_SLOT does not start. With the timer running, the server notices if the relay
+// disconnects, and drops the unfinished slot.
 Result<> SlotOpener::create_slot(Now now) {
   phase_ = Phase::preparing;
   return walsender_.submit("SELECT 1", now, kQueryTimeout, [this](const Answer&, Now armed) {
@@ -341,7 +342,7 @@ Result<> SlotOpener::create_slot(Now now) {
     next_poll_ = armed.mono + kBlockersDelay;
     const std::string sql = create_slot_sql(streamed_slot(), slot_.plan, settings_.dry_run,
                                             source_.snapshot != SnapshotMode::never);
-    // No timeout of our own: lock_timeout bounds each wait at the server.
+    // Slot creation needs no client timeout, since lock_timeout bounds each wait on the server.
     return walsender_.submit(sql, armed, milliseconds(0), [this](const Answer& answer, Now at) {
       return answer.error ? on_slot_refused(*answer.error, at) : on_slot_created(answer.rows, at);
     });
@@ -391,8 +392,8 @@ Result<> SlotOpener::on_slot_created(const QueryResult& rows, Now now) {
   return {};
 }
 
-// Falls back to the other plugin, since not every role can see beforehand whether wal2json is
-// usable.
+// Retries with the fallback output plugin if the preferred one is unavailable. Not every role can
+// find out beforehand whether wal2json is usable.
 Result<> SlotOpener::on_slot_refused(const ServerError& error, Now now) {
   const std::optional<Plugin> fallback = slot_.plan.fallback_plugin;
   if (!fallback || !control_.idle() ||
@@ -456,7 +457,7 @@ Result<> SlotOpener::start(const QueryResult& rows, Now now) {
 }
 
 Result<> SlotOpener::on_started(const Answer& answer, Now now) {
-  // object_in_use: another process has taken the slot.
+  // SQLSTATE 55006 (object_in_use) means that another process has taken the slot, so wait for it.
   if (answer.error && answer.error->sqlstate == "55006") {
     wait_for_slot(now, "");
     return {};

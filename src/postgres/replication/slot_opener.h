@@ -1,4 +1,4 @@
-// SlotOpener: one attempt to get from no connection to a running START_REPLICATION.
+// SlotOpener makes one attempt to connect, prepare the slot and run START_REPLICATION.
 //
 // On the control connection it runs the preflight, waits as a standby while another process holds
 // the slot, and creates the publication. On the replication connection it identifies the server,
@@ -26,7 +26,7 @@ class SlotOpener {
     MonoTime next_standby_note{};
     /// The slot's output plugin. It must not change, since one decoder serves all connections.
     std::optional<Plugin> plugin;
-    std::uint32_t streamed_timeline = 0;  ///< The timeline of the last stream.
+    std::uint32_t streamed_timeline = 0;  ///< The server's timeline when the relay last streamed.
     std::string streamed_system_id;
     /// Whether the server was a primary when the relay last streamed from the slot or waited for
     /// it.
@@ -34,12 +34,13 @@ class SlotOpener {
     StreamingSwitch streaming;
   };
 
-  /// Only the phases that matter to the caller, or to the meaning of an error, are distinguished.
+  /// The progress of opening the slot. A step has its own phase only if the caller or the error
+  /// handling must tell it apart.
   enum class Phase : std::uint8_t {
     connecting,
     preflight,
     waiting,    ///< Another process holds the slot.
-    preparing,  ///< A setup statement that has no phase of its own is running.
+    preparing,  ///< A short set-up statement, such as IDENTIFY_SYSTEM, is running.
     asking,     ///< The slot is missing, and is created once the caller calls allow_creation().
     creating,
     exporting,  ///< The new slot's exported snapshot stays open until snapshot_taken().
@@ -114,7 +115,8 @@ class SlotOpener {
   Phase phase_ = Phase::connecting;
   std::optional<Preflight> preflight_;
   OpenedSlot slot_;
-  MonoTime next_poll_{};  ///< When to query the slot's holder, or the blockers of its creation.
+  /// When to query next which process holds the slot, or which transactions block its creation.
+  MonoTime next_poll_{};
   bool creation_allowed_ = false;
   std::string exported_snapshot_;
 };

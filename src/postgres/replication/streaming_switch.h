@@ -1,9 +1,9 @@
-// StreamingSwitch: whether the next connection asks pgoutput to stream open transactions.
+// StreamingSwitch decides whether the next connection asks pgoutput for in-progress transactions.
 //
-// Streaming is suspended for a transaction that the relay cannot hold. Each change takes a new
-// connection, on which the server decodes again from the slot's restart_lsn. So streaming resumes
-// only when that has passed the transaction, and ever later if it keeps being suspended
-// (docs/adr/0034). Thread: loop. Pure.
+// Streaming is suspended when the relay cannot buffer a transaction. Switching it on or off needs a
+// new connection, on which the server decodes again from the slot's restart_lsn. So streaming
+// resumes only after restart_lsn has passed that transaction, with exponential backoff if it keeps
+// being suspended (docs/adr/0034). Thread: loop. Pure.
 #pragma once
 
 #include <algorithm>

@@ -1,8 +1,8 @@
-// UncheckedCommits holds transactions without events whose position must not be confirmed yet.
+// UncheckedCommits queues transactions that appear to have no events, but cannot be confirmed yet.
 //
-// An outdated table filter may have hidden their rows. Each is withheld from the core until the
-// catalog has been checked past it, and then only its position is passed on. Pure. Thread: loop.
-// Limits: kMax transactions; beyond that the caller waits for the catalog.
+// An outdated table filter may have hidden their rows. Each waits for a catalog check that sees its
+// commit; then only its LSN is passed to the relay core. Pure. Thread: loop. Limits: kMax
+// transactions; beyond that the caller waits for the catalog check.
 #pragma once
 
 #include <algorithm>
@@ -22,7 +22,7 @@ class UncheckedCommits {
   struct Entry {
     std::uint32_t xid = 0;
     Lsn commit_lsn;
-    /// The LSN to confirm once the catalog is checked past this transaction and all earlier ones.
+    /// The LSN to confirm once a catalog check covers this transaction and all earlier ones.
     Lsn end;
   };
 

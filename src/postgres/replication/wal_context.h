@@ -1,4 +1,4 @@
-// What the parts of WalSource share: its settings, and what was learned when the slot was opened.
+// The data that WalSource's components share: its settings, and facts about the opened slot.
 #pragma once
 
 #include <algorithm>
@@ -25,15 +25,16 @@ struct WalSettings {
 struct OpenedSlot {
   StartPlan plan;
   SlotIdentity identity;
-  std::map<std::uint32_t, Lsn> forks;  ///< Where each ancestor of the server's timeline ended.
+  /// Maps each ancestor of the server's timeline to the LSN at which it ended.
+  std::map<std::uint32_t, Lsn> forks;
   Lsn server_wal_end;  ///< The end of the server's WAL when the replication connection was made.
   std::string server_started;  ///< The text of pg_postmaster_start_time().
   Lsn restart_lsn;
   Lsn start_lsn;  ///< The position passed to START_REPLICATION.
   int walsender_pid = 0;
-  bool waited = false;   ///< The relay had to wait for another process to release the slot.
-  bool created = false;  ///< This connection attempt created the slot.
-  bool decoded = true;   ///< Some transaction was read from the slot before.
+  bool waited = false;   ///< True if the relay waited for another process to release the slot.
+  bool created = false;  ///< True if this connection attempt created the slot.
+  bool decoded = true;   ///< True if the server has decoded a transaction from the slot before.
   bool streams_open_transactions = false;
 
   std::optional<Lsn> fork_of(std::uint32_t timeline) const {

@@ -164,7 +164,8 @@ Result<bool> WalStream::on_message(std::span<char> message, Change& change, Now 
   if (!gate_ || gate_->passes(data, now.mono)) [[likely]] {
     return on_data(data, change, now);
   }
-  // Report the buffered message as Skipped, so it counts towards the limit per event-loop turn.
+  // The message was buffered until its transaction commits. Return Skipped, so that it counts
+  // towards the limit on messages per event-loop iteration.
   change = Skipped{};
   return true;
 }
@@ -196,7 +197,7 @@ Result<bool> WalStream::on_data(const XLogData& data, Change& change, Now now) {
   return resolver_.resolve(change, data.wal_start, now);
 }
 
-/// A reply that is requested within kReplyGap is deferred, never dropped.
+/// Handles a keepalive. A reply requested within kReplyGap of the last is deferred, never dropped.
 bool WalStream::on_keepalive(const PrimaryKeepalive& keepalive, Change& change, Now now) {
   const bool reply = keepalive.reply_requested;
   const Lsn wal_end = resolver_.hold_back(keepalive.wal_end);
@@ -216,7 +217,7 @@ bool WalStream::on_keepalive(const PrimaryKeepalive& keepalive, Change& change, 
 
 void WalStream::release_change() {
   if (resolver_.holding()) {
-    return;  // The held change still points into the message buffer.
+    return;  // Keep the message buffer, since a change that is held back still points into it.
   }
   connection_.release_message();
   decoder_.release_change();
@@ -232,8 +233,8 @@ bool WalStream::reconnect_due() const {
   return reconnect_wanted_ && !finishing_ && !resolver_.in_transaction();
 }
 
-/// Returns whether to read the socket. While a change is held back, later ones must not wake the
-/// loop, and the silence timeout is suspended.
+/// Returns whether to read the socket. While a change is held back, further messages must not wake
+/// the event loop, and the timeout for a silent server is suspended.
 bool WalStream::listens() const {
   return reading_ && !paused_ && !resolver_.holding() && !reconnect_ && !(gate_ && gate_->blocks());
 }
@@ -242,7 +243,7 @@ void WalStream::apply_reading() { connection_.set_reading(listens() && !progress
 
 Result<> WalStream::send_status(const StandbyStatus& status, Now now) {
   OUTRIDER_CHECK(status.flushed_lsn >= last_status_.flushed_lsn, "a status never goes back");
-  // The next connection sends this status.
+  // A connection that is closing for a reconnect takes no status update; the next one sends it.
   if (reconnect_ && !reconnect_->takes_status()) return {};
   last_status_ = status;
   return connection_.send_status(status, false, now);

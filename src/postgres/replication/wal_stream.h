@@ -1,8 +1,9 @@
-// WalStream: the changes of one replication connection, from StreamStart to its end.
+// WalStream reads the changes from one replication connection.
 //
-// Decodes messages, paces replies to keepalives, notices a dead connection and stops at the bound
-// of a run. Made when START_REPLICATION has been answered; all that it refers to outlives it.
-// Thread: loop. Errors: the caller closes the connection, unless a row or a table is at fault.
+// It decodes messages, rate-limits keepalive replies, detects a dead connection and stops at an
+// optional LSN or time. It is created once START_REPLICATION succeeds; the objects it refers to
+// must outlive it. Thread: loop. After an error the caller closes the connection, unless the error
+// concerns only a row or a table.
 #pragma once
 
 #include <functional>
@@ -46,9 +47,9 @@ class WalStream {
   struct Progress {
     StreamBound bound;
     bool bound_reached = false;
-    /// Whether another relay would repeat records if it took the slot now.
+    /// Returns whether another relay would publish duplicates if it took the slot now.
     std::function<bool()> would_repeat = [] { return false; };
-    Lsn furthest;  ///< The highest position of any data message.
+    Lsn furthest;  ///< The highest LSN of any XLogData message received.
     StageTimer receive_time;
     StageTimer decode_time;
   };
@@ -74,8 +75,8 @@ class WalStream {
   /// Returns the buffer for in-progress transactions, if the server streams them on this
   /// connection.
   const std::optional<CommitGate>& commit_gate() const { return gate_; }
-  /// Requests a reconnect: the stream ends before its next transaction, with a StreamEnd that
-  /// rewinds.
+  /// Requests a reconnect. The stream ends before its next transaction, with a StreamEnd that asks
+  /// the caller to reopen it at the flushed LSN.
   void reconnect() { reconnect_wanted_ = true; }
 
  private:
@@ -99,12 +100,12 @@ class WalStream {
   MessageEncoding message_encoding_;
   SilenceJudge silence_;
   std::optional<CommitGate> gate_;
-  Lsn given_end_;  ///< The end of the last transaction passed to the core.
+  Lsn given_end_;  ///< The end LSN of the last transaction passed to the relay core.
   bool reconnect_wanted_ = false;
   std::optional<PlannedReconnect> reconnect_;
   bool start_pending_ = true;
   bool reading_ = true;
-  bool paused_ = false;  ///< Reading waits for the first catalog check.
+  bool paused_ = false;  ///< True while reading waits for the first catalog check.
   bool finishing_ = false;
   std::string_view refused_bytes_;
   std::optional<Keepalive> deferred_reply_;

@@ -1,5 +1,5 @@
-// The files of sql/, embedded at build time so that `outrider init` installs the same and needs no
-// checkout. Pure.
+// The scripts in sql/ are embedded at build time, so that `outrider init` can install them without
+// the source tree. Pure.
 #pragma once
 
 #include <span>
@@ -25,7 +25,7 @@ std::string_view sql_file_text(std::string_view name);
 /// Returns the text between the file's lines "-- begin of objects" and "-- end of objects".
 std::string_view sql_file_objects(std::string_view name);
 
-/// Cuts the text at its last semicolon, for a script that adds its own.
+/// Drops the last semicolon and what follows it, for callers that append their own semicolon.
 inline std::string without_last_semicolon(std::string_view objects) {
   return std::string(objects.substr(0, objects.rfind(';')));
 }

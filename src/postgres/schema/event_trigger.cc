@@ -12,7 +12,7 @@ constexpr char kAllEnabled[] =
     " AND NOT EXISTS (SELECT FROM pg_catalog.pg_event_trigger WHERE evtenabled <> 'A' AND evtname "
     "IN ('outrider_ddl_start', 'outrider_ddl_end', 'outrider_ddl_drop'))";
 
-/// Returns a from-clause with the `schema_name` and `table_name` of each listed table.
+/// Returns a FROM clause with the `schema_name` and `table_name` of each table configured by name.
 std::string listed_tables(const TableRule& rule) {
   const auto array = [&rule](std::string QualifiedName::*part) {
     const auto literal = [part](const QualifiedName& name) { return quote_literal(name.*part); };
@@ -27,7 +27,7 @@ std::string installed_rule(const std::string& slot) {
   return "(outrider_ddl.rules() -> " + quote_literal(slot) + ")";
 }
 
-/// Returns the SQL expression for the slot's entry in outrider_ddl.rules().
+/// Returns SQL that builds the JSON which tells the event trigger what to watch for this slot.
 std::string rule_json(const SourceConfig& source, const TableRule& rule, const MatchGrant& grant) {
   const auto granted = [&](const char* key, const std::string& value) -> std::string {
     if (grant.role.empty()) return fmt::format("{} -> '{}'", installed_rule(source.slot), key);
@@ -55,8 +55,9 @@ std::string rule_json(const SourceConfig& source, const TableRule& rule, const M
       rule.has_patterns() ? patterns : "");
 }
 
-/// Selects `columns` if the condition for the installed trigger version holds. A DO block evaluates
-/// the condition, since a plain query cannot refer to objects that may be missing.
+/// Returns SQL that selects `columns` if the trigger is installed and a condition holds:
+/// `first_version` for a trigger without outrider_ddl.rules(), otherwise `current`. A DO block
+/// evaluates the condition, since a plain query cannot refer to objects that may be missing.
 std::string select_if_installed(const std::string& columns, const std::string& first_version,
                                 const std::string& current) {
   const std::string block = fmt::format(

@@ -11,8 +11,9 @@
 
 namespace outrider {
 
-/// From-clause with one row `e` if the trigger is installed. The schema alone proves nothing: any
-/// role with CREATE could have made it, and its functions would run as ours.
+/// A FROM clause that yields one row `e` if the event trigger is installed. Finding the schema
+/// outrider_ddl is not enough: any role with CREATE could have made it, and the relay would then
+/// run that role's functions with its own privileges.
 inline constexpr char kEventTriggerRow[] =
     "FROM pg_catalog.pg_event_trigger e JOIN pg_catalog.pg_proc ef ON ef.oid = e.evtfoid "
     "JOIN pg_catalog.pg_namespace en ON en.oid = ef.pronamespace "
@@ -23,7 +24,8 @@ inline constexpr char kEventTriggerVersion[] =
     "CASE WHEN EXISTS (SELECT FROM pg_catalog.pg_event_trigger WHERE evtname = "
     "'outrider_ddl_drop') THEN 2 ELSE 1 END";
 
-/// What the trigger grants on each new matching table. An empty role keeps the installed grant.
+/// The privileges that the event trigger grants on each new table that matches an outbox pattern.
+/// If `role` is empty, the trigger keeps its current setting.
 struct MatchGrant {
   std::string role;
   /// A privilege list in GRANT syntax that includes SELECT, or empty for none.
@@ -35,18 +37,19 @@ struct MatchGrant {
 std::string install_event_trigger_body(const SourceConfig& source, const TableRule& rule,
                                        const MatchGrant& grant);
 
-/// The query returns a row if install_event_trigger_body() would change nothing.
+/// Builds a query that returns a row if the trigger and the slot's registration are up to date.
 std::string event_trigger_installed_sql(const SourceConfig& source, const TableRule& rule,
                                         const MatchGrant& grant);
 
-/// The query returns `version` if the trigger is enabled and watches all tables of the rule.
+/// Builds a query for the trigger's `version`. It returns a row only if the trigger is enabled and
+/// watches all tables that `rule` selects.
 std::string event_trigger_watches_sql(const SourceConfig& source, const TableRule& rule);
 
-/// Builds a query that returns a row, with `may_remove`, if the slot is registered with the
-/// trigger.
+/// Builds a query that returns a row if the slot is registered with the trigger. Its column
+/// `may_remove` is true if the current role has the privileges to remove the trigger.
 std::string event_trigger_serves_sql(const std::string& slot);
 
-/// The statement unregisters the slot, and drops the trigger if no other slot uses it.
+/// Returns SQL that unregisters the slot, and drops the trigger if no other slot uses it.
 std::string remove_event_trigger_sql(const std::string& slot);
 
 }  // namespace outrider

@@ -66,10 +66,10 @@ void add_table_grants(InitPart part, const TableRule& rule, const std::string& r
   if (rule.has_patterns()) statements.push_back(grant_on_matches(part, rule, role, privileges));
 }
 
-// Only an owner may drop or attach partitions. Membership in the present owner would give the relay
-// all of the application's tables, or a superuser's rights. So the outbox goes to a role that owns
-// nothing else, and its former owner keeps every right as a member of that role. There is one such
-// role for each owner, so that no owner gains another's outbox.
+// Only a table's owner may drop or attach partitions. Making the relay a member of the current
+// owner would give it all of the application's tables, or a superuser's rights. So this block
+// transfers the outbox to a role that owns nothing else; the former owner keeps its rights as a
+// member. Each former owner gets a separate role, so that none gains another's outbox.
 constexpr char kShareOwnership[] = R"(  DECLARE
     outbox record;
     member record;
@@ -122,7 +122,7 @@ InitStatement share_ownership(const PipelineConfig& pipeline, const TableRule& r
           holds_for_role(role, fmt::format("NOT EXISTS (SELECT {})", unmanaged))};
 }
 
-/// Grants on sequences, which serial columns use, and on inheritance children, which the
+/// Returns the grants on the sequences of serial columns, and on inheritance children, which the
 /// application writes to directly.
 InitStatement grant_on_dependents(const TableRule& rule, const std::string& role,
                                   const std::vector<std::string>& privileges) {

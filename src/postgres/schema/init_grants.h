@@ -1,7 +1,7 @@
-// What `outrider init` grants on the outbox tables, to the relay and to the application.
+// Builds the grants on the outbox tables that `outrider init` gives the relay and the application.
 //
-// Which privileges the relay needs is decided in outbox_access.h. It reaches partitions and
-// inheritance children through their outbox table, so they need no grant of their own. Pure.
+// outbox_access.h decides which privileges the relay needs. The relay accesses partitions and
+// inheritance children through the parent table, so it needs no grant on them. Pure.
 #pragma once
 
 #include <string>
@@ -13,20 +13,22 @@
 
 namespace outrider {
 
-/// The privileges on each outbox table. Both roles get SELECT: the relay for `verify` and
-/// `republish`, the application for INSERT … RETURNING. `minimal_grants` leaves those uses out.
+/// These return the privileges to grant on each outbox table. The relay gets SELECT for `verify`
+/// and `republish`, and the application for INSERT … RETURNING. With `minimal_grants`, nothing is
+/// granted for those uses.
 std::vector<std::string> relay_privileges(const PipelineConfig& pipeline,
                                           const InitOptions& options);
 std::vector<std::string> app_privileges(const InitOptions& options);
 
-/// Adds the relay role's grants on the listed tables, the matching tables and their schemas.
+/// Adds the relay role's grants on the outbox tables, named or pattern-matched, and their schemas.
 void add_relay_grants(const PipelineConfig& pipeline, const TableRule& rule,
                       const InitOptions& options, std::vector<InitStatement>& statements);
 
 /// Grants TEMPORARY, since `change-over --to polling` keeps row ids in a temporary table.
 InitStatement grant_temporary_tables(const std::string& database, const std::string& role);
 
-/// Adds the grants for an INSERT: on the schema, table, inheritance children and sequences.
+/// Adds the grants that the application needs to insert events: on the schema, the table, its
+/// inheritance children and its sequences.
 void add_insert_grants(const TableRule& rule, const InitOptions& options,
                        std::vector<InitStatement>& statements);
 

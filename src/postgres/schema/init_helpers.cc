@@ -174,7 +174,7 @@ InitStatement partitions_statement(const QualifiedName& table, const CleanupConf
 Result<> add_helper_statements(const PipelineConfig& pipeline, const TableRule& rule,
                                const InitOptions& options, std::vector<InitStatement>& statements) {
   const std::vector<QualifiedName>& tables = rule.names();
-  // Install uuidv7 before emit, which copies the id column's default.
+  // Install uuidv7.sql before emit.sql, since emit.sql copies the id column's default.
   if (options.helpers.contains("uuidv7")) {
     statements.push_back(script_statement("uuidv7", "function outrider.uuidv7()", {}));
     const std::string& id = pipeline.outbox.columns.id;

@@ -1,8 +1,8 @@
 // The files of sql/ that `outrider init` installs on request (--with, --only).
 //
-// Each runs as it is shipped, with the pipeline's names as its psql variables. What init creates by
-// default (role, table, publication and so on) is in init_sql.cc, also when it is asked for by its
-// file's name. Pure; errors are `configuration`.
+// Each script runs unmodified, with the configured names passed as psql variables. The objects that
+// init creates by default (role, table, publication and so on) come from init_sql.cc, even if they
+// are requested by script name. Pure; errors are of kind `configuration`.
 #pragma once
 
 #include <string>

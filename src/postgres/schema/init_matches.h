@@ -1,7 +1,7 @@
-// What `outrider init` does for the tables that match a pattern of outbox.tables.
+// The part of `outrider init` that handles tables matching a pattern in outbox.tables.
 //
-// It creates none of them. It grants on those that the server finds when the statements run, and
-// prints what a tenant's migration has to do for later ones. Pure.
+// Init does not create such tables. It grants privileges on those that exist when its statements
+// run, and prints the SQL that a tenant's migration must run for later ones. Pure.
 #pragma once
 
 #include <string>

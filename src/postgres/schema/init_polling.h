@@ -1,9 +1,8 @@
-// What `outrider init` does under source.mode: polling for tables that exist already.
+// The part of `outrider init` that prepares existing tables for source.mode: polling.
 //
-// They keep their columns. They get the indexes that they lack, outrider.polling_refusals if they
-// have no columns to record rejections, and the NOTIFY trigger on request. Pattern-matched tables
-// get no view of permanently rejected rows, which would stand in the way of the tenant's
-// migrations.
+// Init leaves their columns unchanged. It adds missing indexes, outrider.polling_refusals if a
+// table has no columns to record rejections, and the NOTIFY trigger on request. Pattern-matched
+// tables get no view of permanently rejected rows, since a view would block a tenant's migrations.
 #pragma once
 
 #include <string>
@@ -15,8 +14,9 @@
 
 namespace outrider {
 
-/// Fills in `options` for the tables that can be polled. An unsuitable table is an error if it is
-/// listed; if it only matches a pattern, doctor and the relay report it. Blocks.
+/// Fills in `options` for the tables that can be polled, using blocking queries. An unsuitable
+/// table is an error if it is configured by name; if it only matches a pattern, `outrider doctor`
+/// and the relay report it.
 Result<> examine_polled_tables(SqlSession& session, const ServerFacts& facts,
                                const PipelineConfig& pipeline, InitOptions& options);
 

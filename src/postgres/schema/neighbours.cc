@@ -46,11 +46,12 @@ struct OwnRelation {
   bool is_partition = false;
   bool logged = true;
   bool has_identity = true;
-  std::string listed_in = {};  ///< The OIDs of publications that list it, each between blanks.
+  /// The OIDs of the publications that list this table, with a space before and after each.
+  std::string listed_in = {};
 };
 
-// A slot does not record which publications are read through it. The pipeline's own publication
-// can have subscribers only if there is another slot.
+// PostgreSQL does not record which publications a slot reads, so any publication may have
+// subscribers. The pipeline's own is assumed to have them only if another pgoutput slot exists.
 std::string publication_rules_sql(int version_num, const SourceConfig& source) {
   const char* schemas = version_num >= kSchemaPublicationsSince
                             ? "pg_publication_namespace"
@@ -163,7 +164,8 @@ void note_publications(const OwnRelation& table, const std::vector<PublicationRu
 void note_unreadable(const NewTable& table, Neighbours& out) {
   out.unreadable_new.push_back(table.name);
   out.unreadable_partitions = out.unreadable_partitions || table.partitioned;
-  // Omit a sequence whose name is too long, since the server shortens it in its own way.
+  // Omit the sequence if its name exceeds the identifier limit: the server would shorten the name,
+  // so the one built here would be wrong.
   std::string sequence = fmt::format("{}_{}_seq", table.name.table, table.identity_column);
   if (!table.identity_column.empty() && sequence.size() <= kIdentifierBytesMax) {
     out.unreadable_new.push_back({table.name.schema, std::move(sequence)});
@@ -231,8 +233,9 @@ Result<Neighbours> survey_neighbours(const RunStatement& query, int version_num,
   return out;
 }
 
-// Logical decoding sees neither writes to an unlogged table nor a rewrite. The text SET UNLOGGED is
-// split in two because an older event trigger reacts to it anywhere in a statement.
+// The table is made unlogged during the write, since logical decoding sees neither writes to an
+// unlogged table nor a table rewrite. The text SET UNLOGGED is split in two because an older
+// version of the event trigger reacts to it anywhere in a statement.
 std::string unseen_by_subscribers(std::string_view table, std::string_view statement) {
   constexpr char kIfPublished[] =
       "  IF EXISTS (SELECT FROM pg_catalog.pg_publication WHERE puballtables) THEN\n";

@@ -1,9 +1,10 @@
-// Neighbours: who else in a database is affected by the outbox and by Outrider's own tables.
+// Finds out how the outbox and Outrider's own tables affect logical subscribers and backups.
 //
-// A publication of all tables, or of a schema, takes in every new table, and its subscribers stop
-// at a row of one that they lack. The owner's pg_dump stops at a table that it may not read. `init`
-// and doctor ask the same questions and give the same remedies. Only the catalog is read, which
-// needs no privilege and locks no table, from PostgreSQL 12 on. Errors: those of the queries.
+// A publication of all tables, or of a schema, includes every new table, and a subscriber that
+// lacks the table stops replicating at its first row. The database owner's pg_dump fails on a table
+// that it may not read. `init` and `doctor` share these checks and their advice. The queries read
+// only the catalog, need no privilege, lock no table and work on PostgreSQL 12 and later. Their
+// errors are passed on.
 #pragma once
 
 #include <string>
@@ -25,11 +26,13 @@ struct Neighbours {
   std::string owner;  ///< The role that owns the database.
   bool has_event_trigger = false;
 
-  /// The publications that include our tables without listing them, and may have subscribers.
+  /// The publications that may have subscribers and include the outbox or Outrider's tables through
+  /// FOR ALL TABLES or a whole schema.
   std::vector<std::string> publications;
   /// The statements that create our published tables on a subscriber.
   std::vector<std::string> subscriber_sql;
-  bool publishes_partitions = false;  ///< Outbox partitions are published under their own names.
+  /// True if outbox partitions are published under their own names, not the root table's.
+  bool publishes_partitions = false;
   std::vector<TableWithoutIdentity> without_identity;
 
   /// Tables and sequences that the database owner may not read.
@@ -39,7 +42,8 @@ struct Neighbours {
   bool unreadable_partitions = false;
 };
 
-/// Examines the pipeline's existing tables, and those that `planned` would create as this role.
+/// Examines the pipeline's existing tables, and those that the `planned` statements would create if
+/// the connected role ran them.
 Result<Neighbours> survey_neighbours(const RunStatement& query, int version_num,
                                      const PipelineConfig& pipeline,
                                      const std::vector<InitStatement>& planned);
@@ -58,8 +62,8 @@ Advice replica_identity_advice(const Neighbours& neighbours);
 /// those that are yet to be created.
 Advice backup_advice(const Neighbours& neighbours, bool with_new);
 
-/// Returns PL/pgSQL that runs `statement`, a write to a small table of ours, hidden from the
-/// subscribers of a FOR ALL TABLES publication. If such a publication exists, `table` is rewritten.
+/// Returns PL/pgSQL that runs `statement`, a write to `table`, without replicating it through a FOR
+/// ALL TABLES publication. If one exists, `table` is rewritten, so it must be small.
 std::string unseen_by_subscribers(std::string_view table, std::string_view statement);
 
 /// How to restore a dump that holds the event trigger.

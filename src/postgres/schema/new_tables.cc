@@ -9,7 +9,8 @@
 namespace outrider {
 namespace {
 
-/// Returns the name of the table that `line` creates, if `sql` leaves it logged; else empty.
+/// Returns the name of the table that `line` of the script `sql` creates. The result is empty if
+/// the line creates none, or if the table stays UNLOGGED.
 std::string_view logged_table_in(std::string_view line, std::string_view sql) {
   if (!line.starts_with("CREATE ") || !line.ends_with(" (")) return {};
   line.remove_suffix(2);

@@ -1,7 +1,8 @@
 // NewTable: a logged table that `outrider init` is about to create.
 //
-// Subscribers need a table like it, and backups the right to read it, before the catalog can be
-// asked about it. The definitions come from the files of sql/, which have one column a line. Pure.
+// Logical subscribers will need the same table, and backups the privilege to read it. The table is
+// not in the catalog yet, so its definition is parsed from the scripts in sql/, which have one
+// column per line. Pure.
 #pragma once
 
 #include <string>

@@ -12,7 +12,7 @@
 namespace outrider {
 namespace {
 
-/// Returns a from-clause with the pg_attribute row `t` of the time column of `c`.
+/// Returns a FROM clause for `t`, the pg_attribute row of cleanup.time_column in pg_class row `c`.
 std::string time_column_of_class(const CleanupConfig& cleanup) {
   return fmt::format(
       "FROM pg_catalog.pg_attribute t WHERE t.attrelid = c.oid AND t.attname = {} AND t.atttypid "

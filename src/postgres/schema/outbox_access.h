@@ -1,8 +1,9 @@
-// What a pipeline needs of its outbox tables beyond their columns: privileges, and a shape that
-// suits its clean-up.
+// Defines the privileges that a pipeline needs on its outbox tables, and the table structure that
+// its clean-up requires.
 //
-// `init` grants and refuses by these rules, and doctor and `check-config --connect` judge by them.
-// The statements read catalogs only and lock no table. Pure; errors are `configuration`.
+// `init` uses these rules to grant privileges and reject tables; `doctor` and
+// `check-config --connect` verify them. The statements read catalogs only and lock no table. Pure;
+// errors are of kind `configuration`.
 #pragma once
 
 #include <optional>
@@ -29,7 +30,7 @@ std::string grant_hint(const std::string& privileges, const QualifiedName& table
 /// Whether the clean-up drops or detaches partitions, which only their owner may.
 bool ends_partitions(const PipelineConfig& pipeline);
 
-/// A condition on the pg_class row `c`: it is partitioned by ranges of cleanup.time_column.
+/// Returns the SQL condition that pg_class row `c` is range-partitioned by cleanup.time_column.
 std::string partitioned_by_time_sql(const CleanupConfig& cleanup);
 
 /// Returns a condition on the pg_class row `c`: `role`, an SQL expression, can act as the table's
@@ -40,9 +41,9 @@ std::string manages_partitions_sql(const std::string& role);
 struct OutboxAccess {
   QualifiedName name;
   bool is_listed = true;
-  bool hides_rows = false;  ///< Row security applies to the role.
-  bool has_time = true;     ///< cleanup.time_column exists and is a timestamp.
-  /// processed_at, from which the retention of polled rows is counted, is a timestamp.
+  bool hides_rows = false;  ///< True if row-level security applies to the role.
+  bool has_time = true;     ///< True if cleanup.time_column exists and is a timestamp.
+  /// True if processed_at, from which the retention of polled rows is counted, is a timestamp.
   bool has_processed_time = true;
   bool by_time = false;
   bool manages_partitions = false;
@@ -51,7 +52,7 @@ struct OutboxAccess {
 std::string outbox_access_sql(const TableRule& rule, const CleanupConfig& cleanup);
 std::vector<OutboxAccess> take_outbox_access(const QueryResult& rows);
 
-/// Returns why the configured clean-up cannot work on this table regardless of privileges, if so.
+/// Returns an error if the configured clean-up cannot work on this table, whatever the privileges.
 std::optional<Error> cleanup_misfit(const PipelineConfig& pipeline, const OutboxAccess& table);
 
 /// Fails if the clean-up cannot work on a table listed by name, or works on no pattern-matched

@@ -1,9 +1,9 @@
 // Runs a file of sql/ as psql would, so that `outrider init --apply` needs neither psql nor a
 // second copy of the SQL.
 //
-// Knows what those files use: \set, \if, \else, \endif, \gset, \gexec, and variables as :name,
-// :'name', :"name" and :{?name}. A variable's value is never read as script. Does no I/O itself.
-// Errors: the first of the server, or `fatal` for a script that uses anything else.
+// It supports what those files use: \set, \if, \else, \endif, \gset, \gexec, and variables as
+// :name, :'name', :"name" and :{?name}. A variable's value is never parsed as script. It does no
+// I/O itself. It returns the first server error, or a `fatal` error for an unsupported feature.
 #pragma once
 
 #include <functional>

@@ -64,7 +64,7 @@ Result<DigestSet::Found> DigestSet::find(const Table& table, const Digest& diges
   }
 }
 
-// A file slot that was never written reads as zeros or as end of file; both mean that it is free.
+// A hash slot in the file that was never written reads as zeros or end of file; both mean free.
 Result<DigestSet::Digest> DigestSet::read(std::uint64_t slot) const {
   if (slot < memory_slots_) return memory_[slot];
   Digest digest{};
@@ -79,7 +79,7 @@ Result<> DigestSet::write(std::uint64_t slot, const Digest& digest) {
     return {};
   }
   const auto offset = static_cast<off_t>((slot - memory_slots_) * sizeof(digest));
-  errno = ENOSPC;  // A short write sets no errno.
+  errno = ENOSPC;  // Report a short write, which sets no errno, as a full disk.
   if (pwrite(file_.get(), digest.data(), sizeof(digest), offset) != sizeof(digest)) {
     return file_error("write");
   }

@@ -1,10 +1,9 @@
-// DigestSet: a set of texts that remembers only their 128-bit digests, in bounded memory.
+// DigestSet is a set of strings that stores only their 128-bit digests, in bounded memory.
 //
-// The first digests go into a hash table in memory. Later ones go into tables in a temporary file
-// without a name, each four times as large as the one before, so nothing is ever copied. Thread:
-// loop; the file is read and written a few bytes at a time. Errors: those of the file
-// (`transient`). Limits: `memory_slots` × 16 bytes of memory; 32 to 130 bytes of file for each
-// further text.
+// The first digests go into a hash table in memory. Later ones go into hash tables in an unnamed
+// temporary file, each four times as large as the last, so nothing is ever rehashed. Thread: loop;
+// the file is read and written a few bytes at a time. File errors are `transient`. Limits:
+// `memory_slots` × 16 bytes of memory; 32 to 130 bytes of file for each further string.
 #pragma once
 
 #include <array>
@@ -21,7 +20,7 @@ namespace outrider {
 
 class DigestSet {
  public:
-  /// The in-memory hash table is filled to half, so 4 MiB hold 131,072 texts.
+  /// The in-memory hash table is at most half full, so its 4 MiB hold 131,072 digests.
   static constexpr std::uint64_t kMemorySlots = std::uint64_t{256} * 1024;
 
   explicit DigestSet(std::string directory, std::uint64_t memory_slots = kMemorySlots)
@@ -40,7 +39,7 @@ class DigestSet {
   };
   struct Found {
     std::uint64_t slot = 0;
-    bool present = false;  ///< Whether `slot` holds the digest; if not, it is free.
+    bool present = false;  ///< True if `slot` holds the digest; false if `slot` is free.
   };
 
   static Digest digest_of(std::string_view text);

@@ -8,7 +8,8 @@ namespace outrider {
 Result<bool> LookAhead::next(SlotSource& stream, Change& change, Now now) {
   Result<bool> given = stream.next(change, now);
   if (!given && given.error().kind == ErrorKind::poison) {
-    change = Skipped{};  // The row becomes a dead letter when the stream is read again.
+    // Skip the poison row for now; it becomes a dead letter when the stream is read again.
+    change = Skipped{};
     return true;
   }
   if (!given || !*given || std::holds_alternative<StreamEnd>(change)) return given;
@@ -27,8 +28,8 @@ Result<bool> LookAhead::next(SlotSource& stream, Change& change, Now now) {
   return true;
 }
 
-// Reaching the last commit is enough, since an idle server may not flush the rest of its WAL for
-// long.
+// Reading can stop at the last commit, before the snapshot's LSN, since an idle server may take a
+// long time to flush the WAL that follows that commit.
 bool LookAhead::done(const SlotSource& stream) const {
   return passed_ >= std::min(until_, stream.commits_end(since_).value_or(Lsn::max()));
 }

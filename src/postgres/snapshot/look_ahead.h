@@ -1,9 +1,10 @@
-// LookAhead: reads the stream up to a snapshot that is newer than the slot, and publishes nothing.
+// LookAhead scans the replication stream, without publishing, up to the LSN of a table snapshot
+// that was taken after the slot was created.
 //
-// Such a snapshot also sees rows that the stream will bring. This finds them, so that they can be
-// left out of its pages and keep their commit order. Nothing is confirmed meanwhile, and the stream
-// has to be started again afterwards. Thread: loop. Errors: the stream's, and those of
-// StreamedRows. Reasons: docs/adr/0022.
+// Such a snapshot also sees rows that the stream will deliver. The scan finds them, so that the
+// snapshot can skip them and they are published in commit order. No LSN is confirmed meanwhile, and
+// the stream must be restarted afterwards. Thread: loop. Errors of the stream and of StreamedRows
+// are passed on. See docs/adr/0022.
 #pragma once
 
 #include <utility>

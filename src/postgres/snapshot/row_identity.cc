@@ -10,13 +10,14 @@
 namespace outrider {
 namespace {
 
-// Offsets of the extra result columns (table OID, ctid, table name) that follow the table's own if
-// its key is not unique across partitions or children.
+// If a table's key is not unique across its partitions or children, a result row has three extra
+// columns (table OID, ctid, table name). These are their offsets after the table's own columns.
 constexpr std::size_t kMemberOffset = 0;
 constexpr std::size_t kPlaceOffset = 1;
 constexpr std::size_t kMemberNameOffset = 2;
 
-/// The names are table-qualified, since ORDER BY resolves a bare name to an output column.
+/// Returns the first `count` sort columns. Their names are table-qualified, since ORDER BY resolves
+/// a bare name to an output column.
 std::vector<std::string> first_columns(const PagedTable& table, std::size_t count) {
   std::vector<std::string> names;
   for (const std::size_t column : table.key) {
@@ -36,9 +37,9 @@ std::string compared_sql(const PagedTable& table, const char* comparison,
 
 }  // namespace
 
-// The key is the primary one, else the first unique index that orders all rows, else that of a
-// partition. With search_path pg_catalog the operators of another schema's types would not be
-// found, and their rows would be compared in another order than they are sorted.
+// Prefers the primary key, then the first unique index on NOT NULL columns, then a partition's
+// index. Key types must be built in or enums: with search_path set to pg_catalog, the operators of
+// other types would not be found, so comparisons would disagree with the sort order.
 std::string row_key_sql() {
   return fmt::format(R"(
 SELECT k.columns, i.indrelid = c.oid AND (c.relkind = 'p' OR NOT c.relhassubclass OR NOT EXISTS (

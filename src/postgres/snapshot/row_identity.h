@@ -1,9 +1,9 @@
 // RowIdentity identifies one row of an outbox table, for the snapshot, `republish` and `verify`.
 //
-// If one unique index covers the whole table, the identity is its key. For inheritance children, or
-// partitions with separate indexes, it is the key plus the OID of the child or partition that holds
-// the row. One without an index may hold twins: rows with the same identity. Their ctid orders
-// them, but only within one snapshot. Pure functions.
+// If one unique index covers the whole table, a row's identity is its key. For inheritance
+// children, or partitions with separate indexes, it is the key plus the OID of the child or
+// partition that holds the row. A child or partition without a unique index may hold rows with the
+// same identity ("twins"). Their ctid orders them, but only within one snapshot. Pure functions.
 #pragma once
 
 #include <cstddef>
@@ -39,7 +39,8 @@ std::string behind_sql(const PagedTable& table, const SnapshotKey& cursor);
 std::string up_to_identity_sql(const PagedTable& table, const SnapshotKey& cursor);
 
 bool is_among_twins(const PagedTable& table, const SnapshotKey& cursor);
-/// Rewinds a cursor to before all rows of equal identity, whose ctids may differ in a new snapshot.
+/// Moves a pagination cursor that is among rows with a duplicate key back to before them, since the
+/// ctids that order those rows may differ in a new snapshot.
 SnapshotKey cursor_for_new_snapshot(const PagedTable& table, SnapshotKey cursor);
 
 }  // namespace outrider

@@ -1,8 +1,8 @@
 // Decides which pattern-matched tables a snapshot reads, and stores that progress compactly.
 //
-// Matches are read after the listed tables, in OID order, so most can be stored as one range. OIDs
-// also survive a rename, and exclude tenants created since, whose rows come through the stream.
-// Pure. Limits: kStoredMatchesMax.
+// These tables are read after those configured by name, in OID order, so most can be stored as one
+// OID range. The range survives renames, and excludes tables created after the snapshot began,
+// whose rows come through the replication stream. Pure. Limits: kStoredMatchesMax.
 #pragma once
 
 #include <cstddef>

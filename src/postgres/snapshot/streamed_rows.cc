@@ -97,9 +97,10 @@ std::optional<StreamedRows::Likeness> StreamedRows::likeness_of(const Table& tab
   const auto streamed = [&](std::size_t column) {
     return find_column(relation.columns, paged.columns[column].name).has_value();
   };
-  // A publication may send the rows of all partitions under their root's name.
+  // Do not compare partition names if the publication sends all rows under the root table's name.
   Likeness likeness{{}, paged.shared_keys && !(paged.partitioned && relation.name == paged.name)};
-  if (!std::ranges::all_of(paged.key, streamed)) {  // A key column is generated or unpublished.
+  // If the stream lacks a key column (generated or unpublished), match by the event's content.
+  if (!std::ranges::all_of(paged.key, streamed)) {
     if (!std::ranges::all_of(table.content, streamed)) return std::nullopt;
     likeness.columns = table.content;
     return likeness;
@@ -125,7 +126,8 @@ Result<std::uint64_t> StreamedRows::remove_from(const PagedTable& table, QueryRe
   std::size_t kept = 0;
   for (std::size_t row = 0; row < page.rows.size(); ++row) {
     std::string member;
-    if (table.shared_keys) {  // Normalise the server's quoting to ours.
+    // Requote the partition's or child's name, so that it hashes as it did for the streamed row.
+    if (table.shared_keys) {
       const Result<QualifiedName> name = parse_table_name(member_name_of(table, page, row));
       member = name ? quote_table_name(*name) : "";
     }

@@ -2,8 +2,8 @@
 //
 // SQL cannot tell a row inserted after the slot's creation from an older one that was updated, but
 // the WAL can. This class records each insert that the snapshot may see, and removes those rows
-// from the pages. A missed row is only sent twice, while a wrongly removed one is lost, so
-// uncertain rows stay. Thread: loop. Errors and limits: those of DigestSet.
+// from the snapshot's query results. In doubt a row is kept: that risks only a duplicate, while
+// removing the wrong row loses it. Thread: loop. Errors and limits are those of DigestSet.
 #pragma once
 
 #include <cstddef>

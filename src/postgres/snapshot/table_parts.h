@@ -1,9 +1,10 @@
-// TableParts: SQL that reads one part of an outbox table by its pages, without any index.
+// Builds SQL that reads one part of an outbox table by ranges of heap pages, without an index.
 //
-// A part is a table without partitions, one partition or one inheritance child. A role often has
-// its rights on the outbox table alone and must reach a part through that. The part's bounds then
-// let the planner leave out the other partitions. Inheritance children and hash partitions have no
-// such bounds, so they form one part together. Pure functions; all need PostgreSQL 14.
+// A part is an unpartitioned table, one partition or one inheritance child. A role often has
+// privileges only on the parent table, and must query a part through the parent. The partition
+// constraint then lets the planner prune the other partitions. Inheritance children and hash
+// partitions cannot be pruned that way, so together they form one part. Pure functions; all need
+// PostgreSQL 14.
 #pragma once
 
 #include <cstdint>
@@ -13,7 +14,7 @@
 namespace outrider {
 
 /// Returns an SQL expression over the pg_class rows `c` (an outbox table) and `l` (its partition or
-/// child). It gives the same OID to all those that a query on `c` can only read together.
+/// child). It yields an OID, which is shared by tables that partition pruning cannot separate.
 std::string part_oid_sql();
 
 /// Returns the query for `bounds`, a partition's constraint. It locks the partition, so run it for
@@ -33,8 +34,8 @@ std::string in_pages_sql(std::int64_t first, std::int64_t end);
 /// ranges.
 std::int64_t range_pages_for(std::int64_t pages, std::int64_t ranges_max);
 
-/// Settings for a statement that groups all rows of a table by page. The planner expects as many
-/// groups as rows, and would sort them on disk, in several processes.
+/// Settings for a statement that groups all rows of a table by heap page. Without them the planner,
+/// which expects one group per row, would choose a parallel sort on disk.
 inline constexpr char kSurveySettings[] =
     "SET LOCAL enable_sort = off; SET LOCAL max_parallel_workers_per_gather = 0; ";
 
