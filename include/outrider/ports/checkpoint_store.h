@@ -1,7 +1,8 @@
-// The port that stores a slot's position outside PostgreSQL (docs/concepts/checkpoints.md).
+// CheckpointStore is the interface that stores a checkpoint, the relay's own copy of its slot's
+// position (docs/concepts/checkpoints.md).
 //
-// The owner of a store drives it and reports its errors; a store in the broker is driven with its
-// sink. Thread: loop; nothing blocks.
+// The owner of a store drives its I/O and reports its errors; a store in the broker is driven with
+// its sink. It runs on the event loop thread and never blocks.
 #pragma once
 
 #include <cstdint>
@@ -17,7 +18,8 @@
 namespace outrider {
 
 enum class SaveMode : std::uint8_t {
-  /// The store decides when to write, and may write a later position to save writes.
+  /// The store decides when to write, and may store a position ahead of the requested one so that
+  /// it can write less often.
   lazy,
   /// Saves the final position at shutdown. The store writes exactly this position, never a later
   /// one.
@@ -38,7 +40,8 @@ class CheckpointStore {
   /// The checkpoint that open() loaded, or nullopt if this slot name and database never had one.
   virtual std::optional<StoredPosition> loaded() const = 0;
 
-  /// These set the snapshot progress and the catalog state that all later checkpoints include.
+  /// These two setters store the snapshot's progress and the state of the PostgreSQL catalog, which
+  /// every later checkpoint includes.
   virtual void note_snapshot(const std::string& snapshot, Now now) = 0;
   virtual void note_catalog(std::string_view catalog, Now now) = 0;
 
@@ -48,7 +51,7 @@ class CheckpointStore {
   /// The highest position that may be confirmed to the slot.
   virtual Lsn durable() const = 0;
 
-  /// Whether a shutdown at `lsn` needs no further checkpoint.
+  /// Returns true if the relay can shut down at `lsn` without writing another checkpoint.
   virtual bool settled_at(Lsn lsn) const { return durable() == Lsn::max() || durable() == lsn; }
 
   /// Returns the id that this process stores in its checkpoints to identify their writer.

@@ -18,7 +18,8 @@ class Pollable {
   /// Advances pending I/O. Each derived interface documents what an error means.
   virtual Result<> drive(Now now) = 0;
 
-  /// The latest time for the next drive(), even if no file descriptor becomes ready.
+  /// Returns the time by which drive() must be called again, even if no file descriptor becomes
+  /// ready.
   virtual std::optional<MonoTime> deadline() const = 0;
 };
 

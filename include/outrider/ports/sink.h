@@ -27,8 +27,8 @@ enum class RejectReason : std::uint8_t {
   too_large,
   bad_timestamp,
   not_authorised,
-  /// The broker returned this very record as unroutable, so its batch need not be resent one by
-  /// one.
+  /// The broker returned the record as unroutable. That identifies the faulty record, so the relay
+  /// need not resend its batch one by one to find it.
   no_route,
 };
 
@@ -48,15 +48,17 @@ struct Rejection : Error {
 
 using ProduceResult = Expected<ProduceStatus, Rejection>;
 
-/// Identifies a record's source row, for brokers that deduplicate. It is evaluated only on demand.
+/// Identifies a record's source row, so that a sink can compute a deduplication id if its broker
+/// needs one.
 class RecordOrigin {
  public:
   using Part = std::function<void(std::string_view)>;
 
   virtual ~RecordOrigin() = default;
 
-  /// Passes `part` the strings that together identify the record's source row. They are the same in
-  /// every replay of the row, and differ for any other row, republish or dead-letter retry.
+  /// Calls `part` with each of the strings that together identify the record's source row. They are
+  /// the same in every replay of the row, and differ for any other row, republish or dead-letter
+  /// retry.
   virtual void describe(const Part& part) const = 0;
 };
 
@@ -67,12 +69,12 @@ struct ProduceOptions {
   /// The source of the record's deduplication id, valid during produce(). If null, the record gets
   /// a unique id.
   const RecordOrigin* origin = nullptr;
-  /// Lets the sink split an oversized value into several messages. The caller must produce nothing
-  /// else until this record is reported.
+  /// If true, the sink may split an oversized value into several messages. The caller must produce
+  /// nothing else until this record's delivery report arrives.
   bool divisible = false;
 };
 
-/// Where a record is in its topic; negative for a broker without partitions and offsets.
+/// A record's partition and offset. Both are negative if the broker has no such concepts.
 struct BrokerPlace {
   std::int32_t partition = -1;
   std::int64_t offset = -1;
@@ -92,7 +94,8 @@ struct Accepted {
   BrokerPlace place = {};
 };
 
-/// The broker or the client rejected the record; with kind transient, its outcome is unknown.
+/// Reports that the broker or the client library rejected a record. If the error is transient, the
+/// record may still have been delivered.
 struct Refused {
   std::uint64_t sequence = 0;
   Rejection error;
@@ -115,13 +118,13 @@ class Transactional {
  public:
   virtual ~Transactional() = default;
 
-  /// Offers `point` as a commit point: all records up to it have been produced. `whole` means that
-  /// a source transaction ends there. The sink reports records as delivered only after committing
-  /// them with a point that covers them.
+  /// Tells the sink that all records up to `point` have been produced, so it may commit there.
+  /// `whole` is true if a PostgreSQL transaction ends at `point`. The sink reports a record as
+  /// delivered only after committing it with a checkpoint at or past that record.
   virtual void mark(const ResumePoint& point, bool whole, Now now) = 0;
 
-  /// Sets the WAL fingerprint, which detects a restored server, for later checkpoints that are
-  /// saved without records.
+  /// Sets the fingerprint of the WAL history to store in later checkpoints that are committed
+  /// without records. The relay uses the fingerprint to detect a server restored from a backup.
   virtual void note_history(const HistoryMark& mark) = 0;
 };
 
@@ -131,7 +134,8 @@ struct SinkPath {
   /// The round-trip time without queueing; zero if unknown.
   std::chrono::microseconds round_trip{};
   std::uint64_t batch_bytes = 0;  ///< The in-flight bytes needed to fill the sink's batches.
-  /// After a timeout, the most bytes that the path can deliver in time; zero means no limit.
+  /// The cap on in-flight bytes after a recent request timeout: an estimate of what can be
+  /// delivered within one timeout. Zero means no cap.
   std::uint64_t window_bytes_max = 0;
 };
 
@@ -153,20 +157,20 @@ class EventSink : public Pollable {
   virtual std::string trouble() const = 0;
   bool healthy() const { return trouble().empty(); }
 
-  /// Explains overdue records or checkpoints from the broker's state; empty if none is overdue. A
-  /// short delay can produce a reason too, so the caller decides what counts as an outage.
+  /// Describes the broker condition that is delaying records or checkpoints; empty if none is
+  /// overdue. Even a short delay may be described, so the caller decides what counts as an outage.
   virtual std::string stall_reason() const { return {}; }
 
   /// Returns the sink's transaction interface, or null under at-least-once delivery. The result
   /// never changes.
   virtual Transactional* transactional() { return nullptr; }
 
-  /// Hints whether delivery reports must wake the event loop. They need not if it will run soon
-  /// anyway.
+  /// Tells the sink whether a delivery report must wake the event loop. A wake-up is unnecessary if
+  /// the loop will run soon anyway.
   virtual void set_waking(bool /*on*/) {}
 
-  /// Hints whether the relay is reading rows. If it is not, no record comes before the next
-  /// delivery report, so batches need not linger.
+  /// Tells the sink whether the relay is reading rows. While reading is paused, nothing is produced
+  /// until the next delivery report, so the sink need not wait for its batches to fill.
   virtual void set_reading(bool /*on*/) {}
 
   /// Clears cached rejections, because an operator says that the broker was repaired.

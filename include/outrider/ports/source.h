@@ -18,9 +18,9 @@ namespace outrider {
 
 enum class SourceState : std::uint8_t {
   closed,
-  opening,    ///< Connecting, running checks or creating the slot.
+  opening,    ///< The source is connecting, running checks or creating the slot.
   asking,     ///< The slot is missing; the caller must call allow_creation() or close().
-  waiting,    ///< Healthy standby: the slot is held by another relay.
+  waiting,    ///< Another relay holds the slot, so this relay waits as a healthy standby.
   streaming,  ///< The stream has started; its first change is StreamStart.
   finishing,  ///< The source has sent CopyDone and awaits the server's CopyDone.
 };
@@ -36,7 +36,8 @@ class SlotRecovery {
   virtual ~SlotRecovery() = default;
 
   /// Makes the next open() stream from `lsn` instead of the later `resume_from`, if the slot
-  /// allows, so that the relay can verify the WAL history.
+  /// allows. The relay rereads a published commit to verify that the server still has the same WAL
+  /// history.
   virtual void replay_from(Lsn lsn) { static_cast<void>(lsn); }
   /// How far the server's clock is ahead of the relay's. Valid after StreamStart.
   virtual std::chrono::microseconds clock_ahead() const { return {}; }
@@ -49,7 +50,8 @@ class SlotRecovery {
   /// is stored with the checkpoint and reaches the next process through join().
   virtual std::string_view catalog() const { return {}; }
 
-  /// The position at which `timeline` ended, or nullopt if it is not an ancestor of the server's.
+  /// Returns the LSN at which `timeline` ended, or nullopt if it is not an ancestor of the server's
+  /// current timeline.
   virtual std::optional<Lsn> fork_of(std::uint32_t timeline) const = 0;
   /// Returns the end of the server's WAL. Valid while the slot is missing (state `asking`).
   virtual Lsn wal_end() const = 0;
@@ -58,17 +60,18 @@ class SlotRecovery {
 };
 
 struct SourceTraits {
-  /// The source reads the WAL, so a replayed transaction is identical to the original.
+  /// True if the source reads the WAL, so that a replayed transaction is identical to the original.
   bool replays = false;
-  /// The source cannot replay in-flight rows identically, so the relay drops them and reads them as
-  /// new rows. Valid after StreamStart.
+  /// True if the source cannot replay in-flight rows identically. The relay then discards them and
+  /// reads them again as new rows. Valid after StreamStart.
   bool begins_anew = false;
-  /// The source is currently reading a table instead of the WAL, so rows may be old.
+  /// True while the source reads a table instead of the WAL, so its rows may have been written long
+  /// ago.
   bool gives_older_rows = false;
 };
 
-/// Where changes come from: the replication stream, a snapshot, a polling query. An error from
-/// drive() means that the source is closed now; its kind says what to do.
+/// Supplies changes from the replication stream, a snapshot or a polling query. An error from
+/// drive() closes the source, and its ErrorKind tells the caller whether to retry.
 class ChangeSource : public Pollable {
  public:
   /// Starts connecting, without blocking. The stream starts at `resume_from`, the relay's flushed
@@ -85,9 +88,9 @@ class ChangeSource : public Pollable {
     return {};
   }
 
-  /// Reads the next change, or returns false if none is available. Its views stay valid until the
-  /// next call. An error closes the source, except for a poison row and some fatal errors about a
-  /// table, after which earlier changes can still be confirmed.
+  /// Reads the next change, or returns false if none is available. The change's string views stay
+  /// valid until the next call. An error closes the source, except for an undecodable (poison) row
+  /// and some fatal errors about a table, after which earlier changes can still be confirmed.
   virtual Result<bool> next(Change& change, Now now) = 0;
 
   /// Returns the raw bytes of the change that next() just failed to decode; valid until the next
@@ -101,7 +104,8 @@ class ChangeSource : public Pollable {
   /// An id that changes with each server start, and so differs between copies of a server.
   virtual std::string_view server_run() const { return {}; }
 
-  /// Invalidates the views of the last change, so that a huge row can be freed during a pause.
+  /// Lets the source free the last change's buffer, so that a huge row does not stay in memory
+  /// while reading is paused. The change's string views become invalid.
   virtual void release_change() {}
 
   /// True if next() may have a change without waiting for the socket.
@@ -117,7 +121,7 @@ class ChangeSource : public Pollable {
   /// StreamEnd.
   virtual void finish() = 0;
 
-  /// Drops the connection at once.
+  /// Closes the connection immediately, without sending CopyDone.
   virtual void close() = 0;
 
   virtual SourceState state() const = 0;

@@ -42,8 +42,8 @@ std::optional<MonoTime> CatalogGate::waiting_since() const {
   return check_.waiting ? std::optional(waiting_since_) : std::nullopt;
 }
 
-// Probes slow down as the wait grows, because a commit that waits for a synchronous standby is in
-// the stream long before it is visible.
+// The longer a transaction waits, the less often the catalog is queried: a commit that waits for a
+// synchronous standby appears in the stream long before queries can see it.
 std::optional<MonoTime> CatalogGate::deadline() const {
   if (check_.waiting)
     return asked_ + std::max<MonoTime::duration>(pause_, (asked_ - waiting_since_) / 4);

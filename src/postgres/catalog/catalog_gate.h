@@ -1,9 +1,10 @@
-// CatalogGate holds a transaction back until the catalog has been checked past its commit.
+// CatalogGate delays each streamed transaction until the system catalog has been checked in a
+// snapshot that includes that transaction.
 //
 // Any transaction may contain DDL that makes wal2json's table filter too narrow, or adds a table to
-// the outbox. A cheap prepared probe returns a snapshot and a digest, and only a changed digest
-// needs a full catalog check. Every transaction visible in the snapshot may then pass, so one probe
-// serves a whole backlog. Pure: StreamWatch sends the statements.
+// the outbox. A cheap prepared query, the probe, returns its snapshot and a digest of the catalog;
+// only a changed digest needs a full check. Every transaction visible in the snapshot may then
+// pass, so one probe serves a whole backlog. The gate does no I/O: StreamWatch sends the SQL.
 #pragma once
 
 #include <chrono>
@@ -17,7 +18,7 @@
 
 namespace outrider {
 
-/// The value of pg_current_snapshot(), without epochs.
+/// A parsed pg_current_snapshot(), with its transaction ids truncated to 32 bits.
 struct XidSnapshot {
   std::uint32_t xmax = 0;
   std::vector<std::uint32_t> running;
@@ -28,7 +29,8 @@ struct XidSnapshot {
 
 class CatalogGate {
  public:
-  /// Catalog probes are at least `pause` apart while an event waits, and `long_pause` otherwise.
+  /// The catalog is queried at most once per `pause` while an event waits for the result, and once
+  /// per `long_pause` otherwise.
   CatalogGate(std::chrono::microseconds pause, std::chrono::microseconds long_pause)
       : pause_(pause), long_pause_(long_pause) {}
 
@@ -37,26 +39,30 @@ class CatalogGate {
   /// Forgets the prepared statement, which was lost with the connection.
   void connection_lost() { prepared_.clear(); }
 
-  /// Returns whether the catalog has been checked past this transaction. If not, schedules probes.
+  /// Returns true if transaction `xid` was visible to the last catalog check. If it was not,
+  /// schedules catalog queries until it is.
   bool admits(std::uint32_t xid, MonoTime now);
-  /// Returns whether the catalog has been checked past a transaction that has no events. If not,
-  /// schedules a probe after `long_pause`.
+  /// Returns true if `xid`, a transaction without events, was visible to the last catalog check. If
+  /// it was not, schedules a catalog query after `long_pause`.
   bool admits_later(std::uint32_t xid);
   bool sees(std::uint32_t xid) const { return check_.seen && check_.seen->sees(xid); }
   bool has_looked() const { return check_.seen.has_value(); }
-  /// Returns since when a transaction has waited for a catalog check, or nullopt if none waits.
+  /// Returns when the blocked transaction began to wait for a catalog check, or nullopt if none is
+  /// blocked.
   std::optional<MonoTime> waiting_since() const;
 
   /// Returns when the next catalog probe is due.
   std::optional<MonoTime> deadline() const;
-  /// Records the start of a full catalog check, which counts as a probe.
+  /// Records that a full catalog check has started, which postpones the next query for changes.
   void looking(MonoTime now) { asked_ = now; }
-  /// Returns the SQL that runs `probe`, from catalog_probe(). Requires an earlier full check.
+  /// Returns SQL that executes `probe`, the query that detects catalog changes, and prepares it
+  /// first if necessary. Requires an earlier full catalog check.
   std::string ask(const std::string& probe, MonoTime now);
   bool is_unchanged(const std::string& digest) const {
     return has_looked() && digest == check_.digest;
   }
-  /// Admits all transactions visible in `snapshot`, after a full check or an unchanged probe.
+  /// Unblocks all transactions visible in `snapshot`. Called after a full catalog check, or when
+  /// the catalog's digest is found unchanged.
   void checked(const std::string& snapshot, const std::string& digest);
 
  private:

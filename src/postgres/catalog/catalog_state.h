@@ -1,8 +1,9 @@
-// CatalogState is the result of the last successful catalog check, which the next one compares
-// with.
+// CatalogState holds what the last successful check of the system catalog found. The next check
+// compares against it to detect DDL.
 //
-// It is stored in the checkpoint, so that changes made while no relay ran are detected too. Pure.
-// Unreadable text yields no CatalogCheckpoint, which the caller treats as unverified.
+// It is stored in the checkpoint, so that changes made while no relay ran are detected too. If the
+// stored text cannot be parsed, the state has no CatalogCheckpoint, and the caller treats the
+// catalog as unverified. Nothing here does I/O.
 #pragma once
 
 #include <cstdint>
@@ -16,18 +17,22 @@
 
 namespace outrider {
 
-/// A trace is a fact seen in the catalog, encoded as one of these letters and a number.
+/// The kinds of trace. A trace is one fact read from the catalog, encoded as the character of its
+/// kind followed by a number, such as "t16384" for an outbox table's OID.
 enum class TraceKind : char {
   table = 't',      ///< The OID of an outbox table.
   unrelayed = 'u',  ///< The OID of a pattern-matched table whose rows do not reach the stream.
   children = 'i',   ///< The OID of an outbox table with inheritance children.
-  /// The OID of an outbox table that has lost all its children. ANALYZE erases this evidence.
+  /// The OID of an outbox table that had inheritance children but has none left. The catalog shows
+  /// this only until the next ANALYZE.
   children_gone = 'e',
   rewrite = 'r',  ///< A transaction that rewrote a table, as SET LOGGED does.
-  /// The new data file of a table without TOAST, where a rewrite and a TRUNCATE look the same.
+  /// The new data file of a table that has no TOAST table. For such a table, the catalog does not
+  /// show whether a rewrite or a TRUNCATE replaced the file.
   file = 'f',
   schema = 's',      ///< The transaction that last altered a schema (wal2json).
-  late_child = 'c',  ///< A transaction that published a child after its creation (pgoutput).
+  /// A transaction that added an already existing child table to the publication (pgoutput only).
+  late_child = 'c',
   attached = 'a',    ///< A recent transaction that made an existing table a partition or child.
   loaded = 'l',      ///< A newly seen transaction that made a non-empty table a partition or child.
   trigger = 'g',     ///< The transaction that last altered the event trigger.
@@ -50,7 +55,7 @@ struct CatalogCheckpoint {
   /// How far the event trigger's DDL log was read. Only the server interprets this text.
   std::string bookmark;
   /// The WAL position and the oldest running transaction at the catalog check. If a restarted relay
-  /// finds that rows were missed, these say since when; the slot may already have moved further.
+  /// finds that rows were missed, they give the start of the gap; the slot may have advanced since.
   Lsn lsn;
   std::uint32_t xid = 0;
 
@@ -68,7 +73,7 @@ struct CatalogState {
   /// succeeded.
   std::string encode() const;
   static CatalogState decode(std::string_view text);
-  /// Whether the two states differ at most in the position of the check.
+  /// Returns true if this state equals `before`, ignoring when each catalog check ran.
   bool renews(CatalogState before) const;
   /// Whether the rows of the table with this OID reached the stream at the last check.
   bool relays(const std::string& oid) const;

@@ -7,7 +7,8 @@
 namespace outrider {
 namespace {
 
-/// A relay whose slot moves fast saves its position about once a second.
+/// How long to watch a checkpoint for writes before treating it as unused. A busy relay writes its
+/// checkpoint about once a second.
 constexpr std::chrono::seconds kCheckpointWatch{3};
 
 Result<bool> has_checkpoint_table(SqlSession& session) {
@@ -60,12 +61,13 @@ Result<> check_checkpoint_unused(SqlSession& session, const SlotIdentity& slot,
   const std::string load = load_checkpoint_sql(slot, source_name);
   OUTRIDER_TRY(const QueryResult before, session.query(load));
   const Result<LoadedCheckpoint> loaded = take_loaded_checkpoint(before, slot, source_name);
-  // Nothing needs protection if the checkpoint is missing or unreadable, or was saved without our
-  // source.name: that row is not deleted.
+  // Skip the in-use check if the checkpoint is missing or unreadable. Also skip it for the fallback
+  // row that has no source.name, because forget_checkpoint() does not clear that row.
   if (!loaded || !loaded->stored || loaded->revision.writer.empty()) return {};
   const StoredPosition& stored = *loaded->stored;
   const std::string& system = stored.identity.system_id;
-  // A checkpoint ahead of its flushed position means that its relay has not stopped cleanly.
+  // A clean shutdown stores exactly the flushed LSN, so a checkpoint beyond that LSN belongs to a
+  // relay that is still running or was killed.
   if (stored.point.lsn > stored.flushed && !slot.system_id.empty() && system != slot.system_id) {
     return checkpoint_in_use(slot, "belongs to another server (system identifier " + system +
                                        "), whose relay runs or was killed");

@@ -1,7 +1,8 @@
-// Lets commands read outrider.checkpoints and forget a checkpoint.
+// Functions with which CLI commands read and clear checkpoints in the table outrider.checkpoints.
 //
-// All calls block, and need a session on checkpoint_dsn(). Of a SlotIdentity, only database and
-// slot select the checkpoint; the system identifier may be empty. A missing table counts as empty.
+// All calls block, and need a session connected to checkpoint_dsn(). The look-up uses only the
+// database and slot name of a SlotIdentity, so its system identifier may be empty. A missing table
+// counts as empty.
 #pragma once
 
 #include <optional>
@@ -21,8 +22,8 @@ Result<> check_checkpoint_table(SqlSession& session);
 Result<std::optional<StoredPosition>> read_checkpoint(SqlSession& session, const SlotIdentity& slot,
                                                       std::string_view source_name);
 
-/// Fails if the checkpoint is still being written, or is of another server whose relay has not
-/// stopped cleanly.
+/// Fails if a relay is still writing the checkpoint, or if the checkpoint belongs to another server
+/// whose relay has not stopped cleanly.
 Result<> check_checkpoint_unused(SqlSession& session, const SlotIdentity& slot,
                                  std::string_view source_name);
 

@@ -112,7 +112,8 @@ std::string checkpoint_table_sql() {
   return without_last_semicolon(sql_file_objects("checkpoints"));
 }
 
-// CREATE SCHEMA IF NOT EXISTS needs the CREATE privilege even if the schema exists.
+// Create the schema only if it is missing: even with IF NOT EXISTS, that needs the CREATE
+// privilege.
 std::string create_checkpoint_table_sql(const CheckpointTableFacts& facts) {
   return (facts.has_schema ? "" : "CREATE SCHEMA IF NOT EXISTS outrider;\n") +
          checkpoint_table_sql();

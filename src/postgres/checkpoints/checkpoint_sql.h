@@ -1,8 +1,8 @@
 // Builds the SQL for outrider.checkpoints (sql/checkpoints.sql), and parses the results.
 //
-// The table has one row per database, slot and source.name. Its `checkpoint` column holds the same
-// versioned position record as Kafka's topic would, or NULL if the checkpoint was forgotten. Pure.
-// Errors: `configuration`. Rules: docs/concepts/checkpoints.md.
+// The table has one row per database, slot and source.name. Its `checkpoint` column has the same
+// versioned format as a record in the Kafka checkpoint topic, or is NULL if an operator cleared it.
+// Nothing here does I/O. Errors are of kind `configuration`. See docs/concepts/checkpoints.md.
 #pragma once
 
 #include <cstdint>
@@ -29,7 +29,7 @@ struct CheckpointTableFacts {
   bool read_only = false;
   bool has_schema = false;
   bool has_table = false;
-  bool may_create = false;  ///< The role may create the missing schema or table.
+  bool may_create = false;  ///< True if the role may create the missing schema or table.
   bool may_use = false;
   bool logged = true;
 };
@@ -58,7 +58,8 @@ struct CheckpointRevision {
 
 struct LoadedCheckpoint {
   std::optional<StoredPosition> stored;
-  /// The row's revision. Its writer is empty if this source.name has no row of its own.
+  /// Identifies the last write to the checkpoint row. `writer` is empty if there is no row for this
+  /// source.name.
   CheckpointRevision revision;
 };
 
@@ -69,8 +70,9 @@ std::string load_checkpoint_sql(const SlotIdentity& slot, std::string_view sourc
 Result<LoadedCheckpoint> take_loaded_checkpoint(const QueryResult& rows, const SlotIdentity& slot,
                                                 std::string_view source_name);
 
-/// Builds the checkpoint's upsert, which returns a row if it wrote. It writes nothing after another
-/// writer has replaced `loaded`, or after a later revision of `own.writer`, so it is safe to retry.
+/// Builds the checkpoint's upsert, which returns a row if it wrote. It is safe to retry: it does
+/// nothing if another process has overwritten revision `loaded`, or if this process has already
+/// stored revision `own` or a later one.
 std::string write_checkpoint_sql(const SlotIdentity& slot, std::string_view source_name,
                                  std::string_view record, const CheckpointRevision& own,
                                  const CheckpointRevision& loaded);

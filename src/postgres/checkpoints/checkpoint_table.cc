@@ -14,7 +14,8 @@ namespace outrider {
 namespace {
 
 constexpr std::chrono::seconds kCheckpointTimeout{30};
-/// This much WAL cannot come from checkpoint writes alone, even with full-page images.
+/// The server counts as busy after this much WAL since the last checkpoint write. That write alone
+/// cannot generate so much, even with full-page images.
 constexpr std::uint64_t kForeignWalBytes = std::uint64_t{1} << 20U;
 
 ConnectionOptions checkpoint_connection(const PipelineConfig& config, DsnProvider dsn) {
@@ -54,8 +55,8 @@ class CheckpointTable final : public DrivenCheckpointStore {
 
  private:
   enum class State : std::uint8_t { closed, loading, open, superseded };
-  /// open() resets this state, so that nothing is written from an earlier time when we held the
-  /// slot.
+  /// The state for one period of holding the slot. open() resets it, so that a stale position from
+  /// an earlier period is never written.
   struct Use {
     State state = State::closed;
     SlotIdentity identity;
@@ -105,7 +106,8 @@ void CheckpointTable::note_snapshot(const std::string& snapshot, Now /*now*/) {
   use_.book.changed();
 }
 
-// On an idle server our own write advances the catalog state, which must not trigger another write.
+// The catalog state includes a WAL position, which each checkpoint write advances. On an idle
+// server that change alone must not trigger another write, or the writes would never stop.
 void CheckpointTable::note_catalog(std::string_view catalog, Now /*now*/) {
   if (catalog == catalog_) return;
   const bool busy = bytes_between(use_.flushed_written, use_.book.wanted()) >= kForeignWalBytes;
@@ -169,7 +171,8 @@ Result<> CheckpointTable::send(const std::string& sql, OnRows on_rows, Now now) 
 
 Result<> CheckpointTable::write(Lsn lsn, Now now) {
   const Lsn flushed = use_.book.wanted();
-  // The slot must not advance during a snapshot, because its position identifies the rows.
+  // The slot must not advance during a snapshot, because the snapshot's rows are identified by the
+  // slot's position.
   if (!snapshot_.empty()) lsn = std::min(lsn, flushed);
   const StoredPosition position{
       use_.identity, {lsn, Lsn{}, 0, 0, snapshot_}, flushed, false, revision_.writer, catalog_};
@@ -226,7 +229,8 @@ Result<> CheckpointTable::on_failure(Error error, Now now) {
     use_ = Use{};
     return fail(std::move(error));
   }
-  if (!loading && !use_.pending_since) return {};  // Only an idle connection was lost.
+  // No load or write was pending, so there is nothing to retry or report.
+  if (!loading && !use_.pending_since) return {};
   use_.book.lost();
   use_.book.changed();
   runner_.back_off(now);

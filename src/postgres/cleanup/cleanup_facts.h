@@ -1,7 +1,7 @@
-// CleanupFacts: what the catalog says about the outbox tables and their parts.
+// CleanupFacts holds catalog metadata about the outbox tables, their partitions and child tables.
 //
-// CleanupSql asks for them. The clean-up reads its tables by them, and published_rows.h needs them
-// to say which rows are known to be published. Plain data.
+// CleanupSql queries this metadata. The clean-up uses it to plan its table scans, and
+// published_rows.h uses it to decide which rows are known to be published.
 #pragma once
 
 #include <cstddef>
@@ -21,7 +21,8 @@ struct CleanupMember {
   std::string oid;
   /// The xids that attached this table and its ancestors; empty for the outbox table itself.
   std::string attached_by;
-  /// The latest xid in `attached_by`, or empty if it is too old to compare.
+  /// The latest transaction that attached this table or an ancestor; empty if its xid is too old to
+  /// compare with a row's xmin.
   std::string since_xid = {};
 };
 
@@ -32,48 +33,55 @@ struct CleanupLeaf {
   std::string name;       ///< The schema-qualified SQL name of the first table in `members`.
   std::string oid;
   std::vector<CleanupMember> members;
-  /// This text changes when rows may have moved, or when other rows may have become removable.
+  /// A fingerprint that changes when rows may have moved to other pages, or more rows may have
+  /// become removable. The clean-up then discards its earlier scan results.
   std::string version;
   std::int64_t pages = 0;  ///< The page count of the largest table in `members`.
   std::int64_t writes = 0;
   std::int64_t deletes = 0;
   std::string ends_at;      ///< The partition's upper time bound; empty if it has none.
   bool is_default = false;  ///< Whether this is a DEFAULT partition.
-  bool is_day = false;      ///< The partition has an upper time bound, so it can be dropped whole.
-  bool is_over = false;     ///< The partition's upper time bound is older than the retention.
-  bool is_young = false;    ///< The partition's bounds exclude rows older than the retention.
-  bool has_triggers = false;  ///< A trigger may suppress a DELETE.
-  /// Rows must be reached through the parent outbox table, the only one that our role may access.
+  /// True if the partition has an upper time bound, so that it can be dropped whole.
+  bool is_day = false;
+  /// True if the partition's upper time bound is older than the retention period.
+  bool is_over = false;
+  /// True if the partition's bounds are too recent for it to hold expired rows.
+  bool is_young = false;
+  bool has_triggers = false;  ///< True if the table has triggers, which may suppress a DELETE.
+  /// True if queries must go through the parent outbox table, because our role has privileges only
+  /// on the parent.
   bool through_root = false;
   std::string bounds;  ///< The partition constraint as an SQL condition; empty until it is queried.
 
   bool lacks_bounds() const { return through_root && bounds.empty(); }
 };
 
-/// How a table that matches a pattern joined the publication. Rows that the same transaction wrote
-/// earlier are not relayed.
+/// Records when a table that matches an outbox.tables pattern was added to the publication. Rows
+/// written earlier in the same transaction are not relayed.
 struct CleanupMembership {
   /// The transaction that published the table; empty if it has no publication entry of its own.
   std::string xid;
-  /// The range of command ids between creating and publishing the table, if one transaction did
-  /// both.
+  /// The range of command ids (cmin) between creating the table and adding it to the publication,
+  /// if one transaction did both. Rows written by these commands were not relayed.
   std::int64_t first_command = 0;
   std::int64_t end_command = 0;
 };
 
-/// The column of cleanup.time_column, as the catalog has it now.
+/// The current catalog metadata of the column that the cleanup.time_column setting names.
 struct TimeColumn {
   std::string name;
   std::int64_t type = 0;  ///< The column's type OID, or zero if the table has no such column.
   std::int64_t number = 0;
   std::uint32_t altered_by = 0;  ///< The last transaction that wrote the column's pg_attribute row.
-  /// The column was altered and the table rewritten, so ALTER TYPE may have changed its values.
+  /// True if the column was altered and the table rewritten, so that ALTER TYPE may have changed
+  /// the column's values.
   bool may_be_converted = false;
 
   bool is_time() const { return type == kTimestamptzOid || type == kTimestampOid; }
   /// Returns whether the type is timestamp without time zone, which is read as UTC.
   bool lacks_zone() const { return type == kTimestampOid; }
-  /// Returns "number.type.altered_by", which changes when the column is replaced or altered.
+  /// Returns a version string, "attnum.atttypid.xmin", which changes when the column is replaced or
+  /// altered.
   std::string stamp() const;
 };
 
@@ -82,11 +90,15 @@ struct CleanupTable {
   std::string oid;
   std::string owner;
   TimeColumn time;
-  bool by_time = false;  ///< The table is range-partitioned by the time column.
+  bool by_time = false;  ///< True if the table is range-partitioned by the time column.
   bool has_processed_at = false;
-  bool has_refusals = false;  ///< outrider.polling_refusals may list rejected rows of this table.
-  bool is_match = false;      ///< The table matches a pattern, so its errors block no other table.
-  /// This clean-up round skips the table: it matches a pattern and is locked, dropped or failing.
+  /// True if outrider.polling_refusals may list rejected rows of this table.
+  bool has_refusals = false;
+  /// True if a pattern in outbox.tables selected the table. An error on such a table does not stop
+  /// the clean-up of the others.
+  bool is_match = false;
+  /// True if this clean-up round skips the table because it is locked, dropped or failing. Only
+  /// tables selected by a pattern are skipped.
   bool skipped = false;
   std::optional<Error> fault;
   CleanupMembership membership;

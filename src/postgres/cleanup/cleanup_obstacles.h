@@ -1,7 +1,7 @@
 // CleanupObstacle says why the clean-up leaves old rows in an outbox table, for status and metrics.
 //
-// No obstacle endangers an event. Pure: OutboxCleaner finds the causes, and these functions build
-// the messages.
+// An obstacle only prevents deletion; it never loses an event. OutboxCleaner finds the causes, and
+// these functions build the messages without any I/O.
 #pragma once
 
 #include <array>
@@ -48,12 +48,14 @@ struct TableLeftovers {
   std::int64_t undated = 0;
   bool ahead = false;
   bool locked = false;
-  bool swallowed = false;  ///< A DELETE succeeded, but its rows are still in the table.
+  bool swallowed = false;  ///< True if a DELETE succeeded but left its rows in the table.
   bool behind_mark = false;
   bool is_polled = false;
-  /// The kept rows already existed when the table's snapshot was published.
+  /// True if the remaining rows already existed when the clean-up began, after a snapshot of the
+  /// table was published.
   bool of_snapshot = false;
-  std::string partition = {};  ///< An expired partition with a row that must stay.
+  /// The name of an expired partition that cannot be dropped, because one of its rows must be kept.
+  std::string partition = {};
 };
 
 /// Returns the reasons why old rows remain in `table`. `verifiable` means that `outrider verify`

@@ -1,8 +1,8 @@
-// Coverage records since when the slot has delivered every row of the outbox tables.
+// Coverage records the point from which the slot has delivered every row of the outbox tables.
 //
-// Only newer rows are known to be published (published_rows.h). Coverage restarts with a new slot,
-// with every possible loss of rows that the catalog watch reports, and with a changed row filter
-// (coverage_update.h). It is stored in the checkpoint. Pure.
+// Only newer rows are known to be published (published_rows.h). The point moves forward when the
+// slot is recreated, when a catalog check finds that rows may have been missed, and when a row
+// filter changes (coverage_update.h). It is stored in the checkpoint. Nothing here does I/O.
 #pragma once
 
 #include <cstdint>
@@ -32,21 +32,24 @@ enum class OlderRows : std::uint8_t {
 class Coverage {
  public:
   Lsn since;  ///< The LSN from which the slot has delivered every row; invalid until it is known.
-  /// The timestamps of the rows written before `since`, as an encoded NotedTime. Empty until the
-  /// clean-up has first scanned the tables.
+  /// The time range of the rows that predate `since` and so must not be deleted, as an encoded
+  /// NotedTime. Empty until the clean-up has first scanned the tables.
   std::string rows_after;
   /// Whether `since` was moved forward because rows may have been missed. If false, no loss is
   /// known.
   bool gap = true;
   OlderRows older = OlderRows::unknown;
-  ServerMoment origin = {};       ///< The moment of the first catalog check after `since`.
+  /// The server's xid and time at the first catalog check after the LSN `since`.
+  ServerMoment origin = {};
   std::uint32_t row_filters = 0;  ///< A digest of the active row filters, or zero for none.
-  /// Identifies the time columns from which the timestamps in `rows_after` were read.
+  /// The versions of the tables' time columns when `rows_after` was read, used to detect that a
+  /// column was altered or replaced later.
   std::string time_columns = {};
 
   /// Resets the coverage to start at `lsn`, because earlier rows may never have reached the relay.
   void restart(Lsn lsn, bool after_gap);
-  /// Adopts a stored coverage if it starts later, so that no loss of rows is forgotten.
+  /// Adopts `stored` if it starts later than this coverage, because the slot may have missed rows
+  /// before that later start.
   void adopt(const Coverage& stored);
 
   /// Serialises `since`, `gap` and `rows_after`, in the format that every release reads.
@@ -54,8 +57,8 @@ class Coverage {
   /// Serialises the members that encode() omits; earlier releases ignore them. The text has no '@'
   /// or ';', and is empty if none is set.
   std::string encode_premises() const;
-  /// Parses a stored Coverage. If the text is unreadable, no row counts as delivered. `premises` is
-  /// empty in the checkpoints of earlier releases.
+  /// Parses the output of encode() and encode_premises(); the latter is empty in checkpoints of
+  /// earlier releases. If `text` is malformed, no row counts as delivered.
   static Coverage decode(std::string_view text, std::string_view premises);
 
   bool operator==(const Coverage&) const = default;

@@ -11,11 +11,12 @@ namespace {
 
 struct RowFilters {
   std::uint32_t digest = 0;
-  bool recorded = false;  ///< The event trigger has logged a row filter since the last check.
+  bool recorded = false;  ///< True if the event trigger logged a row filter since the last check.
 };
 
-/// Digests the publication's row filters if they are allowed; if not, the catalog watch reports
-/// them. PostgreSQL gives a table a new entry in the publication whenever its filter changes.
+/// Hashes the publication's row filters if the configuration allows filters; otherwise the catalog
+/// check reports them. Hashing each pg_publication_rel row's OID and xmin is enough, because
+/// PostgreSQL replaces that row whenever its filter changes.
 RowFilters allowed_row_filters(const CatalogFacts& seen, const CatalogRules& rules) {
   RowFilters filters;
   if (rules.plugin != Plugin::pgoutput || !rules.allow_row_filter) return filters;
@@ -30,9 +31,10 @@ RowFilters allowed_row_filters(const CatalogFacts& seen, const CatalogRules& rul
   return filters;
 }
 
-/// Returns whether an outbox table was added or rewritten since the last check. A new table may
-/// already have rows. A rewrite renews each row's xmin, which is how rows older than an ATTACH are
-/// recognised. Releases without a CatalogCheckpoint ignored inheritance children.
+/// Returns true if an outbox table was added or rewritten since the last catalog check. An added
+/// table may hold rows that were never streamed. A rewrite gives every row a new xmin, so rows that
+/// predate an ATTACH can no longer be recognised. Inheritance children count as added if `before`
+/// has no CatalogCheckpoint, because the releases that wrote such states ignored them.
 bool tables_have_changed(const CatalogState& before, const CatalogFacts& seen) {
   const Traces old = before.checkpoint ? before.checkpoint->traces : Traces();
   const auto is_new = [&before](const CatalogTable& each) { return !before.relays(each.oid); };
@@ -53,7 +55,8 @@ Coverage coverage_after_look(const CatalogState& before, const CatalogFacts& see
   const RowFilters filters = allowed_row_filters(seen, rules);
   const bool first = before.identity.empty();
   const bool has_origin = coverage.origin.next_xid != 0;
-  // Earlier releases stored no row filters, so any change of the publication may have removed one.
+  // Checkpoints of earlier releases do not record row filters. With such a checkpoint, assume that
+  // any change to the publication removed a filter.
   const bool filters_changed = filters.recorded || filters.digest != coverage.row_filters ||
                                (!has_origin && before.identity != identity_of(seen));
   if (look.missed) {
@@ -66,11 +69,13 @@ Coverage coverage_after_look(const CatalogState& before, const CatalogFacts& see
                              (!look.recorded && before.identity != identity_of(seen)))) {
     coverage.restart(seen.lsn, true);
   } else if (!has_origin) {
-    coverage.gap = true;  // Existing rows may be older or newer than the slot.
+    // Assume a gap, because it is unknown whether the existing rows predate the slot.
+    coverage.gap = true;
   }
   if (coverage.since.is_valid() && coverage.origin.next_xid == 0) coverage.origin = seen.moment;
   coverage.row_filters = filters.digest;
-  // Assume nothing about older rows if tables match a pattern: the snapshot may omit such a table.
+  // Rows that predate the slot stay "unknown" if any table was selected by a pattern, because the
+  // initial snapshot may omit such a table.
   if (first && seen.matches.empty()) {
     if (look.snapshot && !look.missed) coverage.older = OlderRows::snapshot;
     if (std::ranges::none_of(seen.tables, &CatalogTable::may_have_rows)) {

@@ -9,15 +9,17 @@ namespace outrider {
 namespace {
 
 constexpr std::int64_t kLookPagesMax = 512;
-/// The search for reused pages ends for the round after this many pages without a new row.
+/// A clean-up round stops searching free space for new rows after this many pages without any.
 constexpr std::int64_t kRoomPagesInVain = 64;
 constexpr std::int64_t kRoomCreditMax = 4'096;
-/// A full scan for new rows that partial scans missed waits until there are this many per page.
+/// If partial scans missed more than this many new rows per table page, a full scan is worth its
+/// cost and does not wait for further clean-up rounds.
 constexpr std::int64_t kWritesPerSurveyedPage = 16;
 /// If only a few new rows were missed, the full scan waits one round per kSmallPages of table size,
 /// but at most this many rounds.
 constexpr std::int64_t kRoundsPerSurveyMax = 200;
-/// The tolerated skew between the clock that dates the rows and the server's.
+/// A row counts as future-dated only if it is this far ahead of the server's clock, to allow for
+/// clock skew.
 constexpr std::int64_t kAheadMs = 60'000;
 
 }  // namespace
@@ -31,11 +33,13 @@ void DueMap::begin_round(Round round) {
   const bool reset = round.writes < round_.writes;
   const std::int64_t written = reset ? 1 + round.writes : round.writes - round_.writes;
   if (reset) unexplained_ = std::max<std::int64_t>(unexplained_, 0);
-  // Pages that keep being added while no write is counted belong to an open transaction.
+  // If the table grows while the statistics show no writes, an open transaction is loading it. Its
+  // rows are not visible yet, so a scan for them would be wasted.
   const bool loading = written == 0 && round.pages > round_.pages + kSmallPages;
   round_ = std::move(round);
   ++rounds_since_survey_;
-  // Keep the maximum, because the server's delete count lags behind our own.
+  // The server's statistics count our own deletes late, so this difference can dip; keep its
+  // maximum.
   deleted_by_others_ = std::max(deleted_by_others_, round_.deletes - removed_);
   const bool may_have_changed =
       !loading && (written > 0 || round_.spot_check || round_.pages != seen_pages_);
@@ -75,7 +79,7 @@ void DueMap::merge_pairs() {
   room_at_ /= 2;
 }
 
-// A row written after the last full scan cannot expire within the retention period, unless it was
+// A row written after the last full scan cannot expire for one retention period, unless it was
 // backdated. So one full scan per period is enough, and each row is scanned about once.
 bool DueMap::survey_is_due() const {
   if (!surveyed_ms_) return true;
@@ -87,7 +91,8 @@ bool DueMap::survey_is_due() const {
          rounds_since_survey_ >= std::min(round_.pages / kSmallPages, kRoundsPerSurveyMax);
 }
 
-/// Asks for a rescan after other sessions have deleted rows, so that warnings about kept rows end.
+/// Returns true if a full scan is due because other sessions have deleted rows. The scan clears
+/// stale warnings about rows that the clean-up could not remove.
 bool DueMap::recount_is_due() const {
   if (deleted_by_others_ <= deleted_at_survey_ ||
       rounds_since_survey_ < std::min(round_.pages / kSmallPages, kRoundsPerSurveyMax)) {

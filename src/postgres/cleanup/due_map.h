@@ -1,10 +1,11 @@
-// DueMap tracks when each page range of a table has a row to remove, and chooses what to read.
+// DueMap tracks when the oldest row in each page range of a table expires, so that the clean-up
+// reads only the pages that it needs.
 //
-// A survey, which scans the whole table, fills the map. After that only due ranges are read, and
+// A full table scan (a survey) fills the map. Later scans read only ranges with expired rows, and
 // those where new rows land: the end of the table, and ranges with free space. If the server's
-// write count shows that rows were missed, another survey follows. The DELETE decides which rows
-// go, so a wrong map can delay a removal but never cause one. Pure. Limits: 24 bytes per range, and
-// at most twice `ranges_max` ranges.
+// write count shows that rows were missed, another full scan follows. The DELETE checks each row
+// itself, so a wrong map can delay a removal but never cause one. The map does no I/O. It takes 24
+// bytes per range, and has at most twice `ranges_max` ranges.
 #pragma once
 
 #include <cstddef>
@@ -21,8 +22,8 @@ class DueMap {
   static constexpr std::int64_t kRemovePagesMax = 64;
   /// A table of at most this many pages is scanned in full whenever it may have changed.
   static constexpr std::int64_t kSmallPages = 16;
-  /// A table without counted writes is still scanned in full at this interval, or once per
-  /// retention period if that is longer.
+  /// Even if the statistics show no writes, a table is scanned in full at this interval, or once
+  /// per retention period if that is longer.
   static constexpr std::int64_t kSurveyAnywayMs = 86'400'000;
 
   /// What is known about the table at the start of a clean-up round.
@@ -32,15 +33,17 @@ class DueMap {
     std::int64_t pages = 0;
     std::int64_t writes = 0;  ///< The server's count of inserted and updated rows.
     std::int64_t ranges_max = 1;
-    bool spot_check = false;   ///< Search for new rows even if the lagging write count shows none.
-    std::string horizon;       ///< The xid that the slot has passed; empty in polling mode.
+    /// If true, search for new rows even if the server's statistics, which lag, show no writes.
+    bool spot_check = false;
+    /// The slot has delivered all transactions before this xid. Empty in polling mode.
+    std::string horizon;
     std::int64_t deletes = 0;  ///< The server's count of deleted rows.
   };
 
   struct Step {
     enum class Kind : std::uint8_t { survey, look, remove };
     Kind kind = Kind::survey;
-    /// The step covers the pages [first, end). A full scan (`survey`) ignores both.
+    /// The scan or DELETE covers the pages [first, end). A full table scan ignores these bounds.
     std::int64_t first = 0;
     std::int64_t end = 0;
     std::int64_t range_pages = 1;
@@ -49,21 +52,23 @@ class DueMap {
   /// The row counts that a scan found in one non-empty page range.
   struct Found {
     std::int64_t range = 0;
-    std::int64_t rows = 0;       ///< Rows that can eventually be removed.
+    std::int64_t rows = 0;       ///< The number of rows that may be deleted once they expire.
     std::int64_t oldest_ms = 0;  ///< The timestamp of the oldest removable row.
-    std::int64_t unknown = 0;    ///< Rows that are not known to be published.
-    std::int64_t undated = 0;    ///< Rows without a usable time, which never expire.
+    std::int64_t unknown = 0;    ///< The number of rows that are not known to be published.
+    /// The number of rows that never expire, for lack of a usable time.
+    std::int64_t undated = 0;
   };
 
   /// Summarises the rows that are known to remain in the table.
   struct Leftovers {
     std::int64_t unknown = 0;
     std::int64_t undated = 0;
-    bool overdue = false;  ///< Removable rows are older than the retention.
-    bool ahead = false;    ///< Removable rows are dated in the future.
+    bool overdue = false;  ///< True if expired rows are still waiting to be deleted.
+    bool ahead = false;    ///< True if some otherwise removable rows are dated in the future.
   };
 
-  /// Starts a clean-up round and discards unfinished steps. Page ranges with expired rows stay due.
+  /// Starts a clean-up round and abandons the previous round's unfinished scans and DELETEs. Page
+  /// ranges that still hold expired rows are visited again.
   void begin_round(Round round);
   /// Returns the next scan or DELETE, or nullopt when the round is over. Report its result with
   /// found() or removed().
@@ -81,7 +86,8 @@ class DueMap {
     std::int64_t oldest_ms = 0;
     std::uint32_t rows = 0;
     bool has_room = true;
-    bool held = false;  ///< The page range has expired rows that the slot has not passed yet.
+    /// True if the range's expired rows cannot be deleted until the slot advances past them.
+    bool held = false;
     std::uint32_t unknown = 0;
     std::uint32_t undated = 0;
   };
@@ -105,8 +111,8 @@ class DueMap {
 
   std::optional<std::int64_t> surveyed_ms_;
   std::int64_t rounds_since_survey_ = 0;
-  /// How many rows written since the last full scan have not been located. Negative while the
-  /// server's write count lags.
+  /// The number of rows that the statistics show as written since the last full scan, but that no
+  /// partial scan has found. It is negative while the statistics lag behind the scans.
   std::int64_t unexplained_ = 0;
   std::int64_t removed_ = 0;  ///< The number of rows that the clean-up itself has deleted.
   /// The number of rows deleted by other sessions, now and at the last full scan.
@@ -115,9 +121,11 @@ class DueMap {
   std::int64_t seen_pages_ = 0;  ///< Pages from this number on have not been scanned yet.
   /// The page range at which the search for rows in reused pages resumes.
   std::size_t room_at_ = 0;
-  /// How many pages the search for rows in reused pages may still read. Each written row adds one.
+  /// The remaining budget, in pages, for searching reused pages for new rows. Each row written to
+  /// the table adds one page.
   std::int64_t room_credit_ = 0;
-  std::int64_t room_allowed_ = 0;  ///< How many pages of `room_credit_` this round may read.
+  /// How many more reused pages this round may search without finding a new row.
+  std::int64_t room_allowed_ = 0;
 
   Phase phase_ = Phase::survey;
   std::size_t at_ = 0;       ///< The index of the next page range to scan or delete from.

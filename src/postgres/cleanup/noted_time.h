@@ -1,8 +1,9 @@
-// NotedTime holds the times of the rows that predate the clean-up, which must keep them.
+// NotedTime holds the time range of the rows that existed when the clean-up first ran. Those rows
+// may be unpublished, so the clean-up must not delete them.
 //
-// The times come from the first full table scan and are stored in Coverage. A pattern-matched table
-// that was unreadable then may hold newer unpublished rows, so it gets its own times later. Pure.
-// Limits: one entry for each such table, and one for each table that had rows.
+// The range comes from the first full table scan and is stored in Coverage. A pattern-matched table
+// that was unreadable then may hold newer unpublished rows, so it gets its own range later. There
+// is one entry for each such table, and one for each table that had rows. Nothing here does I/O.
 #pragma once
 
 #include <map>
@@ -12,8 +13,8 @@
 
 namespace outrider {
 
-/// The timestamps of the rows that the clean-up must keep. Future-dated rows get a separate span,
-/// or one of them would block the clean-up until its date.
+/// The time ranges in which the clean-up must not delete rows. Future-dated rows get a separate
+/// range; otherwise a single such row would block all deletion until its date.
 struct KeptTimes {
   std::string until;  ///< The newest row timestamp that was not in the future when it was read.
   std::string ahead_from = {};
@@ -25,19 +26,21 @@ struct KeptTimes {
 
 struct NotedTime {
   std::string column;
-  /// The timestamps of the rows to keep (an encoded KeptTimes); empty before the first full scan.
+  /// The time ranges in which rows must not be deleted, as an encoded KeptTimes. Empty before the
+  /// first full table scan.
   std::string time;
-  /// The timestamps to keep in tables that the first full scan skipped, by table OID. A value is
-  /// empty until its table is scanned.
+  /// For each table that the first full scan skipped, by OID, the time ranges in which rows must
+  /// not be deleted. A value is empty until its table is scanned.
   std::map<std::string, std::string> own_times = {};
-  /// The version of the time column (TimeColumn::stamp()) of each table that had rows, by OID.
-  /// Earlier releases stored none.
+  /// Maps the OID of each table that had rows to the version of its time column, to detect a later
+  /// ALTER. It is nullopt in checkpoints of earlier releases.
   std::optional<std::map<std::string, std::string>> stamps = {};
 
-  /// Returns the timestamps of the rows to keep in this table; up to "infinity" if they are
-  /// unknown.
+  /// Returns the time ranges in which this table's rows must not be deleted. If they are unknown,
+  /// the result extends to "infinity", which protects every row.
   KeptTimes times_for(const std::string& oid) const;
-  /// These encode the values for Coverage::rows_after and Coverage::time_columns.
+  /// These serialise the time ranges and the column versions for the checkpoint, which holds them
+  /// in Coverage::rows_after and Coverage::time_columns.
   std::string encode() const;
   std::string encode_stamps() const;
 

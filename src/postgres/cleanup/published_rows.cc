@@ -35,7 +35,7 @@ std::string written_since(const std::string& xid_sql) {
 }
 
 /// Returns the SQL condition that a row was written after the transaction that attached its table.
-/// With `recheck`, the table must also not have been reattached since the facts were read.
+/// With `recheck`, the table must also not have been reattached since we read the catalog.
 std::string written_as_member(std::span<const CleanupMember> members, bool recheck) {
   std::string settled = "0";
   std::string recent;
@@ -59,9 +59,9 @@ std::string written_as_member(std::span<const CleanupMember> members, bool reche
   return fmt::format("({}){}", sql, unchanged);
 }
 
-/// Returns the SQL condition that polling has set processed_at. With `recheck`, the statement reads
-/// the column's defaults in its own snapshot: one that was added since the facts were read would
-/// make unsent rows look marked.
+/// Returns the SQL condition that polling has set processed_at. With `recheck`, the statement also
+/// verifies that the column still defaults to NULL, because a default added since we read the
+/// catalog would make unsent rows look processed.
 std::string marked_by_polling(const CleanupTable& table, std::span<const CleanupMember> members,
                               bool recheck) {
   if (!table.has_processed_at) return "false";
@@ -74,8 +74,9 @@ std::string marked_by_polling(const CleanupTable& table, std::span<const Cleanup
       starts_as_null_sql("a"), join(oids, ", "));
 }
 
-/// Returns the SQL condition that a row was not written by the transaction that published its
-/// table. SQL cannot find a subtransaction's parent, but the two share one sequence of command ids.
+/// Returns the SQL condition that a row was not written by the transaction that added its table to
+/// the publication. SQL cannot look up a subtransaction's parent, so rows of subtransactions are
+/// recognised by a nearby xmin and by cmin, which continues the parent's command ids.
 std::string written_once_published(const CleanupMembership& membership) {
   std::string sql = fmt::format("o.xmin <> {}", xid_literal(membership.xid));
   if (membership.first_command < membership.end_command) {
@@ -107,9 +108,9 @@ std::string later_than_noted(const CleanupTable& table, const NotedTime& noted, 
   return sql;
 }
 
-/// Returns the SQL condition that a row is newer than `origin`. A time without a zone may be local
-/// time, which is up to 14 hours ahead of UTC. A row that is dated in the future may have been
-/// written at any time.
+/// Returns the SQL condition that a row is newer than `origin`. A timestamp without a zone gets a
+/// 14-hour margin, because it may be local time. Future-dated rows are excluded, because they may
+/// have been written at any time.
 std::string later_than_origin(const CleanupTable& table, const ServerMoment& origin) {
   return fmt::format(
       "{0} - interval '{1} hours' BETWEEN pg_catalog.to_timestamp({2} / 1000.0) AND "
@@ -118,8 +119,8 @@ std::string later_than_origin(const CleanupTable& table, const ServerMoment& ori
       written_since(xid_literal(std::to_string(static_cast<std::uint32_t>(origin.next_xid)))));
 }
 
-/// Returns whether the stored timestamps still apply to the tables' time columns, and if so records
-/// the columns' current versions.
+/// Returns false if a table's time column was replaced or possibly converted, which invalidates the
+/// time ranges in `noted`. Otherwise stores the columns' current versions in `noted`.
 bool renew_stamps(NotedTime& noted, const CleanupFacts& facts) {
   std::map<std::string, std::string> stamps;
   for (const CleanupTable& table : facts.tables) {
@@ -134,11 +135,11 @@ bool renew_stamps(NotedTime& noted, const CleanupFacts& facts) {
     const std::string now = table.time.stamp();
     const bool same_column = known->second.starts_with(now.substr(0, now.rfind('.') + 1));
     const bool holds = known->second == now || (same_column && !table.time.may_be_converted);
-    // A skipped table is checked once it is readable again, so that it blocks no other table.
+    // Defer the check of a table that this round skips, so that it cannot block the other tables.
     if (!holds && !table.skipped) return false;
     stamps[table.oid] = holds ? now : known->second;
   }
-  // Keep the entries of a missing table, which may only have been renamed for a moment.
+  // Keep the column version of a missing table, which may only have been renamed temporarily.
   if (noted.stamps && facts.missing) stamps.merge(*noted.stamps);
   noted.stamps = std::move(stamps);
   return true;
@@ -185,7 +186,8 @@ std::string published_sql(const CleanupTable& table, std::span<const CleanupMemb
   if (!covered.all) {
     tests.push_back(covered.is_surveyed() ? later_than_noted(table, covered.noted, recheck)
                                           : later_than_origin(table, covered.origin));
-    // A row that was rejected during polling predates the slot, whatever its time says.
+    // Exclude rows that were rejected in polling mode: they predate the slot, whatever their
+    // timestamp.
     if (table.has_processed_at) tests.emplace_back("coalesce(o.attempts, 0) = 0");
     if (table.has_refusals) {
       tests.emplace_back(
@@ -239,8 +241,9 @@ std::string attached_by_sql(const std::string& oid) {
       oid);
 }
 
-// Frozen pg_inherits rows are ignored, because the catalog watch checked them long ago. If such an
-// ATTACH brought rows, Coverage was restarted, and their timestamps protect them from deletion.
+// Frozen pg_inherits rows are ignored, because a catalog check saw their ATTACH long ago. If the
+// attached table had rows, that check reset Coverage, so those rows are protected from deletion by
+// their timestamps instead of their xmin.
 std::string last_attachment(std::string_view attached_by, std::uint32_t frozen_before,
                             std::uint32_t next_xid) {
   std::optional<std::uint32_t> last;

@@ -1,10 +1,11 @@
-// Which rows are known to be published: the one definition, for clean-up, change-over and verify.
+// Defines which outbox rows are known to be published. The clean-up, `outrider change-over`
+// and `outrider verify` all use this definition.
 //
-// A row is known to be published, or to be a dead letter, if polling has marked it, or if it was
-// written within the slot's coverage (the period in which it delivered every row) and the slot has
-// passed it. A row does not know its position in the WAL, and an UPDATE or a rewrite renews its
-// xmin, so its time tells whether it is newer than the coverage (docs/adr/0026). Pure: the result
-// is a condition on the row `o`.
+// A row is known to be published (or dead-lettered) if polling has set its processed_at, or if it
+// was written within the slot's coverage (the period in which it delivered every row) and the slot
+// has advanced past it. A row stores no LSN, and an UPDATE or a rewrite changes its xmin, so its
+// timestamp decides whether it falls in that period (docs/adr/0026). These functions do no I/O;
+// they build SQL conditions on the table alias `o`.
 #pragma once
 
 #include <cstddef>
@@ -22,41 +23,44 @@ namespace outrider {
 /// decides; if none is set, no row is selected.
 struct CoveredRows {
   bool all = false;
-  /// Selects rows dated outside the timestamps that the first full table scan found.
+  /// Selects rows dated outside the time ranges of the rows that existed at the first full scan.
   NotedTime noted = {};
   ServerMoment origin = {};  ///< Selects rows newer than this moment by both xid and time.
 
   bool is_surveyed() const { return all || !noted.time.empty(); }
 };
 
-/// Returns which rows were written while the slot was delivering every row. Stored timestamps are
-/// ignored if the time column has since been replaced or possibly converted. The result carries the
-/// columns' current TimeColumn::stamp().
+/// Returns the criteria for rows written while the slot was delivering every row. Stored time
+/// ranges are ignored if the time column has since been replaced, or ALTER TYPE may have changed
+/// its values. The result includes the current version of each time column.
 CoveredRows covered_rows(const Coverage& coverage, const CleanupFacts& facts,
                          const std::string& time_column);
 
-/// Returns which rows the clean-up may treat as delivered. Deletion is irreversible, so this trusts
-/// neither the server's clock nor a snapshot, and excludes the rows that the first full scan found.
+/// Returns which rows the clean-up may treat as delivered. Deletion is irreversible, so rows that
+/// existed at the first full scan are excluded, even if the server's clock or an initial snapshot
+/// suggests that they were published.
 CoveredRows removable_rows(const Coverage& coverage, const CleanupFacts& facts,
                            const std::string& time_column);
 
 /// Returns whether `covered` can identify any row of this table as delivered by the slot.
 bool covers_some(const CoveredRows& covered, const CleanupTable& table);
 
-/// Returns the SQL condition that a row in `members` of `table` is known to be published. A
-/// statement that removes rows passes `mark`, an xid before which the slot has passed all
-/// transactions (empty when polling). The condition then also rechecks the catalog facts in the
-/// statement's snapshot.
+/// Returns the SQL condition that a row in `members`, the physical tables of `table`, is known to
+/// be published. To remove rows, pass `mark`: an xid before which the slot has delivered every
+/// transaction (empty when polling). The condition then also verifies, in the statement's own
+/// snapshot, that the catalog entries it relies on are unchanged.
 std::string published_sql(const CleanupTable& table, std::span<const CleanupMember> members,
                           const CoveredRows& covered, const std::optional<std::string>& mark = {});
 /// Returns the SQL condition that a row anywhere in the table is known to be published, assuming
-/// that the slot has passed it.
+/// that the slot has advanced past the row's transaction.
 std::string published_sql(const CleanupFacts& facts, std::size_t table, const CoveredRows& covered);
-/// Returns "known to be published" as an SQL boolean, for a statement without the table alias `o`.
+/// Returns an SQL boolean that is true if the current row is known to be published. Unlike
+/// published_sql(), it does not require the table to have the alias `o`.
 std::string published_value_sql(const CleanupFacts& facts, std::size_t table,
                                 const CoveredRows& covered);
 
-/// Returns the SQL condition that new rows get NULL in the column of this pg_attribute row.
+/// Returns the SQL condition that a column is nullable and defaults to NULL. `attribute` is the
+/// alias of the column's pg_attribute row.
 std::string starts_as_null_sql(std::string_view attribute);
 /// Returns the SQL expression for the row's time column as a timestamptz.
 std::string row_time_sql(const CleanupTable& table);

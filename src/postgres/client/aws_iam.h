@@ -1,8 +1,8 @@
-// IAM logins to Amazon RDS and Aurora, asked for in the connection string.
+// Implements IAM authentication for Amazon RDS and Aurora, which the connection string enables.
 //
 // aws_iam=on, aws_region and aws_profile are the relay's own parameters, which libpq must not see.
-// Since they travel with the string, every connection that is made from it logs in the same way.
-// Nothing here waits. Errors never show a password or a token.
+// They are part of the connection string so that every connection made from it logs in the same
+// way. Nothing here blocks. Errors never show a password or a token.
 #pragma once
 
 #include <map>
@@ -19,7 +19,8 @@ using ConninfoValues = std::map<std::string, std::string>;
 /// Moves the aws_* parameters to `values` and returns the remaining DSN, in key=value or URI form.
 std::string split_aws_parameters(std::string_view dsn, ConninfoValues& values);
 
-/// Validates the aws_* parameters against the others, and makes TLS the default for an IAM login.
+/// Checks that the aws_* parameters are consistent with the libpq parameters, and makes TLS the
+/// default for an IAM login.
 Result<> check_aws_parameters(ConninfoValues& values, const std::string& dsn_name);
 
 struct RdsIam {

@@ -91,13 +91,14 @@ bool has_stray_at_sign(std::string_view uri) {
   if (at == kNowhere) {
     return false;
   }
-  // After a complete user@host:port, or an authority without a colon, "@" may be in a database
-  // name.
+  // An "@" in the path may be a valid part of the database name if the authority is a complete
+  // user@host:port, or has no colon and therefore no password.
   const bool complete = authority.find(':', authority.find('@')) != kNowhere;
   return path.find_first_of("/:", at) != kNowhere || (!complete && authority.find(':') != kNowhere);
 }
 
-/// Detects an "@" in "?password=…" with no "/" before it: libpq takes what follows for the host.
+/// Detects a URI like postgresql://host?password=a@b, in which libpq would take the text after the
+/// "@" for the host name.
 bool has_secret_pair_in_user_part(std::string_view uri) {
   uri.remove_prefix(uri.find("://") + 3);
   const std::size_t end = uri.find_first_of("@/");
@@ -106,8 +107,8 @@ bool has_secret_pair_in_user_part(std::string_view uri) {
          holds_secret_pair(uri.substr(pairs, end - pairs));
 }
 
-/// Reports the first unknown parameter. Text after a password may be part of it, so is never
-/// quoted.
+/// Reports the first unknown parameter. The search stops at a password, because the text after it
+/// may be part of the password and must not appear in a message.
 std::optional<ConninfoMistake> parameter_mistake(std::string_view pairs,
                                                  const std::set<std::string>& keywords) {
   for (std::size_t at = pairs.find('='); at != kNowhere; at = pairs.find('=', at + 1)) {
@@ -155,7 +156,8 @@ bool is_misread_value(const std::string& keyword, std::string_view value) {
 ConninfoMistake unreadable_conninfo(std::string_view dsn, const std::set<std::string>& keywords) {
   std::optional<ConninfoMistake> mistake = scheme_mistake(dsn);
   if (!mistake && !is_libpq_uri(dsn)) {
-    // A URI that lost its scheme has its password before any "=".
+    // A ":" or "@" before any "=" suggests a URI without its scheme. Do not report parameter names
+    // then, because they could be part of its password.
     const bool has_user_part = dsn.find_first_of(":@") < dsn.find('=');
     if (has_semicolon_pair(dsn)) {
       mistake = semicolon_mistake();

@@ -28,7 +28,7 @@ LibpqHeap::LibpqHeap() {
 #endif
 }
 
-// Blocks that are still allocated, such as OpenSSL's, go over to the thread's heap.
+// mi_heap_delete() does not free live blocks, such as OpenSSL's; they move to the thread's heap.
 LibpqHeap::~LibpqHeap() {
   if (heap_ != nullptr) mi_heap_delete(heap_);
 }

@@ -20,7 +20,8 @@ class LibpqHeap {
   LibpqHeap(const LibpqHeap&) = delete;
   LibpqHeap& operator=(const LibpqHeap&) = delete;
 
-  /// Runs one libpq call on this heap. `call` must not retain a large allocation of its own.
+  /// Runs one libpq call with its allocations on this heap. `call` must leave no other large block
+  /// allocated, because that block would be mistaken for a libpq buffer and discarded.
   template <typename Call>
   int run(const Call& call) {
     void* const before = make_default(thread_heap_);
@@ -32,8 +33,9 @@ class LibpqHeap {
   /// Releases the pages of libpq's input buffer from which PQgetCopyData has just copied `message`.
   void discard_original(std::string_view message);
 
-  /// Discards all but the front of each large buffer. Call it on a connection without a statement
-  /// or result, right after PQconsumeInput has moved unread bytes to the front.
+  /// Releases the memory pages of each large libpq buffer, except those at its start. Call it only
+  /// with no statement or result pending, right after PQconsumeInput has moved unread bytes to the
+  /// start.
   void discard_idle_buffers();
 
  private:

@@ -22,8 +22,8 @@ ConnectionOptions watch_options(ConnectionOptions options) {
   return options;
 }
 
-// Every role sees the user, application and transaction id of a process, but when the transaction
-// began only with pg_read_all_stats. A prepared transaction has the pid 0, and autovacuum no user.
+// Any role can read a backend's user, application and xid in pg_stat_activity, but xact_start needs
+// pg_read_all_stats. A prepared transaction is reported as pid 0, and autovacuum has no user.
 std::string lock_holders_sql(std::optional<int> pid) {
   const std::string ours =
       pid ? fmt::format("w.pid = {}", *pid)
@@ -66,7 +66,8 @@ void LockWatch::begin(std::optional<int> pid, MonoTime first_look) {
   if (!runner_.closed()) runner_.connection().wake();
 }
 
-// Nobody drives the watch between statements, so its socket must not wake the loop then.
+// drive() is not called between statements, so the monitoring connection's socket must stop waking
+// the event loop.
 std::string LockWatch::end() {
   next_look_.reset();
   runner_.cancel();

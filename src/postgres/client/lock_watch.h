@@ -18,7 +18,8 @@ class LockWatch {
   /// `watched` holds the options of the connection whose lock waits are to be explained.
   LockWatch(EventLoop& loop, const ConnectionOptions& watched);
 
-  /// Starts watching a statement. Without a `pid`, as behind a pooler, it matches application_name.
+  /// Starts watching a statement of backend `pid`. If the pid is unknown, as behind a pooler, the
+  /// backend is found by its application_name.
   void begin(std::optional<int> pid, MonoTime first_look);
   /// Stops watching. Returns the last known blockers of the statement, if any.
   std::string end();

@@ -16,7 +16,8 @@ SqlRunner::SqlRunner(std::unique_ptr<SqlConnection> connection,
 
 Result<> SqlRunner::open(Now now, OnIdle on_connected) {
   OUTRIDER_CHECK(closed(), "a runner is opened when closed");
-  close();  // A borrowed connection may have been closed with a statement in flight.
+  // Clear stale callbacks: the owner of a borrowed connection may have closed it mid-statement.
+  close();
   on_idle_ = std::move(on_connected);
   return close_on_error(connection_.open(now));
 }
@@ -28,7 +29,7 @@ Result<> SqlRunner::poll(Now now, OnIdle on_connected) {
   return close_on_error(connection_.drive(now));
 }
 
-// Each continuation is moved out before it runs, since it may replace or drop itself.
+// Each callback is moved to a local before it runs, because it may replace or cancel itself.
 Result<> SqlRunner::dispatch(Now now) {
   if (std::optional<Answer> answer = connection_.take_answer()) {
     in_flight_ = false;

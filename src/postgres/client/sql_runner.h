@@ -1,11 +1,10 @@
-// SqlRunner: asynchronous SQL on one connection. Each statement names its continuation.
+// SqlRunner runs SQL asynchronously on one connection, and passes each result to a callback.
 //
-// poll() does the I/O and returns the connection's errors; dispatch() runs continuations and
-// returns theirs. One statement is in flight at a time. An error of the connection closes it and
-// drops the continuations uncalled: the statement may or may not have taken effect, and only the
-// owner knows whether it is safe to send again, so the runner never does. A continuation may
-// submit, cancel, close or fail (which leaves the connection open), but not destroy the runner.
-// Thread: loop.
+// poll() does the I/O and returns connection errors; dispatch() runs the callbacks and returns
+// their errors. One statement is in flight at a time. A connection error closes the connection and
+// discards the callbacks. The runner never resends the statement: it may have taken effect, and
+// only the owner knows whether a retry is safe. A callback may submit, cancel, close or fail (which
+// leaves the connection open), but must not destroy the runner. It runs on the event loop thread.
 #pragma once
 
 #include <chrono>
@@ -20,7 +19,7 @@
 
 namespace outrider {
 
-/// Makes a connection that is still closed. Tests inject one that leads to a fake server.
+/// A factory for unopened connections. Tests inject a factory that connects to a fake server.
 using Connector = std::function<std::unique_ptr<SqlConnection>(EventLoop&, ConnectionOptions)>;
 
 std::unique_ptr<SqlConnection> libpq_connector(EventLoop& loop, ConnectionOptions options);
@@ -34,7 +33,8 @@ class SqlRunner {
 
   explicit SqlRunner(std::unique_ptr<SqlConnection> connection,
                      const std::optional<Backoff>& backoff = std::nullopt);
-  /// Borrows a connection that goes on to COPY. Its owner outlives the runner, and may close it.
+  /// Borrows a connection that its owner will later use for COPY. The owner must outlive the
+  /// runner, and may close the connection.
   explicit SqlRunner(SqlConnection& connection) : connection_(connection) {}
 
   /// Starts connecting, even if no retry is due. Requires closed().
@@ -53,14 +53,14 @@ class SqlRunner {
   /// call.
   Result<> submit(const std::string& sql, const std::vector<SqlParameter>& parameters, Now now,
                   Timeout timeout, OnAnswer then);
-  /// Sends SQL that contains user text, so that the server rejects more than one statement.
+  /// Like submit(), but the server rejects multiple statements. Use it for user-supplied SQL.
   Result<> submit_single(const std::string& sql, Now now, Timeout timeout, OnAnswer then);
   /// Makes dispatch() call `then` once the connection is idle, replacing any earlier such callback.
   void when_idle(OnIdle then) { on_idle_ = std::move(then); }
 
-  /// Drops the continuations. A statement in flight still runs, and its answer is discarded.
+  /// Discards pending callbacks. A statement in flight still runs, but its result is ignored.
   void cancel();
-  /// Drops the continuations and disconnects.
+  /// Discards pending callbacks and disconnects.
   void close();
 
   /// Delays the next retry by the backoff given at construction.

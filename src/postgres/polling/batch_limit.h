@@ -1,7 +1,7 @@
-// BatchLimit: how many rows a polled batch takes, so that it is acknowledged within hold_max_ms.
+// BatchLimit adapts the size of polled batches so that each is acknowledged within hold_max_ms.
 //
-// On a slow link or behind a hot key a full batch would be given back, and partly repeated, every
-// time. Thread: loop. Pure.
+// Otherwise, on a slow link or with a hot key, every full batch would time out and be released, and
+// some of its rows would be sent twice. It runs on the event loop thread and does no I/O.
 #pragma once
 
 #include <algorithm>
@@ -28,8 +28,8 @@ class BatchLimit {
     }
   }
 
-  /// Shrinks the batch after a timeout. If a single row or the broker is the cause, the size is
-  /// reset instead, because a small batch would only delay the other rows.
+  /// Shrinks the batch after a timeout. If a single row or the broker caused the timeout, restores
+  /// the maximum size instead, because a small batch would only delay the other rows.
   void overdue(std::int64_t rows, bool broker_at_fault) {
     rows_ = rows <= 1 || broker_at_fault ? rows_max_ : std::max<std::int64_t>(rows / 8, 1);
   }

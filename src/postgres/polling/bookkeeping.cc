@@ -12,7 +12,7 @@ namespace {
 
 constexpr std::uint32_t kTimeOfDayOid = 1083;
 constexpr std::uint32_t kZonedTimeOfDayOid = 1266;
-/// PostgreSQL adds this to the length or precision that a type modifier holds.
+/// PostgreSQL adds this offset (VARHDRSZ) to the length or precision stored in a typmod.
 constexpr std::int32_t kTypmodOffset = 4;
 
 bool holds_json(const ColumnTraits& column) {
@@ -97,8 +97,8 @@ bool Bookkeeping::can_mark() const {
   return is_flag(column) || (takes_mark && !column.not_null);
 }
 
-// The server writes a constant with brackets, quotes and casts around it, such as
-// ('0'::int8)::flag.
+// PostgreSQL prints a constant default with parentheses and casts, such as ('0'::int8)::flag, so
+// they are stripped before comparing.
 bool Bookkeeping::new_rows_wait() const {
   if (!processed) return true;
   std::string value = processed->default_value.substr(0, processed->default_value.find("::"));
@@ -116,8 +116,8 @@ bool Bookkeeping::marks_with_time() const {
          (processed->is_time() || processed->type == kDateOid);
 }
 
-// The planner uses a partial index only if it can derive its predicate, so each "not processed"
-// condition is spelled the way such indexes usually spell it.
+// The planner uses a partial index only if it can prove that the query implies the index's
+// predicate. So each "not processed" condition is written as such indexes usually write it.
 std::string Bookkeeping::waits(std::string_view row) const {
   if (!processed) return "true";
   const std::string column = fmt::format("{}{}", row, processed->name);
@@ -148,7 +148,7 @@ std::int64_t Bookkeeping::attempts_limit() const {
   if (attempts->type != kNumericOid || attempts->typmod < kTypmodOffset) return kMost;
   const auto modifier = static_cast<std::uint32_t>(attempts->typmod - kTypmodOffset);
   std::int64_t limit = 0;
-  // The precision is in the upper half of the modifier, and the scale in the lower.
+  // A numeric typmod holds the precision in its upper 16 bits and the scale in its lower 16.
   for (auto digit = modifier & 0xFFFFU; digit < modifier >> 16U && limit < kMost; ++digit) {
     limit = 10 * limit + 9;
   }

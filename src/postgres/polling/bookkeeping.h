@@ -21,9 +21,9 @@ struct ColumnTraits {
   std::int32_t typmod = -1;
   bool not_null = false;
   bool has_default = false;
-  bool is_serial = false;  ///< A sequence fills the column.
+  bool is_serial = false;  ///< True if the column takes its values from a sequence.
   bool is_unique = false;
-  /// A CHECK constraint may reject a value, and PL/pgSQL is available to catch that error.
+  /// True if a CHECK constraint may reject a value, and PL/pgSQL is available to catch that error.
   bool is_checked = false;
   std::string default_value = "NULL";  ///< The column's default as SQL text.
 
@@ -32,8 +32,8 @@ struct ColumnTraits {
   bool is_text() const { return type == kTextOid || type == kVarcharOid || type == kBpcharOid; }
 };
 
-/// Returns the SQL expression for the default of the column with this pg_attribute row. It locks no
-/// table.
+/// Returns an SQL expression that reads a column's default without locking its table. `attribute`
+/// is the alias of the column's pg_attribute row.
 std::string column_default_sql(std::string_view attribute);
 
 const ColumnTraits* find_traits(std::span<const ColumnTraits> columns, std::string_view name);
@@ -60,8 +60,7 @@ struct Bookkeeping {
   /// Returns whether published rows get a time in `processed_at`, which the clean-up needs.
   bool marks_with_time() const;
 
-  /// Returns the SQL condition that a row is not processed. `row` is empty, or an alias with its
-  /// dot.
+  /// Returns the SQL condition that a row is not processed. `row` is an optional prefix like "o.".
   std::string waits(std::string_view row = {}) const;
   /// Whether this value of `processed` means that the row is not processed.
   bool waits_with(const ColumnValue& value) const;
