@@ -56,8 +56,8 @@ EventAnswer letter_answer(const std::string& socket, MonoTime deadline, const Re
   return answer;
 }
 
-/// Corrects `view` from the dead-letter store, since a dead letter may predate the relay's
-/// in-memory history or have been discarded. Leaves `view` unchanged if the store cannot be read.
+/// Updates `view` from the stored dead letters, because the relay's in-memory history may lack an
+/// old dead letter or still show a discarded one. Does nothing if the dead letters cannot be read.
 void add_stored_letters(const std::string& socket, MonoTime deadline, const std::string& id,
                         RelayView& view) {
   if (!view.letter_topic.empty()) {

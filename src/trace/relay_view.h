@@ -1,7 +1,7 @@
 // RelayView: what a running relay knows about one event id in one pipeline.
 //
-// It comes over the control socket, so it needs no login to the database or the broker. The call
-// blocks. Errors: no relay answers, or it refuses the question.
+// The data comes from the relay's control socket, so no database or broker login is needed.
+// ask_about_event() blocks, and fails if no relay answers or the relay rejects the request.
 #pragma once
 
 #include <optional>
@@ -17,7 +17,7 @@ namespace outrider::trace {
 struct RelayView {
   std::string pipeline;
   std::vector<EventAnswer> events;
-  std::string cause;   ///< Why the pipeline is not ready; empty if it is.
+  std::string cause;   ///< Why the pipeline is not ready; empty if it is ready.
   std::string behind;  ///< The id of the oldest event that the pipeline has not finished.
   /// The time (RFC 3339) since which the relay remembers every event that it has read.
   std::string complete_since;

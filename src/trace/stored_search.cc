@@ -120,8 +120,9 @@ class StoredSearch {
     return verify::judge(row.facts, {}, {.progress = progress_}).status == Status::not_yet_relayed;
   }
 
-  /// Whether the relay has not read this row yet. The slot's position is too coarse to prove that,
-  /// but a row this recent would be in the relay's in-memory history if it had been read.
+  /// Returns true if the relay has certainly not read this row. The slot's position cannot prove
+  /// that alone, so the row must also be newer than the start of the relay's in-memory event
+  /// history, which would list the row if it had been read.
   bool is_unread(const FoundRow& row) const {
     return may_be_unread(row) && relay_ != nullptr && row.facts.time_ms != verify::kUnknownTime &&
            rfc3339_text(row.facts.time_ms).value_or("") > relay_->complete_since;
@@ -143,7 +144,8 @@ class StoredSearch {
     OUTRIDER_TRY(const auto kafka, verify::KafkaClient::connect(settings, options_, activity_));
     verify::RelayState state(config_, options_, scanned_, database_, kafka.get(), activity_);
     if (relay_ == nullptr && !polls(config_) && config_.source.snapshot != SnapshotMode::never) {
-      // Check progress again: only the checkpoint in Kafka shows an unfinished initial snapshot.
+      // Read the relay's progress again now that Kafka is connected, because only the checkpoint
+      // stored there shows whether the initial snapshot is unfinished.
       OUTRIDER_TRY(progress_, state.await_progress());
     }
     OUTRIDER_TRY(state.read_letter_topic(letter_visitor()));
@@ -167,8 +169,8 @@ class StoredSearch {
 
   void take_record(const Record& record, verify::RecordPlace place) {
     const verify::Fingerprint print = fingerprinter_.of_record(record);
-    // Find the record's row. Prefer an equal payload, since tables that share a topic may have the
-    // same serial ids.
+    // Find the outbox row that produced this record. Prefer a row with the same payload, since
+    // tables that share a topic may have the same serial ids.
     FoundRow* row = nullptr;
     for (FoundRow& each : rows_) {
       if (each.print && each.print->identity == print.identity && each.print->key == print.key &&

@@ -1,8 +1,9 @@
-// Looks for one event in the outbox tables, the dead letters and Kafka, with the readers of verify.
+// Looks for one event in the outbox tables, the dead letters and Kafka, reusing the code of
+// `outrider verify`.
 //
 // No relay has to run. The stores are read in the order in which an event passes through them, so
-// an event that moves meanwhile is not missed. The call blocks. Errors: the tables cannot be read,
-// or the search was interrupted. If only Kafka cannot be read, the answer says so.
+// an event that moves meanwhile is not missed. The call blocks, and fails if the tables cannot be
+// read or the search is interrupted. If only Kafka cannot be read, the answer says so.
 #pragma once
 
 #include <vector>

@@ -42,7 +42,8 @@ int run_tail(const LoadRequest& request, const CommandFlags& control, const Tail
   const Result<std::string> socket = control_socket_path(request, control);
   if (!socket) return report_error(socket.error());
   ControlArguments arguments = flags.filters;
-  // The relay compares table names as strings, so also send each in its canonical quoted form.
+  // The relay compares table names as strings, so add the canonical quoted form of each name to the
+  // table filter.
   for (const std::string& typed : std::vector(arguments["table"])) {
     const Result<QualifiedName> name = parse_table_name(typed);
     if (name) arguments["table"].push_back(quote_table_name(*name));

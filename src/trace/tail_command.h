@@ -1,8 +1,9 @@
 // `outrider tail` prints events as the broker acknowledges them or as they become dead letters.
 //
-// It polls the relay's memory with a cursor, and holds no connection while it prints. So a slow
-// reader never slows the relay: it misses events, and is told how many. The command waits for a
-// relay that goes away after its first answer, and runs until it is interrupted.
+// It polls the relay's in-memory event history with a cursor, and holds no connection while it
+// prints. A slow reader therefore never slows the relay; the reader misses events and is told how
+// many. The command runs until interrupted, and keeps retrying if the relay stops after having
+// answered once.
 #pragma once
 
 #include <cstdint>
@@ -12,7 +13,8 @@
 namespace outrider::trace {
 
 struct TailFlags {
-  /// The accepted values of each event field; an empty list accepts all.
+  /// Maps an event field to the values that a printed event may have. An empty list matches any
+  /// value.
   ControlArguments filters;
   std::int64_t last = 10;
   bool no_follow = false;

@@ -34,8 +34,8 @@ class Trace {
     Answers answers = ask_relay_about(flags_.id);
     if (std::ranges::all_of(answers, is_unknown)) {
       OUTRIDER_TRY(answers, search_pipelines());
-      // Ask the relay again: it may have read the event meanwhile, or know the id only as the table
-      // spells it.
+      // Ask the relay again. It may have read the event meanwhile, and the id found in the table
+      // may be spelled differently from the one that the user typed.
       if (views_ && std::ranges::count(answers, "kafka", &EventAnswer::source) == 0) {
         Answers newer = ask_relay_about(answers.empty() ? flags_.id : answers.front().id);
         if (!newer.empty()) answers = std::move(newer);

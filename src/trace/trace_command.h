@@ -15,7 +15,8 @@ namespace outrider::trace {
 
 struct TraceFlags {
   std::string id;
-  std::vector<std::string> topics;  ///< Kafka topics to search if the row is gone.
+  /// The Kafka topics to search for the event if its outbox row has been deleted.
+  std::vector<std::string> topics;
   std::int64_t timeout_seconds = 10;
 };
 

@@ -1,7 +1,7 @@
 // Activity: the one place where `outrider verify` waits, prints progress and notices Ctrl-C.
 //
 // Every long loop calls advance() or wait(). Both fail with kInterruptedCode after SIGINT or
-// SIGTERM. Progress goes to standard error. The event loop outlives it.
+// SIGTERM. Progress goes to standard error. The event loop must outlive the Activity.
 #pragma once
 
 #include <cstdint>
@@ -23,9 +23,9 @@ class Activity {
 
   /// Starts showing the progress of a new step with `total` items; pass 0 if that is unknown.
   void begin(std::string step, std::uint64_t total = 0);
-  /// Counts finished items. Cheap enough to call for each one.
+  /// Adds `items` to the current step's progress. It is cheap enough to call for every item.
   Result<> advance(std::uint64_t items = 1);
-  /// Returns when a descriptor is ready, at the deadline, or after a tenth of a second.
+  /// Blocks until a watched file descriptor is ready or `deadline` passes, but at most 100 ms.
   Result<> wait(std::optional<MonoTime> deadline = std::nullopt);
 
   /// Erases the progress line. Call it before printing a result.

@@ -40,13 +40,15 @@ Result<> add_dead_letters(RelayState& relay, const ScannedTables& scanned, Compa
   });
 }
 
-// Reads the slot, the dead letters and Kafka in that order, which is safe beside a live relay. An
-// event moves from the backlog to Kafka, perhaps through the dead-letter queue, and is durable in
-// each place before it leaves the one before, so it cannot be missed.
+// Reads the slot, the dead letters and Kafka in that order, so that a running relay cannot make an
+// event look missing. Events move in the same direction (WAL, perhaps the dead-letter queue, then
+// Kafka), and are durable in the next store before they leave the previous one.
 Result<Evidence> gather(const PipelineConfig& config, const Options& options, Activity& activity,
                         Comparison& comparison) {
   Evidence found;
-  if (config.outbox.tables.empty()) return found;  // Logical messages leave no rows to compare.
+  // Without outbox tables, all events are logical decoding messages, which leave no rows to
+  // compare.
+  if (config.outbox.tables.empty()) return found;
   activity.begin("connecting");
   OUTRIDER_TRY(const ProducerSettings settings, producer_settings(config));
   OUTRIDER_TRY(auto kafka, KafkaClient::connect(settings, options, activity));
@@ -56,7 +58,7 @@ Result<Evidence> gather(const PipelineConfig& config, const Options& options, Ac
       const Coverage coverage,
       RelayState(config, options, found.scanned, *database, kafka.get(), activity).coverage());
   OUTRIDER_TRY(const KnownRows known, find_known_rows(config, coverage, *database));
-  kafka.reset();  // Reconnect after the table scan, during which a login may expire.
+  kafka.reset();  // Disconnect from Kafka for the table scan, during which the login could expire.
   // Ignore schema ids if schema_registry.version is "latest", since the version in use when a row
   // was sent is unknown.
   const SchemaRegistryConfig& schemas = config.schema_registry;
@@ -102,8 +104,8 @@ Result<ExitCode> verify_pipeline(const PipelineConfig& config, const Options& op
                                   .time_since_epoch()
                                   .count()};
     Verdict verdict = judge(row.facts, mismatch.kind, known);
-    // Reread the topics to tell compaction from transaction markers, but only once, and only if a
-    // verdict depends on it.
+    // Both compaction and transactions leave offset gaps. Telling them apart takes a second read of
+    // the topics, so do that only once, and only if a row's result depends on it.
     if ((verdict.reason == Reason::compaction || verdict.reason == Reason::unknown_policy) &&
         !std::exchange(found.transactions_ruled_out, true)) {
       OUTRIDER_TRY(const ProducerSettings settings, producer_settings(config));
@@ -129,7 +131,8 @@ Result<ExitCode> verify_pipeline(const PipelineConfig& config, const Options& op
   return report.exit_code(repair.counts());
 }
 
-/// Checks the flags, brings the time range to UTC and fills in the default directory.
+/// Validates the flags, converts --since and --until to UTC, and sets the default directory for
+/// temporary files.
 Result<> complete_options(Options& options) {
   if ((options.include_undecidable || options.allow_compacted) && !options.republish_missing) {
     return fail(ErrorKind::configuration,
@@ -149,7 +152,8 @@ Result<> complete_options(Options& options) {
   return {};
 }
 
-/// Returns the worse exit code: an error, then a failed check, then an incomplete check.
+/// Returns the more severe exit code. An error outranks a failed check, which outranks an
+/// incomplete check.
 ExitCode worse_of(ExitCode a, ExitCode b) {
   const ExitCode higher = std::max(a, b);
   return higher == kExitIncomplete && std::min(a, b) == kExitChecksFailed ? kExitChecksFailed
@@ -183,7 +187,7 @@ int run_verify(const LoadRequest& request, Options options) {
     report_error(valid.error());
     return kExitUsage;
   }
-  // Make a write past the file size limit fail as on a full disk, not kill the process.
+  // Ignore SIGXFSZ, so that a write past the file size limit fails instead of killing the process.
   std::signal(SIGXFSZ, SIG_IGN);
   const Result<ExitCode> code = verify_pipelines(request, options);
   return code ? *code : report_error(code.error());

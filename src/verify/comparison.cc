@@ -7,11 +7,11 @@
 namespace outrider::verify {
 namespace {
 
-/// Part of the sort key: records and dead letters sort before the outbox rows that they match.
+/// This byte of the sort key puts Kafka records and dead letters before the outbox rows they match.
 enum class Side : std::uint8_t { evidence, row };
 
-/// The most unmatched rows, and unmatched records, kept per event id in order to pair them up and
-/// report how they differ.
+/// At most this many unmatched rows, and as many unmatched records, are kept per event id. They are
+/// paired up to report how a record differs from its row.
 constexpr std::size_t kUnpairedMax = 1'000;
 
 // Serialises a row for sorting. Older rows sort first, so if two equal rows have only one record,
@@ -35,7 +35,8 @@ Mismatch::Kind difference(const Fingerprint& a, const Fingerprint& b) {
 
 }  // namespace
 
-/// Matches the rows and records that share a topic and event id. They arrive sorted by content.
+/// Matches the outbox rows and Kafka records that share a topic and event id. The input is sorted
+/// by content hash, so equal rows and records are adjacent.
 class Comparison::IdGroup {
  public:
   explicit IdGroup(Comparison& owner) : owner_(owner) {}
@@ -59,7 +60,8 @@ class Comparison::IdGroup {
   Result<> close() {
     close_content();
     for (const auto& [print, row] : unmatched_) OUTRIDER_TRY(pair_up(print, row));
-    // Only records with the same key count as duplicates; others probably come from another table.
+    // A leftover record with this event id is a duplicate only if it has the matched row's key.
+    // With another key, it probably comes from another table.
     for (const Records& records : strays_) {
       if (matched_print_ && records.print.key == matched_print_->key) count_surplus(records);
     }
@@ -113,7 +115,8 @@ class Comparison::IdGroup {
 
   Result<> pair_up(const Fingerprint& print, const Row& row) {
     if (strays_.empty()) return owner_.add_mismatch(row, {});
-    // Pair the row with a record of the same key, or else with the last record.
+    // To report what differs, compare the row with an unmatched record of the same key, or failing
+    // that with the last unmatched record.
     const auto other = std::find_if(strays_.begin(), strays_.end() - 1, [&](const Records& each) {
       return each.print.key == print.key;
     });

@@ -1,8 +1,8 @@
-// Comparison: joins rows with records, then the rows left over with dead letters.
+// Comparison joins outbox rows with Kafka records, and then the unmatched rows with dead letters.
 //
 // Both are sort-merge joins in fixed memory. Each record and each dead letter accounts for one row
 // only, so rows that share an event id are counted properly. Records without a row are ignored:
-// their rows were cleaned up or lie outside the range. Errors: those of ExternalSort.
+// their rows were cleaned up or lie outside the time range. Errors from ExternalSort are passed on.
 #pragma once
 
 #include <cstdint>
@@ -31,8 +31,8 @@ class Comparison {
   /// add_row().
   void ignore_schema_ids() { fingerprinter_.ignore_schema_ids(); }
 
-  /// Adds an outbox row with the record `expected` in Kafka, which is null if the row cannot be
-  /// mapped. Add all rows before the first record.
+  /// Adds an outbox row and the Kafka record that it should have produced. `expected` is null if
+  /// the row cannot be converted to a record. Add all rows before the first add_record().
   Result<> add_row(const Row& row, const KafkaRecord* expected);
   Result<> add_record(const KafkaRecord& record, RecordPlace place);
   Result<> add_dead_letter(std::uint32_t table, std::string_view event_id);
@@ -43,8 +43,8 @@ class Comparison {
 
   std::uint64_t size() const { return events_.size(); }
   std::uint64_t spilled_bytes() const { return events_.spilled_bytes() + rest_.spilled_bytes(); }
-  /// These return the number of rows found in Kafka and the oldest one's position in transaction id
-  /// order. Both are valid once finish() makes its first visit.
+  /// delivered() counts the rows found in Kafka, and first_delivered() is the lowest
+  /// wraparound-adjusted xid among them. Both are valid from the first call of finish()'s visitor.
   std::uint64_t delivered() const { return delivered_; }
   std::optional<std::uint32_t> first_delivered() const { return first_delivered_; }
 

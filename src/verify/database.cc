@@ -41,7 +41,7 @@ Result<> Database::send(const std::string& sql) {
     OUTRIDER_TRY(wait_until_idle());
   }
   const std::string settings =
-      // Use READ COMMITTED: an older snapshot would see a table as empty after a rewrite.
+      // Use READ COMMITTED, since a snapshot taken before a table rewrite sees the table as empty.
       "SET TRANSACTION ISOLATION LEVEL READ COMMITTED READ ONLY; SET LOCAL row_security = off; "
       "SET LOCAL jit = off; " +
       local_settings_sql(options_, connection_.server_version(), {});

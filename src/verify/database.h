@@ -1,8 +1,9 @@
 // Database: a read-only connection on which each query is a transaction of its own.
 //
-// So a long check holds no lock and no snapshot, and leaves no setting behind in a connection
-// pooler. Row-level security is an error instead of hiding rows. Blocks through Activity, which
-// outlives it. Errors: those of the connection and of the server.
+// A long verification therefore holds no lock or snapshot between queries, and leaves no setting
+// behind in a connection pooler. Row-level security causes an error instead of hiding rows. Calls
+// block in Activity::wait(), and return connection and server errors. The Activity must outlive
+// this object.
 #pragma once
 
 #include <string>
@@ -15,15 +16,15 @@ namespace outrider::verify {
 
 class Database {
  public:
-  /// Connects at the first query. `dsn_name` is the option that holds `dsn`, for messages.
+  /// The connection opens at the first query. `dsn_name` names the DSN's option in error messages.
   Database(Activity& activity, const SourceConfig& source, const SecretText& dsn,
            const char* dsn_name);
 
   Result<QueryResult> query(const std::string& sql);
-  /// send() and receive() split query(), so that the caller can work while the server does.
+  /// send() and receive() are the two halves of query(). The caller can do other work between them.
   Result<> send(const std::string& sql);
   Result<QueryResult> receive();
-  /// Whether the last error was a rejected statement, which leaves the connection usable.
+  /// Returns true if the server rejected the last statement, which leaves the connection usable.
   bool refused() const { return refused_; }
 
  private:

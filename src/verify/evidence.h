@@ -1,4 +1,4 @@
-// What `outrider verify` learns about rows, topics and the relay's progress. Plain data.
+// These structs hold what `outrider verify` learns about rows, topics and the relay's progress.
 #pragma once
 
 #include <cstdint>
@@ -9,13 +9,15 @@
 
 namespace outrider::verify {
 
-/// Stands for a missing timestamp. It precedes every time, so such a row never counts as recent.
+/// Stands for a missing timestamp. It is less than any real time, so a row without a timestamp
+/// never counts as recent.
 inline constexpr std::int64_t kUnknownTime = std::numeric_limits<std::int64_t>::min();
 inline constexpr std::uint32_t kNoTopic = std::numeric_limits<std::uint32_t>::max();
-/// The `write_order` of a polled row that is still unprocessed. Processed rows have 0.
+/// In polling mode, RowFacts::write_order holds no xid. It holds this value if the relay has not
+/// processed the row yet, and 0 otherwise.
 inline constexpr std::uint32_t kUnprocessed = 1;
 
-/// Returns a transaction id's "write order", a number that ascends despite xid wraparound for ids
+/// Adjusts `xid` for wraparound, so that later transactions get larger numbers. This holds for xids
 /// within 2^31 of `base`.
 constexpr std::uint32_t write_order_of(std::uint32_t xid, std::uint32_t base) {
   return xid - base + (1U << 31U);
@@ -27,11 +29,12 @@ struct RowFacts {
   std::uint32_t table = 0;  ///< Index into the pipeline's tables.
   /// Index into the scanned topics; kNoTopic if the row cannot be mapped to a record.
   std::uint32_t topic = kNoTopic;
-  /// The row's position in transaction id order, used to tell whether the relay has reached it.
+  /// The row's xmin, adjusted for wraparound. It shows whether the relay has reached the row.
   std::uint32_t write_order = 0;
   /// A number that, modulo the partition count, gives the row's Kafka partition; -1 if unknown.
   std::int32_t partition_hash = -1;
-  /// Whether the row is known to have been published, provided that the slot has passed it.
+  /// True if, according to the checkpoint, the row's event is certain to have been published once
+  /// the replication slot has advanced past its commit.
   bool covered = false;
 };
 
@@ -47,22 +50,23 @@ struct RecordPlace {
   std::int64_t offset = 0;
 };
 
-/// How Kafka's records of an event id deviate from its row.
+/// Describes how the Kafka records with an event's id differ from the event's outbox row.
 struct Mismatch {
   enum class Kind : std::uint8_t { absent, key, value, headers, duplicate };
   Kind kind = Kind::absent;
-  RecordPlace place = {};     ///< Where the differing or repeated record is.
+  RecordPlace place = {};     ///< The partition and offset of the differing or duplicate record.
   std::uint64_t surplus = 0;  ///< For a duplicated event, the number of extra records.
 };
 
 struct PartitionState {
-  bool trimmed = false;   ///< The partition no longer starts at offset 0.
-  bool has_gaps = false;  ///< Some offsets have no record, due to compaction or transactions.
-  /// An open Kafka transaction kept the scan from reaching the partition's end.
+  bool trimmed = false;   ///< True if the partition no longer starts at offset 0.
+  bool has_gaps = false;  ///< True if compaction or transactions left offsets without a record.
+  /// True if an open Kafka transaction kept the scan from reaching the partition's end.
   bool blocked = false;
   std::optional<std::int64_t> first_time_ms;  ///< The time of the oldest remaining record.
-  /// Records removed by compaction are no newer than this time: the highest timestamp up to the
-  /// first record after the last offset gap. Unset if there is no such record.
+  /// An upper bound on the timestamps of records that compaction removed. It is the highest
+  /// timestamp read up to and including the record that follows the last offset gap, and is unset
+  /// if no record follows a gap.
   std::optional<std::int64_t> gaps_until_ms = {};
 };
 
@@ -75,7 +79,7 @@ struct TopicPolicy {
 
 struct TopicState {
   std::string name;
-  std::vector<PartitionState> partitions;  ///< Empty: the topic does not exist.
+  std::vector<PartitionState> partitions;  ///< Empty if the topic does not exist.
   /// The retention and compaction settings; unset if the broker does not report them.
   std::optional<TopicPolicy> policy;
 
@@ -85,10 +89,10 @@ struct TopicState {
 struct RelayProgress {
   enum class State : std::uint8_t { caught_up, behind, snapshot, polling, no_slot };
   State state = State::caught_up;
-  /// The relay may not have sent the rows from this position on, in transaction id order.
+  /// Rows whose wraparound-adjusted xid is at least this value may not have been sent yet.
   std::optional<std::uint32_t> pending_from = {};
-  /// The upper bound of possibly unsent rows, in transaction id order. Rows above it only look new:
-  /// they are frozen, and their xids have wrapped around.
+  /// The highest wraparound-adjusted xid that an unsent row can have. Rows above it are old frozen
+  /// rows whose xids only look recent because of wraparound.
   std::uint32_t pending_to = std::numeric_limits<std::uint32_t>::max();
 };
 

@@ -1,8 +1,8 @@
 // ExternalSort: sorts any number of byte strings in a fixed amount of memory.
 //
 // A full buffer is written as a sorted run to one temporary file, which is unlinked at once and so
-// never outlives the process. Input that fits the buffer touches no disk. Errors: `configuration`
-// when the file cannot be made, written or read.
+// never outlives the process. Input that fits the buffer touches no disk. Failure to create, write
+// or read the file is a `configuration` error.
 #pragma once
 
 #include <cstddef>

@@ -12,8 +12,9 @@ namespace {
 constexpr std::uint64_t kFnvBasis = 0xcbf29ce484222325;
 constexpr std::uint64_t kFnvPrime = 0x100000001b3;
 
-/// Whether a header cannot be derived from the row alone. That includes trace headers, which a
-/// transaction's annotation can add.
+/// Returns true if the header's value comes from the replication stream, so it cannot be rebuilt
+/// from the row. That includes tracing headers, which an application can set for a whole
+/// transaction.
 bool depends_on_stream(std::string_view header) {
   constexpr std::array<std::string_view, 7> kNames = {
       "outrider.xid", "outrider.commit_lsn", "outrider.index", "ce_time",
@@ -28,7 +29,8 @@ std::uint64_t hash_of(std::optional<std::string_view> bytes) {
 
 std::uint64_t combine(std::uint64_t seed, std::uint64_t next) { return (seed * kFnvPrime) ^ next; }
 
-/// Returns FNV-1 as a second, independent hash: 64 bits would collide among billions of ids.
+/// Returns the FNV-1 hash of `bytes`. Event ids get this second, independent hash because a single
+/// 64-bit hash would collide among billions of ids.
 std::uint64_t fnv_of(std::string_view bytes) {
   std::uint64_t hash = kFnvBasis;
   for (const char byte : bytes) hash = combine(hash, static_cast<unsigned char>(byte));

@@ -1,8 +1,9 @@
-// Fingerprints: hashes of the parts of a record that verify compares, so that no payload is written
-// to disk.
+// A Fingerprint holds hashes of a record's id, key, value and headers. `outrider verify` sorts and
+// compares these hashes, so that no payload is written to disk.
 //
-// The record made from a row and the one read from Kafka go through the same function. Timestamps,
-// partitions and headers that only the replication stream knows are left out. Pure.
+// The record built from a row and the record read from Kafka are hashed by the same function. It
+// leaves out the timestamp, the partition, and headers whose values come from the replication
+// stream. It does no I/O.
 #pragma once
 
 #include <array>
@@ -16,8 +17,8 @@
 namespace outrider::verify {
 
 struct Fingerprint {
-  /// Hashes the topic and `id` header, or the topic, key and value if that header is null or
-  /// absent.
+  /// The hash by which rows and records are joined. It covers the topic and `id` header, or the
+  /// topic, key and value if that header is null or absent.
   std::array<std::uint64_t, 2> identity{};
   std::uint64_t key = 0;
   std::uint64_t value = 0;

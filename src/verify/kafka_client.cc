@@ -11,7 +11,7 @@ namespace outrider::verify {
 namespace {
 
 constexpr rd_kafka_resp_err_t kNoError = RD_KAFKA_RESP_ERR_NO_ERROR;
-/// A request cannot be interrupted, so the first attempt has a short timeout.
+/// Ctrl-C cannot interrupt a librdkafka request, so the first attempt has a short timeout.
 constexpr int kFirstAttemptMs = 1'000;
 constexpr int kLongestAttemptMs = 4'000;
 
@@ -53,7 +53,7 @@ std::optional<TopicPolicy> policy_of(const TopicLimits& limits, WallTime now) {
 KafkaClient::KafkaClient(std::unique_ptr<ClientInstance> instance, const Options& options,
                          Activity& activity)
     : instance_(std::move(instance)), timeout_(options.timeout_seconds), activity_(activity) {
-  // The client must not wake the loop: its events are not polled while the database is read.
+  // Kafka events must not wake the event loop, because nothing consumes them during database reads.
   instance_->set_waking(false);
 }
 
@@ -137,8 +137,8 @@ Result<std::optional<TopicPolicy>> KafkaClient::policy(const std::string& topic)
   return found;
 }
 
-// After finding its queue full, a broker thread of librdkafka 2.0 sleeps for up to a second unless
-// it has a request to send. Any request will do, and its answer does not matter.
+// After finding the fetch queue full, a broker thread of librdkafka 2.0 sleeps for up to a second
+// unless it has a request to send. Wake it with an offset query, whose result is ignored.
 void KafkaClient::resume_fetching(const std::string& topic, std::int32_t partition) {
   const PartitionListHandle list(rd_kafka_topic_partition_list_new(1));
   rd_kafka_topic_partition_list_add(list.get(), topic.c_str(), partition)->offset =

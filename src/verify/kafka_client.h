@@ -2,7 +2,7 @@
 //
 // It logs in as the pipeline's producer does and changes nothing on the brokers. Calls block and
 // retry for Options::timeout_seconds. A broker that does not answer is always an error, never an
-// empty topic. Activity outlives it.
+// empty topic. The Activity must outlive the client.
 #pragma once
 
 #include <chrono>
@@ -39,10 +39,11 @@ class KafkaClient {
   /// them.
   Result<std::optional<TopicPolicy>> policy(const std::string& topic);
 
-  /// Makes the client fetch again from the leader of this partition.
+  /// Wakes librdkafka's thread for this partition's leader, which pauses when the fetch queue
+  /// fills.
   void resume_fetching(const std::string& topic, std::int32_t partition);
-  /// Fails on an error event that retrying cannot cure; saves other errors for the message of a
-  /// later timeout.
+  /// Handles a librdkafka error event. A permanent error is returned; a transient error is saved,
+  /// to be quoted if the operation later times out.
   Result<> take_error(rd_kafka_event_t* event);
   tl::unexpected<Error> timed_out(const std::string& what) const;
 

@@ -6,7 +6,8 @@
 
 namespace outrider::verify {
 
-// Returns an empty map if the server rejects a query, since no verdict depends on the result.
+// Returns an empty map if the server rejects a query. The result only adds detail to the report,
+// and does not decide whether a row is missing.
 Result<KnownRows> find_known_rows(const PipelineConfig& config, const Coverage& coverage,
                                   Database& database) {
   KnownRows known;

@@ -1,7 +1,8 @@
-// Which rows are known to be published, by the definition of the clean-up (published_rows.h).
+// Finds the outbox rows that are known to have been published, by the same rule that the clean-up
+// uses before it deletes rows (published_rows.h).
 //
 // After retention or compaction, this separates records that Kafka has dropped from events that may
-// never have been sent. Blocks. Errors: those of the connection.
+// never have been sent. The call blocks, and returns connection errors.
 #pragma once
 
 #include <map>

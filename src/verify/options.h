@@ -1,4 +1,4 @@
-// What the command line of `outrider verify` asks for. Plain data.
+// The command-line options of `outrider verify`.
 #pragma once
 
 #include <cstdint>
@@ -13,8 +13,9 @@ struct Options {
   std::string time_column;  ///< The column with a row's time; empty means cleanup.time_column.
   std::string event_id;     ///< For `outrider trace`: read only the rows with this id.
   std::string spill_directory;
-  std::int64_t wait_seconds = 30;     ///< How long to wait for the relay and for open transactions.
-  std::int64_t timeout_seconds = 30;  ///< How long Kafka may make no progress.
+  /// How long to wait for the relay to catch up, and for open Kafka transactions to end.
+  std::int64_t wait_seconds = 30;
+  std::int64_t timeout_seconds = 30;  ///< A Kafka operation fails after this long without progress.
   bool json = false;
   bool quiet = false;
   bool republish_missing = false;

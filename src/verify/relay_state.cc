@@ -37,8 +37,8 @@ Result<RelayProgress> RelayState::await_progress() {
   if (polls(config_)) return RelayProgress{State::polling, kUnprocessed};
   OUTRIDER_TRY(const RelayProgress slot, await_slot());
   if (kafka_ == nullptr) return slot;
-  // Check for a pending initial snapshot after reading the slot, since a relay records that
-  // snapshot before it creates the slot.
+  // Check for a pending initial snapshot only after reading the slot. A relay stores that state in
+  // its checkpoint before it creates the slot, so in this order the snapshot cannot be missed.
   OUTRIDER_TRY(const bool snapshot, snapshot_is_due(slot.state != State::no_slot));
   return snapshot ? RelayProgress{State::snapshot, 0} : slot;
 }
@@ -60,7 +60,8 @@ Result<RelayProgress> RelayState::await_slot() {
     if (slot.rows.empty()) return RelayProgress{State::no_slot};
     if (slot.text(0, "caught_up") == "t") return RelayProgress{State::caught_up};
     if (slot.text(0, "active") != "t" || activity_.now().mono >= deadline) {
-      // The server moves catalog_xmin past a transaction only after its commit is confirmed.
+      // PostgreSQL advances the slot's catalog_xmin past a transaction only after the relay has
+      // confirmed its commit, so only rows from catalog_xmin on can still be unsent.
       const std::optional<std::int64_t> xid = slot.number(0, "catalog_xmin");
       return RelayProgress{
           State::behind,
@@ -106,8 +107,8 @@ Result<bool> RelayState::snapshot_is_due(bool has_slot) {
 }
 
 Result<> RelayState::read_whole_topic(const std::string& topic, const RecordVisitor& visit) {
-  // Every verdict depends on this topic, so wait at least --timeout for its open transactions, even
-  // if --wait is shorter.
+  // No row can be classified until the checkpoint and dead-letter topics are fully read, so wait at
+  // least --timeout for their open transactions, even if --wait is shorter.
   Options patient = options_;
   patient.wait_seconds = std::max(options_.wait_seconds, options_.timeout_seconds);
   OUTRIDER_TRY(const auto states, scan_topics({topic}, patient, *kafka_, activity_, visit));
@@ -124,8 +125,8 @@ Result<> RelayState::read_whole_topic(const std::string& topic, const RecordVisi
 Result<> RelayState::read_dead_letters(const LetterVisitor& visit) {
   activity_.begin("reading dead letters");
   for (std::uint32_t i = 0; polls(config_) && i < scanned_.tables.size(); ++i) {
-    // If a table found by a pattern is gone or cannot be polled, its unprocessed rows count as
-    // pending.
+    // Ignore the error if a table matched by a name pattern was dropped or cannot be polled. Its
+    // unprocessed rows then count as not yet relayed.
     const Result<> read = read_polled_letters(i, visit);
     const bool of_table =
         database_.refused() || (!read && read.error().kind == ErrorKind::configuration);

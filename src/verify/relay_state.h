@@ -1,8 +1,8 @@
-// RelayState: how far the relay has come, and which rows it has dead-lettered.
+// RelayState reads the relay's progress and the rows that it has dead-lettered.
 //
-// Read from the slot, the position topic and the dead-letter queue, so no relay has to run, and a
-// running one is not touched. Blocks. Everything it is given outlives it. Errors: those of the
-// database and of Kafka.
+// It reads the slot, the checkpoint topic and the dead-letter queue, so it needs no running relay
+// and disturbs none. Calls block, and return database and Kafka errors. The constructor's arguments
+// must outlive the object.
 #pragma once
 
 #include <functional>
@@ -38,14 +38,14 @@ class RelayState {
         kafka_(kafka),
         activity_(activity) {}
 
-  /// Returns the checkpoint's record of which rows the relay is known to have published. It may be
-  /// called before the table scan.
+  /// Reads from the relay's checkpoint which rows are known to have been published. This may be
+  /// called before the tables are scanned.
   Result<Coverage> coverage();
-  /// Waits up to Options::wait_seconds for a running relay to confirm all scanned rows, and returns
-  /// how far the relay has come.
+  /// Waits up to Options::wait_seconds for a running relay to advance the slot past all scanned
+  /// rows, and returns the relay's progress.
   Result<RelayProgress> await_progress();
   Result<> read_dead_letters(const LetterVisitor& visit);
-  /// Visits the dead letters in the Kafka dead-letter topic. read_dead_letters() includes this.
+  /// Visits the dead letters in the Kafka dead-letter topic. read_dead_letters() calls this too.
   Result<> read_letter_topic(const LetterVisitor& visit);
 
  private:

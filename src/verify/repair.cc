@@ -22,7 +22,8 @@ Repair::Repair(const PipelineConfig& config, const Options& options, Activity& a
 
 Result<> Repair::consider(const Row& row, Verdict verdict, const TopicState& topic) {
   const bool missing = verdict.status == Status::missing;
-  // Never resend a row whose record an open Kafka transaction may hide: a later run can tell.
+  // Never resend a row whose record may lie behind an open Kafka transaction. A later run of verify
+  // can tell whether the record is really missing.
   const bool doubtful =
       verdict.status == Status::undecidable && verdict.reason != Reason::open_transaction;
   if (!options_.republish_missing || !(missing || (doubtful && options_.include_undecidable))) {

@@ -1,8 +1,9 @@
 // Repair: collects the rows that --republish-missing may send, then sends them in batches.
 //
-// Rows are selected by their identity and go through pipeline/republish.h, whose producer has no
-// transactional id and stores no position, so it cannot fence a live relay. Blocks. Errors: those
-// of Republish and ExternalSort; no acknowledgement for Options::timeout_seconds.
+// The rows are selected by key and sent through pipeline/republish.h, whose producer has no
+// transactional id and writes no checkpoint, so it cannot fence a running relay. Calls block. They
+// fail if Republish or ExternalSort fails, or if Kafka acknowledges nothing for
+// Options::timeout_seconds.
 #pragma once
 
 #include <cstdint>
@@ -25,7 +26,8 @@ struct RepairCounts {
   std::uint64_t selected_missing = 0;
   std::uint64_t republished = 0;  ///< Resent rows that Kafka has acknowledged.
   std::uint64_t refused = 0;
-  std::uint64_t held_back = 0;  ///< Rows not resent because --allow-compacted was not given.
+  /// Counts the rows not resent because their topic may be compacted and --allow-compacted is off.
+  std::uint64_t held_back = 0;
 };
 
 class Repair {
@@ -34,10 +36,11 @@ class Repair {
 
   Repair(const PipelineConfig& config, const Options& options, Activity& activity, Log& log);
 
-  /// Queues the row for republishing if its verdict and the options allow it.
+  /// Queues the row for republishing if it is missing, or possibly missing, and the options allow
+  /// it.
   Result<> consider(const Row& row, Verdict verdict, const TopicState& topic);
-  /// Sends the selected rows. Tables after the first `listed` come from patterns, and a
-  /// configuration error in one of them is only a warning.
+  /// Republishes the queued rows. The first `listed` tables are configured by name. The rest
+  /// matched a name pattern, and a configuration error in such a table is only a warning.
   Result<> run(const std::vector<PagedTable>& tables, std::size_t listed);
 
   const RepairCounts& counts() const { return counts_; }

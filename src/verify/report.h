@@ -34,7 +34,7 @@ struct Totals {
 
 class Report {
  public:
-  /// Text output lists at most this many events per verdict; JSON lists all.
+  /// Text output lists at most this many events per status and reason; JSON lists all.
   static constexpr std::uint64_t kListedMax = 50;
 
   Report(const PipelineConfig& config, const Options& options)
@@ -56,7 +56,8 @@ class Report {
   const Options& options_;
   std::map<Verdict, std::uint64_t> counts_;
   std::uint64_t unchecked_tables_ = 0;
-  /// Counts the undecidable rows that are not known to have been published.
+  /// Counts the rows that may never have been sent: verify cannot tell why Kafka has no record of
+  /// them, and nothing else shows that they were published.
   std::uint64_t perhaps_never_sent_ = 0;
 };
 

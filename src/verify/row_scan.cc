@@ -16,14 +16,15 @@ namespace outrider::verify {
 namespace {
 
 constexpr std::int64_t kSurveyRangesMax = 16'384;
-/// One scan returns at most this many keys.
+/// A query that lists the keys of recent or changed rows returns at most this many.
 constexpr std::size_t kListedKeysMax = 50'000;
 constexpr std::size_t kKeysAtOnce = 500;
-/// Each sorted key ends in a tag byte. This tag means "already read", and sorts before the tags
-/// that request a fetch.
+/// Each row key in the external sort ends in a tag byte. This tag means that the row was already
+/// read, and sorts before the tags of rows that must still be fetched.
 constexpr char kSeenMark = '0';
-/// Tags a row that was recent or about to change when rows were counted. The page scan skips such
-/// rows, so an already read row with the same key is a different row.
+/// Tags the key of a row that was newly written or about to be updated when the rows were counted.
+/// The scan by heap page skips such rows, so this row must be fetched even if another row with the
+/// same key was already read.
 constexpr char kUnsettledMark = '1';
 constexpr char kChangedMark = '2';
 
@@ -40,7 +41,7 @@ std::string scanned_parts_sql(const PagedTable& table) {
       quote_literal(quote_table_name(table.name)));
 }
 
-/// Fetches rows, and hands each page to the visitor while the server looks for the next one.
+/// Fetches rows in batches, and passes each batch to the visitor while the next query runs.
 class PageFetcher {
  public:
   PageFetcher(Database& database, const PageVisitor& visit) : database_(database), visit_(visit) {}
@@ -87,7 +88,8 @@ class PartScan {
         members_(std::move(members)),
         by_place_(request.table),
         keys_(request.spill_directory, [&activity] { return activity.advance(0); }) {
-    // Append tableoid before ctid, in the column where identity_of() expects it.
+    // Page by (ctid, tableoid), but select tableoid first: identity_of() expects it directly after
+    // the table's columns.
     by_place_.key = {by_place_.columns.size() + 1, by_place_.columns.size()};
     by_place_.columns.push_back({"tableoid"});
     by_place_.columns.push_back({"ctid"});
@@ -140,8 +142,9 @@ class PartScan {
                        wanted_);
   }
 
-  /// Counts the rows per page range, and lists by key those that are recent or about to change. If
-  /// that list overflows, no relay is draining the table, so only recent rows are listed.
+  /// Counts the rows in each range of heap pages. Rows that are newly written or await the polling
+  /// relay's update are queued to be fetched by key instead. If there are too many, no relay is
+  /// processing the table, so the query is repeated and queues only the newly written rows.
   Result<> survey() {
     QueryResult rows;
     if (!request_.about_to_change.empty()) {
@@ -213,7 +216,8 @@ class PartScan {
   /// Reads the heap pages from `page` up to `end`. Stops once the expected number of `rows` has
   /// arrived, which saves reading the last page again.
   Result<> read_pages(std::int64_t page, std::int64_t end, std::int64_t rows) {
-    // IS TRUE keeps the planner from using an index, which would read all pages' rows each time.
+    // IS TRUE keeps the planner from using an index on the filter columns, which would read the
+    // whole table's matching rows for every page range.
     const std::string settled = fmt::format("(NOT {}{}) IS TRUE", unsettled_, wanted_);
     PageRange range;
     while (rows > 0 && page < end) {
@@ -235,8 +239,9 @@ class PartScan {
     return {};
   }
 
-  /// Lists changed rows in batches, ordered by an unindexed text form of their key. The first batch
-  /// fixes the last key, or the listing might never catch up with the writers.
+  /// Queues the rows that changed during the scan to be fetched by key. It lists them in batches,
+  /// ordered by an unindexed text form of the key. The listing ends at the highest key that the
+  /// first query saw, because it might otherwise never catch up with concurrent writers.
   Result<> list_changed_rows() {
     std::string columns = "tableoid AS member";
     for (std::size_t i = 0; i < key_names_.size(); ++i) {
@@ -269,7 +274,7 @@ class PartScan {
 
   Result<> read_wanted() {
     std::string previous;
-    bool seen = false;  // Whether the previous entry was for a row already read.
+    bool seen = false;  // True if the previous entry was for a row already read.
     Batch unseen{"true"};
     Batch twins{unsettled_};
     const auto collect = [&](std::string_view entry) -> Result<> {
@@ -316,9 +321,11 @@ class PartScan {
   Database& database_;
   PageFetcher& fetcher_;
   const std::string members_;
-  PagedTable by_place_;  ///< The scanned table, keyed by ctid and tableoid.
+  /// A copy of the table's description with (ctid, tableoid) as its key, for paging in heap order.
+  PagedTable by_place_;
   std::vector<std::string> key_names_;
-  // SQL conditions that classify rows. In `wanted_`, each of the caller's filters starts with AND.
+  // The next five strings are SQL conditions on a row. `wanted_` holds the caller's filters, each
+  // prefixed with AND so that it can be appended to a WHERE clause.
   std::string wanted_;
   std::string in_part_;
   std::string recent_;
@@ -329,7 +336,8 @@ class PartScan {
   std::vector<Counted> ranges_;
   ExternalSort keys_;  ///< The keys of the rows already seen or still to fetch.
   bool any_wanted_ = false;
-  bool complete_ = true;  ///< Every counted row has been read or is queued for fetching.
+  /// False if rows may have been missed, so that a second scan must look for changed rows.
+  bool complete_ = true;
 };
 
 }  // namespace

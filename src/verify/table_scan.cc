@@ -23,9 +23,10 @@
 namespace outrider::verify {
 namespace {
 
-/// The scan raises route.topics_max to this, since a table holds rows from many runs of the relay.
+/// The scan allows at least this many distinct topics, overriding route.topics_max. That limit is
+/// for one run of the relay, but a table holds rows from many runs.
 constexpr std::int64_t kScannedTopicsMax = 100'000;
-/// A `timestamp` may be local time, which is at most this far ahead of UTC.
+/// A `timestamp` column may hold local time, which is at most this far ahead of UTC.
 constexpr std::chrono::hours kZoneOffsetMax{14};
 
 std::int64_t earliest_time_ms(const Column& column, std::string_view text) {
@@ -57,7 +58,8 @@ class TableScan {
     OUTRIDER_TRY(const QueryResult rows,
                  database_.query("SELECT txid_snapshot_xmax(txid_current_snapshot()) AS xid"));
     result_.xid_base = static_cast<std::uint32_t>(rows.number(0, "xid").value_or(0));
-    std::vector<Plan> plans;  // Plan all tables before reading any, so that errors show early.
+    // Validate every table before reading any, so that errors are reported early.
+    std::vector<Plan> plans;
     for (std::uint32_t table = 0; table < result_.tables.size(); ++table) {
       Result<Plan> plan = plan_for(table);
       if (plan) {
@@ -78,8 +80,8 @@ class TableScan {
   struct Plan {
     std::uint32_t table = 0;
     Relation relation;
-    /// The table's columns plus two computed ones: whether the row is known to be published, and
-    /// its position in transaction id order.
+    /// The columns to select: those of the table, a flag that the row is known to be published, and
+    /// xmin (or, in polling mode, the column that marks a row as processed).
     PagedTable selected;
     Bookkeeping book;  ///< The columns that track a row's processing; set only for a polled table.
     std::optional<std::size_t> time_column;
@@ -108,8 +110,9 @@ class TableScan {
     return {};
   }
 
-  /// Returns the error, unless it concerns only one table found by a pattern. That table is
-  /// reported as unchecked, or ignored if it was dropped.
+  /// Skips a failing table that only matched a name pattern: the table is reported as unchecked, or
+  /// ignored if it was dropped. Returns the error instead if the table is configured by name or the
+  /// error is not specific to the table.
   Result<> leave_out(std::uint32_t index, const Error& error, bool is_of_table) {
     if (index < result_.listed || !is_of_table) return fail(error);
     const QualifiedName& name = result_.tables[index].name;
@@ -270,7 +273,8 @@ class TableScan {
     } else if (record.key && default_partitioner_) {
       facts.partition_hash = static_cast<std::int32_t>(murmur2(*record.key) & 0x7FFFFFFFU);
     }
-    // The commit time given to the mapper is 0, so any other timestamp comes from a column.
+    // The record was built with a commit time of 0, so a nonzero timestamp comes from a column of
+    // the row, and the record in Kafka has the same timestamp.
     if (record.timestamp_ms != 0 &&
         (facts.time_ms == kUnknownTime || record.timestamp_ms < facts.time_ms)) {
       facts.time_ms = record.timestamp_ms;
@@ -286,7 +290,7 @@ class TableScan {
   const bool default_partitioner_;
   const std::unique_ptr<SchemaRegistry> registry_ = make_schema_registry(config_, true);
   std::unique_ptr<RecordMapper> mapper_;
-  /// Maps each topic name, which the mapper owns, to its index.
+  /// Maps each topic name to its index in result_.topics. The keys point into mapper_.
   std::map<std::string_view, std::uint32_t> topic_numbers_;
   std::map<QualifiedName, std::string> row_filters_;
   ScannedTables result_;

@@ -1,9 +1,10 @@
-// Reads the outbox tables page by page and maps each row as the relay would.
+// Reads the outbox tables in batches and converts each row to a record as the relay would.
 //
-// A row that exists from the start of the scan to its end is seen once; rows inserted or cleaned up
-// meanwhile may be seen or not. Holds two pages. Errors: `configuration` for a table that cannot be
-// read in pages or lacks the time column that a range needs; those of the database. A table found
-// by a pattern is reported as unchecked instead, or ignored if it was dropped.
+// A row that exists throughout the scan is seen once; rows inserted or deleted meanwhile may or may
+// not be seen. At most two batches are in memory. Database errors are passed on. A table that
+// cannot be paginated, or lacks the time column that --since and --until need, is a `configuration`
+// error. If a failing table only matched a name pattern, it is reported as unchecked instead, or
+// ignored if it was dropped.
 #pragma once
 
 #include <cstdint>

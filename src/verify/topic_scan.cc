@@ -9,7 +9,7 @@
 namespace outrider::verify {
 namespace {
 
-/// If records stop arriving for this long, the client may have paused fetching and is woken.
+/// If no record arrives for this long, librdkafka may have paused fetching, so the scan wakes it.
 constexpr std::chrono::milliseconds kFetchLull{2};
 
 std::optional<std::string_view> nullable_bytes(const void* bytes, std::size_t size) {
@@ -78,7 +78,7 @@ class TopicScan {
   }
 
  private:
-  using Place = std::pair<std::string_view, std::int32_t>;  ///< Topic and partition.
+  using Place = std::pair<std::string_view, std::int32_t>;  ///< A topic name and partition number.
 
   struct Cursor {
     rd_kafka_topic_t* topic = nullptr;
@@ -87,7 +87,8 @@ class TopicScan {
     std::int64_t end = 0;
     bool end_is_final = false;
     bool reading = false;
-    bool at_stable_end = false;  ///< Nothing more is readable until a transaction ends.
+    /// True if the consumer is at the last stable offset, and must wait for a transaction to end.
+    bool at_stable_end = false;
     std::int64_t records = 0;
     std::int64_t first_time_ms = 0;
     std::optional<std::int64_t> first_gap = {};  ///< The first offset that had no record.
@@ -185,8 +186,9 @@ class TopicScan {
     return moved;
   }
 
-  /// Returns the client's position, which reveals the transaction markers that it has skipped. Call
-  /// this before taking the event's record, which moves the position again.
+  /// Returns the consumer's position in the event's partition. The position advances over
+  /// transaction markers, which tells them apart from compacted offsets. Call this before taking
+  /// the event's record, which moves the position again.
   std::int64_t position_before(rd_kafka_event_t* event) {
     const PartitionHandle at(finds_markers_ ? rd_kafka_event_topic_partition(event) : nullptr);
     if (!at) return RD_KAFKA_OFFSET_INVALID;
@@ -207,8 +209,8 @@ class TopicScan {
     const auto found = cursors_.find(place);
     if (found == cursors_.end() || !found->second.reading) return nullptr;
     Cursor& cursor = found->second;
-    // Raise the end to the high watermark, which comes with the first fetch. The earlier offset
-    // query gave only the last stable offset.
+    // Extend the scan's end offset to the high watermark, which is known after the first fetch. The
+    // earlier offset query returned only the last stable offset.
     if (!std::exchange(cursor.end_is_final, true)) {
       std::int64_t low = 0;
       std::int64_t high = 0;
@@ -258,7 +260,7 @@ class TopicScan {
     while (cursors_.contains({name, count})) ++count;
     if (count == 0) return state;
     OUTRIDER_TRY(state.policy, client_.policy(name));
-    // Query the start offsets again, since retention may have overtaken the reader.
+    // Query the start offsets again: retention may have deleted records before the scan read them.
     OUTRIDER_TRY(const auto starts, client_.offsets(name, count, RD_KAFKA_OFFSET_BEGINNING));
     for (std::size_t i = 0; i < starts.size(); ++i) {
       const Cursor& cursor = cursors_.at({name, static_cast<std::int32_t>(i)});
@@ -312,7 +314,8 @@ Result<> rule_out_transactions(std::vector<TopicState>& topics, const ProducerSe
                  TopicScan(options, *client, activity, ignore, true).run({topic.name}));
     const std::vector<PartitionState>& whole = again.front().partitions;
     for (std::size_t i = 0; i < std::min(topic.partitions.size(), whole.size()); ++i) {
-      // Replace the partition's whole state: retention may have removed its offset gaps meanwhile.
+      // Take the partition's whole state from the second read, not only has_gaps: the gaps may have
+      // vanished because retention deleted that part of the log between the reads.
       if (is_unclear(topic.partitions[i])) topic.partitions[i] = whole[i];
     }
   }

@@ -1,8 +1,9 @@
-// Reads topics from their start to where they ended when the read began.
+// Reads each partition of the given topics up to its high watermark at the start of the scan.
 //
-// That end is the high watermark: committed records may lie behind another producer's open
-// transaction, which is awaited for Options::wait_seconds. Also notes the traces that retention and
-// compaction leave. Errors: those of KafkaClient and of the visitor; a partition that stalls.
+// Committed records may lie behind another producer's open transaction, so the scan waits up to
+// Options::wait_seconds for it to end. The scan also records signs of retention and compaction:
+// nonzero start offsets and offset gaps. It fails if KafkaClient or the visitor fails, or if a
+// partition makes no progress.
 #pragma once
 
 #include <functional>

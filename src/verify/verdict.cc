@@ -9,9 +9,9 @@ bool is_clearly_after(const RowFacts& row, const std::optional<std::int64_t>& ti
   return time_ms && row.time_ms != kUnknownTime && row.time_ms - kClockSkewMs > *time_ms;
 }
 
-/// Whether the row's key hashes to `partition` under any partition count that the topic may have
-/// had when the row was written. Partitions are only added, and those with older records existed
-/// then.
+/// Returns true if the row's key hashes to `partition` under any partition count that the topic may
+/// have had when the row was written. The count only grows, and a partition with records older than
+/// the row must have existed at that time.
 bool may_have_held(const RowFacts& row, const TopicState& topic, std::size_t partition) {
   if (row.partition_hash < 0) return true;
   for (std::size_t count = topic.partitions.size(); count > partition; --count) {
@@ -29,18 +29,19 @@ bool retention_may_explain(const RowFacts& row, const TopicState& topic) {
     const PartitionState& partition = topic.partitions[i];
     if (!partition.trimmed) continue;
     if (expired || row.time_ms == kUnknownTime) return true;
-    // Retention deletes from the start, so a record newer than the oldest one was not deleted.
+    // Retention deletes the oldest records first, so it cannot have deleted the record of a row
+    // that is newer than the partition's first remaining record.
     if (is_clearly_after(row, partition.first_time_ms)) continue;
-    // Even if today's retention would keep the record, it may be gone from its key's partition: the
-    // policy may have changed, or records were deleted by hand. Other partitions could have held it
-    // only with a different partitioner.
+    // Even if the current retention settings would keep the record, it may have been deleted by
+    // hand or under earlier settings. In that case consider only partitions that the row's key
+    // hashes to, since the others could have held the record only with a different partitioner.
     if (!policy_keeps_it || may_have_held(row, topic, i)) return true;
   }
   return false;
 }
 
-/// Whether compaction may have removed the row's record. Offset gaps count as evidence even if the
-/// topic is no longer compacted.
+/// Returns true if compaction may have removed the row's record. Offset gaps count as evidence even
+/// if the topic is no longer compacted.
 bool compaction_may_explain(const RowFacts& row, const TopicState& topic) {
   for (std::size_t i = 0; i < topic.partitions.size(); ++i) {
     const PartitionState& partition = topic.partitions[i];
@@ -57,7 +58,7 @@ Reason doubt_about(RowFacts row, const TopicState& topic, std::int64_t now_ms) {
   if (std::ranges::any_of(topic.partitions, &PartitionState::blocked)) {
     return Reason::open_transaction;
   }
-  // A row that is dated in the future may have been written at any time.
+  // A timestamp in the future does not tell when the row was written, so treat it as unknown.
   if (row.time_ms > now_ms + kClockSkewMs) row.time_ms = kUnknownTime;
   if (compaction_may_explain(row, topic)) {
     return topic.policy ? Reason::compaction : Reason::unknown_policy;
@@ -90,7 +91,8 @@ Verdict judge(const RowFacts& row, Mismatch::Kind mismatch, const Circumstances&
   if (const Reason doubt = doubt_about(row, *known.topic, known.now_ms); doubt != Reason::none) {
     return {Status::undecidable, doubt};
   }
-  // Report a key mismatch only after the other explanations: the record may be another table's.
+  // Report a key mismatch only if nothing above explains the absent record, because a record with
+  // the same id but another key may come from another table.
   if (mismatch == Kind::key) return {Status::differing, Reason::key};
   if (progress.state == State::no_slot) return {Status::undecidable, Reason::no_slot};
   if (known.topic->partitions.empty()) return {Status::missing, Reason::no_topic};

@@ -1,7 +1,7 @@
-// Verdicts: what it means that a row and Kafka disagree.
+// Classifies an outbox row whose Kafka record is absent, different or duplicated.
 //
-// A row is missing only when every other explanation is ruled out. Pure. The rules are described
-// for operators in docs/operations/verify.md.
+// A row is missing only when every other explanation is ruled out. The code does no I/O. The rules
+// are described for operators in docs/operations/verify.md.
 #pragma once
 
 #include <compare>
@@ -13,7 +13,7 @@
 
 namespace outrider::verify {
 
-/// The clocks that stamp rows and records may differ by this much.
+/// The clock skew that is tolerated between the timestamps of rows and of Kafka records.
 inline constexpr std::int64_t kClockSkewMs = 5'000;
 
 enum class Status : std::uint8_t {
@@ -54,12 +54,13 @@ struct Circumstances {
   const TopicState* topic = nullptr;
   RelayProgress progress = {};
   bool dead_lettered = false;
-  /// The position, in transaction id order, of the oldest row found in Kafka.
+  /// The lowest wraparound-adjusted xid among the rows whose records were found in Kafka.
   std::optional<std::uint32_t> first_delivered = {};
   std::int64_t now_ms = std::numeric_limits<std::int64_t>::max() - kClockSkewMs;
 };
 
-/// Whether the relay is known to have published the row. Valid only for a row that it has passed.
+/// Returns true if the relay is known to have published the row. The result is meaningless for a
+/// row that is still in the relay's backlog.
 bool is_known_published(const RowFacts& row, const RelayProgress& progress);
 
 Verdict judge(const RowFacts& row, Mismatch::Kind mismatch, const Circumstances& known);

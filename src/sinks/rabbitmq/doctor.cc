@@ -1,4 +1,4 @@
-// Checks 70 to 74: RabbitMQ's hosts, exchanges, permissions and alarms.
+// Checks 70 to 74 of `outrider doctor` cover RabbitMQ's hosts, exchanges, permissions and alarms.
 #include "sinks/rabbitmq/doctor.h"
 
 #include <algorithm>
@@ -17,7 +17,7 @@ bool rabbit_reached(const RabbitDoctorInput& in) {
   return std::ranges::any_of(in.rabbitmq.hosts, [](const auto& host) { return !host.fault; });
 }
 
-/// Appends an error to a check's outcome, keeping the worst verdict and the first hint.
+/// Appends an error to a doctor check's outcome, keeping the highest severity and the first hint.
 void add_rabbit_fault(Outcome& outcome, Verdict verdict, const Error& fault) {
   if (outcome.verdict != Verdict::fail) outcome.verdict = verdict;
   outcome.found += (outcome.found.empty() ? "" : "; ") + fault.message;
@@ -46,8 +46,9 @@ Outcome rabbit_hosts(const RabbitDoctorInput& in) {
                 (config.tls ? ", with TLS" : ", without TLS"));
 }
 
-/// Reports the exchanges' permission errors if `permissions` is set, else their other errors. If
-/// access is refused, it is unknown whether the exchange exists.
+/// Reports the exchanges' ACCESS_REFUSED errors if `permissions` is true, and all their other
+/// errors if it is false. An exchange that refuses access is listed neither as existing nor as
+/// missing.
 Outcome judge_exchanges(const RabbitDoctorInput& in, bool permissions) {
   if (!rabbit_reached(in)) return skipped(kNoRabbit);
   if (in.rabbitmq.alarm) return skipped("not checked: the broker has an alarm (check 73)");

@@ -1,7 +1,7 @@
 // The checks of `outrider doctor` for RabbitMQ.
 //
 // read_rabbitmq() blocks while it queries the broker, and stores any errors in its result. The
-// checks are pure.
+// checks themselves do no I/O.
 #pragma once
 
 #include <span>

@@ -1,4 +1,5 @@
-// The SinkDriver of RabbitMQ. A build without rabbitmq-c compiles only this file of the sink.
+// The RabbitMQ driver validates settings, creates the transport and runs doctor's checks. It is the
+// only file of this sink that is compiled in a build without rabbitmq-c.
 #include "outrider/config/secrets.h"
 #include "sinks/keyed/keyed_driver.h"
 
@@ -35,8 +36,8 @@ class RabbitDriver final : public KeyedDriver {
     return make_rabbitmq_transport(context.loop, context.config, resolve_secret, context.log);
   }
 #else
-  // Without rabbitmq-c there are no broker checks; doctor's configuration check reports its
-  // absence.
+  // A build without rabbitmq-c cannot check the broker. `outrider doctor` reports the missing
+  // library in its configuration check instead.
   std::vector<Check> doctor_checks() const override { return {}; }
   std::vector<Check> run_doctor(const SinkQuestion& /*question*/) const override { return {}; }
 

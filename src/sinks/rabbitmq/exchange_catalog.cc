@@ -82,8 +82,8 @@ void ExchangeCatalog::publish_and_roll_back() {
   append_amqp_method(
       out, kChannel, AMQP_BASIC_PUBLISH_METHOD,
       amqp_basic_publish_t{0, amqp_view(asked_.first), amqp_view(asked_.second), 0, 0});
-  // An x-recent-history exchange stores a message when it routes it, which a rollback does not
-  // undo.
+  // Tell an x-recent-history exchange not to store the probe message. Such an exchange stores
+  // messages as it routes them, and a rollback would not undo that.
   amqp_table_entry_t no_store = amqp_true_entry("x-recent-history-no-store");
   AmqpContent nothing = {{}, kTestPropertyBytes, {}};
   nothing.properties._flags = AMQP_BASIC_HEADERS_FLAG;
@@ -120,7 +120,8 @@ void ExchangeCatalog::closed(const amqp_channel_close_t& close, MonoTime now) {
   if (error.kind == ErrorKind::configuration) {
     faults_[asked_] = {std::move(error), now};
   } else {
-    learn(asked_.first);  // The probe was inconclusive, so let a real message try.
+    // The probe was inconclusive, so assume that the exchange is usable and publish to it.
+    learn(asked_.first);
   }
 }
 

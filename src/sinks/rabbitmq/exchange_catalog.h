@@ -2,8 +2,8 @@
 //
 // It probes on its own channel, by publishing an empty message in a transaction that it rolls back:
 // the broker checks exchange and permission at the publish, but enqueues only at the commit. A
-// passive declare would not test the permission. One probe runs at a time. Pure. An error from
-// take() ends the connection.
+// passive declare would not test the permission. One probe runs at a time. The class does no I/O.
+// If take() rejects a frame, the caller must close the connection.
 #pragma once
 
 #include <cstdint>
@@ -22,7 +22,8 @@ class ExchangeCatalog {
  public:
   static constexpr std::uint16_t kChannel = 2;
 
-  /// Sets the open connection, or null. Known exchanges are kept, and cached errors are cleared.
+  /// Sets the connection on which to probe; pass null when disconnected. Exchanges known to be
+  /// usable stay cached, but cached errors are cleared.
   void use(AmqpConnection* connection);
 
   /// Checks that the exchange exists and is writable. Returns `busy` until the broker answers. An
@@ -36,7 +37,8 @@ class ExchangeCatalog {
   void forget_all() { known_.clear(); }
 
  private:
-  /// An exchange and a routing key, since topic permissions depend on both.
+  /// Probe errors are cached per exchange and routing key, since RabbitMQ's topic permissions
+  /// depend on both.
   using Route = std::pair<std::string, std::string>;
   struct Fault {
     Rejection error;

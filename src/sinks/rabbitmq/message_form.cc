@@ -8,8 +8,9 @@
 namespace outrider {
 namespace {
 
-/// Space for the outrider.tag header is always reserved, so that whether a record fits in a frame
-/// does not depend on other messages.
+/// The size of the outrider.tag header, which is added when messages in flight share an id. The
+/// space is always reserved, so that whether a record fits in a frame never depends on other
+/// messages.
 constexpr std::size_t kTagHeaderBytes = 1 + kRabbitTagHeader.size() + 1 + 4 + 20;
 
 const RecordHeader* last_header(const Record& record, std::string_view name) {

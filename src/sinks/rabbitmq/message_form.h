@@ -1,7 +1,7 @@
 // MessageForm converts a record to an AMQP message: exchange, routing key, properties and body.
 //
-// Pure. Nothing is truncated: a record that AMQP cannot carry is `poison`. make() fails with
-// `configuration`. The format is in docs/sinks/rabbitmq.md.
+// It does no I/O and truncates nothing: a record that AMQP cannot carry gets a `poison` error.
+// Invalid settings give a `configuration` error. The format is in docs/sinks/rabbitmq.md.
 #pragma once
 
 #include <cstddef>
@@ -17,10 +17,12 @@
 
 namespace outrider {
 
-/// This header distinguishes a returned message from others in flight with the same id.
+/// This header carries a message's delivery tag, so that a basic.return can be matched to the right
+/// message when several in flight share a message id.
 inline constexpr std::string_view kRabbitTagHeader = "outrider.tag";
 
-/// An option's text in which ${topic}, ${key} and ${header:NAME} stand for parts of a record.
+/// A template for an exchange name or routing key, in which ${topic}, ${key} and ${header:NAME}
+/// stand for parts of a record.
 class NameTemplate {
  public:
   static Result<NameTemplate> parse(std::string_view option, std::string_view text);
@@ -29,7 +31,7 @@ class NameTemplate {
   void fill(const Record& record, std::string& name) const;
   bool names_topic() const;
   bool names_header() const;
-  /// Whether the template uses the key or a header.
+  /// Returns true if the template uses ${key} or ${header:NAME}, and so can differ for each record.
   bool varies_by_row() const;
 
  private:

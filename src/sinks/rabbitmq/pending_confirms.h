@@ -1,8 +1,9 @@
 // PendingConfirms tracks the unconfirmed messages of one channel by delivery tag.
 //
-// Confirms arrive grouped and out of order. A returned message is confirmed too, but its return has
-// no tag, so it is matched by message id. If two messages in flight share an id, the later one
-// carries its tag in a header. Pure. Errors: `transient`, for a reply that matches no message.
+// Publisher confirms may cover several messages and arrive out of order. An unroutable message gets
+// a basic.return as well as a confirm. The return has no delivery tag, so it is matched by message
+// id; if two messages in flight share an id, the later one carries its tag in a header. The class
+// does no I/O. A reply that matches no message is a `transient` error.
 #pragma once
 
 #include <cstddef>
@@ -20,7 +21,8 @@ class PendingConfirms {
  public:
   using Outcomes = std::deque<SendOutcome>;
 
-  /// Registers the channel's next message. Returns the tag to put in its header, or 0 for none.
+  /// Registers the channel's next message. Returns the delivery tag to put in its outrider.tag
+  /// header, or 0 if the message id is enough to identify it.
   std::uint64_t add(std::uint64_t ticket, std::string_view message_id);
 
   /// Records a basic.return, which turns the message's confirm into a rejection. `tag` is the value
@@ -30,11 +32,12 @@ class PendingConfirms {
   /// Handles an ack or nack by appending `outcome` to `out` for each message that it covers.
   Result<> settle(std::uint64_t tag, bool multiple, const SendOutcome& outcome, Outcomes& out);
 
-  /// Settles all messages with `outcome` after the channel has closed, and restarts the tags.
+  /// Reports `outcome` for the unconfirmed messages of a closed channel, and restarts the delivery
+  /// tags at 1 for the next channel.
   void abandon(const SendOutcome& outcome, Outcomes& out);
 
   bool empty() const { return entries_.empty(); }
-  /// The number of tags from the oldest unconfirmed message to the newest.
+  /// Returns the number of delivery tags from the oldest unconfirmed message to the newest message.
   std::size_t span() const { return entries_.size(); }
   std::uint64_t oldest_tag() const { return oldest_tag_; }
 
@@ -50,7 +53,8 @@ class PendingConfirms {
 
   std::deque<Entry> entries_;
   std::uint64_t oldest_tag_ = 1;
-  /// Maps the hash of a message id to its tag. A collision only causes an unnecessary tag header.
+  /// Maps message id hashes to delivery tags, for messages sent without an outrider.tag header. A
+  /// hash collision is harmless: the later message merely gets that header.
   std::unordered_map<std::size_t, std::uint64_t> untagged_;
 };
 

@@ -1,7 +1,7 @@
 // RabbitAccess: the settings for a connection to RabbitMQ, with their secrets resolved.
 //
-// Plain data, made anew for each connection so that a rotated secret is picked up. Errors:
-// `configuration`, without quoting the invalid value.
+// The struct is rebuilt for each connection so that a rotated secret is picked up. An invalid
+// setting gives a `configuration` error that does not quote the value.
 #pragma once
 
 #include <chrono>

@@ -38,8 +38,8 @@ class ProbeSession {
     return {};
   }
 
-  /// Tests whether the exchange is writable. The result is meaningless if a resource alarm has
-  /// begun.
+  /// Tests whether the exchange is writable. The result is meaningless if the broker blocks
+  /// publishers because of a memory or disk alarm.
   Result<> try_exchange(const std::string& exchange, const std::string& routing_key) {
     exchanges_.forget_all();
     ProduceResult answer;
@@ -87,7 +87,8 @@ void probe_exchanges(ProbeSession& session, MessageForm& form, std::vector<std::
     Result<> tried = session.try_exchange(form.exchange(), form.routing_key());
     facts.alarm = session.connection().alarm();
     if (facts.alarm) return;
-    // Topic permissions depend on the routing key, so ignore a refusal of a made-up key.
+    // RabbitMQ's topic permissions depend on the routing key. If the probe could not use a real
+    // event's routing key, a refusal by those permissions proves nothing and is ignored.
     const bool made_up = topic.empty() || form.routing_key_template().varies_by_row();
     if (!tried && made_up && tried.error().message.find("access to topic") != std::string::npos) {
       tried = {};

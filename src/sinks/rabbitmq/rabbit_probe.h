@@ -1,7 +1,7 @@
 // probe_rabbitmq() checks the hosts and exchanges for `outrider doctor`.
 //
 // It logs in at every host, and tests exchanges with a publish that is rolled back, so no queue
-// receives a message. Each step blocks for at most kRabbitProbeTimeout. Thread: the command's.
+// receives a message. Each step blocks the calling thread for at most kRabbitProbeTimeout.
 #pragma once
 
 #include <chrono>
@@ -32,7 +32,8 @@ struct RabbitFacts {
   std::optional<Error> settings_fault;
   std::vector<Host> hosts;
   std::string username;
-  std::vector<Exchange> exchanges;  ///< The exchanges named by the settings and known topics.
+  /// The probe result for each exchange that rabbitmq.exchange expands to for the known topics.
+  std::vector<Exchange> exchanges;
   std::optional<std::string> alarm;
 };
 

@@ -13,7 +13,7 @@ namespace outrider {
 namespace {
 
 constexpr std::size_t kTransferBytes = std::size_t{64} * 1024;
-/// A buffer that a large message has grown beyond this is freed.
+/// If a large message grows the write buffer beyond this size, the buffer is freed after the write.
 constexpr std::size_t kKeptBufferBytes = std::size_t{2} * 1024 * 1024;
 
 void set_tls(CURL* curl, const RabbitAccess& access) {
@@ -27,7 +27,7 @@ void set_tls(CURL* curl, const RabbitAccess& access) {
 }
 
 /// OpenSSL's texts for the alerts by which a server rejects a bad or missing client certificate.
-/// Before TLS 1.3 a missing one has no alert of its own.
+/// Before TLS 1.3 a missing certificate shows only as a handshake failure.
 constexpr std::string_view kCertificateAlerts[] = {
     "alert certificate required", "alert handshake failure",      "alert unknown ca",
     "alert bad certificate",      "alert certificate expired",    "alert certificate revoked",
@@ -73,7 +73,8 @@ Result<std::unique_ptr<RabbitSocket>> RabbitSocket::connect(const std::string& a
 }
 
 Error RabbitSocket::failure(int code) const {
-  // The details of these errors contain timings, which would defeat the log's deduplication.
+  // Omit libcurl's detailed text for connect failures and timeouts. It contains the elapsed time,
+  // so repeated errors would differ and each would be logged.
   const bool timed = code == CURLE_COULDNT_CONNECT || code == CURLE_OPERATION_TIMEDOUT;
   std::string why = timed ? "" : details_.substr(0, details_.find('\0'));
   if (why.empty()) why = curl_easy_strerror(static_cast<CURLcode>(code));
@@ -103,8 +104,9 @@ Error RabbitSocket::failure(int code) const {
           "NETWORK"};
 }
 
-/// Explains the loss of an established connection; CURLE_OK means a clean close. Under TLS 1.3 the
-/// broker checks the client certificate after the client's handshake, and its alert may be lost.
+/// Returns the error for a lost connection; CURLE_OK means that the broker closed it cleanly. A
+/// loss right after the handshake gets a hint about the client certificate, because under TLS 1.3
+/// the broker checks the certificate only then, and its alert may never arrive.
 Error RabbitSocket::broken(int code) const {
   Error error =
       code != CURLE_OK

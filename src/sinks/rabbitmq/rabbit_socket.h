@@ -1,8 +1,8 @@
 // RabbitSocket: a TCP or TLS connection to one broker, through libcurl.
 //
 // connect() blocks, for DNS, the TCP connection and the TLS handshake, and may run on any thread;
-// no other call blocks. It uses no proxy. Errors: `configuration` for certificates, else
-// `transient`.
+// no other call blocks. It uses no proxy. Certificate problems are `configuration` errors; all
+// other errors are `transient`.
 #pragma once
 
 #include <cstddef>
@@ -45,12 +45,13 @@ class RabbitSocket {
   void* curl_;
   int fd_ = -1;
   bool has_certificate_ = false;
-  /// True from the TLS handshake until the broker's first byte, while it may still reject the
-  /// client.
+  /// True between the TLS handshake and the first byte received, when the broker may still reject
+  /// the client certificate.
   bool awaits_tls_verdict_ = false;
   std::string details_;
   std::string received_;
-  /// The bytes being written. TLS must retry an interrupted write from the same address.
+  /// The bytes being written. They stay in this buffer because the TLS library requires an
+  /// interrupted write to be retried from the same memory address.
   std::string writing_;
   std::size_t written_ = 0;
 };

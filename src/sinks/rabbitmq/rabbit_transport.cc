@@ -30,11 +30,11 @@ constexpr milliseconds kRoundPauseMax{2'000};
 constexpr milliseconds kSoundAfter{3'000};
 constexpr milliseconds kRefusalPauseFirst{1'000};
 constexpr milliseconds kRefusedLoginPauseMax{16'000};
-/// The longest pause between logins after permission errors. It is long, because each new login
-/// interrupts the messages that are permitted.
+/// The maximum backoff between reconnects caused by permission errors. It is long because each
+/// reconnect also interrupts the messages that the user is allowed to publish.
 constexpr milliseconds kRefusedPermissionPauseMax{60'000};
 
-/// The backoff before refused credentials are tried again unchanged.
+/// Delays the next login with credentials that the broker has already refused.
 class RefusalPause {
  public:
   explicit RefusalPause(milliseconds most)
@@ -42,7 +42,7 @@ class RefusalPause {
 
   bool is_over(MonoTime now) const { return now >= end_; }
 
-  /// Starts a pause, which is longer than the previous one unless that ended long ago.
+  /// Starts a backoff period. The periods grow, but reset if the previous one ended long ago.
   void begin(MonoTime now) {
     if (now > end_ + 2 * most_) pauses_.reset();
     end_ = now + pauses_.next();
@@ -124,8 +124,8 @@ class RabbitTransport final : public Transport {
     return true;
   }
 
-  // Reconnects if messages are in flight, because an abandoned message could still close the
-  // channel, and a later message would be blamed.
+  // Discards the messages in flight, and reconnects if there were any. Otherwise the broker could
+  // still close the channel over a discarded message, and a later message would get the error.
   void restart(Now now) override {
     if (channel_.has_messages()) {
       hang_up();
@@ -243,8 +243,9 @@ class RabbitTransport final : public Transport {
   }
 
   /// Logs in again after a permission error, which may only mean that the login's token has
-  /// expired. With unchanged credentials, a culprit among several messages is isolated first, or it
-  /// would close the next channel too and duplicate the others again.
+  /// expired. If the credentials are unchanged and several messages are in flight, the login is put
+  /// off until the forbidden message has been identified. Otherwise that message would close the
+  /// new channel too, and the other messages would be duplicated again.
   void retry_login(std::uint16_t closed_channel, MonoTime now) {
     if (channel_.is_retiring()) return;
     const Result<RabbitAccess> access = rabbit_access(pipeline_, resolve_);
@@ -280,8 +281,9 @@ class RabbitTransport final : public Transport {
     logged_.clear();
   }
 
-  /// Returns the deadline for the login or the oldest confirm. Confirms have none during a resource
-  /// alarm, because a new connection would be blocked too, and would duplicate messages.
+  /// Returns when the login or the oldest unconfirmed message times out. Messages do not time out
+  /// during a memory or disk alarm: a new connection would be blocked too, and would duplicate
+  /// them.
   std::optional<MonoTime> answer_due_at() const {
     if (!link_->ready_at) return attempt_ends_at_;
     const std::optional<MonoTime> since = channel_.waits_since();
@@ -308,7 +310,8 @@ class RabbitTransport final : public Transport {
     const bool was_ready = link_ && link_->ready_at;
     const bool was_sound = was_ready && now - *link_->ready_at >= kSoundAfter;
     const Error error = at_rabbit_address(address_, std::move(cause));
-    if (link_) static_cast<void>(write());  // Flush the reply to the broker's close.
+    // If the broker sent connection.close, try to send the queued close-ok before disconnecting.
+    if (link_) static_cast<void>(write());
     drop_link(error);
     trouble_ = describe(error);
     if (logged_.size() >= kLoggedErrorsMax) logged_.clear();
@@ -322,8 +325,8 @@ class RabbitTransport final : public Transport {
     const bool round_over = !was_ready && ++failures_ >= hosts_;
     dial_at_ = round_over || (was_ready && !was_sound) ? now + pauses_.next() : now;
     if (!round_over) return;
-    // Back off only if all hosts refused the login, since a host that is down may return at any
-    // moment.
+    // Use the longer login backoff only if every host refused the login. A host that was merely
+    // down may come back at any moment.
     if (refusals_ >= hosts_) login_pause_.begin(now);
     failures_ = refusals_ = 0;
     verdict_ = std::exchange(refusal_, std::nullopt);
@@ -365,8 +368,10 @@ class RabbitTransport final : public Transport {
   MonoTime dial_at_;
   MonoTime attempt_ends_at_;
   Backoff pauses_{kRoundPauseFirst, kRoundPauseMax, std::random_device()()};
-  std::size_t failures_ = 0;      ///< The failed connection attempts in this pass over the hosts.
-  std::size_t refusals_ = 0;      ///< The configuration errors in this pass over the hosts.
+  /// Counts the failed connection attempts in the current pass through the host list.
+  std::size_t failures_ = 0;
+  /// Counts the configuration errors in the current pass through the host list.
+  std::size_t refusals_ = 0;
   std::optional<Error> refusal_;  ///< The latest configuration error, such as a refused login.
   std::optional<Error> verdict_;  ///< The error that drive() returns next.
   std::string trouble_ = "not yet connected to RabbitMQ";

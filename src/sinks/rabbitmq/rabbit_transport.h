@@ -1,9 +1,9 @@
 // The Transport to RabbitMQ, with one connection at a time to the first host that answers.
 //
-// It connects on a detached thread and never blocks the loop. drive() fails with `configuration`
-// when no host was reached and one of them refused the settings. A permission error counts only if
-// it occurs after a recent login with the current credentials. Thread: loop. Limit: 1 MiB of
-// unwritten messages, plus one message.
+// It runs on the event loop and never blocks it, because it connects on a detached thread. drive()
+// returns a `configuration` error if all hosts failed and at least one failure was due to the
+// settings. A permission error may mean an expired token, so it is reported only after a recent
+// login with the current credentials. At most 1 MiB plus one message waits to be written.
 #pragma once
 
 #include <functional>
@@ -22,7 +22,8 @@ Result<std::unique_ptr<Transport>> make_rabbitmq_transport(
     EventLoop& loop, const PipelineConfig& pipeline, RabbitSecrets resolve,
     std::function<void(LogLevel, std::string_view)> log);
 
-/// Validates the settings without connecting. The caller reports secrets that cannot be resolved.
+/// Validates the settings without connecting. Unresolvable secrets are left to the caller to
+/// report.
 Result<> check_rabbitmq_settings(const PipelineConfig& pipeline, const RabbitSecrets& resolve);
 
 }  // namespace outrider

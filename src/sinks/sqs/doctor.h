@@ -1,7 +1,7 @@
 // The checks of `outrider doctor` for SQS.
 //
 // read_sqs() blocks while it queries the broker, and stores any errors in its result. The checks
-// are pure.
+// themselves do no I/O.
 #pragma once
 
 #include <span>

@@ -47,7 +47,8 @@ constexpr CodeMeaning kCodeMeanings[] = {
     {"invalidmessagecontents", FaultKind::bad_message},
 };
 
-/// Strips the namespace from "com.amazonaws.sqs#QueueDoesNotExist". Empty if the code is invalid.
+/// Strips the namespace from an error type such as "com.amazonaws.sqs#QueueDoesNotExist". Returns
+/// an empty string if the rest does not look like an error code.
 std::string plain_code(const std::string& type) {
   constexpr std::size_t kCodeMax = 80;
   std::string code = type.substr(type.rfind('#') + 1);
@@ -59,7 +60,7 @@ FaultKind meaning_of(const std::string& code, const JsonDom& error, FaultKind ot
   for (const auto& [part, kind] : kCodeMeanings) {
     if (lower.find(part) != lower.npos) return kind;
   }
-  // Exceeding a queue's own size limit has no distinct error code.
+  // SQS has no distinct error code for a message above the queue's size limit, so match the text.
   const std::string text = error[error.has("message") ? "message" : "Message"].text();
   const bool too_large = text.find("must be shorter than") != text.npos || text == "MessageTooLong";
   return too_large ? FaultKind::too_large : otherwise;

@@ -1,8 +1,8 @@
 // Interprets an SQS response, for the whole request and for each entry of a batch.
 //
-// Any bytes are valid input. An entry counts as stored only if the response lists it exactly once,
-// as successful. Only error codes are kept, because SQS's error texts may quote a session token or
-// part of the message. Pure.
+// Malformed responses are handled safely. An entry counts as stored only if the response lists it
+// exactly once, as successful. Only error codes are kept, because SQS's error texts may quote a
+// session token or part of the message. These functions do no I/O.
 #pragma once
 
 #include <cstddef>
@@ -31,7 +31,7 @@ struct SqsFault {
     throttled,
     expired,  ///< The credentials have expired.
     login,
-    not_subscribed,  ///< The account may not use SQS, or not in this region.
+    not_subscribed,  ///< SQS is not enabled for the AWS account or for this region.
     untrusted,
     not_sqs,
     missing_queue,
@@ -42,7 +42,7 @@ struct SqsFault {
     too_large,
   };
 
-  /// Whether the error affects the whole sink rather than one queue or message.
+  /// Returns true if the error affects the whole sink rather than one queue or message.
   bool concerns_all() const {
     return kind == Kind::unavailable || kind == Kind::throttled || refuses_login() ||
            kind == Kind::untrusted || kind == Kind::not_sqs;
@@ -50,8 +50,9 @@ struct SqsFault {
   bool refuses_login() const {
     return kind == Kind::expired || kind == Kind::login || kind == Kind::not_subscribed;
   }
-  /// These classify the response to an empty test batch: the queue is missing or forbidden, or SQS
-  /// objects only to the lack of entries. If neither holds, the test is inconclusive.
+  /// Queues are probed with an empty batch. bars_queue() is true if the queue is missing or access
+  /// is denied; only_misses_entries() is true if SQS rejected the batch only for being empty. If
+  /// both are false, the probe is inconclusive.
   bool bars_queue() const { return kind == Kind::missing_queue || kind == Kind::forbidden; }
   bool only_misses_entries() const;
 
@@ -63,7 +64,8 @@ struct SqsFault {
 std::optional<SqsFault> sqs_request_fault(const SqsReply& reply);
 
 struct SqsBatchAnswer {
-  std::optional<SqsFault> fault;  ///< An error of the whole request, which every entry repeats.
+  /// Set if the whole request failed. Each element of `entries` then holds the same error.
+  std::optional<SqsFault> fault;
   /// The error of each batch entry, or nullopt if SQS stored the entry.
   std::vector<std::optional<SqsFault>> entries;
 };

@@ -24,7 +24,7 @@ void set_connection(CURL* curl, const SqsTarget& target, const CaCertificates& a
   // connection.
   set_curl_authorities(
       curl, authorities.file.empty() ? authorities : CaCertificates{authorities.file, {}});
-  // A request that ends during its DNS look-up does not wait for the resolver's thread.
+  // Keep libcurl from blocking on its resolver thread if the request ends during a DNS look-up.
   curl_easy_setopt(curl, CURLOPT_QUICK_EXIT, 1L);
   curl_easy_setopt(curl, CURLOPT_TCP_KEEPALIVE, 1L);
   curl_easy_setopt(curl, CURLOPT_CONNECTTIMEOUT_MS, kConnectTimeoutMs);

@@ -1,7 +1,7 @@
 // SqsCall is one signed request to SQS, wrapping a libcurl easy handle.
 //
-// It follows no redirect. Only HTTPS goes through a proxy (https_proxy, no_proxy). Thread: that of
-// its owner. Limit: kSqsReplyBytesMax.
+// It follows no redirect. Only HTTPS goes through a proxy (https_proxy, no_proxy). It runs on its
+// owner's thread. A response larger than kSqsReplyBytesMax fails the request.
 #pragma once
 
 #include <chrono>
@@ -22,7 +22,7 @@ namespace outrider {
 
 inline constexpr std::size_t kSqsReplyBytesMax = std::size_t{256} << 10U;
 
-/// Initialises libcurl and finds the CA certificates: AWS_CA_BUNDLE, or else the host's.
+/// Initialises libcurl. Returns the CA certificates from AWS_CA_BUNDLE, or else the system's.
 Result<CaCertificates> prepare_sqs_calls();
 
 /// Returns the AWS credentials, or nullopt while they are being fetched. Fails if they contain

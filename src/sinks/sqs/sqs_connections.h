@@ -1,7 +1,8 @@
 // SqsConnections runs concurrent calls on persistent connections, with libcurl's multi interface.
 //
-// Owns the calls in flight and the watches of their sockets. Each call ends with one reply, at the
-// latest by its timeout, unless it is dropped. Thread: loop; nothing blocks.
+// It owns the requests in flight and registers their sockets with the event loop. Unless it is
+// cancelled, each request yields exactly one result, at the latest when it times out. The class
+// runs on the event loop's thread and never blocks.
 #pragma once
 
 #include <cstddef>
@@ -27,14 +28,14 @@ class SqsConnections {
   SqsConnections(const SqsConnections&) = delete;
   SqsConnections& operator=(const SqsConnections&) = delete;
 
-  /// Queues a request. It starts in the next drive(), which deadline() makes due.
+  /// Queues a request to start in the next drive(). deadline() then asks for that call at once.
   void start(std::uint64_t number, std::unique_ptr<SqsCall> call);
 
   /// Advances the transfers. Returns the finished calls' replies, with the numbers given to
   /// start().
   Replies drive();
 
-  /// Closes the connections of the calls in flight, and keeps the idle ones.
+  /// Cancels all requests in flight and closes their connections. Idle connections stay open.
   void drop_all();
 
   std::optional<MonoTime> deadline() const { return timer_; }

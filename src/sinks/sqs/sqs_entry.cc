@@ -93,7 +93,8 @@ void add_headers(const std::vector<RecordHeader>& headers, AttributeWriter& attr
   std::vector<const RecordHeader*> plain;
   for (auto header = headers.begin(); header != headers.end(); ++header) {
     if (plain.size() == attributes.room()) break;
-    // Only the first header of a name may become an attribute, to preserve the order of values.
+    // If a header name repeats, only its first occurrence may get its own attribute. The others go
+    // into the JSON attribute, so that consumers can restore the order of the values.
     if (!header->value.value_or("").empty() && is_attribute_name(header->name) &&
         std::ranges::find(headers.begin(), header, header->name, &RecordHeader::name) == header) {
       plain.push_back(&*header);

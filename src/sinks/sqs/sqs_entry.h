@@ -1,7 +1,7 @@
 // Converts a record to a SendMessageBatch entry, by the rules in docs/sinks/sqs.md.
 //
 // Content that SQS cannot carry is encoded reversibly; nothing is truncated. A record can be
-// rejected only for its size. Pure.
+// rejected only for its size. These functions do no I/O.
 #pragma once
 
 #include <cstddef>
@@ -25,7 +25,8 @@ struct SqsEntry {
 /// Encodes a record as a batch entry, with `identity` as its deduplication id.
 SqsEntry make_sqs_entry(const Record& record, std::string_view identity, const SqsTarget& target);
 
-/// Whether the entry's size is at most kSqsMessageBytesMax. Cheap for a small record.
+/// Returns true if the encoded record fits SQS's message size limit. Small records pass without
+/// being encoded.
 bool fits_sqs(const Record& record, const SqsTarget& target);
 
 }  // namespace outrider

@@ -1,7 +1,7 @@
 // SqsPace limits the requests in flight after throttling and failures.
 //
-// A failure halves the window and starts a pause; each success widens it by one. Requests that were
-// in flight together count as one failure. Pure.
+// A failure halves the number of concurrent requests allowed and starts a backoff; each success
+// raises the number by one. Failures of concurrent requests count as one. The class does no I/O.
 #pragma once
 
 #include <algorithm>
@@ -22,21 +22,21 @@ class SqsPace {
         window_(requests_max),
         backoff_(std::chrono::milliseconds(25), std::chrono::seconds(2), seed) {}
 
-  /// The number of requests allowed in flight, which is zero during a pause.
+  /// Returns how many requests may be in flight, which is zero during a backoff.
   std::size_t window() const { return pause_end_ ? 0 : window_; }
   std::optional<MonoTime> pause_end() const { return pause_end_; }
   /// The number of failures since the last success.
   std::uint32_t setbacks() const { return backoff_.failures(); }
-  /// Returns a generation number, by which concurrent failures are counted once. Save it when a
-  /// request starts, and pass it to set_back() or succeed().
+  /// Returns the current generation, which each counted failure increments. Save it when a request
+  /// starts and pass it to set_back() or succeed(), so that concurrent failures count only once.
   std::uint64_t round() const { return round_; }
 
   void advance(MonoTime now) {
     if (pause_end_ && now >= *pause_end_) pause_end_.reset();
   }
 
-  /// The backoff multiplier after a refused login, which seldom recovers and refetches the
-  /// credentials on each attempt.
+  /// The backoff is this many times longer after an authentication failure, because a retry seldom
+  /// succeeds and each retry fetches the credentials again.
   static constexpr int kRefusedLoginFactor = 8;
 
   void set_back(std::uint64_t round, MonoTime now, bool refused_login = false) {

@@ -33,7 +33,8 @@ struct SqsProbe {
     return SqsCall(target, authorities, credentials, action, std::move(body)).perform();
   }
 
-  /// Probes one queue. Errors of the queue go into the result; any other error fails the call.
+  /// Probes one queue. A missing or forbidden queue is reported in the returned facts; any other
+  /// error fails the call.
   Result<SqsQueueFacts> look_at(const std::string& url) const {
     SqsQueueFacts facts{std::string(sqs_queue_name(url))};
     const auto fault = sqs_request_fault(call("SendMessageBatch", sqs_batch_body(url)));

@@ -1,7 +1,7 @@
 // SqsTarget is the validated `sqs` configuration: the endpoint, the region and each topic's queue.
 //
-// No I/O; the region may come from the environment. Errors are `configuration`, and quote no URL,
-// since a wrong one may hold a password.
+// It does no I/O, but may read the region from the environment. Invalid settings give
+// `configuration` errors that never quote a URL, since a malformed URL may contain a password.
 #pragma once
 
 #include <cstddef>
@@ -21,7 +21,8 @@ struct SqsTarget {
 
   /// Returns the URL of the topic's queue, or nullopt if the queue's name would be too long.
   std::optional<std::string> queue_url(std::string_view topic) const;
-  /// The queue used to probe the login. With one queue per topic, it need not exist.
+  /// Returns the queue URL with which the credentials are tested. If each topic has its own queue,
+  /// this is a dummy queue that need not exist.
   std::string login_queue_url() const { return queue_url("t").value_or(""); }
 
   SqsConfig config;
@@ -31,7 +32,8 @@ struct SqsTarget {
   bool fifo = false;
 };
 
-/// Returns the poison error for a topic whose queue name would exceed SQS's length limit.
+/// Returns the `poison` (unsendable record) error for a topic whose queue name would exceed SQS's
+/// length limit.
 Error sqs_name_too_long(std::string_view topic);
 
 /// Returns the queue's name, which is the last segment of its URL.

@@ -40,8 +40,9 @@ struct SqsBatch {
   /// The id that send() was given for each message, indexed by batch entry id.
   std::vector<std::uint64_t> tickets = {};
   std::string entries = {};
-  std::size_t size = 0;  ///< The size that counts against SQS's limit.
-  std::size_t held = 0;  ///< The size of the encoded entries.
+  /// The total size of the batch's messages, as SQS counts it against its limit.
+  std::size_t size = 0;
+  std::size_t held = 0;  ///< The bytes of memory that the JSON-encoded entries take.
   std::uint64_t round = 0;
   MonoTime sent_at{};
 

@@ -1,8 +1,9 @@
 // The Transport to Amazon SQS, which runs concurrent SendMessageBatch requests.
 //
-// An empty batch first probes the login and each queue, which needs only the permission to send.
-// Construction and destruction neither connect nor block. Thread: loop. Limits: the constants
-// below, and sqs.requests_max.
+// Before sending messages, it tests the credentials and each queue with an empty batch, which needs
+// only the sqs:SendMessage permission. It runs on the event loop's thread; construction and
+// destruction neither connect nor block. The constants below and sqs.requests_max limit the
+// requests.
 #pragma once
 
 #include <cstddef>
@@ -15,7 +16,8 @@
 namespace outrider {
 
 inline constexpr std::size_t kSqsBatchEntriesMax = 10;
-/// The size limit of a multi-entry batch. SQS allows 1 MiB, but some compatible servers only this.
+/// The size limit of a multi-entry batch. SQS allows 1 MiB, but some compatible servers accept only
+/// 256 KiB.
 inline constexpr std::size_t kSqsBatchBytesMax = std::size_t{256} << 10U;
 /// The transport takes no more messages while its requests hold this many bytes.
 inline constexpr std::size_t kSqsHeldBytesMax = std::size_t{4} << 20U;
