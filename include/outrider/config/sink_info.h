@@ -34,7 +34,7 @@ struct SinkWords {
   const char* checkpoints = "the checkpoint table";
   /// The broker's term for its destinations, such as "topics" or "queues".
   const char* destinations = "queues";
-  const char* size_setting = nullptr;   ///< The topic setting that limits a record's size, if any.
+  const char* size_setting = nullptr;  ///< The topic setting that limits a record's size, if any.
   /// The numbers of the `outrider doctor` checks that examine this sink's topics, if any.
   const char* topic_checks = nullptr;
 };

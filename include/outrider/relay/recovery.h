@@ -111,7 +111,7 @@ class Recovery {
   State state_ = State::none;
   /// True if the slot was already found missing once, so that the next miss is fatal.
   bool slot_missed_before_ = false;
-  bool stale_ = true;                ///< True if the next stream must reload the checkpoint.
+  bool stale_ = true;  ///< True if the next stream must reload the checkpoint.
   /// True if the checkpoint has been loaded but not applied yet.
   bool fresh_ = false;
   StreamStart start_;

@@ -30,13 +30,13 @@ enum class TraceKind : char {
   /// The new data file of a table that has no TOAST table. For such a table, the catalog does not
   /// show whether a rewrite or a TRUNCATE replaced the file.
   file = 'f',
-  schema = 's',      ///< The transaction that last altered a schema (wal2json).
+  schema = 's',  ///< The transaction that last altered a schema (wal2json).
   /// A transaction that added an already existing child table to the publication (pgoutput only).
   late_child = 'c',
-  attached = 'a',    ///< A recent transaction that made an existing table a partition or child.
-  loaded = 'l',      ///< A newly seen transaction that made a non-empty table a partition or child.
-  trigger = 'g',     ///< The transaction that last altered the event trigger.
-  rule = 'n',        ///< A digest of the names and patterns of the outbox tables.
+  attached = 'a',  ///< A recent transaction that made an existing table a partition or child.
+  loaded = 'l',    ///< A newly seen transaction that made a non-empty table a partition or child.
+  trigger = 'g',   ///< The transaction that last altered the event trigger.
+  rule = 'n',      ///< A digest of the names and patterns of the outbox tables.
 };
 
 using Traces = std::set<std::string>;
