@@ -33,8 +33,8 @@ Result<std::vector<RelayView>> ask_about_event(const std::string& socket,
                                                const std::string& pipeline, const std::string& id,
                                                MonoTime deadline);
 
-/// Fills in `answer` to say that the event is a dead letter. Only dead letters in a table have a
-/// number; those in a topic have none.
+/// Fills in `answer` to say that the event is a dead letter. A dead letter stored in a table has a
+/// serial number; one stored in the Kafka topic `letter_topic` has none.
 void set_dead_letter(EventAnswer& answer, const std::string& reason, const std::string& error,
                      const std::string& letter_topic);
 

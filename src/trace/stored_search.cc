@@ -20,7 +20,7 @@ using verify::Reason;
 using verify::RelayProgress;
 using verify::Status;
 
-/// How long to wait for a healthy relay to confirm the newest commit.
+/// How long to wait for a healthy relay to advance its slot past the latest commit.
 constexpr std::int64_t kCatchUpSeconds = 3;
 constexpr std::size_t kCopiesShownMax = 100;
 
@@ -95,7 +95,8 @@ class StoredSearch {
     }
     verify::RelayState state(config_, options_, scanned_, database_, nullptr, activity_);
     if (!rows_.empty()) {
-      // Use the id as stored, since the user may have typed a UUID in capitals.
+      // Continue with the event id as the table spells it: the user may have typed an upper-case
+      // UUID.
       options_.event_id = rows_.front().answer.id;
       OUTRIDER_TRY(progress_, state.await_progress());
     }
@@ -120,9 +121,9 @@ class StoredSearch {
     return verify::judge(row.facts, {}, {.progress = progress_}).status == Status::not_yet_relayed;
   }
 
-  /// Returns true if the relay has certainly not read this row. The slot's position cannot prove
-  /// that alone, so the row must also be newer than the start of the relay's in-memory event
-  /// history, which would list the row if it had been read.
+  /// Returns true if the relay has certainly not read this row. The slot shows only that the row
+  /// may be unread. The proof is that the relay's in-memory event history goes back to before the
+  /// row was written, yet does not list it.
   bool is_unread(const FoundRow& row) const {
     return may_be_unread(row) && relay_ != nullptr && row.facts.time_ms != verify::kUnknownTime &&
            rfc3339_text(row.facts.time_ms).value_or("") > relay_->complete_since;

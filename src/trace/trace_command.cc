@@ -138,7 +138,8 @@ class Trace {
     if (request_.path) {
       words.insert(words.end(), {request_.translate ? "--debezium" : "-c", *request_.path});
     }
-    // Suggest --socket rather than repeat the user's --set flags, whose values may be secrets.
+    // In the suggested command, name the relay by --socket instead of repeating the user's --set
+    // flags, whose values may be secrets.
     if (socket_ && (!control_.socket.empty() || !request_.sets.empty())) {
       words.insert(words.end(), {"--socket", *socket_});
     }

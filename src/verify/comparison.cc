@@ -14,8 +14,8 @@ enum class Side : std::uint8_t { evidence, row };
 /// paired up to report how a record differs from its row.
 constexpr std::size_t kUnpairedMax = 1'000;
 
-// Serialises a row for sorting. Older rows sort first, so if two equal rows have only one record,
-// the newer row counts as unsent.
+// Serialises an outbox row for sorting. Older rows sort first, so if Kafka has only one record for
+// two identical rows, the newer row counts as unsent.
 Packer& pack_row(Packer& packer, const Row& row) {
   packer.value(Side::row).ordered(row.facts.write_order).value(row.facts);
   return packer.text(row.event_id).text(row.identity);
@@ -60,8 +60,8 @@ class Comparison::IdGroup {
   Result<> close() {
     close_content();
     for (const auto& [print, row] : unmatched_) OUTRIDER_TRY(pair_up(print, row));
-    // A leftover record with this event id is a duplicate only if it has the matched row's key.
-    // With another key, it probably comes from another table.
+    // An extra Kafka record with an already matched event id is a duplicate only if its key matches
+    // too. With another key, it probably comes from another outbox table that uses the same ids.
     for (const Records& records : strays_) {
       if (matched_print_ && records.print.key == matched_print_->key) count_surplus(records);
     }
@@ -172,7 +172,8 @@ Result<> Comparison::join_records() {
 Result<> Comparison::finish(const Visitor& visit) {
   OUTRIDER_TRY(join_records());
   Row row;
-  std::uint64_t letters = 0;  // Counts the unmatched dead letters with the table and id in `row`.
+  // The number of dead letters for the current table and event id not yet matched to a row.
+  std::uint64_t letters = 0;
   return rest_.drain([&](std::string_view bytes) -> Result<> {
     OUTRIDER_TRY(progress_(0));
     Unpacker entry(bytes);

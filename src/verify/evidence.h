@@ -13,8 +13,8 @@ namespace outrider::verify {
 /// never counts as recent.
 inline constexpr std::int64_t kUnknownTime = std::numeric_limits<std::int64_t>::min();
 inline constexpr std::uint32_t kNoTopic = std::numeric_limits<std::uint32_t>::max();
-/// In polling mode, RowFacts::write_order holds no xid. It holds this value if the relay has not
-/// processed the row yet, and 0 otherwise.
+/// In polling mode, RowFacts::write_order is a flag instead of an xid: this value for a row that
+/// the relay has not processed yet, and 0 for a processed row.
 inline constexpr std::uint32_t kUnprocessed = 1;
 
 /// Adjusts `xid` for wraparound, so that later transactions get larger numbers. This holds for xids
@@ -33,8 +33,8 @@ struct RowFacts {
   std::uint32_t write_order = 0;
   /// A number that, modulo the partition count, gives the row's Kafka partition; -1 if unknown.
   std::int32_t partition_hash = -1;
-  /// True if, according to the checkpoint, the row's event is certain to have been published once
-  /// the replication slot has advanced past its commit.
+  /// True if the relay's checkpoint shows that the row cannot have been skipped, so that its event
+  /// has been published once the replication slot has advanced past its commit.
   bool covered = false;
 };
 

@@ -29,8 +29,8 @@ std::uint64_t hash_of(std::optional<std::string_view> bytes) {
 
 std::uint64_t combine(std::uint64_t seed, std::uint64_t next) { return (seed * kFnvPrime) ^ next; }
 
-/// Returns the FNV-1 hash of `bytes`. Event ids get this second, independent hash because a single
-/// 64-bit hash would collide among billions of ids.
+/// Returns the FNV-1 hash of `bytes`. Event ids are hashed with two independent functions, this
+/// being the second, because a single 64-bit hash would collide among billions of ids.
 std::uint64_t fnv_of(std::string_view bytes) {
   std::uint64_t hash = kFnvBasis;
   for (const char byte : bytes) hash = combine(hash, static_cast<unsigned char>(byte));

@@ -6,8 +6,8 @@
 
 namespace outrider::verify {
 
-// Returns an empty map if the server rejects a query. The result only adds detail to the report,
-// and does not decide whether a row is missing.
+// Returns an empty map instead of an error if PostgreSQL rejects a query. Knowing which rows were
+// published only adds detail to verify's report, and does not decide whether a row is missing.
 Result<KnownRows> find_known_rows(const PipelineConfig& config, const Coverage& coverage,
                                   Database& database) {
   KnownRows known;

@@ -22,9 +22,8 @@ constexpr std::size_t kKeysAtOnce = 500;
 /// Each row key in the external sort ends in a tag byte. This tag means that the row was already
 /// read, and sorts before the tags of rows that must still be fetched.
 constexpr char kSeenMark = '0';
-/// Tags the key of a row that was newly written or about to be updated when the rows were counted.
-/// The scan by heap page skips such rows, so this row must be fetched even if another row with the
-/// same key was already read.
+/// Tags the key of a row that the heap scan skips because it is new or about to be updated. Keys
+/// need not be unique, so the row must be fetched even if a row with that key was already read.
 constexpr char kUnsettledMark = '1';
 constexpr char kChangedMark = '2';
 
@@ -88,8 +87,8 @@ class PartScan {
         members_(std::move(members)),
         by_place_(request.table),
         keys_(request.spill_directory, [&activity] { return activity.advance(0); }) {
-    // Page by (ctid, tableoid), but select tableoid first: identity_of() expects it directly after
-    // the table's columns.
+    // Page through the table in (ctid, tableoid) order, but put tableoid before ctid in the select
+    // list: identity_of() expects it directly after the table's columns.
     by_place_.key = {by_place_.columns.size() + 1, by_place_.columns.size()};
     by_place_.columns.push_back({"tableoid"});
     by_place_.columns.push_back({"ctid"});
@@ -142,9 +141,10 @@ class PartScan {
                        wanted_);
   }
 
-  /// Counts the rows in each range of heap pages. Rows that are newly written or await the polling
-  /// relay's update are queued to be fetched by key instead. If there are too many, no relay is
-  /// processing the table, so the query is repeated and queues only the newly written rows.
+  /// Counts the rows in each range of heap pages. New rows, and rows that a polling relay has yet
+  /// to mark as processed (which changes their ctid), are queued to be fetched by key instead.
+  /// Reaching kListedKeysMax suggests that no relay is running, so the query is rerun to queue only
+  /// new rows.
   Result<> survey() {
     QueryResult rows;
     if (!request_.about_to_change.empty()) {
@@ -274,7 +274,8 @@ class PartScan {
 
   Result<> read_wanted() {
     std::string previous;
-    bool seen = false;  // True if the previous entry was for a row already read.
+    // True if the previous key in sort order belongs to a row already read.
+    bool seen = false;
     Batch unseen{"true"};
     Batch twins{unsettled_};
     const auto collect = [&](std::string_view entry) -> Result<> {
@@ -310,7 +311,8 @@ class PartScan {
                         fmt::format("({}) IN ({})", join(key_names_, ", "), join(keys, ", "))};
     for (std::size_t rows = 0; table.shared_keys || rows < keys.size();) {
       OUTRIDER_TRY(const QueryResult* found, fetcher_.fetch(table, range));
-      if (found->rows.empty()) break;  // The rows of the remaining keys were deleted.
+      // No result means that the rows still to be fetched have been deleted.
+      if (found->rows.empty()) break;
       rows += found->rows.size();
       range.after = cursor_of(table, *found, found->rows.size() - 1);
     }
@@ -336,7 +338,7 @@ class PartScan {
   std::vector<Counted> ranges_;
   ExternalSort keys_;  ///< The keys of the rows already seen or still to fetch.
   bool any_wanted_ = false;
-  /// False if rows may have been missed, so that a second scan must look for changed rows.
+  /// False if the heap scan may have missed rows; a second scan then looks for changed rows.
   bool complete_ = true;
 };
 

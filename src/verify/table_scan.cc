@@ -190,7 +190,7 @@ class TableScan {
     }
     const auto bound = [&](const char* comparison, const std::string& time) {
       if (time.empty()) return;
-      // Include rows without a time, since they may belong to any range.
+      // Include rows whose time column is NULL, since they may lie between --since and --until.
       plan.conditions.push_back(quote_always(name) + comparison + quote_literal(time) + " OR " +
                                 quote_always(name) + " IS NULL");
     };
@@ -273,8 +273,8 @@ class TableScan {
     } else if (record.key && default_partitioner_) {
       facts.partition_hash = static_cast<std::int32_t>(murmur2(*record.key) & 0x7FFFFFFFU);
     }
-    // The record was built with a commit time of 0, so a nonzero timestamp comes from a column of
-    // the row, and the record in Kafka has the same timestamp.
+    // Lower the row's time to its Kafka record's timestamp, if that is known. It is known only if
+    // it comes from a column; otherwise it is the commit time, for which this scan substitutes 0.
     if (record.timestamp_ms != 0 &&
         (facts.time_ms == kUnknownTime || record.timestamp_ms < facts.time_ms)) {
       facts.time_ms = record.timestamp_ms;

@@ -186,9 +186,9 @@ class TopicScan {
     return moved;
   }
 
-  /// Returns the consumer's position in the event's partition. The position advances over
-  /// transaction markers, which tells them apart from compacted offsets. Call this before taking
-  /// the event's record, which moves the position again.
+  /// Returns the consumer's position in the partition of a fetch event. The position advances over
+  /// transaction markers but not over compacted offsets, so it shows which of them caused an offset
+  /// gap. Call this before taking the event's record, which moves the position again.
   std::int64_t position_before(rd_kafka_event_t* event) {
     const PartitionHandle at(finds_markers_ ? rd_kafka_event_topic_partition(event) : nullptr);
     if (!at) return RD_KAFKA_OFFSET_INVALID;
@@ -314,8 +314,8 @@ Result<> rule_out_transactions(std::vector<TopicState>& topics, const ProducerSe
                  TopicScan(options, *client, activity, ignore, true).run({topic.name}));
     const std::vector<PartitionState>& whole = again.front().partitions;
     for (std::size_t i = 0; i < std::min(topic.partitions.size(), whole.size()); ++i) {
-      // Take the partition's whole state from the second read, not only has_gaps: the gaps may have
-      // vanished because retention deleted that part of the log between the reads.
+      // Replace the partition's whole state with the result of rereading it, not only has_gaps:
+      // offset gaps may have vanished because retention has since deleted that part of the log.
       if (is_unclear(topic.partitions[i])) topic.partitions[i] = whole[i];
     }
   }

@@ -91,8 +91,8 @@ Verdict judge(const RowFacts& row, Mismatch::Kind mismatch, const Circumstances&
   if (const Reason doubt = doubt_about(row, *known.topic, known.now_ms); doubt != Reason::none) {
     return {Status::undecidable, doubt};
   }
-  // Report a key mismatch only if nothing above explains the absent record, because a record with
-  // the same id but another key may come from another table.
+  // Report a wrong key only if nothing else, such as retention, explains why the row's record is
+  // absent: a record with the same id but another key may come from another table.
   if (mismatch == Kind::key) return {Status::differing, Reason::key};
   if (progress.state == State::no_slot) return {Status::undecidable, Reason::no_slot};
   if (known.topic->partitions.empty()) return {Status::missing, Reason::no_topic};

@@ -37,7 +37,8 @@ class KeyedPipelineSink final : public PipelineSink {
 void KeyedDriver::check(const PipelineConfig& config, PipelineCheck& found) const {
   const SinkSection section = sink_section_of(config);
   for (const SecretText& secret : section.secrets) found.resolved(secret, resolve_secret(secret));
-  // Skip the check if a required option is missing: the configuration loader reports that.
+  // Validate the sink's settings only if no required option is missing, since the configuration
+  // loader already reports missing options.
   if (section.complete) found.add(check_settings(config));
 }
 

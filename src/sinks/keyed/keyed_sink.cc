@@ -7,11 +7,11 @@ namespace outrider {
 namespace {
 
 constexpr std::size_t kTopicHandlesMax = 4'096;
-/// The cap on distinct error codes: they may be free text, and each one creates a metric series.
+/// The most distinct broker error codes that are counted. A code may be free text, and each one
+/// creates a metric series.
 constexpr std::size_t kErrorCodesMax = 64;
-/// A key's queue is limited by the estimated time to send its messages. This is the minimum of that
-/// limit, so that a very short shutdown timeout does not reduce the parallelism of ordinary
-/// traffic.
+/// Each key may queue as many messages as can be sent in a quarter of the shutdown timeout, or in
+/// this time if it is longer. The floor keeps a very short timeout from throttling normal traffic.
 constexpr std::chrono::milliseconds kLaneTimeMin{2'000};
 constexpr std::chrono::milliseconds kRoundTripAssumed{50};
 constexpr int kRoundTripSmoothing = 16;
@@ -93,7 +93,7 @@ Result<> KeyedSink::drive(Now now) {
   } else if (driven) {
     send_ready(now);
   }
-  // If both fail, return the checkpoint store's error rather than the transport's, because the
+  // If the checkpoint store and the transport both fail, return the store's error, because the
   // store reports each error only once.
   if (store_) {
     OUTRIDER_TRY(store_->drive(now));
@@ -201,7 +201,7 @@ std::string KeyedSink::trouble() const {
 
 std::string KeyedSink::stall_reason() const {
   if (std::string own = transport_->stall_reason(); !own.empty()) return own;
-  // During an outage, omit the retry reason, which may be outdated.
+  // While the broker is unavailable, omit why messages were last retried: it may no longer apply.
   return transport_->trouble().empty() ? run_.retries.reason() : std::string();
 }
 

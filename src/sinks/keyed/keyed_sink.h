@@ -63,7 +63,8 @@ class KeyedSink final : public EventSink {
   std::size_t waiting() const { return run_.lanes.size() - in_flight(); }
 
  private:
-  /// All queued and in-flight messages and their pending reports, which restart() discards.
+  /// The state that restart() discards: queued and in-flight messages, and the delivery reports
+  /// that the relay has not yet collected.
   struct Run {
     explicit Run(Lanes kind) : lanes(kind) {}
 

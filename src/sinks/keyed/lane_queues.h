@@ -40,7 +40,7 @@ class LaneQueues {
 
   /// Returns how many messages would have to be delivered before this record could be sent.
   std::size_t length_before(const Record& record);
-  /// The number of messages that were added and not yet finished.
+  /// Returns the number of messages that are queued, in flight or awaiting a retry.
   std::size_t size() const { return size_; }
 
  private:

@@ -7,7 +7,8 @@
 namespace outrider {
 namespace {
 
-/// A replay may split the value differently, so the deduplication id includes the part's size.
+/// The hash input for the deduplication id of one part of a split record. It includes the part's
+/// size, so that a part cut differently in a replay is not dropped as a duplicate.
 class PartOrigin final : public RecordOrigin {
  public:
   PartOrigin(std::string_view whole, std::size_t offset, std::size_t size)

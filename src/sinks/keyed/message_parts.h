@@ -26,7 +26,8 @@ class MessageParts {
 
   explicit MessageParts(MessagePtr whole);
 
-  /// Returns the part to send now. `identities` is null unless the broker deduplicates.
+  /// Returns the current part of the record as a message. `identities` makes the part's
+  /// deduplication id, and is null if the broker does not deduplicate.
   MessagePtr current(IdentityMaker* identities) const;
   /// Halves the part size after a rejection. Returns false if it is already at the minimum.
   bool halve();

@@ -26,8 +26,8 @@ class RetrySchedule {
   static constexpr std::chrono::milliseconds kPauseMax{1'000};
   static constexpr std::size_t kProbes = 4;
   static constexpr std::size_t kRetriesPerDelivery = 3;
-  /// While retries keep failing, only a few messages are resent per interval. The interval is a
-  /// quarter of the time for which they have been failing, clamped to these limits.
+  /// While a topic's retries keep failing with one error, only a few messages are resent per
+  /// interval. The interval is a quarter of the failure's duration so far, clamped to these limits.
   static constexpr std::chrono::milliseconds kProbeIntervalMin{100};
   static constexpr std::chrono::milliseconds kProbeIntervalMax{30'000};
   /// A message that keeps failing for this long makes the sink unhealthy.

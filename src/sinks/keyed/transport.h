@@ -77,8 +77,8 @@ class Transport : public Pollable {
   /// Writes buffered messages. It is called after the last send() of an event-loop iteration.
   virtual void flush(Now now) = 0;
 
-  /// Pops the outcome of one send(), in any order, or returns false. The sink collects outcomes
-  /// only after drive(), so an outcome that arises in send() or flush() must make deadline() due.
+  /// Pops the outcome of one send(), in any order, or returns false. The sink calls this only after
+  /// drive(), so if send() or flush() produces an outcome, deadline() must expire at once.
   virtual bool next_outcome(SendOutcome& outcome) = 0;
 
   /// Drops all messages, including unwritten ones; the sink ignores the outcomes of earlier sends.
@@ -95,7 +95,8 @@ class Transport : public Pollable {
   virtual std::string stall_reason() const { return {}; }
   virtual SinkPath path() const { return {}; }
 
-  /// Returns which messages must stay in order. Neither this nor deduplicates() may ever change.
+  /// Returns which messages must stay in order. Its result, like that of deduplicates(), must be
+  /// constant for the transport's lifetime.
   virtual Lanes lanes() const { return Lanes::by_topic_and_key; }
   /// Returns true if the broker drops duplicates by a deduplication id (Message::identity).
   virtual bool deduplicates() const { return false; }

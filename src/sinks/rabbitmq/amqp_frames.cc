@@ -93,7 +93,8 @@ void append_amqp_content(std::string& out, std::uint16_t channel, AmqpContent& c
 
   const std::size_t step = frame_bytes_max - kFrameHeadBytes - 1;
   const std::size_t size = content.body.size();
-  // Reserve up front, since growth by doubling would need three times the body's size.
+  // Reserve space for all body frames: growing `out` by doubling would peak at three times the
+  // body's size.
   if (size > step) out.reserve(out.size() + size + (size / step + 1) * (kFrameHeadBytes + 1));
   for (std::size_t at = 0; at < size; at += step) {
     const std::size_t payload = begin_frame(out, AMQP_FRAME_BODY, channel);

@@ -63,8 +63,8 @@ ProduceResult ConfirmChannel::admit(const Record& record, MonoTime now) {
       .map_error([this](Rejection error) { return scoped(std::move(error)); });
 }
 
-/// If the exchange name depends on the row, makes the rejection apply only to records with the same
-/// topic, key and headers, instead of to the whole topic.
+/// Narrows a rejection from the whole topic to records with the same topic, key and headers if the
+/// exchange name uses ${key} or ${header:NAME}, since other records may go to other exchanges.
 Rejection ConfirmChannel::scoped(Rejection error) const {
   if (form_.exchange_template().varies_by_row()) error.scope = FaultScope::route;
   return error;
@@ -103,8 +103,8 @@ void ConfirmChannel::publish(std::uint64_t ticket, MonoTime now) {
   form_.append_publish(connection_->output(), kPublishChannel, tag);
 }
 
-/// Once all messages are confirmed, reopens the channel if nacks have persisted. Otherwise sends
-/// any message that was held back to be sent alone because it might close the channel.
+/// Does the work that must wait until all messages are confirmed: reopens the channel after
+/// persistent nacks, or else sends a message that was held back because it might close the channel.
 void ConfirmChannel::go_on(MonoTime now) {
   if (!is_open() || !pending_.empty() || retiring_) return;
   if (renewing_) {
@@ -190,8 +190,8 @@ Result<> ConfirmChannel::confirmed(std::uint64_t tag, bool multiple, const SendO
   const std::uint64_t oldest = pending_.oldest_tag();
   OUTRIDER_TRY(pending_.settle(tag, multiple, outcome, outcomes_));
   if (pending_.oldest_tag() != oldest) waits_since_ = now;
-  // A message that was sent alone as a test did not close the channel, so its exchange and body
-  // size are safe from now on, even if the broker nacked it.
+  // The message was sent alone to test whether its exchange or size makes the broker close the
+  // channel. Any confirm, even a nack, shows that neither does, so remember both as safe.
   if (trial_ && pending_.empty()) {
     exchanges_.learn(std::move(trial_->exchange));
     known_body_bytes_ = std::max(known_body_bytes_, trial_->body_bytes);

@@ -58,8 +58,8 @@ class ConfirmChannel {
 
   bool is_open() const { return is_attached() && awaited_ == 0; }
   bool has_messages() const { return !pending_.empty() || held_; }
-  /// Returns since when the oldest request has waited for the broker, or nullopt if none is
-  /// waiting.
+  /// Returns when the longest current wait for a reply from the broker began, or nullopt if no
+  /// reply is outstanding.
   std::optional<MonoTime> waits_since() const;
 
  private:

@@ -46,9 +46,9 @@ Outcome rabbit_hosts(const RabbitDoctorInput& in) {
                 (config.tls ? ", with TLS" : ", without TLS"));
 }
 
-/// Reports the exchanges' ACCESS_REFUSED errors if `permissions` is true, and all their other
-/// errors if it is false. An exchange that refuses access is listed neither as existing nor as
-/// missing.
+/// Implements two checks of the exchanges. With `permissions` it reports ACCESS_REFUSED errors;
+/// without, it reports all other errors, such as a missing exchange, and leaves out the exchanges
+/// that refused access.
 Outcome judge_exchanges(const RabbitDoctorInput& in, bool permissions) {
   if (!rabbit_reached(in)) return skipped(kNoRabbit);
   if (in.rabbitmq.alarm) return skipped("not checked: the broker has an alarm (check 73)");

@@ -120,7 +120,8 @@ void ExchangeCatalog::closed(const amqp_channel_close_t& close, MonoTime now) {
   if (error.kind == ErrorKind::configuration) {
     faults_[asked_] = {std::move(error), now};
   } else {
-    // The probe was inconclusive, so assume that the exchange is usable and publish to it.
+    // The test publish failed, but not because the exchange is missing or forbidden, so treat the
+    // exchange as usable.
     learn(asked_.first);
   }
 }

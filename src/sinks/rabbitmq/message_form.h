@@ -47,8 +47,8 @@ class MessageForm {
  public:
   static Result<MessageForm> make(const PipelineConfig& pipeline);
 
-  /// Validates `record` and makes it the current message. The record must stay alive while the
-  /// accessors and append_publish() are used.
+  /// Validates `record` and converts it to the AMQP message that append_publish() will write. The
+  /// record must stay alive while the accessors and append_publish() are used.
   Expected<void, Rejection> take(const Record& record, std::size_t frame_bytes_max);
 
   const std::string& exchange() const { return exchange_; }

@@ -25,8 +25,8 @@ class PendingConfirms {
   /// header, or 0 if the message id is enough to identify it.
   std::uint64_t add(std::uint64_t ticket, std::string_view message_id);
 
-  /// Records a basic.return, which turns the message's confirm into a rejection. `tag` is the value
-  /// of its outrider.tag header, if any.
+  /// Records that the broker returned a message as unroutable (basic.return), so that its later ack
+  /// is reported as a rejection. `tag` is the value of its outrider.tag header, if any.
   Result<> returned(std::string_view message_id, std::string_view tag, Rejection why);
 
   /// Handles an ack or nack by appending `outcome` to `out` for each message that it covers.

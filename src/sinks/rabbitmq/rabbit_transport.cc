@@ -42,7 +42,8 @@ class RefusalPause {
 
   bool is_over(MonoTime now) const { return now >= end_; }
 
-  /// Starts a backoff period. The periods grow, but reset if the previous one ended long ago.
+  /// Starts a login backoff. Successive backoffs grow, but start over if the previous one ended
+  /// more than twice the maximum backoff ago.
   void begin(MonoTime now) {
     if (now > end_ + 2 * most_) pauses_.reset();
     end_ = now + pauses_.next();
@@ -205,7 +206,8 @@ class RabbitTransport final : public Transport {
     AmqpConnection& connection = link_->connection;
     const bool had_alarm = connection.alarm().has_value();
     const std::optional<MonoTime> due = earliest(connection.deadline(), answer_due_at());
-    // Also read before declaring a timeout: the event loop may be late in polling the socket.
+    // Read the socket before declaring a timeout: the broker's reply may have arrived since the
+    // event loop last polled.
     if (link_->watch->readable() || link_->unread || (due && now >= *due)) OUTRIDER_TRY(read(now));
     if (channel_.is_retired()) {
       hang_up({ErrorKind::transient, "the relay logs in to RabbitMQ again", {}, "ACCESS_REFUSED"});
@@ -243,9 +245,9 @@ class RabbitTransport final : public Transport {
   }
 
   /// Logs in again after a permission error, which may only mean that the login's token has
-  /// expired. If the credentials are unchanged and several messages are in flight, the login is put
-  /// off until the forbidden message has been identified. Otherwise that message would close the
-  /// new channel too, and the other messages would be duplicated again.
+  /// expired. Does nothing if the credentials are unchanged and several messages were in flight:
+  /// the relay must first find the forbidden message by sending them singly. Otherwise that message
+  /// would close the new channel too, and the others would be duplicated again.
   void retry_login(std::uint16_t closed_channel, MonoTime now) {
     if (channel_.is_retiring()) return;
     const Result<RabbitAccess> access = rabbit_access(pipeline_, resolve_);

@@ -95,8 +95,8 @@ SqsFault entry_fault(const JsonDom& failure) {
 
 }  // namespace
 
-// SQS rejects an empty batch with EmptyBatchRequest; compatible servers report an invalid
-// parameter.
+// Returns true if a batch was rejected only for being empty. SQS reports that as EmptyBatchRequest,
+// and SQS-compatible servers as an invalid parameter.
 bool SqsFault::only_misses_entries() const {
   const std::string lower = to_lower(code);
   return std::ranges::any_of(std::array{"empty", "parameter", "validation"},

@@ -28,7 +28,7 @@ class SqsConnections {
   SqsConnections(const SqsConnections&) = delete;
   SqsConnections& operator=(const SqsConnections&) = delete;
 
-  /// Queues a request to start in the next drive(). deadline() then asks for that call at once.
+  /// Queues a request to start in the next drive(), and makes deadline() expire at once.
   void start(std::uint64_t number, std::unique_ptr<SqsCall> call);
 
   /// Advances the transfers. Returns the finished calls' replies, with the numbers given to

@@ -27,7 +27,7 @@ class SqsPace {
   std::optional<MonoTime> pause_end() const { return pause_end_; }
   /// The number of failures since the last success.
   std::uint32_t setbacks() const { return backoff_.failures(); }
-  /// Returns the current generation, which each counted failure increments. Save it when a request
+  /// Returns a counter that increases whenever a failure starts a backoff. Save it when a request
   /// starts and pass it to set_back() or succeed(), so that concurrent failures count only once.
   std::uint64_t round() const { return round_; }
 

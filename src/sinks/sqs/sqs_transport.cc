@@ -23,7 +23,7 @@ namespace {
 constexpr std::chrono::seconds kQueueFaultLifetime{1};
 constexpr std::size_t kLargeRequestBytes = std::size_t{64} * 1024;
 constexpr std::chrono::seconds kCredentialsRecheck{1};
-/// This many consecutive failures count as an outage.
+/// This many consecutive failed requests count as an SQS outage.
 constexpr std::uint32_t kSetbacksOfAnOutage = 3;
 
 struct SqsQueue {

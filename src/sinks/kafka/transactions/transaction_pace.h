@@ -26,8 +26,8 @@ class TransactionPace {
     active_at_ = produced_at_ = now;
     produced_in_turn_ = true;
   }
-  /// Call at the start of each event-loop iteration. Only a whole iteration without a record counts
-  /// as a pause in the stream.
+  /// Call at the start of each event-loop iteration. An iteration in which no record is produced
+  /// counts as a pause in the stream, at which the transaction may be committed.
   void turn(MonoTime now) {
     if (std::exchange(produced_in_turn_, false)) produced_at_ = now;
   }
@@ -35,8 +35,8 @@ class TransactionPace {
   /// Records the commit of a transaction that stopped taking records at `ending_at`.
   void committed(MonoTime ending_at, MonoTime now);
 
-  /// Forgets the last commit's duration after a transaction fails. That duration extends how long a
-  /// transaction stays open, so the next transaction will be short.
+  /// Call when a transaction fails. It forgets the last commit's duration, which would otherwise
+  /// keep the next transaction open longer.
   void lost() { ending_took_ = {}; }
 
   /// Whether the transaction that got its first record at `begun` should end now.
