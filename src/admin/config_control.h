@@ -62,8 +62,8 @@ class ConfigControl {
   virtual Result<std::shared_ptr<const ReloadReport>> request_reload(
       std::vector<std::string> restart) = 0;
 
-  /// Starts a background check of the configuration file for changes. file_seen_at() reaches `now`
-  /// when the check is done.
+  /// Starts a background check of the configuration file for changes. The check is complete once
+  /// file_seen_at() returns `now` or a later time.
   virtual void look_at_file(Now now) = 0;
   virtual MonoTime file_seen_at() const = 0;
   /// Returns how the configuration file compared with the running settings at the last check, or

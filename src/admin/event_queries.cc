@@ -194,7 +194,7 @@ Result<std::string> tail_json(const RecentEvents& events, const ControlArguments
   OUTRIDER_TRY(const TailQuery query, tail_query_of(arguments));
   std::uint64_t cursor = events.last_number();
   std::uint64_t after = std::min(query.after.value_or(0), cursor);
-  // Collect only sequence numbers first, so that only the returned events are copied.
+  // Collect the matching events' sequence numbers first, to copy only the events in the reply.
   std::vector<std::uint64_t> numbers;
   events.each_settled(after, [&](const RecentEvent& event) {
     if (query.matches(event)) numbers.push_back(event.number);

@@ -22,8 +22,8 @@ class SupervisedPipeline;
 /// loop.
 inline constexpr std::size_t kAnswerEventsMax = 1'000;
 
-/// Writes a JSON object with the pipeline's recent events that have this `id`, and with the reason,
-/// if any, why newer events are delayed.
+/// Writes one pipeline's part of a `trace` reply as a JSON object: its recent events with this
+/// `id`, and the reason, if any, why the pipeline is delaying newer events.
 void append_pipeline_trace(JsonWriter& json, const SupervisedPipeline& supervised,
                            std::string_view id);
 

@@ -49,8 +49,8 @@ void set_unknown(PipelineFault& fault) {
   fault.safety = "The relay cannot tell now whether events are missing";
 }
 
-/// Reports that events may or may not be safe: the relay has skipped none, but cannot check that
-/// the database still holds them.
+/// Reports the safety of unsent events as unknown: the relay has skipped none, but cannot check
+/// right now that PostgreSQL still holds them.
 void set_unchecked(PipelineFault& fault, const FaultFacts& facts) {
   if (!facts.has_streamed) return set_unknown(fault);
   fault.events = EventSafety::unknown;
@@ -80,7 +80,7 @@ void judge_waiting_events(PipelineFault& fault, const FaultFacts& facts) {
         "max_slot_wal_keep_size now";
   } else {
     fault.safety = "Waiting events are safe in PostgreSQL";
-    // Omit a WAL backlog of zero: it may have been measured before the waiting event was written.
+    // Do not print a WAL backlog of zero, since the measurement may predate the unsent events.
     if (slot->backlog_bytes() > 0) {
       fault.safety += fmt::format(" ({} of WAL)", bytes_words(slot->backlog_bytes()));
     }
@@ -165,7 +165,8 @@ std::optional<PipelineFault> broker_outage(const FaultFacts& facts) {
   return fault;
 }
 
-/// Explains why events wait when the database reports no error.
+/// Diagnoses a pipeline that is not delivering although the database reports no error, for example
+/// because it is paused or the broker is down.
 PipelineFault waiting_fault(const FaultFacts& facts) {
   if (facts.stopping || facts.paused) {
     PipelineFault fault;

@@ -10,8 +10,8 @@ namespace {
 /// How long the last latency stays on the graph, so that rare events remain visible.
 constexpr std::chrono::seconds kLatencyShown{10};
 
-/// Returns the `share` quantile of the latency histogram, interpolated within its bucket, or -1 if
-/// the histogram is empty.
+/// Returns a quantile of the latency histogram (`share` is 0.99 for p99), interpolated within its
+/// bucket, or -1 if the histogram is empty.
 float latency_quantile(const LatencyCounts::Counts& counts, double share) {
   const auto& bounds = LatencyCounts::kBounds;
   double rank =

@@ -27,8 +27,8 @@ std::optional<FaultFacts::DeadLetters> dead_letter_facts(const Pipeline& pipelin
   letters.topic = pipeline.config().dead_letters.topic;
   letters.since = counted ? summary->oldest : recent.front().when;
   if (!uncounted) letters.count = summary->letters;
-  // Find the newest dead letter that may still be stored. The relay is not told which events an
-  // operator discards, so skip those whose failure reason is no longer in the table's counts.
+  // Find the newest dead letter that may still be stored. The relay is not told when an operator
+  // discards one, but infers it if the dead-letter table has no row left with that failure reason.
   const auto last = std::ranges::find_if(recent, [&](const RecentTroubles::Letter& each) {
     const auto same = [&each](const auto& count) { return count.first == to_string(each.reason); };
     return !each.delivered && (uncounted || summary->by_reason.empty() ||
@@ -50,8 +50,8 @@ std::string database_complaint(const Pipeline& pipeline) {
 }
 
 void add_complaints(FaultFacts& facts, const Pipeline& pipeline) {
-  // Ignore the slot's health if its confirmed LSN is beyond what this relay has flushed: the slot
-  // may have been recreated, and then says nothing about the waiting events.
+  // Ignore the slot's health if its confirmed LSN is beyond what this relay has flushed. Such a
+  // slot may have been recreated, so its health does not prove that unsent events are retained.
   const std::optional<SlotHealth>& slot = pipeline.slot_health();
   const Lsn flushed = pipeline.at_server(pipeline.relay().tracker().flushed_lsn());
   if (slot && slot->confirmed_lsn <= flushed) facts.slot_health = slot;

@@ -11,7 +11,7 @@
 namespace outrider {
 
 struct TroubleParts {
-  std::string message;  ///< The error message, without librdkafka's labels.
+  std::string message;  ///< The error message, without librdkafka's "Broker:" and "Local:" labels.
   std::string hint;
   std::string event;   ///< The quoted id of the first event that the error delays.
   std::string detail;  ///< The original error text, up to where it names the delayed event.

@@ -15,7 +15,8 @@ constexpr std::chrono::seconds kFetchTimeout{15};
 constexpr std::chrono::seconds kFetchRetry{1};
 /// Credentials without an expiry are reloaded after this time, in case they were rotated.
 constexpr std::chrono::seconds kKeysLifetime{5};
-/// Credentials are retired this long before they expire, so a token has time to reach its server.
+/// Credentials are no longer used this long before they expire, so that a token signed with them is
+/// still valid when it reaches the server.
 constexpr std::chrono::seconds kExpiryMargin{5};
 
 CredentialCache::Lease lease_of(AwsCredentials credentials) {

@@ -139,8 +139,8 @@ Result<CredentialSource> web_identity_source() {
   options.bootstrap = shared_bootstrap();
   options.tls_ctx = tls.get();
   options.proxy_ev_settings = proxy_from_environment();
-  // Use a fixed session name. aws-c-auth would generate one for each fetch, and MSK closes a
-  // connection whose principal changes on reauthentication.
+  // Use a fixed STS role session name, since it is part of the principal. aws-c-auth would generate
+  // a new name per fetch, and MSK closes a connection whose principal changes on reauthentication.
   if (aws_variable("AWS_ROLE_SESSION_NAME").empty()) {
     options.role_session_name = aws_cursor_of("outrider");
   }

@@ -85,7 +85,7 @@ Result<AwsToken> sign_msk_token(const AwsCredentials& credentials, const std::st
       const std::string target,
       presign({"kafka-cluster", region, host, "/?Action=kafka-cluster%3AConnect", kTokenLifetime},
               credentials, now));
-  // As in AWS's signers, the user agent is not signed.
+  // Append the User-Agent parameter after signing the URL, as AWS's own MSK signers do.
   std::string value = base64("https://" + host + target + "&User-Agent=outrider", Base64::url_safe);
   value.erase(value.find_last_not_of('=') + 1);
   return token_of(std::move(value), credentials, now);

@@ -219,13 +219,13 @@ const char* syntax_error(const rapidjson::ParseResult& result, std::size_t at, b
   if (result.Code() == rapidjson::kParseErrorTermination) return JsonError{handler.refusal(), at};
   if (in.lone_surrogate) result.Set(rapidjson::kParseErrorStringUnicodeSurrogateInvalid);
   if (result.Code() == rapidjson::kParseErrorValueInvalid) {
-    // Report the error at the start of the misspelt literal.
+    // Move the error offset back to the start of a misspelt true, false or null.
     while (at > 0 && text[at - 1] >= 'a' && text[at - 1] <= 'z') --at;
   }
   return JsonError{syntax_error(result, at, at == text.size()), at};
 }
 
-/// Fills a document through read_json(), so that the DOM gets the same checks.
+/// Builds a RapidJSON DOM through read_json(), so that DOM parsing is as strict as SAX parsing.
 class DomBuilder final : public JsonHandler {
  public:
   explicit DomBuilder(rapidjson::Document& document) : document_(document) {}

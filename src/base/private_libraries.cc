@@ -12,7 +12,7 @@ std::string private_library_directory(const char* symbol) {
   if (address == nullptr || ::dladdr(address, &library) == 0) return "";
   const std::string_view path = library.dli_fname;
   std::string_view directory = path.substr(0, path.rfind('/'));
-  // The loader appends "/." to a directory that it found through the search path "$ORIGIN/.".
+  // Strip the trailing "/." that appears when the library was found through the rpath "$ORIGIN/.".
   while (directory.ends_with("/.")) directory.remove_suffix(2);
   return directory.ends_with("/lib/outrider") ? std::string(directory) : "";
 }

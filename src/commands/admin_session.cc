@@ -104,7 +104,8 @@ Result<std::unique_ptr<SqlSession>> open_admin_session(const std::string& connin
 
 Result<std::string> with_prompted_password(const std::string& dsn) {
   if (dsn.empty() || ::isatty(STDIN_FILENO) == 0) return dsn;
-  // Save the signal mask: an event loop leaves stop signals blocked, and the caller handles them.
+  // Save the signal mask to restore it below: the connection's event loop leaves the stop signals
+  // blocked, but the calling command needs to receive them.
   sigset_t signals;
   ::sigprocmask(SIG_SETMASK, nullptr, &signals);
   const auto opened = SqlSession::open(dsn, {.application_name = "outrider"});

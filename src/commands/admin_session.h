@@ -20,9 +20,9 @@ Result<std::unique_ptr<SqlSession>> open_admin_session(const std::string& connin
                                                        const std::string& application_name,
                                                        const std::string& dsn_name);
 
-/// Returns `dsn` for a command that opens its own connection. If a test connection needs a
-/// password, prompts for it and adds it. Other connection errors are left for the command to
-/// report.
+/// Test-connects with `dsn` and returns it, with a password added from a terminal prompt if the
+/// server requires one. Other connection errors are ignored: the calling command reports them when
+/// it opens its own connection.
 Result<std::string> with_prompted_password(const std::string& dsn);
 
 }  // namespace outrider

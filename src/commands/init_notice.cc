@@ -15,7 +15,7 @@ class Notice {
  public:
   explicit Notice(std::string_view prefix) : prefix_(prefix) {}
 
-  /// Adds a paragraph of the form "topic: words".
+  /// Appends a wrapped paragraph to the notice, with `topic` and a colon as its label.
   void say(std::string_view topic, std::string_view words) {
     text_ += '\n';
     wrap(fmt::format("{}: {}", topic, words));
@@ -92,8 +92,8 @@ std::string init_reminder(const Neighbours& before, const Neighbours& after,
                           const PipelineConfig& pipeline) {
   Notice notice("");
   Advice subscribers = subscriber_advice(after, pipeline);
-  // Repeat the SQL for subscribers if init created partitions, since the notice printed before the
-  // changes could not list them.
+  // If init created partitions, print the SQL for logical replication subscribers again: the SQL
+  // printed before init ran could not include the new partitions.
   if (after.publishes_partitions && after.subscriber_sql.size() > before.subscriber_sql.size()) {
     notice.advise("Subscribers", subscribers, "With the new partitions, run on each subscriber");
   } else if (!subscribers.problem.empty()) {

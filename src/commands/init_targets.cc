@@ -158,8 +158,8 @@ Result<std::vector<InitTarget>> all_pipelines(const Config& config, const InitFl
 
 Result<> check_same_database(SqlSession& session, const PipelineConfig& pipeline,
                              const std::string& connected) {
-  // Skip the database comparison if source.dsn cannot be resolved: the administrator may not have
-  // the environment variables that it refers to.
+  // If source.dsn cannot be resolved, do not check that --dsn names the same database: the
+  // administrator may lack the environment variables that source.dsn refers to.
   const std::string wanted = source_parameters(pipeline).value_or(ConninfoParameters())["dbname"];
   if (wanted.empty() || wanted == connected) return {};
   // Accept a database name that the server does not know: it may be a pooler's alias.

@@ -11,9 +11,9 @@
 namespace outrider {
 namespace {
 
-/// Checks a table found by a pattern against Debezium's column.include.list and
-/// column.exclude.list. The mapper does that only for listed tables, so this builds a mapper that
-/// lists the table.
+/// Checks a pattern-matched table against Debezium's column.include.list and column.exclude.list.
+/// The row-to-record mapper checks only tables named explicitly in outbox.tables, so this builds a
+/// temporary mapper with the table named there.
 std::optional<Error> hidden_column(const PipelineConfig& pipeline, const QualifiedName& table) {
   const auto& properties = pipeline.debezium.properties;
   if (pipeline.route.router != RouterKind::debezium ||

@@ -12,8 +12,8 @@ std::string listed_settings(const JsonDom& texts) {
   return join(texts.elements(), ", ", [](const JsonDom& each) { return shown_text(each.text()); });
 }
 
-/// Formats a change like "pipeline shop: restarted (route.topic)". `tense` is inserted before the
-/// verb.
+/// Formats a change like "pipeline shop: restarted (route.topic)". `tense` precedes the verb: it is
+/// "would be " for a change that is not applied yet, and otherwise empty.
 std::string pipeline_change_text(const JsonDom& pipeline, const char* tense) {
   const std::string settings = listed_settings(pipeline["settings"]);
   return fmt::format("pipeline {}: {}{}{}", shown_text(pipeline["name"].text()), tense,

@@ -90,8 +90,8 @@ Result<std::int64_t> RowsToMark::copy_letters() {
   }
 }
 
-// The dead letter of an undecodable row has no event id to match, so no row of its transaction is
-// marked as processed.
+// The dead letter of an undecodable row has no event id with which to find that row in the outbox.
+// To be safe, every row of the same transaction is left unprocessed.
 Result<RowsToMark::Letters> RowsToMark::leave_dead_letters() {
   Letters letters;
   OUTRIDER_TRY(letters.stored, copy_letters());

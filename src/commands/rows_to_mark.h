@@ -31,8 +31,8 @@ class RowsToMark {
 
   struct Unknown {
     std::int64_t rows = 0;
-    /// True if the user must decide what happens to the rows not known to be published, because
-    /// they may be most of a table, not just the rows written before the first relay ran.
+    /// True if the change-over must stop until the user chooses whether to poll the rows not known
+    /// to be published. They may then be most of a table, not just rows older than the first relay.
     bool need_a_decision = false;
   };
 

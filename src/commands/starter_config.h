@@ -28,8 +28,8 @@ struct AdminLogin {
 Result<std::string> starter_config_text(LoadedConfig loaded, const InitFlags& flags,
                                         const AdminLogin& admin);
 
-/// Whether the file should map the column `headers`: every outbox table has it as jsonb or is about
-/// to be created with it, and no other option uses it.
+/// True if the generated configuration should take record headers from the column `headers`: every
+/// outbox table has that jsonb column or will be created with it, and no other option uses it.
 bool can_map_headers(const PipelineConfig& pipeline, const ServerFacts& facts,
                      const HelperNames& helpers);
 

@@ -111,8 +111,8 @@ std::string trouble_rows(const JsonDom& pipeline) {
          status_row("rows wait", pipeline["relay_trouble"].text());
 }
 
-/// Formats the listed problems with their remedies. If the list is truncated, adds a row with the
-/// total count followed by the text `rest`.
+/// Formats a list of problems from the status JSON as rows, each with its remedy. If the relay
+/// truncated the list, adds a row with the total count followed by the text `rest`.
 std::string problem_rows(const JsonDom& problems, const char* label, const char* count_label,
                          const char* rest) {
   const std::vector<JsonDom> first = problems["first"].elements();

@@ -24,7 +24,8 @@ bool begins_reference(const Option& option, std::string_view text) {
 
 Result<std::string> read_one(const Option& option, std::string_view reference,
                              std::size_t& bytes_read) {
-  // Reject ${file:…} in a path option: the secret would appear in a "file not found" error.
+  // Reject ${file:…} in a *_file option: the file's content, possibly a secret, would be used as a
+  // path and printed in a "file not found" error.
   if (option.key().ends_with("_file") && reference.starts_with("${file:")) {
     return fail(ErrorKind::configuration, "is the path of a file and takes no ${file:…}",
                 "write the path itself");

@@ -13,11 +13,11 @@
 namespace outrider {
 namespace {
 
-/// How the lower of two related options must compare to the higher one.
+/// The constraint between two numeric options of which one is an upper bound for the other.
 enum class Order : std::uint8_t {
   at_most,
-  /// The lower option must be strictly less than the higher, which is a timeout. An adjusted
-  /// default leaves a margin between them.
+  /// The lower option must be strictly less than the higher, which is a timeout. If a default is
+  /// adjusted to satisfy this, a margin is left between the two values.
   below,
   /// The lower option must be at most half of the higher, unless the higher is 0 (disabled).
   at_most_half,
@@ -46,7 +46,8 @@ constexpr std::array kOrderedPairs = {
 /// The default margin between transaction_max_ms and transaction_timeout_ms.
 constexpr std::int64_t kDeadlineRoomMs = 50'000;
 
-/// Reads a pipeline's numeric option, and adjusts it unless the user has set it.
+/// One of two numeric options that bound each other. Its value may be adjusted to fit the other's
+/// only if the user has not set it.
 class PairedNumber {
  public:
   PairedNumber(LoadedConfig& loaded, std::size_t pipeline, std::string_view name)

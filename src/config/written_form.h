@@ -16,8 +16,8 @@ namespace outrider {
 /// Maps "bootstrap_servers", "bootstrapServers" and "BOOTSTRAP-SERVERS" to the same string.
 std::string folded_name(std::string_view name);
 
-/// Returns the index of the first unquoted `wanted`, or npos. Quotes before `quotes_from` are plain
-/// text.
+/// Returns the index of the first character `wanted` outside quotes, or npos. A quote character
+/// before the index `quotes_from` does not start a quoted string.
 std::size_t find_unquoted(std::string_view text, char wanted, std::size_t quotes_from = 0);
 
 std::optional<ValueFault> to_usual_form(const Option& option, const Field& field, Node& node);

@@ -20,8 +20,8 @@ Result<Config> read_again(LoadRequest request) {
   return std::move(loaded.config);
 }
 
-/// Validates a pipeline offline and fails on its first problem. A missing secret is not a failure:
-/// the error for the first one is returned as the value.
+/// Validates a pipeline's settings without connecting, and fails on the first problem. Missing
+/// secrets do not fail the call: the successful result then holds the error for the first of them.
 Result<std::optional<Error>> checked_pipeline(const PipelineConfig& pipeline) {
   PipelineCheck check = check_pipeline(pipeline);
   if (!check.problems.empty()) {
@@ -92,8 +92,8 @@ void ConfigFile::adopt(const ConfigReading& reading) {
   remember(reading.config);
 }
 
-/// Caches `config` as the file's content. A running background check may have read an older
-/// version, so that check is restarted.
+/// Caches `config` as the configuration file's current content. Restarts any background read of the
+/// file, which might otherwise overwrite the cache with an older version.
 void ConfigFile::remember(const Config& config) {
   seen_ = config;
   stamp_.reset();

@@ -182,7 +182,8 @@ std::optional<MonoTime> PipelineSet::deadline(Now now) const {
   std::optional<MonoTime> due;
   for (const Member& member : members_) {
     due = earliest(due, member.pipeline.deadline(now));
-    // Ignore the --until-* deadline during a stop: it is not updated, and would stay in the past.
+    // Skip a stopping pipeline's --until-* deadline: it is no longer updated, so once past it would
+    // wake the event loop continuously.
     if (member.end && !member.pipeline.current().relay().stopping()) {
       due = earliest(due, member.end->deadline());
     }

@@ -35,7 +35,7 @@ class PipelineSet {
     SupervisedPipeline pipeline;
     PipelineTarget target;
     std::optional<RunEnd> end;  ///< Tracks the pipeline's --until-* stop condition.
-    /// True until a reload has reported this pipeline's outcome. Meanwhile a failure of the
+    /// True while a reload has yet to report this pipeline's outcome. Meanwhile a failure of the
     /// pipeline does not stop the process.
     bool in_reload = false;
   };
@@ -77,7 +77,9 @@ class PipelineSet {
 
   void stop_all(Now now);
   bool stopping() const { return stopping_; }
-  /// Whether all pipelines have ended, and none that failed in a reload is waiting for a fix.
+  /// True if all pipelines have ended, so that the process can exit. Unless the process is
+  /// stopping, a pipeline that failed to start in a reload keeps it alive, so that an operator can
+  /// fix that.
   bool over() const;
   /// Closes the stopped pipelines before the process exits, waiting briefly for their sinks.
   void close();

@@ -143,7 +143,8 @@ void ReloadRun::warn_of_slot_left(const PipelineConfig& old) {
 
 bool ReloadRun::may_start(const Step& step) const {
   return step.stage == Stage::waiting && std::ranges::none_of(steps_, [&step](const Step& other) {
-           // A polling pipeline also waits for all stopping pollers: it may take over their tables.
+           // Start a polling pipeline only when no other poller is stopping: it may inherit their
+           // tables.
            return other.stage == Stage::stopping &&
                   (other.member->config.source.slot == step.wanted->source.slot ||
                    (polls(other.member->config) && polls(*step.wanted)));

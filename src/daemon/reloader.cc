@@ -41,12 +41,12 @@ void Reloader::on_sighup() {
                {{"hint", fresh.error().hint}});
     return;
   }
-  // Compare against the current log level, which a control command may have changed.
+  // Compare the file's log level with the live one, which a control command may have changed.
   process_.log.level = log_.level();
   const std::vector<SettingChange> changes = changed_settings(running(), *fresh);
   const std::string applied = join(paths_of(changes, true), ", ");
   const std::string waiting = join(paths_of(changes, false), ", ");
-  // Log the changes at the more verbose of the old and new levels.
+  // Log the changed settings under the more verbose of the old and new log levels.
   log_.set_level(std::min(log_.level(), fresh->log.level));
   log_.write(LogLevel::info, "SIGHUP: the configuration was read again",
              {{"applied", applied.empty() ? "nothing has changed" : applied}});
@@ -172,7 +172,7 @@ Result<ConfigChanges> Reloader::plan(const ConfigReading& reading) {
     }
   }
   Config before = running();
-  // Compare against the current log level, which a control command may have changed.
+  // Compare the file's log level with the live one, which a control command may have changed.
   before.log.level = log_.level();
   ConfigChanges changes = compare_configs(std::move(before), reading.config);
   for (PipelineChange& change : changes.pipelines) {

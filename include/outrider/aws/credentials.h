@@ -28,7 +28,7 @@ struct AwsCredentials {
 /// The version of aws-c-auth, or empty in a build without it.
 std::string_view aws_library_version();
 
-/// Fails in a build without aws-c-auth. `setting` names the option that needs it.
+/// Fails if this build lacks aws-c-auth. `setting` names the option that requires the library.
 Result<> require_aws_library(const std::string& setting);
 
 /// Returns the credentials, or nullopt while they are being fetched. Without a profile the search

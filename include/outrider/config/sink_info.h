@@ -17,7 +17,8 @@ struct SinkCapabilities {
   bool retention = false;
   /// True if `outrider verify` can read published records back.
   bool verifiable = false;
-  /// True if the broker may drop duplicates, so the source must give each row a globally unique id.
+  /// True if the broker may deduplicate records by id. The source must then give each row a
+  /// globally unique id, or distinct rows could be dropped as duplicates.
   bool deduplicates = false;
   /// True if topic names allow only letters, digits, '.', '_' and '-', not all printable UTF-8.
   bool strict_topic_names = false;

@@ -18,8 +18,8 @@ namespace {
 
 Fix fix_for_equal_ids(const DoctorInput& in, const NumberedOutbox& own,
                       const NumberedOutbox& other) {
-  // Do not suggest outbox.source_headers for tables of the same name in two databases: those
-  // headers hold only the schema and table names.
+  // outbox.source_headers adds only the schema and table names to a record. Do not suggest it for
+  // tables of the same name in two databases, which a consumer still could not tell apart.
   if (own.table == other.table) {
     return {FixKind::none, {}, "give each pipeline its own topics, or use UUIDs as ids"};
   }
@@ -46,7 +46,7 @@ std::string numeric_columns_statement(const DoctorInput& in) {
 
 std::vector<NumberedOutbox> numbered_outboxes(const DoctorInput& in, const QueryResult& columns) {
   const Result<TopicRouter> router = TopicRouter::create(in.pipeline.route);
-  if (!router) return {};  // Doctor's configuration check already reports this error.
+  if (!router) return {};  // Doctor's configuration check reports invalid route settings.
   std::map<std::pair<std::string, std::string>, std::string> sequences;
   for (std::size_t row = 0; row < columns.rows.size(); ++row) {
     sequences[{columns.text(row, "attrelid"), columns.text(row, "attname")}] =

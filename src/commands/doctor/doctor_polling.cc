@@ -18,7 +18,7 @@ namespace {
 
 constexpr std::size_t kPollingFaultsShown = 20;
 
-/// Checks that the table can be polled, and appends lesser problems to `warnings`.
+/// Fails if the outbox table cannot be polled. Appends non-fatal problems to `warnings`.
 Result<> examine_polled_table(SqlSession& session, const PipelineConfig& config,
                               const QualifiedName& name, PollingClaim& claim,
                               std::vector<Error>& warnings) {
@@ -26,7 +26,7 @@ Result<> examine_polled_table(SqlSession& session, const PipelineConfig& config,
   OUTRIDER_TRY(const PolledTable table,
                take_polled_table(rows, name, config.source, config.outbox, config.route));
   OUTRIDER_TRY(rows, session.query(polling_facts_sql(table, config.source)));
-  if (rows.rows.empty()) return {};  // The table was dropped between the two queries.
+  if (rows.rows.empty()) return {};  // No rows means that the table has just been dropped.
   const PollingFacts facts = take_polling_facts(rows);
   for (Error& warning : polling_warnings(table, facts, config.source)) {
     warnings.push_back(std::move(warning));
@@ -53,7 +53,7 @@ Error joined_polling_faults(const std::vector<Error>& faults) {
 Result<> read_polled_tables(SqlSession& session, DoctorInput& in) {
   const PipelineConfig config = with_native_columns(in.pipeline);
   const Result<TableRule> rule = TableRule::create(config.outbox);
-  if (!rule) return {};  // Doctor's configuration check already reports this error.
+  if (!rule) return {};  // Doctor's configuration check reports invalid outbox settings.
   OUTRIDER_TRY(const QueryResult rows,
                session.query(table_listing_sql(*rule, config.source.polling)));
   const Result<TableListing> listing = take_table_listing(rows, config.source.polling);

@@ -48,8 +48,8 @@ Outcome running_relay(const DoctorInput& in) {
   const RelayFacts& relay = in.relay;
   if (in.control_socket.empty()) return skipped("not asked: control.socket is not set (check 2)");
   if (relay.error) {
-    // Only warn if the relay refuses this client, since it may be healthy. Fail if it never
-    // replies.
+    // A relay that refuses doctor's control connection may still be healthy, so that is only a
+    // warning. A relay that never replies fails the check.
     return {relay.error->kind == ErrorKind::fatal ? Verdict::fail : Verdict::warn,
             relay.error->message,
             {FixKind::none, "", relay.error->hint}};
@@ -60,7 +60,7 @@ Outcome running_relay(const DoctorInput& in) {
   }
   const JsonDom& pipeline = *relay.pipeline;
   const std::string message = pipeline_message(pipeline);
-  // Only warn about an exited relay: the other checks show whether the cause still exists.
+  // If the relay exited with an error, only warn: doctor's other checks show whether it persists.
   if (!relay.running) return {Verdict::warn, "no relay is running; the last one said: " + message};
   if (!pipeline["ready"].is_true()) return {Verdict::fail, message};
   return {pipeline["fault"].has("state") ? Verdict::warn : Verdict::pass, message};

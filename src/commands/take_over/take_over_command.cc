@@ -181,8 +181,8 @@ Result<> take_over_command(const LoadRequest& request, const ConnectorSource* co
   OUTRIDER_TRY(check_relay_will_start(std::move(input), plan, flags));
   print_part("Steps", steps_of(plan));
   if (!flags.apply && !flags.prepare) {
-    // Tell the user to leave an inactive connector stopped, unless it must still advance the slot:
-    // it may have been stopped so that its publication could be changed.
+    // The user may have stopped the Debezium connector to change its publication, so advise leaving
+    // it stopped, unless it must run to advance the slot to where pgoutput can decode.
     const bool is_stopped = !plan.needs_point && facts.server.slot && !facts.server.slot->active;
     std::printf("nothing was changed: leave the connector %s, and add --apply\n",
                 is_stopped ? "stopped" : "running");

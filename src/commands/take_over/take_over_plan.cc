@@ -84,7 +84,8 @@ Result<> check_room_for_copy(const SourceConfig& source, const TakeOverFacts& fa
   return {};
 }
 
-/// Plans to create or repair the publication, which is safe while the slot does not depend on it.
+/// Plans to create or repair the publication. That is safe because the slot's current output plugin
+/// does not use publications.
 Result<> plan_new_publication(const Case& known, const std::vector<OutboxTable>& tables,
                               TakeOverPlan& plan) {
   if (known.facts.in_recovery) {
@@ -93,7 +94,7 @@ Result<> plan_new_publication(const Case& known, const std::vector<OutboxTable>&
   }
   StartPlan start;
   Result<> judged = check_publication(known, tables, start);
-  // The old plugin sent the rows of every matching table, so the publication must include them all.
+  // The connector's plugin sent rows of every matching outbox table, so each must be published.
   for (const OutboxTable& table : tables) {
     if (judged && known.facts.publication) judged = check_match_published(known, table);
   }

@@ -28,12 +28,12 @@ struct TakeOverPlan {
   Plugin plugin = Plugin::pgoutput;
   std::string old_plugin;
   bool copies = false;
-  /// Whether the connector must first advance the slot past the changes that predate the
-  /// publication, which pgoutput cannot decode.
+  /// True if the Debezium connector must keep running until the slot is past all changes written
+  /// before the publication existed, because pgoutput cannot decode those changes.
   bool needs_point = false;
   bool failover = false;
-  /// Whether wal2json is an alternative. It needs no publication, so the connector would not have
-  /// to advance the slot first.
+  /// True if the relay could use wal2json instead of pgoutput. Hints then suggest wal2json when the
+  /// publication is missing or newer than the slot's position, since wal2json needs no publication.
   bool wal2json_would_do = false;
   /// The SQL that creates the publication; empty if it exists or is not needed.
   std::string publication_sql;

@@ -165,8 +165,8 @@ Result<SafePoint> find_safe_point(TakeOverSession& session, const TakeOverPlan& 
   if (!point) {
     return fail(ErrorKind::fatal, "the server named no position", "report this as a bug");
   }
-  // Store the LSN from which pgoutput can decode in the publication's comment, for later runs. That
-  // commit also writes WAL, so an idle connector's heartbeats can confirm a later position.
+  // Save the first LSN that pgoutput can decode in the publication's comment, for reruns. This also
+  // writes WAL, which lets an idle Debezium connector's heartbeats move the slot past that LSN.
   if (state.may_comment && (state.comment.empty() || state.comment.starts_with(kPointNote))) {
     OUTRIDER_TRY(session.admin().query("COMMENT ON PUBLICATION " +
                                        quote_always(session.source().publication) + " IS " +

@@ -45,7 +45,7 @@ Result<> TakeOverSession::exclude_others(const std::string& key) {
     OUTRIDER_TRY(lock_, SqlSession::open(conninfo_, {.application_name = kName}));
     OUTRIDER_TRY(lock_->query("BEGIN ISOLATION LEVEL READ COMMITTED"));
   }
-  // Wait up to 5 s for the lock, since the server is slow to notice that a killed run is gone.
+  // Wait up to 5 s for the advisory lock: the backend of a killed take-over may still hold it.
   const std::string sql =
       fmt::format("SET LOCAL lock_timeout = 5000; SELECT {}(hashtextextended({}, 0))",
                   lock_ ? "pg_advisory_xact_lock" : "pg_advisory_lock", quote_literal(key));
@@ -84,7 +84,8 @@ Result<std::optional<SlotFacts>> TakeOverSession::slot(const std::string& name) 
   return std::move(facts.slot);
 }
 
-// Sets the failover flag if it is missing; only some minor releases copy it with the slot.
+// Sets a copied slot's `failover` flag if it is missing. Only some PostgreSQL minor releases
+// preserve the flag when they copy a slot.
 Result<> TakeOverSession::enable_failover(const std::string& slot) {
   OUTRIDER_TRY(const std::optional<SlotFacts> facts, this->slot(slot));
   if (facts && facts->failover) return {};

@@ -114,9 +114,9 @@ class TakeOverSteps {
     return "STOP THE CONNECTOR NOW (do not pause it): waiting for " + title() + " to be free";
   }
 
-  // Copies the slot once the connector has stopped. The statement rechecks the slot's position,
-  // which can move back if a connector restarts from an older offset. The new plugin can therefore
-  // decode any copy that exists, which a resumed take-over relies on.
+  // Copies the slot once the Debezium connector has stopped. A connector restart can move the slot
+  // back, so the same statement rechecks that the new plugin can decode from the slot's position. A
+  // resumed take-over can therefore trust any copy that it finds.
   Result<> make_copy() {
     const std::string sql =
         copy_sql(slot_, quote_literal(copy_), false) +
@@ -132,8 +132,9 @@ class TakeOverSteps {
     return {};
   }
 
-  // Replaces the slot with its copy. The copy holds every event of the slot, even if a restarted
-  // connector has recreated the slot, so events may repeat but none is lost.
+  // Replaces the Debezium connector's slot with the copy that uses the new plugin. The copy holds
+  // all of the slot's events, even if a restarted connector has since recreated the slot, so events
+  // may repeat but none is lost.
   Result<> replace_slot() {
     while (true) {
       OUTRIDER_TRY(const std::optional<SlotFacts> copy, session_.slot(copy_));

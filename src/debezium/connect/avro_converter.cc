@@ -36,7 +36,7 @@ class AvroConverter final : public Converter {
       OUTRIDER_TRY(avro_, to_avro_schema(schema.get(), settings_.format));
       schema_ = schema;
     }
-    // Encode the value first, so that no schema is registered for a row that cannot be sent.
+    // Encode before calling the registry, so that no schema is registered for an unencodable row.
     bytes_.assign(kFrameBytes, '\0');
     OUTRIDER_TRY(put_avro_datum(schema.get(), value, bytes_));
     OUTRIDER_TRY(make_subject());

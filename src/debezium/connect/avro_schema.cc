@@ -22,7 +22,8 @@ namespace outrider {
 namespace {
 
 constexpr std::string_view kConverterSpace = "io.confluent.connect.avro";
-/// Limits the unnamed records in a schema, since each is compared with all earlier ones.
+/// The maximum number of distinct unnamed record types in a schema. Naming them takes quadratic
+/// time, since each is compared with all earlier ones.
 constexpr std::size_t kUnnamedRecordsMax = 1'000;
 
 /// The Avro type names, indexed by ConnectType.
@@ -94,7 +95,7 @@ std::string_view logical_type_of(const ConnectSchema& schema) {
 /// Writes a schema's default value as JSON. Bytes become the characters U+0000 to U+00FF.
 class AvroDefaultWriter {
  public:
-  /// With `widens`, floats are printed as doubles, as Java does for a field's default.
+  /// If `widens` is true, floats are printed as doubles, as Java does for an Avro field's default.
   AvroDefaultWriter(std::string& out, bool widens) : out_(out), widens_(widens) {}
 
   void put(const ConnectSchema& schema, const ConnectValue& value) {

@@ -52,8 +52,9 @@ class AvroEncoder {
     }
   }
 
-  /// Encodes a schemaless value as Confluent's "Anything" record, in which the seventh of nine
-  /// optional fields holds a string. The only schemaless payload is the string "[]".
+  /// Encodes a schemaless value as Confluent's generic "Anything" record. Only its string field,
+  /// the seventh of nine optional fields, is supported, because the only payload that arrives
+  /// without a schema is the string "[]".
   Result<> put_anything(const ConnectValue& value) {
     const auto* text = value.get<std::string>();
     if (text == nullptr) return misfit();

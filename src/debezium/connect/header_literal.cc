@@ -53,8 +53,8 @@ std::optional<HeaderLiteral> parse_header_literal(std::string_view text) {
   if (text == "true" || text == "false") return typed_literal(ConnectType::boolean, text == "true");
   if (text.starts_with('[') || text.starts_with('{')) return std::nullopt;
   if (text.find_first_of("0123456789+-") == 0) {
-    // Reject number-like text that has a delimiter or may be a date. Kafka infers its type from the
-    // part before the first delimiter, and recognises dates by their length.
+    // Reject text like "1,2" or "2024-01-31", which Kafka Connect may not treat as a string: it
+    // infers the type from the part before the first delimiter, and recognises dates by length.
     const bool may_be_date = text.size() == 10 && std::ranges::count(text, '-') >= 2;
     if (may_be_date || text.find_first_of(",:\"[]{}") != std::string_view::npos)
       return std::nullopt;

@@ -24,8 +24,8 @@ constexpr FormerName kFormerLists[] = {
     {"column.whitelist", "column.include.list"}, {"column.blacklist", "column.exclude.list"},
 };
 
-// Debezium 1.x's router key suffixes and their current names. Later versions accept the old keys
-// but produce different records.
+// Maps the EventRouter option suffixes of Debezium 1.x to their current names. They are renamed
+// only for a 1.x connector: later versions accept the old options but produce different records.
 constexpr FormerName kFormerRouterKeys[] = {
     {".table.field.event.payload.id", ".table.field.event.key"},
     {".debezium.op.invalid.behavior", ".table.op.invalid.behavior"},
@@ -155,8 +155,8 @@ void split_url_parameters(ConnectorSettings& settings) {
   }
 }
 
-/// Whether a database connection setting is empty and so counts as unset, letting an alias of the
-/// key win. database.ssl is exempt, since empty means true there.
+/// True if a database.* connection setting is empty. It then counts as unset, so that it does not
+/// override the same setting under another name. database.ssl is exempt: empty means true there.
 bool is_empty_connection_key(const ConnectorSetting& setting) {
   return setting.value.empty() && setting.key.starts_with("database.") &&
          setting.key != "database.ssl" && is_connection_key(setting.key);
@@ -240,7 +240,7 @@ void use_current_names(ConnectorFile& file) {
     setting.value = with_usual_providers(setting.value, file);
     if (names_class(setting.key)) setting.value = full_class_name(setting.value);
     if (setting.key == "bootstrap.servers") {
-      // Remove the listener name before each address, which Java's client accepts and ignores.
+      // Strip listener prefixes such as "PLAINTEXT://", which Kafka's Java client ignores.
       setting.value = join(list_items(setting.value), ",", [](const std::string& server) {
         const std::size_t scheme = server.find("://");
         return scheme == std::string::npos || has_reference(server) ? server
