@@ -8,8 +8,8 @@ namespace {
 
 using OriginPart = RecordOrigin::Part;
 
-/// Adds the slot to the deduplication id, without the timeline: a promoted standby replays the same
-/// rows.
+/// Adds the slot's identity to the deduplication id. The timeline is left out, so that rows keep
+/// their ids when a promoted standby replays them.
 void describe_slot(const SlotIdentity& slot, const OriginPart& part) {
   part(slot.system_id);
   part(slot.database);
@@ -62,7 +62,9 @@ void RowOrigin::describe(const Part& part) const {
     part("transaction");
     describe_place(place_, part);
     describe_time(transaction_.context.commit_time, part);
-  } else {  // A non-transactional message has no commit time.
+  } else {
+    // A non-transactional message has no commit time, so its deduplication id uses the server's
+    // start time and timeline to tell copies of a server apart.
     part("lone");
     describe_place(place_, part);
     part(source_.server_run());

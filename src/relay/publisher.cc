@@ -16,9 +16,9 @@ namespace {
 using Sent = PoisonIsolator::Sent;
 
 constexpr std::chrono::milliseconds kLetterTopicPause{1'000};
-/// The step added to a dead letter's commit time if another has the same position and time, so that
-/// the store does not drop it as a duplicate. Such collisions occur because row indexes within a
-/// transaction shift when the set of outbox tables changes.
+/// The store drops a dead letter as a duplicate if another has the same position and commit time,
+/// so this step is added to the time of a different row that collides. Rows can collide because
+/// their indexes within a transaction shift when the set of outbox tables changes.
 constexpr std::chrono::microseconds kLetterShift{1};
 
 bool is_retry(std::uint64_t sequence) { return (sequence & DeadLetterRetry::kSequenceBit) != 0; }
@@ -173,8 +173,8 @@ AckTracker::HandOver Publisher::hand_over(const Record& record, std::string_view
   return with;
 }
 
-/// Ignores a position that the sink was already told it may commit. Positions repeat when the WAL
-/// is replayed after a reconnect.
+/// Lets a transactional sink commit up to `point`. Does nothing unless `point` is beyond the last
+/// one, since positions repeat when the WAL is replayed after a reconnect.
 void Publisher::mark(const ResumePoint& point, bool whole, Now now) {
   if (transactions_ == nullptr || point.lsn < producer_.marked.lsn ||
       (point.lsn == producer_.marked.lsn && point.partial_rows <= producer_.marked.partial_rows)) {
@@ -189,8 +189,8 @@ void Publisher::mark(const ResumePoint& point, bool whole, Now now) {
 
 bool Publisher::hold(const OutgoingRow& row, MonoTime until, const std::string& why) {
   held_until_ = until;
-  // Forget that later rows were rejected for their topic or route, so that they are sent again: the
-  // cause may be fixed while this row waits.
+  // Forget the topic and route errors of later rows, so that those rows get another attempt: a
+  // missing topic, for example, may be created while this row is blocked.
   refusals_.forget_destination_verdicts();
   if (holdup_.hold(row.sequence, row.mapped, why)) {
     ports_.observer.on_rows_held(holdup_.describe());
@@ -219,8 +219,8 @@ std::string Publisher::trouble() const {
   return parked_keys() > 1 ? streak_.describe(counters_.acknowledged) : std::string();
 }
 
-/// True if an operator can unblock parked keys now. That resends their dead letters, which is
-/// allowed only once the flushed LSN is past the rows of all stored dead letters.
+/// True if an operator can unblock parked keys now by retrying their dead letters. Retries wait
+/// until the flushed LSN is past every dead-lettered row, so that no such row is replayed too.
 bool Publisher::can_release_keys() const { return known_letters_.passed(tracker_.flushed_lsn()); }
 
 Result<bool> Publisher::poisoned(const OutgoingRow& row, DeadLetterReason reason,
@@ -230,8 +230,8 @@ Result<bool> Publisher::poisoned(const OutgoingRow& row, DeadLetterReason reason
                 now);
 }
 
-/// Handles a replayed row that the broker rejected earlier. A topic or route error is cached only
-/// now, because the cache key comes from the row's record.
+/// Applies the failure policy to a replayed row that the broker rejected earlier. The policy caches
+/// topic and route errors by the record's destination, which is unknown until the row is replayed.
 Result<bool> Publisher::condemned(const OutgoingRow& row, const RefusalBook::Verdict& verdict,
                                   Now now) {
   const Rejection& error = verdict.error;
@@ -292,7 +292,8 @@ Result<bool> Publisher::dead_letter(const OutgoingRow& row, DeadLetterReason rea
   const bool topic_fault =
       reason == DeadLetterReason::topic_missing || reason == DeadLetterReason::not_authorised;
   letter.attempts = follower || topic_fault ? 0 : 1;
-  // A row of a parked (blocked) key is filed under that key even if the policy no longer parks.
+  // If the row's key is already parked (blocked by an earlier dead letter), store this dead letter
+  // under that key too, even if key parking has since been turned off.
   if ((policy_.parks_keys() || follower) && !event.aggregate_id.empty()) {
     // Before parking (blocking) the key, wait for the rows in flight. If the broker rejects an
     // earlier row of this key, that row must become the key's first dead letter.
@@ -429,7 +430,8 @@ Result<> Publisher::refused(Refused refused, Now now) {
     return {};
   }
   if (how == Sent::as_dead_letter && refused.error.kind == ErrorKind::configuration) {
-    // Remember the error, so that the replayed row pauses before its dead letter is sent again.
+    // The dead-letter topic rejected the record. Keep the error, so that the relay pauses before it
+    // sends the dead letter again.
     letter_topic_refusal_ = std::move(refused.error);
     return {};
   }
@@ -463,7 +465,8 @@ void Publisher::stream_joined(const Recovery::Joined& joined, Now now) {
   const StreamStart& start = recovery_.start();
   const Lsn end = start.server_wal_end;
   const bool reloads = joined.first || joined.taken_over;
-  // Load the stored dead letters if the relay cannot know which replayed rows already have one.
+  // After a start, a takeover or a reconnect that rereads rows as new, some rows may already have a
+  // dead letter. Load the stored dead letters so that those rows can be skipped.
   if (ports_.letter_reader != nullptr && ports_.letter_reader->names_rows() &&
       (reloads || ports_.source.traits().begins_anew)) {
     known_letters_.read(start.slot_confirmed_lsn, end.is_valid() ? end : Lsn::max());
@@ -504,8 +507,8 @@ void Publisher::read_known_letters(Now now) {
   }
 }
 
-/// Whether the row's dead letter was stored before a crash that lost the checkpoint. The content is
-/// compared too, because a change of the outbox tables can give the position to another row.
+/// True if this replayed row already has a stored dead letter, as after a crash. Both position and
+/// content must match, because row positions shift when the set of outbox tables changes.
 bool Publisher::has_letter(const OutgoingRow& row) const {
   const bool timed = row.transaction.lone == OpenTransaction::Lone::no;
   for (WallTime time = row.transaction.context.commit_time;; time += kLetterShift) {
@@ -556,7 +559,8 @@ bool Publisher::serve_retry(bool stopping, bool row_is_held, Now now) {
   }
   const bool may_begin = !stopping && retry_may_begin();
   retry_.drive(*ports_.letter_reader, may_begin, now);
-  // Unblock the released keys now, before more of their rows become dead letters.
+  // Unblock the parked keys whose dead letters the retry has cleared, before more rows with those
+  // keys are dead-lettered.
   while (auto key = retry_.take_released_key()) {
     policy_.release(*key);
   }
@@ -574,8 +578,8 @@ bool Publisher::serve_retry(bool stopping, bool row_is_held, Now now) {
     return false;
   }
   // A dead-letter retry gets its own Kafka transaction, so that it never commits or aborts with
-  // streamed rows. It may also run while a row is blocked and nothing is in flight, because a row
-  // at the limit on parked keys may be waiting for this retry to release one.
+  // streamed rows. It may interrupt a PostgreSQL transaction only if a row is blocked and nothing
+  // is in flight: the row may have hit the limit on parked keys, and the retry may free a key.
   const bool idle = tracker_.in_flight_records() == 0;
   retry_has_turn_ = !retry_awaits_commit() || (row_is_held && idle);
   const bool alone =
@@ -585,8 +589,8 @@ bool Publisher::serve_retry(bool stopping, bool row_is_held, Now now) {
 
 bool Publisher::send_retry(Now now) {
   const LetterOrigin origin(ports_.source.identity(), retry_.letter());
-  // Give the record a new timestamp if it is older than the topic's retention. Otherwise the broker
-  // could delete it on arrival, and its dead letter is removed on acknowledgement.
+  // Give the resent record a new timestamp if it is older than the topic's retention. Otherwise the
+  // event could be lost: the broker would expire the record, and we would delete its dead letter.
   auto produced = ports_.sink.produce(retry_.record(), retry_.sequence(),
                                       {.stamp_expired = true, .origin = &origin}, now);
   if (!produced) {

@@ -60,7 +60,7 @@ void EventJournal::store_texts(Series& series, Block& block, Entry& entry, const
   for (const std::string_view text : texts) size += text.size();
   const std::size_t capacity = block.text.capacity();
   if (block.text.size() + size > capacity) {
-    // Reserve room for the block's remaining events, assuming that their strings are equally long.
+    // Reserve text space for the block's remaining events, assuming each needs as much as this one.
     const auto left = static_cast<std::size_t>(block.entries.data() + kBlockEvents - &entry);
     block.text.reserve(((block.text.size() + left * size) / kTextStepBytes + 1) * kTextStepBytes);
     charge(series, block.text.capacity() - capacity);
@@ -204,7 +204,8 @@ std::vector<RecentEvent> EventJournal::find(std::string_view id) const {
       }
     }
   }
-  // Sort by completion order. Pending attempts have number 0, which wraps around and sorts last.
+  // Sort the publish attempts by completion number. A pending attempt has number 0, so the unsigned
+  // `number - 1` wraps around and sorts it last.
   std::ranges::sort(attempts, {}, [](const RecentEvent& each) { return each.number - 1; });
   std::map<std::string_view, std::uint64_t> latest;
   for (const RecentEvent& each : attempts) latest[each.table] = each.number;

@@ -39,8 +39,8 @@ Result<> Recovery::create_slot(Now now) {
       stored ? judge_missing_slot(ports_.source.identity(), slot_->wal_end(), *stored, policy_)
              : Result<SlotVerdict>(fail(std::move(stored).error()));
   if (!verdict) {
-    // A checkpoint without a slot suggests that the slot was lost. But another relay may have just
-    // created both, so check once more before failing.
+    // A checkpoint without a slot suggests that the slot was lost. But another relay may have
+    // created both since we looked for the slot, so look once more before failing.
     if (!std::exchange(slot_missed_before_, true) && verdict.error().kind == ErrorKind::fatal) {
       return fail(
           ErrorKind::transient,
@@ -200,14 +200,15 @@ Result<Recovery::Joined> Recovery::join(Now now) {
     if (auto warning = replaced_server()) {
       verdict = {false, {std::move(*warning)}};
     }
-    // create_slot() has already reported the validation result for a slot that it created.
+    // Report the slot's validation result. For a new slot create_slot() has done so already, so
+    // only warnings are reported.
     if ((first && !start_.created) || !verdict.warnings.empty()) {
       report(verdict);
     }
   }
-  // A relay writes a checkpoint with its own id before it advances the slot. If the slot has moved
-  // and the checkpoint names no other relay, something else advanced it, which AckTracker reports
-  // as an error.
+  // Decide whether another relay advanced the slot. A relay first writes a checkpoint with its own
+  // id, so if the checkpoint names no other relay, some other client advanced the slot, which
+  // AckTracker reports as an error.
   const bool moved_by_relay =
       moved && (start_.after_standby || (stored && stored->writer != ports_.checkpoints.writer()));
   const StreamStart in_wal = start_;
@@ -217,7 +218,7 @@ Result<Recovery::Joined> Recovery::join(Now now) {
     history_.reset(in_wal.slot_confirmed_lsn, now.wall + clock_ahead());
   }
   if (forgets) {
-    // Drop in-flight records: the other relay published them, or they will be read again.
+    // Forget in-flight records: another relay has published them, or they will be read again.
     tracker_.hand_over(start_.slot_confirmed_lsn);
     if (ports_.letter_writer != nullptr) {
       ports_.letter_writer->forget_stores();
@@ -235,9 +236,9 @@ Result<Recovery::Joined> Recovery::join(Now now) {
   joined_ = ever_streamed_ = true;
   joined_at_ = now.mono;
   joined_timeline_ = source.identity().timeline;
-  // Give the checkpoint store the snapshot's progress now. A checkpoint without it, even one from a
-  // stop before the first row, would make the rest of the snapshot count as published. The saved
-  // LSN must not predate the slot.
+  // Pass the table snapshot's progress to the checkpoint store before any row is read: after a
+  // restart, a checkpoint without that progress would mean that the snapshot is complete. The
+  // checkpoint's LSN must not predate the slot.
   const Lsn own = note_position(now);
   if (!flushed_point().snapshot.empty() || (stored && !stored->point.snapshot.empty())) {
     ports_.checkpoints.save(own, SaveMode::lazy, now);
@@ -340,9 +341,9 @@ Lsn Recovery::confirmable(Lsn confirmed) const {
   return std::max(confirmed, std::min(durable, history_.verified()));
 }
 
-/// Builds the standby status update. While the WAL is being verified, it reports only the flushed
-/// LSN as received: an idle server sends its position only to a client that is behind, and the
-/// verification may be waiting for that position.
+/// Builds the standby status update. While replayed WAL is being checked for a server restore, the
+/// flushed LSN is also reported as the received LSN. The check may need the server's WAL position,
+/// which an idle server sends only to a client that appears to be behind.
 StandbyStatus Recovery::status(Lsn confirmed) const {
   const Lsn flushed = confirmable(confirmed);
   const bool unchecked = ports_.source.traits().replays && (!joined_ || history_.checking());

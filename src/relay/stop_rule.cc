@@ -30,10 +30,10 @@ StopRule::Action StopRule::decide(const Error& error, Side side) const {
   return Action::stop;
 }
 
-// True if a pipeline restart can fix the error, because only the in-memory state is outdated. The
-// new pipeline validates the slot against the checkpoint alone, and stops if rows are missing.
-// Restarts cannot loop: that validation precedes streaming, and only a pipeline that has streamed
-// is restarted.
+// True if restarting the pipeline can fix the error, such as a server promotion, because only the
+// in-memory state is outdated. This is safe: the new pipeline validates the slot against the
+// checkpoint before streaming, and stops if rows are missing. It cannot loop either, because only a
+// pipeline that has streamed is restarted.
 bool StopRule::restart_recovers(const Error& error) const {
   if (!unattended_ || !streamed_ || !slot_.witness) {
     return false;

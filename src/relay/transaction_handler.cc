@@ -81,8 +81,8 @@ Outcome TransactionHandler::handle(const PendingChange& pending, Now now) {
   return Handled::taken;
 }
 
-/// Opens a transaction. `in_wal` holds the xid, LSN and time that are compared on a replay to
-/// detect a restored server, so they must be reproducible.
+/// Handles a BEGIN. The xid, LSN and time in `in_wal` must be the same each time this WAL is read,
+/// because a difference on replay is taken to mean that the server was restored.
 Outcome TransactionHandler::on_begin(const Begin& begin, const Begin& in_wal, Now now) {
   if (auto checked = recovery_.check_begin(in_wal, now); !checked) {
     return bad_stream(std::move(checked).error());
@@ -260,8 +260,8 @@ Outcome TransactionHandler::on_commit(const Commit& commit, Now now) {
     return outside_transaction("a commit");
   }
   if (transactional_ && tracker_.in_flight(AckTracker::Place::dead_letters) > 0) {
-    // Delay the commit until the dead letters are durable, so that no checkpoint gets ahead of
-    // them.
+    // Delay the COMMIT until pending dead letters are durable, so that no checkpoint covers a row
+    // whose dead letter could still be lost.
     return Handled::held;
   }
   if (resumes_split() && open_.rows > 0 && open_.rows < recovery_.resumed().partial_rows) {
@@ -278,8 +278,8 @@ Outcome TransactionHandler::on_commit(const Commit& commit, Now now) {
     return bad_stream(std::move(committed).error());
   }
   if (open_.settled_before) {
-    // Advance to the end of this already published transaction. Resuming from a checkpoint only
-    // moves the position to the start of the last published commit record.
+    // This transaction was already published, but resuming from the checkpoint left the tracked LSN
+    // at the start of its commit record. Advance the LSN to the record's end.
     tracker_.server_sent_all_before(commit.commit_end_lsn);
   }
   if (newest) {

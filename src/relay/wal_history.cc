@@ -21,8 +21,8 @@ Lsn end_of(const HistoryMark& mark) {
   return names_commit(mark) ? Lsn::from_wire(mark.lsn.to_wire() + 1) : mark.lsn;
 }
 
-/// Whether a replayed commit fits the recorded fingerprint. An xid of 0 matches any, because
-/// wal2json sends xids only on request.
+/// True if a replayed commit has a time and xid consistent with those recorded earlier. An xid of 0
+/// means unknown and matches any, because wal2json's xid output is optional.
 bool matches(const HistoryMark& mark, const HistoryMark& commit) {
   if (mark.kind != MarkKind::commit) return commit.time <= mark.time;
   return mark.time == commit.time && (mark.xid == commit.xid || mark.xid == 0 || commit.xid == 0);
@@ -108,7 +108,8 @@ Result<> WalHistory::event() {
     checking_ = false;
     return {};
   }
-  // Snapshot rows are not verified: their synthetic positions are below the slot's.
+  // Snapshot rows are not in the WAL. Their synthetic LSNs are below the slot's, so they skip this
+  // check.
   if (!checking_ || open_.lsn < verified_) return {};
   if (expected_ > 0) {
     if (open_.lsn < end_of(marks_[expected_ - 1])) return {};
@@ -121,8 +122,8 @@ Result<> WalHistory::event() {
     return diverged("the transaction at " + open_.lsn.to_string() +
                     " was committed after position " + first.lsn.to_string() + " had been passed");
   }
-  // Warn if the event is skipped as published on weak evidence: by its commit time alone, or, for a
-  // non-transactional message, without even a commit time.
+  // This event will be skipped as already published. Queue a warning if only its commit time
+  // supports that, or if it is a non-transactional message, which lacks even a commit time.
   const bool unsure = first.kind == MarkKind::before || open_.time == WallTime{};
   if (unsure && !skipped_by_time_.is_valid()) skipped_by_time_ = open_.lsn;
   return {};

@@ -24,16 +24,16 @@ struct JsonScratch {
   std::string decoded;  ///< The decoded bytes of a bytea column.
   std::string parsed;
 
-  /// Passes the object's members to `handler` and returns its text. Returns nullopt for NULL, a
-  /// blank text or JSON's null.
+  /// Parses `field` as a JSON object, passes its members to `handler` and returns the JSON text.
+  /// Returns nullopt for SQL NULL, blank text or JSON null.
   Result<std::optional<std::string_view>> read(const Field& field, JsonHandler& handler);
   void release();
 };
 
 class JsonMembers final : private JsonHandler {
  public:
-  /// Extracts the configured JSON members. After an error, row() still has the members of the other
-  /// columns, so that the event's key can be logged.
+  /// Extracts the configured JSON members from the row. If one column fails to parse, row() still
+  /// has the members of the other columns, so that the event's key can be logged.
   Result<> read(const OutboxLayout& layout, const Insert& insert, const std::string& table);
   Insert row() const { return {&relation_, nullptr, values_}; }
   void release();
@@ -47,7 +47,8 @@ class JsonMembers final : private JsonHandler {
   std::optional<std::uint64_t> layout_id_;
   Relation relation_;
   std::vector<ColumnValue> values_;
-  /// The indexes of the columns to parse, ascending so that an object precedes those nested in it.
+  /// The indexes of the JSON columns to parse. They ascend, so that `a` is parsed before the column
+  /// `a->b` that is extracted from it.
   std::vector<std::size_t> sources_;
   std::vector<JsonScratch> scratch_;      ///< The parse buffers, indexed by column.
   const OutboxLayout* layout_ = nullptr;  ///< The outbox's column layout; valid only during read().

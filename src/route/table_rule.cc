@@ -17,12 +17,13 @@ namespace {
 /// Table patterns never match PostgreSQL's schemas, temporary tables or Outrider's own tables.
 constexpr char kReservedSchemas[] = R"((?:pg_|(?:information_schema|outrider|outrider_ddl)\.).*)";
 
-/// Matching is done by regex replacement: a matching table name is replaced with this text.
+/// Table patterns reuse TopicPattern, which does regex replacement. A table name matches if the
+/// replacement turns it into this text.
 constexpr char kMatched[] = "";
 
 struct TableEntry {
   std::string regex;
-  /// The entry's schema and table name; a part that is a wildcard pattern or a regex is empty.
+  /// The schema and table name of this outbox.tables entry. Either is empty if it is a pattern.
   QualifiedName scope;
   std::string schema_regex = ".*";
 
@@ -76,8 +77,8 @@ std::optional<TableEntry> parse_wildcards(std::string_view text) {
   }
   const auto fixed = [](const Part& part) { return part.varies ? std::string() : part.literal; };
   TableEntry entry{parts[0].regex + "\\." + parts[1].regex, {fixed(parts[0]), fixed(parts[1])}};
-  // Filter by schema only if neither name contains a quoted dot. Such a dot could match the
-  // separator in "schema.table", so the pattern might match tables of another schema.
+  // Use the pattern's schema part as a schema filter only if the pattern has no quoted dot. Such a
+  // dot could match the separator in "schema.table", and so match a table of another schema.
   if ((parts[0].literal + parts[1].literal).find('.') == std::string::npos) {
     entry.schema_regex = parts[0].regex;
   }

@@ -36,9 +36,9 @@ class Holdup {
   std::string event_;
 };
 
-/// Counts dead letters since the last acknowledged record. Rows of parked keys bypass the
-/// dead-letter rate limit, so a missing topic could otherwise dead-letter every row while the relay
-/// reports ready. The streak ends when `acknowledged` (RelayCounters::acknowledged) grows.
+/// Counts consecutive dead letters, so that the relay does not report ready while a missing topic
+/// dead-letters every row. The dead-letter rate limit would miss that, because it exempts rows of
+/// parked (blocked) keys. The count resets when RelayCounters::acknowledged grows.
 class LetterStreak {
  public:
   static constexpr std::uint64_t kLettersToReport = 100;

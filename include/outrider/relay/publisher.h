@@ -55,8 +55,8 @@ class Publisher {
   MonoTime held_until() const { return held_until_; }
   /// Tells the operator why no rows are delivered; empty if nothing is wrong.
   std::string trouble() const;
-  /// Stops reporting a blocked row once it no longer awaits acknowledgement. Called after each
-  /// event loop iteration that leaves no row waiting.
+  /// Clears the "row is blocked" status once the relay no longer awaits that row's acknowledgement.
+  /// Called after each event loop iteration that leaves no row waiting to be sent.
   void review_holdup();
 
   void accepted(const Accepted& report);
@@ -78,8 +78,8 @@ class Publisher {
 
   DeadLetterRetry& retry() { return retry_; }
   const DeadLetterRetry& retry() const { return retry_; }
-  /// Advances dead-letter retries, once per event loop iteration. Returns true if a dead letter
-  /// went to a transactional sink; the caller must then call mark_retry().
+  /// Advances dead-letter retries, once per event loop iteration. Returns true if a dead letter was
+  /// resent to a transactional sink; the caller must then call mark_retry() to have it committed.
   bool serve_retry(bool stopping, bool row_is_held, Now now);
   void mark_retry(Now now);
   bool rows_wait_for_retry() const;
@@ -133,8 +133,8 @@ class Publisher {
   RefusalBook refusals_;
   FailurePolicy policy_;
   DeadLetterRecord letter_record_;
-  /// The last rejection by the dead-letter topic. If set, the next dead letter waits before it is
-  /// sent.
+  /// The error from the last failed send to the dead-letter topic. If set, the relay pauses before
+  /// it sends the next dead letter.
   std::optional<Error> letter_topic_refusal_;
   KnownLetters known_letters_;
   DeadLetterRetry retry_;

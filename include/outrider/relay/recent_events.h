@@ -72,8 +72,8 @@ class EventJournal {
   /// Records that the event was delivered, or that its dead letter is durable.
   void settled(std::uint64_t sequence, BrokerPlace place, WallTime now);
   void producer_lost();
-  /// After a reconnect, drops the pending events that the relay no longer awaits. If the checkpoint
-  /// proves that they were `committed`, they are marked as completed instead.
+  /// After a reconnect, drops the pending events whose acknowledgement is no longer expected. If
+  /// the checkpoint proves that the broker `committed` them, they are marked as completed instead.
   void rejoined(const std::function<bool(std::uint64_t)>& awaits, bool committed, WallTime now);
   /// Marks the journal as incomplete before `now`, because another relay may have been publishing.
   void took_over(WallTime now) { complete_since_ = now; }
@@ -97,7 +97,8 @@ class EventJournal {
     std::int64_t offset = -1;
     std::int32_t partition = -1;
     std::uint32_t text_at = 0;
-    std::array<std::uint8_t, 4> sizes{};  ///< The lengths of the id, type, table and topic.
+    /// The byte lengths of the event's id, type, table name and topic name.
+    std::array<std::uint8_t, 4> sizes{};
     EventStage stage = EventStage::none;
     DeadLetterReason reason{};
 
@@ -110,7 +111,8 @@ class EventJournal {
     std::uint64_t last_number = 0;
     WallTime last_noted;
   };
-  /// The entries of either streamed rows or dead-letter retries, which are numbered separately.
+  /// A sequence of journal entries. Streamed rows and dead-letter retries each have their own,
+  /// because their sequence numbers are independent.
   struct Series {
     using Blocks = std::map<std::uint64_t, Block>;
 

@@ -20,12 +20,13 @@ class Recovery {
 
   // When a replication stream starts, the relay calls the following functions in order.
 
-  /// Opens the source again, at the flushed position.
+  /// Reconnects to PostgreSQL, to resume reading after the rows that are already delivered.
   void reconnect(Now now);
   /// Lets the source create a missing slot, unless that would lose events. Called repeatedly while
   /// the source waits for this permission.
   Result<> create_slot(Now now);
-  /// Whether in-flight rows may have been published by another relay, or cannot be replayed.
+  /// True if the new stream makes the in-flight rows obsolete: another relay may have published
+  /// them, or the source cannot replay them identically.
   bool supersedes_in_flight(const StreamStart& start) const;
   void stream_started(const StreamStart& start, Now now);
   /// Returns true once the checkpoint and the parked (blocked) keys are loaded. The caller must
@@ -61,7 +62,7 @@ class Recovery {
   bool unverified() const { return history_.verified() < tracker_.flushed_lsn(); }
   bool vouches_for_flushed() const { return history_.vouches_for(tracker_.flushed_lsn()); }
 
-  /// Asks for a checkpoint at the flushed position.
+  /// Schedules a checkpoint write at the flushed LSN, up to which all rows are delivered.
   void save(SaveMode mode, Now now);
   /// Copies the source's state of the PostgreSQL catalog into the next checkpoint.
   void note_catalog(Now now);
@@ -71,7 +72,7 @@ class Recovery {
   HistoryMark mark_of(const ResumePoint& point) const { return history_.mark_of(point); }
   /// Returns the flushed LSN as it is stored in checkpoints and confirmed to the slot.
   Lsn position() const { return flushed_point().lsn; }
-  /// The position that may be confirmed now; never lower than `confirmed`.
+  /// Returns the LSN that may now be confirmed to the slot; never lower than `confirmed`.
   Lsn confirmable(Lsn confirmed) const;
   StandbyStatus status(Lsn confirmed) const;
 

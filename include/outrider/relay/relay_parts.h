@@ -42,8 +42,8 @@ struct RelayOptions {
   std::chrono::milliseconds shutdown_timeout{30'000};
   /// After this many producer failures in a minute, further producer restarts are delayed.
   std::uint32_t sink_losses_max = 5;
-  /// Whether to retry configuration errors once the settings have worked. False for interactive
-  /// commands, such as a dry run. See StopRule.
+  /// True if configuration errors, such as a rejected login, are retried when the same settings
+  /// have worked before. False for interactive commands, such as a dry run. See StopRule.
   bool retry_configuration_errors = false;
   /// True if an earlier pipeline of this process has run with these settings, so that they are
   /// known to work.
@@ -51,8 +51,8 @@ struct RelayOptions {
   std::uint64_t random_seed = 0;
   /// Whether to confirm positions to the slot. A dry run only tracks them.
   bool confirm = true;
-  /// An event loop iteration that is this late, not counting CPU time, means that the process was
-  /// frozen.
+  /// If the event loop runs this much later than scheduled, not counting CPU time, the process is
+  /// assumed to have been suspended.
   std::chrono::milliseconds frozen_after{5'000};
   SlotPolicy slot;
   DeadLetterConfig dead_letters;

@@ -28,8 +28,8 @@ class StopRule {
   void note_streamed() { streamed_ = true; }
   /// Records that a checkpoint exists, against which a new pipeline could validate the slot.
   void note_checkpoint() { checkpointed_ = true; }
-  /// True once StopRule has every fact that it tracks (the settings work, streaming has begun, any
-  /// required checkpoint exists), so the caller can stop reporting them.
+  /// True once the settings have worked, streaming has begun and any required checkpoint exists.
+  /// Further note_*() calls then change nothing and can be skipped.
   bool settled() const;
 
   Action decide(const Error& error, Side side) const;

@@ -18,7 +18,7 @@ class TransactionHandler {
  public:
   enum class Handled : std::uint8_t {
     taken,
-    held,       ///< The change must wait, and the caller must pass it in again.
+    held,       ///< The change cannot be handled yet; the caller must pass it in again.
     committed,  ///< The change was handled and ended its transaction.
   };
   struct Failure : Error {

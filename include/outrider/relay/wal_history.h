@@ -21,8 +21,8 @@ namespace outrider {
 
 class WalHistory {
  public:
-  /// Restarts the history at the slot's position, since this process published nothing before it.
-  /// Nothing is recorded or checked before the first call.
+  /// Discards the recorded transactions and starts tracking at the slot's LSN; this process
+  /// published nothing before it. No WAL is recorded or checked until the first call.
   void reset(Lsn slot, WallTime server_now);
 
   /// Adopts an exactly-once checkpoint, and returns the position before which rows may be skipped
@@ -50,7 +50,8 @@ class WalHistory {
   bool checking() const { return checking_; }
   /// The highest position that may be confirmed to the slot.
   Lsn verified() const { return checking_ ? verified_ : Lsn::max(); }
-  /// Whether the stream is verified up to both the checkpoint and `flushed`.
+  /// True if the server's WAL is known to match what was relayed, up to both the checkpoint's LSN
+  /// and `flushed`.
   bool vouches_for(Lsn flushed) const;
   /// Returns the WAL fingerprint for a checkpoint at `point`: normally its last transaction with
   /// events.
@@ -63,8 +64,8 @@ class WalHistory {
   Result<> check_begin();
   tl::unexpected<Error> diverged(const std::string& how);
 
-  /// The transaction fingerprints in LSN order. Only the first may be a mere bound on LSN and time
-  /// instead of a specific commit.
+  /// The fingerprints (commit LSN, xid and time) of relayed transactions, in LSN order. The first
+  /// may instead only say that all commits before its LSN happened no later than its time.
   std::deque<HistoryMark> marks_;
   HistoryMark open_;
   Lsn known_until_;
@@ -72,7 +73,8 @@ class WalHistory {
   bool checking_ = false;
   std::size_t expected_ = 0;  ///< The index of the next fingerprint that the replay must match.
   Lsn verified_;
-  /// The LSN of the first transaction skipped as published with only its commit time as evidence.
+  /// The LSN of the first transaction that was assumed from its commit time alone to be already
+  /// published, and was skipped. It is reported in a warning.
   Lsn skipped_by_time_;
   bool diverged_before_ = false;
 };

@@ -20,7 +20,8 @@ struct SchemaQuestion {
 
   Kind kind = Kind::look_up;
   std::string_view subject;
-  std::string_view text;       ///< An Avro schema; for Kind::version a number or "latest".
+  /// The Avro schema to register or look up; for Kind::version, a version number or "latest".
+  std::string_view text;
   bool normalize = false;      ///< True if the registry should normalise the schema first.
   std::string_view type = {};  ///< For Kind::version, the required type: AVRO, PROTOBUF or JSON.
 };

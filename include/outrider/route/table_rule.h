@@ -24,7 +24,8 @@ class TableRule {
  public:
   static Result<TableRule> create(const OutboxConfig& outbox);
 
-  /// The tables that are listed by name, in order. Unlike a pattern's matches, they have to exist.
+  /// The tables that outbox.tables lists by exact name, in order. Each must exist, whereas a
+  /// pattern may match nothing.
   const std::vector<QualifiedName>& names() const { return names_; }
   bool lists(const QualifiedName& table) const { return listed_.contains(table); }
   /// Whether the table is listed, or matches a pattern and is not excluded.

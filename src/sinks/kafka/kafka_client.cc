@@ -19,8 +19,8 @@ namespace {
 using std::chrono::milliseconds;
 
 constexpr milliseconds kCredentialInterval{2'000};
-/// The time allowed for aborting an abandoned transaction. Without an abort, consumers wait for the
-/// broker's timeout or the next producer.
+/// How long to wait for the abort of a discarded producer's transaction. Without an abort,
+/// read_committed consumers stall until the transaction times out or a new producer fences it.
 constexpr milliseconds kAbortTimeout{300};
 constexpr milliseconds kRecentMetadata{7'000};
 /// How long the pool stays at one producer after an additional one failed to reach a leader.
@@ -28,8 +28,8 @@ constexpr std::chrono::minutes kOneProducerFor{10};
 /// Batches are not made smaller after a timeout if fewer bytes than this were in flight, because
 /// their size cannot have caused the timeout.
 constexpr std::int64_t kSlowBytesLeast = std::int64_t{8} * 1024;
-/// The transaction timeout divided by this number is the time within which a transaction's records
-/// should be acknowledged.
+/// Batches are sized to be acknowledged within the Kafka transaction timeout divided by this
+/// number, so that the transaction can commit in time.
 constexpr int kDrainsInTransaction = 4;
 constexpr int kAbortPollMs = 2;
 
@@ -143,10 +143,10 @@ void KafkaClient::reload_settings() {
        "the kafka settings cannot be read again, the old ones stay in force: " + error.message);
 }
 
-// The limit on unacknowledged bytes applies only between PostgreSQL transactions: waiting inside
-// one could exceed delivery.transaction_max_ms and split it across Kafka transactions. A recent
-// timeout shrinks the flow-control window, so the limit is then cut to a third, to leave room for
-// the next PostgreSQL transaction.
+// Backpressure on unacknowledged bytes applies only between PostgreSQL transactions: waiting inside
+// one could exceed delivery.transaction_max_ms and split it across Kafka transactions. After a
+// request timeout the relay buffers less, so backpressure then starts at a third of the usual
+// bytes, to leave room for the whole next PostgreSQL transaction.
 bool KafkaClient::transaction_takes_records() const {
   if (!transactions_.takes_records(now_.mono)) return false;
   const BatchPace& pace = queues().pace();
@@ -225,8 +225,9 @@ void KafkaClient::send_batches() {
   queues().pace().set_transaction_filling(transactions_.filling());
   const ErrorHandle failure = queues().send_batches(now_.mono);
   if (failure == nullptr) return;
-  // Treat any send error as transient, because its row is unknown here. The rows are then replayed,
-  // and a permanent error recurs in produce(), which knows the row.
+  // Treat a failure to send queued records as transient, because it cannot be traced to an outbox
+  // row here. The rows are replayed, and a permanent error recurs in produce(), which knows the
+  // row.
   Error error = kafka_error(rd_kafka_error_code(failure.get()), "cannot send queued records");
   error.kind = ErrorKind::transient;
   if (!note_aborted_transaction()) lose_unless_fatal(std::move(error));
@@ -403,8 +404,8 @@ bool KafkaClient::note_fatal_error() {
   if (cause == RD_KAFKA_RESP_ERR_NO_ERROR) return false;
   Error error = kafka_error(cause, {});
   error.message = std::string("the Kafka producer cannot go on: ") + text.data();
-  // A rejected checkpoint fails the producer before its delivery report is read, so an unsupported
-  // compression codec can be detected only from the error text.
+  // Search the fatal error's text for an unsupported compression codec. If the rejected record was
+  // a checkpoint, the producer fails before we read the delivery report that has the error code.
   for (const rd_kafka_resp_err_t code : {RD_KAFKA_RESP_ERR_UNSUPPORTED_FOR_MESSAGE_FORMAT,
                                          RD_KAFKA_RESP_ERR_UNSUPPORTED_COMPRESSION_TYPE}) {
     if (error.message.find(rd_kafka_err2str(code)) == std::string::npos) continue;

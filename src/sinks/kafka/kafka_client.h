@@ -33,7 +33,8 @@ class KafkaClient {
     /// The number of records never passed to librdkafka, which get no delivery report.
     std::uint64_t unsent = 0;
     bool of_topic = false;   ///< True if the broker refused to add a topic to the transaction.
-    std::string topic = {};  ///< The refused topic, if librdkafka has logged its name.
+    /// The topic that could not be added to the transaction, if librdkafka has logged its name.
+    std::string topic = {};
   };
 
   KafkaClient(EventLoop& loop, ProducerSettings settings, SettingsProvider provider,
@@ -49,7 +50,7 @@ class KafkaClient {
   /// Returns why and when the producer failed, or null if it has not failed.
   const Loss* loss() const { return producer_ && producer_->loss ? &*producer_->loss : nullptr; }
 
-  /// Returns the cached current time, which the sink and the checkpoint store set when called.
+  /// Returns the time last passed to set_time(), without reading the clock.
   Now now() const { return now_; }
   void set_time(Now now) { now_ = now; }
   const ProducerSettings& settings() const { return settings_; }
@@ -99,7 +100,8 @@ class KafkaClient {
   void send_batches();
 
   void take_wake() { producer_->events_pending |= producer_->instance->take_wake(); }
-  /// Returns true if librdkafka may have more events and the current delivery reports are consumed.
+  /// Returns true if librdkafka should be polled: it may have more events, and all delivery reports
+  /// of the previous event have been read.
   bool has_events() const { return producer_->events_pending && !producer_->reports; }
   /// Handles one librdkafka event. A response about the position topic is returned to the caller.
   EventHandle serve_event();

@@ -23,12 +23,13 @@ constexpr milliseconds kManyPartitionsPause{40};
 /// Shorter gaps are normal and do not mean that the backlog has ended.
 constexpr milliseconds kBacklogSilence{40};
 
-/// The in-flight byte limit is the volume deliverable in one request timeout, divided by this.
+/// The in-flight byte limit is sized so that, at the measured throughput, that many bytes can be
+/// delivered this many times within one request timeout.
 constexpr int kAllowancesInTimeout = 3;
 constexpr std::int64_t kSmallestAllowance = 1'024;
 constexpr std::int64_t kLargestAllowance = std::int64_t{1} << 30;
-/// The cap that a timeout puts on the flow-control window stays at least until the in-flight byte
-/// limit has grown back to this size.
+/// After a request timeout, the relay caps the bytes that it reads ahead of acknowledgements. The
+/// cap stays at least until the limit on bytes in flight has grown back to this size.
 constexpr std::int64_t kAmpleAllowance = std::int64_t{4} * 1024 * 1024;
 constexpr std::chrono::minutes kTimeoutRemembered{5};
 
@@ -56,8 +57,9 @@ MonoTime BatchPace::due(const Queued& queued) const {
   if (!reading_ || queued.batch_full) return MonoTime::min();
   const bool many = partitions > 2 * kFewPartitions;
   const std::int64_t large = partitions * kBatchBytes;
-  // A Kafka transaction has one connection per broker, where each round of requests delays the
-  // next, so wait for large batches. The returned deadline only matters if records stop arriving.
+  // A transactional producer has only one connection per broker, so small requests would delay
+  // later ones. Wait for large batches; the returned deadline only matters if records stop
+  // arriving.
   if (transaction_filling_ && (many || !backlog()) && queued.bytes < 2 * large) {
     return added_at_ + stream_rate::kDenseCommitInterval;
   }
@@ -68,7 +70,7 @@ MonoTime BatchPace::due(const Queued& queued) const {
         std::min(kBacklogGather * partitions / kFewPartitions, kBacklogGatherMax);
     return std::min(sent_at_ + longest, added_at_ + kBacklogSilence);
   }
-  // Add no batching delay if the round trip is longer: records accumulate during it anyway.
+  // Skip the linger time if the broker round trip is longer: records accumulate during it anyway.
   const std::chrono::microseconds gather =
       settings_.linger.value_or(stream_rate::kDenseBatchInterval);
   if (queued.round_trip >= gather) return MonoTime::min();
@@ -92,12 +94,12 @@ void BatchPace::acknowledged(std::string_view topic, const Batch& batch, MonoTim
   const auto carried = static_cast<std::int64_t>(
       std::min<double>(meanwhile * (timeout / kAllowancesInTimeout / took), kLargestAllowance));
   if (took > timeout / 2) {
-    // A slow batch may be due to an outage, so only a timeout lowers the in-flight byte limit below
-    // its initial value.
+    // Lower the in-flight byte limit after a slow batch, but not below its initial value, because
+    // the cause may be an outage and not low bandwidth. Only a timeout lowers it further.
     allowance_ = std::min(allowance_, std::max(carried, kFirstAllowance));
   } else {
-    // The in-flight byte limit at most doubles per round trip, because a broker quota lets a short
-    // burst through at full speed.
+    // Raise the in-flight byte limit, but at most double it per round trip. A broker quota lets a
+    // short burst through at full speed, so the measured throughput may be too high.
     allowance_ = std::clamp(carried, allowance_, allowance_ + batch.bytes);
   }
   if (timeouts_ > 0 && now - timeouts_changed_at_ >= kTimeoutRemembered &&
@@ -127,7 +129,8 @@ void BatchPace::raise_topic_limit(std::string_view topic, const Batch& batch, Mo
   if (found == topic_limits_.end()) return;
   TopicLimit& limit = found->second;
   if (2 * batch.bytes <= limit.bytes || batch.sent_at < limit.changed_at) return;
-  // If a larger batch size was accepted, max.message.bytes was probably raised, so grow sooner.
+  // If the broker accepted the last increase of the batch size, max.message.bytes was probably
+  // raised, so wait only the minimum time before the next increase.
   if (now - limit.changed_at < (limit.raised ? kTopicHoldFirst : limit.hold)) return;
   limit.bytes = std::min(2 * limit.bytes, kLargestAllowance);
   limit.changed_at = now;

@@ -23,12 +23,12 @@ namespace outrider {
 
 class BatchPace {
  public:
-  /// The batch size that justifies the cost of a request.
+  /// The target batch size, large enough to amortise the fixed cost of a Produce request.
   static constexpr std::int64_t kBatchBytes = std::int64_t{32} * 1024;
   /// The limit on bytes in flight before any throughput has been measured.
   static constexpr std::int64_t kFirstAllowance = std::int64_t{192} * 1024;
-  /// The cap on the count of recent timeouts. Each one after the first halves the time within which
-  /// the bytes in flight should be delivered, and so lowers their limit.
+  /// At most this many recent request timeouts are counted. Each after the first halves the target
+  /// for the in-flight byte limit.
   static constexpr int kTimeoutsCounted = 4;
 
   struct Settings {
@@ -63,8 +63,8 @@ class BatchPace {
   void turn(MonoTime now) {
     if (std::exchange(added_in_turn_, false)) added_at_ = now;
   }
-  /// Sets whether the source is being read. If not, no record arrives until others are
-  /// acknowledged, so batches are sent without delay.
+  /// Sets whether the relay is reading from PostgreSQL. While backpressure pauses reading, batches
+  /// cannot grow, so they are sent without delay.
   void set_reading(bool on) { reading_ = on; }
   void sent(MonoTime now) { sent_at_ = now; }
   /// Sets whether a Kafka transaction is accepting records. Consumers cannot see an open

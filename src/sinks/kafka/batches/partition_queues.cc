@@ -18,21 +18,21 @@ constexpr std::chrono::seconds kActiveFor{1};
 /// A batch unacknowledged for this long is probably being retried, so it stops counting against its
 /// connection's limit on batches in flight.
 constexpr std::chrono::milliseconds kStuckAfter{250};
-/// The batches allowed per connection at a high record rate. Sending them together wakes
-/// librdkafka's threads only once.
+/// At a high record rate, each connection may be given at least this many batches at once, so that
+/// librdkafka's threads are woken once for all of them.
 constexpr std::int64_t kGatheredBatches = 32;
 /// With a single producer, a record for an idle partition is sent immediately, without queueing, if
 /// its connection has fewer than this many batches in flight.
 constexpr std::int64_t kDirectBatches = 5;
-/// The flow-control window needs room for this many batches per partition: half of it must hold one
-/// filling and one in-flight batch, plus accounting overhead.
+/// The relay's limit on unacknowledged bytes should fit this many batches per partition, so that
+/// half the limit still holds one filling and one in-flight batch, plus per-record overhead.
 constexpr std::int64_t kBatchesInWindow = 8;
 constexpr std::int64_t kPartitionsInWindowMax = 128;
 /// The fixed overhead of a Produce request and its batch, which counts against batch.size.
 constexpr std::int64_t kRequestFieldsBytes = 160;
 constexpr std::int64_t kCopyBytesMax = 1 << 20;
-/// At most this many batches per connection share the in-flight byte limit. Further batches wait
-/// inside librdkafka, where the request timeout has not started yet.
+/// The in-flight byte limit, which prevents request timeouts, is divided among at most this many
+/// batches per connection. Further batches wait inside librdkafka, where no request timeout runs.
 constexpr std::int64_t kRequestsOfConnection = 6;
 
 std::int64_t property_bytes(const rd_kafka_conf_t* conf, const char* name) {
@@ -136,8 +136,9 @@ PartitionQueues::Broker& PartitionQueues::broker_of(const Partition& partition) 
   return broker;
 }
 
-// Chooses a partition's producer. Brokers keep state for each pair of producer and partition for a
-// day, so a partition sticks to one producer. Producer 0 is used while that producer is not ready.
+// Chooses the producer that sends a partition's batches. The choice is sticky, because brokers keep
+// state for a day for each pair of producer and partition. Producer 0 stands in until the chosen
+// producer is ready.
 PartitionQueues::Route PartitionQueues::route(Partition& partition) {
   if (!partition.slot) partition.slot = broker_of(partition).slots++;
   const std::size_t own = *partition.slot % pool_.size();
@@ -216,12 +217,13 @@ std::optional<MonoTime> PartitionQueues::deadline() const {
 }
 
 SinkPath PartitionQueues::path() const {
-  // Exactly-once mode needs twice the flow-control window: batches also queue inside the producer.
+  // Exactly-once mode needs room for twice as many unacknowledged batches, because batches also
+  // queue inside librdkafka.
   const std::int64_t batches = kBatchesInWindow * (transactional_ ? 2 : 1);
   const std::int64_t bytes =
       std::min(busy_partitions_, kPartitionsInWindowMax) * batches * BatchPace::kBatchBytes;
-  // In exactly-once mode, double the cap on unacknowledged bytes that follows a timeout, so that it
-  // limits only oversized PostgreSQL transactions.
+  // After a request timeout, unacknowledged bytes are capped. Exactly-once mode doubles that cap,
+  // so that only an oversized PostgreSQL transaction reaches it.
   const std::uint64_t window = pace_.window_bytes_max() * (transactional_ ? 2 : 1);
   return {round_trip(), static_cast<std::uint64_t>(bytes), window};
 }
@@ -256,9 +258,9 @@ ErrorHandle PartitionQueues::send_batches(MonoTime now) {
   return client_full_ ? nullptr : std::move(error);
 }
 
-// Assigns a broker's waiting batches to connections. An unresponsive broker gets them all at once,
-// so that a healthy partition does not wait for each stuck one. For a merely slow broker they stay
-// in our queue, which is fair, unlike librdkafka's.
+// Assigns a broker's waiting batches to connections. Batches beyond the connections' limits stay in
+// our queue, which is fair across partitions, unlike librdkafka's. If the broker has stopped
+// acknowledging, all are sent, so that healthy partitions do not queue behind stuck ones.
 void PartitionQueues::route_waiting(Broker& broker, std::vector<Route>& routes, MonoTime now) {
   const bool regardless = std::exchange(broker.silent, false) || transactional_;
   broker.meter.note_load(broker.batches_total + std::ssize(broker.waiting));

@@ -44,14 +44,16 @@ class PartitionQueues {
   ErrorHandle send_batches(MonoTime now);
   /// Returns when to call send_batches() again if no delivery report arrives first.
   std::optional<MonoTime> deadline() const;
-  /// Returns true if batches wait for a connection, so each delivery report should wake the loop.
+  /// Returns true if batches are waiting for a free connection. Any delivery report may free one,
+  /// and so should wake the event loop.
   bool congested() const { return waiting_ > 0; }
   /// Resumes sending after a queue-full error. Call when librdkafka has freed delivered records.
   void room_freed() { client_full_ = false; }
   BatchPace& pace() { return pace_; }
   const BatchPace& pace() const { return pace_; }
 
-  /// Releases an acknowledged record. A failed record is never released, and blocks its partition.
+  /// Removes an acknowledged record from its partition's in-flight batch. A failed record is never
+  /// removed, so that no later batch of that partition can overtake it.
   void acknowledged(const rd_kafka_message_t& message, MonoTime now);
 
   /// Handles the delivery report of a record whose batch was rejected as too large. Returns true
@@ -62,7 +64,7 @@ class PartitionQueues {
   /// The size of all queued and in-flight records, including their overhead in a batch.
   std::int64_t open_bytes() const { return queued_.bytes + in_flight_bytes_; }
   std::int64_t in_flight_bytes() const { return in_flight_bytes_; }
-  /// Returns true if several records are in flight, so that they could be sent in smaller requests.
+  /// Returns true if more than one record is in flight, so that a retry could use smaller batches.
   bool divisible() const { return open_.records - queued_.records > 1; }
   bool unused() const { return topics_.empty(); }
   /// Returns the oldest unacknowledged batch, in time linear in the number of partitions.
@@ -157,8 +159,8 @@ class PartitionQueues {
   ProducerPool& pool_;
   Partitioner partitioner_;
   BatchPace pace_;
-  /// True for a transactional producer. All due batches are then sent at once, because librdkafka
-  /// adds a partition to the transaction only when it has records.
+  /// True for a transactional producer. Due batches then ignore the per-connection limits, because
+  /// librdkafka cannot add a partition to the transaction until it has that partition's records.
   const bool transactional_;
   Amount batch_max_;
   Amount open_max_;

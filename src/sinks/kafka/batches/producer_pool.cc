@@ -266,8 +266,8 @@ ProducerPool::Failure ProducerPool::note_failure(std::size_t number, rd_kafka_re
                                                  MonoTime now) {
   Member& member = *members_.at(number - 1);
   if (code == RD_KAFKA_RESP_ERR__ALL_BROKERS_DOWN && member.served && member.batches == 0) {
-    // Brokers close idle connections. Force a metadata request, which proves that the producer can
-    // reconnect before it is given a batch.
+    // The broker probably just closed an idle connection, so keep this producer. Force a metadata
+    // request, which proves that it can reconnect before it is given a batch.
     for (auto& [first, topic] : member.topics) topic.partitions = 0;
   } else {
     member.leaving = true;

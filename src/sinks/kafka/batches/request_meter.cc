@@ -11,8 +11,8 @@ using std::chrono::microseconds;
 constexpr std::chrono::milliseconds kMoment{50};
 constexpr std::chrono::seconds kPeriod{15};
 constexpr std::int64_t kConnectionRequests = 5;
-/// The target number of concurrent batches per producer. It is below a connection's in-flight
-/// limit, because the broker handles a connection's requests serially.
+/// The producer pool is sized for this many concurrent batches per producer. A connection allows
+/// five, but the broker handles them serially, so spreading them out lowers latency.
 constexpr std::int64_t kBatchesPerProducer = 2;
 /// The time allowed for the event loop to pass the next batch to librdkafka. If batch latency
 /// exceeds the round trip by more than this, batches are assumed to be waiting for a connection.
@@ -70,8 +70,8 @@ std::int64_t RequestMeter::connection_batches() const {
   return std::min(kConnectionRequests + 1 + next, kConnectionBatchesMax);
 }
 
-// The limit includes a few spare batches to absorb network jitter. Their number grows with the
-// number of busy partitions, because each spare batch then adds less latency.
+// The limit on a broker's in-flight batches includes spare ones to absorb network jitter. A higher
+// load gets more spares, because each then adds proportionally less queueing delay.
 std::int64_t RequestMeter::broker_batches() const {
   const double spare = std::sqrt(static_cast<double>(std::max(load_, moment_.load)));
   return std::max<std::int64_t>(std::llround(kProbeGain * per_round_trip_ + spare),

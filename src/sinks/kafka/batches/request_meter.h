@@ -36,7 +36,7 @@ class RequestMeter {
   std::size_t producers_wanted() const { return producers_; }
 
  private:
-  /// The measurements of one short sampling interval, at whose end the producer count may rise.
+  /// The batch statistics of one short sampling interval, used to decide whether to add producers.
   struct Moment {
     MonoTime since{};
     std::int64_t load = 0;  ///< The peak number of batches in flight or waiting.

@@ -41,7 +41,7 @@ class KafkaCheckpointStore final : public CheckpointStore, public Transactional 
   void mark(const ResumePoint& point, bool whole, Now now) override;
   void note_history(const HistoryMark& mark) override { client_.transactions().note_history(mark); }
 
-  /// Closes the store and has the client replace its producer.
+  /// Closes the checkpoint store and replaces the Kafka producer that it shares with the sink.
   void replace_producer();
 
   Result<> drive(bool records_in_flight);
@@ -55,7 +55,7 @@ class KafkaCheckpointStore final : public CheckpointStore, public Transactional 
   std::optional<MonoTime> deadline(bool records_in_flight) const;
 
  private:
-  /// Tracks the store's use of the current producer, and is reset when that producer is replaced.
+  /// The checkpoint store's per-producer state, which is reset when the Kafka producer is replaced.
   struct ProducerUse {
     bool opened = false;
     std::uint64_t writes_in_flight = 0;

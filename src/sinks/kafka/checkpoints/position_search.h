@@ -42,7 +42,7 @@ class PositionSearch {
   /// Returns the slot's checkpoint, if any. The result is valid only after take() has seen the
   /// topic from the latest record for this slot and source.name to its end.
   Result<std::optional<StoredPosition>> checkpoint() const;
-  /// The offset after the last record that checkpoint() depends on.
+  /// Returns the position topic's offset just after the last record that determines the checkpoint.
   std::int64_t end_offset() const;
   /// Returns a source.name other than the configured one (possibly the empty name) under which this
   /// server and slot have a checkpoint, or nullopt if there is none.

@@ -30,7 +30,9 @@ void request_topic_settings(const AdminRequest& request, const std::vector<std::
 struct DescribedTopic {
   std::string name;
   rd_kafka_resp_err_t code;
-  TopicLimits limits;  ///< The topic's settings; DescribeConfigs gives no partition data.
+  /// The limits from the topic's configuration. The partition fields are not filled in, because
+  /// DescribeConfigs does not return them.
+  TopicLimits limits;
 };
 
 /// Parses a DescribeConfigs response. Returns no topics if the whole request failed.

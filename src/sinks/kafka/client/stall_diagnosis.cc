@@ -15,8 +15,8 @@ constexpr std::chrono::seconds kRefusalHolds{20};
 /// An additional producer counts as disconnected once its batch has stalled this long without a
 /// known cause. This exceeds the request timeout, after which a healthy producer reconnects.
 constexpr std::chrono::seconds kStrandedAfter{20};
-/// The number of request timeouts after which a batch is abandoned. Abandoning a batch may
-/// duplicate it, so it gets more attempts while other batches succeed.
+/// The number of request timeouts after which a batch's records are resent in smaller batches. That
+/// may duplicate them, so the higher limit applies while other batches are being acknowledged.
 constexpr int kTimeoutsMax = 2;
 constexpr int kTimeoutsWithProgressMax = 4;
 /// How long a connection error or throttling is remembered. librdkafka repeats a connection error
@@ -76,8 +76,8 @@ bool StallDiagnosis::check_due(MonoTime now) {
 }
 
 void StallDiagnosis::watch(std::optional<BatchInFlight> oldest, MonoTime now) {
-  // A batch is watched after one second in flight, before it counts as overdue, so that the
-  // broker's error has been captured by the time the stall is reported.
+  // Start collecting errors for a batch after one second in flight, before it counts as overdue, so
+  // that the broker's error is known by the time the stall is reported.
   if (oldest && now - oldest->since < kStallCheckInterval) oldest.reset();
   if (oldest == batch_) return;
   batch_ = std::move(oldest);
@@ -121,7 +121,8 @@ void StallDiagnosis::take_produce_line(std::string_view text, MonoTime now) {
   const std::string partition =
       " " + batch_->topic + " [" + std::to_string(batch_->partition) + "]";
   if (text.find(partition) == text.npos) return;
-  // The timeout text also matches "Timed out in queue", the error of a partly sent request.
+  // Count request timeouts. This also matches "Timed out in queue", which librdkafka logs for a
+  // request that was only partly sent.
   if (text.find(rd_kafka_err2str(RD_KAFKA_RESP_ERR__TIMED_OUT)) != text.npos) ++timeouts_;
   for (const KafkaErrorRow& row : kafka_error_table()) {
     const std::string error = std::string("error: ") + rd_kafka_err2str(row.code) + " (";

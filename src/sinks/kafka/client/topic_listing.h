@@ -15,7 +15,8 @@
 
 namespace outrider {
 
-/// Below this count, topics are looked up one by one, since listing a large cluster is expensive.
+/// With fewer topics than this to look up, metadata is requested per topic, because listing all
+/// topics of a large cluster is expensive.
 constexpr std::size_t kListFromTopics = 16;
 constexpr std::chrono::milliseconds kListingTimeout{4'000};
 
@@ -41,8 +42,8 @@ class TopicListing {
   const Topics& topics() const { return topics_; }
   /// Returns the topic's metadata, or null if the topic is not listed.
   const rd_kafka_metadata_topic_t* find(std::string_view name) const;
-  /// Returns a listed topic whose name differs from `name` only by '.' versus '_', or an empty
-  /// view.
+  /// Returns an existing topic whose name differs from `name` only by '.' versus '_', or an empty
+  /// view. Kafka refuses to create a topic whose name collides in this way.
   std::string_view collision(std::string_view name) const;
 
  private:
