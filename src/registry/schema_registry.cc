@@ -75,8 +75,8 @@ void SchemaRegistry::ask(SchemaQuestion question) {
 }
 
 Error SchemaRegistry::pending(const Entry& entry) const {
-  // Return an error without a message, so that the last failed request, which is more informative,
-  // remains the reported reason for the wait.
+  // While a request is recent or is a retry, return an error without a message, so that any earlier
+  // failure, which is more informative, remains the reported reason why the row waits.
   if (entry.failures > 0 || now_ - call_->begun_at() < kSlowReply) return {};
   return {ErrorKind::transient, "the schema registry has not answered yet", {}, {}};
 }

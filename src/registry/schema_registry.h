@@ -33,7 +33,7 @@ class SchemaRegistry final : public SchemaIds {
     std::function<Result<RegistryTransport>()> connect;
     /// If true, schemas are looked up instead of registered, and an unknown schema gets id 0.
     bool read_only = false;
-    /// If true, a row waits until its schema is registered; otherwise the row fails permanently.
+    /// If true, a row whose schema the registry lacks waits for it; otherwise it fails permanently.
     bool waits_for_schemas = true;
     std::chrono::milliseconds latest_ttl{60'000};
   };
@@ -53,7 +53,7 @@ class SchemaRegistry final : public SchemaIds {
     unsigned failures = 0;
     MonoTime ask_at{};
   };
-  /// The context for handling the reply to the request in flight.
+  /// Describes the registry request in flight, so that its reply can be validated and cached.
   struct Asked {
     std::string key;
     std::string subject;

@@ -63,8 +63,8 @@ FailurePolicy::Decision FailurePolicy::on_destination_fault(DestinationFault& fa
       break;
   }
   if (!breaker_.allows(now)) {
-    // Resend the row once the dead-letter rate limit lets it proceed, because the topic may have
-    // recovered by then.
+    // The dead-letter rate limit makes this row wait. Expire the cached topic error by the end of
+    // that wait, so that the row is resent: the topic may have recovered by then.
     fault.retry_at = std::min(fault.retry_at, breaker_.next(now));
   }
   return to_dead_letters(key, fault.error, can_release, now);
@@ -110,8 +110,8 @@ void FailurePolicy::destination_works(const Record& record) {
 }
 
 void FailurePolicy::park(std::string_view key, const RowPlace& row) {
-  // A key is parked (blocked) from the lowest position at which it failed, because a resumed
-  // snapshot may deliver the same row again at a lower position.
+  // Rows of this key after position `first` become dead letters. Keep the lowest failed position,
+  // because a resumed snapshot may deliver the same row again at a lower one.
   RowPlace& first = parked_.try_emplace(std::string(key), row).first->second;
   first = std::min(first, row);
 }

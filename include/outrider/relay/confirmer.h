@@ -25,8 +25,8 @@ class Confirmer {
       interval_ = std::min(interval_, start.wal_sender_timeout / kStatusesPerServerTimeout);
     }
     if (replays) {
-      // If the slot's LSN has moved back, lower ours too: the server may be a restored copy, with
-      // different rows before the LSN that we had confirmed.
+      // If the slot's confirmed LSN has moved back, lower the relay's copy too: the server may have
+      // been restored from a backup, and have different rows before the previously confirmed LSN.
       confirmed_ = std::min(confirmed_, start.slot_confirmed_lsn);
     }
     sent_at_ = now;

@@ -47,8 +47,9 @@ class FailurePolicy {
   /// Counts a dead letter against the rate limit.
   void dead_lettered() { breaker_.take(); }
 
-  /// Caches an error of the record's topic or route. Under the dead-letter policy the expiry counts
-  /// from `refused_at`, so a rejection that is stale after a long replay affects no other rows.
+  /// Caches an error of the record's topic or route. With on_topic_error: dead_letter, the entry's
+  /// lifetime counts from the broker's rejection (`refused_at`), not from `now`, so that a
+  /// rejection handled late, after a long replay, does not dead-letter other rows.
   DestinationFault& destination_failed(const Record& record, Rejection error, MonoTime refused_at,
                                        MonoTime now);
   /// Returns the cached error of the record's topic or route, or null if the record may be tried.

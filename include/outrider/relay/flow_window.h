@@ -26,8 +26,8 @@ class FlowWindow {
     bytes_max_ = bytes_max;
   }
 
-  /// Resizes the window after it was full, or nearly full, and has drained. `sent_bytes` is
-  /// cumulative.
+  /// Resizes the window after it was full, or nearly full, and has drained. `sent_bytes` is the
+  /// total sent so far, from which the throughput is derived.
   void reopened(std::uint64_t sent_bytes, const SinkPath& path, MonoTime now);
   /// Applies the sink's own cap on in-flight bytes, if it has one.
   void fit(const SinkPath& path) { path_bytes_max_ = path.window_bytes_max; }
@@ -47,10 +47,10 @@ class FlowWindow {
   std::uint64_t records_max_;
   std::uint64_t bytes_max_;
   std::uint64_t path_bytes_max_ = 0;
-  std::uint64_t growth_bytes_ = 0;  ///< The window size minus its minimum.
+  std::uint64_t growth_bytes_ = 0;  ///< How far the window has grown beyond its minimum size.
   std::uint64_t sent_bytes_ = 0;
   MonoTime reopened_at_{};
-  std::uint64_t peak_bytes_ = 0;  ///< The most bytes in flight since `resized_at_`.
+  std::uint64_t peak_bytes_ = 0;  ///< The most bytes in flight since the window was last resized.
   MonoTime resized_at_{};
 };
 

@@ -45,8 +45,8 @@ std::string_view name_before(std::string_view text, std::size_t equals) {
   return text.substr(begin);
 }
 
-/// Returns whether `value` contains a pair like password=…. Dotted names do not count, since they
-/// are server settings in `options`.
+/// Returns whether a parameter's `value` embeds a secret, such as password=…. Names with a dot do
+/// not count, since they are server settings passed in libpq's `options` parameter.
 bool holds_secret_pair(std::string_view value) {
   for (std::size_t at = value.find('='); at != kNowhere; at = value.find('=', at + 1)) {
     const std::string_view name = name_before(value, at);
@@ -168,7 +168,7 @@ ConninfoMistake unreadable_conninfo(std::string_view dsn, const std::set<std::st
     const std::size_t query = dsn.find('?');
     const std::size_t last_at = dsn.rfind('@');
     const std::size_t path = dsn.find('/', last_at < query ? last_at : dsn.find("://") + 3);
-    // If an "@" follows, the "?" may be part of a password and not start the query.
+    // Report URI parameters only if no "@" follows the "?"; otherwise they may be password text.
     if (query != kNowhere && path < query && dsn.find('@', query) == kNowhere) {
       mistake = parameter_mistake(dsn.substr(query), keywords);
     }

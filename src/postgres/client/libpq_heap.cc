@@ -56,8 +56,8 @@ std::vector<std::string_view> LibpqHeap::large_blocks() const {
   return blocks;
 }
 
-// Finds the message in libpq's buffer by its header, which holds its WAL position and send time.
-// libpq has parsed past the message, so the first exact match will not be read again.
+// Releases the pages of libpq's own copy of `message`, found by the XLogData header (LSN and send
+// time). This is safe because libpq has parsed past the first exact match and never rereads it.
 void LibpqHeap::discard_original(std::string_view message) {
   constexpr std::size_t kHeaderBytes = 25;
   for (const std::string_view block : large_blocks()) {

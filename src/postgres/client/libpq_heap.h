@@ -43,7 +43,8 @@ class LibpqHeap {
   std::vector<std::string_view> large_blocks() const;
 
   mi_heap_s* heap_ = nullptr;
-  /// The mimalloc handle that run() makes the thread's default heap. Its type varies by version.
+  /// The handle with which run() makes this heap the thread's default. It is a void* because its
+  /// type differs between mimalloc versions.
   void* thread_heap_ = nullptr;
 };
 

@@ -22,8 +22,9 @@ ConnectionOptions watch_options(ConnectionOptions options) {
   return options;
 }
 
-// Any role can read a backend's user, application and xid in pg_stat_activity, but xact_start needs
-// pg_read_all_stats. A prepared transaction is reported as pid 0, and autovacuum has no user.
+// Returns the query for the sessions that block the watched backend. Any role can read their user,
+// application and xid, but the transaction's age needs pg_read_all_stats. A prepared transaction
+// appears as pid 0, and autovacuum has no user.
 std::string lock_holders_sql(std::optional<int> pid) {
   const std::string ours =
       pid ? fmt::format("w.pid = {}", *pid)

@@ -37,7 +37,7 @@ class SqlRunner {
   /// runner, and may close the connection.
   explicit SqlRunner(SqlConnection& connection) : connection_(connection) {}
 
-  /// Starts connecting, even if no retry is due. Requires closed().
+  /// Starts connecting now, ignoring the reconnect backoff. Requires closed().
   Result<> open(Now now, OnIdle on_connected = {});
   /// Performs the connection's I/O. If the connection is closed and a retry is due, opens it first.
   Result<> poll(Now now, OnIdle on_connected = {});
@@ -63,7 +63,7 @@ class SqlRunner {
   /// Discards pending callbacks and disconnects.
   void close();
 
-  /// Delays the next retry by the backoff given at construction.
+  /// Delays the next connection attempt by the backoff given at construction.
   void back_off(Now now);
   void reset_backoff();
   void retry_at(MonoTime at) { retry_at_ = at; }

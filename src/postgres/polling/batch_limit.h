@@ -19,7 +19,8 @@ class BatchLimit {
 
   std::int64_t rows() const { return rows_; }
 
-  /// Resizes the next batch so that it takes about half of `hold_max`. The size at most doubles.
+  /// Sizes the next batch to be acknowledged in about half of the batch timeout, `hold_max`. The
+  /// size at most doubles.
   void acknowledged(std::int64_t rows, MonoTime::duration took) {
     if (took > hold_max_ / 2) {
       rows_ = std::max<std::int64_t>(rows * (hold_max_ / 2) / took, 1);

@@ -116,8 +116,8 @@ bool Bookkeeping::marks_with_time() const {
          (processed->is_time() || processed->type == kDateOid);
 }
 
-// The planner uses a partial index only if it can prove that the query implies the index's
-// predicate. So each "not processed" condition is written as such indexes usually write it.
+// Each "not processed" condition is spelled as a partial index usually spells it (`NOT processed`),
+// since the planner uses such an index only if it can prove that the query implies its predicate.
 std::string Bookkeeping::waits(std::string_view row) const {
   if (!processed) return "true";
   const std::string column = fmt::format("{}{}", row, processed->name);

@@ -49,7 +49,7 @@ struct Bookkeeping {
 
   static Bookkeeping of(std::span<const ColumnTraits> columns);
 
-  /// Whether rejections are recorded in the row itself, rather than in outrider.polling_refusals.
+  /// Whether failed deliveries are recorded in the outbox row, not in outrider.polling_refusals.
   bool notes_refusals() const { return attempts && retry_after; }
   /// Returns whether the `processed` column can hold both states of a row: pending and published.
   bool can_mark() const;
@@ -57,7 +57,8 @@ struct Bookkeeping {
   bool new_rows_wait() const;
   /// Returns the SQL value of the `processed` column that means "not yet published".
   const char* waiting_value() const;
-  /// Returns whether published rows get a time in `processed_at`, which the clean-up needs.
+  /// Returns whether published rows get a time in `processed_at`, from which the outbox clean-up
+  /// counts their retention.
   bool marks_with_time() const;
 
   /// Returns the SQL condition that a row is not processed. `row` is an optional prefix like "o.".

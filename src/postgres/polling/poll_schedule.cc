@@ -76,7 +76,7 @@ void PollSchedule::on_taken(const Taken& taken, Now now) {
     }
   }
   if (taken.gate.changed) {
-    expects_rows_ = true;  // The table has changed: poll again once it is reinspected.
+    expects_rows_ = true;  // The table was altered: poll again once its columns are reread.
   } else if (taken.held) {
     contention_.reset();
     expects_rows_ = true;  // More rows may follow this batch.

@@ -54,8 +54,8 @@ class PollSchedule {
   bool has_rows_left() const { return rows_left_ || has_refused(); }
 
   MonoTime due_at() const { return expects_rows_ ? MonoTime{} : wake_at_; }
-  /// Returns whether a batch may be locked without first checking for pending rows: rows are
-  /// expected, and the last check is recent.
+  /// Returns whether the next poll may lock a batch without first querying whether any rows are
+  /// pending. It may if rows are expected and that query ran recently.
   bool may_take(Now now) const;
   std::uint32_t lanes_max() const { return backlog_ ? kLanesOfOne : kLanes; }
   /// Returns the keys that the next batch skips, since another session has locked a row of each.
@@ -74,7 +74,9 @@ class PollSchedule {
   bool rows_left_ = false;
   bool backlog_ = false;  ///< True if the last batch was full, so more rows probably wait.
   std::vector<std::string> blocked_;
-  MonoTime blocked_at_{};  ///< When a key was last added to those that polls skip.
+  /// When a key was last added to `blocked_`, the keys skipped because of other sessions' row
+  /// locks.
+  MonoTime blocked_at_{};
   MonoTime wake_at_{};
   std::optional<MonoTime> next_retry_;  ///< When the next retry of a rejected row is due.
   std::optional<PollingLook> check_;

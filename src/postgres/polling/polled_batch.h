@@ -26,9 +26,9 @@ class PolledBatch {
   /// is still in flight.
   using IsSettled = std::function<bool(Lsn)>;
 
-  /// Loads the rows that PollingSql::take() selected, clamping their timestamps between `earliest`
-  /// and `now`. Returns each key of which another session has locked a row. With `in_order`, the
-  /// later rows of such a key are skipped.
+  /// Loads the polled rows, clamping their creation times between `earliest` and `now`. Returns the
+  /// record keys of rows that another session has locked. With `in_order`, later rows with those
+  /// keys are skipped, to preserve per-key order.
   std::vector<std::string> load(QueryResult page, bool in_order, WallTime earliest, Now now);
   void clear();
 
@@ -38,7 +38,7 @@ class PolledBatch {
   Change next(const Relation& relation, const PagedTable& table);
   /// Identifies the row of the Insert that next() just returned, by its table, ctid and version.
   std::string table_row() const;
-  /// Makes next() start again at the first row that flush() has not reported as finished.
+  /// Makes next() deliver the batch again, from the position last passed to flush().
   void rewind();
   /// Drops unfinished rows from the batch, so that only finished ones are updated in the table.
   void abandon_unsettled(const IsSettled& is_settled);

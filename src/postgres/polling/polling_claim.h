@@ -18,7 +18,7 @@ namespace outrider {
 
 /// Returns the service, host, port and database name of a conninfo, as a key for comparison.
 std::string database_address(const std::string& conninfo);
-/// Returns the error for two pipelines that both poll `what`.
+/// Returns the configuration error for two pipelines that poll the same tables, named by `what`.
 Error polled_twice(const std::string& one, const std::string& other, const std::string& what);
 
 class PollingClaim {
@@ -30,9 +30,8 @@ class PollingClaim {
 
   /// Registers this pipeline's tables, so that other pipelines in the process cannot poll them too.
   void announce();
-  /// Gives up this pipeline's claim on its tables. After a failure the claim still blocks pipelines
-  /// that have not started polling, so that two conflicting pipelines that start together both
-  /// fail.
+  /// Lets other pipelines poll this pipeline's tables. If `failed`, pipelines that have not started
+  /// polling are still rejected, so that two conflicting pipelines that start together both fail.
   void retire(bool failed);
 
   /// Fails if another pipeline polls the table, or an ancestor or descendant. `running` means that

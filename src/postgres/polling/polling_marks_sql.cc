@@ -53,8 +53,8 @@ bool has_check(const std::optional<ColumnTraits>& column) { return column && col
 
 }  // namespace
 
-// Unlike LOCK TABLE, EXPLAIN takes the table's write lock with only column privileges, and it fires
-// no trigger.
+// Takes the table lock that updating or deleting the published rows will need. EXPLAIN does so
+// without firing a trigger and, unlike LOCK TABLE, works with only column privileges.
 std::string PollingSql::reserve_marks() const {
   return polling_.on_success == OnPublished::mark
              ? fmt::format("EXPLAIN UPDATE {} SET {} WHERE false", name_, table_.book.mark())
@@ -96,8 +96,8 @@ std::string PollingSql::publish(const std::string& target, const PolledOutcomes&
       tids.size());
 }
 
-// Records a failed delivery of a row. If a CHECK constraint rejects the update, fewer columns are
-// written. A row whose attempt count cannot be increased is not retried.
+// Returns SQL that records a row's failed delivery. If a CHECK constraint rejects the update, the
+// SQL tries again with fewer columns. A row whose attempt count cannot be increased is not resent.
 std::string PollingSql::refuse(const std::string& target,
                                const PolledOutcomes::Refusal& refusal) const {
   const Bookkeeping& book = table_.book;

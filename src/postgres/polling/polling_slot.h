@@ -19,7 +19,7 @@ namespace outrider {
 
 enum class PollingSlot : std::uint8_t {
   none,
-  foreign,  ///< The slot cannot deliver any of the tables, so they are polled.
+  foreign,  ///< The slot cannot stream any of the outbox tables, so polling continues.
   relayed,  ///< The slot is active, and the pipeline's publication has the tables.
   unread,
   unclear,  ///< The slot is active, but its consumer may not be reading the outbox tables.

@@ -23,7 +23,7 @@ inline bool selects_several(const TableRule& rule) {
 struct ListedTable {
   QualifiedName name;
   std::string oid;
-  /// This text changes when the table is replaced, gets a column, or its grants change.
+  /// A fingerprint that changes when the table is replaced, gets a column, or its grants change.
   std::string version;
   std::optional<Error> fault;  ///< Why the table cannot be polled.
 };

@@ -117,8 +117,8 @@ void TableRotation::on_notification(const std::string& payload, bool only_oids) 
   }
 }
 
-// A table's failure is reported only here, once the table is known to still exist, so that dropping
-// a table raises no error.
+// Applies a fresh list of the outbox tables. Polling failures are reported only here, for tables
+// that are still listed, so that dropping a table raises no error.
 void TableRotation::on_listed(const std::vector<ListedTable>& listed, Now now) {
   current_ = nullptr;
   by_oid_.clear();
@@ -239,7 +239,8 @@ void TableRotation::fail_table(Table& table, Error error, Now now,
 
 void TableRotation::set_aside(Error error, Now now, std::chrono::milliseconds grace) {
   Table& table = current();
-  // The release of a lock does not show in the catalog, so a locked table is retried more often.
+  // Cap the retry delay lower for a transient error such as a lock timeout: unlike a fix by DDL,
+  // the release of a lock does not show in the periodic table listing.
   const auto longest = error.kind == ErrorKind::transient ? kListEvery : kRetryMax;
   fail_table(table, std::move(error), now, grace);
   table.inspect_at = now.mono + table.failure->pause;
@@ -294,8 +295,8 @@ MonoTime TableRotation::checked_at() const {
   return oldest;
 }
 
-// Returns the oldest time at which a table was last seen empty. It is capped at the last table
-// listing, since a table created after that may have rows.
+// Returns the oldest time at which a table was last seen without pending rows. It is never later
+// than the last query that listed the tables, since a table created after that may have rows.
 MonoTime TableRotation::empty_at() const {
   MonoTime oldest = several_ ? listed_at_ : MonoTime::max();
   for (const auto& [name, table] : tables_) {

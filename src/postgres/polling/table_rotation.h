@@ -30,15 +30,16 @@ class TableRotation {
   /// The most idle tables that one statement checks for rows. The limit protects the server's
   /// shared lock table, since the statement locks each table and its indexes.
   static constexpr std::size_t kSurveyedMax = 32;
-  /// Each table adds this much to the minimum interval between checks of all idle tables, which
-  /// bounds the load on the server.
+  /// To bound the server's load, the interval between checks of all idle tables for new rows is at
+  /// least this duration times the number of tables.
   static constexpr std::chrono::milliseconds kSweepPerTable{2};
   /// A table may fail this long unreported, since a migration may create it and grant access in
   /// separate transactions.
   static constexpr std::chrono::milliseconds kGrace{1'000};
   static constexpr std::chrono::milliseconds kRetryFirst{250};
   static constexpr std::chrono::milliseconds kRetryMax{30'000};
-  /// The most table warnings logged per minute. Failures and advice are counted separately.
+  /// The most warnings about polled tables that are logged per minute. The limit applies separately
+  /// to failures and to advice.
   static constexpr int kNotesMax = 20;
 
   enum class Step : std::uint8_t { none, list, inspect, survey, poll };
@@ -50,7 +51,8 @@ class TableRotation {
       MonoTime since{};
       std::chrono::milliseconds pause = kRetryFirst;
       bool lasts = false;  ///< True if the table has failed for longer than its grace period.
-      /// True once the failure is reported, which waits until a listing shows the table exists.
+      /// True once the failure is reported. That happens only after a catalog query has confirmed
+      /// that the table was not simply dropped.
       bool reported = false;
     };
 
@@ -80,7 +82,7 @@ class TableRotation {
 
   /// Returns which statement to send now. Step::inspect and Step::poll are for the current() table.
   Step next(Now now);
-  /// Gives the turn to a table whose columns have not been inspected. Returns false if none exists.
+  /// Makes a table whose columns are not yet inspected current(). Returns false if there is none.
   bool turn_to_new();
   /// Returns the time by which next() will have a statement to send.
   MonoTime due_at() const;
@@ -89,8 +91,8 @@ class TableRotation {
   const Table& current() const { return *current_; }
   const std::vector<QualifiedName>& surveyed() const { return surveyed_; }
 
-  /// Handles a NOTIFY. An OID as payload wakes that table, and any other payload wakes all. With
-  /// `only_oids`, an unknown number is ignored.
+  /// Schedules a poll of the table whose OID is the NOTIFY payload, or of all tables for any other
+  /// payload. With `only_oids`, a number that is no known table's OID is ignored.
   void on_notification(const std::string& payload, bool only_oids = true);
   /// Records that the backlog count has found pending rows in this table.
   void note_rows_left(const QualifiedName& name);
@@ -107,7 +109,7 @@ class TableRotation {
   void on_looked(const PollingLook& look, Now now);
   /// Schedules a new inspection of the current table, whose columns have changed.
   void inspect_again();
-  /// Clears the table's failure.
+  /// Clears the current table's failure, if it has one.
   void on_success();
   /// Retries the table later, and reports a problem once it has failed for `grace`.
   void set_aside(Error error, Now now, std::chrono::milliseconds grace = kGrace);
@@ -118,8 +120,9 @@ class TableRotation {
   const std::vector<Error>& problems() const { return problems_; }
   /// The number of permanently rejected rows, or nullopt before the first count.
   std::optional<std::uint64_t> dead_rows() const { return dead_rows_; }
-  // Over all tables without a reported failure, these return the oldest time of a last check, the
-  // oldest time at which a table was last seen empty, and whether every table is drained.
+  // These summarise the tables that have no reported failure. checked_at() is the oldest of their
+  // last checks for rows, empty_at() is the oldest time at which one was last seen drained, and
+  // caught_up() is true if all are drained.
   MonoTime checked_at() const;
   MonoTime empty_at() const;
   bool caught_up() const;

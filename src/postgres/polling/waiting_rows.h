@@ -21,7 +21,7 @@ class WaitingRows {
  public:
   static constexpr std::uint64_t kCap = 100'000;
   static constexpr std::chrono::milliseconds kEvery{2'000};
-  /// To limit load, the pause after counting rows is at least this many times as long as the count.
+  /// To limit load, the pause between counts is at least the last count's duration times this.
   static constexpr int kRestFactor = 20;
 
   WaitingRows(EventLoop& loop, PollingSource& source, const Connector& connector = libpq_connector);
@@ -40,7 +40,7 @@ class WaitingRows {
   /// When to count the pending rows next; unset while there are none.
   std::optional<MonoTime> due_at_;
   bool counting_ = false;
-  std::vector<QualifiedName> left_;  ///< The tables that this round has yet to count.
+  std::vector<QualifiedName> left_;  ///< The tables whose pending rows are yet to be counted.
   std::uint64_t sum_ = 0;
   bool complete_ = true;  ///< True if no count query has failed in this pass over the tables.
   MonoTime sent_at_{};

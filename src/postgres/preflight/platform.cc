@@ -14,8 +14,8 @@ std::string edit_config(const ServerFacts& facts) {
   return "patronictl edit-config" + scope + " --force";
 }
 
-/// Returns "<setting> to <value>" for a hint. RDS and Cloud SQL set wal_level through a parameter
-/// of their own.
+/// Returns "<setting> to <value>" for a hint. For wal_level on RDS and Cloud SQL, it names the
+/// service's own parameter instead, such as rds.logical_replication.
 std::string service_setting(Platform platform, const ServerSetting& change) {
   if (change.name == "wal_level" && platform == Platform::rds) {
     return "rds.logical_replication to 1";

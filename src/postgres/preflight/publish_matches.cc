@@ -37,7 +37,7 @@ WHERE c.oid = ANY (ARRAY({})) AND c.relkind IN ('r', 'p') AND c.relpersistence =
                      lacks_table_sql(publication));
 }
 
-// One statement covers all tables, because an event trigger fires for each statement. The block
+// The block runs one DDL statement for all tables, so that event triggers fire only once. It
 // retries on duplicate_object (a migration has published a table meanwhile) and on syntax_error (a
 // table was dropped, so its regclass printed as a number).
 std::string run_on_present_plpgsql(const std::string& before, const std::string& list,

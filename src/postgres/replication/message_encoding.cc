@@ -37,7 +37,7 @@ void MessageEncoding::Close::operator()(void* converter) const { iconv_close(con
 
 MessageEncoding::MessageEncoding(std::string_view encoding, const OutboxConfig& outbox,
                                  const RouteConfig& route) {
-  // The Debezium router needs no conversion, since Debezium takes a message's bytes as they are.
+  // The Debezium-compatible router converts nothing, since Debezium passes message bytes unchanged.
   if (encoding == "UTF8" || route.router == RouterKind::debezium) return;
   prefixes_ = outbox.messages.prefixes;
   void* converter = iconv_open("UTF-8", iconv_name(encoding).c_str());

@@ -24,8 +24,8 @@ class PlannedReconnect {
   PlannedReconnect(ReplicationStream& connection, Lsn given_end, MonoTime now)
       : connection_(connection), given_end_(given_end), until_(now + kConfirmTimeout) {}
 
-  /// Advances the shutdown of the connection, unless `busy` postpones it. `confirmed` is the
-  /// position in the last status update sent.
+  /// Takes the next step in closing the connection. While `busy` is true, the COPY is not ended and
+  /// the timeout for confirming restarts. `confirmed` is the flush LSN last reported to the server.
   void drive(Lsn confirmed, bool busy, Now now) {
     postponed_ = busy && step_ == Step::confirming;
     if (postponed_) {

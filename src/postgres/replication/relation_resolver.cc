@@ -48,8 +48,8 @@ Result<bool> RelationResolver::refuse(Error error, Change& change, Now now) {
   return resolve(change, change_lsn_, now);
 }
 
-// wal2json sends a transaction even if its table filter removed every row. The relay can therefore
-// check for each transaction whether an outdated filter hid outbox rows.
+// wal2json sends Begin and Commit even if its table filter removed every row. So the relay sees
+// each transaction, and can check the catalog for DDL that made the filter miss an outbox table.
 bool RelationResolver::resolve_begin(const Begin& begin, Now now) {
   CatalogGate& gate = watch_.gate();
   transaction_ = begin;
@@ -77,8 +77,8 @@ Change RelationResolver::resolve_commit(const Commit& commit) {
                    .replaces_transaction = true};
 }
 
-/// Returns whether an event may be passed on. It must wait until the catalog shows that no rows of
-/// its own or earlier transactions were wrongly filtered out.
+/// Returns whether the next outbox event may be delivered: only once a catalog check shows that no
+/// outbox rows of its own or an earlier transaction were wrongly filtered out.
 bool RelationResolver::admits_event(Now now) {
   CatalogGate& gate = watch_.gate();
   if (const auto last = unchecked_.release([&](auto xid) { return gate.admits(xid, now.mono); })) {
@@ -102,8 +102,8 @@ void RelationResolver::drop_held() {
 
 Result<bool> RelationResolver::resume(Change& change, Now now) {
   if (needs_facts_) {
-    // The query returns the table's current definition, which may be newer than the row. Every
-    // pgoutput client has this limitation.
+    // The catalog query returns the table's current column definitions, which may be newer than the
+    // streamed row. Every pgoutput client has this limitation.
     const std::optional<QueryResult> rows = watch_.take_lookup();
     if (!rows) return false;
     needs_facts_ = false;

@@ -29,8 +29,8 @@ class RelationResolver {
                    const NoteSink& note)
       : plugin_(plugin), router_(router), partitions_(partitions), watch_(watch), note_(note) {}
 
-  /// Sets the outbox table of a row that was written at `lsn`. Returns false if the change is held
-  /// back until a catalog query answers.
+  /// Determines which outbox table, if any, the change at `lsn` belongs to. Returns false if the
+  /// change is held back until a catalog query answers.
   Result<bool> resolve(Change& change, Lsn lsn, Now now);
   /// Retries the held change if the catalog has answered. Returns false if it is still held.
   Result<bool> resume(Change& change, Now now);
@@ -39,10 +39,11 @@ class RelationResolver {
   Result<bool> refuse(Error error, Change& change, Now now);
   void drop_held();
 
-  /// Returns a keepalive's LSN, or an invalid Lsn while an earlier transaction is held back.
+  /// Returns a keepalive's `wal_end` if it may be confirmed to the slot, or an invalid Lsn while an
+  /// earlier transaction awaits a catalog check.
   Lsn hold_back(Lsn wal_end) { return begin_owed_ ? Lsn() : unchecked_.hold_back(wal_end); }
-  /// Returns whether release() has an LSN to confirm, because a catalog check now covers the oldest
-  /// transaction that was held back.
+  /// Returns whether release() has an LSN to confirm: the catalog has now been checked for DDL in a
+  /// snapshot that sees the oldest held-back transaction.
   bool can_release() const {
     return !unchecked_.empty() && watch_.gate().sees(unchecked_.oldest_xid());
   }
@@ -54,7 +55,7 @@ class RelationResolver {
   bool in_transaction() const { return in_transaction_; }
   /// Whether the last error concerns only a table, so that the connection is still usable.
   bool take_table_fault() { return std::exchange(table_fault_, false); }
-  /// Fails with a transient error once a transaction has waited too long for the catalog.
+  /// Fails with a transient error once a transaction has waited too long for a catalog query.
   Result<> check_timeout(Now now) const;
 
  private:

@@ -254,7 +254,7 @@ Result<> SlotOpener::on_identified(const QueryResult& rows, Now now) {
 }
 
 // Fails if the relay's LSNs do not apply to this server: it is another cluster, or its timeline
-// forked before them. This must run before any LSN is sent, because the slot would accept it.
+// forked before them. Run it before sending any LSN, since the server would accept a foreign one.
 Result<> SlotOpener::check_same_server() const {
   const std::uint32_t streamed = history_.streamed_timeline;
   if (!resume_from_ || streamed == 0) {
@@ -392,8 +392,8 @@ Result<> SlotOpener::on_slot_created(const QueryResult& rows, Now now) {
   return {};
 }
 
-// Retries with the fallback output plugin if the preferred one is unavailable. Not every role can
-// find out beforehand whether wal2json is usable.
+// Creates the slot with the fallback output plugin if the preferred one is unavailable. Preflight
+// cannot always foresee this, since some roles cannot find out whether wal2json is usable.
 Result<> SlotOpener::on_slot_refused(const ServerError& error, Now now) {
   const std::optional<Plugin> fallback = slot_.plan.fallback_plugin;
   if (!fallback || !control_.idle() ||
@@ -409,8 +409,8 @@ Result<> SlotOpener::on_slot_refused(const ServerError& error, Now now) {
   return prepare(now);
 }
 
-// Rereads synchronous_standby_names (commits must not wait for the relay) and the slot's position
-// just before the stream starts, since creating the slot may have taken long.
+// Since creating the slot may have taken long, rereads the slot's position and checks again that
+// synchronous_standby_names will not make commits wait for the relay.
 Result<> SlotOpener::recheck(Now now) {
   const Plugin plugin = slot_.plan.plugin;
   if (history_.plugin && *history_.plugin != plugin) {
@@ -446,8 +446,8 @@ Result<> SlotOpener::start(const QueryResult& rows, Now now) {
   slot_.decoded = rows.text(0, "decoded") == "t";
   slot_.start_lsn =
       std::max(std::min(resume_from_.value_or(Lsn()), replay_from_), plan.confirmed_flush_lsn);
-  // Streaming open transactions may need a reconnect, which a dry run's temporary slot cannot
-  // survive.
+  // A dry run does not stream in-progress transactions: that can require a reconnect, which would
+  // drop its temporary slot.
   slot_.streams_open_transactions = plan.plugin == Plugin::pgoutput && source_.streaming &&
                                     !settings_.dry_run && !history_.streaming.suspended();
   if (slot_.streams_open_transactions) ask_for_streaming(plan);

@@ -34,8 +34,8 @@ class SlotOpener {
     StreamingSwitch streaming;
   };
 
-  /// The progress of opening the slot. A step has its own phase only if the caller or the error
-  /// handling must tell it apart.
+  /// The stages of opening the slot. Steps share a phase unless the caller or the error handling
+  /// treats them differently.
   enum class Phase : std::uint8_t {
     connecting,
     preflight,
@@ -49,7 +49,7 @@ class SlotOpener {
   };
 
   /// The stream starts at `resume_from`, or at `replay_from` if that is earlier, but never before
-  /// the slot's confirmed position. Both connections must be closed.
+  /// the slot's confirmed position. `control` and `walsender` must not be connected yet.
   SlotOpener(const WalSettings& settings, SqlRunner& control, SqlConnection& walsender,
              SlotWatch& slot_watch, PartitionMap& partitions, History& history,
              std::optional<Lsn> resume_from, Lsn replay_from);

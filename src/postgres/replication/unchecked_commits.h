@@ -22,7 +22,8 @@ class UncheckedCommits {
   struct Entry {
     std::uint32_t xid = 0;
     Lsn commit_lsn;
-    /// The LSN to confirm once a catalog check covers this transaction and all earlier ones.
+    /// The LSN to confirm once a catalog check shows that the table filter hid no outbox rows of
+    /// this or an earlier transaction.
     Lsn end;
   };
 
@@ -31,8 +32,8 @@ class UncheckedCommits {
   std::uint32_t oldest_xid() const { return entries_.front().xid; }
   void add(const Entry& entry) { entries_.push_back(entry); }
 
-  /// Returns `position` if no transaction awaits a catalog check. Otherwise stores it for
-  /// release(), and returns an invalid Lsn.
+  /// Returns `position` if it may be confirmed now, because no transaction awaits a catalog check.
+  /// Otherwise returns an invalid Lsn, and release() yields the position after the check.
   Lsn hold_back(Lsn position) {
     if (entries_.empty()) return position;
     entries_.back().end = std::max(entries_.back().end, position);

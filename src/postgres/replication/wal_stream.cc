@@ -164,8 +164,8 @@ Result<bool> WalStream::on_message(std::span<char> message, Change& change, Now 
   if (!gate_ || gate_->passes(data, now.mono)) [[likely]] {
     return on_data(data, change, now);
   }
-  // The message was buffered until its transaction commits. Return Skipped, so that it counts
-  // towards the limit on messages per event-loop iteration.
+  // The message belongs to an in-progress transaction and was buffered. Return Skipped, so that it
+  // still counts towards the limit on messages per event-loop iteration.
   change = Skipped{};
   return true;
 }
@@ -233,8 +233,8 @@ bool WalStream::reconnect_due() const {
   return reconnect_wanted_ && !finishing_ && !resolver_.in_transaction();
 }
 
-/// Returns whether to read the socket. While a change is held back, further messages must not wake
-/// the event loop, and the timeout for a silent server is suspended.
+/// Returns whether to read the socket. If not, as while a change awaits a catalog query, incoming
+/// messages do not wake the event loop and the timeout for a silent server is suspended.
 bool WalStream::listens() const {
   return reading_ && !paused_ && !resolver_.holding() && !reconnect_ && !(gate_ && gate_->blocks());
 }
@@ -243,7 +243,7 @@ void WalStream::apply_reading() { connection_.set_reading(listens() && !progress
 
 Result<> WalStream::send_status(const StandbyStatus& status, Now now) {
   OUTRIDER_CHECK(status.flushed_lsn >= last_status_.flushed_lsn, "a status never goes back");
-  // A connection that is closing for a reconnect takes no status update; the next one sends it.
+  // Skip the update if a planned reconnect has ended the COPY; the next connection sends it.
   if (reconnect_ && !reconnect_->takes_status()) return {};
   last_status_ = status;
   return connection_.send_status(status, false, now);

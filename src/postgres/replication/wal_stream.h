@@ -105,7 +105,8 @@ class WalStream {
   std::optional<PlannedReconnect> reconnect_;
   bool start_pending_ = true;
   bool reading_ = true;
-  bool paused_ = false;  ///< True while reading waits for the first catalog check.
+  /// True while reading is paused until the outbox tables have first been checked in the catalog.
+  bool paused_ = false;
   bool finishing_ = false;
   std::string_view refused_bytes_;
   std::optional<Keepalive> deferred_reply_;

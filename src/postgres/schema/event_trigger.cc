@@ -37,8 +37,8 @@ std::string rule_json(const SourceConfig& source, const TableRule& rule, const M
       fmt::format(",\n    'pattern', {}, 'schemas', {}, 'role', {}, 'privileges', {}",
                   quote_literal(rule.regex()), quote_literal(rule.schema_regex()),
                   granted("role", grant.role), granted("privileges", grant.privileges));
-  // A table registered by an earlier `init` stays watched while it exists, since it stays
-  // published.
+  // The trigger keeps watching existing tables that an earlier `init` registered, even if they are
+  // no longer configured, since they remain in the publication.
   const std::string earlier = fmt::format(
       "UNION SELECT s.key, t FROM pg_catalog.jsonb_each({} -> 'tables') s, "
       "pg_catalog.jsonb_array_elements_text(s.value) t\n"
@@ -55,9 +55,9 @@ std::string rule_json(const SourceConfig& source, const TableRule& rule, const M
       rule.has_patterns() ? patterns : "");
 }
 
-/// Returns SQL that selects `columns` if the trigger is installed and a condition holds:
-/// `first_version` for a trigger without outrider_ddl.rules(), otherwise `current`. A DO block
-/// evaluates the condition, since a plain query cannot refer to objects that may be missing.
+/// Returns SQL that selects `columns` if the trigger is installed and the SQL condition `current`
+/// holds. For an old trigger without outrider_ddl.rules(), `first_version` is tested instead. A DO
+/// block does the test, since a plain query cannot refer to objects that may be missing.
 std::string select_if_installed(const std::string& columns, const std::string& first_version,
                                 const std::string& current) {
   const std::string block = fmt::format(
@@ -72,8 +72,8 @@ std::string select_if_installed(const std::string& columns, const std::string& f
 
 }  // namespace
 
-// The block attempts the installation without checking privileges first, because managed services
-// let special roles create event triggers.
+// The SQL tries to create the event trigger without first checking for a superuser, because managed
+// services let some other roles create one.
 std::string install_event_trigger_body(const SourceConfig& source, const TableRule& rule,
                                        const MatchGrant& grant) {
   return fmt::format(

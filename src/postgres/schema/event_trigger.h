@@ -24,16 +24,16 @@ inline constexpr char kEventTriggerVersion[] =
     "CASE WHEN EXISTS (SELECT FROM pg_catalog.pg_event_trigger WHERE evtname = "
     "'outrider_ddl_drop') THEN 2 ELSE 1 END";
 
-/// The privileges that the event trigger grants on each new table that matches an outbox pattern.
-/// If `role` is empty, the trigger keeps its current setting.
+/// The privileges that the event trigger grants to `role` on each new table that matches an outbox
+/// pattern. If `role` is empty, the previously registered role and privileges stay in effect.
 struct MatchGrant {
   std::string role;
   /// A privilege list in GRANT syntax that includes SELECT, or empty for none.
   std::string privileges;
 };
 
-/// Returns PL/pgSQL that installs or upgrades the trigger and registers `rule` for the slot. It
-/// only warns if the role lacks the privilege.
+/// Returns PL/pgSQL that installs or upgrades the trigger and makes it watch the tables of `rule`
+/// for the slot. If the role may not create event triggers, the SQL warns instead of failing.
 std::string install_event_trigger_body(const SourceConfig& source, const TableRule& rule,
                                        const MatchGrant& grant);
 

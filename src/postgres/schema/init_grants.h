@@ -13,9 +13,9 @@
 
 namespace outrider {
 
-/// These return the privileges to grant on each outbox table. The relay gets SELECT for `verify`
-/// and `republish`, and the application for INSERT … RETURNING. With `minimal_grants`, nothing is
-/// granted for those uses.
+/// These return the privileges to grant on each outbox table. Unless `minimal_grants` is set, both
+/// add SELECT: the relay uses it for `verify` and `republish`, the application for INSERT …
+/// RETURNING.
 std::vector<std::string> relay_privileges(const PipelineConfig& pipeline,
                                           const InitOptions& options);
 std::vector<std::string> app_privileges(const InitOptions& options);

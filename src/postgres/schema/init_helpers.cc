@@ -29,7 +29,7 @@ PsqlVariables table_variables(const QualifiedName& table) {
   return {{"schema", table.schema}, {"table", table.table}};
 }
 
-/// Returns the columns of the file's CREATE TABLE, which must have one column per line.
+/// Parses the column names from the CREATE TABLE in an sql/ script, which must list one per line.
 std::vector<Column> columns_created_by(std::string_view file) {
   std::string_view text = sql_file_text(file);
   text.remove_prefix(text.find("\nCREATE TABLE"));
@@ -41,7 +41,8 @@ std::vector<Column> columns_created_by(std::string_view file) {
   return columns;
 }
 
-/// Returns the column names for emit.sql. A name is empty if the script finds that column itself.
+/// Returns the outbox column names to pass to sql/emit.sql. An empty name lets the script detect
+/// that column itself.
 ColumnMapping emit_columns(const OutboxConfig& outbox) {
   ColumnMapping columns = outbox.columns;
   for (const RouterColumn& each : outbox.router_columns) {

@@ -15,8 +15,8 @@
 namespace outrider {
 namespace {
 
-/// Returns the schema or table name to print in a tenant's migration: the name itself if all
-/// patterns agree on it, otherwise a psql variable.
+/// Returns the schema or table name for the sample migration of a new tenant: a literal name if all
+/// table patterns share it (`outbox` in tenant_*.outbox), otherwise a psql variable.
 std::string migration_name(const TableRule& rule, std::string QualifiedName::*part,
                            const char* variable) {
   const std::string& first = rule.scopes().front().*part;

@@ -18,7 +18,8 @@ namespace outrider {
 InitStatement grant_on_matches(InitPart part, const TableRule& rule, const std::string& role,
                                const std::vector<std::string>& privileges);
 
-/// Returns the SQL for a new tenant, with `prefix` before each line; empty without patterns.
+/// Returns the SQL that a migration must run for a new tenant's outbox table, with `prefix` before
+/// each line. It is empty if outbox.tables has no pattern.
 std::string tenant_migration_text(std::string_view prefix, const PipelineConfig& pipeline,
                                   const InitOptions& options);
 

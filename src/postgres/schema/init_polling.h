@@ -14,9 +14,9 @@
 
 namespace outrider {
 
-/// Fills in `options` for the tables that can be polled, using blocking queries. An unsuitable
-/// table is an error if it is configured by name; if it only matches a pattern, `outrider doctor`
-/// and the relay report it.
+/// Inspects the outbox tables with blocking queries, and records in `options` what they need for
+/// polling. A table that cannot be polled is an error if it is configured by name; if it only
+/// matches a pattern, it is left for `outrider doctor` and the relay to report.
 Result<> examine_polled_tables(SqlSession& session, const ServerFacts& facts,
                                const PipelineConfig& pipeline, InitOptions& options);
 

@@ -23,7 +23,7 @@ constexpr char kDatabaseOwnerSql[] =
     "EXISTS (SELECT FROM pg_event_trigger WHERE starts_with(evtname, 'outrider_ddl')) AS trigger "
     "FROM pg_database d WHERE d.datname = current_database()";
 
-/// A publication's settings. There is one entry for each schema that it publishes.
+/// A publication's settings. A publication FOR TABLES IN SCHEMA has one such entry per schema.
 struct PublicationRule {
   std::string oid;
   std::string name;
@@ -50,8 +50,9 @@ struct OwnRelation {
   std::string listed_in = {};
 };
 
-// PostgreSQL does not record which publications a slot reads, so any publication may have
-// subscribers. The pipeline's own is assumed to have them only if another pgoutput slot exists.
+// PostgreSQL does not record which publications a slot reads, so each is assumed to have
+// subscribers. For the relay's own publication, that is assumed only if another pgoutput slot
+// exists.
 std::string publication_rules_sql(int version_num, const SourceConfig& source) {
   const char* schemas = version_num >= kSchemaPublicationsSince
                             ? "pg_publication_namespace"
@@ -164,8 +165,8 @@ void note_publications(const OwnRelation& table, const std::vector<PublicationRu
 void note_unreadable(const NewTable& table, Neighbours& out) {
   out.unreadable_new.push_back(table.name);
   out.unreadable_partitions = out.unreadable_partitions || table.partitioned;
-  // Omit the sequence if its name exceeds the identifier limit: the server would shorten the name,
-  // so the one built here would be wrong.
+  // List the identity column's sequence as unreadable too, unless <table>_<column>_seq exceeds the
+  // identifier limit: the server would then choose a shorter name than the one built here.
   std::string sequence = fmt::format("{}_{}_seq", table.name.table, table.identity_column);
   if (!table.identity_column.empty() && sequence.size() <= kIdentifierBytesMax) {
     out.unreadable_new.push_back({table.name.schema, std::move(sequence)});
@@ -219,7 +220,7 @@ Result<Neighbours> survey_neighbours(const RunStatement& query, int version_num,
     out.unreadable_partitions = out.unreadable_partitions || relation.kind == 'p';
   }
   for (const InitStatement& statement : planned) {
-    // Every role may read the event trigger's tables.
+    // The event trigger's tables cannot break a pg_dump, since every role may read them.
     const bool readable =
         database.text(0, "reads_new") == "t" || statement.part == InitPart::event_trigger;
     for (const NewTable& table : statement.tables) {

@@ -29,7 +29,7 @@ struct Neighbours {
   /// The publications that may have subscribers and include the outbox or Outrider's tables through
   /// FOR ALL TABLES or a whole schema.
   std::vector<std::string> publications;
-  /// The statements that create our published tables on a subscriber.
+  /// The statements that create the published outbox and Outrider tables on a logical subscriber.
   std::vector<std::string> subscriber_sql;
   /// True if outbox partitions are published under their own names, not the root table's.
   bool publishes_partitions = false;
@@ -42,8 +42,8 @@ struct Neighbours {
   bool unreadable_partitions = false;
 };
 
-/// Examines the pipeline's existing tables, and those that the `planned` statements would create if
-/// the connected role ran them.
+/// Finds the problems that the pipeline's tables cause for logical subscribers and pg_dump. It
+/// includes the tables that the `planned` statements would create if the connected role ran them.
 Result<Neighbours> survey_neighbours(const RunStatement& query, int version_num,
                                      const PipelineConfig& pipeline,
                                      const std::vector<InitStatement>& planned);
@@ -55,7 +55,8 @@ struct Advice {
   std::string note;  ///< A further remark for the user, as one clause without a full stop.
 };
 
-/// Returns the SQL that each logical subscriber needs. All other advice is for the source database.
+/// Returns advice to create the published outbox and Outrider tables on each logical subscriber.
+/// Unlike that of the other advice functions, its SQL is not for the source database.
 Advice subscriber_advice(const Neighbours& neighbours, const PipelineConfig& pipeline);
 Advice replica_identity_advice(const Neighbours& neighbours);
 /// Returns advice on tables that the database owner's pg_dump cannot read. `with_new` includes

@@ -38,7 +38,8 @@ class PsqlScript {
     return taken;
   }
 
-  /// Returns the end of the name that begins at `from`, or `from` if there is none.
+  /// Returns the offset just past the psql variable name or dollar-quote tag that starts at offset
+  /// `from` of the unparsed text, or `from` if none starts there.
   std::size_t name_end(std::size_t from) const {
     while (from < rest_.size() && (is_alnum(rest_[from]) || rest_[from] == '_')) ++from;
     return from;

@@ -18,7 +18,8 @@ DigestSet::Digest DigestSet::digest_of(std::string_view text) {
   return {std::hash<std::string_view>{}(text), fnv | 1U};
 }
 
-// Only the newest hash table is searched; a duplicate in an older one merely wastes a slot.
+// add() checks only the newest hash table for the digest. If an older table already has it, the
+// second copy merely wastes a slot.
 Result<> DigestSet::add(std::string_view text) {
   if (tables_.empty() || 2 * tables_.back().used >= tables_.back().slots) {
     OUTRIDER_TRY(add_table());

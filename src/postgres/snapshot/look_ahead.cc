@@ -8,7 +8,7 @@ namespace outrider {
 Result<bool> LookAhead::next(SlotSource& stream, Change& change, Now now) {
   Result<bool> given = stream.next(change, now);
   if (!given && given.error().kind == ErrorKind::poison) {
-    // Skip the poison row for now; it becomes a dead letter when the stream is read again.
+    // Skip an undecodable row; it becomes a dead letter when the stream is reread for publishing.
     change = Skipped{};
     return true;
   }
@@ -28,8 +28,8 @@ Result<bool> LookAhead::next(SlotSource& stream, Change& change, Now now) {
   return true;
 }
 
-// Reading can stop at the last commit, before the snapshot's LSN, since an idle server may take a
-// long time to flush the WAL that follows that commit.
+// The scan may end before the snapshot's LSN, once it has passed every commit that the snapshot
+// sees. An idle server may take a long time to flush the WAL after the last of those commits.
 bool LookAhead::done(const SlotSource& stream) const {
   return passed_ >= std::min(until_, stream.commits_end(since_).value_or(Lsn::max()));
 }

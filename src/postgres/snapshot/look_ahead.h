@@ -16,7 +16,8 @@ namespace outrider {
 
 class LookAhead {
  public:
-  /// The stream starts at `from`. The snapshot predates `now` and sees no commit after `until`.
+  /// Scans the stream from LSN `from`. The table snapshot must have been taken before `now`, and
+  /// see no commit after LSN `until`.
   LookAhead(StreamedRows rows, Lsn from, Lsn until, MonoTime now)
       : rows_(std::move(rows)), passed_(from), until_(until), since_(now) {}
 

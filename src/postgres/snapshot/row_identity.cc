@@ -104,8 +104,8 @@ std::string behind_sql(const PagedTable& table, const SnapshotKey& cursor) {
   if (!table.shared_keys || cursor.size() > table.key.size()) {
     return compared_sql(table, ">", cursor);
   }
-  // A cursor from an earlier release holds only the key. If several rows share that key, reread
-  // them all, since it is unknown which were published.
+  // A pagination cursor saved by an older Outrider version has the key but no table OID. If several
+  // rows share that key, reread them all, since it is unknown which were published.
   return fmt::format("{} AND ({} OR (SELECT pg_catalog.count(*) FROM {} WHERE {}) > 1)",
                      compared_sql(table, ">=", cursor), compared_sql(table, ">", cursor),
                      quote_table_name(table.name), compared_sql(table, "=", cursor));

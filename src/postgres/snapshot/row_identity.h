@@ -21,13 +21,14 @@ std::string row_key_sql();
 /// Returns the SQL names of the columns that identify a row.
 std::vector<std::string> identity_columns(const PagedTable& table);
 
-// These return the key, identity or pagination cursor of one result row. The cursor is the
-// identity, plus the ctid if the next row has the same identity.
+// These return a result row's key, its identity (the key, plus the table OID if keys can repeat)
+// and its pagination cursor (the identity, plus the ctid if the next row has the same identity).
 
 SnapshotKey key_of(const PagedTable& table, const QueryResult& page, std::size_t row);
 SnapshotKey identity_of(const PagedTable& table, const QueryResult& page, std::size_t row);
 SnapshotKey cursor_of(const PagedTable& table, const QueryResult& page, std::size_t row);
-/// Returns the SQL name of the partition or child that holds the row. Requires `shared_keys`.
+/// Returns the SQL name of the partition or child that holds the row. Requires `table.shared_keys`
+/// (no unique index covers all partitions or children).
 std::string member_name_of(const PagedTable& table, const QueryResult& page, std::size_t row);
 
 /// Returns the ORDER BY columns for paging. A pagination cursor has values for a prefix of them.

@@ -16,8 +16,8 @@
 
 namespace outrider {
 
-/// The checkpoint stores the snapshot's end key for this many non-empty pattern-matched tables. For
-/// further tables, the key is kept only in memory.
+/// The snapshot reads each table up to an end key. The checkpoint stores that key for at most this
+/// many non-empty pattern-matched tables; for the others it is kept only in memory.
 inline constexpr std::size_t kStoredMatchesMax = 16;
 
 struct TableMatch {
@@ -35,8 +35,9 @@ struct VanishedMatches {
   std::uint64_t unnamed = 0;
 };
 
-/// Adds each pattern-matched table that is still to be read (all, unless `resumed`) to `progress`,
-/// and reduces `found` to those, in the same order. Returns the tables that no longer exist.
+/// Adds the pattern-matched tables in `found` that the snapshot has yet to read (all, unless
+/// `resumed`) to `progress`, and removes the others from `found`; both get the same order. Returns
+/// the previously planned tables that no longer exist.
 VanishedMatches plan_matches(SnapshotProgress& progress, std::vector<TableMatch>& found,
                              bool resumed);
 

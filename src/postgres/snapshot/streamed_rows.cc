@@ -76,8 +76,8 @@ Result<> StreamedRows::add(const Insert& insert) {
   return digests_.add(row_text(found->first, member, likeness->columns, value_of));
 }
 
-/// Returns whether the inserted key is past the snapshot's last key. Such rows need not be
-/// recorded, so increasing keys cost no memory or disk.
+/// Returns whether the inserted row's key is past the last key that the snapshot reads. Such a row
+/// cannot be published twice and is not recorded, so increasing keys cost no memory or disk.
 bool StreamedRows::is_beyond(const Table& table, const Insert& insert) {
   const Column& first = table.paged.columns[table.paged.key.front()];
   const std::string_view value =
@@ -99,7 +99,8 @@ std::optional<StreamedRows::Likeness> StreamedRows::likeness_of(const Table& tab
   };
   // Do not compare partition names if the publication sends all rows under the root table's name.
   Likeness likeness{{}, paged.shared_keys && !(paged.partitioned && relation.name == paged.name)};
-  // If the stream lacks a key column (generated or unpublished), match by the event's content.
+  // If the stream lacks a unique-key column (generated or unpublished), match streamed rows to
+  // snapshot rows by the event's id, key and payload instead.
   if (!std::ranges::all_of(paged.key, streamed)) {
     if (!std::ranges::all_of(table.content, streamed)) return std::nullopt;
     likeness.columns = table.content;
@@ -111,7 +112,8 @@ std::optional<StreamedRows::Likeness> StreamedRows::likeness_of(const Table& tab
   };
   if (!paged.shared_keys && std::ranges::any_of(paged.key, is_uuid)) return likeness;
   for (const std::size_t column : table.content) {
-    // Skip a column whose type has changed, since its values may now print differently.
+    // Do not compare a column whose type differs between stream and snapshot, since equal values
+    // may print differently.
     if (std::ranges::count(relation.columns, paged.columns[column]) > 0) {
       likeness.columns.push_back(column);
     }

@@ -21,8 +21,8 @@ namespace outrider {
 
 class StreamedRows {
  public:
-  /// `tables` describes the snapshot's tables in `progress`. `outbox` and `route` determine which
-  /// columns form an event.
+  /// `tables` gives the columns and keys of the tables that the snapshot's `progress` lists.
+  /// `outbox` and `route` determine which columns hold an event's id, key and payload.
   StreamedRows(const std::vector<PagedTable>& tables, const SnapshotProgress& progress,
                const OutboxConfig& outbox, const RouteConfig& route, std::string directory);
 

@@ -13,12 +13,12 @@
 
 namespace outrider {
 
-/// Returns an SQL expression over the pg_class rows `c` (an outbox table) and `l` (its partition or
-/// child). It yields an OID, which is shared by tables that partition pruning cannot separate.
+/// Returns an SQL expression for the OID under which pg_class row `l`, a partition or child of the
+/// outbox table `c`, is scanned. Tables that partition pruning cannot separate share one OID.
 std::string part_oid_sql();
 
-/// Returns the query for `bounds`, a partition's constraint. It locks the partition, so run it for
-/// one at a time: thousands of locks would fill the server's lock table.
+/// Returns a query for a partition's constraint, as column `bounds`. It locks the partition, so
+/// query one partition at a time: thousands of locks would fill the server's lock table.
 std::string part_bounds_sql(std::string_view part_oid);
 
 /// Returns the SQL expression for the number of pages that a table has.

@@ -15,16 +15,16 @@ namespace outrider {
 /// table as not relayed in `seen.checkpoint`.
 Findings mark_unrelayed(CatalogFacts& seen, const CatalogRules& rules);
 
-/// Finds catalog changes that may have kept rows of already relayed, pattern-matched tables out of
-/// the stream. It compares `seen` with `good`, the catalog at the last successful check. Without
-/// `good`, it reports the changes that the slot has yet to decode.
+/// Finds DDL that may have kept rows of already relayed, pattern-matched tables out of the
+/// replication stream. It compares the current catalog, `seen`, with `good`, the catalog at the
+/// last successful check. Without `good`, it reports the DDL that the slot has yet to decode.
 Findings find_match_changes(const std::optional<CatalogFacts>& good,
                             const std::optional<CatalogCheckpoint>& before, CatalogFacts seen,
                             const CatalogRules& rules, bool inherited);
 
-/// Finds tables that have only been relayed since the checkpoint, so that their older rows may be
-/// unsent. `recorded` is true if the DDL event trigger reports newly matching tables itself; it
-/// cannot report those added by a change of the configured tables (`rule_changed`).
+/// Finds tables that are relayed now but were not at checkpoint `before`, so their older rows may
+/// be unsent. If `recorded`, the DDL event trigger reports newly matching tables, so they are
+/// omitted, unless the configured tables changed (`rule_changed`), which the trigger cannot see.
 Findings find_earlier_rows(const CatalogCheckpoint& before, const CatalogFacts& seen,
                            const CatalogRules& rules, bool rule_changed, bool recorded);
 
