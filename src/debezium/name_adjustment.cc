@@ -9,8 +9,8 @@
 namespace outrider {
 namespace {
 
-/// Appends the replacement for a character that Avro names forbid: "_", or a Unicode escape.
-/// Debezium pads escapes by two zeros or not at all: a tab is _u009, and U+017C is _u17c.
+/// Appends the replacement for a character that Avro names forbid: "_", or a Unicode escape. As in
+/// Debezium, an escape does not always have four hex digits: a tab is _u009, and U+017C is _u17c.
 void put_replacement(std::uint32_t unit, bool unicode, std::string& out) {
   out += unicode ? fmt::format("_u{}{:x}", unit <= 0xFFU ? "00" : "", unit) : "_";
 }

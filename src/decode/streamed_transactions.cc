@@ -134,8 +134,9 @@ StreamedTransactions::Messages StreamedTransactions::remove(std::uint32_t xid) {
   return held;
 }
 
-// Appends a table's newest Relation message to a committed transaction that contains an older one.
-// The server does not resend the newer message, so the decoder would keep an outdated schema.
+// Concurrent transactions may commit in a different order than their Relation messages arrived. If
+// the committed one holds an outdated Relation message, this appends the table's newest. The server
+// does not resend it, so the decoder would otherwise keep the old schema.
 void StreamedTransactions::keep_newest_relations() {
   std::map<std::uint32_t, const Message*> described;
   for (const Message& message : committed_) {

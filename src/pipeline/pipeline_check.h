@@ -6,8 +6,8 @@
 
 namespace outrider {
 
-/// Checks patterns, table names, connection strings, brokers, client properties and secrets without
-/// connecting. The configuration loader reports empty values.
+/// Validates a pipeline's patterns, table names, connection strings, brokers, client properties and
+/// secrets without connecting. Empty values are left to the configuration loader to report.
 PipelineCheck check_pipeline(const PipelineConfig& config);
 
 }  // namespace outrider

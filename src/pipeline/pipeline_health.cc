@@ -11,7 +11,8 @@ namespace outrider {
 namespace {
 
 constexpr std::chrono::minutes kStallLogInterval{1};
-/// Readiness is sampled at this interval: formatting it in every loop iteration is too slow.
+/// The pipeline's readiness is checked only at this interval, because building its status message
+/// in every event loop iteration is too slow.
 constexpr std::chrono::milliseconds kReadinessInterval{100};
 /// Extends the stall timeout under exactly_once, where records are acknowledged only on commit.
 constexpr std::chrono::milliseconds kCommitAllowance{2'000};
@@ -41,7 +42,8 @@ StallWatch::Sample Pipeline::progress_sample() const {
   const bool given_back = polling_ && polling_->rows_overdue() && !relay_->paused_by_operator();
   const bool pending = given_back || (relay_->pending_records() > 0 &&
                                       (!excused || !sink_->events().stall_reason().empty()));
-  // With polling only whole batches count as progress, since an abandoned batch starts over.
+  // In polling mode, acknowledged rows count as progress only once their whole batch is done,
+  // because an abandoned batch is resent from its first row.
   const std::optional<AckTracker::Front> front = relay_->tracker().front();
   return {pending, meter_->transactions_acked(), front && !polling_ ? front->row.index : 0};
 }
@@ -120,8 +122,8 @@ std::optional<Stall> Pipeline::stall() const {
   if (const std::string overdue = sink_->events().stall_reason(); !overdue.empty()) {
     return because(sink, overdue);
   }
-  // Check dead letters before sink errors: under exactly_once, an unstored dead letter blocks the
-  // commit.
+  // Blame a stall on the dead-letter table before the sink: under exactly_once, the Kafka
+  // transaction cannot commit until its dead letters are stored.
   const std::string table = letters_ ? letters_->trouble() : std::string();
   if (relay_->tracker().in_flight(AckTracker::Place::dead_letters) > 0 || !table.empty()) {
     return because("dead_letters", table.empty() ? "the table has not answered a write" : table);

@@ -25,7 +25,7 @@ class FailedSink final : public EventSink {
   explicit FailedSink(Error error) : error_(std::move(error)) {
     error_.stops = true;
     if (error_.kind == ErrorKind::transient) {
-      // Make the error fatal: FailedSink never tries to open the sink again, so retries are futile.
+      // Make the error from opening the sink fatal: this placeholder never tries to open it again.
       error_.kind = ErrorKind::fatal;
     }
   }

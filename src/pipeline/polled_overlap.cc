@@ -14,8 +14,8 @@
 namespace outrider {
 namespace {
 
-/// Returns the connection string to compare, left unresolved if its secrets are not on this
-/// machine.
+/// Returns the pipeline's source.dsn, for finding pipelines that poll the same database. References
+/// to secrets stay unexpanded if the secrets are not on this machine.
 std::string polled_conninfo(const PipelineConfig& pipeline) {
   return resolve_conninfo(pipeline.source.dsn).value_or(pipeline.source.dsn.raw);
 }
@@ -34,7 +34,7 @@ class CommonMatch {
     std::optional<std::string> rest;
     const bool both_wild = is_wild(a) && is_wild(b);
     const char next = both_wild ? filler_ : is_wild(a) ? b : a;
-    // Where both patterns have `*`, emit one filler character, since a name is never empty.
+    // Where both patterns have `*`, emit one character so that the example table name is not empty.
     if (a == '*' && b == '*') {
       rest = from(i + 1, j);
       if (!rest) rest = from(i, j + 1);
@@ -75,7 +75,8 @@ std::vector<std::string> wildcard_entries(const OutboxConfig& outbox) {
   return entries;
 }
 
-/// Guesses table names that both outboxes might select. The caller verifies each guess.
+/// Builds example table names that might match the wildcard patterns of both pipelines. The caller
+/// tests each name against their full table settings.
 std::vector<QualifiedName> overlap_candidates(const OutboxConfig& one, const OutboxConfig& other) {
   std::vector<std::string> entries = wildcard_entries(one);
   for (std::string& entry : wildcard_entries(other)) entries.push_back(std::move(entry));
@@ -93,8 +94,8 @@ std::vector<QualifiedName> overlap_candidates(const OutboxConfig& one, const Out
   return names;
 }
 
-/// Describes tables that both outboxes select; returns nothing if the configuration alone shows no
-/// overlap.
+/// Names the tables that both pipelines would poll, for an error message. Returns nullopt if the
+/// configuration alone shows no overlap.
 std::optional<std::string> shared_tables(const OutboxConfig& one, const OutboxConfig& other) {
   const Result<TableRule> first = TableRule::create(one);
   const Result<TableRule> second = TableRule::create(other);

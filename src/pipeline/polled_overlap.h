@@ -14,8 +14,8 @@ namespace outrider {
 
 Result<> check_polled_tables_apart(const Config& config);
 
-/// Registers which tables each pipeline polls, so that a command that examines them detects
-/// overlaps.
+/// Registers each polling pipeline's tables in this process, so that the database checks of
+/// `doctor` and `check-config` can detect two pipelines that poll the same table.
 std::list<PollingClaim> claim_polled_tables(const Config& config);
 
 }  // namespace outrider

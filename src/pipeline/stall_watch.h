@@ -20,7 +20,8 @@ class StallWatch {
   struct Sample {
     bool pending = false;
     std::uint64_t transactions = 0;  ///< The number of transactions acknowledged in commit order.
-    /// The number of leading rows acknowledged in the oldest pending transaction.
+    /// How many rows of the oldest pending transaction are acknowledged, from its first without
+    /// gaps.
     std::uint64_t rows = 0;
   };
 
@@ -29,7 +30,7 @@ class StallWatch {
 
   /// Returns when the oldest pending record began to wait, or nullopt if none is waiting.
   std::optional<MonoTime> waiting_since() const { return since_; }
-  /// Returns when the next progress sample is due, even if nothing happens.
+  /// Returns when note() must be called to reset the stall timer if still no record is pending.
   std::optional<MonoTime> deadline() const { return gap_ends_; }
 
  private:

@@ -74,7 +74,8 @@ bool SupervisedPipeline::restart_due(Now now) const {
 }
 
 Result<> SupervisedPipeline::restart(Now now) {
-  // A manual restart handles errors like a first start, because the operator is waiting for them.
+  // After `outrider restart`, a configuration error stops the pipeline, as on a first start, so
+  // that the waiting operator sees it. After an automatic restart it may be retried.
   const std::optional<PipelineConfig> requested = std::exchange(requested_, std::nullopt);
   auto next = requested ? current_->successor(*requested, {.defer_sink_error = true})
                         : current_->successor(current_->config(), {.proven = true});

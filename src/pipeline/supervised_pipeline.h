@@ -1,9 +1,10 @@
 // SupervisedPipeline manages one configured pipeline across failures and restarts.
 //
-// A stopped Pipeline restarts automatically (if its error asks for that, or Kafka fenced it under
-// `on_pipeline_failure: isolate`), on command, or not at all. The new Pipeline is created only when
-// the old Kafka client is gone. restart() and start_over() invalidate references from current().
-// Thread: loop; nothing blocks.
+// A failed Pipeline restarts automatically if its error has `restarts` set (after a database
+// promotion, for example), or if Kafka fenced it under `on_pipeline_failure: isolate`. Otherwise it
+// stays stopped until an operator restarts it. The new Pipeline is created only when the old Kafka
+// client is gone. restart() and start_over() invalidate references from current(). Thread: loop;
+// nothing blocks.
 #pragma once
 
 #include <cstdint>
@@ -37,8 +38,9 @@ class SupervisedPipeline {
 
   /// Whether the process keeps running if this pipeline fails.
   bool isolated() const { return isolated_ || on_trial_; }
-  /// Keeps a reloaded pipeline's failure from ending the process, whatever the policy, until it has
-  /// delivered a record: a mistake in its new settings must not stop the other pipelines.
+  /// Called after a configuration reload. Until the pipeline delivers a record, its failure does
+  /// not end the process, whatever on_pipeline_failure says: bad settings must not stop other
+  /// pipelines.
   void begin_trial() { on_trial_ = true; }
   void end_trial_if_passed();
   bool on_trial() const { return on_trial_; }

@@ -26,7 +26,7 @@ class StreamedTransactions {
     taken,   ///< The message was consumed, and there is nothing to decode until a commit.
     /// A transaction has committed. Read all its messages with next() before calling take() again.
     committed,
-    // The remaining outcomes are failures.
+    // The remaining outcomes are failures: the caller must reread with pgoutput's streaming off.
     too_large,
     /// The transaction contains a logical decoding message. The stream does not identify its
     /// subtransaction, so there is no way to tell whether it was rolled back.
@@ -47,8 +47,8 @@ class StreamedTransactions {
 
   Outcome take(Lsn wal_start, std::string_view payload);
 
-  /// The subtransactions with changes in the committed transaction. The server does not report
-  /// every rollback, so the caller must query their status before it uses the transaction.
+  /// Returns the xids of the subtransactions with changes in the committed transaction. The stream
+  /// omits some rollbacks, so the caller must query these xids' status before using the changes.
   std::vector<std::uint32_t> subtransactions() const;
   bool has_next() const { return !committed_.empty(); }
   /// Returns the committed transaction's next message, which is valid until the next call.

@@ -14,13 +14,12 @@ namespace outrider {
 enum class Verdict : std::uint8_t { pass, warn, fail, not_applicable };
 const char* to_string(Verdict verdict);
 
-/// How a fix is to be carried out.
 enum class FixKind : std::uint8_t {
   none,
   sql,             ///< SQL that an administrator runs in the pipeline's database.
   subscriber_sql,  ///< SQL to run on each logical replication subscriber of the database.
   shell,           ///< The fix is a shell command.
-  config,          ///< "option: value", to be set in the configuration.
+  config,          ///< The fix is an "option: value" line for the relay's configuration file.
 };
 const char* to_string(FixKind kind);
 

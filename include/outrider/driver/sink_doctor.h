@@ -25,7 +25,7 @@ struct SinkQuestion {
   }
 
   const PipelineConfig& pipeline;
-  /// The event topics whose names are known without reading any outbox row.
+  /// The destination topics that are known in advance, without reading any outbox row.
   std::vector<std::string> event_topics;
   /// The pipeline's slot. Its system identifier is empty if the database was unreachable.
   SlotIdentity slot;

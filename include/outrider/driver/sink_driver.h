@@ -35,7 +35,8 @@ struct SinkOutage {
   std::string remedy;
   /// True if `cause` names a network error, such as a refused connection.
   bool network_failed = false;
-  /// A shorter message that explain() may substitute for `cause` if the broker is unreachable.
+  /// The message "<broker> is unreachable (<reason>)". SinkDriver::explain() may show it instead of
+  /// the client library's error.
   std::string unreachable;
 };
 
@@ -49,13 +50,13 @@ class SinkDriver {
   /// Creates the sink without connecting or blocking; the sink connects in its first drive().
   virtual Result<std::unique_ptr<PipelineSink>> open(SinkContext context) const = 0;
 
-  /// Gives commands access to the checkpoints in the broker. Called only for a sink with
-  /// SinkCapabilities::position_topic.
+  /// Lets CLI commands read or delete a checkpoint that is stored in a broker topic. Called only if
+  /// the sink supports that (SinkCapabilities::position_topic).
   virtual Result<std::unique_ptr<CheckpointPlace>> position_topic(
       const PipelineConfig& config) const = 0;
 
-  /// Returns an id of the broker, which is only compared and never shown. Two pipelines get the
-  /// same id if their topics of the same name reach the same consumers.
+  /// Returns an opaque id of the broker that the pipeline publishes to; it is never shown. If two
+  /// pipelines have the same id, a topic name means the same topic in both.
   virtual std::string destination(const PipelineConfig& config) const = 0;
 
   /// Lists the sink's checks for `outrider doctor --list`.

@@ -84,7 +84,7 @@ class BackgroundCache {
     std::optional<Error> error;
     MonoTime expire_at{};
     MonoTime fetch_at{};
-    /// When the running fetch times out; unset if no result is awaited.
+    /// When the running fetch times out; unset if the cache is not waiting for a fetch.
     std::optional<MonoTime> deadline;
     std::uint64_t attempt = 0;
     bool in_thread = false;

@@ -28,7 +28,7 @@ CaCertificates trusted_authorities(const std::string& ca_file);
 /// defaults.
 void set_curl_authorities(void* curl, const CaCertificates& authorities);
 
-/// An empty `certificate_file` means no client certificate.
+/// Sets the TLS client certificate and its key. An empty `certificate_file` means none.
 void set_curl_client_certificate(void* curl, const std::string& certificate_file,
                                  const std::string& key_file, const std::string& key_password);
 

@@ -30,8 +30,8 @@ class CheckpointStore {
  public:
   virtual ~CheckpointStore() = default;
 
-  /// Loads the slot's checkpoint and, with transactions, fences earlier producers. Called once the
-  /// relay holds the slot, and again after a sink restart has closed the store.
+  /// Loads the slot's checkpoint and, under exactly_once, fences earlier Kafka producers. Called
+  /// once the relay holds the slot, and again after a sink restart has closed the store.
   virtual void open(const SlotIdentity& identity, Now now) = 0;
 
   /// Whether the checkpoint has been loaded, so that records may be produced.
@@ -40,12 +40,12 @@ class CheckpointStore {
   /// The checkpoint that open() loaded, or nullopt if this slot name and database never had one.
   virtual std::optional<StoredPosition> loaded() const = 0;
 
-  /// These two setters store the snapshot's progress and the state of the PostgreSQL catalog, which
-  /// every later checkpoint includes.
+  /// These set the initial snapshot's progress and the outbox tables' last checked catalog
+  /// metadata. Both are saved in every later checkpoint.
   virtual void note_snapshot(const std::string& snapshot, Now now) = 0;
   virtual void note_catalog(std::string_view catalog, Now now) = 0;
 
-  /// Requests a checkpoint at `lsn`, which the relay has flushed. The call is cheap.
+  /// Requests a checkpoint at `lsn`, up to which all records are acknowledged. The call is cheap.
   virtual void save(Lsn lsn, SaveMode mode, Now now) = 0;
 
   /// The highest position that may be confirmed to the slot.

@@ -1,4 +1,4 @@
-// The port through which records are published. The tests in sink_contract.h define its contract.
+// The interface for publishing records to a broker. sink_contract.h tests its contract.
 #pragma once
 
 #include <chrono>
@@ -32,7 +32,7 @@ enum class RejectReason : std::uint8_t {
   no_route,
 };
 
-/// The records that a configuration error applies to.
+/// Which records are affected when the broker reports a destination as missing or forbidden.
 enum class FaultScope : std::uint8_t {
   topic,
   route,  ///< The error affects only records with the same topic, key and headers.
@@ -86,9 +86,9 @@ struct Delivered {
   BrokerPlace place = {};
 };
 
-/// Reports that the broker has added the record to the open transaction. Only a transactional sink
-/// reports this, before Delivered, so that the outcome of a record that was sent alone is known
-/// before the commit.
+/// Reports that the broker has added the record to the open Kafka transaction; Delivered follows
+/// the commit. When the relay sends records one by one to find a bad one, this gives it each result
+/// without a commit. Only a transactional sink reports it.
 struct Accepted {
   std::uint64_t sequence = 0;
   BrokerPlace place = {};
@@ -99,8 +99,8 @@ struct Accepted {
 struct Refused {
   std::uint64_t sequence = 0;
   Rejection error;
-  /// The event id from the record's header. A batch is rejected whole, so another record may be at
-  /// fault.
+  /// The event id from the rejected record's header. The broker rejects whole batches, so the cause
+  /// may be another record of the same batch.
   std::string event_id;
   std::string topic = {};
 };
@@ -142,8 +142,8 @@ struct SinkPath {
 /// Publishes records asynchronously. An error from drive() ends the pipeline.
 class EventSink : public Pollable {
  public:
-  /// Queues a copy of the record. On an error nothing is queued; after a topic error a later call
-  /// may succeed.
+  /// Queues a copy of the record. On an error nothing is queued. If the topic was missing or
+  /// forbidden, a later call may succeed.
   virtual ProduceResult produce(const Record& record, std::uint64_t sequence,
                                 ProduceOptions options, Now now) = 0;
 

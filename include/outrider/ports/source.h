@@ -35,19 +35,19 @@ class SlotRecovery {
  public:
   virtual ~SlotRecovery() = default;
 
-  /// Makes the next open() stream from `lsn` instead of the later `resume_from`, if the slot
-  /// allows. The relay rereads a published commit to verify that the server still has the same WAL
-  /// history.
+  /// Makes the next open() stream from the earlier position `lsn`, if the slot has not passed it.
+  /// This lets the relay reread a commit that it has already published, to verify that the server
+  /// still has the same WAL history.
   virtual void replay_from(Lsn lsn) { static_cast<void>(lsn); }
   /// How far the server's clock is ahead of the relay's. Valid after StreamStart.
   virtual std::chrono::microseconds clock_ahead() const { return {}; }
 
-  /// Converts an internal position to the one that is stored and confirmed. They differ during a
-  /// snapshot, whose rows have synthetic positions below the slot's.
+  /// Converts a position from this source to the one to store in the checkpoint and confirm to the
+  /// slot. They differ only during a snapshot, whose rows get made-up LSNs below the slot's.
   virtual ResumePoint written(const ResumePoint& point) const { return point; }
 
-  /// Returns the last valid state of the PostgreSQL catalog, in a format private to the source. It
-  /// is stored with the checkpoint and reaches the next process through join().
+  /// Returns the outbox tables' last validated catalog metadata, as opaque text. It is saved in the
+  /// checkpoint, so that the next process, given it in join(), can detect DDL made in between.
   virtual std::string_view catalog() const { return {}; }
 
   /// Returns the LSN at which `timeline` ended, or nullopt if it is not an ancestor of the server's
@@ -62,8 +62,8 @@ class SlotRecovery {
 struct SourceTraits {
   /// True if the source reads the WAL, so that a replayed transaction is identical to the original.
   bool replays = false;
-  /// True if the source cannot replay in-flight rows identically. The relay then discards them and
-  /// reads them again as new rows. Valid after StreamStart.
+  /// True if, after reconnecting, the source may not repeat the unacknowledged rows identically.
+  /// The relay then discards them and reads them again as new rows. Valid after StreamStart.
   bool begins_anew = false;
   /// True while the source reads a table instead of the WAL, so its rows may have been written long
   /// ago.
@@ -78,9 +78,9 @@ class ChangeSource : public Pollable {
   /// position, or else at the slot's confirmed position. Valid in state `closed`.
   virtual void open(std::optional<Lsn> resume_from, Now now) = 0;
 
-  /// Chooses the position at which reading starts. Called once the checkpoint is loaded and
-  /// validated after StreamStart. May adjust `stored` and `start`; an error closes the source.
-  /// `flushed` is the relay's own position, if it has one.
+  /// Gives the source the loaded and validated checkpoint (`stored`) after StreamStart, so that it
+  /// can choose where reading starts. It may adjust `stored` and `start`; an error closes the
+  /// source. `flushed` is the LSN up to which this process has delivered everything, if any.
   virtual Result<> join(std::optional<StoredPosition>& stored, StreamStart& start, Lsn flushed) {
     static_cast<void>(stored);
     static_cast<void>(start);
@@ -101,7 +101,8 @@ class ChangeSource : public Pollable {
   /// stable across reads and distinguishes rows with equal values. It is empty for a WAL change.
   virtual std::string table_row() const { return {}; }
 
-  /// An id that changes with each server start, and so differs between copies of a server.
+  /// Returns an id that changes with each start of the PostgreSQL server. Unlike the system
+  /// identifier, it distinguishes a server from its copies.
   virtual std::string_view server_run() const { return {}; }
 
   /// Lets the source free the last change's buffer, so that a huge row does not stay in memory
@@ -117,8 +118,8 @@ class ChangeSource : public Pollable {
   /// Queues a standby status update without blocking. Valid in state `streaming`.
   virtual Result<> send_status(const StandbyStatus& status, Now now) = 0;
 
-  /// Ends the stream cleanly: sends CopyDone after the queued statuses; next() then gives
-  /// StreamEnd.
+  /// Ends the stream cleanly by sending CopyDone after the queued standby status updates. next()
+  /// then returns StreamEnd.
   virtual void finish() = 0;
 
   /// Closes the connection immediately, without sending CopyDone.

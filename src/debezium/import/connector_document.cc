@@ -174,7 +174,8 @@ Result<> add_operator_resource(ConnectorSettings& settings, const DocumentNode& 
 struct Candidate {
   std::string name;
   ConnectorSettings settings = {};
-  /// Any error from reading this connector; reported only if the connector is chosen.
+  /// Any error from reading this connector's settings. A document may hold several connectors, so
+  /// the error is reported only if this one is imported.
   Result<> read = {};
   std::string cluster = {};  ///< The Strimzi KafkaConnect cluster that runs the connector.
 

@@ -18,13 +18,14 @@ inline constexpr std::size_t kConnectorSettingsMax = 1'000;
 struct ConnectorSetting {
   std::string key;    ///< The normalised key, such as "slot.name".
   std::string value;  ///< The value as text, even for numbers and booleans.
-  /// The key as written in the file, such as "debezium.source.slot.name". Empty for a default that
-  /// the file's format implies.
+  /// The key as written in the file, such as "debezium.source.slot.name". Empty if the setting is a
+  /// default that the import added.
   std::string written;
   /// The setting's precedence: if a key is set under two spellings, the higher rank wins.
   int rank = 0;
   bool is_read = true;
-  std::string note = {};  ///< Why the key is ignored, or a remark on a key that is read.
+  /// Why the import ignores this key, or a remark for the user on a key that it does use.
+  std::string note = {};
   bool matters = false;   ///< Whether `note` is shown to the user as a warning.
 
   void warn(std::string what);

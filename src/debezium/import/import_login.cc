@@ -16,8 +16,8 @@ constexpr char kJaasKey[] = "sasl.jaas.config";
 struct JaasMapping {
   const char* option;
   const char* property;
-  /// Null unless the option is a secret. The printed configuration replaces the secret with an
-  /// environment variable whose name is derived from this string.
+  /// For a secret JAAS option, a name such as "kafka.password"; otherwise null. The generated
+  /// configuration reads the secret from an environment variable named after this string.
   const char* secret = nullptr;
 };
 
@@ -38,8 +38,8 @@ constexpr JaasMapping kOidcOptions[] = {
     {"oauth.token.endpoint.uri", "sasl.oauthbearer.token.endpoint.url"},
 };
 
-// JAAS options that the import rejects, since ignoring them would break the login or change its
-// identity.
+// JAAS options that the import rejects, since without them the relay would fail to log in to Kafka,
+// or log in as a different principal.
 constexpr const char* kUnsupportedOptions[] = {
     "unsecuredLogin",         "oauth.access.token",   "oauth.refresh.token",
     "oauth.client.assertion", "oauth.password.grant", "oauth.audience",

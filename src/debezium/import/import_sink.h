@@ -31,8 +31,8 @@ std::string spelled_sink_key(const std::string& key);
 /// Rejects a value with "${", which Debezium Server takes literally but the relay would expand.
 KeyVerdict refuse_placeholders(ImportDraft& draft, const std::string& value);
 
-/// Complete the RabbitMQ or SQS import by setting the options that depend on several keys, or on a
-/// key's absence.
+/// These run after the individual keys are imported. They set the RabbitMQ or SQS options that
+/// depend on several keys, or on a key's absence.
 void finish_rabbitmq(ImportDraft& draft);
 void finish_sqs(ImportDraft& draft);
 

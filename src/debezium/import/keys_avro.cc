@@ -143,7 +143,8 @@ KeyVerdict take_registry_option(ImportDraft& draft, const AvroKey& key, const st
     return {kRejected, "differs from value.converter's, and a pipeline has one schema registry"};
   }
   if (rule.form == KeyForm::secret) return take_registry_secret(draft, key, value);
-  // Require the key or trust store's type to be PEM explicitly, since the default is JKS.
+  // Only PEM key stores and trust stores are supported. A store without a ".type" setting is
+  // rejected too, because it defaults to JKS.
   if (!is_word(draft.value_of(full.substr(0, full.rfind('.')) + ".type"), "pem")) {
     return {kRejected, std::string(kPemOnly)};
   }

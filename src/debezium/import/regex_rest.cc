@@ -114,7 +114,8 @@ std::optional<std::vector<std::string>> regex_rest(std::string_view regex, std::
   Rests rests;
   for (std::string_view sequence : regex_alternatives(regex)) {
     sequence.remove_prefix(sequence.starts_with('^') ? 1 : 0);
-    // Reject a "^" inside the regex: with the prefix removed, it would match in the wrong place.
+    // Reject a "^" anchor inside the regex. The result is matched against the text after the prefix
+    // `start`, where the anchor would match at the wrong position.
     if (replace_all(sequence, "[^", "").find('^') != std::string::npos) return std::nullopt;
     rests.emplace(sequence);
   }

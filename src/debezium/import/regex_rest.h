@@ -1,7 +1,7 @@
 // Computes a regular expression's derivative: a regex for what may follow a given prefix.
 //
-// The import needs this because a router's predicate matches "prefix.schema.table", while
-// outbox.tables matches "schema.table". Pure. Unsupported syntax gives nullopt, not an error.
+// The import needs this because the outbox router's topic predicate matches "prefix.schema.table",
+// while outbox.tables matches "schema.table". Pure. Unsupported syntax gives nullopt, not an error.
 #pragma once
 
 #include <optional>

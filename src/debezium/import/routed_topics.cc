@@ -11,8 +11,8 @@ namespace {
 
 constexpr char kAnyCharacter = '\0';
 
-/// Returns the prefix shared by all names that `pattern` matches. `pattern` must have no
-/// alternatives.
+/// Returns the prefix shared by all topic names that the regex `pattern` matches. `pattern` must
+/// not contain "|".
 std::string fixed_start(std::string_view pattern) {
   pattern.remove_prefix(pattern.starts_with('^') ? 1 : 0);
   std::string start;
@@ -31,8 +31,9 @@ std::string fixed_start(std::string_view pattern) {
   return start;
 }
 
-/// Returns the prefix of all routed topics. It is empty unless route.topic.regex matches every
-/// value, because an unmatched value becomes the topic itself.
+/// Returns the prefix of every topic that the outbox router produces, such as "outbox.event.". It
+/// is empty if route.topic.regex may fail to match a row's routing column, because that column's
+/// value then becomes the whole topic name.
 std::string routed_start(const ImportDraft& draft) {
   const std::string prefix = "transforms." + draft.router + ".route.topic.";
   const std::string regex = draft.value_of(prefix + "regex", "(.*)");
@@ -62,7 +63,8 @@ bool may_match_routed_topics(const ImportDraft& draft, std::string_view pattern,
                                pattern.find_first_of("|($") == std::string_view::npos;
     return !takes_any_end || match.applies(routed);
   }
-  // Treat every "|" as top-level, even inside a group. That can only err towards "may match".
+  // Split the regex at every "|", even inside a group. At worst this reports a match that cannot
+  // happen, which is the safe answer.
   return std::ranges::any_of(split_at(pattern, '|'), [&routed](std::string_view alternative) {
     return may_begin_alike(fixed_start(alternative), routed);
   });

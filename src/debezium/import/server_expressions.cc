@@ -95,8 +95,8 @@ bool ServerExpressions::append_expression(std::string_view inside, int depth, bo
   }
   if (const auto key = keys_.find(name); key != keys_.end()) return append(key->second, depth, out);
   if (has_default) return append(inside.substr(colon + 1), depth, out);
-  // An unset variable becomes ${env:NAME}, which fails only when it is used. That error prints the
-  // name, so a name that may be part of a secret stays literal text.
+  // An unset variable becomes ${env:NAME}, which fails when used, with an error that prints NAME.
+  // Inside a secret, as in "ab${CD}ef", that could leak part of it, so the text stays literal.
   const bool is_variable =
       !is_replacement_ && !is_in_secret && !name.empty() && name == variable_of(name);
   has_unknown_name_ = has_unknown_name_ || !is_variable;

@@ -58,7 +58,8 @@ std::string dotted_name(const std::string& name) {
   const std::string lower = to_lower(name);
   const bool is_variable = lower.starts_with("debezium_") || lower.starts_with("quarkus_");
   if (is_variable) return spelled_sink_key(replace_all(lower, "_", "."));
-  // Turn dashes into dots: RabbitMQ's client also accepts Spring's names, such as ssl.key-store.
+  // RabbitMQ's client accepts Spring's spelling of TLS keys too, so normalise "ssl.key-store" to
+  // "ssl.key.store".
   const bool is_of_tls = name.starts_with("debezium.sink.rabbitmq.connection.ssl.");
   return is_of_tls ? replace_all(name, "-", ".") : name;
 }
@@ -145,7 +146,8 @@ void add_without_prefix(ConnectorSetting setting, ConnectorSettings& out) {
   out.push_back(std::move(setting));
 }
 
-/// Chooses the converter by the format's name, unless the converter's option `class` overrides it.
+/// Replaces a format name such as "json" in the setting `key` with its Kafka Connect converter
+/// class, unless the converter's `class` option names another.
 void choose_converter(ConnectorSettings& settings, const std::string& key) {
   if (find_setting(settings, key) == nullptr) settings.push_back({key, "json", ""});
   const auto find = [&settings](const std::string& name) {

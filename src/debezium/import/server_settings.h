@@ -1,7 +1,8 @@
 // Converts Debezium Server's configuration to that of a connector in Kafka Connect.
 //
-// Follows the Server: DEBEZIUM_ variables override the file, a profile overrides plain keys, values
-// are expanded, and debezium.format.* chooses the converters. Pure; no errors.
+// As in Debezium Server, DEBEZIUM_ variables override the file, keys of the active Quarkus profile
+// override plain keys, ${…} is expanded, and debezium.format.* chooses the converters. Pure; no
+// errors.
 #pragma once
 
 #include "debezium/import/connector_setting.h"

@@ -25,7 +25,8 @@ std::string as_entry(std::string_view regex) {
   return fmt::format("/{}/", without_case_flag(regex));
 }
 
-/// Converts the schema list in `key` to expressions that match "schema.table".
+/// Converts the setting `key`, such as schema.include.list, to regexes that match "schema.table"
+/// for every table in the listed schemas.
 Result<Regexes> tables_in_schemas(const ImportDraft& draft, const char* key) {
   Regexes regexes;
   for (const std::string& item : pattern_list_items(draft.value_of(key))) {

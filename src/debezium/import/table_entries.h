@@ -16,8 +16,8 @@ struct TableEntries {
   std::vector<std::string> exclude_tables;
 };
 
-/// Returns outbox.tables entries for the tables that reach the router and match `included` (empty:
-/// all tables).
+/// Returns outbox.tables entries for the tables that the connector passes to its Outbox Event
+/// Router and that match `included` (empty: all tables).
 Result<TableEntries> table_entries(const ImportDraft& draft,
                                    const std::vector<std::string>& included);
 

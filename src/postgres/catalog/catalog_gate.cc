@@ -42,8 +42,8 @@ std::optional<MonoTime> CatalogGate::waiting_since() const {
   return check_.waiting ? std::optional(waiting_since_) : std::nullopt;
 }
 
-// The longer a transaction waits, the less often the catalog is queried: a commit that waits for a
-// synchronous standby appears in the stream long before queries can see it.
+// Back off while a streamed transaction is not yet visible to catalog queries. That can last long:
+// a commit that waits for a synchronous standby is already in the stream, but still invisible.
 std::optional<MonoTime> CatalogGate::deadline() const {
   if (check_.waiting)
     return asked_ + std::max<MonoTime::duration>(pause_, (asked_ - waiting_since_) / 4);

@@ -29,8 +29,8 @@ struct XidSnapshot {
 
 class CatalogGate {
  public:
-  /// The catalog is queried at most once per `pause` while an event waits for the result, and once
-  /// per `long_pause` otherwise.
+  /// The catalog is queried at most once per `pause` while a transaction with outbox events is
+  /// blocked on that query, and once per `long_pause` otherwise.
   CatalogGate(std::chrono::microseconds pause, std::chrono::microseconds long_pause)
       : pause_(pause), long_pause_(long_pause) {}
 
@@ -51,7 +51,7 @@ class CatalogGate {
   /// blocked.
   std::optional<MonoTime> waiting_since() const;
 
-  /// Returns when the next catalog probe is due.
+  /// Returns when the catalog should next be queried for changes, or nullopt if there is no need.
   std::optional<MonoTime> deadline() const;
   /// Records that a full catalog check has started, which postpones the next query for changes.
   void looking(MonoTime now) { asked_ = now; }

@@ -21,21 +21,26 @@ namespace outrider {
 /// kind followed by a number, such as "t16384" for an outbox table's OID.
 enum class TraceKind : char {
   table = 't',      ///< The OID of an outbox table.
-  unrelayed = 'u',  ///< The OID of a pattern-matched table whose rows do not reach the stream.
+  /// The OID of a table that matches an outbox.tables pattern, but whose rows are not replicated.
+  unrelayed = 'u',
   children = 'i',   ///< The OID of an outbox table with inheritance children.
   /// The OID of an outbox table that had inheritance children but has none left. The catalog shows
   /// this only until the next ANALYZE.
   children_gone = 'e',
   rewrite = 'r',  ///< A transaction that rewrote a table, as SET LOGGED does.
-  /// The new data file of a table that has no TOAST table. For such a table, the catalog does not
-  /// show whether a rewrite or a TRUNCATE replaced the file.
+  /// The data file of an outbox table that has no TOAST table. A new file counts as a possible
+  /// rewrite, because for such a table the catalog cannot tell a rewrite from a TRUNCATE.
   file = 'f',
-  schema = 's',  ///< The transaction that last altered a schema (wal2json).
+  /// The xid that last altered, and so may have renamed, an outbox table's schema (wal2json only).
+  schema = 's',
   /// A transaction that added an already existing child table to the publication (pgoutput only).
   late_child = 'c',
-  attached = 'a',  ///< A recent transaction that made an existing table a partition or child.
-  loaded = 'l',    ///< A newly seen transaction that made a non-empty table a partition or child.
-  trigger = 'g',   ///< The transaction that last altered the event trigger.
+  /// A recent xid that attached an existing table to an outbox table, as a partition or child.
+  attached = 'a',
+  /// A newly seen xid that attached a non-empty table to an outbox table. The rows that the table
+  /// already held may never be relayed.
+  loaded = 'l',
+  trigger = 'g',   ///< The xid that last altered Outrider's event trigger, which logs DDL.
   rule = 'n',      ///< A digest of the names and patterns of the outbox tables.
 };
 
@@ -51,11 +56,13 @@ bool has_trace(const Traces& traces, TraceKind kind, const Traces& other = {});
 
 struct CatalogCheckpoint {
   Traces traces;
-  Lsn recorded_since;  ///< If valid, the LSN from which the event trigger's DDL log is complete.
-  /// How far the event trigger's DDL log was read. Only the server interprets this text.
+  /// The LSN since which Outrider's event trigger has logged DDL without a gap; invalid if none.
+  Lsn recorded_since;
+  /// How far the relay has read the DDL log that its event trigger writes. The text is opaque to
+  /// the relay, which only passes it back in SQL.
   std::string bookmark;
-  /// The WAL position and the oldest running transaction at the catalog check. If a restarted relay
-  /// finds that rows were missed, they give the start of the gap; the slot may have advanced since.
+  /// The WAL position and the oldest running xid at this catalog check. If a restarted relay finds
+  /// that later DDL hid rows from it, the gap starts here, even if the slot has advanced since.
   Lsn lsn;
   std::uint32_t xid = 0;
 

@@ -66,8 +66,8 @@ Result<> check_checkpoint_unused(SqlSession& session, const SlotIdentity& slot,
   if (!loaded || !loaded->stored || loaded->revision.writer.empty()) return {};
   const StoredPosition& stored = *loaded->stored;
   const std::string& system = stored.identity.system_id;
-  // A clean shutdown stores exactly the flushed LSN, so a checkpoint beyond that LSN belongs to a
-  // relay that is still running or was killed.
+  // A running relay stores a position ahead of its flushed LSN, and a clean shutdown stores exactly
+  // that LSN. So a position that is ahead means that the relay still runs or was killed.
   if (stored.point.lsn > stored.flushed && !slot.system_id.empty() && system != slot.system_id) {
     return checkpoint_in_use(slot, "belongs to another server (system identifier " + system +
                                        "), whose relay runs or was killed");

@@ -15,7 +15,7 @@ namespace outrider {
 
 Result<CheckpointTableFacts> read_checkpoint_facts(SqlSession& session);
 
-/// Checks that a relay with this session's role could store its checkpoints here.
+/// Checks that a relay with this session's role could store its checkpoints in this database.
 Result<> check_checkpoint_table(SqlSession& session);
 
 /// Reads the checkpoint that a starting relay would load.

@@ -157,7 +157,8 @@ Result<LoadedCheckpoint> take_loaded_checkpoint(const QueryResult& rows, const S
   return loaded;
 }
 
-// A failover may roll the row back to an earlier revision than the loaded one, hence the `<=`.
+// The upsert also overwrites a revision older than the one that was loaded (`<=`), because a
+// failover may have lost the checkpoint row's latest writes.
 std::string write_checkpoint_sql(const SlotIdentity& slot, std::string_view source_name,
                                  std::string_view record, const CheckpointRevision& own,
                                  const CheckpointRevision& loaded) {
@@ -172,7 +173,8 @@ std::string forget_checkpoint_sql(const SlotIdentity& slot, std::string_view sou
   return upsert_checkpoint(slot, source_name, {"forgotten", 1}, "NULL") + "c.revision + 1";
 }
 
-// Converts a server error, with a hint about the checkpoint table instead of the source's tables.
+// Converts the error of a checkpoint query. The default hints are about the outbox tables, so this
+// gives a hint about the checkpoint table instead.
 Error checkpoint_refusal(const ServerError& refusal) {
   Error error = classify_server_error("cannot use the checkpoint table", refusal);
   // These codes mean that another relay is creating the table concurrently.

@@ -14,8 +14,8 @@ namespace outrider {
 namespace {
 
 constexpr std::chrono::seconds kCheckpointTimeout{30};
-/// The server counts as busy after this much WAL since the last checkpoint write. That write alone
-/// cannot generate so much, even with full-page images.
+/// This much WAL since the last checkpoint write shows that other sessions are writing: the
+/// checkpoint write alone cannot generate so much, even with full-page images.
 constexpr std::uint64_t kForeignWalBytes = std::uint64_t{1} << 20U;
 
 ConnectionOptions checkpoint_connection(const PipelineConfig& config, DsnProvider dsn) {
@@ -55,8 +55,8 @@ class CheckpointTable final : public DrivenCheckpointStore {
 
  private:
   enum class State : std::uint8_t { closed, loading, open, superseded };
-  /// The state for one period of holding the slot. open() resets it, so that a stale position from
-  /// an earlier period is never written.
+  /// State that is valid only while the relay holds the slot. open() resets it whenever the slot is
+  /// acquired again, so that a stale position is never written.
   struct Use {
     State state = State::closed;
     SlotIdentity identity;
@@ -106,8 +106,8 @@ void CheckpointTable::note_snapshot(const std::string& snapshot, Now /*now*/) {
   use_.book.changed();
 }
 
-// The catalog state includes a WAL position, which each checkpoint write advances. On an idle
-// server that change alone must not trigger another write, or the writes would never stop.
+// `catalog` includes the server's WAL position, which our own checkpoint writes advance. If only
+// that position changed and the server is idle, do not write, or each write would cause the next.
 void CheckpointTable::note_catalog(std::string_view catalog, Now /*now*/) {
   if (catalog == catalog_) return;
   const bool busy = bytes_between(use_.flushed_written, use_.book.wanted()) >= kForeignWalBytes;
@@ -127,7 +127,8 @@ void CheckpointTable::save(Lsn lsn, SaveMode mode, Now /*now*/) {
   }
 }
 
-// During a snapshot, checkpoints change while their LSN does not, so also check for pending writes.
+// Comparing LSNs is not enough: during a snapshot, an unwritten checkpoint may hold newer snapshot
+// progress at the same LSN.
 bool CheckpointTable::settled_at(Lsn lsn) const {
   return use_.exact == lsn && durable() == lsn && !use_.pending_since && !use_.book.deadline();
 }
@@ -171,8 +172,8 @@ Result<> CheckpointTable::send(const std::string& sql, OnRows on_rows, Now now) 
 
 Result<> CheckpointTable::write(Lsn lsn, Now now) {
   const Lsn flushed = use_.book.wanted();
-  // The slot must not advance during a snapshot, because the snapshot's rows are identified by the
-  // slot's position.
+  // During a snapshot, do not store an LSN ahead of the flushed one. That would let the slot
+  // advance, and the snapshot's rows are identified by the slot's position.
   if (!snapshot_.empty()) lsn = std::min(lsn, flushed);
   const StoredPosition position{
       use_.identity, {lsn, Lsn{}, 0, 0, snapshot_}, flushed, false, revision_.writer, catalog_};

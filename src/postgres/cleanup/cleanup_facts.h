@@ -19,10 +19,11 @@ namespace outrider {
 /// One physical table with outbox rows: the outbox table itself, a partition or a child.
 struct CleanupMember {
   std::string oid;
-  /// The xids that attached this table and its ancestors; empty for the outbox table itself.
+  /// The xids of the transactions that attached this partition or child to its parent, and each
+  /// ancestor to its own parent, separated by commas. Empty for the outbox table itself.
   std::string attached_by;
-  /// The latest transaction that attached this table or an ancestor; empty if its xid is too old to
-  /// compare with a row's xmin.
+  /// The latest xid that attached this table, or an ancestor, to its parent. Rows written before it
+  /// may be unpublished. Empty if the xid is too old to compare with a row's xmin.
   std::string since_xid = {};
 };
 
@@ -40,7 +41,7 @@ struct CleanupLeaf {
   std::int64_t writes = 0;
   std::int64_t deletes = 0;
   std::string ends_at;      ///< The partition's upper time bound; empty if it has none.
-  bool is_default = false;  ///< Whether this is a DEFAULT partition.
+  bool is_default = false;
   /// True if the partition has an upper time bound, so that it can be dropped whole.
   bool is_day = false;
   /// True if the partition's upper time bound is older than the retention period.
@@ -59,7 +60,7 @@ struct CleanupLeaf {
 /// Records when a table that matches an outbox.tables pattern was added to the publication. Rows
 /// written earlier in the same transaction are not relayed.
 struct CleanupMembership {
-  /// The transaction that published the table; empty if it has no publication entry of its own.
+  /// The xid that added the table to the publication; empty if it is not listed there individually.
   std::string xid;
   /// The range of command ids (cmin) between creating the table and adding it to the publication,
   /// if one transaction did both. Rows written by these commands were not relayed.
@@ -92,7 +93,8 @@ struct CleanupTable {
   TimeColumn time;
   bool by_time = false;  ///< True if the table is range-partitioned by the time column.
   bool has_processed_at = false;
-  /// True if outrider.polling_refusals may list rejected rows of this table.
+  /// True if outrider.polling_refusals, which tracks the rows that polling failed to send, may list
+  /// rows of this table.
   bool has_refusals = false;
   /// True if a pattern in outbox.tables selected the table. An error on such a table does not stop
   /// the clean-up of the others.

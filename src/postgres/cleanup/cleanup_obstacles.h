@@ -29,7 +29,7 @@ struct CleanupObstacle {
   Reason reason = Reason::error;
   std::string message;
   std::string hint;
-  /// How many rows, as counted so far, this obstacle keeps in the table permanently.
+  /// The number of rows found so far that the clean-up will never delete for this reason.
   std::int64_t rows = 0;
 };
 
@@ -51,8 +51,8 @@ struct TableLeftovers {
   bool swallowed = false;  ///< True if a DELETE succeeded but left its rows in the table.
   bool behind_mark = false;
   bool is_polled = false;
-  /// True if the remaining rows already existed when the clean-up began, after a snapshot of the
-  /// table was published.
+  /// True if the slot was created with an initial snapshot. Rows that predate the clean-up are
+  /// still kept, but are reported with the reason `snapshot` instead of `not_known_published`.
   bool of_snapshot = false;
   /// The name of an expired partition that cannot be dropped, because one of its rows must be kept.
   std::string partition = {};
@@ -65,7 +65,8 @@ std::vector<CleanupObstacle> table_obstacles(const CleanupTable& table, const Ta
 /// Returns a hint on how to resend the rows that are not known to be published, and what to do
 /// next.
 std::string kept_rows_remedy(const CleanupTable& table, bool verifiable);
-/// Formats the timestamps of the kept rows as "up to TIME", plus any range of future times.
+/// Formats the time range of the rows that must not be deleted as "up to TIME", followed by the
+/// range of any future-dated rows.
 std::string kept_times_text(const KeptTimes& times);
 
 CleanupObstacle open_transaction_obstacle(const std::string& consequence);

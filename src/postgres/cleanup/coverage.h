@@ -13,7 +13,8 @@
 
 namespace outrider {
 
-/// A moment on the server, as an xid and a time that rows can be compared with.
+/// The server's next xid and clock at one instant. Comparing them with a row's xmin and timestamp
+/// shows whether the row was written later.
 struct ServerMoment {
   /// The next transaction id with its epoch; zero if the moment is unknown.
   std::int64_t next_xid = 0;
@@ -22,7 +23,8 @@ struct ServerMoment {
   bool operator==(const ServerMoment&) const = default;
 };
 
-/// What is known about rows written before Coverage::since. The numeric values are persisted.
+/// What is known about the rows that predate Coverage::since, the LSN from which the slot has
+/// delivered every row. The numeric values are persisted.
 enum class OlderRows : std::uint8_t {
   unknown = 0,
   none = 1,      ///< No older rows exist, because the outbox tables were empty.
@@ -35,21 +37,21 @@ class Coverage {
   /// The time range of the rows that predate `since` and so must not be deleted, as an encoded
   /// NotedTime. Empty until the clean-up has first scanned the tables.
   std::string rows_after;
-  /// Whether `since` was moved forward because rows may have been missed. If false, no loss is
-  /// known.
+  /// True if the slot may have missed rows before the LSN `since`; false if no loss is known.
   bool gap = true;
   OlderRows older = OlderRows::unknown;
-  /// The server's xid and time at the first catalog check after the LSN `since`.
+  /// The server's xid and time at the first catalog check after the LSN `since`. Rows store no LSN,
+  /// so they are compared with this instead.
   ServerMoment origin = {};
-  std::uint32_t row_filters = 0;  ///< A digest of the active row filters, or zero for none.
-  /// The versions of the tables' time columns when `rows_after` was read, used to detect that a
-  /// column was altered or replaced later.
+  std::uint32_t row_filters = 0;  ///< A hash of the publication's row filters, or zero for none.
+  /// The catalog version of each table's cleanup.time_column when the clean-up first scanned the
+  /// tables. It is used to detect that the column was later altered or replaced.
   std::string time_columns = {};
 
   /// Resets the coverage to start at `lsn`, because earlier rows may never have reached the relay.
   void restart(Lsn lsn, bool after_gap);
-  /// Adopts `stored` if it starts later than this coverage, because the slot may have missed rows
-  /// before that later start.
+  /// Replaces this coverage with `stored` if that starts at a later LSN. The later start is the
+  /// safe one, because the slot may have missed rows before it.
   void adopt(const Coverage& stored);
 
   /// Serialises `since`, `gap` and `rows_after`, in the format that every release reads.

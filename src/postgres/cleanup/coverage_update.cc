@@ -11,12 +11,13 @@ namespace {
 
 struct RowFilters {
   std::uint32_t digest = 0;
-  bool recorded = false;  ///< True if the event trigger logged a row filter since the last check.
+  /// True if the event trigger's DDL log shows a publication row filter since the last check.
+  bool recorded = false;
 };
 
-/// Hashes the publication's row filters if the configuration allows filters; otherwise the catalog
-/// check reports them. Hashing each pg_publication_rel row's OID and xmin is enough, because
-/// PostgreSQL replaces that row whenever its filter changes.
+/// Hashes the publication's row filters, to detect when they change. Filters that the configuration
+/// forbids are left to the catalog check to report. Hashing each pg_publication_rel row's OID and
+/// xmin is enough, because PostgreSQL replaces that row whenever its filter changes.
 RowFilters allowed_row_filters(const CatalogFacts& seen, const CatalogRules& rules) {
   RowFilters filters;
   if (rules.plugin != Plugin::pgoutput || !rules.allow_row_filter) return filters;
@@ -32,9 +33,9 @@ RowFilters allowed_row_filters(const CatalogFacts& seen, const CatalogRules& rul
 }
 
 /// Returns true if an outbox table was added or rewritten since the last catalog check. An added
-/// table may hold rows that were never streamed. A rewrite gives every row a new xmin, so rows that
-/// predate an ATTACH can no longer be recognised. Inheritance children count as added if `before`
-/// has no CatalogCheckpoint, because the releases that wrote such states ignored them.
+/// table may hold rows that were never streamed. So may an attached partition; those rows are
+/// recognised by their xmin, which a rewrite replaces. If `before` comes from a release that did
+/// not relay inheritance children (it has no CatalogCheckpoint), all children count as added.
 bool tables_have_changed(const CatalogState& before, const CatalogFacts& seen) {
   const Traces old = before.checkpoint ? before.checkpoint->traces : Traces();
   const auto is_new = [&before](const CatalogTable& each) { return !before.relays(each.oid); };
@@ -62,20 +63,20 @@ Coverage coverage_after_look(const CatalogState& before, const CatalogFacts& see
   if (look.missed) {
     coverage.restart(seen.lsn, true);
   } else if (first) {
-    // An earlier run may have ended before its first catalog check; that alone implies no lost
-    // rows.
+    // If a relay read this slot but stopped before its first catalog check, coverage can only start
+    // now. That is no evidence of lost rows, so `gap` is left unchanged.
     if (!look.fresh) coverage.restart(seen.lsn, coverage.gap);
   } else if (!look.fresh && (filters_changed || tables_have_changed(before, seen) ||
                              (!look.recorded && before.identity != identity_of(seen)))) {
     coverage.restart(seen.lsn, true);
   } else if (!has_origin) {
-    // Assume a gap, because it is unknown whether the existing rows predate the slot.
+    // Assume that rows were missed, because the existing rows may predate the slot.
     coverage.gap = true;
   }
   if (coverage.since.is_valid() && coverage.origin.next_xid == 0) coverage.origin = seen.moment;
   coverage.row_filters = filters.digest;
-  // Rows that predate the slot stay "unknown" if any table was selected by a pattern, because the
-  // initial snapshot may omit such a table.
+  // Rows that predate the slot count as published if the initial snapshot sends them. Do not assume
+  // that if an outbox.tables pattern matched any table, because the snapshot may omit it.
   if (first && seen.matches.empty()) {
     if (look.snapshot && !look.missed) coverage.older = OlderRows::snapshot;
     if (std::ranges::none_of(seen.tables, &CatalogTable::may_have_rows)) {

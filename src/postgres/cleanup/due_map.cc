@@ -9,14 +9,15 @@ namespace outrider {
 namespace {
 
 constexpr std::int64_t kLookPagesMax = 512;
-/// A clean-up round stops searching free space for new rows after this many pages without any.
+/// New rows may land in pages that deletions freed. A clean-up round stops searching such pages
+/// after this many without a new row.
 constexpr std::int64_t kRoomPagesInVain = 64;
 constexpr std::int64_t kRoomCreditMax = 4'096;
-/// If partial scans missed more than this many new rows per table page, a full scan is worth its
-/// cost and does not wait for further clean-up rounds.
+/// If the server's statistics count more than this many writes per table page that partial scans
+/// have not found, a full scan is worth its cost and does not wait for further clean-up rounds.
 constexpr std::int64_t kWritesPerSurveyedPage = 16;
-/// If only a few new rows were missed, the full scan waits one round per kSmallPages of table size,
-/// but at most this many rounds.
+/// If partial scans missed only a few new rows, the full scan that finds them is put off by one
+/// clean-up round per kSmallPages pages of the table, up to this many rounds.
 constexpr std::int64_t kRoundsPerSurveyMax = 200;
 /// A row counts as future-dated only if it is this far ahead of the server's clock, to allow for
 /// clock skew.
@@ -38,8 +39,8 @@ void DueMap::begin_round(Round round) {
   const bool loading = written == 0 && round.pages > round_.pages + kSmallPages;
   round_ = std::move(round);
   ++rounds_since_survey_;
-  // The server's statistics count our own deletes late, so this difference can dip; keep its
-  // maximum.
+  // Other sessions' deletes are the server's delete count minus our own. The server's count lags,
+  // so the difference can drop temporarily; keep its maximum.
   deleted_by_others_ = std::max(deleted_by_others_, round_.deletes - removed_);
   const bool may_have_changed =
       !loading && (written > 0 || round_.spot_check || round_.pages != seen_pages_);

@@ -35,7 +35,7 @@ class DueMap {
     std::int64_t ranges_max = 1;
     /// If true, search for new rows even if the server's statistics, which lag, show no writes.
     bool spot_check = false;
-    /// The slot has delivered all transactions before this xid. Empty in polling mode.
+    /// The xid before which the slot has delivered every transaction; empty in polling mode.
     std::string horizon;
     std::int64_t deletes = 0;  ///< The server's count of deleted rows.
   };
@@ -55,7 +55,7 @@ class DueMap {
     std::int64_t rows = 0;       ///< The number of rows that may be deleted once they expire.
     std::int64_t oldest_ms = 0;  ///< The timestamp of the oldest removable row.
     std::int64_t unknown = 0;    ///< The number of rows that are not known to be published.
-    /// The number of rows that never expire, for lack of a usable time.
+    /// The number of rows that never expire, because their time column holds no usable value.
     std::int64_t undated = 0;
   };
 

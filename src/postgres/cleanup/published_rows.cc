@@ -23,9 +23,9 @@ std::string xid_literal(const std::string& xid) {
   return fmt::format("{}::pg_catalog.xid", quote_literal(xid));
 }
 
-/// Returns the SQL condition that a row was written by this recent transaction or a later one. A
-/// frozen row keeps its xmin across wraparound, so an xmin that seems to be in the future is very
-/// old.
+/// Returns the SQL condition that a row was written by the recent transaction `xid_sql` or a later
+/// one. An xmin that seems to be in the future is excluded: it belongs to a very old frozen row,
+/// which kept its xmin across wraparound.
 std::string written_since(const std::string& xid_sql) {
   return fmt::format(
       "(pg_catalog.age(o.xmin) <= pg_catalog.age({}) AND pg_catalog.age(o.xmin) > (SELECT "
@@ -34,8 +34,8 @@ std::string written_since(const std::string& xid_sql) {
       xid_sql);
 }
 
-/// Returns the SQL condition that a row was written after the transaction that attached its table.
-/// With `recheck`, the table must also not have been reattached since we read the catalog.
+/// Returns the SQL condition that a row was written after its table became a partition or child of
+/// the outbox table. With `recheck`, it must also not have been reattached since the catalog query.
 std::string written_as_member(std::span<const CleanupMember> members, bool recheck) {
   std::string settled = "0";
   std::string recent;
@@ -135,11 +135,12 @@ bool renew_stamps(NotedTime& noted, const CleanupFacts& facts) {
     const std::string now = table.time.stamp();
     const bool same_column = known->second.starts_with(now.substr(0, now.rfind('.') + 1));
     const bool holds = known->second == now || (same_column && !table.time.may_be_converted);
-    // Defer the check of a table that this round skips, so that it cannot block the other tables.
+    // Tolerate a changed time column while this clean-up round skips its table (locked, say), so
+    // that it cannot block the other tables. A later round checks it again.
     if (!holds && !table.skipped) return false;
     stamps[table.oid] = holds ? now : known->second;
   }
-  // Keep the column version of a missing table, which may only have been renamed temporarily.
+  // Remember the time column's version for a missing table, which may only be renamed temporarily.
   if (noted.stamps && facts.missing) stamps.merge(*noted.stamps);
   noted.stamps = std::move(stamps);
   return true;
@@ -186,8 +187,8 @@ std::string published_sql(const CleanupTable& table, std::span<const CleanupMemb
   if (!covered.all) {
     tests.push_back(covered.is_surveyed() ? later_than_noted(table, covered.noted, recheck)
                                           : later_than_origin(table, covered.origin));
-    // Exclude rows that were rejected in polling mode: they predate the slot, whatever their
-    // timestamp.
+    // Exclude rows that polling failed to send before the pipeline switched to a slot. The slot
+    // never saw them, whatever their timestamp says.
     if (table.has_processed_at) tests.emplace_back("coalesce(o.attempts, 0) = 0");
     if (table.has_refusals) {
       tests.emplace_back(

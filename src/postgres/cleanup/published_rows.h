@@ -19,20 +19,22 @@
 
 namespace outrider {
 
-/// Selects the rows written while the slot was delivering every row. The first member that is set
-/// decides; if none is set, no row is selected.
+/// The criteria that identify rows written since the slot began to deliver every row. Of `all`,
+/// `noted` and `origin`, the first that is set applies; if none is set, no row qualifies.
 struct CoveredRows {
   bool all = false;
-  /// Selects rows dated outside the time ranges of the rows that existed at the first full scan.
+  /// The time ranges of the rows that existed at the clean-up's first full scan. A row dated
+  /// outside these ranges was written later, so the slot delivers it.
   NotedTime noted = {};
-  ServerMoment origin = {};  ///< Selects rows newer than this moment by both xid and time.
+  /// A row whose xmin and timestamp are both after this moment is delivered by the slot.
+  ServerMoment origin = {};
 
   bool is_surveyed() const { return all || !noted.time.empty(); }
 };
 
-/// Returns the criteria for rows written while the slot was delivering every row. Stored time
-/// ranges are ignored if the time column has since been replaced, or ALTER TYPE may have changed
-/// its values. The result includes the current version of each time column.
+/// Returns the criteria that identify rows written since the slot began to deliver every row. The
+/// time ranges saved in `coverage` are ignored if the time column was later replaced, or ALTER TYPE
+/// may have changed its values. The result includes the current version of each time column.
 CoveredRows covered_rows(const Coverage& coverage, const CleanupFacts& facts,
                          const std::string& time_column);
 
@@ -64,10 +66,11 @@ std::string published_value_sql(const CleanupFacts& facts, std::size_t table,
 std::string starts_as_null_sql(std::string_view attribute);
 /// Returns the SQL expression for the row's time column as a timestamptz.
 std::string row_time_sql(const CleanupTable& table);
-/// Returns an SQL expression that lists the xids that attached this table and its ancestors.
+/// Returns an SQL expression that lists the xids that attached table `oid` to its parent, and each
+/// ancestor to its own parent (the xmin of their pg_inherits rows).
 std::string attached_by_sql(const std::string& oid);
-/// Returns the latest unfrozen xid in the list `attached_by`, or an empty string. pg_inherits has
-/// no unfrozen row older than `frozen_before`.
+/// Returns the latest unfrozen xid in `attached_by`, a list of pg_inherits xmin values, or an empty
+/// string. An xid older than `frozen_before` counts as frozen.
 std::string last_attachment(std::string_view attached_by, std::uint32_t frozen_before,
                             std::uint32_t next_xid);
 

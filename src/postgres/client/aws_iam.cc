@@ -49,7 +49,8 @@ std::optional<std::string> take_conninfo_value(std::string_view& text) {
   return value;
 }
 
-// Unparsable text is kept, so that libpq reports it.
+// Moves the AWS parameters of a key=value connection string into `values`, and returns the rest.
+// Unparsable text stays in the result, so that libpq reports it.
 std::string split_aws_from_pairs(std::string_view text, ConninfoValues& values) {
   std::string rest;
   for (std::size_t equals = text.find('='); equals != text.npos; equals = text.find('=')) {

@@ -52,7 +52,8 @@ bool add_uri_authority(UriParts& parts, std::string_view authority) {
       authority.find(':', authority.starts_with('[') ? authority.find(']') : 0);
   const std::string_view host = authority.substr(0, colon);
   const std::string_view port = authority.substr(std::min(host.size() + 1, authority.size()));
-  // Validate the host and port, or a badly escaped password could be shown as the host.
+  // Validate the host and port. If a password is not percent-encoded, part of it may be parsed as
+  // the host and then printed.
   if (!is_alnum_or(host, "._-[]:") || !std::ranges::all_of(port, is_digit)) return false;
   return add_uri_part(parts, "host", host) && add_uri_part(parts, "port", port);
 }

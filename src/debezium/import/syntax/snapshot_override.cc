@@ -13,8 +13,8 @@ class SelectReader {
 
   bool at_end() const { return rest_.empty(); }
 
-  /// Consumes `token`, a punctuation character or lower-case keyword, and returns true if it is
-  /// next.
+  /// If the statement continues with `token` (punctuation or a lower-case keyword), consumes it and
+  /// returns true.
   bool take(std::string_view token) {
     const std::size_t size = is_letter(token.front()) ? word_size() : 1;
     if (to_lower(rest_.substr(0, size)) != token) return false;
