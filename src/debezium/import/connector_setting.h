@@ -26,7 +26,7 @@ struct ConnectorSetting {
   bool is_read = true;
   /// Why the import ignores this key, or a remark for the user on a key that it does use.
   std::string note = {};
-  bool matters = false;   ///< Whether `note` is shown to the user as a warning.
+  bool matters = false;  ///< Whether `note` is shown to the user as a warning.
 
   void warn(std::string what);
   void leave_out(std::string why, bool is_missed);

@@ -20,10 +20,10 @@ namespace outrider {
 /// The kinds of trace. A trace is one fact read from the catalog, encoded as the character of its
 /// kind followed by a number, such as "t16384" for an outbox table's OID.
 enum class TraceKind : char {
-  table = 't',      ///< The OID of an outbox table.
+  table = 't',  ///< The OID of an outbox table.
   /// The OID of a table that matches an outbox.tables pattern, but whose rows are not replicated.
   unrelayed = 'u',
-  children = 'i',   ///< The OID of an outbox table with inheritance children.
+  children = 'i',  ///< The OID of an outbox table with inheritance children.
   /// The OID of an outbox table that had inheritance children but has none left. The catalog shows
   /// this only until the next ANALYZE.
   children_gone = 'e',
@@ -40,8 +40,8 @@ enum class TraceKind : char {
   /// A newly seen xid that attached a non-empty table to an outbox table. The rows that the table
   /// already held may never be relayed.
   loaded = 'l',
-  trigger = 'g',   ///< The xid that last altered Outrider's event trigger, which logs DDL.
-  rule = 'n',      ///< A digest of the names and patterns of the outbox tables.
+  trigger = 'g',  ///< The xid that last altered Outrider's event trigger, which logs DDL.
+  rule = 'n',     ///< A digest of the names and patterns of the outbox tables.
 };
 
 using Traces = std::set<std::string>;

@@ -40,7 +40,7 @@ struct CleanupLeaf {
   std::int64_t pages = 0;  ///< The page count of the largest table in `members`.
   std::int64_t writes = 0;
   std::int64_t deletes = 0;
-  std::string ends_at;      ///< The partition's upper time bound; empty if it has none.
+  std::string ends_at;  ///< The partition's upper time bound; empty if it has none.
   bool is_default = false;
   /// True if the partition has an upper time bound, so that it can be dropped whole.
   bool is_day = false;

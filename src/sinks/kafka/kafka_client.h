@@ -32,7 +32,7 @@ class KafkaClient {
     MonoTime since;
     /// The number of records never passed to librdkafka, which get no delivery report.
     std::uint64_t unsent = 0;
-    bool of_topic = false;   ///< True if the broker refused to add a topic to the transaction.
+    bool of_topic = false;  ///< True if the broker refused to add a topic to the transaction.
     /// The topic that could not be added to the transaction, if librdkafka has logged its name.
     std::string topic = {};
   };
