@@ -89,7 +89,8 @@ struct TopicState {
 struct RelayProgress {
   enum class State : std::uint8_t { caught_up, behind, snapshot, polling, no_slot };
   State state = State::caught_up;
-  /// Rows whose wraparound-adjusted xid is at least this value may not have been sent yet.
+  /// The first transaction that the relay may not have sent yet, as an xid shifted so that it sorts
+  /// correctly across wraparound. Rows from there on count as backlog, not as missing.
   std::optional<std::uint32_t> pending_from = {};
   /// The highest wraparound-adjusted xid that an unsent row can have. Rows above it are old frozen
   /// rows whose xids only look recent because of wraparound.

@@ -55,8 +55,8 @@ class Publisher {
   MonoTime held_until() const { return held_until_; }
   /// Tells the operator why no rows are delivered; empty if nothing is wrong.
   std::string trouble() const;
-  /// Clears the "row is blocked" status once the relay no longer awaits that row's acknowledgement.
-  /// Called after each event loop iteration that leaves no row waiting to be sent.
+  /// Stops reporting that a row holds up delivery, once the relay no longer awaits that row's
+  /// acknowledgement. Called after each event loop iteration that leaves no row to send.
   void review_holdup();
 
   void accepted(const Accepted& report);

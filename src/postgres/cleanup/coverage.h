@@ -34,8 +34,8 @@ enum class OlderRows : std::uint8_t {
 class Coverage {
  public:
   Lsn since;  ///< The LSN from which the slot has delivered every row; invalid until it is known.
-  /// The time range of the rows that predate `since` and so must not be deleted, as an encoded
-  /// NotedTime. Empty until the clean-up has first scanned the tables.
+  /// The encoded time range of the rows that the slot may have missed, which the clean-up must
+  /// keep. Empty until the clean-up has first scanned the tables.
   std::string rows_after;
   /// True if the slot may have missed rows before the LSN `since`; false if no loss is known.
   bool gap = true;

@@ -75,8 +75,9 @@ std::string marked_by_polling(const CleanupTable& table, std::span<const Cleanup
 }
 
 /// Returns the SQL condition that a row was not written by the transaction that added its table to
-/// the publication. SQL cannot look up a subtransaction's parent, so rows of subtransactions are
-/// recognised by a nearby xmin and by cmin, which continues the parent's command ids.
+/// the publication, because such a row may never have been streamed. SQL cannot look up a
+/// subtransaction's parent, so a row also counts as that transaction's if its xmin follows closely
+/// and its cmin is among that transaction's command ids. A false match only keeps the row.
 std::string written_once_published(const CleanupMembership& membership) {
   std::string sql = fmt::format("o.xmin <> {}", xid_literal(membership.xid));
   if (membership.first_command < membership.end_command) {
