@@ -19,7 +19,9 @@ class Keyboard:
     def __init__(self, words, **options):
         self._master, self._slave = pty.openpty()
         streams = dict.fromkeys(("stdin", "stdout", "stderr"), self._slave)
-        self.process = subprocess.Popen(["setsid", "--ctty", *words], **streams, **options)
+        # A test run in the background ignores SIGINT, and the program must not inherit that.
+        command = ["env", "--default-signal=INT", "setsid", "--ctty", *words]
+        self.process = subprocess.Popen(command, **streams, **options)
         self._cancel = cleanup.at_exit(self._kill)
         self.screen = ""
         self._seen = 0
