@@ -10,6 +10,7 @@ import subprocess
 import pytest
 
 from support.cleanup import wait_until
+from support.plugins import wal2json_in_full
 from support.rigs.relay import EXIT_CONFIGURATION, EXIT_FATAL, EXIT_OK, EXIT_USAGE, binary, environment
 
 PLUGINS = pytest.mark.parametrize("plugin", ["pgoutput", "wal2json"])
@@ -65,7 +66,7 @@ def test_status_says_what_the_relay_does(controlled, plugin):
     assert "pipeline test: ready, streaming" in text and "2 of 2 produced" in text
 
 
-@PLUGINS
+@wal2json_in_full
 def test_pause_holds_rows_back_and_resume_sends_them(controlled, plugin):
     """Acknowledgements and statuses go on while paused; nothing is lost or twice."""
     r = controlled(plugin=plugin).start()

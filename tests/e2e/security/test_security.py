@@ -145,7 +145,9 @@ def scram_works():
     return ctypes.CDLL("librdkafka.so.1").rd_kafka_version() >= 0x02060100
 
 
-@pytest.mark.parametrize("way", WAYS)
+@pytest.mark.parametrize("way", [
+    pytest.param(way, marks=pytest.mark.full if way in ("mutual TLS", "SCRAM-SHA-512") else ())
+    for way in WAYS])
 def test_kafka_lets_the_relay_in(rig, secure_kafka, way):
     r = rig(kafka=secure_kafka, over={"kafka": ways(secure_kafka)[way]})
     if "SCRAM" in way and not scram_works():
