@@ -11,8 +11,6 @@
 namespace outrider {
 namespace {
 
-using Outcome = StreamedTransactions::Outcome;
-
 /// The approximate container and allocator overhead per buffered message and transaction.
 constexpr std::size_t kHeldMessageBytes = 80;
 constexpr std::size_t kHeldTransactionBytes = 1'024;
@@ -23,7 +21,7 @@ std::uint32_t relation_oid(std::string_view message) { return ByteReader(message
 
 }  // namespace
 
-Outcome StreamedTransactions::take(Lsn wal_start, std::string_view payload) {
+StreamedTransactions::Outcome StreamedTransactions::take(Lsn wal_start, std::string_view payload) {
   OUTRIDER_CHECK(!has_next(), "a committed transaction is read before what follows it");
   ByteReader reader(payload);
   const auto type = static_cast<char>(reader.u8());
@@ -44,7 +42,7 @@ Outcome StreamedTransactions::take(Lsn wal_start, std::string_view payload) {
 }
 
 // Stream Start: Byte1 'S', Int32 xid, Int8 1 for the transaction's first block.
-Outcome StreamedTransactions::start_block(ByteReader& reader) {
+StreamedTransactions::Outcome StreamedTransactions::start_block(ByteReader& reader) {
   const std::uint32_t xid = reader.u32();
   const bool first = reader.u8() == 1;
   if (!is_read_whole(reader) || first == open_.contains(xid)) return Outcome::malformed;
@@ -58,7 +56,8 @@ Outcome StreamedTransactions::start_block(ByteReader& reader) {
 
 // Buffers a message of a streamed transaction. A streamed change has an extra Int32 xid after its
 // type.
-Outcome StreamedTransactions::hold(char type, Lsn wal_start, ByteReader& reader) {
+StreamedTransactions::Outcome StreamedTransactions::hold(char type, Lsn wal_start,
+                                                         ByteReader& reader) {
   switch (type) {
     case pgoutput::kStreamStop:
       block_ = nullptr;
@@ -90,7 +89,7 @@ Outcome StreamedTransactions::hold(char type, Lsn wal_start, ByteReader& reader)
 
 // Stream Abort: Byte1 'A', Int32 xid, Int32 subtransaction xid (equal to xid if the whole
 // transaction aborts).
-Outcome StreamedTransactions::abort(ByteReader& reader) {
+StreamedTransactions::Outcome StreamedTransactions::abort(ByteReader& reader) {
   const std::uint32_t xid = reader.u32();
   const std::uint32_t aborted = reader.u32();
   if (!is_read_whole(reader)) return Outcome::malformed;
@@ -111,7 +110,7 @@ Outcome StreamedTransactions::abort(ByteReader& reader) {
 }
 
 // Stream Commit: Byte1 'c', Int32 xid, then the fields of a Commit.
-Outcome StreamedTransactions::commit(Lsn wal_start, ByteReader& reader) {
+StreamedTransactions::Outcome StreamedTransactions::commit(Lsn wal_start, ByteReader& reader) {
   const std::string xid_field(reader.bytes(4));
   const std::string flags(reader.bytes(1));
   const std::string commit_lsn(reader.bytes(8));

@@ -18,9 +18,9 @@
 
 namespace {
 
-constexpr std::uint64_t kKeys = 1'000;
+constexpr std::uint64_t kGroups = 1'000;
 constexpr std::uint64_t kBatch = 10;
-constexpr std::size_t kPayloadBytes = 160;
+constexpr std::size_t kBodyBytes = 160;
 
 struct Request {
   CURL* handle = nullptr;
@@ -47,10 +47,10 @@ std::string batch_of(const std::string& queue_url, std::uint64_t first, std::uin
     std::array<char, 48> id{};
     std::snprintf(id.data(), id.size(), "00000000-0000-4000-8000-%012" PRIu64, number);
     body += R"({"Id":")" + std::to_string(number - first) + R"(","MessageGroupId":"key-)" +
-            std::to_string(number % kKeys) + R"(","MessageDeduplicationId":")" + id.data() +
+            std::to_string(number % kGroups) + R"(","MessageDeduplicationId":")" + id.data() +
             R"(","MessageAttributes":{"id":{"DataType":"String","StringValue":")" + id.data() +
             R"("}},"MessageBody":")";
-    for (const char c : outrider::bench::make_payload(number, kPayloadBytes)) {
+    for (const char c : outrider::bench::make_payload(number, kBodyBytes)) {
       if (c == '"') body += '\\';
       body += c;
     }
@@ -103,7 +103,7 @@ int main(int argc, char** argv) {
   for (std::uint64_t next = 1; next <= rows || !unanswered.empty();) {
     for (Request& request : requests) {
       // A key's next event must not overtake its last.
-      const bool may_overtake = !unanswered.empty() && next - *unanswered.begin() >= kKeys;
+      const bool may_overtake = !unanswered.empty() && next - *unanswered.begin() >= kGroups;
       if (request.count != 0 || next > rows || may_overtake) continue;
       request.first = next;
       request.count = std::min(kBatch, rows + 1 - next);

@@ -24,6 +24,8 @@ _INCLUDE = re.compile(r'^\s*#\s*include\s*["<]([^">]+)[">]', re.M)
 _ENTRY_POINT = re.compile(r"\bint (main|LLVMFuzzerTestOneInput)\(")
 _DIAGNOSTIC = re.compile(r"^(?=(?:\S.*:\d+:\d+: )?(?:warning|error): )", re.M)
 _DOES_NOT_COMPILE = "[clang-diagnostic-error]"
+# Modules with at most this many files share one unit per top-level folder.
+_SMALL_MODULE = 6
 
 Flag = tuple[str, ...]
 
@@ -104,9 +106,10 @@ def _units(files: list[str], known: dict[str, list[Flag]]) -> list[Unit]:
         modules: dict[str, list[str]] = {}
         for path in paths:
             module = "/".join(Path(_beside_sources(path)).parent.parts[:2])
-            modules.setdefault(path if _ENTRY_POINT.search(_read(path)) else module, []).append(
-                path
-            )
+            modules.setdefault(module, []).append(path)
+        for module in [name for name, members in modules.items() if len(members) <= _SMALL_MODULE]:
+            members = modules.pop(module)
+            modules.setdefault(module.partition("/")[0] + "/*", []).extend(members)
         return [
             Unit(tuple(members), tuple(dict.fromkeys(f for m in members for f in flags_of(m))))
             for members in modules.values()
@@ -150,6 +153,8 @@ def _run(unit: Unit, command: list[str]) -> list[str]:
     origins: list[str] = []
     for path in unit.files:
         text = f'#include "{os.path.abspath(path)}"' if path.endswith(".h") else _read(path)
+        # A unit may hold several programs, so each entry point gets a name of its own.
+        text = _ENTRY_POINT.sub(rf"int \1_{len(lines)}(", text)
         for number, line in enumerate(text.split("\n"), 1):
             lines.append(line)
             origins.append(f"{path}:{number}")

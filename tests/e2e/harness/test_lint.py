@@ -156,6 +156,15 @@ def test_a_finding_in_joined_sources_has_its_own_file_and_line(repository):
     assert "first.cc" not in output
 
 
+def test_small_programs_share_one_run_and_keep_their_findings(repository):
+    main = "int main() { return 0; }\n"
+    repository.write("src/a/first.cc", main)
+    repository.write("src/b/second.cc", main + COPIED)
+    code, output = repository.lint()
+    assert code == 1 and "src/b/second.cc:6:17: error: the parameter 'big'" in output, output
+    assert len(list(repository.folder.glob("build/lint/clang-tidy/*.json"))) == 1
+
+
 def test_sources_that_cannot_be_joined_are_checked_apart(repository):
     helper = "static int helper() { return 1; }\n"
     repository.write("src/a/first.cc", helper)

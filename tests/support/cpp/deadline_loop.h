@@ -27,16 +27,16 @@ class DeadlineLoop {
     return *loop;
   }
 
-  testing::AssertionResult run_until(const std::function<bool()>& done) {
+  ::testing::AssertionResult run_until(const std::function<bool()>& done) {
     for (int turns = 0; !done(); ++turns) {
       const std::optional<MonoTime> at = deadline();
       if (!at || turns == kTurnsMax) {
-        return testing::AssertionFailure() << (at ? "no end" : "stalled without a deadline");
+        return ::testing::AssertionFailure() << (at ? "no end" : "stalled without a deadline");
       }
       now.mono = std::max(*at, now.mono + std::chrono::milliseconds(1));
       turn();
     }
-    return testing::AssertionSuccess();
+    return ::testing::AssertionSuccess();
   }
 
  private:

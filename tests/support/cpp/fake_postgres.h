@@ -225,7 +225,7 @@ inline std::vector<FakeStatement> for_each_cut(const std::function<void(FakePost
   scenario(undisturbed);
   EXPECT_FALSE(undisturbed.statements().empty());
   const auto run = [&](Cut cut, const std::string& where) {
-    if (testing::Test::HasFailure()) return;  // The first failure says it all.
+    if (::testing::Test::HasFailure()) return;  // The first failure says it all.
     SCOPED_TRACE("connection cut " + where);
     FakePostgres server;
     server.cut = cut;
