@@ -150,6 +150,9 @@ def test_a_run_that_is_stopped_names_the_test_that_hangs(project):
     process = project.start()
     try:
         wait_until((project.folder / "hangs").exists, 120, "the test to hang")
+        # A worker begins the test before pytest's controller has printed its name.
+        log = project.folder / "build/results/pytest-all.log"
+        wait_until(lambda: b"::test_hangs" in log.read_bytes(), 120, "pytest to name the test")
     finally:
         process.terminate()
     code, end = summary_of(process)
