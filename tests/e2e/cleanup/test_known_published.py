@@ -87,7 +87,7 @@ def test_rows_that_an_earlier_row_filter_hid_stay(init_rig, trigger, pattern, mo
 def test_rows_from_before_the_slot_stay_when_their_time_changes(init_rig, layout, change, down):
     r = init_rig(layout, over=CLEANING)
     r.write("pre-slot", created_at=OLD)
-    r.init().start().wait_round()
+    r.init().start().wait_first_round()
     if down:
         r.stop()
     r.sql(change)
@@ -101,7 +101,7 @@ def test_rows_from_before_the_slot_stay_when_their_time_changes(init_rig, layout
 def test_rows_stay_when_the_time_column_is_another_one(init_rig):
     r = init_rig(f"{plain()}; ALTER TABLE outbox ADD at timestamptz DEFAULT now()", over=CLEANING)
     r.write("pre-slot", created_at=OLD)
-    r.init().start().wait_round()
+    r.init().start().wait_first_round()
     r.stop()
     r.configure({"cleanup": {"time_column": "at"}}).start().wait_cleaned()
     assert r.left() == ["pre-slot"]
@@ -121,7 +121,7 @@ def test_a_processed_at_that_is_never_null_marks_no_row(init_rig, kind):
 def test_an_upgrade_goes_on_with_what_a_release_has_noted(init_rig, release, converted):
     r = init_rig(plain(ZONELESS), over=CLEANING, trigger=False)
     r.write("pre-slot", created_at=OLD)
-    r.init().start(program=release).wait_round()
+    r.init().start(program=release).wait_first_round()
     r.wait_cleaned()
     r.stop()
     r.write("at-the-upgrade")
@@ -179,7 +179,7 @@ def test_rows_with_odd_times_are_reported_and_hold_up_no_others(init_rig):
     before = {"far ahead": "'2200-01-01'", "minus infinity": "'-infinity'", "past": OLD}
     for payload, time in before.items():
         r.write(payload, created_at=time)
-    r.init().start().wait_round()
+    r.init().start().wait_first_round()
     after = {"infinity": "'infinity'", "null": "NULL", "tomorrow": "now() + interval '1 day'"}
     for payload, time in after.items():
         r.write(payload, created_at=time)

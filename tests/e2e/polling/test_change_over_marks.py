@@ -44,7 +44,7 @@ def test_rows_from_before_the_slot_are_left_to_the_poller(init_rig, layout, over
     r.write("old-1", "old-2")
     r.init().start()
     if "cleanup" in over:
-        r.wait_round()
+        r.wait_first_round()
     r.write("streamed")
     r.stop()
     r.sql(meanwhile)

@@ -402,7 +402,7 @@ def test_records_that_expired_before_the_topic_grew_are_undecidable(init_rig, br
 def test_undecidable_rows_say_whether_they_are_known_to_be_published(init_rig, broker):
     r = init_rig(plain(), over=READS_ROWS)
     r.write("pre-slot")
-    r.init().start().wait_round()
+    r.init().start().wait_first_round()
     r.write("dropped")
     r.records(1)
     broker.admin.alter_topic(r.topic, {"retention.ms": 1})

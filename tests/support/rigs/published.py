@@ -3,7 +3,6 @@
 import os
 import re
 import subprocess
-import time
 
 from support.cleanup import wait_until
 from support.rigs.control import obeyed, socket_in
@@ -78,15 +77,11 @@ class InitRig(Rig):
         assert self.relay.stop() == EXIT_OK
         wait_until(lambda: not self.slot_state()["active"], 30, "the slot to be free")
 
-    def wait_round(self):
-        """Until a round of the clean-up has ended after this call."""
-        since = time.monotonic()
+    def wait_first_round(self):
+        """Until the first clean-up round has ended, which may be before start() returns."""
 
         def ended():
-            asked = time.monotonic()
-            metrics = self.relay.get("/metrics", timeout_s=20)[1]
-            age = re.search(r"^outbox_cleanup_age_seconds\S* (\S+)", metrics, re.M)
-            return age is not None and asked - float(age[1]) > since
+            return "\noutbox_cleanup_age_seconds" in self.relay.get("/metrics", timeout_s=20)[1]
 
         wait_until(ended, 60, "a round of the clean-up", 0.1)
 
