@@ -22,6 +22,7 @@ _PR_SET_PDEATHSIG = 1
 _PORTS = range(12_000, 32_000)
 _port_locks = []
 _callbacks = []
+_stopping = False
 #: Multiplies the time limits of the tests, for a slow machine or a sanitized build.
 TIME_SCALE = float(os.environ.get("TEST_TIME_SCALE", "1"))
 
@@ -51,6 +52,12 @@ def _run_callbacks():
 
 
 def _on_signal(number, _frame):
+    # timeout(1) signals its child and then its process group, so one stop can arrive twice. A
+    # second exception would abort the `finally` blocks that the first one is running.
+    global _stopping
+    if _stopping:
+        return
+    _stopping = True
     # Not SystemExit: pytest takes that for a failed test and goes on with the next one.
     raise KeyboardInterrupt(f"signal {number}")
 
