@@ -37,12 +37,14 @@ void PollSchedule::pause(Now now, milliseconds delay) {
 }
 
 void PollSchedule::retry_in(Now now, milliseconds delay) {
+  refused_since_check_ = true;
   const bool known = next_retry_ && *next_retry_ > now.mono;
   next_retry_ = std::min(known ? *next_retry_ : MonoTime::max(), now.mono + delay);
 }
 
 void PollSchedule::on_checked(const PollingLook& check, Now now) {
   check_ = check;
+  refused_since_check_ = false;
   rows_left_ = check.work && !check.by_log;
   checked_at_ = now.mono;
   next_retry_.reset();

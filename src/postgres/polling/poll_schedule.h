@@ -51,7 +51,7 @@ class PollSchedule {
   void note_rows_left() { rows_left_ = true; }
   bool has_refused() const { return next_retry_ || (check_ && check_->dead > 0); }
   /// Returns whether the table is known to have unpublished rows.
-  bool has_rows_left() const { return rows_left_ || has_refused(); }
+  bool has_rows_left() const { return rows_left_ || refused_since_check_ || has_refused(); }
 
   MonoTime due_at() const { return expects_rows_ ? MonoTime{} : wake_at_; }
   /// Returns whether the next poll may lock a batch without first querying whether any rows are
@@ -72,6 +72,8 @@ class PollSchedule {
   Backoff contention_;
   bool expects_rows_ = false;
   bool rows_left_ = false;
+  /// A take skips rejected rows that are not due, so only a check can tell that they are gone.
+  bool refused_since_check_ = false;
   bool backlog_ = false;  ///< True if the last batch was full, so more rows probably wait.
   std::vector<std::string> blocked_;
   /// When a key was last added to `blocked_`, the keys skipped because of other sessions' row
