@@ -49,9 +49,11 @@ class PollSchedule {
 
   /// Records that the table has unprocessed rows.
   void note_rows_left() { rows_left_ = true; }
-  bool has_refused() const { return next_retry_ || (check_ && check_->dead > 0); }
+  bool has_refused() const {
+    return refused_since_check_ || next_retry_ || (check_ && check_->dead > 0);
+  }
   /// Returns whether the table is known to have unpublished rows.
-  bool has_rows_left() const { return rows_left_ || refused_since_check_ || has_refused(); }
+  bool has_rows_left() const { return rows_left_ || has_refused(); }
 
   MonoTime due_at() const { return expects_rows_ ? MonoTime{} : wake_at_; }
   /// Returns whether the next poll may lock a batch without first querying whether any rows are

@@ -14,9 +14,11 @@ TEST(PollSchedule, RemembersARejectedRowUntilACheckFindsItGone) {
   schedule.on_take_sent(now);
   now.mono += std::chrono::milliseconds(2);
   schedule.on_taken({}, now);
+  EXPECT_TRUE(schedule.has_refused());
   EXPECT_TRUE(schedule.has_rows_left());
 
   schedule.on_checked({}, now);
+  EXPECT_FALSE(schedule.has_refused());
   EXPECT_FALSE(schedule.has_rows_left());
 }
 
