@@ -5,6 +5,7 @@ Kafka's own command line tools start a JVM each time. Only for tests: no record 
 """
 
 import ctypes
+import threading
 import time
 from ctypes import byref, c_char_p, c_int, c_int32, c_int64, c_size_t, c_void_p
 
@@ -88,9 +89,21 @@ class KafkaAdmin:
         self._handle = c_void_p(_lib.rd_kafka_new(0, conf, error, c_size_t(_ERR_SIZE)))
         if not self._handle:
             raise KafkaError(-1, error.value.decode())
+        self._closed = threading.Event()
+        self._watcher = threading.Thread(target=self._rebootstrap, args=(bootstrap_servers,),
+                                         daemon=True)
+        self._watcher.start()
+
+    def _rebootstrap(self, servers):
+        """librdkafka 2.10+ can drop all brokers (see src/sinks/kafka/client/rebootstrap.h)."""
+        while _lib.rd_kafka_version() >= 0x020A0000 and not self._closed.wait(1):
+            if _lib.rd_kafka_controllerid(self._handle, 0) == -1:
+                _lib.rd_kafka_brokers_add(self._handle, servers.encode())
 
     def close(self):
         if self._handle:
+            self._closed.set()
+            self._watcher.join()
             _lib.rd_kafka_destroy_flags(self._handle, 0x8)  # Do not wait for anything.
             self._handle = None
 

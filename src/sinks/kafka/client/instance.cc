@@ -118,6 +118,7 @@ void ClientInstance::set_waking(bool on) {
 }
 
 bool ClientInstance::take_wake() {
+  rebootstrap_.drive(client(), std::chrono::steady_clock::now());
   if (!waking_) return true;
   if (watch_ != nullptr) {
     if (!watch_->readable()) return false;
@@ -141,6 +142,8 @@ EventHandle ClientInstance::poll(int timeout_ms) {
   while (event != nullptr && oidc_ && oidc_->take(client_.get(), event.get())) {
     event.reset(rd_kafka_queue_poll(queue_.get(), 0));
   }
+  // A client that shares another's eventfd is polled without a call to take_wake().
+  if (event == nullptr) rebootstrap_.drive(client(), std::chrono::steady_clock::now());
   return event;
 }
 

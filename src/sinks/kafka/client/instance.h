@@ -16,6 +16,7 @@
 #include "outrider/loop/event_loop.h"
 #include "sinks/kafka/client/handles.h"
 #include "sinks/kafka/client/oauth_token.h"
+#include "sinks/kafka/client/rebootstrap.h"
 #include "sinks/kafka/client/token_failure.h"
 
 namespace outrider {
@@ -63,6 +64,7 @@ class ClientInstance {
   KafkaHandle client_;
   QueueHandle queue_;
   std::unique_ptr<FdWatch> watch_;
+  Rebootstrap rebootstrap_;
   bool waking_ = true;
 };
 

@@ -1,0 +1,42 @@
+#include "sinks/kafka/client/rebootstrap.h"
+
+#include <algorithm>
+#include <string>
+
+#include "sinks/kafka/client/client_conf.h"
+
+namespace outrider {
+namespace {
+
+constexpr int kFirstVersionThatDropsBrokers = 0x020a0000;
+constexpr std::chrono::seconds kBrokerListCheckInterval{1};
+constexpr std::chrono::seconds kRebootstrapBackoffMax{60};
+
+// librdkafka does not expose its broker list, but a response without brokers names no controller.
+bool may_have_dropped_brokers(rd_kafka_t* client) {
+  if (rd_kafka_controllerid(client, 0) != -1) return false;
+  char* cluster_id = rd_kafka_clusterid(client, 0);
+  if (cluster_id == nullptr) return false;  // No broker has answered yet.
+  rd_kafka_mem_free(client, cluster_id);
+  const rd_kafka_metadata_t* answer = nullptr;
+  const rd_kafka_resp_err_t code = rd_kafka_metadata(client, 0, nullptr, &answer, 0);
+  const MetadataHandle metadata(answer);
+  return code == RD_KAFKA_RESP_ERR__TRANSPORT;
+}
+
+}  // namespace
+
+void Rebootstrap::drive(rd_kafka_t* client, MonoTime now) {
+  if (now < check_at_ || rd_kafka_version() < kFirstVersionThatDropsBrokers) return;
+  check_at_ = now + kBrokerListCheckInterval;
+  if (!may_have_dropped_brokers(client)) {
+    backoff_ = {};
+  } else if (now >= added_at_ + backoff_) {
+    const std::string servers = get_property(rd_kafka_conf(client), "metadata.broker.list");
+    static_cast<void>(rd_kafka_brokers_add(client, servers.c_str()));
+    added_at_ = now;
+    backoff_ = std::min(backoff_ + kBrokerListCheckInterval, kRebootstrapBackoffMax);
+  }
+}
+
+}  // namespace outrider
