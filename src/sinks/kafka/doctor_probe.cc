@@ -13,6 +13,7 @@
 #include "sinks/kafka/checkpoints/position_topic.h"
 #include "sinks/kafka/client/admin_requests.h"
 #include "sinks/kafka/client/client_conf.h"
+#include "sinks/kafka/client/cluster_queries.h"
 #include "sinks/kafka/client/errors.h"
 #include "sinks/kafka/client/instance.h"
 
@@ -145,10 +146,7 @@ bool Probe::reach() {
       return false;
     }
   }
-  if (char* id = rd_kafka_clusterid(client_->client(), 2 * kProbeStepMs); id != nullptr) {
-    facts_.cluster_id = id;
-    rd_kafka_mem_free(client_->client(), id);
-  }
+  facts_.cluster_id = cluster_id_of(client_->client(), 2 * kProbeStepMs).value_or("");
   facts_.mock = facts_.cluster_id.starts_with("mockCluster");
   facts_.redpanda = facts_.cluster_id.starts_with("redpanda.");
   return true;

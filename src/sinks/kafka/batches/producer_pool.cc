@@ -9,6 +9,7 @@
 
 #include "outrider/loop/blocking_call.h"
 #include "outrider/loop/detached.h"
+#include "sinks/kafka/client/cluster_queries.h"
 #include "sinks/kafka/client/metadata_request.h"
 #include "sinks/kafka/client/topic_listing.h"
 
@@ -27,15 +28,6 @@ constexpr std::size_t kProducerPartitionsMax = 6'000;
 /// No producer is added for this long after one fails, as brokers may limit connections or logins.
 constexpr std::chrono::seconds kPauseAfterFailure{10};
 constexpr std::chrono::milliseconds kPoolEndWait{100};
-
-std::string cluster_of(rd_kafka_t* client) {
-  // With a zero timeout, librdkafka returns the cached cluster id without blocking.
-  char* const id = rd_kafka_clusterid(client, 0);
-  if (id == nullptr) return {};
-  std::string text = id;
-  rd_kafka_mem_free(client, id);
-  return text;
-}
 
 }  // namespace
 
@@ -150,7 +142,7 @@ Result<> ProducerPool::drive_member(Member& member, MonoTime now) {
 // Fails if an additional producer reached a different cluster than the first, which can happen when
 // the bootstrap server's DNS name changes.
 Result<> ProducerPool::check_cluster(const Member& member) const {
-  if (cluster_of(member.instance->client()) == cluster_of(first_.client())) return {};
+  if (cluster_id_of(member.instance->client()) == cluster_id_of(first_.client())) return {};
   return fail(ErrorKind::transient, "kafka.bootstrap_servers leads to another cluster now");
 }
 

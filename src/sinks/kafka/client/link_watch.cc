@@ -5,6 +5,7 @@
 #include <string_view>
 #include <utility>
 
+#include "sinks/kafka/client/cluster_queries.h"
 #include "sinks/kafka/client/errors.h"
 #include "sinks/kafka/client/token_failure.h"
 
@@ -169,18 +170,7 @@ void LinkWatch::look(rd_kafka_t* client, MonoTime now) {
   if (now < look_at_ || (answered_ && !outage_)) return;
   look_delay_ = std::min(look_delay_ * 3 / 2, kLookInterval);
   look_at_ = now + look_delay_;
-  if (!answered_) {
-    char* cluster_id = rd_kafka_clusterid(client, 0);  // Cached; never waits at 0.
-    if (cluster_id == nullptr) return;
-    rd_kafka_mem_free(client, cluster_id);
-    note_life();
-    return;
-  }
-  // Sends a request if a broker is connected and does not wait for its answer.
-  const rd_kafka_metadata_t* answer = nullptr;
-  const rd_kafka_resp_err_t code = rd_kafka_metadata(client, 0, nullptr, &answer, 0);
-  const MetadataHandle metadata(answer);
-  if (code != RD_KAFKA_RESP_ERR__TRANSPORT) note_life();
+  if (answered_ ? has_connected_broker(client) : cluster_id_of(client).has_value()) note_life();
 }
 
 bool LinkWatch::in_outage(MonoTime now) const {

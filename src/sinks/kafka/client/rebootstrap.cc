@@ -4,6 +4,7 @@
 #include <string>
 
 #include "sinks/kafka/client/client_conf.h"
+#include "sinks/kafka/client/cluster_queries.h"
 
 namespace outrider {
 namespace {
@@ -15,13 +16,8 @@ constexpr std::chrono::seconds kRebootstrapBackoffMax{60};
 // librdkafka does not expose its broker list, but a response without brokers names no controller.
 bool may_have_dropped_brokers(rd_kafka_t* client) {
   if (rd_kafka_controllerid(client, 0) != -1) return false;
-  char* cluster_id = rd_kafka_clusterid(client, 0);
-  if (cluster_id == nullptr) return false;  // No broker has answered yet.
-  rd_kafka_mem_free(client, cluster_id);
-  const rd_kafka_metadata_t* answer = nullptr;
-  const rd_kafka_resp_err_t code = rd_kafka_metadata(client, 0, nullptr, &answer, 0);
-  const MetadataHandle metadata(answer);
-  return code == RD_KAFKA_RESP_ERR__TRANSPORT;
+  const bool ever_answered = cluster_id_of(client).has_value();
+  return ever_answered && !has_connected_broker(client);
 }
 
 }  // namespace
