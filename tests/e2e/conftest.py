@@ -86,9 +86,19 @@ def init_rig(victim_postgres, victim_kafka):
         yield make
 
 
-@pytest.fixture(params=[released.LATEST, pytest.param(released.FIRST, marks=pytest.mark.full)])
+def _releases(*older):
+    return [released.LATEST, *(pytest.param(one, marks=pytest.mark.full) for one in older)]
+
+
+@pytest.fixture(params=_releases(released.SECOND, released.FIRST))
 def release(request):
-    """The binary of each release; only ./dev test full goes back to the first."""
+    """The binary of each release; only ./dev test full goes back beyond the latest."""
+    return released.binary(request.param)
+
+
+@pytest.fixture(params=_releases(released.SECOND))
+def later_release(request):
+    """As release, without the first, which had no checkpoint table, event trigger or init --with."""
     return released.binary(request.param)
 
 

@@ -19,7 +19,7 @@ import yaml
 from support.downloads import released
 from support.rigs.relay import ROOT, environment
 
-REVISIONS = (released.FIRST, released.LATEST)
+REVISIONS = tuple(released.VERSIONS)
 _DATA = Path(ROOT, "tests", "compatibility")
 _PIPELINE = "pipelines[]."
 _SINKS = {

@@ -6,7 +6,6 @@ import re
 import psycopg2.errors
 import pytest
 
-from support.downloads import released
 from support.rigs.starter import TRACEPARENT
 
 UUID = "11111111-1111-4111-8111-111111111111"
@@ -71,7 +70,9 @@ def test_an_orm_and_emit_send_trace_context_without_any_set_up(starter, consumer
     ]
 
 
-def test_every_call_of_the_release_still_resolves_after_init_runs_again(starter, consumer):
+def test_every_call_of_the_release_still_resolves_after_init_runs_again(
+    starter, consumer, later_release
+):
     def call(statements):
         for function in ("outrider.emit(", "outrider.emit_message("):
             for statement in statements:
@@ -79,7 +80,7 @@ def test_every_call_of_the_release_still_resolves_after_init_runs_again(starter,
         return 2 * len(statements)
 
     helpers = ("--with", "emit,messages,uuidv7")
-    starter.init(*helpers, program=released.binary(released.LATEST))
+    starter.init(*helpers, program=later_release)
     starter.sql("CREATE DOMAIN text_key AS varchar; CREATE DOMAIN integer_key AS integer")
     starter.sql("CREATE VIEW depends_on_emit AS SELECT outrider.emit('e', '7', '{}')")
     text = starter.file.read_text()

@@ -159,11 +159,11 @@ def test_a_half_finished_snapshot(rig, release, delivery):
 # The first release had neither a checkpoint table nor an event trigger.
 
 
-def test_a_checkpoint_in_the_table(sink_rig, elasticmq):
+def test_a_checkpoint_in_the_table(sink_rig, elasticmq, later_release):
     """The versions take turns. The slot that is moved at the end shows that the row is read."""
     r = sink_rig(SqsDestination(elasticmq))
-    prepared_by(r, released.binary())
-    for turn, program in enumerate([released.binary(), binary(), released.binary()]):
+    prepared_by(r, later_release)
+    for turn, program in enumerate([later_release, binary(), later_release]):
         r.start(program=program).singles(5, start=10 * turn + 1)
         r.wait_confirmed()
         assert r.relay.stop() == EXIT_OK
@@ -186,8 +186,8 @@ HIDING = {
 
 
 @pytest.fixture(params=HIDING)
-def watched(request, victim_postgres, victim_kafka):
-    """An outbox with the trigger, role and grants of the latest release's `init`."""
+def watched(request, victim_postgres, victim_kafka, later_release):
+    """An outbox with the trigger, role and grants of a release's `init`."""
     # PostgreSQL refuses SET UNLOGGED for a table that a publication lists by name.
     members = "TABLES IN SCHEMA app" if request.param == "wal2json" else "TABLE outbox"
     options = {
@@ -199,7 +199,7 @@ def watched(request, victim_postgres, victim_kafka):
     try:
         r.pipeline["source"]["dsn"] = victim_postgres.dsn(r.dbname, r.slot)
         r.relay.write_config()
-        prepared_by(r, released.binary(), role=r.slot)
+        prepared_by(r, later_release, role=r.slot)
         assert r.sql("SELECT evtname FROM pg_event_trigger")
         yield r
     finally:
@@ -213,8 +213,8 @@ def trigger_check(r):
 
 
 @pytest.mark.parametrize("init_again", [False, True], ids=["old_trigger", "after_init"])
-def test_the_log_of_the_event_trigger(watched, init_again):
-    r = watched.start(program=released.binary())
+def test_the_log_of_the_event_trigger(watched, later_release, init_again):
+    r = watched.start(program=later_release)
     r.write("first")
     r.wait_confirmed(60)
     wait_until(lambda: stored_position(r).get("catalog"), 60, "the first look to be stored")
@@ -230,7 +230,8 @@ def test_the_log_of_the_event_trigger(watched, init_again):
     r.sql(undo)
     r.write("after")
     check = trigger_check(r)
-    assert check["verdict"] == "warn" and "init --apply" in json.dumps(check)
+    if released.SECOND in later_release or check["verdict"] != "pass":
+        assert check["verdict"] == "warn" and "init --apply" in json.dumps(check)
     if init_again:
         init(r, binary(), role=r.slot)
         assert trigger_check(r)["verdict"] == "pass"

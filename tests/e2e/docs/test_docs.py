@@ -68,7 +68,7 @@ def test_pages_that_a_release_names_lead_somewhere(revision):
     sources = subprocess.check_output(
         ["git", "grep", "-h", "docs/", revision, "--", "src", "monitoring", "deploy", "packaging"],
         cwd=ROOT, text=True)
-    named = re.findall(r"(docs/[A-Z_]+\.md)(?:#(outrider\w+))?", re.sub(r"// .*", "", sources))
+    named = re.findall(r"(docs/[\w/-]+\.md)(?:#(outrider\w+))?", re.sub(r"// .*", "", sources))
     assert len(named) > 20
     for page, alert in named:
         assert page in PAGES

@@ -1,7 +1,7 @@
 """The released relays, each built once from this repository's history into build/released.
 
 Upgrade tests let one write what the current build has to pick up. They take the unoptimised build,
-which compiles in a fraction of the time; the benchmark takes an optimised one. `./dev test` builds
+which compiles in a fraction of the time; the benchmark takes an optimised one. `.ci/run` builds
 only the latest release, so a test that needs an older one is marked `full`.
 """
 
@@ -16,16 +16,17 @@ from pathlib import Path
 from support.paths import BUILD, CHECKOUT
 
 FIRST = "4cbaf54"
-LATEST = "3226b44"
+SECOND = "3226b44"
+LATEST = "6409c65"
+#: What each calls itself, oldest first.
+VERSIONS = {FIRST: f"0.1.0-{FIRST}", SECOND: f"0.1.0-{SECOND}", LATEST: f"0.2.0+g{LATEST}"}
 _FOLDER = BUILD / "released"
-_QUICKLY = {
-    FIRST: [
-        "-DCMAKE_CXX_FLAGS_RELEASE=-O0 -DNDEBUG -w",
-        f"-DCMAKE_PROJECT_INCLUDE={Path(__file__).resolve().with_suffix('.cmake')}",
-    ],
-    # Under the build type Release its modules would add their own -O flags.
-    LATEST: ["-DCMAKE_BUILD_TYPE=None", "-DCMAKE_CXX_FLAGS=-O0 -DNDEBUG -w"],
-}
+# Under the build type Release the modules would add their own -O flags.
+_QUICKLY = ["-DCMAKE_BUILD_TYPE=None", "-DCMAKE_CXX_FLAGS=-O0 -DNDEBUG -w"]
+_FIRST_QUICKLY = [
+    "-DCMAKE_CXX_FLAGS_RELEASE=-O0 -DNDEBUG -w",
+    f"-DCMAKE_PROJECT_INCLUDE={Path(__file__).resolve().with_suffix('.cmake')}",
+]
 
 
 def binary(revision=LATEST, optimised=False):
@@ -36,7 +37,8 @@ def binary(revision=LATEST, optimised=False):
     with open(_FOLDER / f"lock-{revision}", "w", encoding="ascii") as lock:
         fcntl.flock(lock, fcntl.LOCK_EX)
         if not path.exists():
-            _build(revision, path, [] if optimised else _QUICKLY[revision])
+            quickly = _FIRST_QUICKLY if revision == FIRST else _QUICKLY
+            _build(revision, path, [] if optimised else quickly)
     return str(path)
 
 
@@ -48,7 +50,7 @@ def extract(revision, folder):
     if archive.returncode != 0:
         raise RuntimeError(f"this clone lacks commit {revision}: run git fetch --unshallow")
     subprocess.run(["tar", "-x", "-C", folder], input=archive.stdout, check=True)
-    (folder / "VERSION").write_text(f"0.1.0-{revision}\n")
+    (folder / "VERSION").write_text(f"{VERSIONS[revision]}\n")
 
 
 def _rename_quoted(source):
@@ -77,7 +79,8 @@ def _build(revision, path, options):
 
 if __name__ == "__main__":
     parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("--first", action="store_true", help=f"{FIRST} in place of {LATEST}")
+    parser.add_argument("--all", action="store_true", help=f"every release, not only {LATEST}")
     parser.add_argument("--optimised", action="store_true")
     asked = parser.parse_args()
-    print(binary(FIRST if asked.first else LATEST, asked.optimised))
+    for one in reversed(VERSIONS) if asked.all else [LATEST]:
+        print(binary(one, asked.optimised))
