@@ -90,7 +90,7 @@ def measure(arguments, items, asked, found):
                                "steady load")
     for name in ("date", "machine", "versions", "settings", "sizes"):
         say(f"{name}: {state.data['facts'][name]}")
-    if asked["profile"] == "quick":
+    if asked["profile"] == "quick" and not (arguments.scenario or arguments.contestant):
         say("on a quiet machine this takes about 25 minutes")
     Runner(state, items, found, programs, outrider).run(plans.warm_up(asked["rows"]))
     return state
@@ -105,6 +105,8 @@ def show(state, scenarios):
     goal_rows = report.goal_rows(state.runs)
     print(f"\nwhat has to hold\n{plain(goal_rows)}")
     held = [row[-1] for row in goal_rows[1:]]
+    if any("failure" in run and run["contestant"].startswith("outrider") for run in state.runs):
+        return DOES_NOT_HOLD
     if not held:
         return NOT_MEASURED
     return DOES_NOT_HOLD if "NO" in held else HOLDS

@@ -39,6 +39,19 @@ def progress(what):
         done.set()
 
 
+def busy_cores(seconds=2):
+    """How many cores work now. The load average would still count the build that has just ended."""
+    def ticks():
+        with open("/proc/stat", encoding="ascii") as file:
+            spent = [int(word) for word in file.readline().split()[1:9]]
+        return sum(spent), spent[3] + spent[4]  # Idle, and waiting for a disk.
+
+    total, idle = ticks()
+    time.sleep(seconds)
+    total_after, idle_after = ticks()
+    return os.cpu_count() * (1 - (idle_after - idle) / (total_after - total))
+
+
 class State:
     """The JSON of one profile: what was asked, facts of the machine, and every run."""
 
@@ -96,7 +109,7 @@ class Runner:
     def run(self, warm_up=()):
         """`warm_up` as plans.warm_up gives it."""
         began = time.monotonic()
-        load = os.getloadavg()[0]
+        load = busy_cores()
         if load > QUIET_LOAD * os.cpu_count():
             say(f"the machine is busy (load {load:.1f}): these figures will not be worth much")
         self._state.data["facts"]["load_before"] = round(load, 1)

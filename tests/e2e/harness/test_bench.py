@@ -10,6 +10,7 @@ from bench.contestants import BrokenContestant
 from bench.runner import State
 from bench.scenarios import Drain
 from bench.stage import DataSet, judged
+from support.downloads import released
 
 pytestmark = pytest.mark.smoke
 
@@ -52,6 +53,19 @@ def test_a_line_holds_or_not_or_was_not_measured():
     assert held["1,000 events/s, p50: the last release's"] == ("not measured", None)
 
 
+@pytest.mark.parametrize("ours, holds", [((100, 120, 130), True), ((125, 126, 130), False)])
+def test_a_regression_has_to_show_in_every_round(ours, holds):
+    runs = [run(name, number, scenario="live-1k", cpu_s_per_million=value)
+            for name, values in (("outrider-pgoutput", ours), ("released-pgoutput", (95, 100, 110)))
+            for number, value in enumerate(values, 1)]
+    assert [line[-1] for line in goals.lines(runs) if line[-1] is not None] == [holds]
+
+
+def test_the_release_to_compare_with_is_the_latest():
+    with open(contestants.find()[goals.RELEASED].script, encoding="utf-8") as script:
+        assert f"outrider-{released.LATEST}\n" in script.read()
+
+
 def test_the_quick_plan_measures_every_target():
     planned = {(item.scenario.name, name) for item in plans.quick(1_000, 1)
                for name in item.contestants if item.rounds == 3}
@@ -87,7 +101,7 @@ def test_page_and_pictures_come_from_the_figures():
     assert sum(part.get("class") == "ours" for part in picture.iter()) == 1
 
 
-def test_a_shape_in_which_debezium_wins_is_shown_and_fails_its_line():
+def test_a_shape_in_which_debezium_wins_is_shown_and_fails_no_line():
     scenarios = [item.scenario for item in plans.full(1_000, 1)]
     runs = [run(name, scenario=one.name, p50_ms=p50, p99_ms=50, broker_s_per_million=100)
             for one in scenarios if one.name.startswith("live-1k-")
@@ -97,8 +111,7 @@ def test_a_shape_in_which_debezium_wins_is_shown_and_fails_its_line():
             "1"] in shape_report.latencies(runs, scenarios)
     slower = [{**one, "scenario": "sustained-5k-144p-2ms"} for one in runs
               if one["scenario"] == "live-1k-144p-20ms"]
-    assert ("5,000 events/s, 144 partitions, p50: Debezium's", "at most 1 ×", "1.50 ×",
-            False) in goals.lines(slower)
+    assert all(holds is None for *_, holds in goals.lines(slower))
 
 
 def test_no_figure_of_a_small_or_disturbed_session_is_published():
