@@ -27,6 +27,9 @@ if(OUTRIDER_CCACHE)
   # ccache stores nothing that uses a precompiled header.
   set(CMAKE_CXX_COMPILER_LAUNCHER env CCACHE_BASEDIR=${CMAKE_SOURCE_DIR}
                                   CCACHE_SLOPPINESS=pch_defines,time_macros ${OUTRIDER_CCACHE})
+else()
+  # A ccache that is installed later would change every command, and so compile everything again.
+  set(OUTRIDER_CCACHE OFF CACHE FILEPATH "The compiler cache" FORCE)
 endif()
 
 add_compile_options(-Wall -Wextra -Wpedantic -Wconversion -Wshadow -Wnon-virtual-dtor

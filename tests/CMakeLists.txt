@@ -3,6 +3,10 @@ add_compile_options($<$<CONFIG:Release,RelWithDebInfo>:-O1>)
 
 include(${PROJECT_SOURCE_DIR}/cmake/testing.cmake)
 
+# The programs of ./dev test: those whose tests have the label unit, tidy, sim or fault.
+add_custom_target(suite)
+add_dependencies(suite outrider)
+
 # outrider_unit_tests(<name> <folder>...): the program unit_<name>, of the folders' *_test.cc.
 function(outrider_unit_tests name)
   list(TRANSFORM ARGN REPLACE ".+" "unit/\\0/*_test.cc" OUTPUT_VARIABLE patterns)
@@ -17,6 +21,7 @@ function(outrider_unit_tests name)
   outrider_unity(${name}_tests)
   add_executable(unit_${name})
   target_link_libraries(unit_${name} PRIVATE ${name}_tests)
+  add_dependencies(suite unit_${name})
   add_test(NAME unit_${name} COMMAND unit_${name} WORKING_DIRECTORY ${CMAKE_CURRENT_SOURCE_DIR})
   set_tests_properties(unit_${name} PROPERTIES LABELS unit TIMEOUT 180)
 endfunction()

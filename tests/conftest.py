@@ -12,6 +12,7 @@ import pytest
 
 sys.path.insert(0, os.path.dirname(os.path.abspath(__file__)))
 
+from support import suites  # noqa: E402
 from support.downloads.aws_tools import no_identity  # noqa: E402
 from support.clients.consumer import Consumer  # noqa: E402
 from support.servers.elasticmq import process_elasticmq  # noqa: E402
@@ -46,12 +47,18 @@ def pytest_configure():
 
 @pytest.hookimpl(tryfirst=True)
 def pytest_collection_modifyitems(items):
-    """Long files first, or one of them would leave the other workers idle at the end."""
+    """Long files first, or one of them would leave the other workers idle at the end.
+
+    Files that need a release come last, since it is built meanwhile.
+    """
     for item in items:
         if item.path.name.startswith("prove_"):
             item.add_marker("proof")
+        if mark := suites.mark_of(item):
+            item.add_marker(mark)
+    late = {item.path for item in items if suites.needs_release(item)}
     rank = {name: number for number, name in enumerate(_LONGEST)}
-    items.sort(key=lambda item: (rank.get(item.path.stem, len(rank)),
+    items.sort(key=lambda item: (item.path in late, rank.get(item.path.stem, len(rank)),
                                  item.get_closest_marker("proof") is None))
 
 

@@ -5,26 +5,39 @@ readonly RESULTS=build/results
 RECORDING=""
 TAIL=""
 
-# From here on the run ends with the summary, also after a failed build or a signal.
+# record_results [--add]: from here on the run ends with the summary, also after a failed build or
+# a signal. With --add, the summary includes the results of the run before.
 record_results() {
-  rm -rf "$RESULTS"
+  [[ ${1:-} == --add ]] || rm -rf "$RESULTS"
   mkdir -p "$RESULTS"
   RECORDING=1
   trap 'summarise $?' EXIT
+}
+
+# timed <name> <command…>: notes its wall and CPU seconds in the file `times`. It has to be
+# started as a subshell, so that the CPU time of that shell's children is the command's alone.
+timed() {
+  local began=$SECONDS child code=0 stat
+  trap 'kill -TERM $!; wait $!; exit 130' TERM HUP
+  "${@:2}" <&0 &
+  child=$!
+  wait "$child" || code=$?
+  read -r -a stat <"/proc/$BASHPID/stat"
+  echo "$1 $((SECONDS - began)) $(((stat[15] + stat[16]) / 100))" >>"$RESULTS/times"
+  return "$code"
 }
 
 # step <name> <command…>: as run. In a test run, NAME.step says how it ended unless that was well,
 # and NAME.log keeps its output. A terminal gets the output directly, with its colours.
 step() {
   local path=$RESULTS/$1 code=0
-  shift
-  [[ -n $RECORDING ]] || { run "$@"; return; }
+  [[ -n $RECORDING ]] || { run "${@:2}"; return; }
   echo stopped >"$path.step"
   if [[ -t 1 ]]; then
-    run "$@" || code=$?
+    run timed "$@" || code=$?
   else
     : >"$path.log"
-    "$@" <&0 >>"$path.log" 2>&1 &
+    timed "$@" <&0 >>"$path.log" 2>&1 &
     CHILD=$!
     tail -n +1 -f -s 0.2 --pid "$CHILD" "$path.log" &
     TAIL=$!

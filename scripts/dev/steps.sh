@@ -1,6 +1,9 @@
 # Part of ./dev: says what happens, and runs steps so that Ctrl-C ends them.
 # shellcheck shell=bash
 
+# Some CI systems start us without a standard input; the children get one that is at its end.
+{ : <&0; } 2>/dev/null || exec </dev/null
+
 say() {
   if [[ -t 1 ]]; then printf '\n\033[1m== %s\033[0m\n' "$*"; else printf '\n== %s\n' "$*"; fi
 }

@@ -49,7 +49,7 @@ if(benchmark_FOUND)
   if(OUTRIDER_TESTS AND NOT OUTRIDER_SANITIZE)
     set_target_properties(micro PROPERTIES EXCLUDE_FROM_ALL OFF)
     add_test(NAME micro_benchmarks COMMAND micro)
-    set_tests_properties(micro_benchmarks PROPERTIES LABELS unit TIMEOUT 60
+    set_tests_properties(micro_benchmarks PROPERTIES LABELS bench TIMEOUT 60
                          ENVIRONMENT BENCH_ROWS=1000)
   endif()
 endif()

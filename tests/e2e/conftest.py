@@ -98,7 +98,7 @@ def release(request):
 
 @pytest.fixture(params=_releases(released.SECOND))
 def later_release(request):
-    """As release, without the first, which had no checkpoint table, event trigger or init --with."""
+    """As release, without the first, which had no checkpoint table or event trigger."""
     return released.binary(request.param)
 
 

@@ -65,7 +65,7 @@ def run(name, short):
 def main():
     parser = argparse.ArgumentParser(prog="./dev prove")
     parser.add_argument("names", nargs="*", metavar="NAME")
-    parser.add_argument("--short", action="store_true", help="the form that ./dev test runs")
+    parser.add_argument("--short", action="store_true", help="the form that .ci/run runs")
     arguments = parser.parse_args()
     known = names()
     if not arguments.names:

@@ -9,6 +9,7 @@ outrider_file_local(sim_objects link_error)
 
 add_executable(sim)
 target_link_libraries(sim PRIVATE sim_objects)
+add_dependencies(suite sim)
 add_test(NAME sim_seeds COMMAND sim --seeds 10000)
 set_tests_properties(sim_seeds PROPERTIES LABELS sim TIMEOUT 600 COST 100)
 # These seeds reach rare states after a restore (dead letters that share a row position, a slot
@@ -65,7 +66,7 @@ function(outrider_mutant name file from to)
   target_link_options(sim_${name} PRIVATE LINKER:--allow-multiple-definition)
   add_dependencies(simulators sim_${name})
   add_test(NAME sim_catches_${name} COMMAND sim_${name} --seeds 3000 --expect-breach)
-  set_tests_properties(sim_catches_${name} PROPERTIES LABELS sim TIMEOUT 300)
+  set_tests_properties(sim_catches_${name} PROPERTIES LABELS mutant TIMEOUT 300)
 endfunction()
 
 outrider_mutant(relay_that_gives_a_message_the_next_position src/relay/transaction_handler.cc

@@ -23,8 +23,22 @@ _PORTS = range(12_000, 32_000)
 _port_locks = []
 _callbacks = []
 _stopping = False
-#: Multiplies the time limits of the tests, for a slow machine or a sanitized build.
-TIME_SCALE = float(os.environ.get("TEST_TIME_SCALE", "1"))
+
+# What _slowness() computes takes this long on an idle machine for which the time limits are ample.
+_REFERENCE_S = 0.125
+_SLOWNESS_MAX = 6
+
+
+def _slowness():
+    """By wall time, so that other load on the machine counts as well."""
+    began = time.monotonic()
+    sum(number * number for number in range(3_000_000))
+    return round(min(max((time.monotonic() - began) / _REFERENCE_S, 1), _SLOWNESS_MAX), 1)
+
+
+#: Multiplies the time limits of the tests. The first process measures it, and its children inherit.
+TIME_SCALE = float(os.environ.get("TEST_TIME_SCALE") or _slowness())
+os.environ["TEST_TIME_SCALE"] = str(TIME_SCALE)
 
 
 def at_exit(callback):

@@ -21,7 +21,7 @@ with_medium_form = pytest.mark.parametrize(
 
 
 def by_form(short, small, medium, long):
-    """The size for `./dev test`, for `./dev test full` or for `./dev prove`."""
+    """The size for `.ci/run`, for `./dev test full` or for `./dev prove`."""
     return medium if short == _MEDIUM else small if short else long
 
 

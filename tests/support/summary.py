@@ -49,6 +49,15 @@ def cases_of(path):
         return []
 
 
+def step_times(directory):
+    """The table of the file that `timed` in scripts/dev/results.sh writes."""
+    path = Path(directory, "times")
+    steps = [line.split() for line in path.read_text().splitlines()] if path.exists() else []
+    lines = [f"   {name:<40} {wall:>5} s {cpu:>6} s of CPU" for name, wall, cpu in steps]
+    cpu_in_all = sum(int(cpu) for _name, _wall, cpu in steps)
+    return [*lines, f"   {'all steps, of which some overlap':<48} {cpu_in_all:>6} s of CPU", ""]
+
+
 def main(directory, exit_code="0"):
     total = [0, 0, 0]
     found, table = [], []
@@ -57,23 +66,20 @@ def main(directory, exit_code="0"):
         is_pytest = name.startswith("pytest")
         count = count_pytest if is_pytest else count_ctest
         sums = [0, 0, 0]
-        seconds = 0.0
         for case in cases_of(path):
             if case.get("name") is None:
                 continue  # What pytest writes for the test in which it was interrupted.
-            seconds += float(case.get("time") or 0)
             for index, value in enumerate(count(case)):
                 sums[index] += value
             if count(case)[1]:
                 found += (failures.of_pytest if is_pytest else failures.of_ctest)(name, case)
-        table.append(f"   {name:<40} {sums[0]:>5} passed {sums[1]:>3} failed {sums[2]:>3} skipped"
-                     f" {seconds:>7.1f} s")
+        table.append(f"   {name:<40} {sums[0]:>5} passed {sums[1]:>3} failed {sums[2]:>3} skipped")
         total = [left + right for left, right in zip(total, sums)]
     broken = failures.of_steps(Path(directory), explained={one.suite for one in found})
     if exit_code != "0" and not found + broken:
         broken = [failures.Failure("dev", f"ended with exit code {exit_code}; see above", [])]
     total[1] += len(broken)
-    for line in table + failures.report(found + broken):
+    for line in step_times(directory) + table + failures.report(found + broken):
         print(line)
     if total[0] + total[1] == 0:
         print("   no test ran")

@@ -3,7 +3,7 @@
 Dropped, made anew, advanced, invalidated, server restored from a backup, promoted with and without
 the slot, position of another cluster. Two or more runs of each (guarantees, or stopped and
 streaming); what the relay said is printed. The tests are in test_field_faults.py;
-./dev test runs them, so the short form only finds them. Real failover slots are in failover-slots,
+.ci/run runs them, so the short form only finds them. Real failover slots are in failover-slots,
 the catalogue in catalogue-truth.
 """
 
@@ -40,7 +40,7 @@ def prove(short):
     found = collected(nodes)
     assert len(found) >= len(CASES), found
     if short:
-        say(f"{len(CASES)} cases, {len(found)} tests, which ./dev test runs as tests; ./dev prove "
+        say(f"{len(CASES)} cases, {len(found)} tests, which .ci/run runs as tests; ./dev prove "
             "runs them here")
         return
     results = check(run_pytest(nodes, say), len(found))

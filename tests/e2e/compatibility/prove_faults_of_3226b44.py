@@ -1,7 +1,7 @@
 """Each fault of release 3226b44 that is mended has a test that fails on that release.
 
 Today's tests run in a copy of the released sources, against the released binary, SQL and headers.
-./dev test runs the same tests on today's code, so the short form only finds them.
+.ci/run runs the same tests on today's code, so the short form only finds them.
 """
 
 from support import released_tests

@@ -1,7 +1,7 @@
 """Each way in which release 4cbaf54 loses or garbles events has a test that fails on that release.
 
 Today's tests run in a copy of the released sources, against the released binary, SQL and headers.
-./dev test runs the same tests on today's code, so the short form only finds them.
+.ci/run runs the same tests on today's code, so the short form only finds them.
 """
 
 import shutil

@@ -1,6 +1,6 @@
 """Each needless stop, false alarm and false health of 4cbaf54 has a test that fails on it.
 
-./dev test runs the same tests on today's code, so the short form only finds them. Faults that also
+.ci/run runs the same tests on today's code, so the short form only finds them. Faults that also
 lose or garble events are in prove_released_faults.py.
 """
 

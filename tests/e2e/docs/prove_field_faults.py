@@ -1,6 +1,6 @@
 """22: every row of docs/evidence/failure-modes.md: the failure, its tests, and their results.
 
-The long form reads them from the last `./dev test`, which runs all of them, and begins one if there
+The long form reads them from the last `.ci/run`, which runs all of them, and begins one if there
 is none newer than the binary. The short form only looks whether each test exists.
 """
 
@@ -30,7 +30,7 @@ def prove(short):
     assert not absent, f"named and not there: {absent}"
     assert len(table) > 100
     if short:
-        say("each named test exists; ./dev test runs them, and the long form tells their results")
+        say("each named test exists; .ci/run runs them, and the long form tells their results")
         return
     failed = _tell(table, _results())
     assert not failed, f"not passed: {failed}"
@@ -42,9 +42,9 @@ def _results():
         return [path for path in glob.glob(os.path.join(_RESULTS, "*.xml"))
                 if os.path.getmtime(path) > os.path.getmtime(_BINARY)]
 
-    if not any("pytest-all" in path for path in reports()):
-        say("no results of a whole test run: running ./dev test")
-        subprocess.run([os.path.join(ROOT, "dev"), "test"], check=False)
+    if not {"pytest-suite.xml", "pytest-rest.xml"} <= set(map(os.path.basename, reports())):
+        say("no results of a whole test run: running .ci/run")
+        subprocess.run([os.path.join(ROOT, ".ci", "run")], check=False)
     outcomes = defaultdict(list)
     for path in reports():
         for case in ElementTree.parse(path).iter("testcase"):

@@ -12,7 +12,7 @@ import time
 import pytest
 
 from support.proofs import say
-from support.rigs.relay import ROOT
+from support.rigs.relay import ROOT, binary
 
 
 @pytest.mark.full  # ctest runs the same programs, as sim_seeds and sim_catches_*.
@@ -30,11 +30,13 @@ def prove(short):
 
 
 def _folder():
-    for preset in ("ci", "test", "debug"):
-        path = os.path.join(ROOT, "build", preset, "tests", "sim")
+    """Beside the binary under test, or else of another preset."""
+    built = os.path.dirname(os.path.dirname(os.path.dirname(binary())))
+    for preset in (built, *(os.path.join(ROOT, "build", name) for name in ("release", "ci"))):
+        path = os.path.join(preset, "tests", "sim")
         if os.access(os.path.join(path, "sim"), os.X_OK):
             return path
-    raise RuntimeError("the simulator is not built: ./dev build ci")
+    raise RuntimeError("the simulator is not built: ./dev build test simulators")
 
 
 def _run(command, title):

@@ -18,7 +18,9 @@ ROOT = Path(__file__).resolve().parents[3]
 NOTHING_TO_FETCH = """
 uses_apt() { true; }
 setup_first() { true; }
+fetch_brokers() { true; }
 fetch_test_tools() { true; }
+lint_proofs() { true; }
 released() { true; }
 lint_new() { true; }
 """
@@ -26,7 +28,7 @@ CMAKE = """
 cmake_minimum_required(VERSION 3.25)
 project(small NONE)
 enable_testing()
-add_custom_target(compile ALL sh ${CMAKE_SOURCE_DIR}/compile)
+add_custom_target(suite ALL sh ${CMAKE_SOURCE_DIR}/compile)
 foreach(label unit sanitized)
   add_test(${label}_program sh ${CMAKE_SOURCE_DIR}/${label})
   set_tests_properties(${label}_program PROPERTIES LABELS ${label})
@@ -53,6 +55,14 @@ CRASH = """cat <<END
 heap-use-after-free
 END
 exit 134
+"""
+HOLD = """
+import pytest
+@pytest.mark.suite
+def test_holds():
+    assert 1 < 2
+def test_holds_in_the_second_command():
+    assert 1 < 2
 """
 FAILS = """
 def test_fails():
@@ -92,7 +102,7 @@ class Project:
         (self.folder / name).write_text(text)
 
     def python_tests(self, text):
-        self.write("tests/e2e/test_small.py", "def test_holds():\n    assert 1 < 2\n" + text)
+        self.write("tests/e2e/test_small.py", HOLD + text)
 
     def start(self, **more):
         ours = {name: value for name, value in os.environ.items() if "PYTEST" not in name}
@@ -123,7 +133,16 @@ def project(tmp_path):
 
 def test_a_good_run_ends_with_its_count(project):
     code, end = project.run()
-    assert code == 0 and end.endswith("\n3 passed, 0 failed\n") and "failed:" not in end, end
+    assert code == 0 and end.endswith("\n4 passed, 0 failed\n") and "failed:" not in end, end
+    timed = re.findall(r"^ +(\S+) +\d+ s +\d+ s of CPU$", end, flags=re.M)
+    assert {"build-ci-suite", "ctest-ci-rest", "pytest-suite", "pytest-rest"} <= set(timed), end
+
+
+def test_a_failure_before_the_first_commands_tests_is_counted(project):
+    dev = (project.folder / "dev").read_text()
+    project.write("dev", dev.replace("fetch_brokers() { true; }", "fetch_brokers() { false; }"))
+    code, end = project.run()
+    assert code == 1 and end.endswith("\n2 passed, 1 failed\n"), end
 
 
 def test_each_failed_test_is_named_with_its_last_lines(project):
@@ -131,18 +150,20 @@ def test_each_failed_test_is_named_with_its_last_lines(project):
     project.write("sanitized", CRASH)
     project.python_tests(FAILS)
     code, end = project.run()
-    assert code == 1 and end.endswith("\n2 passed, 3 failed\n"), end
+    assert code == 1 and end.endswith("\n3 passed, 3 failed\n"), end
     assert "unit_program: Suite.Fails\n      | one is not two\n" in end
     assert "sanitized_program: Suite.Crashes\n      | heap-use-after-free\n" in end
     assert re.search(r"test_small.py::test_fails\n.*no record came.*the last line", end, re.S)
-    assert "chatter" not in end and len(end.splitlines()) < 40
+    assert "chatter" not in end and len(end.splitlines()) < 50
 
 
 def test_a_failed_build_ends_with_its_errors(project):
     project.write("compile", "echo 'a.cc:1:2: error: no such name'; seq 100; exit 1\n")
     code, end = project.run()
-    assert code == 1 and end.endswith("\n0 passed, 1 failed\n"), end
-    assert "failed: build-ci: ended with exit code 1\n" in end and "error: no such name" in end
+    assert code == 1 and end.endswith("\n0 passed, 2 failed\n"), end
+    assert (
+        "failed: build-ci-suite: ended with exit code 1\n" in end and "error: no such name" in end
+    )
 
 
 def test_a_run_that_is_stopped_names_the_test_that_hangs(project):
@@ -151,18 +172,19 @@ def test_a_run_that_is_stopped_names_the_test_that_hangs(project):
     try:
         wait_until((project.folder / "hangs").exists, 120, "the test to hang")
         # A worker begins the test before pytest's controller has printed its name.
-        log = project.folder / "build/results/pytest-all.log"
+        log = project.folder / "build/results/pytest-rest.log"
         wait_until(lambda: b"::test_hangs" in log.read_bytes(), 120, "pytest to name the test")
     finally:
         process.terminate()
     code, end = summary_of(process)
-    assert code == 130 and end.endswith("\n3 passed, 2 failed\n"), end
-    assert "test_small.py::test_fails\n" in end and "failed: pytest-all: was stopped\n" in end
+    assert code == 130 and end.endswith("\n4 passed, 2 failed\n"), end
+    assert "test_small.py::test_fails\n" in end and "failed: pytest-rest: was stopped\n" in end
     assert re.search(r"still running: \S*test_small.py::test_hangs\n", end), end
 
 
 def test_a_run_that_times_out_is_a_failure(project):
     project.python_tests(HANGS)
     code, end = project.run(TEST_TIMEOUT="1")
-    assert code == 1 and end.endswith(" passed, 1 failed\n"), end
-    assert "failed: pytest-all: timed out\n" in end
+    # The first command's tests may or may not end within that second.
+    assert code == 1 and re.search(r" passed, [12] failed\n$", end), end
+    assert "failed: pytest-rest: timed out\n" in end

@@ -22,7 +22,7 @@ from support.rigs.verify import EXIT_INCOMPLETE
 
 SEED = int(os.environ.get("TEST_SEED", "1"))
 PAIRWISE = covering(working(), SEED)
-#: ./dev test runs these, in which each value occurs.
+#: ./dev check runs these, in which each value occurs.
 SOME = covering(PAIRWISE, SEED, size=1)
 
 POLLED_BATCH_ROWS = 200

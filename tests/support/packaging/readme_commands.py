@@ -15,7 +15,7 @@ from pathlib import Path
 from support import cleanup
 from support.packaging import clean_root
 
-COMMANDS = ("demo", "test quick")
+COMMANDS = ("demo", "test")
 _MARK = "outrider-clean-root"
 
 

@@ -33,11 +33,12 @@ def binary():
     override = os.environ.get("OUTRIDER_BIN")
     if override:
         return override
-    for preset in ("ci", "test", "release", "debug"):
-        path = os.path.join(ROOT, "build", preset, "src", "app", "outrider")
-        if os.access(path, os.X_OK):
-            return path
-    raise RuntimeError("no outrider binary: run ./dev build first")
+    paths = [os.path.join(ROOT, "build", preset, "src", "app", "outrider")
+             for preset in ("ci", "release", "debug")]
+    built = [path for path in paths if os.access(path, os.X_OK)]
+    if not built:
+        raise RuntimeError("no outrider binary: run ./dev build first")
+    return max(built, key=os.path.getmtime)
 
 
 def pipeline(dsn, bootstrap_servers, *, name="test", slot="outrider", plugin="auto", topic=None,

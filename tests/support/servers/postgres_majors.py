@@ -26,7 +26,7 @@ VERSIONS = {12: "12.22.0", 13: "13.23.0", 14: "14.24.0", 15: "15.19.0", 16: "16.
 #: Each that the files in sql/ are for, and those whose log the relay reads.
 WITH_SQL = sorted({INSTALLED, *VERSIONS})
 ALL = [major for major in WITH_SQL if major >= 14]
-#: Those that `./dev test` needs; the others are fetched when they are first used.
+#: Those that `./dev check` needs; the others are fetched when they are first used.
 _USUAL = [major for major in (12, 15, 17, 18) if major != INSTALLED]
 _ARTIFACT = "io.zonky.test.postgres:embedded-postgres-binaries-linux-" + (
     "arm64v8" if platform.machine() == "aarch64" else "amd64")

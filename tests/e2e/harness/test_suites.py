@@ -1,0 +1,27 @@
+"""The tables that divide the tests between ./dev test, ./dev check and ./dev lint."""
+
+import re
+from fnmatch import fnmatch
+
+import pytest
+
+from support import suites
+from support.paths import CHECKOUT
+
+FILES = list(CHECKOUT.glob("tests/e2e/*/*.py"))
+pytestmark = pytest.mark.lint
+
+
+def test_each_entry_names_a_test():
+    tests = [
+        (path.name, name)
+        for path in FILES
+        for name in re.findall(r"^def (test_\w+|prove)\(", path.read_text(), flags=re.M)
+    ]
+    assert [e for e in suites.entries() if not any(suites.covers(e, *one) for one in tests)] == []
+    assert [one for one in suites.LINT if not any(fnmatch(str(path), one) for path in FILES)] == []
+
+
+def test_the_commands_select_as_the_comparison_of_test_lists_says():
+    used = re.findall(r'-m "([a-z ]+)\$UNLESS_FULL"', (CHECKOUT / "dev").read_text())
+    assert {f"{one} and not full" for one in used} | {"full"} == set(suites.SELECTIONS.values())

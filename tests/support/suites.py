@@ -1,0 +1,118 @@
+"""Which command runs an end-to-end test.
+
+`./dev test` runs those in FEATURES. `./dev check` runs every other one, so a new file needs no
+entry here. The mark `full` leaves a test to `./dev test full`, wherever it stands.
+"""
+
+from fnmatch import fnmatch
+
+#: What the README names, each with files or `file::test`. They download only the brokers.
+FEATURES = {
+    "committed rows arrive, in order for each key": (
+        "test_smoke.py",
+        "prove_exactly_the_committed.py",
+        "test_relay_records.py",
+    ),
+    "kill audits": ("prove_audit.py", "prove_audit_exactly_once.py"),
+    "exactly once": (
+        "test_field_faults_delivery.py::test_poison_does_not_abort_its_transaction_each_time",
+        "test_field_faults_delivery.py::test_standby_that_waits_does_not_fence_the_active_relay",
+    ),
+    "RabbitMQ": ("test_rabbitmq.py",),
+    "SQS": ("test_sqs.py",),
+    "dead letters": ("test_refused_rows.py",),
+    "backpressure": (
+        "test_faults_kafka.py::test_small_local_queue_means_waiting_not_dropping",
+        "test_faults_kafka.py::test_order_within_one_transaction_survives_a_broker_restart",
+    ),
+    "hot standby": ("test_faults_postgres.py::test_standby_evicts_a_frozen_relay_when_told_to",),
+    "tenants": ("test_stream_tenants.py",),
+    "pipelines come and go": ("test_reload_command.py",),
+    "a lost slot": (
+        "test_field_faults.py::test_slot_dropped_while_stopped_is_not_quietly_made_anew",
+        "test_field_faults.py::test_the_hint_of_a_lost_slot_brings_the_rows_back",
+        "test_field_faults.py::test_slot_advanced_while_stopped_does_not_lose_rows_unnoticed",
+        "test_field_faults.py::test_restored_backup_does_not_look_fine_and_deliver_nothing",
+    ),
+    "a migration that hides rows": (
+        "test_catalogue.py::test_catalogue_drift_under_pgoutput_is_loud",
+        "test_catalogue.py::test_outbox_table_renamed_or_unlogged_under_wal2json_is_loud",
+    ),
+    "verify": (
+        "test_verify.py::test_missing_duplicate_and_differing_events_are_named_and_only_missing_*",
+        "test_verify.py::test_dead_letters_and_parked_keys_are_not_missing",
+    ),
+    "demo": ("test_demo.py::test_shows_the_main_job_and_leaves_nothing_behind",),
+    "init, emit() and doctor": (
+        "test_quickstart.py",
+        "test_init.py",
+        "test_producer_sql.py",
+        "test_doctor.py::test_nothing_fails_where_all_is_right_and_nothing_is_changed",
+        "test_doctor.py::test_everything_that_is_wrong_is_told_in_one_run",
+    ),
+    "status and its page": (
+        "test_control.py",
+        "test_health.py",
+        "test_compatibility.py::test_routes",
+    ),
+    "Debezium's files, bytes and slot": (
+        "test_import_debezium.py",
+        "prove_debezium_cases.py",
+        "test_take_over.py::test_a_stopped_connector_is_not_passed_over_and_its_file_runs_*",
+    ),
+    "Avro": ("test_avro_cases.py",),
+    "polling": (
+        "test_polling.py::test_rows_are_published_in_order_and_marked",
+        "test_polling.py::test_a_killed_relay_loses_nothing",
+    ),
+    "snapshots": ("test_snapshot.py::test_older_rows_come_before_newer_ones_and_once",),
+    "clean-up": (
+        "test_cleanup.py::test_published_rows_go_when_they_are_old",
+        "test_cleanup.py::test_rows_that_kafka_has_not_taken_stay",
+    ),
+    "teardown": ("test_teardown.py",),
+}
+
+#: Proofs whose short form runs no relay: it only finds the tests, files or patches that they name.
+LINT = (
+    "*/compatibility/prove_*.py",
+    "*/prove_debezium_files.py",
+    "*/prove_debezium_live.py",
+    "*/prove_field_faults.py",
+    "*/prove_fuzz.py",
+    "*/prove_refused_rows.py",
+    "*/prove_slot_truth.py",
+    "*/prove_take_over.py",
+    "*/prove_wrong_builds.py",
+)
+
+#: The expression for pytest's -m of each command. Together they select each test once.
+SELECTIONS = {
+    "./dev test": "suite and not full",
+    "./dev check": "not suite and not lint and not full",
+    "./dev lint": "lint and not full",
+    "./dev test full": "full",
+}
+
+
+def entries():
+    return [entry for names in FEATURES.values() for entry in names]
+
+
+def covers(entry, file, test):
+    """Whether an entry of FEATURES stands for this function of a file, given without its folder."""
+    return entry == file or fnmatch(f"{file}::{test}", entry)
+
+
+def needs_release(item):
+    return bool({"release", "later_release"} & set(item.fixturenames))
+
+
+def mark_of(item):
+    """The mark that pytest's item gets from these tables, or None."""
+    if any(fnmatch(str(item.path), pattern) for pattern in LINT):
+        return "lint"
+    if needs_release(item) or "browser" in item.fixturenames:
+        return None
+    listed = any(covers(entry, item.path.name, item.originalname) for entry in entries())
+    return "suite" if listed else None
