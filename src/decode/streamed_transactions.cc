@@ -6,7 +6,6 @@
 
 #include "decode/pgoutput_protocol.h"
 #include "outrider/base/check.h"
-#include "outrider/base/xid.h"
 
 namespace outrider {
 namespace {
@@ -14,6 +13,10 @@ namespace {
 /// The approximate container and allocator overhead per buffered message and transaction.
 constexpr std::size_t kHeldMessageBytes = 80;
 constexpr std::size_t kHeldTransactionBytes = 1'024;
+
+/// The server forgets a streamed savepoint only if one block has over 4,096 of its changes. Even
+/// the densest WAL records, those of COPY, need more bytes than this for so many.
+constexpr std::uint64_t kLongBlockBytes = 16'384;
 
 bool is_read_whole(const ByteReader& reader) { return reader.ok() && reader.left() == 0; }
 
@@ -28,7 +31,7 @@ StreamedTransactions::Outcome StreamedTransactions::take(Lsn wal_start, std::str
   if (block_ != nullptr) return hold(type, wal_start, reader);
   switch (type) {
     case pgoutput::kStreamStart:
-      return start_block(reader);
+      return start_block(wal_start, reader);
     case pgoutput::kStreamAbort:
       return abort(reader);
     case pgoutput::kStreamCommit:
@@ -42,15 +45,19 @@ StreamedTransactions::Outcome StreamedTransactions::take(Lsn wal_start, std::str
 }
 
 // Stream Start: Byte1 'S', Int32 xid, Int8 1 for the transaction's first block.
-StreamedTransactions::Outcome StreamedTransactions::start_block(ByteReader& reader) {
+StreamedTransactions::Outcome StreamedTransactions::start_block(Lsn wal_start, ByteReader& reader) {
   const std::uint32_t xid = reader.u32();
   const bool first = reader.u8() == 1;
   if (!is_read_whole(reader) || first == open_.contains(xid)) return Outcome::malformed;
   if (first) {
     if (kHeldTransactionBytes > bytes_max_ - bytes_) return Outcome::too_large;
     bytes_ += kHeldTransactionBytes;
+    open_[xid].trace = {.xid = xid, .first_lsn = wal_start};
   }
-  block_ = &open_[xid];
+  Open& transaction = open_[xid];
+  if (transaction.rolled_back) return Outcome::rolled_back;
+  block_ = &transaction;
+  block_start_ = wal_start;
   return Outcome::taken;
 }
 
@@ -60,13 +67,18 @@ StreamedTransactions::Outcome StreamedTransactions::hold(char type, Lsn wal_star
                                                          ByteReader& reader) {
   switch (type) {
     case pgoutput::kStreamStop:
+      // Stream Start and Stream Stop have the positions of the block's first and last change.
+      if (wal_start.to_wire() - block_start_.to_wire() >= kLongBlockBytes) {
+        block_->trace.has_long_block = true;
+      }
       block_ = nullptr;
       return Outcome::taken;
     case pgoutput::kOrigin:
     case pgoutput::kType:
       return Outcome::taken;  // The decoder does not need Origin and Type messages.
     case pgoutput::kLogicalMessage:
-      return Outcome::has_message;
+      block_->trace.has_message = true;
+      break;
     case pgoutput::kRelation:
     case pgoutput::kInsert:
     case pgoutput::kUpdate:
@@ -83,7 +95,7 @@ StreamedTransactions::Outcome StreamedTransactions::hold(char type, Lsn wal_star
   bytes_ += size + kHeldMessageBytes;
   message.bytes.reserve(size);
   message.bytes.append(1, type).append(reader.bytes(reader.left()));
-  block_->push_back(std::move(message));
+  block_->messages.push_back(std::move(message));
   return Outcome::taken;
 }
 
@@ -100,12 +112,8 @@ StreamedTransactions::Outcome StreamedTransactions::abort(ByteReader& reader) {
     remove(xid);
     return Outcome::taken;
   }
-  // Drop the changes since the savepoint: they have the aborted subtransaction's xid or a later
-  // one.
-  Messages& held = found->second;
-  for (; !held.empty() && !xid_precedes(held.back().xid, aborted); held.pop_back()) {
-    bytes_ -= held.back().bytes.size() + kHeldMessageBytes;
-  }
+  // The failure is deferred, since the abort of the whole transaction often comes next.
+  found->second.rolled_back = true;
   return Outcome::taken;
 }
 
@@ -118,6 +126,8 @@ StreamedTransactions::Outcome StreamedTransactions::commit(Lsn wal_start, ByteRe
   const std::string time(reader.bytes(8));
   const std::uint32_t xid = ByteReader(xid_field).u32();
   if (!is_read_whole(reader) || !open_.contains(xid)) return Outcome::malformed;
+  if (open_[xid].rolled_back) return Outcome::rolled_back;
+  committed_trace_ = open_[xid].trace;
   committed_ = remove(xid);
   committed_.push_front({wal_start, char{pgoutput::kBegin} + commit_lsn + time + xid_field, xid});
   keep_newest_relations();
@@ -127,7 +137,7 @@ StreamedTransactions::Outcome StreamedTransactions::commit(Lsn wal_start, ByteRe
 }
 
 StreamedTransactions::Messages StreamedTransactions::remove(std::uint32_t xid) {
-  Messages held = std::move(open_.extract(xid).mapped());
+  Messages held = std::move(open_.extract(xid).mapped().messages);
   bytes_ -= kHeldTransactionBytes;
   for (const Message& message : held) bytes_ -= message.bytes.size() + kHeldMessageBytes;
   return held;

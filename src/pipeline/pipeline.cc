@@ -261,9 +261,7 @@ Result<ChangeSource*> Pipeline::make_source(bool dry_run) {
   }
   OUTRIDER_TRY(source_, WalSource::create(loop_, config_.source, known.outbox, known.route, dsn,
                                           note, dry_run));
-  if (config_.delivery.guarantee == Delivery::at_least_once) {
-    source_->learn_in_flight_from([this] { return relay_->tracker().in_flight_records() > 0; });
-  }
+  source_->learn_in_flight_from([this] { return relay_->tracker().in_flight_records() > 0; });
   if (!config_.delivery.witness) {
     source_->expect_no_checkpoints();
   }

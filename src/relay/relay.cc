@@ -5,6 +5,7 @@
 #include <variant>
 
 #include "outrider/base/check.h"
+#include "outrider/base/exit_code.h"
 
 namespace outrider {
 namespace {
@@ -410,7 +411,7 @@ void Relay::handle_pending(Now now) {
       return handle_start(*start, now);
     }
     if (const auto* end = std::get_if<StreamEnd>(&pending_.change)) {
-      return end->rewinds ? rewind(now.mono) : handle_end(now);
+      return end->rewinds ? reconnect_as_planned(now) : handle_end(now);
     }
   }
   auto handled = handler_.handle(pending_, now);
@@ -721,6 +722,11 @@ void Relay::lose_sink(Error error, Now now) {
     shutdown_.skip_drain();  // Nothing more will come.
     return;
   }
+  if (error.code == kFencedCode && !(recovery_.link_up() && recovery_.joined())) {
+    // Whoever takes the slot fences its former holder, which is no fault of either.
+    error.kind = ErrorKind::transient;
+    error.hint = "nothing to do: this relay publishes again only once it holds the slot";
+  }
   if (rule_.decide(error, Side::sink) != Action::retry) {
     shutdown_.skip_drain();
     stop_with(std::move(error), now);
@@ -773,6 +779,15 @@ void Relay::rewind(MonoTime at) {
   } else if (phase_ != Phase::draining) {
     enter(Phase::backing_off);
   }
+}
+
+/// Another relay may take the slot meanwhile and fence a transactional producer, even unnoticed. A
+/// new producer writes nothing until this relay has the slot again and has read the checkpoint.
+void Relay::reconnect_as_planned(Now now) {
+  if (transactional_ && phase_ != Phase::finishing) {
+    publisher_.restart_sink(now);
+  }
+  rewind(now.mono);
 }
 
 void Relay::note_what_works(Now now) {

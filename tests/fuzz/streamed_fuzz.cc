@@ -20,7 +20,7 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
       std::string types;
       while (held.has_next()) types += held.next().bytes.front();
       OUTRIDER_CHECK(types.starts_with('B') && types.ends_with('C') &&
-                         types.find_first_not_of("RIUDT", 1) == types.size() - 1,
+                         types.find_first_not_of("RIUDTM", 1) == types.size() - 1,
                      "changes stand between one Begin and one Commit");
     }
     OUTRIDER_CHECK(held.empty() == (held.held_bytes() == 0), "all that was counted is freed");

@@ -295,14 +295,12 @@ bool FakeSource::stream_ahead() {
     undone.key = undone.topic = "undone";
     if (!streaming_->stream(xid_of(open), changes,
                             commits ? changes.size() : draw(random_, 0, changes.size()),
-                            happens(random_, 0.3) ? insert_message(undone) : "")) {
+                            happens(random_, 0.3) ? insert_message(undone) : "") ||
+        (commits && !streaming_->commit(xid_of(open), commit_message(open)))) {
       no_streaming_until_ = open.commit_end_lsn;
       return false;
     }
-    if (commits) {
-      streaming_->commit(xid_of(open), commit_message(open));
-      ++transaction_;
-    }
+    if (commits) ++transaction_;
   }
   return true;
 }

@@ -31,10 +31,13 @@ class FakeStreaming {
            send(test::stream_abort(xid, xid + 1));
   }
 
-  void commit(std::uint32_t xid, const std::string& commit_message) {
+  /// False: the relay has given up.
+  bool commit(std::uint32_t xid, const std::string& commit_message) {
     sent_.erase(xid);
     const Outcome outcome = held_.take({}, test::stream_commit(xid, commit_message));
-    OUTRIDER_CHECK(outcome == Outcome::committed, "a streamed transaction commits");
+    OUTRIDER_CHECK(outcome == Outcome::committed || outcome == Outcome::rolled_back,
+                   "a streamed transaction commits or is read again");
+    return outcome == Outcome::committed;
   }
 
  private:

@@ -28,9 +28,9 @@ class StreamedTransactions {
     committed,
     // The remaining outcomes are failures: the caller must reread with pgoutput's streaming off.
     too_large,
-    /// The transaction contains a logical decoding message. The stream does not identify its
-    /// subtransaction, so there is no way to tell whether it was rolled back.
-    has_message,
+    /// A transaction continues after one of its savepoints was rolled back. From there on the
+    /// server may decode it with an outdated catalog, and so omit or garble rows.
+    rolled_back,
     malformed,
   };
 
@@ -43,6 +43,17 @@ class StreamedTransactions {
     std::uint64_t arrival = 0;
   };
 
+  /// What the stream has shown of a transaction. The server omits some rollbacks of savepoints,
+  /// and these facts tell whether that can have harmed this transaction.
+  struct Trace {
+    std::uint32_t xid = 0;
+    Lsn first_lsn;
+    /// True if a block spans enough WAL to contain a savepoint whose rollback goes unreported.
+    bool has_long_block = false;
+    /// True if it has a logical decoding message, whose subtransaction the stream does not name.
+    bool has_message = false;
+  };
+
   explicit StreamedTransactions(std::size_t bytes_max) : bytes_max_(bytes_max) {}
 
   Outcome take(Lsn wal_start, std::string_view payload);
@@ -50,6 +61,7 @@ class StreamedTransactions {
   /// Returns the xids of the subtransactions with changes in the committed transaction. The stream
   /// omits some rollbacks, so the caller must query these xids' status before using the changes.
   std::vector<std::uint32_t> subtransactions() const;
+  const Trace& committed_trace() const { return committed_trace_; }
   bool has_next() const { return !committed_.empty(); }
   /// Returns the committed transaction's next message, which is valid until the next call.
   Message& next();
@@ -60,7 +72,13 @@ class StreamedTransactions {
  private:
   using Messages = std::deque<Message>;
 
-  Outcome start_block(ByteReader& reader);
+  struct Open {
+    Messages messages;
+    Trace trace;
+    bool rolled_back = false;
+  };
+
+  Outcome start_block(Lsn wal_start, ByteReader& reader);
   Outcome hold(char type, Lsn wal_start, ByteReader& reader);
   Outcome abort(ByteReader& reader);
   Outcome commit(Lsn wal_start, ByteReader& reader);
@@ -70,10 +88,12 @@ class StreamedTransactions {
   const std::size_t bytes_max_;
   std::size_t bytes_ = 0;
   std::uint64_t arrivals_ = 0;
-  std::unordered_map<std::uint32_t, Messages> open_;
-  /// The buffer of the transaction being streamed; null except between Stream Start and Stop.
-  Messages* block_ = nullptr;
+  std::unordered_map<std::uint32_t, Open> open_;
+  /// The transaction being streamed; null except between Stream Start and Stop.
+  Open* block_ = nullptr;
+  Lsn block_start_;
   Messages committed_;
+  Trace committed_trace_;
   Message given_;
   /// The newest committed Relation message of each table, by OID.
   std::unordered_map<std::uint32_t, Message> relations_;

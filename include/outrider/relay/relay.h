@@ -112,6 +112,7 @@ class Relay {
   void back_off_from_sink(Error error, Now now);
   void replace_producer(Now now);
   void rewind(MonoTime at);
+  void reconnect_as_planned(Now now);
   void note_what_works(Now now);
   void notice_freeze(Now now);
   void update_gate();

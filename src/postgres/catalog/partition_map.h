@@ -50,6 +50,7 @@ class PartitionMap {
 
   /// `fits`: whether a table's columns make an event, for layouts that no table had at the start.
   void follow(TableRule rule, std::function<bool(const Relation&)> fits);
+  const TableRule& rule() const { return rule_; }
 
   /// A new connection: forget layouts, keep members, add what preflight found.
   void begin(const StartPlan& plan);

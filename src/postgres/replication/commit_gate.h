@@ -1,17 +1,19 @@
 // CommitGate holds back the in-progress transactions that pgoutput streams, until they commit.
 //
-// It buffers their messages in StreamedTransactions. At a commit it asks the server whether any
-// subtransaction was rolled back without the stream saying so. If it cannot verify a transaction,
-// the caller rereads it without streaming (docs/adr/0034). Thread: loop. Limits:
+// It buffers their messages in StreamedTransactions. At a commit it asks the server whether a
+// savepoint may have been rolled back without the stream saying so. If it cannot verify a
+// transaction, the caller rereads it without streaming (docs/adr/0034). Thread: loop. Limits:
 // source.streaming_bytes_max for the buffer, and kCheckTimeout for the server's answer.
 #pragma once
 
 #include <chrono>
 #include <cstddef>
 #include <optional>
+#include <utility>
 
 #include "outrider/decode/streamed_transactions.h"
 #include "postgres/replication/replication_protocol.h"
+#include "postgres/replication/rollback_check.h"
 #include "postgres/replication/stream_watch.h"
 
 namespace outrider {
@@ -20,7 +22,8 @@ class CommitGate {
  public:
   static constexpr std::chrono::seconds kCheckTimeout{10};
 
-  CommitGate(std::size_t bytes_max, StreamWatch& watch) : streamed_(bytes_max), watch_(watch) {}
+  CommitGate(std::size_t bytes_max, RollbackCheck check, StreamWatch& watch)
+      : streamed_(bytes_max), check_(std::move(check)), watch_(watch) {}
 
   /// Returns true if the caller should decode the message now, or false if the gate consumed it as
   /// part of a streamed transaction.
@@ -43,6 +46,7 @@ class CommitGate {
 
  private:
   StreamedTransactions streamed_;
+  const RollbackCheck check_;
   StreamWatch& watch_;
   WallTime commit_sent_at_{};
   std::optional<MonoTime> check_until_;

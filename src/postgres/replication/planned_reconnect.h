@@ -1,9 +1,9 @@
 // PlannedReconnect closes a healthy replication connection, to reconnect with other options.
 //
-// A standby relay may take the slot in between, and would publish unconfirmed rows again. So this
-// class waits until all delivered changes are confirmed, and then for the server to end the COPY,
-// which proves that it has received the confirmation. Thread: loop. Both waits have a timeout,
-// since some LSNs are never confirmed, for example while a resumed snapshot scans the stream.
+// It waits for all delivered changes to be confirmed, claims the slot against standby relays, and
+// lets the server end the COPY, which proves that it has the confirmation. Nothing is read
+// meanwhile, so each step has a timeout: one stuck record must not hold up the others, and the
+// relay core skips what it has already published when the stream is replayed. Thread: loop.
 #pragma once
 
 #include <chrono>
@@ -13,26 +13,40 @@
 #include "outrider/base/clock.h"
 #include "outrider/base/lsn.h"
 #include "postgres/replication/replication_stream.h"
+#include "postgres/replication/slot_claim.h"
 
 namespace outrider {
 
 class PlannedReconnect {
  public:
-  static constexpr std::chrono::seconds kConfirmTimeout{5};
+  static constexpr std::chrono::seconds kConfirmTimeout{2};
+  static constexpr std::chrono::seconds kClaimTimeout{2};
   static constexpr std::chrono::seconds kEndTimeout{1};
 
-  PlannedReconnect(ReplicationStream& connection, Lsn given_end, MonoTime now)
-      : connection_(connection), given_end_(given_end), until_(now + kConfirmTimeout) {}
+  struct Delivery {
+    Lsn confirmed;  ///< The flush LSN last reported to the server.
+    bool in_flight = false;
+    /// False while the relay is paused. It could not reopen the stream, so this one stays open.
+    bool reading = true;
+  };
 
-  /// Takes the next step in closing the connection. While `busy` is true, the COPY is not ended and
-  /// the timeout for confirming restarts. `confirmed` is the flush LSN last reported to the server.
-  void drive(Lsn confirmed, bool busy, Now now) {
-    postponed_ = busy && step_ == Step::confirming;
-    if (postponed_) {
-      until_ = now.mono + kConfirmTimeout;
-      return;
+  /// Unless it is `forced`, the reconnect is called off if records stay in flight.
+  PlannedReconnect(ReplicationStream& connection, SlotClaim& claim, Lsn given_end, bool forced,
+                   MonoTime now)
+      : connection_(connection),
+        claim_(claim),
+        given_end_(given_end),
+        forced_(forced),
+        until_(now + kConfirmTimeout) {}
+
+  void drive(const Delivery& delivery, Now now) {
+    if (step_ == Step::confirming && delivery.reading &&
+        (is_settled(delivery) || now.mono >= until_)) {
+      step_ = delivery.in_flight && !forced_ ? Step::called_off : Step::claiming;
+      until_ = now.mono + kClaimTimeout;
+      if (step_ == Step::claiming) claim_.take(now);
     }
-    if (step_ == Step::confirming && (confirmed >= given_end_ || now.mono >= until_)) {
+    if (step_ == Step::claiming && (!claim_.pending() || now.mono >= until_)) {
       step_ = Step::ending;
       until_ = now.mono + kEndTimeout;
       // A failure to end the COPY surfaces at the next read.
@@ -42,30 +56,35 @@ class PlannedReconnect {
     const auto pulled = connection_.pull(now);
     const bool ended = pulled && pulled->what == ReplicationStream::Pulled::What::ended;
     if (pulled && !ended && now.mono < until_) return;
-    all_confirmed_ = ended && confirmed >= given_end_;
+    all_confirmed_ = ended && delivery.confirmed >= given_end_;
     step_ = Step::closed;
     connection_.close();
   }
 
-  std::optional<MonoTime> deadline(Lsn confirmed) const {
-    if (closed()) return std::nullopt;
-    if (postponed_) return until_;
-    if (step_ == Step::confirming && confirmed >= given_end_) return MonoTime{};
+  std::optional<MonoTime> deadline(const Delivery& delivery) const {
+    if (closed() || (step_ == Step::confirming && !delivery.reading)) return std::nullopt;
+    if (step_ == Step::confirming && is_settled(delivery)) return MonoTime{};
     return earliest(connection_.deadline(), until_);
   }
 
-  bool takes_status() const { return step_ == Step::confirming; }
+  bool takes_status() const { return step_ < Step::ending; }
+  bool called_off() const { return step_ == Step::called_off; }
   bool closed() const { return step_ == Step::closed; }
   bool all_confirmed() const { return all_confirmed_; }
 
  private:
-  enum class Step : std::uint8_t { confirming, ending, closed };
+  enum class Step : std::uint8_t { confirming, called_off, claiming, ending, closed };
+
+  bool is_settled(const Delivery& delivery) const {
+    return delivery.confirmed >= given_end_ && !delivery.in_flight;
+  }
 
   ReplicationStream& connection_;
+  SlotClaim& claim_;
   const Lsn given_end_;
+  const bool forced_;
   MonoTime until_;
   Step step_ = Step::confirming;
-  bool postponed_ = false;
   bool all_confirmed_ = false;
 };
 

@@ -8,6 +8,7 @@
 #include "outrider/base/parse_number.h"
 #include "postgres/client/sql_text.h"
 #include "postgres/preflight/server_facts.h"
+#include "postgres/replication/slot_claim.h"
 #include "postgres/replication/timeline_history.h"
 
 namespace outrider {
@@ -20,6 +21,7 @@ constexpr milliseconds kStartTimeout{60'000};
 /// If creating the slot takes longer than this, the transactions that block it are logged.
 constexpr milliseconds kBlockersDelay{2'000};
 constexpr milliseconds kNoteInterval{60'000};
+constexpr milliseconds kLeavingPollInterval{20};
 
 std::string slot_recheck_sql(const std::string& slot) {
   return "SELECT pg_catalog.current_setting('synchronous_standby_names') AS names, "
@@ -132,10 +134,16 @@ Result<> SlotOpener::continue_preflight(Now now) {
 }
 
 void SlotOpener::wait_for_slot(Now now, const std::string& holder_pid) {
-  slot_.waited = true;
   history_.was_primary = !preflight_->facts().in_recovery;
   phase_ = Phase::waiting;
   walsender_.close();
+  // Our own walsender is no other relay, so the core may keep what it knows to be published.
+  if (history_.leaving_pid != 0 && holder_pid == std::to_string(history_.leaving_pid)) {
+    next_poll_ = now.mono + kLeavingPollInterval;
+    return;
+  }
+  slot_.waited = true;
+  history_.leaving_pid = 0;
   next_poll_ = now.mono + milliseconds(source_.slot_poll_interval_ms);
   if (now.mono >= history_.next_standby_note) {
     history_.next_standby_note = now.mono + kNoteInterval;
@@ -165,7 +173,7 @@ Result<> SlotOpener::poll_holder(Now now) {
 // waited for days and their results may be stale.
 Result<> SlotOpener::on_holder(const QueryResult& rows, Now now) {
   if (rows.rows.empty() || rows.text(0, "active") != "t") {
-    return begin_preflight(now);
+    return slot_.waited ? on_slot_free(now) : begin_preflight(now);
   }
   if (source_.evict_holder_after_ms != 0 && rows.text(0, "evicted") == "t") {
     settings_.note({LogLevel::warn,
@@ -177,6 +185,16 @@ Result<> SlotOpener::on_holder(const QueryResult& rows, Now now) {
   }
   wait_for_slot(now, rows.text(0, "active_pid"));
   return {};
+}
+
+// A standby leaves the slot to a holder that only reconnects. If it may not ask, it takes over.
+Result<> SlotOpener::on_slot_free(Now now) {
+  const auto on_answer = [this](const Answer& answer, Now at) -> Result<> {
+    if (answer.error || answer.rows.text(0, "claimed") != "t") return begin_preflight(at);
+    wait_for_slot(at, "");
+    return {};
+  };
+  return control_.submit(slot_claimed_sql(source_.slot), now, kQueryTimeout, on_answer);
 }
 
 Result<> SlotOpener::prepare(Now now) {
@@ -472,6 +490,7 @@ Result<> SlotOpener::on_started(const Answer& answer, Now now) {
   history_.streamed_timeline = slot_.identity.timeline;
   history_.streamed_system_id = slot_.identity.system_id;
   history_.was_primary = !preflight_->facts().in_recovery;
+  history_.leaving_pid = 0;
   phase_ = Phase::started;
   return {};
 }

@@ -32,6 +32,8 @@ class SlotOpener {
     /// it.
     bool was_primary = false;
     StreamingSwitch streaming;
+    /// The walsender that a planned reconnect has left. It may hold the slot a little longer.
+    int leaving_pid = 0;
   };
 
   /// The stages of opening the slot. Steps share a phase unless the caller or the error handling
@@ -83,6 +85,7 @@ class SlotOpener {
   void wait_for_slot(Now now, const std::string& holder_pid);
   Result<> poll_holder(Now now);
   Result<> on_holder(const QueryResult& rows, Now now);
+  Result<> on_slot_free(Now now);
   Result<> prepare(Now now);
   Result<> run_statement(std::size_t index, Now now);
   Result<> identify(Now now);

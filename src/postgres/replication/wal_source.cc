@@ -26,6 +26,12 @@ ConnectionOptions connection_options(const SourceConfig& source, const DsnProvid
   return options;
 }
 
+ConnectionOptions claim_options(const SourceConfig& source, const DsnProvider& dsn) {
+  ConnectionOptions options = connection_options(source, dsn, false);
+  options.application_name = "outrider_reconnect";
+  return options;
+}
+
 /// Passes when the server is up again or has room, however often it comes.
 bool passes_by_itself(std::string_view code) {
   return code.starts_with("57") || code.starts_with("08") || code.starts_with("53") ||
@@ -56,6 +62,8 @@ WalSource::WalSource(EventLoop& loop, WalSettings settings, const DsnProvider& d
       control_(libpq_connector(loop, connection_options(settings_.source, dsn, false))),
       replication_(loop, connection_options(settings_.source, dsn, true),
                    std::chrono::microseconds(settings_.source.read_pause_us)),
+      claim_(libpq_connector(loop, claim_options(settings_.source, dsn)), settings_.source.slot,
+             settings_.note),
       catalog_(settings_.source, settings_.outbox, settings_.route.sink),
       slot_watch_(settings_.source.slot, milliseconds(settings_.source.watch_interval_ms),
                   settings_.note),
@@ -71,10 +79,16 @@ void WalSource::open(std::optional<Lsn> resume_from, Now) {
                   history_, resume_from, replay_from_);
   progress_.bound = bound_;
   progress_.bound_reached = false;
+  returning_ = false;
   ++opens_;
 }
 
 void WalSource::close() {
+  if (!std::exchange(returning_, false)) claim_.release();
+  disconnect();
+}
+
+void WalSource::disconnect() {
   opener_.reset();
   stream_.reset();
   replication_.close();
@@ -87,6 +101,7 @@ tl::unexpected<Error> WalSource::close_with(Error error, Now now) {
   // The server may have failed at a row that will never be committed.
   if (open_transaction_failed(error)) {
     suspend_streaming("server error " + error.code + " while the transaction was open", now);
+    history_.leaving_pid = slot_.walsender_pid;
     error = {ErrorKind::transient, "the server could not stream an open transaction",
              "nothing to do: it is read again after its commit", error.code};
   }
@@ -137,6 +152,7 @@ Error WalSource::judge_repeated(Error error) {
 }
 
 Result<> WalSource::drive(Now now) {
+  claim_.drive(now);
   if (!opener_ && !stream_) return {};
   if (Result<> driven = opener_ ? drive_opening(now) : drive_streaming(now); !driven) {
     return close_with(std::move(driven).error(), now);
@@ -146,9 +162,11 @@ Result<> WalSource::drive(Now now) {
 
 Result<> WalSource::drive_opening(Now now) {
   OUTRIDER_TRY(opener_->drive(now));
+  if (opener_->slot().waited) claim_.release();
   if (!in_phase(SlotOpener::Phase::started)) {
     return {};
   }
+  claim_.release();
   slot_ = opener_->slot();
   opener_.reset();
   const StartPlan& plan = slot_.plan;
@@ -165,7 +183,7 @@ Result<> WalSource::drive_opening(Now now) {
   stream_.emplace(
       settings_, slot_, replication_, *decoder_, watch_,
       RelationResolver(plan.plugin, settings_.route.router, partitions_, watch_, settings_.note),
-      progress_, now);
+      partitions_.rule(), claim_, progress_, now);
   stream_->set_reading(reading_);
   settings_.note({LogLevel::info,
                   "streaming",
@@ -198,8 +216,10 @@ void WalSource::switch_streaming(Now now) {
   } else if (const std::optional<SlotHealth>& health = slot_health();
              health && !health->large_transaction_since &&
              history_.streaming.resume(health->restart_lsn, now.mono)) {
-    settings_.note({LogLevel::info, "reconnecting to stream open transactions again", {}});
-    stream_->reconnect();
+    settings_.note({LogLevel::info,
+                    "reconnecting to stream open transactions again, as soon as no record is stuck",
+                    {}});
+    stream_->reconnect_when_confirmed();
   }
 }
 
@@ -227,7 +247,9 @@ Result<bool> WalSource::next(Change& change, Now now) {
       given = close_with(std::move(given.error()), now);
     }
   } else if (*given && std::holds_alternative<StreamEnd>(change)) {
-    close();
+    returning_ = std::get<StreamEnd>(change).rewinds && !stream_->finishing();
+    history_.leaving_pid = returning_ ? slot_.walsender_pid : 0;
+    disconnect();
   }
   return given;
 }
@@ -282,7 +304,7 @@ void WalSource::finish() {
 
 SourceState WalSource::state() const {
   if (stream_) return stream_->finishing() ? SourceState::finishing : SourceState::streaming;
-  if (in_phase(SlotOpener::Phase::waiting)) return SourceState::waiting;
+  if (in_phase(SlotOpener::Phase::waiting) && opener_->slot().waited) return SourceState::waiting;
   if (in_phase(SlotOpener::Phase::asking)) return SourceState::asking;
   return opener_ ? SourceState::opening : SourceState::closed;
 }
@@ -290,8 +312,8 @@ SourceState WalSource::state() const {
 bool WalSource::has_buffered() const { return stream_ && stream_->has_buffered(); }
 
 std::optional<MonoTime> WalSource::deadline() const {
-  if (stream_) return stream_->deadline();
-  return opener_ ? opener_->deadline() : std::nullopt;
+  if (stream_) return earliest(stream_->deadline(), claim_.deadline());
+  return opener_ ? earliest(opener_->deadline(), claim_.deadline()) : std::nullopt;
 }
 
 }  // namespace outrider

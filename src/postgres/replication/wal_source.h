@@ -22,6 +22,7 @@
 #include "postgres/client/notes.h"
 #include "postgres/client/sql_runner.h"
 #include "postgres/replication/replication_stream.h"
+#include "postgres/replication/slot_claim.h"
 #include "postgres/replication/slot_opener.h"
 #include "postgres/replication/slot_source.h"
 #include "postgres/replication/slot_watch.h"
@@ -82,9 +83,9 @@ class WalSource final : public SlotSource {
   bool has_buffered() const override;
   std::optional<MonoTime> deadline() const override;
 
-  /// A planned reconnect waits while this says that records are in flight.
+  /// A return to streaming waits while this says that records stay in flight.
   void learn_in_flight_from(std::function<bool()> in_flight) {
-    progress_.would_repeat = std::move(in_flight);
+    progress_.in_flight = std::move(in_flight);
   }
 
   /// Give nothing that lies behind the bound.
@@ -135,6 +136,7 @@ class WalSource final : public SlotSource {
   bool in_phase(SlotOpener::Phase phase) const { return opener_ && opener_->phase() == phase; }
   Result<> drive_opening(Now now);
   Result<> drive_streaming(Now now);
+  void disconnect();
   void switch_streaming(Now now);
   void suspend_streaming(const std::string& why, Now now);
   bool open_transaction_failed(const Error& error) const;
@@ -148,6 +150,7 @@ class WalSource final : public SlotSource {
   // The connections outlive an attempt, since they remember which hosts did not answer.
   SqlRunner control_;
   ReplicationStream replication_;
+  SlotClaim claim_;
   CatalogWatch catalog_;
   SlotWatch slot_watch_;
   PartitionMap partitions_;
@@ -163,6 +166,7 @@ class WalSource final : public SlotSource {
   Lsn replay_from_ = Lsn::max();
   Lsn told_flushed_lsn_;  ///< Highest ever, over all connections.
   bool reading_ = true;
+  bool returning_ = false;  ///< The next close() is part of a planned reconnect.
   std::uint64_t opens_ = 0;
 
   // At most one of them exists; neither while the source is closed.

@@ -18,18 +18,21 @@ constexpr std::chrono::milliseconds kReplyGap{5};
 
 WalStream::WalStream(const WalSettings& settings, const OpenedSlot& slot,
                      ReplicationStream& connection, Decoder& decoder, StreamWatch& watch,
-                     const RelationResolver& resolver, Progress& progress, Now now)
+                     const RelationResolver& resolver, const TableRule& rule, SlotClaim& claim,
+                     Progress& progress, Now now)
     : source_(settings.source),
       slot_(slot),
       connection_(connection),
       decoder_(decoder),
       watch_(watch),
+      claim_(claim),
       progress_(progress),
       resolver_(resolver),
       message_encoding_(slot.plan.encoding, settings.outbox, settings.route),
       silence_(std::chrono::milliseconds(source_.silence_probe_ms)) {
   if (slot.streams_open_transactions) {
-    gate_.emplace(static_cast<std::size_t>(source_.streaming_bytes_max), watch);
+    gate_.emplace(static_cast<std::size_t>(source_.streaming_bytes_max),
+                  RollbackCheck(source_, rule, slot.start_lsn), watch);
   }
   decoder_.reset();
   connection_.begin(now);
@@ -38,8 +41,11 @@ WalStream::WalStream(const WalSettings& settings, const OpenedSlot& slot,
 
 Result<> WalStream::drive(Now now) {
   OUTRIDER_TRY(connection_.drive(now));
-  if (reconnect_) {
-    reconnect_->drive(last_status_.flushed_lsn, !reading_ || progress_.would_repeat(), now);
+  if (reconnect_) reconnect_->drive(delivery(), now);
+  if (reconnect_ && reconnect_->called_off()) {
+    reconnect_.reset();
+    reconnect_when_confirmed();
+    apply_reading();
   }
   if (finishing_) {
     return {};
@@ -119,7 +125,8 @@ Result<bool> WalStream::pull(Change& change, Now now) {
     return false;
   }
   if (reconnect_due()) [[unlikely]] {
-    reconnect_.emplace(connection_, given_end_, now.mono);
+    // A stream with a gate reconnects because it cannot go on.
+    reconnect_.emplace(connection_, claim_, given_end_, gate_.has_value(), now.mono);
     apply_reading();
     change = Keepalive{resolver_.hold_back(given_end_), false};
     return true;
@@ -229,8 +236,20 @@ void WalStream::set_reading(bool on) {
   apply_reading();
 }
 
+// The stuck record may stem from an earlier connection, so the confirmed position must advance too.
+void WalStream::reconnect_when_confirmed() {
+  const std::uint64_t advance = progress_.in_flight() ? 1 : 0;
+  reconnect_at_ =
+      std::max(given_end_, Lsn::from_wire(last_status_.flushed_lsn.to_wire() + advance));
+}
+
 bool WalStream::reconnect_due() const {
-  return reconnect_wanted_ && !finishing_ && !resolver_.in_transaction();
+  return reconnect_at_ && last_status_.flushed_lsn >= *reconnect_at_ && !finishing_ &&
+         !resolver_.in_transaction();
+}
+
+PlannedReconnect::Delivery WalStream::delivery() const {
+  return {last_status_.flushed_lsn, progress_.in_flight(), reading_};
 }
 
 /// Returns whether to read the socket. If not, as while a change awaits a catalog query, incoming
@@ -274,7 +293,7 @@ bool WalStream::has_buffered() const {
 
 std::optional<MonoTime> WalStream::deadline() const {
   std::optional<MonoTime> at =
-      reconnect_ ? reconnect_->deadline(last_status_.flushed_lsn) : connection_.deadline();
+      reconnect_ ? reconnect_->deadline(delivery()) : connection_.deadline();
   if (finishing_) {
     return at;
   }

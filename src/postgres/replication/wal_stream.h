@@ -47,8 +47,8 @@ class WalStream {
   struct Progress {
     StreamBound bound;
     bool bound_reached = false;
-    /// Returns whether another relay would publish duplicates if it took the slot now.
-    std::function<bool()> would_repeat = [] { return false; };
+    /// Returns whether any record or dead letter awaits its acknowledgement.
+    std::function<bool()> in_flight = [] { return false; };
     Lsn furthest;  ///< The highest LSN of any XLogData message received.
     StageTimer receive_time;
     StageTimer decode_time;
@@ -56,7 +56,7 @@ class WalStream {
 
   WalStream(const WalSettings& settings, const OpenedSlot& slot, ReplicationStream& connection,
             Decoder& decoder, StreamWatch& watch, const RelationResolver& resolver,
-            Progress& progress, Now now);
+            const TableRule& rule, SlotClaim& claim, Progress& progress, Now now);
 
   // These implement the ChangeSource functions of the same names for one connection.
   Result<> drive(Now now);
@@ -77,7 +77,9 @@ class WalStream {
   const std::optional<CommitGate>& commit_gate() const { return gate_; }
   /// Requests a reconnect. The stream ends before its next transaction, with a StreamEnd that asks
   /// the caller to reopen it at the flushed LSN.
-  void reconnect() { reconnect_wanted_ = true; }
+  void reconnect() { reconnect_at_ = Lsn(); }
+  /// Requests a reconnect that can wait. Reading goes on for as long as a record is stuck.
+  void reconnect_when_confirmed();
 
  private:
   Result<> check_silence(Now now);
@@ -86,6 +88,7 @@ class WalStream {
   Result<bool> on_data(const XLogData& data, Change& change, Now now);
   bool on_keepalive(const PrimaryKeepalive& keepalive, Change& change, Now now);
   bool reconnect_due() const;
+  PlannedReconnect::Delivery delivery() const;
   bool listens() const;
   void apply_reading();
 
@@ -94,6 +97,7 @@ class WalStream {
   ReplicationStream& connection_;
   Decoder& decoder_;
   StreamWatch& watch_;
+  SlotClaim& claim_;
   Progress& progress_;
 
   RelationResolver resolver_;
@@ -101,7 +105,8 @@ class WalStream {
   SilenceJudge silence_;
   std::optional<CommitGate> gate_;
   Lsn given_end_;  ///< The end LSN of the last transaction passed to the relay core.
-  bool reconnect_wanted_ = false;
+  /// The LSN whose confirmation starts the requested reconnect.
+  std::optional<Lsn> reconnect_at_;
   std::optional<PlannedReconnect> reconnect_;
   bool start_pending_ = true;
   bool reading_ = true;

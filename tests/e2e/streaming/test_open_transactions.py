@@ -1,44 +1,19 @@
 """Large transactions: pgoutput streams them while they are open, and wal2json spills them."""
 
-import time
-
 import pytest
 
 from support.cleanup import wait_until
-from support.clients.consumer import Consumer
 from support.rigs.control import obeyed
-from support.rigs.large_transactions import TABLES, bulk, message
+from support.rigs.large_transactions import SUSPENSIONS, TOASTED, bulk, events, expect, message
 from support.rigs.neighbours import outrider
 
-SUSPENSIONS = "outbox_streaming_suspensions_total"
-
-
-@pytest.fixture
-def site(init_rig):
-    """Makes a running rig, and the execute() of a second session."""
-
-    def make(memory="64kB", **options):
-        rig = init_rig(TABLES, **options).init()
-        rig.sql(f"ALTER ROLE {rig.slot} SET logical_decoding_work_mem = '{memory}'")
-        rig.consumer = Consumer(rig.kafka.bootstrap_servers, read_committed=True)
-        return rig.start(), rig.cluster.connect(rig.dbname).cursor().execute
-
-    return make
-
-
-def events(first, last=None):
-    return f"INSERT INTO outbox (payload) SELECT generate_series({first}, {last or first})"
+MESSAGES = {"outbox": {"messages": {"prefixes": ["outrider"]}}}
 
 
 def statistic(rig, name):
     return rig.sql(
         f"SELECT {name} FROM pg_stat_replication_slots WHERE slot_name = %s", (rig.slot,)
     )[0][0]
-
-
-def expect(rig, values):
-    rig.wait_confirmed(60)
-    rig.expect(values)
 
 
 def test_a_bulk_job_spills_nothing_and_its_events_wait_for_its_commit(site):
@@ -60,13 +35,44 @@ def test_a_rollback_to_a_savepoint_takes_only_its_own_rows(site):
     expect(rig, [])
     job(f"ROLLBACK TO undone; {events(501, 505)}; COMMIT")
     expect(rig, range(1, 506))
-    assert statistic(rig, "stream_txns") == 1 and rig.relay.metric(SUSPENSIONS) == 0
+    assert statistic(rig, "stream_txns") == 1 and rig.relay.metric(SUSPENSIONS) == 1
+
+
+def test_a_released_savepoint_and_a_job_that_fails_as_a_whole_cost_no_reconnect(site):
+    rig, job = site()
+    job(f"BEGIN; SAVEPOINT failed; {events(9_000, 9_900)}")
+    expect(rig, [])
+    job(f"ROLLBACK; BEGIN; SAVEPOINT kept; {events(1, 900)}; RELEASE kept; COMMIT")
+    expect(rig, range(1, 901))
+    assert statistic(rig, "stream_txns") == 2 and rig.relay.metric(SUSPENSIONS) == 0
+
+
+def test_a_small_transaction_with_a_message_beside_toasted_rows_suspends_nothing(site):
+    """The server cannot stream the job within a TOASTed value, so it streams the small one."""
+    rig, job = site(over=MESSAGES)
+    small = rig.cluster.connect(rig.dbname).cursor().execute
+    small(f"BEGIN; {message(1)}")
+    job(f"BEGIN; {TOASTED}; {TOASTED}")
+    rig.sql(f"BEGIN; {bulk(1)}; ROLLBACK")
+    expect(rig, [])
+    assert statistic(rig, "stream_txns") == 2
+    small("COMMIT")
+    job(f"{events(2)}; COMMIT")
+    expect(rig, [1, 2])
+    assert rig.relay.metric(SUSPENSIONS) == 0
+
+
+def test_a_bulk_job_streams_with_its_message(site):
+    rig, job = site(over=MESSAGES)
+    job(f"BEGIN; {events(1)}; {bulk(2_000)}; {message(2)}; {bulk(2_000)}; {events(3)}; COMMIT")
+    expect(rig, [1, 2, 3])
+    assert statistic(rig, "spill_bytes") == rig.relay.metric(SUSPENSIONS) == 0
 
 
 @pytest.mark.parametrize("undone", [events(9), message(9)], ids=["row", "message"])
 def test_a_rollback_that_the_server_does_not_report_publishes_nothing(site, undone):
     """The server forgets that it has streamed a savepoint of over 4,096 changes from its disk."""
-    rig, job = site("1MB", over={"outbox": {"messages": {"prefixes": ["outrider"]}}})
+    rig, job = site("1MB", over=MESSAGES)
     job(f"BEGIN; {events(1)}; SAVEPOINT undone; {undone}; {bulk(5_000)}")
     job("INSERT INTO bulk VALUES (repeat('x', 1000000))")
     expect(rig, [])
@@ -128,21 +134,6 @@ def test_a_standby_that_takes_the_slot_at_the_reconnect_repeats_nothing(site):
         job(events(501, 3_000))
         obeyed(rig.relay, "resume")
         expect(rig, range(1, 3_001))
-
-
-def test_the_reconnect_keeps_the_slot_while_records_are_in_flight(site):
-    rig, job = site(over={"source": {"streaming_bytes_max": 50_000}})
-    rig.write("1")
-    expect(rig, [1])
-    holder = rig.slot_state()["active_pid"]
-    rig.kafka.freeze()
-    rig.write("2")
-    job(events(3, 2_000))
-    wait_until(lambda: rig.relay.metric(SUSPENSIONS), 30, "the suspension")
-    time.sleep(6.5)  # Longer than it waits for a confirmation alone.
-    assert rig.slot_state()["active_pid"] == holder
-    rig.kafka.thaw()
-    expect(rig, range(1, 2_001))
 
 
 @pytest.mark.parametrize(

@@ -17,6 +17,16 @@ TABLES = f"""{plain()}; {plain(table="second")}; CREATE TABLE bulk (filler text)
   ALTER TABLE bulk ALTER filler SET STORAGE EXTERNAL;
   ALTER TABLE outbox ALTER payload SET STORAGE EXTERNAL"""
 TOASTED = "INSERT INTO bulk VALUES (repeat('x', 100000))"
+SUSPENSIONS = "outbox_streaming_suspensions_total"
+
+
+def events(first, last=None, part=0):
+    return f"INSERT INTO outbox (part, payload) SELECT {part}, generate_series({first}, {last or first})"
+
+
+def expect(rig, values):
+    rig.wait_confirmed(60)
+    rig.expect(values)
 
 
 def bulk(rows):

@@ -64,19 +64,39 @@ TEST_F(StreamedTransactionsTest, InterleavedTransactionsComeWholeInCommitOrder) 
   EXPECT_EQ(held_.held_bytes(), 0U);
 }
 
-TEST_F(StreamedTransactionsTest, ARollbackTakesItsSavepointAndThoseInsideIt) {
-  block(7, {{7, "Ia"}, {8, "Ireleased"}, {10, "Iinner"}, {9, "Iouter"}, {11, "Iinner"}});
-  EXPECT_EQ(take(test::stream_abort(7, 9)), Outcome::taken);
-  block(7, {{12, "Ib"}});
-  EXPECT_THAT(commit(7), ElementsAre("Ia", "Ireleased", "Ib"));
+TEST_F(StreamedTransactionsTest, NamesTheSavepointsThatItHasRowsOf) {
+  block(7, {{7, "Ia"}, {8, "Ib"}, {12, "Ic"}, {8, "Id"}});
+  EXPECT_THAT(commit(7), ElementsAre("Ia", "Ib", "Ic", "Id"));
   EXPECT_THAT(subtransactions_, ElementsAre(8U, 12U));
+}
+
+TEST_F(StreamedTransactionsTest, GivesUpWhenATransactionContinuesAfterARollbackEvenWithoutRows) {
+  block(7, {});
+  EXPECT_EQ(take(test::stream_abort(7, 9)), Outcome::taken);
+  EXPECT_EQ(take(test::stream_start(7, false)), Outcome::rolled_back);
+  EXPECT_EQ(take(test::stream_commit(7, plain_commit())), Outcome::rolled_back);
+  EXPECT_FALSE(held_.has_next());
+}
+
+TEST_F(StreamedTransactionsTest, ARollbackCostsNothingIfItsWholeTransactionAbortsNext) {
+  block(7, {{8, "Ia"}});
+  block(9, {{9, "Ib"}});
+  EXPECT_EQ(take(test::stream_abort(7, 8)), Outcome::taken);
+  EXPECT_EQ(take(test::stream_abort(7, 7)), Outcome::taken);
+  EXPECT_THAT(commit(9), ElementsAre("Ib"));
   EXPECT_EQ(held_.held_bytes(), 0U);
 }
 
-TEST_F(StreamedTransactionsTest, ARollbackAcrossTheWraparoundKeepsEarlierRows) {
-  block(UINT32_MAX, {{UINT32_MAX, "Ia"}, {3, "Ib"}});
-  take(test::stream_abort(UINT32_MAX, 3));
-  EXPECT_THAT(commit(UINT32_MAX), ElementsAre("Ia"));
+TEST_F(StreamedTransactionsTest, OnlyABlockThatSpansMuchWalCanHideARollback) {
+  for (const std::uint64_t span : {16'383U, 16'384U}) {
+    held_.take(Lsn::from_wire(50), test::stream_start(7, true));
+    held_.take(Lsn::from_wire(50 + span), test::kStreamStop);
+    held_.take(Lsn::from_wire(900'000), test::stream_start(7, false));
+    held_.take(Lsn::from_wire(900'100), test::kStreamStop);
+    commit(7);
+    EXPECT_EQ(held_.committed_trace().has_long_block, span == 16'384);
+    EXPECT_EQ(held_.committed_trace().first_lsn, Lsn::from_wire(50));
+  }
 }
 
 TEST_F(StreamedTransactionsTest, AnAbortFreesItsTransactionAndAnUnknownOneIsSkipped) {
@@ -104,10 +124,14 @@ TEST_F(StreamedTransactionsTest, TheLimitIsForAllTransactionsTogether) {
   EXPECT_LE(held_.held_bytes(), 10'000U);
 }
 
-TEST_F(StreamedTransactionsTest, GivesUpOnALogicalMessage) {
+TEST_F(StreamedTransactionsTest, HoldsALogicalMessageAndTellsOfIt) {
   EXPECT_EQ(take("Mlone"), Outcome::passes);
-  take(test::stream_start(7, true));
-  EXPECT_EQ(take(test::streamed(7, "Mtext")), Outcome::has_message);
+  block(7, {{7, "Ia"}, {7, "Mtext"}});
+  block(8, {{8, "Ib"}});
+  EXPECT_THAT(commit(7), ElementsAre("Ia", "Mtext"));
+  EXPECT_TRUE(held_.committed_trace().has_message);
+  commit(8);
+  EXPECT_FALSE(held_.committed_trace().has_message);
 }
 
 TEST_F(StreamedTransactionsTest, GivesUpOnATransactionWhoseBeginningItLacks) {

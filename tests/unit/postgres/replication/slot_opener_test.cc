@@ -88,6 +88,7 @@ class OpenerRig {
   bool has_wal2json = true;
   bool creation_blocked = false;  ///< Until somebody asks by whom.
   int held_for_polls = 0;
+  int claimed_for_polls = 0;
   int starts_refused = 0;
 
   int slots_created = 0;
@@ -129,6 +130,9 @@ class OpenerRig {
     if (statement.sql.starts_with("SELECT s.active")) {
       held_for_polls = std::max(held_for_polls - 1, 0);
       return rows_answer({"active", "active_pid"}, {{held_for_polls > 0 ? "t" : "f", "4711"}});
+    }
+    if (statement.has("AS claimed")) {
+      return rows_answer({"claimed"}, {{claimed_for_polls-- > 0 ? "t" : "f"}});
     }
     if (statement.sql == "SELECT 1" || statement.has("AS found")) return Answer{};
     if (catalog.slot) (*catalog.slot)["active"] = held_for_polls > 0 ? "t" : "f";
@@ -227,6 +231,32 @@ TEST(SlotOpenerCutConnection, AStandbyStartsOnlyAfterTheHolderHasLeft) {
   });
   EXPECT_GE(count_with(statements, "AS found"), 1);
   EXPECT_EQ(count_with(statements, "server_version_num"), 2) << "the preflight runs again";
+}
+
+TEST(SlotOpener, AStandbyLeavesAFreeSlotToTheHolderThatClaimsIt) {
+  FakePostgres server;
+  OpenerRig rig(server);
+  rig.catalog.have_slot("wal2json");
+  rig.held_for_polls = 1;
+  rig.claimed_for_polls = 3;
+  ASSERT_TRUE(rig.open());
+  EXPECT_EQ(count_with(server.statements(), "AS claimed"), 4);
+}
+
+TEST(SlotOpener, ItsOwnFormerWalsenderIsNoOtherRelay) {
+  for (const int former_pid : {4711, 4712}) {
+    FakePostgres server;
+    OpenerRig rig(server);
+    rig.catalog.have_slot("pgoutput");
+    rig.catalog.have_publication();
+    (*rig.catalog.slot)["active_pid"] = "4711";
+    rig.held_for_polls = 3;
+    rig.history.leaving_pid = former_pid;
+    const Result<OpenedSlot> slot = rig.open();
+    ASSERT_TRUE(slot) << slot.error().message;
+    EXPECT_EQ(slot->waited, former_pid != 4711);
+    EXPECT_EQ(rig.history.leaving_pid, 0);
+  }
 }
 
 TEST(SlotOpenerCutConnection, LosingTheRaceForTheSlotLeadsToWaiting) {
