@@ -41,10 +41,48 @@ tl::unexpected<Error> no_reply(const RegistryReply& reply, const std::string& re
               "rows wait until it is back; check schema_registry.url", "REGISTRY_UNAVAILABLE");
 }
 
-/// Classifies a failed response. The schema is blamed only if the body is in the registry's error
-/// format, because a proxy's 404 or 409 must not turn rows into dead letters.
+enum class RegistryRefusal : std::uint8_t { other, missing, incompatible, invalid, too_large };
+
+struct RefusalRow {
+  long status;
+  std::uint64_t first_code;
+  std::uint64_t last_code;
+  RegistryRefusal refusal;
+};
+
+/// The answers that are final for a schema or subject. Apicurio gives code 0 where it knows none of
+/// Confluent's. Any other answer, such as 42205 for a read-only mode, concerns the registry.
+constexpr RefusalRow kFinalAnswers[] = {
+    {400, 0, 0, RegistryRefusal::invalid},
+    {404, 40401, 40404, RegistryRefusal::missing},
+    {404, 40406, 40406, RegistryRefusal::missing},
+    {409, 0, 0, RegistryRefusal::incompatible},
+    {409, 409, 409, RegistryRefusal::incompatible},
+    {409, 40901, 40908, RegistryRefusal::incompatible},
+    {409, 42203, 42203, RegistryRefusal::incompatible},
+    {422, 0, 0, RegistryRefusal::invalid},
+    {422, 422, 422, RegistryRefusal::invalid},
+    {422, 42201, 42202, RegistryRefusal::invalid},
+    {422, 42206, 42208, RegistryRefusal::invalid},
+    {422, 42209, 42209, RegistryRefusal::too_large},
+    {422, 42210, 42210, RegistryRefusal::invalid},
+};
+
+/// The schema is blamed only if the body has a registry's error code, because a proxy's 404 or 409
+/// must not turn rows into dead letters. A request that is too large stays so, whoever says it.
+RegistryRefusal classify_reply(long status, std::optional<std::uint64_t> code) {
+  if (status == 413 || status == 414) return RegistryRefusal::too_large;
+  for (const RefusalRow& row : kFinalAnswers) {
+    if (row.status == status && code && *code >= row.first_code && *code <= row.last_code) {
+      return row.refusal;
+    }
+  }
+  return RegistryRefusal::other;
+}
+
 tl::unexpected<Error> refusal_of(const RegistryReply& reply, const JsonDom& body,
                                  const std::string& registry, const std::string& subject) {
+  const RegistryRefusal refusal = classify_reply(reply.status, body["error_code"].as_uint64());
   const std::uint64_t code = body["error_code"].as_uint64().value_or(0);
   const std::string answer =
       "HTTP " + std::to_string(reply.status) + (code == 0 ? "" : ", error " + std::to_string(code));
@@ -53,18 +91,24 @@ tl::unexpected<Error> refusal_of(const RegistryReply& reply, const JsonDom& body
                 "check schema_registry.user_info or token, and the rights to the subject",
                 "REGISTRY_NOT_AUTHORISED");
   }
-  if (reply.status == 404 && code >= 40401 && code <= 40403) {
+  if (refusal == RegistryRefusal::missing) {
     return fail(ErrorKind::poison, registry + " has no such schema in " + subject + ": " + answer,
                 "register the schema, or correct the subject or version", kSchemaNotRegistered);
   }
-  if (reply.status == 409 && body.has("message")) {
+  if (refusal == RegistryRefusal::incompatible) {
     return fail(
         ErrorKind::poison,
         "the schema is incompatible with " + subject + ": " + printable(body["message"].text()),
         "relax the subject's compatibility level, or write events that fit it",
         "SCHEMA_INCOMPATIBLE");
   }
-  if (reply.status == 422 && (code == 422 || code == 42201 || code == 42202 || code == 42208)) {
+  if (refusal == RegistryRefusal::too_large) {
+    return fail(ErrorKind::poison,
+                registry + " finds the schema or name of " + subject + " too large: " + answer,
+                "raise the size limit of the registry or its proxy, or write smaller events",
+                "SCHEMA_INVALID");
+  }
+  if (refusal == RegistryRefusal::invalid) {
     return fail(
         ErrorKind::poison,
         registry + " finds the schema, version or name of " + subject + " invalid: " + answer,

@@ -1,7 +1,8 @@
 """A schema registry on loopback with the three calls that the relay makes, and their faults.
 
 Set `status` for every answer to be that error, clear `answering` for requests to hang, and set
-`authorization` for the header that they need. A subject in `frozen` takes no new schema.
+`authorization` for the header that they need. A subject in `frozen` takes no new schema, and
+is answered with `refusal`.
 """
 
 import http.server
@@ -41,6 +42,7 @@ class MockRegistry:
         self.status = None
         self.authorization = None
         self.frozen = set()
+        self.refusal = 409, {"error_code": 409, "message": "a field has no default"}
         self.answering = threading.Event()
         self.answering.set()
         self.headers = []
@@ -90,7 +92,7 @@ class MockRegistry:
             if body:
                 schema = json.loads(body)["schema"]
                 if rest and schema not in known and subject in self.frozen:
-                    return 409, {"error_code": 409, "message": "a field has no default"}
+                    return self.refusal
                 found = [schema] if rest or schema in known else []
             else:
                 found = known[-1:] if rest[1] == "latest" else known[int(rest[1]) - 1 :]
