@@ -191,8 +191,9 @@ constexpr Difference kDifferences[] = {
      "there is no need to expand: JSON goes out as it was written"},
     {"timestamp column", "`timestamp` only, read as UTC", "also `timestamptz` and `bigint`"},
     {"record timestamp without a timestamp column",
-     "the time of the commit; with Debezium itself, the moment at which it handled the row. After "
-     "a long outage see `delivery.on_expired`",
+     "the time of the commit; with Debezium itself, the moment at which it handled the row. A "
+     "record that its topic would not keep or accept gets "
+     "[the present time](../sinks/kafka.md#expired-events)",
      "the time of the commit"},
     {"partition column", "`integer` only", "also `smallint` and `bigint`"},
     {"further headers", "four `__debezium.context.` headers on each record", "none"},

@@ -167,7 +167,8 @@ Result<ConnectorFile> read_connector_file(const std::string& file, const ImportR
   std::vector<std::string> notices;
   OUTRIDER_TRY(ConnectorFile read, read_any_form(to_utf8(file, notices), request));
   read.notices.insert(read.notices.end(), notices.begin(), notices.end());
-  if (is_of_debezium_server(read.settings)) {
+  read.is_of_server = is_of_debezium_server(read.settings);
+  if (read.is_of_server) {
     read.settings = from_debezium_server(std::move(read.settings), request.environment);
   } else {
     apply_worker_rules(read);

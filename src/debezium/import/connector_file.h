@@ -17,6 +17,7 @@ struct ConnectorFile {
   ConnectorSettings settings;
   ConnectorSettings worker = {};  ///< Of Kafka Connect, where the file has its resource too.
   std::vector<std::string> notices = {};
+  bool is_of_server = false;  ///< Debezium Server reads it, not Kafka Connect.
 };
 
 /// In the result, `settings` includes what the worker adds.

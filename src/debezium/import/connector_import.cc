@@ -7,6 +7,7 @@
 #include "debezium/import/connector_file.h"
 #include "debezium/import/connector_keys.h"
 #include "debezium/import/import_database.h"
+#include "debezium/import/import_producer.h"
 #include "debezium/import/import_sink.h"
 #include "debezium/import/import_tables.h"
 #include "debezium/import/import_transforms.h"
@@ -67,7 +68,7 @@ struct Found {
 class Importer {
  public:
   Importer(ConnectorFile file, const ImportRequest& request)
-      : settings_(std::move(file.settings)), request_(request) {
+      : settings_(std::move(file.settings)), request_(request), is_of_server_(file.is_of_server) {
     draft_.notices = std::move(file.notices);
     draft_.range_of = request.range_of;
   }
@@ -343,6 +344,7 @@ class Importer {
           "the file does not name the Kafka brokers, which are a setting of the Connect worker",
           "add --bootstrap-servers HOST:PORT");
     }
+    take_producer_defaults(draft_, is_of_server_);
     draft_.yaml.set_plain("kafka.topics.create", "true", "as Kafka Connect or the broker did");
     if (!draft_.yaml.has("kafka.topics.partitions")) {
       draft_.yaml.set_plain("kafka.topics.partitions", "-1", "the broker's default");
@@ -397,6 +399,7 @@ class Importer {
 
   std::vector<ConnectorSetting> settings_;
   const ImportRequest& request_;
+  const bool is_of_server_;
   ImportDraft draft_;
   ConnectorImport result_;
   KeyValues variable_notices_;

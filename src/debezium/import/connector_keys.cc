@@ -27,8 +27,10 @@ std::span<const KeySection> key_sections() {
        kRabbitMqPrefix, rabbitmq_keys()},
       {"Debezium Server's SQS sink", "With `debezium.sink.type=sqs`.", kSqsPrefix, sqs_keys()},
       {"Running", "", "", operation_keys()},
-      {"Producer", "Into kafka.properties, by librdkafka's names.", "producer.override.",
-       producer_keys()},
+      {"Producer",
+       "Into kafka.properties, by librdkafka's names. Keys that the file lacks get "
+       "[Debezium's defaults](../guides/migrating.md#producer-settings).",
+       "producer.override.", producer_keys()},
   };
   return kSections;
 }
