@@ -23,6 +23,7 @@ class RecordCopy {
   /// As above; after success the copy is spent.
   ErrorHandle hand_over(rd_kafka_t* client, rd_kafka_topic_t* topic, std::int32_t partition,
                         std::uintptr_t opaque);
+  std::int64_t timestamp_ms() const { return timestamp_ms_; }
 
  private:
   std::unique_ptr<char[]> bytes_;

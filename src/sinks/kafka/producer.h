@@ -76,7 +76,7 @@ class KafkaProducerSink : public EventSink {
   /// Nothing before the topic was first produced to.
   virtual const TopicLimits* topic_limits(std::string_view topic) const = 0;
 
-  /// Records handed over that were older than their topic keeps records (delivery.on_expired).
+  /// Records handed over with a time that their topic would not keep or accept.
   virtual std::uint64_t expired_records() const = 0;
 
   /// The producers that take batches at the moment.

@@ -162,13 +162,18 @@ Result<> ProducerSink::check_size(const KafkaRecord& record, const TopicLimits& 
   return {};
 }
 
-// True: the topic would delete the record soon after it acknowledged it.
-Result<bool> ProducerSink::expires(const KafkaRecord& record, const TopicLimits& limits) {
-  if (!is_expired(record.timestamp_ms, limits, wall_ms(client_.now()))) return false;
-  if (client_.settings().delivery.on_expired == OnExpired::stop) {
-    return fail(expired_error(record, limits, wall_ms(client_.now())));
-  }
-  return true;
+Result<ProducerSink::Stamp> ProducerSink::stamp_for(const KafkaRecord& record,
+                                                    const TopicLimits& limits,
+                                                    ProduceOptions options) {
+  const std::int64_t now_ms = wall_ms(client_.now());
+  const OnExpired policy = client_.settings().delivery.on_expired;
+  const bool may_restamp = options.stamp_expired || policy == OnExpired::stamp_now;
+  const bool expired = is_expired(record.timestamp_ms, limits, now_ms);
+  if (expired && policy == OnExpired::stop) return fail(expired_error(record, limits, now_ms));
+  if (expired && may_restamp) return Stamp::present_for_retention;
+  OUTRIDER_TRY(check_time(record, limits, now_ms, may_restamp));
+  if (windows_.needs_present_time(record, limits, now_ms)) return Stamp::present_for_limit;
+  return expired ? Stamp::own_expired : Stamp::own;
 }
 
 ProduceResult ProducerSink::produce(const KafkaRecord& record, std::uint64_t sequence,
@@ -201,27 +206,29 @@ Result<ProduceStatus> ProducerSink::try_produce(const KafkaRecord& record, std::
     if (client_.topics().look_again(record.topic, now)) return ProduceStatus::busy;
     return fail(fitting.error());
   }
-  const Result<bool> expiring = expires(record, limits);
-  if (!expiring) {
-    if (client_.topics().look_again(record.topic, now)) return ProduceStatus::busy;
-    return fail(expiring.error());
-  }
-  const bool expired = *expiring;
-  if (expired &&
-      (options.stamp_expired || client_.settings().delivery.on_expired == OnExpired::stamp_now)) {
-    return enqueue_stamped_now(record, sequence, topic, limits);
-  }
-  if (Result<> timely = check_time(record, limits, wall_ms(now)); !timely) {
-    if (client_.topics().look_again(record.topic, now)) return ProduceStatus::busy;
-    return fail(std::move(timely).error());
-  }
-  OUTRIDER_TRY(const ProduceStatus status, enqueue(record, sequence, topic, limits));
-  if (expired && status == ProduceStatus::accepted) {
-    ++expired_;
-    client_.link().warn("expired " + std::string(record.topic),
-                        describe(expired_error(record, limits, wall_ms(now))), now.mono);
-  }
+  const Result<Stamp> stamp = stamp_for(record, limits, options);
+  const bool obeys_limit = !stamp || *stamp == Stamp::present_for_limit;
+  if (obeys_limit && client_.topics().look_again(record.topic, now)) return ProduceStatus::busy;
+  if (!stamp) return fail(stamp.error());
+  OUTRIDER_TRY(const ProduceStatus status,
+               *stamp == Stamp::own || *stamp == Stamp::own_expired
+                   ? enqueue(record, sequence, topic, limits)
+                   : enqueue_stamped_now(record, sequence, topic, limits));
+  if (*stamp != Stamp::own && status == ProduceStatus::accepted) note_late(record, limits, *stamp);
   return status;
+}
+
+void ProducerSink::note_late(const KafkaRecord& record, const TopicLimits& limits, Stamp stamp) {
+  ++expired_;
+  if (stamp == Stamp::present_for_retention) return;
+  const std::string warning =
+      stamp == Stamp::own_expired
+          ? describe(expired_error(record, limits, wall_ms(client_.now())))
+          : quoted_topic(record.topic) +
+                " does not accept the timestamps of some records any more: they are sent with the "
+                "present time, and their own in the header " +
+                kOriginalTimestamp;
+  client_.link().warn("expired " + std::string(record.topic), warning, client_.now().mono);
 }
 
 Result<ProduceStatus> ProducerSink::enqueue_stamped_now(const KafkaRecord& record,
@@ -232,9 +239,7 @@ Result<ProduceStatus> ProducerSink::enqueue_stamped_now(const KafkaRecord& recor
   KafkaRecord stamped = record;
   stamped.timestamp_ms = wall_ms(client_.now());
   stamped.headers.push_back({kOriginalTimestamp, original});
-  OUTRIDER_TRY(const ProduceStatus status, enqueue(stamped, sequence, topic, limits));
-  if (status == ProduceStatus::accepted) ++expired_;
-  return status;
+  return enqueue(stamped, sequence, topic, limits);
 }
 
 Result<ProduceStatus> ProducerSink::enqueue(const KafkaRecord& record, std::uint64_t sequence,
@@ -354,12 +359,32 @@ bool ProducerSink::take_failure(const rd_kafka_message_t& message, SinkReport& r
       !client_.queues().refused_for_size(message, client_.now().mono)) {
     return false;
   }
+  if (message.err == RD_KAFKA_RESP_ERR_INVALID_TIMESTAMP && take_late(message)) return false;
   Refused refused = refusal(message);
   if (refused.error.kind == ErrorKind::transient && !client_.exactly_once()) {
     if (!reporting_.unknown_outcome) reporting_.unknown_outcome = std::move(refused);
     return false;
   }
   report = std::move(refused);
+  return true;
+}
+
+// Returns true if no row is to blame for a refused timestamp. The rows then come again for the next
+// producer, which gives them the present time.
+bool ProducerSink::take_late(const rd_kafka_message_t& message) {
+  const std::string_view topic = topic_of(message);
+  if (!windows_.learn(topic, client_.queues().timestamps_of(message), wall_ms(client_.now()))) {
+    return false;
+  }
+  client_.stats().failed(rd_kafka_err2name(message.err));
+  client_.topics().forget_settings(topic);
+  Error error = kafka_error(message.err, "cannot send to " + quoted_topic(topic));
+  error.kind = ErrorKind::transient;
+  error.hint =
+      "no event is lost, and they are sent again with the present time; if this lasts, compare the "
+      "clocks of the relay and the brokers";
+  reporting_.late = error;
+  client_.lose_unless_fatal(std::move(error));
   return true;
 }
 
@@ -426,6 +451,8 @@ bool ProducerSink::take_loss(SinkReport& report) {
     return true;
   }
   Error error = loss->error;
+  // The client's own error only says that it cannot go on after a refusal.
+  if (reporting_.late && error.kind != ErrorKind::fatal) error = *reporting_.late;
   if (loss->of_topic) error.kind = ErrorKind::transient;  // The refused records say the rest.
   if (!reporting_.first_cause.empty()) error.message += "; first cause: " + reporting_.first_cause;
   reporting_.loss_told = true;

@@ -11,6 +11,7 @@
 #include "sinks/kafka/checkpoints/kafka_checkpoint_store.h"
 #include "sinks/kafka/kafka_client.h"
 #include "sinks/kafka/producer.h"
+#include "sinks/kafka/timestamp_windows.h"
 
 namespace outrider {
 
@@ -54,16 +55,22 @@ class ProducerSink final : public KafkaProducerSink {
     /// These two make the core replace the producer at once, so they are kept until it may.
     std::optional<Refused> unknown_outcome;
     std::optional<Error> failure;
+    std::optional<Error> late;  ///< A refusal of timestamps for which no row is to blame.
     MonoTime purge_at{};
     bool has_suspect = false;  ///< For a forbidden topic.
     bool loss_told = false;
     bool drive_failed = false;
   };
 
+  /// The timestamp with which a record is sent.
+  enum class Stamp : std::uint8_t { own, own_expired, present_for_retention, present_for_limit };
+
   Result<ProduceStatus> try_produce(const KafkaRecord& record, std::uint64_t sequence,
                                     ProduceOptions options, Now now);
   Result<> check_size(const KafkaRecord& record, const TopicLimits& limits) const;
-  Result<bool> expires(const KafkaRecord& record, const TopicLimits& limits);
+  Result<Stamp> stamp_for(const KafkaRecord& record, const TopicLimits& limits,
+                          ProduceOptions options);
+  void note_late(const KafkaRecord& record, const TopicLimits& limits, Stamp stamp);
   Result<ProduceStatus> enqueue(const KafkaRecord& record, std::uint64_t sequence,
                                 rd_kafka_topic_t* topic, const TopicLimits& limits);
   Result<ProduceStatus> enqueue_stamped_now(const KafkaRecord& record, std::uint64_t sequence,
@@ -76,6 +83,7 @@ class ProducerSink final : public KafkaProducerSink {
   bool awaits_answers() const;
   bool take_report(const rd_kafka_message_t& message, SinkReport& report);
   bool take_failure(const rd_kafka_message_t& message, SinkReport& report);
+  bool take_late(const rd_kafka_message_t& message);
   bool take_forbidden(const rd_kafka_message_t& message, SinkReport& report);
   std::string refusal_detail(const rd_kafka_message_t& message) const;
   Refused refusal(const rd_kafka_message_t& message);
@@ -84,6 +92,7 @@ class ProducerSink final : public KafkaProducerSink {
   KafkaClient client_;
   KafkaCheckpointStore store_;  ///< Holds a topic handle of the client, so it is destroyed first.
   Reporting reporting_;
+  TimestampWindows windows_;
   std::uint64_t expired_ = 0;
 };
 

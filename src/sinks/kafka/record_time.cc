@@ -27,7 +27,8 @@ bool is_expired(std::int64_t timestamp_ms, const TopicLimits& limits, std::int64
   return *limits.retention_ms > 0 && now_ms - timestamp_ms > *limits.retention_ms;
 }
 
-Result<> check_time(const KafkaRecord& record, const TopicLimits& limits, std::int64_t now_ms) {
+Result<> check_time(const KafkaRecord& record, const TopicLimits& limits, std::int64_t now_ms,
+                    bool may_restamp) {
   if (limits.log_append_time) return {};
   // Of two clocks that differ the later one: a relay whose clock is slow must not blame the rows.
   const std::int64_t ahead_ms = record.timestamp_ms - std::max(now_ms, record.committed_ms);
@@ -35,8 +36,10 @@ Result<> check_time(const KafkaRecord& record, const TopicLimits& limits, std::i
     return refuse(record, ahead_ms, "ahead", *limits.timestamp_after_max_ms,
                   "message.timestamp.after.max.ms");
   }
-  if (limits.timestamp_before_max_ms && -ahead_ms > *limits.timestamp_before_max_ms) {
-    return refuse(record, -ahead_ms, "back", *limits.timestamp_before_max_ms,
+  // The time since the commit is the relay's delay, and no fault of the row.
+  const std::int64_t back_ms = record.committed_ms - record.timestamp_ms;
+  if (!may_restamp && limits.timestamp_before_max_ms && back_ms > *limits.timestamp_before_max_ms) {
+    return refuse(record, back_ms, "before its commit", *limits.timestamp_before_max_ms,
                   "message.timestamp.before.max.ms");
   }
   return {};

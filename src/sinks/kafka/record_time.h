@@ -20,9 +20,11 @@ inline std::int64_t wall_ms(Now now) {
 /// The topic would delete the record at its next retention check, acknowledged or not.
 bool is_expired(std::int64_t timestamp_ms, const TopicLimits& limits, std::int64_t now_ms);
 
-/// Kind poison if the topic refuses records of that time (the broker would refuse a whole batch).
-/// "Now" is not before the row's commit.
-Result<> check_time(const KafkaRecord& record, const TopicLimits& limits, std::int64_t now_ms);
+/// Kind poison if the row itself has a time that the topic refuses, however soon it is sent (the
+/// broker would refuse a whole batch). "Now" is not before the row's commit. With `may_restamp`, no
+/// time is too far back.
+Result<> check_time(const KafkaRecord& record, const TopicLimits& limits, std::int64_t now_ms,
+                    bool may_restamp = false);
 
 /// What on_expired: stop says.
 Error expired_error(const KafkaRecord& record, const TopicLimits& limits, std::int64_t now_ms);

@@ -24,7 +24,7 @@ from support.clients.workload import Workload
 ORDERS, LEDGER, LATE, FORBIDDEN, MISSING, RESCUED = (
     "orders", "ledger", "late", "forbidden", "missing", "rescued")
 LIMIT = 100_000
-LATE_MS = 1_000
+LATE_MS = 3_600_000
 
 
 @dataclasses.dataclass
@@ -36,13 +36,14 @@ class Poison:
     key: str | None = "key-1"
     payload: str = "poison"
     goes_to: str | None = None
+    age_ms: int | None = None
 
 
 KINDS = (
     Poison("unroutable", None, goes_to=RESCUED),
     Poison("undecodable", ORDERS, payload=MARK.decode()),
     Poison("too_large", ORDERS, payload="x" * (3 * LIMIT), goes_to=ORDERS),
-    Poison("bad_timestamp", LATE, goes_to=LATE),
+    Poison("bad_timestamp", LATE, goes_to=LATE, age_ms=2 * LATE_MS),
     # A compacted topic takes no record without a key.
     Poison("refused", LEDGER, key=None, goes_to=LEDGER),
     Poison("topic_missing", MISSING, goes_to=MISSING),
@@ -65,13 +66,14 @@ class _Case:
         self.r = Rig(cluster, kafka, plugin=plugin, table=None, create_topic=False,
                      port=proxy.port, over={
                          "route": {"topic": "", "replacement": plugin + ".${routedByValue}"},
+                         "outbox": {"columns": {"timestamp": "happened_at"}},
                          "kafka": {**kafka.client(), "topics": {"create": False}},
                          "dead_letters": {"on_topic_error": "dead_letter"}})
         self.r.pipeline["kafka"]["properties"]["compression.codec"] = "none"
         socket_in(self.r.relay)
         self.load = Workload(cluster, self.r.dbname, payload="text", event_types=[ORDERS, LEDGER])
         self.r.sql("ALTER TABLE outbox ALTER event_type DROP NOT NULL,"
-                   " ALTER aggregate_id DROP NOT NULL")
+                   " ALTER aggregate_id DROP NOT NULL, ADD happened_at timestamptz")
         kafka.create_topics(*map(self._topic, (LATE, FORBIDDEN)), partitions=2)
         kafka.create_topics(self._topic(ORDERS), config={"max.message.bytes": LIMIT})
         kafka.create_topics(self._topic(LEDGER), config={"cleanup.policy": "compact"})
@@ -120,15 +122,15 @@ class _Case:
             with self.r.connection.cursor() as cursor:
                 cursor.execute("BEGIN")
                 self._good(cursor, kind.topic if kind.topic == LEDGER else ORDERS)
-                cursor.execute("INSERT INTO outbox (event_type, aggregate_id, payload)"
-                               " VALUES (%s, %s, %s) RETURNING id::text",
-                               (kind.topic, kind.key, kind.payload))
+                cursor.execute("INSERT INTO outbox (event_type, aggregate_id, payload, happened_at)"
+                               " VALUES (%s, %s, %s, now() - %s * interval '1 ms')"
+                               " RETURNING id::text",
+                               (kind.topic, kind.key, kind.payload, kind.age_ms))
                 self.event_ids[kind.reason] = cursor.fetchone()[0]
                 self._good(cursor, kind.topic if kind.topic == LEDGER else ORDERS)
                 cursor.execute("COMMIT")
         self.load.join()
         assert self.load.events() == self.rows, self.load.events()
-        time.sleep(2 * LATE_MS / 1000)
         say(f"{self.plugin}: {self.rows:,} good rows and {len(KINDS)} bad ones in the log")
 
     def _kill(self):

@@ -99,6 +99,7 @@ tl::expected<bool, ErrorHandle> PartitionQueues::add(rd_kafka_topic_t* topic,
     occupy(partition, direct->producer, now);
     partition.batch.bytes = bytes;
     partition.largest = opaque;
+    partition.timestamps = {record.timestamp_ms, record.timestamp_ms};
     partition.full_at_bytes = batch_bytes(partition);
     in_flight_bytes_ += bytes;
   } else if (large) {
@@ -309,6 +310,7 @@ ErrorHandle PartitionQueues::send_batch(const Route& route) {
   rd_kafka_t* const client = pool_.client(route.producer);
   partition.full_at_bytes = batch_bytes(partition);
   std::int64_t largest = 0;
+  TimestampSpan& span = partition.timestamps = {INT64_MAX, INT64_MIN};
   while (!partition.queue.empty() && partition.in_flight < batch_max_.records) {
     Queued& next = partition.queue.front();
     const std::int64_t bytes = partition.batch.bytes + next.batch_bytes;
@@ -320,6 +322,8 @@ ErrorHandle PartitionQueues::send_batch(const Route& route) {
       largest = next.batch_bytes;
       partition.largest = next.opaque;
     }
+    span = {std::min(span.earliest_ms, next.record.timestamp_ms()),
+            std::max(span.latest_ms, next.record.timestamp_ms())};
     partition.batch.bytes = bytes;
     partition.queued_bytes -= next.batch_bytes;
     in_flight_bytes_ += next.batch_bytes;
@@ -357,6 +361,11 @@ bool PartitionQueues::refused_for_size(const rd_kafka_message_t& message, MonoTi
     pace_.too_large(rd_kafka_topic_name(partition.topic), partition.batch.bytes, now);
   }
   return true;
+}
+
+TimestampSpan PartitionQueues::timestamps_of(const rd_kafka_message_t& message) const {
+  const Partitions& partitions = topics_.at(pool_.first_handle(message.rkt));
+  return partitions.at(static_cast<std::size_t>(message.partition)).timestamps;
 }
 
 void PartitionQueues::acknowledged(const rd_kafka_message_t& message, MonoTime now) {

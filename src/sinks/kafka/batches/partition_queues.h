@@ -27,6 +27,7 @@
 #include "sinks/kafka/client/stall_diagnosis.h"
 #include "sinks/kafka/hand_over.h"
 #include "sinks/kafka/partitioner.h"
+#include "sinks/kafka/timestamp_windows.h"
 
 namespace outrider {
 
@@ -60,6 +61,9 @@ class PartitionQueues {
   /// only for the batch's largest record, the one that may be too large by itself. If the batch had
   /// several records, the topic's batch size is halved.
   bool refused_for_size(const rd_kafka_message_t& message, MonoTime now);
+
+  /// Returns the timestamps in a failed record's batch, which its delivery report does not give.
+  TimestampSpan timestamps_of(const rd_kafka_message_t& message) const;
 
   /// The size of all queued and in-flight records, including their overhead in a batch.
   std::int64_t open_bytes() const { return queued_.bytes + in_flight_bytes_; }
@@ -104,6 +108,7 @@ class PartitionQueues {
     /// The librdkafka opaque of the in-flight batch's largest record, which is blamed if the broker
     /// rejects the batch as too large.
     std::uintptr_t largest = 0;
+    TimestampSpan timestamps = {};  ///< Of the in-flight batch.
     std::int64_t topic_batch_bytes = INT64_MAX;
     std::int64_t queued_bytes = 0;
     std::int64_t full_at_bytes = INT64_MAX;  ///< The size limit of the partition's last batch.

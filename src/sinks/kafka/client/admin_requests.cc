@@ -23,6 +23,7 @@ AdminOptionsHandle admin_options(const AdminRequest& request, rd_kafka_admin_op_
 
 TopicLimits read_limits(const rd_kafka_ConfigResource_t* resource) {
   TopicLimits limits;
+  std::optional<std::int64_t> difference_max_ms;
   std::size_t count = 0;
   const rd_kafka_ConfigEntry_t** entries = rd_kafka_ConfigResource_configs(resource, &count);
   for (std::size_t i = 0; i < count; ++i) {
@@ -35,6 +36,7 @@ TopicLimits read_limits(const rd_kafka_ConfigResource_t* resource) {
     if (name == "message.timestamp.before.max.ms") {
       limits.timestamp_before_max_ms = parse_number(value);
     }
+    if (name == "message.timestamp.difference.max.ms") difference_max_ms = parse_number(value);
     if (name == "min.insync.replicas") limits.in_sync_min = parse_number(value);
     if (name == "retention.ms") limits.retention_ms = parse_number(value);
     if (name == "retention.bytes") limits.retention_bytes = parse_number(value);
@@ -46,6 +48,10 @@ TopicLimits read_limits(const rd_kafka_ConfigResource_t* resource) {
     if (name == "message.timestamp.type") {
       limits.log_append_time = value != nullptr && std::string_view(value) == "LogAppendTime";
     }
+  }
+  // Kafka 3 has one limit for both directions, which counts where the newer ones are not set.
+  for (auto* limit : {&limits.timestamp_before_max_ms, &limits.timestamp_after_max_ms}) {
+    if (limit->value_or(INT64_MAX) == INT64_MAX) *limit = difference_max_ms;
   }
   return limits;
 }

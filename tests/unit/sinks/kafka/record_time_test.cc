@@ -15,6 +15,7 @@ KafkaRecord record_at(std::int64_t timestamp_ms) {
   KafkaRecord record;
   record.topic = "t";
   record.timestamp_ms = timestamp_ms;
+  record.committed_ms = kNow;
   return record;
 }
 
@@ -53,6 +54,13 @@ TEST(RecordTime, TooFarBackIsPoison) {
   ASSERT_FALSE(refused);
   EXPECT_EQ(refused.error().code, "INVALID_TIMESTAMP");
   EXPECT_THAT(refused.error().hint, HasSubstr("message.timestamp.before.max.ms"));
+}
+
+TEST(RecordTime, TheTimeSinceTheCommitIsNoFaultOfTheRow) {
+  TopicLimits limits = kafka_four();
+  limits.timestamp_before_max_ms = kHour;
+  EXPECT_TRUE(check_time(record_at(kNow - kHour), limits, kNow + 9 * kHour));
+  EXPECT_TRUE(check_time(record_at(kNow - 2 * kHour), limits, kNow, /*may_restamp=*/true));
 }
 
 TEST(RecordTime, BrokerStampsAndUnknownLimitsRefuseNothing) {
