@@ -288,7 +288,8 @@ const std::vector<Option> kOptions = {
      "`${schema}` and `${table}` for the event's outbox table.",
      {.excluded_by = kOneTopic, .native_router = true, .has_placeholders = true}},
     {PIPELINE_OPTION(route.topics_max),
-     "Most topics in one run. An event for a further topic is refused.",
+     "Most topics that one run sends to or creates. An event for a further topic is refused. "
+     "Missing and forbidden topics do not count.",
      {.min = 1, .max = 1'000'000}},
     {PIPELINE_OPTION(debezium.properties),
      "Debezium's own keys and values, as in the connector's JSON file: "
@@ -364,7 +365,8 @@ const std::vector<Option> kOptions = {
     {PIPELINE_OPTION(delivery.on_expired),
      "Kafka only: an event older than its topic's retention, which may be deleted at once. warn: "
      "send it as it is. stamp_now: with the present time, its own in a header. stop: "
-     "end.",
+     "end. One that has become [too old for the topic to accept](../sinks/kafka.md#expired-events) "
+     "always gets the present time.",
      {.words = {"warn", "stamp_now", "stop"}, .needs = &SinkCapabilities::retention}},
     {PIPELINE_OPTION(delivery.on_large_transaction),
      "Exactly once only: a PostgreSQL transaction exceeds the limits below. split: use several "

@@ -113,6 +113,8 @@ class DebeziumMapper final : public RecordMapper {
   Result<MapOutcome> map_message(const LogicalMessage& message, const RowContext& context,
                                  MappedRow& row) override;
   void release_row() override;
+  Result<> count_topic(std::string_view topic) override { return topics_.add(topic); }
+  void discount_topic(std::string_view topic) override { topics_.remove(topic); }
 
  private:
   const TablePlan& plan_of(const Insert& insert);
@@ -331,7 +333,8 @@ Result<bool> DebeziumMapper::try_to_send(OutboxChange change, const RowContext& 
   change.ts_ms = record.committed_ms;
   OUTRIDER_TRY(const bool routed, parts_.transforms.apply(change, routed_));
   if (!routed) return false;
-  OUTRIDER_TRY(record.topic, topics_.add(routed_.topic));
+  OUTRIDER_TRY(topics_.check(routed_.topic));
+  record.topic = routed_.topic;
   constexpr std::int64_t kNoTimestamp = -1;
   record.timestamp_ms = routed_.timestamp_ms.value_or(kNoTimestamp);
   if (record.timestamp_ms == kNoTimestamp) record.timestamp_ms = record.committed_ms;

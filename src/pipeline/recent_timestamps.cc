@@ -15,7 +15,12 @@ class RecentTimestampMapper final : public RecordMapper {
     RowContext recent = context;
     recent.commit_time =
         std::max<WallTime>(context.commit_time, clock_.now().wall - kPolledTimestampAgeMax);
-    return inner_->map(insert, recent, row);
+    Result<MapOutcome> outcome = inner_->map(insert, recent, row);
+    // A sink compares a timestamp column with the row's true time, to tell a backlog from a fault.
+    row.record.committed_ms =
+        std::chrono::floor<std::chrono::milliseconds>(context.commit_time.time_since_epoch())
+            .count();
+    return outcome;
   }
 
   Result<MapOutcome> map_message(const LogicalMessage& message, const RowContext& context,
@@ -24,6 +29,8 @@ class RecentTimestampMapper final : public RecordMapper {
   }
 
   void release_row() override { inner_->release_row(); }
+  Result<> count_topic(std::string_view topic) override { return inner_->count_topic(topic); }
+  void discount_topic(std::string_view topic) override { inner_->discount_topic(topic); }
 
  private:
   std::unique_ptr<RecordMapper> inner_;

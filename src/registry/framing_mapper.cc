@@ -63,6 +63,9 @@ class FramingMapper final : public RecordMapper {
     release_if_large(value_);
   }
 
+  Result<> count_topic(std::string_view topic) override { return inner_->count_topic(topic); }
+  void discount_topic(std::string_view topic) override { inner_->discount_topic(topic); }
+
  private:
   Result<MapOutcome> framed(Result<MapOutcome> outcome, MappedRow& row) {
     if (!outcome || *outcome != MapOutcome::event || !row.record.value) return outcome;

@@ -45,12 +45,20 @@ Result<std::uint32_t> SchemaRegistry::id_of(const SchemaQuestion& question) {
 
 SchemaRegistry::Entry& SchemaRegistry::entry_of(const std::string& key) {
   if (const auto found = entries_.find(key); found != entries_.end()) return found->second;
-  if (entries_.size() >= kEntriesMax || bytes_ + key.size() > kCacheBytesMax) {
+  if (entries_.size() >= kEntriesMax || bytes_ + key.size() > kCacheBytesMax) make_room();
+  bytes_ += key.size();
+  return entries_[key];
+}
+
+// Refusals go first: rows can cause any number of them, and the ids carry rows through an outage.
+void SchemaRegistry::make_room() {
+  std::erase_if(entries_, [](const auto& entry) { return !entry.second.id; });
+  bytes_ = 0;
+  for (const auto& entry : entries_) bytes_ += entry.first.size();
+  if (entries_.size() > kEntriesMax / 2 || bytes_ > kCacheBytesMax / 2) {
     entries_.clear();
     bytes_ = 0;
   }
-  bytes_ += key.size();
-  return entries_[key];
 }
 
 void SchemaRegistry::ask(SchemaQuestion question) {

@@ -3,7 +3,7 @@
 // A cache miss starts a request on another thread. A failed request is retried only while the id is
 // still asked for, and cached ids survive an outage. Call drive() in each event loop iteration,
 // before mapping rows. Thread: loop. Errors: route/schema_ids.h. Limits: a schema has at most
-// kSchemaBytesMax; beyond kEntriesMax or kCacheBytesMax the cache is cleared.
+// kSchemaBytesMax; beyond kEntriesMax or kCacheBytesMax refusals are forgotten, and if need be all.
 #pragma once
 
 #include <chrono>
@@ -63,6 +63,7 @@ class SchemaRegistry final : public SchemaIds {
   };
 
   Entry& entry_of(const std::string& key);
+  void make_room();
   void ask(SchemaQuestion question);
   void settle(Result<std::uint32_t> answer);
   Error pending(const Entry& entry) const;

@@ -9,6 +9,7 @@
 #include "outrider/base/murmur2.h"
 #include "outrider/relay/origins.h"
 #include "outrider/relay/recent_events.h"
+#include "outrider/route/topic_name.h"
 
 namespace outrider {
 namespace {
@@ -105,6 +106,10 @@ Result<bool> Publisher::offer(const OutgoingRow& row, Now now) {
     return dead_letter(row, DeadLetterReason::key_parked, follows, now);
   }
   if (row.fault != nullptr) {
+    // A record in flight may yet show that its topic is missing, which frees a place for this one.
+    if (row.fault->code == kTooManyTopics && !producer_.isolator.quiet()) {
+      return false;
+    }
     const DeadLetterReason reason =
         row.source.undecodable ? DeadLetterReason::undecodable : DeadLetterReason::unroutable;
     return poisoned(row, reason, *row.fault, now);
@@ -141,7 +146,8 @@ Result<bool> Publisher::send_row(const OutgoingRow& row, Now now) {
     return false;
   }
   const std::uint32_t size = in_flight_size(record);
-  tracker_.take_row(size, AckTracker::Place::sink, hand_over(record, record.topic, now));
+  tracker_.take_row(size, AckTracker::Place::sink, hand_over(record, now));
+  static_cast<void>(ports_.mapper.count_topic(record.topic));  // The mapper has checked the limit.
   producer_.isolator.sent(row.sequence, suspect ? Sent::alone : Sent::in_batch);
   note_row(ports_.journal, row, EventStage::sent, now);
   ++counters_.events;
@@ -159,10 +165,9 @@ ProduceResult Publisher::produce(const Record& record, const OutgoingRow& row, b
   return ports_.sink.produce(record, row.sequence, options, now);
 }
 
-/// Returns the topic, partitioning and send time to track for an in-flight record. `topic` equals
-/// the record's topic, but needs a stable address, because the metrics cache topics by address.
-AckTracker::HandOver Publisher::hand_over(const Record& record, std::string_view topic, Now now) {
-  AckTracker::HandOver with{traffic_.topic_number(topic), now.mono};
+/// Returns the topic, partitioning and send time to track for an in-flight record.
+AckTracker::HandOver Publisher::hand_over(const Record& record, Now now) {
+  AckTracker::HandOver with{traffic_.topic_number(record.topic), now.mono};
   if (record.partition) {
     with.how = AckTracker::Partition::given;
     with.partition = static_cast<std::uint32_t>(*record.partition);
@@ -248,6 +253,7 @@ Result<bool> Publisher::condemned(const OutgoingRow& row, const RefusalBook::Ver
 
 Result<bool> Publisher::destination_is_down(const OutgoingRow& row,
                                             FailurePolicy::DestinationFault& fault, Now now) {
+  ports_.mapper.discount_topic(row.mapped.record.topic);
   const DeadLetterReason reason = fault.error.reason == RejectReason::not_authorised
                                       ? DeadLetterReason::not_authorised
                                       : DeadLetterReason::topic_missing;
@@ -362,8 +368,7 @@ Result<bool> Publisher::send_letter(const OutgoingRow& row, const DeadLetter& le
   if (*produced == ProduceStatus::busy) {
     return false;
   }
-  tracker_.take_row(in_flight_size(record), AckTracker::Place::sink,
-                    hand_over(record, letter_topic_, now));
+  tracker_.take_row(in_flight_size(record), AckTracker::Place::sink, hand_over(record, now));
   producer_.isolator.sent(row.sequence, Sent::as_dead_letter);
   return true;
 }
@@ -588,6 +593,14 @@ bool Publisher::serve_retry(bool stopping, bool row_is_held, Now now) {
 }
 
 bool Publisher::send_retry(Now now) {
+  // A topic that the operator has named instead is not one of the route's.
+  const std::string_view topic = retry_.record().topic;
+  if (topic == retry_.letter().topic) {
+    if (Result<> counted = ports_.mapper.count_topic(topic); !counted) {
+      retry_rejected({std::move(counted).error()}, now);
+      return false;
+    }
+  }
   const LetterOrigin origin(ports_.source.identity(), retry_.letter());
   // Give the resent record a new timestamp if it is older than the topic's retention. Otherwise the
   // event could be lost: the broker would expire the record, and we would delete its dead letter.
@@ -618,6 +631,7 @@ void Publisher::retry_rejected(const Rejection& error, Now now) {
     return;
   }
   if (error.kind == ErrorKind::configuration) {
+    ports_.mapper.discount_topic(retry_.record().topic);
     streak_.blame(error, retry_.event_id(), counters_.acknowledged);
   }
   retry_.give_up(error, now, error.scope);

@@ -32,7 +32,7 @@ TableTraffic& Traffic::table_of(std::string_view table) {
 
 std::uint16_t Traffic::topic_number(std::string_view topic) {
   CacheLine& line = cache_[(reinterpret_cast<std::uintptr_t>(topic.data()) >> 4) % cache_.size()];
-  if (line.address == topic.data()) {
+  if (line.address == topic.data() && names_[line.number] == topic) {
     return line.number;
   }
   auto known = numbers_.find(topic);

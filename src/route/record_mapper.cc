@@ -67,6 +67,8 @@ class OutboxRecordMapper final : public RecordMapper {
   Result<MapOutcome> map_message(const LogicalMessage& message, const RowContext& context,
                                  MappedRow& row) override;
   void release_row() override;
+  Result<> count_topic(std::string_view topic) override { return router_.topics().add(topic); }
+  void discount_topic(std::string_view topic) override { router_.topics().remove(topic); }
 
  private:
   const ColumnPlan& plan_of(const Insert& insert);

@@ -21,6 +21,8 @@ class SourceHeaderMapper final : public RecordMapper {
   }
 
   void release_row() override { inner_->release_row(); }
+  Result<> count_topic(std::string_view topic) override { return inner_->count_topic(topic); }
+  void discount_topic(std::string_view topic) override { inner_->discount_topic(topic); }
 
  private:
   static Result<MapOutcome> add(Result<MapOutcome> outcome, EventSource source, MappedRow& row) {

@@ -103,9 +103,18 @@ std::string shown(std::string_view text) {
   return text.size() > kShownBytesMax ? out + "..." : out;
 }
 
-Result<std::string_view> TopicSet::add(std::string_view topic) {
-  if (auto found = topics_.find(topic); found != topics_.end()) {
-    return std::string_view(*found);
+bool TopicSet::contains(std::string_view topic) {
+  if (last_found_ != nullptr && *last_found_ == topic) {
+    return true;
+  }
+  const auto found = topics_.find(topic);
+  last_found_ = found == topics_.end() ? nullptr : &*found;
+  return last_found_ != nullptr;
+}
+
+Result<> TopicSet::check(std::string_view topic) {
+  if (contains(topic)) {
+    return {};
   }
   if (std::string fault = topic_name_fault(topic, sink_); !fault.empty()) {
     return fail(ErrorKind::poison, "\"" + shown(topic) + "\" is not a valid topic name: " + fault,
@@ -117,9 +126,25 @@ Result<std::string_view> TopicSet::add(std::string_view topic) {
                 "topic \"" + shown(topic) + "\" would be one more than route.topics_max allows (" +
                     std::to_string(topics_max_) + ")",
                 "raise route.topics_max if so many topics are meant, else correct the route "
-                "column's values");
+                "column's values",
+                kTooManyTopics);
   }
-  return std::string_view(*topics_.emplace(topic).first);
+  return {};
+}
+
+Result<> TopicSet::add(std::string_view topic) {
+  if (!contains(topic)) {
+    OUTRIDER_TRY(check(topic));
+    topics_.emplace(topic);
+  }
+  return {};
+}
+
+void TopicSet::remove(std::string_view topic) {
+  last_found_ = nullptr;
+  if (const auto found = topics_.find(topic); found != topics_.end()) {
+    topics_.erase(found);
+  }
 }
 
 }  // namespace outrider

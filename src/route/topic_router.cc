@@ -62,9 +62,7 @@ Result<TopicRouter> TopicRouter::create(const RouteConfig& route) {
     router.topic_ = route.topic;
     const std::string sample = router.topics_of({"s", "t"});
     OUTRIDER_TRY(check_fixed_topic(route.topic, sample, route.sink));
-    if (sample == route.topic) {
-      OUTRIDER_TRY(router.fixed_topic_, router.topics_.add(route.topic));
-    }
+    router.is_fixed_ = sample == route.topic;
     return router;
   }
   OUTRIDER_TRY(router.pattern_,
@@ -83,28 +81,32 @@ std::string TopicRouter::topics_of(const EventSource& source) const {
 
 Result<std::string_view> TopicRouter::route_by_source(const EventSource& source) {
   fill_in_source(topic_, source, scratch_);
-  Result<std::string_view> topic = topics_.add(scratch_);
-  if (!topic) {
-    topic.error().message.insert(0, "route.topic gives no topic: ");
-    topic.error().hint =
+  Result<> allowed = topics_.check(scratch_);
+  if (!allowed) {
+    allowed.error().message.insert(0, "route.topic gives no topic: ");
+    allowed.error().hint =
         "change route.topic or the outbox's name, or raise route.topics_max if there are more "
         "outboxes than that; then restart and retry the dead letters";
+    return fail(std::move(allowed).error());
   }
-  return topic;
+  return std::string_view(scratch_);
 }
 
 Result<std::string_view> TopicRouter::route(const EventSource& source, std::string_view value) {
   if (auto found = remembered_.find(value); found != remembered_.end()) {
-    return found->second;
+    OUTRIDER_TRY(topics_.check(found->second));
+    return std::string_view(found->second);
   }
   OUTRIDER_CHECK(pattern_.has_value(), "with one fixed topic no value is routed");
-  OUTRIDER_TRY(std::string_view name, pattern_->apply(value, source));
-  OUTRIDER_TRY(std::string_view topic, topics_.add(name));
-  if (remembers_ && value.size() <= kRememberedBytesMax &&
-      remembered_.size() < kRememberedValuesMax) {
-    remembered_.emplace(value, topic);
+  OUTRIDER_TRY(std::string_view topic, pattern_->apply(value, source));
+  OUTRIDER_TRY(topics_.check(topic));
+  if (!remembers_ || value.size() > kRememberedBytesMax) {
+    return std::string_view(scratch_ = topic);  // It may be `value`, which need not last.
   }
-  return topic;
+  if (remembered_.size() >= kRememberedValuesMax) {
+    remembered_.clear();
+  }
+  return std::string_view(remembered_.emplace(value, topic).first->second);
 }
 
 }  // namespace outrider

@@ -3,8 +3,8 @@
 // Either route.topic, or the pattern's outcome; both may name the event's source, and each name
 // goes through the TopicSet. Owns a bounded memory of values already routed, so that a stream of
 // few event types runs no pattern. Nothing is kept per table.
-// Thread: loop. Errors: create() `configuration`, route() `poison`. Topics stay valid and keep
-// their address for the router's life.
+// Thread: loop. Errors: create() `configuration`, route() `poison`. A topic is valid until the
+// next call.
 #pragma once
 
 #include <cstddef>
@@ -31,10 +31,12 @@ class TopicRouter {
   bool needs_value() const { return pattern_.has_value(); }
 
   Result<std::string_view> route(const EventSource& source) {
-    if (fixed_topic_) return *fixed_topic_;
+    if (is_fixed_) return std::string_view(topic_);
     return route_by_source(source);
   }
   Result<std::string_view> route(const EventSource& source, std::string_view value);
+
+  TopicSet& topics() { return topics_; }
 
   /// For people: where the events of that source go, with a star for what a row decides.
   std::string topics_of(const EventSource& source) const;
@@ -49,8 +51,8 @@ class TopicRouter {
   std::string topic_;                    ///< route.topic.
   std::string scratch_;
   TopicSet topics_;
-  std::optional<std::string_view> fixed_topic_;
-  std::unordered_map<std::string, std::string_view, TextHash, std::equal_to<>> remembered_;
+  bool is_fixed_ = false;  ///< route.topic names no part of the source.
+  std::unordered_map<std::string, std::string, TextHash, std::equal_to<>> remembered_;
 };
 
 }  // namespace outrider

@@ -264,9 +264,13 @@ class TableScan {
   }
 
   void note_destination(const KafkaRecord& record, RowFacts& facts) {
-    const auto next = static_cast<std::uint32_t>(result_.topics.size());
-    const auto [topic, is_new] = topic_numbers_.try_emplace(record.topic, next);
-    if (is_new) result_.topics.emplace_back(record.topic);
+    auto topic = topic_numbers_.find(record.topic);
+    if (topic == topic_numbers_.end()) {
+      const auto next = static_cast<std::uint32_t>(result_.topics.size());
+      topic = topic_numbers_.emplace(record.topic, next).first;
+      result_.topics.emplace_back(record.topic);
+      static_cast<void>(mapper_->count_topic(record.topic));  // The mapper has checked the limit.
+    }
     facts.topic = topic->second;
     if (record.partition) {
       facts.partition_hash = *record.partition;
@@ -290,8 +294,8 @@ class TableScan {
   const bool default_partitioner_;
   const std::unique_ptr<SchemaRegistry> registry_ = make_schema_registry(config_, true);
   std::unique_ptr<RecordMapper> mapper_;
-  /// Maps each topic name to its index in result_.topics. The keys point into mapper_.
-  std::map<std::string_view, std::uint32_t> topic_numbers_;
+  /// Maps each topic name to its index in result_.topics.
+  std::map<std::string, std::uint32_t, std::less<>> topic_numbers_;
   std::map<QualifiedName, std::string> row_filters_;
   ScannedTables result_;
   std::vector<ColumnValue> values_;

@@ -113,7 +113,7 @@ class Publisher {
   void in_broker_log(std::uint64_t sequence);
   bool hold(const OutgoingRow& row, MonoTime until, const std::string& why);
   void end_holdup();
-  AckTracker::HandOver hand_over(const Record& record, std::string_view topic, Now now);
+  AckTracker::HandOver hand_over(const Record& record, Now now);
   bool retry_may_begin() const;
   bool retry_awaits_commit() const;
   bool retry_unresolved() const;

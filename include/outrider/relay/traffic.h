@@ -29,8 +29,7 @@ class Traffic {
   void received(std::string_view table, std::uint64_t bytes);
   const std::deque<TableTraffic>& tables() const { return tables_; }
 
-  /// The view's address must stand for the same name as long as this lives (RecordMapper's topics
-  /// do).
+  /// Fastest if a name keeps its address.
   std::uint16_t topic_number(std::string_view topic);
   /// Empty for the number that the rest shares.
   std::string_view topic_name(std::uint16_t number) const;

@@ -3,15 +3,16 @@
 //
 // Owns the outbox tables' column plans (one per layout, found by layout id) and scratch memory for
 // decoded values; the MappedRow it fills holds views into the row and into that scratch, valid
-// until the next call. Only topics last longer: the view of a topic's name stays valid, at the same
-// address for the same name, as long as the mapper lives, so a sink may keep its topic handles by
-// that address; there are at most RouteConfig::topics_max. Thread: loop. Pure: no I/O, no clock.
+// until the next call. It refuses a row for one topic more than RouteConfig::topics_max, before a
+// schema is registered for it, and counts the topics that the caller reports. Thread: loop. Pure:
+// no I/O, no clock.
 // Errors: `poison` for a row that cannot be routed, with a reason an operator understands and never
 // any payload text; `transient` for one that waits for a schema's id (schema_ids.h).
 #pragma once
 
 #include <cstdint>
 #include <memory>
+#include <string_view>
 
 #include "outrider/base/result.h"
 #include "outrider/config/config.h"
@@ -50,6 +51,11 @@ class RecordMapper {
 
   /// The last row's views are no longer needed: frees the scratch memory of a large one.
   virtual void release_row() {}
+
+  /// Counts a topic that records go to; fails for one more than RouteConfig::topics_max.
+  virtual Result<> count_topic(std::string_view /*topic*/) { return {}; }
+  /// Frees the place of a topic that turned out to be missing or forbidden.
+  virtual void discount_topic(std::string_view /*topic*/) {}
 };
 
 /// Errors are `configuration`: a bad table name, pattern, replacement, topic or header.

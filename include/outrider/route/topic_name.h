@@ -1,9 +1,9 @@
 // Topic names: what a sink allows, and the set of topics one pipeline has sent to.
 //
-// TopicSet owns each name once and hands out views of it that stay the same for its life, so that
-// a sink may keep topic handles by the view's address. Thread: loop. Errors: `poison`, with the
-// reason. Limits: `topics_max` names. Of two names that differ only by '.' and '_' Kafka allows
-// one, and the sink finds out which.
+// TopicSet counts only the topics that the caller reports as used, so a name that no broker has
+// takes neither memory nor a place. Thread: loop. Errors: `poison`, with the reason. Limits:
+// `topics_max` names. Of two names that differ only by '.' and '_' Kafka allows one, and the sink
+// finds out which.
 #pragma once
 
 #include <cstddef>
@@ -35,17 +35,26 @@ struct TextHash {
   }
 };
 
+/// The code of the error for a topic beyond route.topics_max.
+inline constexpr char kTooManyTopics[] = "TOO_MANY_TOPICS";
+
 class TopicSet {
  public:
   TopicSet(std::size_t topics_max, SinkKind sink) : topics_max_(topics_max), sink_(sink) {}
 
-  /// The one view of this name; errors if the name is new and may not be added.
-  Result<std::string_view> add(std::string_view topic);
+  /// Fails if the name is new, and is invalid or would be one too many.
+  Result<> check(std::string_view topic);
+  /// Counts the topic, unless check() fails.
+  Result<> add(std::string_view topic);
+  void remove(std::string_view topic);
 
  private:
+  bool contains(std::string_view topic);
+
   std::size_t topics_max_;
   SinkKind sink_;
   std::unordered_set<std::string, TextHash, std::equal_to<>> topics_;
+  const std::string* last_found_ = nullptr;  ///< Spares add() the look-up that check() has made.
 };
 
 }  // namespace outrider

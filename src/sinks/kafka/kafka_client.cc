@@ -43,7 +43,9 @@ KafkaClient::KafkaClient(EventLoop& loop, ProducerSettings settings, SettingsPro
       log_(std::move(log)),
       link_(log_),
       topics_({settings_.topics}, log_),
-      transactions_(settings_.delivery) {}
+      transactions_(settings_.delivery) {
+  topics_.limit_creation(static_cast<std::size_t>(settings_.created_topics_max));
+}
 
 template <typename Visit>
 void KafkaClient::for_each_producer(Visit visit) const {

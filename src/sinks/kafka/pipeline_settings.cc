@@ -63,6 +63,8 @@ Result<ProducerSettings> producer_settings(const PipelineConfig& config) {
   OUTRIDER_TRY(add_kafka_login(config.kafka, settings));
   OUTRIDER_TRY(check_kafka_login(settings.properties));
   settings.topics = config.kafka.topics;
+  settings.created_topics_max =
+      config.route.topics_max + (config.dead_letters.topic.empty() ? 0 : 1);
   settings.producers_max = config.kafka.producers_max;
   settings.delivery = config.delivery;
   settings.source_name = config.source.name;

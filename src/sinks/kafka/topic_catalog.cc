@@ -60,6 +60,24 @@ std::string_view collision_in(std::string_view refusal) {
 
 std::string topic_label(std::string_view name) { return "topic \"" + std::string(name) + "\""; }
 
+// Only the cluster knows which of two such names is the real one.
+Error collision_error(std::string_view name, std::string_view other) {
+  return {ErrorKind::poison,
+          fmt::format("{} differs from {} only by '.' and '_', which no broker allows",
+                      topic_label(name), topic_label(other)),
+          "spell the value of the route column as the existing topic does",
+          rd_kafka_err2name(RD_KAFKA_RESP_ERR_TOPIC_EXCEPTION)};
+}
+
+Error creation_refused(std::string_view name, std::size_t topics_max) {
+  return {ErrorKind::poison,
+          fmt::format("{} is not created: route.topics_max allows {}, and so many were",
+                      topic_label(name), topics_max),
+          "raise route.topics_max if so many topics are meant, else correct the route column's "
+          "values",
+          "TOO_MANY_TOPICS"};
+}
+
 }  // namespace
 
 TopicCatalog::TopicCatalog(std::vector<TopicConfig> configs, LogFunction log,
@@ -95,10 +113,23 @@ void TopicCatalog::detach() {
   queue_ = nullptr;
 }
 
+TopicCatalog::Topic& TopicCatalog::entry_of(std::string_view name) {
+  if (const auto place = topics_.find(name); place != topics_.end()) return place->second;
+  if (++names_added_ % kTopicsBetweenSweeps == 0) {
+    std::erase_if(topics_, [this](const auto& entry) {
+      const auto& [other, topic] = entry;
+      const bool found = topic.answered_at != MonoTime{} || topic.seen_partitions > 0;
+      const bool awaited =
+          other == wanted_ || other == probed_ || (asked_ && other == asked_->topic);
+      const bool described_ahead = topic.settings_known && !topic.limits.settings_denied;
+      return !found && !awaited && !described_ahead;
+    });
+  }
+  return topics_.emplace(name, Topic{}).first->second;
+}
+
 Result<rd_kafka_topic_t*> TopicCatalog::use(std::string_view topic, Now now, bool connected) {
-  auto place = topics_.find(topic);
-  if (place == topics_.end()) place = topics_.emplace(topic, Topic{}).first;
-  Topic& known = place->second;
+  Topic& known = entry_of(topic);
   if (known.waiting_since == MonoTime{}) known.waiting_since = now.mono;
   const auto denial = denied_.find(topic);
   if (denial != denied_.end() && now.mono < denial->second.until) {
@@ -327,11 +358,12 @@ void TopicCatalog::take_creation(rd_kafka_event_t* event, Now now) {
     topic.fault.reset();
     topic.delay = milliseconds(0);
     if (code == RD_KAFKA_RESP_ERR_NO_ERROR) log_(LogLevel::info, "created " + topic_label(name));
+    created_.insert(name);
     ask_again(topic, kCreatedDelay, now);
     return;
   }
   if (const std::string_view other = collision_in(text); !other.empty()) {
-    return collides(name, topic, other, now);
+    return rule_out(name, topic, collision_error(name, other), now);
   }
   Error error = kafka_error(code, "cannot create " + topic_label(name));
   if (!text.empty()) error.message = "cannot create " + topic_label(name) + ": " + text;
@@ -456,6 +488,10 @@ void TopicCatalog::not_found(const std::string& name, Topic& topic, Now now) {
     return;
   }
   if (configs_.front().create) {
+    // The route counts a topic only once it takes a record, which a created one may never do.
+    if (created_.size() >= created_max_ && !created_.contains(name)) {
+      return rule_out(name, topic, creation_refused(name, created_max_), now);
+    }
     if (!topic.missing) log_(LogLevel::info, topic_label(name) + " does not exist; creating it");
     topic.missing = true;
     return create(name, topic, now);
@@ -468,22 +504,16 @@ void TopicCatalog::not_found(const std::string& name, Topic& topic, Now now) {
   topic.state = State::listing;
 }
 
-// Only the cluster knows which of two such names is the real one.
-void TopicCatalog::collides(const std::string& name, Topic& topic, std::string_view other,
-                            Now now) {
+void TopicCatalog::rule_out(const std::string& name, Topic& topic, Error error, Now now) {
   topic.missing = false;
-  topic.fault = Error{ErrorKind::poison,
-                      fmt::format("{} differs from {} only by '.' and '_', which no broker allows",
-                                  topic_label(name), topic_label(other)),
-                      "spell the value of the route column as the existing topic does",
-                      rd_kafka_err2name(RD_KAFKA_RESP_ERR_TOPIC_EXCEPTION)};
+  topic.fault = std::move(error);
   ask_again(topic, kFirstDelay, now);
   if (wanted_ == name) wanted_.clear();
 }
 
 void TopicCatalog::wait_for_topic(const std::string& name, Topic& topic, Now now) {
   if (const std::string_view other = listing_.collision(name); !other.empty()) {
-    return collides(name, topic, other, now);
+    return rule_out(name, topic, collision_error(name, other), now);
   }
   if (!topic.missing) {
     log_(LogLevel::warn, topic_label(name) + " does not exist; waiting until it does");

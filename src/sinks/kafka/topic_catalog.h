@@ -10,8 +10,8 @@
 //
 // What is wrong with one topic is that topic's fault and asked about again; a refusal that concerns
 // the whole cluster is failure(). A topic that a broker let us find but not write to is left alone
-// for a while (deny()). Owns topic handles of the attached client. Bounded by route.topics_max and
-// kTopicsAheadMax. Thread: loop.
+// for a while (deny()). Owns topic handles of the attached client. Bounded by the topics that
+// exist, and kTopicsBetweenSweeps others. Thread: loop.
 #pragma once
 
 #include <chrono>
@@ -19,6 +19,7 @@
 #include <functional>
 #include <map>
 #include <optional>
+#include <set>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -47,6 +48,9 @@ constexpr std::size_t kDescribedTogetherMax = 100;
 /// With so many topics known, no more are described before a row needs them.
 constexpr std::size_t kTopicsAheadMax = 20'000;
 
+/// After so many new names, those that were never found are forgotten: rows can name any number.
+constexpr std::size_t kTopicsBetweenSweeps = 256;
+
 /// A second catalog on the same queue numbers its questions from here.
 constexpr std::uintptr_t kSecondCatalogQuestions = std::uintptr_t{1} << 48;
 
@@ -54,6 +58,9 @@ class TopicCatalog {
  public:
   /// A topic is created with the first of `configs` that the broker's rules allow.
   TopicCatalog(std::vector<TopicConfig> configs, LogFunction log, std::uintptr_t questions = 0);
+
+  /// No more than so many different topics are created.
+  void limit_creation(std::size_t topics_max) { created_max_ = topics_max; }
 
   /// Work with this client from now on; the partitions of all topics are looked up again.
   void attach(rd_kafka_t* client, rd_kafka_queue_t* queue);
@@ -151,6 +158,7 @@ class TopicCatalog {
     MonoTime patient_until{};
   };
 
+  Topic& entry_of(std::string_view name);
   AdminRequest ask(const std::string& name, Now now);
   void look_up(const std::string& name, Topic& topic, Now now);
   std::vector<std::string> described_with(const std::string& name);
@@ -166,7 +174,7 @@ class TopicCatalog {
              Now now);
   void not_found(const std::string& name, Topic& topic, Now now);
   void wait_for_topic(const std::string& name, Topic& topic, Now now);
-  void collides(const std::string& name, Topic& topic, std::string_view other, Now now);
+  void rule_out(const std::string& name, Topic& topic, Error error, Now now);
   void blame(Topic& topic, Error error);
   void ask_again(Topic& topic, std::chrono::milliseconds first, Now now);
 
@@ -186,6 +194,9 @@ class TopicCatalog {
   std::size_t list_from_ = kListFromTopics;                 ///< Grows while listings fail.
   std::size_t described_together_ = kDescribedTogetherMax;  ///< One after a failure, then more.
   std::optional<std::string> prefix_;  ///< Of the names of all topics that were found.
+  std::set<std::string> created_;
+  std::size_t created_max_ = SIZE_MAX;
+  std::size_t names_added_ = 0;
   std::size_t topics_used_ = 0;
   std::size_t partitions_used_ = 0;
   std::string servers_;  ///< Those that the topics are known from.

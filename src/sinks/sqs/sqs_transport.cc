@@ -23,12 +23,15 @@ namespace {
 constexpr std::chrono::seconds kQueueFaultLifetime{1};
 constexpr std::size_t kLargeRequestBytes = std::size_t{64} * 1024;
 constexpr std::chrono::seconds kCredentialsRecheck{1};
+/// After so many new topics, the queues that were never usable are forgotten.
+constexpr std::size_t kQueuesBetweenSweeps = 256;
 /// This many consecutive failed requests count as an SQS outage.
 constexpr std::uint32_t kSetbacksOfAnOutage = 3;
 
 struct SqsQueue {
   std::string url;
   bool usable = false;
+  bool was_usable = false;  ///< True if batches of messages may point to the queue.
   bool asked = false;  ///< True while an empty batch that tests the queue is waiting or in flight.
   std::optional<Rejection> fault = {};
   MonoTime fault_until = {};
@@ -145,6 +148,10 @@ class SqsTransport final : public Transport {
   SqsQueue* queue_of(std::string_view topic) {
     if (!target_.per_topic) return &login_;
     if (const auto known = queues_.find(topic); known != queues_.end()) return &known->second;
+    if (++topics_added_ % kQueuesBetweenSweeps == 0) {
+      std::erase_if(queues_,
+                    [](const auto& each) { return !each.second.was_usable && !each.second.asked; });
+    }
     std::optional<std::string> url = target_.queue_url(topic);
     return url ? &queues_.emplace(topic, SqsQueue{std::move(*url)}).first->second : nullptr;
   }
@@ -251,7 +258,7 @@ class SqsTransport final : public Transport {
     if (fault && fault->bars_queue()) {
       blame(queue, explain_sqs_fault(*fault, target_, queue.url), now);
     } else {
-      queue.usable = true;
+      queue.usable = queue.was_usable = true;
     }
   }
 
@@ -288,8 +295,9 @@ class SqsTransport final : public Transport {
 
   /// The queue used to test the login. If all topics share one queue, messages go there too.
   SqsQueue login_;
-  /// The queue of each topic, with at most route.topics_max entries.
+  /// The queue of each topic: those that exist, and up to kQueuesBetweenSweeps others.
   std::map<std::string, SqsQueue, std::less<>> queues_;
+  std::size_t topics_added_ = 0;
   std::deque<SqsBatch> waiting_;
   std::size_t waiting_entries_ = 0;
   std::map<std::uint64_t, SqsBatch> running_;

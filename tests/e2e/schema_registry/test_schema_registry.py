@@ -136,6 +136,48 @@ def test_an_incompatible_schema_is_a_dead_letter_that_can_be_retried(rig, regist
     assert [value[7] // 2 for value in values(r, 3)] == [1, 3, 2]
 
 
+def refusing_rig(rig, registry, refusal):
+    """The second of three rows has a schema that gets this answer."""
+    r = avro_rig(rig, registry).start()
+    r.insert('{"a":1}')
+    r.records(1)
+    registry.refusal = refusal
+    registry.frozen.add(f"{r.topic}-value")
+    r.insert('{"b":2}', '{"a":3}')
+    return r
+
+
+@pytest.mark.parametrize(
+    "refusal", [(422, {"error_code": 42209}), (413, "too large")], ids=["registry", "proxy"]
+)
+def test_a_schema_that_is_too_large_holds_up_no_other_row(rig, registry, refusal):
+    r = refusing_rig(rig, registry, refusal)
+    assert [value[7] // 2 for value in values(r, 2)] == [1, 3]
+    assert wait_until(lambda: letters(r), 30, "the letter") == [("SCHEMA_INVALID", 1)]
+
+
+def test_a_conflict_that_a_proxy_reports_makes_no_dead_letter(rig, registry):
+    r = refusing_rig(rig, registry, (409, {"message": "a deployment is under way"}))
+    wait_not_ready(r.relay, "REGISTRY_UNAVAILABLE")
+    registry.frozen.clear()
+    assert [value[7] // 2 for value in values(r, 3)] == [1, 2, 3]
+    assert not letters(r)
+
+
+def test_subjects_that_are_missing_take_no_place_of_a_topic(rig, registry):
+    over = {
+        "route": {"topic": "", "replacement": "${routedByValue}", "topics_max": 2},
+        "dead_letters": {"on_topic_error": "dead_letter"},
+    }
+    r = rig(over={**framing(registry.url), **over}).start()
+    head = registry.register(f"{r.topic}-value", SCHEMA)
+    for event_type in ("stray-1", "stray-2", "stray-3", r.topic):
+        r.sql("INSERT INTO outbox (event_type, payload) VALUES (%s, '1')", (event_type,))
+    r.wait_confirmed(60)
+    assert letters(r) == [("SCHEMA_NOT_REGISTERED", 1)] * 3
+    assert values(r, 1) == [head + b"1"]
+
+
 def test_dry_run_and_verify_register_nothing_and_a_snapshot_does(rig, registry):
     r = avro_rig(rig, registry, source={"snapshot": "initial"})
     r.insert('{"a":1}')

@@ -503,3 +503,17 @@ def test_what_the_sink_cannot_give_is_refused_with_the_reason(sink, tmp_path):
     )
     assert done.returncode == 78
     assert f"{NAMES[sink]} keeps no message that a consumer has taken" in done.stdout + done.stderr
+
+
+def test_missing_destinations_do_not_use_up_the_limit_on_topics(broker):
+    limited = {"route": {"topics_max": 3}, "dead_letters": {"on_topic_error": "dead_letter"}}
+    r = broker.rig(over=merged(BY_TYPE, limited))
+    start(r)
+    r.sql(
+        "INSERT INTO outbox (event_type, payload) SELECT CASE i WHEN 6 THEN %s"
+        " ELSE 'stray-' || i END, i FROM generate_series(1, 6) AS i",
+        (r.topic,),
+    )
+    r.wait_confirmed()
+    assert r.sql(LETTERS) == [("topic_missing",)] * 5
+    r.expect([6])

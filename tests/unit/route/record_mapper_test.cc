@@ -234,9 +234,12 @@ TEST(RecordMapper, BoundsTheNumberOfTopics) {
   Outbox outbox({}, route);
   for (const char* type : {"a", "b", "c"}) {
     ASSERT_TRUE(outbox.map({{"event_type", text(type)}}));
+    ASSERT_TRUE(outbox.mapper->count_topic(outbox.row.record.topic));
   }
   EXPECT_TRUE(has(outbox.refused({{"event_type", text("d")}}), "route.topics_max"));
   EXPECT_TRUE(outbox.map({{"event_type", text("b")}}));
+  outbox.mapper->discount_topic("outbox.event.a");
+  EXPECT_TRUE(outbox.map({{"event_type", text("d")}}));
 }
 
 TEST(RecordMapper, KnowsTablesByTheirExactNames) {

@@ -48,17 +48,17 @@ TEST(TopicName, ShowsTextEscapedAndCut) {
   EXPECT_EQ(shown(std::string(81, 'x')), std::string(80, 'x') + "...");
 }
 
-TEST(TopicSet, KeepsOneAddressForEachName) {
-  TopicSet topics(1000, SinkKind::kafka);
-  std::vector<const char*> addresses;
-  for (int i = 0; i < 1000; ++i) {
-    addresses.push_back(topics.add("t" + std::to_string(i))->data());
+TEST(TopicSet, OnlyAddedNamesTakeAPlace) {
+  TopicSet topics(1, SinkKind::kafka);
+  for (int i = 0; i < 10; ++i) {
+    EXPECT_TRUE(topics.check("t" + std::to_string(i)));
   }
-  for (int i = 0; i < 1000; ++i) {
-    auto again = topics.add("t" + std::to_string(i));
-    EXPECT_EQ(again->data(), addresses[static_cast<std::size_t>(i)]);
-    EXPECT_EQ(*again, "t" + std::to_string(i));
-  }
+  ASSERT_TRUE(topics.add("a"));
+  EXPECT_TRUE(topics.check("a"));
+  EXPECT_EQ(topics.check("b").error().code, kTooManyTopics);
+  topics.remove("a");
+  EXPECT_TRUE(topics.add("b"));
+  EXPECT_FALSE(topics.check("a"));
 }
 
 TEST(TopicSet, RefusesOneTopicMoreThanTheLimit) {
@@ -75,7 +75,7 @@ TEST(TopicSet, RefusesOneTopicMoreThanTheLimit) {
 TEST(TopicSet, AMisspeltNameDoesNotDisplaceTheRightOne) {
   TopicSet topics(9, SinkKind::kafka);
   ASSERT_TRUE(topics.add("user_created"));
-  EXPECT_EQ(topics.add("user.created"), "user.created");
+  EXPECT_TRUE(topics.add("user.created"));
 }
 
 TEST(TopicSet, OtherSinksTakeAnyPrintableName) {
@@ -87,7 +87,7 @@ TEST(TopicSet, OtherSinksTakeAnyPrintableName) {
     }
     for (const std::string& name : {std::string(), std::string("a\nb"), std::string("a\0b", 3),
                                     std::string("\xff"), std::string(256, 'x')}) {
-      const Result<std::string_view> added = topics.add(name);
+      const Result<> added = topics.add(name);
       ASSERT_FALSE(added) << name;
       EXPECT_EQ(added.error().kind, ErrorKind::poison);
       EXPECT_EQ(describe(added.error()).find("Kafka"), std::string::npos);

@@ -20,6 +20,7 @@ std::string routed_by(const RouteConfig& route, std::initializer_list<EventSourc
     const auto topic =
         router->needs_value() ? router->route(source, "Paid") : router->route(source);
     EXPECT_TRUE(topic || topic.error().kind == ErrorKind::poison);
+    EXPECT_TRUE(!topic || router->topics().add(*topic));
     all.append(all.empty() ? "" : " ").append(topic ? *topic : topic.error().message);
   }
   return all;

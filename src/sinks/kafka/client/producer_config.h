@@ -22,6 +22,7 @@ struct ProducerSettings {
   std::map<std::string, std::string> properties;  ///< Passed through to librdkafka.
   OauthSource oauth;
   TopicConfig topics;
+  std::int64_t created_topics_max = RouteConfig{}.topics_max;
   std::int64_t in_flight_records_max = LimitConfig{}.records_cap();
   std::int64_t in_flight_bytes_max = LimitConfig{}.bytes_cap();
   std::int64_t producers_max = KafkaConfig{}.producers_max;
