@@ -13,6 +13,7 @@ from support.proxies.kafka_proxy import Action, KafkaProxy
 from support.rigs.control import obeyed
 from support.rigs.published import plain
 from support.rigs.rig import merged
+from support.servers.kafka_broker import KafkaBroker
 
 BEFORE = "message.timestamp.before.max.ms"
 ORIGINAL = "outrider.original_timestamp"
@@ -134,6 +135,26 @@ def test_records_that_age_on_their_way_are_delivered(limited, proxy, limit_ms):
     r.kafka.admin.alter_topic(r.topic, {BEFORE: LIMIT_MS})
     outlast_limit()
     may_pass.set()
+    assert_restamped(r, 300)
+
+
+@pytest.fixture(scope="module")
+def strict_kafka():
+    with KafkaBroker(settings={f"log.{BEFORE}": LIMIT_MS}) as broker:
+        yield broker
+
+
+@full
+@pytest.mark.parametrize("over", [{}, ONCE], ids=["at_least_once", "exactly_once"])
+def test_an_outage_that_outlasts_the_brokers_default_costs_no_row(strict_kafka, rig, over):
+    r = rig(kafka=strict_kafka, over=over).start()
+    r.consumer = Consumer(strict_kafka.bootstrap_servers, read_committed=True)
+    strict_kafka.freeze()
+    try:
+        r.singles(300)
+        outlast_limit()
+    finally:
+        strict_kafka.thaw()
     assert_restamped(r, 300)
 
 
