@@ -16,12 +16,9 @@ void take_producer_defaults(ImportDraft& draft, bool is_of_server) {
   take("compression.type", "compression.codec", "none");
   take("batch.size", "batch.size", "16384");
   // Brokers apply quotas by client id.
-  const std::string connector = draft.value_of("name");
-  if (is_of_server) {
-    take("client.id", "client.id", "producer-1");
-  } else if (!connector.empty()) {
-    take("client.id", "client.id", "connector-producer-" + connector + "-0");
-  }
+  const std::string connector = draft.value_of("name", "debezium");
+  take("client.id", "client.id",
+       is_of_server ? "producer-1" : "connector-producer-" + connector + "-0");
   // Debezium stamps a record as it handles the row, so its backlog is never past the retention.
   if (draft.value_of("transforms." + draft.router + ".table.field.event.timestamp").empty()) {
     draft.yaml.set_text("delivery.on_expired", "stamp_now", "Debezium sends the present time");

@@ -81,6 +81,8 @@ TEST(ConnectorImport, ReadsBothJsonFormsAndServerProperties) {
       "debezium.format.value=simplestring\nquarkus.log.level=INFO\n";
   const ConnectorImport import = imported(server, {});
   EXPECT_THAT(import.yaml, HasSubstr("linger.ms: \"7\""));
+  EXPECT_THAT(import.yaml, HasSubstr("compression.codec: \"none\""));
+  EXPECT_THAT(import.yaml, HasSubstr("client.id: \"producer-1\""));
   EXPECT_THAT(import.yaml,
               HasSubstr("value.converter: \"org.apache.kafka.connect.storage.StringConverter\""));
   EXPECT_THAT(bin_of(import, "quarkus.log.level"), HasSubstr("ignored"));
