@@ -9,7 +9,8 @@ from support.cleanup import wait_until
 from support.proxies.kafka_proxy import KafkaProxy
 
 TABLE = """CREATE TABLE outbox (id uuid PRIMARY KEY DEFAULT gen_random_uuid(),
-  aggregatetype text NOT NULL DEFAULT 'order', aggregateid text NOT NULL DEFAULT 'k', payload text)"""
+  aggregatetype text NOT NULL DEFAULT 'order', aggregateid text NOT NULL DEFAULT 'k',
+  payload text)"""
 ROWS = "INSERT INTO outbox (payload) SELECT repeat('x', 500) FROM generate_series(1, 500)"
 NONE, GZIP = 0, 1
 
