@@ -21,7 +21,8 @@ SUSPENSIONS = "outbox_streaming_suspensions_total"
 
 
 def events(first, last=None, part=0):
-    return f"INSERT INTO outbox (part, payload) SELECT {part}, generate_series({first}, {last or first})"
+    payloads = f"generate_series({first}, {last or first})"
+    return f"INSERT INTO outbox (part, payload) SELECT {part}, {payloads}"
 
 
 def expect(rig, values):
