@@ -47,7 +47,12 @@ std::string rows_of(const CleanupTable& table, const CleanupLeaf& leaf) {
 
 std::string published_behind(const CleanupTable& table, const CleanupLeaf& leaf,
                              const CleanupMark& mark) {
-  return published_sql(table, leaf.members, mark.covered, mark.xid);
+  std::string published = published_sql(table, leaf.members, mark.covered, mark.xid);
+  if (mark.server.empty()) return published;
+  // After a failover this statement can reach the new primary before the stream has noticed that
+  // the old one is gone. The mark says nothing about that server's rows.
+  return fmt::format("({} AND pg_catalog.pg_postmaster_start_time() = {}::timestamptz)", published,
+                     quote_literal(mark.server));
 }
 
 std::uint32_t xid_in(const QueryResult& rows, std::size_t row, std::string_view name) {

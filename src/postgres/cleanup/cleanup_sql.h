@@ -25,6 +25,8 @@ namespace outrider {
 struct CleanupMark {
   std::string xid;  ///< Transactions before it had ended; empty: any may.
   CoveredRows covered;
+  /// The start time of the server that the slot is read from; empty: any server.
+  std::string server = {};
 };
 
 class CleanupSql {

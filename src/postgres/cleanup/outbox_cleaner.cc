@@ -81,7 +81,8 @@ Result<std::unique_ptr<OutboxCleaner>> OutboxCleaner::create(EventLoop& loop,
         [source]() -> const Coverage& { return source->coverage(); },
         [source] { return source->covered_until(); },
         std::bind_front(&WalSource::note_rows_after, source),
-        [source](const std::string& oid) { return source->catalog_state().relays(oid); }};
+        [source](const std::string& oid) { return source->catalog_state().relays(oid); },
+        [source] { return source->server_run(); }};
   }
   return std::make_unique<OutboxCleaner>(loop, config, std::move(sql), dsn, std::move(note),
                                          std::move(slot));
@@ -507,6 +508,7 @@ Result<> OutboxCleaner::note_latest(Now now) {
 Result<> OutboxCleaner::on_horizon(const QueryResult& rows, Now now) {
   mark_stands_still_ = rows.text(0, "xid") == mark_.xid;
   mark_.xid = rows.text(0, "xid");
+  mark_.server = slot_->server_run();
   return query(CleanupSql::wal_end(), &OutboxCleaner::on_wal_end, now);
 }
 

@@ -44,6 +44,7 @@ struct SlotCoverage {
   std::function<void(std::string times, std::string columns)> note_rows_after;
   /// CatalogState::relays(), which is asked of a pattern's matches.
   std::function<bool(const std::string& oid)> relays = {};
+  std::function<std::string_view()> server_run = [] { return std::string_view(); };
 };
 
 class OutboxCleaner {

@@ -43,8 +43,12 @@ class TcpProxy:
 
     def lead_to(self, port):
         """As a balancer that switches: reset every connection, and send new ones to that port."""
-        self._target = (self._target[0], port)
+        self.lead_new_to(port)
         self.cut()
+
+    def lead_new_to(self, port):
+        """As a DNS name that moves: the connections of now stay where they are."""
+        self._target = (self._target[0], port)
 
     def cut_after(self, count):
         """Reset whichever connection next brings the count of bytes from the server to this."""
