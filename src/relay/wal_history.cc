@@ -169,8 +169,10 @@ HistoryMark WalHistory::mark_of(const ResumePoint& point) const {
 
 std::optional<std::string> WalHistory::take_warning() {
   if (!skipped_by_time_.is_valid() || expected_ == 0) return std::nullopt;
-  return "events from " + std::exchange(skipped_by_time_, Lsn{}).to_string() +
-         " on were skipped as published, by a position that names no transaction and could be "
+  skipped_unchecked_ = "events between " + std::exchange(skipped_by_time_, Lsn{}).to_string() +
+                       " and " + end_of(marks_.front()).to_string();
+  return skipped_unchecked_ +
+         " were skipped as published, by a position that names no transaction and could be "
          "checked by commit times only; they may be missing if the server was restored or a clone "
          "has used the position topic: then run \"outrider verify\"";
 }
@@ -183,8 +185,12 @@ tl::unexpected<Error> WalHistory::diverged(const std::string& how) {
   if (!std::exchange(diverged_before_, true)) {
     return fail(ErrorKind::transient, message + "; checking once more");
   }
+  const std::string lost = skipped_unchecked_.empty()
+                               ? ""
+                               : ", but " + skipped_unchecked_ + " were skipped and may be missing";
   return fail(
-      ErrorKind::fatal, message + "; the slot still holds every unpublished row",
+      ErrorKind::fatal,
+      message + "; the slot still holds the rows from there on" + lost,
       "the server was restored from a copy, or a clone shares delivery.position_topic (give "
       "it its own); if source.dsn is right, run \"outrider forget-position\" and start again",
       "SERVER_RESTORED");

@@ -76,6 +76,7 @@ class WalHistory {
   /// The LSN of the first transaction that was assumed from its commit time alone to be already
   /// published, and was skipped. It is reported in a warning.
   Lsn skipped_by_time_;
+  std::string skipped_unchecked_;  ///< Names the events of the last such warning.
   bool diverged_before_ = false;
 };
 

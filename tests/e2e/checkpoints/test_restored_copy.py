@@ -8,6 +8,7 @@ from support.cleanup import wait_until
 from support.downloads import released
 from support.rigs.control import forget_position, obeyed, socket_in
 from support.rigs.field_faults import EXACTLY_ONCE, GUARANTEES, arrive, letters
+from support.rigs.log_messages import PIPELINE_STOPS
 from support.rigs.positions import (
     SPLITTING,
     committed,
@@ -181,6 +182,29 @@ def test_a_running_relay_confirms_no_row_of_a_restored_copy(forked, delivery):
     write_new_rows(r)
     r.relay.thaw()
     stops_and_loses_nothing(r, before)
+
+
+def test_the_stop_after_a_restore_admits_a_message_that_was_skipped(forked):
+    """The copy has a message before the position at which the relay began, and rows after it."""
+    messages = {"prefixes": ["outrider"], "non_transactional": True}
+    r = forked(over={"outbox": {"messages": messages}})
+    r.start().sql("SELECT pg_switch_wal()")
+    pass_idle_wal(r)
+    assert r.relay.stop() == EXIT_OK
+    r.start().sql("SELECT pg_switch_wal()")
+    pass_idle_wal(r)
+    r.cluster.stop()
+    r.relay.freeze()
+    switch(r, "data")
+    event = '{"id": "m", "aggregate_id": "k", "event_type": "made", "payload": 1}'
+    r.sql("SELECT pg_logical_emit_message(false, 'outrider', %s), pg_switch_wal()", (event,))
+    r.sql("SELECT pg_logical_emit_message(true, 'noise', repeat('x', 300000))")
+    write_new_rows(r)
+    r.relay.thaw()
+    assert r.relay.wait(90) == EXIT_FATAL
+    (stop,) = [line for line in r.relay.log_text().splitlines() if PIPELINE_STOPS in line]
+    assert "SERVER_RESTORED" in stop and not committed(r)
+    assert "were skipped and may be missing" in stop
 
 
 @GUARANTEES
