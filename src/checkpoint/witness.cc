@@ -5,10 +5,15 @@
 namespace outrider {
 
 void WitnessBook::open() {
+  withdraw();
   under_way_.reset();
-  exact_.reset();
   written_at_.reset();
   limit_ = wanted_when_written_ = Lsn{};
+}
+
+void WitnessBook::withdraw() {
+  wanted_ = Lsn{};
+  exact_.reset();
 }
 
 void WitnessBook::reserve(Lsn lsn) { wanted_ = std::max(wanted_, lsn); }

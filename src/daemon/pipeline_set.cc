@@ -119,8 +119,8 @@ void PipelineSet::turn(Now now) {
     if (!member.in_reload) {
       member.pipeline.end_trial_if_passed();
     }
-    if (member.pipeline.failed() && !member.pipeline.isolated() && !stopping_) {
-      stop_all(now);
+    if (member.pipeline.failed() && !member.pipeline.isolated()) {
+      stop_after_failure(now);
     }
     end_if_over(member, now);
   }
@@ -189,6 +189,17 @@ std::optional<MonoTime> PipelineSet::deadline(Now now) const {
     }
   }
   return due;
+}
+
+/// A failed pipeline ends by itself, and an earlier request would cut short its wait to record a
+/// gap. Once it has stopped, the request prevents a restart.
+void PipelineSet::stop_after_failure(Now now) {
+  stopping_ = true;
+  for (Member& member : members_) {
+    if (!member.pipeline.failed() || member.pipeline.ended()) {
+      member.pipeline.request_stop(now);
+    }
+  }
 }
 
 void PipelineSet::stop_all(Now now) {

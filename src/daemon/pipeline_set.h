@@ -89,6 +89,7 @@ class PipelineSet {
   void release(Member& member, Now now);
   void restart(Member& member, Now now);
   void follow_successor(Member& member);
+  void stop_after_failure(Now now);
   void end_if_over(Member& member, Now now);
 
   EventLoop& loop_;

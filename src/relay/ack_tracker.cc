@@ -27,7 +27,9 @@ Result<> AckTracker::stream_started(Lsn flushed, const char* sink_name) {
                     ", ahead of this relay's own " + flushed_lsn_.to_string(),
                 std::string("somebody else advanced the slot; rows between the two positions may "
                             "be missing in ") +
-                    sink_name + "; check them, then restart the relay",
+                    sink_name +
+                    "; start once with delivery.on_slot_lost: recreate, then resend them "
+                    "(docs/operations/troubleshooting.md, \"Lost slot\")",
                 "SLOT_ADVANCED");
   }
   return {};

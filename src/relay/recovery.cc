@@ -9,7 +9,11 @@
 namespace outrider {
 
 Recovery::Recovery(const SlotPolicy& policy, const RelayPorts& ports, AckTracker& tracker)
-    : policy_(policy), ports_(ports), slot_(ports.source.recovery()), tracker_(tracker) {}
+    : policy_(policy),
+      ports_(ports),
+      slot_(ports.source.recovery()),
+      tracker_(tracker),
+      gap_(ports.checkpoints) {}
 
 void Recovery::reconnect(Now now) {
   if (slot_ != nullptr) {
@@ -21,6 +25,7 @@ void Recovery::reconnect(Now now) {
 void Recovery::load_checkpoint(Now now) {
   stale_ = false;
   fresh_ = true;
+  gap_.cancel();
   ports_.checkpoints.open(ports_.source.identity(), now);
 }
 
@@ -46,6 +51,7 @@ Result<> Recovery::create_slot(Now now) {
           ErrorKind::transient,
           "the replication slot was not found; checking once more before treating it as lost");
     }
+    if (verdict.error().code == "SLOT_MISSING") record_missing_slot(now);
     return fail(std::move(verdict).error());
   }
   // Checkpoint the pending snapshot before creating the slot. Otherwise a crash in between would
@@ -56,13 +62,50 @@ Result<> Recovery::create_slot(Now now) {
     checkpoints.save(before.lsn, SaveMode::lazy, now);
     return {};
   }
-  // Reload the checkpoint for the next stream: if the connection drops during slot creation, only
-  // the checkpoint records that a snapshot is pending.
-  stale_ = stale_ || !before.snapshot.empty();
+  // An accepted gap is recorded too: after a crash, the clean-up could not tell the new slot from
+  // the old one.
+  if (before.snapshot.empty() && !record_missing_slot(now)) {
+    return {};
+  }
+  // Reload the checkpoint for the next stream, since it now records the gap or a pending snapshot.
+  stale_ = stale_ || !before.snapshot.empty() || checkpoints.loaded();
   report(*verdict);
   slot_->allow_creation();
   // Let the source create the slot now, because no socket event or timer would wake it.
   return ports_.source.drive(now);
+}
+
+/// Returns true once the checkpoint shows the gap. A standby server proves no gap, since the
+/// primary may still have the slot.
+bool Recovery::record_missing_slot(Now now) {
+  if (policy_.witness && !slot_->on_standby_server() && !gap_.pending() && !gap_.done()) {
+    gap_.begin(ports_.source.identity(), Lsn{}, now);
+  }
+  return !gap_.pending();
+}
+
+void Recovery::source_failed(const Error& error, Now now) {
+  // SQLSTATE 55000 is fatal for an invalidated slot.
+  const bool slot_gone =
+      error.kind == ErrorKind::fatal &&
+      (error.code == "SLOT_MISSING" || error.code == "SLOT_RECREATED" || error.code == "55000");
+  // A transactional sink's checkpoint has no margin, and reloading it would abort the records in
+  // flight, of which the server may have no copy now.
+  const bool exact = ever_streamed_ && ports_.sink.transactional() != nullptr;
+  const SlotIdentity& identity = ever_streamed_ ? joined_identity_ : ports_.source.identity();
+  if (!slot_gone || exact || !policy_.witness || identity.slot.empty() || gap_.pending()) {
+    return;
+  }
+  ports_.checkpoints.open(identity, now);
+  gap_.begin(identity, ever_streamed_ ? position() : Lsn{}, now);
+}
+
+void Recovery::link_lost() {
+  stale_ = stale_ || state_ == State::slot_missing;
+  state_ = State::none;
+  if (!gap_.pending()) {
+    ports_.checkpoints.withdraw();
+  }
 }
 
 /// True if the slot is ahead of our position, which suggests that another relay held it and wrote a
@@ -81,7 +124,7 @@ void Recovery::stream_started(const StreamStart& start, Now now) {
   slot_missed_before_ = false;
   start_ = start;
   joined_ = false;
-  const bool promoted = ever_streamed_ && identity.timeline != joined_timeline_;
+  const bool promoted = ever_streamed_ && identity.timeline != joined_identity_.timeline;
   if (stale_ || promoted || supersedes_in_flight(start) || !ports_.checkpoints.is_open()) {
     load_checkpoint(now);
   }
@@ -104,10 +147,10 @@ void Recovery::sink_restarted(Now now) {
 bool Recovery::poll_loaded(Now now) {
   const ChangeSource& source = ports_.source;
   if (state_ == State::open && source.state() == SourceState::streaming &&
-      source.identity().timeline != joined_timeline_) {
+      source.identity().timeline != joined_identity_.timeline) {
     // The server was promoted in mid-stream. Reopen the store so that checkpoints get the new
     // timeline.
-    joined_timeline_ = source.identity().timeline;
+    joined_identity_ = source.identity();
     load_checkpoint(now);
     fresh_ = false;
     state_ = State::loading;
@@ -151,13 +194,13 @@ std::optional<std::string> Recovery::replaced_server() const {
 Result<std::optional<StoredPosition>> Recovery::checkpoint_in_this_history() const {
   std::optional<StoredPosition> stored = ports_.checkpoints.loaded();
   const SlotIdentity& identity = ports_.source.identity();
-  if (ever_streamed_ && identity.timeline != joined_timeline_) {
-    OUTRIDER_TRY(const Lsn fork, fork_of(joined_timeline_));
+  if (ever_streamed_ && identity.timeline != joined_identity_.timeline) {
+    OUTRIDER_TRY(const Lsn fork, fork_of(joined_identity_.timeline));
     // A promotion is fatal only if we had read past the timeline fork. In-flight rows from before
     // the fork are replayed unchanged by the new primary.
     if (tracker_.furthest_lsn() > fork) {
       return fail(ErrorKind::fatal,
-                  "the server was promoted: timeline " + std::to_string(joined_timeline_) +
+                  "the server was promoted: timeline " + std::to_string(joined_identity_.timeline) +
                       " ended at " + fork.to_string() + ", this relay had read up to " +
                       tracker_.furthest_lsn().to_string() +
                       "; events after that point were published, but the new primary does not have "
@@ -206,14 +249,10 @@ Result<Recovery::Joined> Recovery::join(Now now) {
       report(verdict);
     }
   }
-  // Decide whether another relay advanced the slot. A relay first writes a checkpoint with its own
-  // id, so if the checkpoint names no other relay, some other client advanced the slot, which
-  // AckTracker reports as an error.
-  const bool moved_by_relay =
-      moved && (start_.after_standby || (stored && stored->writer != ports_.checkpoints.writer()));
+  const bool handed_over = moved && moved_by_relay(stored);
   const StreamStart in_wal = start_;
   OUTRIDER_TRY(source.join(stored, start_, tracker_.flushed_lsn()));
-  const bool forgets = moved_by_relay || source.traits().begins_anew;
+  const bool forgets = handed_over || source.traits().begins_anew;
   if (source.traits().replays && (first || forgets)) {
     history_.reset(in_wal.slot_confirmed_lsn, now.wall + clock_ahead());
   }
@@ -224,7 +263,7 @@ Result<Recovery::Joined> Recovery::join(Now now) {
       ports_.letter_writer->forget_stores();
     }
   }
-  OUTRIDER_TRY(start_tracker());
+  OUTRIDER_TRY(start_tracker(now));
   Joined joined{first, start_.after_standby || moved, std::nullopt, 0};
   if (fresh_ && stored && stored->exactly_once) {
     OUTRIDER_TRY(apply(*stored, joined));
@@ -235,7 +274,7 @@ Result<Recovery::Joined> Recovery::join(Now now) {
   fresh_ = false;
   joined_ = ever_streamed_ = true;
   joined_at_ = now.mono;
-  joined_timeline_ = source.identity().timeline;
+  joined_identity_ = source.identity();
   // Pass the table snapshot's progress to the checkpoint store before any row is read: after a
   // restart, a checkpoint without that progress would mean that the snapshot is complete. The
   // checkpoint's LSN must not predate the slot.
@@ -246,8 +285,29 @@ Result<Recovery::Joined> Recovery::join(Now now) {
   return joined;
 }
 
-Result<> Recovery::start_tracker() {
-  OUTRIDER_TRY(tracker_.stream_started(start_.confirmed_flush_lsn, words_of(policy_.sink).name));
+/// A relay writes a checkpoint with its own id before it advances the slot. So if the checkpoint
+/// is still ours, some other client advanced the slot, which AckTracker reports as an error.
+bool Recovery::moved_by_relay(const std::optional<StoredPosition>& stored) const {
+  return stored ? stored->writer != ports_.checkpoints.writer() : start_.after_standby;
+}
+
+void Recovery::resume(Now now) {
+  state_ = State::open;
+  note_catalog(now);
+  // Sign the checkpoint even if nothing moves, which moved_by_relay() relies on. A transactional
+  // sink needs no signature, since its slot may never be past the checkpoint.
+  if (ports_.sink.transactional() == nullptr) {
+    save(SaveMode::lazy, now);
+  }
+}
+
+Result<> Recovery::start_tracker(Now now) {
+  if (auto started =
+          tracker_.stream_started(start_.confirmed_flush_lsn, words_of(policy_.sink).name);
+      !started) {
+    if (policy_.witness) gap_.begin(ports_.source.identity(), position(), now);
+    return started;
+  }
   // Fail if our position is beyond the server's WAL: the stream would silently deliver nothing.
   if (start_.server_wal_end.is_valid() && tracker_.flushed_lsn() > start_.server_wal_end) {
     return fail(ErrorKind::fatal,
@@ -300,6 +360,7 @@ void Recovery::remove_retried(Now now) {
 }
 
 void Recovery::save(SaveMode mode, Now now) {
+  OUTRIDER_CHECK(state_ == State::open && joined_, "a checkpoint follows the slot's validation");
   ports_.checkpoints.save(note_position(now), mode, now);
 }
 

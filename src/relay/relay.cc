@@ -97,6 +97,7 @@ void Relay::turn(Now now) {
   drive_sink(now);
   serve_reports(now);
   serve_place(now);
+  recovery_.gap().drive(now);
   drive_source(now);
   advance_session(now);
   note_what_works(now);
@@ -110,8 +111,8 @@ void Relay::turn(Now now) {
 }
 
 void Relay::request_stop(Now now) {
-  if (!stopping() && phase_ != Phase::stopped) {
-    shutdown_.begin(now.mono);
+  if (!shutdown_.requested() && phase_ != Phase::stopped) {
+    shutdown_.request(now.mono);
     advance_stop(now);
   }
 }
@@ -169,6 +170,7 @@ void Relay::drive_sink(Now now) {
   if (driven) {
     return;
   }
+  give_up_gap_record();
   if (rule_.decide(driven.error(), Side::sink) != Action::retry) {
     shutdown_.skip_drain();
     stop_with(std::move(driven).error(), now);
@@ -252,13 +254,16 @@ void Relay::settle(Now now) {
   }
 }
 
+bool Relay::wants_source() const {
+  return phase_ == Phase::backing_off ||
+         (phase_ == Phase::draining && shutdown_.drains() && !shutdown_.error());
+}
+
 void Relay::drive_source(Now now) {
   if (phase_ == Phase::stopped) {
     return;
   }
-  const bool wanted = phase_ == Phase::backing_off ||
-                      (phase_ == Phase::draining && shutdown_.drains() && !shutdown_.error());
-  if (source_.state() == SourceState::closed && wanted && now.mono >= retry_at_) {
+  if (source_.state() == SourceState::closed && wants_source() && now.mono >= retry_at_) {
     if (phase_ == Phase::backing_off) {
       enter(Phase::starting);
     }
@@ -268,9 +273,11 @@ void Relay::drive_source(Now now) {
     return;
   }
   Result<> driven = source_.drive(now);
-  if (driven && source_.state() == SourceState::asking) {
+  if (!driven) {
+    recovery_.source_failed(driven.error(), now);
+  } else if (source_.state() == SourceState::asking) {
     driven = recovery_.create_slot(now);
-  } else if (driven) {
+  } else {
     recovery_.note_catalog(now);
   }
   if (!driven) {
@@ -315,7 +322,7 @@ void Relay::advance_session(Now now) {
     // The producer was lost, and its commit had got through.
     publisher_.retry().delivered(*reader_, now);
   }
-  recovery_.resume();
+  recovery_.resume(now);
   if (phase_ == Phase::starting) {
     enter(Phase::streaming);
   }
@@ -492,6 +499,9 @@ void Relay::advance_stop(Now now) {
   if (phase_ != Phase::draining && phase_ != Phase::finishing) {
     enter(Phase::draining);
   }
+  if (awaits_gap_record(now)) {
+    return;
+  }
   if (shutdown_.timed_out(now.mono)) {
     source_.close();
     enter(Phase::stopped);
@@ -499,6 +509,36 @@ void Relay::advance_stop(Now now) {
   }
   if (phase_ == Phase::draining) {
     finish_or_stop(now);
+  }
+}
+
+/// A relay that ended now would take its knowledge of the gap with it. So it outlasts the shutdown
+/// timeout, unless it was asked to stop.
+bool Relay::awaits_gap_record(Now now) {
+  if (!recovery_.gap().pending()) {
+    return false;
+  }
+  if (!shutdown_.timed_out(now.mono)) {
+    return true;
+  }
+  warn_of_unrecorded_gap();
+  return !shutdown_.requested();
+}
+
+/// Waiting does not mend a sink or store that has failed for good.
+void Relay::give_up_gap_record() {
+  if (stopping() && recovery_.gap().pending()) {
+    warn_of_unrecorded_gap();
+    recovery_.gap().cancel();
+  }
+}
+
+void Relay::warn_of_unrecorded_gap() {
+  if (!std::exchange(warned_of_unrecorded_gap_, true)) {
+    observer_.on_slot_verdict(
+        false, {"the gap in the slot could not be recorded in the checkpoint so far; if the relay "
+                "ends now, its next start may not notice the gap: note the range in the error "
+                "above, and resend its rows (docs/operations/troubleshooting.md, \"Lost slot\")"});
   }
 }
 
@@ -636,7 +676,9 @@ std::optional<MonoTime> Relay::deadline(Now now) const {
     return now.mono;
   }
   std::optional<MonoTime> due = sink_.deadline();
-  due = earliest(due, shutdown_.deadline());
+  if (!warned_of_unrecorded_gap_ || !recovery_.gap().pending()) {
+    due = earliest(due, shutdown_.deadline());
+  }
   if (place_ != nullptr) {
     due = earliest(due, place_->deadline());
     due = earliest(due, stopping() ? std::nullopt : publisher_.retry_deadline(now));
@@ -645,7 +687,7 @@ std::optional<MonoTime> Relay::deadline(Now now) const {
     due = earliest(due, publisher_.held_until());
   }
   if (source_.state() == SourceState::closed) {
-    if (phase_ == Phase::backing_off || phase_ == Phase::draining) {
+    if (wants_source()) {
       due = earliest(due, retry_at_);
     }
   } else {
@@ -678,9 +720,12 @@ void Relay::notice_freeze(Now now) {
 
 void Relay::lose_source(Error error, Now now) {
   pending_.held = false;
+  // Hold the slot until its gap is recorded, or a standby would take it and see no gap.
+  if (!recovery_.link_up() || !recovery_.gap().pending()) {
+    source_.close();
+  }
   recovery_.link_lost();
   tracker_.link_lost();
-  source_.close();
   if (const Action action = rule_.decide(error, Side::source); action != Action::retry) {
     error.restarts = action == Action::restart;
     // When the slot is gone, what is in flight may be the only copy left: wait for its acks. After
@@ -710,6 +755,13 @@ void Relay::lose_sink(Error error, Now now) {
   if (phase_ == Phase::stopped) {
     return;
   }
+  if (stopping() && recovery_.gap().pending() && error.kind == ErrorKind::transient) {
+    shutdown_.skip_drain();
+    publisher_.restart_sink(now);
+    recovery_.gap().reload(now);
+    return;
+  }
+  give_up_gap_record();
   if (publisher_.isolator().isolating()) {
     if (!publisher_.isolator().one_alone()) {
       ++counters_.isolations;

@@ -23,9 +23,12 @@ class WitnessBook {
   /// While the reservation is used up; the next one is sized by the rate just seen.
   static constexpr std::chrono::milliseconds kBlockedInterval{20};
 
-  /// A session is open. What an earlier one reserved does not count: each session writes a witness
-  /// of its own before anything is confirmed, so that its writer can be told from another.
+  /// A session begins. What an earlier one wanted or reserved does not count: each session writes a
+  /// witness of its own before anything is confirmed, so that its writer can be told from another.
   void open();
+
+  /// Nothing is due until the next reserve() or settle().
+  void withdraw();
 
   /// The slot shall be confirmed up to here.
   void reserve(Lsn lsn);

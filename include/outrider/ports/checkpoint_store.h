@@ -2,7 +2,8 @@
 // position (docs/concepts/checkpoints.md).
 //
 // The owner of a store drives its I/O and reports its errors; a store in the broker is driven with
-// its sink. It runs on the event loop thread and never blocks.
+// its sink. It runs on the event loop thread and never blocks. A store writes only what was asked
+// of it since the last open() or withdraw(), so that no write can precede the slot's validation.
 #pragma once
 
 #include <cstdint>
@@ -33,6 +34,10 @@ class CheckpointStore {
   /// Loads the slot's checkpoint and, under exactly_once, fences earlier Kafka producers. Called
   /// once the relay holds the slot, and again after a sink restart has closed the store.
   virtual void open(const SlotIdentity& identity, Now now) = 0;
+
+  /// Drops the requests that are not being written yet, because the relay has lost the slot. The
+  /// store may close. An open Kafka transaction can still commit.
+  virtual void withdraw() = 0;
 
   /// Whether the checkpoint has been loaded, so that records may be produced.
   virtual bool is_open() const = 0;
@@ -73,6 +78,7 @@ class DrivenCheckpointStore : public CheckpointStore, public Pollable {
 class NoCheckpoints final : public CheckpointStore {
  public:
   void open(const SlotIdentity& /*identity*/, Now /*now*/) override {}
+  void withdraw() override {}
   bool is_open() const override { return true; }
   std::optional<StoredPosition> loaded() const override { return std::nullopt; }
   void note_snapshot(const std::string& /*snapshot*/, Now /*now*/) override {}

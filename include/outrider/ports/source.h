@@ -55,6 +55,8 @@ class SlotRecovery {
   virtual std::optional<Lsn> fork_of(std::uint32_t timeline) const = 0;
   /// Returns the end of the server's WAL. Valid while the slot is missing (state `asking`).
   virtual Lsn wal_end() const = 0;
+  /// Whether the server is a standby, which lacks the primary's slots. Valid in state `asking`.
+  virtual bool on_standby_server() const { return false; }
   /// Lets the source create the missing slot. Valid in state `asking`.
   virtual void allow_creation() = 0;
 };
@@ -127,7 +129,8 @@ class ChangeSource : public Pollable {
 
   virtual SourceState state() const = 0;
   virtual SourceTraits traits() const = 0;
-  /// Identifies the slot and its server. Valid in state `asking` and after StreamStart.
+  /// Identifies the slot and its server. Valid in state `asking`, after StreamStart, and after a
+  /// fatal error about the slot.
   virtual const SlotIdentity& identity() const = 0;
   /// Returns the interface for slot recovery, or null if the source has no slot. The result never
   /// changes.

@@ -1,14 +1,16 @@
 // Recovery runs the handshake between acquiring the slot and the first row, and verifies the WAL.
 //
 // It loads the checkpoint, validates the slot against it, and sets the position to resume from.
-// Owns the handshake state and the WAL history. After any error the caller closes the source.
-// Thread: loop. Pure. Rules: docs/concepts/checkpoints.md.
+// Owns the handshake state and the WAL history. Only this class asks the store to write, and only
+// once the slot is validated. After any error the caller closes the source. Thread: loop. Pure.
+// Rules: docs/concepts/checkpoints.md.
 #pragma once
 
 #include <cstdint>
 #include <optional>
 
 #include "outrider/relay/ack_tracker.h"
+#include "outrider/relay/gap_recorder.h"
 #include "outrider/relay/relay_parts.h"
 #include "outrider/relay/wal_history.h"
 
@@ -43,9 +45,14 @@ class Recovery {
     std::uint64_t settled = 0;
   };
   Result<Joined> join(Now now);
-  void resume() { state_ = State::open; }
+  void resume(Now now);
 
-  void link_lost() { state_ = State::none; }
+  void link_lost();
+  /// Begins to record a gap if this error of the source means that the slot is gone.
+  void source_failed(const Error& error, Now now);
+  /// The relay must drive this, and should not stop while it is pending.
+  GapRecorder& gap() { return gap_; }
+  const GapRecorder& gap() const { return gap_; }
   /// Reloads the checkpoint if a sink restart has closed the store in mid-stream.
   void sink_restarted(Now now);
   /// Makes the next stream reload the checkpoint.
@@ -95,7 +102,9 @@ class Recovery {
   Result<std::optional<StoredPosition>> checkpoint_in_this_history() const;
   std::optional<std::string> replaced_server() const;
   Result<Lsn> fork_of(std::uint32_t timeline) const;
-  Result<> start_tracker();
+  bool moved_by_relay(const std::optional<StoredPosition>& stored) const;
+  bool record_missing_slot(Now now);
+  Result<> start_tracker(Now now);
   Result<> apply(const StoredPosition& stored, Joined& joined);
   Result<> checked(Result<> result, Now now);
   void remove_retried(Now now);
@@ -119,7 +128,8 @@ class Recovery {
   bool joined_ = true;  ///< True once the current stream is validated against the checkpoint.
   MonoTime joined_at_{};
   bool ever_streamed_ = false;
-  std::uint32_t joined_timeline_ = 0;
+  SlotIdentity joined_identity_;
+  GapRecorder gap_;
   WalHistory history_;
   ResumePoint resumed_;
 };

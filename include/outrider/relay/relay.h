@@ -105,6 +105,9 @@ class Relay {
  private:
   void enter(Phase phase);
   void stop_with(Error error, Now now);
+  bool awaits_gap_record(Now now);
+  void give_up_gap_record();
+  void warn_of_unrecorded_gap();
   bool abandon_part(Now now);
   void finish_or_stop(Now now);
   void lose_source(Error error, Now now);
@@ -118,6 +121,7 @@ class Relay {
   void update_gate();
   void update_window(Now now);
 
+  bool wants_source() const;
   void drive_source(Now now);
   void drive_sink(Now now);
   void serve_reports(Now now);
@@ -144,7 +148,7 @@ class Relay {
 
   ChangeSource& source_;
   EventSink& sink_;
-  CheckpointStore& checkpoints_;
+  const CheckpointStore& checkpoints_;
   RelayObserver& observer_;
   DeadLetterWriter* const place_;
   DeadLetterReader* const reader_;
@@ -166,6 +170,7 @@ class Relay {
   Phase phase_ = Phase::starting;
   bool opened_ = false;
   bool paused_by_operator_ = false;
+  bool warned_of_unrecorded_gap_ = false;
   PendingChange pending_;
   Backoff backoff_;
   MonoTime retry_at_{};

@@ -25,6 +25,11 @@ class Shutdown {
       deadline_ = now + timeout_;
     }
   }
+  /// Begins the shutdown at the owner's request, which no other wait may outlast.
+  void request(MonoTime now) {
+    requested_ = true;
+    begin(now);
+  }
   /// Begins the shutdown. Only the first error is kept.
   void fail(Error error, MonoTime now) {
     if (!error_) {
@@ -37,6 +42,7 @@ class Shutdown {
   void set_confirmed_all(bool confirmed) { confirmed_all_ = confirmed; }
 
   bool begun() const { return deadline_.has_value(); }
+  bool requested() const { return requested_; }
   const std::optional<Error>& error() const { return error_; }
   bool drains() const { return drains_; }
   bool confirmed_all() const { return confirmed_all_; }
@@ -61,6 +67,7 @@ class Shutdown {
   std::optional<MonoTime> deadline_;
   std::optional<MonoTime> checkpoint_deadline_;
   std::optional<Error> error_;
+  bool requested_ = false;
   bool drains_ = true;
   bool confirmed_all_ = false;
 };

@@ -66,7 +66,9 @@ void CatalogWatch::begin(const Stream& stream) {
 void CatalogWatch::remember(std::string_view seen, bool unused, const Known& known) {
   CatalogState stored = CatalogState::decode(seen);
   Coverage& coverage = state_.coverage;
-  coverage.adopt(stored.coverage);
+  // A reconnect brings the same checkpoint again. It must not replace a coverage that began since,
+  // which after a failover can be at a lower LSN.
+  if (std::exchange(remembered_, seen) != seen) coverage.adopt(stored.coverage);
   if (stream_.new_slot || stream_.confirmed > known.confirmed || stream_.restart > known.flushed ||
       !coverage.since.is_valid()) {
     coverage.restart(stream_.confirmed, known.confirmed.is_valid() && coverage.since.is_valid());

@@ -105,6 +105,7 @@ class CatalogWatch {
   Findings unrelayed_;
   CatalogState state_;  ///< Of good_; until there is one, from the process before.
   std::string seen_;
+  std::string remembered_;  ///< The stored state that remember() was last given.
   bool unused_ = false;  ///< As told to remember().
   Lsn flushed_;          ///< Likewise.
   bool keeps_checkpoints_ = true;

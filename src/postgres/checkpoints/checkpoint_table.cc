@@ -39,6 +39,7 @@ class CheckpointTable final : public DrivenCheckpointStore {
                                                std::random_device{}())) {}
 
   void open(const SlotIdentity& identity, Now now) override;
+  void withdraw() override;
   bool is_open() const override { return use_.state == State::open; }
   std::optional<StoredPosition> loaded() const override { return use_.loaded.stored; }
   void note_snapshot(const std::string& snapshot, Now now) override;
@@ -55,8 +56,8 @@ class CheckpointTable final : public DrivenCheckpointStore {
 
  private:
   enum class State : std::uint8_t { closed, loading, open, superseded };
-  /// State that is valid only while the relay holds the slot. open() resets it whenever the slot is
-  /// acquired again, so that a stale position is never written.
+  /// State that is valid only while the relay holds the slot. It is reset whenever the slot is lost
+  /// or acquired, so that a stale position is never written.
   struct Use {
     State state = State::closed;
     SlotIdentity identity;
@@ -92,12 +93,16 @@ class CheckpointTable final : public DrivenCheckpointStore {
 };
 
 void CheckpointTable::open(const SlotIdentity& identity, Now now) {
-  runner_.cancel();
+  withdraw();
   runner_.retry_at(now.mono);
-  table_checked_ = false;
-  use_ = Use{};
   use_.state = State::loading;
   use_.identity = identity;
+}
+
+void CheckpointTable::withdraw() {
+  runner_.cancel();
+  table_checked_ = false;
+  use_ = Use{};
 }
 
 void CheckpointTable::note_snapshot(const std::string& snapshot, Now /*now*/) {

@@ -124,7 +124,15 @@ Result<> SlotOpener::continue_preflight(Now now) {
                 "wait for the switchover to end, and list all hosts in source.dsn with "
                 "target_session_attrs=read-write; to stream from this standby, restart the relay");
   }
-  OUTRIDER_TRY(slot_.plan, preflight_->judge());
+  slot_.in_recovery = preflight_->facts().in_recovery;
+  Result<StartPlan> plan = preflight_->judge();
+  // The relay records the gap of an invalidated slot, for which it needs the server's identity.
+  if (!plan && plan.error().kind == ErrorKind::fatal && plan.error().code == "55000") {
+    invalidated_ = std::move(plan).error();
+    slot_.plan = {};
+    return run_statement(0, now);
+  }
+  OUTRIDER_TRY(slot_.plan, std::move(plan));
   if (slot_.plan.slot_active && !settings_.dry_run) {
     wait_for_slot(now, std::to_string(slot_.plan.slot_active_pid));
     return {};
@@ -252,6 +260,9 @@ Result<> SlotOpener::on_identified(const QueryResult& rows, Now now) {
   slot_.identity = {rows.text(0, "systemid"), rows.text(0, "dbname"), source_.slot, timeline};
   slot_.server_wal_end = Lsn::parse(rows.text(0, "xlogpos")).value_or(Lsn());
   slot_.forks.clear();
+  if (invalidated_) {
+    return fail(*invalidated_);
+  }
   if (timeline <= 1) {
     return require_slot(now);
   }

@@ -117,6 +117,8 @@ class SlotOpener {
 
   Phase phase_ = Phase::connecting;
   std::optional<Preflight> preflight_;
+  /// The preflight's error about an invalidated slot, held until the server is identified.
+  std::optional<Error> invalidated_;
   OpenedSlot slot_;
   /// When to query next which process holds the slot, or which transactions block its creation.
   MonoTime next_poll_{};

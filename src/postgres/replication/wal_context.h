@@ -32,6 +32,7 @@ struct OpenedSlot {
   Lsn restart_lsn;
   Lsn start_lsn;  ///< The position passed to START_REPLICATION.
   int walsender_pid = 0;
+  bool in_recovery = false;
   bool waited = false;   ///< True if the relay waited for another process to release the slot.
   bool created = false;  ///< True if this connection attempt created the slot.
   bool decoded = true;   ///< True if the server has decoded a transaction from the slot before.

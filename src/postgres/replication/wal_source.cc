@@ -106,6 +106,7 @@ tl::unexpected<Error> WalSource::close_with(Error error, Now now) {
              "nothing to do: it is read again after its commit", error.code};
   }
   error = with_last_good(judge_repeated(std::move(error)));
+  if (slot_.identity.slot.empty()) slot_.identity = latest().identity;
   close();
   return fail(std::move(error));
 }

@@ -78,6 +78,7 @@ class WalSource final : public SlotSource {
   /// No row is read from the stream, and none is known to be covered, before that look.
   bool awaits_first_look() const { return watch_.awaits_first_look(); }
   Lsn wal_end() const override { return latest().server_wal_end; }
+  bool on_standby_server() const override { return latest().in_recovery; }
   void allow_creation() override;
   SourceState state() const override;
   bool has_buffered() const override;

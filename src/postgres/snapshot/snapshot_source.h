@@ -82,6 +82,7 @@ class SnapshotSource final : public ChangeSource, public SlotRecovery {
     return inner_.fork_of(timeline);
   }
   Lsn wal_end() const override { return inner_.wal_end(); }
+  bool on_standby_server() const override { return inner_.on_standby_server(); }
   void allow_creation() override { creation_allowed_ = true; }
   SourceState state() const override {
     return creation_allowed_ ? SourceState::opening : inner_.state();

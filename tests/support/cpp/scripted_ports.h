@@ -208,6 +208,7 @@ class ScriptedSink final : public EventSink, public CheckpointStore {
     lost_ = false;
   }
   void open(const SlotIdentity&, Now) override { note("session"); }
+  void withdraw() override {}
   bool is_open() const override { return true; }
   std::optional<StoredPosition> loaded() const override { return position; }
   void note_snapshot(const std::string& snapshot, Now) override {

@@ -363,6 +363,25 @@ TEST_P(DurableSinkContract, AnExactCheckpointReplacesOneThatWasWrittenAhead) {
   EXPECT_EQ(load_in_a_new_process().point.lsn, lsn_after(2));
 }
 
+TEST_P(DurableSinkContract, AReopenedStoreWritesNothingThatWasAskedBefore) {
+  store().save(lsn_after(1), SaveMode::lazy, world_->now());
+  ASSERT_TRUE(run_until([&] { return store().durable() >= lsn_after(1); }));
+  store().open({"1", "app", "slot", 2}, world_->now());
+  ASSERT_TRUE(run_until([&] { return store().is_open(); }));
+  idle();
+  EXPECT_EQ(store().durable(), Lsn{});
+  EXPECT_EQ(load_in_a_new_process().identity.timeline, 1U);
+}
+
+TEST_P(DurableSinkContract, AWithdrawnCheckpointIsNotWritten) {
+  store().save(lsn_after(1), SaveMode::lazy, world_->now());
+  store().withdraw();
+  idle();
+  world_->replace_process();
+  ASSERT_TRUE(open());
+  EXPECT_FALSE(store().loaded());
+}
+
 TEST_P(TransactionalSinkContract, AcceptsFirstAndDeliversOnlyWhatAMarkCovers) {
   ASSERT_TRUE(send(0, 5, false));
   ASSERT_TRUE(run_until([&] { return accepted_.size() == 5; }));

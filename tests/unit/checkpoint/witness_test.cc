@@ -121,7 +121,23 @@ TEST(WitnessBook, EachSessionWritesOneOfItsOwnBeforeAnythingIsConfirmed) {
   EXPECT_GT(book.limit(), at(100));
   book.open();
   EXPECT_EQ(book.limit(), Lsn{});
-  EXPECT_TRUE(book.due(MonoTime{} + 1h)) << "at once";
+  book.changed();
+  EXPECT_FALSE(book.due(MonoTime{} + 1h)) << "the slot is not judged yet";
+  book.reserve(at(90));
+  EXPECT_EQ(book.due(MonoTime{} + 1h), at(106)) << "at once, and not from the earlier position";
+}
+
+TEST(WitnessBook, WhatIsWithdrawnIsNotWrittenAndWhatIsDurableStays) {
+  WitnessBook book;
+  book.open();
+  book.reserve(at(100));
+  book.written(*book.due(MonoTime{} + 1h), MonoTime{} + 1h);
+  book.durable();
+  book.settle(at(120));
+  book.withdraw();
+  EXPECT_FALSE(book.due(MonoTime{} + 2h));
+  EXPECT_FALSE(book.deadline());
+  EXPECT_EQ(book.limit(), at(116));
 }
 
 TEST(WitnessBook, TheLastOneIsExactAndDoesNotWait) {

@@ -59,6 +59,7 @@ void KafkaCheckpointStore::begin_unmarking() {
 void KafkaCheckpointStore::open(const SlotIdentity& identity, Now now) {
   client_.set_time(now);
   pending_since_.reset();
+  schedule_.open();
   // The store cannot open until the sink has replaced the failed producer.
   if (!client_.usable()) return;
   if (client_.exactly_once()) {
@@ -77,6 +78,11 @@ void KafkaCheckpointStore::open(const SlotIdentity& identity, Now now) {
     }
   }
   begin_session(identity);
+}
+
+void KafkaCheckpointStore::withdraw() {
+  schedule_.withdraw();
+  client_.transactions().withdraw();
 }
 
 void KafkaCheckpointStore::begin_session(const SlotIdentity& identity) {
@@ -116,11 +122,12 @@ void KafkaCheckpointStore::note_catalog(std::string_view catalog, Now now) {
 
 void KafkaCheckpointStore::save(Lsn lsn, SaveMode mode, Now now) {
   client_.set_time(now);
+  if (!is_open()) return;
   if (client_.exactly_once()) {
-    if (is_open()) client_.transactions().reserve(lsn);
+    client_.transactions().reserve(lsn);
   } else if (config().witness && mode == SaveMode::lazy) {
     schedule_.reserve(lsn);
-  } else if (config().witness && is_open()) {
+  } else if (config().witness) {
     schedule_.settle(lsn);
   }
 }
@@ -154,7 +161,6 @@ Result<> KafkaCheckpointStore::drive(bool records_in_flight) {
       return {};
     }
     if (!session_.open()) return {};
-    schedule_.open();
     client_.transactions().open(session_.durable().is_valid() ? session_.stored()->point
                                                               : ResumePoint{});
   }

@@ -30,6 +30,7 @@ class KafkaCheckpointStore final : public CheckpointStore, public Transactional 
   ~KafkaCheckpointStore() override;
 
   void open(const SlotIdentity& identity, Now now) override;
+  void withdraw() override;
   bool is_open() const override { return session_.open() && client_.usable(); }
   std::optional<StoredPosition> loaded() const override { return session_.stored(); }
   void note_snapshot(const std::string& snapshot, Now now) override;

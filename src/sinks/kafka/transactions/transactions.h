@@ -48,6 +48,7 @@ class Transactions {
   void produced(std::uint64_t sequence, std::uint64_t bytes, StreamRate rate, MonoTime now);
   void mark(const ResumePoint& point, bool whole) { plan_.mark(point, whole); }
   void reserve(Lsn lsn) { wanted_ = std::max(wanted_, lsn); }
+  void withdraw() { wanted_ = Lsn{}; }
   /// Goes with what is reserved; a mark brings its own.
   void note_snapshot(const std::string& snapshot) { snapshot_ = snapshot; }
   void note_history(const HistoryMark& mark) { history_ = mark; }

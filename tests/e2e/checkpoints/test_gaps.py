@@ -1,0 +1,213 @@
+"""A gap in the slot, once seen, stops every later relay until an operator accepts it.
+
+Every gap here is far smaller than the 16 MiB by which an at-least-once checkpoint runs ahead.
+"""
+
+import contextlib
+
+import pytest
+
+from support.cleanup import wait_until
+from support.proxies.tcp_proxy import TcpProxy
+from support.rigs.control import forget_position
+from support.rigs.failovers import PATIENCE_S, failover_rig, refused_start, reported_gaps
+from support.rigs.matrix_site import KafkaDestination
+from support.rigs.published import CLEANING, plain
+from support.rigs.relay import EXIT_FATAL, EXIT_OK
+from support.servers.elasticmq import SqsDestination
+from support.servers.postgres_majors import INSTALLED
+
+
+@pytest.fixture
+def pair(victim_kafka):
+    with failover_rig(KafkaDestination(victim_kafka), major=INSTALLED) as rig:
+        yield rig
+
+
+@pytest.mark.parametrize("in_flight", [False, True], ids=["idle", "in_flight"])
+def test_a_slot_remade_after_a_failover_stops_every_start(pair, victim_kafka, in_flight):
+    pair.start_and_clean()
+    if in_flight:
+        victim_kafka.freeze()
+        pair.commit(1)
+        pair.standby.wait_replayed()
+        pair.cut_off_standby()
+        pair.commit(3)
+        wait_until(lambda: pair.relay.metric("outbox_in_flight_records") == 4, 30, "rows to wait")
+    pair.relay.freeze()
+    if not in_flight:
+        pair.standby.wait_replayed()
+    pair.fail_over()
+    skipped = pair.commit(10)
+    pair.remake_slot()
+    victim_kafka.thaw()
+    pair.relay.thaw()
+    assert pair.stops(), "the relay passed the gap"
+    assert "SLOT_RECREATED" in refused_start(pair.relay)
+    assert pair.audit(pair.accept_gap())[1] == set(skipped)
+
+
+def test_the_clean_up_removes_nothing_on_a_new_primary_that_the_stream_has_not_reached(pair):
+    """The old primary lives on, and only the clean-up's connection has moved."""
+    with TcpProxy(pair.primary.port) as proxy:
+        pair.connect_by(proxy.port)
+        pair.start_and_clean()
+        pair.cut_off_standby()
+        pair.sql("SELECT pg_logical_emit_message(true, 'noise', ''), pg_switch_wal()")
+        pair.wait_confirmed()
+        pair.promote()
+        unsent = [str(number) for number in pair.commit(3)]
+        proxy.lead_new_to(pair.standby.port)
+        pair.primary.query(
+            "SELECT pg_terminate_backend(pid) FROM pg_stat_activity"
+            " WHERE application_name = 'outrider_cleanup'"
+        )
+        pair.standby.set("log_statement", "all")
+        wait_until(
+            lambda: pair.standby.log_text().count("pg_snapshot_xmin") >= 4,
+            PATIENCE_S,
+            "three rounds of the clean-up",
+        )
+        assert set(unsent) <= set(pair.left())
+
+
+@contextlib.contextmanager
+def unseen(r):
+    """The running relay is frozen and has lost its connection."""
+    r.relay.freeze()
+    r.sql("SELECT pg_terminate_backend(%s)", (r.slot_state()["active_pid"],))
+    wait_until(lambda: not r.slot_state()["active"], 30, "the slot to be free")
+    try:
+        yield
+    finally:
+        r.relay.thaw()
+
+
+def remake_slot(r):
+    r.sql("SELECT pg_create_logical_replication_slot(%s, 'pgoutput')", (r.slot,))
+
+
+def skip_a_row(r, how):
+    r.insert("skipped")
+    if how == "advanced":
+        r.sql("SELECT pg_replication_slot_advance(%s, pg_current_wal_lsn())", (r.slot,))
+        return
+    r.drop_slot()
+    if how == "remade":
+        remake_slot(r)
+
+
+def relay_a_row(r):
+    r.start(timeout_s=PATIENCE_S).insert("1")
+    r.wait_confirmed(PATIENCE_S)
+
+
+@pytest.mark.parametrize("how", ["advanced", "remade", "dropped"])
+@pytest.mark.parametrize("store", ["topic", "table"])
+def test_a_gap_that_a_running_relay_saw_stops_the_next_start(request, store, how):
+    if store == "topic":
+        r = request.getfixturevalue("rig")()
+    else:
+        r = request.getfixturevalue("sink_rig")(SqsDestination(request.getfixturevalue("elasticmq")))
+    relay_a_row(r)
+    with unseen(r):
+        skip_a_row(r, how)
+    assert r.relay.wait(PATIENCE_S) == EXIT_FATAL
+    if how == "dropped":
+        remake_slot(r)
+    assert reported_gaps(refused_start(r.relay))
+    assert r.values(1) == ["1"]
+
+
+def test_a_gap_that_the_active_relay_saw_stops_its_standby(rig):
+    r = rig()
+    relay_a_row(r)
+    with r.another_relay() as standby:
+        standby.start().freeze()
+        with unseen(r):
+            skip_a_row(r, "remade")
+        r.relay.wait_for_log("SLOT_ADVANCED")
+        standby.thaw()
+        assert r.relay.wait(PATIENCE_S) == EXIT_FATAL
+        assert standby.wait(PATIENCE_S) == EXIT_FATAL
+        assert reported_gaps(standby.log_text())
+
+
+@pytest.mark.parametrize("how", ["dropped", "invalidated"])
+def test_a_gap_that_a_start_after_a_crash_saw_stops_the_next_start(rig, how):
+    r = rig()
+    r.sql("SELECT pg_switch_wal()")
+    r.sql("SELECT pg_logical_emit_message(true, 'noise', repeat('x', 15 << 20))")
+    relay_a_row(r)
+    r.sql("SELECT pg_logical_emit_message(true, 'noise', '')")
+    r.relay.kill()
+    wait_until(lambda: not r.slot_state()["active"], 30, "the slot to be free")
+    if how == "dropped":
+        skip_a_row(r, how)
+    else:
+        r.cluster.set("max_slot_wal_keep_size", "0")
+        r.sql("SELECT pg_switch_wal()")
+        r.insert("skipped")
+        r.sql("CHECKPOINT")
+    assert reported_gaps(refused_start(r.relay))
+    r.drop_slot()
+    remake_slot(r)
+    assert reported_gaps(refused_start(r.relay))
+
+
+def test_without_checkpoints_the_next_start_goes_on(rig):
+    r = rig(over={"delivery": {"witness": False}})
+    r.sql(f"CREATE PUBLICATION {r.slot} FOR TABLE outbox")
+    remake_slot(r)
+    relay_a_row(r)
+    with unseen(r):
+        skip_a_row(r, "advanced")
+    assert r.relay.wait(PATIENCE_S) == EXIT_FATAL
+    r.start().insert("2")
+    r.expect([1, 2])
+
+
+def test_the_relay_stays_until_the_gap_is_recorded(rig, victim_kafka):
+    r = rig(over={"limits": {"shutdown_timeout_ms": 500}})
+    relay_a_row(r)
+    with unseen(r):
+        skip_a_row(r, "dropped")
+        victim_kafka.freeze()
+    wait_until(
+        lambda: not r.relay.running() or "could not be recorded" in r.relay.log_text(),
+        PATIENCE_S,
+        "the shutdown timeout",
+    )
+    assert r.relay.running() and not r.relay.ready()
+    victim_kafka.thaw()
+    assert r.relay.wait(PATIENCE_S) == EXIT_FATAL
+    remake_slot(r)
+    assert reported_gaps(refused_start(r.relay))
+
+
+def test_a_signal_ends_the_wait_for_a_broker_that_cannot_record_the_gap(rig, victim_kafka):
+    r = rig(over={"limits": {"shutdown_timeout_ms": 500}})
+    relay_a_row(r)
+    with unseen(r):
+        skip_a_row(r, "dropped")
+        victim_kafka.freeze()
+    r.relay.wait_for_log("SLOT_MISSING")
+    assert r.relay.stop() == EXIT_FATAL
+    assert "its next start may not notice the gap" in r.relay.log_text()
+
+
+@pytest.mark.parametrize("way", ["recreate", "forget"])
+def test_the_clean_up_keeps_the_rows_of_an_accepted_gap(init_rig, way):
+    r = init_rig(plain(), over=CLEANING).init()
+    relay_a_row(r)
+    r.wait_cleaned()
+    with unseen(r):
+        skip_a_row(r, "remade")
+    assert r.relay.wait(PATIENCE_S) == EXIT_FATAL
+    if way == "forget":
+        assert forget_position(r.relay).returncode == EXIT_OK
+    else:
+        r.configure({"delivery": {"on_slot_lost": "recreate"}})
+    r.start().wait_first_round()
+    r.wait_cleaned()
+    assert r.left() == ["skipped"] and r.arrived() == ["1"]
