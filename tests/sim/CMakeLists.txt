@@ -65,9 +65,24 @@ function(outrider_mutant name file from to)
   target_link_libraries(sim_${name} PRIVATE unoptimised_relay sim_objects)
   target_link_options(sim_${name} PRIVATE LINKER:--allow-multiple-definition)
   add_dependencies(simulators sim_${name})
-  add_test(NAME sim_catches_${name} COMMAND sim_${name} --seeds 3000 --expect-breach)
-  set_tests_properties(sim_catches_${name} PROPERTIES LABELS mutant TIMEOUT 300)
+  if(from STREQUAL to)
+    set(test sim_passes_${name})
+    add_test(NAME ${test} COMMAND sim_${name} --seeds 300)
+  else()
+    set(test sim_catches_${name})
+    add_test(NAME ${test} COMMAND sim_${name} --seeds 3000 --expect-breach)
+  endif()
+  set_tests_properties(${test} PROPERTIES LABELS mutant TIMEOUT 300)
 endfunction()
+
+# An abort counts as a catch, so a broken link would pass every mutant. This control, which is built
+# in the same way and changes nothing, must survive.
+outrider_mutant(unchanged_relay src/relay/relay.cc "window_.fit(path);" "window_.fit(path);")
+
+outrider_mutant(store_that_writes_before_the_slot_is_judged src/checkpoint/witness.cc
+  "  wanted_ = Lsn{};\n" "")
+outrider_mutant(relay_that_does_not_record_a_gap src/relay/gap_recorder.cc
+  "store_.save(gap_begins_, SaveMode::exact, now);\n  return Step::writing;" "return Step::done;")
 
 outrider_mutant(relay_that_gives_a_message_the_next_position src/relay/transaction_handler.cc
   "message.lsn.to_wire() - 1" "message.lsn.to_wire()")

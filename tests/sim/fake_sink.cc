@@ -165,7 +165,7 @@ void FakeSink::exchange(Now now) {
   if (session_ == Session::opening && happens(random_, 0.3)) {
     session_ = Session::open;
     stored_ = broker_.stored;
-    limit_ = stored_ ? stored_->point.lsn : Lsn{};
+    limit_ = stored_ && stored_->identity == identity_ ? stored_->point.lsn : Lsn{};
   }
   if (odds_.transactional && path_.limited() && begun_at_ &&
       now.mono - *begun_at_ > NarrowPath::kTransactionTimeout) {
@@ -201,20 +201,61 @@ void FakeSink::exchange(Now now) {
 // ---- positions and transactions ---------------------------------------------------------------
 
 void FakeSink::open(const SlotIdentity& identity, Now) {
+  book_.open();
+  wanted_.reset();
+  stored_.reset();
+  if (odds_.transactional && begun_at_) {
+    session_ = Session::none;
+    time_out("the stream restarted within a transaction");
+    return;
+  }
   identity_ = identity;
   session_ = Session::opening;
-  stored_.reset();
 }
 
-void FakeSink::store(const ResumePoint& point, Lsn flushed) {
-  broker_.stored = StoredPosition{identity_, point, flushed, odds_.transactional, {}};
-  broker_.stored->written_at = std::chrono::floor<std::chrono::seconds>(now_.wall);
-  invariants_.position_stored(point.lsn);
-  limit_ = point.lsn;
+void FakeSink::withdraw() {
+  book_.withdraw();
+  wanted_.reset();
+}
+
+StoredPosition FakeSink::position(const ResumePoint& point, Lsn flushed) const {
+  StoredPosition position{identity_, point, flushed, odds_.transactional, writer_};
+  position.written_at = std::chrono::floor<std::chrono::seconds>(now_.wall);
+  return position;
+}
+
+void FakeSink::store(const StoredPosition& position) {
+  broker_.stored = position;
+  invariants_.position_stored(position.point.lsn);
+  limit_ = position.point.lsn;
 }
 
 void FakeSink::save(Lsn lsn, SaveMode mode, Now) {
-  (mode == SaveMode::exact && !odds_.transactional ? exact_ : wanted_) = lsn;
+  if (odds_.transactional) {
+    wanted_ = lsn;
+  } else if (mode == SaveMode::exact) {
+    book_.settle(lsn);
+  } else {
+    book_.reserve(lsn);
+  }
+}
+
+/// As the real stores do, this writes whatever is due as soon as the session is open.
+void FakeSink::write_ahead() {
+  if (writing_) {
+    if (happens(random_, 0.5)) {
+      store(*std::exchange(writing_, std::nullopt));
+      book_.durable();
+    }
+    return;
+  }
+  std::optional<Lsn> lsn = session_ == Session::open ? book_.due(now_.mono) : std::nullopt;
+  if (!lsn) return;
+  if (!odds_.full_margin) {
+    lsn = std::min(*lsn, Lsn::from_wire(book_.wanted().to_wire() + draw(random_, 0, 300)));
+  }
+  writing_ = position({*lsn, {}, 0, 0, snapshot_}, book_.wanted());
+  book_.written(*lsn, now_.mono);
 }
 
 /// A transaction is ended at a mark, at once or a few marks later; a long one in the middle.
@@ -239,15 +280,7 @@ void FakeSink::mark(const ResumePoint& point, bool whole, Now) {
 
 void FakeSink::work_on_transaction() {
   if (!odds_.transactional) {
-    if (exact_ && session_ == Session::open && happens(random_, 0.3)) {
-      store(ResumePoint{*exact_, {}, 0, 0, snapshot_}, *exact_);
-      exact_.reset();
-    } else if (wanted_ && (*wanted_ > limit_ || snapshot_changed_) && session_ == Session::open &&
-               happens(random_, 0.3)) {
-      const Lsn ahead = Lsn::from_wire(wanted_->to_wire() + draw(random_, 0, 300));
-      snapshot_changed_ = false;
-      store(ResumePoint{ahead, {}, 0, 0, snapshot_}, *wanted_);
-    }
+    write_ahead();
     return;
   }
   const bool empty = std::all_of(partitions_.begin(), partitions_.end(),
@@ -264,8 +297,9 @@ void FakeSink::work_on_transaction() {
     }
     if (wanted_ && *wanted_ > limit_) {
       const ResumePoint last = broker_.stored ? broker_.stored->point : ResumePoint{};
-      store({*wanted_, {}, 0, last.retried_letter, snapshot_, last.retried_row, 0, history_},
-            *wanted_);
+      store(position(
+          {*wanted_, {}, 0, last.retried_letter, snapshot_, last.retried_row, 0, history_},
+          *wanted_));
     }
   }
 }
@@ -277,7 +311,7 @@ void FakeSink::commit() {
     for (const Copy& copy : transaction_) {
       append(copy);
     }
-    store(point, point.lsn);
+    store(position(point, point.lsn));
   }
   if (known) {
     for (const Copy& copy : transaction_) {
@@ -324,6 +358,11 @@ void FakeSink::purge() {
     }
     unreported_[partition].clear();
   }
+  if (writing_ && !fatal_ && happens(random_, 0.5)) {
+    store(*writing_);
+  }
+  writing_.reset();
+  book_.lost();
   committing_.reset();
   tail_.reset();
   transaction_.clear();
@@ -335,9 +374,7 @@ void FakeSink::purge() {
 
 void FakeSink::restart(Now) {
   purge();
-  if (odds_.transactional) {
-    session_ = Session::none;
-  }
+  session_ = Session::none;
 }
 
 void FakeSink::abandon() { purge(); }

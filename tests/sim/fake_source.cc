@@ -136,7 +136,7 @@ void FakeSource::open(std::optional<Lsn> resume_from, Now now) {
   state_ = SourceState::opening;
   resume_from_ = resume_from;
   ready_at_ = now.mono + milliseconds(draw(random_, 0, 30));
-  cut_ = creation_allowed_ = exporting_ = false;
+  cut_ = creation_allowed_ = created_ = exporting_ = false;
   reading_ = true;
   arrived_ = 0;
   decoder_.reset();
@@ -158,6 +158,10 @@ Result<> FakeSource::drive(Now now) {
     close();
     return fail(link_error("the server refused the connection"));
   }
+  if (Result<> identified = identify(); !identified) {
+    close();
+    return identified;
+  }
   if (db_.has_slot) {
     begin_stream(now);
   } else {
@@ -166,9 +170,23 @@ Result<> FakeSource::drive(Now now) {
   return {};
 }
 
+/// Refuses a reconnect where SlotOpener does.
+Result<> FakeSource::identify() {
+  if (resume_from_ && *resume_from_ > fork_of(identity_.timeline).value_or(Lsn::max())) {
+    return fail(ErrorKind::fatal, "the server was promoted", "", "SERVER_PROMOTED");
+  }
+  if (resume_from_ && !db_.has_slot) {
+    return fail(ErrorKind::fatal, "the slot has disappeared", "", "SLOT_MISSING");
+  }
+  identity_.timeline = db_.timeline;
+  return {};
+}
+
 void FakeSource::make_slot() {
-  db_.has_slot = exporting_ = true;
+  db_.has_slot = created_ = true;
+  exporting_ = odds_.snapshot;
   db_.confirmed = db_.saved_confirmed = db_.wal_end;
+  if (!odds_.snapshot) return;
   db_.exported = db_.table.size();
   invariants_.slot_made(db_.wal_end);
 }
@@ -228,7 +246,7 @@ Result<bool> FakeSource::next(Change& change, Now) {
 Result<bool> FakeSource::next_message(Change& change) {
   if (start_pending_) {
     start_pending_ = false;
-    change = StreamStart{start_, {}, false, false, db_.wal_end, db_.confirmed, db_.confirmed};
+    change = StreamStart{start_, {}, false, created_, db_.wal_end, db_.confirmed, db_.confirmed};
     return true;
   }
   if (streaming_ && streaming_->held().has_next()) {

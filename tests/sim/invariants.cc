@@ -70,6 +70,13 @@ void Invariants::restored(Lsn slot, Lsn end) {
   }
 }
 
+void Invariants::reported_gap(Lsn from, Lsn to) {
+  for (auto it = undelivered_.lower_bound(from); it != undelivered_.end() && it->first < to;) {
+    events_[it->second].phantom = true;
+    it = undelivered_.erase(it);
+  }
+}
+
 void Invariants::left(const std::string& id, bool follower, Now now) {
   events_[id].left = true;
   left_since_start_ += follower ? 0 : 1;

@@ -47,7 +47,8 @@ class Invariants {
   void letter_removed(const std::string& id);
   /// The WAL from `end` on is gone, and the slot is back at `slot`.
   void restored(Lsn slot, Lsn end);
-  void reported_gap(Lsn commit_lsn) { undelivered_.erase(commit_lsn); }
+  /// An operator knows that the events committed in this range may be missing.
+  void reported_gap(Lsn from, Lsn to);
   /// Records become visible by transactions: never twice, whatever happens.
   void expect_transactions(bool transactional) { transactional_ = transactional; }
   void position_stored(Lsn lsn) { stored_lsn_ = std::max(stored_lsn_, lsn); }
@@ -88,7 +89,7 @@ class Invariants {
     bool left = false;
     bool may_come_from_table = false;
     bool older = false;  ///< Than the slot.
-    bool phantom = false;  ///< A restore took it from the database.
+    bool phantom = false;  ///< A restore took it from the database, or it lies in a gap.
     RowPlace place;
     std::uint64_t excuses_at_letter = 0;
   };

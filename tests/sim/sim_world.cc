@@ -19,6 +19,14 @@ SimWorld::SimWorld(std::uint64_t seed) : seed_(seed), random_(seed), key_numbers
   draw_odds();
   draw_path();
   odds_.streaming = seed % 3 == 0;
+  // As for a restore, no order is defined between the parked keys of two histories.
+  if ((seed % 7 == 0 || seed % 7 == 3) && !odds_.snapshot &&
+      odds_.policy.on_poison != OnPoison::park_key) {
+    odds_.restore = odds_.idle_clone = 0;
+    odds_.failover = 0.02;
+    odds_.remake_slot = chance(0.5) ? 0.02 : 0;
+  }
+  odds_.full_margin = seed % 4 != 0;
   invariants_.expect_transactions(odds_.transactional);
   if (odds_.random_keys) {
     invariants_.expect_older_rows_in_any_order();
@@ -152,9 +160,12 @@ void SimWorld::start_relay() {
     source = snapshot_.get();
   }
   FakePlace* const place = odds_.policy.topic.empty() ? place_.get() : nullptr;
-  relay_ =
-      std::make_unique<Relay>(options_for(odds_, seed_),
-                              RelayPorts{*source, *sink_, *sink_, *mapper_, *this, place, place});
+  RelayOptions options = options_for(odds_, seed_);
+  if (std::exchange(slot_.accepting, false)) {
+    options.slot.on_slot_lost = OnSlotLost::recreate;
+  }
+  relay_ = std::make_unique<Relay>(
+      options, RelayPorts{*source, *sink_, *sink_, *mapper_, *this, place, place});
   invariants_.process_started(odds_.policy, now_);
   slot_at_start_ = db_.confirmed;
 }
@@ -196,6 +207,7 @@ bool SimWorld::policy_stops_for(const Error& error) const {
 
 /// What an operator does before the next start; now and then nothing.
 void SimWorld::answer_stop(const Error& error) {
+  answer_gap(error);
   if (error.code == "SERVER_RESTORED" && chance(0.7)) {
     broker_.stored.reset();
     restored_ = false;
@@ -215,7 +227,7 @@ void SimWorld::restore_backup() {
   db_.saved_confirmed = db_.confirmed;
   invariants_.restored(db_.confirmed, db_.wal_end);
   restored_ = true;
-  slot_restored_ahead_ = db_.confirmed > lost.confirmed;
+  slot_.replaced = db_.confirmed > lost.confirmed;
   odds_.restore = 0;
   now_.wall += std::chrono::seconds(2);
   if (chance(0.5)) {  // The same work again: other transactions at the very same positions.
@@ -243,7 +255,8 @@ void SimWorld::restore_backup() {
 /// No more faults, and room for every key that has to be parked.
 void SimWorld::calm_down() {
   calm_ = true;
-  odds_ = Odds{.transactional = odds_.transactional,
+  odds_ = Odds{.full_margin = odds_.full_margin,
+               .transactional = odds_.transactional,
                .policy = odds_.policy,
                .snapshot = odds_.snapshot,
                .random_keys = odds_.random_keys,
@@ -383,6 +396,9 @@ void SimWorld::faults() {
   if (chance(odds_.restore)) {
     restore_backup();
   }
+  if (odds_.failover > 0) {
+    slot_faults();
+  }
   if (chance(odds_.crash)) {
     stop_relay();
   } else if (chance(odds_.clean_stop)) {
@@ -459,7 +475,6 @@ void SimWorld::on_phase(Phase, Phase to) {
   }
 }
 
-void SimWorld::on_stream_start(Lsn from, bool) { invariants_.trace(from.to_wire()); }
 void SimWorld::on_source_lost(const Error& error, std::chrono::milliseconds delay) {
   last_loss_ = error.message;
   invariants_.trace(static_cast<std::uint64_t>(delay.count()));
@@ -480,17 +495,6 @@ void SimWorld::on_dead_letter(const OutboxEvent& event, const RowPlace& row,
   invariants_.left(std::string(event.event_id), reason == DeadLetterReason::key_parked, now_);
   invariants_.trace(row.commit_lsn.to_wire() + row.index);
 }
-/// Before the first commit that it knows the relay can only warn of messages without a time.
-void SimWorld::on_slot_verdict(bool, const std::vector<std::string>& warnings) {
-  if (!restored_ || warnings.empty()) {
-    return;
-  }
-  for (const Transaction& each : db_.wal) {
-    if (each.alone && each.commit_lsn < relay_->tracker().flushed_lsn()) {
-      invariants_.reported_gap(each.commit_lsn);
-    }
-  }
-}
 void SimWorld::on_transaction_acked(WallTime, std::uint64_t records, Now) {
   invariants_.trace(records);
 }
@@ -499,8 +503,7 @@ void SimWorld::on_stop_reason(const Error& error) {
   const bool shows_clone = broker_.stored && broker_.stored->point.lsn == clone_position_ &&
                            db_.confirmed < slot_at_start_;
   const bool justified =
-      ((restored_ || shows_clone) && error.code == "SERVER_RESTORED") ||
-      (error.code == "SLOT_ADVANCED" && std::exchange(slot_restored_ahead_, false));
+      ((restored_ || shows_clone) && error.code == "SERVER_RESTORED") || slot_justifies(error);
   if (!policy_stops_for(error) && !justified) {
     invariants_.breach("the relay wants to stop: " + describe(error));
   }

@@ -2,7 +2,8 @@
 // thread.
 //
 // It plays the database (WAL, slot, walsender that can be cut, restarted, or forget its latest
-// confirmed position), the broker (partitions, refused batches, lost outcomes, fatal errors,
+// confirmed position; failovers and replaced slots), the broker (checkpoints by the real
+// WitnessBook, partitions, refused batches, lost outcomes, fatal errors,
 // outages, a slow link or a quota, late appends of purged records; or transactions whose commit may
 // be in doubt), the dead-letter table, rows older than the slot with the snapshots that show them,
 // and the supervisor (crashes, clean stops, restarts of the relay) with an operator (retries,
@@ -22,6 +23,7 @@
 #include <utility>
 #include <vector>
 
+#include "outrider/checkpoint/witness.h"
 #include "outrider/decode/decoder.h"
 #include "outrider/relay/relay.h"
 #include "postgres/snapshot/snapshot_source.h"
@@ -65,6 +67,10 @@ struct Odds {
   double idle_clone = 0;
   double lose_dead_letter = 0;  ///< The outcome of one that is sent to the dead-letter topic.
   double long_outage = 0;       ///< Longer than the relay remembers the fault of a topic.
+  double failover = 0;
+  double remake_slot = 0;  ///< A cluster manager creates the missing slot.
+  /// Checkpoints keep their real margin, which covers all WAL of a run.
+  bool full_margin = false;
   bool transactional = false;
   DeadLetterConfig policy = {};
   /// The relay makes the slot and publishes first what was there before it.
@@ -93,6 +99,8 @@ struct Database {
   Lsn saved_confirmed = kBegin;  ///< What a restart of the server brings back.
   MonoTime down_until{};
   int restarts = 0;
+  std::uint32_t timeline = 1;
+  std::map<std::uint32_t, Lsn> forks;  ///< Where each earlier timeline ended.
   bool has_slot = true;
   std::optional<std::size_t> exported;  ///< Rows in the snapshot that the slot was made with.
 };
@@ -101,6 +109,7 @@ struct Database {
 struct Broker {
   MonoTime down_until{};
   std::optional<StoredPosition> stored;
+  int writers = 0;
   std::map<std::string, MonoTime> topic_down_until;
   /// A consumer of the events, if set.
   std::function<void(const std::string& key, const std::string& value)> on_append;
@@ -129,7 +138,9 @@ class FakeSource final : public SlotSource {
   void close() override;
   SourceState state() const override { return state_; }
   const SlotIdentity& identity() const override { return identity_; }
-  std::optional<Lsn> fork_of(std::uint32_t) const override { return std::nullopt; }
+  std::optional<Lsn> fork_of(std::uint32_t timeline) const override {
+    return db_.forks.contains(timeline) ? std::optional(db_.forks.at(timeline)) : std::nullopt;
+  }
   Lsn wal_end() const override { return db_.wal_end; }
   void allow_creation() override {
     creation_allowed_ = true;
@@ -152,6 +163,7 @@ class FakeSource final : public SlotSource {
   void cut() { cut_ = state_ != SourceState::closed; }
 
  private:
+  Result<> identify();
   void make_slot();
   void begin_stream(Now now);
   Result<bool> next_message(Change& change);
@@ -165,7 +177,7 @@ class FakeSource final : public SlotSource {
   const Odds& odds_;
   Invariants& invariants_;
   Decoder& decoder_;
-  const SlotIdentity identity_{"1", "app", "slot", 1};
+  SlotIdentity identity_{"1", "app", "slot", 1};
   SourceState state_ = SourceState::closed;
   std::optional<Lsn> resume_from_;
   Lsn replay_from_ = Lsn::max();
@@ -173,6 +185,7 @@ class FakeSource final : public SlotSource {
   bool reading_ = true;
   bool cut_ = false;
   bool creation_allowed_ = false;
+  bool created_ = false;
   bool exporting_ = false;
   const std::string snapshot_name_ = "exported";
   bool start_pending_ = false;
@@ -258,18 +271,19 @@ class FakeSink final : public EventSink, public Transactional, public Checkpoint
   SinkPath path() const override { return path_.path(); }
   Transactional* transactional() override { return odds_.transactional ? this : nullptr; }
   void open(const SlotIdentity& identity, Now now) override;
+  void withdraw() override;
   bool is_open() const override { return session_ == Session::open; }
   std::optional<StoredPosition> loaded() const override { return stored_; }
   void mark(const ResumePoint& point, bool whole, Now now) override;
   void note_snapshot(const std::string& snapshot, Now) override {
-    snapshot_changed_ = snapshot_changed_ || snapshot != snapshot_;
+    if (snapshot != snapshot_) book_.changed();
     snapshot_ = snapshot;
   }
   void note_history(const HistoryMark& mark) override { history_ = mark; }
   void note_catalog(std::string_view, Now) override {}
   void save(Lsn lsn, SaveMode mode, Now now) override;
-  Lsn durable() const override { return limit_; }
-  std::string_view writer() const override { return {}; }
+  Lsn durable() const override { return odds_.transactional ? limit_ : book_.limit(); }
+  std::string_view writer() const override { return writer_; }
 
   /// The broker works: records are appended, acknowledged, refused; purged ones may still land.
   void exchange(Now now);
@@ -293,7 +307,9 @@ class FakeSink final : public EventSink, public Transactional, public Checkpoint
   void time_out(const char* what);
   bool refuse_batch(std::size_t partition, std::size_t size);
   void accept(Copy copy, std::size_t partition);
-  void store(const ResumePoint& point, Lsn flushed);
+  StoredPosition position(const ResumePoint& point, Lsn flushed) const;
+  void store(const StoredPosition& position);
+  void write_ahead();
   void work_on_transaction();
   void commit();
 
@@ -314,13 +330,14 @@ class FakeSink final : public EventSink, public Transactional, public Checkpoint
   Session session_ = Session::none;
   SlotIdentity identity_;
   std::optional<StoredPosition> stored_;
-  Lsn limit_;
-  std::optional<Lsn> wanted_;  ///< The last position that is to be saved.
-  std::optional<Lsn> exact_;   ///< And with SaveMode::exact.
-  std::string snapshot_;       ///< Stored beside them.
+  const std::string writer_ = std::to_string(++broker_.writers);
+  WitnessBook book_;
+  std::optional<StoredPosition> writing_;
+  std::string snapshot_;  ///< Stored beside the position.
   HistoryMark history_;
-  bool snapshot_changed_ = false;
 
+  Lsn limit_;
+  std::optional<Lsn> wanted_;      ///< The last position that is to be saved without records.
   std::vector<Copy> transaction_;  ///< In the open Kafka transaction, accepted.
   std::optional<MonoTime> begun_at_;
   std::optional<ResumePoint> committing_;
@@ -410,6 +427,12 @@ class SimWorld final : public RelayObserver {
   void draw_policy();
   void draw_path();
   void restore_backup();
+  void slot_faults();
+  void fail_over();
+  void replace_slot();
+  void remake_slot();
+  bool slot_justifies(const Error& error) const;
+  void answer_gap(const Error& error);
   bool policy_stops_for(const Error& error) const;
   void answer_stop(const Error& error);
   void calm_down();
@@ -432,8 +455,12 @@ class SimWorld final : public RelayObserver {
   Database db_;
   std::optional<Database> backup_;
   bool restored_ = false;  ///< And no operator has had the position forgotten since.
-  /// The backup holds a slot position that the live server had lost in a crash.
-  bool slot_restored_ahead_ = false;
+  struct {
+    bool replaced = false;       ///< Dropped, remade, or restored with a later position.
+    bool within_margin = false;  ///< In the same timeline, and no relay has recorded the gap.
+    bool accepting = false;      ///< The next process has on_slot_lost: recreate.
+    bool forgotten = false;      ///< The operator has deleted the checkpoint.
+  } slot_;
   Lsn clone_position_;  ///< The last checkpoint that an idle clone wrote.
   Lsn slot_at_start_;   ///< Where the slot stood when the current relay process began.
   Broker broker_;

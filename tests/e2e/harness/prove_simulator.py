@@ -20,8 +20,10 @@ def prove(short):
     folder = _folder()
     seeds = 500 if short else 10_000
     _run([os.path.join(folder, "sim"), "--seeds", str(seeds)], f"{seeds:,} seeds hold")
+    control = os.path.join(folder, "sim_unchanged_relay")
+    _run([control, "--seeds", "300"], "an unchanged core survives")
     mutants = sorted(path for path in glob.glob(os.path.join(folder, "sim_*"))
-                     if os.path.isfile(path) and os.access(path, os.X_OK))
+                     if path != control and os.path.isfile(path) and os.access(path, os.X_OK))
     assert mutants, "no broken core was built"
     for path in mutants:
         name = os.path.basename(path)[len("sim_"):].replace("_", " ")
