@@ -31,9 +31,10 @@ std::chrono::milliseconds WitnessBook::interval() const {
   return wanted_ > limit_ ? kBlockedInterval : kInterval;
 }
 
-std::optional<Lsn> WitnessBook::due(MonoTime now) const {
+std::optional<Lsn> WitnessBook::due(MonoTime now, bool in_snapshot) const {
   if (exact_ && wanting()) return exact_;
   if (!wanting() || (written_at_ && now - *written_at_ < interval())) return std::nullopt;
+  if (in_snapshot) return wanted_;
   std::uint64_t ahead = kAheadBytes;
   if (written_at_) {
     const auto passed = std::chrono::duration_cast<std::chrono::milliseconds>(now - *written_at_);

@@ -101,7 +101,8 @@ void Recovery::source_failed(const Error& error, Now now) {
 }
 
 void Recovery::link_lost() {
-  stale_ = stale_ || state_ == State::slot_missing;
+  // A checkpoint that was loaded but never validated belongs to this attempt's server.
+  stale_ = stale_ || state_ == State::slot_missing || !joined_;
   state_ = State::none;
   if (!gap_.pending()) {
     ports_.checkpoints.withdraw();

@@ -249,7 +249,10 @@ void FakeSink::write_ahead() {
     }
     return;
   }
-  std::optional<Lsn> lsn = session_ == Session::open ? book_.due(now_.mono) : std::nullopt;
+  // Earlier releases ran ahead during a snapshot too, which could let a row pass its parked key.
+  const bool as_released = !odds_.full_margin && odds_.policy.on_poison != OnPoison::park_key;
+  if (session_ != Session::open) return;
+  std::optional<Lsn> lsn = book_.due(now_.mono, !snapshot_.empty() && !as_released);
   if (!lsn) return;
   if (!odds_.full_margin) {
     lsn = std::min(*lsn, Lsn::from_wire(book_.wanted().to_wire() + draw(random_, 0, 300)));

@@ -45,8 +45,9 @@ class WitnessBook {
     reserve(exact);
   }
 
-  /// The witness to write now, if any; the caller answers with written().
-  std::optional<Lsn> due(MonoTime now) const;
+  /// The witness to write now, if any; the caller answers with written(). `in_snapshot`: it does
+  /// not run ahead, so that the slot stays where it is until the snapshot's end is stored.
+  std::optional<Lsn> due(MonoTime now, bool in_snapshot = false) const;
   void written(Lsn lsn, MonoTime now);
 
   /// What was written last is durable.

@@ -163,7 +163,7 @@ Result<> CheckpointTable::advance(Now now) {
   if (!is_open()) {
     return send(load_checkpoint_sql(use_.identity, source_name_), &CheckpointTable::on_loaded, now);
   }
-  const std::optional<Lsn> lsn = use_.book.due(now.mono);
+  const std::optional<Lsn> lsn = use_.book.due(now.mono, !snapshot_.empty());
   return lsn ? write(*lsn, now) : Result<>();
 }
 
@@ -177,9 +177,6 @@ Result<> CheckpointTable::send(const std::string& sql, OnRows on_rows, Now now) 
 
 Result<> CheckpointTable::write(Lsn lsn, Now now) {
   const Lsn flushed = use_.book.wanted();
-  // During a snapshot, do not store an LSN ahead of the flushed one. That would let the slot
-  // advance, and the snapshot's rows are identified by the slot's position.
-  if (!snapshot_.empty()) lsn = std::min(lsn, flushed);
   const StoredPosition position{
       use_.identity, {lsn, Lsn{}, 0, 0, snapshot_}, flushed, false, revision_.writer, catalog_};
   use_.book.written(lsn, now.mono);

@@ -25,6 +25,13 @@ TEST(WitnessBook, NothingIsConfirmedBeforeItIsDurable) {
   EXPECT_EQ(book.limit(), at(116));
 }
 
+TEST(WitnessBook, DoesNotRunAheadDuringASnapshot) {
+  WitnessBook book;
+  book.open();
+  book.reserve(at(100));
+  EXPECT_EQ(book.due(MonoTime{} + 1h, true), at(100));
+}
+
 TEST(WitnessBook, IdleWritesNothing) {
   WitnessBook book;
   book.open();

@@ -171,7 +171,7 @@ Result<> KafkaCheckpointStore::write_ahead() {
   // Keep at most one checkpoint write in flight, even across open(), so that each delivery report
   // can be matched to its checkpoint.
   if (!config().witness || use_.writes_in_flight > 0) return {};
-  const std::optional<Lsn> lsn = schedule_.due(client_.now().mono);
+  const std::optional<Lsn> lsn = schedule_.due(client_.now().mono, !snapshot_.empty());
   if (!lsn) return {};
   OUTRIDER_TRY(const bool written,
                write(ResumePoint{*lsn, Lsn{}, 0, 0, snapshot_}, schedule_.wanted()));
