@@ -1,5 +1,7 @@
 -- Removes what the other files made: slot, event trigger, publication, functions, dead-letter table,
--- checkpoint, role and, when told to, the outbox table and the inbox.
+-- checkpoint, role and, when told to, the outbox table and the inbox. While the database has another
+-- slot or a running relay, only the slot goes. A role that another database uses stays. A stopped
+-- relay that polls cannot be seen, so run this after the database's last pipeline.
 --
 -- Who:   a superuser, or the owner of these objects with REPLICATION and CREATEROLE; after the relay
 --        was stopped (a slot in use is not dropped, and the script stops there).
@@ -30,8 +32,17 @@ WHERE slot_name = :'slot' AND slot_type = 'logical' AND database = current_datab
 SELECT count(*) > 0 AS has_trigger,
        coalesce(bool_and(pg_has_role(nspowner, 'USAGE')), false) AS owns_trigger
 FROM pg_catalog.pg_namespace WHERE nspname = 'outrider_ddl' \gset
-\if :owns_trigger
+\set registered ''
+\if :has_trigger
 SELECT to_regproc('outrider_ddl.rules') IS NOT NULL AS has_rules \gset
+\if :has_rules
+SELECT coalesce(min(slot), '') AS registered FROM jsonb_object_keys(outrider_ddl.rules()) slot
+WHERE slot <> :'slot' \gset
+\else
+SELECT coalesce(min(slot), '') AS registered FROM outrider_ddl.watched WHERE slot <> :'slot' \gset
+\endif
+\endif
+\if :owns_trigger
 \if :has_rules
 SELECT outrider_ddl.watch(:'slot', NULL) AS unwatched \gset
 SELECT 'DROP SCHEMA outrider_ddl CASCADE' WHERE outrider_ddl.rules() = '{}' \gexec
@@ -42,6 +53,25 @@ SELECT 'DROP SCHEMA outrider_ddl CASCADE' WHERE NOT EXISTS (SELECT FROM outrider
 \endif
 \elif :has_trigger
 \echo kept: the event trigger and its schema outrider_ddl, which only their owner may remove
+\endif
+
+SELECT to_regclass('outrider.checkpoints') IS NOT NULL AS has_checkpoints \gset
+\if :has_checkpoints
+DELETE FROM outrider.checkpoints WHERE database = current_database() AND slot = :'slot';
+\endif
+
+-- All that follows may serve other readers too, and PostgreSQL does not record what a slot reads.
+SELECT count(*) > 0 AS is_shared, coalesce(string_agg(reader, ', '), '') AS readers
+FROM (SELECT format('slot "%s"', slot_name) FROM pg_catalog.pg_replication_slots
+      WHERE database = current_database()
+      UNION SELECT format('slot "%s"', :'registered') WHERE :'registered' <> ''
+      UNION SELECT 'a running relay' FROM pg_catalog.pg_stat_activity
+      WHERE datname = current_database()
+        AND application_name IN ('outrider_polling', 'outrider_dead_letters', 'outrider_checkpoints')
+     ) AS others(reader) \gset
+\if :is_shared
+\echo kept: the publication, the tables, the functions and the role, which may be used by :readers
+\quit
 \endif
 
 SELECT format('DROP PUBLICATION %I', :'publication')
@@ -79,9 +109,7 @@ WHERE n.nspname = 'outrider' AND p.proname IN ('emit', 'emit_message', 'annotate
 DROP TABLE IF EXISTS outrider.polling_refusals;
 
 -- The checkpoint table goes with the last slot that it serves.
-SELECT to_regclass('outrider.checkpoints') IS NOT NULL AS has_checkpoints \gset
 \if :has_checkpoints
-DELETE FROM outrider.checkpoints WHERE database = current_database() AND slot = :'slot';
 SELECT 'DROP TABLE outrider.checkpoints'
 WHERE NOT EXISTS (SELECT FROM outrider.checkpoints c WHERE c.checkpoint IS NOT NULL) \gexec
 \endif
@@ -140,6 +168,18 @@ DROP SCHEMA outrider;
 
 SELECT format('REVOKE ALL ON DATABASE %I FROM %I', current_database(), :'role')
 WHERE EXISTS (SELECT FROM pg_catalog.pg_roles WHERE rolname = :'role') \gexec
+
+-- Roles belong to the whole server.
+SELECT EXISTS (
+  SELECT FROM pg_catalog.pg_roles r, pg_catalog.pg_database d
+  WHERE r.rolname = :'role' AND d.datname <> current_database()
+    AND (EXISTS (SELECT FROM pg_catalog.pg_stat_activity WHERE usesysid = r.oid AND datid = d.oid)
+      OR EXISTS (SELECT FROM pg_catalog.pg_shdepend WHERE refobjid = r.oid AND (dbid = d.oid
+                   OR classid = 'pg_database'::regclass AND objid = d.oid)))) AS role_is_shared \gset
+\if :role_is_shared
+\echo kept: role :role, which another database uses
+\quit
+\endif
 
 -- Fails, and says why, if somebody gave the role objects or rights of another kind.
 SELECT format('DROP ROLE %I', :'role')

@@ -11,6 +11,7 @@
 #include "commands/checkpoint_place.h"
 #include "commands/forget_command.h"
 #include "commands/rows_to_mark.h"
+#include "commands/sharing/pipeline_traces.h"
 #include "daemon/application.h"
 #include "outrider/config/secrets.h"
 #include "outrider/debezium/outbox_columns.h"
@@ -290,11 +291,22 @@ class ChangeOver {
   Coverage coverage_;  ///< As the last run() left it.
 };
 
+/// Reading another pipeline's slot for this one's tables would skip its events.
+Result<> check_slot_owner(const PipelineConfig& pipeline) {
+  OUTRIDER_TRY(const std::string conninfo, resolve_conninfo(pipeline.source.dsn));
+  OUTRIDER_TRY(const auto session, SqlSession::open(conninfo, {.application_name = kName}));
+  OUTRIDER_TRY(const SlotOwner owner, find_slot_owner(*session, pipeline));
+  // An interrupted change-over to wal2json leaves a slot of unknown owner, and must be resumable.
+  if (owner.kind != SlotOwner::Kind::another) return {};
+  return fail(foreign_slot_error(pipeline, owner));
+}
+
 }  // namespace
 
 Result<int> change_over_command(const LoadRequest& request, const ChangeOverFlags& flags) {
   OUTRIDER_TRY(const LoadedConfig loaded, load_config(request));
   OUTRIDER_TRY(const PipelineConfig* pipeline, pipeline_named(loaded.config, flags.pipeline));
+  OUTRIDER_TRY(check_slot_owner(*pipeline));
   ChangeOver change(loaded.config, *pipeline);
   if (flags.to == "wal") {
     return change.to_wal();

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "commands/checkpoint_place.h"
+#include "commands/sharing/pipeline_traces.h"
 #include "outrider/config/secrets.h"
 #include "postgres/client/conninfo.h"
 #include "postgres/client/sql_session.h"
@@ -57,10 +58,11 @@ Result<std::string> database_of(const PipelineConfig& pipeline, const ForgetFlag
 /// A relay that streams would go on without what tells it of a gap. Where the database does not
 /// answer, which is usual in the middle of a move, nobody can tell. Returns the server's system
 /// identifier, empty if it is not known.
-Result<std::string> check_slot_is_free(const PipelineConfig& pipeline) {
+Result<std::string> check_slot_is_free(const PipelineConfig& pipeline, bool force) {
   OUTRIDER_TRY(const std::string conninfo, resolve_conninfo(pipeline.source.dsn));
   ServerFacts facts;
   std::string system_id;
+  SlotOwner owner;
   const auto look = [&]() -> Result<> {
     OUTRIDER_TRY(const auto session, SqlSession::open(conninfo, {.application_name = kName}));
     OUTRIDER_TRY(QueryResult rows, session->query(server_statement(kName)));
@@ -68,12 +70,16 @@ Result<std::string> check_slot_is_free(const PipelineConfig& pipeline) {
     OUTRIDER_TRY(rows, session->query(slot_statement(facts.version_num, pipeline.source.slot)));
     take_slot(rows, facts);
     system_id = system_identifier_of(*session);
+    OUTRIDER_TRY(owner, find_slot_owner(*session, pipeline));
     return {};
   };
   if (auto looked = look(); !looked) {
     std::fprintf(stderr,
                  "outrider: warning: could not check whether a relay reads slot \"%s\": %s\n",
                  pipeline.source.slot.c_str(), looked.error().message.c_str());
+  }
+  if (owner.kind != SlotOwner::Kind::own && !force) {
+    return fail(foreign_slot_error(pipeline, owner));
   }
   if (!facts.slot || !facts.slot->active) {
     return system_id;
@@ -93,7 +99,7 @@ Result<> forget_command(const LoadRequest& request, const ForgetFlags& flags) {
   SlotIdentity identity;
   OUTRIDER_TRY(identity.database, database_of(*pipeline, flags));
   identity.slot = pipeline->source.slot;
-  OUTRIDER_TRY(identity.system_id, check_slot_is_free(*pipeline));
+  OUTRIDER_TRY(identity.system_id, check_slot_is_free(*pipeline, flags.force));
   OUTRIDER_TRY(place->forget(identity, flags.force));
   std::printf(
       "the position of slot \"%s\" in database \"%s\" is forgotten: the next start adopts the slot "

@@ -38,40 +38,6 @@ std::vector<std::string> sets_of(const InitFlags& flags) {
   return sets;
 }
 
-Result<PipelineConfig> one_pipeline(const Config& config, const InitFlags& flags) {
-  const std::vector<PipelineConfig>& pipelines = config.pipelines;
-  if (pipelines.empty() && flags.pipeline.empty()) {
-    return PipelineConfig{};
-  }
-  for (const PipelineConfig& pipeline : pipelines) {
-    if (flags.pipeline.empty() ? pipelines.size() == 1 : pipeline.name == flags.pipeline) {
-      return with_native_columns(pipeline);
-    }
-  }
-  const std::string names = join(pipelines, ", ", &PipelineConfig::name);
-  return fail(
-      ErrorKind::configuration,
-      flags.pipeline.empty() ? "the configuration has several pipelines"
-                             : "there is no pipeline \"" + flags.pipeline + "\"",
-      names.empty() ? "give a configuration with -c" : "name one with --pipeline: " + names);
-}
-
-/// Parses source.dsn without resolving its passwords, which an administrator need not have.
-Result<ConninfoParameters> source_parameters(const PipelineConfig& pipeline) {
-  const std::string& raw = pipeline.source.dsn.raw;
-  const Glyphs glyphs = split_leniently(raw);
-  const auto offset = [&](std::size_t i) { return i < glyphs.size() ? glyphs[i].at : raw.size(); };
-  std::string text;
-  std::size_t copied = 0;
-  for (const ConninfoValue& value : conninfo_values(glyphs)) {
-    if (!value.key.ends_with("password") || offset(value.begin) < copied) continue;
-    text += raw.substr(copied, offset(value.begin) - copied) + "x";
-    copied = offset(value.end);
-  }
-  OUTRIDER_TRY(const std::string conninfo, resolve_conninfo({text + raw.substr(copied)}));
-  return parse_conninfo(conninfo, "source.dsn");
-}
-
 ConninfoParameters only_keys(const ConninfoParameters& all,
                              std::initializer_list<const char*> keys) {
   ConninfoParameters some;
@@ -79,12 +45,6 @@ ConninfoParameters only_keys(const ConninfoParameters& all,
     if (const auto found = all.find(key); found != all.end()) some.insert(*found);
   }
   return some;
-}
-
-ConninfoParameters server_of(const ConninfoParameters& all) {
-  ConninfoParameters server = only_keys(all, {"host", "hostaddr", "port", "service"});
-  if (!server.contains("service")) server.try_emplace("port", "5432");
-  return server;
 }
 
 /// The servers and databases that appear in the source.dsn of any pipeline.
@@ -98,7 +58,7 @@ struct SourceDatabases {
 Result<SourceDatabases> source_databases(const Config& config) {
   SourceDatabases sources;
   for (const PipelineConfig& pipeline : config.pipelines) {
-    OUTRIDER_TRY(ConninfoParameters parameters, source_parameters(pipeline));
+    OUTRIDER_TRY(ConninfoParameters parameters, parameters_without_passwords(pipeline.source.dsn));
     sources.servers.insert(server_of(parameters));
     sources.names.insert(only_keys(parameters, {"dbname"}));
     sources.parameters.push_back(std::move(parameters));
@@ -160,7 +120,8 @@ Result<> check_same_database(SqlSession& session, const PipelineConfig& pipeline
                              const std::string& connected) {
   // If source.dsn cannot be resolved, do not check that --dsn names the same database: the
   // administrator may lack the environment variables that source.dsn refers to.
-  const std::string wanted = source_parameters(pipeline).value_or(ConninfoParameters())["dbname"];
+  const std::string wanted =
+      parameters_without_passwords(pipeline.source.dsn).value_or(ConninfoParameters())["dbname"];
   if (wanted.empty() || wanted == connected) return {};
   // Accept a database name that the server does not know: it may be a pooler's alias.
   OUTRIDER_TRY(const QueryResult known,
@@ -191,6 +152,27 @@ Result<> check_table_spelling(const std::string& typed, const ServerFacts& facts
 
 }  // namespace
 
+Result<ConninfoParameters> parameters_without_passwords(const SecretText& dsn) {
+  const std::string& raw = dsn.raw;
+  const Glyphs glyphs = split_leniently(raw);
+  const auto offset = [&](std::size_t i) { return i < glyphs.size() ? glyphs[i].at : raw.size(); };
+  std::string text;
+  std::size_t copied = 0;
+  for (const ConninfoValue& value : conninfo_values(glyphs)) {
+    if (!value.key.ends_with("password") || offset(value.begin) < copied) continue;
+    text += raw.substr(copied, offset(value.begin) - copied) + "x";
+    copied = offset(value.end);
+  }
+  OUTRIDER_TRY(const std::string conninfo, resolve_conninfo({text + raw.substr(copied)}));
+  return parse_conninfo(conninfo, "source.dsn");
+}
+
+ConninfoParameters server_of(const ConninfoParameters& all) {
+  ConninfoParameters server = only_keys(all, {"host", "hostaddr", "port", "service"});
+  if (!server.contains("service")) server.try_emplace("port", "5432");
+  return server;
+}
+
 Result<> check_intended_target(SqlSession& session, const PipelineConfig& pipeline,
                                const ServerFacts& facts) {
   OUTRIDER_TRY(check_same_database(session, pipeline, facts.database));
@@ -216,9 +198,22 @@ Result<LoadedConfig> load_for_init(LoadRequest request, const InitFlags& flags) 
   return load_config(request);
 }
 
-Result<PipelineConfig> choose_pipeline(LoadRequest request, const InitFlags& flags) {
-  OUTRIDER_TRY(const LoadedConfig loaded, load_for_init(std::move(request), flags));
-  return one_pipeline(loaded.config, flags);
+Result<PipelineConfig> choose_pipeline(const Config& config, const InitFlags& flags) {
+  const std::vector<PipelineConfig>& pipelines = config.pipelines;
+  if (pipelines.empty() && flags.pipeline.empty()) {
+    return PipelineConfig{};
+  }
+  for (const PipelineConfig& pipeline : pipelines) {
+    if (flags.pipeline.empty() ? pipelines.size() == 1 : pipeline.name == flags.pipeline) {
+      return with_native_columns(pipeline);
+    }
+  }
+  const std::string names = join(pipelines, ", ", &PipelineConfig::name);
+  return fail(
+      ErrorKind::configuration,
+      flags.pipeline.empty() ? "the configuration has several pipelines"
+                             : "there is no pipeline \"" + flags.pipeline + "\"",
+      names.empty() ? "give a configuration with -c" : "name one with --pipeline: " + names);
 }
 
 Result<std::vector<InitTarget>> init_targets(const Config& config, const InitFlags& flags) {
@@ -227,7 +222,7 @@ Result<std::vector<InitTarget>> init_targets(const Config& config, const InitFla
   if (config.pipelines.size() > 1 && !names_one) return all_pipelines(config, flags);
   std::vector<InitTarget> targets(1);
   InitTarget& target = targets.front();
-  OUTRIDER_TRY(target.pipeline, one_pipeline(config, flags));
+  OUTRIDER_TRY(target.pipeline, choose_pipeline(config, flags));
   const SecretText dsn = flags.dsn.empty() ? target.pipeline.source.dsn : SecretText{flags.dsn};
   OUTRIDER_TRY(target.conninfo, resolve_conninfo(dsn));
   return targets;

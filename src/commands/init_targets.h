@@ -28,8 +28,8 @@ struct InitTarget {
 /// `flags` override it.
 Result<LoadedConfig> load_for_init(LoadRequest request, const InitFlags& flags);
 
-/// Returns the pipeline that `flags` selects. Names given in `flags` override its settings.
-Result<PipelineConfig> choose_pipeline(LoadRequest request, const InitFlags& flags);
+/// Returns the pipeline that `flags` selects, from the configuration of load_for_init().
+Result<PipelineConfig> choose_pipeline(const Config& config, const InitFlags& flags);
 
 /// Returns the pipelines to prepare, at least one, each with its connection string.
 Result<std::vector<InitTarget>> init_targets(const Config& config, const InitFlags& flags);
@@ -38,6 +38,12 @@ Result<std::vector<InitTarget>> init_targets(const Config& config, const InitFla
 /// lower-case duplicate of an existing table because the name was typed without double quotes.
 Result<> check_intended_target(SqlSession& session, const PipelineConfig& pipeline,
                                const ServerFacts& facts);
+
+/// Parses `dsn` without resolving its passwords, which an administrator need not have.
+Result<ConninfoParameters> parameters_without_passwords(const SecretText& dsn);
+
+/// Returns the parameters that name the server.
+ConninfoParameters server_of(const ConninfoParameters& all);
 
 /// Formats the parameters as key=value pairs, quoted where libpq needs it.
 std::string conninfo_text(const ConninfoParameters& parameters);

@@ -1,5 +1,6 @@
 #include "commands/teardown_command.h"
 
+#include <algorithm>
 #include <csignal>
 #include <cstdio>
 #include <memory>
@@ -11,6 +12,8 @@
 #include "commands/admin_session.h"
 #include "commands/doctor/doctor_input.h"
 #include "commands/init_targets.h"
+#include "commands/sharing/other_users.h"
+#include "commands/sharing/pipeline_traces.h"
 #include "outrider/base/text.h"
 #include "outrider/config/secrets.h"
 #include "outrider/route/outbox_layout.h"
@@ -38,14 +41,15 @@ struct Found {
   ServerFacts server;
   DoctorFacts more;
   bool has_publication = false;
-  bool shares_publication = false;  ///< It exists, but another connector may read it.
   bool has_trigger = false;  ///< The event trigger watches tables for the slot.
   bool may_remove_trigger = false;
   std::vector<QualifiedName> tables;
   bool has_functions = false;  ///< Those that send events.
-  bool has_letters = false;    ///< The dead-letter table exists.
-  bool letters_wait = false;   ///< And is not empty.
+  bool drops_letters = false;  ///< The dead-letter table exists, and is empty.
+  bool letters_wait = false;   ///< It exists, and is not.
   bool drops_checkpoints = false;  ///< Their table exists, and holds no other pipeline's.
+  std::size_t matches = 0;         ///< Tables that only match a pattern.
+  std::vector<std::string> spared;  ///< What stays for others' sake, and why.
 };
 
 Error left_behind(Error error, const std::string& slot) {
@@ -88,35 +92,17 @@ Result<Found> look(SqlSession& session, const PipelineConfig& pipeline, bool tab
   for (const TableUse& use : found.more.tables) {
     if (rule.lists(use.name)) found.tables.push_back(use.name);
   }
+  found.matches = found.more.tables.size() - found.tables.size();
   OUTRIDER_TRY(rows, session.query(message_functions_present_sql()));
   found.has_functions = !rows.rows.empty();
   OUTRIDER_TRY(rows, session.query(dead_letter_columns_statement()));
-  found.has_letters = !rows.rows.empty();
-  if (found.has_letters) {
+  if (!rows.rows.empty()) {
     OUTRIDER_TRY(rows, session.query("SELECT 1 FROM outrider.dead_letters LIMIT 1"));
     found.letters_wait = !rows.rows.empty();
+    found.drops_letters = !found.letters_wait;
   }
   OUTRIDER_TRY(found.drops_checkpoints, only_own_checkpoints(session, pipeline));
   return found;
-}
-
-/// Debezium's connectors share one publication by default, and the catalog does not say which slot
-/// reads which.
-Result<> spare_shared_publication(SqlSession& session, const PipelineConfig& pipeline,
-                                  Found& found) {
-  OUTRIDER_TRY(const QueryResult others,
-               session.query("SELECT 1 FROM pg_catalog.pg_replication_slots WHERE plugin = "
-                             "'pgoutput' AND database = pg_catalog.current_database() AND "
-                             "slot_name <> " +
-                             quote_literal(pipeline.source.slot)));
-  found.shares_publication = found.has_publication && !others.rows.empty();
-  if (!found.shares_publication) return {};
-  found.has_publication = false;
-  std::printf(
-      "The publication stays, because the connector of another slot may read it. To drop it "
-      "too, add --publication %s\n",
-      shell_word(pipeline.source.publication).c_str());
-  return {};
 }
 
 Result<> check_slot(const Found& found, const PipelineConfig& pipeline) {
@@ -139,6 +125,50 @@ Result<> check_slot(const Found& found, const PipelineConfig& pipeline) {
   return {};
 }
 
+// Only the slot and its entry in the event trigger are the pipeline's by name. Everything else is
+// spared if anybody else may use it.
+Result<> spare_shared(SqlSession& session, const Config& config, const PipelineConfig& pipeline,
+                      const TeardownFlags& flags, Found& found) {
+  const SourceConfig& source = pipeline.source;
+  OUTRIDER_TRY(const SlotOwner owner, find_slot_owner(session, pipeline));
+  const bool owns_slot = owner.kind == SlotOwner::Kind::own || !flags.slot.empty();
+  if (!owns_slot) {
+    if (found.server.slot) {
+      found.spared.push_back("slot \"" + source.slot + "\": this pipeline polls, and " + owner.why +
+                             ". It keeps WAL; if it is this pipeline's, add --slot " + source.slot);
+    }
+    found.server.slot.reset();
+    found.has_trigger = found.may_remove_trigger = false;
+  }
+  OUTRIDER_TRY(check_slot(found, pipeline));
+  OUTRIDER_TRY(check_intended_target(session, pipeline, found.server));
+  const Leaving leaving{pipeline, found.server.database, owns_slot ? source.slot : "",
+                        found.tables};
+  OUTRIDER_TRY(OtherUsers users, find_other_users(session, config, leaving));
+  // With a connector's file, --publication says that no unknown slot reads it.
+  if (pipeline.route.router == RouterKind::debezium && !flags.publication.empty() &&
+      !users.publication_is_named) {
+    users.publication.clear();
+  }
+  const auto is_spared = [&found](const std::string& what, const UserNames& names) {
+    if (!names.empty()) found.spared.push_back(what + ": may be used by " + join(names, ", "));
+    return !names.empty();
+  };
+  const auto spare = [&is_spared](bool& drops, const std::string& what, const UserNames& names) {
+    drops = drops && !is_spared(what, names);
+  };
+  spare(found.has_publication, "publication " + quote_identifier(source.publication),
+        users.publication);
+  std::erase_if(found.tables, [&](const QualifiedName& table) {
+    return is_spared("table " + quote_table_name(table), users.tables[table]);
+  });
+  spare(found.has_functions, "functions outrider.emit_message and annotate",
+        users.message_functions);
+  spare(found.drops_letters, "table outrider.dead_letters", users.dead_letters);
+  spare(found.drops_checkpoints, "table outrider.checkpoints", users.checkpoints);
+  return {};
+}
+
 /// One row for each thing in the way: what only its owner may drop, and we are not.
 std::string foreign_statement(const Found& found, const PipelineConfig& pipeline) {
   constexpr const char* kOwned = " AND NOT pg_catalog.pg_has_role(";
@@ -146,9 +176,9 @@ std::string foreign_statement(const Found& found, const PipelineConfig& pipeline
       "SELECT 'publication ' || pg_catalog.quote_ident(pubname) AS what "
       "FROM pg_catalog.pg_publication WHERE pubname = " +
       quote_literal(pipeline.source.publication) + kOwned + "pubowner, 'USAGE')";
-  if (found.shares_publication) sql += " AND false";
+  if (!found.has_publication) sql += " AND false";
   std::vector<QualifiedName> tables = found.tables;
-  if (found.has_letters && !found.letters_wait) {
+  if (found.drops_letters) {
     tables.push_back({"outrider", "dead_letters"});
   }
   if (found.drops_checkpoints) tables.push_back({"outrider", "checkpoints"});
@@ -216,9 +246,9 @@ std::vector<Step> plan(const Found& found, const PipelineConfig& pipeline) {
   if (found.has_functions) {
     steps.push_back(
         {"functions outrider.emit_message and annotate, by which an application sends events",
-         drop_message_functions_sql() + (found.has_letters ? "" : kDropSchemaIfEmpty)});
+         drop_message_functions_sql() + kDropSchemaIfEmpty});
   }
-  if (found.has_letters && !found.letters_wait) {
+  if (found.drops_letters) {
     steps.push_back({"table outrider.dead_letters, which is empty",
                      std::string("DROP VIEW IF EXISTS outrider.outbox_dead_letters; ") +
                          "DROP TABLE outrider.dead_letters; "
@@ -231,6 +261,13 @@ std::vector<Step> plan(const Found& found, const PipelineConfig& pipeline) {
                      std::string("DROP TABLE outrider.checkpoints") + kDropSchemaIfEmpty});
   }
   return steps;
+}
+
+void tell_spared(const Found& found) {
+  if (found.spared.empty()) return;
+  std::printf("This stays, because it may not be this pipeline's alone:\n");
+  for (const std::string& each : found.spared) std::printf("  - %s\n", each.c_str());
+  std::printf("Run the command again when the others are gone, or drop by hand what none uses.\n");
 }
 
 void tell(const Found& found, const std::vector<Step>& steps, SinkKind sink, bool tables) {
@@ -246,8 +283,8 @@ void tell(const Found& found, const std::vector<Step>& steps, SinkKind sink, boo
       found.letters_wait
           ? ", and outrider.dead_letters, which holds dead letters that were never delivered"
           : "");
-  if (const std::size_t matches = found.more.tables.size() - found.tables.size(); matches > 0) {
-    std::printf("Tables that only match a pattern stay too (%zu).\n", matches);
+  if (found.matches > 0) {
+    std::printf("Tables that only match a pattern stay too (%zu).\n", found.matches);
   }
   if (found.has_trigger && !found.may_remove_trigger) {
     std::printf("The event trigger stays too: run the command again as its owner.\n");
@@ -269,6 +306,18 @@ bool agreed() {
     answer += static_cast<char>(c);
   }
   return answer == "yes";
+}
+
+Result<> confirm(const PipelineConfig& pipeline) {
+  const bool can_ask = isatty(STDIN_FILENO) != 0;
+  if (can_ask && agreed()) return {};
+  return fail(left_behind(
+      Error{ErrorKind::configuration,
+            can_ask ? "nothing was dropped"
+                    : "nothing was dropped: there is no terminal to ask for confirmation",
+            can_ask ? "run the command again and type yes" : "add --yes to skip the confirmation",
+            {}},
+      pipeline.source.slot));
 }
 
 Result<> run(SqlSession& session, const std::vector<Step>& steps) {
@@ -295,7 +344,8 @@ Result<> teardown_command(const LoadRequest& request, const TeardownFlags& flags
   names.pipeline = flags.pipeline;
   names.slot = flags.slot;
   names.publication = flags.publication;
-  OUTRIDER_TRY(const PipelineConfig pipeline, choose_pipeline(request, names));
+  OUTRIDER_TRY(const LoadedConfig loaded, load_for_init(request, names));
+  OUTRIDER_TRY(const PipelineConfig pipeline, choose_pipeline(loaded.config, names));
   OUTRIDER_TRY(const std::string conninfo,
                resolve_conninfo(flags.dsn.empty() ? pipeline.source.dsn : SecretText{flags.dsn}));
   if (conninfo.empty()) {
@@ -304,14 +354,16 @@ Result<> teardown_command(const LoadRequest& request, const TeardownFlags& flags
   }
   OUTRIDER_TRY(const auto session,
                open_admin_session(conninfo, kName, flags.dsn.empty() ? "source.dsn" : "--dsn"));
-  OUTRIDER_TRY(Found found, look(*session, pipeline, flags.tables));
-  OUTRIDER_TRY(check_slot(found, pipeline));
-  if (pipeline.route.router == RouterKind::debezium && flags.publication.empty()) {
-    OUTRIDER_TRY(spare_shared_publication(*session, pipeline, found));
-  }
-  OUTRIDER_TRY(check_owner(*session, found, pipeline));
+  const auto survey = [&]() -> Result<Found> {
+    OUTRIDER_TRY(Found seen, look(*session, pipeline, flags.tables));
+    OUTRIDER_TRY(spare_shared(*session, loaded.config, pipeline, flags, seen));
+    OUTRIDER_TRY(check_owner(*session, seen, pipeline));
+    return seen;
+  };
+  OUTRIDER_TRY(const Found found, survey());
   const std::vector<Step> steps = plan(found, pipeline);
-  if (steps.empty() && found.shares_publication) return {};
+  tell_spared(found);
+  if (steps.empty() && !found.spared.empty()) return {};
   if (steps.empty()) {
     std::printf("nothing to drop: database \"%s\" has no slot \"%s\" and no publication \"%s\"\n",
                 found.server.database.c_str(), pipeline.source.slot.c_str(),
@@ -319,18 +371,14 @@ Result<> teardown_command(const LoadRequest& request, const TeardownFlags& flags
     return {};
   }
   tell(found, steps, pipeline.sink(), flags.tables);
-  if (!flags.yes && isatty(STDIN_FILENO) == 0) {
-    return fail(
-        left_behind(Error{ErrorKind::configuration,
-                          "nothing was dropped: there is no terminal to ask for confirmation",
-                          "add --yes to skip the confirmation",
-                          {}},
-                    pipeline.source.slot));
-  }
-  if (!flags.yes && !agreed()) {
+  if (flags.yes) return run(*session, steps);
+  OUTRIDER_TRY(confirm(pipeline));
+  // The answer may have taken long enough for another pipeline to start.
+  OUTRIDER_TRY(const Found now, survey());
+  if (!std::ranges::equal(steps, plan(now, pipeline), {}, &Step::sql, &Step::sql)) {
     return fail(left_behind(Error{ErrorKind::configuration,
-                                  "nothing was dropped",
-                                  "run the command again and type yes",
+                                  "nothing was dropped: the database has changed meanwhile",
+                                  "run the command again",
                                   {}},
                             pipeline.source.slot));
   }
