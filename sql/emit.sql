@@ -12,11 +12,11 @@
 -- Call it in the transaction that the event tells of; arguments as in outrider.emit_message():
 --   SELECT outrider.emit('OrderPlaced', '17', '{"total": 4990}', aggregate_type => 'order');
 -- It returns the event's id. An event type that cannot be part of a topic's name, and a missing key,
--- are refused here, where the mistake is, and not as a dead letter later. aggregate_type matters only
--- to a relay with route.by: aggregate_type. Each header goes into the table's column of that name,
--- which the relay has to know from outbox.headers, or else into headers_column. The key is a text,
--- an integer or a UUID. All three shipped layouts are understood. The function has
--- the rights of its caller.
+-- are refused here, where the mistake is, and not as a dead letter later. Without aggregate_type the
+-- column is empty, and a relay with route.by: aggregate_type makes a dead letter of the event.
+-- Each header goes into the table's column of that name, which the relay has to know from
+-- outbox.headers, or else into headers_column. The key is a text, an integer or a UUID. All three
+-- shipped layouts are understood. The function has the rights of its caller.
 \set ON_ERROR_STOP on
 \if :{?schema} \else \set schema public \endif
 \if :{?table} \else \set table outbox \endif
@@ -117,6 +117,9 @@ DECLARE
   columns text;
   lacking text;
 BEGIN
+  IF headers IN ('[]', 'null', '""', '"{}"', '"[]"', '"null"') THEN
+    headers := NULL;  -- Some encoders write an empty map so.
+  END IF;
   IF event_type IS NULL OR event_type !~ '^[A-Za-z0-9._-]{1,236}$' THEN
     RAISE EXCEPTION 'an event type is 1 to 236 of the characters a-z, A-Z, 0-9, ".", "_" and "-"'
       USING ERRCODE = 'invalid_parameter_value', HINT = 'it becomes part of a topic''s name';

@@ -28,6 +28,9 @@ CREATE OR REPLACE FUNCTION outrider.emit_message(
 ) RETURNS uuid
 LANGUAGE plpgsql AS $function$
 BEGIN
+  IF headers IN ('[]', 'null', '""', '"{}"', '"[]"', '"null"') THEN
+    headers := NULL;  -- Some encoders write an empty map so.
+  END IF;
   IF event_type IS NULL OR id IS NULL OR jsonb_typeof(headers) <> 'object' OR headers ? 'id' THEN
     RAISE EXCEPTION 'an event needs a type, an id, and headers that are an object without "id"'
       USING ERRCODE = 'invalid_parameter_value';
@@ -59,7 +62,9 @@ $overloads$;
 CREATE OR REPLACE FUNCTION outrider.annotate(headers jsonb) RETURNS void
 LANGUAGE plpgsql AS $function$
 BEGIN
-  IF jsonb_typeof(headers) IS DISTINCT FROM 'object' OR headers ? 'id' THEN
+  IF headers IN ('[]', 'null', '""', '"{}"', '"[]"', '"null"') THEN
+    RETURN;
+  ELSIF jsonb_typeof(headers) IS DISTINCT FROM 'object' OR headers ? 'id' THEN
     RAISE EXCEPTION 'annotations are an object without "id"'
       USING ERRCODE = 'invalid_parameter_value';
   END IF;

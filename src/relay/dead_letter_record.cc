@@ -3,11 +3,13 @@
 #include <chrono>
 #include <utility>
 
+#include "outrider/model/record_headers.h"
+
 namespace outrider {
 
 void DeadLetterRecord::add(std::string_view name, std::string text) {
   texts_.push_back(std::move(text));
-  record_.headers.push_back({name, texts_.back()});
+  set_header(record_.headers, {name, texts_.back()});
 }
 
 const Record& DeadLetterRecord::make(const DeadLetter& letter, std::string_view topic,

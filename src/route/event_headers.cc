@@ -3,25 +3,38 @@
 #include <algorithm>
 
 #include "outrider/base/timestamp_text.h"
+#include "outrider/model/record_headers.h"
 
 namespace outrider {
 
-Result<> EventHeaders::add(const OutboxEvent& event, const RowContext& context,
+Result<> EventHeaders::add(const OutboxEvent& event, const RowContext& context, bool has_type,
                            KafkaRecord& record) {
   if (!cloudevents_.source.empty()) {
     OUTRIDER_TRY(add_cloudevent(event, record));
+  } else if (with_type_ && !has_type && !event.event_type.empty()) {
+    record.headers.push_back({"outrider.event_type", event.event_type});
   }
   if (with_position_) {
     add_position(context, record);
   }
+  keep_last_headers(record.headers);
   return {};
 }
 
 void EventHeaders::add_trace(std::string_view context_text, KafkaRecord& record) {
   trace_.read(context_text);
-  if (!trace_.parent.empty()) {
-    record.headers.push_back({"traceparent", trace_.parent});
+  if (trace_.parent.empty()) {
+    return;
   }
+  // A tracestate belongs to its traceparent, and must not be attached to another.
+  keep_last_headers(record.headers);
+  const auto is_replaced = [this](const RecordHeader& own) {
+    return own.name == "traceparent" && own.value != trace_.parent;
+  };
+  if (std::ranges::any_of(record.headers, is_replaced)) {
+    remove_header(record.headers, "tracestate");
+  }
+  record.headers.push_back({"traceparent", trace_.parent});
   if (!trace_.state.empty()) {
     record.headers.push_back({"tracestate", trace_.state});
   }

@@ -19,11 +19,15 @@ namespace outrider {
 
 class EventHeaders {
  public:
-  explicit EventHeaders(const OutboxConfig& outbox)
-      : cloudevents_(outbox.cloudevents), with_position_(outbox.position_headers) {}
+  EventHeaders(const OutboxConfig& outbox, const RouteConfig& route)
+      : cloudevents_(outbox.cloudevents),
+        with_type_(route.topic.empty() && route.by == "aggregate_type"),
+        with_position_(outbox.position_headers) {}
 
-  /// Errors: `poison`, an event without what a CloudEvent needs.
-  Result<> add(const OutboxEvent& event, const RowContext& context, KafkaRecord& record);
+  /// Completes the headers, and leaves one of each name. `has_type`: the record already carries
+  /// the event's type. Errors: `poison`, an event without what a CloudEvent needs.
+  Result<> add(const OutboxEvent& event, const RowContext& context, bool has_type,
+               KafkaRecord& record);
   void add_trace(std::string_view context_text, KafkaRecord& record);
 
  private:
@@ -31,6 +35,7 @@ class EventHeaders {
   void add_position(const RowContext& context, KafkaRecord& record);
 
   CloudEventsConfig cloudevents_;
+  bool with_type_;  ///< The topic names the aggregate, so a header has to name the type.
   bool with_position_;
   TraceHeaders trace_;
   std::optional<std::string> time_;

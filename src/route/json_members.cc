@@ -1,6 +1,7 @@
 #include "route/json_members.h"
 
 #include <algorithm>
+#include <array>
 #include <utility>
 
 #include "outrider/base/large_buffers.h"
@@ -8,12 +9,26 @@
 
 namespace outrider {
 
+bool is_empty_map(std::string_view text) {
+  constexpr std::string_view kSpace = " \t\r\n";
+  // Maps that were encoded twice, PHP's serialize(), and the YAML of Rails' serialize.
+  constexpr std::array<std::string_view, 8> kSpellings = {
+      R"("")", R"("{}")", R"("[]")", R"("null")", "a:0:{}", "N;", "--- {}", "--- []"};
+  text = trim(text, kSpace);
+  // PHP and Lua have one type for lists and maps, and encode an empty one as a list.
+  if (text.starts_with('[')) return trim(text.substr(1), kSpace) == "]";
+  return std::ranges::count(kSpellings, text) > 0;
+}
+
 Result<std::optional<std::string_view>> JsonScratch::read(const Field& field,
                                                           JsonHandler& handler) {
   OUTRIDER_TRY(const std::optional<std::string_view> bytes, field_bytes(field, decoded));
   const std::string_view text = trim(bytes.value_or(""), " \t\r\n");
   if (text.empty() || text == "null") {
     return std::optional<std::string_view>();
+  }
+  if (is_empty_map(text)) {
+    return std::optional<std::string_view>("{}");
   }
   if (const std::optional<JsonError> error = read_json_object(*bytes, parsed, handler)) {
     return refuse_field(

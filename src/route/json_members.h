@@ -19,13 +19,16 @@
 
 namespace outrider {
 
+/// Whether `text` is what some encoder writes for a map without entries, other than `{}`.
+bool is_empty_map(std::string_view text);
+
 /// Reusable buffers for parsing one JSON column.
 struct JsonScratch {
   std::string decoded;  ///< The decoded bytes of a bytea column.
   std::string parsed;
 
   /// Parses `field` as a JSON object, passes its members to `handler` and returns the JSON text.
-  /// Returns nullopt for SQL NULL, blank text or JSON null.
+  /// Returns nullopt for SQL NULL, blank text or JSON null, and `{}` if is_empty_map().
   Result<std::optional<std::string_view>> read(const Field& field, JsonHandler& handler);
   void release();
 };

@@ -6,6 +6,7 @@
 #include <span>
 #include <utility>
 
+#include "route/json_members.h"
 #include "route/role_names.h"
 
 namespace outrider {
@@ -83,7 +84,9 @@ bool MessageReader::value(std::string_view key, const JsonValue& value) {
     return true;
   }
   if (begin_headers(key)) {
-    return !text || refuse("an object is expected");
+    const std::string_view map = text.value_or("");
+    return map.empty() || map == "{}" || map == "null" || is_empty_map(map) ||
+           refuse("an object is expected");
   }
   take(parts_.id, kIdNames, key, text);
   take(parts_.event_type, kEventTypeNames, key, text);

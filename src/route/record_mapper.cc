@@ -38,6 +38,16 @@ bool is_blank(std::string_view text) {
                      [](char c) { return static_cast<unsigned char>(c) <= ' '; });
 }
 
+constexpr char kNoRouteHint[] =
+    "give each event this value (outrider.emit() takes aggregate_type => '...'), or change "
+    "route.by or set route.topic, and then retry the dead letters";
+
+/// Whether outbox.headers or outbox.envelope sends the event type's column.
+bool sends_event_type(const OutboxLayout& layout) {
+  return std::ranges::count(layout.headers, layout.event_type) > 0 ||
+         std::ranges::count(layout.envelope, layout.event_type) > 0;
+}
+
 /// The record is of its transaction's time, and its key decides about the partition.
 void stamp(const RowContext& context, KafkaRecord& record) {
   record.committed_ms =
@@ -56,7 +66,7 @@ class OutboxRecordMapper final : public RecordMapper {
         router_(std::move(router)),
         header_scratch_(outbox_.headers.size()),
         envelope_(std::move(envelope)),
-        event_headers_(outbox_),
+        event_headers_(outbox_, route_),
         message_(route_.by) {
     for (const std::string& prefix : outbox_.messages.prefixes) {
       message_names_.push_back("message:" + prefix);
@@ -211,7 +221,7 @@ Result<> OutboxRecordMapper::fill_record(const ColumnPlan& plan, const Insert& i
     OUTRIDER_TRY(record.partition, field_partition(field(*layout.partition)));
   }
   OUTRIDER_TRY(fill_headers(plan, insert, record));
-  return event_headers_.add(row.event, context, record);
+  return event_headers_.add(row.event, context, sends_event_type(layout), record);
 }
 
 Result<std::optional<std::string_view>> OutboxRecordMapper::payload_of(const Field& field) {
@@ -293,9 +303,10 @@ Result<std::string_view> OutboxRecordMapper::topic_of(const ColumnPlan& plan,
   std::size_t column = *plan.layout->route_by;
   Field field{insert.relation->columns[column], insert.values[column], plan.table};
   OUTRIDER_TRY(std::optional<std::string_view> value, field_text(field));
-  if (!value) {
-    return refuse_field(field, "is NULL, and the topic is made from it",
-                        "declare the column NOT NULL, or set route.topic to one fixed topic");
+  if (is_blank(value.value_or(""))) {
+    return refuse_field(
+        field, std::string(value ? "is empty" : "is NULL") + ", and the topic is made from it",
+        kNoRouteHint);
   }
   Result<std::string_view> topic = router_.route(source, *value);
   if (!topic) {
@@ -371,7 +382,7 @@ Result<> OutboxRecordMapper::fill_from_message(const EventSource& source, const 
     record.headers.push_back(header);
   }
   stamp(context, record);
-  return parts.annotates ? Result<>() : event_headers_.add(row.event, context, record);
+  return parts.annotates ? Result<>() : event_headers_.add(row.event, context, false, record);
 }
 
 Result<std::string_view> OutboxRecordMapper::topic_of_message(const EventSource& source) {
@@ -382,9 +393,9 @@ Result<std::string_view> OutboxRecordMapper::topic_of_message(const EventSource&
   const MessageReader::Member& member = route_.by == "event_type"       ? parts.event_type
                                         : route_.by == "aggregate_type" ? parts.aggregate_type
                                                                         : parts.routed;
-  if (!member.text) {
+  if (is_blank(member.text.value_or(""))) {
     return fail(ErrorKind::poison, "has no \"" + route_.by + "\", and the topic is made from it",
-                "send it with the event, or set route.topic to one fixed topic");
+                kNoRouteHint);
   }
   Result<std::string_view> topic = router_.route(source, *member.text);
   if (!topic) {

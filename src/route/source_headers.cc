@@ -2,6 +2,7 @@
 
 #include <utility>
 
+#include "outrider/model/record_headers.h"
 #include "outrider/route/event_source.h"
 
 namespace outrider {
@@ -27,8 +28,8 @@ class SourceHeaderMapper final : public RecordMapper {
  private:
   static Result<MapOutcome> add(Result<MapOutcome> outcome, EventSource source, MappedRow& row) {
     if (outcome && *outcome == MapOutcome::event) {
-      row.record.headers.push_back({"outrider.schema", source.schema});
-      row.record.headers.push_back({"outrider.table", source.table});
+      set_header(row.record.headers, {"outrider.schema", source.schema});
+      set_header(row.record.headers, {"outrider.table", source.table});
     }
     return outcome;
   }

@@ -207,10 +207,10 @@ bool TopicPattern::names_source() const {
                              [](const auto& piece) { return piece.source != nullptr; });
 }
 
-std::string TopicPattern::outline(const EventSource& source) const {
+std::string TopicPattern::outline(const EventSource& source, std::string_view group) const {
   std::string text;
   for (const JavaReplacement::Piece& piece : compiled_->replacement.pieces()) {
-    text += piece.is_group ? "*" : fixed_text(piece, source);
+    text += piece.is_group ? group : fixed_text(piece, source);
   }
   return text;
 }

@@ -45,6 +45,17 @@ Result<> check_literal_text(const std::string& literal, SinkKind sink) {
   return {};
 }
 
+/// Whether the pattern has left nothing of the value where the name needs it, as in
+/// "outbox.event.". An optional suffix, as in "orders$1", may well be empty.
+bool lacks_routed_part(std::string_view name, const TopicPattern& pattern,
+                       const EventSource& source) {
+  constexpr std::string_view kSeparators = "._-";
+  const bool dangles = name.find_first_not_of(kSeparators) != 0 ||
+                       name.find_last_not_of(kSeparators) + 1 != name.size() ||
+                       name.find("..") != std::string_view::npos;
+  return dangles && name == pattern.outline(source, "") && name != pattern.outline(source);
+}
+
 }  // namespace
 
 Result<TopicRouter> TopicRouter::create(const RouteConfig& route) {
@@ -99,6 +110,12 @@ Result<std::string_view> TopicRouter::route(const EventSource& source, std::stri
   }
   OUTRIDER_CHECK(pattern_.has_value(), "with one fixed topic no value is routed");
   OUTRIDER_TRY(std::string_view topic, pattern_->apply(value, source));
+  if (lacks_routed_part(topic, *pattern_, source)) {
+    return fail(ErrorKind::poison,
+                "route.pattern takes nothing from the value, which leaves \"" + shown(topic) + "\"",
+                "change route.pattern so that its groups are not empty, and then retry the dead "
+                "letters; or insert the event again with another value");
+  }
   OUTRIDER_TRY(topics_.check(topic));
   if (!remembers_ || value.size() > kRememberedBytesMax) {
     return std::string_view(scratch_ = topic);  // It may be `value`, which need not last.

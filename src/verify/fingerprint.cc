@@ -4,6 +4,7 @@
 #include <optional>
 #include <string_view>
 
+#include "outrider/model/record_headers.h"
 #include "outrider/route/schema_ids.h"
 
 namespace outrider::verify {
@@ -14,11 +15,11 @@ constexpr std::uint64_t kFnvPrime = 0x100000001b3;
 
 /// Returns true if the header's value comes from the replication stream, so it cannot be rebuilt
 /// from the row. That includes tracing headers, which an application can set for a whole
-/// transaction.
+/// transaction. Records of earlier releases lack outrider.event_type.
 bool depends_on_stream(std::string_view header) {
-  constexpr std::array<std::string_view, 7> kNames = {
+  constexpr std::array<std::string_view, 8> kNames = {
       "outrider.xid", "outrider.commit_lsn", "outrider.index", "ce_time",
-      "traceparent",  "tracestate",          "baggage"};
+      "traceparent",  "tracestate",          "baggage",        "outrider.event_type"};
   return header.starts_with("__debezium.") ||
          std::find(kNames.begin(), kNames.end(), header) != kNames.end();
 }
@@ -58,6 +59,11 @@ Fingerprint Fingerprinter::of_record(const KafkaRecord& record) const {
   for (const RecordHeader& header : record.headers) {
     // The text "null" counts as no id, since a JSON converter writes a null id that way.
     if (!id && header.name == "id" && header.value != "null") id = header.value;
+  }
+  // Earlier releases sent a name once for each of its sources.
+  std::vector<RecordHeader> headers = record.headers;
+  keep_last_headers(headers);
+  for (const RecordHeader& header : headers) {
     if (compared_headers_.contains(header.name)) {
       print.headers = combine(combine(print.headers, hash_of(header.name)), hash_of(header.value));
     }

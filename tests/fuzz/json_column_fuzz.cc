@@ -2,6 +2,7 @@
 // line break, the text.
 #include <cstddef>
 #include <cstdint>
+#include <set>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -33,7 +34,9 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
   std::string read(row.event.aggregate_id);
   if (mapped) {
     read += row.record.value.value_or("");
+    std::set<std::string_view> names;
     for (const RecordHeader& header : row.record.headers) {
+      OUTRIDER_CHECK(names.insert(header.name).second, "no header is sent twice");
       read.append(header.name).append(header.value.value_or(""));
     }
   }

@@ -460,8 +460,10 @@ class Inbox {
         {"partition", std::to_string(event.partition)},
         {"offset", std::to_string(event.offset)}};
     for (const auto& [name, value] : more) {
-      rd_kafka_header_add(headers, (std::string("outrider.dead_letter.") + name).c_str(), -1,
-                          value.data(), static_cast<ssize_t>(value.size()));
+      const std::string header = std::string("outrider.dead_letter.") + name;
+      rd_kafka_header_remove(headers, header.c_str());  // The event may be a dead letter already.
+      rd_kafka_header_add(headers, header.c_str(), -1, value.data(),
+                          static_cast<ssize_t>(value.size()));
     }
     return deliver(event, headers);
   }

@@ -37,8 +37,8 @@ class TopicPattern {
   Result<std::string_view> apply(std::string_view value, const EventSource& source = {});
 
   bool names_source() const;
-  /// The replacement for that source, with a star for each group.
-  std::string outline(const EventSource& source) const;
+  /// The replacement for that source, with `group` for each group.
+  std::string outline(const EventSource& source, std::string_view group = "*") const;
 
   /// The literal text of the replacement: part of every topic that the pattern makes.
   const std::string& literal_text() const;

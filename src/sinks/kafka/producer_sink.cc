@@ -5,6 +5,7 @@
 
 #include "outrider/base/check.h"
 #include "outrider/base/murmur2.h"
+#include "outrider/model/record_headers.h"
 #include "sinks/kafka/client/client_conf.h"
 #include "sinks/kafka/client/errors.h"
 #include "sinks/kafka/record_size.h"
@@ -238,7 +239,7 @@ Result<ProduceStatus> ProducerSink::enqueue_stamped_now(const KafkaRecord& recor
   const std::string original = std::to_string(record.timestamp_ms);
   KafkaRecord stamped = record;
   stamped.timestamp_ms = wall_ms(client_.now());
-  stamped.headers.push_back({kOriginalTimestamp, original});
+  set_header(stamped.headers, {kOriginalTimestamp, original});
   return enqueue(stamped, sequence, topic, limits);
 }
 

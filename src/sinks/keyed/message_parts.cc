@@ -4,6 +4,8 @@
 
 #include <utility>
 
+#include "outrider/model/record_headers.h"
+
 namespace outrider {
 namespace {
 
@@ -44,6 +46,7 @@ MessagePtr MessageParts::current(IdentityMaker* identities) const {
   const std::string place = fmt::format("{}/{}", offset_, value_.size());
   Record part = whole_->record;
   part.value = piece();
+  remove_header(part.headers, kPartHeader);
   // Insert the part header near the front, so that it gets its own SQS message attribute. SQS
   // allows few attributes, and the headers beyond that limit are packed into a single one.
   part.headers.insert(part.headers.begin() + (part.headers.empty() ? 0 : 1), {kPartHeader, place});

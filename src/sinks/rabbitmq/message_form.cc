@@ -25,6 +25,13 @@ std::string_view header_text(const Record& record, std::string_view name) {
   return header == nullptr ? std::string_view() : header->value.value_or(std::string_view());
 }
 
+/// Whether the sink sends a header of its own under that name.
+bool is_displaced(const Record& record, std::string_view name) {
+  return name == kRabbitTagHeader ||
+         (name == "outrider.CC" && last_header(record, "CC") != nullptr) ||
+         (name == "outrider.BCC" && last_header(record, "BCC") != nullptr);
+}
+
 tl::unexpected<Rejection> name_too_long(const std::string& what, std::size_t size,
                                         std::string hint) {
   return tl::unexpected(
@@ -168,9 +175,9 @@ Expected<void, Rejection> MessageForm::take(const Record& record, std::size_t fr
     if (header.name.size() > kAmqpNameBytesMax) {
       return name_too_long("a header's name", header.name.size(), "write shorter names");
     }
-    if (header.name != kRabbitTagHeader) add_header(header.name, header.value);
+    if (!is_displaced(record, header.name)) add_header(header.name, header.value);
   }
-  if (record.key && !config_.key_header.empty() && config_.key_header != kRabbitTagHeader &&
+  if (record.key && !config_.key_header.empty() && !is_displaced(record, config_.key_header) &&
       last_header(record, config_.key_header) == nullptr) {
     add_header(config_.key_header, record.key);
   }

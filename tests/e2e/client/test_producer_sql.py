@@ -74,7 +74,7 @@ def test_emit_takes_the_arguments_of_emit_message(run, sql):
     ("'placed', NULL, '{}'", "needs an aggregate_id"),
     ("'placed', '', '{}'", "needs an aggregate_id"),
     ("'placed', '1', '{}', id => NULL", "needs an id"),
-    ("'placed', '1', '{}', '[]'", "headers that are an object"),
+    ("'placed', '1', '{}', '[1]'", "headers that are an object"),
     ("'placed', '1', '{}', '{\"id\": 1}'", "headers that are an object"),
     ("'placed', '1', '{}', '{\"tenant\": 1}'", "no column for header \"tenant\""),
     ("'placed', '1', '{}', '{\"attempts\": 1}'", "no column for header \"attempts\""),

@@ -64,6 +64,17 @@ def test_the_tutorial_runs_as_written():
         traced = shell.expect(r"traced=([0-9a-f-]+)\.")[1]
         records = Consumer(f"127.0.0.1:{ports['19092']}").read_until("outbox.event.order", 1, 120)
         assert {record.header("id").decode() for record in records} == {traced}
+        # The earlier calls still work with the last configuration.
+        calls = [commands for commands, _ in steps if "outrider.emit(" in commands]
+        start = "outrider run -c outrider.yaml 2>>relay.log &\n"
+        emits = re.findall(r"^psql .*?^SQL\n", "".join(calls), flags=re.M | re.S)
+        (folder / "block.sh").write_text(start + "".join(emits))
+        run_block(shell, folder / "block.sh", "")
+        records = Consumer(f"127.0.0.1:{ports['19092']}").read_until("outbox.event.order", 3, 120)
+        types = {record.header("outrider.event_type") for record in records}
+        assert types == {b"OrderPlaced", b"Order Shipped"}
+        (folder / "block.sh").write_text(steps[-1][0])
+        run_block(shell, folder / "block.sh", "")
         servers.type("\x03")
         assert servers.exit_code() == 0, servers.screen
     assert not list(folder.glob("outrider-tutorial-*"))

@@ -168,7 +168,7 @@ def test_an_application_may_send_events_and_hears_of_its_mistakes(postgres, data
         cursor.execute("SELECT outrider.emit_message('placed', '1', NULL)")
         assert len(cursor.fetchone()[0]) == 36
         cursor.execute("SELECT outrider.annotate('{}')")
-        for wrong in ("emit_message(NULL, '1', '{}')", "emit_message('t', '1', '{}', '[]')",
+        for wrong in ("emit_message(NULL, '1', '{}')", "emit_message('t', '1', '{}', '[1]')",
                       "emit_message('t', '1', '{}', '{\"id\": 1}')", "annotate(NULL)",
                       "emit_message('t', '1', '{}', id => NULL)"):
             with pytest.raises(psycopg2.errors.InvalidParameterValue):

@@ -517,3 +517,19 @@ def test_missing_destinations_do_not_use_up_the_limit_on_topics(broker):
     r.wait_confirmed()
     assert r.sql(LETTERS) == [("topic_missing",)] * 5
     r.expect([6])
+
+
+def test_a_header_of_two_sources_is_sent_once(broker):
+    trace = "00-0af7651916cd43dd8448eb211c80319c-b7ad6b7169203331-01"
+    outbox = {"columns": {"headers": "own", "trace_context": "trace"}, "headers": ["trace:x"]}
+    r = broker.rig(over={"outbox": outbox})
+    r.sql("ALTER TABLE outbox ADD own jsonb, ADD trace text")
+    start(r)
+    own = json.dumps({"traceparent": "own", "x": "own", "CC": "a", "outrider.CC": "b"})
+    r.sql("INSERT INTO outbox (payload, own, trace) VALUES ('1', %s, %s)", (own, trace))
+    (message,) = r.records(1)
+    assert [broker.header(message, name) for name in ("traceparent", "x")] == [trace, "own"]
+    if broker.sink == "rabbitmq":
+        assert message.headers["outrider.CC"] == "a"
+    else:
+        assert "outrider.headers" not in message.attributes

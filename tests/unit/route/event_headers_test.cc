@@ -12,7 +12,9 @@ namespace {
 TEST(EventHeaders, MakesACloudEvent) {
   OutboxConfig config;
   config.cloudevents.source = "/shop";
-  Outbox outbox(config);
+  RouteConfig route;
+  route.topic = "events";
+  Outbox outbox(config, route);
   outbox.context.commit_time = WallTime(std::chrono::seconds(1));
   ASSERT_TRUE(outbox.map());
   const KafkaRecord& record = outbox.row.record;

@@ -100,7 +100,21 @@ TEST(JsonHeaders, NeverHideTheEventsId) {
   EXPECT_EQ(header_of(outbox.row.record, "b"), "[1]");
   EXPECT_TRUE(has(outbox.refused({{"tenant", text(R"({"id":8})")}}), "not the event's id"));
   EXPECT_TRUE(has(outbox.refused({{"tenant", text(R"({"\u0000":8})")}}), "zero byte"));
-  EXPECT_TRUE(has(outbox.refused({{"tenant", text("[]")}}), "not a valid JSON object"));
+  EXPECT_TRUE(has(outbox.refused({{"tenant", text("[1]")}}), "not a valid JSON object"));
+}
+
+TEST(JsonHeaders, LeaveTheLastOfANameAmongAnyNumber) {
+  OutboxConfig config;
+  config.columns.headers = "tenant";
+  Outbox outbox(config);
+  for (const std::size_t names : {2U, 100'000U}) {
+    std::string json = R"({"h1": "first")";
+    for (std::size_t i = 0; i < names; ++i) json += ",\"h" + std::to_string(i) + "\": 2";
+    ASSERT_TRUE(outbox.map({{"tenant", text(json += "}")}}));
+    ASSERT_EQ(outbox.row.record.headers.size(), 1 + names);
+    EXPECT_EQ(outbox.row.record.headers[2].name, "h1");
+    EXPECT_EQ(header_of(outbox.row.record, "h1"), "2");
+  }
 }
 
 TEST(RecordKey, NoneSendsNoKeyAndParksNone) {
