@@ -14,7 +14,6 @@ void take_producer_defaults(ImportDraft& draft, bool is_of_server) {
   };
   // Some consumers, such as KafkaJS, cannot read LZ4 without a further package.
   take("compression.type", "compression.codec", "none");
-  take("batch.size", "batch.size", "16384");
   // Brokers apply quotas by client id.
   const std::string connector = draft.value_of("name", "debezium");
   take("client.id", "client.id",

@@ -53,6 +53,10 @@ def test_a_file_without_producer_keys_sends_as_kafka_connect_does(produce):
     requests = produce({})
     assert {codec(each) for each in requests} == {NONE}
     assert {client_id(each) for each in requests} == {"connector-producer-Shop-outbox-0"}
+
+
+def test_a_file_can_ask_for_the_batch_size_of_kafka_connect(produce):
+    requests = produce({"producer.override.batch.size": "16384"})
     assert max(len(batch(each)) for each in requests) <= 16_384
 
 
