@@ -106,13 +106,13 @@ class FailoverRig(InitRig):
 
         def synced():
             self.primary.query("SELECT pg_log_standby_snapshot(), pg_current_xact_id()")
-            return self.standby.query("SELECT FROM pg_replication_slots WHERE NOT temporary")
+            return self.standby.query("SELECT 1 FROM pg_replication_slots WHERE NOT temporary")
 
         wait_until(synced, PATIENCE_S, "the slot to be synced", 0.1)
 
     def cut_off_standby(self):
         self.standby.set("primary_conninfo", "")
-        receiving = "SELECT FROM pg_stat_wal_receiver"
+        receiving = "SELECT 1 FROM pg_stat_wal_receiver"
         wait_until(lambda: not self.standby.query(receiving), PATIENCE_S, "the standby's cut")
 
     def promote(self):
@@ -132,7 +132,7 @@ class FailoverRig(InitRig):
     def stops(self):
         """Whether the relay ends, rather than confirming all that the new primary has."""
         ((end,),) = self.sql("SELECT pg_current_wal_insert_lsn()::text")
-        passed = "SELECT FROM pg_replication_slots WHERE active AND confirmed_flush_lsn > %s"
+        passed = "SELECT 1 FROM pg_replication_slots WHERE active AND confirmed_flush_lsn > %s"
 
         def decided():
             self.sql("SELECT pg_logical_emit_message(true, 'noise', '')")
