@@ -257,6 +257,7 @@ Result<Recovery::Joined> Recovery::join(Now now) {
   if (source.traits().replays && (first || forgets)) {
     history_.reset(in_wal.slot_confirmed_lsn, now.wall + clock_ahead());
   }
+  const bool orphans_records = forgets && tracker_.in_flight(AckTracker::Place::sink) > 0;
   if (forgets) {
     // Forget in-flight records: another relay has published them, or they will be read again.
     tracker_.hand_over(start_.slot_confirmed_lsn);
@@ -265,7 +266,7 @@ Result<Recovery::Joined> Recovery::join(Now now) {
     }
   }
   OUTRIDER_TRY(start_tracker(now));
-  Joined joined{first, start_.after_standby || moved, std::nullopt, 0};
+  Joined joined{first, start_.after_standby || moved, std::nullopt, 0, orphans_records};
   if (fresh_ && stored && stored->exactly_once) {
     OUTRIDER_TRY(apply(*stored, joined));
   }

@@ -315,6 +315,12 @@ void Relay::advance_session(Now now) {
     publisher_.stream_joined(*joined, now);
     confirmer_.stream_joined(recovery_.start(), joined->first);
     backoff_.reset();
+    if (joined->orphans_records) {
+      // Only the checkpoint showed that a snapshot begins anew, too late for handle_start().
+      publisher_.restart_sink(now);
+      rewind(now.mono);
+      return;
+    }
     settle(now);
   }
   if (const auto stored = checkpoints_.loaded();

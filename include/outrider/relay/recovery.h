@@ -43,6 +43,8 @@ class Recovery {
     /// The number of in-flight rows that the checkpoint proves delivered, after a commit whose
     /// outcome was unknown.
     std::uint64_t settled = 0;
+    /// True if records that the sink still holds were forgotten, so the sink must be restarted.
+    bool orphans_records = false;
   };
   Result<Joined> join(Now now);
   void resume(Now now);
