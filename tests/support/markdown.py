@@ -1,6 +1,7 @@
 """Checks the links of Markdown pages, in the repository or in an unpacked package."""
 
 import re
+from collections import Counter
 
 
 def without_blocks(text):
@@ -10,10 +11,11 @@ def without_blocks(text):
 def anchors(text):
     """The anchors that GitHub makes of the headings."""
     text = re.sub(r"\]\([^)]*\)", "]", without_blocks(text))
-    return {
+    counts = Counter(
         re.sub(r"[^\w\- ]", "", heading.lower()).replace(" ", "-")
         for heading in re.findall(r"^#+ (.*)$", text, flags=re.M)
-    }
+    )
+    return {*counts, *(f"{name}-{n}" for name, count in counts.items() for n in range(1, count))}
 
 
 def dead_links(page):
