@@ -29,6 +29,7 @@ FEATURES = {
     "tenants": ("test_stream_tenants.py",),
     "pipelines come and go": ("test_reload_command.py",),
     "a lost slot": (
+        "test_gaps.py::test_a_slot_remade_after_a_failover_stops_every_start",
         "test_field_faults.py::test_slot_dropped_while_stopped_is_not_quietly_made_anew",
         "test_field_faults.py::test_the_hint_of_a_lost_slot_brings_the_rows_back",
         "test_field_faults.py::test_slot_advanced_while_stopped_does_not_lose_rows_unnoticed",

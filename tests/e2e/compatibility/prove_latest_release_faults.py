@@ -1,0 +1,74 @@
+"""Each fault of release 6409c65 (0.2.0) that is mended has a test that fails on that release.
+
+Today's tests run in a copy of the released sources, against the released binary, SQL and headers.
+The test runs have the same tests on today's code, so the short form only finds them.
+"""
+
+from support import released_tests
+from support.downloads import released
+
+TESTS = {
+    "a checkpoint hides the gap of a failover": [
+        "test_gaps.py::test_a_slot_remade_after_a_failover_stops_every_start",
+    ],
+    "a small gap stops only the relay that saw it": [
+        "test_gaps.py::test_a_gap_that_a_running_relay_saw_stops_the_next_start",
+        "test_gaps.py::test_a_gap_that_a_start_after_a_crash_saw_stops_the_next_start",
+    ],
+    "the clean-up runs ahead of the stream to a new primary": [
+        "test_gaps.py::"
+        "test_the_clean_up_removes_nothing_on_a_new_primary_that_the_stream_has_not_reached",
+    ],
+    "a streamed transaction loses an event after a failed savepoint": [
+        "test_failed_savepoints.py::"
+        "test_an_event_for_a_partition_that_was_attached_during_a_failed_savepoint",
+    ],
+    "the same, when the server reports no rollback": [
+        "test_failed_savepoints.py::test_the_same_if_the_server_does_not_report_the_rollback",
+    ],
+    "a stuck record and a planned reconnect stop every topic": [
+        "test_planned_reconnects.py::"
+        "test_other_partitions_flow_across_a_forced_reconnect_and_nothing_is_repeated",
+    ],
+    "a reconnect ends a healthy relay of an exactly-once pair": [
+        "test_planned_reconnects.py::"
+        "test_an_exactly_once_holder_that_loses_the_slot_becomes_the_standby",
+    ],
+    "a small transaction with a message suspends streaming": [
+        "test_open_transactions.py::"
+        "test_a_small_transaction_with_a_message_beside_toasted_rows_suspends_nothing",
+    ],
+    "the teardown of one pipeline breaks another": [
+        "test_shared_objects.py::test_a_neighbour_goes_on_and_the_last_teardown_removes_all",
+    ],
+    "an empty routing value names a topic": [
+        "test_header_sources.py::test_an_empty_routing_value_is_a_missing_one",
+    ],
+    "a connector's file turns on LZ4": [
+        "test_producer_defaults.py::test_a_file_without_producer_keys_sends_as_kafka_connect_does",
+    ],
+    "a backlog older than the topic's limit on timestamps is not delivered": [
+        "test_late_records.py::test_a_backlog_is_delivered",
+    ],
+    "an empty header map makes a dead letter": [
+        "test_header_sources.py::test_an_empty_map_in_any_spelling_is_no_headers",
+    ],
+    "a header is sent twice": [
+        "test_header_sources.py::test_each_name_is_sent_once_and_the_documented_source_wins",
+    ],
+    "missing topics use up the limit": ["test_topic_limit.py::test_missing_topics_take_no_place"],
+    "the stop after a restore denies a skipped message": [
+        "test_restored_copy.py::test_the_stop_after_a_restore_admits_a_message_that_was_skipped",
+    ],
+    "a schema that is too large holds every row": [
+        "test_schema_registry.py::test_a_schema_that_is_too_large_holds_up_no_other_row",
+    ],
+}
+
+
+def prove(short):
+    if short:
+        released_tests.find(TESTS)
+        return
+    with released_tests.sources(released.LATEST) as tree:
+        released_tests.expect_failures(tree, TESTS)
