@@ -57,8 +57,7 @@ list(TRANSFORM sinks REPLACE "/CMakeLists.txt$" "")
 
 include(cmake/modules.cmake)
 foreach(folder base decode route debezium relay loop net aws registry config control observe
-               checkpoint postgres driver ${sinks} pipeline metrics admin daemon commands cli verify
-               trace demo app)
+               checkpoint postgres ${sinks} pipeline metrics admin daemon commands cli demo app)
   add_subdirectory(src/${folder})
 endforeach()
 

@@ -28,7 +28,7 @@ endfunction()
 
 # tests/unit mirrors src, and every module's tests are built (no dead tests). The modules that
 # compose the product share most of their headers, and so a program.
-set(composing pipeline metrics admin daemon commands cli verify trace demo)
+set(composing pipeline metrics admin daemon commands cli demo)
 outrider_unit_tests(app ${composing})
 get_property(folders GLOBAL PROPERTY OUTRIDER_MODULES)
 list(REMOVE_ITEM folders ${composing})

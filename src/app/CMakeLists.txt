@@ -1,4 +1,4 @@
-outrider_module(app outrider_trace outrider_commands outrider_cli outrider_demo outrider_version)
+outrider_module(app outrider_commands outrider_cli outrider_demo outrider_version)
 target_link_libraries(outrider_app PRIVATE CLI11::CLI11)
 # CLI11 parses one command line, in less time than it takes to optimise any function of it.
 outrider_optimise(outrider_app -O0)

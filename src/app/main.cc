@@ -40,9 +40,9 @@
 #include "outrider/config/load.h"
 #include "outrider/loop/detached.h"
 #include "pipeline/pipeline_sink.h"
-#include "trace/tail_command.h"
-#include "trace/trace_command.h"
-#include "verify/command.h"
+#include "commands/trace/tail_command.h"
+#include "commands/trace/trace_command.h"
+#include "commands/verify/command.h"
 #ifdef OUTRIDER_DEMO
 #include "demo/demo.h"
 #endif

@@ -9,7 +9,7 @@
 
 #include "outrider/base/result.h"
 #include "outrider/config/config.h"
-#include "outrider/driver/checkpoint_place.h"
+#include "outrider/sinks/driver/checkpoint_place.h"
 
 namespace outrider {
 

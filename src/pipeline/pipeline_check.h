@@ -2,7 +2,7 @@
 #pragma once
 
 #include "outrider/config/config.h"
-#include "outrider/driver/pipeline_check.h"
+#include "outrider/sinks/driver/pipeline_check.h"
 
 namespace outrider {
 

@@ -8,8 +8,8 @@
 #include <memory>
 
 #include "outrider/config/config.h"
-#include "outrider/driver/sink_driver.h"
 #include "outrider/loop/event_loop.h"
+#include "outrider/sinks/driver/sink_driver.h"
 #include "pipeline/relay_log.h"
 
 namespace outrider {

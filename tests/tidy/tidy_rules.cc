@@ -36,14 +36,15 @@ const std::map<std::string, Room, std::less<>>& room_table() {
        {{"model", "ports", "checkpoint", "loop", "aws"},
         {"decode/decoder.h", "decode/streamed_transactions.h", "route/outbox_layout.h",
          "route/table_rule.h"}}},
-      {"driver", {{"ports", "loop", "config"}, {}}},
-      {"sinks/kafka", {{"model", "ports", "checkpoint", "loop", "aws", "config", "driver"}, {}}},
-      {"sinks/keyed", {{"model", "ports", "config", "driver"}, {"route/topic_name.h"}}},
+      {"sinks/driver", {{"ports", "loop", "config"}, {}}},
+      {"sinks/kafka",
+       {{"model", "ports", "checkpoint", "loop", "aws", "config", "sinks/driver"}, {}}},
+      {"sinks/keyed", {{"model", "ports", "config", "sinks/driver"}, {"route/topic_name.h"}}},
       {"sinks/rabbitmq",
-       {{"model", "ports", "loop", "net", "config", "driver"},
+       {{"model", "ports", "loop", "net", "config", "sinks/driver"},
         {"sinks/keyed/transport.h", "sinks/keyed/keyed_driver.h"}}},
       {"sinks/sqs",
-       {{"model", "ports", "loop", "aws", "net", "driver"},
+       {{"model", "ports", "loop", "aws", "net", "sinks/driver"},
         {"sinks/keyed/transport.h", "sinks/keyed/keyed_driver.h"}}},
       {"sinks/stdout", {{"model", "ports", "loop"}, {}}},
       {"loop", {}},
@@ -59,12 +60,9 @@ const std::map<std::string, Room, std::less<>>& room_table() {
       {"admin", {{"pipeline"}, {}, true}},
       {"daemon", {{"pipeline", "metrics", "admin"}, {}, true}},
       {"commands", {{"pipeline", "metrics", "admin", "daemon"}, {}, true}},
-      {"verify", {{"pipeline", "daemon", "commands"}, {}, true}},
-      {"trace", {{"pipeline", "admin", "commands", "verify"}, {}, true}},
       {"cli", {{}, {}, true}},
       {"demo", {{}, {}, true}},
-      {"app",
-       {{"pipeline", "metrics", "daemon", "commands", "verify", "trace", "cli", "demo"}, {}, true}},
+      {"app", {{"pipeline", "metrics", "daemon", "commands", "cli", "demo"}, {}, true}},
   };
   return table;
 }
@@ -105,7 +103,7 @@ const std::vector<Library>& libraries() {
       {"pcre2.h", {"route"}, true},
       {"fmt/",
        {"base", "decode", "route", "debezium", "relay", "postgres", "sinks/kafka", "sinks/stdout",
-        "sinks/keyed", "sinks/rabbitmq", "loop", "observe", "config", "control", "verify"},
+        "sinks/keyed", "sinks/rabbitmq", "loop", "observe", "config", "control"},
        true},
   };
   return table;

@@ -1,4 +1,4 @@
-#include "trace/answer_text.h"
+#include "commands/trace/answer_text.h"
 
 #include <fmt/format.h>
 

@@ -1,4 +1,4 @@
-#include "trace/relay_view.h"
+#include "commands/trace/relay_view.h"
 
 #include <fmt/format.h>
 

@@ -1,17 +1,17 @@
-#include "trace/stored_search.h"
+#include "commands/trace/stored_search.h"
 
 #include <fmt/format.h>
 
 #include <algorithm>
 #include <utility>
 
+#include "commands/verify/relay_state.h"
+#include "commands/verify/verdict.h"
 #include "outrider/base/text.h"
 #include "outrider/base/timestamp_text.h"
 #include "outrider/route/outbox_layout.h"
 #include "pipeline/pipeline.h"
 #include "sinks/kafka/pipeline_settings.h"
-#include "verify/relay_state.h"
-#include "verify/verdict.h"
 
 namespace outrider::trace {
 namespace {

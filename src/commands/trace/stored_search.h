@@ -8,10 +8,10 @@
 
 #include <vector>
 
+#include "commands/trace/relay_view.h"
+#include "commands/trace/trace_command.h"
+#include "commands/verify/activity.h"
 #include "outrider/config/config.h"
-#include "trace/relay_view.h"
-#include "trace/trace_command.h"
-#include "verify/activity.h"
 
 namespace outrider::trace {
 

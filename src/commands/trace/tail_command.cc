@@ -1,4 +1,4 @@
-#include "trace/tail_command.h"
+#include "commands/trace/tail_command.h"
 
 #include <fmt/format.h>
 #include <poll.h>
@@ -8,9 +8,9 @@
 #include <utility>
 
 #include "commands/check_config.h"
+#include "commands/trace/answer_text.h"
 #include "outrider/base/exit_code.h"
 #include "outrider/route/outbox_layout.h"
-#include "trace/answer_text.h"
 
 namespace outrider::trace {
 namespace {

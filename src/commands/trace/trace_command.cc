@@ -1,4 +1,4 @@
-#include "trace/trace_command.h"
+#include "commands/trace/trace_command.h"
 
 #include <fmt/format.h>
 #include <unistd.h>
@@ -9,10 +9,10 @@
 
 #include "commands/check_config.h"
 #include "commands/forget_command.h"
+#include "commands/trace/answer_text.h"
+#include "commands/trace/stored_search.h"
 #include "outrider/base/exit_code.h"
 #include "outrider/base/text.h"
-#include "trace/answer_text.h"
-#include "trace/stored_search.h"
 
 namespace outrider::trace {
 namespace {

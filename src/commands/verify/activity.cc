@@ -1,4 +1,4 @@
-#include "verify/activity.h"
+#include "commands/verify/activity.h"
 
 #include <algorithm>
 #include <utility>

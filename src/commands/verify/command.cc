@@ -1,4 +1,4 @@
-#include "verify/command.h"
+#include "commands/verify/command.h"
 
 #include <algorithm>
 #include <csignal>
@@ -9,14 +9,14 @@
 
 #include "commands/check_config.h"
 #include "commands/forget_command.h"
+#include "commands/verify/relay_state.h"
+#include "commands/verify/repair.h"
+#include "commands/verify/report.h"
 #include "config/time_argument.h"
 #include "outrider/base/spill_directory.h"
 #include "outrider/route/outbox_layout.h"
 #include "pipeline/pipeline.h"
 #include "sinks/kafka/pipeline_settings.h"
-#include "verify/relay_state.h"
-#include "verify/repair.h"
-#include "verify/report.h"
 
 namespace outrider::verify {
 namespace {

@@ -4,8 +4,8 @@
 // unless asked to republish. Blocks, prints its report and returns the exit code.
 #pragma once
 
+#include "commands/verify/options.h"
 #include "outrider/config/load.h"
-#include "verify/options.h"
 
 namespace outrider::verify {
 

@@ -11,10 +11,10 @@
 #include <string>
 #include <string_view>
 
-#include "verify/evidence.h"
-#include "verify/external_sort.h"
-#include "verify/fingerprint.h"
-#include "verify/packing.h"
+#include "commands/verify/evidence.h"
+#include "commands/verify/external_sort.h"
+#include "commands/verify/fingerprint.h"
+#include "commands/verify/packing.h"
 
 namespace outrider::verify {
 

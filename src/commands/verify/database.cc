@@ -1,4 +1,4 @@
-#include "verify/database.h"
+#include "commands/verify/database.h"
 
 #include <utility>
 

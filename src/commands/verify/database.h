@@ -8,9 +8,9 @@
 
 #include <string>
 
+#include "commands/verify/activity.h"
 #include "outrider/config/config.h"
 #include "postgres/client/connection.h"
-#include "verify/activity.h"
 
 namespace outrider::verify {
 

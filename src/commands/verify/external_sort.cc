@@ -1,4 +1,4 @@
-#include "verify/external_sort.h"
+#include "commands/verify/external_sort.h"
 
 #include <fcntl.h>
 #include <unistd.h>

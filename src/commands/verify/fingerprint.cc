@@ -1,4 +1,4 @@
-#include "verify/fingerprint.h"
+#include "commands/verify/fingerprint.h"
 
 #include <algorithm>
 #include <optional>

@@ -1,4 +1,4 @@
-#include "verify/kafka_client.h"
+#include "commands/verify/kafka_client.h"
 
 #include <algorithm>
 #include <utility>

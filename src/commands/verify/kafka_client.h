@@ -13,11 +13,11 @@
 #include <string>
 #include <vector>
 
+#include "commands/verify/activity.h"
+#include "commands/verify/evidence.h"
+#include "commands/verify/options.h"
 #include "sinks/kafka/client/instance.h"
 #include "sinks/kafka/client/producer_config.h"
-#include "verify/activity.h"
-#include "verify/evidence.h"
-#include "verify/options.h"
 
 namespace outrider::verify {
 

@@ -1,4 +1,4 @@
-#include "verify/known_rows.h"
+#include "commands/verify/known_rows.h"
 
 #include <algorithm>
 

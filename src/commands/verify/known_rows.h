@@ -8,10 +8,10 @@
 #include <map>
 #include <string>
 
+#include "commands/verify/database.h"
 #include "outrider/config/config.h"
 #include "outrider/model/change.h"
 #include "postgres/cleanup/coverage.h"
-#include "verify/database.h"
 
 namespace outrider::verify {
 

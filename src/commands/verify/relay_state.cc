@@ -1,4 +1,4 @@
-#include "verify/relay_state.h"
+#include "commands/verify/relay_state.h"
 
 #include <algorithm>
 #include <limits>

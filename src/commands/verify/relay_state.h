@@ -10,9 +10,9 @@
 #include <string>
 #include <string_view>
 
+#include "commands/verify/table_scan.h"
+#include "commands/verify/topic_scan.h"
 #include "outrider/ports/position.h"
-#include "verify/table_scan.h"
-#include "verify/topic_scan.h"
 
 namespace outrider::verify {
 

@@ -1,15 +1,15 @@
-#include "verify/repair.h"
+#include "commands/verify/repair.h"
 
 #include <fmt/format.h>
 
 #include <cstdio>
 #include <utility>
 
+#include "commands/verify/packing.h"
 #include "outrider/route/outbox_layout.h"
 #include "pipeline/republish.h"
 #include "postgres/client/sql_text.h"
 #include "postgres/snapshot/row_identity.h"
-#include "verify/packing.h"
 
 namespace outrider::verify {
 

@@ -10,13 +10,13 @@
 #include <string>
 #include <vector>
 
+#include "commands/verify/activity.h"
+#include "commands/verify/external_sort.h"
+#include "commands/verify/options.h"
+#include "commands/verify/verdict.h"
 #include "outrider/config/config.h"
 #include "outrider/observe/log.h"
 #include "postgres/snapshot/table_pages.h"
-#include "verify/activity.h"
-#include "verify/external_sort.h"
-#include "verify/options.h"
-#include "verify/verdict.h"
 
 namespace outrider::verify {
 

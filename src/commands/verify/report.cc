@@ -1,4 +1,4 @@
-#include "verify/report.h"
+#include "commands/verify/report.h"
 
 #include <fmt/format.h>
 

@@ -9,9 +9,9 @@
 #include <string>
 #include <string_view>
 
+#include "commands/verify/repair.h"
+#include "commands/verify/verdict.h"
 #include "outrider/base/exit_code.h"
-#include "verify/repair.h"
-#include "verify/verdict.h"
 
 namespace outrider::verify {
 

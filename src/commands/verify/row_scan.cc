@@ -1,16 +1,16 @@
-#include "verify/row_scan.h"
+#include "commands/verify/row_scan.h"
 
 #include <fmt/format.h>
 
 #include <algorithm>
 #include <utility>
 
+#include "commands/verify/external_sort.h"
 #include "outrider/base/parse_number.h"
 #include "outrider/route/outbox_layout.h"
 #include "postgres/client/sql_text.h"
 #include "postgres/snapshot/row_identity.h"
 #include "postgres/snapshot/table_parts.h"
-#include "verify/external_sort.h"
 
 namespace outrider::verify {
 namespace {

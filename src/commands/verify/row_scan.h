@@ -13,8 +13,8 @@
 #include <string>
 #include <vector>
 
+#include "commands/verify/database.h"
 #include "postgres/snapshot/table_pages.h"
-#include "verify/database.h"
 
 namespace outrider::verify {
 

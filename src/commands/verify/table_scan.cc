@@ -1,4 +1,4 @@
-#include "verify/table_scan.h"
+#include "commands/verify/table_scan.h"
 
 #include <fmt/format.h>
 
@@ -7,6 +7,7 @@
 #include <memory>
 #include <utility>
 
+#include "commands/verify/row_scan.h"
 #include "outrider/base/murmur2.h"
 #include "outrider/base/parse_number.h"
 #include "outrider/base/timestamp_text.h"
@@ -18,7 +19,6 @@
 #include "postgres/preflight/outbox_tables.h"
 #include "postgres/preflight/table_facts_query.h"
 #include "postgres/snapshot/row_identity.h"
-#include "verify/row_scan.h"
 
 namespace outrider::verify {
 namespace {

@@ -12,11 +12,11 @@
 #include <string>
 #include <vector>
 
+#include "commands/verify/comparison.h"
+#include "commands/verify/database.h"
+#include "commands/verify/known_rows.h"
+#include "commands/verify/options.h"
 #include "postgres/snapshot/table_pages.h"
-#include "verify/comparison.h"
-#include "verify/database.h"
-#include "verify/known_rows.h"
-#include "verify/options.h"
 
 namespace outrider::verify {
 

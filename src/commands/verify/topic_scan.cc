@@ -1,4 +1,4 @@
-#include "verify/topic_scan.h"
+#include "commands/verify/topic_scan.h"
 
 #include <algorithm>
 #include <map>

@@ -10,8 +10,8 @@
 #include <string>
 #include <vector>
 
+#include "commands/verify/kafka_client.h"
 #include "outrider/model/kafka_record.h"
-#include "verify/kafka_client.h"
 
 namespace outrider::verify {
 

@@ -9,7 +9,7 @@
 #include <limits>
 #include <optional>
 
-#include "verify/evidence.h"
+#include "commands/verify/evidence.h"
 
 namespace outrider::verify {
 

@@ -1,4 +1,4 @@
-#include "outrider/driver/doctor_outcome.h"
+#include "outrider/sinks/driver/doctor_outcome.h"
 
 #include <array>
 #include <cstdio>

@@ -1,4 +1,4 @@
-#include "outrider/driver/pipeline_check.h"
+#include "outrider/sinks/driver/pipeline_check.h"
 
 #include <utility>
 

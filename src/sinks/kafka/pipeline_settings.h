@@ -4,7 +4,7 @@
 #pragma once
 
 #include "outrider/config/config.h"
-#include "outrider/driver/pipeline_check.h"
+#include "outrider/sinks/driver/pipeline_check.h"
 #include "sinks/kafka/client/producer_config.h"
 
 namespace outrider {

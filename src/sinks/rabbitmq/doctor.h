@@ -6,7 +6,7 @@
 
 #include <span>
 
-#include "outrider/driver/sink_doctor.h"
+#include "outrider/sinks/driver/sink_doctor.h"
 #include "sinks/rabbitmq/rabbit_probe.h"
 
 namespace outrider {

@@ -10,8 +10,8 @@
 #include <vector>
 
 #include "outrider/config/config.h"
-#include "outrider/driver/doctor_outcome.h"
 #include "outrider/ports/position.h"
+#include "outrider/sinks/driver/doctor_outcome.h"
 
 namespace outrider {
 

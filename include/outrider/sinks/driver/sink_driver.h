@@ -11,11 +11,11 @@
 #include <vector>
 
 #include "outrider/config/config.h"
-#include "outrider/driver/checkpoint_place.h"
-#include "outrider/driver/pipeline_check.h"
-#include "outrider/driver/pipeline_sink.h"
-#include "outrider/driver/sink_doctor.h"
 #include "outrider/loop/event_loop.h"
+#include "outrider/sinks/driver/checkpoint_place.h"
+#include "outrider/sinks/driver/pipeline_check.h"
+#include "outrider/sinks/driver/pipeline_sink.h"
+#include "outrider/sinks/driver/sink_doctor.h"
 
 namespace outrider {
 

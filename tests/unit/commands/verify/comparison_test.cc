@@ -1,4 +1,4 @@
-#include "verify/comparison.h"
+#include "commands/verify/comparison.h"
 
 #include <gmock/gmock.h>
 

@@ -1,4 +1,4 @@
-#include "verify/external_sort.h"
+#include "commands/verify/external_sort.h"
 
 #include <algorithm>
 #include <random>

@@ -1,4 +1,4 @@
-#include "verify/verdict.h"
+#include "commands/verify/verdict.h"
 
 #include <gmock/gmock.h>
 
