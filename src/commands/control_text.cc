@@ -34,7 +34,7 @@ constexpr std::array<Column, 8> kColumns = {{
     {"MESSAGE", "message", 0},
 }};
 
-std::string padded(std::string text, std::size_t width) {
+std::string table_cell(std::string text, std::size_t width) {
   const std::size_t columns = count_characters(text);  // Of a terminal, roughly.
   if (width > 0) {
     text.append(columns + 2 > width ? 2 : width - columns, ' ');
@@ -43,7 +43,7 @@ std::string padded(std::string text, std::size_t width) {
 }
 
 std::string line_of(const char* name, const std::string& value) {
-  return "  " + padded(name, 20) + value + "\n";
+  return "  " + table_cell(name, 20) + value + "\n";
 }
 
 /// As line_of, left out when there is nothing to say.
@@ -270,12 +270,12 @@ void ControlText::row(const JsonDom& tree) {
   std::string out;
   if (!std::exchange(head_shown_, true)) {
     for (const Column& column : kColumns) {
-      out += padded(column.head, column.width);
+      out += table_cell(column.head, column.width);
     }
     out += "\n";
   }
   for (const Column& column : kColumns) {
-    out += padded(shown_text(tree[column.member].text()), column.width);
+    out += table_cell(shown_text(tree[column.member].text()), column.width);
   }
   out.erase(out.find_last_not_of(' ') + 1);
   std::puts(out.c_str());

@@ -38,34 +38,7 @@ std::vector<const Option*> differing_options(Scope before, Scope after) {
   return found;
 }
 
-std::vector<SettingChange> process_changes(Config& before, Config& after) {
-  std::vector<SettingChange> changes;
-  for (const Option* option : differing_options({&before}, {&after})) {
-    changes.push_back({std::string(option->path), option->rule.reloads});
-  }
-  return changes;
-}
-
 }  // namespace
-
-std::vector<SettingChange> changed_settings(Config before, Config after) {
-  std::vector<SettingChange> changes = process_changes(before, after);
-  bool same_set = before.pipelines.size() == after.pipelines.size();
-  for (std::size_t i = 0; i < after.pipelines.size(); ++i) {
-    PipelineConfig* old = named(before, after.pipelines[i].name);
-    if (old == nullptr) {
-      same_set = false;
-      continue;
-    }
-    for (const Option* option : differing_options({&before, old}, {&after, &after.pipelines[i]})) {
-      changes.push_back({option->concrete_path(i), option->rule.reloads});
-    }
-  }
-  if (!same_set) {
-    changes.push_back({"pipelines", false});
-  }
-  return changes;
-}
 
 std::vector<std::string> paths_of(const std::vector<SettingChange>& changes, bool reloads) {
   std::vector<std::string> paths;
@@ -85,8 +58,13 @@ bool ConfigChanges::any() const {
 
 ConfigChanges compare_configs(Config before, Config after) {
   using Kind = PipelineChange::Kind;
-  ConfigChanges changes{process_changes(before, after), {}};
-  for (PipelineConfig& fresh : after.pipelines) {
+  ConfigChanges changes;
+  for (const Option* option : differing_options({&before}, {&after})) {
+    changes.process.push_back({std::string(option->path), option->rule.reloads});
+  }
+  changes.settings = changes.process;
+  for (std::size_t i = 0; i < after.pipelines.size(); ++i) {
+    PipelineConfig& fresh = after.pipelines[i];
     PipelineChange& change = changes.pipelines.emplace_back(PipelineChange{fresh.name});
     PipelineConfig* old = named(before, fresh.name);
     if (old == nullptr) {
@@ -95,6 +73,7 @@ ConfigChanges compare_configs(Config before, Config after) {
     }
     for (const Option* option : differing_options({&before, old}, {&after, &fresh})) {
       change.settings.emplace_back(option->path.substr(option->path.find('.') + 1));
+      changes.settings.push_back({option->concrete_path(i), option->rule.reloads});
       change.kind = std::max(change.kind, option->rule.reloads ? Kind::adjusted : Kind::restarted);
     }
   }
@@ -102,6 +81,9 @@ ConfigChanges compare_configs(Config before, Config after) {
     if (named(after, old.name) == nullptr) {
       changes.pipelines.push_back({old.name, Kind::removed});
     }
+  }
+  if (changes.pipelines.size() > std::min(before.pipelines.size(), after.pipelines.size())) {
+    changes.settings.push_back({"pipelines", false});  // One was added or removed.
   }
   return changes;
 }

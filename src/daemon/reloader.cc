@@ -43,7 +43,7 @@ void Reloader::on_sighup() {
   }
   // Compare the file's log level with the live one, which a control command may have changed.
   process_.log.level = log_.level();
-  const std::vector<SettingChange> changes = changed_settings(running(), *fresh);
+  const std::vector<SettingChange> changes = compare_configs(running(), *fresh).settings;
   const std::string applied = join(paths_of(changes, true), ", ");
   const std::string waiting = join(paths_of(changes, false), ", ");
   // Log the changed settings under the more verbose of the old and new log levels.

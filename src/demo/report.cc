@@ -23,10 +23,6 @@ std::string one_decimal(double number) {
   return text;
 }
 
-std::string padded(const std::string& text, std::size_t width) {
-  return text.size() < width ? text + std::string(width - text.size(), ' ') : text;
-}
-
 std::string megabytes(std::int64_t kib) {
   return one_decimal(static_cast<double>(kib) * 1024 / 1e6) + " MB";
 }

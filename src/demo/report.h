@@ -15,9 +15,6 @@ std::string grouped(std::uint64_t number);
 /// 3.14159 → "3.1".
 std::string one_decimal(double number);
 
-/// Text with spaces after it up to a width; never cut.
-std::string padded(const std::string& text, std::size_t width);
-
 /// KiB → "12.3 MB", in units of 1,000,000 bytes.
 std::string megabytes(std::int64_t kib);
 

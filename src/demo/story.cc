@@ -1,5 +1,7 @@
 #include "demo/story.h"
 
+#include "outrider/base/text.h"
+
 namespace outrider::demo {
 namespace {
 

@@ -6,32 +6,15 @@
 namespace outrider {
 
 Result<RowTemplate> RowTemplate::parse(std::string option, std::string_view text) {
-  constexpr std::string_view kHeader = "header:";
   RowTemplate made;
+  OUTRIDER_TRY(made.parts_, parse_template_parts(option, text, Kind::event_type));
   made.option_ = std::move(option);
-  for (std::size_t open = text.find("${"); open != text.npos; open = text.find("${")) {
-    made.parts_.push_back({Kind::text, std::string(text.substr(0, open))});
-    const std::size_t close = text.find('}', open);
-    const std::string_view name = close == text.npos ? "" : text.substr(open + 2, close - open - 2);
-    if (name == "topic") {
-      made.parts_.push_back({Kind::topic, {}});
-    } else if (name == "event_type") {
-      made.parts_.push_back({Kind::event_type, {}});
-    } else if (name.starts_with(kHeader) && name != kHeader) {
-      made.parts_.push_back({Kind::header, std::string(name.substr(kHeader.size()))});
-    } else {
-      return fail(ErrorKind::configuration, made.option_ + " has an unknown placeholder",
-                  "use ${topic}, ${event_type} or ${header:NAME}");
-    }
-    text.remove_prefix(close + 1);
-  }
-  made.parts_.push_back({Kind::text, std::string(text)});
   return made;
 }
 
 Result<std::string_view> RowTemplate::fill(const MappedRow& row) {
   filled_.clear();
-  for (const Part& part : parts_) {
+  for (const TemplatePart& part : parts_) {
     if (part.kind == Kind::text) filled_ += part.text;
     if (part.kind == Kind::topic) filled_ += row.record.topic;
     if (part.kind == Kind::event_type) filled_ += row.event.event_type;

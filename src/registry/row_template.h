@@ -5,13 +5,13 @@
 // missing or null.
 #pragma once
 
-#include <cstdint>
 #include <string>
 #include <string_view>
 #include <vector>
 
 #include "outrider/base/result.h"
 #include "outrider/model/kafka_record.h"
+#include "outrider/route/template_parts.h"
 
 namespace outrider {
 
@@ -26,14 +26,10 @@ class RowTemplate {
   Result<std::string_view> fill(const MappedRow& row);
 
  private:
-  enum class Kind : std::uint8_t { text, topic, event_type, header };
-  struct Part {
-    Kind kind = Kind::text;
-    std::string text;
-  };
+  using Kind = TemplatePart::Kind;
 
   std::string option_;
-  std::vector<Part> parts_;
+  std::vector<TemplatePart> parts_;
   std::string filled_;
 };
 

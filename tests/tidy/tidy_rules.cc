@@ -42,7 +42,7 @@ const std::map<std::string, Room, std::less<>>& room_table() {
       {"sinks/keyed", {{"model", "ports", "config", "sinks/driver"}, {"route/topic_name.h"}}},
       {"sinks/rabbitmq",
        {{"model", "ports", "loop", "net", "config", "sinks/driver"},
-        {"sinks/keyed/transport.h", "sinks/keyed/keyed_driver.h"}}},
+        {"route/template_parts.h", "sinks/keyed/transport.h", "sinks/keyed/keyed_driver.h"}}},
       {"sinks/sqs",
        {{"model", "ports", "loop", "aws", "net", "sinks/driver"},
         {"sinks/keyed/transport.h", "sinks/keyed/keyed_driver.h"}}},

@@ -41,6 +41,9 @@ std::string join(const Items& items, std::string_view separator, TextOf text_of 
   return text;
 }
 
+/// Appends spaces up to `width` bytes. A longer text is not cut.
+std::string padded(std::string text, std::size_t width);
+
 /// Replaces each occurrence of `from`, which must not be empty.
 std::string replace_all(std::string_view text, std::string_view from, std::string_view to);
 

@@ -17,9 +17,6 @@ struct SettingChange {
   bool reloads = false;  ///< False: counts from the next start.
 };
 
-/// By value: the rows of the table want something they could write to.
-std::vector<SettingChange> changed_settings(Config before, Config after);
-
 /// The paths of the changes that apply without a stop, or of the others.
 std::vector<std::string> paths_of(const std::vector<SettingChange>& changes, bool reloads);
 
@@ -37,11 +34,12 @@ struct PipelineChange {
 struct ConfigChanges {
   std::vector<SettingChange> process;
   std::vector<PipelineChange> pipelines;  ///< All of the newer one, then those that it lacks.
+  std::vector<SettingChange> settings = {};  ///< All of the above as paths, as SIGHUP tells them.
 
   bool any() const;
 };
 
-/// The same differences by pipeline, as `outrider reload` acts on them.
+/// By value: the rows of the table want something they could write to.
 ConfigChanges compare_configs(Config before, Config after);
 
 }  // namespace outrider

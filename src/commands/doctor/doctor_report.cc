@@ -6,6 +6,7 @@
 #include <cstdint>
 
 #include "outrider/base/json.h"
+#include "outrider/base/text.h"
 
 namespace outrider {
 namespace {
@@ -43,11 +44,6 @@ const char* place(FixKind kind) {
       break;
   }
   return "";
-}
-
-std::string padded(std::string text, std::size_t width) {
-  text.resize(std::max(width, text.size()), ' ');
-  return text;
 }
 
 /// Words on lines of kWidth, all but the first indented.

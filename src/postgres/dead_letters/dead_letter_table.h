@@ -81,7 +81,6 @@ class DeadLetterTable final : public DeadLetterWriter, public DeadLetterReader {
   static constexpr std::chrono::seconds kSummaryInterval{10};
 
   std::size_t waiting_letters() const { return waiting_letters_; }
-  std::uint64_t waiting_bytes() const { return waiting_bytes_; }
   std::uint64_t reconnects() const { return reconnects_; }
 
  private:

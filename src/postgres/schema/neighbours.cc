@@ -234,20 +234,6 @@ Result<Neighbours> survey_neighbours(const RunStatement& query, int version_num,
   return out;
 }
 
-// The table is made unlogged during the write, since logical decoding sees neither writes to an
-// unlogged table nor a table rewrite. The text SET UNLOGGED is split in two because an older
-// version of the event trigger reacts to it anywhere in a statement.
-std::string unseen_by_subscribers(std::string_view table, std::string_view statement) {
-  constexpr char kIfPublished[] =
-      "  IF EXISTS (SELECT FROM pg_catalog.pg_publication WHERE puballtables) THEN\n";
-  return fmt::format(
-      "{0}    EXECUTE 'ALTER TABLE {1} SET ' || 'UNLOGGED';\n  END IF;\n  {2};\n"
-      "  IF (SELECT relpersistence = 'u' FROM pg_catalog.pg_class\n"
-      "      WHERE oid = '{1}'::pg_catalog.regclass) THEN\n"
-      "    ALTER TABLE {1} SET LOGGED;\n  END IF;\n",
-      kIfPublished, table, statement);
-}
-
 Advice subscriber_advice(const Neighbours& neighbours, const PipelineConfig& pipeline) {
   if (neighbours.publications.empty()) return {};
   Advice advice{

@@ -63,10 +63,6 @@ Advice replica_identity_advice(const Neighbours& neighbours);
 /// those that are yet to be created.
 Advice backup_advice(const Neighbours& neighbours, bool with_new);
 
-/// Returns PL/pgSQL that runs `statement`, a write to `table`, without replicating it through a FOR
-/// ALL TABLES publication. If one exists, `table` is rewritten, so it must be small.
-std::string unseen_by_subscribers(std::string_view table, std::string_view statement);
-
 /// How to restore a dump that holds the event trigger.
 inline constexpr char kRestoreAdvice[] =
     "only a superuser can restore the event trigger from a dump; any other role leaves it out with "

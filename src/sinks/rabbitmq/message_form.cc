@@ -43,23 +43,8 @@ tl::unexpected<Rejection> name_too_long(const std::string& what, std::size_t siz
 }  // namespace
 
 Result<NameTemplate> NameTemplate::parse(std::string_view option, std::string_view text) {
-  constexpr std::string_view kHeader = "header:";
   NameTemplate made;
-  for (std::size_t open = text.find("${"); open != text.npos; open = text.find("${")) {
-    made.parts_.push_back({Kind::text, std::string(text.substr(0, open))});
-    const std::size_t close = text.find('}', open);
-    const std::string_view name = close == text.npos ? "" : text.substr(open + 2, close - open - 2);
-    if (name == "topic" || name == "key") {
-      made.parts_.push_back({name == "key" ? Kind::key : Kind::topic, {}});
-    } else if (name.starts_with(kHeader) && name != kHeader) {
-      made.parts_.push_back({Kind::header, std::string(name.substr(kHeader.size()))});
-    } else {
-      return fail(ErrorKind::configuration, std::string(option) + " has an unknown placeholder",
-                  "use ${topic}, ${key} or ${header:NAME}");
-    }
-    text.remove_prefix(close + 1);
-  }
-  made.parts_.push_back({Kind::text, std::string(text)});
+  OUTRIDER_TRY(made.parts_, parse_template_parts(option, text, Kind::key));
   std::string shortest;
   made.fill({}, shortest);
   if (shortest.size() > kAmqpNameBytesMax) {
@@ -71,7 +56,7 @@ Result<NameTemplate> NameTemplate::parse(std::string_view option, std::string_vi
 
 void NameTemplate::fill(const Record& record, std::string& name) const {
   name.clear();
-  for (const Part& part : parts_) {
+  for (const TemplatePart& part : parts_) {
     if (part.kind == Kind::text) name += part.text;
     if (part.kind == Kind::topic) name += record.topic;
     if (part.kind == Kind::key && record.key) name += *record.key;
@@ -80,16 +65,17 @@ void NameTemplate::fill(const Record& record, std::string& name) const {
 }
 
 bool NameTemplate::names_topic() const {
-  return std::ranges::count(parts_, Kind::topic, &Part::kind) > 0;
+  return std::ranges::count(parts_, Kind::topic, &TemplatePart::kind) > 0;
 }
 
 bool NameTemplate::names_header() const {
-  return std::ranges::count(parts_, Kind::header, &Part::kind) > 0;
+  return std::ranges::count(parts_, Kind::header, &TemplatePart::kind) > 0;
 }
 
 bool NameTemplate::varies_by_row() const {
-  return std::ranges::any_of(
-      parts_, [](const Part& part) { return part.kind == Kind::key || part.kind == Kind::header; });
+  return std::ranges::any_of(parts_, [](const TemplatePart& part) {
+    return part.kind == Kind::key || part.kind == Kind::header;
+  });
 }
 
 Result<MessageForm> MessageForm::make(const PipelineConfig& pipeline) {

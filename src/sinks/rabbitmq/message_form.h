@@ -13,6 +13,7 @@
 
 #include "outrider/config/config.h"
 #include "outrider/ports/sink.h"
+#include "outrider/route/template_parts.h"
 #include "sinks/rabbitmq/amqp_frames.h"
 
 namespace outrider {
@@ -35,12 +36,9 @@ class NameTemplate {
   bool varies_by_row() const;
 
  private:
-  enum class Kind : std::uint8_t { text, topic, key, header };
-  struct Part {
-    Kind kind = Kind::text;
-    std::string text;
-  };
-  std::vector<Part> parts_;
+  using Kind = TemplatePart::Kind;
+
+  std::vector<TemplatePart> parts_;
 };
 
 class MessageForm {

@@ -110,9 +110,4 @@ Result<> check_sqs_config(const SqsConfig& config) {
   return {};
 }
 
-std::string sqs_endpoint_text(const SqsConfig& config) {
-  const Result<SqsTarget> target = SqsTarget::of(config);
-  return target ? target->endpoint : std::string();
-}
-
 }  // namespace outrider

@@ -44,7 +44,4 @@ bool is_sqs_group_id(std::string_view text);
 
 Result<> check_sqs_config(const SqsConfig& config);
 
-/// The endpoint for display, or empty if the configuration is invalid.
-std::string sqs_endpoint_text(const SqsConfig& config);
-
 }  // namespace outrider

@@ -64,5 +64,10 @@ TEST(Text, Quoting) {
   EXPECT_EQ(quote_doubling("", '"'), "\"\"");
 }
 
+TEST(Padded, NeverCuts) {
+  EXPECT_EQ(padded("ab", 4), "ab  ");
+  EXPECT_EQ(padded("abcdef", 4), "abcdef");
+}
+
 }  // namespace
 }  // namespace outrider

@@ -32,7 +32,7 @@ std::vector<std::string> shown(const std::vector<SettingChange>& changes) {
 }
 
 TEST(Changes, NoneBetweenEqualConfigurations) {
-  EXPECT_THAT(changed_settings(sample(), sample()), IsEmpty());
+  EXPECT_THAT(compare_configs(sample(), sample()).settings, IsEmpty());
 }
 
 TEST(Changes, TellWhatAReloadAppliesFromWhatWaitsForAStart) {
@@ -43,7 +43,7 @@ TEST(Changes, TellWhatAReloadAppliesFromWhatWaitsForAStart) {
   after.pipelines[1].kafka.properties["sasl.password"].raw = "second";
   after.pipelines[0].outbox.headers.push_back({"trace", ""});
   EXPECT_THAT(
-      shown(changed_settings(sample(), after)),
+      shown(compare_configs(sample(), after).settings),
       ElementsAre("log.level reloads", "log.format restart", "pipelines[0].outbox.headers restart",
                   "pipelines[1].kafka.properties restart",
                   "pipelines[1].limits.in_flight_records_max reloads"));
@@ -53,10 +53,10 @@ TEST(Changes, KnowAPipelineByItsName) {
   Config after = sample();
   std::swap(after.pipelines[0], after.pipelines[1]);
   after.pipelines[0].limits.in_flight_bytes_max = 2'048;
-  EXPECT_THAT(shown(changed_settings(sample(), after)),
+  EXPECT_THAT(shown(compare_configs(sample(), after).settings),
               ElementsAre("pipelines[0].limits.in_flight_bytes_max reloads"));
   after.pipelines[1].name = "c";
-  EXPECT_THAT(shown(changed_settings(sample(), after)),
+  EXPECT_THAT(shown(compare_configs(sample(), after).settings),
               ElementsAre("pipelines[0].limits.in_flight_bytes_max reloads", "pipelines restart"));
 }
 

@@ -91,9 +91,9 @@ TEST(SinkChoice, PrintShowsOneSinkAndNoPassword) {
 }
 
 TEST(SinkChoice, AnotherSinkWaitsForARestart) {
-  const auto changes =
-      changed_settings(load_config_text("o.yaml", minimal_file())->config,
-                       load_config_text("o.yaml", sinkless_file(kSqsLine))->config);
+  const auto changes = compare_configs(load_config_text("o.yaml", minimal_file())->config,
+                                       load_config_text("o.yaml", sinkless_file(kSqsLine))->config)
+                           .settings;
   ASSERT_EQ(changes.size(), 2U);
   EXPECT_EQ(changes[1].path, "pipelines[0].sqs.queue_url");
   EXPECT_FALSE(changes[0].reloads || changes[1].reloads);

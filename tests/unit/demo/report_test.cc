@@ -17,11 +17,6 @@ TEST(Grouped, PutsACommaBeforeEachThreeDigits) {
 
 TEST(Megabytes, AreOfAMillionBytes) { EXPECT_EQ(megabytes(1'000'000), "1024.0 MB"); }
 
-TEST(Padded, NeverCuts) {
-  EXPECT_EQ(padded("ab", 4), "ab  ");
-  EXPECT_EQ(padded("abcdef", 4), "abcdef");
-}
-
 TEST(Report, RemembersWhatDidNotHold) {
   Report report;
   EXPECT_TRUE(report.check(true, "fine"));
