@@ -31,24 +31,50 @@ function(outrider_unity_group target group regex)
   endif()
 endfunction()
 
-# outrider_optimise_group(<target> <group> <flag>): as outrider_optimise, for one unit. The flag is
+# outrider_level(<target> <flag>): the whole module's optimisation, and the precompiled header that
+# was built with it, if any. GCC would accept another level's, and generate different code.
+function(outrider_level target flag)
+  outrider_optimise(${target} ${flag})
+  if(TARGET prelude${flag})
+    target_precompile_headers(${target} REUSE_FROM prelude${flag})
+  else()
+    set_target_properties(${target} PROPERTIES DISABLE_PRECOMPILE_HEADERS ON)
+  endif()
+endfunction()
+
+# outrider_optimise_group(<target> <group> <flag>): as outrider_level, for one unit. The flag is
 # set on the generated file, since CMake takes a source with flags of its own out of its unit.
 function(outrider_optimise_group target group flag)
   set_source_files_properties(
     ${CMAKE_CURRENT_BINARY_DIR}/CMakeFiles/${target}.dir/Unity/unity_${group}_cxx.cxx
-    PROPERTIES COMPILE_OPTIONS $<$<CONFIG:Release,RelWithDebInfo>:${flag}>)
+    PROPERTIES COMPILE_OPTIONS $<$<CONFIG:Release,RelWithDebInfo>:${flag}>
+               SKIP_PRECOMPILE_HEADERS ON)
 endfunction()
 
 # outrider_cold(<target> [<regex>]): no row passes through this module, or through its matching
-# sources, so they are optimised only lightly.
+# sources, so they get the level that compiles fastest. That is not -O0, which emits every template.
 function(outrider_cold target)
   if(ARGC EQUAL 1)
-    outrider_optimise(${target} -O1)
+    outrider_level(${target} -Og)
   else()
     outrider_unity_group(${target} cold "${ARGV1}")
-    outrider_optimise_group(${target} cold -O1)
+    outrider_optimise_group(${target} cold -Og)
   endif()
 endfunction()
+
+# The headers that nearly every module includes, precompiled for the two usual levels.
+if(CMAKE_BUILD_TYPE STREQUAL "Release" AND CMAKE_CXX_COMPILER_ID STREQUAL "GNU")
+  file(CONFIGURE OUTPUT prelude.cc CONTENT "")
+  foreach(flag -O2 -Og)
+    add_library(prelude${flag} OBJECT EXCLUDE_FROM_ALL ${CMAKE_CURRENT_BINARY_DIR}/prelude.cc)
+    target_compile_options(prelude${flag} PRIVATE ${flag} -pthread)
+    target_link_libraries(prelude${flag} PRIVATE tl::expected fmt::fmt)
+    target_precompile_headers(
+      prelude${flag} PRIVATE <algorithm> <array> <charconv> <chrono> <deque> <functional> <map>
+      <memory> <optional> <set> <span> <string> <unordered_map> <variant> <vector> <fmt/format.h>
+      ${PROJECT_SOURCE_DIR}/include/outrider/base/result.h)
+  endforeach()
+endif()
 
 # outrider_file_local(<target> <name>...): names that several files of a unit define for themselves.
 # Each file gets its own spelling, so no header may use them.
@@ -77,6 +103,12 @@ function(outrider_module name)
                                                      ${PROJECT_SOURCE_DIR}/src)
   target_link_libraries(outrider_${name} PUBLIC ${ARGN})
   outrider_unity(outrider_${name})
+  if(TARGET prelude-O2)
+    # A precompiled header is valid only with the flags that it was built with.
+    target_compile_options(outrider_${name} PRIVATE -pthread)
+    target_link_libraries(outrider_${name} PRIVATE fmt::fmt)
+    outrider_level(outrider_${name} -O2)
+  endif()
   file(RELATIVE_PATH folder ${PROJECT_SOURCE_DIR}/src ${CMAKE_CURRENT_SOURCE_DIR})
   set_property(GLOBAL APPEND PROPERTY OUTRIDER_MODULES ${folder})
 endfunction()

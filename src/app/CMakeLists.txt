@@ -1,12 +1,16 @@
 outrider_module(app outrider_commands outrider_cli outrider_demo outrider_version)
 target_link_libraries(outrider_app PRIVATE CLI11::CLI11)
 # CLI11 parses one command line, in less time than it takes to optimise any function of it.
-outrider_optimise(outrider_app -O0)
+outrider_level(outrider_app -O0)
 
 # Of an inline function the linker keeps the first copy, so the fully optimised objects go first.
 add_executable(outrider)
-foreach(module relay decode route postgres kafka keyed debezium base loop pipeline stdout)
-  target_sources(outrider PRIVATE $<FILTER:$<TARGET_OBJECTS:outrider_${module}>,EXCLUDE,unity_cold>)
+foreach(module decode relay route postgres kafka keyed debezium base loop stdout rabbitmq sqs
+               registry checkpoint pipeline observe)
+  if(TARGET outrider_${module})
+    target_sources(outrider PRIVATE
+                   $<FILTER:$<TARGET_OBJECTS:outrider_${module}>,EXCLUDE,unity_cold>)
+  endif()
 endforeach()
 target_link_libraries(outrider PRIVATE outrider_app)
 # malloc for the whole process, the libraries included (docs/adr/0028). Sanitizers bring their own.

@@ -2,10 +2,14 @@ pkg_check_modules(LIBPQ REQUIRED IMPORTED_TARGET libpq)
 outrider_module(postgres outrider_base outrider_loop outrider_aws outrider_decode outrider_route
                 outrider_checkpoint PkgConfig::LIBPQ)
 target_link_libraries(outrider_postgres PRIVATE fmt::fmt)
-outrider_cold(outrider_postgres
-              "/postgres/(schema/|checkpoints/|preflight/|catalog/|tenants/|cleanup/|client/(sql_session|aws_iam))")
+set(cold schema/ checkpoints/ preflight/ catalog/ tenants/ cleanup/
+         "client/(aws_iam|conninfo|lock_watch|session_settings|sql_session|sqlstate)"
+         "replication/(replication_error|replication_sql|slot_opener|timeline_history)")
+list(JOIN cold "|" cold)
+outrider_cold(outrider_postgres "/postgres/(${cold})")
 outrider_unity_group(outrider_postgres main "/catalog/(partition_map|catalog_gate)\\.cc$")
 outrider_unity_group(outrider_postgres tables "/postgres/(dead_letters|polling|snapshot)/")
+outrider_optimise_group(outrider_postgres tables -O1)  # Its rows cost a query's time.
 
 # Later versions of mimalloc 3 share a heap among threads, and each allocates through a "theap".
 find_file(OUTRIDER_MIMALLOC_HEADER mimalloc.h REQUIRED)

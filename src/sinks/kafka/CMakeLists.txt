@@ -1,5 +1,7 @@
 pkg_check_modules(rdkafka REQUIRED IMPORTED_TARGET GLOBAL rdkafka>=2.0.2)
 outrider_sink(kafka outrider_aws outrider_checkpoint PkgConfig::rdkafka)
 target_link_libraries(outrider_kafka PRIVATE fmt::fmt)
-outrider_cold(outrider_kafka
-              "/(doctor|doctor_probe|driver|pipeline_settings|position_topic_place)\\.cc$")
+set(cold doctor doctor_probe driver pipeline_settings position_topic_place forget_position
+         credentials kafka_login login_check oauth_token producer_config token_failure)
+list(JOIN cold "|" cold)
+outrider_cold(outrider_kafka "/(${cold})\\.cc$")
