@@ -1,5 +1,7 @@
 #include "outrider/relay/known_letters.h"
 
+#include <algorithm>
+
 namespace outrider {
 
 void KnownLetters::read(Lsn from, Lsn until) {
@@ -46,17 +48,21 @@ bool KnownLetters::reached(const RowPlace& row) {
   return !letters_.empty() || !more_;
 }
 
-const KnownLetters::Letter* KnownLetters::find(const RowPlace& row,
-                                               std::optional<WallTime> commit_time) const {
+const KnownLetters::Letter* KnownLetters::find(const RowPlace& row, WallTime commit_time) const {
   for (const Letter& letter : letters_) {
     if (letter.row != row) {
       break;
     }
-    if (!commit_time || letter.commit_time == *commit_time) {
+    if (letter.commit_time == commit_time) {
       return &letter;
     }
   }
   return nullptr;
+}
+
+std::vector<KnownLetters::Letter> KnownLetters::all_at(const RowPlace& row) const {
+  const auto elsewhere = [&row](const Letter& letter) { return letter.row != row; };
+  return {letters_.begin(), std::ranges::find_if(letters_, elsewhere)};
 }
 
 bool KnownLetters::passed(Lsn flushed) const {

@@ -515,17 +515,18 @@ void Publisher::read_known_letters(Now now) {
 /// True if this replayed row already has a stored dead letter, as after a crash. Both position and
 /// content must match, because row positions shift when the set of outbox tables changes.
 bool Publisher::has_letter(const OutgoingRow& row) const {
-  const bool timed = row.transaction.lone == OpenTransaction::Lone::no;
+  const auto is_own = [&](const KnownLetters::Letter& letter) {
+    return letter.content == (letter.mapped ? KnownLetters::digest(row.mapped.event.event_id)
+                                            : KnownLetters::digest(raw_row_of(row)));
+  };
+  // A non-transactional message has no commit time that could tell the letters of its place apart.
+  if (row.transaction.lone != OpenTransaction::Lone::no) {
+    return std::ranges::any_of(known_letters_.all_at(row.place), is_own);
+  }
   for (WallTime time = row.transaction.context.commit_time;; time += kLetterShift) {
-    const auto* letter = known_letters_.find(row.place, timed ? std::optional(time) : std::nullopt);
-    if (letter == nullptr) {
-      return false;
-    }
-    const bool own =
-        letter->content == (letter->mapped ? KnownLetters::digest(row.mapped.event.event_id)
-                                           : KnownLetters::digest(raw_row_of(row)));
-    if (own || !timed) {
-      return own;
+    const auto* letter = known_letters_.find(row.place, time);
+    if (letter == nullptr || is_own(*letter)) {
+      return letter != nullptr;
     }
   }
 }

@@ -13,8 +13,9 @@ add_dependencies(suite sim)
 add_test(NAME sim_seeds COMMAND sim --seeds 10000)
 set_tests_properties(sim_seeds PROPERTIES LABELS sim TIMEOUT 600 COST 100)
 # These seeds reach rare states after a restore (dead letters that share a row position, a slot
-# ahead of the relay, an idle server that lacks a transaction in flight) and beside a clone.
-foreach(seed 1015942 1025400 1076049 1147957)
+# ahead of the relay, an idle server that lacks a transaction in flight, a skipped message) and
+# beside a clone.
+foreach(seed 1065929 1066259 1223745 1025700 1003960 1011417 1147957)
   add_test(NAME sim_seed_${seed} COMMAND sim --seed ${seed})
   set_tests_properties(sim_seed_${seed} PROPERTIES LABELS sim TIMEOUT 60)
 endforeach()
@@ -121,7 +122,7 @@ outrider_mutant(relay_that_confirms_past_the_witness src/relay/recovery.cc
   "std::min(tracker_.flushed_lsn(), ports_.checkpoints.durable())" "tracker_.flushed_lsn()")
 
 outrider_mutant(relay_that_sends_a_row_whose_letter_is_stored src/relay/publisher.cc
-  "return own" "return own && !letter->mapped")
+  "return letter.content ==" "return !letter.mapped && letter.content ==")
 
 # A core that forgets the order within a transaction: a row the sink cannot take now is set aside
 # and sent after the others, at the commit.

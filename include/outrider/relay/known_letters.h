@@ -10,8 +10,8 @@
 #include <cstddef>
 #include <cstdint>
 #include <deque>
-#include <optional>
 #include <string_view>
+#include <vector>
 
 #include "outrider/base/clock.h"
 #include "outrider/base/lsn.h"
@@ -42,8 +42,9 @@ class KnownLetters {
 
   /// After reached(): the letter at that place, which may be another row's if the outbox tables
   /// were changed since.
-  /// `commit_time`: if the WAL has one.
-  const Letter* find(const RowPlace& row, std::optional<WallTime> commit_time) const;
+  const Letter* find(const RowPlace& row, WallTime commit_time) const;
+  /// After reached(): all letters at that place. There are several after a restore.
+  std::vector<Letter> all_at(const RowPlace& row) const;
 
   /// The stream has passed all of them.
   bool passed(Lsn flushed) const;
