@@ -231,8 +231,8 @@ std::vector<Step> plan(const Found& found, const PipelineConfig& pipeline) {
                      "SELECT pg_catalog.pg_drop_replication_slot(" + quote_literal(slot) + ")"});
   }
   if (found.may_remove_trigger) {
-    steps.push_back(
-        {"event trigger, unless it serves another slot too", remove_event_trigger_sql(slot)});
+    steps.push_back({"the slot's entry in the event trigger, which itself goes with its last slot",
+                     remove_event_trigger_sql(slot)});
   }
   if (found.has_publication) {
     const std::string name = quote_identifier(pipeline.source.publication);

@@ -524,28 +524,26 @@ bool Relay::awaits_gap_record(Now now) {
   if (!recovery_.gap().pending()) {
     return false;
   }
-  if (!shutdown_.timed_out(now.mono)) {
-    return true;
+  const bool late = shutdown_.timed_out(now.mono);
+  if ((late || shutdown_.checkpoint_timed_out(now.mono)) && !std::exchange(gap_wait_told_, true)) {
+    warn_of_unrecorded_gap("the relay does not end yet, but waits until it can write the checkpoint");
   }
-  warn_of_unrecorded_gap();
-  return !shutdown_.requested();
+  return !late || !shutdown_.requested();
 }
 
 /// Waiting does not mend a sink or store that has failed for good.
 void Relay::give_up_gap_record() {
   if (stopping() && recovery_.gap().pending()) {
-    warn_of_unrecorded_gap();
+    warn_of_unrecorded_gap("the checkpoint cannot be written");
     recovery_.gap().cancel();
   }
 }
 
-void Relay::warn_of_unrecorded_gap() {
-  if (!std::exchange(warned_of_unrecorded_gap_, true)) {
-    observer_.on_slot_verdict(
-        false, {"the gap in the slot could not be recorded in the checkpoint so far; if the relay "
-                "ends now, its next start may not notice the gap: note the range in the error "
-                "above, and resend its rows (docs/operations/troubleshooting.md, \"Lost slot\")"});
-  }
+void Relay::warn_of_unrecorded_gap(const std::string& why) {
+  observer_.on_slot_verdict(
+      false, {why + ": the gap in the slot could not be recorded so far, so the next start may not "
+                    "notice the gap; note the range in the error above, and resend its rows "
+                    "(docs/operations/troubleshooting.md, \"Lost slot\")"});
 }
 
 /// Of a transaction in which the relay stops readers may see nothing, if they see transactions at
@@ -682,7 +680,7 @@ std::optional<MonoTime> Relay::deadline(Now now) const {
     return now.mono;
   }
   std::optional<MonoTime> due = sink_.deadline();
-  if (!warned_of_unrecorded_gap_ || !recovery_.gap().pending()) {
+  if (!recovery_.gap().pending() || !shutdown_.timed_out(now.mono)) {
     due = earliest(due, shutdown_.deadline());
   }
   if (place_ != nullptr) {

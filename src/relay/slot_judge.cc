@@ -15,8 +15,8 @@ std::string missing_in(SinkKind sink) {
 
 // The slot first: what is written again before there is one to see it would be lost a second time.
 constexpr const char* kRepublishHint =
-    "start once with delivery.on_slot_lost: recreate, which creates a new slot; wait until the "
-    "relay streams, then resend the rows of the gap (\"outrider republish\", "
+    "start once with delivery.on_slot_lost: recreate, which creates a new slot if there is none; "
+    "wait until the relay streams, then resend the rows of the gap (\"outrider republish\", "
     "docs/operations/troubleshooting.md, \"Lost slot\"); Patroni drops a slot that is not listed "
     "under \"slots:\" (\"outrider doctor\" prints the setting)";
 

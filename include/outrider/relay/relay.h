@@ -107,7 +107,7 @@ class Relay {
   void stop_with(Error error, Now now);
   bool awaits_gap_record(Now now);
   void give_up_gap_record();
-  void warn_of_unrecorded_gap();
+  void warn_of_unrecorded_gap(const std::string& why);
   bool abandon_part(Now now);
   void finish_or_stop(Now now);
   void lose_source(Error error, Now now);
@@ -170,7 +170,7 @@ class Relay {
   Phase phase_ = Phase::starting;
   bool opened_ = false;
   bool paused_by_operator_ = false;
-  bool warned_of_unrecorded_gap_ = false;
+  bool gap_wait_told_ = false;
   PendingChange pending_;
   Backoff backoff_;
   MonoTime retry_at_{};

@@ -47,6 +47,17 @@ def test_a_slot_remade_after_a_failover_stops_every_start(pair, victim_kafka, in
     assert pair.audit(pair.accept_gap())[1] == set(skipped)
 
 
+def test_a_start_after_a_failover_gives_the_range_of_the_phantoms(pair):
+    pair.start_and_clean()
+    pair.cut_off_standby()
+    pair.commit(3)
+    pair.stop()
+    relayed = pair.slot_state()["confirmed_flush_lsn"]
+    pair.fail_over()
+    pair.accept_gap()
+    assert f"relayed at least up to {relayed}: " in pair.relay.log_text()
+
+
 def test_the_clean_up_removes_nothing_on_a_new_primary_that_the_stream_has_not_reached(pair):
     """The old primary lives on, and only the clean-up's connection has moved."""
     with TcpProxy(pair.primary.port) as proxy:
@@ -193,7 +204,7 @@ def test_a_signal_ends_the_wait_for_a_broker_that_cannot_record_the_gap(rig, vic
         victim_kafka.freeze()
     r.relay.wait_for_log("SLOT_MISSING")
     assert r.relay.stop() == EXIT_FATAL
-    assert "its next start may not notice the gap" in r.relay.log_text()
+    assert "the next start may not notice the gap" in r.relay.log_text()
 
 
 @pytest.mark.parametrize("way", ["recreate", "forget"])

@@ -39,16 +39,17 @@ TESTS = {
         "test_a_small_transaction_with_a_message_beside_toasted_rows_suspends_nothing",
     ],
     "the teardown of one pipeline breaks another": [
-        "test_shared_objects.py::test_a_neighbour_goes_on_and_the_last_teardown_removes_all",
+        "test_shared_objects.py::"
+        "test_a_neighbour_goes_on_and_the_last_teardown_removes_all[other_file-running]",
     ],
     "an empty routing value names a topic": [
-        "test_header_sources.py::test_an_empty_routing_value_is_a_missing_one",
+        "test_header_sources.py::test_an_empty_routing_value_is_a_missing_one[stream]",
     ],
     "a connector's file turns on LZ4": [
         "test_producer_defaults.py::test_a_file_without_producer_keys_sends_as_kafka_connect_does",
     ],
     "a backlog older than the topic's limit on timestamps is not delivered": [
-        "test_late_records.py::test_a_backlog_is_delivered",
+        "test_late_records.py::test_a_backlog_is_delivered[defaults]",
     ],
     "an empty header map makes a dead letter": [
         "test_header_sources.py::test_an_empty_map_in_any_spelling_is_no_headers",
