@@ -189,8 +189,7 @@ tl::unexpected<Error> WalHistory::diverged(const std::string& how) {
                                ? ""
                                : ", but " + skipped_unchecked_ + " were skipped and may be missing";
   return fail(
-      ErrorKind::fatal,
-      message + "; the slot still holds the rows from there on" + lost,
+      ErrorKind::fatal, message + "; the slot still holds the rows from there on" + lost,
       "the server was restored from a copy, or a clone shares delivery.position_topic (give "
       "it its own); if source.dsn is right, run \"outrider forget-position\" and start again",
       "SERVER_RESTORED");

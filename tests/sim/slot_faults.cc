@@ -79,8 +79,7 @@ void SimWorld::remake_slot() {
 }
 
 bool SimWorld::slot_justifies(const Error& error) const {
-  return (slot_.replaced && is_gap(error)) ||
-         (db_.timeline > 1 && error.code == "SERVER_PROMOTED");
+  return (slot_.replaced && is_gap(error)) || (db_.timeline > 1 && error.code == "SERVER_PROMOTED");
 }
 
 /// Mostly a supervisor starts the relay again, and nobody has accepted anything.

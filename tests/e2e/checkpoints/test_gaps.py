@@ -119,7 +119,9 @@ def test_a_gap_that_a_running_relay_saw_stops_the_next_start(request, store, how
     if store == "topic":
         r = request.getfixturevalue("rig")()
     else:
-        r = request.getfixturevalue("sink_rig")(SqsDestination(request.getfixturevalue("elasticmq")))
+        r = request.getfixturevalue("sink_rig")(
+            SqsDestination(request.getfixturevalue("elasticmq"))
+        )
     relay_a_row(r)
     with unseen(r):
         skip_a_row(r, how)
