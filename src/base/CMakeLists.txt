@@ -5,7 +5,6 @@ find_path(OUTRIDER_UTF8CPP utf8/core.h PATH_SUFFIXES utf8cpp REQUIRED)
 outrider_module(base tl::expected)
 target_include_directories(outrider_base SYSTEM PRIVATE ${OUTRIDER_RAPIDJSON} ${OUTRIDER_UTF8CPP})
 target_link_libraries(outrider_base PRIVATE fmt::fmt ${CMAKE_DL_LIBS})
-outrider_level(outrider_base -O3)  # The JSON parser and UTF-8 checks see every byte.
 
 # RapidJSON's stack adds to a null pointer to find out that it has to allocate.
 set_source_files_properties(json.cc PROPERTIES COMPILE_OPTIONS -fno-sanitize=pointer-overflow

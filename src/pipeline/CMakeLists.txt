@@ -1,4 +1,3 @@
 outrider_module(pipeline outrider_aws outrider_base outrider_config outrider_debezium outrider_decode
                 outrider_loop outrider_observe outrider_postgres
                 outrider_relay outrider_registry outrider_route outrider_sinks outrider_stdout)
-outrider_level(outrider_pipeline -O1)  # It runs in each turn of the loop, and does little there.

@@ -9,7 +9,6 @@ list(JOIN cold "|" cold)
 outrider_cold(outrider_postgres "/postgres/(${cold})")
 outrider_unity_group(outrider_postgres main "/catalog/(partition_map|catalog_gate)\\.cc$")
 outrider_unity_group(outrider_postgres tables "/postgres/(dead_letters|polling|snapshot)/")
-outrider_optimise_group(outrider_postgres tables -O1)  # Its rows cost a query's time.
 
 # Later versions of mimalloc 3 share a heap among threads, and each allocates through a "theap".
 find_file(OUTRIDER_MIMALLOC_HEADER mimalloc.h REQUIRED)
