@@ -37,8 +37,6 @@ function(outrider_level target flag)
   outrider_optimise(${target} ${flag})
   if(TARGET prelude${flag})
     target_precompile_headers(${target} REUSE_FROM prelude${flag})
-  else()
-    set_target_properties(${target} PROPERTIES DISABLE_PRECOMPILE_HEADERS ON)
   endif()
 endfunction()
 
@@ -62,18 +60,17 @@ function(outrider_cold target)
   endif()
 endfunction()
 
-# The headers that nearly every module includes, precompiled for the two usual levels.
+# The headers that nearly every module includes, precompiled for cold code. At -O3 they make
+# GCC 12 warn of overflows in std::string that are not there.
 if(CMAKE_BUILD_TYPE STREQUAL "Release" AND CMAKE_CXX_COMPILER_ID STREQUAL "GNU")
   file(CONFIGURE OUTPUT prelude.cc CONTENT "")
-  foreach(flag -O3 -Og)
-    add_library(prelude${flag} OBJECT EXCLUDE_FROM_ALL ${CMAKE_CURRENT_BINARY_DIR}/prelude.cc)
-    target_compile_options(prelude${flag} PRIVATE ${flag} -pthread)
-    target_link_libraries(prelude${flag} PRIVATE tl::expected fmt::fmt)
-    target_precompile_headers(
-      prelude${flag} PRIVATE <algorithm> <array> <charconv> <chrono> <deque> <functional> <map>
-      <memory> <optional> <set> <span> <string> <unordered_map> <variant> <vector> <fmt/format.h>
-      ${PROJECT_SOURCE_DIR}/include/outrider/base/result.h)
-  endforeach()
+  add_library(prelude-Og OBJECT EXCLUDE_FROM_ALL ${CMAKE_CURRENT_BINARY_DIR}/prelude.cc)
+  target_compile_options(prelude-Og PRIVATE -Og -pthread)
+  target_link_libraries(prelude-Og PRIVATE tl::expected fmt::fmt)
+  target_precompile_headers(
+    prelude-Og PRIVATE <algorithm> <array> <charconv> <chrono> <deque> <functional> <map>
+    <memory> <optional> <set> <span> <string> <unordered_map> <variant> <vector> <fmt/format.h>
+    ${PROJECT_SOURCE_DIR}/include/outrider/base/result.h)
 endif()
 
 # outrider_file_local(<target> <name>...): names that several files of a unit define for themselves.
@@ -103,11 +100,10 @@ function(outrider_module name)
                                                      ${PROJECT_SOURCE_DIR}/src)
   target_link_libraries(outrider_${name} PUBLIC ${ARGN})
   outrider_unity(outrider_${name})
-  if(TARGET prelude-O3)
+  if(TARGET prelude-Og)
     # A precompiled header is valid only with the flags that it was built with.
     target_compile_options(outrider_${name} PRIVATE -pthread)
     target_link_libraries(outrider_${name} PRIVATE fmt::fmt)
-    outrider_level(outrider_${name} -O3)
   endif()
   file(RELATIVE_PATH folder ${PROJECT_SOURCE_DIR}/src ${CMAKE_CURRENT_SOURCE_DIR})
   set_property(GLOBAL APPEND PROPERTY OUTRIDER_MODULES ${folder})
