@@ -526,7 +526,7 @@ bool Relay::awaits_gap_record(Now now) {
   }
   const bool late = shutdown_.timed_out(now.mono);
   if ((late || shutdown_.checkpoint_timed_out(now.mono)) && !std::exchange(gap_wait_told_, true)) {
-    warn_of_unrecorded_gap("the relay does not end yet, but waits until it can write the checkpoint");
+    warn_of_unrecorded_gap("the relay stays until it can write the checkpoint");
   }
   return !late || !shutdown_.requested();
 }
