@@ -322,11 +322,11 @@ def test_poison_does_not_abort_its_transaction_each_time(rig, victim_kafka, plac
         over["dead_letters"]["topic"] = dead
         victim_kafka.create_topics(dead, partitions=1)
     r = exactly_once(rig, over=over)
-    r.pipeline["route"]["replacement"] = r.topic + "${routedByValue}"
+    r.pipeline["route"]["replacement"] = "${routedByValue}"
     r.relay.write_config()
     r.start()
-    r.sql("INSERT INTO outbox (event_type, payload) SELECT CASE i WHEN 50 THEN '-none' ELSE '' END,"
-          " i::text FROM generate_series(1, 100) AS i")
+    r.sql("INSERT INTO outbox (event_type, payload) SELECT CASE i WHEN 50 THEN %s ELSE %s END,"
+          " i::text FROM generate_series(1, 100) AS i", (r.topic + "-none", r.topic))
     arrive(r, [number for number in range(1, 101) if number != 50])
     if place == "table":
         assert letters(r, 1)[0][0] == "topic_missing"
