@@ -283,6 +283,9 @@ class FakeSink final : public EventSink, public Transactional, public Checkpoint
   void note_catalog(std::string_view, Now) override {}
   void save(Lsn lsn, SaveMode mode, Now now) override;
   Lsn durable() const override { return odds_.transactional ? limit_ : book_.limit(); }
+  bool settled_at(Lsn lsn) const override {
+    return odds_.transactional ? limit_ == lsn : book_.settled_at(lsn);
+  }
   std::string_view writer() const override { return writer_; }
 
   /// The broker works: records are appended, acknowledged, refused; purged ones may still land.

@@ -41,8 +41,14 @@ class WitnessBook {
   /// witness of exactly this is written at once, so that after a clean stop the slot may stand
   /// nowhere above.
   void settle(Lsn exact) {
+    changed_ = changed_ || exact_ != exact;
     exact_ = exact;
     reserve(exact);
+  }
+  /// Whether that witness is durable. Its position alone does not tell, because all witnesses of a
+  /// snapshot have the same one.
+  bool settled_at(Lsn lsn) const {
+    return exact_ == lsn && limit_ == lsn && !under_way_ && !changed_;
   }
 
   /// The witness to write now, if any; the caller answers with written(). `in_snapshot`: it does

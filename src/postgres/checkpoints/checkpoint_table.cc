@@ -46,7 +46,7 @@ class CheckpointTable final : public DrivenCheckpointStore {
   void note_catalog(std::string_view catalog, Now now) override;
   void save(Lsn lsn, SaveMode mode, Now now) override;
   Lsn durable() const override { return use_.book.limit(); }
-  bool settled_at(Lsn lsn) const override;
+  bool settled_at(Lsn lsn) const override { return use_.book.settled_at(lsn); }
   std::string_view writer() const override { return revision_.writer; }
 
   Result<> drive(Now now) override;
@@ -64,7 +64,6 @@ class CheckpointTable final : public DrivenCheckpointStore {
     LoadedCheckpoint loaded;
     WitnessBook book;
     Lsn flushed_written;
-    std::optional<Lsn> exact;
     std::optional<MonoTime> pending_since;
     std::string trouble;
   };
@@ -126,16 +125,9 @@ void CheckpointTable::save(Lsn lsn, SaveMode mode, Now /*now*/) {
   if (!is_open()) return;
   if (mode == SaveMode::lazy) {
     use_.book.reserve(lsn);
-  } else if (std::exchange(use_.exact, lsn) != lsn) {
+  } else {
     use_.book.settle(lsn);
-    use_.book.changed();
   }
-}
-
-// Comparing LSNs is not enough: during a snapshot, an unwritten checkpoint may hold newer snapshot
-// progress at the same LSN.
-bool CheckpointTable::settled_at(Lsn lsn) const {
-  return use_.exact == lsn && durable() == lsn && !use_.pending_since && !use_.book.deadline();
 }
 
 std::optional<MonoTime> CheckpointTable::work_due() const {

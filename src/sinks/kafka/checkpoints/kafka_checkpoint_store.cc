@@ -138,6 +138,7 @@ Lsn KafkaCheckpointStore::durable() const {
 }
 
 bool KafkaCheckpointStore::settled_at(Lsn lsn) const {
+  if (!client_.exactly_once() && config().witness) return schedule_.settled_at(lsn);
   if (client_.exactly_once() && client_.transactions().snapshot_end_waits()) return false;
   return CheckpointStore::settled_at(lsn);
 }
