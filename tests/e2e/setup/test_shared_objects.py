@@ -1,5 +1,9 @@
 """Commands that remove something leave alone what another reader of the database may use."""
 
+import contextlib
+from concurrent.futures import ThreadPoolExecutor, wait
+
+import psycopg2
 import pytest
 
 from support.cleanup import wait_until
@@ -193,6 +197,19 @@ def test_a_polled_table_stays(site, known):
     site.stop(neighbour)
     site.teardown(neighbour, "--tables")
     assert site.objects() == set()
+
+
+def test_a_session_that_a_pooler_has_kept_is_no_poller(site):
+    """Its last scans reach the statistics late; here another session's stand in for them."""
+    leaving = site.prepared(site.pipeline("orders", POLLS))
+    kept = site.cluster.connect(site.database, f"{site.prefix}_relay")
+    kept.cursor().execute("SET application_name = 'outrider_polling'")
+    with contextlib.closing(kept), ThreadPoolExecutor() as pool:
+        teardown = pool.submit(site.teardown, leaving, "--tables")
+        while not wait([teardown], 0.3).done:
+            with contextlib.suppress(psycopg2.errors.UndefinedTable):
+                site.cluster.query("TABLE orders", dbname=site.database)
+    assert "orders" not in site.objects(), teardown.result()
 
 
 @pytest.mark.parametrize("known", ["other_file", "no_trigger"])
