@@ -1,9 +1,9 @@
 #include "admin/health_words.h"
 
 #include <algorithm>
-#include <array>
 #include <cmath>
-#include <cstdio>
+
+#include "outrider/base/text.h"
 
 namespace outrider {
 namespace {
@@ -134,23 +134,6 @@ HealthVerdict catch_up_verdict(const CatchUp::View& view) {
                                   "seconds (a large transaction counts at its end)"};
   }
   return {};
-}
-
-std::string bytes_words(std::uint64_t bytes) {
-  constexpr std::array<const char*, 6> kUnits = {"bytes", "KiB", "MiB", "GiB", "TiB", "PiB"};
-  if (bytes < 1024) {
-    return std::to_string(bytes) + (bytes == 1 ? " byte" : " bytes");
-  }
-  auto value = static_cast<double>(bytes);
-  std::size_t unit = 0;
-  while (value >= 1023.5 && unit + 1 < kUnits.size()) {
-    value /= 1024;
-    ++unit;
-  }
-  std::array<char, 32> text{};
-  std::snprintf(text.data(), text.size(), value < 9.95 ? "%.1f %s" : "%.0f %s", value,
-                kUnits[unit]);
-  return text.data();
 }
 
 std::string duration_words(double seconds) {

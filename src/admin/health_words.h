@@ -38,8 +38,6 @@ std::vector<HealthVerdict> slot_verdicts(const std::optional<SlotHealth>& health
 /// One sentence for where the pipeline is.
 HealthVerdict catch_up_verdict(const CatchUp::View& view);
 
-/// "0 bytes", "512 bytes", "1.5 KiB", "20 GiB".
-std::string bytes_words(std::uint64_t bytes);
 /// "less than a second", "12 s", "3 min", "2 h 5 min", "4 days".
 std::string duration_words(double seconds);
 

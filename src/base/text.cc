@@ -1,6 +1,8 @@
 #include "outrider/base/text.h"
 
 #include <algorithm>
+#include <array>
+#include <cstdio>
 
 namespace outrider {
 
@@ -72,6 +74,23 @@ std::string quote_escaping(std::string_view text, char quote) {
     out += c;
   }
   return out + quote;
+}
+
+std::string bytes_words(std::uint64_t bytes) {
+  constexpr std::array<const char*, 6> kUnits = {"bytes", "KiB", "MiB", "GiB", "TiB", "PiB"};
+  if (bytes < 1024) {
+    return std::to_string(bytes) + (bytes == 1 ? " byte" : " bytes");
+  }
+  auto value = static_cast<double>(bytes);
+  std::size_t unit = 0;
+  while (value >= 1023.5 && unit + 1 < kUnits.size()) {
+    value /= 1024;
+    ++unit;
+  }
+  std::array<char, 32> text{};
+  std::snprintf(text.data(), text.size(), value < 9.95 ? "%.1f %s" : "%.0f %s", value,
+                kUnits[unit]);
+  return text.data();
 }
 
 }  // namespace outrider

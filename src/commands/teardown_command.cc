@@ -225,8 +225,8 @@ std::vector<Step> plan(const Found& found, const PipelineConfig& pipeline) {
   std::vector<Step> steps;
   const std::string& slot = pipeline.source.slot;
   if (found.server.slot) {
-    steps.push_back({"slot \"" + slot + "\", which keeps " + size_text(found.more.retained_bytes) +
-                         " of WAL; " + size_text(found.more.unconfirmed_bytes) +
+    steps.push_back({"slot \"" + slot + "\", which keeps " + bytes_words(found.more.retained_bytes) +
+                         " of WAL; " + bytes_words(found.more.unconfirmed_bytes) +
                          " of it was never confirmed, and events in there are never relayed",
                      "SELECT pg_catalog.pg_drop_replication_slot(" + quote_literal(slot) + ")"});
   }

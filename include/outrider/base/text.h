@@ -2,6 +2,8 @@
 // letters, digits or spaces.
 #pragma once
 
+#include <concepts>
+#include <cstdint>
 #include <functional>
 #include <string>
 #include <string_view>
@@ -53,5 +55,12 @@ std::string quote_doubling(std::string_view text, char quote);
 std::string quote_escaping(std::string_view text, char quote);
 /// Quotes `word` for a shell, if necessary.
 std::string shell_word(std::string_view word);
+
+/// "0 bytes", "512 bytes", "1.5 KiB", "20 GiB". A negative count is shown as none.
+std::string bytes_words(std::uint64_t bytes);
+template <std::signed_integral Count>
+std::string bytes_words(Count bytes) {
+  return bytes_words(static_cast<std::uint64_t>(bytes < 0 ? 0 : bytes));
+}
 
 }  // namespace outrider

@@ -5,6 +5,7 @@
 
 #include "commands/doctor/doctor_check.h"
 #include "commands/doctor/doctor_input.h"
+#include "outrider/base/text.h"
 #include "outrider/route/outbox_layout.h"
 #include "pipeline/pipeline.h"
 #include "postgres/client/sql_text.h"
@@ -108,8 +109,8 @@ Outcome slot_free(const DoctorInput& in) {
 Outcome slot_health(const DoctorInput& in) {
   const SlotFacts& slot = *in.server.slot;
   std::string told = "wal_status " + slot.wal_status + ", keeps " +
-                     size_text(in.more.retained_bytes) + " of WAL, " +
-                     size_text(in.more.unconfirmed_bytes) + " of it not confirmed";
+                     bytes_words(in.more.retained_bytes) + " of WAL, " +
+                     bytes_words(in.more.unconfirmed_bytes) + " of it not confirmed";
   if (slot.wal_status == "lost" || !slot.invalidation_reason.empty()) {
     ServerFacts facts = in.server;
     facts.in_recovery = facts.slot->temporary = false;
@@ -130,7 +131,7 @@ Outcome slot_health(const DoctorInput& in) {
          "do this now, if the disk has room for it; then let the relay catch up"}};
   }
   if (in.more.safe_wal_bytes)
-    told += ", lost after " + size_text(*in.more.safe_wal_bytes) + " more";
+    told += ", lost after " + bytes_words(*in.more.safe_wal_bytes) + " more";
   return passed(told);
 }
 
@@ -308,7 +309,7 @@ Outcome old_rows(const DoctorInput& in) {
   Outcome outcome;
   const auto tell = [&told](const std::string& what, const TableUse& use) {
     told += (told.empty() ? "" : "; ") + what + " about " + std::to_string(use.rows) + " rows, " +
-            size_text(use.bytes);
+            bytes_words(use.bytes);
   };
   TableUse matches;
   for (const TableUse& use : in.more.tables) {

@@ -7,6 +7,7 @@
 
 #include "commands/doctor/doctor_check.h"
 #include "commands/doctor/doctor_input.h"
+#include "outrider/base/text.h"
 #include "outrider/route/outbox_layout.h"
 #include "postgres/preflight/platform.h"
 
@@ -268,7 +269,7 @@ std::string lasting(const DoctorInput& in, std::int64_t keep_bytes) {
       static_cast<double>(in.more.wal_bytes) * 3600 / static_cast<double>(in.more.wal_seconds);
   std::array<char, 96> text{};
   std::snprintf(text.data(), text.size(), "; at %s an hour, the average so far, that is %.1f hours",
-                size_text(std::llround(hourly)).c_str(), static_cast<double>(keep_bytes) / hourly);
+                bytes_words(std::llround(hourly)).c_str(), static_cast<double>(keep_bytes) / hourly);
   return text.data();
 }
 
@@ -285,7 +286,7 @@ Outcome keep_size(const DoctorInput& in) {
             "enough fills the disk and stops the database",
             fix};
   }
-  const std::string size = size_text(keep * 1'024 * 1'024);
+  const std::string size = bytes_words(keep * 1'024 * 1'024);
   const std::string told = "max_slot_wal_keep_size is " + size + lasting(in, keep * 1'024 * 1'024);
   if (keep < std::max(kKeepSmallMb, in.more.max_wal_size_mb)) {
     return {Verdict::warn,

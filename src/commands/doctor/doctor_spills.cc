@@ -5,6 +5,7 @@
 #include <string>
 
 #include "commands/doctor/doctor_input.h"
+#include "outrider/base/text.h"
 #include "postgres/client/sql_text.h"
 
 namespace outrider {
@@ -23,14 +24,14 @@ const char* streaming_remedy(const DoctorInput& in) {
 
 Outcome check_spills(const DoctorInput& in) {
   const DoctorFacts& facts = in.more;
-  const std::string memory = size_text(facts.decoding_memory_bytes);
+  const std::string memory = bytes_words(facts.decoding_memory_bytes);
   if (facts.spilled_transactions == 0) {
     return passed("none was spilled to disk; logical_decoding_work_mem is " + memory);
   }
   return {Verdict::warn,
           fmt::format("the server has spilled {} to disk for {} transaction{} beyond "
                       "logical_decoding_work_mem ({}); events waited meanwhile, and none was lost",
-                      size_text(facts.spilled_bytes), facts.spilled_transactions,
+                      bytes_words(facts.spilled_bytes), facts.spilled_transactions,
                       facts.spilled_transactions == 1 ? "" : "s", memory),
           {FixKind::none, "",
            fmt::format("{}; or commit bulk jobs in parts, or raise logical_decoding_work_mem for "

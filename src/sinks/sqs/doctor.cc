@@ -32,8 +32,9 @@ Outcome sqs_queues(const SqsDoctorInput& in) {
   Fix fix;
   for (const SqsQueueFacts& queue : in.sqs.queues) {
     const std::optional<std::int64_t>& limit = queue.message_bytes_max;
-    found.push_back("queue \"" + queue.name + "\"" +
-                    (limit ? " takes messages of up to " + size_text(*limit) : " is not refused"));
+    found.push_back(
+        "queue \"" + queue.name + "\"" +
+        (limit ? " takes messages of up to " + bytes_words(*limit) : " is not refused"));
     if (!queue.fault) continue;
     faults.push_back(queue.fault->message);
     if (queue.missing) {

@@ -107,14 +107,7 @@ TEST(CatchUpVerdict, SaysBytesRateAndTime) {
   EXPECT_EQ(catch_up_verdict(view).text, "caught up");
 }
 
-TEST(HealthWords, BytesAndDurations) {
-  EXPECT_EQ(bytes_words(0), "0 bytes");
-  EXPECT_EQ(bytes_words(1), "1 byte");
-  EXPECT_EQ(bytes_words(1'023), "1023 bytes");
-  EXPECT_EQ(bytes_words(1'024), "1.0 KiB");
-  EXPECT_EQ(bytes_words(1'024 * 1'024 - 1), "1.0 MiB");
-  EXPECT_EQ(bytes_words(20 * kGiB), "20 GiB");
-  EXPECT_EQ(bytes_words(~0ULL), "16384 PiB");
+TEST(HealthWords, Durations) {
   EXPECT_EQ(duration_words(0), "less than a second");
   EXPECT_EQ(duration_words(1), "1 s");
   EXPECT_EQ(duration_words(119), "119 s");

@@ -69,5 +69,16 @@ TEST(Padded, NeverCuts) {
   EXPECT_EQ(padded("abcdef", 4), "abcdef");
 }
 
+TEST(Text, BytesHaveBinaryUnits) {
+  EXPECT_EQ(bytes_words(-1), "0 bytes");
+  EXPECT_EQ(bytes_words(0), "0 bytes");
+  EXPECT_EQ(bytes_words(1), "1 byte");
+  EXPECT_EQ(bytes_words(1'023), "1023 bytes");
+  EXPECT_EQ(bytes_words(1'024), "1.0 KiB");
+  EXPECT_EQ(bytes_words(1'024 * 1'024 - 1), "1.0 MiB");
+  EXPECT_EQ(bytes_words(20ULL << 30U), "20 GiB");
+  EXPECT_EQ(bytes_words(~0ULL), "16384 PiB");
+}
+
 }  // namespace
 }  // namespace outrider

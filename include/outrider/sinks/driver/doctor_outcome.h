@@ -50,7 +50,4 @@ inline Outcome failed_with_hint(const Error& error) {
   return {Verdict::fail, error.message, {FixKind::none, {}, error.hint}};
 }
 
-/// Formats a byte count, for example as "13 kB" or "4.2 GB".
-std::string size_text(std::int64_t bytes);
-
 }  // namespace outrider
