@@ -9,8 +9,8 @@
 #include <vector>
 
 #include "outrider/base/result.h"
-
-struct pg_conn;
+#include "outrider/loop/event_loop.h"
+#include "postgres/client/sql_session.h"
 
 namespace outrider::demo {
 
@@ -20,22 +20,21 @@ class Database {
  public:
   static Result<Database> connect(const std::string& conninfo);
 
-  /// Run one or several statements in one round trip; rows of all that return some.
+  /// Run one or several statements in one round trip; rows of the last that returns some.
   Result<Rows> run(const std::string& sql);
 
   /// As run(), the first column of the first row; empty if there is none.
   Result<std::string> value(const std::string& sql);
 
   /// "15.20".
-  std::string server_version() const;
+  const std::string& server_version() const { return server_version_; }
 
  private:
-  struct Close {
-    void operator()(pg_conn* connection) const;
-  };
-  explicit Database(pg_conn* connection) : connection_(connection) {}
+  Database() = default;
 
-  std::unique_ptr<pg_conn, Close> connection_;
+  std::unique_ptr<EventLoop> loop_;
+  std::unique_ptr<SqlSession> session_;
+  std::string server_version_;
 };
 
 }  // namespace outrider::demo

@@ -15,7 +15,13 @@ extern "C" void note_interrupt(int) { g_interrupted = 1; }
 void install_interrupt_handlers() {
   struct sigaction action = {};
   action.sa_handler = note_interrupt;  // Without SA_RESTART: a sleep ends at once.
-  for (int number : {SIGINT, SIGTERM, SIGHUP}) sigaction(number, &action, nullptr);
+  sigset_t signals;
+  sigemptyset(&signals);
+  for (int number : {SIGINT, SIGTERM, SIGHUP}) {
+    sigaction(number, &action, nullptr);
+    sigaddset(&signals, number);
+  }
+  pthread_sigmask(SIG_UNBLOCK, &signals, nullptr);
   signal(SIGPIPE, SIG_IGN);
 }
 

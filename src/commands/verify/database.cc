@@ -2,7 +2,6 @@
 
 #include <utility>
 
-#include "outrider/base/check.h"
 #include "outrider/config/secrets.h"
 #include "postgres/client/lock_watch.h"
 
@@ -25,9 +24,9 @@ ConnectionOptions connection_options(const SourceConfig& source, const SecretTex
 
 Database::Database(Activity& activity, const SourceConfig& source, const SecretText& dsn,
                    const char* dsn_name)
-    : activity_(activity),
-      options_(connection_options(source, dsn, dsn_name)),
-      connection_(activity.loop(), options_) {}
+    : options_(connection_options(source, dsn, dsn_name)),
+      session_(activity.loop(), options_,
+               [&activity](std::optional<MonoTime> deadline) { return activity.wait(deadline); }) {}
 
 Result<QueryResult> Database::query(const std::string& sql) {
   OUTRIDER_TRY(send(sql));
@@ -36,25 +35,22 @@ Result<QueryResult> Database::query(const std::string& sql) {
 
 Result<> Database::send(const std::string& sql) {
   refused_ = false;
-  if (connection_.state() == Connection::State::closed) {
-    OUTRIDER_TRY(connection_.open(activity_.now()));
-    OUTRIDER_TRY(wait_until_idle());
+  if (session_.closed()) {
+    OUTRIDER_TRY(session_.connect());
   }
   const std::string settings =
       // Use READ COMMITTED, since a snapshot taken before a table rewrite sees the table as empty.
       "SET TRANSACTION ISOLATION LEVEL READ COMMITTED READ ONLY; SET LOCAL row_security = off; "
       "SET LOCAL jit = off; " +
-      local_settings_sql(options_, connection_.server_version(), {});
-  return connection_.send(settings + "; " + sql, activity_.now(), kQueryTimeout);
+      local_settings_sql(options_, session_.server_version(), {});
+  return session_.send(settings + "; " + sql, kQueryTimeout);
 }
 
 Result<QueryResult> Database::receive() {
-  OUTRIDER_TRY(wait_until_idle());
-  std::optional<Answer> answer = connection_.take_answer();
-  OUTRIDER_CHECK(answer.has_value(), "receive() follows send()");
-  if (answer->error) {
+  OUTRIDER_TRY(Answer answer, session_.receive());
+  if (answer.error) {
     refused_ = true;
-    Error error = classify_server_error("cannot read the database", *answer->error);
+    Error error = classify_server_error("cannot read the database", *answer.error);
     if (error.code == "42501") {
       error.hint =
           "verify needs SELECT on the outbox and dead-letter tables and USAGE on their schemas: "
@@ -62,15 +58,7 @@ Result<QueryResult> Database::receive() {
     }
     return fail(std::move(error));
   }
-  return std::move(answer->rows);
-}
-
-Result<> Database::wait_until_idle() {
-  while (connection_.state() != Connection::State::idle) {
-    OUTRIDER_TRY(activity_.wait(connection_.deadline()));
-    OUTRIDER_TRY(connection_.drive(activity_.now()));
-  }
-  return {};
+  return std::move(answer.rows);
 }
 
 }  // namespace outrider::verify

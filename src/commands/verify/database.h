@@ -10,7 +10,7 @@
 
 #include "commands/verify/activity.h"
 #include "outrider/config/config.h"
-#include "postgres/client/connection.h"
+#include "postgres/client/sql_session.h"
 
 namespace outrider::verify {
 
@@ -28,11 +28,8 @@ class Database {
   bool refused() const { return refused_; }
 
  private:
-  Result<> wait_until_idle();
-
-  Activity& activity_;
   const ConnectionOptions options_;
-  Connection connection_;
+  SqlSession session_;
   bool refused_ = false;
 };
 

@@ -23,7 +23,12 @@ bool is_lock_conflict(const Error& error) {
 Result<std::unique_ptr<SqlSession>> SqlSession::open(const std::string& conninfo,
                                                      const Options& options) {
   std::unique_ptr<SqlSession> session(new SqlSession);
-  OUTRIDER_TRY(session->loop_, EventLoop::create());
+  OUTRIDER_TRY(session->own_loop_, EventLoop::create());
+  session->wait_ = [&loop = *session->own_loop_](std::optional<MonoTime> deadline) -> Result<> {
+    loop.wait(deadline);
+    if (loop.take_signals().stop == 0) return {};
+    return fail(ErrorKind::transient, "interrupted", "run the command again");
+  };
   ConnectionOptions how;
   how.dsn = [conninfo]() -> Result<std::string> { return conninfo; };
   how.application_name = options.application_name;
@@ -33,31 +38,47 @@ Result<std::unique_ptr<SqlSession>> SqlSession::open(const std::string& conninfo
     self->behind_autovacuum_ = wait.autovacuum;
     print_lock_wait(wait);
   };
-  session->connection_ = std::make_unique<Connection>(*session->loop_, how);
-  OUTRIDER_TRY(session->connection_->open(session->clock_.now()));
-  OUTRIDER_TRY(session->wait_for(Connection::State::idle));
+  session->connection_ = std::make_unique<Connection>(*session->own_loop_, how);
+  OUTRIDER_TRY(session->connect());
   return session;
 }
 
-Result<QueryResult> SqlSession::query(const std::string& sql) {
+SqlSession::SqlSession(EventLoop& loop, const ConnectionOptions& options, Wait wait)
+    : wait_(std::move(wait)), connection_(std::make_unique<Connection>(loop, options)) {}
+
+Result<> SqlSession::connect() {
+  OUTRIDER_TRY(connection_->open(clock_.now()));
+  return wait_until_idle();
+}
+
+Result<> SqlSession::send(const std::string& sql, std::chrono::milliseconds timeout) {
   if (connection_->state() != Connection::State::idle) {
     return fail(ErrorKind::transient, "the connection to PostgreSQL was lost",
                 "run the command again");
   }
-  OUTRIDER_TRY(connection_->send(sql, clock_.now(), kStatementTimeout));
-  OUTRIDER_TRY(wait_for(Connection::State::idle));
+  return connection_->send(sql, clock_.now(), timeout);
+}
+
+Result<Answer> SqlSession::receive() {
+  OUTRIDER_TRY(wait_until_idle());
   std::optional<Answer> answer = connection_->take_answer();
   if (!answer) {
     return fail(ErrorKind::transient, "the server gave no answer", "run the command again");
   }
-  if (answer->error) {
-    Error error = classify_server_error("the statement was refused", *answer->error);
+  return std::move(*answer);
+}
+
+Result<QueryResult> SqlSession::query(const std::string& sql) {
+  OUTRIDER_TRY(send(sql, kStatementTimeout));
+  OUTRIDER_TRY(Answer answer, receive());
+  if (answer.error) {
+    Error error = classify_server_error("the statement was refused", *answer.error);
     if (error.code == kLockNotAvailable) {
       error.hint = "let that transaction finish, or end it, then run the command again";
     }
     return fail(std::move(error));
   }
-  return std::move(answer->rows);
+  return std::move(answer.rows);
 }
 
 Result<> SqlSession::change_schema(const std::function<Result<>()>& work) {
@@ -87,8 +108,8 @@ Result<> SqlSession::try_change(const std::function<Result<>()>& work) {
   return {};
 }
 
-Result<> SqlSession::wait_for(Connection::State state) {
-  while (connection_->state() != state) {
+Result<> SqlSession::wait_until_idle() {
+  while (connection_->state() != Connection::State::idle) {
     OUTRIDER_TRY(turn(connection_->deadline()));
   }
   return {};
@@ -103,12 +124,8 @@ Result<> SqlSession::pause(std::chrono::milliseconds time) {
 }
 
 Result<> SqlSession::turn(std::optional<MonoTime> deadline) {
-  loop_->wait(deadline);
-  if (loop_->take_signals().stop > 0) {
-    return fail(ErrorKind::transient, "interrupted", "run the command again");
-  }
-  OUTRIDER_TRY(connection_->drive(clock_.now()));
-  return {};
+  OUTRIDER_TRY(wait_(deadline));
+  return connection_->drive(clock_.now());
 }
 
 }  // namespace outrider

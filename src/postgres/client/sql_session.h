@@ -1,8 +1,8 @@
 // SqlSession: one database connection used statement by statement, waiting for each.
 //
-// For commands of their own (init, doctor, teardown), not part of the relay's loop. Owns its loop
-// and connection. Blocks, at most kStatementTimeout a statement; SIGINT and SIGTERM end the wait.
-// A statement that waits for a lock says on standard error who holds it.
+// For commands (init, doctor, verify, demo), not part of the relay's loop. Blocks, by default at most
+// kStatementTimeout a statement. A session from open() has a loop of its own: SIGINT and SIGTERM end
+// its waits, and a statement that waits for a lock says on standard error who holds it.
 // Errors: those of the connection and of the server, with the SQLSTATE.
 #pragma once
 
@@ -32,7 +32,18 @@ class SqlSession {
   static Result<std::unique_ptr<SqlSession>> open(const std::string& conninfo,
                                                   const Options& options);
 
+  /// Blocks in the session's loop, at most until the deadline. An error ends the statement's wait.
+  using Wait = std::function<Result<>(std::optional<MonoTime>)>;
+
+  /// For a command that has a loop already, which must outlive the session. Call connect() next.
+  SqlSession(EventLoop& loop, const ConnectionOptions& options, Wait wait);
+  Result<> connect();
+  bool closed() const { return connection_->state() == Connection::State::closed; }
+
   Result<QueryResult> query(const std::string& sql);
+  /// send() and receive() are the two halves of query(). A refusal is part of the answer.
+  Result<> send(const std::string& sql, std::chrono::milliseconds timeout);
+  Result<Answer> receive();
 
   /// Runs `work` as one transaction, for DDL on tables that are in use. Writers queue behind a
   /// statement that waits for a lock, so it waits only briefly; then the transaction is rolled
@@ -51,11 +62,12 @@ class SqlSession {
   SqlSession() = default;
 
   Result<> try_change(const std::function<Result<>()>& work);
-  Result<> wait_for(Connection::State state);
+  Result<> wait_until_idle();
   Result<> turn(std::optional<MonoTime> deadline);
 
   SystemClock clock_;
-  std::unique_ptr<EventLoop> loop_;
+  std::unique_ptr<EventLoop> own_loop_;
+  Wait wait_;
   std::unique_ptr<Connection> connection_;
   bool behind_autovacuum_ = false;
 };

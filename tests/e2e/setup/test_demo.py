@@ -233,7 +233,7 @@ def test_fails_when_the_relay_ends_by_itself():
 def test_says_what_is_missing_without_a_server(database, postgres):
     demo = Demo("--dsn", f"host={postgres.host} port=1 user=postgres connect_timeout=2")
     assert demo.wait() == 1
-    assert "cannot connect to the database" in demo.text()
+    assert "cannot connect to PostgreSQL" in demo.text()
     demo.assert_nothing_left()
 
 
