@@ -3,6 +3,7 @@
 import os
 import signal
 import subprocess
+from pathlib import Path
 
 from support import cleanup
 
@@ -16,6 +17,19 @@ def start_server(command, log_path=os.devnull, death_signal=signal.SIGKILL, **op
         return subprocess.Popen(command, stdin=subprocess.DEVNULL, stdout=log, stderr=log,
                                 start_new_session=True,
                                 preexec_fn=cleanup.child_setup(death_signal), **options)
+
+
+def freeze(pid):
+    """SIGSTOP, and wait for it: until one thread has taken the signal, the others go on working."""
+    def runs(thread):
+        try:
+            return (thread / "stat").read_text().rpartition(")")[2].split()[0] not in "TZX"
+        except OSError:
+            return False
+
+    os.kill(pid, signal.SIGSTOP)
+    threads = Path(f"/proc/{pid}/task")
+    cleanup.wait_until(lambda: not any(map(runs, threads.glob("*"))), 30, f"{pid} to stop", 0.001)
 
 
 def cpu_seconds(pid):
@@ -58,7 +72,8 @@ class OwnedProcess:
             self._process.wait(20)
 
     def freeze(self):
-        self._process.send_signal(signal.SIGSTOP)
+        if self.running():
+            freeze(self._process.pid)
 
     def thaw(self):
         self._process.send_signal(signal.SIGCONT)

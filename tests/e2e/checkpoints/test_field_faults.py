@@ -95,6 +95,11 @@ def noise(r, megabytes=20):
           " FROM generate_series(1, %s)", (megabytes,))
 
 
+def flushed(r):
+    """The insert position may lie behind a page header or a record that no slot can reach yet."""
+    return r.cluster.scalar("SELECT pg_current_wal_flush_lsn()::text")
+
+
 def within(r, position, bounds):
     return r.cluster.scalar("SELECT %s::pg_lsn <= %s::pg_lsn AND %s::pg_lsn <= %s::pg_lsn",
                             (bounds[0], position, position, bounds[1]))
@@ -114,7 +119,7 @@ def test_slot_dropped_while_stopped_is_not_quietly_made_anew(rig, delivery):
     relayed(r)
     r.drop_slot()
     r.insert("2")
-    position = r.cluster.scalar("SELECT pg_current_wal_insert_lsn()::text")
+    position = flushed(r)
     bounds = refused(r, "SLOT_MISSING", "is missing")
     assert within(r, position, bounds)
     assert r.slot_state() is None, "a new slot hides the gap"
@@ -133,7 +138,7 @@ def test_the_hint_of_a_lost_slot_brings_the_rows_back(rig, delivery):
     assert r.relay.stop() == EXIT_OK
     r.drop_slot()
     r.insert("2")
-    position = r.cluster.scalar("SELECT pg_current_wal_insert_lsn()::text")
+    position = flushed(r)
     bounds = refused(r, "SLOT_MISSING", "is missing")
     assert "0/0" not in bounds and within(r, position, bounds)
     recreate(r)
@@ -164,7 +169,7 @@ def test_slot_advanced_while_stopped_does_not_lose_rows_unnoticed(rig, delivery)
     r = rig(over=delivery)
     relayed(r)
     r.insert("2")
-    position = r.cluster.scalar("SELECT pg_current_wal_insert_lsn()::text")
+    position = flushed(r)
     if not delivery:
         noise(r)
     r.sql("SELECT pg_replication_slot_advance(%s, pg_current_wal_insert_lsn())", (r.slot,))
@@ -213,7 +218,7 @@ def test_slot_made_anew_behind_our_back_is_a_gap(rig, delivery):
     relayed(r)
     r.drop_slot()
     r.insert("2")
-    position = r.cluster.scalar("SELECT pg_current_wal_insert_lsn()::text")
+    position = flushed(r)
     if not delivery:
         noise(r)
     r.sql("SELECT pg_create_logical_replication_slot(%s, 'pgoutput')", (r.slot,))
@@ -336,7 +341,7 @@ def test_promoted_server_with_a_slot_made_at_now_does_not_skip_rows_silently(rig
         promote(cluster, r)
         r.drop_slot()
         r.insert("2")
-        position = r.cluster.scalar("SELECT pg_current_wal_insert_lsn()::text")
+        position = flushed(r)
         if not delivery:
             noise(r)
         r.sql("SELECT pg_create_logical_replication_slot(%s, 'pgoutput')", (r.slot,))

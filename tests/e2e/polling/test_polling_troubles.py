@@ -1,8 +1,6 @@
 """A poller that is ready delivers, and says what waits. It has the role and grants of init."""
 
 import copy
-import os
-import signal
 from pathlib import Path
 
 import pytest
@@ -313,7 +311,7 @@ def freeze_while_receiving(r):
             " AND wait_event_type = 'Lock'",
             [(1,)],
         )
-        os.kill(r.relay.pid, signal.SIGSTOP)
+        r.relay.freeze()
         cursor.execute("COMMIT")
     wait_until(lambda: r.holders("wait_event = 'ClientWrite'"), PATIENCE_S, "a blocked write")
 

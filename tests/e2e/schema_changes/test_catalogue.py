@@ -259,7 +259,7 @@ def test_membership_made_anew_while_stopped_is_reported_at_the_start(rig):
     r.sql(f"ALTER PUBLICATION {r.slot} DROP TABLE outbox")
     r.insert("lost")
     r.sql(f"ALTER PUBLICATION {r.slot} ADD TABLE outbox")
-    place = r.sql("SELECT pg_current_wal_insert_lsn()::text")[0][0]
+    place = r.sql("SELECT pg_current_wal_flush_lsn()::text")[0][0]
     r.relay.start()
     r.relay.wait_for_log(GAP_FOUND)
     text = r.relay.log_text()

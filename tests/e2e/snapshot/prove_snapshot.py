@@ -64,7 +64,9 @@ def _run(kafka, rows, guarantee, kills):
                 rss.append(relay.rss_kb()[1])
                 sent += _metric(relay, "outbox_snapshot_published_rows", rows) + IN_FLIGHT_MAX
                 relay.kill()
-                relay.start()
+                relay.start(wait_ready=False)  # It is not ready while it waits for the last topic.
+                wait_until(lambda: _metric(relay, "outbox_snapshot_published_rows", 0) > 0, 30,
+                           "the snapshot to go on")
             kafka.create_topics(f"{topic}-gate", partitions=1)
             wait_until(lambda: _published(relay, rss), 300, "the snapshot to be published", 0.05)
             took = time.monotonic() - began

@@ -14,7 +14,7 @@ import subprocess
 import time
 
 from support import cleanup
-from support.process import start_server
+from support.process import freeze, start_server
 from support.downloads.fetch import jars
 from support.servers import kafka_warm_start
 from support.clients.kafka_admin import KafkaAdmin, KafkaError
@@ -140,7 +140,7 @@ class KafkaBroker:
 
     def freeze(self):
         """SIGSTOP: connections stay open, nothing answers."""
-        self._process.send_signal(signal.SIGSTOP)
+        freeze(self._process.pid)
 
     def thaw(self):
         self._process.send_signal(signal.SIGCONT)
