@@ -24,8 +24,9 @@ set(OUTRIDER_SANITIZE "" CACHE STRING "Sanitizers, e.g. address,undefined")
 find_program(OUTRIDER_CCACHE ccache)
 if(OUTRIDER_CCACHE)
   # Relative paths, so that checkouts in different folders share the cache. Without this sloppiness
-  # ccache stores nothing that uses a precompiled header.
-  set(CMAKE_CXX_COMPILER_LAUNCHER env CCACHE_BASEDIR=${CMAKE_SOURCE_DIR}
+  # ccache stores nothing that uses a precompiled header. Its depend mode spares a miss one run of
+  # the preprocessor.
+  set(CMAKE_CXX_COMPILER_LAUNCHER env CCACHE_BASEDIR=${CMAKE_SOURCE_DIR} CCACHE_DEPEND=1
                                   CCACHE_SLOPPINESS=pch_defines,time_macros ${OUTRIDER_CCACHE})
 else()
   # A ccache that is installed later would change every command, and so compile everything again.
@@ -37,6 +38,8 @@ add_compile_options(-Wall -Wextra -Wpedantic -Wconversion -Wshadow -Wnon-virtual
 if(CMAKE_CXX_COMPILER_ID STREQUAL "GNU")
   # GCC 12 warns of overlaps in std::string's operator+ that are not there (GCC bug 105651).
   add_compile_options(-Wno-restrict)
+  # GCC collects its garbage only above 1 GiB, which few units reach: a twelfth of their time.
+  add_compile_options(--param=ggc-min-heapsize=1048576)
 endif()
 if(OUTRIDER_WERROR)
   add_compile_options(-Werror)
@@ -51,6 +54,11 @@ find_package(PkgConfig REQUIRED)
 find_package(tl-expected REQUIRED)
 find_package(fmt REQUIRED)
 find_package(CLI11 REQUIRED)
+
+# Checking the format strings costs compile time, so only the builds of CI do it.
+if(NOT OUTRIDER_WERROR AND fmt_VERSION VERSION_LESS 10)
+  add_compile_definitions(FMT_CONSTEVAL=)
+endif()
 
 file(GLOB sinks CONFIGURE_DEPENDS RELATIVE ${PROJECT_SOURCE_DIR}/src src/sinks/*/CMakeLists.txt)
 list(TRANSFORM sinks REPLACE "/CMakeLists.txt$" "")

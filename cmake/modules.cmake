@@ -31,47 +31,60 @@ function(outrider_unity_group target group regex)
   endif()
 endfunction()
 
-# outrider_level(<target> <flag>): the whole module's optimisation, and the precompiled header that
-# was built with it, if any. GCC would accept another level's, and generate different code.
-function(outrider_level target flag)
-  outrider_optimise(${target} ${flag})
-  if(TARGET prelude${flag})
-    target_precompile_headers(${target} REUSE_FROM prelude${flag})
-  endif()
+# outrider_prelude(<name> <flag>...): precompiles the headers that nearly every module includes. It
+# is for one level: GCC would accept it at another, and generate different code.
+function(outrider_prelude name)
+  file(CONFIGURE OUTPUT ${name}.cc CONTENT "")
+  add_library(${name} OBJECT EXCLUDE_FROM_ALL ${CMAKE_CURRENT_BINARY_DIR}/${name}.cc)
+  target_compile_options(${name} PRIVATE ${ARGN} -pthread)
+  target_link_libraries(${name} PRIVATE tl::expected fmt::fmt)
+  target_precompile_headers(
+    ${name} PRIVATE <algorithm> <array> <charconv> <chrono> <deque> <functional> <map> <memory>
+    <optional> <set> <span> <string> <unordered_map> <variant> <vector> <fmt/format.h>
+    ${PROJECT_SOURCE_DIR}/include/outrider/base/result.h)
 endfunction()
 
-# outrider_optimise_group(<target> <group> <flag>): as outrider_level, for one unit. The flag is
-# set on the generated file, since CMake takes a source with flags of its own out of its unit.
-function(outrider_optimise_group target group flag)
+if(CMAKE_BUILD_TYPE STREQUAL "Release" AND CMAKE_CXX_COMPILER_ID STREQUAL "GNU")
+  outrider_prelude(prelude_cold -Og)
+  # With it GCC 12 warns of overflows in std::string that are not there, so a build in which
+  # warnings are errors goes without.
+  if(NOT OUTRIDER_WERROR)
+    outrider_prelude(prelude_hot)
+    set(unless_precompiled -Wno-array-bounds -Wno-stringop-overflow)
+  endif()
+endif()
+
+# How a unit is compiled. No row passes through cold code, so it gets the level that compiles
+# fastest. That is not -O0, which emits every template.
+set(OUTRIDER_HOT PRELUDE prelude_hot ${unless_precompiled})
+set(OUTRIDER_COLD PRELUDE prelude_cold -Og)
+# CLI11 parses one command line, in less time than it takes to optimise any function of it.
+set(OUTRIDER_CLI11 -O0)
+
+# outrider_compile_unit(<target> <group> [PRELUDE <name>] <flag>...): how an optimised build type
+# compiles one unit. This is set on the generated file, since CMake takes a source with flags of its
+# own out of its unit. Its own support for precompiled headers knows only whole targets.
+function(outrider_compile_unit target group)
+  cmake_parse_arguments(PARSE_ARGV 2 unit "" PRELUDE "")
+  set(flags ${unit_UNPARSED_ARGUMENTS})
+  set(precompiled "")
+  if(TARGET "${unit_PRELUDE}")
+    set(header ${PROJECT_BINARY_DIR}/CMakeFiles/${unit_PRELUDE}.dir/cmake_pch.hxx)
+    set(precompiled ${header}.gch)
+    list(APPEND flags -Winvalid-pch -include ${header})
+  endif()
   set_source_files_properties(
     ${CMAKE_CURRENT_BINARY_DIR}/CMakeFiles/${target}.dir/Unity/unity_${group}_cxx.cxx
-    PROPERTIES COMPILE_OPTIONS $<$<CONFIG:Release,RelWithDebInfo>:${flag}>
-               SKIP_PRECOMPILE_HEADERS ON)
+    PROPERTIES COMPILE_OPTIONS "$<$<CONFIG:Release,RelWithDebInfo>:${flags}>"
+               OBJECT_DEPENDS "${precompiled}")
 endfunction()
 
-# outrider_cold(<target> [<regex>]): no row passes through this module, or through its matching
-# sources, so they get the level that compiles fastest. That is not -O0, which emits every template.
-function(outrider_cold target)
-  if(ARGC EQUAL 1)
-    outrider_level(${target} -Og)
-  else()
-    outrider_unity_group(${target} cold "${ARGV1}")
-    outrider_optimise_group(${target} cold -Og)
-  endif()
+# outrider_unit(<target> <group> <regex> [PRELUDE <name>] <flag>...): the matching sources form a
+# unit that is compiled so.
+function(outrider_unit target group regex)
+  outrider_unity_group(${target} ${group} "${regex}")
+  outrider_compile_unit(${target} ${group} ${ARGN})
 endfunction()
-
-# The headers that nearly every module includes, precompiled for cold code. At -O3 they make
-# GCC 12 warn of overflows in std::string that are not there.
-if(CMAKE_BUILD_TYPE STREQUAL "Release" AND CMAKE_CXX_COMPILER_ID STREQUAL "GNU")
-  file(CONFIGURE OUTPUT prelude.cc CONTENT "")
-  add_library(prelude-Og OBJECT EXCLUDE_FROM_ALL ${CMAKE_CURRENT_BINARY_DIR}/prelude.cc)
-  target_compile_options(prelude-Og PRIVATE -Og -pthread)
-  target_link_libraries(prelude-Og PRIVATE tl::expected fmt::fmt)
-  target_precompile_headers(
-    prelude-Og PRIVATE <algorithm> <array> <charconv> <chrono> <deque> <functional> <map>
-    <memory> <optional> <set> <span> <string> <unordered_map> <variant> <vector> <fmt/format.h>
-    ${PROJECT_SOURCE_DIR}/include/outrider/base/result.h)
-endif()
 
 # outrider_file_local(<target> <name>...): names that several files of a unit define for themselves.
 # Each file gets its own spelling, so no header may use them.
@@ -85,8 +98,8 @@ function(outrider_file_local target)
                                              UNITY_BUILD_CODE_BEFORE_INCLUDE "${code}")
 endfunction()
 
-# outrider_module(<name> <dependency>...): every .cc below this folder, as outrider_<name>.
-# A sink's config/ folder is part of the config module instead.
+# outrider_module(<name> <dependency>...): every .cc below this folder, as outrider_<name>, in
+# the hot unit `main`. A sink's config/ folder is part of the config module instead.
 function(outrider_module name)
   file(GLOB_RECURSE sources CONFIGURE_DEPENDS *.cc)
   file(GLOB sink_options CONFIGURE_DEPENDS ${PROJECT_SOURCE_DIR}/src/sinks/*/config/*.cc)
@@ -100,7 +113,8 @@ function(outrider_module name)
                                                      ${PROJECT_SOURCE_DIR}/src)
   target_link_libraries(outrider_${name} PUBLIC ${ARGN})
   outrider_unity(outrider_${name})
-  if(TARGET prelude-Og)
+  outrider_compile_unit(outrider_${name} main ${OUTRIDER_HOT})
+  if(TARGET prelude_cold)
     # A precompiled header is valid only with the flags that it was built with.
     target_compile_options(outrider_${name} PRIVATE -pthread)
     target_link_libraries(outrider_${name} PRIVATE fmt::fmt)

@@ -1,7 +1,6 @@
 outrider_module(app outrider_commands outrider_cli outrider_demo outrider_version)
 target_link_libraries(outrider_app PRIVATE CLI11::CLI11)
-# CLI11 parses one command line, in less time than it takes to optimise any function of it.
-outrider_level(outrider_app -O0)
+outrider_compile_unit(outrider_app main ${OUTRIDER_CLI11})
 
 # Of an inline function the linker keeps the first copy, so the fully optimised objects go first.
 add_executable(outrider)

@@ -6,7 +6,7 @@ elseif(OUTRIDER_AWS)
 endif()
 
 outrider_module(aws outrider_base outrider_loop)
-outrider_cold(outrider_aws)
+outrider_compile_unit(outrider_aws main ${OUTRIDER_COLD})
 
 if(aws-c-auth_FOUND)
   # The package states no version; the name of its shared library does.

@@ -1,2 +1,2 @@
 outrider_module(control outrider_base outrider_loop)
-outrider_cold(outrider_control)
+outrider_compile_unit(outrider_control main ${OUTRIDER_COLD})

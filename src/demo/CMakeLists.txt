@@ -1,4 +1,3 @@
-pkg_check_modules(LIBPQ REQUIRED IMPORTED_TARGET libpq)
-outrider_module(demo outrider_base PkgConfig::LIBPQ PkgConfig::rdkafka)
-outrider_cold(outrider_demo)
+outrider_module(demo outrider_postgres PkgConfig::rdkafka)
+outrider_compile_unit(outrider_demo main ${OUTRIDER_COLD})
 target_compile_definitions(outrider_demo INTERFACE OUTRIDER_DEMO)

@@ -1,2 +1,2 @@
 outrider_module(metrics outrider_pipeline outrider_version)
-outrider_cold(outrider_metrics)
+outrider_compile_unit(outrider_metrics main ${OUTRIDER_COLD})

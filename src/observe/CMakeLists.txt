@@ -3,6 +3,6 @@ find_package(prometheus-cpp REQUIRED)
 pkg_check_modules(MICROHTTPD REQUIRED IMPORTED_TARGET libmicrohttpd)
 
 outrider_module(observe outrider_base outrider_loop)
-outrider_level(outrider_observe -O1)  # Its histograms count rows.
+outrider_compile_unit(outrider_observe main -O1)  # Its histograms count rows.
 target_link_libraries(outrider_observe PRIVATE spdlog::spdlog prometheus-cpp::core
                                                PkgConfig::MICROHTTPD)

@@ -6,9 +6,14 @@ set(cold schema/ checkpoints/ preflight/ catalog/ tenants/ cleanup/
          "client/(aws_iam|conninfo|lock_watch|session_settings|sql_session|sqlstate)"
          "replication/(replication_error|replication_sql|slot_opener|timeline_history)")
 list(JOIN cold "|" cold)
-outrider_cold(outrider_postgres "/postgres/(${cold})")
+outrider_unit(outrider_postgres cold "/postgres/(${cold})" ${OUTRIDER_COLD})
 outrider_unity_group(outrider_postgres main "/catalog/(partition_map|catalog_gate)\\.cc$")
-outrider_unity_group(outrider_postgres tables "/postgres/(dead_letters|polling|snapshot)/")
+outrider_unit(outrider_postgres cold_tables "/postgres/(dead_letters|polling|snapshot)/"
+              ${OUTRIDER_COLD})
+set(hot polled_batch polling_source digest_set row_identity snapshot_reader snapshot_source
+        streamed_rows table_rows table_source)
+list(JOIN hot "|" hot)
+outrider_unit(outrider_postgres tables "/(${hot})\\.cc$" ${OUTRIDER_HOT})
 
 # Later versions of mimalloc 3 share a heap among threads, and each allocates through a "theap".
 find_file(OUTRIDER_MIMALLOC_HEADER mimalloc.h REQUIRED)

@@ -7,6 +7,7 @@ only the latest release, so a test that needs an older one is marked `full`.
 
 import argparse
 import fcntl
+import os
 import re
 import shutil
 import subprocess
@@ -21,12 +22,7 @@ LATEST = "6409c65"
 #: What each calls itself, oldest first.
 VERSIONS = {FIRST: f"0.1.0-{FIRST}", SECOND: f"0.1.0-{SECOND}", LATEST: f"0.2.0+g{LATEST}"}
 _FOLDER = BUILD / "released"
-# Under the build type Release the modules would add their own -O flags.
-_QUICKLY = ["-DCMAKE_BUILD_TYPE=None", "-DCMAKE_CXX_FLAGS=-O0 -DNDEBUG -w"]
-_FIRST_QUICKLY = [
-    "-DCMAKE_CXX_FLAGS_RELEASE=-O0 -DNDEBUG -w",
-    f"-DCMAKE_PROJECT_INCLUDE={Path(__file__).resolve().with_suffix('.cmake')}",
-]
+_FLAGS = "-O0 -DNDEBUG -w -pthread -DFMT_CONSTEVAL= --param=ggc-min-heapsize=1048576"
 
 
 def binary(revision=LATEST, optimised=False):
@@ -37,8 +33,7 @@ def binary(revision=LATEST, optimised=False):
     with open(_FOLDER / f"lock-{revision}", "w", encoding="ascii") as lock:
         fcntl.flock(lock, fcntl.LOCK_EX)
         if not path.exists():
-            quickly = _FIRST_QUICKLY if revision == FIRST else _QUICKLY
-            _build(revision, path, [] if optimised else quickly)
+            _build(revision, path, [] if optimised else _quickly(revision))
     return str(path)
 
 
@@ -51,6 +46,17 @@ def extract(revision, folder):
         raise RuntimeError(f"this clone lacks commit {revision}: run git fetch --unshallow")
     subprocess.run(["tar", "-x", "-C", folder], input=archive.stdout, check=True)
     (folder / "VERSION").write_text(f"{VERSIONS[revision]}\n")
+
+
+def _quickly(revision):
+    """CMake's options for the unoptimised build."""
+    if revision == FIRST:
+        options = [f"-DCMAKE_CXX_FLAGS_RELEASE={_FLAGS}"]
+    else:
+        # Under the build type Release the modules would add their own -O flags.
+        options = ["-DCMAKE_BUILD_TYPE=None", f"-DCMAKE_CXX_FLAGS={_FLAGS}"]
+    injected = Path(__file__).resolve().with_name(f"released_{revision}.cmake")
+    return options + [f"-DCMAKE_PROJECT_INCLUDE={injected}"] * injected.exists()
 
 
 def _rename_quoted(source):
@@ -68,11 +74,12 @@ def _build(revision, path, options):
     extract(revision, source)
     if revision == FIRST:
         _rename_quoted(source)
+    cached = {**os.environ, "CCACHE_DEPEND": "1"}
     for arguments in (
         ["--preset", "release", "-Wno-dev", "--log-level=WARNING", *options],
         ["--build", "build/release", "--target", "outrider"],
     ):
-        subprocess.run(["cmake", *arguments], cwd=source, stdout=sys.stderr, check=True)
+        subprocess.run(["cmake", *arguments], cwd=source, env=cached, stdout=sys.stderr, check=True)
     (source / "build/release/src/app/outrider").rename(path)
     shutil.rmtree(source)
 
