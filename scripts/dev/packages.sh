@@ -83,9 +83,11 @@ install_packages() {
     echo 'create_main_cluster = false' |
       "${as_root[@]}" tee /etc/postgresql-common/createcluster.conf >/dev/null
   fi
+  # In a session of its own apt finishes when we are ended: an interrupted dpkg needs a repair.
   # shellcheck disable=SC2086  # A list of words.
   run_quietly "packages" "${as_root[@]}" env DEBIAN_FRONTEND=noninteractive UCF_FORCE_CONFFOLD=1 \
-    apt-get install -q -y --no-install-recommends -o Dpkg::Options::=--force-confold $names ||
+    setsid --fork --wait apt-get install -q -y --no-install-recommends \
+    -o Dpkg::Options::=--force-confold -o DPkg::Lock::Timeout=600 $names ||
     die "apt-get install failed; see above"
 }
 
