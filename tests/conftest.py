@@ -45,6 +45,14 @@ def pytest_configure():
         os.environ.setdefault("TEST_SERVER_DIR", "/dev/shm")
 
 
+def pytest_ignore_collect(collection_path, config):
+    """Each worker imports every file that is collected, and ./dev test needs a sixth of them."""
+    is_test = collection_path.name.startswith(("test_", "prove_"))
+    if is_test and config.option.markexpr.startswith("suite"):
+        return collection_path.name not in suites.files() or None
+    return None
+
+
 @pytest.hookimpl(tryfirst=True)
 def pytest_collection_modifyitems(items):
     """Long files first, or one of them would leave the other workers idle at the end.

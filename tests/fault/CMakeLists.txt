@@ -4,13 +4,14 @@ if(TARGET outrider_kafka)
   add_executable(fault_kafka ${sources} ${CMAKE_CURRENT_SOURCE_DIR}/../support/cpp/mock_broker.cc)
   target_link_libraries(fault_kafka PRIVATE outrider_kafka)
   outrider_gtest(fault_kafka)
-  # They mostly wait, so they start first (COST) and wait beside the other tests.
-  foreach(shard 0 1)
-    add_test(NAME fault_kafka_${shard} COMMAND fault_kafka)
+  # They mostly wait, so they start first (COST) and wait beside the other tests. KafkaReal needs a
+  # broker, so tests/e2e/exactly_once/test_kafka_sink.py runs it.
+  foreach(shard RANGE 4)
+    add_test(NAME fault_kafka_${shard} COMMAND fault_kafka --gtest_filter=-KafkaReal.*)
     set_tests_properties(
       fault_kafka_${shard}
       PROPERTIES LABELS fault TIMEOUT 240 COST 90
-                 ENVIRONMENT "GTEST_TOTAL_SHARDS=2;GTEST_SHARD_INDEX=${shard}")
+                 ENVIRONMENT "GTEST_TOTAL_SHARDS=5;GTEST_SHARD_INDEX=${shard}")
   endforeach()
 
   add_executable(sink_contract sink_contract.cc ../support/cpp/mock_broker.cc ../sim/fake_sink.cc

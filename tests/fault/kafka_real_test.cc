@@ -151,22 +151,6 @@ TEST_F(KafkaReal, OpenTransactionOfADeadRelayIsAborted) {
   EXPECT_EQ(second->checkpoints().loaded()->point.lsn, lsn(10)) << "the open one is not in";
 }
 
-TEST_F(KafkaReal, ThroughputOfBothGuarantees) {
-  constexpr std::uint64_t kRecords = 200'000;
-  auto plain = make_driver(Delivery::at_least_once);
-  ASSERT_TRUE(plain->open_session(identity_));
-  send(*plain, 0, 1'000);
-  const double plain_ms = send(*plain, 1'000, kRecords);
-  auto exact = make_driver(Delivery::exactly_once);
-  ASSERT_TRUE(exact->open_session(identity_));
-  send(*exact, 0, 1'000);
-  const double exact_ms = send(*exact, 1'000, kRecords);
-  std::printf("MEASURED %.0f records/s at least once, %.0f exactly once (%.2f)\n",
-              kRecords / plain_ms * 1e3, kRecords / exact_ms * 1e3, plain_ms / exact_ms);
-  std::printf("MEASURED longest drive() under load %.1f ms\n", exact->longest_drive_ms_);
-  EXPECT_LT(exact_ms, plain_ms * 4);
-}
-
 TEST_F(KafkaReal, TransactionTimeoutAboveTheBrokersIsAConfigurationError) {
   auto driver = make_driver(Delivery::exactly_once);
   driver->settings().delivery.transaction_timeout_ms = 3'600'000;

@@ -87,6 +87,40 @@ LINT = (
     "*/prove_wrong_builds.py",
 )
 
+#: Proofs that repeat, under load or with more rounds, what the tests beside them show in CI. They
+#: get the mark `full`.
+REPETITIONS = {
+    "prove_change_over.py": ("test_change_over.py", "test_change_over_marks.py"),
+    "prove_clean_root.py": ("test_demo.py::test_shows_the_main_job_and_leaves_nothing_behind",),
+    "prove_failed_savepoints.py": ("test_failed_savepoints.py", "prove_streaming.py"),
+    "prove_failovers.py": ("test_gaps.py", "prove_failover_slots.py"),
+    "prove_fast_shutdown.py": ("test_faults_postgres.py::test_shutting_down_primary_is_not_*",),
+    "prove_huge_transaction.py": ("test_faults_postgres.py::test_short_sender_timeout_does_*",),
+    "prove_idle_slot.py": ("test_faults_postgres.py::test_wal_is_not_kept_by_an_idle_outbox_*",),
+    "prove_inbox.py": ("test_inbox.py",),
+    "prove_isolation.py": ("test_isolation.py",),
+    "prove_messages.py": ("test_messages.py",),
+    "prove_partitions.py": ("test_schema_changes.py", "prove_ddl_sequences.py"),
+    "prove_poison.py": ("test_refused_rows.py",),
+    "prove_polling.py": ("test_polling.py",),
+    "prove_position_tail.py": ("test_position_reads.py::test_a_recent_checkpoint_in_a_long_*",),
+    "prove_reloads.py": ("test_reload_command.py",),
+    "prove_resumed_snapshot.py": ("test_resumed_snapshot.py",),
+    "prove_snapshot.py": ("test_snapshot.py", "test_resumed_snapshot.py"),
+    "prove_stop_restart.py": (
+        "test_relay_life.py::test_stop_under_load_and_start_again_repeats_nothing",
+        "test_faults_postgres.py::test_killed_backends_are_reconnected_without_leaks",
+        "prove_audit.py",
+    ),
+    "prove_tenant_churn.py": ("test_stream_tenants.py",),
+    "prove_topic_acl.py": (
+        "test_field_faults_delivery.py::test_missing_right_on_a_topic_is_visible_and_burns_no_row",
+        "test_forbidden_topic.py",
+    ),
+    "prove_verify.py": ("test_verify.py",),
+    "prove_write_outages.py": ("test_stalls.py",),
+}
+
 #: The expression for pytest's -m of each command. Together they select each test once.
 SELECTIONS = {
     "./dev test": "suite and not full",
@@ -98,6 +132,10 @@ SELECTIONS = {
 
 def entries():
     return [entry for names in FEATURES.values() for entry in names]
+
+
+def files():
+    return {entry.partition("::")[0] for entry in entries()}
 
 
 def covers(entry, file, test):
@@ -113,6 +151,8 @@ def mark_of(item):
     """The mark that pytest's item gets from these tables, or None."""
     if any(fnmatch(str(item.path), pattern) for pattern in LINT):
         return "lint"
+    if item.path.name in REPETITIONS:
+        return "full"
     if needs_release(item) or "browser" in item.fixturenames:
         return None
     listed = any(covers(entry, item.path.name, item.originalname) for entry in entries())

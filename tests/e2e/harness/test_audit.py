@@ -275,6 +275,7 @@ def test_a_wrong_relay_is_caught(stage, wrong, name, capsys):
 
 
 @pytest.mark.slow
+@pytest.mark.full
 def test_our_own_binary_runs_by_a_command_line_too(stage, monkeypatch, capsys):
     from support.rigs.relay import binary
     monkeypatch.setenv("OUTRIDER_BIN", binary())

@@ -18,7 +18,10 @@ def test_each_entry_names_a_test():
         for path in FILES
         for name in re.findall(r"^def (test_\w+|prove)\(", path.read_text(), flags=re.M)
     ]
-    assert [e for e in suites.entries() if not any(suites.covers(e, *one) for one in tests)] == []
+    repeated = [entry for entries in suites.REPETITIONS.values() for entry in entries]
+    assert suites.REPETITIONS.keys().isdisjoint(repeated)
+    named = [*suites.entries(), *suites.REPETITIONS, *repeated]
+    assert [e for e in named if not any(suites.covers(e, *one) for one in tests)] == []
     assert [one for one in suites.LINT if not any(fnmatch(str(path), one) for path in FILES)] == []
 
 

@@ -83,10 +83,11 @@ def suite_of(root):
         return None
 
 
-def clone_into(root, working_tree=False):
+def clone_into(root, working_tree=False, shallow=False):
     """The repository as /src; with working_tree, what is not committed too."""
     target = os.path.join(root, "src")
-    subprocess.run(["git", "clone", "--quiet", "--no-hardlinks", ROOT, target], check=True)
+    source = ["--depth=1", f"file://{ROOT}"] if shallow else ["--no-hardlinks", ROOT]
+    subprocess.run(["git", "clone", "--quiet", *source, target], check=True)
     if working_tree:
         files = subprocess.run(["git", "-C", ROOT, "ls-files", "-co", "--exclude-standard", "-z"],
                                check=True, capture_output=True).stdout.split(b"\0")

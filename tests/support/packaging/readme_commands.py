@@ -1,6 +1,6 @@
 """Runs the README's commands in a clean Debian root that has only git and bash. Needs root rights.
 
-The root gets a clone of this repository; changes that are not committed do not count.
+The root gets a shallow clone of this repository; changes that are not committed do not count.
 """
 
 import argparse
@@ -29,7 +29,7 @@ def prepare(suite, keep=None):
     if keep and os.path.exists(keep) and os.listdir(keep):
         sys.exit(f'"{keep}" is neither empty nor a root of {suite} that this command has kept')
     root = clean_root.make(include=("git", "ca-certificates"), suite=suite, keep=keep)
-    clean_root.clone_into(root)
+    clean_root.clone_into(root, shallow=True)
     Path(root, _MARK).touch()
     return root
 
