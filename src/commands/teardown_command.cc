@@ -225,8 +225,9 @@ std::vector<Step> plan(const Found& found, const PipelineConfig& pipeline) {
   std::vector<Step> steps;
   const std::string& slot = pipeline.source.slot;
   if (found.server.slot) {
-    steps.push_back({"slot \"" + slot + "\", which keeps " + bytes_words(found.more.retained_bytes) +
-                         " of WAL; " + bytes_words(found.more.unconfirmed_bytes) +
+    steps.push_back({"slot \"" + slot + "\", which keeps " +
+                         bytes_words(found.more.retained_bytes) + " of WAL; " +
+                         bytes_words(found.more.unconfirmed_bytes) +
                          " of it was never confirmed, and events in there are never relayed",
                      "SELECT pg_catalog.pg_drop_replication_slot(" + quote_literal(slot) + ")"});
   }

@@ -269,7 +269,8 @@ std::string lasting(const DoctorInput& in, std::int64_t keep_bytes) {
       static_cast<double>(in.more.wal_bytes) * 3600 / static_cast<double>(in.more.wal_seconds);
   std::array<char, 96> text{};
   std::snprintf(text.data(), text.size(), "; at %s an hour, the average so far, that is %.1f hours",
-                bytes_words(std::llround(hourly)).c_str(), static_cast<double>(keep_bytes) / hourly);
+                bytes_words(std::llround(hourly)).c_str(),
+                static_cast<double>(keep_bytes) / hourly);
   return text.data();
 }
 

@@ -1,8 +1,8 @@
 // SqlSession: one database connection used statement by statement, waiting for each.
 //
-// For commands (init, doctor, verify, demo), not part of the relay's loop. Blocks, by default at most
-// kStatementTimeout a statement. A session from open() has a loop of its own: SIGINT and SIGTERM end
-// its waits, and a statement that waits for a lock says on standard error who holds it.
+// For commands (init, doctor, verify, demo), not part of the relay's loop. Blocks, by default at
+// most kStatementTimeout a statement. A session from open() has a loop of its own: SIGINT and
+// SIGTERM end its waits, and a statement that waits for a lock names its holder.
 // Errors: those of the connection and of the server, with the SQLSTATE.
 #pragma once
 
