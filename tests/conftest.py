@@ -25,7 +25,10 @@ _numbers = itertools.count(1)
 _LONGEST = """test_cluster_audit test_security test_schema_changes test_faults_kafka
     prove_audit_exactly_once prove_cleanup test_cleanup test_faults_postgres test_demo prove_audit
     test_snapshot test_field_faults_delivery test_field_faults test_catalogue test_audit
-    test_verify prove_patroni prove_ordinary_operations""".split()
+    test_verify prove_patroni prove_ordinary_operations test_fault_messages test_matrix
+    test_tenant_rows test_catalog_watch test_packaging test_known_published test_gaps
+    test_restored_copy test_polling_tenants test_polling test_upgrade test_resumed_snapshot
+    """.split()
 
 
 def _keep_away_from_aws():
