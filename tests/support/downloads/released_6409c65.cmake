@@ -11,6 +11,7 @@ function(outrider_compile_quickly)
     <tl/expected.hpp>)
   get_property(modules GLOBAL PROPERTY OUTRIDER_MODULES)
   list(TRANSFORM modules REPLACE "^sinks/" "")
+  list(REMOVE_ITEM modules app cli)  # CLI11 compiles faster at -O0.
   foreach(module ${modules})
     target_compile_options(outrider_${module} PRIVATE -Og)
     target_link_libraries(outrider_${module} PRIVATE fmt::fmt)
