@@ -14,12 +14,12 @@ readonly PACKAGES_TEST="$PACKAGES_DEMO $PACKAGES_BUILD_TESTS postgresql-MAJOR-re
 libpqxx-dev default-jre-headless maven python3 python3-psycopg2 python3-pytest \
 dpkg-dev file rpm shellcheck systemd strace time pgbouncer python3-yaml python3-jsonschema \
 python3-pytest-xdist python3-pika postgresql-MAJOR-decoderbufs python3-confluent-kafka \
-python3-sqlalchemy"
+python3-sqlalchemy python3-venv"
 readonly PACKAGES_BROWSER="chromium-headless-shell"  # About 105 MB; the status page only.
 readonly PACKAGES_MICRO="libbenchmark-dev"
 readonly PACKAGES_PACKAGE="git ca-certificates cmake dpkg-dev file python3 rpm"
 readonly PACKAGES_CLANG="clang llvm libclang-rt-dev"
-readonly PACKAGES_LINT="clang-tidy clang-format shellcheck python3-venv"
+readonly PACKAGES_LINT="clang-tidy clang-format shellcheck"
 
 # Whether the distribution's own packages serve. The C library tells its age: with one older than
 # Debian 12's, the compiler, CMake and librdkafka are too old as well.

@@ -6,7 +6,7 @@ entry here. The mark `full` leaves a test to `./dev test full`, wherever it stan
 
 from fnmatch import fnmatch
 
-#: What the README names, each with files or `file::test`. They download only the brokers.
+#: What the README names, each with files or `file::test`. They download only brokers and boto3.
 FEATURES = {
     "committed rows arrive, in order for each key": (
         "test_smoke.py",
@@ -48,6 +48,7 @@ FEATURES = {
         "test_quickstart.py",
         "test_init.py",
         "test_producer_sql.py",
+        "test_grants.py::test_the_printed_way_to_let_the_application_write_works_for_a_pattern",
         "test_doctor.py::test_nothing_fails_where_all_is_right_and_nothing_is_changed",
         "test_doctor.py::test_everything_that_is_wrong_is_told_in_one_run",
     ),
