@@ -166,13 +166,19 @@ def test_slot_that_went_with_its_database_is_a_gap(rig):
 @GUARANTEES
 def test_slot_advanced_while_stopped_does_not_lose_rows_unnoticed(rig, delivery):
     """The server would stream on from where somebody put the slot."""
-    r = rig(over=delivery)
-    relayed(r)
-    r.insert("2")
-    position = flushed(r)
-    if not delivery:
-        noise(r)
-    r.sql("SELECT pg_replication_slot_advance(%s, pg_current_wal_insert_lsn())", (r.slot,))
+    r = rig(over=delivery).start()
+    assert r.relay.stop() == EXIT_OK
+    # An open transaction holds restart_lsn back. Without one, a checkpoint or the background writer
+    # may let it pass the relay's position, and the slot then looks like a recreated one.
+    with contextlib.closing(r.cluster.connect(r.dbname, autocommit=False)) as holder:
+        holder.cursor().execute("SELECT pg_logical_emit_message(true, 'holder', '')")
+        relayed(r)
+        r.insert("2")
+        position = flushed(r)
+        if not delivery:
+            noise(r)
+        r.sql("CHECKPOINT")
+        r.sql("SELECT pg_replication_slot_advance(%s, pg_current_wal_insert_lsn())", (r.slot,))
     bounds = refused(r, "SLOT_ADVANCED", "advanced by somebody else")
     assert within(r, position, bounds)
     recreate(r)
