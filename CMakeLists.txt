@@ -38,7 +38,7 @@ add_compile_options(-Wall -Wextra -Wpedantic -Wconversion -Wshadow -Wnon-virtual
 if(CMAKE_CXX_COMPILER_ID STREQUAL "GNU")
   # GCC 12 warns of overlaps in std::string's operator+ that are not there (GCC bug 105651).
   add_compile_options(-Wno-restrict)
-  # GCC collects its garbage only above 1 GiB, which few units reach: a twelfth of their time.
+  # GCC's garbage collection slows the large units, so it starts only at a heap of 1 GiB.
   add_compile_options(--param=ggc-min-heapsize=1048576)
 endif()
 if(OUTRIDER_WERROR)
