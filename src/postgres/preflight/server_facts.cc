@@ -32,8 +32,11 @@ T number(const QueryResult& rows, std::size_t row, std::string_view name, T othe
   return value;
 }
 
+/// The server formats all settings for each scan of pg_settings, so one scan serves a statement.
+constexpr char kSettings[] = "WITH settings AS (SELECT * FROM pg_catalog.pg_settings) ";
+
 std::string setting(std::string_view name) {
-  return "(SELECT setting FROM pg_catalog.pg_settings WHERE name = " + quote_literal(name) + ")";
+  return "(SELECT setting FROM settings WHERE name = " + quote_literal(name) + ")";
 }
 
 std::map<std::string, OutboxFacts*> tables_by_oid(ServerFacts& facts) {
@@ -56,7 +59,7 @@ std::string role_exists(std::string_view name) {
 std::string platform_sql() {
   return "CASE WHEN EXISTS (SELECT 1 FROM pg_catalog.pg_stat_get_activity(NULL) a"
          " WHERE a.application_name IN ('Patroni', 'Patroni heartbeat', 'Patroni restapi'))"
-         " OR (SELECT pg_catalog.count(*) = 4 FROM pg_catalog.pg_settings"
+         " OR (SELECT pg_catalog.count(*) = 4 FROM settings"
          " WHERE source = 'command line' AND name IN ('cluster_name', 'wal_log_hints',"
          " 'track_commit_timestamp', 'max_locks_per_transaction')) THEN 'patroni' WHEN " +
          role_exists("rds_replication") + " THEN 'rds' WHEN " + role_exists("cloudsqlsuperuser") +
@@ -81,7 +84,8 @@ std::string spare_slot_name(const std::string& slot) {
 }
 
 std::string server_statement(const std::string& own_application_name) {
-  return "SELECT pg_catalog.current_setting('server_version_num') AS version_num, " +
+  return std::string(kSettings) +
+         "SELECT pg_catalog.current_setting('server_version_num') AS version_num, " +
          setting("wal_level") + " AS wal_level, " + setting("max_replication_slots") +
          " AS slots_max, "
          "(SELECT pg_catalog.count(*) FROM pg_catalog.pg_replication_slots) AS slots_used, " +
