@@ -1,13 +1,10 @@
 #include "demo/database.h"
 
-#include "demo/interrupt.h"
-
 namespace outrider::demo {
 
 Result<Database> Database::connect(const std::string& conninfo) {
   Database database;
-  OUTRIDER_TRY(database.loop_, EventLoop::create());
-  install_interrupt_handlers();  // Takes back the signals that the loop has claimed.
+  OUTRIDER_TRY(database.loop_, EventLoop::create_without_signals());
   ConnectionOptions options;
   options.dsn = [conninfo]() -> Result<std::string> { return conninfo; };
   options.dsn_name = "--dsn";

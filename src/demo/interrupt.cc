@@ -15,13 +15,7 @@ extern "C" void note_interrupt(int) { g_interrupted = 1; }
 void install_interrupt_handlers() {
   struct sigaction action = {};
   action.sa_handler = note_interrupt;  // Without SA_RESTART: a sleep ends at once.
-  sigset_t signals;
-  sigemptyset(&signals);
-  for (int number : {SIGINT, SIGTERM, SIGHUP}) {
-    sigaction(number, &action, nullptr);
-    sigaddset(&signals, number);
-  }
-  pthread_sigmask(SIG_UNBLOCK, &signals, nullptr);
+  for (int number : {SIGINT, SIGTERM, SIGHUP}) sigaction(number, &action, nullptr);
   signal(SIGPIPE, SIG_IGN);
 }
 

@@ -116,12 +116,16 @@ bool FdWatch::control(int operation) {
   return true;
 }
 
-Result<std::unique_ptr<EventLoop>> EventLoop::create() {
+Result<std::unique_ptr<EventLoop>> EventLoop::create() { return create({SIGTERM, SIGINT, SIGHUP}); }
+
+Result<std::unique_ptr<EventLoop>> EventLoop::create_without_signals() { return create({}); }
+
+Result<std::unique_ptr<EventLoop>> EventLoop::create(std::initializer_list<int> claimed) {
   sigset_t signals;
   sigemptyset(&signals);
-  sigaddset(&signals, SIGTERM);
-  sigaddset(&signals, SIGINT);
-  sigaddset(&signals, SIGHUP);
+  for (const int number : claimed) {
+    sigaddset(&signals, number);
+  }
   if (const int error = pthread_sigmask(SIG_BLOCK, &signals, nullptr); error != 0) {
     errno = error;
     return system_failure("pthread_sigmask");

@@ -10,6 +10,7 @@
 #pragma once
 
 #include <cstdint>
+#include <initializer_list>
 #include <memory>
 #include <optional>
 #include <unordered_map>
@@ -66,6 +67,8 @@ class EventLoop {
   /// child that is started with exec must unblock them first. Also sets this thread's timer slack
   /// to its minimum; without that every timeout is late by up to 50 microseconds.
   static Result<std::unique_ptr<EventLoop>> create();
+  /// For a program that handles these three signals itself.
+  static Result<std::unique_ptr<EventLoop>> create_without_signals();
 
   std::unique_ptr<FdWatch> watch(int fd, bool readable, bool writable);
 
@@ -86,6 +89,7 @@ class EventLoop {
   EventLoop(const EventLoop&) = delete;
   EventLoop& operator=(const EventLoop&) = delete;
   EventLoop() = default;
+  static Result<std::unique_ptr<EventLoop>> create(std::initializer_list<int> claimed);
   int wait_once(std::optional<MonoTime> deadline);
   void dispatch(std::uint64_t token, std::uint32_t events);
   void drain_signals();
