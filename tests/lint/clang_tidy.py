@@ -24,6 +24,8 @@ _INCLUDE = re.compile(r'^\s*#\s*include\s*["<]([^">]+)[">]', re.M)
 _ENTRY_POINT = re.compile(r"\bint (main|LLVMFuzzerTestOneInput)\(")
 _DIAGNOSTIC = re.compile(r"^(?=(?:\S.*:\d+:\d+: )?(?:warning|error): )", re.M)
 _DOES_NOT_COMPILE = "[clang-diagnostic-error]"
+# The compiler finds reserved names for nothing; clang-tidy's own check takes a fifth of its time.
+_WARNINGS = ("-Wno-everything", "-Wreserved-identifier")
 # Modules with at most this many files share one unit per top-level folder.
 _SMALL_MODULE = 6
 
@@ -164,7 +166,7 @@ def _run(unit: Unit, command: list[str]) -> list[str]:
         joined.flush()
         flags = [word for flag in unit.flags for word in flag]
         done = subprocess.run(
-            [*command, joined.name, "--", "-w", *flags],
+            [*command, joined.name, "--", *_WARNINGS, *flags],
             capture_output=True,
             encoding="utf-8",
             errors="replace",

@@ -189,6 +189,12 @@ def test_a_cached_result_ends_with_a_change_of_an_included_header(repository):
         assert code == 1 and "src/a/user.cc:2:17" in output, output
 
 
+def test_a_reserved_name_is_a_finding(repository):
+    repository.write("src/a/first.cc", "int _Count;\n")
+    code, output = repository.lint()
+    assert code == 1 and "reserved-identifier" in output, output
+
+
 def test_deep_adds_the_static_analyser(repository):
     repository.write("src/a/null.cc", "int read() {\n  int* none = nullptr;\n  return *none;\n}\n")
     assert repository.lint()[0] == 0
