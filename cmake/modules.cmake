@@ -31,6 +31,8 @@ function(outrider_unity_group target group regex)
   endif()
 endfunction()
 
+include(${CMAKE_CURRENT_LIST_DIR}/common_headers.cmake)
+
 # outrider_prelude(<name> <flag>...): precompiles the headers that nearly every module includes. It
 # is for one level: GCC would accept it at another, and generate different code.
 function(outrider_prelude name)
@@ -38,10 +40,8 @@ function(outrider_prelude name)
   add_library(${name} OBJECT EXCLUDE_FROM_ALL ${CMAKE_CURRENT_BINARY_DIR}/${name}.cc)
   target_compile_options(${name} PRIVATE ${ARGN} -pthread)
   target_link_libraries(${name} PRIVATE tl::expected fmt::fmt)
-  target_precompile_headers(
-    ${name} PRIVATE <algorithm> <array> <charconv> <chrono> <deque> <functional> <map> <memory>
-    <optional> <set> <span> <string> <unordered_map> <variant> <vector> <fmt/format.h>
-    ${PROJECT_SOURCE_DIR}/include/outrider/base/result.h)
+  target_precompile_headers(${name} PRIVATE ${OUTRIDER_COMMON_HEADERS}
+                                            ${PROJECT_SOURCE_DIR}/include/outrider/base/result.h)
 endfunction()
 
 if(CMAKE_BUILD_TYPE STREQUAL "Release" AND CMAKE_CXX_COMPILER_ID STREQUAL "GNU")

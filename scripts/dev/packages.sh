@@ -19,7 +19,7 @@ readonly PACKAGES_BROWSER="chromium-headless-shell"  # About 105 MB; the status 
 readonly PACKAGES_MICRO="libbenchmark-dev"
 readonly PACKAGES_PACKAGE="git ca-certificates cmake dpkg-dev file python3 rpm"
 readonly PACKAGES_CLANG="clang llvm libclang-rt-dev"
-readonly PACKAGES_LINT="clang-tidy clang-format shellcheck"
+readonly PACKAGES_LINT="clang clang-tidy clang-format shellcheck"
 
 # Whether the distribution's own packages serve. The C library tells its age: with one older than
 # Debian 12's, the compiler, CMake and librdkafka are too old as well.

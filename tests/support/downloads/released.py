@@ -22,7 +22,7 @@ LATEST = "6409c65"
 #: What each calls itself, oldest first.
 VERSIONS = {FIRST: f"0.1.0-{FIRST}", SECOND: f"0.1.0-{SECOND}", LATEST: f"0.2.0+g{LATEST}"}
 _FOLDER = BUILD / "released"
-_FLAGS = "-O0 -DNDEBUG -w -pthread -DFMT_CONSTEVAL= --param=ggc-min-heapsize=1048576"
+_FLAGS = "-O0 -DNDEBUG -w -pthread -DFMT_CONSTEVAL="
 
 
 def binary(revision=LATEST, optimised=False):
@@ -55,6 +55,8 @@ def _quickly(revision):
     else:
         # Under the build type Release the modules would add their own -O flags.
         options = ["-DCMAKE_BUILD_TYPE=None", f"-DCMAKE_CXX_FLAGS={_FLAGS}"]
+    if revision == LATEST and shutil.which("clang++"):
+        options.append("-DCMAKE_CXX_COMPILER=clang++")  # It needs less time for this than GCC.
     injected = Path(__file__).resolve().with_name(f"released_{revision}.cmake")
     return options + [f"-DCMAKE_PROJECT_INCLUDE={injected}"] * injected.exists()
 
