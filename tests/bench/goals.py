@@ -104,6 +104,8 @@ def _steady_loads():
 
 
 GOALS = (*_large_transactions(), *_steady_loads(),
+         _as_released("1,000 events/s, CPU: the last release's at the same time", "paired-1k",
+                      "cpu_to_released", at_most=1.05),
          *(_as_released(f"backlog, {mode}: the last release's rate", "single", "rows_per_s", mode,
                         at_least=0.95) for mode in MODES))
 PEAK_MB_MAX = {"on loopback": 48, "across a network": 128}

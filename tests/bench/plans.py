@@ -3,7 +3,7 @@
 import dataclasses
 
 from bench.goals import MODES, OURS, OURS_JSON, OURS_ONCE, RELEASED, RELEASED_ONCE, TUNED
-from bench.scenarios import Ceiling, Drain, Idle, Live, Outage, Start
+from bench.scenarios import Ceiling, Drain, Idle, Live, Outage, Paired, Start
 from bench.shapes import Shape
 from bench.stage import DataSet
 from bench.sustained import BesideBulkJob, Sustained
@@ -64,6 +64,8 @@ def quick(rows, seconds):
         Item(_sustained(1_000, seconds, Shape(20, 1_000)), RELAYS, 1),
         Item(Live("live-1k", "1,000 events a second on loopback", 1_000, seconds),
              (*RELAYS, OURS_JSON, RELEASED)),
+        Item(Paired("paired-1k", "the same, beside the last release", 1_000, seconds),
+             (OURS, RELEASED)),
         *(Item(BesideBulkJob(name, title, 500, seconds, 2, rows * 15 // 2, events),
                (*RELAYS, RELEASED))
           for name, title, events in (

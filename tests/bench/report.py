@@ -15,12 +15,13 @@ FIGURES = {
     "walsender_percent": ("walsender CPU %", 2),
     "cpu_s_per_million": ("CPU s / M", 1), "walsender_s_per_million": ("walsender CPU s / M", 1),
     "broker_s_per_million": ("broker CPU s / M", 1),
+    "cpu_to_released": ("CPU, × the last release's", 3),
     "job_s": ("job s", 1), "spilled_mb": ("spilled MB", 0),
     "peak_mb": ("peak MB", 0), "duplicates": ("repeated", 0),
 }
 # The figure that a scenario is about, and whether more of it is better.
 _MAIN = (("rows_per_s", True), ("p50_ms", False), ("ceiling_per_s", True), ("start_ms", False),
-         ("catch_up_s", False), ("cpu_percent", False))
+         ("catch_up_s", False), ("cpu_percent", False), ("cpu_to_released", False))
 
 
 def medians(runs, scenario):

@@ -10,7 +10,8 @@ import contextlib
 import dataclasses
 import time
 
-from bench.contestants import BrokenContestant, Run
+from bench.contestants import BrokenContestant, Run, find
+from bench.goals import RELEASED
 from bench.shapes import LOOPBACK, Shape
 from bench.stage import DataSet, judged
 
@@ -110,6 +111,30 @@ class Live(Scenario):
                     "walsender_s_per_million": walsender / events * 1e6,
                     "broker_s_per_million": broker / events * 1e6,
                     "peak_mb": run.sampler.peak_kb() / 1024}
+
+
+@dataclasses.dataclass(frozen=True)
+class Paired(Scenario):
+    """As Live, while the last release relays the same rows from a slot of its own.
+
+    A machine's speed drifts between runs by more than a regression that matters. Two relays at the
+    same time meet the same machine, and the release beside itself shows what the order costs.
+    """
+
+    rate: int
+    seconds: int
+
+    def run(self, stage, contestant):
+        with (self.contestant(stage, contestant, False) as (run, slot, topics),
+              self.contestant(stage, find()[RELEASED], False) as (other, other_slot, other_topics)):
+            stage.wait_streaming(run, slot)
+            stage.wait_streaming(other, other_slot)
+            measure(stage, topics, self.rate, self.seconds, WARM_UP_S)
+            ended = time.monotonic()
+            stage.wait_records(other, other_topics, self.rate * (self.seconds + WARM_UP_S))
+            run.check()
+            own, theirs = (one.sampler.used(ended - self.seconds, ended)[0] for one in (run, other))
+            return {"cpu_to_released": own / theirs}
 
 
 @dataclasses.dataclass(frozen=True)
