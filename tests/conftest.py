@@ -3,6 +3,7 @@
 Servers that a test may stop or kill are in e2e/conftest.py.
 """
 
+import gc
 import itertools
 import os
 import shutil
@@ -71,6 +72,11 @@ def pytest_collection_modifyitems(items):
     rank = {name: number for number, name in enumerate(_LONGEST)}
     items.sort(key=lambda item: (item.path in late, rank.get(item.path.stem, len(rank)),
                                  item.get_closest_marker("proof") is None))
+
+
+def pytest_collection_finish():
+    """The collected modules live to the end, so the garbage collector need not visit them."""
+    gc.freeze()
 
 
 @pytest.hookimpl(optionalhook=True)

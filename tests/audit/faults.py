@@ -9,6 +9,7 @@ import time
 
 from audit.stage import PATIENCE_S
 from support.cleanup import wait_until
+from support.process import freeze
 
 # After a freeze, what was in the sockets still arrives; then the standby must bring the rest.
 _IN_SOCKETS_S = 0.4
@@ -121,7 +122,7 @@ def walsender_kill(episode, step):
 
 def walsender_freeze(episode, step):
     pid = _walsender(episode)
-    os.kill(pid, signal.SIGSTOP)
+    freeze(pid)
     time.sleep(step.hold_s)
     try:
         os.kill(pid, signal.SIGCONT)

@@ -18,6 +18,7 @@ import time
 
 _LIBC = ctypes.CDLL(None, use_errno=True)
 _PR_SET_PDEATHSIG = 1
+_SETPRIV = shutil.which("setpriv") or "setpriv"  # Of util-linux.
 # Below the ports that the kernel gives to outgoing connections, which may come at any moment.
 _PORTS = range(12_000, 32_000)
 _port_locks = []
@@ -92,6 +93,14 @@ def child_setup(death_signal=signal.SIGKILL):
     if threading.current_thread() is not threading.main_thread():
         return None
     return lambda: _LIBC.prctl(_PR_SET_PDEATHSIG, int(death_signal), 0, 0, 0)
+
+
+def with_death_signal(command, death_signal=signal.SIGKILL):
+    """As child_setup, by a prefix of the command. A preexec_fn makes Python copy its whole address
+    space for each child, which counts for the programs that most tests start."""
+    if threading.current_thread() is not threading.main_thread():
+        return command
+    return [_SETPRIV, "--pdeathsig", death_signal.name, *command]
 
 
 def temporary_directory(prefix, owner=None, parent=None):

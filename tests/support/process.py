@@ -14,9 +14,9 @@ def start_server(command, log_path=os.devnull, death_signal=signal.SIGKILL, **op
     It has a session of its own, so that Ctrl-C reaches the test, which stops its servers in order.
     """
     with open(log_path, "ab") as log:
-        return subprocess.Popen(command, stdin=subprocess.DEVNULL, stdout=log, stderr=log,
-                                start_new_session=True,
-                                preexec_fn=cleanup.child_setup(death_signal), **options)
+        return subprocess.Popen(cleanup.with_death_signal(command, death_signal),
+                                stdin=subprocess.DEVNULL, stdout=log, stderr=log,
+                                start_new_session=True, **options)
 
 
 def freeze(pid):

@@ -19,7 +19,6 @@ import json
 import os
 import queue
 import re
-import signal
 import subprocess
 import threading
 import time
@@ -28,6 +27,7 @@ import psycopg2
 
 from support.cleanup import wait_until
 from support.clients.consumer import Consumer, Tail
+from support.process import freeze
 from support.proofs import say, stop_cleanly
 from support.rigs.relay import Relay, binary, environment
 from support.servers.kafka_broker import shared_broker
@@ -298,7 +298,7 @@ class _Run:
         )
         wait_until(lambda: all(has for _pid, has in primary.query(senders, (end,))), 60, "replicas")
         for pid, _has in primary.query(senders, (end,)):
-            os.kill(pid, signal.SIGSTOP)
+            freeze(pid)
         number = self._writer.commit(100)
         for lane in self._lanes:
             lane.arrival(number)

@@ -5,6 +5,7 @@ import signal
 import time
 
 from support.cleanup import wait_until
+from support.process import freeze
 
 #: Longer than the client_connection_check_interval of the relay's sessions.
 FROZEN_S = 1.5
@@ -20,7 +21,7 @@ def test_wal_is_written_after_a_walsender_that_is_slow_to_end(rig):
     r.expect([1])
     r.sql("SELECT pg_create_logical_replication_slot('observer', 'test_decoding')")
     (walsender,) = r.cluster.walsender_pids()
-    os.kill(walsender, signal.SIGSTOP)
+    freeze(walsender)
     try:
         r.cluster.set("synchronous_standby_names", "*")
         r.relay.wait_for_log("synchronous_standby_names")

@@ -6,6 +6,7 @@ import signal
 import subprocess
 
 from support.cleanup import wait_until
+from support.process import freeze
 from support.rigs.matrix_site import PATIENCE_S
 from support.rigs.relay import binary, environment
 from support.rigs.traced import ILLEGAL_TOPIC, PRIVATE
@@ -63,7 +64,7 @@ def test_a_stopped_reader_is_told_what_it_missed_and_follows_a_restart(traced, t
 
     with path.open("w") as output, tail(s, output) as process:
         first = emit_and_await()
-        process.send_signal(signal.SIGSTOP)
+        freeze(process.pid)
         s.flood(MORE_THAN_IS_REMEMBERED)
         process.send_signal(signal.SIGCONT)
         emit_and_await()

@@ -113,10 +113,9 @@ class Consumer:
         return command + extra
 
     def _run(self, topic, extra, partition):
-        process = subprocess.Popen(self._command(topic, extra, partition),
+        process = subprocess.Popen(cleanup.with_death_signal(self._command(topic, extra, partition)),
                                    stdin=subprocess.DEVNULL, stdout=subprocess.PIPE,
-                                   stderr=subprocess.PIPE, bufsize=1 << 20,
-                                   preexec_fn=cleanup.child_setup())
+                                   stderr=subprocess.PIPE, bufsize=1 << 20)
         cancel = cleanup.at_exit(process.kill)
         try:
             yield from parse(process.stdout)

@@ -5,6 +5,7 @@ directory of that user. wal_level is logical, and output_plugin_libraries is set
 knows it (since 15.19 and 18.6; older servers do not start with it). Everything is removed at exit.
 """
 
+import contextlib
 import glob
 import os
 import pwd
@@ -29,6 +30,9 @@ _PLUGINS = "pgoutput, test_decoding, wal2json"
 # What initdb has made in this process, by (programs, authentication, password).
 _templates = {}
 _templates_lock = threading.Lock()
+# What the programs in a folder have said about themselves, by (folder, question).
+_answers = {}
+_WRITES_NO_ROWS = re.compile(r"\s*(SELECT|(CREATE|DROP) (DATABASE|ROLE)|ALTER SYSTEM)\b")
 
 
 def find_binaries(major=None):
@@ -80,8 +84,7 @@ class PostgresCluster:
         self.data_dir = os.path.join(self.directory, "data")
         self.log_path = os.path.join(self.directory, "server.log")
         self._process = None
-        self._observer = None
-        self._observer_lock = threading.Lock()
+        self._spare = []
         self._cancel_cleanup = cleanup.at_exit(self._destroy)
         self.version = self._server_version()
         self._initdb()
@@ -138,6 +141,7 @@ class PostgresCluster:
         """Stop as pg_ctl stop -m MODE does; past the limit an immediate stop and TimeoutError."""
         if not self.running():
             return
+        self._close_spares()
         number = {"smart": signal.SIGTERM, "fast": signal.SIGINT,
                   "immediate": signal.SIGQUIT}[mode]
         self._process.send_signal(number)
@@ -223,30 +227,47 @@ class PostgresCluster:
                 time.sleep(0.05)
 
     def query(self, sql, parameters=None, dbname="postgres"):
-        """Rows of one statement in a connection of its own; [] for a statement without rows."""
-        connection = self._connect_when_recovered(dbname)
+        """Rows of one statement in a session without a past; [] for a statement without rows."""
+        # Starting a backend costs more than most statements. One that may write gets its own, whose
+        # end also publishes its statistics.
+        shared = dbname == "postgres" and _WRITES_NO_ROWS.match(sql) and ";" not in sql
+        connection = shared and self._take_spare() or self._connect_when_recovered(dbname)
         try:
             with connection.cursor() as cursor:
                 cursor.execute(sql, parameters)
-                return cursor.fetchall() if cursor.description else []
-        finally:
+                rows = cursor.fetchall() if cursor.description else []
+        except BaseException:
             connection.close()
+            raise
+        if shared:
+            self._spare.append(connection)
+        else:
+            connection.close()
+        return rows
 
     def observe(self, sql, parameters=None):
-        """As query, for statements that only read and are polled: the connection is kept."""
-        with self._observer_lock:
-            while True:
-                fresh = self._observer is None or self._observer.closed
-                if fresh:
-                    self._observer = self._connect_when_recovered("postgres")
+        """As query, for statements that only read: one that meets a restart is repeated."""
+        try:
+            return self.query(sql, parameters)
+        except (psycopg2.OperationalError, psycopg2.InterfaceError):
+            self._close_spares()
+            return self.query(sql, parameters)
+
+    def _take_spare(self):
+        """A session that an earlier statement has left, with its state discarded; or None."""
+        with contextlib.suppress(IndexError):
+            while connection := self._spare.pop():
                 try:
-                    with self._observer.cursor() as cursor:
-                        cursor.execute(sql, parameters)
-                        return cursor.fetchall()
-                except psycopg2.Error:
-                    # The server may have restarted since the last call.
-                    if fresh or not self._observer.closed:
-                        raise
+                    connection.cursor().execute("DISCARD ALL")
+                    return connection
+                except psycopg2.Error:  # The server has ended it.
+                    connection.close()
+        return None
+
+    def _close_spares(self):
+        with contextlib.suppress(IndexError):
+            while True:
+                self._spare.pop().close()
 
     def create_database(self, name):
         # From 15 on the default is to copy the template through the WAL.
@@ -323,8 +344,12 @@ class PostgresCluster:
                               check=False, **self._identity())
 
     def _server_version(self):
-        text = self._run(self._tool("postgres"), "--version").stdout
-        return int(re.search(r"(\d+)", text).group(1))
+        return int(re.search(r"(\d+)", self._ask("--version").stdout).group(1))
+
+    def _ask(self, question, *more):
+        if (self.bin_dir, question) not in _answers:
+            _answers[self.bin_dir, question] = self._run(self._tool("postgres"), question, *more)
+        return _answers[self.bin_dir, question]
 
     def _initdb(self):
         with _templates_lock:
@@ -350,8 +375,7 @@ class PostgresCluster:
             raise RuntimeError("initdb failed:\n" + done.stderr)
 
     def _knows(self, setting):
-        return self._run(self._tool("postgres"), "-D", self.data_dir, "-C",
-                         setting).returncode == 0
+        return self._ask(f"-C{setting}", "-D", self.data_dir).returncode == 0
 
     def _write_settings(self, fsync, extra):
         settings = {
@@ -379,8 +403,7 @@ class PostgresCluster:
             return []
 
     def _destroy(self):
-        if self._observer is not None:
-            self._observer.close()
+        self._close_spares()
         if self.running():
             self._process.send_signal(signal.SIGCONT)
             self._process.send_signal(signal.SIGQUIT)
