@@ -235,7 +235,7 @@ class PostgresCluster:
         try:
             with connection.cursor() as cursor:
                 cursor.execute(sql, parameters)
-                rows = cursor.fetchall() if cursor.description else []
+                rows = [] if cursor.description is None else cursor.fetchall()
         except BaseException:
             connection.close()
             raise
