@@ -272,11 +272,12 @@ DECLARE
   since pg_lsn;
   tables oid[];
   -- Serializable transactions update this row first. Of two that overlap only one then writes the
-  -- log, and neither fails its COMMIT for that.
+  -- log, and neither fails its COMMIT for that. The other would gain nothing by waiting.
   turn integer := (SELECT min(id) FROM outrider_ddl.watched
                    WHERE current_setting('transaction_isolation') = 'serializable');
 BEGIN
-  UPDATE outrider_ddl.watched SET slot = slot WHERE id = turn AND w.matched;
+  UPDATE outrider_ddl.watched SET slot = slot WHERE w.matched
+    AND id = (SELECT id FROM outrider_ddl.watched WHERE id = turn FOR NO KEY UPDATE NOWAIT);
   INSERT INTO outrider_ddl.watched (slot, schema_name, table_name, publication, matched)
   SELECT w.slot, w.schema_name, w.table_name, w.publication, w.matched WHERE w.id = 0
   ON CONFLICT DO NOTHING;
@@ -338,12 +339,14 @@ END $$;
 
 -- Publishes what PostgreSQL does not publish by itself, and grants a new match to the relay. It
 -- waits for the publication as the user's own ADD TABLE would, since giving up would hide rows.
+-- A publication of all tables lacks none, so nothing waits for it.
 CREATE OR REPLACE FUNCTION outrider_ddl.publish(w outrider_ddl.watched) RETURNS void
 LANGUAGE plpgsql AS $$
 DECLARE
   rule jsonb := outrider_ddl.rules() -> w.slot;
   state jsonb := outrider_ddl.state(w, NULL);
   tables regclass[] := ARRAY(SELECT jsonb_array_elements_text(state -> 'to_add')::oid);
+  lacking text;
 BEGIN
   IF tables <> '{}' THEN
     PERFORM set_config('outrider_ddl.nested', 'on', true);
@@ -355,16 +358,21 @@ BEGIN
     FROM pg_publication_rel WHERE prrelid = ANY (tables)
       AND (SELECT pubname FROM pg_publication WHERE oid = prpubid) = w.publication;
   END IF;
-  IF w.matched AND EXISTS (SELECT FROM pg_class c, to_regrole(quote_ident(rule ->> 'role')) r,
-      string_to_table(rule ->> 'privileges', ',') p WHERE c.oid = (state ->> 'root')::oid AND NOT (
-      has_table_privilege(r, c.oid, p) AND has_schema_privilege(r, relnamespace, 'USAGE'))) THEN
+  -- A GRANT on the schema would make other migrations in it wait, so none is repeated.
+  FOR lacking IN SELECT what FROM pg_class c, to_regrole(quote_ident(rule ->> 'role')) r, LATERAL (
+    VALUES (format('USAGE ON SCHEMA %I', w.schema_name),
+            has_schema_privilege(r, relnamespace, 'USAGE')),
+           (format('%s ON %I.%I', rule ->> 'privileges', w.schema_name, w.table_name),
+            (SELECT bool_and(has_table_privilege(r, c.oid, p))
+             FROM string_to_table(rule ->> 'privileges', ',') p))) g(what, held)
+    WHERE w.matched AND c.oid = (state ->> 'root')::oid AND NOT held
+  LOOP
     BEGIN
-      EXECUTE format('GRANT USAGE ON SCHEMA %1$I TO %3$I; GRANT %4$s ON %1$I.%2$I TO %3$I',
-                     w.schema_name, w.table_name, rule ->> 'role', rule ->> 'privileges');
+      EXECUTE format('GRANT %s TO %I', lacking, rule ->> 'role');
     EXCEPTION WHEN OTHERS THEN
-      RAISE WARNING 'outrider: cannot grant %.%: %', w.schema_name, w.table_name, SQLERRM;
+      RAISE WARNING 'outrider: cannot grant %: %', lacking, SQLERRM;
     END;
-  END IF;
+  END LOOP;
 EXCEPTION WHEN lock_not_available OR deadlock_detected THEN
   -- This error passes the callers' handlers, so the migration fails before it can hide a row.
   RAISE query_canceled USING HINT = 'Run this transaction again.', MESSAGE = format(
@@ -373,33 +381,85 @@ WHEN OTHERS THEN
   RAISE WARNING 'outrider: cannot add % to publication %: %', tables, w.publication, SQLERRM;
 END $$;
 
--- The children that the trigger added, and the matches of this session's last migration, leave the
--- publication during its owner's ALTER PUBLICATION, whose ADD TABLE would fail otherwise.
-CREATE OR REPLACE FUNCTION outrider_ddl.release() RETURNS event_trigger LANGUAGE plpgsql
-SET search_path = pg_catalog, pg_temp SET lock_timeout = '200ms' SET jit = off
+-- Returns the memberships in our publications that a running ALTER PUBLICATION ... ADD seems to
+-- name. Only the text tells that before the command has run. A wrong guess hides no row, since each
+-- table that is released comes back at the command's end.
+CREATE OR REPLACE FUNCTION outrider_ddl.named(path name[]) RETURNS oid[] LANGUAGE plpgsql AS $$
+DECLARE
+  word constant text := $re$(?:"(?:[^"]|"")+"|(?![0-9$])(?:[\w$]|[^\x01-\x7f])+)$re$;
+  callers text;
+  command text[];
+  named oid[] := '{}';
+BEGIN
+  GET DIAGNOSTICS callers = PG_CONTEXT;  -- It has the text that EXECUTE runs.
+  FOR command IN SELECT regexp_matches(unnest(ARRAY[callers, current_query()]),
+      format($re$PUBLICATION\s*(%s)\s*\mADD\M((?:"[^"]*"|[^;"])*)$re$, word), 'gi') LOOP
+    CONTINUE WHEN NOT EXISTS (SELECT FROM jsonb_each(outrider_ddl.rules())
+                              WHERE value ->> 'publication' = (parse_ident(command[1]))[1]);
+    named := named || ARRAY(SELECT r.oid
+      FROM regexp_matches(command[2], format($re$%s(?:\s*\.\s*%1$s)*$re$, word), 'g') m,
+           parse_ident(m[1]) parts, cardinality(parts) n, pg_namespace s, LATERAL (SELECT oid
+             FROM pg_class WHERE relname = parts[n]::name AND relnamespace = s.oid OFFSET 0) c,
+           pg_publication_rel r JOIN pg_publication p ON p.oid = prpubid
+      WHERE nspname = ANY (CASE WHEN n = 1 THEN path ELSE ARRAY[parts[n - 1]::name] END)
+        AND prrelid = c.oid AND pubname = (parse_ident(command[1]))[1]::name);
+  END LOOP;
+  RETURN named;
+END $$;
+
+-- Tables that the trigger added leave the publication during its owner's ALTER PUBLICATION, whose
+-- ADD TABLE would fail otherwise: those that it names, children, and this session's last migration.
+CREATE OR REPLACE FUNCTION outrider_ddl.release_members(path name[], patience text) RETURNS void
+LANGUAGE plpgsql SET search_path = pg_catalog, pg_temp SET lock_timeout = '200ms' SET jit = off
 SET enable_seqscan = off AS $$ DECLARE
+  named oid[];
   pub record;
+  gone record;
   released oid[];
 BEGIN
   IF current_setting('outrider_ddl.nested', true) = 'on' OR outrider_ddl.epoch() IS NULL THEN
     RETURN;
   END IF;
+  named := outrider_ddl.named(path);
   PERFORM set_config('outrider_ddl.nested', 'on', true);
   FOR pub IN
-    SELECT pubname, array_agg(r.oid) AS ids, string_agg('ONLY ' || relid::regclass, ', ') AS list
-    FROM outrider_ddl.added JOIN pg_publication_rel r ON r.oid = membership
-      AND outrider_ddl.is_current(r.xmax) JOIN pg_publication p
-      ON p.oid = prpubid AND pg_has_role(pubowner, 'USAGE')
-    WHERE pid = 0 OR (pid, xid) = (SELECT pid, xid FROM outrider_ddl.added
-      WHERE pid = pg_backend_pid() ORDER BY xid DESC LIMIT 1) GROUP BY pubname
+    SELECT pubname, r.oid = ANY (named) AS is_named, array_agg(r.oid) AS ids,
+           array_agg(relid) AS tables, string_agg('ONLY ' || relid::regclass, ', ') AS list
+    FROM (SELECT membership, relid FROM outrider_ddl.added
+          WHERE pid = 0 OR (pid, xid) = (SELECT pid, xid FROM outrider_ddl.added
+            WHERE pid = pg_backend_pid() ORDER BY xid DESC LIMIT 1)
+          UNION SELECT membership, relid FROM outrider_ddl.added
+          WHERE named <> '{}' AND membership = ANY (named)) a
+    JOIN pg_publication_rel r ON r.oid = membership AND outrider_ddl.is_current(r.xmax)
+    JOIN pg_publication p ON p.oid = prpubid AND pg_has_role(pubowner, 'USAGE')
+    GROUP BY 1, 2 ORDER BY 2 DESC
   LOOP
-    EXECUTE format('ALTER PUBLICATION %I DROP TABLE %s', pub.pubname, pub.list);
-    -- An older snapshot still shows them, and so could not add them again.
-    IF EXISTS (SELECT FROM pg_publication_rel WHERE oid = ANY (pub.ids)) THEN RAISE 'stale'; END IF;
-    released := released || pub.ids;
+    BEGIN
+      -- The command would wait for the locks of the tables that it names in any case.
+      PERFORM set_config('lock_timeout', CASE WHEN pub.is_named THEN patience ELSE '200' END, true);
+      EXECUTE format('ALTER PUBLICATION %I DROP TABLE %s', pub.pubname, pub.list);
+      -- A table comes back by its row in `added`, which another session may have replaced during
+      -- the wait. An older snapshot still shows the memberships, and so could not add them again.
+      SELECT array_agg(membership) AS ids, array_agg(relid) AS tables INTO gone
+      FROM outrider_ddl.added WHERE relid = ANY (pub.tables)
+        AND NOT EXISTS (SELECT FROM pg_publication_rel WHERE oid = membership);
+      IF (gone.tables @> pub.tables) IS NOT TRUE
+         OR EXISTS (SELECT FROM pg_publication_rel WHERE oid = ANY (pub.ids)) THEN
+        RAISE 'stale';
+      END IF;
+      released := released || gone.ids;
+    EXCEPTION WHEN OTHERS THEN
+      NULL;  -- These tables stay in their publication.
+    END;
   END LOOP;
   PERFORM set_config('outrider_ddl.nested', '', true),
           set_config('outrider_ddl.released', coalesce(array_to_string(released, ','), ''), true);
+END $$;
+
+-- This function sets nothing, so that it sees the session's own settings.
+CREATE OR REPLACE FUNCTION outrider_ddl.release() RETURNS event_trigger LANGUAGE plpgsql AS $$ BEGIN
+  PERFORM outrider_ddl.release_members(pg_catalog.current_schemas(false),
+                                       pg_catalog.current_setting('lock_timeout'));
 EXCEPTION WHEN OTHERS THEN
   NULL;  -- Every table stays in its publication.
 END $$;

@@ -414,7 +414,7 @@ Result<> ControlCommands::begin_letters(const ControlRequest& request, LetterCom
     return fail(target.no_letters());
   }
   if (!target.letters()->ready()) {
-    const std::string trouble = target.letters()->trouble();
+    const std::string trouble = describe(target.letters()->trouble());
     return fail(ErrorKind::transient,
                 "the dead letters cannot be read yet" + (trouble.empty() ? "" : ": " + trouble),
                 "ask the relay that holds the slot, or wait until this one is ready");
@@ -434,10 +434,10 @@ Result<> ControlCommands::begin_republish(const ControlRequest& request, Now now
     return fail(ErrorKind::transient, "another republish is running", "wait until that is done");
   }
   OUTRIDER_TRY(auto republish, target->republish(order));
-  running_.push_back({target, request.session,
-                      make_republish_job(server_, request.session, *target, std::move(republish),
-                                         order.dry_run, now),
-                      true});
+  running_.push_back(
+      {target, request.session,
+       make_republish_job(server_, request.session, std::move(republish), order.dry_run, now),
+       true});
   return {};
 }
 

@@ -145,7 +145,7 @@ void PipelineTarget::append_letters(JsonWriter& json, Now now) const {
   json.name("dead_letters").open_object();
   json.name("place").text(place_of(current().config()));
   json.name("ready").boolean(place != nullptr && place->ready());
-  json.name("trouble").text(place != nullptr ? place->trouble() : std::string());
+  json.name("trouble").text(place != nullptr ? describe(place->trouble()) : std::string());
   json.name("stored").number(current().relay().counters().dead_letters);
   json.name("parked_keys").number(std::uint64_t{current().relay().parked_keys()});
   json.name("retry_running").boolean(retry.running);
@@ -154,12 +154,12 @@ void PipelineTarget::append_letters(JsonWriter& json, Now now) const {
 }
 
 void PipelineTarget::append_links(JsonWriter& json) const {
-  json.name("database_trouble").text(current().observer().source_trouble());
-  const std::string broker = current().broker_trouble();
+  json.name("database_trouble").text(describe(current().observer().source_trouble()));
+  const std::string broker = describe(current().broker_trouble());
   json.name("sink_trouble").text(broker);
   json.name("kafka_trouble").text(current().config().sink() == SinkKind::kafka ? broker : "");
-  json.name("checkpoint_trouble").text(current().checkpoint_trouble());
-  json.name("relay_trouble").text(current().relay_trouble());
+  json.name("checkpoint_trouble").text(describe(current().checkpoint_trouble()));
+  json.name("relay_trouble").text(describe(current().relay_trouble()));
   json.name("stop_error");
   if (const std::optional<Error>& error = supervised_.error()) {
     append_error(json, *error);
@@ -175,8 +175,9 @@ void PipelineTarget::append_failure(JsonWriter& json) const {
   json.name("stall");
   if (const std::optional<Stall> stall = current().stall()) {
     json.open_object().name("seconds").number(std::int64_t{stall->duration.count()});
-    json.name("side").text(stall->side).name("code").text(stall->code);
-    json.name("reason").text(stall->reason).close_object();
+    json.name("side").text(current().observer().name_of(stall->why.side));
+    json.name("code").text(stall->why.code);
+    json.name("reason").text(describe(stall->why)).close_object();
   } else {
     json.null();
   }

@@ -145,7 +145,7 @@ void append_pipeline_trace(JsonWriter& json, const SupervisedPipeline& supervise
   const SnapshotSource* snapshot = pipeline.snapshot();
   json.open_object().name("name").text(pipeline.name()).name("standby").boolean(standby);
   json.name("cause").text(cause).name("behind").text(front ? front->id : "");
-  json.name("broker_works").boolean(pipeline.broker_trouble().empty());
+  json.name("broker_works").boolean(!pipeline.broker_trouble());
   json.name("in_snapshot")
       .boolean(snapshot != nullptr && snapshot->status().state == SnapshotStatus::State::reading);
   json.name("complete_since").text(time_text(journal->complete_since()));

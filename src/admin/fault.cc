@@ -7,40 +7,24 @@
 #include <utility>
 
 #include "admin/health_words.h"
-#include "admin/trouble_text.h"
 #include "outrider/base/exit_code.h"
 #include "outrider/base/text.h"
 #include "outrider/base/timestamp_text.h"
-#include "pipeline/error_origin.h"
-#include "pipeline/pipeline_sink.h"
 
 namespace outrider {
 namespace {
 
 using FaultState = PipelineFault::State;
 
-constexpr char kReconnects[] = "; the relay reconnects by itself";
-
-/// Remedies by Kafka error code, for errors that carry no hint, such as a stalled delivery.
-constexpr std::pair<std::string_view, const char*> kStallRemedies[] = {
-    {"NOT_ENOUGH_REPLICAS", "bring the partition's replicas back"},
-    {"LEADER_NOT_AVAILABLE", "start the brokers that hold this partition"},
-    {"REQUEST_TIMED_OUT", "check that broker and the network to it"},
-    {"THROTTLING_QUOTA_EXCEEDED", "raise the Kafka quota of the relay's user"},
-    {"COORDINATOR_NOT_AVAILABLE", "check the brokers that hold the topic __transaction_state"},
-};
-
-PipelineFault fault_from(std::string_view trouble) {
-  TroubleParts parts = split_trouble(trouble);
+PipelineFault fault_from(Error error) {
   PipelineFault fault;
-  fault.code = error_name_in(parts.message);
-  fault.cause = replace_all(parts.message, " (" + fault.code + ")", "");
-  if (!parts.event.empty()) fault.cause += ", which holds up event " + parts.event;
-  fault.remedy = std::move(parts.hint);
-  fault.detail = std::move(parts.detail);
-  for (const auto& [code, remedy] : kStallRemedies) {
-    if (fault.remedy.empty() && fault.code == code) fault.remedy = remedy;
-  }
+  fault.code = error.code;
+  fault.side = error.side;
+  fault.cause = error.headline();
+  if (!error.event.empty()) fault.cause += ", which holds up event " + error.event;
+  fault.remedy = error.hint;
+  error.event.clear();
+  fault.detail = describe(error);
   return fault;
 }
 
@@ -90,11 +74,6 @@ void judge_waiting_events(PipelineFault& fault, const FaultFacts& facts) {
   }
 }
 
-bool reports_gap(std::string_view text) {
-  return mentions(text, "may be missing") || mentions(text, "may have hidden") ||
-         mentions(text, "may never arrive");
-}
-
 std::string how_to_start(const FaultFacts& facts) {
   return facts.after_stop == FaultFacts::AfterStop::waits
              ? "run outrider restart --pipeline " + shell_word(facts.pipeline)
@@ -102,9 +81,8 @@ std::string how_to_start(const FaultFacts& facts) {
 }
 
 PipelineFault stop_fault(const Error& error, const FaultFacts& facts) {
-  PipelineFault fault = fault_from(describe(error));
+  PipelineFault fault = fault_from(error);
   fault.state = FaultState::stopped;
-  fault.code = error.code;
   fault.remedy = fmt::format("{}; then {}", error.hint.empty() ? "remove the cause" : error.hint,
                              how_to_start(facts));
   if (!facts.refused_event.empty()) {
@@ -114,16 +92,13 @@ PipelineFault stop_fault(const Error& error, const FaultFacts& facts) {
   if (error.kind == ErrorKind::poison || !facts.refused_event.empty() ||
       error.code == kFencedCode) {
     set_unchecked(fault, facts);
-  } else if (reports_gap(fault.detail)) {
+  } else if (error.events_may_be_missing) {
     set_missing(fault, facts);
   } else {
     set_unknown(fault);
   }
-  const bool invalidated = error.code == "55000" && mentions(error.message, "was invalidated");
-  if (fault.events == EventSafety::may_be_missing &&
-      (invalidated || error.code.starts_with("SLOT_"))) {
-    // Keep the summary in `cause` short by removing the WAL positions; `detail` still has them.
-    fault.cause = fault.cause.substr(0, fault.cause.find("; "));
+  if (error.cause == ErrorCause::slot_lost) {
+    const bool invalidated = error.code == "55000";
     fault.remedy = fmt::format(
         "{}set delivery.on_slot_lost: recreate for one start, {}, then resend the missed rows with "
         "outrider republish --since TIME (see \"Lost slot\" in the troubleshooting guide)",
@@ -135,33 +110,17 @@ PipelineFault stop_fault(const Error& error, const FaultFacts& facts) {
   return fault;
 }
 
-PipelineFault database_fault(const FaultFacts& facts) {
-  PipelineFault fault = fault_from(facts.database);
-  const std::string network = network_failure_in(fault.cause);
-  if (reports_gap(facts.database)) {
+PipelineFault source_fault(const Error& error, const FaultFacts& facts) {
+  PipelineFault fault = fault_from(error);
+  if (error.events_may_be_missing) {
     set_missing(fault, facts);
-  } else if (network.empty()) {
-    set_unknown(fault);
-  } else {
+  } else if (error.cause == ErrorCause::unreachable) {
     set_unchecked(fault, facts);
-    fault.cause = fmt::format("PostgreSQL is unreachable ({})", network);
     fault.remedy =
-        fmt::format("start PostgreSQL, or check source.dsn and the network{}", kReconnects);
+        "start PostgreSQL, or check source.dsn and the network; the relay reconnects by itself";
+  } else {
+    set_unknown(fault);
   }
-  return fault;
-}
-
-std::optional<PipelineFault> broker_outage(const FaultFacts& facts) {
-  const SinkDriver& driver = driver_of(facts.sink);
-  if (!driver.is_outage(facts.broker)) return std::nullopt;
-  PipelineFault fault = fault_from(facts.broker);
-  const std::string network = network_failure_in(fault.cause);
-  const std::string unreachable = fmt::format("{} is unreachable ({})", words_of(facts.sink).name,
-                                              network.empty() ? "no broker answers" : network);
-  SinkOutage outage{fault.cause, fault.remedy, !network.empty(), unreachable};
-  driver.explain(outage);
-  fault.cause = std::move(outage.cause);
-  fault.remedy = std::move(outage.remedy);
   return fault;
 }
 
@@ -176,23 +135,24 @@ PipelineFault waiting_fault(const FaultFacts& facts) {
                                   : "run outrider resume --pipeline " + shell_word(facts.pipeline);
     return fault;
   }
-  if (std::optional<PipelineFault> outage = broker_outage(facts)) return std::move(*outage);
-  if (!facts.held_rows.empty()) {
-    PipelineFault fault = fault_from(facts.held_rows);
+  if (facts.broker && is_outage(*facts.broker)) return fault_from(*facts.broker);
+  if (facts.held_rows) {
+    const bool letters = facts.held_rows->side == ErrorSide::dead_letters;
+    PipelineFault fault = fault_from(prefixed(letters ? "dead letters: " : "", *facts.held_rows));
     if (!fault.remedy.empty()) fault.remedy += "; the relay retries by itself";
     return fault;
   }
-  if (!facts.checkpoints.empty()) {
-    return fault_from("the checkpoint table cannot be used: " + facts.checkpoints);
+  if (facts.checkpoints) {
+    return fault_from(prefixed("the checkpoint table cannot be used: ", *facts.checkpoints));
   }
-  for (const std::string* trouble : {&facts.producer, &facts.stall, &facts.broker}) {
-    if (!trouble->empty()) return fault_from(*trouble);
+  for (const Trouble* trouble : {&facts.producer, &facts.stall, &facts.broker}) {
+    if (*trouble) return fault_from(**trouble);
   }
-  return fault_from(facts.reason);
+  return fault_from(transient(facts.reason));
 }
 
 PipelineFault letters_fault(const FaultFacts::DeadLetters& letters, const FaultFacts& facts) {
-  PipelineFault fault = fault_from(letters.last_error);
+  PipelineFault fault = fault_from(transient(letters.last_error));
   const std::string last = fault.cause;
   fault.state = FaultState::dead_letters;
   fault.since = letters.since;
@@ -245,8 +205,8 @@ std::optional<PipelineFault> explain_fault(const FaultFacts& facts) {
   PipelineFault fault;
   if (facts.stop_error) {
     fault = stop_fault(*facts.stop_error, facts);
-  } else if (!facts.database.empty() && !facts.stopping) {
-    fault = database_fault(facts);
+  } else if (facts.source && !facts.stopping) {
+    fault = source_fault(*facts.source, facts);
   } else {
     fault = waiting_fault(facts);
     judge_waiting_events(fault, facts);

@@ -35,13 +35,12 @@ struct FaultFacts {
   std::string refused_event;  ///< The id of the event that caused stop_error.
   enum class AfterStop : std::uint8_t { exits, waits, restarts } after_stop = AfterStop::exits;
 
-  // The current error of each component, as formatted by describe(Error).
-  std::string database;
-  std::string broker;
-  std::string producer;
-  std::string held_rows;
-  std::string checkpoints;
-  std::string stall;
+  Trouble source;  ///< Why the stream or the polling is interrupted.
+  Trouble broker;
+  Trouble producer;
+  Trouble held_rows;
+  Trouble checkpoints;
+  Trouble stall;
 
   struct DeadLetters {
     std::optional<WallTime> since;
@@ -67,6 +66,7 @@ struct PipelineFault {
   std::string safety;  ///< A sentence that tells the operator whether events are safe.
   std::string remedy;
   std::string code;
+  ErrorSide side = ErrorSide::unknown;
   std::string detail;  ///< The original error text, which may quote the client library.
 };
 const char* to_string(PipelineFault::State state);

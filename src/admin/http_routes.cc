@@ -24,6 +24,8 @@ constexpr std::chrono::minutes kRepeatInterval{1};
 constexpr std::chrono::milliseconds kSampleInterval{950};
 /// All pipelines share this limit, so with hundreds of them the graphs are shorter.
 constexpr std::size_t kGraphPointsMax = 30'000;
+/// Probes put the line into their own logs and events. /status has the whole text.
+constexpr std::size_t kUnreadyLineBytesMax = 200;
 
 HttpResponse json_response(const Result<std::string>& json) {
   return json ? HttpResponse{200, "application/json", *json + "\n"}
@@ -229,9 +231,12 @@ HttpResponse HttpRoutes::readyz(bool any) const {
   for (const Watched& each : watched_) {
     const Pipeline::Readiness readiness = each.pipeline->readiness();
     ready += readiness.ready ? 1 : 0;
-    body += each.pipeline->name() + ": " + (readiness.ready ? "ready: " : "not ready: ") +
-            readiness.reason + table_problem_words(each.pipeline->current().table_problems()) +
-            "\n";
+    const std::string& name = each.pipeline->name();
+    body += readiness.ready
+                ? name + ": ready: " + readiness.reason +
+                      table_problem_words(each.pipeline->current().table_problems())
+                : one_line_of(name + ": not ready: " + readiness.reason, kUnreadyLineBytesMax);
+    body += '\n';
   }
   const bool enough = any ? ready > 0 : ready == watched_.size();
   return HttpResponse{enough ? 200 : 503, kText, body};

@@ -116,7 +116,7 @@ class BaseJob : public LetterJob {
  protected:
   virtual void advance(Now now) = 0;
   virtual void progress(JsonWriter& json) const = 0;
-  virtual std::string wait_reason() { return target_.letters()->trouble(); }
+  virtual std::string wait_reason() { return describe(target_.letters()->trouble()); }
 
   void fail_with(const Error& error) { server_.finish(session_, control_error_line(error)); }
 

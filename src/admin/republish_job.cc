@@ -4,8 +4,6 @@
 #include <chrono>
 #include <utility>
 
-#include "admin/trouble_text.h"
-
 namespace outrider {
 namespace {
 
@@ -14,11 +12,10 @@ constexpr std::size_t kIdsMax = 1'000;
 
 class RepublishJob final : public LetterJob {
  public:
-  RepublishJob(ControlServer& server, std::uint64_t session, const ControlTarget& target,
-               std::unique_ptr<Republish> republish, bool dry_run, Now now)
+  RepublishJob(ControlServer& server, std::uint64_t session, std::unique_ptr<Republish> republish,
+               bool dry_run, Now now)
       : server_(server),
         session_(session),
-        target_(target),
         republish_(std::move(republish)),
         dry_run_(dry_run),
         progress_at_(now.mono + kProgressInterval) {}
@@ -38,8 +35,8 @@ class RepublishJob final : public LetterJob {
       JsonWriter json;
       json.open_object().name("progress").open_object();
       fill(json, progress);
-      if (!progress.waiting.empty()) {
-        json.name("waiting").text(in_plain_words(progress.waiting));
+      if (progress.waiting) {
+        json.name("waiting").text(in_plain_words(*progress.waiting));
       }
       server_.write_line(session_, json.close_object().close_object().json());
     }
@@ -52,11 +49,10 @@ class RepublishJob final : public LetterJob {
   }
 
  private:
-  /// The pipeline uses the same servers, and tells of their outage without the library's text.
-  std::string in_plain_words(const std::string& waiting) const {
-    const std::string cause = target_.health().cause;
-    const bool same = !network_failure_in(waiting).empty() && mentions(cause, "unreachable");
-    return same ? cause : waiting;
+  /// An outage is told without the library's text.
+  static std::string in_plain_words(const Error& waiting) {
+    if (waiting.summary.empty()) return describe(waiting);
+    return waiting.summary + (waiting.hint.empty() ? "" : ". To do: " + waiting.hint);
   }
 
   void fill(JsonWriter& json, const RepublishProgress& progress) const {
@@ -88,7 +84,6 @@ class RepublishJob final : public LetterJob {
 
   ControlServer& server_;
   const std::uint64_t session_;
-  const ControlTarget& target_;
   const std::unique_ptr<Republish> republish_;
   const bool dry_run_;
   MonoTime progress_at_;
@@ -140,11 +135,9 @@ Result<RepublishOrder> republish_order_of(const ControlArguments& arguments) {
 }
 
 std::unique_ptr<LetterJob> make_republish_job(ControlServer& server, std::uint64_t session,
-                                              const ControlTarget& target,
                                               std::unique_ptr<Republish> republish, bool dry_run,
                                               Now now) {
-  return std::make_unique<RepublishJob>(server, session, target, std::move(republish), dry_run,
-                                        now);
+  return std::make_unique<RepublishJob>(server, session, std::move(republish), dry_run, now);
 }
 
 }  // namespace outrider

@@ -18,7 +18,6 @@ namespace outrider {
 Result<RepublishOrder> republish_order_of(const ControlArguments& arguments);
 
 std::unique_ptr<LetterJob> make_republish_job(ControlServer& server, std::uint64_t session,
-                                              const ControlTarget& target,
                                               std::unique_ptr<Republish> republish, bool dry_run,
                                               Now now);
 

@@ -2,11 +2,9 @@
 
 #include <algorithm>
 #include <chrono>
-#include <string_view>
 
 #include "admin/fault.h"
 #include "admin/letter_jobs.h"
-#include "pipeline/error_origin.h"
 
 namespace outrider {
 namespace {
@@ -41,28 +39,20 @@ std::optional<FaultFacts::DeadLetters> dead_letter_facts(const Pipeline& pipelin
   return letters;
 }
 
-/// Returns the source's last error, but only while the source is disconnected: after a reconnect
-/// the stale error stays set until rows flow.
-std::string database_complaint(const Pipeline& pipeline) {
-  const std::string& trouble = pipeline.observer().source_trouble();
-  const bool brokers_fault = error_name_in(trouble) == "HELD_TOO_LONG";
-  return std::string_view(pipeline.role()) == "none" && !brokers_fault ? trouble : std::string();
-}
-
 void add_complaints(FaultFacts& facts, const Pipeline& pipeline) {
   // Ignore the slot's health if its confirmed LSN is beyond what this relay has flushed. Such a
   // slot may have been recreated, so its health does not prove that unsent events are retained.
   const std::optional<SlotHealth>& slot = pipeline.slot_health();
   const Lsn flushed = pipeline.at_server(pipeline.relay().tracker().flushed_lsn());
   if (slot && slot->confirmed_lsn <= flushed) facts.slot_health = slot;
-  facts.database = database_complaint(pipeline);
+  facts.source = pipeline.source_trouble();
   facts.broker = pipeline.client_trouble();
-  if (const auto& error = pipeline.relay().sink_error()) facts.producer = describe(*error);
+  facts.producer = pipeline.relay().sink_error();
   facts.held_rows = pipeline.relay_trouble();
   facts.checkpoints = pipeline.checkpoint_trouble();
   if (const std::optional<Stall> stall = pipeline.stall()) {
-    const bool letters = std::string_view(stall->side) == "dead_letters";
-    facts.stall = (letters ? "dead letters cannot be stored: " : "") + stall->reason;
+    const bool letters = stall->why.side == ErrorSide::dead_letters;
+    facts.stall = prefixed(letters ? "dead letters cannot be stored: " : "", stall->why);
   }
 }
 
@@ -123,6 +113,7 @@ void append_fault(JsonWriter& json, const SupervisedPipeline& supervised, Now no
   }
   json.name("cause").text(fault->cause).name("code").text(fault->code);
   json.name("events").text(to_string(fault->events)).name("safety").text(fault->safety);
+  json.name("side").text(supervised.current().observer().name_of(fault->side));
   json.name("remedy").text(fault->remedy).close_object();
 }
 

@@ -144,7 +144,7 @@ void append_kafka(JsonWriter& json, const Pipeline& pipeline, Now now) {
   const auto known = [fresh](std::uint64_t value) {
     return fresh ? std::optional(value) : std::nullopt;
   };
-  json.open_object().name("healthy").boolean(pipeline.broker_trouble().empty());
+  json.open_object().name("healthy").boolean(!pipeline.broker_trouble());
   number_or_null(json, "queue_records", known(statistics ? statistics->queue_records : 0));
   number_or_null(json, "queue_bytes", known(statistics ? statistics->queue_bytes : 0));
   json.name("brokers").open_array();
@@ -191,7 +191,8 @@ void append_recent_errors(JsonWriter& json, const Pipeline& pipeline) {
     json.open_object().name("last_at").text(time_text(each.last));
     json.name("first_at").text(time_text(each.first)).name("count").number(each.count);
     json.name("side").text(each.side).name("code").text(each.code);
-    json.name("message").text(each.message).name("hint").text(each.hint).close_object();
+    json.name("message").text(each.message).name("hint").text(each.hint);
+    json.name("events_may_be_missing").boolean(each.events_may_be_missing).close_object();
   }
   json.close_array();
 }

@@ -6,6 +6,8 @@
 #include <cstdint>
 #include <span>
 
+#include "outrider/base/text.h"
+
 namespace outrider {
 namespace {
 
@@ -45,9 +47,7 @@ std::string table_problem_words(const std::vector<Error>& problems) {
     words += fmt::format(" [{}] {}", ++number, describe(problem));
   }
   // Replace line breaks, which a table name may contain: /readyz has one line per pipeline.
-  std::ranges::replace_if(
-      words, [](char c) { return static_cast<unsigned char>(c) < ' '; }, ' ');
-  return words;
+  return one_line_of(words, words.size());
 }
 
 }  // namespace outrider

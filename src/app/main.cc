@@ -223,6 +223,10 @@ void add_init(CLI::App& app, CommandLine& line) {
   init->add_flag("--no-event-trigger", flags.no_event_trigger,
                  "leave out the event trigger that records DDL on the outbox");
   init->add_flag("--upgrade", flags.upgrade, "only upgrade Outrider's own schema to this release");
+  init->add_flag("--all-tables", flags.all_tables,
+                 "for a table pattern: publish the inserts of all tables, so that no migration "
+                 "waits for the publication (needs a superuser; bulk jobs then delay events)")
+      ->excludes("--upgrade");
   init->add_option("--with", flags.with, "also install these SQL helpers, such as emit,uuidv7")
       ->delimiter(',')
       ->excludes("--upgrade");

@@ -52,6 +52,27 @@ std::string replace_all(std::string_view text, std::string_view from, std::strin
   return out.append(text);
 }
 
+std::string without_quoted(std::string_view text, char quote) {
+  std::string rest;
+  bool inside = false;
+  for (const char c : text) {
+    inside = inside != (c == quote);
+    if (!inside || c == quote) rest += c;
+  }
+  return rest;
+}
+
+std::string one_line_of(std::string_view text, std::size_t bytes_max) {
+  constexpr std::string_view kMore = "...";
+  std::string line(text);
+  for (char& c : line) {
+    if (static_cast<unsigned char>(c) < ' ') c = ' ';
+  }
+  if (line.size() <= bytes_max) return line;
+  const std::size_t blank = line.rfind(' ', bytes_max - kMore.size());
+  return line.substr(0, blank == line.npos ? 0 : blank).append(kMore);
+}
+
 std::string quote_doubling(std::string_view text, char quote) {
   std::string out(1, quote);
   for (const char c : text) {

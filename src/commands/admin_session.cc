@@ -90,14 +90,12 @@ Result<std::unique_ptr<SqlSession>> open_admin_session(const std::string& connin
                                                        const std::string& dsn_name) {
   const SqlSession::Options options{.application_name = application_name, .dsn_name = dsn_name};
   auto opened = SqlSession::open(conninfo, options);
-  if (!opened && lacks_password(opened.error())) {
+  if (!opened && opened.error().cause == ErrorCause::no_password) {
     OUTRIDER_TRY(const std::string completed, add_typed_password(conninfo, dsn_name));
     opened = SqlSession::open(completed, options);
   }
-  if (!opened) {
-    Error& error = opened.error();
-    error.hint = error.code == "28P01" ? "check the password, and the user in " + dsn_name
-                                       : replace_all(error.hint, "source.dsn", dsn_name);
+  if (!opened && opened.error().code == "28P01") {
+    opened.error().hint = "check the password, and the user in " + dsn_name;
   }
   return opened;
 }
@@ -110,7 +108,8 @@ Result<std::string> with_prompted_password(const std::string& dsn) {
   ::sigprocmask(SIG_SETMASK, nullptr, &signals);
   const auto opened = SqlSession::open(dsn, {.application_name = "outrider"});
   Result<std::string> completed = dsn;
-  if (!opened && lacks_password(opened.error())) completed = add_typed_password(dsn, "--dsn");
+  if (!opened && opened.error().cause == ErrorCause::no_password)
+    completed = add_typed_password(dsn, "--dsn");
   ::sigprocmask(SIG_SETMASK, &signals, nullptr);
   return completed;
 }

@@ -4,6 +4,7 @@
 
 #include <chrono>
 #include <cstdio>
+#include <map>
 #include <memory>
 #include <optional>
 #include <utility>
@@ -86,6 +87,7 @@ class DryRun {
     OUTRIDER_TRY(const std::string stored, stored_catalog(config_, *session_));
     OUTRIDER_TRY(const std::string doubt, doubt_since(stored));
     catalog_ = CatalogState::decode(stored);
+    trust_examined_memberships(facts_, catalog_.examined_since());
     mark_.covered = removable_rows(catalog_.coverage, facts_, config_.cleanup.time_column);
     if (!doubt.empty()) {
       std::printf("The rows that are there now are kept: %s.\n", doubt.c_str());
@@ -122,8 +124,14 @@ class DryRun {
       OUTRIDER_TRY(rows, session_->query(watch.statement()));
       report = watch.take(rows);
     } while (report.kind == CatalogReport::Kind::repeat);
-    if (report.kind >= CatalogReport::Kind::doubt) {
+    if (report.kind == CatalogReport::Kind::drift) {
       return report.what;
+    }
+    for (const TableDoubt& doubt : watch.take_doubts()) {
+      if (doubt.is_listed) {
+        return doubt.finding.what;
+      }
+      doubts_[doubt.oid] = doubt.finding.what;
     }
     const bool same = watch.state().coverage.since == CatalogState::decode(stored).coverage.since;
     return std::string(same ? "" : "the outbox tables have changed");
@@ -160,6 +168,8 @@ class DryRun {
       why = table.fault ? describe(*table.fault) : "it is locked at the moment";
     } else if (!polls(config_) && !catalog_.relays(table.oid)) {
       why = "they are not relayed, or no relay has seen the table yet";
+    } else if (const auto doubt = doubts_.find(table.oid); doubt != doubts_.end()) {
+      why = "no relay has examined it yet: " + doubt->second;
     } else if (const Result<> told = tell(index); !told) {
       if (told.error().code.empty()) return told;  // Only the server's refusals have a code.
       why = told.error().message;
@@ -242,6 +252,7 @@ class DryRun {
   CleanupFacts facts_;
   CleanupMark mark_;
   CatalogState catalog_;
+  std::map<std::string, std::string> doubts_;  ///< About the matches of patterns, by OID.
 };
 
 }  // namespace

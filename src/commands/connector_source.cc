@@ -57,7 +57,7 @@ std::ptrdiff_t missing_columns(const std::string& names_json, const TableSearch&
 
 /// A session takes SIGTERM as its own; where its error is passed over, the signal must not be.
 void pass_on_interruption(const Error& error) {
-  if (error.message == "interrupted") static_cast<void>(std::raise(SIGTERM));
+  if (error.cause == ErrorCause::interrupted) static_cast<void>(std::raise(SIGTERM));
 }
 
 std::vector<std::string> warnings_of(const ConnectorImport& import) {

@@ -25,6 +25,7 @@
 #include "postgres/preflight/platform.h"
 #include "postgres/preflight/preflight_judge.h"
 #include "postgres/preflight/server_facts.h"
+#include "postgres/schema/init_all_tables.h"
 #include "postgres/schema/init_helpers.h"
 #include "postgres/schema/init_matches.h"
 #include "postgres/schema/init_polling.h"
@@ -222,6 +223,12 @@ std::string patroni_advice(const char* prefix, const PipelineConfig& pipeline,
   return text;
 }
 
+std::string slot_advice(const char* prefix, const PipelineConfig& pipeline,
+                        const ServerFacts& facts, Plugin plugin) {
+  return (facts.slot ? "" : plugin_notice(prefix, pipeline.source, plugin)) +
+         patroni_advice(prefix, pipeline, facts, plugin);
+}
+
 void print_needed_settings(const PipelineConfig& pipeline, const InitFlags& flags) {
   const SourceConfig defaults;
   std::string settings;
@@ -329,7 +336,7 @@ Result<> check_existing_tables(PipelineConfig pipeline, const ServerFacts& facts
     Result<OutboxTable> table = check_table(known, name);
     if (table) continue;
     Error& error = table.error();
-    if (error.message.find("(outbox.columns.") != std::string::npos) {
+    if (error.cause == ErrorCause::missing_column) {
       error.hint +=
           "; init takes options by -c FILE, or as in "
           "--set pipelines.0.outbox.columns.payload=COLUMN";
@@ -349,7 +356,8 @@ Result<std::string> apply(SqlSession& session, const PipelineConfig& pipeline, I
   OUTRIDER_TRY(std::vector<Step> steps, plan_steps(session, pipeline, options));
   for (const Step& step : steps) {
     const InitPart part = step.statement.part;
-    if (!step.is_there && (part == InitPart::publication || part == InitPart::slot)) {
+    if (!step.is_there &&
+        (part == InitPart::publication || part == InitPart::all_tables || part == InitPart::slot)) {
       OUTRIDER_TRY(check_wal_level_or_offer_polling(facts));
     }
     if (step.is_there || part != InitPart::slot) continue;
@@ -393,7 +401,7 @@ Result<std::string> apply(SqlSession& session, const PipelineConfig& pipeline, I
   // All is there by now, so a failure to look again is not one of init.
   const Neighbours after = survey(session, facts, pipeline, {}).value_or(before);
   return tenant_migration_text("", pipeline, options) + init_reminder(before, after, pipeline) +
-         (options.helpers_only ? "" : patroni_advice("", pipeline, facts, plan.plugin));
+         (options.helpers_only ? "" : slot_advice("", pipeline, facts, plan.plugin));
 }
 
 /// A slot ends polling, and does not see what polling has left.
@@ -496,9 +504,11 @@ Result<std::unique_ptr<SqlSession>> open_session(const InitTarget& target, const
 /// Prints or applies what one pipeline needs. Returns advice to print after all the rest.
 Result<std::string> prepare(const InitTarget& target, InitOptions options, const InitFlags& flags) {
   const PipelineConfig& pipeline = target.pipeline;
+  options.all_tables = flags.all_tables && suits_all_tables(pipeline);
   if (target.conninfo.empty() && !flags.upgrade && !flags.apply) {
+    if (options.all_tables) OUTRIDER_TRY(check_all_tables(pipeline.source, {}));
     OUTRIDER_TRY(print_script(pipeline, options, nullptr, {}));
-    return std::string();
+    return options.helpers_only ? "" : slot_advice("-- ", pipeline, {}, options.plugin);
   }
   OUTRIDER_TRY(const std::unique_ptr<SqlSession> session, open_session(target, flags));
   if (flags.upgrade) {
@@ -511,6 +521,10 @@ Result<std::string> prepare(const InitTarget& target, InitOptions options, const
   OUTRIDER_TRY(examine_polled_tables(*session, facts, pipeline, options));
   for (const OutboxFacts& table : facts.tables) options.existing.push_back(table.name);
   OUTRIDER_TRY(options.has_slot, comes_from_wal(*session, pipeline));
+  if (options.all_tables) OUTRIDER_TRY(check_all_tables(pipeline.source, facts));
+  options.all_tables = options.all_tables || has_all_tables_publication(facts);
+  // The plugin is chosen as the relay would choose it once the publication is there.
+  if (options.all_tables) facts.publication = PublicationFacts{.all_tables = true};
   const SlotChoice choice(pipeline, facts);
   if (options.helpers_only) {
     if (flags.apply) return apply(*session, pipeline, options, facts, choice, flags);
@@ -541,12 +555,12 @@ Result<std::string> prepare(const InitTarget& target, InitOptions options, const
   if (flags.apply) return apply(*session, pipeline, options, facts, choice, flags);
   if (facts.wal_level != "logical" && pipeline.source.mode != SourceMode::polling) {
     std::printf("-- wal_level is '%s' on this server. First %s.\n", facts.wal_level.c_str(),
-                setting_hint(facts, {"wal_level", "logical"}).c_str());
+                setting_hint(facts, {"wal_level", "logical"}).text().c_str());
     std::printf("-- Or %s\n", kPollingOffer);
   }
   options.plugin = choice.for_script();
   OUTRIDER_TRY(print_script(pipeline, options, session.get(), facts));
-  return patroni_advice("-- ", pipeline, facts, options.plugin);
+  return slot_advice("-- ", pipeline, facts, options.plugin);
 }
 
 Error naming_pipeline(Error error, const InitTarget& target, std::size_t targets) {
@@ -578,6 +592,11 @@ Result<> check_targets(const std::vector<InitTarget>& targets, const InitOptions
           "outrider.emit() writes to one table, and the pipelines of a database have several",
           "install it separately: outrider init --only emit --pipeline NAME");
     }
+  }
+  if (flags.all_tables && std::ranges::none_of(targets, suits_all_tables, &InitTarget::pipeline)) {
+    return fail(ErrorKind::configuration,
+                "--all-tables is for a pipeline that reads the WAL and has a table pattern",
+                "leave it out, or put a pattern such as tenant_*.outbox in outbox.tables");
   }
   for (const std::string helper : {"outbox_notify", "polling_refusals"}) {
     if (polls || options.helpers_only || !options.helpers.contains(helper)) continue;

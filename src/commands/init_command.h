@@ -23,6 +23,7 @@ struct InitFlags {
   std::vector<std::string> tables;
   bool apply = false;
   bool no_event_trigger = false;
+  bool all_tables = false;
   bool failover = false;          ///< Short for source.failover_slot.
   bool upgrade = false;           ///< Of Outrider's own schema, instead of all the rest.
   std::vector<std::string> with;  ///< Files of sql/ to install too.

@@ -23,7 +23,7 @@ class Notice {
 
   /// Adds the advice's problem, if any, and the SQL that fixes it. `action` tells the user where
   /// and when to run that SQL.
-  void advise(std::string_view topic, const Advice& advice, std::string_view action) {
+  void advise(std::string_view topic, const NeighbourAdvice& advice, std::string_view action) {
     if (advice.problem.empty()) return;
     say(topic, fmt::format("{}. {}:", advice.problem, action));
     for (const std::string& statement : advice.sql) line("    " + statement + ";");
@@ -79,6 +79,15 @@ std::string init_notice(std::string_view prefix, const Neighbours* neighbours,
         "for a role that may not read them. With --dsn, init looks and prints the remedies.");
   }
   tell_of_indexes(adding, notice);
+  if (std::ranges::count(adding, InitPart::all_tables, &InitStatement::part) > 0) {
+    notice.say("All tables",
+               "no migration has to alter this publication, or may, and none waits for it. Only a "
+               "superuser can create it. The inserts into every other table of this database reach "
+               "the relay, which discards them. A bulk job that inserts more than "
+               "source.streaming_bytes_max suspends streaming, and events then wait while the "
+               "server decodes it. Updates and deletes are not published and need no replica "
+               "identity.");
+  }
   if (std::ranges::count(adding, InitPart::event_trigger, &InitStatement::part) > 0) {
     notice.say("Event trigger",
                "it runs as its owner after DDL statements in this database, and returns at once "
@@ -88,10 +97,29 @@ std::string init_notice(std::string_view prefix, const Neighbours* neighbours,
   return notice.text();
 }
 
+std::string plugin_notice(std::string_view prefix, const SourceConfig& source, Plugin plugin) {
+  if (source.plugin != PluginChoice::automatic || source.mode != SourceMode::wal) return {};
+  const bool by_init = source.snapshot == SnapshotMode::never;
+  std::string words =
+      by_init ? fmt::format("source.plugin is auto, and init chose {} for slot {}.",
+                            to_string(plugin), source.slot)
+              : "source.plugin is auto, so the relay chooses when it creates the slot, and prefers "
+                "wal2json where that can be used.";
+  if (plugin == Plugin::wal2json || !by_init) {
+    words +=
+        " With wal2json a bulk job on any table of this database holds all events back while the "
+        "server decodes that job from disk; none is lost. If you run such jobs, set source.plugin: "
+        "pgoutput, and convert a slot that exists with outrider take-over.";
+  }
+  Notice notice(prefix);
+  notice.say("Plugin", words);
+  return notice.text();
+}
+
 std::string init_reminder(const Neighbours& before, const Neighbours& after,
                           const PipelineConfig& pipeline) {
   Notice notice("");
-  Advice subscribers = subscriber_advice(after, pipeline);
+  NeighbourAdvice subscribers = subscriber_advice(after, pipeline);
   // If init created partitions, print the SQL for logical replication subscribers again: the SQL
   // printed before init ran could not include the new partitions.
   if (after.publishes_partitions && after.subscriber_sql.size() > before.subscriber_sql.size()) {
@@ -99,7 +127,7 @@ std::string init_reminder(const Neighbours& before, const Neighbours& after,
   } else if (!subscribers.problem.empty()) {
     notice.say("Do not forget", "the subscribers' tables, as printed above.");
   }
-  const Advice backups = backup_advice(after, false);
+  const NeighbourAdvice backups = backup_advice(after, false);
   if (after.unreadable.size() > before.unreadable.size() + before.unreadable_new.size()) {
     notice.advise("Backups", backups, "With all that is there now, run in this database");
   } else if (!backups.problem.empty()) {

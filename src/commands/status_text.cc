@@ -163,9 +163,7 @@ std::string status_text(const JsonDom& status, const std::string& file_flag) {
   std::string out;
   for (const JsonDom& pipeline : by_urgency(status)) {
     out += headline(pipeline);
-    if (pipeline["fault"]["remedy"].text().find("outrider ") != std::string::npos) {
-      out += status_row("add to commands", file_flag);
-    }
+    if (pipeline["fault"].has("remedy")) out += status_row("add to commands", file_flag);
     out += pipeline_rows(pipeline);
   }
   out += fmt::format("outrider {}, process {}, up {} s\n", shown_text(status["version"].text()),

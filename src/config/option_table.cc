@@ -463,8 +463,10 @@ const std::vector<Option> kOptions = {
      "duplicates are possible.",
      {.min = 0, .max = 24 * kHourMs, .reloads = true}},
     {PIPELINE_OPTION(limits.stall_timeout_ms),
-     "The pipeline is not ready when a write is unacknowledged for this long. Exactly once "
-     "waits at least 2 s longer than delivery.transaction_max_ms.",
+     "The pipeline is not ready when a write is unacknowledged for this long, or when work lies "
+     "ahead of the source and it does not advance. The source gets at least three "
+     "source.watch_interval_ms, or three source.polling.interval_ms. Exactly once waits for a "
+     "write at least 2 s longer than delivery.transaction_max_ms.",
      {.min = 100, .max = 24 * kHourMs, .reloads = true}},
 };
 

@@ -1,8 +1,10 @@
 #include "daemon/application.h"
 
+#include <algorithm>
 #include <filesystem>
 #include <string>
 #include <utility>
+#include <vector>
 
 #include <sys/resource.h>
 #include <unistd.h>
@@ -40,15 +42,13 @@ CommandAccess command_access(const Config& config, const LoadRequest& load) {
 }
 
 std::string guarantees_of(const Config& config) {
-  std::string text;
+  std::vector<std::string> guarantees;
   for (const PipelineConfig& pipeline : config.pipelines) {
-    const std::string_view one =
+    const std::string one =
         pipeline.delivery.guarantee == Delivery::exactly_once ? "exactly once" : "at least once";
-    if (text.find(one) == std::string::npos) {
-      text += (text.empty() ? "" : ", ") + std::string(one);
-    }
+    if (std::ranges::count(guarantees, one) == 0) guarantees.push_back(one);
   }
-  return text;
+  return join(guarantees, ", ");
 }
 
 }  // namespace

@@ -18,7 +18,9 @@ Result<Database> Database::connect(const std::string& conninfo) {
   if (Result<> connected = database.session_->connect(); !connected) {
     // The relay's hints name options of its configuration, which the demo does not have.
     Error& error = connected.error();
-    error.hint = lacks_password(error) ? "set PGPASSWORD, or list the password in ~/.pgpass" : "";
+    error.hint = error.cause == ErrorCause::no_password
+                     ? "set PGPASSWORD, or list the password in ~/.pgpass"
+                     : "";
     return fail(error);
   }
   OUTRIDER_TRY(database.server_version_,

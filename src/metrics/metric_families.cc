@@ -277,13 +277,14 @@ const Metrics kRelayMetrics = {
      [](S s) { s.put(s.supervised.restarts() > 0); }},
     {gauge,
      "outbox_stall_seconds",
-     "Time without an acknowledgement of the oldest pending write; only past "
-     "limits.stall_timeout_ms. side: kafka, rabbitmq, sqs, checkpoints, dead_letters or relay. "
-     "code: the error's name, such as NOT_ENOUGH_REPLICAS, or unknown",
+     "Time for which the oldest pending write has had no acknowledgement, or PostgreSQL has "
+     "made no progress; only past limits.stall_timeout_ms. side: database, kafka, rabbitmq, sqs, "
+     "checkpoints, dead_letters or relay. code: the error's name, such as NOT_ENOUGH_REPLICAS or "
+     "STANDBY_WAIT, or unknown",
      [](S s) {
        if (const std::optional<Stall> stall = s.pipeline.stall()) {
-         s.put(stall->duration.count(),
-               {stall->side, stall->code.empty() ? "unknown" : stall->code});
+         s.put(stall->duration.count(), {s.pipeline.observer().name_of(stall->why.side),
+                                         stall->why.code.empty() ? "unknown" : stall->why.code});
        }
      },
      {"side", "code"}},
@@ -436,7 +437,7 @@ const Metrics kSinkMetrics = {
      "outbox_sink_healthy",
      "1 while the broker answers, no destination is waited for and no write to it is stalled. "
      "sink: kafka, rabbitmq or sqs",
-     [](S s) { s.put(s.pipeline.broker_trouble().empty(), {s.pipeline.sink_words().section}); },
+     [](S s) { s.put(!s.pipeline.broker_trouble(), {s.pipeline.sink_words().section}); },
      {"sink"}},
 };
 
@@ -467,7 +468,7 @@ const Metrics kKafkaMetrics = {
      [](S s) { s.put(s.pipeline.kafka()->producers()); }},
     {gauge, "outbox_kafka_healthy",
      "1 while a broker answers, no topic is waited for and no write to Kafka is stalled",
-     [](S s) { s.put(s.pipeline.broker_trouble().empty()); }},
+     [](S s) { s.put(!s.pipeline.broker_trouble()); }},
     {gauge, "outbox_kafka_statistics_age_seconds",
      "Time since the Kafka client last gave its statistics",
      [](S s) { s.put_age(s.kafka().statistics_at()); }},

@@ -44,4 +44,21 @@ void set_curl_client_certificate(void* curl, const std::string& certificate_file
   curl_easy_setopt(curl, CURLOPT_KEYPASSWD, key_password.c_str());
 }
 
+std::string_view curl_network_failure(int code) {
+  switch (code) {
+    case CURLE_COULDNT_RESOLVE_HOST:
+      return "unknown host name";
+    case CURLE_COULDNT_CONNECT:
+      return "no connection";
+    case CURLE_OPERATION_TIMEDOUT:
+      return "no answer";
+    case CURLE_GOT_NOTHING:
+    case CURLE_SEND_ERROR:
+    case CURLE_RECV_ERROR:
+      return "connection closed";
+    default:
+      return {};
+  }
+}
+
 }  // namespace outrider

@@ -55,6 +55,6 @@ void LetterDesk::Seat::discard(std::int64_t number, Now now) { desk_.place_.disc
 
 std::size_t LetterDesk::Seat::unresolved() const { return desk_.place_.unresolved(); }
 
-std::string LetterDesk::Seat::trouble() const { return desk_.place_.trouble(); }
+Trouble LetterDesk::Seat::trouble() const { return desk_.place_.trouble(); }
 
 }  // namespace outrider

@@ -40,7 +40,7 @@ class LetterDesk {
     void resolve(const RetryOutcome& outcome, Now now) override;
     void discard(std::int64_t number, Now now) override;
     std::size_t unresolved() const override;
-    std::string trouble() const override;
+    Trouble trouble() const override;
 
    private:
     friend class LetterDesk;

@@ -10,6 +10,7 @@
 #include "outrider/debezium/outbox_columns.h"
 #include "outrider/route/source_headers.h"
 #include "pipeline/recent_timestamps.h"
+#include "postgres/checkpoints/checkpoint_sql.h"
 #include "registry/framing_mapper.h"
 
 namespace outrider {
@@ -44,8 +45,9 @@ RelayOptions relay_options(const PipelineConfig& config, bool dry_run) {
   options.random_seed = std::random_device{}();
   options.confirm = !dry_run;
   options.retry_configuration_errors = !dry_run;
-  options.slot = SlotPolicy{config.delivery.witness && !dry_run, config.delivery.on_slot_lost,
-                            makes_slot(config.source), config.sink()};
+  options.slot = SlotPolicy{
+      config.delivery.witness && !dry_run, config.delivery.on_slot_lost, makes_slot(config.source),
+      config.sink(), uses_checkpoint_table(config) && config.delivery.checkpoint_dsn.empty()};
   options.dead_letters = config.dead_letters;
   if (polls(config)) {
     poll(config, options);
@@ -181,7 +183,6 @@ void Pipeline::release(Now now) {
   if (polling_) {
     polling_->retire(relay_->stop_error().has_value());
   }
-  observer_->forget_codes();
   if (!sink_->leave_loop()) {
     sink_.reset();
     return;
@@ -223,6 +224,7 @@ void Pipeline::turn(Now now) {
   }
   watch_progress(now);
   watch_readiness(now);
+  stall_due_ = stall_deadline();
 }
 
 std::optional<MonoTime> Pipeline::deadline(Now now) const {
@@ -230,7 +232,7 @@ std::optional<MonoTime> Pipeline::deadline(Now now) const {
     return closing_ ? std::optional(closing_->deadline()) : std::nullopt;
   }
   const std::optional<MonoTime> count = waiting_rows_ ? waiting_rows_->deadline() : std::nullopt;
-  return earliest(earliest(earliest(relay_->deadline(now), count), stall_deadline()),
+  return earliest(earliest(earliest(relay_->deadline(now), count), stall_due_),
                   earliest(registry_->deadline(), cleaner_ ? cleaner_->deadline() : std::nullopt));
 }
 

@@ -62,12 +62,10 @@ struct PipelineStart {
   EventJournal* journal = nullptr;
 };
 
-/// No acknowledgement for limits.stall_timeout_ms.
+/// No acknowledgement, or no progress of the source, for limits.stall_timeout_ms.
 struct Stall {
   std::chrono::seconds duration;
-  const char* side;  ///< The sink's section, "checkpoints", "dead_letters" or "relay".
-  std::string reason;
-  std::string code;  ///< The error's name, if the reason has one.
+  Error why;  ///< Its side is `database` if the source has stalled.
 };
 
 class Pipeline {
@@ -110,16 +108,18 @@ class Pipeline {
   /// When it was first seen not to be ready; nothing while it is.
   std::optional<MonoTime> unready_since() const { return unready_since_; }
   std::optional<Stall> stall() const;
+  /// Why the source is not connected, if that is its own fault.
+  Trouble source_trouble() const;
   /// What the broker's client alone complains of. Not once released.
-  std::string client_trouble() const { return sink_->broker_trouble(); }
-  /// Why the broker takes no records, a stall included; empty if it does.
-  std::string broker_trouble() const;
+  Trouble client_trouble() const;
+  /// Why the broker takes no records, a stall included.
+  Trouble broker_trouble() const;
   /// The same of the checkpoint table.
-  std::string checkpoint_trouble() const {
-    return released() ? std::string() : sink_->checkpoint_trouble();
+  Trouble checkpoint_trouble() const {
+    return released() ? Trouble() : sink_->checkpoint_trouble();
   }
-  /// Relay::trouble(); empty once released.
-  std::string relay_trouble() const { return released() ? std::string() : relay_->trouble(); }
+  /// Relay::trouble(); nothing once released.
+  Trouble relay_trouble() const { return released() ? Trouble() : relay_->trouble(); }
   /// What is wrong with single outbox tables now, while the others flow; none once released.
   std::vector<Error> table_problems() const;
   /// Relay::pending_records(), or with polling the rows that wait in the tables.
@@ -188,10 +188,21 @@ class Pipeline {
   void watch_progress(Now now);
   void watch_readiness(Now now);
   StallWatch::Sample progress_sample() const;
-  std::optional<MonoTime> waiting_since() const;
+  void watch_source(Now now);
+  std::optional<MonoTime> unacknowledged_since() const;
+  /// What has waited for longest in relation to its timeout.
+  struct Wait {
+    MonoTime since;
+    MonoTime stalls_at;
+    bool of_source = false;
+  };
+  std::chrono::milliseconds source_patience() const;
+  std::optional<Wait> longest_wait() const;
   std::optional<MonoTime> stall_deadline() const;
-  std::string sink_trouble() const;
-  std::string connection_trouble() const;
+  Error source_stall() const;
+  Error sink_stall() const;
+  Trouble sink_trouble() const;
+  std::string causes() const;
   std::string snapshot_words() const;
 
   Result<ChangeSource*> make_source(bool dry_run);
@@ -221,9 +232,13 @@ class Pipeline {
   std::unique_ptr<OutboxCleaner> cleaner_;
   MonoTime work_noted_at_{};
   StallWatch stall_watch_;
+  ProgressWatch source_watch_;
+  MonoTime awake_since_{};  ///< The end of the last time in which this process did not run.
+  std::optional<MonoTime> stall_due_;
   struct Stalled {
     MonoTime since;
     MonoTime logged_at;
+    bool of_source = false;
   };
   std::optional<Stalled> stalled_;
   std::optional<MonoTime> unready_since_;

@@ -1,11 +1,16 @@
 // Pipeline's health reporting: readiness, stalls, role and liveness.
+#include <fmt/format.h>
+
+#include <algorithm>
 #include <array>
 #include <bit>
 #include <numeric>
 #include <string_view>
+#include <utility>
 
-#include "pipeline/error_origin.h"
+#include "outrider/base/text.h"
 #include "pipeline/pipeline.h"
+#include "postgres/snapshot/snapshot_reader.h"
 
 namespace outrider {
 namespace {
@@ -16,6 +21,23 @@ constexpr std::chrono::minutes kStallLogInterval{1};
 constexpr std::chrono::milliseconds kReadinessInterval{100};
 /// Extends the stall timeout under exactly_once, where records are acknowledged only on commit.
 constexpr std::chrono::milliseconds kCommitAllowance{2'000};
+/// The source is asked about its progress once in each of its intervals, so a stall needs several.
+constexpr int kSourceIntervalsMin = 3;
+/// Extends the source's timeout while the walsender computes without any sign of progress.
+constexpr std::chrono::seconds kComputingAllowance{5};
+/// A snapshot begins by counting its rows.
+constexpr std::chrono::milliseconds kSnapshotTimeoutMin =
+    SnapshotReader::kCountPatience + std::chrono::seconds(1);
+/// A turn that comes this much too late shows that the process itself did not run.
+constexpr std::chrono::seconds kOverslept{2};
+
+std::chrono::milliseconds source_timeout(const PipelineConfig& config) {
+  const SourceConfig& source = config.source;
+  const std::int64_t interval =
+      polls(config) ? source.polling.interval_ms : source.watch_interval_ms;
+  return std::chrono::milliseconds(
+      std::max(config.limits.stall_timeout_ms, kSourceIntervalsMin * interval));
+}
 
 std::chrono::milliseconds stall_timeout(const PipelineConfig& config) {
   const std::chrono::milliseconds timeout(config.limits.stall_timeout_ms);
@@ -26,35 +48,77 @@ std::chrono::milliseconds stall_timeout(const PipelineConfig& config) {
                   std::chrono::milliseconds(config.delivery.transaction_max_ms) + kCommitAllowance);
 }
 
-/// Appends `cause` unless it is there already, since several components may report the same error.
-void add_cause(std::string& causes, std::string_view label, const std::string& cause) {
-  if (causes.find(cause) == std::string::npos) {
-    causes.append(causes.empty() ? "" : "; ").append(label).append(cause);
+/// As describe(), for a line that may be cut: the hint comes last. Only a refused login or
+/// handshake keeps the library's text, which says what was refused.
+std::string brief(Error error) {
+  if (error.cause != ErrorCause::login && error.cause != ErrorCause::tls) {
+    error.message = error.headline();
   }
+  const std::string hint = std::exchange(error.hint, {});
+  return describe(error) + (hint.empty() ? "" : "; hint: " + hint);
 }
 
 }  // namespace
 
 StallWatch::Sample Pipeline::progress_sample() const {
   // Waiting for an operator or the database is not a stall; readiness() reports it separately.
-  const bool excused = relay_->paused_by_operator() || !observer_->source_trouble().empty() ||
+  const bool excused = relay_->paused_by_operator() || observer_->source_trouble() ||
                        relay_->source_state() == SourceState::waiting;
   const bool given_back = polling_ && polling_->rows_overdue() && !relay_->paused_by_operator();
-  const bool pending = given_back || (relay_->pending_records() > 0 &&
-                                      (!excused || !sink_->events().stall_reason().empty()));
+  const bool pending =
+      given_back || (relay_->pending_records() > 0 && (!excused || sink_->events().stall_reason()));
   // In polling mode, acknowledged rows count as progress only once their whole batch is done,
   // because an abandoned batch is resent from its first row.
   const std::optional<AckTracker::Front> front = relay_->tracker().front();
   return {pending, meter_->transactions_acked(), front && !polling_ ? front->row.index : 0};
 }
 
-std::optional<MonoTime> Pipeline::waiting_since() const {
-  if (relay_->phase() == Phase::stopped) {
-    return std::nullopt;
+// The one rule for the source: while work lies ahead of it, something has to advance. A record that
+// waits for the sink holds the source back, and is the sink's stall.
+void Pipeline::watch_source(Now now) {
+  const bool held = relay_->phase() == Phase::paused;
+  const bool standby = source_ && relay_->source_state() == SourceState::waiting;
+  SourceProgress own = source_ ? source_->progress(now.mono)
+                               : SourceProgress{!polling_->stands_by(), polling_->finished_polls()};
+  // The stream may go on beside a snapshot, but its events wait for the snapshot's end.
+  if (snapshot_ && snapshot_->reads_tables() && !standby) own = {true, snapshot_->answers()};
+  if (relay_->stopping() || relay_->pending_records() > 0 || relay_->trouble() ||
+      (held && sink_trouble())) {
+    own.work_ahead = false;
+  } else if (relay_->phase() != Phase::streaming && !held && !standby) {
+    // A source that connects is not ready anyway, but reconnecting is no progress.
+    if (!stalled_ || !stalled_->of_source) source_watch_.suspend(now.mono);
+    return;
   }
-  const bool saves = !released() && relay_->source_state() == SourceState::streaming;
+  const RelayCounters& done = relay_->counters();
+  const std::uint64_t rows = done.events + done.dead_letters + done.known_rows + done.transactions;
+  source_watch_.note(own.work_ahead, rows + own.advances, now.mono);
+}
+
+/// Longer where the server is known to be at work that shows no progress.
+std::chrono::milliseconds Pipeline::source_patience() const {
+  const std::chrono::milliseconds timeout = source_timeout(config_);
+  if ((stalled_ && stalled_->of_source) || observer_->lock_wait()) return timeout;
+  if (snapshot_ && snapshot_->reads_tables()) return std::max(timeout, kSnapshotTimeoutMin);
+  return source_ && source_->server_computes() ? timeout + kComputingAllowance : timeout;
+}
+
+std::optional<MonoTime> Pipeline::unacknowledged_since() const {
+  const bool saves = relay_->source_state() == SourceState::streaming;
   return earliest(stall_watch_.waiting_since(),
                   saves ? sink_->checkpoint_pending_since() : std::nullopt);
+}
+
+std::optional<Pipeline::Wait> Pipeline::longest_wait() const {
+  std::optional<Wait> wait;
+  if (const std::optional<MonoTime> since = unacknowledged_since()) {
+    wait = Wait{*since, std::max(*since, awake_since_) + stall_timeout(config_), false};
+  }
+  if (const std::optional<MonoTime> since = source_watch_.waiting_since()) {
+    const MonoTime due = std::max(*since, awake_since_) + source_patience();
+    if (!wait || due < wait->stalls_at) wait = Wait{*since, due, true};
+  }
+  return wait;
 }
 
 void Pipeline::watch_progress(Now now) {
@@ -65,20 +129,26 @@ void Pipeline::watch_progress(Now now) {
     stalled_.reset();
     return;
   }
+  const bool due = stall_due_ && now.mono >= *stall_due_;
+  if (due && !stalled_ && now.mono > *stall_due_ + kOverslept) {
+    awake_since_ = now.mono;  // Nobody else is to blame for that time.
+  }
   stall_watch_.note(progress_sample(), now.mono);
-  const std::optional<MonoTime> since = waiting_since();
-  if (!since || now.mono - *since < stall_timeout(config_)) {
+  if (due || stalled_ || now.mono - readiness_seen_at_ >= kReadinessInterval) {
+    watch_source(now);
+  }
+  const std::optional<Wait> wait = longest_wait();
+  if (!wait || now.mono < wait->stalls_at) {
     if (stalled_) {
       observer_->on_stall_over(elapsed(stalled_->since));
       stalled_.reset();
     }
     return;
   }
-  if (!stalled_ || now.mono >= stalled_->logged_at + kStallLogInterval) {
-    stalled_ = Stalled{stalled_ ? stalled_->since : *since, now.mono};
-    const Stall found = *stall();
-    observer_->on_stall(found.side, {ErrorKind::transient, found.reason, {}, found.code},
-                        elapsed(stalled_->since));
+  if (!stalled_ || now.mono >= stalled_->logged_at + kStallLogInterval ||
+      stalled_->of_source != wait->of_source) {
+    stalled_ = Stalled{stalled_ ? stalled_->since : wait->since, now.mono, wait->of_source};
+    observer_->on_stall(stall()->why, elapsed(stalled_->since));
   }
 }
 
@@ -95,85 +165,130 @@ void Pipeline::watch_readiness(Now now) {
 }
 
 std::optional<MonoTime> Pipeline::stall_deadline() const {
-  const std::optional<MonoTime> since = waiting_since();
-  if (!since) {
+  const std::optional<Wait> wait =
+      relay_->phase() == Phase::stopped ? std::nullopt : longest_wait();
+  if (!wait) {
     return std::nullopt;
   }
-  const MonoTime due =
-      stalled_ ? stalled_->logged_at + kStallLogInterval : *since + stall_timeout(config_);
-  return earliest(due, stall_watch_.deadline());
+  return earliest(stalled_ ? stalled_->logged_at + kStallLogInterval : wait->stalls_at,
+                  stall_watch_.deadline());
 }
 
 std::optional<Stall> Pipeline::stall() const {
   if (!stalled_ || released()) {
     return std::nullopt;
   }
-  const auto because = [this](const char* side, const std::string& reason) {
-    const auto waited = clock_.now().mono - stalled_->since;
-    return Stall{std::chrono::duration_cast<std::chrono::seconds>(waited), side, reason,
-                 error_name_in(reason)};
-  };
-  // If the oldest pending write is a checkpoint, blame the checkpoint table and not the broker.
-  if (keyed() != nullptr && waiting_since() != stall_watch_.waiting_since()) {
-    const std::string store = checkpoint_trouble();
-    return because("checkpoints", store.empty() ? "the table has not answered a write" : store);
+  const auto waited = clock_.now().mono - stalled_->since;
+  return Stall{std::chrono::duration_cast<std::chrono::seconds>(waited),
+               stalled_->of_source ? on_side(ErrorSide::database, source_stall()) : sink_stall()};
+}
+
+Error Pipeline::source_stall() const {
+  if (const Trouble lost = source_trouble()) {
+    return *lost;
   }
-  const char* const sink = sink_words().section;
-  if (const std::string overdue = sink_->events().stall_reason(); !overdue.empty()) {
-    return because(sink, overdue);
+  if (relay_->phase() == Phase::paused) {
+    return on_side(ErrorSide::relay, transient("the relay has stopped reading",
+                                               "see outrider status and the log", "NO_PROGRESS"));
+  }
+  if (const Trouble lock = observer_->lock_wait()) {
+    return *lock;
+  }
+  if (snapshot_ && snapshot_->reads_tables() && relay_->source_state() != SourceState::waiting) {
+    return transient("PostgreSQL does not answer the snapshot's query",
+                     "look for outrider_snapshot in pg_stat_activity", "NO_PROGRESS");
+  }
+  return source_ ? source_->hold_up(clock_.now().mono) : polling_->hold_up();
+}
+
+Error Pipeline::sink_stall() const {
+  const Error unanswered = transient("the table has not answered a write");
+  const Trouble store = checkpoint_trouble();
+  // If the oldest pending write is a checkpoint, blame the checkpoint table and not the broker.
+  if (keyed() != nullptr && unacknowledged_since() != stall_watch_.waiting_since()) {
+    return on_side(ErrorSide::checkpoints, store.value_or(unanswered));
+  }
+  if (const Trouble overdue = sink_->events().stall_reason()) {
+    return on_side(ErrorSide::sink, *overdue);
   }
   // Blame a stall on the dead-letter table before the sink: under exactly_once, the Kafka
   // transaction cannot commit until its dead letters are stored.
-  const std::string table = letters_ ? letters_->trouble() : std::string();
-  if (relay_->tracker().in_flight(AckTracker::Place::dead_letters) > 0 || !table.empty()) {
-    return because("dead_letters", table.empty() ? "the table has not answered a write" : table);
+  const Trouble table = letters_ ? letters_->trouble() : Trouble();
+  if (relay_->tracker().in_flight(AckTracker::Place::dead_letters) > 0 || table) {
+    return on_side(ErrorSide::dead_letters, table.value_or(unanswered));
   }
-  if (const std::string store = checkpoint_trouble(); !store.empty()) {
-    return because("checkpoints", store);
+  for (const Trouble& trouble : {store, sink_trouble(), relay_->trouble()}) {
+    if (trouble) return on_side(ErrorSide::relay, *trouble);
   }
-  if (const std::string broker = sink_trouble(); !broker.empty()) {
-    return because(sink, broker);
-  }
-  if (const std::string held = relay_->trouble(); !held.empty()) {
-    return because("relay", held);
-  }
-  return because(sink, "no broker has acknowledged the oldest write");
+  return on_side(ErrorSide::sink, transient("no broker has acknowledged the oldest write"));
 }
 
-std::string Pipeline::sink_trouble() const {
-  std::string causes;
-  // sink_error() may hold an error of the checkpoint table. Omit that, as it is not the broker's.
-  const std::optional<Error>& error = relay_->sink_error();
-  if (error && checkpoint_trouble().find(error->message) == std::string::npos) {
-    causes = describe(*error);
-  }
-  add_cause(causes, "", sink_->broker_trouble());
-  return causes;
+// After a reconnect the last error stays set until rows flow.
+Trouble Pipeline::source_trouble() const {
+  const Trouble& last = observer_->source_trouble();
+  const bool own = last && last->side != ErrorSide::sink && std::string_view(role()) == "none";
+  return own ? last : std::nullopt;
 }
 
-std::string Pipeline::broker_trouble() const {
+Trouble Pipeline::client_trouble() const {
+  const Trouble trouble = sink_->broker_trouble();
+  return trouble ? on_side(ErrorSide::sink, *trouble) : trouble;
+}
+
+Trouble Pipeline::sink_trouble() const {
+  const Trouble client = client_trouble();
+  const Trouble& lost = relay_->sink_error();
+  const bool explains = lost && lost->side == ErrorSide::sink && !(client && is_outage(*client));
+  return explains ? lost : client;
+}
+
+Trouble Pipeline::broker_trouble() const {
   if (released()) {
     return {};
   }
-  std::string causes = sink_trouble();
-  if (const auto found = stall(); found && std::string_view(found->side) == sink_words().section) {
-    add_cause(causes, "", found->reason);
+  if (Trouble trouble = sink_trouble()) {
+    return trouble;
   }
-  return causes;
+  const std::optional<Stall> found = stall();
+  return found && found->why.side == ErrorSide::sink ? Trouble(found->why) : std::nullopt;
 }
 
-/// Explains why the pipeline is not streaming. It is not called while the relay is a standby.
-std::string Pipeline::connection_trouble() const {
-  if (relay_->source_state() == SourceState::streaming) {
-    const std::string store = keyed() != nullptr ? "checkpoints" : sink_words().section;
-    const bool told = !sink_trouble().empty() || !checkpoint_trouble().empty();
-    return told ? "" : store + ": reading the slot's position";
+/// Everything that keeps rows from arriving, each once, and what explains the most first.
+std::string Pipeline::causes() const {
+  std::vector<Error> found;
+  const auto add = [&found](ErrorSide side, const Trouble& trouble) {
+    if (!trouble) return;
+    const Error error = on_side(side, *trouble);
+    const auto same = [&error](const Error& each) {
+      return each.side == error.side && (each.code == error.code || is_outage(each));
+    };
+    if (std::ranges::none_of(found, same)) found.push_back(error);
+  };
+  const bool standby = std::string_view(role()) == "standby";
+  const bool streams = relay_->phase() == Phase::streaming || relay_->phase() == Phase::paused;
+  const bool connected = relay_->source_state() == SourceState::streaming;
+  if (!standby && !streams && !connected) {
+    add(ErrorSide::database, source_ ? source_->creation_wait() : std::nullopt);
+    add(ErrorSide::database, observer_->lock_wait());
+    add(ErrorSide::database, observer_->source_trouble());
   }
-  const std::string& trouble = observer_->source_trouble();
-  if (trouble.empty()) {
-    return relay_->sink_error() ? "" : "database: connecting";
+  if (const Trouble client = client_trouble(); client && is_outage(*client)) add({}, client);
+  add(ErrorSide::relay, relay_->trouble());
+  add(ErrorSide::database, polling_ ? polling_->slot_trouble() : std::nullopt);
+  add(ErrorSide::checkpoints, checkpoint_trouble());
+  add(ErrorSide::sink, relay_->sink_error());
+  add(ErrorSide::sink, client_trouble());
+  if (const std::optional<Stall> stalled = stall()) add({}, stalled->why);
+  if (found.empty() && !standby && !streams) {
+    add(!connected           ? ErrorSide::database
+        : keyed() != nullptr ? ErrorSide::checkpoints
+                             : ErrorSide::sink,
+        transient(connected ? "reading the slot's position" : "connecting"));
   }
-  return "database: " + trouble;
+  return join(found, "; ", [this](const Error& error) {
+    if (error.side == ErrorSide::relay) return brief(error);
+    return replace_all(observer_->name_of(error.side), "_", " ") + ": " + brief(error);
+  });
 }
 
 Pipeline::Readiness Pipeline::readiness() const {
@@ -184,33 +299,25 @@ Pipeline::Readiness Pipeline::readiness() const {
   if (phase == Phase::draining || phase == Phase::finishing || phase == Phase::stopped) {
     return {false, std::string(to_string(phase)) + ": asked to stop"};
   }
-  const bool standby = std::string_view(role()) == "standby";
-  const bool streams = phase == Phase::streaming || phase == Phase::paused;
-  std::string causes = standby || streams ? std::string() : connection_trouble();
-  add_cause(causes, "", relay_->trouble());
-  if (const std::optional<Error> slot = polling_ ? polling_->slot_trouble() : std::nullopt) {
-    add_cause(causes, "database: ", describe(*slot));
-  }
-  add_cause(causes, std::string(sink_words().section) + ": ", broker_trouble());
-  add_cause(causes, "checkpoints: ", checkpoint_trouble());
+  const std::string why = causes();
   if (const std::optional<Stall> found = stall()) {
-    const bool letters = std::string_view(found->side) == "dead_letters";
-    add_cause(causes, letters ? "dead letters: " : std::string(found->side) + ": ", found->reason);
-    return {false, "stalled: nothing acknowledged for " + std::to_string(found->duration.count()) +
-                       " s: " + causes};
+    return {false, fmt::format("stalled: nothing {} for {} s: {}",
+                               stalled_->of_source ? "received" : "acknowledged",
+                               found->duration.count(), why)};
   }
   // Phase::paused includes backpressure, but "paused" is shown only for an operator's pause.
   const bool backpressure = phase == Phase::paused && !relay_->paused_by_operator();
-  if (!causes.empty()) {
-    return {false, std::string(backpressure ? "waiting" : to_string(phase)) + ": " + causes};
+  if (!why.empty()) {
+    return {false, std::string(backpressure ? "waiting" : to_string(phase)) + ": " + why};
   }
-  if (standby) {
+  if (std::string_view(role()) == "standby") {
     return {true, polling_
                       ? "standby: a slot exists, so events are streamed from the WAL and not polled"
-                      : "standby: the slot is held by another process"};
+                      : "standby: the slot is held by " + source_->slot_holder()};
   }
   if (source_ && source_->awaits_first_look()) {
-    return {false, "starting: reading the catalog"};
+    const Trouble lock = observer_->lock_wait();
+    return {false, "starting: " + (lock ? brief(*lock) : "reading the catalog")};
   }
   return {true, (backpressure ? "streaming, waiting for acknowledgements" : to_string(phase)) +
                     snapshot_words()};

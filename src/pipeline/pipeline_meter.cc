@@ -2,7 +2,7 @@
 
 #include <algorithm>
 
-#include "pipeline/error_origin.h"
+#include "postgres/client/sqlstate.h"
 
 namespace outrider {
 namespace {
@@ -62,7 +62,7 @@ void PipelineMeter::on_isolation(const Error& error, std::size_t suspects) {
   next_.on_isolation(error, suspects);
 }
 
-void PipelineMeter::on_slot_verdict(bool adopted, const std::vector<std::string>& warnings) {
+void PipelineMeter::on_slot_verdict(bool adopted, const std::vector<Error>& warnings) {
   next_.on_slot_verdict(adopted, warnings);
 }
 

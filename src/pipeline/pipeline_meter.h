@@ -42,8 +42,8 @@ class PipelineMeter final : public RelayObserver {
   void on_dead_letter(const OutboxEvent& event, const RowPlace& row, DeadLetterReason reason,
                       const Error& error) override;
   void on_isolation(const Error& error, std::size_t suspects) override;
-  void on_rows_held(const std::string& why) override { next_.on_rows_held(why); }
-  void on_slot_verdict(bool adopted, const std::vector<std::string>& warnings) override;
+  void on_rows_held(const Trouble& why) override { next_.on_rows_held(why); }
+  void on_slot_verdict(bool adopted, const std::vector<Error>& warnings) override;
   void on_retried(std::int64_t number, const std::string& event_id, const Error* refused) override;
   void on_transaction_acked(WallTime commit_time, std::uint64_t records, Now now) override;
   void on_group_acked(MonoTime since, std::uint64_t transactions, Now now) override;

@@ -14,7 +14,7 @@ class BrokerlessSink final : public PipelineSink {
   explicit BrokerlessSink(std::unique_ptr<EventSink> sink) : sink_(std::move(sink)) {}
 
   EventSink& events() override { return *sink_; }
-  std::string broker_trouble() const override { return sink_->trouble(); }
+  Trouble broker_trouble() const override { return sink_->trouble(); }
 
  private:
   std::unique_ptr<EventSink> sink_;
@@ -38,7 +38,7 @@ class FailedSink final : public EventSink {
   }
   bool next_report(SinkReport& /*report*/) override { return false; }
   void restart(Now /*now*/) override {}
-  std::string trouble() const override { return error_.message; }
+  Trouble trouble() const override { return error_; }
 
  private:
   Error error_;
@@ -61,9 +61,7 @@ Result<std::unique_ptr<PipelineSink>> open_sink(EventLoop& loop, const PipelineC
         loop, config, [dsn = checkpoint_dsn(config)] { return resolve_conninfo(dsn); },
         observer.source_notes());
   }
-  OUTRIDER_TRY(auto sink, driver_of(config.sink()).open(std::move(context)));
-  if (const DeliveryCounts* counts = sink->counts()) observer.know_codes_of(*counts);
-  return sink;
+  return driver_of(config.sink()).open(std::move(context));
 }
 
 std::unique_ptr<PipelineSink> open_dry_run_sink(std::FILE* out) {

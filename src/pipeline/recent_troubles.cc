@@ -14,6 +14,7 @@ std::string cut(std::string_view text) {
 
 void RecentTroubles::add(std::string_view side, const Error& error, WallTime now) {
   Trouble trouble{now, now, 1, cut(side), cut(error.code), cut(error.message), cut(error.hint)};
+  trouble.events_may_be_missing = error.events_may_be_missing;
   const auto same = std::find_if(errors_.begin(), errors_.end(), [&](const Trouble& each) {
     return each.side == trouble.side && each.code == trouble.code &&
            each.message == trouble.message;

@@ -32,6 +32,7 @@ class RecentTroubles {
     std::string code;
     std::string message;
     std::string hint;
+    bool events_may_be_missing = false;
   };
   struct Letter {
     WallTime when{};

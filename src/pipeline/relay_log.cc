@@ -1,6 +1,6 @@
 #include "pipeline/relay_log.h"
 
-#include "pipeline/error_origin.h"
+#include "postgres/client/connection.h"
 
 namespace outrider {
 namespace {
@@ -13,14 +13,21 @@ void RelayLog::remember(std::string_view side, const Error& error) {
   recent_.add(side, error, clock_.now().wall);
 }
 
-const char* RelayLog::side_of(std::string_view code) const {
-  if (capabilities_of(sink_).known_error_codes) {
-    return side_of_code(code);
+const char* RelayLog::name_of(ErrorSide side) const {
+  switch (side) {
+    case ErrorSide::database:
+      return "database";
+    case ErrorSide::sink:
+      return words_of(sink_).section;
+    case ErrorSide::checkpoints:
+      return "checkpoints";
+    case ErrorSide::dead_letters:
+      return "dead_letters";
+    case ErrorSide::unknown:
+    case ErrorSide::relay:
+      break;
   }
-  if (sink_counts_ != nullptr && !code.empty() && sink_counts_->errors().contains(code)) {
-    return words_of(sink_).section;
-  }
-  return is_sqlstate(code) ? "database" : "relay";
+  return "relay";
 }
 
 std::vector<LogField> RelayLog::tagged(std::initializer_list<LogField> fields) const {
@@ -36,20 +43,26 @@ void RelayLog::on_phase(Phase from, Phase to) {
 }
 
 void RelayLog::on_stream_start(Lsn from, bool resumed) {
-  source_trouble_.clear();
+  source_trouble_.reset();
   // The first start is told by the source, with plugin and process; a resumption is news.
   log_.write(resumed ? LogLevel::info : LogLevel::debug,
              resumed ? "stream resumed" : "stream started", tagged({{"lsn", from}}));
 }
 
 void RelayLog::on_source_lost(const Error& error, std::chrono::milliseconds delay) {
-  source_trouble_ = describe(error);
-  remember("database", error);
+  source_trouble_ = error;
+  // A lock timeout does not end the wait: the next connection meets the same lock.
+  if (error.cause == ErrorCause::lock) {
+    if (!lock_wait()) lock_wait_ = error;
+    lock_seen_at_ = clock_.now().mono;
+  }
+  remember(name_of(error.side), error);
   const std::string slow = std::string(words_of(sink_).name) + " is slow, trying again";
+  const bool reopens = error.code == "FILTER_OUTDATED" || error.cause == ErrorCause::frozen;
   log_.write_limited(LogLevel::warn, pipeline_ + "/source/" + error.code + error.message,
                      clock_.now(), kRepeatInterval,
-                     error.code == "FILTER_OUTDATED" ? "reopening the stream"
-                     : error.code == "HELD_TOO_LONG" ? slow.c_str()
+                     reopens                         ? "reopening the stream"
+                     : error.side == ErrorSide::sink ? slow.c_str()
                                                      : "no link to the database, trying again",
                      tagged({{"error", error.message},
                              {"code", error.code},
@@ -58,7 +71,7 @@ void RelayLog::on_source_lost(const Error& error, std::chrono::milliseconds dela
 }
 
 void RelayLog::on_sink_restart(const Error& error, Lsn rewind_to) {
-  remember(words_of(sink_).section, error);
+  remember(name_of(error.side), error);
   log_.write(LogLevel::warn,
              "producer replaced: delivery of some records is unknown, they are sent again",
              tagged({{"error", error.message},
@@ -83,9 +96,9 @@ void RelayLog::on_row_refused(const OutboxEvent& event, Lsn commit_lsn, const Er
 }
 
 void RelayLog::on_stop_reason(const Error& error) {
-  source_trouble_ = describe(error);
+  source_trouble_ = error;
   stopped_at_ = clock_.now().wall;
-  remember(side_of(error.code), error);
+  remember(name_of(error.side), error);
   log_.write(error.restarts ? LogLevel::warn : LogLevel::error,
              error.restarts ? "pipeline restarts" : "pipeline stops",
              tagged({{"kind", to_string(error.kind)},
@@ -137,24 +150,25 @@ void RelayLog::on_transaction_acked(WallTime /*commit_time*/, std::uint64_t /*re
                      tagged());
 }
 
-void RelayLog::on_rows_held(const std::string& why) {
-  wait_is_over_ = why.empty();
+void RelayLog::on_rows_held(const Trouble& why) {
+  wait_is_over_ = !why;
   if (wait_is_over_) return;
-  remember(side_of(error_name_in(why)), Error{ErrorKind::transient, "rows wait: " + why, {}, {}});
-  log_.write_limited(LogLevel::error, pipeline_ + "/held/" + why, clock_.now(), kRepeatInterval,
-                     "rows wait", tagged({{"reason", why}}));
+  remember(name_of(why->side), prefixed("rows wait: ", *why));
+  const std::string reason = describe(why);
+  log_.write_limited(LogLevel::error, pipeline_ + "/held/" + reason, clock_.now(), kRepeatInterval,
+                     "rows wait", tagged({{"reason", reason}}));
 }
 
-void RelayLog::on_slot_verdict(bool adopted, const std::vector<std::string>& warnings) {
+void RelayLog::on_slot_verdict(bool adopted, const std::vector<Error>& warnings) {
   if (adopted) {
     log_.write(LogLevel::info,
                std::string("no position of this slot is stored in ") + words_of(sink_).checkpoints +
                    " yet: the slot is adopted as it is",
                tagged());
   }
-  for (const std::string& warning : warnings) {
-    remember("slot", Error{ErrorKind::fatal, warning, {}, {}});
-    log_.write(LogLevel::warn, warning, tagged());
+  for (const Error& warning : warnings) {
+    remember("slot", warning);
+    log_.write(LogLevel::warn, warning.message, tagged());
   }
 }
 
@@ -171,13 +185,16 @@ void RelayLog::on_retried(std::int64_t number, const std::string& event_id, cons
              refused == nullptr ? "dead letter delivered" : "dead letter refused again", fields);
 }
 
-void RelayLog::on_stall(std::string_view side, const Error& cause,
-                        std::chrono::milliseconds waited) {
-  remember(side, cause);
-  log_.write(LogLevel::error, "pipeline is stalled: nothing is acknowledged",
-             tagged({{"side", side},
+void RelayLog::on_stall(const Error& cause, std::chrono::milliseconds waited) {
+  remember(name_of(cause.side), cause);
+  log_.write(LogLevel::error,
+             cause.side == ErrorSide::database
+                 ? "pipeline is stalled: no event arrives from PostgreSQL"
+                 : "pipeline is stalled: nothing is acknowledged",
+             tagged({{"side", name_of(cause.side)},
                      {"reason", cause.message},
                      {"code", cause.code},
+                     {"hint", cause.hint},
                      {"waited_ms", waited}}));
 }
 
@@ -185,15 +202,20 @@ void RelayLog::on_stall_over(std::chrono::milliseconds lasted) {
   log_.write(LogLevel::info, "pipeline is no longer stalled", tagged({{"lasted_ms", lasted}}));
 }
 
-void RelayLog::note(std::string_view side, LogLevel level, std::string_view message,
-                    const std::vector<std::pair<std::string, std::string>>& fields) {
+Trouble RelayLog::lock_wait() const {
+  constexpr std::chrono::seconds kReportLifetime{5};  // LockWatch repeats its report more often.
+  return clock_.now().mono < lock_seen_at_ + kReportLifetime ? lock_wait_ : std::nullopt;
+}
+
+void RelayLog::note(ErrorSide side, const SourceNote& line) {
   std::vector<LogField> all = tagged();
-  Error trouble{ErrorKind::transient, std::string(message), {}, {}};
-  for (const auto& [name, value] : fields) {
+  Error trouble = caused_by(line.cause, transient(line.message));
+  trouble.events_may_be_missing = line.events_may_be_missing;
+  for (const auto& [name, value] : line.fields) {
     if (name != "slot") {  // Said already; a JSON line must not say it twice.
       all.emplace_back(name, value);
     }
-    if (name == "error") {
+    if (name == "error" || name == "what") {
       trouble.message += ": " + value;
     } else if (name == "code") {
       trouble.code = value;
@@ -201,10 +223,16 @@ void RelayLog::note(std::string_view side, LogLevel level, std::string_view mess
       trouble.hint = value;
     }
   }
-  if (level >= LogLevel::warn) {
-    remember(side, trouble);
+  if (line.cause == ErrorCause::lock) {
+    lock_wait_ = trouble;
+    lock_wait_->hint = "end that transaction";
+    lock_wait_->code = kLockNotAvailable;
+    lock_seen_at_ = clock_.now().mono;
   }
-  log_.write(level, message, all);
+  if (line.level >= LogLevel::warn) {
+    remember(name_of(side), trouble);
+  }
+  log_.write(line.level, line.message, all);
 }
 
 }  // namespace outrider

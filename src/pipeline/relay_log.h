@@ -11,11 +11,11 @@
 #include <string>
 #include <vector>
 
-#include "outrider/base/delivery_counts.h"
 #include "outrider/config/config.h"
 #include "outrider/observe/log.h"
 #include "outrider/ports/observer.h"
 #include "pipeline/recent_troubles.h"
+#include "postgres/client/notes.h"
 
 namespace outrider {
 
@@ -38,36 +38,36 @@ class RelayLog final : public RelayObserver {
   void on_dead_letter(const OutboxEvent& event, const RowPlace& row, DeadLetterReason reason,
                       const Error& error) override;
   void on_isolation(const Error& error, std::size_t suspects) override;
-  void on_rows_held(const std::string& why) override;
-  void on_slot_verdict(bool adopted, const std::vector<std::string>& warnings) override;
+  void on_rows_held(const Trouble& why) override;
+  void on_slot_verdict(bool adopted, const std::vector<Error>& warnings) override;
   void on_retried(std::int64_t number, const std::string& event_id, const Error* refused) override;
 
   /// When a stall begins, and once a minute while it lasts.
-  void on_stall(std::string_view side, const Error& cause, std::chrono::milliseconds waited);
+  void on_stall(const Error& cause, std::chrono::milliseconds waited);
   void on_stall_over(std::chrono::milliseconds lasted);
 
   /// A line of another room of this pipeline, which limits its own repeats.
-  void note(std::string_view side, LogLevel level, std::string_view message,
-            const std::vector<std::pair<std::string, std::string>>& fields);
+  void note(ErrorSide side, const SourceNote& line);
   /// Callbacks that lead to note(), for a source and for the sink.
   auto source_notes() {
-    return [this](const auto& line) { note("relay", line.level, line.message, line.fields); };
+    return [this](const SourceNote& line) { note(ErrorSide::relay, line); };
   }
   auto sink_notes() {
     return [this](LogLevel level, std::string_view line) {
-      note(words_of(sink_).section, level, line, {});
+      note(ErrorSide::sink, {level, std::string(line), {}});
     };
   }
   /// For a source that gives refused rows again: which attempt the row at a position is in.
   void learn_attempts_from(std::function<std::int64_t(Lsn)> attempt_at) {
     attempt_at_ = std::move(attempt_at);
   }
-  /// Until forget_codes(): an error whose code is counted there is the sink's.
-  void know_codes_of(const DeliveryCounts& counts) { sink_counts_ = &counts; }
-  void forget_codes() { sink_counts_ = nullptr; }
+  /// As the status and the metrics name it.
+  const char* name_of(ErrorSide side) const;
 
   /// Why the database link is down, until it is up again.
-  const std::string& source_trouble() const { return source_trouble_; }
+  const Trouble& source_trouble() const { return source_trouble_; }
+  /// The wait of one of the source's statements for a lock, while that is being reported.
+  Trouble lock_wait() const;
   /// When an error stopped the pipeline, and the id of the event that caused it, if one did.
   std::optional<WallTime> stopped_at() const { return stopped_at_; }
   const std::string& refused_event() const { return refused_event_; }
@@ -78,15 +78,15 @@ class RelayLog final : public RelayObserver {
   /// The pipeline and the slot, then `fields`.
   std::vector<LogField> tagged(std::initializer_list<LogField> fields = {}) const;
   void remember(std::string_view side, const Error& error);
-  const char* side_of(std::string_view code) const;
 
   Log& log_;
   std::string pipeline_;
   std::string slot_;
   SinkKind sink_;
-  const DeliveryCounts* sink_counts_ = nullptr;
   const Clock& clock_;
-  std::string source_trouble_;
+  Trouble source_trouble_;
+  Trouble lock_wait_;
+  MonoTime lock_seen_at_{};
   std::optional<WallTime> stopped_at_;
   std::string refused_event_;
   bool wait_is_over_ = false;  ///< No row is held any more, and none was acknowledged since.

@@ -44,7 +44,7 @@ class PassedOver final : public DeadLetterWriter {
     sequences_.pop_front();
     return true;
   }
-  std::string trouble() const override { return {}; }
+  Trouble trouble() const override { return {}; }
   std::optional<MonoTime> deadline() const override { return std::nullopt; }
 
  private:
@@ -143,8 +143,9 @@ struct Republish::Parts {
            (relay ? relay->counters().events + relay->counters().dead_letters : 0);
   }
 
-  std::string database_wait() const {
-    return !lock_wait.empty() && reads() == reads_at_lock ? lock_wait : observer.source_trouble();
+  Trouble database_wait() const {
+    const Trouble lock = observer.lock_wait();
+    return lock && reads() == reads_at_lock ? lock : observer.source_trouble();
   }
 
   PipelineConfig config;
@@ -161,7 +162,6 @@ struct Republish::Parts {
   std::optional<Error> count_error;
   bool counting = false;
   std::map<std::string, Error> unread;  ///< By the name of a match.
-  std::string lock_wait;
   std::uint64_t reads_at_lock = 0;
 };
 
@@ -180,9 +180,7 @@ Result<std::unique_ptr<Republish>> Republish::create(EventLoop& loop, Log& log, 
   RelayLog& observer = parts->observer;
   const auto note = [&self = *parts, write = observer.source_notes()](const SourceNote& each) {
     write(each);
-    if (!each.message.starts_with(kLockWaitNote)) return;
-    self.lock_wait = each.message;
-    self.reads_at_lock = self.reads();
+    if (each.cause == ErrorCause::lock) self.reads_at_lock = self.reads();
   };
   parts->source = std::make_unique<TableSource>(
       make_snapshot_reader(
@@ -244,10 +242,10 @@ RepublishProgress Republish::progress() const {
   progress.delivered = counters.acknowledged;
   progress.refused = counters.dead_letters;
   progress.waiting = parts.database_wait();
-  if (progress.waiting.empty()) {
+  if (!progress.waiting) {
     progress.waiting = parts.sink->broker_trouble();
   }
-  if (progress.waiting.empty()) {
+  if (!progress.waiting) {
     progress.waiting = parts.relay->trouble();
   }
   progress.error = parts.relay->stop_error();

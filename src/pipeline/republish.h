@@ -39,7 +39,7 @@ struct RepublishProgress {
   std::uint64_t sent = 0;
   std::uint64_t delivered = 0;
   std::uint64_t refused = 0;
-  std::string waiting;  ///< Why it does not go on; empty if it does.
+  Trouble waiting;  ///< Why it does not go on.
   bool done = false;
   std::optional<Error> error;
 };

@@ -18,4 +18,21 @@ void StallWatch::note(const Sample& sample, MonoTime now) {
   }
 }
 
+void ProgressWatch::note(bool work_ahead, std::uint64_t mark, MonoTime now) {
+  if (!work_ahead) {
+    since_.reset();
+  } else if (mark != mark_) {
+    since_ = now;
+  } else if (!since_) {
+    since_ = now - waited_;
+  }
+  mark_ = mark;
+  waited_ = {};
+}
+
+void ProgressWatch::suspend(MonoTime now) {
+  if (since_) waited_ = now - *since_;
+  since_.reset();
+}
+
 }  // namespace outrider

@@ -40,4 +40,19 @@ class StallWatch {
   std::optional<MonoTime> gap_ends_;
 };
 
+/// ProgressWatch measures how long a source has had work ahead of it without advancing.
+class ProgressWatch {
+ public:
+  /// `mark` changes with every advance.
+  void note(bool work_ahead, std::uint64_t mark, MonoTime now);
+  /// Stops the timer until the next note(), which goes on from the time waited so far.
+  void suspend(MonoTime now);
+  std::optional<MonoTime> waiting_since() const { return since_; }
+
+ private:
+  std::uint64_t mark_ = 0;
+  MonoTime::duration waited_{};
+  std::optional<MonoTime> since_;
+};
+
 }  // namespace outrider

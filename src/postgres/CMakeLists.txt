@@ -7,7 +7,7 @@ set(cold schema/ checkpoints/ preflight/ catalog/ tenants/ cleanup/
          "replication/(replication_error|replication_sql|slot_opener|timeline_history)")
 list(JOIN cold "|" cold)
 outrider_unit(outrider_postgres cold "/postgres/(${cold})" ${OUTRIDER_COLD})
-outrider_unity_group(outrider_postgres main "/catalog/(partition_map|catalog_gate)\\.cc$")
+outrider_unity_group(outrider_postgres main "/catalog/(partition_map|catalog_gate|recent_rows)\\.cc$")
 outrider_unit(outrider_postgres cold_tables "/postgres/(dead_letters|polling|snapshot)/"
               ${OUTRIDER_COLD})
 set(hot polled_batch polling_source digest_set row_identity snapshot_reader snapshot_source

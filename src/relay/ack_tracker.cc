@@ -22,15 +22,16 @@ Result<> AckTracker::stream_started(Lsn flushed, const char* sink_name) {
     return {};
   }
   if (flushed > flushed_lsn_) {
-    return fail(ErrorKind::fatal,
-                "the slot's confirmed position is " + flushed.to_string() +
-                    ", ahead of this relay's own " + flushed_lsn_.to_string(),
-                std::string("somebody else advanced the slot; rows between the two positions may "
-                            "be missing in ") +
-                    sink_name +
-                    "; start once with delivery.on_slot_lost: recreate, then resend them "
-                    "(docs/operations/troubleshooting.md, \"Lost slot\")",
-                "SLOT_ADVANCED");
+    return fail(with_lost_slot(
+        {ErrorKind::fatal,
+         "the slot's confirmed position is " + flushed.to_string() +
+             ", ahead of this relay's own " + flushed_lsn_.to_string(),
+         std::string("somebody else advanced the slot; rows between the two positions may be "
+                     "missing in ") +
+             sink_name +
+             "; start once with delivery.on_slot_lost: recreate, then resend them "
+             "(docs/operations/troubleshooting.md, \"Lost slot\")",
+         "SLOT_ADVANCED"}));
   }
   return {};
 }

@@ -44,9 +44,10 @@ FailurePolicy::Decision FailurePolicy::to_dead_letters(std::string_view key, con
                                 "and run outrider reload"
                               : "raise it and run outrider reload; none can be released before "
                                 "this row";
-    return {Decision::Action::wait, now + kParkedPoll,
-            std::to_string(parked_.size()) +
-                " keys are parked, the limit set by dead_letters.parked_keys_max: " + way_out};
+    return {
+        Decision::Action::wait, now + kParkedPoll,
+        transient(std::to_string(parked_.size()) +
+                  " keys are parked, the limit set by dead_letters.parked_keys_max: " + way_out)};
   }
   return {Decision::Action::dead_letter};
 }
@@ -56,7 +57,7 @@ FailurePolicy::Decision FailurePolicy::on_destination_fault(DestinationFault& fa
                                                             MonoTime now) {
   switch (config_.on_topic_error) {
     case OnTopicError::wait:
-      return {Decision::Action::wait, fault.retry_at, describe(fault.error)};
+      return {Decision::Action::wait, fault.retry_at, on_side(ErrorSide::sink, fault.error)};
     case OnTopicError::stop:
       return {Decision::Action::stop};
     case OnTopicError::dead_letter:
@@ -71,12 +72,11 @@ FailurePolicy::Decision FailurePolicy::on_destination_fault(DestinationFault& fa
 }
 
 FailurePolicy::Decision FailurePolicy::rate_limited(const Error& error, MonoTime now) {
-  const std::string code = error.code.empty() ? "" : " (" + error.code + ")";
   return {Decision::Action::wait, breaker_.next(now),
-          "rows become dead letters faster than dead_letters.burst and per_minute allow; the last "
-          "one: " +
-              error.message + code +
-              "; find what they have in common (outrider dead-letters list)"};
+          transient("rows become dead letters faster than dead_letters.burst and per_minute allow; "
+                    "the last one: " +
+                        error.message,
+                    "find what they have in common (outrider dead-letters list)", error.code)};
 }
 
 FailurePolicy::DestinationFault& FailurePolicy::destination_failed(const Record& record,

@@ -99,7 +99,7 @@ Result<bool> Publisher::offer(const OutgoingRow& row, Now now) {
   }
   if (row.fault != nullptr && row.fault->kind == ErrorKind::transient) {
     // The row waits for a schema registry look-up. No timer is needed: the result wakes the loop.
-    return row.fault->message.empty() ? false : hold(row, now.mono, describe(*row.fault));
+    return row.fault->message.empty() ? false : hold(row, now.mono, *row.fault);
   }
   if (policy_.follows_parked(row.mapped.event.aggregate_id, row.place)) {
     const Error follows{ErrorKind::poison, "an earlier event of the key is parked", {}, {}};
@@ -192,13 +192,13 @@ void Publisher::mark(const ResumePoint& point, bool whole, Now now) {
   transactions_->mark(written, whole || !written.snapshot.empty(), now);
 }
 
-bool Publisher::hold(const OutgoingRow& row, MonoTime until, const std::string& why) {
+bool Publisher::hold(const OutgoingRow& row, MonoTime until, Error why) {
   held_until_ = until;
   // Forget the topic and route errors of later rows, so that those rows get another attempt: a
   // missing topic, for example, may be created while this row is blocked.
   refusals_.forget_destination_verdicts();
-  if (holdup_.hold(row.sequence, row.mapped, why)) {
-    ports_.observer.on_rows_held(holdup_.describe());
+  if (holdup_.hold(row.sequence, row.mapped, std::move(why))) {
+    ports_.observer.on_rows_held(holdup_.trouble());
   }
   return false;
 }
@@ -215,13 +215,13 @@ void Publisher::end_holdup() {
   ports_.observer.on_rows_held({});
 }
 
-std::string Publisher::trouble() const {
+Trouble Publisher::trouble() const {
   if (holdup_.active()) {
-    return holdup_.describe();
+    return holdup_.trouble();
   }
   // Report consecutive dead letters only if several keys are parked (blocked). The dead letters of
   // a single key, however many, do not affect other keys.
-  return parked_keys() > 1 ? streak_.describe(counters_.acknowledged) : std::string();
+  return parked_keys() > 1 ? streak_.trouble(counters_.acknowledged) : Trouble();
 }
 
 /// True if an operator can unblock parked keys now by retrying their dead letters. Retries wait
@@ -351,13 +351,13 @@ Result<bool> Publisher::send_letter(const OutgoingRow& row, const DeadLetter& le
     return false;
   }
   if (const auto why = std::exchange(letter_topic_refusal_, std::nullopt)) {
-    return hold(row, now.mono + kLetterTopicPause, "dead-letter topic: " + describe(*why));
+    return hold(row, now.mono + kLetterTopicPause, prefixed("dead-letter topic: ", *why));
   }
   const Record& record = letter_record_.make(letter, letter_topic_, now.wall);
   auto produced = produce(record, row, true, now);
   if (!produced && produced.error().kind == ErrorKind::configuration) {
     return hold(row, now.mono + kLetterTopicPause,
-                "dead-letter topic: " + describe(produced.error()));
+                prefixed("dead-letter topic: ", produced.error()));
   }
   if (!produced && produced.error().kind == ErrorKind::transient) {
     return fail(std::move(produced).error());
@@ -578,9 +578,10 @@ bool Publisher::serve_retry(bool stopping, bool row_is_held, Now now) {
     return false;
   }
   if (tracker_.lost_records() > 0 && tracker_.front()->row < retry_.row()) {
-    retry_.give_up({ErrorKind::transient, "earlier rows are still waiting: " + holdup_.describe(),
-                    "run the command again when they are published", ""},
-                   now);
+    retry_.give_up(
+        {ErrorKind::transient, "earlier rows are still waiting: " + describe(holdup_.trouble()),
+         "run the command again when they are published", ""},
+        now);
     return false;
   }
   // A dead-letter retry gets its own Kafka transaction, so that it never commits or aborts with

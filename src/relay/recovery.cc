@@ -85,10 +85,7 @@ bool Recovery::record_missing_slot(Now now) {
 }
 
 void Recovery::source_failed(const Error& error, Now now) {
-  // SQLSTATE 55000 is fatal for an invalidated slot.
-  const bool slot_gone =
-      error.kind == ErrorKind::fatal &&
-      (error.code == "SLOT_MISSING" || error.code == "SLOT_RECREATED" || error.code == "55000");
+  const bool slot_gone = error.cause == ErrorCause::slot_lost;
   // A transactional sink's checkpoint has no margin, and reloading it would abort the records in
   // flight, of which the server may have no copy now.
   const bool exact = ever_streamed_ && ports_.sink.transactional() != nullptr;
@@ -240,18 +237,20 @@ Result<Recovery::Joined> Recovery::join(Now now) {
   const bool first = !ever_streamed_;
   const bool moved = slot_moved(start_);
   if (first || moved) {
-    OUTRIDER_TRY(SlotVerdict verdict, judge_slot(source.identity(), start_, stored, policy_));
+    const Lsn fork = stored ? fork_of(stored->identity.timeline).value_or(Lsn()) : Lsn();
+    OUTRIDER_TRY(SlotVerdict verdict, judge_slot(source.identity(), start_, stored, policy_, fork));
     if (auto warning = replaced_server()) {
-      verdict = {false, {std::move(*warning)}};
+      verdict = {false, {gap_warning(std::move(*warning))}};
     }
     // Only the clamp to a promotion lowers the stored position.
     if (const auto loaded = ports_.checkpoints.loaded();
         stored && loaded->flushed > stored->flushed) {
-      verdict.warnings.push_back("timeline " + std::to_string(stored->identity.timeline) +
-                                 " ended at " + stored->flushed.to_string() +
-                                 ", and was relayed at least up to " + loaded->flushed.to_string() +
-                                 ": events between these positions were published, but the "
-                                 "new primary does not have their rows (phantoms)");
+      verdict.warnings.push_back(
+          transient("timeline " + std::to_string(stored->identity.timeline) + " ended at " +
+                    stored->flushed.to_string() + ", and was relayed at least up to " +
+                    loaded->flushed.to_string() +
+                    ": events between these positions were published, but the "
+                    "new primary does not have their rows (phantoms)"));
     }
     // Report the slot's validation result. For a new slot create_slot() has done so already, so
     // only warnings are reported.
@@ -351,7 +350,7 @@ Result<> Recovery::checked(Result<> result, Now now) {
     return result;
   }
   if (auto warning = history_.take_warning()) {
-    ports_.observer.on_slot_verdict(false, {std::move(*warning)});
+    ports_.observer.on_slot_verdict(false, {gap_warning(std::move(*warning))});
   }
   remove_retried(now);
   return {};

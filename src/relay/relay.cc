@@ -132,15 +132,16 @@ std::uint64_t Relay::pending_records() const {
   return tracker_.in_flight_records() + tracker_.lost_records() + waiting;
 }
 
-std::string Relay::trouble() const {
+Trouble Relay::trouble() const {
   if (paused_by_operator_) {
-    return "paused by an operator (run outrider resume to continue)";
+    return transient("paused by an operator (run outrider resume to continue)");
   }
-  if (place_ != nullptr && !place_->trouble().empty() && recovery_.link_up()) {
-    return "dead letters: " + place_->trouble();
+  if (const Trouble letters = place_ != nullptr ? place_->trouble() : Trouble();
+      letters && recovery_.link_up()) {
+    return on_side(ErrorSide::dead_letters, *letters);
   }
   // The rows of a standby are relayed by the process that holds the slot.
-  return source_.state() == SourceState::waiting ? std::string() : publisher_.trouble();
+  return source_.state() == SourceState::waiting ? Trouble() : publisher_.trouble();
 }
 
 void Relay::enter(Phase phase) {
@@ -171,6 +172,7 @@ void Relay::drive_sink(Now now) {
     return;
   }
   give_up_gap_record();
+  driven.error() = on_side(ErrorSide::sink, std::move(driven.error()));
   if (rule_.decide(driven.error(), Side::sink) != Action::retry) {
     shutdown_.skip_drain();
     stop_with(std::move(driven).error(), now);
@@ -208,7 +210,7 @@ void Relay::take_refused(Refused refused, Now now) {
   if (refused.error.kind == ErrorKind::transient || refused.error.kind == ErrorKind::fatal) {
     lose_sink(std::move(refused.error), now);
   } else if (auto taken = publisher_.refused(std::move(refused), now); !taken) {
-    stop_with(std::move(taken).error(), now);
+    stop_with(on_side(ErrorSide::sink, std::move(taken).error()), now);
   }
 }
 
@@ -220,7 +222,7 @@ void Relay::serve_place(Now now) {
   // After an error the store backs off by itself.
   if (auto driven = place_->drive(now);
       !driven && rule_.decide(driven.error(), Side::dead_letters) != Action::retry) {
-    stop_with(std::move(driven).error(), now);
+    stop_with(on_side(ErrorSide::dead_letters, std::move(driven).error()), now);
     if (tracker_.in_flight(AckTracker::Place::dead_letters) > 0) {
       shutdown_.skip_drain();
     }
@@ -400,7 +402,7 @@ bool Relay::pull_one(Now now) {
       return true;
     }
     if (source_.state() == SourceState::streaming) {
-      stop_with(std::move(pulled).error(), now);
+      stop_with(on_side(ErrorSide::database, std::move(pulled).error()), now);
     } else {
       lose_source(std::move(pulled).error(), now);
     }
@@ -541,9 +543,10 @@ void Relay::give_up_gap_record() {
 
 void Relay::warn_of_unrecorded_gap(const std::string& why) {
   observer_.on_slot_verdict(
-      false, {why + ": the gap in the slot could not be recorded so far, so the next start may not "
-                    "notice the gap; note the range in the error above, and resend its rows "
-                    "(docs/operations/troubleshooting.md, \"Lost slot\")"});
+      false, {gap_warning(why + ": the gap in the slot could not be recorded so far, so the next "
+                                "start may not notice the gap; note the range in the error above, "
+                                "and resend its rows (docs/operations/troubleshooting.md, "
+                                "\"Lost slot\")")});
 }
 
 /// Of a transaction in which the relay stops readers may see nothing, if they see transactions at
@@ -589,7 +592,7 @@ void Relay::finish_or_stop(Now now) {
   }
   // A letter that is sent and stays in the table would be sent again.
   const bool letter_open = shutdown_.drains() && !shutdown_.error() && reader_ != nullptr &&
-                           reader_->trouble().empty() &&
+                           !reader_->trouble() &&
                            (publisher_.isolator().one_alone() || reader_->unresolved() > 0);
   if (!drained || letter_open) {
     return;
@@ -719,10 +722,11 @@ void Relay::notice_freeze(Now now) {
     replace_producer(now);
   }
   recovery_.distrust_checkpoint();
-  lose_source(std::move(error), now);
+  lose_source(on_side(ErrorSide::relay, caused_by(ErrorCause::frozen, std::move(error))), now);
 }
 
 void Relay::lose_source(Error error, Now now) {
+  error = on_side(ErrorSide::database, std::move(error));
   pending_.held = false;
   // Hold the slot until its gap is recorded, or a standby would take it and see no gap.
   if (!recovery_.link_up() || !recovery_.gap().pending()) {
@@ -756,6 +760,7 @@ void Relay::lose_source(Error error, Now now) {
 }
 
 void Relay::lose_sink(Error error, Now now) {
+  error = on_side(ErrorSide::sink, std::move(error));
   if (phase_ == Phase::stopped) {
     return;
   }
@@ -801,6 +806,7 @@ void Relay::lose_sink(Error error, Now now) {
 /// A new producer would fail alike just now. The slot is released meanwhile, so that a standby that
 /// can reach the broker takes over.
 void Relay::back_off_from_sink(Error error, Now now) {
+  error = on_side(ErrorSide::sink, std::move(error));
   if (stopping()) {
     shutdown_.skip_drain();
     return;

@@ -100,23 +100,23 @@ Result<SlotVerdict> judge_missing_slot(const SlotIdentity& identity, Lsn wal_end
   }
   OUTRIDER_TRY(judge_server(identity, wal_end, *stored, policy.sink));
   const std::string gap = between(stored->flushed, wal_end);
-  const std::string message =
-      named(identity) + " is missing, but was used before: it was dropped" +
-      (identity.timeline > stored->identity.timeline ? ", or the server was promoted without it"
-                                                     : "") +
-      "; " + gap + missing_in(policy.sink) + ", and all later ones until there is a new slot";
-  if (policy.on_slot_lost == OnSlotLost::stop) {
-    return fail(ErrorKind::fatal, message, kRepublishHint, "SLOT_MISSING");
-  }
-  verdict.warnings.push_back(message +
-                             "; a new slot is made because delivery.on_slot_lost says "
-                             "recreate");
+  const Error lost = with_lost_slot(
+      {ErrorKind::fatal,
+       named(identity) + " is missing, but was used before: it was dropped" +
+           (identity.timeline > stored->identity.timeline
+                ? ", or the server was promoted without it"
+                : ""),
+       kRepublishHint, "SLOT_MISSING"},
+      "; " + gap + missing_in(policy.sink) + ", and all later ones until there is a new slot");
+  if (policy.on_slot_lost == OnSlotLost::stop) return fail(lost);
+  verdict.warnings.push_back(gap_warning(
+      lost.message + "; a new slot is made because delivery.on_slot_lost says recreate"));
   return verdict;
 }
 
 Result<SlotVerdict> judge_slot(const SlotIdentity& identity, const StreamStart& start,
                                const std::optional<StoredPosition>& stored,
-                               const SlotPolicy& policy) {
+                               const SlotPolicy& policy, Lsn fork) {
   SlotVerdict verdict;
   if (!policy.witness) {
     return verdict;
@@ -128,32 +128,44 @@ Result<SlotVerdict> judge_slot(const SlotIdentity& identity, const StreamStart& 
   OUTRIDER_TRY(judge_server(identity, start.server_wal_end, *stored, policy.sink));
   if (identity.timeline > stored->identity.timeline) {
     verdict.warnings.push_back(
-        promotion_warning(identity, start.slot_confirmed_lsn, *stored, policy.sink));
+        transient(promotion_warning(identity, start.slot_confirmed_lsn, *stored, policy.sink)));
   }
   if (start.created) {  // It was judged when it was missing, but only now has the gap an end.
-    verdict.warnings.push_back("the gap ends where the new " + named(identity) +
-                               " begins: " + between(stored->flushed, start.slot_confirmed_lsn) +
-                               missing_in(policy.sink));
+    verdict.warnings.push_back(
+        gap_warning("the gap ends where the new " + named(identity) + " begins: " +
+                    between(stored->flushed, start.slot_confirmed_lsn) + missing_in(policy.sink)));
     return verdict;
   }
   if (start.slot_confirmed_lsn <= stored->point.lsn) {
     return verdict;
   }
+  // A slot that is created on the promoted server begins after the promotion.
+  const bool promoted = identity.timeline > stored->identity.timeline;
+  const bool from_primary = promoted && start.slot_confirmed_lsn <= fork;
+  if (from_primary && policy.checkpoints_fail_over) {
+    verdict.warnings.push_back(transient(
+        named(identity) + " is at " + start.slot_confirmed_lsn.to_string() +
+        ", ahead of the last checkpoint that reached this server before its promotion (" +
+        stored->flushed.to_string() +
+        "); a standby that lagged has no later one, so the relay goes on; no event is lost "
+        "unless somebody else moved the slot, and the clean-up keeps the present rows"));
+    return verdict;
+  }
   const bool made_anew = start.slot_restart_lsn > stored->point.lsn;
   const std::string what =
-      identity.timeline > stored->identity.timeline
+      promoted && !from_primary
           ? " was created after the promotion of this server"
           : (made_anew ? " was dropped and recreated, or another client has read from it"
                        : " was advanced by somebody else");
-  const std::string message =
-      named(identity) + what + ": it is at " + start.slot_confirmed_lsn.to_string() +
-      ", the relay confirmed nothing past " + stored->point.lsn.to_string() + "; " +
-      between(stored->flushed, start.slot_confirmed_lsn) + missing_in(policy.sink);
-  if (policy.on_slot_lost == OnSlotLost::stop) {
-    return fail(ErrorKind::fatal, message, kRepublishHint,
-                made_anew ? "SLOT_RECREATED" : "SLOT_ADVANCED");
-  }
-  verdict.warnings.push_back(message + "; continuing because delivery.on_slot_lost says recreate");
+  const Error lost = with_lost_slot(
+      {ErrorKind::fatal,
+       named(identity) + what + ": it is at " + start.slot_confirmed_lsn.to_string() +
+           ", the relay confirmed nothing past " + stored->point.lsn.to_string(),
+       kRepublishHint, made_anew ? "SLOT_RECREATED" : "SLOT_ADVANCED"},
+      "; " + between(stored->flushed, start.slot_confirmed_lsn) + missing_in(policy.sink));
+  if (policy.on_slot_lost == OnSlotLost::stop) return fail(lost);
+  verdict.warnings.push_back(
+      gap_warning(lost.message + "; continuing because delivery.on_slot_lost says recreate"));
   return verdict;
 }
 

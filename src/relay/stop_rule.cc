@@ -41,8 +41,9 @@ bool StopRule::restart_recovers(const Error& error) const {
   if (error.code == "SERVER_PROMOTED") {
     return checkpointed_;
   }
-  const bool slot_replaced = error.code == "SLOT_MISSING" || error.code == "SLOT_ADVANCED" ||
-                             error.code == "SLOT_RECREATED" || error.code == "OTHER_CLUSTER";
+  // An invalidated slot (SQLSTATE 55000) stays in the way until somebody drops it.
+  const bool slot_replaced = (error.cause == ErrorCause::slot_lost && error.code != "55000") ||
+                             error.code == "OTHER_CLUSTER";
   return slot_replaced && slot_.on_slot_lost == OnSlotLost::recreate;
 }
 

@@ -188,11 +188,13 @@ tl::unexpected<Error> WalHistory::diverged(const std::string& how) {
   const std::string lost = skipped_unchecked_.empty()
                                ? ""
                                : ", but " + skipped_unchecked_ + " were skipped and may be missing";
-  return fail(
+  Error error{
       ErrorKind::fatal, message + "; the slot still holds the rows from there on" + lost,
       "the server was restored from a copy, or a clone shares delivery.position_topic (give "
       "it its own); if source.dsn is right, run \"outrider forget-position\" and start again",
-      "SERVER_RESTORED");
+      "SERVER_RESTORED"};
+  error.events_may_be_missing = !lost.empty();
+  return fail(std::move(error));
 }
 
 }  // namespace outrider

@@ -302,8 +302,9 @@ Result<OutboxLayout> find_outbox_layout(std::span<const Column> columns, const O
     if (lacks_key) {
       hint += "; outbox.key: none sends records without a key, and so without order";
     }
-    return fail(ErrorKind::configuration,
-                finder.missing.text() + "; the columns are " + joined(columns), hint);
+    const std::string message = finder.missing.text() + "; the columns are " + joined(columns);
+    return fail(
+        caused_by(ErrorCause::missing_column, {ErrorKind::configuration, message, hint, {}}));
   }
   if (layout.id >= columns.size()) {
     return fail(ErrorKind::configuration,

@@ -42,12 +42,9 @@ std::string text_of(int error) {
 
 /// What stands in the configuration, for one that has many patterns.
 Error with_pattern(Error error, const std::string& pattern) {
-  constexpr std::string_view kOption = "route.pattern:";
   constexpr std::size_t kShownMax = 200;
-  if (error.message.starts_with(kOption) && pattern.size() <= kShownMax) {
-    error.message.insert(kOption.size() - 1, " \"" + pattern + "\"");
-  }
-  return error;
+  const std::string shown = pattern.size() <= kShownMax ? " \"" + pattern + "\"" : "";
+  return prefixed("route.pattern" + shown + ": ", std::move(error));
 }
 
 /// `text`: the pattern as Java has it.
@@ -63,8 +60,7 @@ Result<Handle<pcre2_code>> compile(const JavaPattern& java, std::string_view tex
                                         PCRE2_UTF | PCRE2_NEVER_BACKSLASH_C | anchors, &error, &at,
                                         context.get()));
   if (!code) {
-    return fail(ErrorKind::configuration,
-                "route.pattern: " + text_of(error) + place_in_java(java, text, at),
+    return fail(ErrorKind::configuration, text_of(error) + place_in_java(java, text, at),
                 "write a regular expression in Java's syntax that PCRE2 understands too");
   }
   // Where the system forbids executable memory the interpreter does the work.
@@ -128,7 +124,7 @@ Result<> TopicPattern::Compiled::build(const JavaPattern& pattern, std::string_v
   std::uint32_t groups = 0;
   pcre2_pattern_info(find.get(), PCRE2_INFO_CAPTURECOUNT, &groups);
   if (groups != pattern.groups) {
-    return fail(ErrorKind::configuration, "route.pattern: its groups cannot be counted",
+    return fail(ErrorKind::configuration, "its groups cannot be counted",
                 "write route.pattern without white space or comments inside \"(?\"");
   }
   stack.reset(pcre2_jit_stack_create(kJitStackFirst, kJitStackMax, nullptr));

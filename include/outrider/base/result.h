@@ -5,7 +5,10 @@
 // docs/adr/0002-result-and-check.md.
 #pragma once
 
+#include <cstdint>
+#include <optional>
 #include <string>
+#include <string_view>
 #include <utility>
 
 #include <tl/expected.hpp>
@@ -22,8 +25,27 @@ enum class ErrorKind {
 
 const char* to_string(ErrorKind kind);
 
-/// One error. `message` is lower case without a full stop and names the thing in quotes; `hint` is
-/// one sentence that says what to do; `code` is the SQLSTATE or the librdkafka error name, if any.
+/// What went wrong, as far as anything is decided or worded by it. Set where the error arises.
+enum class ErrorCause : std::uint8_t {
+  other,
+  unreachable,
+  login,
+  no_password,  ///< The server wants a password, and none is configured.
+  tls,
+  untrusted_certificate,
+  lock,            ///< Another session's lock is in the way.
+  missing_column,  ///< A table lacks a column that an option under outbox names.
+  slot_lost,       ///< The slot is gone, or is not where the relay left it.
+  frozen,          ///< This process did not run for a while.
+  interrupted,     ///< A signal ended a command's wait.
+};
+
+/// The part that failed. The innermost caller that knows it sets it, by on_side().
+enum class ErrorSide : std::uint8_t { unknown, relay, database, sink, checkpoints, dead_letters };
+
+/// One error. Its texts are for people: decide by the other members. `message` is lower case
+/// without a full stop and names the thing in quotes; `hint` is one sentence that says what to do;
+/// `code` is the SQLSTATE or the librdkafka error name, if any.
 struct Error {
   ErrorKind kind = ErrorKind::transient;
   std::string message;
@@ -33,7 +55,40 @@ struct Error {
   bool stops = false;
   /// Set by the core on the error that ended it: a new pipeline can go on without a person.
   bool restarts = false;
+  ErrorCause cause = ErrorCause::other;
+  ErrorSide side = ErrorSide::unknown;
+  bool events_may_be_missing = false;
+  /// Stands for `message` in a headline, where that has a library's text or positions; or empty.
+  std::string summary = {};
+  std::string event = {};  ///< Names the first event that the error holds up; or empty.
+  std::string fix = {};    ///< The SQL that `hint` advises, by itself; or empty.
+
+  const std::string& headline() const { return summary.empty() ? message : summary; }
 };
+
+/// Why a part does not work just now; nothing while it does.
+using Trouble = std::optional<Error>;
+
+/// Whether the error is about the connection as a whole, and so explains all others of its side.
+inline bool is_outage(const Error& error) {
+  return error.cause == ErrorCause::unreachable || error.cause == ErrorCause::login ||
+         error.cause == ErrorCause::tls;
+}
+
+/// An error that heals by itself, or is waited out.
+Error transient(std::string message, std::string hint = {}, std::string code = {});
+
+// Each of these returns the error with more said about it.
+Error caused_by(ErrorCause cause, Error error);
+/// Leaves a side that is known already.
+Error on_side(ErrorSide side, Error error);
+Error with_gap(Error error);
+/// A gap because of the slot. `positions` follows the message, and is left out of the summary.
+Error with_lost_slot(Error error, std::string_view positions = {});
+/// The summary becomes "`server` is unreachable (`address`: `how`)". The address may be empty.
+Error unreachable(std::string_view server, std::string_view address, std::string_view how,
+                  Error error);
+Error prefixed(std::string_view prefix, Error error);
 
 /// The error, with `stops` set.
 inline Error never_retried(Error error) {
@@ -43,6 +98,8 @@ inline Error never_retried(Error error) {
 
 /// "message (code); hint: …", for places that have one line only.
 std::string describe(const Error& error);
+/// Empty if there is no trouble.
+std::string describe(const Trouble& trouble);
 
 template <typename T = void>
 class [[nodiscard]] Result : public tl::expected<T, Error> {

@@ -49,6 +49,12 @@ std::string padded(std::string text, std::size_t width);
 /// Replaces each occurrence of `from`, which must not be empty.
 std::string replace_all(std::string_view text, std::string_view from, std::string_view to);
 
+/// Empties each pair of quotes, in which libraries put the names that a user has chosen.
+std::string without_quoted(std::string_view text, char quote = '"');
+
+/// One line of at most `bytes_max` bytes. A longer text ends with "..." after a whole word.
+std::string one_line_of(std::string_view text, std::size_t bytes_max);
+
 /// Quotes `text` as SQL and YAML do, by doubling inner quotes: 'it''s'.
 std::string quote_doubling(std::string_view text, char quote);
 /// Quotes `text` as libpq does, with a backslash before inner quotes and backslashes: 'it\'s'.

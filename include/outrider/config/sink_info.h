@@ -22,9 +22,6 @@ struct SinkCapabilities {
   bool deduplicates = false;
   /// True if topic names allow only letters, digits, '.', '_' and '-', not all printable UTF-8.
   bool strict_topic_names = false;
-  /// True if side_of_code() recognises the sink's error codes as broker errors, as it does for
-  /// librdkafka's error names.
-  bool known_error_codes = false;
 };
 
 struct SinkWords {

@@ -41,4 +41,7 @@ std::size_t append_curl_reply(char* bytes, std::size_t /*one*/, std::size_t size
   return size;
 }
 
+/// Says in a few words how the network failed, or nothing if the CURLcode is not about it.
+std::string_view curl_network_failure(int code);
+
 }  // namespace outrider

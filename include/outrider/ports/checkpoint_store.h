@@ -67,8 +67,8 @@ class CheckpointStore {
 /// must acquire the slot again.
 class DrivenCheckpointStore : public CheckpointStore, public Pollable {
  public:
-  /// Tells the operator why a checkpoint cannot be loaded or written; empty if nothing is failing.
-  virtual std::string trouble() const = 0;
+  /// Tells the operator why a checkpoint cannot be loaded or written, if so.
+  virtual Trouble trouble() const = 0;
 
   /// The time since which a checkpoint has been waiting to become durable.
   virtual std::optional<MonoTime> pending_since() const = 0;

@@ -105,8 +105,8 @@ class DeadLetterWriter : public Pollable {
   /// A letter became durable; false when there is none.
   virtual bool next_stored(std::uint64_t& sequence) = 0;
 
-  /// Why nothing can be stored now, for people; empty when it can.
-  virtual std::string trouble() const = 0;
+  /// Why nothing can be stored now, for people; nothing when it can.
+  virtual Trouble trouble() const = 0;
 };
 
 /// Reads stored dead letters back, for retries and commands. It is driven through the writer.
@@ -134,7 +134,7 @@ class DeadLetterReader {
 
   /// As the writer's.
   virtual bool ready() const = 0;
-  virtual std::string trouble() const = 0;
+  virtual Trouble trouble() const = 0;
 
   static constexpr std::uint64_t kFetchBytesMax = 4 * 1024 * 1024;
 };

@@ -48,11 +48,11 @@ class RelayObserver {
   /// Called when the broker rejects a batch, whose rows are then resent one by one.
   virtual void on_isolation(const Error& error, std::size_t suspects) = 0;
   /// Called when the relay starts or stops holding back rows, or the cause changes. `why` names the
-  /// cause, such as a failing topic or the dead-letter rate limit, and is empty once rows flow.
-  virtual void on_rows_held(const std::string& why) = 0;
+  /// cause, such as a failing topic or the dead-letter rate limit, and is nothing once rows flow.
+  virtual void on_rows_held(const Trouble& why) = 0;
   /// Called after the slot is validated against the checkpoint. `adopted` is true if there was no
   /// checkpoint yet, so that the slot's position was accepted as it is.
-  virtual void on_slot_verdict(bool adopted, const std::vector<std::string>& warnings) = 0;
+  virtual void on_slot_verdict(bool adopted, const std::vector<Error>& warnings) = 0;
   /// Called after a dead letter is retried. `refused` is the error, or null on delivery.
   virtual void on_retried(std::int64_t number, const std::string& event_id,
                           const Error* refused) = 0;

@@ -153,13 +153,13 @@ class EventSink : public Pollable {
   /// Drops all in-flight records. No delivery report for them follows.
   virtual void restart(Now now) = 0;
 
-  /// Tells the operator why records cannot be delivered; empty while the sink is healthy.
-  virtual std::string trouble() const = 0;
-  bool healthy() const { return trouble().empty(); }
+  /// Tells the operator why records cannot be delivered; nothing while the sink is healthy.
+  virtual Trouble trouble() const = 0;
+  bool healthy() const { return !trouble(); }
 
-  /// Describes the broker condition that is delaying records or checkpoints; empty if none is
+  /// Describes the broker condition that is delaying records or checkpoints, if one is
   /// overdue. Even a short delay may be described, so the caller decides what counts as an outage.
-  virtual std::string stall_reason() const { return {}; }
+  virtual Trouble stall_reason() const { return {}; }
 
   /// Returns the sink's transaction interface, or null under at-least-once delivery. The result
   /// never changes.

@@ -27,7 +27,7 @@ class FailurePolicy {
     enum class Action : std::uint8_t { dead_letter, wait, stop };
     Action action = Action::dead_letter;
     MonoTime until{};  ///< When a waiting row may be tried again.
-    std::string why = {};
+    Error why = {};
   };
 
   /// A cached error of a topic or route. References are valid until an entry is added or removed.

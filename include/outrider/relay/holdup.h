@@ -1,7 +1,7 @@
 // Explains why no rows are delivered although PostgreSQL and the broker are connected: either one
 // row blocks the stream (Holdup), or every row becomes a dead letter (LetterStreak).
 //
-// Both classes only produce text for the readiness check and the log. Thread: loop. Pure.
+// Both classes only produce errors for the readiness check and the log. Thread: loop. Pure.
 #pragma once
 
 #include <cstdint>
@@ -18,22 +18,21 @@ namespace outrider {
 class Holdup {
  public:
   /// Records that `row` is blocked because of `why`. Returns true if the reason has changed.
-  bool hold(std::uint64_t sequence, const MappedRow& row, const std::string& why);
+  bool hold(std::uint64_t sequence, const MappedRow& row, Error why);
   /// Records that the blocked row no longer waits: it has been sent, or will be read again.
   void release() { row_waits_ = false; }
   void end() { *this = {}; }
 
-  bool active() const { return !why_.empty(); }
+  bool active() const { return why_.has_value(); }
   bool row_waits() const { return row_waits_; }
   std::uint64_t sequence() const { return sequence_; }
-  /// Returns a message that names the blocked event and the reason; empty if nothing is blocked.
-  std::string describe() const { return why_ + event_; }
+  /// Returns the reason, which names the blocked event.
+  const Trouble& trouble() const { return why_; }
 
  private:
   std::uint64_t sequence_ = 0;
   bool row_waits_ = false;
-  std::string why_;
-  std::string event_;
+  Trouble why_;
 };
 
 /// Counts consecutive dead letters, so that the relay does not report ready while a missing topic
@@ -48,16 +47,15 @@ class LetterStreak {
   void blame(const Error& fault, std::string_view event_id, std::uint64_t acknowledged);
   void end() { *this = {}; }
 
-  /// Returns a warning if a topic or route error has caused many consecutive dead letters, or else
-  /// an empty string.
-  std::string describe(std::uint64_t acknowledged) const;
+  /// Returns a warning if a topic or route error has caused many consecutive dead letters.
+  Trouble trouble(std::uint64_t acknowledged) const;
 
  private:
   void update(std::uint64_t acknowledged);
 
   std::uint64_t acknowledged_ = 0;
   std::uint64_t letters_ = 0;
-  std::string cause_;
+  Trouble cause_;
 };
 
 }  // namespace outrider

@@ -53,8 +53,8 @@ class Publisher {
   void mark(const ResumePoint& point, bool whole, Now now);
   /// The earliest time at which to retry publishing a blocked row.
   MonoTime held_until() const { return held_until_; }
-  /// Tells the operator why no rows are delivered; empty if nothing is wrong.
-  std::string trouble() const;
+  /// Tells the operator why no rows are delivered, if so.
+  Trouble trouble() const;
   /// Stops reporting that a row holds up delivery, once the relay no longer awaits that row's
   /// acknowledgement. Called after each event loop iteration that leaves no row to send.
   void review_holdup();
@@ -111,7 +111,7 @@ class Publisher {
   bool has_letter(const OutgoingRow& row) const;
   void read_known_letters(Now now);
   void in_broker_log(std::uint64_t sequence);
-  bool hold(const OutgoingRow& row, MonoTime until, const std::string& why);
+  bool hold(const OutgoingRow& row, MonoTime until, Error why);
   void end_holdup();
   AckTracker::HandOver hand_over(const Record& record, Now now);
   bool retry_may_begin() const;

@@ -66,8 +66,8 @@ class Relay {
   /// See DeadLetterRetry::hold().
   bool hold_retries(bool on) { return publisher_.retry().hold(on); }
 
-  /// Why rows wait although both links are up; empty when they do not.
-  std::string trouble() const;
+  /// Why rows wait although both links are up; nothing when they do not.
+  Trouble trouble() const;
   /// Why it backs off from the sink, until that works again.
   const std::optional<Error>& sink_error() const { return sink_error_; }
   std::size_t parked_keys() const { return publisher_.parked_keys(); }

@@ -21,13 +21,17 @@ struct SlotPolicy {
   OnSlotLost on_slot_lost = OnSlotLost::stop;
   bool create = true;  ///< A slot that never was may be made (source.create_slot).
   SinkKind sink = kDefaultSink;  ///< Only for the words of a message.
+  /// The checkpoints are in the source's own cluster, so a failover may lose the newest ones.
+  bool checkpoints_fail_over = false;
 };
 
 /// What to tell people about a slot that may be used.
 struct SlotVerdict {
   bool adopted = false;  ///< Nothing was stored: this is the first time.
-  std::vector<std::string> warnings;
+  std::vector<Error> warnings;
 };
+
+inline Error gap_warning(std::string message) { return with_gap(transient(std::move(message))); }
 
 /// The checkpoint is of this server, or of one that it replicates.
 Result<> check_same_cluster(const SlotIdentity& identity, const StoredPosition& stored,
@@ -38,9 +42,9 @@ Result<SlotVerdict> judge_missing_slot(const SlotIdentity& identity, Lsn wal_end
                                        const std::optional<StoredPosition>& stored,
                                        const SlotPolicy& policy);
 
-/// The stream runs from this slot; may rows be relayed?
+/// The stream runs from this slot; may rows be relayed? `fork`: where the stored timeline ended.
 Result<SlotVerdict> judge_slot(const SlotIdentity& identity, const StreamStart& start,
                                const std::optional<StoredPosition>& stored,
-                               const SlotPolicy& policy);
+                               const SlotPolicy& policy, Lsn fork = {});
 
 }  // namespace outrider

@@ -15,11 +15,11 @@ std::vector<Error> hidden_rows(const DoctorInput& in) {
   std::vector<Error> faults;
   for (const OutboxAccess& table : in.access) {
     if (!table.hides_rows) continue;
-    faults.push_back({ErrorKind::configuration,
-                      fmt::format("row security may hide rows of {} from role \"{}\"",
-                                  quote_table_name(table.name), in.server.role),
-                      fmt::format("run ALTER ROLE {} BYPASSRLS", quote_identifier(in.server.role)),
-                      {}});
+    const Advice bypass =
+        Advice::run("ALTER ROLE " + quote_identifier(in.server.role) + " BYPASSRLS");
+    faults.push_back(bypass.error(ErrorKind::configuration,
+                                  fmt::format("row security may hide rows of {} from role \"{}\"",
+                                              quote_table_name(table.name), in.server.role)));
   }
   return faults;
 }
@@ -34,11 +34,10 @@ std::optional<Error> missing_grant(const DoctorInput& in, const TableUse& table,
   if (std::ranges::all_of(needed, is_held)) return std::nullopt;
   const std::string list = join(needed, ", ");
   const std::string name = quote_table_name(table.name);
-  return Error{
-      ErrorKind::configuration,
-      fmt::format("role \"{}\" needs {} on {} and USAGE on its schema", in.server.role, list, name),
-      grant_hint(list, table.name, in.server.role),
-      {}};
+  return grant_hint(list, table.name, in.server.role)
+      .error(ErrorKind::configuration,
+             fmt::format("role \"{}\" needs {} on {} and USAGE on its schema", in.server.role, list,
+                         name));
 }
 
 Outcome check_grants(const DoctorInput& in) {

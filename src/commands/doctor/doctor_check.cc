@@ -11,6 +11,7 @@
 #include "commands/match_faults.h"
 #include "outrider/base/text.h"
 #include "pipeline/pipeline_sink.h"
+#include "postgres/client/advice.h"
 
 namespace outrider {
 namespace {
@@ -51,7 +52,7 @@ std::vector<Check> judge_all(const DoctorInput& input) {
   // What these ask for, only a relay that reads the log needs. Number 42 would have rows deleted
   // that nobody has published yet.
   constexpr std::array kOfTheLog = {12, 13, 14, 15, 16, 17, 20, 21, 22, 30, 31,
-                                    32, 33, 34, 35, 36, 37, 41, 42, 50, 51};
+                                    32, 33, 34, 35, 36, 37, 38, 41, 42, 50, 51};
   const bool polling = input.pipeline.source.mode == SourceMode::polling;
   std::vector<Check> checks;
   for (const CheckRow& row :
@@ -65,33 +66,11 @@ std::vector<Check> judge_all(const DoctorInput& input) {
   return checks;
 }
 
-// The judges of preflight put the statement into a sentence; what follows it is one of these.
-std::string sql_of_hint(const std::string& hint) {
-  constexpr std::array<const char*, 6> kBegins = {
-      "BEGIN; ", "ALTER ", "CREATE PUBLICATION ", "SELECT pg_", "CREATE INDEX ", "GRANT "};
-  constexpr std::array<const char*, 9> kEnds = {
-      "; mind that", "; rows written", "; a new slot", " and restart", " (rows that",
-      " (an empty",  ", or ",          ", and so",     "; see ",
-  };
-  std::size_t begin = hint.npos;
-  for (const char* word : kBegins) {
-    begin = std::min(begin, hint.find(word));
-  }
-  if (begin == hint.npos) {
-    return {};
-  }
-  std::size_t end = hint.size();
-  for (const char* word : kEnds) {
-    end = std::min(end, hint.find(word, begin));
-  }
-  return hint.substr(begin, end - begin);
-}
-
 Outcome failed(const Error& error) {
   Outcome outcome{Verdict::fail, error.message};
-  const std::string sql = sql_of_hint(error.hint);
+  const std::string& sql = error.fix;
   if (!sql.empty()) {
-    outcome.fix = {FixKind::sql, sql, error.hint == "run " + sql ? "" : error.hint};
+    outcome.fix = {FixKind::sql, sql, error.hint == Advice::run(sql).text() ? "" : error.hint};
   } else {
     outcome.fix.note = error.hint;
   }

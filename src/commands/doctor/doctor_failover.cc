@@ -1,4 +1,5 @@
-// Checks 34 and 36: whether the standbys hold a copy of the slot that a failover can use.
+// Checks 34, 36 and 38: whether the standbys hold a copy of the slot that a failover can use, and
+// whether the slot waits for a standby that cannot answer.
 //
 // PostgreSQL synchronises failover slots, and Patroni copies the ordinary slots listed in its
 // configuration. SQL cannot read that configuration, so the checks look for the copies themselves.
@@ -145,6 +146,27 @@ Outcome check_failover_slot(const DoctorInput& in) {
           the_slot(in) + " is not a failover slot: the promotion of a standby loses it",
           {FixKind::shell, make_failover_slot_command(in.server, in.pipeline.source.slot),
            "with the relay stopped, as a role with REPLICATION, at the primary"}};
+}
+
+Outcome check_awaited_standbys(const DoctorInput& in) {
+  const bool waits = in.server.slot ? in.server.slot->failover : in.pipeline.source.failover_slot;
+  if (!waits || in.server.in_recovery) return skipped("only a primary's failover slot waits");
+  if (in.more.awaited_slots.empty()) return skipped("synchronized_standby_slots is empty");
+  std::vector<std::string> working;
+  std::vector<std::string> faults;
+  for (const AwaitedSlot& slot : in.more.awaited_slots) {
+    if (slot.fault.empty()) working.push_back(slot.name);
+    if (!slot.fault.empty()) faults.push_back("slot \"" + slot.name + "\" " + slot.fault);
+  }
+  if (faults.empty()) return passed("a standby is connected to " + join(working, ", "));
+  const Advice advice =
+      "start that standby. If it is gone, or events cannot wait and a failover to it may lack "
+      "some that were published, " +
+      setting_hint(in.server, {"synchronized_standby_slots", join(working, ","), false});
+  return failed(advice.error(ErrorKind::configuration,
+                             "PostgreSQL holds all events back until each slot in "
+                             "synchronized_standby_slots has them, and " +
+                                 join(faults, ", and ") + "; no event is lost"));
 }
 
 Outcome check_patroni(const DoctorInput& in) {

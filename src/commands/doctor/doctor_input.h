@@ -60,6 +60,7 @@ struct DoctorInput {
   std::string system_id;  ///< Empty if it is not known.
   DoctorFacts more;
   std::vector<OutboxAccess> access;
+  std::vector<Error> near_matches;
   std::optional<Error> snapshot_fault;  ///< Why a snapshot that is due cannot read a listed table.
   std::vector<NumberedOutbox> numbered;
   std::vector<NumberedOutbox> numbered_before;  ///< Of the pipelines that were looked at earlier.
@@ -93,9 +94,13 @@ Outcome failed(const Error& error);
 /// The first few of several, with one fix for those. `for_the_rest` is a note if there are more.
 Outcome failed(const std::vector<Error>& faults, const std::string& for_the_rest);
 
-/// Checks 34 and 36: whether the slot survives a failover (doctor_failover.cc).
+/// Checks 34, 36 and 38: whether the slot survives a failover (doctor_failover.cc).
 Outcome check_failover_slot(const DoctorInput& in);
 Outcome check_patroni(const DoctorInput& in);
+Outcome check_awaited_standbys(const DoctorInput& in);
+
+/// Of check 44: why an installed event trigger cannot do its work (doctor_trigger.cc).
+std::optional<Outcome> trigger_fault(const DoctorInput& in);
 
 /// Check 37 (doctor_spills.cc).
 Outcome check_spills(const DoctorInput& in);
@@ -111,8 +116,5 @@ std::optional<Error> missing_grant(const DoctorInput& in, const TableUse& table,
 
 /// The plugin of the slot, or the one to create it with by hand.
 std::string slot_plugin(const DoctorInput& in);
-
-/// The statement within a hint, empty if there is none.
-std::string sql_of_hint(const std::string& hint);
 
 }  // namespace outrider

@@ -52,6 +52,12 @@ Outcome check_matches(const DoctorInput& in) {
   const Plugin plugin = slot_plugin(in) == "wal2json" ? Plugin::wal2json : Plugin::pgoutput;
   std::vector<Error> faults = match_faults(in.pipeline, facts, plugin);
   add_unreadable_matches(in, faults);
+  if (!in.near_matches.empty() && faults.empty()) {
+    Outcome outcome = failed(in.near_matches, "");
+    outcome.verdict = Verdict::warn;
+    return outcome;
+  }
+  faults.insert(faults.begin(), in.near_matches.begin(), in.near_matches.end());
   if (!faults.empty()) return faulty_matches(faults);
   if (const std::vector<std::string> idle = patterns_without_match(in); !idle.empty()) {
     return {Verdict::warn,

@@ -14,11 +14,11 @@ namespace {
 /// Runs `advice_for` on each database and reports the first problem, with the fixes for all
 /// databases. Passes with the text `fine` if there is no problem.
 Outcome first_advice(const DoctorInput& in, Verdict verdict, FixKind kind, std::string fine,
-                     const std::function<Advice(const Neighbours&)>& advice_for) {
+                     const std::function<NeighbourAdvice(const Neighbours&)>& advice_for) {
   if (in.neighbours.empty()) return skipped("not checked: the catalog could not be read");
   Outcome outcome = passed(std::move(fine));
   for (const Neighbours& each : in.neighbours) {
-    const Advice advice = advice_for(each);
+    const NeighbourAdvice advice = advice_for(each);
     if (advice.problem.empty()) continue;
     if (outcome.verdict == Verdict::pass) {
       outcome = {verdict, advice.problem, {kind, join(advice.sql, "; "), advice.note}};

@@ -185,7 +185,7 @@ Outcome outbox_tables(const DoctorInput& in) {
   Outcome outcome = failed(faults.front());
   for (std::size_t i = 1; i < faults.size(); ++i) {
     outcome.found += "; " + faults[i].message;
-    const std::string more = sql_of_hint(faults[i].hint);
+    const std::string& more = faults[i].fix;
     if (outcome.fix.kind == FixKind::sql && !more.empty()) outcome.fix.text += "; " + more;
   }
   return outcome;
@@ -242,6 +242,7 @@ Outcome ddl_recorded(const DoctorInput& in) {
              "with this configuration's file and a superuser's DSN; this upgrades the trigger and "
              "keeps its log, and the relay may go on running"}};
   }
+  if (std::optional<Outcome> fault = trigger_fault(in)) return std::move(*fault);
   if (in.more.records_ddl && !in.server.in_recovery) {
     return passed("the event trigger watches every outbox table");
   }
@@ -289,16 +290,38 @@ std::optional<Error> unsent_header_column(const DoctorInput& in) {
   return std::nullopt;
 }
 
+/// The WAL shows a row's move to another partition as an insert.
+Error sent_twice(const MovingKey& key) {
+  const std::string table = quote_table_name(key.table);
+  const std::string column = quote_identifier(key.column);
+  const std::string function = quote_identifier(key.table.schema) + ".outrider_refuse_move()";
+  Error error{ErrorKind::configuration,
+              table + " is partitioned by " + column +
+                  ", which looks like a mark for sent rows: each UPDATE that moves a row to "
+                  "another partition publishes its event again",
+              "first stop updating that column, which the relay does not need; the trigger then "
+              "refuses such an UPDATE",
+              {}};
+  error.fix = "CREATE OR REPLACE FUNCTION " + function +
+              " RETURNS trigger LANGUAGE plpgsql AS 'BEGIN RAISE ''a moved outbox row would be "
+              "published again''; END'; CREATE TRIGGER " +
+              quote_identifier("outrider_keeps_" + key.column) + " BEFORE UPDATE ON " + table +
+              " FOR EACH ROW WHEN (OLD." + column + " IS DISTINCT FROM NEW." + column +
+              ") EXECUTE FUNCTION " + function;
+  return error;
+}
+
 Outcome events_arrive(const DoctorInput& in) {
   if (!in.has_server()) return skipped(kNoServer);
   std::vector<Error> warnings = event_warnings(in.known());
   if (std::optional<Error> unsent = unsent_header_column(in)) warnings.push_back(*unsent);
+  for (const MovingKey& key : in.more.moving_keys) warnings.push_back(sent_twice(key));
   if (warnings.empty()) {
     return passed("no message of outrider.emit_message() is skipped, no payload is a large object");
   }
-  return {Verdict::warn,
-          join(warnings, "; ", &Error::message),
-          {FixKind::none, {}, join(warnings, "; ", &Error::hint)}};
+  Outcome outcome = failed(warnings, "");
+  outcome.verdict = Verdict::warn;
+  return outcome;
 }
 
 Outcome old_rows(const DoctorInput& in) {
@@ -345,11 +368,7 @@ std::string letter_user(const DoctorInput& in) { return in.letters->facts.text(0
 
 /// What makes the objects that are missing, grants included.
 Fix install(const DoctorInput& in) {
-  const bool own_dsn = !in.pipeline.dead_letters.dsn.empty();
-  const std::string hint = dead_letter_install_hint(in.letters->facts, own_dsn);
-  const std::size_t begin = hint.find("outrider sql ");
-  const std::size_t end = hint.find(" (or outrider init");
-  return {FixKind::shell, hint.substr(begin, end == hint.npos ? end : end - begin),
+  return {FixKind::shell, dead_letter_install_command(in.letters->facts),
           "as an administrator; outrider init --apply does the same"};
 }
 
@@ -430,6 +449,7 @@ constexpr std::array kSlotRows = {
     CheckRow{35, kSlot, "output plugin", plugin_usable, Needs::server},
     CheckRow{36, kSlot, "Patroni keeps the slot", check_patroni, Needs::server},
     CheckRow{37, kSlot, "large transactions", check_spills, Needs::slot},
+    CheckRow{38, kSlot, "awaited standbys", check_awaited_standbys, Needs::server},
 };
 
 constexpr std::array kOutboxRows = {

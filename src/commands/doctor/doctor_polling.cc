@@ -22,10 +22,15 @@ constexpr std::size_t kPollingFaultsShown = 20;
 Result<> examine_polled_table(SqlSession& session, const PipelineConfig& config,
                               const QualifiedName& name, PollingClaim& claim,
                               std::vector<Error>& warnings) {
-  OUTRIDER_TRY(QueryResult rows, session.query(polled_table_sql(name)));
+  const auto query = [&](const std::string& sql) -> Result<QueryResult> {
+    Result<QueryResult> answer = session.query(sql);
+    if (!answer) return fail(naming_table(std::move(answer).error(), name));
+    return answer;
+  };
+  OUTRIDER_TRY(QueryResult rows, query(polled_table_sql(name)));
   OUTRIDER_TRY(const PolledTable table,
                take_polled_table(rows, name, config.source, config.outbox, config.route));
-  OUTRIDER_TRY(rows, session.query(polling_facts_sql(table, config.source)));
+  OUTRIDER_TRY(rows, query(polling_facts_sql(table, config.source)));
   if (rows.rows.empty()) return {};  // No rows means that the table has just been dropped.
   const PollingFacts facts = take_polling_facts(rows);
   for (Error& warning : polling_warnings(table, facts, config.source)) {
@@ -67,7 +72,7 @@ Result<> read_polled_tables(SqlSession& session, DoctorInput& in) {
     Result<> examined =
         table.fault ? Result<>(fail(*table.fault))
                     : examine_polled_table(session, config, table.name, claim, in.polling_warnings);
-    if (!examined) faults.push_back(naming_table(std::move(examined).error(), table.name));
+    if (!examined) faults.push_back(std::move(examined).error());
   }
   OUTRIDER_TRY(const QueryResult slot, session.query(polling_slot_sql(*rule, config.source)));
   if (const auto trouble = polling_slot_trouble(take_polling_slot(slot), config.source)) {

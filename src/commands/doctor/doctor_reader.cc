@@ -21,6 +21,7 @@
 #include "postgres/preflight/preflight.h"
 #include "postgres/schema/event_trigger.h"
 #include "postgres/snapshot/table_pages.h"
+#include "postgres/tenants/near_matches.h"
 #include "route/topic_router.h"
 
 namespace outrider {
@@ -65,6 +66,8 @@ class Reader {
   Result<> clock(SqlSession& session);
   Result<> ids(SqlSession& session);
   Result<> access(SqlSession& session);
+  Result<> near_matches(SqlSession& session);
+  Result<> trigger(SqlSession& session);
   Result<> more(SqlSession& session, const std::string& statement, Take take);
   void walsender(const std::string& conninfo);
   void standbys(const std::map<std::string, std::string>& parameters);
@@ -112,6 +115,22 @@ Result<> Reader::access(SqlSession& session) {
   return {};
 }
 
+Result<> Reader::near_matches(SqlSession& session) {
+  OUTRIDER_TRY(const QueryResult rows, session.query(near_matches_sql(in_.server.rule)));
+  in_.near_matches = take_near_matches(rows, in_.server.rule);
+  return {};
+}
+
+Result<> Reader::trigger(SqlSession& session) {
+  const SourceConfig& source = in_.pipeline.source;
+  OUTRIDER_TRY(in_.more.trigger, session.query(event_trigger_state_sql(source, in_.server.rule)));
+  OUTRIDER_TRY(const QueryResult rows,
+               session.query(event_trigger_watches_sql(source, in_.server.rule)));
+  in_.more.records_ddl = !rows.rows.empty();
+  in_.more.trigger_is_old = in_.more.records_ddl && rows.text(0, "version") == "1";
+  return {};
+}
+
 Result<> Reader::more(SqlSession& session, const std::string& statement, Take take) {
   OUTRIDER_TRY(const QueryResult rows, session.query(statement));
   take(rows, in_.more);
@@ -150,12 +169,13 @@ void Reader::postgres() {
     read = more(**session, doctor_tables_statement(in_.server.rule), take_doctor_tables);
     if (read) read = access(**session);
   }
-  if (read && !in_.server.rule.empty() && in_.pipeline.source.mode != SourceMode::polling) {
-    read = more(**session, event_trigger_watches_sql(in_.pipeline.source, in_.server.rule),
-                [](const QueryResult& rows, DoctorFacts& facts) {
-                  facts.records_ddl = !rows.rows.empty();
-                  facts.trigger_is_old = facts.records_ddl && rows.text(0, "version") == "1";
-                });
+  if (read && reads_wal && in_.server.version_num >= kHasFailoverSlots) {
+    read = more(**session, doctor_awaited_slots_statement(), take_doctor_awaited_slots);
+  }
+  if (read && in_.server.rule.has_patterns()) read = near_matches(**session);
+  if (read && !in_.server.rule.empty() && !polls(in_.pipeline)) {
+    read = more(**session, doctor_moving_keys_statement(in_.server.rule), take_doctor_moving_keys);
+    if (read) read = trigger(**session);
   }
   if (read && polls(in_.pipeline)) read = read_polled_tables(**session, in_);
   if (read) read = ids(**session);

@@ -24,7 +24,7 @@ Fix setting_fix(const DoctorInput& in, const ServerSetting& change, const std::s
   const std::string command = setting_command(in.server, change);
   if (command.empty()) {
     const std::string more = change.needs_restart || note.empty() ? "" : "; " + note;
-    return {FixKind::none, {}, setting_hint(in.server, change) + more};
+    return {FixKind::none, {}, setting_hint(in.server, change).text() + more};
   }
   return {in.server.platform == Platform::patroni ? FixKind::shell : FixKind::sql, command, note};
 }
@@ -132,7 +132,7 @@ Outcome reachable(const DoctorInput& in) {
                   (in.more.tls ? "TLS" : "without TLS"));
   }
   Outcome outcome = failed(*in.server_fault);
-  if (in.server_fault->message.find("certificate verify failed") != std::string::npos) {
+  if (in.server_fault->cause == ErrorCause::untrusted_certificate) {
     outcome.fix = fetch_certificate(in);
   } else if (outcome.fix.note.empty()) {
     outcome.fix.note = "check host and port in source.dsn, that the server runs, and the network";

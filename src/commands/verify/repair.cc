@@ -90,7 +90,7 @@ Result<> Repair::send(const PagedTable& table, const std::vector<std::string>& k
     if (now.mono - progress_at >= std::chrono::seconds(options_.timeout_seconds)) {
       return fail(ErrorKind::transient,
                   "republishing made no progress for " + std::to_string(options_.timeout_seconds) +
-                      " s" + (after.waiting.empty() ? "" : ": " + after.waiting),
+                      " s" + (after.waiting ? ": " + describe(after.waiting) : ""),
                   "run the command again when that is fixed; it sends only what is still missing");
     }
     before = std::move(after);

@@ -30,8 +30,9 @@ ReasonText text_of(Reason reason) {
               "the topic does not exist; check that the relay uses the same route settings"};
     case Reason::before_first_event:
       return {"before_first_event",
-              "older than every event found; if they predate the slot and are not wanted, "
-              "exclude them with --since"};
+              "older than every event found, as rows are that a migration wrote before their table "
+              "was published; send them with --republish-missing. Only if you know that they "
+              "predate this pipeline and are not wanted, leave them out with --since"};
     case Reason::key:
       return {"key", "the record with this id has another key"};
     case Reason::value:

@@ -13,6 +13,7 @@ namespace outrider {
 namespace {
 
 using Weight = CatalogFinding::Weight;
+using Evidence = CatalogFinding::Evidence;
 
 std::string publication_title(const CatalogRules& rules) {
   return "publication \"" + rules.publication + "\"";
@@ -36,6 +37,10 @@ struct Look {
   }
   CatalogFinding drift(const std::string& predicate, std::string repair = {}) const {
     return finding(Weight::drift, title() + predicate, std::move(repair));
+  }
+  /// Stops the relay if the table then turns out to lack rows.
+  CatalogFinding window(const std::string& what) const {
+    return {Weight::drift, what, {}, {table.name}, Evidence::window};
   }
 };
 
@@ -176,15 +181,20 @@ Findings publication_changes(const CatalogFacts& good, const CatalogFacts& seen,
                  (table.member_oid.empty() ? xid_precedes(after.xmin, table.schema_member_xmin)
                                            : published_later(table, after.xmin, after.command));
         });
-    return {{late ? Weight::drift : Weight::doubt,
+    return {{late ? Weight::drift : Weight::gap,
              title + " was dropped and made again" + change(before.oid, after.oid) +
                  (late ? ", and got an outbox table only afterwards"
-                       : ", and what the old one last published is not known")}};
+                       : ", and what the old one last published is not known"),
+             {},
+             {},
+             late ? Evidence::window : Evidence::trace}};
   }
   if (before.xmin == after.xmin) {
     return {};
   }
-  return {{Weight::gap, title + " was altered, and what it published meanwhile is not known"}};
+  return {{.weight = Weight::gap,
+           .what = title + " was altered, and what it published meanwhile is not known",
+           .evidence = Evidence::trace}};
 }
 
 CatalogFinding replaced(const Look& look, const CatalogTable& before, const CatalogFacts& good,
@@ -202,18 +212,17 @@ CatalogFinding replaced(const Look& look, const CatalogTable& before, const Cata
     return look.finding(Weight::harmless, what + ", and no row was missed");
   }
   if (joined_at_birth(table)) {
-    return look.finding(Weight::harmless, what +
-                                              ", and no row was missed unless that transaction "
-                                              "inserted one before its ALTER PUBLICATION");
+    return look.finding(Weight::harmless, what);  // find_earlier_rows() has the table examined.
   }
   const bool late = named_then ? published_later(table, table.type_xmin, table.type_command)
                                : table.member_command == 0;
-  if (late || table.member_oid.empty()) {
-    return look.finding(Weight::drift,
-                        what + ", which came into " + look.publication() + " only afterwards");
-  }
-  return look.finding(Weight::doubt, what + ", which came into " + look.publication() +
-                                         " in a savepoint or in another transaction");
+  const std::string joined = what + ", which came into " + look.publication();
+  CatalogFinding found =
+      late || table.member_oid.empty()
+          ? look.window(joined + " only afterwards")
+          : doubt_about(table, Evidence::trace, joined + " in a savepoint or another transaction");
+  found.older_rows = true;
+  return found;
 }
 
 /// OWNER TO overwrites the trace of a rename, which hides rows only from wal2json's table filter.
@@ -222,8 +231,19 @@ CatalogFinding owner_changed(const Look& look) {
   if (look.is_pgoutput() || look.table.kind == 'p') {
     return look.finding(Weight::harmless, what);
   }
-  return look.finding(Weight::doubt,
-                      what + ", and whether it had another name before is not known");
+  return doubt_about(look.table, Evidence::trace,
+                     what + ", and whether it had another name before is not known");
+}
+
+/// pgoutput follows a table by its OID, so only a table that took its name meanwhile can have
+/// hidden rows. A pattern's match that is moved out of a published schema is the exception.
+CatalogFinding renamed(const Look& look, const std::string& what, bool name_is_back) {
+  const bool all_tables = look.facts.publication.all_tables;
+  if (!look.is_pgoutput() || (!all_tables && look.table.member_oid.empty())) {
+    return look.window(what);
+  }
+  return name_is_back && !all_tables ? doubt_about(look.table, Evidence::elsewhere, what)
+                                     : look.finding(Weight::harmless, what);
 }
 
 std::string membership_text(const CatalogTable& table) {
@@ -235,9 +255,9 @@ Findings table_changes(const Look& look, const CatalogTable& before, const Catal
   const CatalogTable& after = look.table;
   const bool covered = stayed_covered(good, before, look.facts, after);
   const bool same_publication = good.publication.oid == look.facts.publication.oid;
-  // The rules below let a new table or publication pass; preflight has not seen its column list.
-  if (look.is_pgoutput() && (before.oid != after.oid || !same_publication) &&
-      !after.column_list.empty() && after.column_list != before.column_list) {
+  // Preflight has not seen the column list of a new membership, and no look shows its effect.
+  if (look.is_pgoutput() && !after.column_list.empty() && after.column_list != before.column_list &&
+      (before.oid != after.oid || before.member_oid != after.member_oid)) {
     return {
         look.drift(" has a new column list in " + look.publication() + ": " + after.column_list)};
   }
@@ -248,14 +268,17 @@ Findings table_changes(const Look& look, const CatalogTable& before, const Catal
   const bool same_member = !before.member_oid.empty() && before.member_oid == after.member_oid &&
                            before.member_xmin == after.member_xmin;
   if (look.is_pgoutput() && same_publication && !covered && !same_member) {
-    found.push_back(look.drift(" was taken out of " + look.publication() + " and added again" +
-                               change(membership_text(before), membership_text(after))));
+    found.push_back(look.window(look.title() + " was taken out of " + look.publication() +
+                                " and added again" +
+                                change(membership_text(before), membership_text(after))));
   }
   if (before.type_xmin != after.type_xmin) {
     const bool by_owner = (before.owner != after.owner || after.written_with_indexes) &&
                           before.schema_xmin == after.schema_xmin;
-    found.push_back(by_owner ? owner_changed(look)
-                             : look.drift(" had another name or schema for a while"));
+    found.push_back(by_owner
+                        ? owner_changed(look)
+                        : renamed(look, look.title() + " had another name or schema for a while",
+                                  before.name == after.name));
   }
   if (before.leaves != after.leaves) {
     found.push_back(look.finding(
@@ -301,11 +324,48 @@ Traces old_traces(const std::optional<CatalogCheckpoint>& before, const CatalogF
   return old;
 }
 
+Findings new_traces(const Look& look, const Traces& old) {
+  const CatalogTable& table = look.table;
+  const auto is_new = [&](TraceKind kind) { return has_trace(table.traces, kind, old); };
+  Findings found;
+  const auto add = [&](Evidence evidence, std::string what) {
+    found.push_back(doubt_about(table, evidence, std::move(what)));
+  };
+  // PostgreSQL refuses SET UNLOGGED for a table that a publication lists by name.
+  const bool stays_logged = look.is_pgoutput() && !table.member_oid.empty() && table.leaves.empty();
+  if (!stays_logged && (is_new(TraceKind::rewrite) || is_new(TraceKind::file))) {
+    add(Evidence::trace, look.title() + " was rewritten, and may have been unlogged");
+  }
+  if (is_new(TraceKind::schema)) {
+    add(Evidence::trace,
+        "the schema of " + look.title() + " was altered, and may have had another name");
+  }
+  if (is_new(TraceKind::children_gone)) {
+    add(Evidence::elsewhere, look.title() + " had inheritance children, which are gone");
+  }
+  if (is_new(TraceKind::loaded)) {
+    add(Evidence::window, "a table was attached to " + look.title() +
+                              " or published as its child, and the rows that it had by then, "
+                              "however old, may not be relayed");
+    found.back().older_rows = true;
+    found.back().members = table.attached;
+  }
+  if (is_new(TraceKind::late_child)) {
+    add(Evidence::trace, "a child of " + look.title() + " was added to " + look.publication() +
+                             " after it was created");
+  }
+  return found;
+}
+
 std::string by_transaction(std::uint32_t xid) {
   return " by transaction " + std::to_string(xid) + ", which the relay has not reached yet";
 }
 
 }  // namespace
+
+CatalogFinding doubt_about(const CatalogTable& table, Evidence evidence, std::string what) {
+  return {Weight::gap, std::move(what), {}, {table.name}, evidence};
+}
 
 std::optional<CatalogFinding> find_flaw(const CatalogFacts& seen, const CatalogTable& table,
                                         const CatalogRules& rules) {
@@ -374,8 +434,10 @@ Findings find_remade(const CatalogFacts& seen, const CatalogRules& rules, bool i
   };
   if (rules.plugin == Plugin::pgoutput && since(seen.publication.xmin) &&
       (seen.tables.empty() ? !inherited : std::ranges::none_of(seen.tables, is_setup))) {
-    found.push_back({Weight::gap, publication_title(rules) + " was made or altered" +
-                                      by_transaction(seen.publication.xmin)});
+    found.push_back({.weight = Weight::gap,
+                     .what = publication_title(rules) + " was made or altered" +
+                             by_transaction(seen.publication.xmin),
+                     .evidence = Evidence::trace});
   }
   for (const CatalogTable& table : seen.tables) {
     const Look look{seen, table, rules};
@@ -386,55 +448,32 @@ Findings find_remade(const CatalogFacts& seen, const CatalogRules& rules, bool i
         covered_whole(seen, table) ? table.schema_member_xmin : table.member_xmin;
     const bool touched = since(table.type_xmin) && table.type_xmin != table.created_xmin;
     if (look.is_pgoutput() && since(joined) && !is_setup(table)) {
-      found.push_back(look.finding(Weight::gap, look.title() + " was added to " +
-                                                    look.publication() + by_transaction(joined)));
+      found.push_back(look.window(look.title() + " was added to " + look.publication() +
+                                  by_transaction(joined)));
     } else if (touched && table.written_with_indexes &&
                (!since(table.schema_xmin) || table.schema_xmin == table.created_xmin)) {
       found.push_back(owner_changed(look));
     } else if (touched) {
-      found.push_back(
-          look.finding(Weight::gap, look.title() + " was renamed, moved or given to another owner" +
-                                        by_transaction(table.type_xmin)));
+      const std::string what = look.title() + " was renamed, moved or given to another owner";
+      found.push_back(renamed(look, what + by_transaction(table.type_xmin), true));
     }
   }
+  for (CatalogFinding& finding : found) finding.weight = std::min(finding.weight, Weight::gap);
   return found;
 }
 
 Findings find_doubts(const std::optional<CatalogCheckpoint>& before, const CatalogFacts& seen,
                      const CatalogRules& rules, bool inherited) {
   const Traces old = old_traces(before, seen, inherited);
-  const auto is_new = [&](TraceKind kind) { return has_trace(seen.checkpoint.traces, kind, old); };
-  // PostgreSQL refuses SET UNLOGGED for a table that a publication lists by name.
-  const bool stays_logged = rules.plugin == Plugin::pgoutput && seen.matches.empty() &&
-                            std::ranges::all_of(seen.tables, [](const CatalogTable& table) {
-                              return !table.member_oid.empty() && table.leaves.empty();
-                            });
   Findings found;
-  const auto add = [&found](Weight weight, std::string what) {
-    found.push_back({weight, std::move(what)});
-  };
-  if (!stays_logged && (is_new(TraceKind::rewrite) || is_new(TraceKind::file))) {
-    add(Weight::doubt, "an outbox table or partition was rewritten, and may have been unlogged");
-  }
-  if (is_new(TraceKind::schema)) {
-    add(Weight::doubt, "the schema of an outbox table was altered, and may have had another name");
-  }
-  if (is_new(TraceKind::children_gone)) {
-    add(Weight::doubt, "an outbox table had inheritance children, which are gone");
-  }
-  if (is_new(TraceKind::loaded)) {
-    add(Weight::doubt,
-        "a table was attached to an outbox table or published as its child, and the rows that it "
-        "had by then, however old, may not be relayed");
-    found.back().older_rows = true;
-  }
-  if (is_new(TraceKind::late_child)) {
-    add(Weight::gap, "a child of an outbox table was added to " + publication_title(rules) +
-                         " after it was created");
+  for (const auto* tables : {&seen.tables, &seen.matches}) {
+    for (const CatalogTable& table : *tables) append(found, new_traces({seen, table, rules}, old));
   }
   if (has_trace(old, TraceKind::trigger, seen.checkpoint.traces)) {
-    add(Weight::doubt,
-        "the event trigger was disabled, altered or dropped, and may have missed DDL");
+    found.push_back(
+        {.weight = Weight::gap,
+         .what = "the event trigger was disabled, altered or dropped, and may have missed DDL",
+         .evidence = Evidence::trace});
   }
   return found;
 }

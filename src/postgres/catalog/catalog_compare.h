@@ -19,15 +19,24 @@ namespace outrider {
 struct CatalogFinding {
   enum class Weight : std::uint8_t {
     harmless,  ///< No row was missed.
-    doubt,     ///< Probably harmless, but only the event trigger could tell.
-    gap,       ///< Rows may have been missed: report, go on.
-    drift,     ///< Rows were or will be missed: stop.
+    gap,       ///< If rows were missed: report, go on.
+    drift,     ///< If rows were or will be missed: stop.
+  };
+  /// What the catalog shows. For faint, trace and window a look at the table decides.
+  enum class Evidence : std::uint8_t {
+    faint,      ///< An ordinary migration, which hid rows only if it also wrote some.
+    trace,      ///< Probably harmless, but it may cover a change that hid rows.
+    window,     ///< There was a time in which rows were hidden, if any were written.
+    elsewhere,  ///< Hidden rows would be in another table, which cannot be looked at.
+    certain,    ///< It is still in force, or it left out a column.
   };
   Weight weight = Weight::drift;
   std::string what;
   std::string repair = {};                 ///< SQL or words that put it back; empty: nothing to do.
   std::vector<QualifiedName> tables = {};  ///< Whose rows; empty: of all outbox tables.
-  bool older_rows = false;                 ///< Rows of any age, which no range of xids selects.
+  Evidence evidence = Evidence::certain;
+  bool older_rows = false;                ///< Rows of any age, which no range of xids selects.
+  std::vector<std::string> members = {};  ///< The OIDs of partitions or children; empty: all rows.
 };
 
 using Findings = std::vector<CatalogFinding>;
@@ -41,6 +50,10 @@ struct CatalogRules {
   std::string publication;
   bool allow_row_filter = false;
 };
+
+/// A finding about one table that only a look at that table can confirm.
+CatalogFinding doubt_about(const CatalogTable& table, CatalogFinding::Evidence evidence,
+                           std::string what);
 
 /// Why the rows of this table do not reach the stream now.
 std::optional<CatalogFinding> find_flaw(const CatalogFacts& seen, const CatalogTable& table,

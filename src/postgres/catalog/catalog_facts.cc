@@ -37,8 +37,7 @@ FROM ({}) t, LATERAL (SELECT oid FROM pg_class WHERE relname = table_name AND re
 // Rows that a table had when it was attached never reach the stream, and their xids do not tell
 // them from later ones: a subtransaction's xid is above that of the transaction that attaches.
 // The same holds for a child until ALTER PUBLICATION lists it. Only a table that inherits from
-// birth has a column that is as old as its system columns. The size waits for a lock on the table,
-// so it is asked once, and not while the event trigger records it.
+// birth has a column that is as old as its system columns.
 constexpr char kMembers[] = R"(
 SELECT count(*) - 1 || ' (' || left(md5(string_agg(m.oid::text, ',' ORDER BY m.oid)
     FILTER (WHERE m.oid <> c.oid)), 8) || ')' AS leaves,
@@ -56,8 +55,7 @@ SELECT count(*) - 1 || ' (' || left(md5(string_agg(m.oid::text, ',' ORDER BY m.o
         SELECT xmin FROM pg_inherits WHERE inhrelid = m.oid) THEN 'c' || published_by END,
     (SELECT string_agg(concat_ws(',', 'a' || i.xmin, CASE
        WHEN 'a' || i.xmin = ANY ({known}) OR 't' || m.oid = ANY ({known}) THEN NULL
-       WHEN {recorded} OR EXISTS (SELECT FROM unnest({member_tree}) x WHERE pg_relation_size(x) > 0)
-       THEN 'l' || i.xmin END), ',')
+       ELSE 'l' || i.xmin || ',m' || m.oid END), ',')
      FROM pg_inherits i WHERE i.inhrelid = m.oid AND m.oid <> c.oid AND NOT i.inhdetachpending
        AND age(i.xmin) BETWEEN 0 AND age({oldest})
        AND NOT EXISTS (SELECT FROM pg_attribute a, pg_attribute s WHERE a.attrelid = m.oid
@@ -76,6 +74,7 @@ WHERE m.oid = ANY ({tree}))";
 
 // OFFSET 0 keeps the planner from merging the parts; the reference to w in the second makes it run
 // after the first. A filter or list is compared as it is stored: printing it would lock the table.
+// So would its size, which is asked once in a pipeline's life and not of a table that is locked.
 // Only index look-ups are allowed, so that the cost follows the outboxes and not the whole catalog.
 constexpr char kLook[] = R"({resume}SET LOCAL search_path = pg_catalog; SET LOCAL jit = off;
 SET LOCAL enable_seqscan = off; SET LOCAL enable_hashjoin = off; SET LOCAL enable_mergejoin = off;
@@ -95,8 +94,9 @@ LATERAL (SELECT t.schema_name, t.table_name, t.listed, c.oid, c.relkind, c.relpe
    AND attrelid = c.oid AND attnum = ANY ({list}::int2[])) AS column_list,
   (SELECT json_agg(json_build_array(attname, atttypid) ORDER BY attnum) FROM pg_attribute
    WHERE NOT t.listed AND attrelid = c.oid AND attnum > 0 AND NOT attisdropped) AS columns,
-  CASE WHEN {asks_for_rows} AND NOT 't' || c.oid = ANY ({known}) THEN EXISTS (SELECT FROM
-    unnest({tree}) x WHERE pg_relation_size(x) + pg_stat_get_tuples_inserted(x) > 0) END has_rows,
+  CASE WHEN {asks_for_rows} THEN EXISTS (SELECT FROM unnest({tree}) x WHERE CASE
+    WHEN x IN (SELECT relation FROM pg_locks WHERE mode = 'AccessExclusiveLock') THEN true
+    ELSE pg_relation_size(x) + pg_stat_get_tuples_inserted(x) > 0 END) END AS has_rows,
   concat_ws(',', l.traces, 't' || c.oid, (SELECT 'g' || e.xmin {trigger}), CASE WHEN c.relkind = 'r'
     AND c.relhassubclass THEN CASE WHEN leaves IS NULL THEN 'e' ELSE 'i' END || c.oid END) traces,
   concat_ws(',', c.xmax, ty.xmax, n.xmax, p.xmax, pr.xmax, pn.xmax, l.xmaxes) AS xmaxes,
@@ -186,6 +186,12 @@ CatalogTable take_table(const QueryResult& rows, std::size_t row) {
   const auto flag = [&](std::string_view name) { return rows.text(row, name) == "t"; };
   const auto xid = [&](std::string_view name) { return xid_of(rows.text(row, name)); };
   const auto command = [&](std::string_view name) { return rows.number(row, name).value_or(0); };
+  Traces traces = parse_traces(rows.text(row, "traces"));
+  std::vector<std::string> attached;
+  std::erase_if(traces, [&attached](const std::string& trace) {
+    if (trace.starts_with('m')) attached.push_back(trace.substr(1));
+    return trace.starts_with('m');
+  });
   return {
       .name = {rows.text(row, "schema_name"), rows.text(row, "table_name")},
       .oid = rows.text(row, "oid"),
@@ -212,6 +218,8 @@ CatalogTable take_table(const QueryResult& rows, std::size_t row) {
       .may_have_rows = rows.text(row, "has_rows") != "f",
       .schema_is_newer = flag("schema_is_newer"),
       .columns = rows.text(row, "columns"),
+      .traces = std::move(traces),
+      .attached = std::move(attached),
       .members = take_members(rows.text(row, "members")),
       .past_members = take_members(rows.text(row, "past_members")),
       .gaps = take_gaps(rows.text(row, "recorded_gaps")),
@@ -219,6 +227,16 @@ CatalogTable take_table(const QueryResult& rows, std::size_t row) {
 }
 
 }  // namespace
+
+std::vector<Column> parse_columns(std::string_view json) {
+  std::vector<Column> columns;
+  for (const JsonDom& pair : aggregated_rows(json)) {
+    const std::vector<JsonDom> parts = pair.elements();
+    columns.push_back(
+        {parts.at(0).text(), parse_number<std::uint32_t>(parts.at(1).text()).value_or(0)});
+  }
+  return columns;
+}
 
 std::string catalog_statement(const CatalogQuestion& question) {
   using fmt::arg;
@@ -236,9 +254,7 @@ std::string catalog_statement(const CatalogQuestion& question) {
       kMembers, arg("child_filter", since_15 ? "mr.prqual" : "NULL"), arg("schemas", schemas),
       arg("toast_by", tied_by("pg_class", "m.reltoastrelid")),
       arg("member_by", tied_by("pg_type", "m.reltype")), arg("wal2json", question.wal2json),
-      arg("known", known), arg("recorded", question.is_recorded()), arg("tree", tree),
-      arg("member_tree", table_tree_sql("m.oid")),
-      arg("comment", quote_literal(kAttachedEmptyComment)),
+      arg("known", known), arg("tree", tree), arg("comment", quote_literal(kAttachedEmptyComment)),
       arg("oldest", last ? fmt::format("'{}'::xid", last->xid)
                          : "coalesce(slot.catalog_xmin, xid(w.oldest_xid))"));
   const std::string from =
@@ -258,7 +274,7 @@ std::string catalog_statement(const CatalogQuestion& question) {
       arg("position", position_sql(question, "s")), arg("asks_for_slot", question.asks_for_slot),
       arg("trigger", kEventTriggerRow), arg("trigger_version", kEventTriggerVersion),
       arg("filter", since_15 ? "pr.prqual" : "NULL"), arg("list", since_15 ? "pr.prattrs" : "NULL"),
-      arg("asks_for_rows", question.asks_for_rows), arg("known", known), arg("tree", tree),
+      arg("asks_for_rows", question.asks_for_rows), arg("tree", tree),
       arg("tables", tables_sql(question)), arg("publication", publication), arg("schemas", schemas),
       arg("known_oids", join(question.known_oids, ", ", as_oid)), arg("history", history),
       arg("created_by", tied_by("pg_type", "c.reltype")), arg("members", members),
@@ -297,11 +313,11 @@ CatalogFacts take_catalog(const QueryResult& rows) {
   };
   CatalogCheckpoint& checkpoint = facts.checkpoint;
   for (std::size_t row = 0; row < rows.rows.size(); ++row) {
-    (rows.text(row, "listed") == "t" ? facts.tables : facts.matches)
-        .push_back(take_table(rows, row));
+    const CatalogTable& table = (rows.text(row, "listed") == "t" ? facts.tables : facts.matches)
+                                    .emplace_back(take_table(rows, row));
     const std::string xmaxes = rows.text(row, "xmaxes");
     facts.settled = facts.settled && std::ranges::none_of(split_at(xmaxes, ','), is_unfinished);
-    checkpoint.traces.merge(parse_traces(rows.text(row, "traces")));
+    checkpoint.traces.insert(table.traces.begin(), table.traces.end());
     const std::optional<Lsn> since = Lsn::parse(rows.text(row, "recorded_since"));
     const bool all_recorded = since && (row == 0 || checkpoint.recorded_since.is_valid());
     checkpoint.recorded_since = all_recorded ? std::max(checkpoint.recorded_since, *since) : Lsn();

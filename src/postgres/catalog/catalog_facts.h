@@ -71,9 +71,11 @@ struct CatalogTable {
   /// The present name of the table that had this name at the last look; empty: it is gone.
   QualifiedName moved_to;
   std::string bad_child;         ///< An inheritance child that the publication lacks or filters.
-  bool may_have_rows = true;     ///< Only asked of a table that the checkpoint does not know.
+  bool may_have_rows = true;     ///< Only asked at the first look of a pipeline.
   bool schema_is_newer = false;  ///< The schema was altered after the table was created.
   std::string columns;           ///< Of a pattern's match, as JSON: [[name, type], …].
+  Traces traces;
+  std::vector<std::string> attached;  ///< The OIDs of the members with a trace of kind `loaded`.
   std::vector<CatalogMember> members;
   std::vector<CatalogMember> past_members;  ///< Recorded in what the slot may still decode.
   std::vector<RecordedGap> gaps;            ///< Recorded after the question's bookmark.
@@ -122,6 +124,9 @@ struct CatalogQuestion {
 
 /// Set on a partition by the clean-up, in the transaction that creates and attaches it.
 inline constexpr char kAttachedEmptyComment[] = "created by outrider";
+
+/// Parses CatalogTable::columns.
+std::vector<Column> parse_columns(std::string_view json);
 
 std::string catalog_statement(const CatalogQuestion& question);
 CatalogFacts take_catalog(const QueryResult& rows);

@@ -64,4 +64,12 @@ bool CatalogState::relays(const std::string& oid) const {
          !checkpoint->traces.contains(trace_of(TraceKind::unrelayed, oid));
 }
 
+std::int64_t CatalogState::examined_since() const {
+  if (!checkpoint) return 0;
+  const std::string kind = trace_of(TraceKind::examined, "");
+  const auto trace = checkpoint->traces.lower_bound(kind);
+  if (trace == checkpoint->traces.end() || !trace->starts_with(kind)) return 0;
+  return parse_number(trace->substr(1)).value_or(0);
+}
+
 }  // namespace outrider

@@ -37,11 +37,15 @@ enum class TraceKind : char {
   late_child = 'c',
   /// A recent xid that attached an existing table to an outbox table, as a partition or child.
   attached = 'a',
-  /// A newly seen xid that attached a non-empty table to an outbox table. The rows that the table
+  /// A newly seen xid that attached an existing table to an outbox table. The rows that the table
   /// already held may never be relayed.
   loaded = 'l',
   trigger = 'g',  ///< The xid that last altered Outrider's event trigger, which logs DDL.
   rule = 'n',     ///< A digest of the names and patterns of the outbox tables.
+  /// The relay has gone on beyond this state, which is stored until a later doubt is settled.
+  doubt = 'd',
+  /// The xid, with its epoch, since which every table that joined was examined for earlier rows.
+  examined = 'x',
 };
 
 using Traces = std::set<std::string>;
@@ -84,6 +88,8 @@ struct CatalogState {
   bool renews(CatalogState before) const;
   /// Whether the rows of the table with this OID reached the stream at the last check.
   bool relays(const std::string& oid) const;
+  /// Returns the number of the trace of kind `examined`, or zero.
+  std::int64_t examined_since() const;
 
   bool operator==(const CatalogState&) const = default;
 };

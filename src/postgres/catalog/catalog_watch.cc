@@ -3,8 +3,6 @@
 #include <fmt/format.h>
 
 #include <algorithm>
-#include <array>
-#include <span>
 #include <utility>
 
 #include "outrider/base/murmur2.h"
@@ -17,33 +15,15 @@ namespace outrider {
 namespace {
 
 using Weight = CatalogFinding::Weight;
+using Evidence = CatalogFinding::Evidence;
 
 /// Each new checkpoint costs a position record, so an unchanged one is renewed only this often.
 constexpr int kChecksPerCheckpoint = 20;
 /// A superuser can run DDL with event triggers switched off, which only a full look finds.
 constexpr int kProbesPerLook = 1'000;
-constexpr std::size_t kFindingsShown = 10;
 
-Weight heaviest(const Findings& findings) {
-  const auto found = std::ranges::max_element(findings, {}, &CatalogFinding::weight);
-  return found == findings.end() ? Weight::harmless : found->weight;
-}
-
-// Rows are selected by their transaction, since a row does not know its position. To write them
-// again, with their ids, is right whether they arrived or not: consumers know ids.
-std::string republish_sql(const Findings& findings, const std::vector<QualifiedName>& all,
-                          const std::string& where) {
-  std::set<QualifiedName> tables;
-  for (const CatalogFinding& finding : findings) {
-    const std::vector<QualifiedName>& whose = finding.tables.empty() ? all : finding.tables;
-    if (finding.weight != Weight::harmless) tables.insert(whose.begin(), whose.end());
-  }
-  return join(tables, "; ", [&where](const QualifiedName& table) {
-    return fmt::format(
-        "WITH gone AS (DELETE FROM {0} WHERE {1} RETURNING *) INSERT INTO {0} "
-        "OVERRIDING SYSTEM VALUE SELECT * FROM gone",
-        quote_table_name(table), where);
-  });
+bool stops_at_once(const CatalogFinding& finding) {
+  return finding.weight == Weight::drift && finding.evidence == Evidence::certain;
 }
 
 }  // namespace
@@ -61,6 +41,7 @@ CatalogWatch::CatalogWatch(const SourceConfig& source, const OutboxConfig& outbo
 void CatalogWatch::begin(const Stream& stream) {
   stream_ = stream;
   rules_.plugin = stream.plugin;
+  if (stream.after_another || stream.new_slot) ours_since_xid_ = 0;
 }
 
 void CatalogWatch::remember(std::string_view seen, bool unused, const Known& known) {
@@ -77,8 +58,11 @@ void CatalogWatch::remember(std::string_view seen, bool unused, const Known& kno
     good_.reset();  // Another relay held the slot, and has dealt with the changes of its time.
   }
   if (!good_) state_ = {stored.identity, stored.checkpoint, coverage};
+  is_current_ = stream_.confirmed <= known.flushed &&
+                !(stored.checkpoint && has_trace(stored.checkpoint->traces, TraceKind::doubt));
+  is_stored_ = known.is_stored;
   // Before the first look this repeats what an earlier process has noted, so that a crash keeps it.
-  seen_ = state_.encode();
+  encode();
   unused_ = unused;
   flushed_ = stream_.new_slot ? Lsn() : known.flushed;
 }
@@ -86,7 +70,7 @@ void CatalogWatch::remember(std::string_view seen, bool unused, const Known& kno
 void CatalogWatch::note_rows_after(std::string times, std::string columns) {
   state_.coverage.rows_after = std::move(times);
   state_.coverage.time_columns = std::move(columns);
-  seen_ = state_.encode();
+  encode();
 }
 
 CatalogQuestion CatalogWatch::question() const {
@@ -95,9 +79,7 @@ CatalogQuestion CatalogWatch::question() const {
   question.wal2json = rules_.plugin == Plugin::wal2json;
   question.resume_log = !good_ || log_may_be_stale_;
   question.asks_for_slot = !good_ && !stream_.new_slot;
-  question.asks_for_rows =
-      rule_changed() || (rule_.has_patterns() ? state_.checkpoint && !question.is_recorded()
-                                              : state_.identity.empty());
+  question.asks_for_rows = !rule_.has_patterns() && state_.identity.empty();
   for (std::size_t i = 0; good_ && i < good_->tables.size(); ++i) {
     question.known_oids.push_back(good_->tables[i].oid.empty() ? "0" : good_->tables[i].oid);
   }
@@ -117,20 +99,41 @@ CatalogReport CatalogWatch::take(const QueryResult& rows) {
   CatalogFacts seen = take_catalog(rows);
   const bool log_failed = std::exchange(log_failed_, false);
   if (std::exchange(log_, seen.log) < seen.log && !log_failed) {
-    return {CatalogReport::Kind::repeat, {}, {}, {}};
+    return {CatalogReport::Kind::repeat};
   }
   seen.checkpoint.traces.insert(rule_trace_);
   unrelayed_ = mark_unrelayed(seen, rules_);
-  CatalogReport result = look(seen);
-  if (result.kind != CatalogReport::Kind::drift) {
-    state_.coverage = coverage_after_look(state_, seen, rules_,
-                                          {.missed = result.kind >= CatalogReport::Kind::doubt,
-                                           .recorded = is_recorded(seen),
-                                           .fresh = !good_ && (stream_.new_slot || unused_),
-                                           .snapshot = snapshots_ && stream_.new_slot});
-    settle(std::move(seen));
+  const bool fresh = !good_ && (stream_.new_slot || unused_);
+  if (ours_since_xid_ == 0 || !good_) {
+    ours_since_xid_ = seen.next_xid;
+    began_empty_ = fresh && !rule_.has_patterns() &&
+                   std::ranges::none_of(seen.tables, &CatalogTable::may_have_rows);
   }
-  return result;
+  Floor floor;
+  Findings found = look(seen, floor);
+  std::vector<TableDoubt> doubts = doubts_of(found, seen, floor);
+  if (const auto stop = std::ranges::find_if(found, stops_at_once); stop != found.end()) {
+    // A publication that is gone concerns no table of a pattern that has no match.
+    if (doubts.empty()) doubts.push_back(doubt_of(*stop, {}, seen, floor));
+    std::vector<SettledDoubt> settled;
+    settled.reserve(doubts.size());
+    for (TableDoubt& doubt : doubts) settled.push_back({std::move(doubt)});
+    return report_on(CatalogReport::Kind::drift, settled, verifiable_);
+  }
+  open(std::move(doubts));
+  const bool continues = !state_.identity.empty() && !fresh;
+  const std::vector<std::string> left_out = tables_to_leave_out(state_, seen);
+  state_.coverage = coverage_after_look(state_, seen, rules_,
+                                        {.followed = good_ || is_recorded(seen),
+                                         .fresh = fresh,
+                                         .snapshot = snapshots_ && stream_.new_slot});
+  settle(std::move(seen));
+  for (const std::string& oid : left_out) {
+    if (continues) keep_rows(oid);
+  }
+  std::erase_if(found, [](const CatalogFinding& each) { return each.weight != Weight::harmless; });
+  if (found.empty()) return {};
+  return {CatalogReport::Kind::changed, findings_text(found)};
 }
 
 bool CatalogWatch::failed() {
@@ -186,9 +189,10 @@ bool CatalogWatch::matters(const RecordedGap& gap) const {
 /// its rows.
 Findings CatalogWatch::infer(const CatalogFacts& seen) const {
   Findings found = good_ ? find_drift(*good_, seen, rules_) : find_flaws(seen, rules_);
-  // A slot starts with the catalog_xmin of older slots and open transactions.
-  const bool inherited =
-      state_.identity.empty() && (unused_ || (seen.other_slots && keeps_checkpoints_));
+  // A slot starts with the catalog_xmin of older slots and open transactions. One that was read
+  // without leaving a checkpoint was another program's, and has that program's.
+  const bool inherited = state_.identity.empty() &&
+                         (unused_ || ((seen.other_slots || !is_stored_) && keeps_checkpoints_));
   CatalogFacts unseen = seen;
   if (unseen.slot_catalog_xmin) {
     unseen.slot_catalog_xmin = floor_of(seen).xid;  // The slot may have passed the change.
@@ -196,7 +200,7 @@ Findings CatalogWatch::infer(const CatalogFacts& seen) const {
   if (!good_ && found.empty() && state_.identity != identity_of(seen)) {
     found = find_remade(unseen, rules_, inherited);
   }
-  if (heaviest(found) != Weight::drift) {
+  if (std::ranges::none_of(found, stops_at_once)) {
     append(found, find_doubts(state_.checkpoint, seen, rules_, inherited));
     append(found,
            find_match_changes(good_, state_.checkpoint, std::move(unseen), rules_, inherited));
@@ -204,29 +208,41 @@ Findings CatalogWatch::infer(const CatalogFacts& seen) const {
   return found;
 }
 
-CatalogReport CatalogWatch::look(const CatalogFacts& seen) const {
+/// Lowers `floor` to where the earliest of them begins.
+Findings CatalogWatch::find_recorded(const CatalogFacts& seen, Floor& floor) const {
+  Findings found;
+  for (const auto* tables : {&seen.tables, &seen.matches}) {
+    for (const CatalogTable& table : *tables) {
+      for (const RecordedGap& gap : table.gaps) {
+        if (!matters(gap)) continue;
+        const bool joined = gap.kind == "joined";
+        CatalogFinding finding =
+            doubt_about(table, gap.column.empty() ? Evidence::window : Evidence::certain,
+                        "outbox table " + quote_table_name(table.name) + ": " + gap.what);
+        // As without the trigger: a running relay stops, and the next start warns and goes on.
+        if (good_ && !joined && tables == &seen.tables) finding.weight = Weight::drift;
+        if (joined && state_.relays(table.oid) && !table.leaves.empty()) {
+          finding.members = table.attached;
+          if (finding.members.empty()) finding.evidence = Evidence::elsewhere;
+        }
+        finding.older_rows = joined && (!state_.relays(table.oid) || !table.leaves.empty());
+        found.push_back(std::move(finding));
+        floor = {std::min(floor.lsn, gap.lsn), std::min(floor.xid, gap.xid, xid_precedes)};
+      }
+    }
+  }
+  return found;
+}
+
+Findings CatalogWatch::look(const CatalogFacts& seen, Floor& floor) const {
   const bool recorded = is_recorded(seen);
   const bool infers = !recorded || !find_flaws(seen, rules_).empty();
   Findings found = infers ? infer(seen) : Findings();
   if (state_.checkpoint) {
     append(found, find_earlier_rows(*state_.checkpoint, seen, rules_, rule_changed(), recorded));
   }
-  Floor floor = infers || !found.empty() ? floor_of(seen) : Floor{seen.lsn, seen.oldest_xid};
-  for (const auto* tables : {&seen.tables, &seen.matches}) {
-    for (const CatalogTable& table : *tables) {
-      for (const RecordedGap& gap : table.gaps) {
-        if (!matters(gap)) continue;
-        // As without the trigger: a running relay stops, and the next start warns and goes on.
-        const bool stops = good_ && gap.kind != "joined" && tables == &seen.tables;
-        found.push_back({stops ? Weight::drift : Weight::gap,
-                         "outbox table " + quote_table_name(table.name) + ": " + gap.what,
-                         "",
-                         {table.name},
-                         gap.kind == "joined"});
-        floor = {std::min(floor.lsn, gap.lsn), std::min(floor.xid, gap.xid, xid_precedes)};
-      }
-    }
-  }
+  floor = infers || !found.empty() ? floor_of(seen) : Floor{seen.lsn, seen.oldest_xid};
+  append(found, find_recorded(seen, floor));
   if (found.empty() && question().is_recorded() &&
       (!recorded || !seen.checkpoint.bookmark.empty())) {
     found.push_back({Weight::harmless,
@@ -234,13 +250,18 @@ CatalogReport CatalogWatch::look(const CatalogFacts& seen) const {
                               : "the event trigger's log is incomplete, and the catalog shows no "
                                 "harmful change"});
   }
-  return report(std::move(found), seen, floor);
+  return found;
 }
 
 void CatalogWatch::settle(CatalogFacts seen) {
   floor_ = seen.settled ? Floor{seen.lsn, seen.oldest_xid} : floor_of(seen);
   if (state_.checkpoint && seen.checkpoint.bookmark.empty()) {
     seen.checkpoint.bookmark = state_.checkpoint->bookmark;
+  }
+  if (rule_.has_patterns()) {
+    const std::int64_t since = state_.examined_since();
+    seen.checkpoint.traces.insert(
+        trace_of(TraceKind::examined, std::to_string(since != 0 ? since : seen.moment.next_xid)));
   }
   // REASSIGN OWNED changes the identity and fires no event trigger.
   const std::string before = std::exchange(state_.identity, identity_of(seen));
@@ -259,55 +280,82 @@ void CatalogWatch::store(CatalogCheckpoint checkpoint) {
     state_ = std::move(next);
     checks_since_checkpoint_ = 0;
   }
-  seen_ = state_.encode();
+  encode();
 }
 
-CatalogReport CatalogWatch::report(Findings findings, const CatalogFacts& seen,
-                                   const Floor& floor) const {
-  if (findings.empty()) return {};
-  std::ranges::stable_sort(findings, std::greater(), &CatalogFinding::weight);
-  const std::span shown(findings.data(), std::min(findings.size(), kFindingsShown));
-  using Kind = CatalogReport::Kind;
-  constexpr std::array kKinds = {Kind::changed, Kind::doubt, Kind::gap, Kind::drift};  // By Weight.
-  CatalogReport result{kKinds.at(static_cast<std::size_t>(heaviest(findings))),
-                       join(shown, "; ", &CatalogFinding::what),
-                       {},
-                       {}};
-  if (shown.size() < findings.size())
-    result.what += fmt::format("; and {} more", findings.size() - shown.size());
-  if (result.kind == CatalogReport::Kind::changed) return result;
-  std::vector<std::string> repairs;
-  for (const CatalogFinding& finding : shown) {
-    if (!finding.repair.empty()) repairs.push_back(finding.repair);
+void CatalogWatch::encode() {
+  while (!doubted_states_.empty() && doubted_states_.front().expired()) doubted_states_.pop_front();
+  CatalogState stored = doubted_states_.empty() ? state_ : *doubted_states_.front().lock();
+  stored.coverage = state_.coverage;
+  seen_ = stored.encode();
+}
+
+// With one table, the whole coverage begins anew: it then tells later rows from the start.
+void CatalogWatch::keep_rows(const std::string& oid) {
+  if (oid.empty() || !good_) return;
+  ++tables_left_out_;
+  Coverage& coverage = state_.coverage;
+  const bool alone = !rule_.has_patterns() && rule_.names().size() == 1;
+  if (alone || time_column_.empty() || !coverage.leave_out(oid, time_column_)) {
+    const std::uint32_t row_filters = coverage.row_filters;
+    coverage.restart(good_->lsn, true);
+    coverage.origin = good_->moment;
+    coverage.row_filters = row_filters;
   }
-  result.rows = fmt::format(
-      fmt::runtime(
-          repairs.empty()
-              ? "rows written after {} and before {} may never arrive"
-              : "rows written after {} may never arrive (the change was still in force at {})"),
-      floor.lsn.to_string(), seen.lsn.to_string());
-  result.hint = verifiable_ ? "run \"outrider verify --republish-missing\""
-                            : "send what the consumers lack with \"outrider republish\"";
-  // No statement is offered for rows of any age, or for all of a pattern's tables.
-  if (std::ranges::none_of(findings, [this](const CatalogFinding& each) {
-        return each.older_rows || (each.tables.empty() && rule_.has_patterns());
-      })) {
-    const Traces old = state_.checkpoint ? state_.checkpoint->traces : Traces();
-    result.hint += has_trace(seen.checkpoint.traces, TraceKind::rewrite, old)
-                       ? ", or send again what may be every row, since a rewrite renews xmin: "
-                       : ", or send again what the table still has: ";
-    const std::string until = fmt::format(" AND age(xmin) > age('{}'::xid)", seen.next_xid);
-    result.hint += republish_sql(
-        findings, rule_.names(),
-        fmt::format("age(xmin) <= age('{}'::xid){}", floor.xid, repairs.empty() ? until : ""));
+  encode();
+}
+
+TableDoubt CatalogWatch::doubt_of(const CatalogFinding& finding, const CatalogTable& table,
+                                  const CatalogFacts& seen, const Floor& floor) const {
+  const Traces none;
+  const Traces& old = state_.checkpoint ? state_.checkpoint->traces : none;
+  TableDoubt doubt{finding, table.name, table.oid, {floor.lsn, floor.xid, seen.lsn, seen.next_xid}};
+  if (xid_precedes(table.created_xmin, seen.next_xid)) doubt.created_xid = table.created_xmin;
+  doubt.is_listed = std::ranges::count(rule_.names(), table.name) > 0;
+  doubt.is_rewritten = has_trace(table.traces, TraceKind::rewrite, old);
+  doubt.is_filtered = rules_.allow_row_filter && rules_.plugin == Plugin::pgoutput;
+  doubt.ours_since_xid = ours_since_xid_;
+  const bool is_new = state_.checkpoint && !old.contains(trace_of(TraceKind::table, table.oid));
+  const bool had_name =
+      good_ && std::ranges::count(good_->matches, table.name, &CatalogTable::name);
+  doubt.may_hold_copies =
+      is_new && !began_empty_ && ((doubt.is_listed && !rule_changed()) || had_name);
+  const bool is_young = doubt.created_xid != 0 && !xid_precedes(doubt.created_xid, ours_since_xid_);
+  doubt.is_ours_alone =
+      finding.members.empty() && ((is_new && finding.older_rows && (good_ || is_current_)) ||
+                                  (doubt.is_listed ? began_empty_ : is_young));
+  return doubt;
+}
+
+/// A finding that names no table concerns all. A table that is not relayed now is examined when it
+/// is again.
+std::vector<TableDoubt> CatalogWatch::doubts_of(const Findings& findings, const CatalogFacts& seen,
+                                                const Floor& floor) const {
+  std::vector<TableDoubt> doubts;
+  for (const CatalogFinding& finding : findings) {
+    if (finding.weight == Weight::harmless) continue;
+    for (const auto* tables : {&seen.tables, &seen.matches}) {
+      for (const CatalogTable& table : *tables) {
+        const bool named = std::ranges::count(finding.tables, table.name) > 0;
+        if ((named || (finding.tables.empty() && !table.oid.empty())) &&
+            !seen.checkpoint.traces.contains(trace_of(TraceKind::unrelayed, table.oid))) {
+          doubts.push_back(doubt_of(finding, table, seen, floor));
+        }
+      }
+    }
   }
-  result.hint += " (docs/operations/troubleshooting.md, \"Missing rows\")";
-  if (!repairs.empty()) {
-    result.hint = "put it back: " + join(repairs, "; ") + "; start the relay, then " + result.hint;
-  } else if (result.kind == CatalogReport::Kind::drift) {
-    result.hint = "start the relay again and " + result.hint;
+  return doubts;
+}
+
+void CatalogWatch::open(std::vector<TableDoubt> doubts) {
+  if (doubts.empty()) return;
+  auto before = std::make_shared<CatalogState>(state_);
+  if (before->checkpoint) before->checkpoint->traces.insert(trace_of(TraceKind::doubt, "0"));
+  doubted_states_.emplace_back(before);
+  for (TableDoubt& doubt : doubts) {
+    doubt.state_before = before;
+    doubts_.push_back(std::move(doubt));
   }
-  return result;
 }
 
 }  // namespace outrider

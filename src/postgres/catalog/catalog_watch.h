@@ -4,28 +4,24 @@
 // was out of the publication, or had another name, never arrives, and the slot's position passes
 // it. So the catalogue is looked at when the stream begins and every few seconds, and each look is
 // compared with the last good one. Where the event trigger has recorded all DDL in between, its log
-// decides instead, and a probe replaces the look while the log does not grow. Pure: StreamWatch
-// asks the statement and hands in the rows. Thread: loop. Limits: docs/adr/0017-catalogue-watch.md.
+// decides instead, and a probe replaces the look while the log does not grow. A change that is
+// over raises doubts, which DoubtKeeper takes. Pure: StreamWatch asks the statement and hands in
+// the rows. Thread: loop. Limits: docs/adr/0017-catalogue-watch.md.
 #pragma once
 
 #include <cstdint>
+#include <deque>
+#include <memory>
 #include <optional>
 #include <set>
 #include <string>
 #include <string_view>
+#include <utility>
+#include <vector>
 
-#include "postgres/catalog/catalog_compare.h"
+#include "postgres/catalog/catalog_report.h"
 
 namespace outrider {
-
-/// What one look has to say. `repeat`: it found the event trigger, whose log has to be read first.
-struct CatalogReport {
-  enum class Kind : std::uint8_t { nothing, repeat, changed, doubt, gap, drift };
-  Kind kind = Kind::nothing;
-  std::string what;  ///< What was found.
-  std::string rows;  ///< Which rows may be missing, with the bounds.
-  std::string hint;  ///< How to put it back and how to send the rows again.
-};
 
 class CatalogWatch {
  public:
@@ -40,6 +36,7 @@ class CatalogWatch {
     Lsn confirmed = {};     ///< By the slot, when the stream began.
     Lsn restart = {};       ///< The slot's restart_lsn then, if nobody has read from it yet.
     std::set<std::string> used_columns = {};  ///< Empty: not known, so any column may matter.
+    bool after_another = false;               ///< Another process has held the slot meanwhile.
   };
   void begin(const Stream& stream);
 
@@ -49,12 +46,14 @@ class CatalogWatch {
   struct Known {
     Lsn confirmed = {};  ///< Up to where we or that process may have confirmed.
     Lsn flushed = {};    ///< What is known to be published: an old slot began to read before it.
+    bool is_stored = true;  ///< False if there is no checkpoint at all.
   };
   void remember(std::string_view seen, bool unused, const Known& known);
   /// No checkpoint is ever stored, so its absence does not mean that the slot is young.
   void expect_no_checkpoints() { keeps_checkpoints_ = false; }
+  bool keeps_checkpoints() const { return keeps_checkpoints_; }
   const CatalogState& state() const { return state_; }
-  /// state(), encoded.
+  /// state(), encoded; but while a doubt is open, with the catalog as it was before.
   std::string_view seen() const { return seen_; }
   void note_rows_after(std::string times, std::string columns = {});
 
@@ -63,6 +62,14 @@ class CatalogWatch {
 
   std::string statement() const { return catalog_statement(question()); }
   CatalogReport take(const QueryResult& rows);
+  std::vector<TableDoubt> take_doubts() { return std::exchange(doubts_, {}); }
+  /// The clean-up runs, and tells rows by this column.
+  void clean_up_by(std::string time_column) { time_column_ = std::move(time_column); }
+  /// The present rows of this table are not known to be published.
+  void keep_rows(const std::string& oid);
+  std::uint64_t tables_left_out() const { return tables_left_out_; }
+  /// Some doubts have let go of their `state_before`.
+  void doubts_ended() { encode(); }
   /// The statement failed. True: repeat it now, without the event trigger's log.
   bool failed();
   const std::string& probe() const { return probe_; }
@@ -89,8 +96,14 @@ class CatalogWatch {
   Floor floor_of(const CatalogFacts& seen) const;
   bool matters(const RecordedGap& gap) const;
   Findings infer(const CatalogFacts& seen) const;
-  CatalogReport look(const CatalogFacts& seen) const;
-  CatalogReport report(Findings findings, const CatalogFacts& seen, const Floor& floor) const;
+  Findings find_recorded(const CatalogFacts& seen, Floor& floor) const;
+  Findings look(const CatalogFacts& seen, Floor& floor) const;
+  TableDoubt doubt_of(const CatalogFinding& finding, const CatalogTable& table,
+                      const CatalogFacts& seen, const Floor& floor) const;
+  std::vector<TableDoubt> doubts_of(const Findings& findings, const CatalogFacts& seen,
+                                    const Floor& floor) const;
+  void open(std::vector<TableDoubt> doubts);
+  void encode();
   void settle(CatalogFacts seen);
   void store(CatalogCheckpoint checkpoint);
 
@@ -115,6 +128,15 @@ class CatalogWatch {
   int checks_since_checkpoint_ = 0;
   int probes_since_look_ = 0;
   std::string probe_;
+  std::string time_column_;
+  std::uint64_t tables_left_out_ = 0;
+  std::vector<TableDoubt> doubts_;
+  std::deque<std::weak_ptr<const CatalogState>> doubted_states_;  ///< The oldest first.
+  bool is_stored_ = true;                                         ///< As told to remember().
+  bool is_current_ = false;   ///< No relay has read beyond the state that remember() was given.
+  bool began_empty_ = false;  ///< This process has read every row that the listed tables have had.
+  /// No other process has read the rows of this or a later transaction; zero until the next look.
+  std::uint32_t ours_since_xid_ = 0;
   Floor floor_;  ///< Where the catalogue was last seen good and nobody was changing it.
 };
 

@@ -4,6 +4,7 @@
 
 #include "outrider/checkpoint/position_record.h"
 #include "outrider/route/outbox_layout.h"
+#include "postgres/client/advice.h"
 #include "postgres/client/sql_text.h"
 #include "postgres/schema/embedded_sql.h"
 
@@ -103,7 +104,7 @@ Result<> validate_checkpoint_facts(const CheckpointTableFacts& facts) {
   }
   if (!facts.logged) {
     return fail(ErrorKind::configuration, table + " is unlogged: a crash would empty it",
-                "run ALTER TABLE outrider.checkpoints SET LOGGED");
+                Advice::run("ALTER TABLE outrider.checkpoints SET LOGGED"));
   }
   return {};
 }

@@ -51,7 +51,7 @@ class CheckpointTable final : public DrivenCheckpointStore {
 
   Result<> drive(Now now) override;
   std::optional<MonoTime> deadline() const override;
-  std::string trouble() const override { return use_.trouble; }
+  Trouble trouble() const override { return use_.trouble; }
   std::optional<MonoTime> pending_since() const override { return use_.pending_since; }
 
  private:
@@ -65,7 +65,7 @@ class CheckpointTable final : public DrivenCheckpointStore {
     WitnessBook book;
     Lsn flushed_written;
     std::optional<MonoTime> pending_since;
-    std::string trouble;
+    Trouble trouble;
   };
   using OnRows = Result<> (CheckpointTable::*)(const QueryResult&, Now);
 
@@ -222,22 +222,23 @@ Result<> CheckpointTable::on_failure(Error error, Now now) {
   const bool loading = use_.state == State::loading;
   if (use_.state == State::superseded || (loading && error.kind != ErrorKind::transient)) {
     use_ = Use{};
-    return fail(std::move(error));
+    return fail(on_side(ErrorSide::checkpoints, std::move(error)));
   }
   // No load or write was pending, so there is nothing to retry or report.
   if (!loading && !use_.pending_since) return {};
   use_.book.lost();
   use_.book.changed();
   runner_.back_off(now);
-  std::string trouble = describe(error);
-  if (trouble != use_.trouble) note_({LogLevel::warn, "checkpoints: " + trouble, {}});
-  use_.trouble = std::move(trouble);
+  if (describe(error) != describe(use_.trouble)) {
+    note_({LogLevel::warn, "checkpoints: " + describe(error), {}});
+  }
+  use_.trouble = on_side(ErrorSide::checkpoints, error);
   return {};
 }
 
 void CheckpointTable::recovered() {
   runner_.reset_backoff();
-  if (!std::exchange(use_.trouble, {}).empty()) {
+  if (std::exchange(use_.trouble, {})) {
     note_({LogLevel::info, "the checkpoint table can be used again", {}});
   }
 }

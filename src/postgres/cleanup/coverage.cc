@@ -8,13 +8,36 @@
 
 #include "outrider/base/parse_number.h"
 #include "outrider/base/text.h"
+#include "postgres/cleanup/noted_time.h"
 
 namespace outrider {
 
 void Coverage::restart(Lsn lsn, bool after_gap) { *this = {lsn, {}, after_gap}; }
 
+bool Coverage::leave_out(const std::string& oid, const std::string& time_column) {
+  NotedTime noted = take_noted_time(rows_after, time_columns);
+  if (older == OlderRows::none) {
+    noted = {time_column, "-infinity"};
+    noted.stamps.emplace();
+  }
+  if (noted.time.empty()) return false;
+  noted.own_times[oid].clear();
+  if (noted.stamps) noted.stamps->erase(oid);
+  older = OlderRows::unknown;
+  rows_after = noted.encode();
+  time_columns = noted.encode_stamps();
+  return true;
+}
+
 void Coverage::adopt(const Coverage& stored) {
   if (stored.since > since) *this = stored;
+  if (stored.since != since) return;
+  const NotedTime ours = take_noted_time(rows_after);
+  const NotedTime theirs = take_noted_time(stored.rows_after);
+  for (const auto& [oid, times] : theirs.own_times) {
+    const auto own = ours.own_times.find(oid);
+    if (own == ours.own_times.end() || own->second != times) (void)leave_out(oid, theirs.column);
+  }
 }
 
 std::string Coverage::encode() const { return since.to_string() + (gap ? "@" : "=@") + rows_after; }

@@ -1,8 +1,8 @@
 // Coverage records the point from which the slot has delivered every row of the outbox tables.
 //
 // Only newer rows are known to be published (published_rows.h). The point moves forward when the
-// slot is recreated, when a catalog check finds that rows may have been missed, and when a row
-// filter changes (coverage_update.h). It is stored in the checkpoint. Nothing here does I/O.
+// slot is recreated and when a row filter changes (coverage_update.h). A table that may lack rows
+// is left out by itself. The coverage is stored in the checkpoint. Nothing here does I/O.
 #pragma once
 
 #include <cstdint>
@@ -50,8 +50,12 @@ class Coverage {
 
   /// Resets the coverage to start at `lsn`, because earlier rows may never have reached the relay.
   void restart(Lsn lsn, bool after_gap);
+  /// Takes the present rows of one table out of the coverage, until the clean-up has noted their
+  /// times. Returns false, and changes nothing, if it has nothing to tell other rows by yet.
+  bool leave_out(const std::string& oid, const std::string& time_column);
   /// Replaces this coverage with `stored` if that starts at a later LSN. The later start is the
-  /// safe one, because the slot may have missed rows before it.
+  /// safe one, because the slot may have missed rows before it. With the same start, it leaves out
+  /// the tables that `stored` leaves out.
   void adopt(const Coverage& stored);
 
   /// Serialises `since`, `gap` and `rows_after`, in the format that every release reads.

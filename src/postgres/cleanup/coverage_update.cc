@@ -32,23 +32,26 @@ RowFilters allowed_row_filters(const CatalogFacts& seen, const CatalogRules& rul
   return filters;
 }
 
-/// Returns true if an outbox table was added or rewritten since the last catalog check. An added
-/// table may hold rows that were never streamed. So may an attached partition; those rows are
-/// recognised by their xmin, which a rewrite replaces. If `before` comes from a release that did
-/// not relay inheritance children (it has no CatalogCheckpoint), all children count as added.
-bool tables_have_changed(const CatalogState& before, const CatalogFacts& seen) {
-  const Traces old = before.checkpoint ? before.checkpoint->traces : Traces();
-  const auto is_new = [&before](const CatalogTable& each) { return !before.relays(each.oid); };
-  const auto has_leaves = [](const CatalogTable& each) { return !each.leaves.empty(); };
-  const bool other_table = before.checkpoint
-                               ? std::ranges::any_of(seen.tables, is_new)
-                               : has_trace(seen.checkpoint.traces, TraceKind::children);
-  return other_table || (has_trace(seen.checkpoint.traces, TraceKind::rewrite, old) &&
-                         (std::ranges::any_of(seen.tables, has_leaves) ||
-                          std::ranges::any_of(seen.matches, has_leaves)));
-}
-
 }  // namespace
+
+// A listed table that is new may hold copies or rows loaded beforehand. So may an attached
+// partition; those rows are recognised by their xmin, which a rewrite replaces. If `before` comes
+// from a release that did not relay inheritance children (it has no CatalogCheckpoint), all
+// children count as added.
+std::vector<std::string> tables_to_leave_out(const CatalogState& before, const CatalogFacts& seen) {
+  const Traces old = before.checkpoint ? before.checkpoint->traces : Traces();
+  std::vector<std::string> oids;
+  for (const auto* tables : {&seen.tables, &seen.matches}) {
+    for (const CatalogTable& table : *tables) {
+      const bool is_new = before.checkpoint ? tables == &seen.tables && !before.relays(table.oid)
+                                            : has_trace(table.traces, TraceKind::children);
+      if (is_new || (!table.leaves.empty() && has_trace(table.traces, TraceKind::rewrite, old))) {
+        oids.push_back(table.oid);
+      }
+    }
+  }
+  return oids;
+}
 
 Coverage coverage_after_look(const CatalogState& before, const CatalogFacts& seen,
                              const CatalogRules& rules, const LookCircumstances& look) {
@@ -60,14 +63,12 @@ Coverage coverage_after_look(const CatalogState& before, const CatalogFacts& see
   // any change to the publication removed a filter.
   const bool filters_changed = filters.recorded || filters.digest != coverage.row_filters ||
                                (!has_origin && before.identity != identity_of(seen));
-  if (look.missed) {
-    coverage.restart(seen.lsn, true);
-  } else if (first) {
+  if (first) {
     // If a relay read this slot but stopped before its first catalog check, coverage can only start
     // now. That is no evidence of lost rows, so `gap` is left unchanged.
     if (!look.fresh) coverage.restart(seen.lsn, coverage.gap);
-  } else if (!look.fresh && (filters_changed || tables_have_changed(before, seen) ||
-                             (!look.recorded && before.identity != identity_of(seen)))) {
+  } else if (!look.fresh &&
+             (filters_changed || (!look.followed && before.identity != identity_of(seen)))) {
     coverage.restart(seen.lsn, true);
   } else if (!has_origin) {
     // Assume that rows were missed, because the existing rows may predate the slot.
@@ -78,7 +79,7 @@ Coverage coverage_after_look(const CatalogState& before, const CatalogFacts& see
   // Rows that predate the slot count as published if the initial snapshot sends them. Do not assume
   // that if an outbox.tables pattern matched any table, because the snapshot may omit it.
   if (first && seen.matches.empty()) {
-    if (look.snapshot && !look.missed) coverage.older = OlderRows::snapshot;
+    if (look.snapshot) coverage.older = OlderRows::snapshot;
     if (std::ranges::none_of(seen.tables, &CatalogTable::may_have_rows)) {
       coverage.older = OlderRows::none;
     }

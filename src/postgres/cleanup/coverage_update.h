@@ -11,11 +11,15 @@ namespace outrider {
 
 /// Describes the relay's situation at a catalog check, which the catalog itself does not show.
 struct LookCircumstances {
-  bool missed = false;    ///< True if the catalog check found that rows may have been missed.
-  bool recorded = false;  ///< True if the event trigger logged all DDL since the previous check.
+  /// True if no DDL since the previous check can have passed without a doubt: this process made
+  /// that check too, or the event trigger logged all DDL.
+  bool followed = false;
   bool fresh = false;     ///< True at the first catalog check of a slot that no relay has read.
   bool snapshot = false;  ///< True if the slot is new and a snapshot publishes older rows first.
 };
+
+/// Returns the OIDs of the tables whose present rows are not covered although nothing is in doubt.
+std::vector<std::string> tables_to_leave_out(const CatalogState& before, const CatalogFacts& seen);
 
 /// Returns the point from which the slot has delivered every row, given the current catalog
 /// metadata in `seen`. `before` is the result of the previous check, by this process or an earlier

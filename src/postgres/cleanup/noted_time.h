@@ -1,9 +1,9 @@
 // NotedTime holds the time range of the rows that existed when the clean-up first ran. Those rows
 // may be unpublished, so the clean-up must not delete them.
 //
-// The range comes from the first full table scan and is stored in Coverage. A pattern-matched table
-// that was unreadable then may hold newer unpublished rows, so it gets its own range later. There
-// is one entry for each such table, and one for each table that had rows. Nothing here does I/O.
+// The range comes from the first full table scan and is stored in Coverage. A table that was
+// unreadable then, or has been in doubt since, may hold newer unpublished rows, so it gets its own
+// range. There is one entry for each such table, and one for each table that had rows. Pure.
 #pragma once
 
 #include <map>
@@ -29,7 +29,7 @@ struct NotedTime {
   /// The time ranges in which rows must not be deleted, as an encoded KeptTimes. Empty before the
   /// first full table scan.
   std::string time;
-  /// For each table that the first full scan skipped, by OID, the time ranges in which rows must
+  /// For each table that is left out of `time`, by OID, the time ranges in which rows must
   /// not be deleted. A value is empty until its table is scanned.
   std::map<std::string, std::string> own_times = {};
   /// Maps the OID of each table that had rows to the version of its time column, to detect a later

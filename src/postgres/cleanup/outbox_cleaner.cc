@@ -7,6 +7,7 @@
 #include <set>
 #include <utility>
 
+#include "outrider/base/text.h"
 #include "outrider/base/timestamp_text.h"
 #include "outrider/route/outbox_layout.h"
 #include "postgres/client/sql_text.h"
@@ -62,7 +63,7 @@ tl::unexpected<Error> cleanup_refused(const ServerError& error) {
     why.hint =
         "a rule or trigger on the table refuses DELETE: drop it, or set "
         "cleanup.retention_ms: 0";
-  } else if (why.message.find("row-level security") != std::string::npos) {
+  } else if (without_quoted(error.message).find("row-level security") != std::string::npos) {
     why.hint = "run ALTER ROLE the_relays_role BYPASSRLS, or disable row security on the table";
   }
   return fail(std::move(why));
@@ -82,7 +83,11 @@ Result<std::unique_ptr<OutboxCleaner>> OutboxCleaner::create(EventLoop& loop,
         [source] { return source->covered_until(); },
         std::bind_front(&WalSource::note_rows_after, source),
         [source](const std::string& oid) { return source->catalog_state().relays(oid); },
-        [source] { return source->server_run(); }};
+        [source] { return source->server_run(); },
+        std::bind_front(&WalSource::doubts, source),
+        std::bind_front(&WalSource::tables_left_out, source),
+        [source] { return source->catalog_state().examined_since(); }};
+    source->clean_up_by(config.cleanup.time_column);
   }
   return std::make_unique<OutboxCleaner>(loop, config, std::move(sql), dsn, std::move(note),
                                          std::move(slot));
@@ -105,7 +110,7 @@ void OutboxCleaner::tell(LogLevel level, std::string message, std::string hint) 
 
 void OutboxCleaner::drive(Now now, std::optional<Lsn> confirmed) {
   // Rows of a slot that began anew, or had a gap, are looked at from the beginning.
-  const bool another = slot_ && resume_ != nullptr && slot_->coverage().since != covered_since_;
+  const bool another = slot_ && resume_ != nullptr && coverage_changed();
   confirmed_ = confirmed;
   if (!confirmed || another) {
     if (resume_ != nullptr || !(runner_.closed() || runner_.idle())) {
@@ -191,12 +196,16 @@ Result<> OutboxCleaner::refused(std::size_t table, const ServerError& error, Now
   return pause(now, kBreath, go_on);
 }
 
-/// The look that finds a match mended also restarts the coverage, so the two are asked together.
+bool OutboxCleaner::coverage_changed() const {
+  return slot_->coverage().since != covered_since_ || slot_->tables_left_out() != left_out_;
+}
+
+/// The verdict that ends a doubt can also change the coverage, so the two are asked together.
 bool OutboxCleaner::may_change(std::size_t table) const {
   const CleanupTable& wanted = facts_.tables[table];
   if (wanted.skipped) return false;
-  return !slot_ || !wanted.is_match ||
-         (slot_->coverage().since == covered_since_ && slot_->relays(wanted.oid));
+  return !slot_ || (!coverage_changed() && !slot_->doubts(wanted.oid) &&
+                    (!wanted.is_match || slot_->relays(wanted.oid)));
 }
 
 /// A statement also fails when its table has just been dropped. Unless the fault is `certain`, it
@@ -279,6 +288,7 @@ Result<> OutboxCleaner::pause(Now now, milliseconds delay, Resume then) {
 
 Result<> OutboxCleaner::on_facts(const QueryResult& rows, Now now) {
   OUTRIDER_TRY(facts_, sql_.take_facts(rows));
+  if (slot_) trust_examined_memberships(facts_, slot_->examined_since());
   leaf_ = 0;
   leaf_begun_ = false;
   table_ = 0;
@@ -331,18 +341,23 @@ DueMap::Round OutboxCleaner::round_of(std::size_t leaf) const {
 
 Result<> OutboxCleaner::take_mark(Now now) {
   const Coverage& coverage = slot_->coverage();
-  if (covered_since_ != coverage.since) {
+  if (coverage_changed()) {
     covered_since_ = coverage.since;
+    left_out_ = slot_->tables_left_out();
     first_xid_.clear();
     earlier_ended_ = false;
   }
   mark_.covered = removable_rows(coverage, facts_, config_.time_column);
-  if (mark_.covered.is_surveyed() && (has_surveyed_ || !keeps_the_present())) {
+  const bool is_surveyed = mark_.covered.is_surveyed() && (has_surveyed_ || !keeps_the_present());
+  if (is_surveyed) {
     forget_own_times();
     store_noted_time();
-    return survey_left_out(now);
-  }
-  if (facts_.missing) {
+    // A transaction that is still open may have written hidden rows, which a survey cannot see.
+    const auto is_unread = [](const auto& own) { return own.second.empty(); };
+    if (earlier_ended_ || std::ranges::none_of(mark_.covered.noted.own_times, is_unread)) {
+      return survey_left_out(now);
+    }
+  } else if (facts_.missing) {
     return fail(*facts_.missing);  // It may come back, with rows that the first survey has to see.
   }
   if (first_xid_.empty()) {
@@ -371,7 +386,7 @@ bool OutboxCleaner::keeps_the_present() const {
          (parse_timestamptz(kept.ahead_from).value_or(now) < now && is_far_ahead(kept.ahead_to));
 }
 
-/// Of tables that are no outboxes any more. If one becomes an outbox again, the coverage restarts.
+/// Of tables that are no outboxes any more. If one becomes an outbox again, it is examined.
 void OutboxCleaner::forget_own_times() {
   if (mark_.covered.noted.own_times.empty()) return;
   std::set<std::string> present;
@@ -462,7 +477,7 @@ Result<> OutboxCleaner::on_latest(const QueryResult& rows, Now now) {
 }
 
 Result<> OutboxCleaner::note_latest(Now now) {
-  if (slot_->coverage().since != covered_since_) {
+  if (coverage_changed()) {
     rest(now);
     return {};
   }
@@ -497,7 +512,7 @@ Result<> OutboxCleaner::note_latest(Now now) {
          fmt::format("clean-up keeps rows {}{}: they were there {}, so nobody knows whether "
                      "they were published",
                      whose, kept_times_text(KeptTimes::decode(latest_)),
-                     late_table_ ? "before it could read the table" : when),
+                     late_table_ ? "when it was in doubt or could not be read" : when),
          std::string(verifiable_ ? "once \"outrider verify\" finds none missing"
                                  : "once the consumers have them all") +
              ", delete them yourself (docs/operations/running.md, \"Removing old rows\")");

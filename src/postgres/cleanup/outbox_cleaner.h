@@ -45,6 +45,9 @@ struct SlotCoverage {
   /// CatalogState::relays(), which is asked of a pattern's matches.
   std::function<bool(const std::string& oid)> relays = {};
   std::function<std::string_view()> server_run = [] { return std::string_view(); };
+  std::function<bool(const std::string& oid)> doubts = [](const std::string&) { return false; };
+  std::function<std::uint64_t()> tables_left_out = [] { return std::uint64_t{0}; };
+  std::function<std::int64_t()> examined_since = [] { return std::int64_t{0}; };
 };
 
 class OutboxCleaner {
@@ -117,6 +120,7 @@ class OutboxCleaner {
   Result<> read(std::size_t table, const std::string& sql, OnRows on_rows, Now now,
                 Resume otherwise);
   Result<> refused(std::size_t table, const ServerError& error, Now now, Resume go_on);
+  bool coverage_changed() const;
   bool may_change(std::size_t table) const;
   void note_problem(const CleanupTable& table, const Error& error, bool certain);
   void forget_problems(bool round_ended);
@@ -153,6 +157,7 @@ class OutboxCleaner {
   bool mark_stands_still_ = false;  ///< The round before had the same oldest transaction.
   bool has_surveyed_ = false;       ///< This process has noted the times of the rows to keep.
   Lsn covered_since_;               ///< When the mark was taken.
+  std::uint64_t left_out_ = 0;      ///< Likewise.
   std::string first_xid_;  ///< Of transactions that began after that; empty: not asked for yet.
   bool earlier_ended_ = false;             ///< All transactions before that one have ended.
   std::string latest_;                     ///< The KeptTimes of the rows surveyed so far.

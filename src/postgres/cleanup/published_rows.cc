@@ -121,7 +121,8 @@ std::string later_than_origin(const CleanupTable& table, const ServerMoment& ori
 }
 
 /// Returns false if a table's time column was replaced or possibly converted, which invalidates the
-/// time ranges in `noted`. Otherwise stores the columns' current versions in `noted`.
+/// time ranges in `noted`; a pattern's match only loses its own. Otherwise stores the columns'
+/// current versions in `noted`.
 bool renew_stamps(NotedTime& noted, const CleanupFacts& facts) {
   std::map<std::string, std::string> stamps;
   for (const CleanupTable& table : facts.tables) {
@@ -138,7 +139,11 @@ bool renew_stamps(NotedTime& noted, const CleanupFacts& facts) {
     const bool holds = known->second == now || (same_column && !table.time.may_be_converted);
     // Tolerate a changed time column while this clean-up round skips its table (locked, say), so
     // that it cannot block the other tables. A later round checks it again.
-    if (!holds && !table.skipped) return false;
+    if (!holds && !table.skipped) {
+      if (!table.is_match) return false;
+      noted.own_times[table.oid].clear();
+      continue;
+    }
     stamps[table.oid] = holds ? now : known->second;
   }
   // Remember the time column's version for a missing table, which may only be renamed temporarily.
@@ -172,6 +177,15 @@ CoveredRows covered_rows(const Coverage& coverage, const CleanupFacts& facts,
 CoveredRows removable_rows(const Coverage& coverage, const CleanupFacts& facts,
                            const std::string& time_column) {
   return {coverage.older == OlderRows::none, covered_rows(coverage, facts, time_column).noted};
+}
+
+void trust_examined_memberships(CleanupFacts& facts, std::int64_t since) {
+  const std::int64_t span = facts.next_xid - since;
+  if (since == 0 || span >= kComparableXids) return;
+  for (CleanupTable& table : facts.tables) {
+    const auto xid = parse_number<std::uint32_t>(table.membership.xid);
+    if (xid && *xid - static_cast<std::uint32_t>(since) < span) table.membership = {};
+  }
 }
 
 bool covers_some(const CoveredRows& covered, const CleanupTable& table) {

@@ -44,6 +44,10 @@ CoveredRows covered_rows(const Coverage& coverage, const CleanupFacts& facts,
 CoveredRows removable_rows(const Coverage& coverage, const CleanupFacts& facts,
                            const std::string& time_column);
 
+/// Forgets the memberships that began with the transaction `since` or later. The relay has examined
+/// those tables, and left out each that had a row from before its ALTER PUBLICATION.
+void trust_examined_memberships(CleanupFacts& facts, std::int64_t since);
+
 /// Returns whether `covered` can identify any row of this table as delivered by the slot.
 bool covers_some(const CoveredRows& covered, const CleanupTable& table);
 

@@ -12,6 +12,7 @@
 
 #include "outrider/base/check.h"
 #include "outrider/base/large_buffers.h"
+#include "outrider/base/text.h"
 #include "postgres/client/conninfo.h"
 #include "postgres/client/lock_watch.h"
 
@@ -97,10 +98,21 @@ void Connection::close() {
 
 Result<> Connection::open(Now now) {
   OUTRIDER_CHECK(state_ == State::closed, "a connection is opened once");
+  hosts_tried_ = 0;
+  return connect_anew(now);
+}
+
+Result<> Connection::connect_anew(Now now) {
   fatal_notice_.reset();
   OUTRIDER_TRY(std::string dsn, options_.dsn());
   OUTRIDER_TRY(parameters_, connection_parameters(dsn, options_, host_rotation_));
   OUTRIDER_TRY(iam_, take_aws_parameters(parameters_, options_.dsn_name));
+  hosts_ = 1;
+  for (const char* list : {"host", "hostaddr"}) {
+    if (const auto given = parameters_.find(list); given != parameters_.end()) {
+      hosts_ = std::max(hosts_, split_at(given->second, ',').size());
+    }
+  }
   return start_connecting(now);
 }
 
@@ -133,7 +145,7 @@ Result<> Connection::start_connecting(Now now) {
   publication_skipped_ = false;
   PQsetNoticeReceiver(conn_, &Connection::keep_notice, this);
   if (PQstatus(conn_) == CONNECTION_BAD) {
-    Error error = classify_connect_failure(PQerrorMessage(conn_), false);
+    Error error = classify_connect_failure(PQerrorMessage(conn_), false, names());
     close();
     return fail(std::move(error));
   }
@@ -210,11 +222,20 @@ Result<> Connection::drive_connecting(Now now) {
     return poll_connect(now);
   }
   ++host_rotation_;
-  std::string where = host();
+  // libpq's own timeout, which would go on to the next host, works only for a blocking connect.
+  if (++hosts_tried_ < hosts_) {
+    close();
+    return connect_anew(now);
+  }
+  return fail(no_answer("cannot connect to PostgreSQL: no answer from \"" + host() + "\" within " +
+                        std::to_string(options_.connect_timeout.count()) + " ms"));
+}
+
+Error Connection::no_answer(std::string message) {
+  Error error =
+      unreachable("PostgreSQL", names().address, "no answer", transient(std::move(message)));
   close();
-  return fail(ErrorKind::transient, "cannot connect to PostgreSQL: no answer from \"" + where +
-                                        "\" within " +
-                                        std::to_string(options_.connect_timeout.count()) + " ms");
+  return error;
 }
 
 Result<> Connection::poll_connect(Now now) {
@@ -232,8 +253,8 @@ Result<> Connection::poll_connect(Now now) {
     case PGRES_POLLING_OK:
       return on_connected(now);
     default: {
-      Error error =
-          classify_connect_failure(PQerrorMessage(conn_), PQconnectionNeedsPassword(conn_) != 0);
+      Error error = classify_connect_failure(PQerrorMessage(conn_),
+                                             PQconnectionNeedsPassword(conn_) != 0, names());
       if (iam_ && error.code.starts_with("28")) error.hint = kIamRefusedHint;
       close();
       return fail(std::move(error));
@@ -376,9 +397,7 @@ Result<> Connection::drive_query(Now now) {
     watch_->clear();
   } else if (!watch_->readable()) {
     if (deadline_ && now.mono >= *deadline_) {
-      std::string where = host();
-      close();
-      return fail(ErrorKind::transient, "PostgreSQL at \"" + where + "\" does not answer");
+      return fail(no_answer("PostgreSQL at \"" + host() + "\" does not answer"));
     }
     return {};
   }
@@ -527,11 +546,11 @@ bool Connection::hung_up() const {
 Error Connection::lost(std::string_view what) {
   Error error;
   if (fatal_notice_) {
-    error = classify_server_error(what, *fatal_notice_);
+    error = classify_server_error(what, *fatal_notice_, names());
   } else {
     ServerError plain;
     plain.message = conn_ == nullptr ? "closed" : PQerrorMessage(conn_);
-    error = classify_server_error(what, plain);
+    error = classify_server_error(what, plain, names());
   }
   close();
   return error;
@@ -546,6 +565,11 @@ std::optional<MonoTime> Connection::deadline() const {
 int Connection::backend_pid() const { return conn_ == nullptr ? 0 : PQbackendPID(conn_); }
 
 int Connection::server_version() const { return conn_ == nullptr ? 0 : PQserverVersion(conn_); }
+
+ServerNames Connection::names() const {
+  const char* port = conn_ == nullptr ? nullptr : PQport(conn_);
+  return {port == nullptr || *port == '\0' ? host() : host() + ":" + port, options_.dsn_name};
+}
 
 std::string Connection::host() const {
   const char* name = conn_ == nullptr ? nullptr : PQhost(conn_);

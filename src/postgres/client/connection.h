@@ -43,6 +43,7 @@ class LockWatch;
 struct LockWait {
   std::string holders;      ///< "process 12 (role app, application "shop", open for 3 s)".
   bool autovacuum = false;  ///< Is among them. It gives way only after deadlock_timeout.
+  bool repeated = false;    ///< The last report named the same transactions.
 };
 using OnLockWait = std::function<void(const LockWait&)>;
 
@@ -64,6 +65,10 @@ struct ConnectionOptions {
   /// If set, it is told whom a slow statement waits for. Finding out takes a second connection.
   OnLockWait on_lock_wait;
 };
+
+/// Writes "`who` waits for a lock of …" to the log. A repetition is a debug note, which tells the
+/// pipeline that the wait goes on.
+OnLockWait noted_lock_waits(std::string who, NoteSink note);
 
 /// For a session that may lead through a transaction pooler.
 ConnectionOptions pooled_connection(const SourceConfig& source, const DsnProvider& dsn,
@@ -181,7 +186,11 @@ class Connection final : public SqlConnection {
   Error lost(std::string_view what);
 
  private:
+  Result<> connect_anew(Now now);
   Result<> start_connecting(Now now);
+  /// Closes the connection, and returns the error for a server that stays silent.
+  Error no_answer(std::string message);
+  ServerNames names() const;
   Result<> drive_connecting(Now now);
   Result<> poll_connect(Now now);
   Result<> on_connected(Now now);
@@ -216,6 +225,8 @@ class Connection final : public SqlConnection {
   bool large_values_ = false;  ///< The statement has enlarged libpq's buffers.
   bool publication_skipped_ = false;
   std::size_t host_rotation_ = 0;  ///< Hosts that answered nothing go to the end of the list.
+  std::size_t hosts_ = 1;
+  std::size_t hosts_tried_ = 0;  ///< Since open(), without an answer.
   std::optional<MonoTime> deadline_;
   Answer pending_;
   std::optional<Answer> answer_;

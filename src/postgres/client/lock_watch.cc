@@ -64,6 +64,7 @@ LockWatch::LockWatch(EventLoop& loop, const ConnectionOptions& watched)
 void LockWatch::begin(std::optional<int> pid, MonoTime first_look) {
   pid_ = pid;
   next_look_ = first_look;
+  if (first_look > looked_at_ + kBlockerLookTimeout) runner_.close();  // It is seldom needed.
   if (!runner_.closed()) runner_.connection().wake();
 }
 
@@ -91,6 +92,7 @@ Result<> LockWatch::advance(Now now) {
   if (runner_.closed() && !due) return {};
   OUTRIDER_TRY(runner_.drive(now));
   if (!due || !runner_.idle()) return {};
+  looked_at_ = now.mono;
   next_look_ = now.mono + kBlockerLookInterval;
   return runner_.submit(lock_holders_sql(pid_), now, kBlockerLookTimeout,
                         [this](const Answer& answer, Now) -> Result<> {
@@ -114,7 +116,8 @@ void LockWatch::take(const QueryResult& rows) {
     holders.push_back(fmt::format("and {} more", rows.rows.size() - holders.size()));
   }
   wait.holders = holders_ = join(holders, ", ");
-  if (std::exchange(told_, which) != which) tell_(wait);
+  wait.repeated = std::exchange(told_, which) == which;
+  tell_(wait);
 }
 
 std::optional<MonoTime> LockWatch::deadline() const {
@@ -122,7 +125,17 @@ std::optional<MonoTime> LockWatch::deadline() const {
   return runner_.deadline();
 }
 
+OnLockWait noted_lock_waits(std::string who, NoteSink note) {
+  return [who = std::move(who), note = std::move(note)](const LockWait& wait) {
+    note({wait.repeated ? LogLevel::debug : LogLevel::warn,
+          fmt::format("{} waits for a lock of {}", who, wait.holders),
+          {},
+          ErrorCause::lock});
+  };
+}
+
 void print_lock_wait(const LockWait& wait) {
+  if (wait.repeated) return;
   std::fflush(stdout);
   std::fprintf(stderr, "outrider: waiting for %s to end its transaction\n", wait.holders.c_str());
 }

@@ -37,8 +37,9 @@ class LockWatch {
   std::optional<int> pid_;
   /// When to query for blocking sessions next; unset while no statement runs.
   std::optional<MonoTime> next_look_;
+  MonoTime looked_at_{};
   std::string holders_;
-  /// The blocking transactions that were last reported, so that each is reported only once.
+  /// The blocking transactions that were last reported.
   std::string told_;
 };
 

@@ -17,6 +17,8 @@ struct SourceNote {
   LogLevel level = LogLevel::info;
   std::string message;
   std::vector<std::pair<std::string, std::string>> fields;
+  ErrorCause cause = ErrorCause::other;
+  bool events_may_be_missing = false;
 };
 
 using NoteSink = std::function<void(const SourceNote&)>;

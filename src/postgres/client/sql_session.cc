@@ -27,7 +27,8 @@ Result<std::unique_ptr<SqlSession>> SqlSession::open(const std::string& conninfo
   session->wait_ = [&loop = *session->own_loop_](std::optional<MonoTime> deadline) -> Result<> {
     loop.wait(deadline);
     if (loop.take_signals().stop == 0) return {};
-    return fail(ErrorKind::transient, "interrupted", "run the command again");
+    return fail(
+        caused_by(ErrorCause::interrupted, transient("interrupted", "run the command again")));
   };
   ConnectionOptions how;
   how.dsn = [conninfo]() -> Result<std::string> { return conninfo; };

@@ -2,8 +2,10 @@
 
 #include <algorithm>
 #include <array>
-#include <cctype>
 #include <cstddef>
+#include <utility>
+
+#include "outrider/base/text.h"
 
 namespace outrider {
 namespace {
@@ -11,7 +13,6 @@ namespace {
 constexpr auto kTransient = ErrorKind::transient;
 constexpr auto kConfiguration = ErrorKind::configuration;
 constexpr auto kFatal = ErrorKind::fatal;
-constexpr char kPasswordHint[] = "give a password in source.dsn or in a password file";
 
 // Manual, "PostgreSQL Error Codes".
 constexpr std::array kTable = {
@@ -20,13 +21,13 @@ constexpr std::array kTable = {
                 "see docs/guides/installation.md for what the server needs"},
     SqlstateRow{"22023", kConfiguration, "check the plugin's options and the server's version"},
     SqlstateRow{"25006", kTransient,
-                "point source.dsn at the primary, or list all hosts with "
+                "point {dsn} at the primary, or list all hosts with "
                 "target_session_attrs=read-write"},
     SqlstateRow{"28", kConfiguration,
                 "check user and password (init sets none: \\password ROLE in psql) and the "
                 "database's line in "
                 "pg_hba.conf"},
-    SqlstateRow{"3D000", kConfiguration, "name an existing database in source.dsn"},
+    SqlstateRow{"3D000", kConfiguration, "name an existing database in {dsn}"},
     SqlstateRow{"3F000", kConfiguration, "name an existing schema in outbox.tables"},
     SqlstateRow{"40", kTransient, ""},
     SqlstateRow{"42501", kConfiguration,
@@ -62,10 +63,6 @@ constexpr std::array kTable = {
     SqlstateRow{"XX", kTransient, ""},
 };
 
-bool starts_with_any(std::string_view text, std::size_t at, std::string_view prefix) {
-  return text.substr(at, prefix.size()) == prefix;
-}
-
 /// The last "connection to server …" part: earlier ones are hosts given up.
 std::string_view last_attempt(std::string_view text) {
   std::size_t at = text.rfind("\nconnection to server ");
@@ -77,12 +74,8 @@ std::size_t find_sqlstate(std::string_view text) {
   for (std::size_t at = text.find(":  "); at != std::string_view::npos;
        at = text.find(":  ", at + 1)) {
     std::string_view code = text.substr(at + 3, 7);
-    bool fits = code.size() == 7 && starts_with_any(code, 5, ": ");
-    for (std::size_t i = 0; fits && i < 5; ++i) {
-      auto byte = static_cast<unsigned char>(code[i]);
-      fits = std::isdigit(byte) != 0 || (byte >= 'A' && byte <= 'Z');
-    }
-    if (fits) {
+    const bool in_name = std::ranges::count(text.substr(0, at), '"') % 2 != 0;
+    if (!in_name && code.ends_with(": ") && code.size() == 7 && is_sqlstate(code.substr(0, 5))) {
       return at + 3;
     }
   }
@@ -127,6 +120,37 @@ constexpr std::array<std::string_view, 14> kLastingFailures = {
     "GSSAPI",
 };
 
+/// libpq has no code for these, and the server has one for both ends of its life.
+constexpr std::pair<std::string_view, std::string_view> kNetworkFailures[] = {
+    {"Connection refused", "connection refused"},
+    {"could not translate host name", "unknown host name"},
+    {"No route to host", "no route to the host"},
+    {"Network is unreachable", "no route to the host"},
+    {"failed: No such file or directory", "no server at its socket"},
+    {"is shutting down", "it is shutting down"},
+    {"is starting up", "it is starting up"},
+    {"timed out", "no answer"},
+    {"Connection reset", "connection closed"},
+    {"closed the connection unexpectedly", "connection closed"},
+};
+
+/// Says in a few words why the server cannot be reached; nothing if the error is about something
+/// else.
+std::string_view network_failure(const ServerError& error) {
+  if (error.sqlstate == "57P01" || error.sqlstate == "57P02") {
+    return "connection closed";
+  }
+  if (error.sqlstate.empty() || error.sqlstate == "57P03") {
+    const std::string text = without_quoted(error.message);
+    for (const auto& [theirs, ours] : kNetworkFailures) {
+      if (text.find(theirs) != text.npos) {
+        return ours;
+      }
+    }
+  }
+  return error.sqlstate == "57P03" ? "it takes no connections now" : "";
+}
+
 bool is_lasting(std::string_view text) {
   if (text.find("SSL SYSCALL") != std::string_view::npos ||
       text.find("unexpected eof") != std::string_view::npos ||
@@ -153,8 +177,21 @@ const SqlstateRow* find_row(std::string_view sqlstate) {
 
 std::span<const SqlstateRow> sqlstate_table() { return kTable; }
 
-Error classify_server_error(std::string_view what, const ServerError& error) {
+bool is_sqlstate(std::string_view code) {
+  return code.size() == 5 &&
+         std::ranges::all_of(code, [](char c) { return is_digit(c) || is_upper(c); });
+}
+
+Error classify_server_error(std::string_view what, const ServerError& error,
+                            const ServerNames& server) {
   Error out;
+  if (const std::string_view how = network_failure(error); !how.empty()) {
+    out = unreachable("PostgreSQL", server.address, how, out);
+  } else if (error.sqlstate.starts_with("28")) {
+    out.cause = ErrorCause::login;
+  } else if (error.sqlstate == "55P03") {
+    out.cause = ErrorCause::lock;
+  }
   out.code = error.sqlstate;
   out.message = std::string(what) + ": " + one_line(error.message);
   if (!error.detail.empty()) {
@@ -164,13 +201,11 @@ Error classify_server_error(std::string_view what, const ServerError& error) {
   if (const SqlstateRow* row = find_row(error.sqlstate)) {
     out.kind = row->kind;
     if (out.hint.empty()) {
-      out.hint = std::string(row->hint);
+      out.hint = replace_all(row->hint, "{dsn}", server.dsn_option);
     }
   }
   return out;
 }
-
-bool lacks_password(const Error& error) { return error.hint == kPasswordHint; }
 
 Error pooler_in_stream_error() {
   return {ErrorKind::configuration,
@@ -180,7 +215,8 @@ Error pooler_in_stream_error() {
           {}};
 }
 
-Error classify_connect_failure(std::string_view text, bool needs_password) {
+Error classify_connect_failure(std::string_view text, bool needs_password,
+                               const ServerNames& server) {
   std::string last(last_attempt(text));
   ServerError error;
   if (std::size_t at = find_sqlstate(last); at != std::string::npos) {
@@ -188,19 +224,28 @@ Error classify_connect_failure(std::string_view text, bool needs_password) {
     last.erase(at, 7);
   }
   error.message = last;
-  Error out = classify_server_error("cannot connect to PostgreSQL", error);
+  Error out = classify_server_error("cannot connect to PostgreSQL", error, server);
+  const std::string words = without_quoted(last);
   if (error.sqlstate == "55000") {
     out.kind = ErrorKind::transient;
     out.hint = "wait until the database allows connections again (ALLOW_CONNECTIONS)";
   }
-  if (last.find("unsupported startup parameter: replication") != std::string::npos) {
+  if (words.find("unsupported startup parameter: replication") != std::string::npos) {
     out.kind = ErrorKind::configuration;
     out.hint = pooler_in_stream_error().hint;
   }
-  if (error.sqlstate.empty() && (needs_password || is_lasting(last))) {
+  if (!error.sqlstate.empty() || out.cause == ErrorCause::unreachable) {
+    return out;
+  }
+  if (needs_password) {
     out.kind = ErrorKind::configuration;
-    out.hint =
-        needs_password ? kPasswordHint : "check the TLS and authentication settings in source.dsn";
+    out.cause = ErrorCause::no_password;
+    out.hint = "give a password in " + server.dsn_option + " or in a password file";
+  } else if (is_lasting(words)) {
+    const bool untrusted = words.find("certificate verify failed") != std::string::npos;
+    out.kind = ErrorKind::configuration;
+    out.cause = untrusted ? ErrorCause::untrusted_certificate : ErrorCause::tls;
+    out.hint = "check the TLS and authentication settings in " + server.dsn_option;
   }
   return out;
 }

@@ -24,20 +24,28 @@ struct ServerError {
 struct SqlstateRow {
   std::string_view prefix;
   ErrorKind kind;
-  std::string_view hint;  ///< Used when the server gave none.
+  std::string_view hint;  ///< Used when the server gave none. "{dsn}" stands for the option.
 };
 
 std::span<const SqlstateRow> sqlstate_table();
 
+/// Whether the code has the form of a SQLSTATE.
+bool is_sqlstate(std::string_view code);
+
+/// Which server an error is about, for its message and hint.
+struct ServerNames {
+  std::string address = {};
+  std::string dsn_option = "source.dsn";
+};
+
 /// `what` says what was being tried, as "cannot read the slot".
-Error classify_server_error(std::string_view what, const ServerError& error);
+Error classify_server_error(std::string_view what, const ServerError& error,
+                            const ServerNames& server = {});
 
 /// A connect that failed. `text` is libpq's message in verbose form (which carries the SQLSTATE of
 /// a server's refusal); where several hosts were tried, the last one's answer decides.
-Error classify_connect_failure(std::string_view text, bool needs_password);
-
-/// Whether a connect failed because the server wants a password and libpq has none.
-bool lacks_password(const Error& error);
+Error classify_connect_failure(std::string_view text, bool needs_password,
+                               const ServerNames& server = {});
 
 /// For a replication connection that turns out to lead to a connection pooler.
 Error pooler_in_stream_error();

@@ -4,6 +4,7 @@
 #include <utility>
 #include <vector>
 
+#include "postgres/client/advice.h"
 #include "postgres/client/sql_text.h"
 
 namespace outrider {
@@ -44,10 +45,13 @@ std::string dead_letter_version_sql() {
   return "SELECT version FROM outrider.schema_version WHERE part = 'dead_letters'";
 }
 
+std::string dead_letter_install_command(const QueryResult& facts) {
+  return "outrider sql dead_letters | psql -d " + shell_word(facts.text(0, "database")) +
+         " -v role=" + shell_word(facts.text(0, "role"));
+}
+
 std::string dead_letter_install_hint(const QueryResult& facts, bool own_dsn) {
-  const std::string psql = "outrider sql dead_letters | psql -d " +
-                           shell_word(facts.text(0, "database")) +
-                           " -v role=" + shell_word(facts.text(0, "role"));
+  const std::string psql = dead_letter_install_command(facts);
   if (own_dsn) {
     return "as an administrator of the database in dead_letters.dsn run: " + psql;
   }
@@ -95,7 +99,7 @@ Result<> judge_dead_letter_facts(const QueryResult& facts, bool own_dsn, bool re
   }
   if (!is_true(facts, "is_logged")) {
     return fail(ErrorKind::configuration, where + " is unlogged: a crash would empty it",
-                "run ALTER TABLE outrider.dead_letters SET LOGGED");
+                Advice::run("ALTER TABLE outrider.dead_letters SET LOGGED"));
   }
   return {};
 }

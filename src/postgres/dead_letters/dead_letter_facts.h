@@ -27,5 +27,7 @@ Result<> judge_dead_letter_version(const QueryResult& version, const QueryResult
 
 /// How to make the table, with the names of the session.
 std::string dead_letter_install_hint(const QueryResult& facts, bool own_dsn);
+/// The shell command in that hint.
+std::string dead_letter_install_command(const QueryResult& facts);
 
 }  // namespace outrider

@@ -210,11 +210,11 @@ Result<> DeadLetterTable::advance(Now now) {
     return on_lost(polled.error());
   }
   OUTRIDER_TRY(runner_.dispatch(now));
-  if (runner_.in_flight() && trouble_.empty() && now.mono - asked_at_ >= kSlow) {
-    trouble_ = "the server with the dead-letter table has not answered for " +
-               std::to_string(kSlow.count()) +
-               " s (a lock, a slow disk, or a synchronous standby that is gone)";
-    note_(SourceNote{LogLevel::warn, trouble_, {}});
+  if (runner_.in_flight() && !trouble_ && now.mono - asked_at_ >= kSlow) {
+    trouble_ = transient("the server with the dead-letter table has not answered for " +
+                         std::to_string(kSlow.count()) +
+                         " s (a lock, a slow disk, or a synchronous standby that is gone)");
+    note_(SourceNote{LogLevel::warn, trouble_->message, {}});
   }
   return runner_.idle() && now.mono >= runner_.retry_at() ? (this->*request_)(now) : Result<>();
 }
@@ -416,7 +416,8 @@ void DeadLetterTable::finish(Work& work) {
 
 Result<> DeadLetterTable::on_refused(const ServerError& refusal, Now now) {
   under_way_ = 0;
-  Error error = named(classify_server_error("the dead-letter table cannot be used", refusal));
+  Error error = classify_server_error("the dead-letter table cannot be used", refusal,
+                                      {.dsn_option = connection_options(options_).dsn_name});
   if (error.code == "25006") {
     return fail(std::move(error));  // Another host of the list may be the primary now.
   }
@@ -433,13 +434,13 @@ Result<> DeadLetterTable::on_refused(const ServerError& refusal, Now now) {
 
 Result<> DeadLetterTable::on_lost(Error error) {
   ++reconnects_;
-  return fail(named(std::move(error)));
+  return fail(std::move(error));
 }
 
 void DeadLetterTable::back_off(const Error& error, Now now) {
   runner_.back_off(now);
-  const bool is_new = trouble_.empty();
-  trouble_ = "the dead-letter table cannot be reached: " + describe(error);
+  const bool is_new = !trouble_;
+  trouble_ = prefixed("the dead-letter table cannot be reached: ", error);
   if (is_new) {
     note_(SourceNote{LogLevel::warn,
                      error.kind == ErrorKind::transient
@@ -450,15 +451,6 @@ void DeadLetterTable::back_off(const Error& error, Now now) {
 }
 
 /// Hints speak of the source's dsn; this session may have another.
-Error DeadLetterTable::named(Error error) const {
-  constexpr std::string_view kSource = "source.dsn";
-  const std::size_t at = error.hint.find(kSource);
-  if (options_.own_dsn && at != std::string::npos) {
-    error.hint.replace(at, kSource.size(), "dead_letters.dsn");
-  }
-  return error;
-}
-
 void DeadLetterTable::drop_connection(Now now) {
   runner_.close();
   heavy_ = false;
@@ -473,8 +465,8 @@ Result<> DeadLetterTable::recovered(Now now) {
   if (work_.empty()) {
     runner_.reset_backoff();
   }
-  if (!trouble_.empty()) {
-    trouble_.clear();
+  if (trouble_) {
+    trouble_.reset();
     note_(SourceNote{LogLevel::info, "dead-letter table can be used again", {}});
   }
   if (heavy_ && work_.empty()) {
@@ -483,11 +475,11 @@ Result<> DeadLetterTable::recovered(Now now) {
   return {};
 }
 
-std::string DeadLetterTable::trouble() const {
-  if (!trouble_.empty() || ready_) {
+Trouble DeadLetterTable::trouble() const {
+  if (trouble_ || ready_) {
     return trouble_;
   }
-  return "the dead-letter table is not open yet";
+  return transient("the dead-letter table is not open yet");
 }
 
 std::optional<MonoTime> DeadLetterTable::deadline() const {
@@ -499,7 +491,7 @@ std::optional<MonoTime> DeadLetterTable::deadline() const {
     return nothing_to_do ? std::max(runner_.retry_at(), next_summary_) : runner_.retry_at();
   }
   std::optional<MonoTime> deadline = runner_.deadline();
-  if (runner_.in_flight() && trouble_.empty()) {
+  if (runner_.in_flight() && !trouble_) {
     deadline = std::min(deadline.value_or(MonoTime::max()), asked_at_ + kSlow);
   }
   return deadline;

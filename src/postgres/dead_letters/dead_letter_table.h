@@ -71,7 +71,7 @@ class DeadLetterTable final : public DeadLetterWriter, public DeadLetterReader {
   void discard(std::int64_t number, Now now) override;
   std::size_t unresolved() const override { return unresolved_; }
 
-  std::string trouble() const override;
+  Trouble trouble() const override;
   std::optional<MonoTime> deadline() const override;
 
   /// How many letters the table holds for this slot, as last asked; nothing while that is not
@@ -121,7 +121,6 @@ class DeadLetterTable final : public DeadLetterWriter, public DeadLetterReader {
   Result<> on_refused(const ServerError& refusal, Now now);
   Result<> on_lost(Error error);
   void back_off(const Error& error, Now now);
-  Error named(Error error) const;
   bool has_work() const;
   void finish(Work& work);
   void drop_connection(Now now);
@@ -153,7 +152,7 @@ class DeadLetterTable final : public DeadLetterWriter, public DeadLetterReader {
   std::optional<LetterSummary> summary_;
   MonoTime summary_at_{};
   MonoTime next_summary_{};
-  std::string trouble_;
+  Trouble trouble_;
   std::uint64_t reconnects_ = 0;
 };
 

@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "outrider/route/outbox_layout.h"
+#include "postgres/client/advice.h"
 #include "postgres/client/sql_text.h"
 #include "postgres/schema/outbox_access.h"
 #include "postgres/schema/message_schema.h"
@@ -18,6 +19,10 @@ std::string add_serial_sql(const std::string& table, const std::string& column) 
                      table, quote_identifier(column));
 }
 
+Advice add_mark_column(const std::string& table) {
+  return Advice::run(fmt::format("ALTER TABLE {} ADD COLUMN processed_at timestamptz", table));
+}
+
 Result<> check_mark_column(const PolledTable& polled, const PollingConfig& polling) {
   const std::string name = quote_table_name(polled.table.name);
   const std::optional<ColumnTraits>& column = polled.book.processed;
@@ -26,10 +31,9 @@ Result<> check_mark_column(const PolledTable& polled, const PollingConfig& polli
     return fail(
         ErrorKind::configuration,
         fmt::format("outbox table {} cannot be polled: it has no column processed_at", name),
-        fmt::format("run ALTER TABLE {} ADD COLUMN processed_at timestamptz, or have "
-                    "published rows deleted with source.polling.on_success: delete; mind that "
-                    "either sends every row that is in the table now",
-                    name));
+        add_mark_column(name) +
+            ", or have published rows deleted with source.polling.on_success: delete; mind that "
+            "either sends every row that is in the table now");
   }
   if (column && !polled.book.can_mark() && (marks || column->not_null)) {
     return fail(ErrorKind::configuration,
@@ -39,15 +43,15 @@ Result<> check_mark_column(const PolledTable& polled, const PollingConfig& polli
                 "make it a timestamptz that is NULL in new rows, or a boolean");
   }
   if (column && !polled.book.new_rows_wait()) {
-    return fail(
-        ErrorKind::configuration,
-        fmt::format("outbox table {} cannot be polled: its column {} has a default or is "
-                    "generated, so new rows look published; such rows were never sent",
-                    name, column->name),
-        fmt::format("run ALTER TABLE {0} ALTER COLUMN {1} SET DEFAULT {2}; mind that rows which "
-                    "got the default are sent only if you first set their {1} to {2}, and "
-                    "that the clean-up deletes them otherwise",
-                    name, column->name, polled.book.waiting_value()));
+    return fail(ErrorKind::configuration,
+                fmt::format("outbox table {} cannot be polled: its column {} has a default or is "
+                            "generated, so new rows look published; such rows were never sent",
+                            name, column->name),
+                Advice::run(fmt::format("ALTER TABLE {} ALTER COLUMN {} SET DEFAULT {}", name,
+                                        column->name, polled.book.waiting_value())) +
+                    fmt::format("; mind that rows which got the default are sent only if you first "
+                                "set their {} to {}, and that the clean-up deletes them otherwise",
+                                column->name, polled.book.waiting_value()));
   }
   return {};
 }
@@ -67,8 +71,8 @@ Result<> choose_order(PolledTable& polled, const std::vector<ColumnTraits>& colu
                 fmt::format("outbox table {} cannot be polled in order: it has no column \"{}\" "
                             "(source.polling.order_by)",
                             name, polling.order_by),
-                fmt::format("run {}, or name another column that tells the order of insertion",
-                            add_serial_sql(name, polling.order_by)));
+                Advice::run(add_serial_sql(name, polling.order_by)) +
+                    ", or name another column that tells the order of insertion");
   }
   polled.order = *order;
   return {};
@@ -87,15 +91,16 @@ Error refusals_have_no_place(const PolledTable& table) {
   };
   need(table.book.attempts.has_value(), "attempts", "integer NOT NULL DEFAULT 0");
   need(table.book.retry_after.has_value(), "retry_after", "timestamptz");
-  return {ErrorKind::configuration,
-          fmt::format("outbox table {} lacks a column for refused rows (a number attempts, a time "
-                      "retry_after), and "
-                      "the relay's role has no table outrider.polling_refusals to note them in; to "
-                      "leave the table as it is, run {}",
-                      name, side_table),
-          can_add ? fmt::format("run ALTER TABLE {} {}", name, join(additions, ", "))
-                  : "run " + side_table,
-          {}};
+  const Advice advice =
+      can_add ? Advice::run(fmt::format("ALTER TABLE {} {}", name, join(additions, ", ")))
+              : Advice::words("run " + side_table);
+  return advice.error(
+      ErrorKind::configuration,
+      fmt::format("outbox table {} lacks a column for refused rows (a number attempts, a time "
+                  "retry_after), and "
+                  "the relay's role has no table outrider.polling_refusals to note them in; to "
+                  "leave the table as it is, run {}",
+                  name, side_table));
 }
 
 }  // namespace
@@ -160,7 +165,9 @@ Result<PolledTable> take_polled_table(const QueryResult& rows, const QualifiedNa
   polled.book = Bookkeeping::of(columns);
   OUTRIDER_TRY(check_mark_column(polled, source.polling));
   OUTRIDER_TRY(choose_order(polled, columns, source.polling));
-  OUTRIDER_TRY(const OutboxLayout layout, find_outbox_layout(polled.table.columns, outbox, route));
+  const Result<OutboxLayout> found = find_outbox_layout(polled.table.columns, outbox, route);
+  if (!found) return fail(naming_table(found.error(), name));
+  const OutboxLayout& layout = *found;
   polled.id = layout.id;
   if (layout.aggregate_id) {
     polled.key = layout.column_of(*layout.aggregate_id);
@@ -189,13 +196,14 @@ Result<> check_polled_cleanup(const PolledTable& table, const CleanupConfig& cle
 Result<> check_plain_marks(const PolledTable& table, std::string_view command) {
   if (table.book.waits() == "processed_at IS NULL") return {};
   const std::string name = quote_table_name(table.table.name);
-  return fail(ErrorKind::configuration,
-              fmt::format("{} needs a column processed_at that is NULL until a row is published, "
-                          "and outbox table {} has none; nothing was changed",
-                          command, name),
-              table.book.processed
-                  ? "stop the relays, and replace the flag by a timestamptz of that name"
-                  : fmt::format("run ALTER TABLE {} ADD COLUMN processed_at timestamptz", name));
+  return fail(
+      ErrorKind::configuration,
+      fmt::format("{} needs a column processed_at that is NULL until a row is published, "
+                  "and outbox table {} has none; nothing was changed",
+                  command, name),
+      table.book.processed
+          ? Advice::words("stop the relays, and replace the flag by a timestamptz of that name")
+          : add_mark_column(name));
 }
 
 // Describing an index locks its table, so OFFSET 0 keeps that from happening to other tables.
@@ -276,7 +284,7 @@ PollingFacts take_polling_facts(const QueryResult& rows) {
   facts.in_recovery = rows.text(0, "recovery") == "t";
   facts.may_identify = rows.text(0, "may_identify") == "t";
   facts.may_mark = rows.text(0, "may_mark") == "t";
-  if (!facts.may_mark) facts.role = rows.text(0, "role");
+  if (!facts.may_mark || rows.text(0, "hides_rows") == "t") facts.role = rows.text(0, "role");
   facts.has_index = rows.text(0, "has_index") == "t";
   facts.has_refused = rows.text(0, "has_refused") == "t";
   facts.hides_rows = rows.text(0, "hides_rows") == "t";
@@ -300,11 +308,8 @@ Error standby_error() {
 }
 
 Error naming_table(Error error, const QualifiedName& table) {
-  const std::string name = quote_table_name(table);
-  if (error.message.find(name) == std::string::npos) {
-    error.message = fmt::format("outbox table {} cannot be polled: {}", name, error.message);
-  }
-  return error;
+  return prefixed(fmt::format("outbox table {} cannot be polled: ", quote_table_name(table)),
+                  std::move(error));
 }
 
 Result<> judge_polling(const PolledTable& table, const PollingFacts& facts,
@@ -324,7 +329,7 @@ Result<> judge_polling(const PolledTable& table, const PollingFacts& facts,
   if (facts.hides_rows) {
     return fail(ErrorKind::configuration,
                 "row security of " + name + " may hide rows from the relay's role",
-                "run ALTER ROLE the_relays_role BYPASSRLS");
+                Advice::run("ALTER ROLE " + quote_identifier(facts.role) + " BYPASSRLS"));
   }
   if (!table.book.notes_refusals() && !facts.may_note) {
     return fail(refusals_have_no_place(table));
@@ -335,7 +340,7 @@ Result<> judge_polling(const PolledTable& table, const PollingFacts& facts,
                 "column " + column + " of " + name +
                     " does not tell the order of insertion: each session takes " +
                     std::to_string(*facts.sequence_cache) + " numbers ahead",
-                "run ALTER TABLE " + name + " ALTER COLUMN " + column + " SET CACHE 1");
+                Advice::run("ALTER TABLE " + name + " ALTER COLUMN " + column + " SET CACHE 1"));
   }
   return {};
 }
@@ -344,18 +349,18 @@ std::vector<Error> polling_warnings(const PolledTable& table, const PollingFacts
                                     const SourceConfig& source) {
   const std::string name = quote_table_name(table.table.name);
   std::vector<Error> warnings;
-  const auto warn = [&](std::string message, std::string hint) {
-    warnings.push_back({ErrorKind::transient, std::move(message), std::move(hint), {}});
+  const auto warn = [&](std::string message, const Advice& advice) {
+    warnings.push_back(advice.error(ErrorKind::transient, std::move(message)));
   };
   if (table.hides_key() && source.polling.ordering == PollingOrder::per_key) {
     warn("the key is inside column \"" + table.table.columns[*table.key].name +
              "\", which is not jsonb, so all rows of " + name +
              " keep one order: a refused row holds back every other",
-         "make the column jsonb, or set source.polling.ordering: none");
+         Advice::words("make the column jsonb, or set source.polling.ordering: none"));
   }
   const auto create_index = [&](bool of_refused) {
-    return fmt::format("run CREATE INDEX CONCURRENTLY ON {} {}", name,
-                       polling_index_definition(table, of_refused));
+    return Advice::run(fmt::format("CREATE INDEX CONCURRENTLY ON {} {}", name,
+                                   polling_index_definition(table, of_refused)));
   };
   if (!facts.has_index) {
     warn("no index finds the rows of " + name +
@@ -374,9 +379,9 @@ std::vector<Error> polling_warnings(const PolledTable& table, const PollingFacts
                                         "application updates may change its place"
                                       : ""),
          table.has_ties() && !find_column(table.table.columns, "number")
-             ? fmt::format("for a strict order run {}; see docs/guides/polling.md, \"Order\"",
-                           add_serial_sql(name, "number"))
-             : "see docs/guides/polling.md, \"Order\"");
+             ? "for a strict order " + Advice::run(add_serial_sql(name, "number")) +
+                   "; see docs/guides/polling.md, \"Order\""
+             : Advice::words("see docs/guides/polling.md, \"Order\""));
   }
   return warnings;
 }

@@ -94,7 +94,7 @@ std::string polling_index_definition(const PolledTable& table, bool of_refused);
 
 /// The error of a server on which no table can be polled.
 Error standby_error();
-/// `error`, whose message names the table if it did not before.
+/// For an error whose message does not name the table. Those of this file do.
 Error naming_table(Error error, const QualifiedName& table);
 /// What keeps the table from being polled.
 Result<> judge_polling(const PolledTable& table, const PollingFacts& facts,

@@ -144,7 +144,7 @@ Result<> PollingLetters::drive(Now now) {
   if (!driven) {
     runner_.close();
     runner_.back_off(now);
-    trouble_ = describe(driven.error());
+    trouble_ = driven.error();
   }
   return {};
 }
@@ -162,7 +162,7 @@ Result<> PollingLetters::send_next(Now now) {
     if (answer.error && !passes_over(work_.front(), *answer.error)) {
       return fail(classify_server_error("the refused rows cannot be read", *answer.error));
     }
-    trouble_.clear();
+    trouble_.reset();
     runner_.reset_backoff();
     work_.front().on_rows(answer.error ? QueryResult{} : answer.rows);
     work_.pop_front();

@@ -42,7 +42,7 @@ class PollingLetters final : public DeadLetterWriter, public DeadLetterReader {
   void resolve(const RetryOutcome&, Now) override {}
   void discard(std::int64_t number, Now now) override;
   std::size_t unresolved() const override { return discards_; }
-  std::string trouble() const override { return trouble_; }
+  Trouble trouble() const override { return trouble_; }
   std::optional<MonoTime> deadline() const override;
 
   /// Try refused rows again from the first attempt on; false while another retry runs.
@@ -81,7 +81,7 @@ class PollingLetters final : public DeadLetterWriter, public DeadLetterReader {
   std::uint64_t retried_ = 0;
   std::optional<std::vector<StoredLetter>> fetched_;
   std::optional<LetterSummary> summary_;
-  std::string trouble_;
+  Trouble trouble_;
 };
 
 }  // namespace outrider

@@ -52,6 +52,11 @@ std::string local_lock_timeout(milliseconds timeout) {
   return fmt::format("SET LOCAL lock_timeout = {}; ", timeout.count());
 }
 
+ConnectionOptions with_lock_notes(ConnectionOptions options, const NoteSink& note) {
+  options.on_lock_wait = noted_lock_waits("polling the outbox", note);
+  return options;
+}
+
 /// What would refuse the same marks for ever, while their rows are published again and again: a
 /// value, a constraint, a view's condition, a trigger that raises.
 bool refuses_marks(const std::string& sqlstate) {
@@ -106,9 +111,10 @@ PollingSource::PollingSource(EventLoop& loop, const PipelineConfig& config, cons
       note_(std::move(note)),
       hold_max_(config.source.polling.hold_max_ms),
       options_(pooled_connection(config.source, dsn, "outrider_polling")),
-      runner_(connector(loop, options_)),
+      runner_(connector(loop, with_lock_notes(options_, note_))),
       random_(std::random_device{}()),
       tables_(rule, milliseconds(config.source.polling.interval_ms), note_, random_()),
+      near_matches_(rule, config.source, note_),
       claim_(config.name, rule, dsn ? dsn().value_or(config.source.dsn.raw) : "") {}
 
 void PollingSource::note(LogLevel level, std::string message, std::string hint) const {
@@ -301,7 +307,7 @@ Result<> PollingSource::on_unfit(Error error, Now now) {
   if (!tables_.several()) {
     return fail(std::move(error));
   }
-  tables_.set_aside(naming_table(std::move(error), tables_.current().name), now);
+  tables_.set_aside(std::move(error), now);
   return {};
 }
 
@@ -355,7 +361,8 @@ Result<> PollingSource::on_columns(QueryResult& rows, Now now) {
 
 Result<> PollingSource::on_facts(QueryResult& rows, Now now) {
   if (rows.rows.empty()) {
-    return on_unfit({ErrorKind::transient, "the outbox table was replaced meanwhile", {}, {}}, now);
+    return on_unfit(naming_table(transient("it was replaced meanwhile"), tables_.current().name),
+                    now);
   }
   const PollingFacts facts = take_polling_facts(rows);
   Result<> judged = claim_.check(inspected_->table.name, facts, knows_tables_);
@@ -435,6 +442,13 @@ Result<> PollingSource::on_idle(Now now) {
     // Its error is ignored, since a role that may not end sessions can still poll.
     return runner_.submit(std::exchange(eviction_, {}), now, kPollPatience, {});
   }
+  if (near_matches_.due(now.mono)) {
+    return runner_.submit(near_matches_.ask(now), now, kPollPatience,
+                          [this](const Answer& answer, Now at) {
+                            near_matches_.take(answer, at);
+                            return Result<>();
+                          });
+  }
   switch (tables_.next(now)) {
     case TableRotation::Step::none:
       return {};
@@ -470,7 +484,21 @@ Result<> PollingSource::on_looked(QueryResult& rows, Now now) {
   PollingLook look = take_look(rows);
   look.by_log = sees_slot(look.by_log, now);
   tables_.on_looked(look, now);
+  if (!look.work || look.by_log) {
+    ++finished_polls_;
+    rows_locked_ = false;
+  }
   return {};
+}
+
+Error PollingSource::hold_up() const {
+  if (rows_locked_) {
+    return caused_by(ErrorCause::lock,
+                     transient("another session has locked the rows that wait in the outbox",
+                               "end that transaction", kLockNotAvailable));
+  }
+  return transient("PostgreSQL does not answer the poll",
+                   "look for outrider_polling in pg_stat_activity", "NO_PROGRESS");
 }
 
 /// Returns whether the slot keeps this relay from polling.
@@ -536,6 +564,8 @@ Result<> PollingSource::on_taken(QueryResult& rows, Now now) {
                               earliest_creation(table, now), now);
   taken.held = batch_.held();
   taken.rows = batch_.size();
+  rows_locked_ = !taken.held && !(taken.blocked.empty() && table.schedule.blocked().empty());
+  finished_polls_ += rows_locked_ ? 0 : 1;
   table.schedule.on_taken(taken, now);
   if (taken.gate.changed) {
     tables_.inspect_again();
@@ -577,12 +607,13 @@ Result<> PollingSource::on_holding(Now now) {
   overdue_at_ = now.mono;
   limit_.overdue(std::ssize(batch_), broker_at_fault_ && broker_at_fault_());
   const std::string sink = words_of(route_.sink).name;
-  return fail(
-      ErrorKind::transient,
-      sink + " has not acknowledged " + std::to_string(batch_.size()) + " rows within " +
-          std::to_string(hold_max_.count()) + " ms: they are given back to the table",
-      "they are tried again; see what " + sink + " says, or raise source.polling.hold_max_ms",
-      "HELD_TOO_LONG");
+  return fail(on_side(
+      ErrorSide::sink,
+      transient(
+          sink + " has not acknowledged " + std::to_string(batch_.size()) + " rows within " +
+              std::to_string(hold_max_.count()) + " ms: they are given back to the table",
+          "they are tried again; see what " + sink + " says, or raise source.polling.hold_max_ms",
+          "HELD_TOO_LONG")));
 }
 
 Result<> PollingSource::release(Now now) {

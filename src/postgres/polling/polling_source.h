@@ -35,6 +35,7 @@
 #include "postgres/polling/polling_slot.h"
 #include "postgres/polling/polling_sql.h"
 #include "postgres/polling/table_rotation.h"
+#include "postgres/tenants/near_matches.h"
 
 namespace outrider {
 
@@ -82,7 +83,7 @@ class PollingSource final : public ChangeSource {
   const TableRotation& tables() const { return tables_; }
   /// The tables have been examined, at least once.
   bool knows_tables() const { return knows_tables_; }
-  const std::vector<Error>& table_problems() const { return tables_.problems(); }
+  std::vector<Error> table_problems() const { return near_matches_.added_to(tables_.problems()); }
   const ConnectionOptions& options() const { return options_; }
   /// A slot says that the log is relayed instead: this relay only waits.
   bool stands_by() const { return slot_ != PollingSlot::none && slot_ != PollingSlot::foreign; }
@@ -103,6 +104,11 @@ class PollingSource final : public ChangeSource {
   bool rows_overdue() const { return overdue_at_ && empty_at() < *overdue_at_ && !stands_by(); }
   std::uint64_t opens() const { return opens_; }
   std::uint64_t answers() const { return answers_; }  ///< Of the server.
+  /// Grows with each poll that took rows, or left none to take. One of several tables cannot hold
+  /// up the others, so there every answer counts.
+  std::uint64_t finished_polls() const { return tables_.several() ? answers_ : finished_polls_; }
+  /// Why no poll finishes, if no statement is known to wait for a lock.
+  Error hold_up() const;
 
  private:
   using OnRows = Result<> (PollingSource::*)(QueryResult&, Now);
@@ -162,6 +168,7 @@ class PollingSource final : public ChangeSource {
   SqlRunner runner_;
   std::mt19937_64 random_;
   TableRotation tables_;
+  NearMatchWatch near_matches_;
   PolledBatch batch_;
   PolledBatch::IsSettled is_settled_;
   PollingClaim claim_;
@@ -193,6 +200,8 @@ class PollingSource final : public ChangeSource {
   bool told_of_messages_ = false;
   std::uint64_t opens_ = 0;
   std::uint64_t answers_ = 0;
+  std::uint64_t finished_polls_ = 0;
+  bool rows_locked_ = false;  ///< The last poll found only rows that another session has locked.
 };
 
 }  // namespace outrider

@@ -9,6 +9,7 @@
 #include "outrider/route/outbox_layout.h"
 #include "postgres/polling/polled_table.h"
 #include "postgres/preflight/outbox_tables.h"
+#include "postgres/schema/outbox_access.h"
 
 namespace outrider {
 namespace {
@@ -39,11 +40,12 @@ std::optional<Error> judge_listed(const QueryResult& rows, std::size_t row,
     }
   }
   if (rows.text(row, "granted") != "t") {
-    return listing_fault(
-        fmt::format("the relay's role may not read and mark the rows of outbox table {}", name),
-        fmt::format("run GRANT USAGE ON SCHEMA {0} TO {1}; GRANT SELECT, UPDATE{2} ON {3} TO {1}",
-                    quote_identifier(table.name.schema), quote_identifier(rows.text(row, "role")),
-                    polling.on_success == OnPublished::mark ? "" : ", DELETE", name));
+    const bool marks = polling.on_success == OnPublished::mark;
+    return grant_hint(marks ? "SELECT, UPDATE" : "SELECT, UPDATE, DELETE", table.name,
+                      rows.text(row, "role"))
+        .error(ErrorKind::configuration,
+               fmt::format("the relay's role may not read and mark the rows of outbox table {}",
+                           name));
   }
   return std::nullopt;
 }

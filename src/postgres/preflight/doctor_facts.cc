@@ -114,6 +114,52 @@ void take_doctor_tables(const QueryResult& rows, DoctorFacts& facts) {
   }
 }
 
+std::string doctor_awaited_slots_statement() {
+  return R"(SET LOCAL search_path = pg_catalog;
+SELECT name, CASE WHEN slot_name IS NULL THEN 'does not exist'
+  WHEN slot_type <> 'physical' THEN 'is not a physical slot'
+  WHEN invalidation_reason IS NOT NULL THEN 'is invalidated'
+  WHEN NOT active THEN 'has no standby connected' END AS fault
+FROM string_to_table(current_setting('synchronized_standby_slots'), ',') item,
+  lower(btrim(item, E' \t\r\n"')) name LEFT JOIN pg_replication_slots ON slot_name = name
+WHERE name <> '')";
+}
+
+void take_doctor_awaited_slots(const QueryResult& rows, DoctorFacts& facts) {
+  for (std::size_t row = 0; row < rows.rows.size(); ++row) {
+    facts.awaited_slots.push_back({rows.text(row, "name"), rows.text(row, "fault")});
+  }
+}
+
+// The catalog does not show what an application updates, so type and name have to tell. A key's
+// columns, also in an expression, depend on their own table; a trigger depends on those it guards.
+std::string doctor_moving_keys_statement(const TableRule& rule) {
+  return fmt::format(R"(SET LOCAL search_path = pg_catalog; SET LOCAL jit = off;
+SELECT n.nspname, m.relname, a.attname FROM ({}) o, {} c, LATERAL (
+  SELECT * FROM pg_class WHERE c.relkind = 'p' AND relkind = 'p' AND oid = ANY ({}) OFFSET 0) m
+JOIN pg_namespace n ON n.oid = m.relnamespace JOIN pg_attribute a ON a.attrelid = m.oid
+WHERE a.attnum > 0 AND EXISTS (SELECT FROM pg_depend WHERE classid = 'pg_class'::regclass
+    AND objid = m.oid AND objsubid = a.attnum AND refobjid = m.oid AND deptype = 'i')
+  AND (a.atttypid = 'bool'::regtype
+    OR a.atttypid IN ('timestamp'::regtype, 'timestamptz'::regtype, 'date'::regtype)
+      AND NOT a.attnotnull AND NOT a.atthasdef
+    OR a.attname ~* ('(^|_|is)(sent|published|processed|dispatched|delivered|done|status|state)'
+                     || '(_|at|$)'))
+  AND NOT EXISTS (SELECT FROM pg_depend JOIN pg_trigger t ON t.oid = objid
+    WHERE classid = 'pg_trigger'::regclass AND refclassid = 'pg_class'::regclass
+      AND refobjid = m.oid AND refobjsubid = a.attnum AND tgenabled IN ('O', 'A')
+      AND tgtype & 18 = 18)  -- BEFORE UPDATE
+ORDER BY 1, 2, 3)",
+                     outbox_tables_sql(rule), kClassOfOutboxTableSql, table_tree_sql("c.oid"));
+}
+
+void take_doctor_moving_keys(const QueryResult& rows, DoctorFacts& facts) {
+  for (std::size_t row = 0; row < rows.rows.size(); ++row) {
+    facts.moving_keys.push_back(
+        {{rows.text(row, "nspname"), rows.text(row, "relname")}, rows.text(row, "attname")});
+  }
+}
+
 std::string dead_letter_columns_statement() {
   return "SELECT c.relname, a.attname FROM pg_catalog.pg_class c JOIN pg_catalog.pg_namespace n "
          "ON n.oid = c.relnamespace JOIN pg_catalog.pg_attribute a ON a.attrelid = c.oid "

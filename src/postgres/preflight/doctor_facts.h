@@ -27,6 +27,18 @@ struct TableUse {
   bool fills_headers = false;   ///< The last ANALYZE found values in a column "headers".
 };
 
+/// A slot in synchronized_standby_slots.
+struct AwaitedSlot {
+  std::string name;
+  std::string fault;  ///< Why it confirms nothing, as words after its name; or empty.
+};
+
+/// A column of an outbox's partition key that looks like a mark for sent rows.
+struct MovingKey {
+  QualifiedName table;
+  std::string column;
+};
+
 struct DoctorFacts {
   std::string version;  ///< "15.20 (Debian …)".
   std::int64_t clock_ms = 0;
@@ -46,7 +58,11 @@ struct DoctorFacts {
   std::string holder_application;  ///< Empty: another role's, or nobody.
   std::string holder_sync_state;
 
+  std::vector<AwaitedSlot> awaited_slots;
+
   std::vector<TableUse> tables;
+  std::vector<MovingKey> moving_keys;
+  QueryResult trigger;          ///< Of event_trigger_state_sql().
   bool trigger_is_old = false;  ///< Release 3226b44 installed it.
   bool records_ddl = false;  ///< The event trigger is enabled and watches every outbox table.
 };
@@ -55,11 +71,15 @@ std::string doctor_server_statement();
 std::string doctor_wal_rate_statement();  ///< Aurora refuses it.
 std::string doctor_slot_statement(const std::string& slot);
 std::string doctor_tables_statement(const TableRule& rule);
+std::string doctor_awaited_slots_statement();  ///< From PostgreSQL 17 on.
+std::string doctor_moving_keys_statement(const TableRule& rule);
 
 void take_doctor_server(const QueryResult& rows, DoctorFacts& facts);
 void take_doctor_wal_rate(const QueryResult& rows, DoctorFacts& facts);
 void take_doctor_slot(const QueryResult& rows, DoctorFacts& facts);
 void take_doctor_tables(const QueryResult& rows, DoctorFacts& facts);
+void take_doctor_awaited_slots(const QueryResult& rows, DoctorFacts& facts);
+void take_doctor_moving_keys(const QueryResult& rows, DoctorFacts& facts);
 
 /// The columns of the dead-letter table and of its view, by name.
 std::string dead_letter_columns_statement();

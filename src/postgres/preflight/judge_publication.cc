@@ -2,6 +2,7 @@
 // outbox table's own name.
 #include <algorithm>
 
+#include "postgres/client/advice.h"
 #include "postgres/client/sql_text.h"
 #include "postgres/preflight/preflight_judge.h"
 #include "postgres/preflight/publish_matches.h"
@@ -56,10 +57,18 @@ std::string passed_rows_warning(const Case& known) {
          " on may be missing (docs/operations/troubleshooting.md, \"Missing rows\")";
 }
 
+/// The publication hides rows, some of which may have been written already if there is a slot.
+tl::unexpected<Error> hides_rows(const Case& known, std::string message, const Advice& advice) {
+  Error error =
+      (advice + passed_rows_warning(known)).error(ErrorKind::configuration, std::move(message));
+  error.events_may_be_missing = known.facts.slot.has_value();
+  return fail(std::move(error));
+}
+
 Result<> plan_creation(const Case& known, const std::vector<OutboxTable>& tables, StartPlan& plan) {
   const bool has_patterns = known.facts.rule.has_patterns();
-  const std::string sql = has_patterns ? "outrider init --apply with this configuration"
-                                       : creation(known, tables);
+  const Advice sql = has_patterns ? Advice::words("outrider init --apply with this configuration")
+                                  : Advice::sql(creation(known, tables));
   const std::string missing = publication_name(known) + " does not exist";
   const std::string warning = past_rows_warning(known);
   if (!known.source.create_publication) {
@@ -109,16 +118,15 @@ Result<> check_publishes(const Case& known, const std::vector<OutboxTable>& tabl
         kinds.emplace_back(kind);
       }
     }
-    return fail(ErrorKind::configuration, publication_name(known) + " does not publish inserts",
-                "run " + alter(known) + " SET (publish = '" + join(kinds, ", ") + "')" +
-                    passed_rows_warning(known));
+    return hides_rows(known, publication_name(known) + " does not publish inserts",
+                      Advice::run(alter(known) + " SET (publish = '" + join(kinds, ", ") + "')"));
   }
   for (const OutboxTable& table : tables) {
     if (table.facts->kind == 'p' && !publication.via_root) {
       return fail(ErrorKind::configuration,
                   publication_name(known) + " publishes the partitions of " +
                       quote_table_name(table.facts->name) + " under their own names",
-                  "run " + alter(known) + " SET (publish_via_partition_root = true)");
+                  Advice::run(alter(known) + " SET (publish_via_partition_root = true)"));
     }
   }
   return {};
@@ -139,16 +147,16 @@ Result<> check_membership(const Case& known, const std::vector<OutboxTable>& tab
   if (missing.empty()) {
     return {};
   }
-  return fail(
-      ErrorKind::configuration,
-      publication_name(known) + " lacks " + join(missing, " and ") +
-          ", whose rows would be skipped",
-      "run " + alter(known) + " ADD TABLE " + join(to_add, ", ") + passed_rows_warning(known));
+  return hides_rows(known,
+                    publication_name(known) + " lacks " + join(missing, " and ") +
+                        ", whose rows would be skipped",
+                    Advice::run(alter(known) + " ADD TABLE " + join(to_add, ", ")));
 }
 
-std::string add_again(const Case& known, const std::string& table) {
-  return "run in one transaction, so that no row falls between: BEGIN; " + alter(known) +
-         " DROP TABLE " + table + "; " + alter(known) + " ADD TABLE " + table + "; COMMIT";
+Advice add_again(const Case& known, const std::string& table) {
+  return "run in one transaction, so that no row falls between: " +
+         Advice::sql("BEGIN; " + alter(known) + " DROP TABLE " + table + "; " + alter(known) +
+                     " ADD TABLE " + table + "; COMMIT");
 }
 
 Result<> check_columns(const Case& known, const OutboxTable& table, const std::string& name,
@@ -166,7 +174,7 @@ Result<> check_columns(const Case& known, const OutboxTable& table, const std::s
     if (table.facts->generated.count(column.name) > 0) {
       return fail(ErrorKind::configuration,
                   publication_name(known) + " leaves out the generated " + what,
-                  "run " + alter(known) + " SET (publish_generated_columns = stored)");
+                  Advice::run(alter(known) + " SET (publish_generated_columns = stored)"));
     }
     return fail(ErrorKind::configuration,
                 publication_name(known) + " has a column list without " + what,
@@ -189,11 +197,11 @@ Result<> check_row_filter(const Case& known, const std::string& name, bool is_ou
     plan.warnings.push_back(what + ": the rows it hides are not relayed (source.allow_row_filter)");
     return {};
   }
-  return fail(ErrorKind::configuration, what + ", the rows it hides would be skipped",
-              (is_outbox ? "if that is meant, set source.allow_row_filter: true (--set "
-                           "pipelines.0.source.allow_row_filter=true); else "
-                         : "") +
-                  add_again(known, name) + passed_rows_warning(known));
+  return hides_rows(known, what + ", the rows it hides would be skipped",
+                    (is_outbox ? "if that is meant, set source.allow_row_filter: true (--set "
+                                 "pipelines.0.source.allow_row_filter=true); else "
+                               : "") +
+                        add_again(known, name));
 }
 
 Result<> check_carries_every_row(const Case& known, const std::vector<OutboxTable>& tables,
@@ -260,7 +268,10 @@ Result<> check_publication(const Case& known, const std::vector<OutboxTable>& ta
                               "leave it stopped, or it may drop events; then ");
     return fail(never_retried(std::move(whole).error()));
   }
-  if (known.facts.publication->all_tables) {
+  const PublicationFacts& found = *known.facts.publication;
+  const bool as_init_offers =
+      known.facts.rule.has_patterns() && !found.publishes_update && !found.publishes_delete;
+  if (found.all_tables && !as_init_offers) {
     plan.warnings.push_back(publication_name(known) +
                             " is FOR ALL TABLES: the server sends every insert of the database and "
                             "the relay throws the others away");

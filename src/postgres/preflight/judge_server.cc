@@ -15,8 +15,8 @@ constexpr int kDecodesPrepared = 150000;
 constexpr int kDecodesOnStandby = 160000;
 constexpr char kUsePrimary[] = "point source.dsn at the primary (target_session_attrs=read-write)";
 
-std::string drop_slot_sql(const std::string& slot) {
-  return "SELECT pg_drop_replication_slot(" + quote_literal(slot) + ")";
+Advice drop_slot_sql(const std::string& slot) {
+  return Advice::sql("SELECT pg_drop_replication_slot(" + quote_literal(slot) + ")");
 }
 
 Result<> check_slot_fit(const SlotFacts& slot, const Case& known) {
@@ -65,7 +65,7 @@ std::string prevention(const std::string& reason) {
   if (reason == "idle_timeout") {
     return "raise idle_replication_slot_timeout above the longest stop of the relay (0: no limit)";
   }
-  if (reason == "rows_removed" || reason == "conflict with recovery") {
+  if (reason == "rows_removed" || reason == kRecoveryConflict) {
     return "set hot_standby_feedback = on and primary_slot_name on the standby";
   }
   if (reason == "wal_level_insufficient") {
@@ -87,16 +87,16 @@ Result<> check_slot_health(const SlotFacts& slot, const Case& known) {
   if (slot.wal_status == "lost" || !slot.invalidation_reason.empty()) {
     const std::string why =
         slot.invalidation_reason.empty() ? "wal_status lost" : slot.invalidation_reason;
-    return fail(ErrorKind::fatal,
-                name + " was invalidated by the server (" + why + "); rows committed between " +
-                    slot.confirmed_flush_lsn.to_string() + " and " +
-                    slot.server_wal_end.to_string() + " may be missing in " +
-                    words_of(known.route.sink).name +
-                    ", and all later ones until there is a new slot",
-                "look into the table for events that were not relayed, then recreate the slot: " +
-                    drop_slot_sql(known.source.slot) + ", and so that it does not happen again " +
-                    prevention(why),
-                "55000");
+    const Advice advice =
+        "look into the table for events that were not relayed, then recreate the slot: " +
+        drop_slot_sql(known.source.slot) + ", and so that it does not happen again " +
+        prevention(why);
+    return fail(with_lost_slot(
+        advice.error(ErrorKind::fatal, name + " was invalidated by the server (" + why + ")",
+                     "55000"),
+        "; rows committed between " + slot.confirmed_flush_lsn.to_string() + " and " +
+            slot.server_wal_end.to_string() + " may be missing in " +
+            words_of(known.route.sink).name + ", and all later ones until there is a new slot"));
   }
   if (slot.temporary) {
     return fail(ErrorKind::transient,
@@ -114,14 +114,15 @@ Result<> check_slot_health(const SlotFacts& slot, const Case& known) {
 /// A limit of 0 is a setting to change; any other can pass when somebody else is done.
 Error used_up(const ServerFacts& facts, const std::string& what, const std::string& setting,
               std::int64_t limit, const std::string& remedy, const char* sqlstate) {
-  const std::string raise = setting_hint(facts, {setting, std::to_string(limit + 4)});
+  const Advice raise = setting_hint(facts, {setting, std::to_string(limit + 4)});
   if (limit == 0) {
-    return {ErrorKind::configuration, "the server allows no " + what + " (" + setting + " is 0)",
-            raise, sqlstate};
+    return raise.error(ErrorKind::configuration,
+                       "the server allows no " + what + " (" + setting + " is 0)", sqlstate);
   }
-  return {ErrorKind::transient,
-          "all " + std::to_string(limit) + " " + what + " are in use (" + setting + ")",
-          remedy + ", or " + raise, sqlstate};
+  return (remedy + ", or " + raise)
+      .error(ErrorKind::transient,
+             "all " + std::to_string(limit) + " " + what + " are in use (" + setting + ")",
+             sqlstate);
 }
 
 void add_failover_warnings(const Case& known, StartPlan& plan) {
@@ -192,7 +193,7 @@ Result<> check_server(const Case& known) {
   if (!facts.may_replicate) {
     return fail(ErrorKind::configuration,
                 "role \"" + facts.role + "\" lacks the REPLICATION attribute",
-                "run " + grant_replication_sql(facts));
+                Advice::run(grant_replication_sql(facts)));
   }
   if (facts.encoding == "SQL_ASCII") {
     return fail(ErrorKind::configuration,
@@ -216,14 +217,18 @@ Result<> check_synchronous(const Case& known) {
 // as long as it stays away.
 Error synchronous_error(const std::string& application_name, const std::string& setting,
                         SinkKind sink) {
-  return Error{ErrorKind::transient,
-               "synchronous_standby_names = '" + setting + "' counts the relay (application_name " +
-                   application_name + ") as a synchronous standby: an outage of " +
-                   words_of(sink).name + " would hang every commit",
-               "name the real standbys only, ALTER SYSTEM SET synchronous_standby_names = "
-               "'FIRST 1 (standby_1, standby_2)'; SELECT pg_reload_conf() (an empty list if there "
-               "are none); Patroni's synchronous_mode_strict sets * until a replica is back",
-               {}};
+  const Advice advice =
+      "name the real standbys only, " +
+      Advice::sql(
+          "ALTER SYSTEM SET synchronous_standby_names = "
+          "'FIRST 1 (standby_1, standby_2)'; SELECT pg_reload_conf()") +
+      " (an empty list if there are none); Patroni's synchronous_mode_strict sets * until a "
+      "replica is back";
+  return advice.error(ErrorKind::transient, "synchronous_standby_names = '" + setting +
+                                                "' counts the relay (application_name " +
+                                                application_name +
+                                                ") as a synchronous standby: an outage of " +
+                                                words_of(sink).name + " would hang every commit");
 }
 
 Result<> check_new_failover_slot(const ServerFacts& facts) {

@@ -1,6 +1,7 @@
 // Rules for the outbox tables, and for what each plugin can carry of them.
 #include <algorithm>
 
+#include "postgres/client/advice.h"
 #include "postgres/client/sql_text.h"
 #include "postgres/preflight/preflight_judge.h"
 
@@ -44,10 +45,11 @@ Error unlogged(const QualifiedName& name, char persistence) {
             "use a permanent table",
             {}};
   }
-  return {ErrorKind::configuration,
-          "outbox table " + table + " is unlogged, its rows are never written to the WAL",
-          "run ALTER TABLE " + table + " SET LOGGED (rows that are in it already are not relayed)",
-          {}};
+  const Advice advice = Advice::run("ALTER TABLE " + table + " SET LOGGED") +
+                        " (rows that are in it already are not relayed)";
+  return advice.error(
+      ErrorKind::configuration,
+      "outbox table " + table + " is unlogged, its rows are never written to the WAL");
 }
 
 Result<> check_storage(const OutboxFacts& table) {
@@ -70,9 +72,10 @@ Result<> check_storage(const OutboxFacts& table) {
           ErrorKind::configuration,
           "partition " + quote_table_name(partition.name) + " of outbox table " + name +
               " is a foreign table, its rows are not in this server's WAL",
-          table.kind == 'p'
-              ? "run ALTER TABLE " + name + " DETACH PARTITION " + quote_table_name(partition.name)
-              : "run ALTER TABLE " + quote_table_name(partition.name) + " NO INHERIT " + name);
+          Advice::run(
+              table.kind == 'p'
+                  ? "ALTER TABLE " + name + " DETACH PARTITION " + quote_table_name(partition.name)
+                  : "ALTER TABLE " + quote_table_name(partition.name) + " NO INHERIT " + name));
     }
     if (partition.kind == 'r' && partition.persistence != 'p') {
       return fail(unlogged(partition.name, partition.persistence));

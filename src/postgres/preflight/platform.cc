@@ -23,7 +23,7 @@ std::string service_setting(Platform platform, const ServerSetting& change) {
   if (change.name == "wal_level" && platform == Platform::cloud_sql) {
     return "cloudsql.logical_decoding to on";
   }
-  return change.name + " to " + change.value;
+  return change.name + " to " + (change.value.empty() ? "''" : change.value);
 }
 
 }  // namespace
@@ -35,15 +35,15 @@ std::string setting_command(const ServerFacts& facts, const ServerSetting& chang
   if (facts.platform != Platform::plain) {
     return {};
   }
-  const bool number = std::all_of(change.value.begin(), change.value.end(), is_digit);
+  const bool number = !change.value.empty() && std::ranges::all_of(change.value, is_digit);
   return "ALTER SYSTEM SET " + change.name + " = " +
          (number ? change.value : quote_literal(change.value)) +
          (change.needs_restart ? "" : "; SELECT pg_reload_conf()");
 }
 
-std::string setting_hint(const ServerFacts& facts, const ServerSetting& change) {
+Advice setting_hint(const ServerFacts& facts, const ServerSetting& change) {
   const std::string restart = change.needs_restart ? " and restart PostgreSQL" : "";
-  const std::string set = "set " + service_setting(facts.platform, change);
+  const Advice set = Advice::words("set " + service_setting(facts.platform, change));
   switch (facts.platform) {
     case Platform::rds:
       return set + " in the parameter group" + restart;
@@ -51,11 +51,12 @@ std::string setting_hint(const ServerFacts& facts, const ServerSetting& change) 
       return set + " in the instance's flags" + restart;
     case Platform::azure:
       return set + " in the server parameters" + restart;
-    case Platform::plain:
     case Platform::patroni:
+      return Advice::words("run " + setting_command(facts, change) + restart);
+    case Platform::plain:
       break;
   }
-  return "run " + setting_command(facts, change) + restart;
+  return Advice::run(setting_command(facts, change)) + restart;
 }
 
 std::string grant_replication_sql(const ServerFacts& facts) {

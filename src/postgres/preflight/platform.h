@@ -6,6 +6,7 @@
 
 #include <string>
 
+#include "postgres/client/advice.h"
 #include "postgres/preflight/server_facts.h"
 
 namespace outrider {
@@ -21,7 +22,7 @@ struct ServerSetting {
 std::string setting_command(const ServerFacts& facts, const ServerSetting& change);
 
 /// Returns a sentence that tells the user how to change the setting on this platform.
-std::string setting_hint(const ServerFacts& facts, const ServerSetting& change);
+Advice setting_hint(const ServerFacts& facts, const ServerSetting& change);
 
 /// Returns the statement that lets the connected role replicate.
 std::string grant_replication_sql(const ServerFacts& facts);

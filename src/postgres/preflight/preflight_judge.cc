@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "postgres/client/advice.h"
 #include "postgres/client/sql_text.h"
 #include "postgres/preflight/event_warnings.h"
 
@@ -27,6 +28,9 @@ void choose_automatically(const Case& known, const std::vector<OutboxTable>& tab
   plan.plugin = Plugin::pgoutput;
   if (any_partitioned(tables)) {
     plan.plugin_reason = "an outbox table is partitioned";
+  } else if (known.facts.rule.has_patterns() && known.facts.publication &&
+             known.facts.publication->all_tables) {
+    plan.plugin_reason = "the publication has every table that may come to match";
   } else if (const auto obstacle = plugin_obstacle(known, tables, Plugin::wal2json)) {
     plan.plugin_reason = obstacle->message;
   } else if (libraries && !lists(*libraries, "wal2json")) {
@@ -45,9 +49,9 @@ Result<> check_allowed(const Case& known, Plugin plugin) {
     return {};
   }
   const Plugin other = plugin == Plugin::wal2json ? Plugin::pgoutput : Plugin::wal2json;
-  std::string hint = "run " + allow_plugin_sql(libraries, to_string(plugin));
+  Advice hint = Advice::run(allow_plugin_sql(libraries, to_string(plugin)));
   if (!known.facts.slot) {
-    hint += std::string(", or set source.plugin: ") + to_string(other);
+    hint = hint + ", or set source.plugin: " + to_string(other);
   }
   return fail(ErrorKind::configuration,
               std::string("output plugin \"") + to_string(plugin) +

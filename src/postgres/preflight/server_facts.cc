@@ -112,13 +112,14 @@ std::string server_statement(const std::string& own_application_name) {
          setting("output_plugin_libraries") + " AS output_plugin_libraries, " +
          setting("wal_sender_timeout") + " AS wal_sender_timeout_ms, " +
          setting("max_slot_wal_keep_size") + " AS max_slot_wal_keep_mb, " +
-         setting("idle_replication_slot_timeout") +
-         " AS idle_slot_timeout, EXISTS (" + message_functions_present_sql() +
+         setting("idle_replication_slot_timeout") + " AS idle_slot_timeout, EXISTS (" +
+         message_functions_present_sql() +
          ") AS has_emit_message, EXISTS (SELECT FROM pg_catalog.pg_event_trigger WHERE evtname = "
          "'outrider_ddl_drop' AND evtenabled = 'A' AND EXISTS (SELECT FROM pg_catalog.pg_proc f, "
-         "pg_catalog.pg_proc r WHERE f.oid = evtfoid AND r.proname = 'rules' AND r.pronamespace = "
-         "f.pronamespace AND pg_catalog.has_schema_privilege(r.pronamespace, 'USAGE'))) "
-         "AS has_event_trigger, "
+         "pg_catalog.pg_proc r, pg_catalog.pg_class s WHERE f.oid = evtfoid AND r.proname IN "
+         "('rules', 'newest', 'epoch') AND r.pronamespace = f.pronamespace AND s.relname = "
+         "'unrecorded' AND s.relnamespace = f.pronamespace AND pg_catalog.has_schema_privilege("
+         "r.pronamespace, 'USAGE') HAVING pg_catalog.count(*) = 3)) AS has_event_trigger, "
          "(SELECT pg_catalog.string_agg(slot_name::text, ',') FROM "
          "pg_catalog.pg_replication_slots WHERE pg_catalog.starts_with(slot_name::text, " +
          quote_literal(kSpareSlotPrefix) +
@@ -177,7 +178,7 @@ std::string slot_statement(int version_num, const std::string& slot) {
   if (version_num >= 170000) {
     invalidation = "invalidation_reason";
   } else if (version_num >= 160000) {
-    invalidation = "CASE WHEN conflicting THEN 'conflict with recovery' END";
+    invalidation = "CASE WHEN conflicting THEN " + quote_literal(kRecoveryConflict) + " END";
   }
   return "SELECT plugin, slot_type, database, temporary, active, active_pid, confirmed_flush_lsn, "
          "wal_status, " +

@@ -19,6 +19,9 @@
 
 namespace outrider {
 
+/// Stands for the invalidation_reason that PostgreSQL 16 does not give.
+inline constexpr char kRecoveryConflict[] = "conflict with recovery";
+
 struct SlotFacts {
   std::string plugin;  ///< Empty for a physical slot.
   std::string type;

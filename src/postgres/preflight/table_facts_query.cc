@@ -11,7 +11,7 @@ namespace {
 
 // `chain` walks from a column's type down to what its domains stand on; a modifier that the column
 // or an outer domain has hides those further in. The key is the primary one, else the first unique
-// index by name that has no expressions.
+// index by name that has no expressions. pg_get_expr() would wait for a lock if given the table.
 constexpr const char* kQuestion =
     ", chain(place, oid, modifier, depth) AS ("
     "SELECT place, type, modifier, 0 FROM asked UNION ALL "
@@ -28,7 +28,8 @@ constexpr const char* kQuestion =
     "SELECT asked.place, a.attnum IS NOT NULL AS known, "
     "a.attnotnull OR (declared.typtype = 'd' AND declared.typnotnull) AS not_null, "
     "a.attnum = ANY ((SELECT indkey FROM key)::int2[]) AS in_key, "
-    "pg_catalog.pg_get_expr(d.adbin, d.adrelid) AS default_expression, base.depth, base.modifier, "
+    "CASE WHEN a.attgenerated = '' THEN pg_catalog.pg_get_expr(d.adbin, 0) END "
+    "AS default_expression, base.depth, base.modifier, "
     "t.oid, t.typname, t.typtype, t.typcategory, l.labels, "
     "e.oid AS element_oid, e.typname AS element_typname, e.typtype AS element_typtype, "
     "e.typcategory AS element_typcategory, el.labels AS element_labels "

@@ -37,6 +37,8 @@ Result<bool> RelationResolver::resolve(Change& change, Lsn lsn, Now now) {
     change = transaction_;
   } else if (refusal_) [[unlikely]] {
     return fail(*std::exchange(refusal_, std::nullopt));
+  } else if (const auto* event = std::get_if<Insert>(&change); event && row == Row::event) {
+    recent_.add(*event, transaction_.xid);
   }
   return true;
 }

@@ -17,6 +17,7 @@
 #include "outrider/config/config.h"
 #include "outrider/model/change.h"
 #include "postgres/catalog/partition_map.h"
+#include "postgres/catalog/recent_rows.h"
 #include "postgres/client/notes.h"
 #include "postgres/replication/stream_watch.h"
 #include "postgres/replication/unchecked_commits.h"
@@ -26,8 +27,13 @@ namespace outrider {
 class RelationResolver {
  public:
   RelationResolver(Plugin plugin, RouterKind router, PartitionMap& partitions, StreamWatch& watch,
-                   const NoteSink& note)
-      : plugin_(plugin), router_(router), partitions_(partitions), watch_(watch), note_(note) {}
+                   RecentRows& recent, const NoteSink& note)
+      : plugin_(plugin),
+        router_(router),
+        partitions_(partitions),
+        watch_(watch),
+        recent_(recent),
+        note_(note) {}
 
   /// Determines which outbox table, if any, the change at `lsn` belongs to. Returns false if the
   /// change is held back until a catalog query answers.
@@ -71,6 +77,7 @@ class RelationResolver {
   const RouterKind router_;
   PartitionMap& partitions_;
   StreamWatch& watch_;
+  RecentRows& recent_;
   const NoteSink& note_;
 
   Begin transaction_;  ///< The transaction being received.

@@ -5,6 +5,7 @@
 // rest), so the message is looked at too, by words that survive translation where there are any.
 #include <string_view>
 
+#include "outrider/base/text.h"
 #include "postgres/client/sql_text.h"
 #include "postgres/client/sqlstate.h"
 #include "postgres/preflight/preflight.h"
@@ -14,6 +15,15 @@ namespace outrider {
 
 namespace {
 
+/// Removes a user's name where it is quoted. Some translations have quotation marks outside ASCII,
+/// with or without a blank.
+std::string without_name(std::string text, const std::string& name) {
+  for (const char* quote : {"\"", "«", "»", "« ", "«\u00A0", "„", "“"}) {
+    text = replace_all(text, quote + name, quote);
+  }
+  return text;
+}
+
 struct Refusal {
   const std::string& sqlstate;
   const std::string& message;
@@ -21,7 +31,10 @@ struct Refusal {
   const SourceConfig& source;
   const StartPlan& plan;
 
-  bool says(std::string_view word) const { return message.find(word) != std::string::npos; }
+  bool says(std::string_view word) const {
+    return without_name(without_name(message, source.slot), source.publication).find(word) !=
+           std::string::npos;
+  }
   /// "publi" covers the word in the server's translations.
   bool names_publication() const { return says("publi") || says("Publi"); }
   std::string slot() const { return "replication slot \"" + source.slot + "\""; }
@@ -95,8 +108,8 @@ Error explain_state(const Refusal& refusal) {
     return refusal.error(ErrorKind::transient, "server is a standby",
                          "point source.dsn at the primary (target_session_attrs=read-write)");
   }
-  return refusal.error(ErrorKind::fatal, refusal.slot() + " can no longer be used",
-                       refusal.recreate_slot_hint());
+  return with_lost_slot(refusal.error(ErrorKind::fatal, refusal.slot() + " can no longer be used",
+                                      refusal.recreate_slot_hint()));
 }
 
 Error explain_missing_file(const Refusal& refusal) {
@@ -105,8 +118,8 @@ Error explain_missing_file(const Refusal& refusal) {
                          "install the server package (postgresql-<major>-wal2json), or set "
                          "source.plugin: pgoutput");
   }
-  return refusal.error(ErrorKind::fatal, "WAL that " + refusal.slot() + " needs is gone",
-                       refusal.recreate_slot_hint());
+  return with_gap(refusal.error(ErrorKind::fatal, "WAL that " + refusal.slot() + " needs is gone",
+                                refusal.recreate_slot_hint()));
 }
 
 Error explain_limit(const Refusal& refusal) {

@@ -41,8 +41,10 @@ std::string blockers_sql(int pid) {
 }
 
 std::string holder_sql(const std::string& slot, std::int64_t evict_after_ms) {
-  std::string columns = "s.active, s.active_pid";
-  std::string from = "pg_catalog.pg_replication_slots s";
+  std::string columns = "s.active, s.active_pid, a.application_name, a.usename";
+  std::string from =
+      "pg_catalog.pg_replication_slots s LEFT JOIN pg_catalog.pg_stat_activity a ON a.pid = "
+      "s.active_pid";
   if (evict_after_ms != 0) {
     columns += ", h.silent_ms, CASE WHEN h.silent_ms >= " + std::to_string(evict_after_ms) +
                " THEN pg_catalog.pg_terminate_backend(s.active_pid) END AS evicted";

@@ -48,6 +48,7 @@ class SilenceJudge {
     }
     switch (activity) {
       case WalsenderActivity::working:
+      case WalsenderActivity::blocked:
         probed_at_ = now;  // It has to answer the first probe; another would only queue up.
         asking_ = false;
         return Verdict::fine;

@@ -1,11 +1,14 @@
 #include "postgres/replication/slot_opener.h"
 
+#include <fmt/format.h>
+
 #include <algorithm>
 #include <chrono>
 #include <functional>
 #include <utility>
 
 #include "outrider/base/parse_number.h"
+#include "outrider/base/text.h"
 #include "postgres/client/sql_text.h"
 #include "postgres/preflight/server_facts.h"
 #include "postgres/replication/slot_claim.h"
@@ -127,7 +130,7 @@ Result<> SlotOpener::continue_preflight(Now now) {
   slot_.in_recovery = preflight_->facts().in_recovery;
   Result<StartPlan> plan = preflight_->judge();
   // The relay records the gap of an invalidated slot, for which it needs the server's identity.
-  if (!plan && plan.error().kind == ErrorKind::fatal && plan.error().code == "55000") {
+  if (!plan && plan.error().cause == ErrorCause::slot_lost) {
     invalidated_ = std::move(plan).error();
     slot_.plan = {};
     return run_statement(0, now);
@@ -181,6 +184,7 @@ Result<> SlotOpener::poll_holder(Now now) {
 // waited for days and their results may be stale.
 Result<> SlotOpener::on_holder(const QueryResult& rows, Now now) {
   if (rows.rows.empty() || rows.text(0, "active") != "t") {
+    holder_ = {};
     return slot_.waited ? on_slot_free(now) : begin_preflight(now);
   }
   if (source_.evict_holder_after_ms != 0 && rows.text(0, "evicted") == "t") {
@@ -192,7 +196,25 @@ Result<> SlotOpener::on_holder(const QueryResult& rows, Now now) {
                      {"silent_ms", rows.text(0, "silent_ms")}}});
   }
   wait_for_slot(now, rows.text(0, "active_pid"));
+  if (slot_.waited) name_holder(rows);
   return {};
+}
+
+// Every release names its walsender after the slot. A process without a role has just ended.
+void SlotOpener::name_holder(const QueryResult& rows) {
+  if (rows.text(0, "usename").empty()) return;
+  const std::string application = rows.text(0, "application_name");
+  const Holder before = std::exchange(
+      holder_,
+      {fmt::format("another process ({}, application {}, role {})", rows.text(0, "active_pid"),
+                   quote_escaping(application, '"'), quote_escaping(rows.text(0, "usename"), '"')),
+       application != walsender_application_name(source_.slot)});
+  if (holder_.is_foreign && holder_.words != before.words) {
+    settings_.note({LogLevel::warn,
+                    "the slot is held by a program that is not an Outrider",
+                    {{"holder", holder_.words},
+                     {"hint", "this relay sends no event until that program is stopped"}}});
+  }
 }
 
 // A standby leaves the slot to a holder that only reconnects. If it may not ask, it takes over.
@@ -290,14 +312,15 @@ Result<> SlotOpener::check_same_server() const {
     return {};
   }
   if (slot_.identity.system_id != history_.streamed_system_id) {
-    return fail(ErrorKind::fatal,
-                "source.dsn now leads to another database cluster (system identifier " +
-                    slot_.identity.system_id + ", before " + history_.streamed_system_id +
-                    "); rows committed on the earlier one after " + resume_from_->to_string() +
-                    " may be missing in " + words_of(settings_.route.sink).name,
-                "point source.dsn at the right server; for a planned move see "
-                "docs/operations/maintenance.md",
-                "OTHER_CLUSTER");
+    return fail(
+        with_gap({ErrorKind::fatal,
+                  "source.dsn now leads to another database cluster (system identifier " +
+                      slot_.identity.system_id + ", before " + history_.streamed_system_id +
+                      "); rows committed on the earlier one after " + resume_from_->to_string() +
+                      " may be missing in " + words_of(settings_.route.sink).name,
+                  "point source.dsn at the right server; for a planned move see "
+                  "docs/operations/maintenance.md",
+                  "OTHER_CLUSTER"}));
   }
   if (slot_.identity.timeline < streamed) {
     return fail(ErrorKind::transient,
@@ -328,17 +351,18 @@ Result<> SlotOpener::require_slot(Now now) {
     return settings_.dry_run ? copy_slot(now) : recheck(now);
   }
   if (resume_from_) {
-    return fail(ErrorKind::fatal,
-                "slot \"" + source_.slot +
-                    "\" has disappeared while the relay was running; rows committed between " +
-                    resume_from_->to_string() + " and " + slot_.server_wal_end.to_string() +
-                    " may be missing in " + words_of(settings_.route.sink).name +
-                    ", and all later ones until there is a new slot",
-                "find out who dropped it (Patroni drops a slot that is not listed under "
-                "\"slots:\"; a failover slot that was still temporary goes at a promotion), start "
-                "once with delivery.on_slot_lost: recreate, wait until the relay streams, then "
-                "resend the rows of the gap (\"outrider republish\")",
-                "SLOT_MISSING");
+    return fail(with_lost_slot(
+        {ErrorKind::fatal,
+         "slot \"" + source_.slot + "\" has disappeared while the relay was running",
+         "find out who dropped it (Patroni drops a slot that is not listed under "
+         "\"slots:\"; a failover slot that was still temporary goes at a promotion), start "
+         "once with delivery.on_slot_lost: recreate, wait until the relay streams, then "
+         "resend the rows of the gap (\"outrider republish\")",
+         "SLOT_MISSING"},
+        "; rows committed between " + resume_from_->to_string() + " and " +
+            slot_.server_wal_end.to_string() + " may be missing in " +
+            words_of(settings_.route.sink).name +
+            ", and all later ones until there is a new slot"));
   }
   phase_ = Phase::asking;
   creation_allowed_ = settings_.dry_run;
@@ -385,6 +409,11 @@ Result<> SlotOpener::poll_blockers(Now now) {
   next_poll_ = now.mono + kNoteInterval;
   const auto report = [this](const Answer& answer, Now) {
     const QueryResult& rows = answer.rows;
+    if (!answer.error && !rows.rows.empty()) {
+      blocker_ = transient(
+          "creating the slot waits for the open transaction of process " + rows.text(0, "pid"),
+          "end that transaction", kLockNotAvailable);
+    }
     for (std::size_t row = 0; !answer.error && row < rows.rows.size(); ++row) {
       settings_.note({LogLevel::warn,
                       "creating the slot waits for a transaction to end",
@@ -443,11 +472,12 @@ Result<> SlotOpener::on_slot_refused(const ServerError& error, Now now) {
 Result<> SlotOpener::recheck(Now now) {
   const Plugin plugin = slot_.plan.plugin;
   if (history_.plugin && *history_.plugin != plugin) {
-    return fail(ErrorKind::fatal,
-                "slot \"" + source_.slot + "\" was made with " + to_string(*history_.plugin) +
-                    " when the relay started and is now one of " + to_string(plugin),
-                "find out who dropped and recreated the slot, then start the relay again",
-                "SLOT_RECREATED");
+    return fail(with_lost_slot(
+        {ErrorKind::fatal,
+         "slot \"" + source_.slot + "\" was made with " + to_string(*history_.plugin) +
+             " when the relay started and is now one of " + to_string(plugin),
+         "find out who dropped and recreated the slot, then start the relay again",
+         "SLOT_RECREATED"}));
   }
   history_.plugin = plugin;
   phase_ = Phase::preparing;

@@ -67,6 +67,16 @@ class SlotOpener {
   const OpenedSlot& slot() const { return slot_; }
   bool identified() const { return !slot_.identity.slot.empty(); }
 
+  struct Holder {
+    std::string words = "another process";
+    bool is_foreign = false;  ///< It is known not to be an Outrider.
+  };
+  /// Of the slot, in phase `waiting`.
+  const Holder& holder() const { return holder_; }
+
+  /// The transaction that the creation of the slot waits for.
+  Trouble creation_wait() const { return phase_ == Phase::creating ? blocker_ : std::nullopt; }
+
   void allow_creation() { creation_allowed_ = true; }
   const std::string* exported_snapshot() const {
     return phase_ == Phase::exporting ? &exported_snapshot_ : nullptr;
@@ -85,6 +95,7 @@ class SlotOpener {
   void wait_for_slot(Now now, const std::string& holder_pid);
   Result<> poll_holder(Now now);
   Result<> on_holder(const QueryResult& rows, Now now);
+  void name_holder(const QueryResult& rows);
   Result<> on_slot_free(Now now);
   Result<> prepare(Now now);
   Result<> run_statement(std::size_t index, Now now);
@@ -120,6 +131,8 @@ class SlotOpener {
   /// The preflight's error about an invalidated slot, held until the server is identified.
   std::optional<Error> invalidated_;
   OpenedSlot slot_;
+  Holder holder_;
+  Trouble blocker_;
   /// When to query next which process holds the slot, or which transactions block its creation.
   MonoTime next_poll_{};
   bool creation_allowed_ = false;

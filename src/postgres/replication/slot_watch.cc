@@ -14,6 +14,8 @@ namespace {
 constexpr int kHasWalStatus = 130'000;
 constexpr int kHasConflicting = 160'000;
 constexpr int kHasInvalidationReason = 170'000;
+constexpr std::chrono::milliseconds kDelayWorthTelling{900};
+constexpr std::chrono::minutes kDelayNoteInterval{1};
 
 /// A negative number (safe_wal_size of a slot past its limit) is zero.
 std::optional<std::uint64_t> amount(std::optional<std::int64_t> number) {
@@ -22,14 +24,6 @@ std::optional<std::uint64_t> amount(std::optional<std::int64_t> number) {
 }
 
 Lsn position(const std::string& text) { return Lsn::parse(text).value_or(Lsn()); }
-
-// The server spills while a large transaction is open. After the commit it reads all of that back,
-// and finishes no other transaction meanwhile.
-bool decodes_on_disk(const SlotHealth& before, const SlotHealth& now, bool sender_works) {
-  return now.spilled_bytes.value_or(0) > before.spilled_bytes.value_or(0) ||
-         (before.large_transaction_since && sender_works &&
-          now.decoded_transactions == before.decoded_transactions);
-}
 
 }  // namespace
 
@@ -99,12 +93,20 @@ std::string SlotWatch::ask(int server_version, Now now) {
   return slot_health_sql(slot_, server_version);
 }
 
-void SlotWatch::take(const Answer& answer, bool sender_works) {
+// The server spills while a large transaction is open. After the commit it reads all of that back,
+// and finishes no other transaction meanwhile.
+void SlotWatch::take(const Answer& answer, bool sender_works, bool at_one_commit) {
   if (!answer.error) {
     trouble_.clear();
     const auto before = std::exchange(health_, read_slot_health(answer.rows, asked_));
-    if (before && health_ && decodes_on_disk(*before, *health_, sender_works)) {
+    if (!before || !health_) return;
+    const bool spills = health_->spilled_bytes.value_or(0) > before->spilled_bytes.value_or(0);
+    const bool reads_back = (at_one_commit || (before->large_transaction_since && sender_works)) &&
+                            health_->decoded_transactions == before->decoded_transactions;
+    decoding_advances_ += spills ? 1 : 0;
+    if (spills || reads_back) {
       health_->large_transaction_since = before->large_transaction_since.value_or(before->seen_at);
+      if (sender_works) tell_delay();
     }
     return;
   }
@@ -116,6 +118,17 @@ void SlotWatch::take(const Answer& answer, bool sender_works) {
         SourceNote{LogLevel::warn, "the slot's statistics are unavailable", {{"error", trouble}}});
     trouble_ = std::move(trouble);
   }
+}
+
+void SlotWatch::tell_delay() {
+  const MonoTime now = health_->seen_at;
+  if (now - *health_->large_transaction_since < kDelayWorthTelling || now < next_delay_note_) {
+    return;
+  }
+  next_delay_note_ = now + kDelayNoteInterval;
+  note_({LogLevel::warn,
+         "PostgreSQL is decoding a large transaction; later events wait for it, and none is lost",
+         {{"hint", "see docs/operations/large-transactions.md"}}});
 }
 
 void SlotWatch::lost() {

@@ -33,20 +33,27 @@ class SlotWatch {
   bool due(MonoTime now) const { return now >= next_; }
   /// The statement to send now; its answer goes to take().
   std::string ask(int server_version, Now now);
-  /// `sender_works`: our walsender was last seen decoding, not waiting.
-  void take(const Answer& answer, bool sender_works = false);
+  /// `sender_works`: our walsender was last seen decoding, not waiting. `at_one_commit`: it has
+  /// been decoding the same commit for a while.
+  void take(const Answer& answer, bool sender_works = false, bool at_one_commit = false);
   /// The connection is lost: what it measured is not known any more.
   void lost();
 
   const std::optional<SlotHealth>& health() const { return health_; }
+  /// Grows while the server spills a large transaction, of which it may send nothing.
+  std::uint64_t decoding_advances() const { return decoding_advances_; }
 
  private:
+  void tell_delay();
+
   const std::string slot_;
   const std::chrono::milliseconds interval_;
   const NoteSink& note_;
   MonoTime next_{};
   Now asked_{};
   std::optional<SlotHealth> health_;
+  std::uint64_t decoding_advances_ = 0;
+  MonoTime next_delay_note_{};
   std::string trouble_;  ///< The last error, told once.
 };
 

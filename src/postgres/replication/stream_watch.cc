@@ -1,8 +1,6 @@
 #include "postgres/replication/stream_watch.h"
 
 #include <algorithm>
-#include <array>
-#include <cctype>
 #include <charconv>
 #include <functional>
 #include <string_view>
@@ -20,27 +18,12 @@ constexpr std::chrono::seconds kLookTimeout{60};
 /// Commits without events are confirmed at most this much later under wal2json.
 constexpr std::chrono::seconds kUncheckedCommitsPause{1};
 
-std::string lower(std::string text) {
-  std::transform(text.begin(), text.end(), text.begin(),
-                 [](unsigned char c) { return static_cast<char>(std::tolower(c)); });
-  return text;
-}
+/// A walsender answers between any two WAL records, so after this long it is still at one commit.
+constexpr std::chrono::milliseconds kLongSilence{500};
+/// How often such a walsender is looked at.
+constexpr std::chrono::milliseconds kWorkSampleInterval{200};
 
 }  // namespace
-
-// The idle walsender's waits (manual, "Wait Events"): in its main loop, for WAL to decode, for the
-// client to take what was written.
-WalsenderActivity activity_of(bool exists, const std::string& wait_event) {
-  if (!exists) {
-    return WalsenderActivity::gone;
-  }
-  std::string event = lower(wait_event);
-  constexpr std::array<std::string_view, 5> kWaits = {
-      "walsendermain", "walsenderwaitforwal", "walsenderwritedata", "clientread", "clientwrite"};
-  return std::find(kWaits.begin(), kWaits.end(), event) != kWaits.end()
-             ? WalsenderActivity::waiting
-             : WalsenderActivity::working;
-}
 
 StreamWatch::StreamWatch(SqlRunner& control, const SourceConfig& source, CatalogWatch& catalog,
                          PartitionMap& partitions, SlotWatch& slot, const NoteSink& note,
@@ -92,7 +75,7 @@ Result<> StreamWatch::drive(Now now) {
 }
 
 Result<> StreamWatch::on_control_back(Now now) {
-  stream_.down_noted = false;
+  stream_.control_down.reset();
   note_(SourceNote{LogLevel::info, "control connection is back", {}});
   if (stream_.next_look) {
     stream_.next_look = now.mono;
@@ -107,8 +90,10 @@ Result<> StreamWatch::on_control_lost(const Error& error, Now now) {
   gate_.connection_lost();
   stream_.fresh_connection = true;
   if (error.code == "57P03" || stream_.shutdown_suspected) {
-    return fail(ErrorKind::transient, "the server is shutting down: " + error.message, error.hint,
-                error.code);
+    Error down = error;
+    down.kind = ErrorKind::transient;
+    down.message = "the server is shutting down: " + error.message;
+    return fail(std::move(down));
   }
   if (error.code == "57P01" || error.code == "57P02") {
     // An administrator, or the server's end: the next connect tells.
@@ -116,8 +101,9 @@ Result<> StreamWatch::on_control_lost(const Error& error, Now now) {
     control_.retry_at(now.mono);
     stream_.next_ask = now.mono;
   }
-  if (!stream_.down_noted) {
-    stream_.down_noted = true;
+  stream_.walsender = {};
+  stream_.was_blocked = false;
+  if (!std::exchange(stream_.control_down, error)) {
     note_(SourceNote{LogLevel::warn,
                      "control connection lost; events are still being streamed",
                      {{"error", describe(error)}}});
@@ -181,13 +167,41 @@ Result<> StreamWatch::on_state(const Answer& answer, MonoTime asked_at, Now now)
     return fail(ErrorKind::transient, "the standby was promoted",
                 "nothing to do: a new connection learns its timeline");
   }
-  stream_.activity = activity_of(rows.text(0, "exists") == "t", rows.text(0, "wait_event"));
+  stream_.has_synchronous_standby = !names.empty();
+  if (stream_.state_query != StateQuery::settings_only) {
+    take_walsender(WalsenderState::read(rows), now);
+  }
+  const bool gone = stream_.walsender.activity == WalsenderActivity::gone;
   bool fresh = std::exchange(stream_.fresh_connection, false);
-  stream_.gone_answers = stream_.activity == WalsenderActivity::gone ? stream_.gone_answers + 1 : 0;
+  stream_.gone_answers = gone ? stream_.gone_answers + 1 : 0;
   if (stream_.gone_answers >= 2 || (stream_.gone_answers == 1 && fresh)) {
     return fail(ErrorKind::transient, "the walsender is gone from the server");
   }
   return {};
+}
+
+// While it reads a large transaction back, the walsender sends nothing and no statistics move. Its
+// wait event then changes between reading and computing, unlike that of a process that hangs.
+void StreamWatch::take_walsender(WalsenderState state, Now now) {
+  const WalsenderState before = std::exchange(stream_.walsender, std::move(state));
+  stream_.was_blocked = before.activity == WalsenderActivity::blocked;
+  if (!works_in_silence(now.mono)) return;
+  stream_.next_ask = std::min(stream_.next_ask, now.mono + kWorkSampleInterval);
+  if (before.activity == WalsenderActivity::working &&
+      before.wait_event != stream_.walsender.wait_event) {
+    ++signs_of_work_;
+  }
+}
+
+bool StreamWatch::works_in_silence(MonoTime now) const {
+  return stream_.walsender.activity == WalsenderActivity::working && stream_.silent_since &&
+         now - *stream_.silent_since >= kLongSilence;
+}
+
+// A blocked walsender wakes for each of our messages, and may be seen at work just then.
+bool StreamWatch::walsender_held() const {
+  return stream_.walsender.activity == WalsenderActivity::blocked || stream_.was_blocked ||
+         stream_.walsender.replay != ReplayTrouble::none;
 }
 
 // The stream is safe without the timeline and the walsender's state, so ask for less.
@@ -221,44 +235,24 @@ Result<> StreamWatch::on_catalog(const Answer& answer) {
   }
   if (answer.error) {
     stream_.awaits_first_look = false;
-    std::string trouble =
-        describe(classify_server_error("cannot watch the catalogue", *answer.error));
-    if (trouble != look_trouble_) {
-      note_(SourceNote{LogLevel::warn, "cannot watch the catalogue", {{"error", trouble}}});
-      look_trouble_ = std::move(trouble);
+    const Error error = classify_server_error("cannot watch the catalogue", *answer.error);
+    if (describe(std::exchange(look_trouble_, error)) != describe(error)) {
+      note_(SourceNote{LogLevel::warn, "cannot watch the catalogue", {{"error", describe(error)}}});
     }
     return {};
   }
-  look_trouble_.clear();
-  CatalogReport report = catalog_.take(answer.rows);
-  switch (report.kind) {
-    case CatalogReport::Kind::nothing:
-      break;
-    case CatalogReport::Kind::repeat:
-      stream_.must_look = true;
-      return {};
-    case CatalogReport::Kind::changed:
-      note_(SourceNote{LogLevel::info, "the catalogue changed", {{"what", report.what}}});
-      break;
-    case CatalogReport::Kind::doubt:
-    case CatalogReport::Kind::gap:
-      note_(SourceNote{LogLevel::warn,
-                       report.kind == CatalogReport::Kind::gap
-                           ? "rows may be missing"
-                           : "cannot rule out missing rows; the clean-up keeps them",
-                       {{"what", report.what}, {"rows", report.rows}, {"hint", report.hint}}});
-      break;
-    case CatalogReport::Kind::drift:
-      return fail(
-          ErrorKind::fatal,
-          "a schema change may have hidden outbox rows: " + report.what + "; " + report.rows,
-          report.hint);
+  look_trouble_.reset();
+  const CatalogReport report = catalog_.take(answer.rows);
+  if (report.kind == CatalogReport::Kind::repeat) {
+    stream_.must_look = true;
+    return {};
   }
+  OUTRIDER_TRY(tell_report(report, note_));
   if (const std::optional<CatalogFacts>& facts = catalog_.facts()) {
+    on_look();
     OUTRIDER_TRY(partitions_.learn(*facts));
     gate_.checked(facts->snapshot, facts->digest);
     stream_.awaits_first_look = false;
-    on_look();
   }
   return {};
 }
@@ -291,14 +285,12 @@ void StreamWatch::release_waiting_commits(Now now) {
 }
 
 std::string StreamWatch::state_sql() const {
-  const std::string ours = " WHERE pid = " + std::to_string(stream_.walsender_pid) + " LIMIT 1)";
   const std::string walsender =
       stream_.state_query == StateQuery::settings_only
-          ? "NULL AS sync_state, true AS exists, NULL AS wait_event"
-          : "(SELECT sync_state FROM pg_catalog.pg_stat_replication" + ours +
-                " AS sync_state, EXISTS (SELECT 1 FROM pg_catalog.pg_stat_activity" + ours +
-                " AS exists, (SELECT wait_event FROM pg_catalog.pg_stat_activity" + ours +
-                " AS wait_event";
+          ? "NULL AS sync_state"
+          : "(SELECT sync_state FROM pg_catalog.pg_stat_get_wal_senders() WHERE pid = " +
+                std::to_string(stream_.walsender_pid) + " LIMIT 1) AS sync_state, " +
+                WalsenderState::columns_sql(stream_.walsender_pid);
   // The first eight digits of a WAL file's name are its timeline.
   const std::string timeline =
       stream_.state_query == StateQuery::full
@@ -329,8 +321,9 @@ Result<> StreamWatch::ask(Now now) {
   }
   if (slot_.due(now.mono)) {
     return submit(slot_.ask(control_.connection().server_version(), now), now,
-                  [this](const Answer& answer, Now) {
-                    slot_.take(answer, stream_.activity == WalsenderActivity::working);
+                  [this](const Answer& answer, Now at) {
+                    slot_.take(answer, stream_.walsender.activity == WalsenderActivity::working,
+                               works_in_silence(at.mono));
                     return Result<>();
                   });
   }
@@ -345,6 +338,13 @@ Result<> StreamWatch::ask(Now now) {
       heartbeat_.take(answer);
       return Result<>();
     });
+  }
+  if (near_matches != nullptr && near_matches->due(now.mono)) {
+    const auto on_answer = [this](const Answer& answer, Now at) {
+      near_matches->take(answer, at);
+      return Result<>();
+    };
+    return submit(near_matches->ask(now), now, on_answer, kLookTimeout);
   }
   return {};
 }
@@ -366,7 +366,27 @@ std::optional<QueryResult> StreamWatch::take_lookup() {
 }
 
 WalsenderActivity StreamWatch::activity_since(MonoTime asked) const {
-  return stream_.answered_question_at >= asked ? stream_.activity : WalsenderActivity::unknown;
+  if (stream_.answered_question_at < asked) {
+    return WalsenderActivity::unknown;
+  }
+  // A role that may not ask has to assume that a silent walsender is busy.
+  return stream_.state_query == StateQuery::settings_only ? WalsenderActivity::working
+                                                          : stream_.walsender.activity;
+}
+
+Error StreamWatch::check_hold_up() const {
+  if (stream_.control_down) {
+    return prefixed("events wait for the control connection: ", *stream_.control_down);
+  }
+  if (look_trouble_) {
+    return *look_trouble_;
+  }
+  if (stream_.has_synchronous_standby && !stream_.lookup) {
+    return transient("a commit waits for a standby in synchronous_standby_names",
+                     "start that standby, or change the setting", "STANDBY_WAIT");
+  }
+  return transient("events wait for a query of the catalog",
+                   "look for outrider_control in pg_stat_activity", "NO_PROGRESS");
 }
 
 std::optional<MonoTime> StreamWatch::deadline() const {

@@ -25,19 +25,10 @@
 #include "postgres/client/sql_runner.h"
 #include "postgres/replication/heartbeat.h"
 #include "postgres/replication/slot_watch.h"
+#include "postgres/replication/walsender_state.h"
+#include "postgres/tenants/near_matches.h"
 
 namespace outrider {
-
-/// What the walsender was doing when last asked.
-enum class WalsenderActivity : std::uint8_t {
-  unknown,  ///< No answer newer than the question.
-  working,  ///< Decoding or reading: it will answer when it gets to it.
-  waiting,  ///< For us, or for new WAL: it would have answered.
-  gone,     ///< No such process.
-};
-
-/// From pg_stat_activity's wait_event.
-WalsenderActivity activity_of(bool exists, const std::string& wait_event);
 
 class StreamWatch {
  public:
@@ -59,6 +50,16 @@ class StreamWatch {
   /// Ask soon; `activity_since` tells when the answer is there.
   void ask_now(Now now) { stream_.next_ask = now.mono; }
   WalsenderActivity activity_since(MonoTime asked) const;
+  /// As last asked; unknown while the control connection is down.
+  const WalsenderState& walsender() const { return stream_.walsender; }
+  /// Whether the walsender may leave WAL unsent because something else holds it up.
+  bool walsender_held() const;
+  /// `since`: when the walsender was asked for its position, if it has not answered yet.
+  void note_silence(std::optional<MonoTime> since) { stream_.silent_since = since; }
+  /// Grows whenever a working walsender is seen at another step of its work.
+  std::uint64_t signs_of_work() const { return signs_of_work_; }
+  /// Why the catalog has not been checked for a transaction that waits for it.
+  Error check_hold_up() const;
 
   /// Look at the catalogue from now on.
   void watch_catalog();
@@ -70,6 +71,9 @@ class StreamWatch {
 
   /// Called after each good look.
   std::function<void()> on_look = [] {};
+
+  /// Asked when nothing else is due; null: nobody wants to know.
+  NearMatchWatch* near_matches = nullptr;
 
   /// The timeline that the server writes, when last asked; 0: not known, or it is a standby.
   std::uint32_t timeline() const { return stream_.timeline; }
@@ -95,13 +99,16 @@ class StreamWatch {
     MonoTime next_ask{};
     MonoTime answered_question_at{};
     std::optional<MonoTime> next_look;  ///< Nothing: the catalogue is not watched yet.
-    WalsenderActivity activity = WalsenderActivity::unknown;
+    WalsenderState walsender;
+    bool was_blocked = false;  ///< The walsender, at the answer before the last.
+    std::optional<MonoTime> silent_since;
     StateQuery state_query = StateQuery::full;
     std::uint32_t timeline = 0;
     bool on_standby = false;
     int gone_answers = 0;
     bool shutdown_suspected = false;
-    bool down_noted = false;
+    Trouble control_down;
+    bool has_synchronous_standby = false;
     bool fresh_connection = false;
   };
 
@@ -111,6 +118,8 @@ class StreamWatch {
   Result<> probe(bool periodic, Now now);
   Result<> look(Now now);
   Result<> on_state(const Answer& answer, MonoTime asked_at, Now now);
+  void take_walsender(WalsenderState state, Now now);
+  bool works_in_silence(MonoTime now) const;
   Result<> on_state_refused(const ServerError& refusal, Now now);
   Result<> on_catalog(const Answer& answer);
   Result<> leave(Error error, Now now);
@@ -130,8 +139,9 @@ class StreamWatch {
   Heartbeat heartbeat_;
   CatalogGate gate_;
   PerStream stream_;
-  std::string look_trouble_;  ///< The last look's error, told once.
+  Trouble look_trouble_;  ///< The last look's error, told once.
   std::uint64_t reconnects_ = 0;
+  std::uint64_t signs_of_work_ = 0;
 };
 
 }  // namespace outrider

@@ -26,6 +26,12 @@ ConnectionOptions connection_options(const SourceConfig& source, const DsnProvid
   return options;
 }
 
+ConnectionOptions control_options(const WalSettings& settings, const DsnProvider& dsn) {
+  ConnectionOptions options = connection_options(settings.source, dsn, false);
+  options.on_lock_wait = noted_lock_waits("the control connection", settings.note);
+  return options;
+}
+
 ConnectionOptions claim_options(const SourceConfig& source, const DsnProvider& dsn) {
   ConnectionOptions options = connection_options(source, dsn, false);
   options.application_name = "outrider_reconnect";
@@ -59,18 +65,23 @@ Result<std::unique_ptr<WalSource>> WalSource::create(EventLoop& loop, const Sour
 WalSource::WalSource(EventLoop& loop, WalSettings settings, const DsnProvider& dsn,
                      PartitionMap partitions)
     : settings_(std::move(settings)),
-      control_(libpq_connector(loop, connection_options(settings_.source, dsn, false))),
+      control_(libpq_connector(loop, control_options(settings_, dsn))),
       replication_(loop, connection_options(settings_.source, dsn, true),
                    std::chrono::microseconds(settings_.source.read_pause_us)),
       claim_(libpq_connector(loop, claim_options(settings_.source, dsn)), settings_.source.slot,
              settings_.note),
       catalog_(settings_.source, settings_.outbox, settings_.route.sink),
+      doubts_(loop, settings_, dsn, catalog_),
       slot_watch_(settings_.source.slot, milliseconds(settings_.source.watch_interval_ms),
                   settings_.note),
       partitions_(std::move(partitions)),
       watch_(control_, settings_.source, catalog_, partitions_, slot_watch_, settings_.note,
              settings_.route.sink) {
-  watch_.on_look = [this] { problems_.update(catalog_, settings_); };
+  watch_.near_matches = &near_matches_;
+  watch_.on_look = [this] {
+    problems_.update(catalog_, settings_);
+    doubts_.on_look();
+  };
 }
 
 void WalSource::open(std::optional<Lsn> resume_from, Now) {
@@ -94,6 +105,7 @@ void WalSource::disconnect() {
   replication_.close();
   control_.close();
   watch_.end();
+  doubts_.interrupt();
   slot_watch_.lost();
 }
 
@@ -117,6 +129,7 @@ Error WalSource::with_last_good(Error error) const {
   if (good && in_phase(SlotOpener::Phase::preflight) && error.stops && error.code.empty()) {
     error.message += "; the schema was last known to be correct at " + good->to_string() +
                      ", and rows written since may never arrive";
+    error.events_may_be_missing = true;
   }
   return error;
 }
@@ -169,6 +182,7 @@ Result<> WalSource::drive_opening(Now now) {
   }
   claim_.release();
   slot_ = opener_->slot();
+  progress_.sent_until = slot_.start_lsn;
   opener_.reset();
   const StartPlan& plan = slot_.plan;
   // Layout ids are unique within one decoder only, and rows of the last stream may be in flight.
@@ -179,12 +193,12 @@ Result<> WalSource::drive_opening(Now now) {
   }
   catalog_.begin({plan.plugin, plan.server_version_num, slot_.start_lsn, slot_.created,
                   plan.confirmed_flush_lsn, slot_.decoded ? Lsn() : slot_.restart_lsn,
-                  plan.used_columns});
+                  plan.used_columns, slot_.waited});
   watch_.begin(slot_.walsender_pid, walsender_application_name(settings_.source.slot), now);
-  stream_.emplace(
-      settings_, slot_, replication_, *decoder_, watch_,
-      RelationResolver(plan.plugin, settings_.route.router, partitions_, watch_, settings_.note),
-      partitions_.rule(), claim_, progress_, now);
+  stream_.emplace(settings_, slot_, replication_, *decoder_, watch_,
+                  RelationResolver(plan.plugin, settings_.route.router, partitions_, watch_,
+                                   doubts_.recent_rows(), settings_.note),
+                  partitions_.rule(), claim_, progress_, now);
   stream_->set_reading(reading_);
   settings_.note({LogLevel::info,
                   "streaming",
@@ -197,6 +211,9 @@ Result<> WalSource::drive_opening(Now now) {
 
 Result<> WalSource::drive_streaming(Now now) {
   OUTRIDER_TRY(stream_->drive(now));
+  const bool ends_soon = bound_.lsn || bound_.time;
+  OUTRIDER_TRY(ends_soon ? doubts_.give_up() : doubts_.drive(stream_->confirmed(), now));
+  if (progress(now.mono).work_ahead) OUTRIDER_TRY(stream_->ask_position(now));
   // A stream from a standby outlives its promotion.
   if (watch_.timeline() > slot_.identity.timeline) {
     settings_.note({LogLevel::warn,
@@ -233,9 +250,8 @@ void WalSource::suspend_streaming(const std::string& why, Now now) {
 }
 
 bool WalSource::open_transaction_failed(const Error& error) const {
-  constexpr std::size_t kSqlstateLength = 5;
   return streams_open_transactions() && !stream_->commit_gate()->streamed().empty() &&
-         !history_.streaming.suspended() && error.code.size() == kSqlstateLength &&
+         !history_.streaming.suspended() && is_sqlstate(error.code) &&
          !passes_by_itself(error.code);
 }
 
@@ -255,6 +271,36 @@ Result<bool> WalSource::next(Change& change, Now now) {
   return given;
 }
 
+bool WalSource::knows_slot(MonoTime now) const {
+  const milliseconds interval(settings_.source.watch_interval_ms);
+  return slot_health() && now - slot_health()->seen_at < 2 * interval;
+}
+
+SourceProgress WalSource::progress(MonoTime now) const {
+  const std::uint64_t advances =
+      progress_.advances + slot_watch_.decoding_advances() + watch_.signs_of_work();
+  if (!stream_) return {state() == SourceState::waiting && opener_->holder().is_foreign, advances};
+  const bool at_end = knows_slot(now) && slot_health()->wal_end <= progress_.sent_until &&
+                      !stream_->awaits_catalog() &&
+                      watch_.walsender().replay == ReplayTrouble::none;
+  return {!at_end && !progress_.bound_reached, advances};
+}
+
+Error WalSource::hold_up(MonoTime now) const {
+  if (state() == SourceState::waiting) {
+    return transient("the slot is held by " + slot_holder(),
+                     "stop that program, which is not an Outrider", "SLOT_HELD");
+  }
+  if (stream_ && stream_->awaits_catalog()) {
+    return watch_.check_hold_up();
+  }
+  if (!knows_slot(now)) {
+    return transient("PostgreSQL answers on neither of the relay's connections",
+                     "check the server and the network", "NO_PROGRESS");
+  }
+  return watch_.walsender().hold_up(slot_.walsender_pid);
+}
+
 std::optional<Lsn> WalSource::fork_of(std::uint32_t timeline) const {
   return latest().fork_of(timeline);
 }
@@ -270,9 +316,10 @@ void WalSource::allow_creation() {
 }
 
 void WalSource::watch_catalog(const std::optional<StoredPosition>& stored) {
-  catalog_.remember(stored ? stored->catalog : std::string_view(), !stored && !slot_.decoded,
-                    {std::max(told_flushed_lsn_, stored ? stored->point.lsn : Lsn()),
-                     std::max(told_flushed_lsn_, stored ? stored->flushed : Lsn())});
+  catalog_.remember(
+      stored ? stored->catalog : std::string_view(), !stored && !slot_.decoded,
+      {std::max(told_flushed_lsn_, stored ? stored->point.lsn : Lsn()),
+       std::max(told_flushed_lsn_, stored ? stored->flushed : Lsn()), stored.has_value()});
   watch_.watch_catalog();
 }
 
@@ -300,6 +347,8 @@ Result<> WalSource::send_status(const StandbyStatus& status, Now now) {
 
 void WalSource::finish() {
   OUTRIDER_CHECK(state() == SourceState::streaming, "only a stream can be finished");
+  // Without a checkpoint the next relay cannot raise the doubts again. None of them stops this one.
+  if (!catalog_.keeps_checkpoints()) (void)doubts_.give_up();
   stream_->finish();
 }
 
@@ -313,7 +362,9 @@ SourceState WalSource::state() const {
 bool WalSource::has_buffered() const { return stream_ && stream_->has_buffered(); }
 
 std::optional<MonoTime> WalSource::deadline() const {
-  if (stream_) return earliest(stream_->deadline(), claim_.deadline());
+  if (stream_) {
+    return earliest(earliest(stream_->deadline(), doubts_.deadline()), claim_.deadline());
+  }
   return opener_ ? earliest(opener_->deadline(), claim_.deadline()) : std::nullopt;
 }
 

@@ -18,6 +18,7 @@
 #include "outrider/loop/event_loop.h"
 #include "outrider/ports/source.h"
 #include "postgres/catalog/catalog_watch.h"
+#include "postgres/catalog/doubt_keeper.h"
 #include "postgres/catalog/partition_map.h"
 #include "postgres/client/notes.h"
 #include "postgres/client/sql_runner.h"
@@ -31,6 +32,12 @@
 #include "postgres/tenants/table_problems.h"
 
 namespace outrider {
+
+/// For the rule of progress (pipeline_health.cc).
+struct SourceProgress {
+  bool work_ahead = false;
+  std::uint64_t advances = 0;
+};
 
 class WalSource final : public SlotSource {
  public:
@@ -72,6 +79,11 @@ class WalSource final : public SlotSource {
   Lsn covered_until() const { return catalog_.last_good().value_or(Lsn()); }
   bool has_looked() const { return catalog_.facts().has_value(); }
   void expect_no_checkpoints() { catalog_.expect_no_checkpoints(); }
+  void clean_up_by(std::string time_column) { catalog_.clean_up_by(std::move(time_column)); }
+  /// Whether the table with this OID is being examined for missing rows.
+  bool doubts(const std::string& oid) const { return doubts_.doubts(oid); }
+  /// Grows whenever the present rows of a table are taken out of the coverage.
+  std::uint64_t tables_left_out() const { return catalog_.tables_left_out(); }
   void note_rows_after(std::string times, std::string columns) {
     catalog_.note_rows_after(std::move(times), std::move(columns));
   }
@@ -103,6 +115,16 @@ class WalSource final : public SlotSource {
   void read_ahead() override { progress_.bound = {}; }
   std::optional<Lsn> commits_end(MonoTime time) const override;
 
+  /// Work lies ahead of a stream that is not known to have reached the end of the WAL, and of a
+  /// standby whose slot another program holds.
+  SourceProgress progress(MonoTime now) const;
+  bool server_computes() const { return watch_.walsender().activity == WalsenderActivity::working; }
+  /// Why that work is not done, as far as the server tells.
+  Error hold_up(MonoTime now) const;
+  Trouble creation_wait() const { return opener_ ? opener_->creation_wait() : std::nullopt; }
+  /// In words, while this relay is a standby.
+  std::string slot_holder() const { return opener_ ? opener_->holder().words : std::string(); }
+
   /// Of the last stream.
   const StartPlan& plan() const { return slot_.plan; }
   std::uint64_t opens() const { return opens_; }  ///< Less one: reconnects of the stream.
@@ -117,7 +139,7 @@ class WalSource final : public SlotSource {
   }
   std::uint64_t streaming_suspensions() const { return history_.streaming.suspensions(); }
   /// What is wrong with single outbox tables now. Each names its table, and has the remedy as hint.
-  const std::vector<Error>& table_problems() const { return problems_.all(); }
+  std::vector<Error> table_problems() const { return near_matches_.added_to(problems_.all()); }
   /// Estimates of the time spent on taking messages from the connection, and on decoding them.
   double receive_seconds() const { return progress_.receive_time.seconds(); }
   double decode_seconds() const { return progress_.decode_time.seconds(); }
@@ -135,6 +157,7 @@ class WalSource final : public SlotSource {
     return opener_ && opener_->identified() ? opener_->slot() : slot_;
   }
   bool in_phase(SlotOpener::Phase phase) const { return opener_ && opener_->phase() == phase; }
+  bool knows_slot(MonoTime now) const;
   Result<> drive_opening(Now now);
   Result<> drive_streaming(Now now);
   void disconnect();
@@ -153,10 +176,13 @@ class WalSource final : public SlotSource {
   ReplicationStream replication_;
   SlotClaim claim_;
   CatalogWatch catalog_;
+  DoubtKeeper doubts_;
   SlotWatch slot_watch_;
   PartitionMap partitions_;
   StreamWatch watch_;
   TableProblems problems_;
+  NearMatchWatch near_matches_{TableRule::create(settings_.outbox).value_or(TableRule()),
+                               settings_.source, settings_.note};
   std::unique_ptr<Decoder> decoder_;
 
   SlotOpener::History history_;

@@ -13,6 +13,9 @@ namespace {
 /// The minimum time between keepalive replies. A server that is shutting down requests tens of
 /// thousands a second.
 constexpr std::chrono::milliseconds kReplyGap{5};
+/// The rows of a large transaction lie behind the furthest position, so they count by their number.
+/// The few messages that each reconnect repeats before a held one do not.
+constexpr std::uint32_t kMessagesPerAdvance = 64;
 
 }  // namespace
 
@@ -50,6 +53,7 @@ Result<> WalStream::drive(Now now) {
   if (finishing_) {
     return {};
   }
+  watch_.note_silence(listens() && owes_answer() ? std::optional(asked_at_) : std::nullopt);
   OUTRIDER_TRY(watch_.drive(now));
   if (gate_) gate_->drive(now.mono);
   if (paused_ != watch_.awaits_first_look()) {
@@ -80,6 +84,18 @@ Result<> WalStream::check_silence(Now now) {
   return fail(ErrorKind::transient, "the server has been silent for " +
                                         std::to_string(2 * source_.silence_probe_ms) +
                                         " ms and does not answer: the link is dead");
+}
+
+// A walsender that waits for a standby logs a warning each time it is woken, so it is not asked.
+Result<> WalStream::ask_position(Now now) {
+  const std::chrono::milliseconds interval(source_.watch_interval_ms);
+  if (!listens() || finishing_ || owes_answer() ||
+      now.mono - connection_.last_heard() < interval / 2 ||
+      watch_.walsender().activity == WalsenderActivity::blocked) {
+    return {};
+  }
+  asked_at_ = now.mono;
+  return connection_.send_status(last_status_, true, now);
 }
 
 Result<bool> WalStream::next(Change& change, Now now) {
@@ -167,6 +183,9 @@ Result<bool> WalStream::on_message(std::span<char> message, Change& change, Now 
     return on_keepalive(*keepalive, change, now);
   }
   const XLogData& data = std::get<XLogData>(parsed);
+  if (++messages_ % kMessagesPerAdvance == 0 || data.wal_start > progress_.furthest) {
+    ++progress_.advances;
+  }
   progress_.furthest = std::max(progress_.furthest, data.wal_start);
   if (!gate_ || gate_->passes(data, now.mono)) [[likely]] {
     return on_data(data, change, now);
@@ -197,6 +216,7 @@ Result<bool> WalStream::on_data(const XLogData& data, Change& change, Now now) {
   }
   if (const auto* commit = std::get_if<Commit>(&change)) {
     given_end_ = commit->commit_end_lsn;
+    progress_.sent_until = std::max(progress_.sent_until, given_end_);
   } else if (const auto* lone = std::get_if<LogicalMessage>(&change);
              lone != nullptr && !lone->transactional) {
     given_end_ = lone->lsn;
@@ -206,6 +226,13 @@ Result<bool> WalStream::on_data(const XLogData& data, Change& change, Now now) {
 
 /// Handles a keepalive. A reply requested within kReplyGap of the last is deferred, never dropped.
 bool WalStream::on_keepalive(const PrimaryKeepalive& keepalive, Change& change, Now now) {
+  // The WAL may end within a record, which an idle walsender never reaches. After a reconnect it
+  // decodes anew what it has sent, at positions that only its keepalives show.
+  const Lsn before = std::exchange(last_keepalive_, keepalive.wal_end);
+  if (before.is_valid() && (before != keepalive.wal_end || !watch_.walsender_held())) {
+    ++progress_.advances;
+  }
+  progress_.sent_until = std::max(progress_.sent_until, keepalive.wal_end);
   const bool reply = keepalive.reply_requested;
   const Lsn wal_end = resolver_.hold_back(keepalive.wal_end);
   if (reply && now.mono < reply_allowed_) {

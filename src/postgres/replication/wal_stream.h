@@ -50,6 +50,9 @@ class WalStream {
     /// Returns whether any record or dead letter awaits its acknowledgement.
     std::function<bool()> in_flight = [] { return false; };
     Lsn furthest;  ///< The highest LSN of any XLogData message received.
+    Lsn sent_until;  ///< The highest LSN that a keepalive or a commit has named.
+    /// Grows whenever the server shows that it gets on, or that it has nothing to decode.
+    std::uint64_t advances = 0;
     StageTimer receive_time;
     StageTimer decode_time;
   };
@@ -69,6 +72,13 @@ class WalStream {
   bool has_buffered() const;
   std::optional<MonoTime> deadline() const;
 
+  /// Whether a change waits for a query of the catalog.
+  bool awaits_catalog() const { return resolver_.holding() || paused_; }
+  /// Asks the server where it is, unless it has just said so or owes an answer.
+  Result<> ask_position(Now now);
+
+  /// What the server was last told is published.
+  Lsn confirmed() const { return last_status_.flushed_lsn; }
   bool finishing() const { return finishing_; }
   /// Whether the last error from next() concerns only a table, so that the connection is usable.
   bool take_table_fault() { return resolver_.take_table_fault(); }
@@ -90,6 +100,7 @@ class WalStream {
   bool reconnect_due() const;
   PlannedReconnect::Delivery delivery() const;
   bool listens() const;
+  bool owes_answer() const { return asked_at_ > connection_.last_heard(); }
   void apply_reading();
 
   const SourceConfig& source_;
@@ -117,6 +128,9 @@ class WalStream {
   std::optional<Keepalive> deferred_reply_;
   MonoTime reply_allowed_{};
   StandbyStatus last_status_;
+  Lsn last_keepalive_;
+  std::uint32_t messages_ = 0;
+  MonoTime asked_at_{};
 };
 
 }  // namespace outrider

@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 
 #include "postgres/client/sql_text.h"
+#include "postgres/preflight/outbox_tables.h"
 #include "postgres/schema/embedded_sql.h"
 
 namespace outrider {
@@ -21,6 +22,30 @@ std::string listed_tables(const TableRule& rule) {
   return fmt::format(
       "FROM ROWS FROM (pg_catalog.unnest({}), pg_catalog.unnest({})) t(schema_name, table_name)",
       array(&QualifiedName::schema), array(&QualifiedName::table));
+}
+
+/// Returns a SELECT with each function, table and trigger of sql/event_trigger.sql: its `name`,
+/// whether it is `present`, and whether it is `current`, which a function is if it has our body.
+std::string shipped_parts_sql() {
+  constexpr std::string_view kHead = "\nCREATE OR REPLACE FUNCTION outrider_ddl.";
+  const std::string_view sql = sql_file_objects("event_trigger");
+  std::string parts =
+      "('rules', NULL), ('watched', NULL), ('log', NULL), ('objects', NULL), ('added', NULL), "
+      "('unrecorded', NULL), ('outrider_ddl_start', NULL), ('outrider_ddl_drop', NULL)";
+  for (std::size_t at = sql.find(kHead); at != std::string_view::npos; at = sql.find(kHead, at)) {
+    at += kHead.size();
+    const std::size_t body = sql.find("$$", at) + 2;
+    parts += fmt::format(", ('{}', {})", sql.substr(at, sql.find('(', at) - at),
+                         quote_literal(sql.substr(body, sql.find("$$", body) - body)));
+  }
+  return fmt::format(R"(SELECT name, pg_catalog.count(i.name) > 0 AS present,
+  pg_catalog.count(i.name) FILTER (WHERE s.body IS NULL OR s.body = i.body) > 0 AS current
+FROM (VALUES {}) s(name, body) LEFT JOIN (
+  SELECT proname::text, prosrc FROM pg_catalog.pg_proc WHERE pronamespace = en.oid
+  UNION ALL SELECT relname, '' FROM pg_catalog.pg_class WHERE relnamespace = en.oid
+  UNION ALL SELECT evtname, '' FROM pg_catalog.pg_event_trigger) i(name, body) USING (name)
+GROUP BY name)",
+                     parts);
 }
 
 std::string installed_rule(const std::string& slot) {
@@ -88,8 +113,32 @@ std::string install_event_trigger_body(const SourceConfig& source, const TableRu
 std::string event_trigger_installed_sql(const SourceConfig& source, const TableRule& rule,
                                         const MatchGrant& grant) {
   const std::string same = installed_rule(source.slot) + " = " + rule_json(source, rule, grant);
-  return select_if_installed("1", "false", same) + kAllEnabled + " AND " + kEventTriggerVersion +
-         " = 2";
+  return select_if_installed("1", "false", same) + kAllEnabled + " AND NOT EXISTS (SELECT FROM (" +
+         shipped_parts_sql() + ") part WHERE NOT current)";
+}
+
+// An earlier release has fewer functions, so a part is missing only if one of its own needs it.
+std::string event_trigger_state_sql(const SourceConfig& source, const TableRule& rule) {
+  return fmt::format(
+      R"(SET LOCAL search_path = pg_catalog; SET LOCAL jit = off;
+SELECT s.* FROM (SELECT en.oid, ef.proowner {trigger}) en, LATERAL (
+SELECT pg_get_userbyid(en.proowner) AS owner, parts.*, rights.*,
+  current_setting('event_triggers', true) = 'off' AS switched_off,
+  (SELECT string_agg(evtname, ', ' ORDER BY evtname) FROM pg_event_trigger
+   WHERE starts_with(evtname, 'outrider_ddl_') AND evtenabled IN ('D', 'R')) AS disabled
+FROM (SELECT bool_or(NOT current) AS outdated, string_agg('outrider_ddl.' || name, ', ')
+    FILTER (WHERE NOT present AND EXISTS (SELECT FROM pg_proc WHERE pronamespace = en.oid
+      AND prosrc ~ ('outrider_ddl[.]' || name || '[^a-z_]'))) AS missing
+  FROM ({parts}) part) parts,
+(SELECT string_agg(quote_ident(rolname), ', ' ORDER BY rolname) AS lacked_roles,
+    bool_or(rolsuper) AS lacks_superuser
+  FROM pg_roles WHERE NOT pg_has_role(en.proowner, oid, 'USAGE') AND oid IN (
+    SELECT pubowner FROM pg_publication WHERE pubname = {publication} AND NOT puballtables
+    UNION SELECT c.relowner FROM ({tables}) o, {class} c
+    UNION SELECT relowner FROM pg_class WHERE relnamespace = en.oid)) rights) s)",
+      fmt::arg("trigger", kEventTriggerRow), fmt::arg("parts", shipped_parts_sql()),
+      fmt::arg("publication", quote_literal(source.publication)),
+      fmt::arg("tables", outbox_tables_sql(rule)), fmt::arg("class", kClassOfOutboxTableSql));
 }
 
 std::string event_trigger_watches_sql(const SourceConfig& source, const TableRule& rule) {

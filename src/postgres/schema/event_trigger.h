@@ -41,6 +41,11 @@ std::string install_event_trigger_body(const SourceConfig& source, const TableRu
 std::string event_trigger_installed_sql(const SourceConfig& source, const TableRule& rule,
                                         const MatchGrant& grant);
 
+/// Builds a query that calls nothing of the trigger, and returns a row if that is installed: its
+/// `owner`, the `lacked_roles` that own what it has to change (and `lacks_superuser`), the triggers
+/// that are `disabled`, its `missing` parts, and whether it is `switched_off` or `outdated`.
+std::string event_trigger_state_sql(const SourceConfig& source, const TableRule& rule);
+
 /// Builds a query for the trigger's `version`. It returns a row only if the trigger is enabled and
 /// watches all tables that `rule` selects.
 std::string event_trigger_watches_sql(const SourceConfig& source, const TableRule& rule);

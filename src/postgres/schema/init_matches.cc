@@ -103,10 +103,15 @@ std::string tenant_migration_text(std::string_view prefix, const PipelineConfig&
         "");
   }
   if (polls) return "\n" + text;
+  if (options.all_tables) {
+    if (!relay.empty()) add("Without the event trigger it goes on:", relay);
+    return "\n" + text;
+  }
   add("Without the event trigger it goes on, in the same transaction and before the first row:",
       fmt::format("ALTER PUBLICATION {} ADD TABLE {};\n{}",
                   quote_identifier(pipeline.source.publication), name, relay));
-  add("Leave out ALTER PUBLICATION if the publication is FOR ALL TABLES.", "");
+  add("Leave out ALTER PUBLICATION if the publication is FOR ALL TABLES, as with --all-tables.",
+      "");
   return "\n" + text;
 }
 

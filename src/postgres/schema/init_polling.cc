@@ -126,7 +126,7 @@ Result<> examine_polled_tables(SqlSession& session, const ServerFacts& facts,
     const bool is_listed = facts.rule.lists(each.name);
     Result<PolledTable> table = take_table_for_init(rows, each.name, pipeline);
     if (!table && is_listed && !options.helpers_only) {
-      return fail(naming_table(std::move(table).error(), each.name));
+      return fail(std::move(table).error());
     }
     if (!table) continue;
     if (!is_listed) options.polled_matches.push_back(each.name);

@@ -15,6 +15,7 @@
 #include "postgres/schema/dead_letter_schema.h"
 #include "postgres/schema/embedded_sql.h"
 #include "postgres/schema/event_trigger.h"
+#include "postgres/schema/init_all_tables.h"
 #include "postgres/schema/init_grants.h"
 #include "postgres/schema/init_helpers.h"
 #include "postgres/schema/init_matches.h"
@@ -426,7 +427,9 @@ Result<std::vector<InitStatement>> init_statements(const PipelineConfig& pipelin
   }
   OUTRIDER_TRY(add_helper_statements(pipeline, rule, options, statements));
   if (options.wants("publication", streams)) {
-    statements.push_back(create_publication(pipeline.source, rule));
+    statements.push_back(options.all_tables && suits_all_tables(pipeline)
+                             ? all_tables_statement(pipeline.source)
+                             : create_publication(pipeline.source, rule));
   }
   if (options.wants("event_trigger", streams && options.event_trigger) && !rule.empty()) {
     const MatchGrant grant{options.role, join(relay_privileges(pipeline, options), ", ")};
@@ -455,6 +458,8 @@ std::string privilege_needed(InitPart part, const std::string& database) {
     case InitPart::schema:
     case InitPart::publication:
       return "CREATE on database \"" + database + "\" and, to publish a table, to own it";
+    case InitPart::all_tables:
+      return "to be a superuser; or leave out --all-tables";
     case InitPart::slot:
       return "REPLICATION; or run init again with the relay's own role, since the rest is there";
     case InitPart::ownership:

@@ -34,6 +34,7 @@ struct InitOptions {
   bool create_tables = true;            ///< Outbox tables that are missing, in the default layout.
   bool create_slot = true;
   bool event_trigger = false;
+  bool all_tables = false;    ///< For pipelines with a pattern (init_all_tables.h).
   HelperNames helpers = {};   ///< Files of sql/ to install too (init_helpers.h).
   bool helpers_only = false;  ///< Those and nothing else.
   std::string app_role = {};  ///< Gets what an application needs of all that; empty: nobody.
@@ -69,6 +70,7 @@ enum class InitPart : std::uint8_t {
   functions,
   dead_letters,
   publication,
+  all_tables,     ///< A publication too, but a superuser's.
   event_trigger,  ///< Optional: does nothing where the role may not create one.
   slot,
 };

@@ -234,9 +234,9 @@ Result<Neighbours> survey_neighbours(const RunStatement& query, int version_num,
   return out;
 }
 
-Advice subscriber_advice(const Neighbours& neighbours, const PipelineConfig& pipeline) {
+NeighbourAdvice subscriber_advice(const Neighbours& neighbours, const PipelineConfig& pipeline) {
   if (neighbours.publications.empty()) return {};
-  Advice advice{
+  NeighbourAdvice advice{
       fmt::format("the outbox or Outrider's own tables are also in publication {} of database "
                   "\"{}\", whose subscribers stop at the first row of a table that they lack",
                   join(neighbours.publications, " and ", in_quotes), neighbours.database),
@@ -255,10 +255,10 @@ Advice subscriber_advice(const Neighbours& neighbours, const PipelineConfig& pip
   return advice;
 }
 
-Advice replica_identity_advice(const Neighbours& neighbours) {
+NeighbourAdvice replica_identity_advice(const Neighbours& neighbours) {
   if (neighbours.without_identity.empty()) return {};
   const TableWithoutIdentity& first = neighbours.without_identity.front();
-  Advice advice{
+  NeighbourAdvice advice{
       fmt::format(
           "table {} has no replica identity and publication \"{}\" publishes its updates or "
           "deletes, so PostgreSQL refuses to let the relay mark or remove rows",
@@ -273,7 +273,7 @@ Advice replica_identity_advice(const Neighbours& neighbours) {
   return advice;
 }
 
-Advice backup_advice(const Neighbours& neighbours, bool with_new) {
+NeighbourAdvice backup_advice(const Neighbours& neighbours, bool with_new) {
   std::vector<QualifiedName> relations = neighbours.unreadable;
   if (with_new) {
     relations.insert(relations.end(), neighbours.unreadable_new.begin(),
@@ -281,7 +281,7 @@ Advice backup_advice(const Neighbours& neighbours, bool with_new) {
   }
   if (relations.empty()) return {};
   const std::string owner = quote_identifier(neighbours.owner);
-  Advice advice{
+  NeighbourAdvice advice{
       fmt::format("pg_dump fails for role \"{}\", the owner of database \"{}\", also with "
                   "--schema-only, until it may read the outbox and Outrider's own tables",
                   neighbours.owner, neighbours.database),

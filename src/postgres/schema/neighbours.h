@@ -49,7 +49,7 @@ Result<Neighbours> survey_neighbours(const RunStatement& query, int version_num,
                                      const std::vector<InitStatement>& planned);
 
 /// A problem with replication or backups, and its remedy.
-struct Advice {
+struct NeighbourAdvice {
   std::string problem;  ///< The problem as one clause without a full stop; empty if there is none.
   std::vector<std::string> sql;  ///< The statements that fix the problem, without semicolons.
   std::string note;  ///< A further remark for the user, as one clause without a full stop.
@@ -57,11 +57,11 @@ struct Advice {
 
 /// Returns advice to create the published outbox and Outrider tables on each logical subscriber.
 /// Unlike that of the other advice functions, its SQL is not for the source database.
-Advice subscriber_advice(const Neighbours& neighbours, const PipelineConfig& pipeline);
-Advice replica_identity_advice(const Neighbours& neighbours);
+NeighbourAdvice subscriber_advice(const Neighbours& neighbours, const PipelineConfig& pipeline);
+NeighbourAdvice replica_identity_advice(const Neighbours& neighbours);
 /// Returns advice on tables that the database owner's pg_dump cannot read. `with_new` includes
 /// those that are yet to be created.
-Advice backup_advice(const Neighbours& neighbours, bool with_new);
+NeighbourAdvice backup_advice(const Neighbours& neighbours, bool with_new);
 
 /// How to restore a dump that holds the event trigger.
 inline constexpr char kRestoreAdvice[] =

@@ -39,11 +39,11 @@ std::vector<std::string> outbox_privileges(const PipelineConfig& pipeline) {
   return privileges;
 }
 
-std::string grant_hint(const std::string& privileges, const QualifiedName& table,
-                       const std::string& role) {
-  return fmt::format("run GRANT USAGE ON SCHEMA {0} TO {1}; GRANT {2} ON {3} TO {1}",
-                     quote_identifier(table.schema), quote_identifier(role), privileges,
-                     quote_table_name(table));
+Advice grant_hint(const std::string& privileges, const QualifiedName& table,
+                  const std::string& role) {
+  return Advice::run(fmt::format("GRANT USAGE ON SCHEMA {0} TO {1}; GRANT {2} ON {3} TO {1}",
+                                 quote_identifier(table.schema), quote_identifier(role), privileges,
+                                 quote_table_name(table)));
 }
 
 bool ends_partitions(const PipelineConfig& pipeline) {

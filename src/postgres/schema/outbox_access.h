@@ -13,6 +13,7 @@
 #include "outrider/base/result.h"
 #include "outrider/config/config.h"
 #include "outrider/route/table_rule.h"
+#include "postgres/client/advice.h"
 #include "postgres/client/query_result.h"
 
 namespace outrider {
@@ -24,8 +25,8 @@ std::vector<std::string> running_privileges(const PipelineConfig& pipeline);
 std::vector<std::string> outbox_privileges(const PipelineConfig& pipeline);
 
 /// Returns a hint with GRANT statements to paste into psql. `privileges` is a list in SQL syntax.
-std::string grant_hint(const std::string& privileges, const QualifiedName& table,
-                       const std::string& role);
+Advice grant_hint(const std::string& privileges, const QualifiedName& table,
+                  const std::string& role);
 
 /// Whether the clean-up drops or detaches partitions, which only their owner may.
 bool ends_partitions(const PipelineConfig& pipeline);

@@ -60,6 +60,8 @@ class RowReader {
   virtual std::optional<QueryResult> take_page() = 0;
   virtual bool asking() const = 0;
   virtual bool has_page() const = 0;
+  /// Grows with each statement that the server has answered.
+  virtual std::uint64_t answers() const { return 0; }
   /// Whatever was asked is not wanted any more.
   virtual void forget_page() = 0;
 

@@ -62,9 +62,7 @@ ConnectionOptions reader_options(const SourceConfig& source, const DsnProvider& 
   options.connect_timeout = std::chrono::milliseconds(source.connect_timeout_ms);
   options.dead_after = std::chrono::milliseconds(2 * source.silence_probe_ms);
   options.lock_timeout = std::chrono::milliseconds(source.lock_timeout_ms);
-  options.on_lock_wait = [note = std::move(note)](const LockWait& wait) {
-    note({LogLevel::warn, kLockWaitNote + wait.holders, {}});
-  };
+  options.on_lock_wait = noted_lock_waits("reading the outbox", std::move(note));
   return options;
 }
 
@@ -167,8 +165,9 @@ Result<> SnapshotReader::send(const std::string& sql, Now now, OnRows then) {
   return sql_.submit(sql, now, kPatience, expect_rows(ready(), std::move(then)));
 }
 
-SqlRunner::OnAnswer SnapshotReader::expect_rows(bool conditional, OnRows then) const {
+SqlRunner::OnAnswer SnapshotReader::expect_rows(bool conditional, OnRows then) {
   return [this, conditional, then = std::move(then)](Answer answer, Now now) -> Result<> {
+    ++answers_;
     if (answer.error) {
       return fail(judged(*answer.error, conditional));
     }
@@ -428,6 +427,7 @@ SqlRunner::OnAnswer SnapshotReader::expect_rows_of(std::size_t table, OnRows the
                                                    SqlRunner::OnIdle otherwise) {
   return [this, table, then = std::move(then), otherwise = std::move(otherwise)](
              Answer answer, Now now) -> Result<> {
+    ++answers_;
     if (!answer.error) return then(std::move(answer.rows), now);
     Error why = judged(*answer.error, true);
     if (checking_ && answer.error->sqlstate == kSyntaxError) return fail(std::move(why));

@@ -24,9 +24,6 @@
 
 namespace outrider {
 
-/// How the note about a blocked read begins.
-inline constexpr char kLockWaitNote[] = "reading the outbox waits for a lock of ";
-
 /// Which rows of a table are wanted, in SQL: those for which all of these hold.
 using ConditionsOf = std::function<Result<std::vector<std::string>>(const PagedTable&)>;
 
@@ -77,6 +74,7 @@ class SnapshotReader final : public RowReader {
   Result<> ask(std::size_t table, const PageRange& range, Now now) override;
   std::optional<QueryResult> take_page() override;
   bool asking() const override { return asking_; }
+  std::uint64_t answers() const override { return answers_; }
   bool has_page() const override { return page_.has_value(); }
   void forget_page() override;
 
@@ -115,7 +113,7 @@ class SnapshotReader final : public RowReader {
   Result<> end_counting(std::optional<std::uint64_t> left, Now now);
   Result<> on_page(std::size_t table, QueryResult page, Now now);
   Error judged(const ServerError& error, bool conditional) const;
-  SqlRunner::OnAnswer expect_rows(bool conditional, OnRows then) const;
+  SqlRunner::OnAnswer expect_rows(bool conditional, OnRows then);
   Result<> send(const std::string& sql, Now now, OnRows then);
   PageRange wanted(std::size_t table, PageRange range) const;
 
@@ -143,6 +141,7 @@ class SnapshotReader final : public RowReader {
   WallTime taken_at_{};
   Lsn sees_until_;
 
+  std::uint64_t answers_ = 0;
   bool asking_ = false;
   bool unwanted_ = false;  ///< The page under way.
   std::optional<QueryResult> page_;

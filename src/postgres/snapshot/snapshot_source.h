@@ -91,6 +91,9 @@ class SnapshotSource final : public ChangeSource, public SlotRecovery {
   std::optional<MonoTime> deadline() const override;
 
   SnapshotStatus status() const;
+  /// Whether the next event has to come from the tables, and not from the stream.
+  bool reads_tables() const { return underway() && !looks_ahead(); }
+  std::uint64_t answers() const { return rows_.reader().answers(); }
   /// Where the stream begins, behind all rows of the snapshot; none before the first stream.
   Lsn joint() const { return joint_; }
   /// source.snapshot: only, and there is nothing left to publish.

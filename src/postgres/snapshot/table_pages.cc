@@ -61,7 +61,7 @@ Result<> check_readable_match(const QueryResult& rows, std::size_t row, const Qu
   if (rows.text(row, "has_policies") == "t") {
     return fail(ErrorKind::configuration,
                 fmt::format("row-level security may hide rows of {} from role {}", table, role),
-                fmt::format("disable it on that table, or run ALTER ROLE {} BYPASSRLS", role));
+                "disable it on that table, or " + Advice::run("ALTER ROLE " + role + " BYPASSRLS"));
   }
   return {};
 }

@@ -19,17 +19,18 @@ bool is_relayed(const CatalogCheckpoint& checkpoint, const CatalogTable& table) 
   return has(checkpoint, TraceKind::table, table) && !has(checkpoint, TraceKind::unrelayed, table);
 }
 
-/// True if the table was created after the checkpoint and has been replicated under its current
-/// name ever since, so that none of its rows can have been missed.
-bool is_born_outbox(const CatalogCheckpoint& before, const CatalogFacts& seen,
-                    const CatalogTable& table, const CatalogRules& rules) {
+/// True if the table was created after the checkpoint and has had its current name ever since.
+bool is_newborn(const CatalogCheckpoint& before, const CatalogTable& table) {
   const std::uint32_t birth = table.created_xmin;
-  const bool published =
-      rules.plugin == Plugin::wal2json || seen.publication.all_tables ||
-      table.member_xmin == birth ||
-      (!table.schema_member_oid.empty() && !xid_precedes(birth, table.schema_member_xmin));
-  return published && !xid_precedes(birth, before.xid) && table.type_xmin == birth &&
-         !table.schema_is_newer;
+  return !xid_precedes(birth, before.xid) && table.type_xmin == birth && !table.schema_is_newer;
+}
+
+/// True if the stream covered the table before it existed, so that it needs no ALTER PUBLICATION.
+bool is_covered_from_birth(const CatalogFacts& seen, const CatalogTable& table,
+                           const CatalogRules& rules) {
+  return rules.plugin == Plugin::wal2json || seen.publication.all_tables ||
+         (!table.schema_member_oid.empty() &&
+          !xid_precedes(table.created_xmin, table.schema_member_xmin));
 }
 
 /// Returns the OIDs of all partitions and inheritance children.
@@ -78,7 +79,10 @@ Findings find_match_changes(const std::optional<CatalogFacts>& good,
   Findings found = good ? find_drift(earlier, seen, rules) : find_remade(seen, rules, inherited);
   std::erase_if(found, [](const CatalogFinding& each) { return each.tables.empty(); });
   for (CatalogFinding& finding : found) {
-    finding.weight = std::min(finding.weight, CatalogFinding::Weight::gap);
+    // A table that stood in for a match has come and gone between two checks, as any match may.
+    const bool is_back = finding.evidence == CatalogFinding::Evidence::elsewhere;
+    finding.weight = std::min(
+        finding.weight, is_back ? CatalogFinding::Weight::harmless : CatalogFinding::Weight::gap);
   }
   return found;
 }
@@ -88,19 +92,21 @@ Findings find_earlier_rows(const CatalogCheckpoint& before, const CatalogFacts& 
   Findings found;
   for (const auto* tables : {&seen.tables, &seen.matches}) {
     for (const CatalogTable& table : *tables) {
-      if (is_relayed(before, table) || !is_relayed(seen.checkpoint, table) || !table.may_have_rows)
-        continue;
-      if (rule_changed || has(before, TraceKind::unrelayed, table) ||
-          (tables == &seen.matches && !recorded && !is_born_outbox(before, seen, table, rules))) {
-        found.push_back(
-            {CatalogFinding::Weight::gap,
-             "table " + quote_table_name(table.name) +
-                 " is relayed from now on, but its earlier rows, however old, may not be; "
-                 "the clean-up keeps them",
-             "",
-             {table.name},
-             true});
-      }
+      if (is_relayed(before, table) || !is_relayed(seen.checkpoint, table)) continue;
+      const bool is_match = tables == &seen.matches;
+      const bool is_covered = is_covered_from_birth(seen, table, rules);
+      const bool is_usual = !is_match || (is_newborn(before, table) &&
+                                          (is_covered || table.member_xmin == table.created_xmin));
+      const bool was_out = rule_changed || has(before, TraceKind::unrelayed, table);
+      // find_drift() and find_remade() judge a listed table that was not published at its birth.
+      const bool is_judged = !is_match && table.member_xmin != table.type_xmin;
+      if (!was_out && (recorded || is_judged || (is_usual && is_covered))) continue;
+      found.push_back(doubt_about(
+          table,
+          is_usual && !was_out ? CatalogFinding::Evidence::faint : CatalogFinding::Evidence::window,
+          "table " + quote_table_name(table.name) +
+              " is relayed from now on, but its earlier rows, however old, may not be"));
+      found.back().older_rows = true;
     }
   }
   return found;

@@ -5,24 +5,9 @@
 #include <string>
 #include <utility>
 
-#include "outrider/base/json.h"
-#include "outrider/base/parse_number.h"
 #include "outrider/route/outbox_layout.h"
 
 namespace outrider {
-namespace {
-
-std::vector<Column> columns_of(const CatalogTable& table) {
-  std::vector<Column> columns;
-  for (const JsonDom& pair : JsonDom::parse(table.columns).value_or(JsonDom()).elements()) {
-    const std::vector<JsonDom> parts = pair.elements();
-    columns.push_back(
-        {parts.at(0).text(), parse_number<std::uint32_t>(parts.at(1).text()).value_or(0)});
-  }
-  return columns;
-}
-
-}  // namespace
 
 Result<> check_event_columns(std::span<const Column> columns, const WalSettings& settings) {
   if (settings.route.router == RouterKind::debezium) {
@@ -47,7 +32,7 @@ void TableProblems::update(const CatalogWatch& catalog, const WalSettings& setti
   for (const CatalogTable& table : catalog.facts()->matches) {
     if (table.oid.empty()) continue;
     const auto [verdict, is_new] = verdicts.try_emplace(table.columns);
-    if (is_new) verdict->second = check_event_columns(columns_of(table), settings);
+    if (is_new) verdict->second = check_event_columns(parse_columns(table.columns), settings);
     if (!verdict->second) {
       const Error& error = verdict->second.error();
       problems_.push_back({ErrorKind::configuration,

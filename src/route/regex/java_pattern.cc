@@ -67,8 +67,7 @@ class Translator {
     return {};
   }
   tl::unexpected<Error> refuse(const std::string& reason) const {
-    return fail(ErrorKind::configuration,
-                "route.pattern: " + reason + (is_original_ ? place_in(in_, at_) : ""),
+    return fail(ErrorKind::configuration, reason + (is_original_ ? place_in(in_, at_) : ""),
                 "write the pattern in Java's regular expression syntax without this construct");
   }
 

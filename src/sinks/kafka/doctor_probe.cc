@@ -293,7 +293,7 @@ void Probe::ask_creations(std::size_t attempt) {
         continue;
       }
       topic.creation = kafka_error(code, quoted_topic(topic.name) + " cannot be created");
-      if (!topic.creation->message.ends_with(reason)) {
+      if (std::string_view(reason) != rd_kafka_err2str(code)) {
         topic.creation->message += std::string(": ") + reason;
       }
       if (topic.use == TopicUse::positions && refuses_topic_settings(code) &&

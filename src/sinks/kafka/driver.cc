@@ -19,7 +19,7 @@ class KafkaPipelineSink final : public PipelineSink {
   std::optional<MonoTime> checkpoint_pending_since() const override {
     return sink_->checkpoint_pending_since();
   }
-  std::string broker_trouble() const override { return sink_->trouble(); }
+  Trouble broker_trouble() const override { return sink_->trouble(); }
   const DeliveryCounts* counts() const override { return &sink_->stats(); }
   const KafkaProducerSink* kafka() const override { return sink_.get(); }
   // Detaches the sink from the event loop so that another thread can destroy it: aborting a
@@ -57,26 +57,6 @@ class KafkaDriver final : public SinkDriver {
 
   std::vector<Check> run_doctor(const SinkQuestion& question) const override {
     return evaluate_checks(kafka_checks(), read_kafka(question));
-  }
-
-  void explain(SinkOutage& outage) const override {
-    const auto mentions = [&outage](std::string_view text) {
-      return outage.cause.find(text) != std::string::npos;
-    };
-    if (mentions(" token")) {
-      outage.remedy = "check the source of the login token and its settings";
-    } else if (!outage.network_failed && mentions("SASL")) {
-      outage.cause = "Kafka refuses the relay's login";
-      outage.remedy = "check security.protocol and the sasl.* settings in kafka.properties";
-    } else if (!outage.network_failed && mentions("SSL")) {
-      outage.cause = "the TLS handshake with Kafka fails";
-      outage.remedy = "check security.protocol and the ssl.* settings in kafka.properties";
-    } else if (outage.network_failed || mentions("brokers are down")) {
-      outage.cause = outage.unreachable;
-      outage.remedy =
-          "start Kafka, or check kafka.bootstrap_servers and the network; the relay reconnects by "
-          "itself";
-    }
   }
 
   std::string destination(const PipelineConfig& config) const override {

@@ -256,7 +256,7 @@ void KafkaClient::shrink_if_timing_out() {
 // Picks up a rotated password or certificate while disconnected. A new password is set on the
 // running producer, which keeps its records.
 void KafkaClient::poll_credentials() {
-  if (!usable() || now_.mono < poll_credentials_at_ || link_.trouble(now_.mono).empty()) return;
+  if (!usable() || now_.mono < poll_credentials_at_ || !link_.trouble(now_.mono)) return;
   poll_credentials_at_ = now_.mono + kCredentialInterval;
   Result<ProducerSettings> fresh = provider_();
   // Ignore invalid settings for now: a credential rotation may be half done.
@@ -410,7 +410,7 @@ bool KafkaClient::note_fatal_error() {
   // a checkpoint, the producer fails before we read the delivery report that has the error code.
   for (const rd_kafka_resp_err_t code : {RD_KAFKA_RESP_ERR_UNSUPPORTED_FOR_MESSAGE_FORMAT,
                                          RD_KAFKA_RESP_ERR_UNSUPPORTED_COMPRESSION_TYPE}) {
-    if (error.message.find(rd_kafka_err2str(code)) == std::string::npos) continue;
+    if (std::string_view(text.data()).find(rd_kafka_err2str(code)) == std::string::npos) continue;
     error.message +=
         "; compression.codec is " + get_property(rd_kafka_conf(handle()), "compression.codec");
     error.hint = kafka_error(code, {}).hint;
@@ -492,7 +492,7 @@ std::optional<MonoTime> KafkaClient::deadline(bool records_in_flight) const {
   if (!usable()) return due;
   if (const auto batches = queues().deadline()) due = earliest(due, std::max(*batches, now_.mono));
   due = earliest(due, pool().deadline());
-  if (!link_.trouble(now_.mono).empty()) due = earliest(due, poll_credentials_at_);
+  if (link_.trouble(now_.mono)) due = earliest(due, poll_credentials_at_);
   const bool waiting = records_in_flight || producer_->checkpoint_sent_at;
   return earliest(due, producer_->refresh.deadline(waiting));
 }
@@ -504,7 +504,7 @@ std::optional<BatchInFlight> KafkaClient::oldest_in_flight() const {
   return BatchInFlight{settings_.delivery.position_topic, kPositionPartition, *checkpoint};
 }
 
-std::string KafkaClient::stall_reason() const {
+Trouble KafkaClient::stall_reason() const {
   if (!usable()) return {};
   const StallDiagnosis& stall = producer_->stall;
   const std::optional<BatchInFlight> batch = stall.stalled() ? oldest_in_flight() : std::nullopt;
@@ -514,18 +514,18 @@ std::string KafkaClient::stall_reason() const {
                         limits == nullptr ? std::nullopt : limits->in_sync_min, now_.mono);
   }
   if (batch || transactions_.trouble(now_.mono).empty()) return {};
-  return "the transaction coordinator does not complete the commit (COORDINATOR_NOT_AVAILABLE)" +
-         stall.connection_note(now_.mono);
+  return stall.silence(RD_KAFKA_RESP_ERR_COORDINATOR_NOT_AVAILABLE,
+                       "the transaction coordinator does not complete the commit", now_.mono);
 }
 
-std::string KafkaClient::trouble() const {
-  if (start_failure_) return start_failure_->message;
-  if (const Loss* lost = loss()) return lost->error.message;
-  if (std::string outage = link_.trouble(now_.mono); !outage.empty()) return outage;
-  if (std::string topic = topics_.trouble(now_); !topic.empty()) return topic;
+Trouble KafkaClient::trouble() const {
+  if (start_failure_) return start_failure_;
+  if (const Loss* lost = loss()) return lost->error;
+  if (Trouble outage = link_.trouble(now_.mono)) return outage;
+  if (Trouble topic = topics_.trouble(now_)) return topic;
   if (link_.answered()) return {};
-  return std::string("no Kafka broker has answered yet") +
-         (uses_oidc(settings_) ? ", or the OIDC token endpoint has not" : "");
+  return transient(std::string("no Kafka broker has answered yet") +
+                   (uses_oidc(settings_) ? ", or the OIDC token endpoint has not" : ""));
 }
 
 }  // namespace outrider

@@ -71,8 +71,8 @@ class KafkaClient {
   std::optional<MonoTime> deadline(bool records_in_flight) const;
   /// Describes the current failure of the producer, its connection or a topic. The result is empty
   /// only if nothing has failed and a broker has answered.
-  std::string trouble() const;
-  std::string stall_reason() const;
+  Trouble trouble() const;
+  Trouble stall_reason() const;
 
   // The methods below may be called only while a producer exists.
 

@@ -88,20 +88,13 @@ void check_kafka_settings(const PipelineConfig& config, PipelineCheck& check) {
   settings.topics = config.kafka.topics;
   settings.in_flight_records_max = config.limits.records_cap();
   settings.in_flight_bytes_max = config.limits.bytes_cap();
-  for (;;) {
-    auto checked = check_producer_settings(settings);
-    if (checked) {
-      return;
-    }
-    const std::string message = checked.error().message;
+  std::erase_if(settings.properties, [&check](const auto& property) {
+    Result<> checked = check_user_property(property.first, property.second);
+    if (!checked) check.problems.push_back(checked.error());
+    return !checked;
+  });
+  if (Result<> checked = check_producer_settings(settings); !checked) {
     check.problems.push_back(std::move(checked).error());
-    const auto culprit =
-        std::find_if(settings.properties.begin(), settings.properties.end(),
-                     [&](const auto& each) { return message.find(each.first) != message.npos; });
-    if (culprit == settings.properties.end()) {
-      return;
-    }
-    settings.properties.erase(culprit);
   }
 }
 

@@ -461,8 +461,8 @@ bool ProducerSink::take_loss(SinkReport& report) {
   return true;
 }
 
-std::string ProducerSink::trouble() const {
-  if (std::string client = client_.trouble(); !client.empty()) return client;
+Trouble ProducerSink::trouble() const {
+  if (Trouble client = client_.trouble()) return client;
   return store_.trouble();
 }
 

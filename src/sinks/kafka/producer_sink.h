@@ -34,8 +34,8 @@ class ProducerSink final : public KafkaProducerSink {
   void forget_faults() override { client_.topics().forget_faults(); }
   SinkPath path() const override;
   std::size_t producers() const override;
-  std::string trouble() const override;
-  std::string stall_reason() const override { return client_.stall_reason(); }
+  Trouble trouble() const override;
+  Trouble stall_reason() const override { return client_.stall_reason(); }
   std::optional<MonoTime> checkpoint_pending_since() const override {
     return store_.pending_since();
   }

@@ -550,16 +550,16 @@ bool TopicCatalog::look_again(std::string_view topic, Now now) {
   return true;
 }
 
-std::string TopicCatalog::trouble(Now now) const {
-  if (failure_) return failure_->message;
+Trouble TopicCatalog::trouble(Now now) const {
+  if (failure_) return failure_;
   if (wanted_.empty()) return {};
   const auto denial = denied_.find(wanted_);
-  if (denial != denied_.end()) return denial->second.error.message;
+  if (denial != denied_.end()) return denial->second.error;
   const Topic& topic = topics_.find(wanted_)->second;
-  if (topic.fault) return topic.fault->message + ": " + topic.fault->hint;
-  if (topic.missing) return topic_label(wanted_) + " is being created";
+  if (topic.fault) return topic.fault;
+  if (topic.missing) return transient(topic_label(wanted_) + " is being created");
   if (now.mono - topic.waiting_since < kPatience) return {};
-  return "waiting for the brokers' answer about " + topic_label(wanted_);
+  return transient("waiting for the brokers' answer about " + topic_label(wanted_));
 }
 
 std::optional<MonoTime> TopicCatalog::deadline() const {

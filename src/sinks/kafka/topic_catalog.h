@@ -110,7 +110,7 @@ class TopicCatalog {
   const std::optional<Error>& failure() const { return failure_; }
 
   /// "topic "x" does not exist …", empty if no topic is waited for or at fault.
-  std::string trouble(Now now) const;
+  Trouble trouble(Now now) const;
 
   std::optional<MonoTime> deadline() const;
 

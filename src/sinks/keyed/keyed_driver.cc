@@ -23,8 +23,8 @@ class KeyedPipelineSink final : public PipelineSink {
   std::optional<MonoTime> checkpoint_pending_since() const override {
     return sink_.checkpoint_pending_since();
   }
-  std::string broker_trouble() const override { return sink_.broker_trouble(); }
-  std::string checkpoint_trouble() const override { return sink_.checkpoint_trouble(); }
+  Trouble broker_trouble() const override { return sink_.broker_trouble(); }
+  Trouble checkpoint_trouble() const override { return sink_.checkpoint_trouble(); }
   const DeliveryCounts* counts() const override { return &sink_.counts(); }
   const KeyedSink* keyed() const override { return &sink_; }
 

@@ -188,21 +188,20 @@ std::optional<MonoTime> KeyedSink::deadline() const {
   return run_.halted ? due : earliest(due, run_.retries.deadline());
 }
 
-std::string KeyedSink::broker_trouble() const {
-  const std::string own = transport_->trouble();
-  return own.empty() && run_.retries.overdue() ? run_.retries.reason() : own;
+Trouble KeyedSink::broker_trouble() const {
+  const Trouble own = transport_->trouble();
+  return !own && run_.retries.overdue() ? run_.retries.reason() : own;
 }
 
-std::string KeyedSink::trouble() const {
-  const std::string causes = broker_trouble();
-  const std::string store = checkpoint_trouble();
-  return causes.empty() || store.empty() ? causes + store : causes + "; " + store;
+Trouble KeyedSink::trouble() const {
+  const Trouble broker = broker_trouble();
+  return broker ? broker : checkpoint_trouble();
 }
 
-std::string KeyedSink::stall_reason() const {
-  if (std::string own = transport_->stall_reason(); !own.empty()) return own;
+Trouble KeyedSink::stall_reason() const {
+  if (Trouble own = transport_->stall_reason()) return own;
   // While the broker is unavailable, omit why messages were last retried: it may no longer apply.
-  return transport_->trouble().empty() ? run_.retries.reason() : std::string();
+  return transport_->trouble() ? Trouble() : run_.retries.reason();
 }
 
 CheckpointStore& KeyedSink::checkpoints() {
@@ -214,9 +213,7 @@ std::optional<MonoTime> KeyedSink::checkpoint_pending_since() const {
   return store_ ? store_->pending_since() : std::nullopt;
 }
 
-std::string KeyedSink::checkpoint_trouble() const {
-  return store_ ? store_->trouble() : std::string();
-}
+Trouble KeyedSink::checkpoint_trouble() const { return store_ ? store_->trouble() : Trouble(); }
 
 void KeyedSink::count_delivery(const QueuedMessage& queued, Now now) {
   const Record& record = queued.message->record;

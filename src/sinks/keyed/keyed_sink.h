@@ -44,15 +44,15 @@ class KeyedSink final : public EventSink {
                         Now now) override;
   bool next_report(SinkReport& report) override;
   void restart(Now now) override;
-  std::string trouble() const override;
-  std::string stall_reason() const override;
+  Trouble trouble() const override;
+  Trouble stall_reason() const override;
   SinkPath path() const override { return transport_->path(); }
 
   CheckpointStore& checkpoints();
   std::optional<MonoTime> checkpoint_pending_since() const;
-  /// Return the current error text of the broker or the checkpoint store, or "" if it is healthy.
-  std::string broker_trouble() const;
-  std::string checkpoint_trouble() const;
+  /// Return the current error of the broker or the checkpoint store, if any.
+  Trouble broker_trouble() const;
+  Trouble checkpoint_trouble() const;
 
   const DeliveryCounts& counts() const { return counts_; }
   /// Returns the total number of resends.

@@ -83,14 +83,14 @@ std::optional<MonoTime> RetrySchedule::deadline() const {
   return due;
 }
 
-std::string RetrySchedule::reason() const {
+Trouble RetrySchedule::reason() const {
   if (undelivered_.empty()) return {};
   const Undelivered& oldest = undelivered_.begin()->second;
   const Record& record = oldest.message->record;
-  return fmt::format(
-      "messages wait to be sent again: {}; the first event that waits is {} (topic {})",
-      describe(oldest.cause->second.error), quote_escaping(event_id_in(record), '"'),
-      quote_escaping(record.topic, '"'));
+  Error why = prefixed("messages wait to be sent again: ", oldest.cause->second.error);
+  why.event = fmt::format("{} (topic {})", quote_escaping(event_id_in(record), '"'),
+                          quote_escaping(record.topic, '"'));
+  return why;
 }
 
 }  // namespace outrider

@@ -41,7 +41,7 @@ class RetrySchedule {
   std::optional<MonoTime> deadline() const;
 
   /// Describes for the operator why messages are being retried; empty if there are no retries.
-  std::string reason() const;
+  Trouble reason() const;
   bool overdue() const { return overdue_ > 0; }
 
  private:

@@ -86,13 +86,13 @@ class Transport : public Pollable {
   /// the transport should keep its connection open if it is healthy.
   virtual void restart(Now now) = 0;
 
-  /// Tells the operator why nothing can be delivered; empty while healthy. It must not be empty
-  /// before the first successful login, or a wrong password would not fail the startup.
-  virtual std::string trouble() const = 0;
+  /// Tells the operator why nothing can be delivered; nothing while healthy. There must be a
+  /// trouble before the first login, or a wrong password would not fail the startup.
+  virtual Trouble trouble() const = 0;
 
   /// stall_reason() explains why acknowledgements are late. path() returns measurements, such as
   /// the round-trip time, that size the flow-control window.
-  virtual std::string stall_reason() const { return {}; }
+  virtual Trouble stall_reason() const { return {}; }
   virtual SinkPath path() const { return {}; }
 
   /// Returns which messages must stay in order. Its result, like that of deduplicates(), must be

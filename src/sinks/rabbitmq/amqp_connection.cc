@@ -107,7 +107,7 @@ Error AmqpConnection::closed(const amqp_connection_close_t& close) {
   // RabbitMQ sends NOT_ALLOWED both for a refused virtual host, which is a configuration error, and
   // for a connection limit, which is transient. Only the reply text tells them apart.
   if (!is_open() && close.reply_code == AMQP_NOT_ALLOWED &&
-      why.find("connection limit") == why.npos) {
+      without_quoted(why, '\'').find("connection limit") == why.npos) {
     return {ErrorKind::configuration, "it refuses virtual host \"" + login_.vhost + "\": " + why,
             "check rabbitmq.vhost, and give the user permissions there", "NOT_ALLOWED"};
   }

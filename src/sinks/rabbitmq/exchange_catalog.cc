@@ -3,6 +3,8 @@
 #include <chrono>
 #include <cstddef>
 
+#include "outrider/base/text.h"
+
 namespace outrider {
 namespace {
 
@@ -17,13 +19,14 @@ constexpr std::size_t kTestPropertyBytes = 64;
 Rejection rejection_of(const amqp_channel_close_t& close) {
   const std::string text(amqp_text(close.reply_text));
   const std::string message = "RabbitMQ refuses the message: " + text;
+  const std::string words = without_quoted(text, '\'');
   if (close.reply_code == AMQP_NOT_FOUND) {
     return {{ErrorKind::configuration, message,
              "declare the exchange, or change rabbitmq.exchange or the route", "NOT_FOUND"}};
   }
   if (close.reply_code == AMQP_ACCESS_REFUSED) {
     // RabbitMQ's topic permissions apply per routing key, so other keys may still be allowed.
-    const bool by_key = text.find("access to topic") != text.npos;
+    const bool by_key = words.find("access to topic") != words.npos;
     return {{ErrorKind::configuration, message,
              "give the user write permission for the exchange, which must not be internal",
              "ACCESS_REFUSED"},
@@ -32,7 +35,7 @@ Rejection rejection_of(const amqp_channel_close_t& close) {
   }
   const bool invalid = close.reply_code == AMQP_PRECONDITION_FAILED;
   if (close.reply_code == AMQP_CONTENT_TOO_LARGE ||
-      (invalid && text.find("message size") != text.npos)) {
+      (invalid && words.find("message size") != words.npos)) {
     return {{ErrorKind::poison, message, "raise the broker's max_message_size, or send less",
              "MESSAGE_TOO_LARGE"},
             RejectReason::too_large};

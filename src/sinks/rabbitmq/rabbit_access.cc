@@ -74,6 +74,9 @@ Result<RabbitAccess> rabbit_access(const PipelineConfig& pipeline, const RabbitS
 
 Error at_rabbit_address(const std::string& address, Error error) {
   error.message = "no connection to RabbitMQ at \"" + address + "\": " + error.message;
+  error.cause = error.code == "TLS"                      ? ErrorCause::tls
+                : error.kind == ErrorKind::configuration ? ErrorCause::login
+                                                         : ErrorCause::unreachable;
   return error;
 }
 

@@ -39,15 +39,18 @@ class ProbeSession {
   }
 
   /// Tests whether the exchange is writable. The result is meaningless if the broker blocks
-  /// publishers because of a memory or disk alarm.
-  Result<> try_exchange(const std::string& exchange, const std::string& routing_key) {
+  /// publishers because of a memory or disk alarm. RabbitMQ's topic permissions depend on the
+  /// routing key, so their refusal of a `made_up` one proves nothing and is ignored.
+  Result<> try_exchange(const std::string& exchange, const std::string& routing_key, bool made_up) {
     exchanges_.forget_all();
     ProduceResult answer;
     OUTRIDER_TRY(run_until([&] {
       answer = exchanges_.check(exchange, routing_key, SystemClock().now().mono);
       return answer != ProduceStatus::busy || connection_.alarm();
     }));
-    if (!answer) return fail(answer.error());
+    if (!answer && !(made_up && answer.error().scope == FaultScope::route)) {
+      return fail(answer.error());
+    }
     return {};
   }
 
@@ -84,15 +87,10 @@ void probe_exchanges(ProbeSession& session, MessageForm& form, std::vector<std::
     Record record;
     record.topic = topic;
     if (!form.take(record, session.connection().frame_bytes_max())) continue;
-    Result<> tried = session.try_exchange(form.exchange(), form.routing_key());
+    const bool made_up = topic.empty() || form.routing_key_template().varies_by_row();
+    const Result<> tried = session.try_exchange(form.exchange(), form.routing_key(), made_up);
     facts.alarm = session.connection().alarm();
     if (facts.alarm) return;
-    // RabbitMQ's topic permissions depend on the routing key. If the probe could not use a real
-    // event's routing key, a refusal by those permissions proves nothing and is ignored.
-    const bool made_up = topic.empty() || form.routing_key_template().varies_by_row();
-    if (!tried && made_up && tried.error().message.find("access to topic") != std::string::npos) {
-      tried = {};
-    }
     auto known = std::ranges::find(facts.exchanges, form.exchange(), &RabbitFacts::Exchange::name);
     if (known == facts.exchanges.end())
       known = facts.exchanges.insert(known, {form.exchange(), {}});

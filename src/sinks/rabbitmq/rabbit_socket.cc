@@ -52,6 +52,7 @@ Result<std::unique_ptr<RabbitSocket>> RabbitSocket::connect(const std::string& a
                                                             const RabbitAccess& access) {
   const Result<> started = start_curl();
   std::unique_ptr<RabbitSocket> made(new RabbitSocket());
+  made->address_ = address;
   CURL* const curl = made->curl_;
   if (!started || curl == nullptr) return fail(made->failure(CURLE_FAILED_INIT));
   // With CONNECT_ONLY the scheme only chooses TLS: no HTTP is spoken.
@@ -99,9 +100,12 @@ Error RabbitSocket::failure(int code) const {
                         alert),
             certificate_hint(has_certificate_), "TLS"};
   }
-  return {ErrorKind::transient, why,
-          "check that the broker runs, and that rabbitmq.hosts and rabbitmq.tls match its listener",
-          "NETWORK"};
+  Error error = transient(
+      why,
+      "check that the broker runs, and that rabbitmq.hosts and rabbitmq.tls match its listener",
+      "NETWORK");
+  const std::string_view how = curl_network_failure(code);
+  return how.empty() ? error : unreachable("RabbitMQ", address_, how, error);
 }
 
 /// Returns the error for a lost connection; CURLE_OK means that the broker closed it cleanly. A

@@ -48,6 +48,7 @@ class RabbitSocket {
   /// True between the TLS handshake and the first byte received, when the broker may still reject
   /// the client certificate.
   bool awaits_tls_verdict_ = false;
+  std::string address_;
   std::string details_;
   std::string received_;
   /// The bytes being written. They stay in this buffer because the TLS library requires an

@@ -135,16 +135,16 @@ class RabbitTransport final : public Transport {
     channel_.outcomes().clear();
   }
 
-  std::string trouble() const override {
+  Trouble trouble() const override {
     if (!link_ || !link_->connection.alarm()) return trouble_;
-    return "RabbitMQ at \"" + address_ +
-           "\" blocks publishers during an alarm: " + *link_->connection.alarm();
+    return transient("RabbitMQ at \"" + address_ +
+                     "\" blocks publishers during an alarm: " + *link_->connection.alarm());
   }
 
-  std::string stall_reason() const override {
+  Trouble stall_reason() const override {
     if (!channel_.has_messages() || link_->connection.alarm()) return {};
-    return "RabbitMQ at \"" + address_ + "\" has not confirmed a message; a quorum queue needs " +
-           "most of its members";
+    return transient("RabbitMQ at \"" + address_ +
+                     "\" has not confirmed a message; a quorum queue needs most of its members");
   }
 
   /// Keeps each key in order across topics, because several topics may be routed to one queue.
@@ -171,7 +171,7 @@ class RabbitTransport final : public Transport {
   void dial(MonoTime now) {
     Result<RabbitAccess> access = rabbit_access(pipeline_, resolve_);
     if (!access) {
-      trouble_ = describe(access.error());
+      trouble_ = access.error();
       verdict_ = std::move(access).error();
       dial_at_ = now + pauses_.next();
       return;
@@ -217,7 +217,7 @@ class RabbitTransport final : public Transport {
     if (had_alarm) link_->alarm_seen_at = now;
     if (had_alarm != connection.alarm().has_value()) {
       log_(had_alarm ? LogLevel::info : LogLevel::warn,
-           had_alarm ? "RabbitMQ's alarm is over" : trouble());
+           had_alarm ? "RabbitMQ's alarm is over" : describe(trouble()));
     }
     if (connection.is_open() && !channel_.is_attached()) channel_.attach(connection, now);
     if (channel_.is_open() && !link_->ready_at) become_ready(now);
@@ -275,11 +275,11 @@ class RabbitTransport final : public Transport {
     failures_ = refusals_ = 0;
     refusal_.reset();
     login_pause_.forget();
-    if (!trouble_.empty()) {
+    if (trouble_) {
       log_(LogLevel::info, "connected to RabbitMQ " + link_->connection.server_version() +
                                " at \"" + address_ + "\"");
     }
-    trouble_.clear();
+    trouble_.reset();
     logged_.clear();
   }
 
@@ -300,10 +300,12 @@ class RabbitTransport final : public Transport {
               "check that each quorum queue has most of its members, and look for a slow link",
               "CONFIRM_TIMEOUT"};
     }
-    return {
-        ErrorKind::transient, "no answer came within rabbitmq.connect_timeout_ms",
-        "check that the broker runs, and that rabbitmq.hosts and rabbitmq.tls match its listener",
-        "CONNECT_TIMEOUT"};
+    return unreachable(
+        "RabbitMQ", address_, "no answer",
+        transient("no answer came within rabbitmq.connect_timeout_ms",
+                  "check that the broker runs, and that rabbitmq.hosts and rabbitmq.tls match its "
+                  "listener",
+                  "CONNECT_TIMEOUT"));
   }
 
   /// Drops the failed connection and moves to the next host, after a pause if all hosts have failed
@@ -315,9 +317,9 @@ class RabbitTransport final : public Transport {
     // If the broker sent connection.close, try to send the queued close-ok before disconnecting.
     if (link_) static_cast<void>(write());
     drop_link(error);
-    trouble_ = describe(error);
+    trouble_ = error;
     if (logged_.size() >= kLoggedErrorsMax) logged_.clear();
-    if (logged_.insert(error.message).second) log_(LogLevel::warn, trouble_);
+    if (logged_.insert(error.message).second) log_(LogLevel::warn, describe(error));
     if (error.kind == ErrorKind::configuration) {
       refusal_ = error;
       ++refusals_;
@@ -376,7 +378,7 @@ class RabbitTransport final : public Transport {
   std::size_t refusals_ = 0;
   std::optional<Error> refusal_;  ///< The latest configuration error, such as a refused login.
   std::optional<Error> verdict_;  ///< The error that drive() returns next.
-  std::string trouble_ = "not yet connected to RabbitMQ";
+  Trouble trouble_ = transient("not yet connected to RabbitMQ");
   std::set<std::string> logged_;  ///< The errors already logged during this outage.
 };
 

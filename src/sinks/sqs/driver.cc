@@ -15,10 +15,6 @@ class SqsDriver final : public KeyedDriver {
     return evaluate_checks(sqs_checks(), read_sqs(question));
   }
 
-  bool is_outage(std::string_view trouble) const override {
-    return KeyedDriver::is_outage(trouble) || trouble.find(" is not available") != trouble.npos;
-  }
-
   std::string destination(const PipelineConfig& config) const override {
     return config.sqs.queue_url;
   }

@@ -68,7 +68,8 @@ FaultKind meaning_of(const std::string& code, const JsonDom& error, FaultKind ot
 
 std::optional<SqsFault> request_fault(const SqsReply& reply, const JsonDom& body) {
   if (reply.status == 0) {
-    return SqsFault{reply.untrusted ? FaultKind::untrusted : FaultKind::unavailable, reply.body};
+    return SqsFault{reply.untrusted ? FaultKind::untrusted : FaultKind::unavailable, reply.body,
+                    reply.network_failure};
   }
   if (reply.status == 200 && body.kind() == JsonKind::object) return std::nullopt;
   std::string code = plain_code(body["__type"].text());
@@ -181,8 +182,12 @@ Rejection explain_sqs_fault(const SqsFault& fault, const SqsTarget& target,
                    "keep body and attributes within the queue's MaximumMessageSize, at most 1 MiB",
                    RejectReason::too_large);
   }
-  return error(ErrorKind::transient, server + " is not available",
-               "check the network, sqs.queue_url and sqs.endpoint");
+  Error down = transient(server + " is not available",
+                         "check the network, sqs.queue_url and sqs.endpoint", fault.code);
+  if (fault.network_failure.empty()) return {caused_by(ErrorCause::unreachable, std::move(down))};
+  const std::string_view endpoint = target.endpoint;
+  return {unreachable("SQS", endpoint.substr(endpoint.find('/') + 2), fault.network_failure,
+                      std::move(down))};
 }
 
 }  // namespace outrider

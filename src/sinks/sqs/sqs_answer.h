@@ -22,6 +22,7 @@ struct SqsReply {
   std::string body;        ///< The response body, or the error text if there was no response.
   bool untrusted = false;  ///< True if the server's certificate failed verification.
   bool timed_out = false;
+  std::string_view network_failure = {};  ///< As curl_network_failure() gives it.
 };
 
 struct SqsFault {
@@ -58,6 +59,7 @@ struct SqsFault {
 
   Kind kind = Kind::unavailable;
   std::string code;
+  std::string_view network_failure = {};
 };
 
 /// Returns the error of the whole request, or nullopt on success. Entries may still have failed.

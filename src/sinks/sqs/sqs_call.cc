@@ -99,6 +99,7 @@ SqsReply SqsCall::finish(int code) {
     if (reply.status != 0) reply.body = std::move(answer_);
     return reply;
   }
+  reply.network_failure = curl_network_failure(code);
   reply.timed_out = code == CURLE_OPERATION_TIMEDOUT;
   reply.untrusted = code == CURLE_PEER_FAILED_VERIFICATION || code == CURLE_SSL_CACERT_BADFILE;
   reply.body = code == CURLE_WRITE_ERROR ? "its answer is too large"

@@ -60,7 +60,7 @@ class SqsTransport final : public Transport {
         connections_(loop, static_cast<std::size_t>(target_.config.requests_max)),
         pace_(static_cast<std::size_t>(target_.config.requests_max), std::random_device()()),
         login_{target_.login_queue_url()},
-        trouble_("SQS at \"" + target_.endpoint + "\" has not answered yet") {}
+        trouble_(transient("SQS at \"" + target_.endpoint + "\" has not answered yet")) {}
 
   ProduceResult admit(const Record& record, Now now) override {
     SqsQueue* const queue = queue_of(record.topic);
@@ -76,7 +76,7 @@ class SqsTransport final : public Transport {
 
   bool has_room() const override {
     const std::size_t free = pace_.window() - std::min(pace_.window(), running_.size());
-    if (!trouble_.empty() || held_ >= kSqsHeldBytesMax || free == 0) return false;
+    if (trouble_ || held_ >= kSqsHeldBytesMax || free == 0) return false;
     return waiting_entries_ < free * kSqsBatchEntriesMax;
   }
 
@@ -133,8 +133,8 @@ class SqsTransport final : public Transport {
     for (auto& [topic, queue] : queues_) queue.asked = false;
   }
 
-  std::string trouble() const override { return trouble_; }
-  std::string stall_reason() const override { return setback_; }
+  Trouble trouble() const override { return trouble_; }
+  Trouble stall_reason() const override { return setback_; }
   bool deduplicates() const override { return target_.fifo; }
   Lanes lanes() const override {
     return target_.config.message_group_id.empty() ? Lanes::by_key : Lanes::single;
@@ -143,7 +143,7 @@ class SqsTransport final : public Transport {
  private:
   using Kind = SqsFault::Kind;
 
-  bool needs_login() const { return !trouble_.empty() && waiting_.empty() && running_.empty(); }
+  bool needs_login() const { return trouble_ && waiting_.empty() && running_.empty(); }
 
   SqsQueue* queue_of(std::string_view topic) {
     if (!target_.per_topic) return &login_;
@@ -208,7 +208,7 @@ class SqsTransport final : public Transport {
   }
 
   void note_outage(const Error& error) {
-    trouble_ = describe(error);
+    trouble_ = error;
     if (error.kind == ErrorKind::configuration) failure_ = error;
   }
 
@@ -226,8 +226,8 @@ class SqsTransport final : public Transport {
     if (fault && fault->concerns_all()) {
       set_back(batch, *fault, now);
     } else {
-      trouble_.clear();
-      setback_.clear();
+      trouble_.reset();
+      setback_.reset();
       if (is_question) {
         apply_probe(*batch.queue, fault, now);
       } else {
@@ -243,7 +243,7 @@ class SqsTransport final : public Transport {
   void set_back(const SqsBatch& batch, const SqsFault& fault, Now now) {
     pace_.set_back(batch.round, now.mono, fault.refuses_login());
     const Rejection error = explain_sqs_fault(fault, target_, batch.queue->url);
-    setback_ = describe(error);
+    setback_ = error;
     if (fault.refuses_login()) {
       renew_aws_credentials(target_.config.aws_profile);
       // Start fetching credentials now, so that they are ready when the backoff ends.
@@ -251,7 +251,7 @@ class SqsTransport final : public Transport {
       credentials_at_ = now.mono;
     }
     const bool outage = fault.kind != Kind::throttled && pace_.setbacks() >= kSetbacksOfAnOutage;
-    if (outage || !trouble_.empty() || error.kind == ErrorKind::configuration) note_outage(error);
+    if (outage || trouble_ || error.kind == ErrorKind::configuration) note_outage(error);
   }
 
   void apply_probe(SqsQueue& queue, const std::optional<SqsFault>& fault, Now now) const {
@@ -307,8 +307,8 @@ class SqsTransport final : public Transport {
 
   std::optional<AwsCredentials> credentials_;
   MonoTime credentials_at_{};  ///< When to poll the credentials again.
-  std::string trouble_;  ///< Describes the current outage; no message is accepted while it is set.
-  std::string setback_;
+  Trouble trouble_;            ///< The current outage; no message is accepted while it is set.
+  Trouble setback_;
   std::optional<Error> failure_;
 };
 

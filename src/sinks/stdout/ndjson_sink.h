@@ -23,7 +23,7 @@ class NdjsonSink final : public EventSink {
                         Now now) override;
   bool next_report(SinkReport& report) override;
   void restart(Now) override { delivered_.clear(); }
-  std::string trouble() const override { return {}; }
+  Trouble trouble() const override { return {}; }
   /// What was printed is flushed and reported in the next turn, which has to come at once.
   std::optional<MonoTime> deadline() const override {
     return delivered_.empty() ? std::nullopt : std::optional(MonoTime{});

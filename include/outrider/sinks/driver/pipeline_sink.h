@@ -24,10 +24,10 @@ class PipelineSink {
   virtual CheckpointStore& checkpoints() { return no_checkpoints_; }
   virtual std::optional<MonoTime> checkpoint_pending_since() const { return std::nullopt; }
 
-  /// Returns why the broker accepts no records, or an empty string if it is healthy.
-  virtual std::string broker_trouble() const = 0;
-  /// Returns the current error of a checkpoint store outside the broker, or an empty string.
-  virtual std::string checkpoint_trouble() const { return {}; }
+  /// Returns why the broker accepts no records, or nothing if it is healthy.
+  virtual Trouble broker_trouble() const = 0;
+  /// Returns the current error of a checkpoint store outside the broker, if any.
+  virtual Trouble checkpoint_trouble() const { return {}; }
 
   /// Returns the delivery statistics, or null if the sink has no broker.
   virtual const DeliveryCounts* counts() const { return nullptr; }

@@ -29,17 +29,6 @@ struct SinkContext {
   std::unique_ptr<DrivenCheckpointStore> checkpoint_table;
 };
 
-/// An outage of the broker, as `outrider status` explains it.
-struct SinkOutage {
-  std::string cause;
-  std::string remedy;
-  /// True if `cause` names a network error, such as a refused connection.
-  bool network_failed = false;
-  /// The message "<broker> is unreachable (<reason>)". SinkDriver::explain() may show it instead of
-  /// the client library's error.
-  std::string unreachable;
-};
-
 class SinkDriver {
  public:
   virtual ~SinkDriver() = default;
@@ -65,16 +54,6 @@ class SinkDriver {
   /// Queries the broker and evaluates the sink's doctor checks. It may block, but must not publish
   /// anything.
   virtual std::vector<Check> run_doctor(const SinkQuestion& question) const = 0;
-
-  /// Returns whether a sink's error message describes an outage of the whole broker.
-  virtual bool is_outage(std::string_view trouble) const {
-    return trouble.starts_with("no connection to ");
-  }
-
-  /// Replaces the client library's wording with a cause and a remedy for an operator.
-  virtual void explain(SinkOutage& outage) const {
-    if (outage.network_failed) outage.cause = outage.unreachable;
-  }
 
   /// Returns a line for `outrider --version` if the sink needs an optional library.
   virtual std::string library_version() const { return {}; }

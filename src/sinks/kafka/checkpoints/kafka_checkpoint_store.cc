@@ -262,9 +262,10 @@ void KafkaCheckpointStore::take_report(const rd_kafka_message_t& message) {
   client_.lose_unless_fatal(std::move(error));
 }
 
-std::string KafkaCheckpointStore::trouble() const {
-  if (std::string opening = session_.trouble(client_.now()); !opening.empty()) return opening;
-  return client_.transactions().trouble(client_.now().mono);
+Trouble KafkaCheckpointStore::trouble() const {
+  if (Trouble opening = session_.trouble(client_.now())) return opening;
+  const std::string commit = client_.transactions().trouble(client_.now().mono);
+  return commit.empty() ? Trouble() : transient(commit);
 }
 
 std::optional<MonoTime> KafkaCheckpointStore::deadline(bool records_in_flight) const {

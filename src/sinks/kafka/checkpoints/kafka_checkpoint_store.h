@@ -52,7 +52,7 @@ class KafkaCheckpointStore final : public CheckpointStore, public Transactional 
   /// Stops the store's own Kafka clients from waking the event loop until the producer is replaced.
   void suspend() { session_.leave_loop(); }
   std::optional<MonoTime> pending_since() const { return pending_since_; }
-  std::string trouble() const;
+  Trouble trouble() const;
   std::optional<MonoTime> deadline(bool records_in_flight) const;
 
  private:

@@ -34,7 +34,7 @@ void Session::begin(const SlotIdentity& identity, const ProducerSettings& settin
   identity_ = identity;
   marker_.reset();
   reader_.reset();
-  last_trouble_.clear();
+  last_trouble_.reset();
   timeout_ = kLoadTimeoutFirst;
   if (!stores()) {
     enter(State::open, now);
@@ -90,7 +90,7 @@ Result<> Session::drive(bool connected, Now now) {
   const bool waits = state_ == State::initialising || state_ == State::loading;
   if (waits && !wait_logged_ && now.mono - since_ >= kStepPatience) {
     wait_logged_ = true;
-    log_(LogLevel::info, trouble(now));
+    log_(LogLevel::info, describe(trouble(now)));
   }
   switch (state_) {
     case State::closed:
@@ -163,7 +163,9 @@ Result<> Session::judge_topic(Now) {
 
 Result<> Session::initialise(Now now) {
   if (now.mono < due_) return {};
-  Result<bool> done = init_step(client_, last_trouble_);
+  std::string why;
+  Result<bool> done = init_step(client_, why);
+  if (!why.empty()) last_trouble_ = transient(why);
   if (!done) return fail(explained(std::move(done).error()));
   if (*done) {
     enter(State::loading, now);
@@ -196,9 +198,11 @@ Result<> Session::load(Now now) {
     if (denied && !exactly_once()) error.hint += ", or set delivery.witness: false";
     return fail(std::move(error));
   }
-  std::string cause = error.message + (error.code.empty() ? "" : " (" + error.code + ")");
-  if (cause != last_trouble_) log_(LogLevel::warn, cause + ": trying again");
-  last_trouble_ = std::move(cause);
+  error.hint.clear();
+  if (describe(error) != describe(last_trouble_)) {
+    log_(LogLevel::warn, describe(error) + ": trying again");
+  }
+  last_trouble_ = std::move(error);
   wait_logged_ = true;
   delay_ = std::clamp(delay_ * 2, kLoadAgainFirst, kLoadAgainMax);
   due_ = now.mono + delay_;
@@ -221,7 +225,7 @@ Result<bool> Session::mark_and_read(Now now) {
                                                  PositionSearch(identity_, settings_.source_name),
                                                  mode, marker_->offset() + 1));
     marker_.reset();
-    last_trouble_.clear();
+    last_trouble_.reset();
     wait_logged_ = false;
     since_ = now.mono;
   }
@@ -251,7 +255,7 @@ Result<> Session::take_checkpoint(Now now) {
                              " is back without this slot's checkpoint: the slot is not "
                              "checked, and rows that were in flight may be repeated");
   }
-  last_trouble_.clear();
+  last_trouble_.reset();
   enter(State::open, now);
   return {};
 }
@@ -260,12 +264,12 @@ Result<> Session::take_checkpoint(Now now) {
 Result<> Session::time_out(Now now) {
   const std::optional<Error> refused =
       marker_ ? marker_->connection_error() : reader_->connection_error();
-  last_trouble_.clear();
+  last_trouble_.reset();
   last_trouble_ = trouble(now);
   marker_.reset();
   reader_.reset();
   if (refused && refused->kind == ErrorKind::configuration) return fail(*refused);
-  log_(LogLevel::warn, last_trouble_ + "; trying again after " +
+  log_(LogLevel::warn, describe(last_trouble_) + "; trying again after " +
                            std::to_string(timeout_.count() / 1'000) + " s without progress");
   timeout_ = std::min(timeout_ * 2, kLoadTimeoutMax);
   topic_ = nullptr;
@@ -284,14 +288,15 @@ Lsn Session::durable() const {
   return stored_->point.lsn;
 }
 
-std::string Session::trouble(Now now) const {
+Trouble Session::trouble(Now now) const {
   if (state_ == State::closed || state_ == State::open) return {};
+  if (last_trouble_) return last_trouble_;
+  const Trouble topic = state_ == State::finding_topic ? catalog_->trouble(now) : Trouble();
+  return topic ? topic : transient(present_step(now));
+}
+
+std::string Session::present_step(Now now) const {
   const std::string topic = "topic \"" + settings_.delivery.position_topic + "\"";
-  if (!last_trouble_.empty()) return last_trouble_;
-  if (state_ == State::finding_topic) {
-    const std::string trouble = catalog_->trouble(now);
-    if (!trouble.empty()) return trouble;
-  }
   std::string reading = "reading the stored position from " + topic;
   if (now.mono - since_ < kStepPatience) return reading;
   if (state_ == State::initialising) return "waiting for the transaction coordinator";

@@ -53,7 +53,7 @@ class Session {
   /// The error in words of the relay's own options.
   Error explained(Error error) const;
 
-  std::string trouble(Now now) const;
+  Trouble trouble(Now now) const;
   std::optional<MonoTime> deadline() const;
 
  private:
@@ -74,6 +74,7 @@ class Session {
   Result<bool> mark_and_read(Now now);
   Result<> take_checkpoint(Now now);
   Result<> time_out(Now now);
+  std::string present_step(Now now) const;
   void enter(State state, Now now);
   bool exactly_once() const { return settings_.delivery.guarantee == Delivery::exactly_once; }
   bool stores() const { return exactly_once() || settings_.delivery.witness; }
@@ -100,7 +101,7 @@ class Session {
   bool topic_seen_ = false;  ///< It was there once; should it vanish, it is not made again.
   bool topic_vanished_ = false;
   bool topic_told_ = false;   ///< Its settings were judged.
-  std::string last_trouble_;  ///< Of a step that is tried again.
+  Trouble last_trouble_;      ///< Of a step that is tried again.
 };
 
 }  // namespace outrider

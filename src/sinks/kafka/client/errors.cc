@@ -4,6 +4,7 @@
 #include <array>
 #include <utility>
 
+#include "outrider/base/text.h"
 #include "sinks/kafka/client/token_failure.h"
 
 namespace outrider {
@@ -144,6 +145,39 @@ constexpr KafkaErrorRow kTable[] = {
     {RD_KAFKA_RESP_ERR_OFFSET_OUT_OF_RANGE, kTransient, kWait},
 };
 
+/// librdkafka has one code for most of these. The first match wins.
+constexpr std::pair<std::string_view, std::string_view> kConnectionFailures[] = {
+    {"Connection refused", "connection refused"},
+    {"Failed to resolve", "unknown host name"},
+    {"No route to host", "no route to the host"},
+    {"Network is unreachable", "no route to the host"},
+    {"timed out", "no answer"},
+    {"Timed out", "no answer"},
+    {"Connection reset", "connection closed"},
+    {"Disconnected", "connection closed"},
+};
+
+/// What librdkafka says of a connection, apart from the broker's name, which a user has chosen.
+struct ConnectionText {
+  std::string_view address;
+  std::string_view rest;
+};
+
+// "[thrd:ssl://k:9093/1]: ssl://k:9093/1: Connect to ipv4#10.0.0.1:9093 failed: …"
+ConnectionText split_connection_text(std::string_view text) {
+  ConnectionText parts{{}, text};
+  for (std::size_t end = 0; (end = parts.rest.find(": ")) < parts.rest.find(' ');) {
+    std::string_view name = parts.rest.substr(0, end);
+    parts.rest.remove_prefix(end + 2);
+    if (name.starts_with("[thrd:") || name.find(':') == name.npos) continue;
+    if (const std::size_t scheme = name.find("://"); scheme != name.npos) {
+      name.remove_prefix(scheme + 3);
+    }
+    parts.address = name.substr(0, name.find('/'));
+  }
+  return parts;
+}
+
 /// Under TLS 1.3 a broker refuses our certificate by an alert behind the handshake, and the library
 /// calls that a lost connection. The alerts about certificates and protocols: RFC 8446, 6.2.
 bool refuses_certificate(std::string_view text) {
@@ -163,6 +197,14 @@ bool handshake_cut(std::string_view text) {
       "unexpected eof", "Disconnected", "SSL transport error", "Local: Broker transport failure",
       "Local: Timed out"};
   return std::ranges::any_of(kCuts, [text](auto cut) { return text.find(cut) != text.npos; });
+}
+
+bool refuses_login(rd_kafka_resp_err_t code) {
+  return code == RD_KAFKA_RESP_ERR__AUTHENTICATION ||
+         code == RD_KAFKA_RESP_ERR_SASL_AUTHENTICATION_FAILED ||
+         code == RD_KAFKA_RESP_ERR_UNSUPPORTED_SASL_MECHANISM ||
+         code == RD_KAFKA_RESP_ERR_ILLEGAL_SASL_STATE ||
+         code == RD_KAFKA_RESP_ERR_SECURITY_DISABLED;
 }
 
 /// What the broker's words say beyond a wrong password.
@@ -190,6 +232,7 @@ std::string login_hint(std::string_view text) {
 }  // namespace
 
 rd_kafka_resp_err_t connection_error_code(rd_kafka_resp_err_t code, std::string_view text) {
+  text = split_connection_text(text).rest;
   if (code == RD_KAFKA_RESP_ERR__TRANSPORT && refuses_certificate(text)) {
     return RD_KAFKA_RESP_ERR__SSL;
   }
@@ -202,9 +245,21 @@ Error connection_error(rd_kafka_resp_err_t code, std::string_view text) {
   if (std::optional<Error> no_token = unpack_token_failure(text)) return std::move(*no_token);
   code = connection_error_code(code, text);
   Error error = kafka_error(code, {});
-  error.message = text;
+  const auto [address, rest] = split_connection_text(text);
+  error.message = join({std::string(address), std::string(rest)}, ": ");
   if (is_login_failure(code)) error.kind = ErrorKind::configuration;
-  if (error.hint == kLogin) error.hint = login_hint(text);
+  if (code == RD_KAFKA_RESP_ERR__SSL) {
+    error.summary = "the TLS handshake with Kafka fails";
+    return caused_by(ErrorCause::tls, std::move(error));
+  }
+  if (refuses_login(code)) {
+    error.hint = login_hint(text);
+    error.summary = "Kafka refuses the relay's login";
+    return caused_by(ErrorCause::login, std::move(error));
+  }
+  for (const auto& [theirs, ours] : kConnectionFailures) {
+    if (rest.find(theirs) != rest.npos) return unreachable("Kafka", address, ours, error);
+  }
   return error;
 }
 
@@ -238,9 +293,14 @@ const KafkaErrorRow* find_kafka_error(rd_kafka_resp_err_t code) {
   return row == std::end(kTable) ? nullptr : row;
 }
 
+std::string kafka_error_text(rd_kafka_resp_err_t code) {
+  return replace_all(replace_all(rd_kafka_err2str(code), "Broker: ", ""), "Local: ", "");
+}
+
 Error kafka_error(rd_kafka_resp_err_t code, const std::string& what) {
   Error error;
-  error.message = what + ": " + rd_kafka_err2str(code);
+  error.message = what + ": " + kafka_error_text(code);
+  error.side = ErrorSide::sink;
   error.code = rd_kafka_err2name(code);
   const KafkaErrorRow* row = find_kafka_error(code);
   error.kind = row == nullptr ? ErrorKind::transient : row->kind;

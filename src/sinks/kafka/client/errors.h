@@ -28,6 +28,9 @@ std::span<const KafkaErrorRow> kafka_error_table();
 /// The row of a code, nullptr if it has none.
 const KafkaErrorRow* find_kafka_error(rd_kafka_resp_err_t code);
 
+/// librdkafka's text for the code, without its label "Broker:" or "Local:".
+std::string kafka_error_text(rd_kafka_resp_err_t code);
+
 /// "what: librdkafka's text", with the kind, the hint and the name of the code.
 Error kafka_error(rd_kafka_resp_err_t code, const std::string& what);
 

@@ -23,6 +23,9 @@ constexpr milliseconds kLookInterval{1'000};
 /// While a token's source is down it is reported at least this often, the library's retries
 /// included.
 constexpr milliseconds kTokenOutageMemory{90'000};
+/// A failure that preceded an outage by more than this is not its cause.
+constexpr milliseconds kFailureMemory{35'000};
+constexpr char kNoConnection[] = "no connection to Kafka: ";
 constexpr int kSyslogError = 3;
 constexpr int kSyslogWarning = 4;
 constexpr int kSyslogInfo = 6;
@@ -49,7 +52,7 @@ void LinkWatch::reset(MonoTime now) {
   login_.reset();
   token_outage_.reset();
   waits_for_token_ = false;
-  last_failure_.clear();
+  last_failure_.reset();
   answered_ = false;
   look_soon(now);
 }
@@ -62,9 +65,9 @@ void LinkWatch::take_client_error(rd_kafka_resp_err_t code, const std::string& t
   Error error = connection_error(code, text);
   if (code != RD_KAFKA_RESP_ERR__ALL_BROKERS_DOWN) {
     if (take_token_outage(error, now)) return;
-    last_failure_ = error.message;
+    last_failure_ = Complaint{error, now};
   }
-  error.message = "no connection to Kafka: " + error.message;
+  error.message.insert(0, kNoConnection);
   if (error.kind == ErrorKind::configuration) {
     // The latest cause: a handshake that a restart cut short must not hide a refused password.
     login_ = Complaint{error, login_ ? login_->since : now};
@@ -120,7 +123,7 @@ void LinkWatch::take_log_line(rd_kafka_event_t* event, MonoTime now) {
   const std::string_view name = facility == nullptr ? "" : facility;
   if (name == "FAIL") {
     // Comes as an error event as well, but for a peer that just hangs up.
-    last_failure_ = text_of(text);
+    last_failure_ = Complaint{connection_error(RD_KAFKA_RESP_ERR__TRANSPORT, text_of(text)), now};
     return;
   }
   // Our own choice is called experimental at each start.
@@ -140,6 +143,7 @@ void LinkWatch::note_life() {
   if (!outage_) return;
   if (outage_told_) log_(LogLevel::info, "Kafka answers again");
   outage_.reset();
+  last_failure_.reset();
   outage_told_ = false;
 }
 
@@ -154,9 +158,7 @@ void LinkWatch::drive(rd_kafka_t* client, MonoTime now) {
   if (outage_told_ || !in_outage(now)) return;
   if (const auto held_back = limiter_.pass(outage_->error.code, now)) {
     outage_told_ = true;
-    Error told = waits_for_token_ ? token_outage_->error : outage_->error;
-    told.message = outage_text();
-    log_(LogLevel::warn, outrider::describe(told) + suppressed(*held_back));
+    log_(LogLevel::warn, outrider::describe(outage()) + suppressed(*held_back));
   }
 }
 
@@ -184,17 +186,28 @@ std::optional<Error> LinkWatch::refused(milliseconds patience, MonoTime now) con
   return error;
 }
 
-std::string LinkWatch::trouble(MonoTime now) const {
-  if (login_) return login_->error.message;
-  return in_outage(now) ? outage_text() : "";
+Trouble LinkWatch::trouble(MonoTime now) const {
+  if (login_) return login_->error;
+  return in_outage(now) ? Trouble(outage()) : std::nullopt;
 }
 
-std::string LinkWatch::outage_text() const {
-  if (waits_for_token_) return "no connection to Kafka: " + token_outage_->error.message;
-  const bool says_why =
-      outage_->error.code != rd_kafka_err2name(RD_KAFKA_RESP_ERR__ALL_BROKERS_DOWN);
-  return outage_->error.message +
-         (says_why || last_failure_.empty() ? "" : "; last: " + last_failure_);
+// librdkafka's count of the brokers that are down explains nothing, and may even be zero.
+Error LinkWatch::outage() const {
+  Error error = waits_for_token_ ? token_outage_->error : outage_->error;
+  if (waits_for_token_) error.message.insert(0, kNoConnection);
+  if (error.code != rd_kafka_err2name(RD_KAFKA_RESP_ERR__ALL_BROKERS_DOWN)) return error;
+  error = unreachable("Kafka", "", "no broker answers", error);
+  error.message = std::string(kNoConnection) + "no broker answers";
+  error.hint =
+      "start Kafka, or check kafka.bootstrap_servers and the network; the relay reconnects by "
+      "itself";
+  if (last_failure_ && last_failure_->since + kFailureMemory >= outage_->since) {
+    const Error& last = last_failure_->error;
+    error.message += "; last: " + last.message;
+    if (!last.summary.empty()) error.summary = last.summary;
+    if (last.cause == ErrorCause::tls || last.cause == ErrorCause::login) error.hint = last.hint;
+  }
+  return error;
 }
 
 std::optional<MonoTime> LinkWatch::deadline(milliseconds patience, MonoTime now) const {

@@ -48,7 +48,7 @@ class LinkWatch {
   /// The login has been refused for `patience` since the start.
   std::optional<Error> refused(std::chrono::milliseconds patience, MonoTime now) const;
 
-  std::string trouble(MonoTime now) const;
+  Trouble trouble(MonoTime now) const;
   std::optional<MonoTime> deadline(std::chrono::milliseconds patience, MonoTime now) const;
 
  private:
@@ -60,7 +60,7 @@ class LinkWatch {
   /// True if the error belongs to an outage of the token's source.
   bool take_token_outage(const Error& error, MonoTime now);
   bool in_outage(MonoTime now) const;
-  std::string outage_text() const;
+  Error outage() const;
   void look(rd_kafka_t* client, MonoTime now);
   void look_soon(MonoTime now);
 
@@ -76,7 +76,7 @@ class LinkWatch {
   std::optional<Complaint> login_;
   std::optional<Complaint> token_outage_;  ///< Its latest report.
   bool waits_for_token_ = false;           ///< `token_outage_` is the cause of `outage_`.
-  std::string last_failure_;               ///< In the client's words, of any broker.
+  std::optional<Complaint> last_failure_;  ///< Of any broker.
 };
 
 }  // namespace outrider

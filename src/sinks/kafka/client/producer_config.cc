@@ -416,6 +416,12 @@ Result<ConfHandle> make_reader_conf(const ProducerSettings& settings) {
   return conf;
 }
 
+Result<> check_user_property(const std::string& name, const std::string& value) {
+  OUTRIDER_TRY(check_property(name, value));
+  const ConfHandle conf(rd_kafka_conf_new());
+  return set_property(conf.get(), name, value);
+}
+
 Result<> check_producer_settings(const ProducerSettings& settings) {
   const bool exactly_once = settings.delivery.guarantee == Delivery::exactly_once;
   OUTRIDER_TRY(const ConfHandle conf, make_producer_conf(settings, exactly_once ? "check" : ""));

@@ -42,6 +42,9 @@ std::optional<std::chrono::microseconds> linger_of(const ProducerSettings& setti
 /// batches alone, and a value that the user has set stays.
 std::chrono::milliseconds request_timeout(const ProducerSettings& settings, int timeouts = 0);
 
+/// Checks one entry of kafka.properties by itself.
+Result<> check_user_property(const std::string& name, const std::string& value);
+
 /// No connection is made; files named in properties (keys, certificates) are not opened.
 Result<> check_producer_settings(const ProducerSettings& settings);
 

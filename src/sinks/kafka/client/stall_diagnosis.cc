@@ -28,8 +28,22 @@ std::span<const T> array_of(const T* first, int count) {
   return {first, static_cast<std::size_t>(count)};
 }
 
-std::string named_error(rd_kafka_resp_err_t code) {
-  return std::string(rd_kafka_err2str(code)) + " (" + rd_kafka_err2name(code) + ")";
+/// Remedies for a partition that stalls; the error table's hints are for a single failed request.
+constexpr std::pair<rd_kafka_resp_err_t, const char*> kStallRemedies[] = {
+    {RD_KAFKA_RESP_ERR_NOT_ENOUGH_REPLICAS, "bring the partition's replicas back"},
+    {RD_KAFKA_RESP_ERR_LEADER_NOT_AVAILABLE, "start the brokers that hold this partition"},
+    {RD_KAFKA_RESP_ERR_REQUEST_TIMED_OUT, "check that broker and the network to it"},
+    {RD_KAFKA_RESP_ERR_THROTTLING_QUOTA_EXCEEDED, "raise the Kafka quota of the relay's user"},
+    {RD_KAFKA_RESP_ERR_COORDINATOR_NOT_AVAILABLE,
+     "check the brokers that hold the topic __transaction_state"},
+};
+
+Error stall_error(rd_kafka_resp_err_t code, std::string message) {
+  Error error = transient(std::move(message), {}, rd_kafka_err2name(code));
+  for (const auto& [known, remedy] : kStallRemedies) {
+    if (known == code) error.hint = remedy;
+  }
+  return error;
 }
 
 struct PartitionView {
@@ -127,7 +141,8 @@ void StallDiagnosis::take_produce_line(std::string_view text, MonoTime now) {
   for (const KafkaErrorRow& row : kafka_error_table()) {
     const std::string error = std::string("error: ") + rd_kafka_err2str(row.code) + " (";
     if (row.code > 0 && text.find(error) != text.npos) {
-      refusal_ = {named_error(row.code), now + kRefusalHolds};
+      refusal_ = {kafka_error_text(row.code), now + kRefusalHolds};
+      refusal_code_ = row.code;
     }
   }
 }
@@ -137,39 +152,51 @@ void StallDiagnosis::take_statistics(const ClientStatistics& statistics, MonoTim
     if (broker.throttle_avg_s < 1) continue;
     throttling_ = {"broker " + std::to_string(broker.id) + " throttles this client by " +
                        std::to_string(static_cast<std::int64_t>(broker.throttle_avg_s)) +
-                       " s a request: it is over its quota (THROTTLING_QUOTA_EXCEEDED)",
+                       " s a request: it is over its quota",
                    now + kNoteHolds};
   }
 }
 
-std::string StallDiagnosis::reason(const BatchInFlight& batch, const rd_kafka_metadata_t* metadata,
-                                   std::optional<std::int64_t> in_sync_min, MonoTime now) const {
+Error StallDiagnosis::reason(const BatchInFlight& batch, const rd_kafka_metadata_t* metadata,
+                             std::optional<std::int64_t> in_sync_min, MonoTime now) const {
   const std::string head =
       "partition " + std::to_string(batch.partition) + " of " + quoted_topic(batch.topic);
   const PartitionView view = view_partition(metadata, batch);
   if (view.topic_error != RD_KAFKA_RESP_ERR_NO_ERROR) {
-    return head + ": " + named_error(view.topic_error);
+    return stall_error(view.topic_error, head + ": " + kafka_error_text(view.topic_error));
   }
   std::string replicas;
   if (const auto* partition = view.partition) {
-    if (partition->leader < 0) return head + " has no leader (LEADER_NOT_AVAILABLE)";
+    if (partition->leader < 0)
+      return stall_error(RD_KAFKA_RESP_ERR_LEADER_NOT_AVAILABLE, head + " has no leader");
     const std::string count = " has " + std::to_string(partition->isr_cnt) + " of " +
                               std::to_string(partition->replica_cnt) + " replicas in sync";
     // Kafka 4 caps min.insync.replicas at the replica count, so a full ISR is always enough.
     if (partition->isr_cnt < partition->replica_cnt) {
       if (partition->isr_cnt < in_sync_min.value_or(0)) {
-        return head + count + ", below min.insync.replicas " +
-               std::to_string(in_sync_min.value_or(0)) + " (NOT_ENOUGH_REPLICAS)";
+        return stall_error(RD_KAFKA_RESP_ERR_NOT_ENOUGH_REPLICAS,
+                           head + count + ", below min.insync.replicas " +
+                               std::to_string(in_sync_min.value_or(0)));
       }
       replicas = "; it" + count;
     }
   }
   if (batch == batch_ && refusal_.holds(now)) {
-    return head + ": " + view.leader + " answers " + refusal_.text + replicas;
+    return stall_error(refusal_code_,
+                       head + ": " + view.leader + " answers " + refusal_.text + replicas);
   }
-  if (throttling_.holds(now)) return head + ": " + throttling_.text;
-  return head + ": " + view.leader + " sends no acknowledgement (REQUEST_TIMED_OUT)" + replicas +
-         connection_note(now);
+  if (throttling_.holds(now)) {
+    return stall_error(RD_KAFKA_RESP_ERR_THROTTLING_QUOTA_EXCEEDED, head + ": " + throttling_.text);
+  }
+  return silence(RD_KAFKA_RESP_ERR_REQUEST_TIMED_OUT,
+                 head + ": " + view.leader + " sends no acknowledgement" + replicas, now);
+}
+
+Error StallDiagnosis::silence(rd_kafka_resp_err_t code, const std::string& what,
+                              MonoTime now) const {
+  Error error = stall_error(code, what + connection_note(now));
+  error.summary = what;
+  return error;
 }
 
 std::string StallDiagnosis::connection_note(MonoTime now) const {

@@ -13,6 +13,7 @@
 #include <string_view>
 
 #include "outrider/base/clock.h"
+#include "outrider/base/result.h"
 #include "sinks/kafka/client/client_statistics.h"
 #include "sinks/kafka/client/handles.h"
 
@@ -49,9 +50,9 @@ class StallDiagnosis {
   bool take_log_line(rd_kafka_event_t* event, MonoTime now);
   void take_statistics(const ClientStatistics& statistics, MonoTime now);
 
-  /// Explains the stall, with the error name in parentheses. `metadata` may be null.
-  std::string reason(const BatchInFlight& batch, const rd_kafka_metadata_t* metadata,
-                     std::optional<std::int64_t> in_sync_min, MonoTime now) const;
+  /// Explains the stall. `metadata` may be null.
+  Error reason(const BatchInFlight& batch, const rd_kafka_metadata_t* metadata,
+               std::optional<std::int64_t> in_sync_min, MonoTime now) const;
   /// Returns true if the stalled batch's producer seems unable to reach the leader: the batch is
   /// long overdue, yet the pool's first producer sees a healthy partition. Always false for the
   /// first producer's own batches. Call it after watch(); `metadata` must be recent or null.
@@ -62,6 +63,8 @@ class StallDiagnosis {
   bool keeps_timing_out() const;
   /// Records that some batch was acknowledged, which allows the stalled batch more retries.
   void note_progress() { progressed_ = timeouts_ > 0; }
+  /// The error for a broker that does not answer, with the last connection error if it is recent.
+  Error silence(rd_kafka_resp_err_t code, const std::string& what, MonoTime now) const;
   /// Returns the message suffix "; last connection error: …", or nothing if no error is recent.
   std::string connection_note(MonoTime now) const;
 
@@ -80,6 +83,7 @@ class StallDiagnosis {
   std::optional<BatchInFlight> batch_;
   MonoTime explained_at_{};  ///< The last time at which the stall had a known cause.
   Note refusal_;             ///< The broker's last error for the stalled batch.
+  rd_kafka_resp_err_t refusal_code_ = RD_KAFKA_RESP_ERR_NO_ERROR;
   int timeouts_ = 0;         ///< How often the stalled batch's request has timed out.
   /// True if another batch was acknowledged after the stalled batch first timed out.
   bool progressed_ = false;

@@ -40,8 +40,8 @@ std::optional<Error> unpack_token_failure(std::string_view text) {
   std::vector<std::string_view> parts = split_at(text.substr(mark + kPackedMark.size()), '\t');
   parts.resize(3);  // Fields may be missing, because librdkafka truncates long texts.
   const bool passes = parts[0] == to_string(ErrorKind::transient);
-  return Error{passes ? ErrorKind::transient : ErrorKind::configuration, std::string(parts[1]),
-               std::string(parts[2]), kNoTokenCode};
+  return caused_by(ErrorCause::login, {passes ? ErrorKind::transient : ErrorKind::configuration,
+                                       std::string(parts[1]), std::string(parts[2]), kNoTokenCode});
 }
 
 void report_token_failure(rd_kafka_t* client, const Error& error) {
@@ -76,7 +76,7 @@ Error OidcFailures::classify(std::string_view answer, int status) const {
     error.hint =
         "check the client's id, secret and scope and the endpoint's URL: sasl.oauthbearer.* in "
         "kafka.properties";
-  } else if (status <= 0 && shown.find("certificate") != shown.npos) {
+  } else if (status <= 0 && shown.find(" certificate ") != shown.npos) {
     error.kind = ErrorKind::configuration;
     error.hint = "name the endpoint's CA in https.ca.location, or in SSL_CERT_FILE";
   }

@@ -37,8 +37,7 @@ struct KafkaConfig {
                                                   .partitions = true,
                                                   .retention = true,
                                                   .verifiable = true,
-                                                  .strict_topic_names = true,
-                                                  .known_error_codes = true};
+                                                  .strict_topic_names = true};
 
   SecretText bootstrap_servers;
   std::map<std::string, SecretText>

@@ -1,0 +1,43 @@
+// The words in which changes of the catalog, and the verdicts on their tables, reach the operator.
+// Nothing here does I/O but through the NoteSink.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <span>
+#include <string>
+
+#include "outrider/base/result.h"
+#include "postgres/catalog/table_doubt.h"
+#include "postgres/client/notes.h"
+
+namespace outrider {
+
+inline constexpr std::size_t kFindingsShown = 10;
+
+struct CatalogReport {
+  enum class Kind : std::uint8_t {
+    nothing,
+    repeat,   ///< The check found the event trigger, whose log has to be read first.
+    changed,  ///< No row was missed.
+    doubt,    ///< Nobody can tell whether a row was missed.
+    gap,      ///< Rows are missing, and the relay goes on.
+    drift,    ///< Rows are or will be missing, and the relay stops.
+  };
+  Kind kind = Kind::nothing;
+  std::string what = {};  ///< What was found.
+  std::string rows = {};  ///< Which rows may be missing, with the bounds.
+  std::string hint = {};  ///< How to put it back and how to send the rows again.
+};
+
+/// Names the first few findings.
+std::string findings_text(const Findings& findings);
+
+/// Reports doubts that have one verdict. `verifiable`: `outrider verify` can read the sink.
+CatalogReport report_on(CatalogReport::Kind kind, std::span<const SettledDoubt> settled,
+                        bool verifiable);
+
+/// Logs the report. Errors: `fatal` for drift.
+Result<> tell_report(const CatalogReport& report, const NoteSink& note);
+
+}  // namespace outrider
