@@ -411,7 +411,7 @@ END $$;
 -- ADD TABLE would fail otherwise: those that it names, children, and this session's last migration.
 CREATE OR REPLACE FUNCTION outrider_ddl.release_members(path name[], patience text) RETURNS void
 LANGUAGE plpgsql SET search_path = pg_catalog, pg_temp SET lock_timeout = '200ms' SET jit = off
-SET enable_seqscan = off AS $$ DECLARE
+SET enable_seqscan = off SET plan_cache_mode = force_generic_plan AS $$ DECLARE
   named oid[];
   pub record;
   gone record;
@@ -421,6 +421,11 @@ BEGIN
     RETURN;
   END IF;
   named := outrider_ddl.named(path);
+  PERFORM set_config('outrider_ddl.released', '', true);
+  IF named = '{}' AND NOT EXISTS (
+      SELECT FROM outrider_ddl.added WHERE pid IN (0, pg_backend_pid())) THEN
+    RETURN;  -- Planning the query below would cost more than all the rest.
+  END IF;
   PERFORM set_config('outrider_ddl.nested', 'on', true);
   FOR pub IN
     SELECT pubname, r.oid = ANY (named) AS is_named, array_agg(r.oid) AS ids,

@@ -183,7 +183,9 @@ Result<PartitionMap::Layout> PartitionMap::judge(const Relation& relation) const
     }
     return Layout{{Member{alike, Lsn::max(), 0, {}, {}}}};
   }
-  const bool fits = alike != nullptr || (rule_.has_patterns() && fits_(relation));
+  // A stream of all tables carries our dead letters, which have most columns of an outbox.
+  const bool fits = (alike != nullptr || (rule_.has_patterns() && fits_(relation))) &&
+                    relation.name != QualifiedName{"outrider", "dead_letters"};
   Layout layout{.otherwise =
                     fits && !is_rebuild_copy(relation.name) ? Kind::unknown : Kind::foreign};
   if (rule_.matches(relation.name)) {
