@@ -22,6 +22,19 @@ constexpr int kChecksPerCheckpoint = 20;
 /// A superuser can run DDL with event triggers switched off, which only a full look finds.
 constexpr int kProbesPerLook = 1'000;
 
+/// A table whose rows of any age are examined needs no second look for a mere trace.
+void drop_covered_traces(Findings& findings) {
+  std::set<std::vector<QualifiedName>> examined;
+  for (const CatalogFinding& each : findings) {
+    if (each.evidence == Evidence::window && each.older_rows && each.members.empty()) {
+      examined.insert(each.tables);
+    }
+  }
+  std::erase_if(findings, [&examined](const CatalogFinding& each) {
+    return each.evidence == Evidence::trace && examined.contains(each.tables);
+  });
+}
+
 bool stops_at_once(const CatalogFinding& finding) {
   return finding.weight == Weight::drift && finding.evidence == Evidence::certain;
 }
@@ -243,6 +256,7 @@ Findings CatalogWatch::look(const CatalogFacts& seen, Floor& floor) const {
   }
   floor = infers || !found.empty() ? floor_of(seen) : Floor{seen.lsn, seen.oldest_xid};
   append(found, find_recorded(seen, floor));
+  drop_covered_traces(found);
   if (found.empty() && question().is_recorded() &&
       (!recorded || !seen.checkpoint.bookmark.empty())) {
     found.push_back({Weight::harmless,

@@ -74,14 +74,14 @@ void RecentRows::follow(const CatalogFacts& facts) {
   std::erase_if(numbers_, [this](const auto& each) { return !tables_.contains(each.second); });
 }
 
-DeliveredRows RecentRows::of(const QualifiedName& name) const {
+std::optional<DeliveredRows> RecentRows::of(const std::string& oid) const {
+  const auto known =
+      std::ranges::find_if(tables_, [&oid](const auto& each) { return each.second.oid == oid; });
+  if (known == tables_.end()) return std::nullopt;
+  const std::uint32_t own = known->first;
   DeliveredRows rows;
-  std::uint32_t own = 0;
-  if (const auto known = numbers_.find(name); known != numbers_.end()) {
-    own = known->second;
-    rows.forgotten = tables_.at(own).forgotten;
-    rows.newest_forgotten = tables_.at(own).newest_forgotten;
-  }
+  rows.forgotten = known->second.forgotten;
+  rows.newest_forgotten = known->second.newest_forgotten;
   std::set<std::uint32_t> nameless;
   for (const auto& [number, table] : tables_) {
     if (table.oid.empty()) nameless.insert(number);

@@ -50,7 +50,8 @@ class RecentRows {
   void add(const Insert& insert, std::uint32_t xid);
   /// Takes a catalog check: the rows of a renamed table follow it to its new name.
   void follow(const CatalogFacts& facts);
-  DeliveredRows of(const QualifiedName& name) const;
+  /// Returns nothing if the last catalog check found no outbox table with this OID.
+  std::optional<DeliveredRows> of(const std::string& oid) const;
 
  private:
   struct Entry {

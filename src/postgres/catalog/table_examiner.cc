@@ -127,8 +127,13 @@ Result<> TableExaminer::on_answer(Case& asked, const Answer& answer, bool with_r
 
 void TableExaminer::judge(Case& judged, Now now) const {
   const TableLook look = *std::exchange(judged.look, std::nullopt);
+  const std::optional<DeliveredRows> delivered = recent_.of(judged.doubt.oid);
+  if (!delivered) {
+    end_unseen(judged, "the table is no outbox any more");
+    return;
+  }
   judged.doubt.table = look.name;
-  const LookResult result = judge_table(judged.doubt, look, recent_.of(look.name), judged.earlier);
+  const LookResult result = judge_table(judged.doubt, look, *delivered, judged.earlier);
   (result.verdict ? judged.result : judged.earlier) = result;
   judged.due = now.mono + kCountersSettle;
 }

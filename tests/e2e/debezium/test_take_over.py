@@ -125,6 +125,22 @@ def test_a_decoderbufs_slot_with_long_transactions_and_a_kill_at_each_wait(forei
     assert "reads slot" in TakeOver(r.relay, "--apply").ends()
 
 
+def test_a_quick_return_after_a_take_over_raises_no_doubt(foreign):
+    r, reader = foreign()
+    prepared(r, reader)
+    assert "done" in TakeOver(r.relay, "--apply").ends()
+    # The connector reads the new slot for a while, and leaves its catalog_xmin where it was.
+    r.sql("INSERT INTO outbox (payload) VALUES ('event-of-the-connector')")
+    options = f"'proto_version', '1', 'publication_names', '{r.slot}'"
+    peek = f"SELECT max(lsn) FROM pg_logical_slot_peek_binary_changes(%s, NULL, NULL, {options})"
+    r.sql("SELECT pg_replication_slot_advance(%s, %s)", (r.slot, r.sql(peek, (r.slot,))[0][0]))
+    r.start().insert("event-after")
+    r.expect(["event-after"])
+    r.wait_confirmed()
+    assert r.relay.stop() == 0
+    assert "missing" not in r.relay.log_text()
+
+
 def test_a_stopped_connector_is_not_passed_over_and_its_file_runs_afterwards(foreign):
     r, reader = foreign()
     r.sql(

@@ -102,7 +102,7 @@ def test_set_unlogged_of_another_table_locks_no_child(installed):
 )
 def test_no_disguise_hides_rows_from_the_log(installed, disguise):
     r = installed(plugin="wal2json")
-    r.sql(f"DROP PUBLICATION {r.slot}")
+    r.sql(f"DROP PUBLICATION {r.slot}; GRANT SELECT ON outbox TO {r.role}")
     r.start().insert("1")
     r.expect([1])
     hide, undo = disguise.format("UNLOGGED"), disguise.format("LOGGED")

@@ -18,6 +18,7 @@ FAST = {"source": {"watch_interval_ms": 50}}
 LOOK = b"AS oldest_xid"
 SWAP = """ALTER TABLE outbox RENAME TO outbox_old;
           CREATE TABLE outbox (LIKE outbox_old INCLUDING ALL);"""
+LOST = "INSERT INTO outbox (payload) VALUES ('lost');"
 
 
 @pytest.fixture
@@ -91,17 +92,15 @@ def test_dropped_membership_stops_and_the_next_start_is_refused_until_it_is_back
 @pytest.mark.parametrize("statement, words", [
     ("ALTER PUBLICATION {slot} SET TABLE outbox WHERE (aggregate_id <> 'k')", "row filter"),
     ("ALTER PUBLICATION {slot} SET TABLE outbox"
-     " (id, aggregate_type, aggregate_id, event_type, payload)", "with columns id, aggregate_type"),
+     " (id, aggregate_type, aggregate_id, event_type, payload)", "column list in publication"),
     ("ALTER PUBLICATION {slot} SET (publish = 'update')", "does not publish inserts"),
     ("DROP PUBLICATION {slot}", "does not exist any more"),
     (SWAP, "is not in publication"),
-    (SWAP + "COMMIT; BEGIN; ALTER PUBLICATION {slot} ADD TABLE outbox",
+    (SWAP + LOST + "COMMIT; BEGIN; ALTER PUBLICATION {slot} ADD TABLE outbox",
      "replaced by another table"),
     ("ALTER TABLE outbox RENAME TO events", "(public.outbox -> public.events)"),
     ("DROP TABLE outbox", "does not exist any more"),
-    ("ALTER TABLE outbox RENAME TO events; ALTER TABLE events RENAME TO outbox",
-     "had another name"),
-], ids=["filter", "columns", "publish", "publication", "swap", "late", "rename", "drop", "back"])
+], ids=["filter", "columns", "publish", "publication", "swap", "late", "rename", "drop"])
 def test_catalogue_drift_under_pgoutput_is_loud(rig, statement, words):
     r = rig(over=FAST).start()
     looked(r)
@@ -113,8 +112,8 @@ def test_catalogue_drift_under_pgoutput_is_loud(rig, statement, words):
     ("ALTER TABLE outbox RENAME TO events", "(public.outbox -> public.events)"),
     ("CREATE SCHEMA attic; ALTER TABLE outbox SET SCHEMA attic", "-> attic.outbox"),
     ("ALTER TABLE outbox SET UNLOGGED", "became unlogged"),
-    ("ALTER TABLE outbox RENAME TO events; ALTER TABLE events RENAME TO outbox",
-     "had another name"),
+    ("ALTER TABLE outbox RENAME TO events; INSERT INTO events (payload) VALUES ('lost');"
+     "ALTER TABLE events RENAME TO outbox", "had another name"),
 ], ids=["rename", "schema", "unlogged", "back"])
 def test_outbox_table_renamed_or_unlogged_under_wal2json_is_loud(rig, statement, words):
     """The plugin goes by the name, and an unlogged table is not in the WAL."""
@@ -122,6 +121,14 @@ def test_outbox_table_renamed_or_unlogged_under_wal2json_is_loud(rig, statement,
     looked(r)
     r.sql("BEGIN; " + statement + "; COMMIT")
     stopped_for(r.relay, words)
+
+
+def test_a_table_that_stood_in_under_pgoutput_is_not_ruled_out(rig):
+    r = rig(over=FAST).start()
+    looked(r)
+    r.sql(SWAP + LOST + "DROP TABLE outbox; ALTER TABLE outbox_old RENAME TO outbox")
+    r.relay.wait_for_log(GAP_POSSIBLE)
+    assert "had another name" in r.relay.log_text()
 
 
 def test_partitions_under_their_own_names_are_loud(rig):
@@ -273,31 +280,29 @@ def test_membership_made_anew_while_stopped_is_reported_at_the_start(rig):
     wait_until(lambda: "lost" in r.values(), 15, "the lost row")
 
 
-AWAY_AND_BACK = "ALTER TABLE outbox RENAME TO events; ALTER TABLE events RENAME TO outbox;"
-
-
-@pytest.mark.parametrize("plugin, statements, warning", [
+@pytest.mark.parametrize("plugin, statements", [
     ("pgoutput",
      "ALTER PUBLICATION {slot} SET (publish = 'update'); INSERT INTO outbox (payload) VALUES ('');"
-     "ALTER PUBLICATION {slot} SET (publish = 'insert, update')", GAP_FOUND),
+     "ALTER PUBLICATION {slot} SET (publish = 'insert, update')"),
     ("wal2json",
      "ALTER TABLE outbox RENAME TO events; INSERT INTO events (payload) VALUES ('');"
-     "ALTER TABLE events RENAME TO outbox; ALTER TABLE outbox OWNER TO pg_monitor",
-     GAP_POSSIBLE),
+     "ALTER TABLE events RENAME TO outbox; ALTER TABLE outbox OWNER TO pg_monitor"),
 ], ids=["publish", "owner"])
-def test_a_harmless_change_does_not_cover_one_that_hid_rows(rig, plugin, statements, warning):
+def test_a_harmless_change_does_not_cover_one_that_hid_rows(rig, plugin, statements):
     r = rig(plugin=plugin, over=FAST).start()
     looked(r)
     r.sql(statements.format(slot=r.slot))
-    r.relay.wait_for_log(warning)
+    r.relay.wait_for_log(GAP_FOUND)
 
 
-@pytest.mark.parametrize("members, statements", [
-    ("ALL TABLES", AWAY_AND_BACK),
-    ("TABLES IN SCHEMA public", "ALTER PUBLICATION {slot} DROP TABLES IN SCHEMA public;"
-                                "ALTER PUBLICATION {slot} ADD TABLES IN SCHEMA public"),
-], ids=["renamed", "schema"])
-def test_a_change_while_stopped_is_reported_under_a_wide_publication_too(rig, members, statements):
+@pytest.mark.parametrize("members, statements, warning", [
+    ("ALL TABLES", "ALTER TABLE outbox SET UNLOGGED;" + LOST + "ALTER TABLE outbox SET LOGGED",
+     GAP_POSSIBLE),
+    ("TABLES IN SCHEMA public", "ALTER PUBLICATION {slot} DROP TABLES IN SCHEMA public;" + LOST +
+                                "ALTER PUBLICATION {slot} ADD TABLES IN SCHEMA public", GAP_FOUND),
+], ids=["unlogged", "schema"])
+def test_a_change_while_stopped_is_reported_under_a_wide_publication_too(rig, members, statements,
+                                                                         warning):
     r = rig(over=FAST)
     r.sql(f"CREATE PUBLICATION {r.slot} FOR {members} WITH (publish = 'insert')")
     r.start()
@@ -306,7 +311,7 @@ def test_a_change_while_stopped_is_reported_under_a_wide_publication_too(rig, me
     assert r.relay.stop() == 0 and GAP_FOUND not in r.relay.log_text()
     r.sql(statements.format(slot=r.slot))
     r.relay.start()
-    r.relay.wait_for_log(GAP_FOUND)
+    r.relay.wait_for_log(warning)
 
 
 # How to do it right (docs/guides/schema-changes.md, "Safe migrations") ------------------------
@@ -341,7 +346,6 @@ def test_membership_changed_in_one_transaction_while_stopped_loses_nothing(rig):
           f"ALTER PUBLICATION {r.slot} ADD TABLE outbox; COMMIT")
     r.numbers(10, start=21)
     r.relay.start()
-    r.relay.wait_for_log(GAP_FOUND)
     r.expect(range(1, 31))
     looked(r)
 

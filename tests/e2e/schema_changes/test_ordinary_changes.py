@@ -5,7 +5,7 @@ import pytest
 from support.cleanup import free_port, wait_until
 from support.clients.pg_repack import repack
 from support.rigs.changing_outbox import CREATE_PUBLICATION, PARTITIONED, PLAIN, ChangingOutbox
-from support.rigs.log_messages import GAP_FOUND
+from support.rigs.log_messages import GAP_FOUND, GAP_POSSIBLE
 from support.rigs.positions import stored_position
 from support.rigs.relay import EXIT_CONFIGURATION, EXIT_FATAL
 from support.rigs.shipped_sql import run_file
@@ -211,7 +211,7 @@ def test_without_checkpoints_another_slot_does_not_excuse_a_recreated_publicatio
     row = r.write("hidden")
     create = CREATE_PUBLICATION.format(slot=r.slot, members="TABLE outbox")
     r.sql(f"DROP PUBLICATION {r.slot}; {create}")
-    r.start().relay.wait_for_log(GAP_FOUND, after=after)
+    r.start().relay.wait_for_log(GAP_POSSIBLE, after=after)
     assert any(gap.covers(row) for gap in r.gaps())
 
 

@@ -212,14 +212,19 @@ def test_a_rename_within_the_pattern_is_no_gap(tenants, plugin):
     assert [line for line in r.complaints() if "FILTER_OUTDATED" not in line] == []
 
 
-def test_rows_written_outside_the_pattern_between_two_renames_are_reported(tenants):
-    r = tenants().start()
+@PLUGIN
+def test_rows_written_outside_the_pattern_between_two_renames_arrive_or_are_reported(
+    tenants, plugin
+):
+    r = tenants(plugin=plugin).start()
     r.sql(r.creation("a"))
     r.sql(
-        "ALTER SCHEMA tenant_a RENAME TO away; INSERT INTO away.outbox DEFAULT VALUES;"
+        "ALTER SCHEMA tenant_a RENAME TO away; INSERT INTO away.outbox (payload) VALUES ('away');"
         " ALTER SCHEMA away RENAME TO tenant_b"
     )
-    wait_for_gap(r, "tenant_b.outbox")
+    r.wait_confirmed(60)
+    if r.values() != ["away"]:
+        wait_for_gap(r, "tenant_b.outbox")
 
 
 def test_an_unpublished_tenant_is_named_and_holds_up_no_other(tenants):

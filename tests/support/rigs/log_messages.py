@@ -5,8 +5,10 @@ make the latter pass unnoticed.
 """
 
 CATALOGUE_CHANGED = "the catalogue changed"
+DELAYED = "decoding a large transaction"
 GAP_FOUND = "rows may be missing"
 GAP_POSSIBLE = "cannot rule out missing rows"
+NOTHING_MISSED = "the catalogue changed, and no row was missed"
 PIPELINE_STOPS = "pipeline stops"
 RELOAD_REFUSED = "refused as a whole"
 SLOT_HELD = "held by another"

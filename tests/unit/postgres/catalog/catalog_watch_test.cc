@@ -27,6 +27,25 @@ OutboxConfig outbox_config() {
   return outbox;
 }
 
+/// Takes a look, and settles its doubts as if each table with a window of hidden rows lacked some.
+CatalogReport take_and_settle(CatalogWatch& watch, const QueryResult& rows) {
+  using Evidence = CatalogFinding::Evidence;
+  const CatalogReport report = watch.take(rows);
+  Kind kind = Kind::doubt;
+  std::vector<SettledDoubt> settled;
+  for (TableDoubt& doubt : watch.take_doubts()) {
+    const CatalogFinding& finding = doubt.finding;
+    doubt.state_before.reset();
+    if (finding.evidence == Evidence::faint) continue;
+    if (finding.evidence == Evidence::window) kind = std::max(kind, Kind::gap);
+    if (finding.weight == CatalogFinding::Weight::drift) kind = Kind::drift;
+    watch.keep_rows(doubt.oid);
+    settled.push_back({doubt});
+  }
+  watch.doubts_ended();
+  return settled.empty() ? report : report_on(kind, settled, true);
+}
+
 class CatalogWatchTest : public ::testing::Test {
  protected:
   CatalogWatchTest() : watch_(source_config(), outbox_config(), SinkKind::kafka) {
@@ -36,7 +55,7 @@ class CatalogWatchTest : public ::testing::Test {
   void begin(Plugin plugin, bool new_slot = false) {
     watch_.begin({plugin, 150020, Lsn::from_wire(0x500), new_slot});
   }
-  CatalogReport look(const Row& row) { return watch_.take(rows_of({row})); }
+  CatalogReport look(const Row& row) { return take_and_settle(watch_, rows_of({row})); }
   /// A good look, then this one at 0/2000.
   CatalogReport then(Row row) {
     EXPECT_EQ(look(healthy()).kind, Kind::nothing);
@@ -114,7 +133,7 @@ TEST(CatalogWatchOfAFilteredTable, AcceptsTheFilterAndStopsWhenItIsReplaced) {
   row["has_filter"] = "t";
   EXPECT_EQ(watch.take(rows_of({row})).kind, Kind::nothing);
   row["member"] = "16502";
-  EXPECT_EQ(watch.take(rows_of({row})).kind, Kind::drift);
+  EXPECT_EQ(take_and_settle(watch, rows_of({row})).kind, Kind::drift);
 }
 
 TEST_F(CatalogWatchTest, ARowFilterDoesNotCountWhenTheSchemaIsPublished) {
@@ -147,7 +166,7 @@ TEST_F(CatalogWatchTest, GoesOnAfterASwapWithinOneTransaction) {
   row["member"] = "16502";
   CatalogReport report = then(row);
   EXPECT_EQ(report.kind, Kind::changed);
-  EXPECT_THAT(report.what, HasSubstr("no row was missed"));
+  EXPECT_THAT(report.what, HasSubstr("replaced by another table"));
   EXPECT_EQ(look(row).kind, Kind::nothing);
 }
 
@@ -168,7 +187,7 @@ TEST_F(CatalogWatchTest, RenamedAwayAndBackLeavesATrace) {
     Row row = healthy();
     row["type_xmin"] = "940";
     CatalogReport report = then(row);
-    EXPECT_EQ(report.kind, Kind::drift);
+    EXPECT_EQ(report.kind, plugin == Plugin::wal2json ? Kind::drift : Kind::doubt);
     EXPECT_THAT(report.what, HasSubstr("another name or schema for a while"));
   }
 }
@@ -215,7 +234,7 @@ TEST_F(CatalogWatchTest, AnotherOwnerMayCoverARenameOnlyUnderWal2json) {
     row["written_with_indexes"] = "t";
     EXPECT_EQ(look(row).kind, kind);
     row["type_xmin"] = row["schema_xmin"] = "942";  // SET SCHEMA writes the indexes too.
-    EXPECT_EQ(look(row).kind, Kind::drift);
+    EXPECT_EQ(look(row).kind, plugin == Plugin::wal2json ? Kind::drift : Kind::doubt);
   }
 }
 
@@ -251,7 +270,7 @@ TEST_F(CatalogWatchTest, FlippingTheRootMattersForPartitionedTablesOnly) {
   Row row = healthy();
   row["pubviaroot"] = "f";
   row["publication_xmin"] = "940";
-  EXPECT_EQ(then(row).kind, Kind::gap);
+  EXPECT_EQ(then(row).kind, Kind::doubt);
   row["relkind"] = "p";
   CatalogReport report = look(row);
   EXPECT_EQ(report.kind, Kind::drift);
@@ -298,16 +317,17 @@ TEST_F(CatalogWatchTest, ReportsAPublicationThatWasDroppedAndMadeAgain) {
   row["publication_xmin"] = "960";
   row["member_xmin"] = "961";
   EXPECT_EQ(look(row).kind, Kind::drift);
+  row["member"] = "17001";
   row["member_xmin"] = "960";
   row["column_list"] = "id, payload";
   EXPECT_EQ(look(row).kind, Kind::drift);
 }
 
-TEST_F(CatalogWatchTest, ReportsAGapButGoesOnAfterAnAlterThatShowsNothing) {
+TEST_F(CatalogWatchTest, DoubtsButGoesOnAfterAnAlterThatShowsNothing) {
   Row row = healthy();
   row["publication_xmin"] = "940";
   CatalogReport report = then(row);
-  EXPECT_EQ(report.kind, Kind::gap);
+  EXPECT_EQ(report.kind, Kind::doubt);
   EXPECT_THAT(report.rows, HasSubstr("after 0/1000 and before 0/2000"));
   EXPECT_EQ(look(row).kind, Kind::nothing);
 }
@@ -611,7 +631,7 @@ class CatalogPatternTest : public ::testing::Test {
     Row patterns = tenant();
     patterns["oid"] = patterns["traces"] = patterns["member"] = std::nullopt;
     rows.push_back(patterns);
-    return watch_.take(rows_of(rows));
+    return take_and_settle(watch_, rows_of(rows));
   }
 
   CatalogWatch watch_;
@@ -637,18 +657,50 @@ TEST_F(CatalogPatternTest, AnUnpublishedMatchStopsNothingAndIsAGapOnceItIsPublis
   EXPECT_EQ(watch_.state().coverage.rows_after, "");
 }
 
-TEST_F(CatalogPatternTest, ATableThatGotItsNameOrMembershipLaterIsAGapUnlessItIsEmpty) {
+TEST_F(CatalogPatternTest, ATableThatGotItsNameOrMembershipLaterIsExamined) {
   int oid = 16400;
   for (const char* later : {"type_xmin", "member_xmin"}) {
-    for (const bool has_rows : {true, false}) {
-      Row row = tenant();
-      row["oid"] = std::to_string(++oid);
-      row["traces"] = "t" + std::to_string(oid);
-      row[later] = "901";
-      row["has_rows"] = has_rows ? "t" : "f";
-      EXPECT_EQ(look({row}).kind, has_rows ? Kind::gap : Kind::nothing) << later;
-    }
+    Row row = tenant();
+    row["oid"] = std::to_string(++oid);
+    row["traces"] = "t" + std::to_string(oid);
+    row[later] = "901";
+    EXPECT_EQ(look({row}).kind, Kind::gap) << later;
   }
+}
+
+TEST_F(CatalogPatternTest, AnOpenDoubtIsRaisedAgainByTheNextProcess) {
+  watch_.take(rows_of({tenant()}));
+  std::vector<TableDoubt> open = watch_.take_doubts();
+  ASSERT_EQ(open.size(), 1U);
+  EXPECT_TRUE(open[0].is_ours_alone);
+
+  CatalogWatch next(source_config(), pattern_config(), SinkKind::kafka);
+  next.begin({Plugin::pgoutput, 150020, Lsn::from_wire(0x500), false});
+  next.remember(watch_.seen(), false, {});
+  Row later = tenant();
+  later["next_xid"] = "950";
+  next.take(rows_of({later}));
+  const std::vector<TableDoubt> again = next.take_doubts();
+  ASSERT_EQ(again.size(), 1U);
+  EXPECT_FALSE(again[0].is_ours_alone);
+
+  open.clear();
+  watch_.doubts_ended();
+  EXPECT_TRUE(CatalogState::decode(watch_.seen()).relays("16400"));
+}
+
+TEST_F(CatalogPatternTest, KeptRowsOfOneTableLeaveTheOthersCovered) {
+  watch_.clean_up_by("at");
+  watch_.note_rows_after("at=then", "+");
+  const Coverage before = watch_.state().coverage;
+  watch_.keep_rows("16400");
+  const Coverage after = CatalogState::decode(watch_.seen()).coverage;
+  EXPECT_EQ(after.since, before.since);
+  EXPECT_EQ(after.rows_after, "at=then|16400/");
+
+  Coverage of_a_standby = before;
+  of_a_standby.adopt(after);
+  EXPECT_EQ(of_a_standby.rows_after, after.rows_after);
 }
 
 }  // namespace
