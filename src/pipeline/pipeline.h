@@ -239,6 +239,7 @@ class Pipeline {
     MonoTime since;
     MonoTime logged_at;
     bool of_source = false;
+    std::string logged_code = {};
   };
   std::optional<Stalled> stalled_;
   std::optional<MonoTime> unready_since_;

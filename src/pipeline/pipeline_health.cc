@@ -16,6 +16,7 @@ namespace outrider {
 namespace {
 
 constexpr std::chrono::minutes kStallLogInterval{1};
+constexpr std::chrono::seconds kNewCauseGap{5};
 /// The pipeline's readiness is checked only at this interval, because building its status message
 /// in every event loop iteration is too slow.
 constexpr std::chrono::milliseconds kReadinessInterval{100};
@@ -145,10 +146,15 @@ void Pipeline::watch_progress(Now now) {
     }
     return;
   }
-  if (!stalled_ || now.mono >= stalled_->logged_at + kStallLogInterval ||
+  // The source's cause may be found only after the stall has begun.
+  const bool news = stalled_ && wait->of_source && now.mono >= stalled_->logged_at + kNewCauseGap &&
+                    source_stall().code != stalled_->logged_code;
+  if (!stalled_ || news || now.mono >= stalled_->logged_at + kStallLogInterval ||
       stalled_->of_source != wait->of_source) {
     stalled_ = Stalled{stalled_ ? stalled_->since : wait->since, now.mono, wait->of_source};
-    observer_->on_stall(stall()->why, elapsed(stalled_->since));
+    const Error why = wait->of_source ? on_side(ErrorSide::database, source_stall()) : sink_stall();
+    stalled_->logged_code = why.code;
+    observer_->on_stall(why, elapsed(stalled_->since));
   }
 }
 

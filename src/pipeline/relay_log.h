@@ -42,7 +42,7 @@ class RelayLog final : public RelayObserver {
   void on_slot_verdict(bool adopted, const std::vector<Error>& warnings) override;
   void on_retried(std::int64_t number, const std::string& event_id, const Error* refused) override;
 
-  /// When a stall begins, and once a minute while it lasts.
+  /// When a stall begins or gets another cause, and once a minute while it lasts.
   void on_stall(const Error& cause, std::chrono::milliseconds waited);
   void on_stall_over(std::chrono::milliseconds lasted);
 

@@ -313,13 +313,22 @@ Result<> StreamWatch::ask(Now now) {
   if (due && now.mono >= *due && !after_probe && gate_.has_looked()) {
     return probe(false, now);
   }
-  if (now.mono >= stream_.next_ask) {
+  const bool periodic = stream_.next_look && now.mono >= *stream_.next_look;
+  const bool look_due =
+      periodic || stream_.must_look || (due && now.mono >= *due && !gate_.has_looked());
+  // Over a slow link the state and the slot are always due, so the three take turns.
+  const Asked last = std::exchange(stream_.last_asked, Asked::other);
+  const bool state_yields =
+      (last == Asked::state && slot_.due(now.mono)) || (last != Asked::other && look_due);
+  if (now.mono >= stream_.next_ask && !state_yields) {
+    stream_.last_asked = Asked::state;
     stream_.next_ask = now.mono + interval;
     return submit(state_sql(), now, [this, asked_at = now.mono](const Answer& answer, Now at) {
       return on_state(answer, asked_at, at);
     });
   }
-  if (slot_.due(now.mono)) {
+  if (slot_.due(now.mono) && (last != Asked::slot || !look_due)) {
+    stream_.last_asked = Asked::slot;
     return submit(slot_.ask(control_.connection().server_version(), now), now,
                   [this](const Answer& answer, Now at) {
                     slot_.take(answer, stream_.walsender.activity == WalsenderActivity::working,
@@ -327,8 +336,7 @@ Result<> StreamWatch::ask(Now now) {
                     return Result<>();
                   });
   }
-  const bool periodic = stream_.next_look && now.mono >= *stream_.next_look;
-  if (periodic || stream_.must_look || (due && now.mono >= *due && !gate_.has_looked())) {
+  if (look_due) {
     stream_.next_look = now.mono + kCatalogTurns * interval;
     const bool is_quiet = !stream_.must_look && gate_.has_looked() && catalog_.probe_suffices();
     return is_quiet ? probe(true, now) : look(now);

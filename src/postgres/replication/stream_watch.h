@@ -88,10 +88,13 @@ class StreamWatch {
   /// How much the role may ask about the server's state.
   enum class StateQuery : std::uint8_t { full, without_timeline, settings_only };
 
+  enum class Asked : std::uint8_t { other, state, slot };
+
   struct PerStream {
     int walsender_pid = 0;
     std::string application_name;
     bool probed_last = false;
+    Asked last_asked = Asked::other;
     bool awaits_first_look = false;
     bool must_look = false;  ///< A probe has found a change.
     std::optional<std::string> lookup;

@@ -49,7 +49,7 @@ class WalStream {
     bool bound_reached = false;
     /// Returns whether any record or dead letter awaits its acknowledgement.
     std::function<bool()> in_flight = [] { return false; };
-    Lsn furthest;  ///< The highest LSN of any XLogData message received.
+    Lsn furthest;    ///< The highest LSN of any XLogData message received.
     Lsn sent_until;  ///< The highest LSN that a keepalive or a commit has named.
     /// Grows whenever the server shows that it gets on, or that it has nothing to decode.
     std::uint64_t advances = 0;

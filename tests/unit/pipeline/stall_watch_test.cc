@@ -2,8 +2,6 @@
 
 #include <gtest/gtest.h>
 
-#include "pipeline/error_origin.h"
-
 namespace outrider {
 namespace {
 
@@ -52,21 +50,39 @@ TEST(StallWatch, RecordsThatAreGoneForGoodEndTheWait) {
   EXPECT_FALSE(watch.deadline());
 }
 
-TEST(ErrorOrigin, FindsTheFirstNameInParentheses) {
-  EXPECT_EQ(error_name_in("broker 2 (h:1) (2) is silent (REQUEST_TIMED_OUT) (_FENCED)"),
-            "REQUEST_TIMED_OUT");
-  EXPECT_EQ(error_name_in("read-only (25006); hint: wait"), "25006");
-  for (const char* text : {"", "(", "()", "(quota)", "(NOT_CLOSED", "NO_PARENTHESES"}) {
-    EXPECT_EQ(error_name_in(text), "") << text;
-  }
+TEST(ProgressWatch, WaitsOnlyWhileWorkLiesAhead) {
+  ProgressWatch watch;
+  watch.note(false, 0, stall_time(0));
+  watch.note(false, 0, stall_time(60));
+  EXPECT_FALSE(watch.waiting_since());
+  watch.note(true, 0, stall_time(61));
+  watch.note(true, 0, stall_time(90));
+  EXPECT_EQ(watch.waiting_since(), stall_time(61));
+  watch.note(false, 0, stall_time(91));
+  EXPECT_FALSE(watch.waiting_since());
 }
 
-TEST(ErrorOrigin, TellsTheSideByTheCode) {
-  EXPECT_STREQ(side_of_code("NOT_ENOUGH_REPLICAS"), "kafka");
-  EXPECT_STREQ(side_of_code("_FENCED"), "kafka");
-  EXPECT_STREQ(side_of_code("42P01"), "database");
-  EXPECT_STREQ(side_of_code("SLOT_MISSING"), "relay");
-  EXPECT_STREQ(side_of_code(""), "relay");
+TEST(ProgressWatch, AReconnectNeitherCountsNorBeginsTheWaitAnew) {
+  ProgressWatch watch;
+  watch.note(true, 1, stall_time(0));
+  watch.suspend(stall_time(10));
+  watch.suspend(stall_time(30));
+  EXPECT_FALSE(watch.waiting_since());
+  watch.note(true, 1, stall_time(60));
+  EXPECT_EQ(watch.waiting_since(), stall_time(50));
+  watch.suspend(stall_time(61));
+  watch.note(true, 2, stall_time(62));
+  EXPECT_EQ(watch.waiting_since(), stall_time(62));
+}
+
+TEST(ProgressWatch, EachAdvanceBeginsTheWaitAnew) {
+  ProgressWatch watch;
+  watch.note(true, 7, stall_time(0));
+  watch.note(true, 8, stall_time(5));
+  watch.note(true, 8, stall_time(9));
+  EXPECT_EQ(watch.waiting_since(), stall_time(5));
+  watch.note(true, 2, stall_time(10));  // The mark of a snapshot gives way to the stream's.
+  EXPECT_EQ(watch.waiting_since(), stall_time(10));
 }
 
 }  // namespace

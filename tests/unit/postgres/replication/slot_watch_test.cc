@@ -105,12 +105,13 @@ TEST_F(SlotWatchTest, ALostConnectionTakesItsFiguresAlongAndIsAskedAtOnceWhenBac
 
 TEST_F(SlotWatchTest, ALargeTransactionLastsFromItsFirstSpillUntilItIsReadBack) {
   int ms = 0;
-  const auto seconds = [&](const char* spilled, const char* decoded, bool sender_works) {
+  const auto seconds = [&](const char* spilled, const char* decoded, bool sender_works,
+                           bool at_one_commit = false) {
     Answer given = answer();
     given.rows.rows[0][11] = spilled;
     given.rows.rows[0][12] = decoded;
     (void)watch_.ask(150'020, at(ms += 1'000));
-    watch_.take(given, sender_works);
+    watch_.take(given, sender_works, at_one_commit);
     return watch_.health()->large_transaction_seconds();
   };
   EXPECT_EQ(seconds("100", "1", true), 0) << "an old spill";
@@ -119,6 +120,9 @@ TEST_F(SlotWatchTest, ALargeTransactionLastsFromItsFirstSpillUntilItIsReadBack) 
   EXPECT_EQ(seconds("200", "3", true), 0);
   EXPECT_EQ(seconds("300", "3", true), 1);
   EXPECT_EQ(seconds("300", "3", false), 0) << "it is open and idle";
+  EXPECT_EQ(seconds("300", "3", true), 0) << "the WAL of another database is read";
+  EXPECT_EQ(seconds("300", "3", true, true), 1) << "it has committed";
+  EXPECT_EQ(watch_.decoding_advances(), 2U) << "a walsender that hangs also seems to read back";
 }
 
 TEST_F(SlotWatchTest, ARefusalIsToldOnceAndLeavesNoFigures) {

@@ -93,8 +93,9 @@ class WatchRig {
  public:
   Row state = {{"sync_state", "async"},
                {"names", ""},
-               {"exists", "t"},
-               {"wait_event", "WalSenderWaitForWAL"},
+               {"wait", "Client:WalSenderWaitForWAL:"},
+               {"awaited_standbys", std::nullopt},
+               {"replay", std::nullopt},
                {"timeline", "00000002"}};
   Row probe = {{"snapshot", "950:951:"}, {"digest", "1"}, {"lsn", "0/2000"}, {"oldest_xid", "950"}};
   Row table = healthy_catalog_row();
@@ -155,7 +156,7 @@ TEST(StreamWatchCutConnection, ASynchronousWalsenderAlwaysEndsTheStream) {
 TEST(StreamWatchCutConnection, AWalsenderThatIsGoneAlwaysEndsTheStream) {
   for_each_cut([](FakePostgres& server) {
     WatchRig rig(server);
-    rig.state["exists"] = "f";
+    rig.state["wait"] = std::nullopt;
     const Result<> ran = rig.run_until_error();
     ASSERT_FALSE(ran);
     EXPECT_EQ(ran.error().kind, ErrorKind::transient);
