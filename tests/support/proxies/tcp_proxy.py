@@ -63,11 +63,15 @@ class TcpProxy:
         with self._lock:
             self._swallowing = True
 
-    def swallow_present(self):
-        """Like swallow for the connections of now only: whoever connects again gets through."""
+    def swallow_present(self, port=None):
+        """Like swallow for the connections of now only: whoever connects again gets through.
+
+        With `port`, only for the one that the server sees as coming from that port.
+        """
         with self._lock:
             for link in self._links:
-                link.lossy = True
+                if port in (None, link.port):
+                    link.lossy = True
 
     def restore(self):
         """Forward again. What was swallowed is lost, so the connections of that time are reset."""
@@ -138,6 +142,7 @@ class _Link:
         self._proxy = proxy
         self._client = client
         self._server = server
+        self.port = server.getsockname()[1]
         self.lossy = False
         for end in (client, server):
             end.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
