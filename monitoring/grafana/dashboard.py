@@ -48,7 +48,7 @@ ROWS = [
          "1 if so on any relay. A failed pipeline waits for outrider restart."),
         ("Stalls", "s", "lines",
          [value("outbox_stall_seconds", "{{pipeline}} {{side}} {{code}}", fold="max by (pipeline, side, code)")],
-         "Time without an acknowledgement, once past limits.stall_timeout_ms."),
+         "Time without an acknowledgement or without progress in PostgreSQL, once past limits.stall_timeout_ms."),
     ]),
     ("Do events arrive?", [
         ("Events published", "ops", "lines",
@@ -150,6 +150,9 @@ ROWS = [
         ("Decoded on disk", "Bps", "lines",
          [(f"max by (pipeline) (rate(outbox_slot_spilled_bytes{{{PER}}}[$__rate_interval]))", "{{pipeline}}")],
          "Transactions larger than logical_decoding_work_mem."),
+        ("Large transaction", "s", "lines",
+         [value("outbox_slot_large_transaction_seconds", "{{pipeline}}", fold="max by (pipeline)")],
+         "How long the server has been decoding one. Alert above 30 s."),
         ("Age of slot figures", "s", "lines",
          [value("outbox_slot_seen_age_seconds", "{{pipeline}}", fold="min by (pipeline)")],
          "When this rises, the figures of this row disappear."),

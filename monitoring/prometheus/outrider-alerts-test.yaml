@@ -450,6 +450,22 @@ tests:
         exp_alerts:
           - exp_labels: {severity: critical, job: outrider, pipeline: shop}
             exp_annotations:
-              summary: nothing of shop was acknowledged for 2m 0s
+              summary: pipeline shop has been stalled for 2m 0s
               runbook: docs/operations/alerts.md#outriderstalled
       - {eval_time: 3m, alertname: OutriderStalled, exp_alerts: []}
+
+  - name: a bulk job holds events back
+    interval: 15s
+    input_series:
+      - {series: 'outbox_slot_large_transaction_seconds{job="outrider", instance="a", pipeline="shop"}', values: '0+15x4 0'}
+      - {series: 'outbox_slot_large_transaction_seconds{job="outrider", instance="b", pipeline="shop"}', values: '0x5'}
+    alert_rule_test:
+      - {eval_time: 30s, alertname: OutriderLargeTransaction, exp_alerts: []}
+      - eval_time: 45s
+        alertname: OutriderLargeTransaction
+        exp_alerts:
+          - exp_labels: {severity: warning, job: outrider, pipeline: shop}
+            exp_annotations:
+              summary: PostgreSQL has been decoding a large transaction for shop for 45s
+              runbook: docs/operations/alerts.md#outriderlargetransaction
+      - {eval_time: 1m15s, alertname: OutriderLargeTransaction, exp_alerts: []}

@@ -81,7 +81,7 @@ groups:
         expr: max by (job, pipeline) (outbox_stall_seconds) >= 90
         labels: {severity: critical}
         annotations:
-          summary: nothing of {{ $labels.pipeline }} was acknowledged for {{ $value | humanizeDuration }}
+          summary: pipeline {{ $labels.pipeline }} has been stalled for {{ $value | humanizeDuration }}
           runbook: docs/operations/alerts.md#outriderstalled
 
       - alert: OutriderEventsOld
@@ -140,6 +140,14 @@ groups:
         annotations:
           summary: nothing of {{ $labels.pipeline }} was confirmed for five minutes
           runbook: docs/operations/alerts.md#outridernoprogress
+
+      - alert: OutriderLargeTransaction
+        # A delay, not a stall: the pipeline stays ready.
+        expr: max by (job, pipeline) (outbox_slot_large_transaction_seconds) > 30
+        labels: {severity: warning}
+        annotations:
+          summary: PostgreSQL has been decoding a large transaction for {{ $labels.pipeline }} for {{ $value | humanizeDuration }}
+          runbook: docs/operations/alerts.md#outriderlargetransaction
 
       - alert: OutriderBatchSlow
         expr: |
