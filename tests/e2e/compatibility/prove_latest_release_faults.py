@@ -64,6 +64,52 @@ TESTS = {
     "a schema that is too large holds every row": [
         "test_schema_registry.py::test_a_schema_that_is_too_large_holds_up_no_other_row",
     ],
+    "ready while a dead standby holds the events back": [
+        "test_progress.py::test_a_dead_standby_in_synchronized_standby_slots",
+        "test_foresight.py::test_doctor_names_the_standby_slots_that_hold_events_back",
+    ],
+    "ready while another program holds the slot": [
+        "test_progress.py::test_another_program_holds_the_slot",
+    ],
+    "a lock on one table holds up all": [
+        "test_examined_tables.py::test_a_lock_on_one_new_table_holds_up_no_other",
+    ],
+    "a bulk job delays events without a word": [
+        "test_progress.py::test_a_bulk_job_under_wal2json_is_logged_as_a_delay",
+    ],
+    "rows from before ALTER PUBLICATION are skipped without a word": [
+        "test_examined_tables.py::"
+        "test_rows_from_before_alter_publication_are_an_alarm_and_hold_back_no_other_table",
+    ],
+    "nothing names a table that nearly matches": [
+        "test_near_matches.py::test_a_table_that_differs_only_by_case_is_named",
+    ],
+    "doctor passes an outbox that publishes twice": [
+        "test_foresight.py::test_doctor_warns_of_an_outbox_that_is_partitioned_by_its_mark",
+    ],
+    "harmless migrations raise an alarm": [
+        "test_examined_tables.py::test_harmless_migrations_raise_nothing_and_are_cleaned_up",
+    ],
+    "a lagging standby's promotion is a false gap": [
+        "test_lagging_standby.py::test_a_lost_checkpoint_is_no_gap",
+    ],
+    "a return after a take-over warns of missing rows": [
+        "test_take_over.py::test_a_quick_return_after_a_take_over_raises_no_doubt",
+    ],
+    "a name changes an error's class": [
+        "test_error_causes.py::test_the_name_of_a_socket_directory_does_not_end_the_retries",
+    ],
+    "an outage is told in a library's words, or blamed on the wrong side": [
+        "test_error_causes.py::test_a_broker_that_is_down_takes_one_short_line",
+        "test_error_causes.py::test_a_relay_that_was_frozen_does_not_blame_the_broker",
+    ],
+    "a silent first host blinds the commands": [
+        "test_error_causes.py::test_a_command_goes_on_to_the_host_that_answers",
+    ],
+    "the trigger deadlocks sign-ups and breaks a parallel restore": [
+        "test_sign_ups.py::test_sign_ups_that_share_a_row_do_not_deadlock",
+        "test_sign_ups.py::test_a_parallel_restore_of_tenants_works_under_the_trigger",
+    ],
 }
 
 
