@@ -190,7 +190,7 @@ def wrong(broker):
         "TLS, wrong host name": (by_name, "ertificate"),
         "TLS to a plain port": (to_plain_port, "SSL"),
         "plain to a TLS port": (broker.reach("TLS", security_protocol="plaintext"),
-                                "brokers are down"),
+                                "no broker answers"),
         "mutual TLS, no certificate": (broker.reach("MTLS"), "ertificate"),
         "mutual TLS, wrong authority": (
             broker.reach("MTLS", ssl_certificate_location=certificate, ssl_key_location=key),

@@ -153,6 +153,7 @@ constexpr std::pair<std::string_view, std::string_view> kConnectionFailures[] = 
     {"Network is unreachable", "no route to the host"},
     {"timed out", "no answer"},
     {"Timed out", "no answer"},
+    {"SSL handshake failed", "connection closed during the SSL handshake"},
     {"Connection reset", "connection closed"},
     {"Disconnected", "connection closed"},
 };

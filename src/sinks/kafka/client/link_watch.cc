@@ -199,8 +199,8 @@ Error LinkWatch::outage() const {
   error = unreachable("Kafka", "", "no broker answers", error);
   error.message = std::string(kNoConnection) + "no broker answers";
   error.hint =
-      "start Kafka, or check kafka.bootstrap_servers and the network; the relay reconnects by "
-      "itself";
+      "start Kafka, or check kafka.bootstrap_servers, security.protocol and the network; the relay "
+      "reconnects by itself";
   if (last_failure_ && last_failure_->since + kFailureMemory >= outage_->since) {
     const Error& last = last_failure_->error;
     error.message += "; last: " + last.message;
