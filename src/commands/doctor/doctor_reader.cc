@@ -52,6 +52,12 @@ std::string conninfo_of(const std::map<std::string, std::string>& parameters) {
   });
 }
 
+SqlSession::Options as_the_relay(const PipelineConfig& pipeline, bool replication) {
+  return {.application_name = kName,
+          .replication = replication,
+          .connect_timeout = std::chrono::milliseconds(pipeline.source.connect_timeout_ms)};
+}
+
 class Reader {
  public:
   Reader(DoctorInput& input, const DoctorFlags& flags) : in_(input), flags_(flags) {}
@@ -150,7 +156,7 @@ void Reader::postgres() {
   }
   in_.connection = *parameters;
   for (const char* secret : {"password", "sslpassword"}) in_.connection.erase(secret);
-  auto session = SqlSession::open(*conninfo, {.application_name = kName});
+  auto session = SqlSession::open(*conninfo, as_the_relay(in_.pipeline, false));
   if (!session) {
     in_.server_fault = std::move(session).error();
     if (!in_.pipeline.dead_letters.dsn.empty()) letters(nullptr);
@@ -215,7 +221,7 @@ void Reader::neighbours_elsewhere(const SecretText& dsn, const char* helper) {
 
 void Reader::walsender(const std::string& conninfo) {
   in_.walsender_asked = true;
-  auto session = SqlSession::open(conninfo, {.application_name = kName, .replication = true});
+  auto session = SqlSession::open(conninfo, as_the_relay(in_.pipeline, true));
   if (!session) {
     in_.walsender_fault = std::move(session).error();
     return;
@@ -248,7 +254,7 @@ void Reader::standbys(const std::map<std::string, std::string>& parameters) {
 }
 
 Result<bool> Reader::read_standby(const std::string& conninfo, StandbyFacts& facts) const {
-  OUTRIDER_TRY(const auto session, SqlSession::open(conninfo, {.application_name = kName}));
+  OUTRIDER_TRY(const auto session, SqlSession::open(conninfo, as_the_relay(in_.pipeline, false)));
   ServerFacts server;
   OUTRIDER_TRY(const QueryResult rows, session->query(server_statement(kName)));
   take_server(rows, server);

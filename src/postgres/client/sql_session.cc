@@ -35,6 +35,7 @@ Result<std::unique_ptr<SqlSession>> SqlSession::open(const std::string& conninfo
   how.application_name = options.application_name;
   how.replication = options.replication;
   how.dsn_name = options.dsn_name;
+  how.connect_timeout = options.connect_timeout;
   how.on_lock_wait = [self = session.get()](const LockWait& wait) {
     self->behind_autovacuum_ = wait.autovacuum;
     print_lock_wait(wait);

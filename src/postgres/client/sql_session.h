@@ -27,6 +27,7 @@ class SqlSession {
     std::string application_name;
     bool replication = false;  ///< As a walsender, which takes replication commands too.
     std::string dsn_name = "source.dsn";
+    std::chrono::milliseconds connect_timeout = ConnectionOptions().connect_timeout;
   };
 
   static Result<std::unique_ptr<SqlSession>> open(const std::string& conninfo,
