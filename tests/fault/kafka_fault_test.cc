@@ -39,7 +39,7 @@ TEST(KafkaFault, DeliversInOrderWithBytesAndHeadersKept) {
     return status && *status == ProduceStatus::accepted;
   }));
   ASSERT_TRUE(driver.turn_until([&] { return driver.delivered_.size() == 1; }));
-  EXPECT_TRUE(driver.sink().healthy()) << driver.sink().trouble();
+  EXPECT_TRUE(driver.sink().healthy()) << describe(driver.sink().trouble());
   const auto stored = test::read_topic(broker.bootstrap_servers(), kTopic);
   ASSERT_EQ(stored.size(), 1u);
   EXPECT_EQ(stored[0].key, "");
@@ -64,7 +64,7 @@ TEST(KafkaFault, BrokerDownAndUpLosesNothingAndKeepsOrder) {
   driver.turn_until([] { return false; }, 2s);
   EXPECT_LT(driver.turns_ - turns_before, 2'000 / 20 + 150) << "an outage must not spin";
   EXPECT_EQ(driver.delivered_.size(), 500u);
-  EXPECT_THAT(driver.sink().trouble(), HasSubstr("no connection to Kafka"));
+  EXPECT_THAT(describe(driver.sink().trouble()), HasSubstr("no connection to Kafka"));
   broker.set_up();
   ASSERT_TRUE(driver.turn_until([&] { return driver.delivered_.size() == 2'000; }));
   EXPECT_TRUE(driver.turn_until([&] { return driver.sink().healthy(); }));
@@ -239,7 +239,8 @@ TEST(KafkaFault, KnownTopicThatVanishesForAMomentLosesNothing) {
       EXPECT_EQ(refused.error.kind, ErrorKind::transient) << refused.error.message;
     }
     if (!driver.lost_.empty() || !driver.refused_.empty()) rewind();
-    if (!vanished && driver.sink().trouble().find("does not exist") != std::string::npos) {
+    if (!vanished &&
+        describe(driver.sink().trouble()).find("does not exist") != std::string::npos) {
       vanished = true;
       broker.set_topic_error(kTopic, RD_KAFKA_RESP_ERR_NO_ERROR);
     }
@@ -269,7 +270,7 @@ TEST(KafkaFault, MissingTopicIsItsRowsTroubleAndAskedAboutAgain) {
   EXPECT_EQ(fault->kind, ErrorKind::configuration);
   EXPECT_THAT(fault->message, HasSubstr(kTopic));
   EXPECT_THAT(fault->hint, HasSubstr("kafka.topics.create"));
-  EXPECT_THAT(driver.sink().trouble(), HasSubstr("does not exist"));
+  EXPECT_THAT(describe(driver.sink().trouble()), HasSubstr("does not exist"));
   EXPECT_FALSE(driver.sink().healthy());
   ASSERT_TRUE(driver.turn_until([&] {
     return driver.try_produce(1, "other").value() == ProduceStatus::accepted;
@@ -280,7 +281,7 @@ TEST(KafkaFault, MissingTopicIsItsRowsTroubleAndAskedAboutAgain) {
     return status && *status == ProduceStatus::accepted;
   }));
   ASSERT_TRUE(driver.turn_until([&] { return driver.delivered_.size() == 2; }));
-  EXPECT_TRUE(driver.sink().healthy()) << driver.sink().trouble();
+  EXPECT_TRUE(driver.sink().healthy()) << describe(driver.sink().trouble());
   EXPECT_FALSE(driver.end_);
 }
 
@@ -298,7 +299,7 @@ TEST(KafkaFault, ForbiddenTopicIsAConfigurationErrorThatNamesIt) {
   EXPECT_EQ(fault->kind, ErrorKind::configuration);
   EXPECT_THAT(fault->message, HasSubstr(kTopic));
   EXPECT_THAT(fault->hint, HasSubstr("WRITE"));
-  EXPECT_THAT(driver.sink().trouble(), HasSubstr(kTopic));
+  EXPECT_THAT(describe(driver.sink().trouble()), HasSubstr(kTopic));
   EXPECT_FALSE(driver.end_) << "a topic's fault does not end the pipeline";
 }
 
@@ -316,7 +317,7 @@ TEST(KafkaFault, ForbiddenWriteIsAConfigurationErrorThatNamesTheTopicForAWhile) 
   const auto denied = driver.try_produce(0);
   ASSERT_FALSE(denied) << "the next try is not made at once";
   EXPECT_EQ(denied.error().kind, ErrorKind::configuration);
-  EXPECT_THAT(driver.sink().trouble(), HasSubstr(kTopic));
+  EXPECT_THAT(describe(driver.sink().trouble()), HasSubstr(kTopic));
   ASSERT_TRUE(driver.turn_until([&] {
     const auto status = driver.try_produce(0);
     return status && *status == ProduceStatus::accepted;

@@ -91,7 +91,7 @@ class KafkaReal : public testing::Test {
 TEST_F(KafkaReal, WitnessTopicIsMadeAndReadBack) {
   const auto first_begin = std::chrono::steady_clock::now();
   auto first = make_driver(Delivery::at_least_once);
-  ASSERT_TRUE(first->open_session(identity_)) << first->sink().trouble();
+  ASSERT_TRUE(first->open_session(identity_)) << describe(first->sink().trouble());
   std::printf("MEASURED first session %.0f ms\n", milliseconds_since(first_begin));
   first->checkpoints().save(lsn(1'000), SaveMode::lazy, SinkDriver::now());
   ASSERT_TRUE(first->turn_until([&] { return first->checkpoints().durable().is_valid(); }));
@@ -111,7 +111,7 @@ TEST_F(KafkaReal, TransactionsCommitAndTheNextRelayFencesTheOld) {
   auto first = make_driver(Delivery::exactly_once);
   first->settings().delivery.transaction_ms = 1;
   const auto begin = std::chrono::steady_clock::now();
-  ASSERT_TRUE(first->open_session(identity_)) << first->sink().trouble();
+  ASSERT_TRUE(first->open_session(identity_)) << describe(first->sink().trouble());
   std::printf("MEASURED first exactly-once session %.0f ms\n", milliseconds_since(begin));
   send(*first, 0, 10);
   std::vector<double> took;
@@ -122,7 +122,7 @@ TEST_F(KafkaReal, TransactionsCommitAndTheNextRelayFencesTheOld) {
   std::printf("MEASURED longest drive() %.1f ms\n", first->longest_drive_ms_);
   auto second = make_driver(Delivery::exactly_once);
   const auto takeover = std::chrono::steady_clock::now();
-  ASSERT_TRUE(second->open_session(identity_)) << second->sink().trouble();
+  ASSERT_TRUE(second->open_session(identity_)) << describe(second->sink().trouble());
   std::printf("MEASURED take-over session %.0f ms\n", milliseconds_since(takeover));
   ASSERT_TRUE(second->checkpoints().loaded());
   EXPECT_EQ(second->checkpoints().loaded()->point.lsn, lsn(210));
@@ -147,7 +147,7 @@ TEST_F(KafkaReal, OpenTransactionOfADeadRelayIsAborted) {
       first->turn_until([&] { return produce(*first, 10).value() == ProduceStatus::accepted; }));
   ASSERT_TRUE(first->turn_until([&] { return first->accepted_.size() == 1; }));
   auto second = make_driver(Delivery::exactly_once);
-  ASSERT_TRUE(second->open_session(identity_)) << second->sink().trouble();
+  ASSERT_TRUE(second->open_session(identity_)) << describe(second->sink().trouble());
   EXPECT_EQ(second->checkpoints().loaded()->point.lsn, lsn(10)) << "the open one is not in";
 }
 

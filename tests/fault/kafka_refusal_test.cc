@@ -30,8 +30,9 @@ TEST(KafkaRefusal, ClientSideRefusalIsFollowedByTheLossAndNothingLaterGetsIn) {
   // Without a leader the records stay in the client.
   for (const char* topic : {"other", kTopic}) broker.set_leader(topic, 0, -1);
   ASSERT_EQ(driver.try_produce(1, kTopic).value(), ProduceStatus::accepted);
-  ASSERT_TRUE(driver.turn_until(
-      [&] { return driver.sink().stall_reason().find("has no leader") != std::string::npos; }));
+  ASSERT_TRUE(driver.turn_until([&] {
+    return describe(driver.sink().stall_reason()).find("has no leader") != std::string::npos;
+  }));
   for (std::uint64_t i = 2; i < 10; ++i) static_cast<void>(driver.try_produce(i, kTopic));
   for (std::uint64_t i = 10; i < 20; ++i) static_cast<void>(driver.try_produce(i, "other"));
   broker.set_topic_error(kTopic, RD_KAFKA_RESP_ERR_UNKNOWN_TOPIC_OR_PART);

@@ -28,7 +28,7 @@ TEST(KafkaSession, OpensWithNothingStoredAndConfirmsOnlyWhatAWitnessCovers) {
   SinkDriver driver(broker.bootstrap_servers());
   EXPECT_FALSE(driver.checkpoints().is_open());
   EXPECT_EQ(driver.checkpoints().durable(), Lsn{});
-  ASSERT_TRUE(driver.open_session()) << driver.sink().trouble();
+  ASSERT_TRUE(driver.open_session()) << describe(driver.sink().trouble());
   EXPECT_FALSE(driver.checkpoints().loaded());
   EXPECT_EQ(driver.checkpoints().durable(), Lsn{});
   driver.checkpoints().save(lsn(1'000), SaveMode::lazy, SinkDriver::now());

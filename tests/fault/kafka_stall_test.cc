@@ -22,7 +22,7 @@ class KafkaStall : public testing::Test {
     ASSERT_EQ(reason(), "");
   }
 
-  std::string reason() { return driver_.sink().stall_reason(); }
+  std::string reason() { return describe(driver_.sink().stall_reason()); }
 
   bool reason_names(const char* text) {
     return driver_.turn_until([&] { return reason().find(text) != std::string::npos; });
@@ -46,6 +46,7 @@ TEST_F(KafkaStall, TheBrokersErrorIsNamedUntilTheAcknowledgement) {
   ASSERT_TRUE(driver_.produce_all(1, 2));
   ASSERT_TRUE(reason_names("(NOT_ENOUGH_REPLICAS)")) << reason();
   EXPECT_THAT(reason(), HasSubstr(test::kTopic));
+  EXPECT_THAT(reason(), HasSubstr("replicas back"));
   broker_.clear_errors(test::kProduceRequest);
   ASSERT_TRUE(driver_.turn_until([&] { return driver_.delivered_.size() == 2; }));
   EXPECT_EQ(reason(), "");

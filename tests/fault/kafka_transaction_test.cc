@@ -53,7 +53,7 @@ class KafkaTransaction : public testing::Test {
 TEST_F(KafkaTransaction, DeliveredOnlyWhenCommittedTogetherWithThePosition) {
   auto driver = make_driver();
   EXPECT_EQ(driver->try_produce(0).value(), ProduceStatus::busy) << "no session yet";
-  ASSERT_TRUE(driver->open_session()) << driver->sink().trouble();
+  ASSERT_TRUE(driver->open_session()) << describe(driver->sink().trouble());
   EXPECT_TRUE(driver->sink().transactional());
   ASSERT_TRUE(driver->produce_all(0, 10));
   ASSERT_TRUE(driver->turn_until([&] { return driver->accepted_.size() == 10; }));
@@ -62,7 +62,7 @@ TEST_F(KafkaTransaction, DeliveredOnlyWhenCommittedTogetherWithThePosition) {
   driver->sink().transactional()->mark(whole_at(77), true, SinkDriver::now());
   ASSERT_TRUE(driver->turn_until([&] { return driver->delivered_.size() == 10; }));
   EXPECT_EQ(driver->checkpoints().durable(), lsn(77));
-  EXPECT_TRUE(driver->sink().healthy()) << driver->sink().trouble();
+  EXPECT_TRUE(driver->sink().healthy()) << describe(driver->sink().trouble());
   auto next = make_driver();
   ASSERT_TRUE(next->open_session());
   ASSERT_TRUE(next->checkpoints().loaded());

@@ -461,7 +461,8 @@ std::string SimWorld::run() {
       invariants_.breach("no end is reached although every fault is over: phase " +
                          std::string(to_string(relay_->phase())) + ", confirmed " +
                          relay_->confirmed_lsn().to_string() + " of " + db_.wal_end.to_string() +
-                         ", waiting for: " + relay_->trouble() + ", last lost link: " + last_loss_);
+                         ", waiting for: " + describe(relay_->trouble()) +
+                         ", last lost link: " + last_loss_);
     }
   }
   invariants_.at_end();

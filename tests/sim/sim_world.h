@@ -266,7 +266,7 @@ class FakeSink final : public EventSink, public Transactional, public Checkpoint
                         Now now) override;
   bool next_report(SinkReport& report) override;
   void restart(Now now) override;
-  std::string trouble() const override { return {}; }
+  Trouble trouble() const override { return {}; }
   std::optional<MonoTime> deadline() const override { return std::nullopt; }
   SinkPath path() const override { return path_.path(); }
   Transactional* transactional() override { return odds_.transactional ? this : nullptr; }
@@ -371,7 +371,7 @@ class FakePlace final : public DeadLetterWriter, public DeadLetterReader {
   void resolve(const RetryOutcome& outcome, Now) override { outcomes_.push_back(outcome); }
   void discard(std::int64_t, Now) override {}
   std::size_t unresolved() const override { return outcomes_.size(); }
-  std::string trouble() const override { return {}; }
+  Trouble trouble() const override { return {}; }
   std::optional<MonoTime> deadline() const override { return std::nullopt; }
 
   void exchange(Now now);
@@ -419,8 +419,8 @@ class SimWorld final : public RelayObserver {
   void on_dead_letter(const OutboxEvent& event, const RowPlace& row, DeadLetterReason reason,
                       const Error&) override;
   void on_isolation(const Error&, std::size_t suspects) override { invariants_.trace(suspects); }
-  void on_rows_held(const std::string&) override {}
-  void on_slot_verdict(bool, const std::vector<std::string>& warnings) override;
+  void on_rows_held(const Trouble&) override {}
+  void on_slot_verdict(bool, const std::vector<Error>& warnings) override;
   void on_retried(std::int64_t, const std::string&, const Error*) override {}
 
  private:

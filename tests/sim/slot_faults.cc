@@ -103,8 +103,10 @@ void SimWorld::on_stream_start(Lsn from, bool resumed) {
   }
 }
 
-void SimWorld::on_slot_verdict(bool /*adopted*/, const std::vector<std::string>& warnings) {
-  for (const std::string& warning : warnings) {
+void SimWorld::on_slot_verdict(bool /*adopted*/, const std::vector<Error>& warnings) {
+  for (const Error& each_warning : warnings) {
+    if (!each_warning.events_may_be_missing) continue;  // Only a reported gap excuses a loss.
+    const std::string& warning = each_warning.message;
     if (const auto gap = range_in(warning, "rows committed"); gap && slot_.replaced) {
       invariants_.reported_gap(gap->first, gap->second);
     }

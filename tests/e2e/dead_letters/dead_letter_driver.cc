@@ -138,11 +138,11 @@ class Driver {
       table_.discard(std::stoll(fields["number"]), now);
     } else {
       say("status", {{"ready", table_.ready() ? "1" : "0"},
-                     {"healthy", table_.trouble().empty() ? "1" : "0"},
+                     {"healthy", !table_.trouble() ? "1" : "0"},
                      {"unresolved", std::to_string(table_.unresolved())},
                      {"letters", std::to_string(table_.waiting_letters())},
                      {"reconnects", std::to_string(table_.reconnects())},
-                     {"trouble", table_.trouble()}});
+                     {"trouble", describe(table_.trouble())}});
     }
   }
 

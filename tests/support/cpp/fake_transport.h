@@ -99,7 +99,7 @@ class FakeBroker {
       open_.clear();
       busy_lanes_.clear();
     }
-    std::string trouble() const override { return {}; }
+    Trouble trouble() const override { return {}; }
     Lanes lanes() const override { return broker_.lanes; }
     bool deduplicates() const override { return broker_.deduplicates; }
 

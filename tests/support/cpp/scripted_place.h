@@ -67,7 +67,7 @@ class ScriptedPlace final : public DeadLetterWriter, public DeadLetterReader {
   }
   void discard(std::int64_t, Now) override {}
   std::size_t unresolved() const override { return removals; }
-  std::string trouble() const override { return {}; }
+  Trouble trouble() const override { return {}; }
   std::optional<MonoTime> deadline() const override { return std::nullopt; }
 
  private:

@@ -238,7 +238,7 @@ class ScriptedSink final : public EventSink, public CheckpointStore {
  public:
   void set_waking(bool on) override { waking = on; }
   bool waking = true;
-  std::string trouble() const override { return {}; }
+  Trouble trouble() const override { return {}; }
   std::optional<MonoTime> deadline() const override { return std::nullopt; }
 
  private:
@@ -305,8 +305,8 @@ class QuietObserver final : public RelayObserver {
   void on_isolation(const Error&, std::size_t suspects) override {
     trace_.push_back("isolate " + std::to_string(suspects));
   }
-  void on_rows_held(const std::string& why) override { held = why; }
-  void on_slot_verdict(bool adopted, const std::vector<std::string>& warnings) override {
+  void on_rows_held(const Trouble& why) override { held = describe(why); }
+  void on_slot_verdict(bool adopted, const std::vector<Error>& warnings) override {
     trace_.push_back(adopted ? "adopted" : "judged " + std::to_string(warnings.size()));
   }
   void on_retried(std::int64_t number, const std::string&, const Error* refused) override {

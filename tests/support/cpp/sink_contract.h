@@ -242,7 +242,7 @@ TEST_P(SinkContract, ReportsEachRecordOnceAndOnlyWhenAConsumerSeesIt) {
   }));
   idle();
   EXPECT_EQ(delivered_.size(), 10U);
-  EXPECT_TRUE(sink().healthy()) << sink().trouble();
+  EXPECT_TRUE(sink().healthy()) << describe(sink().trouble());
 }
 
 TEST_P(SinkContract, KeepsTheOrderOfEachKey) {

@@ -55,7 +55,7 @@ class FakePlace final : public DeadLetterReader {
     ++waiting;
   }
   std::size_t unresolved() const override { return waiting; }
-  std::string trouble() const override { return {}; }
+  Trouble trouble() const override { return {}; }
 
   void add(std::int64_t number) {
     StoredLetter letter;

@@ -113,7 +113,8 @@ TEST_F(StatusHealthTest, CatchUpComesFromWhatTheServerSaid) {
 }
 
 TEST_F(StatusHealthTest, TroublesAndLettersAreTold) {
-  const Error error{ErrorKind::transient, "connection \"refused\"\n", "start it", "08006"};
+  const Error error =
+      on_side(ErrorSide::database, transient("connection \"refused\"\n", "start it", "08006"));
   pipeline_->observer().on_source_lost(error, std::chrono::milliseconds(100));
   OutboxEvent event;
   event.event_id = "e-1";

@@ -58,6 +58,17 @@ TEST(Text, ReplaceAllDoesNotSearchWhatItInserted) {
   EXPECT_EQ(replace_all("aaa", "aa", ""), "a");
 }
 
+TEST(Text, WithoutQuotedEmptiesEachPair) {
+  EXPECT_EQ(without_quoted(R"(at "a" and "b c": it's "open)"), R"(at "" and "": it's ")");
+  EXPECT_EQ(without_quoted(R"(to 'a "b' "c")", '\''), R"(to '' "c")");
+}
+
+TEST(Text, OneLineEndsAfterAWholeWord) {
+  EXPECT_EQ(one_line_of("a\nb c", 5), "a b c");
+  EXPECT_EQ(one_line_of("one two three", 12), "one two...");
+  EXPECT_EQ(one_line_of("one twö three", 10), "one...");
+}
+
 TEST(Text, Quoting) {
   EXPECT_EQ(quote_doubling(R"(it's "\)", '\''), R"('it''s "\')");
   EXPECT_EQ(quote_escaping(R"(it's "\)", '\''), R"('it\'s "\\')");

@@ -188,11 +188,11 @@ TEST_F(RelayRefusalsTest, TheBreakerHoldsRowsWhenTooManyLeave) {
   queue_transaction(200, {"poison", "poison", "poison"});
   settle();
   EXPECT_EQ(count("letter poison unroutable"), 2);
-  EXPECT_THAT(relay_->trouble(), ::testing::HasSubstr("dead_letters.burst"));
+  EXPECT_THAT(describe(relay_->trouble()), ::testing::HasSubstr("dead_letters.burst"));
   turn(milliseconds(1'100));
   settle();
   EXPECT_EQ(count("letter poison unroutable"), 3);
-  EXPECT_TRUE(relay_->trouble().empty());
+  EXPECT_FALSE(relay_->trouble());
 }
 
 TEST_F(RelayRefusalsTest, AForbiddenTopicIsWaitedForAndBurnsNothing) {
@@ -205,7 +205,7 @@ TEST_F(RelayRefusalsTest, AForbiddenTopicIsWaitedForAndBurnsNothing) {
   settle();
   settle();
   EXPECT_FALSE(relay_->stop_error());
-  EXPECT_THAT(relay_->trouble(), ::testing::HasSubstr("not allowed"));
+  EXPECT_THAT(describe(relay_->trouble()), ::testing::HasSubstr("not allowed"));
   EXPECT_EQ(relay_->counters().dead_letters, 0U);
   sink_.refuse_key.clear();
   for (int i = 0; i < 10; ++i) {
@@ -213,7 +213,7 @@ TEST_F(RelayRefusalsTest, AForbiddenTopicIsWaitedForAndBurnsNothing) {
     settle();
   }
   EXPECT_THAT(trace_, Contains("status 0/D2"));
-  EXPECT_TRUE(relay_->trouble().empty());
+  EXPECT_FALSE(relay_->trouble());
 }
 
 TEST_F(RelayRefusalsTest, AMissingTopicIsADeadLetterOnlyWhereThatIsThePolicy) {
@@ -296,13 +296,13 @@ TEST_F(UnroutableKeyTest, IsReportedWithItsEventUntilTheRowIsAcknowledged) {
   for (int step = 0; step < 2'000; ++step) {  // The last attempt is left without an answer.
     if (step == 500) sink_.refuse_key.clear();
     turn();
-    ASSERT_THAT(relay_->trouble(), HasSubstr("the first event that waits is \"x\""));
+    ASSERT_THAT(describe(relay_->trouble()), HasSubstr("the first event that waits is \"x\""));
     ASSERT_THAT(observer_.held, HasSubstr("no queue"));
   }
   ASSERT_GE(count("produce 1 x"), 3);
   sink_.reports = {Delivered{1}};
   settle();
-  EXPECT_EQ(relay_->trouble() + observer_.held, "");
+  EXPECT_EQ(describe(relay_->trouble()) + observer_.held, "");
 }
 
 class MissingTopicParksKeysTest : public RelayRefusalsTest {
@@ -323,21 +323,21 @@ TEST_F(MissingTopicParksKeysTest, ButNoMoreThanTheLimit) {
   queue_transaction(200, {"a", "b", "c"});
   settle();
   EXPECT_EQ(relay_->parked_keys(), 2U);
-  EXPECT_THAT(relay_->trouble(), HasSubstr("parked_keys_max"));
+  EXPECT_THAT(describe(relay_->trouble()), HasSubstr("parked_keys_max"));
 }
 
 TEST_F(MissingTopicParksKeysTest, AndIsTroubleWhileNoRowArrives) {
   for (std::uint64_t commit = 200; commit < 1'200; commit += 20) {
-    EXPECT_EQ(relay_->trouble(), "");
+    EXPECT_FALSE(relay_->trouble());
     queue_transaction(commit, {"a", "b"});
     settle();
   }
-  EXPECT_THAT(relay_->trouble(), HasSubstr("event \"a\" was refused: does not exist"));
+  EXPECT_THAT(describe(relay_->trouble()), HasSubstr("event \"a\" was refused: does not exist"));
   sink_.produce_error.reset();
   for (int second = 0; second < 11; ++second) turn(milliseconds(1'000));
   queue_transaction(2'000, {"c"});
   settle();
-  EXPECT_EQ(relay_->trouble(), "");
+  EXPECT_FALSE(relay_->trouble());
 }
 
 TEST_F(RelayRefusalsTest, ARetrySendsEachLetterAloneAndRemovesIt) {
@@ -533,7 +533,7 @@ TEST_F(RelayRefusalsTest, APauseOfTheOperatorTakesNoRowAndKeepsTheLink) {
   queue_transaction(200, {"a"});
   settle();
   EXPECT_THAT(trace_, Not(Contains("produce 1 a")));
-  EXPECT_THAT(relay_->trouble(), ::testing::HasSubstr("paused by an operator"));
+  EXPECT_THAT(describe(relay_->trouble()), ::testing::HasSubstr("paused by an operator"));
   relay_->resume();
   settle();
   EXPECT_THAT(trace_, Contains("produce 1 a"));

@@ -78,13 +78,26 @@ TEST(SlotJudge, APromotionWithItsSlotGoesOnAndIsTold) {
   auto verdict = judge_slot(kSlot, start(500, 900), witness(600, 550, 2), {});
   ASSERT_TRUE(verdict);
   ASSERT_EQ(verdict->warnings.size(), 1U);
-  EXPECT_NE(verdict->warnings[0].find("timeline 2 -> 3"), std::string::npos);
+  EXPECT_NE(verdict->warnings[0].message.find("timeline 2 -> 3"), std::string::npos);
 }
 
 TEST(SlotJudge, APromotionWithAYoungerSlotIsAGap) {
   auto verdict = judge_slot(kSlot, start(700, 900), witness(600, 550, 2), {});
   ASSERT_FALSE(verdict);
   EXPECT_NE(verdict.error().message.find("created after the promotion"), std::string::npos);
+}
+
+TEST(SlotJudge, OnlyASlotFromBeforeThePromotionMayHaveOutlivedItsCheckpoint) {
+  SlotPolicy in_source;
+  in_source.checkpoints_fail_over = true;
+  const auto lagged = judge_slot(kSlot, start(700, 900), witness(600, 550, 2), in_source, at(700));
+  ASSERT_TRUE(lagged);
+  EXPECT_EQ(lagged->warnings.size(), 2U);
+  EXPECT_FALSE(judge_slot(kSlot, start(701, 900), witness(600, 550, 2), in_source, at(700)));
+  EXPECT_FALSE(judge_slot(kSlot, start(700, 900), witness(600, 550), in_source, at(700)));
+  const auto elsewhere = judge_slot(kSlot, start(700, 900), witness(600, 550, 2), {}, at(700));
+  ASSERT_FALSE(elsewhere);
+  EXPECT_TRUE(elsewhere.error().events_may_be_missing);
 }
 
 TEST(SlotJudge, RecreateGoesOnAndTellsTheGap) {

@@ -181,7 +181,9 @@ TEST(StopRule, RestartsOnlyWhereANewStartCanValidateTheSlot) {
     StopRule rule(options);
     if (streamed) rule.note_streamed();
     if (checkpointed) rule.note_checkpoint();
-    return rule.decide({ErrorKind::fatal, "", "", code}, StopRule::Side::source);
+    const Error error{ErrorKind::fatal, "", "", code};
+    const bool of_slot = error.code == "SLOT_MISSING" || error.code == "55000";
+    return rule.decide(of_slot ? with_lost_slot(error) : error, StopRule::Side::source);
   };
   using enum StopRule::Action;
   EXPECT_EQ(decide("SERVER_PROMOTED", OnSlotLost::stop, true, true), restart);
@@ -189,6 +191,7 @@ TEST(StopRule, RestartsOnlyWhereANewStartCanValidateTheSlot) {
   EXPECT_EQ(decide("SLOT_MISSING", OnSlotLost::stop, true, true), stop);
   EXPECT_EQ(decide("SLOT_MISSING", OnSlotLost::recreate, true, true), restart);
   EXPECT_EQ(decide("SLOT_MISSING", OnSlotLost::recreate, false, true), stop);
+  EXPECT_EQ(decide("55000", OnSlotLost::recreate, true, true), stop);
   EXPECT_EQ(decide("SERVER_RESTORED", OnSlotLost::recreate, true, true), stop);
 }
 

@@ -7,6 +7,8 @@
 
 #include "commands/doctor/doctor_input.h"
 #include "commands/doctor/doctor_report.h"
+#include "postgres/client/advice.h"
+#include "postgres/client/sqlstate.h"
 #include "unit/postgres/catalog/fake_catalog.h"
 
 namespace outrider {
@@ -184,6 +186,11 @@ const Fault kFaults[] = {
        in.server.slot.reset();
        in.more.sees_all_settings = false;
      }},
+    {38, Verdict::fail, FixKind::sql, "synchronized_standby_slots = ''",
+     [](DoctorInput& in) {
+       in.server.slot->failover = true;
+       in.more.awaited_slots = {{"b", "is invalidated"}};
+     }},
     {40, Verdict::fail, FixKind::sql, "ALTER TABLE public.outbox SET LOGGED",
      [](DoctorInput& in) { in.server.tables.front().persistence = 'u'; }},
     {41, Verdict::fail, FixKind::sql, "CREATE PUBLICATION outrider FOR TABLE public.outbox",
@@ -238,10 +245,7 @@ TEST(Doctor, AFailureDoesNotHideWhatDoesNotDependOnIt) {
 
 TEST(Doctor, AWrongCertificateIsFetchedIntoTheFileThatIsUsed) {
   DoctorInput in = good();
-  in.server_fault = Error{ErrorKind::configuration,
-                          "cannot connect: SSL error: certificate verify failed",
-                          "check",
-                          {}};
+  in.server_fault = classify_connect_failure("SSL error: certificate verify failed", false);
   const Outcome outcome = outcome_of(in, 10);
   EXPECT_EQ(outcome.fix.kind, FixKind::shell);
   EXPECT_THAT(outcome.fix.text, HasSubstr("-connect db:5433"));
@@ -289,15 +293,19 @@ TEST(Doctor, UnderPatroniEveryStandbyNeedsACopyAndTheTwoKindsAreNotMixed) {
   EXPECT_EQ(outcome_of(in, 36).fix.text, "");
 }
 
-TEST(Doctor, TakesTheStatementOutOfAHint) {
-  EXPECT_EQ(sql_of_hint("run ALTER ROLE r REPLICATION"), "ALTER ROLE r REPLICATION");
-  EXPECT_EQ(sql_of_hint("run ALTER SYSTEM SET wal_level = 'logical' and restart PostgreSQL"),
-            "ALTER SYSTEM SET wal_level = 'logical'");
-  EXPECT_EQ(sql_of_hint("run in one transaction, so that no row falls between: BEGIN; ALTER "
-                        "PUBLICATION p DROP TABLE t; ALTER PUBLICATION p ADD TABLE t; COMMIT; rows "
-                        "written meanwhile never arrive"),
-            "BEGIN; ALTER PUBLICATION p DROP TABLE t; ALTER PUBLICATION p ADD TABLE t; COMMIT");
-  EXPECT_EQ(sql_of_hint("use a permanent table"), "");
+TEST(Doctor, OffersTheStatementOfAnAdviceByItself) {
+  const auto fix_of = [](const Advice& advice) {
+    return failed(advice.error(ErrorKind::configuration, "wrong")).fix;
+  };
+  // A name may contain the words that follow a statement.
+  const std::string sql = R"(ALTER ROLE "a, or b and restart" REPLICATION)";
+  EXPECT_EQ(fix_of(Advice::run(sql)).text, sql);
+  EXPECT_EQ(fix_of(Advice::run(sql)).note, "");
+  const Fix within = fix_of("first " + Advice::sql(sql) + "; mind that");
+  EXPECT_EQ(within.kind, FixKind::sql);
+  EXPECT_EQ(within.text, sql);
+  EXPECT_EQ(within.note, "first " + sql + "; mind that");
+  EXPECT_EQ(fix_of(Advice::words("do not ALTER that table")).text, "");
 }
 
 TEST(DoctorReport, IsOneJsonObjectWithEveryCheck) {

@@ -58,7 +58,7 @@ TEST(CheckpointTable, CreatesLoadsAndWritesThroughACutConnection) {
     EXPECT_EQ(rig.store->loaded().value().catalog, "changed");
     EXPECT_EQ(rig.store->loaded().value().writer, rig.store->writer());
     EXPECT_TRUE(rig.errors.empty());
-    EXPECT_EQ(rig.store->trouble(), "");
+    EXPECT_FALSE(rig.store->trouble());
   });
 }
 
@@ -115,12 +115,12 @@ TEST(CheckpointTable, AFailingWriteIsTroubleAndNoError) {
   rig.table.write_error = "42501";
   rig.store->save(Lsn::from_wire(1'000), SaveMode::lazy, rig.loop.now);
   ASSERT_TRUE(rig.loop.run_until([&] { return server.connects() == 5; }));
-  EXPECT_THAT(rig.store->trouble(), ::testing::HasSubstr("42501"));
+  EXPECT_THAT(describe(rig.store->trouble()), ::testing::HasSubstr("42501"));
   EXPECT_TRUE(rig.store->pending_since());
   rig.table.write_error.clear();
   ASSERT_TRUE(rig.rest());
   EXPECT_TRUE(rig.errors.empty());
-  EXPECT_EQ(rig.store->trouble(), "");
+  EXPECT_FALSE(rig.store->trouble());
   EXPECT_FALSE(rig.store->pending_since());
 }
 

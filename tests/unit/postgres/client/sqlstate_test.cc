@@ -125,6 +125,25 @@ TEST(ConnectFailure, TellsLastingTlsFailuresFromBrokenLinks) {
   }
 }
 
+TEST(ConnectFailure, ANameDecidesNothing) {
+  for (const std::string name : {"certificates", "SCRAM", "not supported", "a:  28P01: b"}) {
+    for (const char* end : {"Connection refused", "timeout expired"}) {
+      const Error error = classify_connect_failure(
+          "connection to server on socket \"/run/" + name + "\" failed: " + end, false);
+      EXPECT_EQ(error.kind, kTransient) << name << ": " << end;
+      EXPECT_EQ(error.code, "") << name;
+    }
+  }
+}
+
+TEST(ConnectFailure, AHintNamesTheOptionThatHoldsTheDsn) {
+  const ServerNames server{.dsn_option = "dead_letters.dsn"};
+  EXPECT_EQ(classify_connect_failure("FATAL:  3D000: no database", false, server).hint,
+            "name an existing database in dead_letters.dsn");
+  EXPECT_NE(classify_connect_failure("", true, server).hint.find("dead_letters.dsn"),
+            std::string::npos);
+}
+
 TEST(ConnectFailure, AMissingPasswordIsConfiguration) {
   EXPECT_EQ(classify_connect_failure("whatever", true).kind, kConfiguration);
 }

@@ -182,7 +182,7 @@ TEST(DeadLetterTableCutConnection, EachIsStoredOnceAndReportedOnlyWhenCommitted)
     EXPECT_THAT(rig.reported, ElementsAre(1, 2, 3, 4));
     EXPECT_EQ(rig.table.summary()->letters, 4U);
     EXPECT_EQ(rig.table.waiting_letters(), 0U);
-    EXPECT_EQ(rig.table.trouble(), "");
+    EXPECT_FALSE(rig.table.trouble());
     EXPECT_FALSE(rig.error);
   });
   EXPECT_TRUE(std::ranges::any_of(statements, [](auto& each) { return each.has("AS wanted"); }));
@@ -230,7 +230,7 @@ TEST(DeadLetterTable, AFullDiskIsRetriedInTheSessionAndAStandbyInANewOne) {
     rig.intercept = [code = sqlstate] { return error_answer(code); };
     ASSERT_TRUE(rig.ready());
     rig.store(1);
-    ASSERT_TRUE(rig.loop.run_until([&] { return !rig.table.trouble().empty(); }));
+    ASSERT_TRUE(rig.loop.run_until([&] { return rig.table.trouble().has_value(); }));
     EXPECT_GT(rig.table.deadline(), rig.loop.now.mono);
     rig.intercept = nullptr;
     ASSERT_TRUE(rig.reports(1));
@@ -248,8 +248,8 @@ TEST(DeadLetterTable, ASlowStatementIsNamedThenGivenUp) {
   rig.store(1);
   const MonoTime began = rig.loop.now.mono;
   const auto seconds = [&] { return (rig.loop.now.mono - began) / 1s; };
-  ASSERT_TRUE(rig.loop.run_until([&] { return !rig.table.trouble().empty(); }));
-  EXPECT_THAT(rig.table.trouble(), HasSubstr("has not answered"));
+  ASSERT_TRUE(rig.loop.run_until([&] { return rig.table.trouble().has_value(); }));
+  EXPECT_THAT(describe(rig.table.trouble()), HasSubstr("has not answered"));
   EXPECT_EQ(seconds(), 10);
   ASSERT_TRUE(rig.loop.run_until([&] { return rig.table.reconnects() == 1; }));
   EXPECT_EQ(seconds(), 60);
@@ -269,7 +269,7 @@ TEST(DeadLetterTable, ARefusedLoginIsReportedAndRetriedWithBackoff) {
   EXPECT_GT(rig.table.deadline(), rig.loop.now.mono);
   server.refuse_connections.reset();
   EXPECT_TRUE(rig.reports(1));
-  EXPECT_EQ(rig.table.trouble(), "");
+  EXPECT_FALSE(rig.table.trouble());
 }
 
 }  // namespace

@@ -322,7 +322,7 @@ TEST(PollingLettersCutConnection, EachCommandIsCarriedOutInOrder) {
     EXPECT_EQ(fetched->front().number, 3);
     EXPECT_FALSE(rig.model.row(2).processed);
     EXPECT_FALSE(letters.retrying());
-    EXPECT_EQ(letters.trouble(), "");
+    EXPECT_FALSE(letters.trouble());
   });
 }
 

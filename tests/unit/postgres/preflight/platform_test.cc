@@ -15,7 +15,7 @@ ServerFacts run_by(Platform platform) {
 
 TEST(Platform, EachHasItsOwnWayToTurnLogicalDecodingOn) {
   const auto hint = [](Platform platform) {
-    return setting_hint(run_by(platform), {"wal_level", "logical"});
+    return setting_hint(run_by(platform), {"wal_level", "logical"}).text();
   };
   EXPECT_EQ(hint(Platform::plain),
             "run ALTER SYSTEM SET wal_level = 'logical' and restart PostgreSQL");
@@ -28,6 +28,15 @@ TEST(Platform, EachHasItsOwnWayToTurnLogicalDecodingOn) {
             "set cloudsql.logical_decoding to on in the instance's flags and restart PostgreSQL");
   EXPECT_EQ(hint(Platform::azure),
             "set wal_level to logical in the server parameters and restart PostgreSQL");
+}
+
+TEST(Platform, OnlyAStatementIsOfferedAsSql) {
+  const auto fix = [](Platform platform) {
+    return setting_hint(run_by(platform), {"wal_level", "logical"}).error({}, "").fix;
+  };
+  EXPECT_EQ(fix(Platform::plain), "ALTER SYSTEM SET wal_level = 'logical'");
+  EXPECT_EQ(fix(Platform::patroni), "");
+  EXPECT_EQ(fix(Platform::rds), "");
 }
 
 TEST(Platform, NamesStayTextInCommands) {

@@ -219,5 +219,19 @@ TEST(ExplainStreamError, NamesThePastOfThePublicationAndLeavesTheRestAlone) {
   EXPECT_EQ(explain_stream_error(other, source, plan).message, other.message);
 }
 
+TEST(ExplainReplicationError, TheSlotsNameDecidesNothing) {
+  const auto kind_of = [](const char* sqlstate, const char* slot, const std::string& message) {
+    SourceConfig source;
+    source.slot = slot;
+    return explain_replication_error(sqlstate, message, "", source, {}).kind;
+  };
+  EXPECT_EQ(kind_of("42704", "publisher", R"(replication slot "publisher" does not exist)"),
+            ErrorKind::transient);
+  EXPECT_EQ(kind_of("42704", "publisher", "Replikations-Slot »publisher« existiert nicht"),
+            ErrorKind::transient);
+  EXPECT_EQ(kind_of("55000", "recovery", R"(can no longer get changes from slot "recovery")"),
+            ErrorKind::fatal);
+}
+
 }  // namespace
 }  // namespace outrider

@@ -82,6 +82,9 @@ TEST(WalsenderActivity, IsReadFromItsWaitEvent) {
   EXPECT_EQ(activity_of(true, "WalSenderWaitForWal"), WalsenderActivity::waiting);
   EXPECT_EQ(activity_of(true, "WalSenderWriteData"), WalsenderActivity::waiting);
   EXPECT_EQ(activity_of(true, "ClientWrite"), WalsenderActivity::waiting);
+  EXPECT_EQ(activity_of(true, "ReorderBufferWrite", "IO"), WalsenderActivity::working);
+  EXPECT_EQ(activity_of(true, "WaitForStandbyConfirmation", "Client"), WalsenderActivity::blocked);
+  EXPECT_EQ(activity_of(true, "relation", "Lock"), WalsenderActivity::blocked);
 }
 
 }  // namespace

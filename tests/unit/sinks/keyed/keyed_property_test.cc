@@ -60,7 +60,8 @@ class KeyedWorld {
   void run() {
     const Lsn end = Lsn::from_wire((kWorldTransactions + 1) * 100 + 10);
     for (int turns = 0; relay_->confirmed_lsn() < end; ++turns) {
-      ASSERT_LT(turns, 200'000) << "no end: " << relay_->trouble() << sink_->stall_reason();
+      ASSERT_LT(turns, 200'000) << "no end: " << describe(relay_->trouble())
+                                << describe(sink_->stall_reason());
       now_.mono += 5ms;
       relay_->turn(now_);
       ASSERT_FALSE(relay_->stop_error()) << describe(*relay_->stop_error());

@@ -122,18 +122,19 @@ TEST_F(KeyedSinkTest, AMessageThatIsPutOffHoldsOnlyItsKeyAndIsTroubleAfterAWhile
   for (const char* key : {"a", "b", "a", "b"}) ASSERT_TRUE(offer(key));
   run_for(100ms);
   EXPECT_THAT(reports_, ElementsAre("2", "4"));
-  EXPECT_EQ(sink().trouble(), "");
-  EXPECT_THAT(sink().stall_reason(), HasSubstr("the queue is full"));
+  EXPECT_FALSE(sink().trouble());
+  EXPECT_THAT(describe(sink().stall_reason()), HasSubstr("the queue is full"));
   run_for(1min);
-  EXPECT_THAT(sink().trouble(), HasSubstr("the queue is full"));
-  EXPECT_THAT(sink().trouble(), HasSubstr(R"(the first event that waits is "1" (topic "t"))"));
+  EXPECT_THAT(describe(sink().trouble()), HasSubstr("the queue is full"));
+  EXPECT_THAT(describe(sink().trouble()),
+              HasSubstr(R"(the first event that waits is "1" (topic "t"))"));
   EXPECT_GT(sink().retries(), 20U);
   EXPECT_LT(sink().retries(), 60U);
 
   only_key("a", Fate::store);
   run_for(16s);  // A quarter of the time for which it has failed.
   EXPECT_THAT(reports_, ElementsAre("2", "4", "1", "3"));
-  EXPECT_EQ(sink().trouble() + sink().stall_reason(), "");
+  EXPECT_EQ(describe(sink().trouble()) + describe(sink().stall_reason()), "");
   EXPECT_EQ(sink().deadline(), std::nullopt);
   EXPECT_EQ(sink().counts().errors().at("FULL"), sink().retries());
   EXPECT_EQ(sink().counts().topics().at(0).records, 4U);

@@ -126,7 +126,7 @@ class RabbitTransportTest : public ::testing::Test {
 TEST_F(RabbitTransportTest, PublishesMandatoryAndPersistentInFramesOfTheBrokersSize) {
   broker_.frame_bytes = 4096;
   ASSERT_TRUE(connect());
-  EXPECT_EQ(transport_->trouble(), "");
+  EXPECT_FALSE(transport_->trouble());
   const std::string body = std::string(3 * 4088, 'x') + "y";
   send("7", body);
   EXPECT_EQ(fates(1), (Fates{{1, "ok"}}));
@@ -208,7 +208,7 @@ TEST_F(RabbitTransportTest, AForbiddenExchangeIsAskedOfANewLoginAndRepeatsNoOthe
   send("3");
   EXPECT_EQ(fates(2), (Fates{{1, "ok"}, {2, "ok"}}));
   EXPECT_EQ(broker_.published.size(), 2U);
-  EXPECT_EQ(transport_->trouble(), "");
+  EXPECT_FALSE(transport_->trouble());
 }
 
 TEST_F(RabbitTransportTest, AnExpiredTokenBlamesNoMessageAndItsSuccessorIsUsed) {
@@ -234,7 +234,7 @@ TEST_F(RabbitTransportTest, AnExpiredTokenWithoutASuccessorIsTheBrokersTrouble) 
   broker_.close_channel(1, AMQP_ACCESS_REFUSED, "token has expired");
   EXPECT_EQ(fates(1)[1], "again ACCESS_REFUSED");
   ASSERT_TRUE(until([&] { return !errors_.empty(); }));
-  EXPECT_THAT(transport_->trouble(), HasSubstr("refuses the login"));
+  EXPECT_THAT(describe(transport_->trouble()), HasSubstr("refuses the login"));
 }
 
 TEST_F(RabbitTransportTest, WithTheSameCredentialsTheCulpritAmongSeveralIsFoundFirst) {
@@ -315,8 +315,8 @@ TEST_F(RabbitTransportTest, AnAlarmHasNoTimeoutAndRepeatsNothing) {
   ASSERT_TRUE(connect());
   send_unanswered({"1"});
   broker_.say(0, AMQP_CONNECTION_BLOCKED_METHOD, amqp_connection_blocked_t{amqp_view("low")});
-  ASSERT_TRUE(until([&] { return !transport_->trouble().empty(); }));
-  EXPECT_THAT(transport_->trouble(), HasSubstr("alarm: low"));
+  ASSERT_TRUE(until([&] { return transport_->trouble().has_value(); }));
+  EXPECT_THAT(describe(transport_->trouble()), HasSubstr("alarm: low"));
   EXPECT_FALSE(transport_->has_room());
   skip(3600s);
   broker_.say(0, AMQP_CONNECTION_UNBLOCKED_METHOD, amqp_connection_unblocked_t{});
@@ -353,7 +353,7 @@ TEST_F(RabbitTransportTest, ALateConfirmOrACutLeadsToTheNextHost) {
   pipeline_.rabbitmq.hosts.raw += "," + second_.address();
   ASSERT_TRUE(connect());
   send_unanswered({"1"});
-  EXPECT_THAT(transport_->stall_reason(), HasSubstr("not confirmed"));
+  EXPECT_THAT(describe(transport_->stall_reason()), HasSubstr("not confirmed"));
   skip(600s);
   EXPECT_EQ(fates(1)[1], "again CONFIRM_TIMEOUT");
   second_.fate = [](const auto&) { return Fate::no_answer; };
@@ -372,7 +372,7 @@ TEST_F(RabbitTransportTest, ASilentHostIsPassedOver) {
   pipeline_.rabbitmq.hosts.raw = silent.address() + "," + broker_.address();
   make();
   idle();
-  EXPECT_NE(transport_->trouble(), "");
+  EXPECT_TRUE(transport_->trouble());
   skip(300s);
   EXPECT_TRUE(until([&] { return transport_->has_room(); }));
   EXPECT_THAT(log_, HasSubstr("connect_timeout_ms"));
@@ -395,7 +395,8 @@ TEST_F(RabbitTransportTest, ARefusedLoginIsAnErrorAndARotatedPasswordIsPickedUp)
   make();
   ASSERT_TRUE(until([&] { return !errors_.empty(); }));
   EXPECT_EQ(errors_[0].kind, ErrorKind::configuration);
-  EXPECT_THAT(log_ + transport_->trouble() + describe(errors_[0]), Not(HasSubstr("hunter2")));
+  EXPECT_THAT(log_ + describe(transport_->trouble()) + describe(errors_[0]),
+              Not(HasSubstr("hunter2")));
   pipeline_.rabbitmq.password.raw = broker_.password = std::string(5'000, 't');
   EXPECT_TRUE(until([&] { return transport_->has_room(); }));
 }

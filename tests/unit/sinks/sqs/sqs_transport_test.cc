@@ -115,8 +115,8 @@ TEST_F(SqsTransportTest, ThrottlingIsBackpressureAndNoTrouble) {
     EXPECT_THAT(exchange(1), Each(Sent::again));
     EXPECT_FALSE(transport_->has_room());
   }
-  EXPECT_EQ(transport_->trouble(), "");
-  EXPECT_THAT(transport_->stall_reason(), HasSubstr("throttles queue \"orders.fifo\""));
+  EXPECT_FALSE(transport_->trouble());
+  EXPECT_THAT(describe(transport_->stall_reason()), HasSubstr("throttles queue \"orders.fifo\""));
   ASSERT_TRUE(until([&] { return transport_->has_room(); }));
   EXPECT_EQ(send(100), kSqsBatchEntriesMax);
 }
@@ -125,9 +125,9 @@ TEST_F(SqsTransportTest, AnOutageIsTroubleThatEndsWithoutAMessage) {
   connect();
   server_.refuse = refusing(0, "");
   for (int i = 0; i < 3; ++i) EXPECT_THAT(exchange(1), Each(Sent::again));
-  EXPECT_THAT(transport_->trouble(), HasSubstr("is not available"));
+  EXPECT_THAT(describe(transport_->trouble()), HasSubstr("is not available"));
   server_.refuse = nullptr;
-  ASSERT_TRUE(until([&] { return transport_->trouble().empty(); }));
+  ASSERT_TRUE(until([&] { return !transport_->trouble(); }));
   EXPECT_FALSE(error_);
 }
 
@@ -141,13 +141,13 @@ TEST_F(SqsTransportTest, ARequestWithoutAnAnswerTimesOut) {
 TEST_F(SqsTransportTest, ARefusedLoginIsAnErrorAlsoWhenIdle) {
   server_.refuse = refusing(403, "InvalidClientTokenId");
   make();
-  EXPECT_NE(transport_->trouble(), "");
+  EXPECT_TRUE(transport_->trouble());
   ASSERT_TRUE(until([&] { return error_.has_value(); }));
   EXPECT_EQ(error_->kind, ErrorKind::configuration);
-  EXPECT_NE(transport_->trouble(), "");
+  EXPECT_TRUE(transport_->trouble());
   server_.refuse = nullptr;
   transport_->restart(now());
-  EXPECT_TRUE(until([&] { return transport_->trouble().empty(); }));
+  EXPECT_TRUE(until([&] { return !transport_->trouble(); }));
 }
 
 TEST_F(SqsTransportTest, ExpiredCredentialsAreFetchedAgain) {
@@ -173,7 +173,7 @@ TEST_F(SqsTransportTest, RefusedCredentialsAreFetchedAgain) {
     return renewed ? std::nullopt : std::optional(FakeSqs::Refusal{403, "InvalidClientTokenId"});
   };
   EXPECT_THAT(exchange(1), Each(Sent::again));
-  EXPECT_THAT(transport_->trouble(), HasSubstr("does not accept the credentials"));
+  EXPECT_THAT(describe(transport_->trouble()), HasSubstr("does not accept the credentials"));
   ::setenv("AWS_SESSION_TOKEN", token.c_str(), 1);
   EXPECT_THAT(exchange(1), Each(Sent::delivered));
 }
@@ -185,7 +185,7 @@ TEST_F(SqsTransportTest, AQueueThatVanishesIsTheDestinationsFault) {
   EXPECT_EQ(outcomes_[0].error.kind, ErrorKind::configuration);
   transport_->restart(now());
   ASSERT_TRUE(until([&] { return !admit(); }));
-  EXPECT_EQ(transport_->trouble(), "");
+  EXPECT_FALSE(transport_->trouble());
   server_.refuse = nullptr;
   EXPECT_TRUE(until([&] { return admit() == ProduceStatus::accepted; }));
 }

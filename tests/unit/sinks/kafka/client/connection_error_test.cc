@@ -13,6 +13,8 @@ TEST(ConnectionError, AHandshakeThatIsMerelyClosedIsTransient) {
        {"SSL handshake failed: error:0A000126:SSL routines::unexpected eof while reading",
         "SSL handshake failed: SSL transport error: Broken pipe"}) {
     EXPECT_EQ(connection_error_code(RD_KAFKA_RESP_ERR__SSL, text), RD_KAFKA_RESP_ERR__TRANSPORT);
+    EXPECT_EQ(connection_error(RD_KAFKA_RESP_ERR__SSL, text).summary,
+              "Kafka is unreachable (connection closed during the SSL handshake)");
   }
   EXPECT_EQ(connection_error_code(
                 RD_KAFKA_RESP_ERR__AUTHENTICATION,
@@ -26,6 +28,21 @@ TEST(ConnectionError, ARefusalStaysOne) {
   EXPECT_EQ(
       connection_error_code(RD_KAFKA_RESP_ERR__AUTHENTICATION, "Invalid username or password"),
       RD_KAFKA_RESP_ERR__AUTHENTICATION);
+}
+
+TEST(ConnectionError, NamesTheBrokerAndTheFailureInAFewWords) {
+  const Error error = connection_error(
+      RD_KAFKA_RESP_ERR__RESOLVE,
+      "[thrd:ssl://k:9093/bootstrap]: ssl://k:9093/bootstrap: Failed to resolve 'k:9093'");
+  EXPECT_EQ(error.cause, ErrorCause::unreachable);
+  EXPECT_EQ(error.summary, "Kafka is unreachable (k:9093: unknown host name)");
+}
+
+TEST(ConnectionError, TheBrokersNameDecidesNothing) {
+  const Error error = connection_error(
+      RD_KAFKA_RESP_ERR__SSL, "ssl://Disconnected:9093/1: SSL handshake failed: bad certificate");
+  EXPECT_EQ(error.kind, ErrorKind::configuration);
+  EXPECT_EQ(error.cause, ErrorCause::tls);
 }
 
 TEST(ConnectionError, OnlyALoginThatNeverWorkedStopsAtAnyTime) {

@@ -18,8 +18,11 @@ TEST(KafkaErrors, EveryRowHasOneCodeAHintAndAKindItKeeps) {
     EXPECT_EQ(error.kind, row.kind);
     EXPECT_EQ(error.hint, row.hint);
     EXPECT_EQ(error.code, rd_kafka_err2name(row.code));
-    EXPECT_EQ(error.message,
-              std::string("cannot send to topic \"t\": ") + rd_kafka_err2str(row.code));
+    const std::string text = kafka_error_text(row.code);
+    EXPECT_EQ(error.message, "cannot send to topic \"t\": " + text);
+    const std::string theirs = rd_kafka_err2str(row.code);
+    EXPECT_TRUE(theirs == text || theirs == "Broker: " + text || theirs == "Local: " + text)
+        << text;
     EXPECT_NE(error.message.back(), '.');
   }
 }

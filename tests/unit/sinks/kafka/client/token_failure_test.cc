@@ -56,22 +56,22 @@ class TokenOutage : public ::testing::Test {
 TEST_F(TokenOutage, IsNoTroubleUntilTheOldTokenIsRefusedAndThenAWait) {
   link_.note_life();
   source_fails(0);
-  EXPECT_EQ(link_.trouble(at(5)), "");
+  EXPECT_FALSE(link_.trouble(at(5)));
   broker_refuses(5);
-  EXPECT_THAT(link_.trouble(at(30)), ::testing::HasSubstr("source down"));
+  EXPECT_THAT(describe(link_.trouble(at(30))), ::testing::HasSubstr("source down"));
   EXPECT_FALSE(refused(30));
   link_.note_life();
-  EXPECT_EQ(link_.trouble(at(31)), "");
+  EXPECT_FALSE(link_.trouble(at(31)));
   broker_refuses(32);  // The answer came on a connection that was still logged in.
-  EXPECT_THAT(link_.trouble(at(50)), ::testing::HasSubstr("source down"));
+  EXPECT_THAT(describe(link_.trouble(at(50))), ::testing::HasSubstr("source down"));
 }
 
 TEST_F(TokenOutage, AtTheStartDoesNotHideThatTheTokenWhichCameIsRefused) {
   source_fails(0);
-  EXPECT_THAT(link_.trouble(at(20)), ::testing::HasSubstr("source down"));
+  EXPECT_THAT(describe(link_.trouble(at(20))), ::testing::HasSubstr("source down"));
   EXPECT_FALSE(refused(20));
   broker_refuses(20);
-  EXPECT_THAT(link_.trouble(at(30)), ::testing::HasSubstr("invalid_token"));
+  EXPECT_THAT(describe(link_.trouble(at(30))), ::testing::HasSubstr("invalid_token"));
   EXPECT_TRUE(refused(30));
 }
 
