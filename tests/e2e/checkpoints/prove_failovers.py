@@ -91,9 +91,8 @@ def _fail_over(case, broker):
             rig.relay.start(wait_ready=False)
         gaps = _answer_a_stop(rig) if rig.stops() else []
         assert gaps or case.slot == "synced", "the lost slot was not reported"
-        # The standby may lack the newest row of the checkpoint table, which looks like a gap.
-        may_seem_lost = case.slot != "synced" or (not is_kafka and case.standby == "behind")
-        assert may_seem_lost or not gaps + reported_gaps(rig.relay.log_text()), "a false gap"
+        told = gaps + reported_gaps(rig.relay.log_text())
+        assert case.slot != "synced" or not told, "a false gap"
         rig.commit(5)
         committed, missing = rig.audit(gaps)
         received = rig.received()
