@@ -324,7 +324,8 @@ def test_only_the_bad_rows_suffer(site, sink, guarantee, kind, policy):
         ((first,),) = rig.sql(
             "SELECT id::text FROM outbox WHERE payload = %s", (f"{fault.rows[0]} ",)
         )
-        wait_until(lambda: first in relay.get("/readyz")[1], PATIENCE_S, "the event to be named")
+        wait_until(lambda: first in relay.get("/status")[1], PATIENCE_S, "the event to be named")
+        wait_until(lambda: relay.get("/readyz")[0] == 503, PATIENCE_S, "not ready")
         fault.repair()
     else:
         followers = [number for number in OF_BAD_KEY if number >= fault.rows[0]]
