@@ -83,6 +83,7 @@ LINT = (
     "*/prove_field_faults.py",
     "*/prove_fuzz.py",
     "*/prove_refused_rows.py",
+    "*/prove_scrambled_wording.py",
     "*/prove_slot_truth.py",
     "*/prove_take_over.py",
     "*/prove_wrong_builds.py",

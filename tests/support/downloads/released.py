@@ -61,6 +61,11 @@ def _quickly(revision):
     return options + [f"-DCMAKE_PROJECT_INCLUDE={injected}"] * injected.exists()
 
 
+def build_unoptimised(source, path):
+    """Builds sources that are laid out as the latest release's, and removes their folder."""
+    _compile(source, path, _quickly(LATEST))
+
+
 def _rename_quoted(source):
     """From GCC 14 on, <chrono> brings std::quoted, which wins over the release's own function."""
     for path in [*source.glob("src/**/*.cc"), *source.glob("src/**/*.h")]:
@@ -76,6 +81,10 @@ def _build(revision, path, options):
     extract(revision, source)
     if revision == FIRST:
         _rename_quoted(source)
+    _compile(source, path, options)
+
+
+def _compile(source, path, options):
     cached = {**os.environ, "CCACHE_DEPEND": "1"}
     for arguments in (
         ["--preset", "release", "-Wno-dev", "--log-level=WARNING", *options],
